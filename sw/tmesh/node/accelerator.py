@@ -80,7 +80,7 @@ class Accelerator:
             return on_host()
         device = self.device
         if device is not None and (obstacle := find_obstacle(device)):
-            self._count_fallback("unsupported", obstacle)
+            self.count_fallback("unsupported", obstacle)
             return on_host()
         if device is not None:
             with self._lock:
@@ -103,21 +103,22 @@ class Accelerator:
             "fallbacks": dict(self._fallbacks),
         }
 
+    def count_fallback(self, cause: str, obstacle: str) -> None:
+        """Count a job that `model` did in the device's place, and log each `obstacle` once."""
+        self._fallbacks[cause] += 1
+        if obstacle not in self._logged:
+            self._logged.add(obstacle)
+            log.warning("%s %s: `model` fuses in its place", self._name, obstacle)
+
     def _run_on(self, device: Device, job: Callable[[Device], Result]) -> Result:
         before = device.fallbacks.copy()
         result, self._rest = job(device), 1
         if cause := next(iter(device.fallbacks - before), None):
             obstacle = "cannot hold a job" if cause == "capacity" else "lacks a command of a job"
-            self._count_fallback(cause, obstacle)
+            self.count_fallback(cause, obstacle)
         else:
             self._jobs += 1
         return result
-
-    def _count_fallback(self, cause: str, obstacle: str) -> None:
-        self._fallbacks[cause] += 1
-        if obstacle not in self._logged:
-            self._logged.add(obstacle)
-            log.warning("%s %s: `model` fuses in its place", self._name, obstacle)
 
     def _start(self) -> None:
         with self._lock:

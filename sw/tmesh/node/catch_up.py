@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 
 import cbor2
 
-from tmesh.consensus.finality import Certificate
+from tmesh.consensus.finality import Certificate, ValueCertificate
 from tmesh.consensus.wire.encoding import array, loaded, number, octets, shown
 from tmesh.node.network.parts import LARGEST
 from tmesh.node.storage.archive import Archive
@@ -34,19 +34,28 @@ class Kind(enum.IntEnum):
 class CatchUp:
     """One node's side of the protocol that fetches missed certificates from other nodes.
 
-    The callback `adopt` gets each certificate that arrives, and must verify it.
+    The callback `adopt` gets each certificate that arrives, and must verify it. `screen` is that
+    of `Certificate.decode`.
     """
 
-    def __init__(self, archive: Archive, adopt: Callable[[Certificate], None]) -> None:
-        self._archive, self._adopt = archive, adopt
+    def __init__(
+        self,
+        archive: Archive,
+        adopt: Callable[[Certificate], None],
+        screen: Callable[[Certificate], None] | None = None,
+    ) -> None:
+        self._archive, self._adopt, self._screen = archive, adopt, screen
 
     def open(self) -> bytes:
         """Return the first message to another node, to find out which certificates either lacks."""
         return _encode_message(Kind.RANGES, self._archive.reconciler.open())
 
     def receive(self, message: bytes) -> Iterator[bytes]:
-        """Handle a message and yield the replies. Raises `InvalidInput` for a malformed one."""
-        version, kind, body = array("message", loaded(message, LARGEST), 3)
+        """Handle a message and yield the replies. Raises `InvalidInput` for a malformed one.
+
+        Empty bytes follow each certificate, so that the caller can do other work in between.
+        """
+        version, kind, body = array("message", loaded(message, LARGEST, WANTED + 4), 3)
         number("version", version, least=VERSION, below=VERSION + 1)
         match kind:
             case Kind.RANGES:
@@ -57,11 +66,19 @@ class CatchUp:
                 if wanted:
                     yield _encode_message(Kind.WANTED, wanted)
             case Kind.WANTED:
-                yield _encode_message(Kind.CERTIFICATES, list(self._read_requested(body)))
+                found = list[bytes]()
+                for encoded in self._read_requested(body):  # the archive verifies each
+                    found.append(encoded)
+                    yield b""
+                yield _encode_message(Kind.CERTIFICATES, found)
             case Kind.CERTIFICATES:
                 before = len(self._archive)
                 for encoded in array("certificates", body):
-                    self._adopt(Certificate.decode(octets("certificate", encoded)))
+                    certificate = Certificate.decode(octets("certificate", encoded), self._screen)
+                    is_by_slot = isinstance(certificate, ValueCertificate)
+                    if not is_by_slot or self._archive.lacks(certificate.slot.id):
+                        self._adopt(certificate)  # several peers may send the same ones
+                    yield b""
                 if len(self._archive) > before:  # others may be missing
                     yield self.open()
             case _:

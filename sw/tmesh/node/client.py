@@ -96,17 +96,25 @@ class Client:
         self._call("forget", resource=resource)
 
     def decide(
-        self, resource: str, evidence: Evidence | None, number: int | Literal["next"] = 0
+        self,
+        resource: str,
+        evidence: Evidence | None,
+        number: int | Literal["next"] = 0,
+        *,
+        timeout: float | None = None,
     ) -> Certificate:
         """Submit this robot's evidence for a slot, and wait for the certificate of the result.
 
         `resource` and `number` identify the slot; "next" takes the next unspent number. If
-        `evidence` is None, the robot abstains.
+        `evidence` is None, the robot abstains. `timeout` replaces the client's for this call.
         """
+        caller = (
+            self if timeout is None else Client(self.folder, checks.positive("timeout", timeout))
+        )
         slot: dict[str, Any] = {"resource": resource, "number": number}
         if number != "next":
             slot = _name_slot(resource, number)
-        return parse_certificate(self._call("decide", **slot, **describe_evidence(evidence)))
+        return parse_certificate(caller._call("decide", **slot, **describe_evidence(evidence)))
 
     def final(self, resource: str, number: int = 0) -> Certificate:
         """Wait for a slot's certificate. The call submits neither evidence nor an abstention."""

@@ -7,8 +7,7 @@ import errno
 import logging
 import reprlib
 from collections import deque
-from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import AsyncGenerator, Callable, Iterable, Iterator, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -25,7 +24,7 @@ from tmesh.node.feeds import Feed
 from tmesh.node.home import BELIEFS, SWARM, Home
 from tmesh.node.inquiry import Inquiry
 from tmesh.node.members import Swarm
-from tmesh.node.network.transport import Messenger
+from tmesh.node.network.transport import READING, Messenger
 from tmesh.node.storage.archive import Archive
 from tmesh.node.storage.beliefs import Beliefs
 from tmesh.node.storage.journal import Journal
@@ -38,7 +37,7 @@ if TYPE_CHECKING:
 
 log = logging.getLogger("tmesh.node")
 
-#: Seconds between two runs of the upkeep. Each run asks one peer for missing certificates.
+#: Seconds between two runs of the upkeep. Each run asks a peer for missing certificates.
 PERIOD = 1.0
 
 #: While decisions keep finishing, two archives always differ. The node then asks only once in this
@@ -85,13 +84,11 @@ class Host(abc.ABC):
         self.certificates = Feed[Certificate](self.stopped)
         # Events by slot. Each wakes the callers that wait for the slot, to check it again.
         self._news = Feed[object](self.stopped)
-        self._catch_up = CatchUp(self.archive, self._adopt)
+        self._catch_up = CatchUp(self.archive, self._adopt, self.swarm.verify)
         self._effects = deque[object]()
         self._outbox: list[tuple[int, bytes]] = []
-        self._computing: list[Any] = []
-        self._device_task: asyncio.Task[None] | None = None
         self._periods, self._turn, self._had_quorum = 0, 0, False
-        stack.push_async_callback(self._close)
+        stack.callback(self.stop, None)
 
     def start(self, messenger: Messenger) -> None:
         """Start the agent, which resumes its journalled decisions, and the periodic maintenance."""
@@ -101,14 +98,7 @@ class Host(abc.ABC):
 
     def read(self, station: int, message: bytes) -> None:
         """Handle a message from the node `station`. If it is invalid, add 1 to `self.refused`."""
-
-        def dispatch() -> None:
-            try:
-                self._dispatch(station, message)
-            except InvalidInput:
-                self.refused += 1
-
-        self._run(dispatch)
+        self._run_untrusted(partial(self._dispatch, station, message))
 
     def act(self, effects: Iterable[object]) -> None:
         """Carry out the effects that the agent returned, such as sending or setting a timer."""
@@ -197,13 +187,6 @@ class Host(abc.ABC):
         """Send another node a message of the protocol that fetches missed certificates."""
 
     @abc.abstractmethod
-    def _evaluate(self, effects: Sequence[Any]) -> Sequence[object]:
-        """Run the computations that the agent requested, and return one result for each.
-
-        The host may call this in a worker thread.
-        """
-
-    @abc.abstractmethod
     def _settle(self, certificate: Certificate) -> None:
         """Record a verified certificate, and end the agent's work on its decision."""
 
@@ -232,6 +215,26 @@ class Host(abc.ABC):
         except Exception as error:
             self.stop(error)
 
+    def _run_untrusted(self, handle: Callable[[], None]) -> None:
+        """Run the handler of a message. An invalid message is counted, and stops nothing."""
+
+        def try_handling() -> None:
+            try:
+                handle()
+            except InvalidInput:
+                self.refused += 1
+
+        self._run(try_handling)
+
+    def _work_off(self, station: int, steps: Iterator[object]) -> None:
+        """Take the `steps` of a long message from `station`, in as many of its turns as needed."""
+        end = self._loop.time() + READING
+        for _ in steps:
+            if self._loop.time() > end:
+                rest = partial(self._work_off, station, steps)
+                self.messenger.resume_later(station, partial(self._run_untrusted, rest))
+                return
+
     def _carry_out(self, effect: object) -> None:
         match effect:
             case Send(to, message):
@@ -249,37 +252,6 @@ class Host(abc.ABC):
         outbox, self._outbox = self._outbox, []
         for agent, message in outbox:
             self._send_gossip(agent, message)
-
-    def _queue_for_device(self, effect: object) -> None:
-        self._computing.append(effect)
-        if self._device_task is None or self._device_task.done():
-            self._device_task = self._loop.create_task(self._use_device())
-
-    async def _use_device(self) -> None:
-        """Run the agent's queued computations on the device, and hand it the results.
-
-        They run in batches in a worker thread, so that the node keeps relaying messages meanwhile.
-        """
-        with ThreadPoolExecutor(1, "device") as thread:
-            while self._computing and not self.stopped.done():
-                batch = self._take_batch()
-                try:
-                    results = await self._loop.run_in_executor(thread, self._evaluate, batch)
-                except Exception as error:
-                    self.stop(error)
-                    return
-                for effect, result in zip(batch, results, strict=True):
-                    self._run(partial(self.agent.computed, effect.token, result))
-
-    def _take_batch(self) -> list[Any]:
-        """Remove the computations that run next from the queue, and return them."""
-        batch, self._computing = self._computing, []
-        return batch
-
-    async def _close(self) -> None:
-        self.stop(None)
-        if self._device_task is not None:
-            await self._device_task
 
     # Certificates and members
 
@@ -306,9 +278,12 @@ class Host(abc.ABC):
         else:
             self._settle(certificate.drop_unsigned(FOREIGN_LABELS))
 
-    def _answer_catch_up(self, station: int, message: bytes) -> None:
+    def _answer_catch_up(self, station: int, message: bytes) -> Iterator[None]:
+        """Handle a message of catch-up in steps, for `_work_off`."""
         for answer in self._catch_up.receive(message):
-            self._send_catch_up(station, answer)
+            if answer:
+                self._send_catch_up(station, answer)
+            yield
 
     def _follow_swarm(self, text: bytes) -> None:
         """Adopt a change of members from `text`, a swarm file that a peer sent.
@@ -334,7 +309,7 @@ class Host(abc.ABC):
     def _keep_up(self) -> None:
         """Run the node's periodic maintenance, and schedule the next run.
 
-        It writes pending records and certificates to disk, and may ask one peer for certificates
+        It writes pending records and certificates to disk, and may ask peers for certificates
         that this node missed. It also logs when the node gains or loses a quorum of reachable
         members.
         """
@@ -345,9 +320,13 @@ class Host(abc.ABC):
         self._periods += 1
         peers = [self.messenger.exchange.peers[peer] for peer in sorted(self.messenger.answering)]
         is_due = not archived or self._periods % BUSY_PERIODS == 0
-        if any(is_due or peer.returned for peer in peers):
+        # A peer can return again and again, so it gets no turn of the others.
+        asked = {peer.number: peer for peer in [peer for peer in peers if peer.returned][:1]}
+        if is_due and peers:
             self._turn += 1
-            peer = next((peer for peer in peers if peer.returned), peers[self._turn % len(peers)])
+            peer = peers[self._turn % len(peers)]
+            asked[peer.number] = peer
+        for peer in asked.values():
             peer.returned = False
             self._send_catch_up(peer.number, self._catch_up.open())
         health = self.describe_health()

@@ -2,7 +2,7 @@
 
 import logging
 from collections.abc import Callable, Iterator, Sequence
-from functools import cached_property
+from functools import cached_property, partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, Self, TypeAlias
 
@@ -30,16 +30,20 @@ log = logging.getLogger("tmesh.node")
 #: The most bytes of a swarm file.
 LARGEST = 1 << 26
 
+#: The most values of a swarm file that a node sends. A megabyte of cards has half as many.
+MAX_SENT_VALUES = 1 << 15
+
 #: The rules of either protocol. Their type selects the protocol.
 ProtocolRules: TypeAlias = "SectionRules | SwarmRules"
 
 
+# Other nodes send swarm files, and the errors of a long list would take seconds: hence `fail_fast`.
 class Earlier(Charter):
     """A former genesis in a swarm file, with the certificate of the vote that replaced it."""
 
-    keys: Annotated[tuple[Key, ...], Field(strict=False, min_length=1)]
+    keys: Annotated[tuple[Key, ...], Field(strict=False, fail_fast=True, min_length=1)]
     """Public keys of agents 0 to n − 1."""
-    members: Annotated[tuple[Member, ...], Field(strict=False)] = ()
+    members: Annotated[tuple[Member, ...], Field(strict=False, fail_fast=True)] = ()
     """Their cards, if the next genesis runs *sections*: its members need the leavers' seals."""
     certificate: str = ""
     """Certificate by which its members chose the next one, in hexadecimal digits."""
@@ -53,9 +57,9 @@ class Swarm(Charter):
     before.
     """
 
-    members: Annotated[tuple[Member, ...], Field(strict=False, min_length=1)]
+    members: Annotated[tuple[Member, ...], Field(strict=False, fail_fast=True, min_length=1)]
     """Cards of agents 0 to n − 1."""
-    earlier: Annotated[tuple[Earlier, ...], Field(strict=False)] = ()
+    earlier: Annotated[tuple[Earlier, ...], Field(strict=False, fail_fast=True)] = ()
     """Earlier geneses, the first one first."""
 
     @classmethod
@@ -143,11 +147,14 @@ class Swarm(Charter):
         To accept a proposal that has no certificate yet, pass the callback `is_approved`. The file
         must then add exactly one genesis, and the callback must return True for that genesis's id.
         """
+        check_sendable(text)
         swarm = self.model_validate_json(text)
         chain = swarm._chain_geneses(checks_keys=False)
         if any(next(chain, None) != known for known in self.geneses):
             raise InvalidInput("swarm: it does not continue the present one")
         genesis, later = self.genesis, swarm.earlier[self.generation :]
+        if is_approved is None and not later:
+            return self
         if is_approved is None:
             for old, successor in zip(later, chain, strict=True):
                 _check_succession(old.certificate, genesis, successor)
@@ -313,6 +320,12 @@ class Swarm(Charter):
         raise InvalidInput(f"swarm: none of its {len(self.members)} members has this key")
 
 
+def check_sendable(text: bytes) -> None:
+    """Raise `InvalidInput` if a swarm file has too many values to parse without a stall."""
+    if sum(map(text.count, (b",", b"[", b"{"))) > MAX_SENT_VALUES:
+        raise InvalidInput(f"swarm: it has over {MAX_SENT_VALUES:,} values, too many for a message")
+
+
 def seat_members(
     old: Sequence[Member], new: Sequence[Member]
 ) -> tuple[list[Member], dict[int, int]]:
@@ -348,7 +361,7 @@ def names_deciders_of(certificate: Certificate, genesis: Genesis) -> bool:
 
 def _check_succession(digits: str, genesis: Genesis, successor: Genesis) -> None:
     try:
-        certificate = Certificate.decode(bytes.fromhex(digits))
+        certificate = Certificate.decode(bytes.fromhex(digits), partial(_verify, genesis=genesis))
         if len(digits) != 2 * len(certificate.encoded):  # each successor would inherit the padding
             raise InvalidInput("the certificate has blanks")
         _verify(certificate, genesis)

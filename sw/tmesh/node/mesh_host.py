@@ -4,8 +4,7 @@ import contextlib
 import dataclasses
 import logging
 import math
-from collections import Counter
-from collections.abc import AsyncGenerator, Iterable, Mapping, Sequence
+from collections.abc import AsyncGenerator, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, NoReturn
 
@@ -14,6 +13,7 @@ import cbor2
 from tmesh.consensus.finality import Certificate, ValueCertificate
 from tmesh.consensus.finality.slot import Slot
 from tmesh.consensus.sections import Provisional
+from tmesh.consensus.shares import Shares
 from tmesh.consensus.wire.encoding import array, loaded
 from tmesh.fusion import Evidence
 from tmesh.node.directory import Directory
@@ -23,7 +23,6 @@ from tmesh.node.host import Host, find_case_clash
 from tmesh.node.inquiry import Inquiry
 from tmesh.node.members import Swarm
 from tmesh.node.network.envelope import Envelope, Subject
-from tmesh.node.network.parts import LARGEST
 from tmesh.node.network.reach import Reach
 from tmesh.support.errors import InvalidInput
 
@@ -32,9 +31,16 @@ if TYPE_CHECKING:
 
 log = logging.getLogger("tmesh.node")
 
-#: The most pulses of one neighbour that are answered in a period. A short pulse can cause a long
+#: The most pulses of one neighbour that are answered in a second. A short pulse can cause a long
 #: answer.
 ANSWERED_PULSES = 16
+
+#: The most bytes of a pulse: its fingerprints, and the entry of each member.
+_PULSE_BYTES, _ENTRY_BYTES = 128, 16
+
+#: The part of the node's time that a neighbour's swarm files can take without bringing news. One
+#: can take tenths of a second, and an honest neighbour repeats a dropped one.
+FILES_SHARE = 0.05
 
 #: Seconds that a leaver waits for the last receipts. A member that missed the change may know only
 #: leavers, and needs the swarm file from one of them.
@@ -56,7 +62,8 @@ class MeshHost(Host):
         self._reach = Reach(len(self.swarm.members))
         # The stations that got the swarm file in this period, and the last known neighbours.
         self._updated, self._met = set[int](), frozenset[int]()
-        self._pulses = Counter[int]()
+        self._pulses = Shares(ANSWERED_PULSES, ANSWERED_PULSES)
+        self._files = Shares(FILES_SHARE, FILES_SHARE)
         self._progress: object = None
         self._leaves_at = math.inf
 
@@ -109,7 +116,6 @@ class MeshHost(Host):
     def _keep_up(self) -> None:
         super()._keep_up()
         self._updated.clear()
-        self._pulses.clear()
         self._advance_membership()
         self._send_pulses(self.messenger.answering)
 
@@ -148,37 +154,60 @@ class MeshHost(Host):
             if station not in self._updated:
                 self._updated.add(station)
                 self._send(station, Subject.SWARM, self.swarm.model_dump_json().encode())
-        elif subject == Subject.SWARM:
-            self._follow_swarm(body)
+        elif subject == Subject.SWARM or (subject == Subject.CANDIDATE and not ahead):
+            self._read_swarm_file(station, subject, body)
         elif ahead:
             pass  # the sender answers this node's next pulse with its swarm file
         elif subject in _FOR_AGENT:
             if station in self.directory.agents:
                 self._hear_member(station, subject, body)
         elif subject == Subject.CATCH_UP:
-            self._answer_catch_up(station, body)
-            if self._membership.transfer.awaits_certificates(station):
-                self._release(self.archive.write())
-                self._advance_membership()
+            self._work_off(station, self._answer_catch_up(station, body))
         elif subject == Subject.PULSE:
             self._hear_pulse(station, body)
         else:
-            self._send_letters(station, self._membership.receive(station, subject, body))
-            transfer = self._membership.transfer
-            if subject == Subject.SEAL_PART and transfer.awaits_certificates(station):
-                self._send_catch_up(station, self._catch_up.open())
+            self._work_off(station, self._hear_letter(station, subject, body))
+
+    def _read_swarm_file(self, station: int, subject: int, body: bytes) -> None:
+        """Read a later swarm file or a candidate, unless its sender has wasted its share."""
+        candidates, start = self._membership.successors.candidates, self._loop.time()
+        if not self._files.allows(station, start):
+            return
+        known = len(candidates)
+        try:
+            if subject == Subject.SWARM:
+                self._follow_swarm(body)
+            else:
+                self._work_off(station, self._hear_letter(station, subject, body))
+        finally:
+            if len(candidates) == known:
+                self._files.charge(station, self._loop.time() - start, start)
+
+    def _answer_catch_up(self, station: int, message: bytes) -> Iterator[None]:
+        yield from super()._answer_catch_up(station, message)
+        if self._membership.transfer.awaits_certificates(station):
+            self._release(self.archive.write())
             self._advance_membership()
+
+    def _hear_letter(self, station: int, subject: int, body: bytes) -> Iterator[None]:
+        """Handle a message about a change of members in steps, for `_work_off`."""
+        if subject == Subject.LOCKS:
+            yield from self._membership.take_locks(body)
+        self._send_letters(station, self._membership.receive(station, subject, body))
+        if subject == Subject.SEAL_PART and self._membership.transfer.awaits_certificates(station):
+            self._send_catch_up(station, self._catch_up.open())
+        self._advance_membership()
 
     def _hear_member(self, station: int, subject: int, body: bytes) -> None:
         """Handle a consensus message from another member; this non-voting base class ignores it."""
 
     def _hear_pulse(self, station: int, body: bytes) -> None:
-        reachable, fingerprints = array("pulse", loaded(body, LARGEST), 2)
+        most = _PULSE_BYTES + _ENTRY_BYTES * len(self.swarm.members)
+        reachable, fingerprints = array("pulse", loaded(body, most), 2)
         if station in self.directory.agents:
             neighbours = len(self.messenger.answering & self.directory.agents.keys())
             self._reach.merge(reachable, self._loop.time(), neighbours)
-        self._pulses[station] += 1
-        if self._pulses[station] <= ANSWERED_PULSES:
+        if self._pulses.take(station, 1, self._loop.time()):
             self._send_letters(station, self._membership.answer_fingerprints(fingerprints))
 
     def _send_pulses(self, stations: Iterable[int]) -> None:
@@ -202,9 +231,6 @@ class MeshHost(Host):
         # A leaver learns no more decisions once its certificates are not needed.
         if station in self.directory.agents or self._membership.heritage.wanted:
             self._send(station, Subject.CATCH_UP, message)
-
-    def _evaluate(self, effects: Sequence[Any]) -> Sequence[object]:
-        refuse_leaver()
 
     def _settle(self, certificate: Certificate) -> None:
         self._announce(certificate)

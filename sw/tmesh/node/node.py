@@ -6,6 +6,7 @@ import logging
 import resource as usage
 import sys
 import time
+import weakref
 from collections.abc import AsyncGenerator, Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal, Self
@@ -75,7 +76,7 @@ class Node:
         self._decided_count, self._decided_seconds = 0, 0.0
         self._is_running = False
         self._early_beliefs: dict[str, tuple[Evidence | None, dict[str, Any]]] = {}
-        self._streams: list[Stream] = []
+        self._streams = weakref.WeakSet[Stream]()
 
     async def __aenter__(self) -> Self:
         home = self._home = Home(self._home.folder)  # the members may have changed since
@@ -182,7 +183,7 @@ class Node:
         -------
         Certificate
             A `tmesh.consensus.finality.ValueCertificate` on *sections*. Its `value` is the result.
-            Its flag `late` is true if this call's evidence came too late to count.
+            Its flag `late` is true unless the node saw that this call's evidence counted.
 
         Raises
         ------
@@ -239,7 +240,7 @@ class Node:
         max_age = check_max_age(name, max_age)
         stream = Stream(name, max_age, None if record is None else Recorder(record, record_bytes))
         self._attach(stream)
-        self._streams = [*(other for other in self._streams if not other.is_closed), stream]
+        self._streams.add(stream)
         return stream
 
     def questions(self) -> AsyncGenerator[Inquiry, None]:

@@ -3,11 +3,19 @@
 import asyncio
 import contextlib
 import dataclasses
-import itertools
 import logging
-from collections.abc import AsyncGenerator, Callable, Iterable, Iterator, Mapping, Sequence
+import random
+from collections.abc import (
+    AsyncGenerator,
+    Callable,
+    Collection,
+    Iterable,
+    Iterator,
+    Mapping,
+    Sequence,
+)
 from functools import partial
-from typing import Any
+from typing import Any, NamedTuple
 
 from tmesh.consensus.finality import Certificate, ValueCertificate
 from tmesh.consensus.finality.slot import Slot
@@ -26,18 +34,17 @@ from tmesh.consensus.sections import (
 from tmesh.consensus.sections.items import DIGEST_BYTES
 from tmesh.consensus.sections.records import Content
 from tmesh.consensus.wire.bitmasks import bitmap
-from tmesh.core.devices import Device
+from tmesh.consensus.wire.encoding import octets
 from tmesh.fusion import (
     KINDS,
     Evidence,
     Value,
-    check_device,
     check_report,
-    collapse,
     encode_evidence,
 )
-from tmesh.fusion.reports import find_leading_kind, is_trail
+from tmesh.fusion.reports import is_trail
 from tmesh.fusion.trails.trail import take_snapshot
+from tmesh.node.collapser import Collapser, Lane
 from tmesh.node.faults import build_sections_adversary
 from tmesh.node.feeds import Feed
 from tmesh.node.home import Home
@@ -50,9 +57,8 @@ from tmesh.node.network.envelope import Subject
 from tmesh.node.network.multicast import Multicast
 from tmesh.node.own_frame import OwnFrame, find_mismatch
 from tmesh.node.storage.archive import Archive
-from tmesh.node.streams.host import LIGHT_CODES, StreamHost, has_trails
-from tmesh.node.warm_up import TrailKernels, open_model
-from tmesh.support.errors import InvalidInput, NotSupported
+from tmesh.node.streams.host import StreamHost
+from tmesh.support.errors import InvalidInput
 
 log = logging.getLogger("tmesh.node")
 
@@ -62,16 +68,28 @@ REMEMBERED_SLOTS = 1024
 #: The spent numbers that a search for the next one skips before other tasks get a turn.
 _SKIPPED_AT_ONCE = 1024
 
+#: The lost races after which that search stops to double its jumps.
+_MAX_RACES = 18
+
 #: The recipient that marks a broadcast frame in the outbox.
 _EVERYONE = -1
 
 #: The sponsor of a slot that no member's quota holds.
 _NOBODY = -1
 
-#: The kinds that bring their own arithmetic, whatever the genesis says.
-_OWN_ARITHMETIC = ("map", "trail")
+#: The seconds that a slot waits for the device. A board's link gives up sooner by itself.
+DEVICE_PATIENCE = 30.0
 
 _Statement = Callable[[Slot, Evidence | None], list[SectionEffect]]
+
+
+class _Part(NamedTuple):
+    """The node's part in a final slot."""
+
+    #: The report that it signed, if that counted.
+    counted: bytes | None = None
+    #: Whether it saw other members' evidence before the certificate.
+    was_contested: bool = False
 
 
 class SectionsHost(MeshHost):
@@ -82,18 +100,14 @@ class SectionsHost(MeshHost):
     def __init__(self, home: Home, stack: contextlib.AsyncExitStack) -> None:
         super().__init__(home, stack)
         assert self.swarm.sections is not None
-        self._model = open_model(self.swarm.sections)
+        self._collapser = Collapser(self.swarm.sections, self.accelerator, self._run, stack)
+        self._lane = Lane(self._take_value, self._list_payers, DEVICE_PATIENCE)
         #: Publishes each slot that starts to wait for this node's evidence.
         self._inquiries = Feed[Inquiry](self.stopped)
         self._provisionals: dict[Slot, Value] = {}
-        self._own_reports: dict[Slot, bytes | None] = {}
-        #: Whether the node's opening went into a slot's value.
-        self._counted: dict[Slot, bool] = {}
+        self._parts: dict[Slot, _Part] = {}
         #: The lowest number that may be unspent, by a resource's slot 0.
         self._unspent: dict[Slot, int] = {}
-        #: The turn at which each member last had a collapse on the device.
-        self._served: dict[int, int] = {}
-        self._turns = itertools.count(1)
         self._opened_duties: set[Slot] = set()
         self._excluded: set[int] = set()
         self._group: Multicast | None = None
@@ -103,13 +117,13 @@ class SectionsHost(MeshHost):
         if interface := home.settings.multicast:
             group = Multicast(interface, self.directory.network_id, self.directory.me)
             self._group = stack.enter_context(contextlib.closing(group))
-        self._kernels = TrailKernels(self._run)
+        self._kernels = self._collapser.kernels
         #: The slots whose evidence waits for those kernels.
         self._delayed: set[Slot] = set()
         self.agent = self._make_agent()
         self._own_frame = OwnFrame(self.swarm, self.archive, self.agent.me)
-        services = self._run, self._send_tick, self._run_on_device, self._own_frame.check_evidence
-        self.streams = StreamHost(home, stack, self._kernels, *services)
+        services = self._run, self._send_tick, self._own_frame.check_evidence
+        self.streams = StreamHost(home, stack, self._collapser, *services)
 
     # Calls
 
@@ -140,27 +154,33 @@ class SectionsHost(MeshHost):
                 await news.get()
         if not isinstance(certificate, ValueCertificate):
             return certificate
-        is_late = evidence is not None and self._own_reports.get(slot) != report
+        is_late = evidence is not None and self._parts.get(slot, _Part()).counted != report
         warnings = certificate.warnings + find_mismatch(certificate.verdict, evidence)
         if certificate.own_value is None:  # the frames of the evidence may not be in the archive
             certificate = self._own_frame.localise(certificate, evidence)
         return dataclasses.replace(certificate, late=is_late, warnings=warnings)
 
     async def decide_next(self, resource: bytes, evidence: Evidence | None) -> Certificate:
-        report, first = self._encode_evidence(evidence), Slot(resource)
-        for number in itertools.count(self._unspent.get(first, 0)):
+        report, first, races = self._encode_evidence(evidence), Slot(resource), 0
+        number = self._unspent.get(first, 0)
+        while True:
             slot = Slot(resource, number)
+            number += 1
             if self.archive.is_final(slot) or self._membership.heritage.find_values(slot):
-                if self._unspent.get(first, 0) == number:
-                    _remember(self._unspent, first, number + 1)
+                if self._unspent.get(first, 0) == slot.number:
+                    _remember(self._unspent, first, number)
                 if number % _SKIPPED_AT_ONCE == 0:
                     await asyncio.sleep(0)
             elif self.agent.find_report(slot) in (None, report):
                 certificate = await self.decide(slot, evidence)
-                is_late = not isinstance(certificate, ValueCertificate) or certificate.late
-                if self._counted.get(slot) and not is_late:
-                    break
-        return certificate
+                part = self._parts.get(slot, _Part())
+                if part.counted == report:
+                    return certificate
+                # A member that spends numbers can stay just ahead of this search. From the third
+                # lost race on, the search therefore jumps, ever further and unpredictably.
+                if part.was_contested:
+                    races = min(races + 1, _MAX_RACES)
+                    number += random.randrange(1 << races) // 4
 
     async def find_provisional(self, slot: Slot) -> Provisional | Certificate:
         with self._news.subscribe(slot) as news:
@@ -193,9 +213,6 @@ class SectionsHost(MeshHost):
 
     def describe_agent(self) -> dict[str, Any]:
         audience = () if self._broadcaster is None else self._broadcaster.audience
-        device = self.accelerator.device
-        if device and all(self._find_obstacle(device, kind) for kind in (None, *_OWN_ARITHMETIC)):
-            device = None
         return super().describe_agent() | {
             "open": [
                 {
@@ -210,7 +227,7 @@ class SectionsHost(MeshHost):
             "excluded": sorted(self._excluded),
             "refused": self.refused + self.agent.refused + self.streams.agent.refused,
             "streams": self.streams.describe(),
-            "device": "model" if device is None else device.name,
+            "device": self._collapser.name_device(),
             "multicast": sorted(self.directory.agents[station] for station in audience),
         }
 
@@ -223,8 +240,8 @@ class SectionsHost(MeshHost):
 
     def _note_own_report(self, slot: Slot, reports: Mapping[int, bytes], counted: bool) -> None:
         if self._membership.find_inherited(slot) is None:  # no evidence changes an inherited value
-            _remember(self._own_reports, slot, reports.get(self.agent.me))
-            _remember(self._counted, slot, counted)
+            own = reports.get(self.agent.me, b"") if counted else None
+            _remember(self._parts, slot, _Part(own, bool(reports.keys() - {self.agent.me})))
 
     def _collect_labels(self, slot: Slot, reports: Mapping[int, bytes]) -> set[str]:
         """Return the labels of a slot's reports, without those that would pad its certificate."""
@@ -282,16 +299,6 @@ class SectionsHost(MeshHost):
 
     # The agent
 
-    def _find_obstacle(self, device: Device, kind: str | None) -> str | None:
-        """Say why `device` cannot fuse maps or trails, or for None the other kinds; else None."""
-        try:
-            for name in {kind} if kind else KINDS.keys() - _OWN_ARITHMETIC:
-                check_device(name, device)
-        except NotSupported:
-            return f"lacks the arithmetic of {kind}s" if kind else "lacks matrices or eigenvectors"
-        own, wanted = device.config.arithmetic, self.swarm.protocol.arithmetic
-        return None if kind or own == wanted else f"has arithmetic {own}, the genesis {wanted}"
-
     def _make_agent(self) -> SectionAgent:
         genesis, signer, kind = self.swarm.genesis, self.home.signer, self.home.settings.byzantine
         size = None if self._group is None else AGENT_FRAME_BYTES
@@ -348,6 +355,8 @@ class SectionsHost(MeshHost):
         if self._broadcaster is not None and subject == Subject.SENDER_KEY:
             self._broadcaster.accept_keys(station, body)
         else:
+            if subject == Subject.FRAME:
+                octets("frame", body, most=AGENT_FRAME_BYTES)
             self._effects.extend(self.agent.receive(body, agent))
 
     def _advance_membership(self) -> None:
@@ -370,12 +379,8 @@ class SectionsHost(MeshHost):
                 super()._carry_out(Send(_EVERYONE, frame))
             case Persist(record) if record[0] == Content.CERTIFICATE:
                 pass  # the archive takes it; after a kill, the journalled commits give it again
-            case Collapse(token, reports) if all(r[0] in LIGHT_CODES for r in reports.values()):
-                self._effects.extend(self.agent.computed(token, _fuse(effect, self._model)))
-            case Collapse(_, reports) if not self._kernels.is_ready and has_trails(reports):
-                self._kernels.call_when_ready(partial(self._queue_for_device, effect))
-            case Collapse():
-                self._queue_for_device(effect)
+            case Collapse(token):
+                self._collapser.submit(self._lane, token, effect)
             case Finalised(certificate, _, reports, counted):
                 labels = self._collect_labels(certificate.slot, reports)
                 labelled = certificate.to_labelled(self.swarm.genesis).with_labels(labels)
@@ -395,32 +400,18 @@ class SectionsHost(MeshHost):
             case _:
                 super()._carry_out(effect)
 
-    def _take_batch(self) -> list[Any]:
-        """Take one collapse: of the node's own calls, or else of the member that waited longest."""
+    def _list_payers(self, job: Collapse) -> Collection[int]:
+        """Return the members that a collapse is charged to, or none if its slot has ended."""
+        instance = self.agent.instances.get(job.token[:DIGEST_BYTES])
+        return (self.agent.list_sponsors(instance.scope.slot) or [_NOBODY]) if instance else ()
 
-        def rank(job: Collapse) -> tuple[int, int]:
-            instance = self.agent.instances.get(job.token[:DIGEST_BYTES])
-            sponsors = self.agent.list_sponsors(instance.scope.slot) if instance else ()
-            turns = ((self._served.get(member, 0), member) for member in sponsors or [_NOBODY])
-            return (-1, self.agent.me) if self.agent.me in sponsors else min(turns)
-
-        ranks = list(map(rank, self._computing))
-        place = min(range(len(ranks)), key=lambda place: ranks[place][0])
-        self._served[ranks[place][1]] = next(self._turns)
-        return [self._computing.pop(place)]
-
-    def _evaluate(self, effects: Sequence[Collapse]) -> list[Value]:
-        return [self._run_on_device(job, self._model) for job in effects]
-
-    def _run_on_device(self, job: Collapse, model: Device) -> Value:
-        kind = find_leading_kind(job.reports.values())
-        obstacle = partial(self._find_obstacle, kind=kind if kind in _OWN_ARITHMETIC else None)
-        fuse = partial(_fuse, job)
-        return self.accelerator.run(fuse, partial(fuse, model), obstacle)
+    def _take_value(self, token: bytes, value: Value) -> None:
+        self._effects.extend(self.agent.computed(token, value))
 
     def _settle(self, certificate: Certificate) -> None:
         if instance := self.agent.instances.get(certificate.slot.id):
-            counted = instance.relay.is_opening_delivered
+            verdict = certificate.verdict if isinstance(certificate, ValueCertificate) else None
+            counted = verdict is not None and instance.has_counted(verdict)
             self._note_own_report(certificate.slot, instance.section.reports, counted)
         effects = self.agent.abandon(certificate.slot)
         if isinstance(certificate, ValueCertificate):
@@ -439,10 +430,6 @@ class SectionsHost(MeshHost):
         if warnings := self._own_frame.find_renumbering(certificate):
             certificate = dataclasses.replace(certificate, warnings=certificate.warnings + warnings)
         return self._own_frame.localise(certificate)
-
-
-def _fuse(job: Collapse, device: Device) -> Value:
-    return collapse(job.reports, job.agents, job.faults, device).verdict
 
 
 def _remember(recent: dict[Slot, Any], slot: Slot, fact: object) -> None:

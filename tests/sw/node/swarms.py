@@ -24,12 +24,13 @@ class Air(GilbertElliott):
 
     name: ClassVar[str] = "air"
     links: ClassVar = None
+    delay: ClassVar[float] = 0.005
 
     def open(self, rng):
         return self
 
     def transmit(self, source, target):
-        return [0.005] if Air.links is None or Air.links(source, target) else []
+        return [Air.delay] if Air.links is None or Air.links(source, target) else []
 
 
 def split(*side):

@@ -134,6 +134,15 @@ def test_calls_that_time_out_say_why_and_leave_no_descriptors(tmp_path, run_comm
         wait_until(lambda: count_descriptors() <= before)
 
 
+def test_one_call_can_have_a_shorter_timeout_than_its_client(tmp_path):
+    with serving(make_swarm(tmp_path, 2)[:1]):
+        patient = tmesh.Client(next(tmp_path.glob("*/control.sock")).parent)
+        with pytest.raises(TimeoutError):  # the other member is missing
+            patient.decide("pad", "east", timeout=0.1)
+        with pytest.raises(InvalidInput, match="timeout"):
+            patient.decide("pad", "east", timeout=0)
+
+
 def test_a_caller_that_closes_its_sending_side_gets_the_reply(tmp_path, monkeypatch):
     folders = make_swarm(tmp_path, 2, window=60.0)
     monkeypatch.chdir(folders[0])

@@ -44,6 +44,35 @@ async def test_callers_within_the_window_count_and_later_ones_learn_it(tmp_path)
             assert not (await first).late
 
 
+@pytest.mark.parametrize(
+    ("theirs", "own"),
+    [
+        ("east", "west"),
+        ("east", "east"),
+        (tmesh.Point([1]), tmesh.Point([9])),
+        (tmesh.Direction([1, 0, 0]), tmesh.Direction([0, 1, 0])),
+        (tmesh.Sightings({"pad": [1, 0, 0]}), tmesh.Sightings({"pad": [0, 1, 0]})),
+    ],
+    ids=["choice", "equal choice", "point", "direction", "map"],
+)
+@pytest.mark.parametrize("was_cut_off", [False, True], ids=["booting", "cut off"])
+@simulated
+async def test_a_caller_that_signs_after_the_others_have_decided_is_late(
+    tmp_path, theirs, own, was_cut_off
+):
+    folders = make_swarm(tmp_path)
+    async with running(folders[1:]) as others:
+        results = await decide_all(others, "pad", theirs)
+        split(*[0] * was_cut_off)
+        async with tmesh.Node(folders[0]) as node:
+            call = asyncio.create_task(node.decide("pad", own))
+            await asyncio.sleep(3 * was_cut_off)
+            split()
+            results.append(await call)
+    assert len({result.verdict for result in results}) == 1
+    assert [result.late for result in results] == [False, False, False, True]
+
+
 @simulated
 async def test_a_caller_after_the_window_is_late_while_the_slot_is_open(tmp_path):
     async with running(make_swarm(tmp_path)) as nodes:

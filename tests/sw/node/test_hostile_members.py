@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import dataclasses
+import random
 import time
 from unittest import mock
 
@@ -11,7 +12,6 @@ import pytest
 import tmesh
 from tmesh.consensus.finality import Act, Certificate, ValueCertificate
 from tmesh.consensus.finality.slot import Slot
-from tmesh.consensus.sections import Collapse
 from tmesh.consensus.sections.items import OPENINGS, Form, Topic, sign_item
 from tmesh.consensus.sections.message import Gossip
 from tmesh.legacy.rounds.rules import RULES
@@ -23,7 +23,7 @@ from tmesh.support.errors import InvalidInput, NotSupported
 
 from .handover.test_handover import certify_offline
 from .handover.test_hostile_handover import deliver
-from .swarms import EAST, WEST, decide_all, make_swarm, now, running, simulated, split
+from .swarms import EAST, WEST, Air, decide_all, make_swarm, now, running, simulated, split
 
 
 async def ask(node, resource, number):
@@ -77,6 +77,55 @@ async def test_the_next_number_skips_a_slot_that_ended_while_the_caller_was_cut_
         split()
         result = await call
     assert (result.slot.number, result.value[0]) == (1, 5)
+
+
+@pytest.mark.parametrize("withholds", [False, True], ids=["openly", "hidden from the caller"])
+@pytest.mark.parametrize("pause", [0.05, 0.01])
+@simulated
+async def test_the_next_number_outruns_a_member_that_keeps_spending(
+    tmp_path, monkeypatch, withholds, pause
+):
+    monkeypatch.setattr("tmesh.node.sections_host.random", random.Random(1))
+    monkeypatch.setattr(Air, "delay", 0.05)
+    async with running(make_swarm(tmp_path, witnesses=2)) as (*believers, caller, liar):
+        for node in believers:
+            node.believe("pad", "free")
+        Air.links = lambda *ends: not withholds or set(ends) != {2, 3}
+        calls = []
+
+        async def spend():
+            while True:
+                calls.append(asyncio.create_task(liar.decide("pad", "free", len(calls))))
+                await asyncio.sleep(pause)
+
+        spending = asyncio.create_task(spend())
+        await asyncio.sleep(0.5)
+        result = await asyncio.wait_for(caller.decide("pad", "occupied", "next"), 3)
+        for task in (spending, *calls):
+            task.cancel()
+    assert not result.late
+
+
+@simulated
+async def test_the_next_number_leaves_no_gap_after_many_slots_that_the_caller_missed(tmp_path):
+    folders = make_swarm(tmp_path, witnesses=2)
+    async with running(folders[1:]) as others:
+        for number in range(30):
+            await decide_all(others, "pad", "free", number)
+        others[0].believe("pad", "occupied")
+        async with tmesh.Node(folders[0]) as caller:
+            assert (await caller.decide("pad", "occupied", "next")).slot.number == 30
+
+
+@simulated
+async def test_a_member_that_returns_again_and_again_keeps_nobody_from_catching_up(tmp_path):
+    async with running(make_swarm(tmp_path)) as (node, *_):
+        peers, asked = node._transport.exchange.peers, set()
+        with mock.patch.object(node._host, "_send_catch_up", lambda station, _: asked.add(station)):
+            for _ in range(40):
+                peers[1].returned = True
+                await asyncio.sleep(0.1)
+    assert asked == {1, 2, 3}
 
 
 @simulated
@@ -159,20 +208,6 @@ async def test_junk_slots_of_a_belief_are_bounded_and_delay_no_call_after_a_rest
         start = now()
         assert (await nodes[0].decide("meet", "north")).value == "north"
         assert now() - start < 0.1
-
-
-@simulated
-async def test_the_device_serves_own_calls_first_and_then_each_member_in_turn(tmp_path):
-    folders = make_swarm(tmp_path, witnesses=2)
-    async with running(folders[:1]) as (node,):
-        slots = [Slot(name, number) for name in "ab" for number in (1, 2)]
-        for slot, member in zip(slots, (1, 1, 2, 2), strict=True):
-            offer_junk(node, Home(folders[member]).signer, slot)
-        host, own = node._host, Slot("own")
-        host.act(host.agent.open(own, EAST))
-        host._computing = [Collapse(slot.id, {}, 4, 1) for slot in (*slots, own)]
-        order = [job.token for _ in range(5) for job in host._take_batch()]
-    assert order == [slot.id for slot in (own, slots[0], slots[2], slots[1], slots[3])]
 
 
 @simulated

@@ -121,7 +121,7 @@ async def test_a_board_fuses_what_its_version_can_and_the_model_the_rest(
         return collapse(reports, agents, faults, core)
 
     monkeypatch.setattr("tmesh.node.accelerator.open_device", lambda *_, timeout: device)
-    monkeypatch.setattr("tmesh.node.sections_host.collapse", note_core)
+    monkeypatch.setattr("tmesh.node.collapser.collapse", note_core)
     world, turn = World(2, ["pad", "mast", "gate"]), Rotation.from_rotvec([0.3, -0.5, 0.9])
     links = [tmesh.Frames({1: turn}), tmesh.Frames({0: turn.inv()})]
     async with running(folders) as nodes:

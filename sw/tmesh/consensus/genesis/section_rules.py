@@ -30,7 +30,7 @@ class Team(Settings):
         str, Field(min_length=1), AfterValidator(partial(unicodedata.normalize, "NFC"))
     ]
     """The team decides every resource whose name begins with this text."""
-    agents: Annotated[tuple[Member, ...], Field(min_length=1, strict=False)]
+    agents: Annotated[tuple[Member, ...], Field(min_length=1, strict=False, fail_fast=True)]
     """Numbers of the team's agents. The mesh must connect them without the other agents."""
     faults: Annotated[int | None, Field(ge=0)] = None
     """Number of Byzantine agents that the team tolerates; by default the largest number below a
@@ -65,7 +65,7 @@ class SectionRules(Settings):
     beat: Duration = 0.05
     """Seconds between an agent's checks for lost messages. In a scenario, the default is four mean
     delays of the channel."""
-    teams: Annotated[tuple[Team, ...], Field(strict=False)] = ()
+    teams: Annotated[tuple[Team, ...], Field(strict=False, fail_fast=True)] = ()
     """Groups of agents that decide some resources alone. A team decides every resource whose name
     begins with its `prefix`."""
     aggregate: bool = False

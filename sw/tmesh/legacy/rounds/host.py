@@ -1,11 +1,13 @@
 """Running an agent of the protocol *rounds* on a real node."""
 
+import asyncio
 import contextlib
 import logging
 import random
 import unicodedata
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from typing import Any, NoReturn
 
@@ -49,6 +51,9 @@ class RoundsHost(Host):
         super().__init__(home, stack)
         self._proposal, self._statements = home.proposal, 0
         self._archived: list[bytes] = []
+        self._computing: list[Compute] = []
+        self._device_task: asyncio.Task[None] | None = None
+        stack.push_async_callback(self._close)
         self.agent = self._make_agent()
 
     def believe(self, resource: str, evidence: Evidence | None, limits: Mapping[str, Any]) -> None:
@@ -146,7 +151,7 @@ class RoundsHost(Host):
         elif envelope.subject:  # the sender has moved to *sections*, and answers with its file
             self._send_catch_up(station, self._catch_up.open())
         elif concerns(message):
-            self._answer_catch_up(station, message)
+            self._work_off(station, self._answer_catch_up(station, message))
         else:
             self.act(self.agent.receive(message, station))
 
@@ -174,6 +179,29 @@ class RoundsHost(Host):
                 log.warning("agent %d is excluded: %s", proof.author, proof.kind.name.lower())
             case Failed(reason):
                 log.error("the device is broken, and the agent only listens: %s", reason)
+
+    def _queue_for_device(self, effect: Compute) -> None:
+        self._computing.append(effect)
+        if self._device_task is None or self._device_task.done():
+            self._device_task = self._loop.create_task(self._use_device())
+
+    async def _use_device(self) -> None:
+        """Run the queued computations in batches in a thread, and hand the agent the results."""
+        with ThreadPoolExecutor(1, "device") as thread:
+            while self._computing and not self.stopped.done():
+                batch, self._computing = self._computing, []
+                try:
+                    results = await self._loop.run_in_executor(thread, self._evaluate, batch)
+                except Exception as error:
+                    self.stop(error)
+                    return
+                for effect, result in zip(batch, results, strict=True):
+                    self._run(partial(self.agent.computed, effect.token, result))
+
+    async def _close(self) -> None:
+        self.stop(None)
+        if self._device_task is not None:
+            await self._device_task
 
     def _evaluate(self, effects: Sequence[Compute]) -> list[list[int]]:
         return self.accelerator.run(

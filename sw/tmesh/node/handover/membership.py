@@ -13,7 +13,7 @@ import cbor2
 
 from tmesh.consensus.finality.slot import Slot
 from tmesh.consensus.sections.mandate import Mandate
-from tmesh.consensus.wire.encoding import array, loaded
+from tmesh.consensus.wire.encoding import array, loaded, octets
 from tmesh.fusion import Evidence, Value, encode_evidence
 from tmesh.node.handover.heritage import Heritage
 from tmesh.node.handover.seal import read_lock
@@ -28,6 +28,9 @@ from tmesh.node.storage.archive import Archive
 
 #: The bytes of locks, and of candidates, in the answer to one pulse. A longer one travels alone.
 SAMPLE_BYTES = 1 << 15
+
+#: The most locks of a message. Each has a signature of 64 bytes or more.
+_MAX_LOCKS = SAMPLE_BYTES // 64
 
 Letter = tuple[Subject, bytes]
 
@@ -180,8 +183,16 @@ class Membership(Mandate):
         if locks_differ and (locks := [lock.encoded for _, lock in self.heritage.list_locks()]):
             yield Subject.LOCKS, cbor2.dumps(_draw_sample(locks))
 
+    def take_locks(self, body: bytes) -> Iterator[None]:
+        """Verify and store a neighbour's locks, and yield after each. Raises `InvalidInput`."""
+        known = {lock.encoded for _, lock in self.heritage.list_locks()}
+        for lock in array("locks", loaded(body, LARGEST, _MAX_LOCKS + 1)):
+            if octets("lock", lock) not in known:
+                self.heritage.add_lock(read_lock(lock, self._swarm))
+                yield
+
     def receive(self, station: int, subject: int, body: bytes) -> list[Letter]:
-        """Handle a neighbour's message about a change of members, and return the replies.
+        """Handle any other message about a change of members, and return the replies.
 
         Each reply is (subject, body). Raises `InvalidInput` for an invalid message.
         """
@@ -190,9 +201,6 @@ class Membership(Mandate):
                 self.successors.endorsements.merge(body)
             case Subject.CANDIDATE if body not in self.successors.proofs.values():
                 self.successors.add_candidate(body)
-            case Subject.LOCKS:
-                for lock in array("locks", loaded(body, LARGEST)):
-                    self.heritage.add_lock(read_lock(lock, self._swarm))
             case Subject.SEAL_WANTED:
                 return [(Subject.SEAL_PART, part) for part in self.transfer.serve_request(body)]
             case Subject.SEAL_PART:

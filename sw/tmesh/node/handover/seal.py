@@ -64,7 +64,8 @@ class Seal:
         signer was a member of the seal's team in one of those geneses.
         """
         signature, body = data[:SIGNATURE_BYTES], data[SIGNATURE_BYTES:]
-        check_version(fields := loaded(body, MAX_SEAL_BYTES), DOMAIN)
+        # Beyond its head, each field of a seal has 32 bytes or more.
+        check_version(fields := loaded(body, MAX_SEAL_BYTES, 16 + len(body) // 32), DOMAIN)
         domain, generation, prefix, author, keys, locks = array("seal", fields, 6)
         estate = read_estate(generation, prefix, swarm)
         genesis = swarm.geneses[generation]
@@ -94,7 +95,7 @@ def read_lock(data: object, swarm: Swarm) -> Certificate:
     Raises `InvalidInput` if `data` is malformed, or if the lock is not valid in an earlier genesis
     of `swarm` that has seals.
     """
-    lock = Certificate.decode(octets("lock", data))
+    lock = Certificate.decode(octets("lock", data), swarm.find_generation)
     if not swarm.root_generation <= swarm.find_generation(lock) < swarm.generation:
         raise InvalidInput("lock: it is of no sealed generation")
     return lock

@@ -72,7 +72,7 @@ class SealTransfer:
 
         Raises `InvalidInput` for a malformed request.
         """
-        generation, prefix, authors, offset = array("request", loaded(request, PART_BYTES), 4)
+        generation, prefix, authors, offset = array("request", loaded(request, PART_BYTES, 5), 4)
         estate = read_estate(generation, prefix, self._swarm)
         if held := list(bits(unpacked("authors", authors) & self._heritage.authors[estate])):
             author = random.choice(held)  # so that several neighbours send different seals
@@ -88,7 +88,7 @@ class SealTransfer:
         Returns a list with the next request to send, if any. Raises `InvalidInput` for a malformed
         chunk or an invalid seal.
         """
-        generation, prefix, author, offset, data = array("part", loaded(part, 2 * PART_BYTES), 5)
+        generation, prefix, author, offset, data = array("part", loaded(part, 2 * PART_BYTES, 6), 5)
         estate = read_estate(generation, prefix, self._swarm)
         number("author", author, below=len(self._swarm.geneses[generation].keys))
         number("offset", offset, below=MAX_SEAL_BYTES)

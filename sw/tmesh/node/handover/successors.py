@@ -12,7 +12,7 @@ from tmesh.consensus.wire.bitmasks import bitmap
 from tmesh.consensus.wire.encoding import array, loaded, number, octets
 from tmesh.core.config import ARITHMETICS
 from tmesh.node.home import SUCCESSORS, Home, write_nested
-from tmesh.node.members import Swarm
+from tmesh.node.members import Swarm, check_sendable
 from tmesh.node.network.parts import LARGEST
 from tmesh.support.errors import InvalidInput, NotSupported
 from tmesh.support.files import read_at_most
@@ -41,7 +41,8 @@ def check_runnable(proposal: Swarm) -> None:
         return
     if proposal.sections.arithmetic not in ARITHMETICS:
         raise NotSupported(f"swarm: this release lacks arithmetic {proposal.sections.arithmetic}")
-    size, signers = len(proposal.model_dump_json().encode()), len(proposal.earlier[-1].keys)
+    check_sendable(text := proposal.model_dump_json().encode())
+    size, signers = len(text), len(proposal.earlier[-1].keys)
     if size + _CERTIFICATE_BYTES + signers * _SIGNER_BYTES > LARGEST:
         raise InvalidInput(f"swarm: with {size} bytes, it is too long for a message between nodes")
 
@@ -85,9 +86,9 @@ class Endorsements:
 
         `message` comes from `encode`. Raises `InvalidInput` if it is malformed or forged.
         """
-        entries = array("endorsements", loaded(message, LARGEST))
-        number("subjects", len(entries), below=(MAX_APPROVALS + 1) * len(self._genesis.keys) + 1)
-        for entry in entries:
+        # A signature takes three fields, and three more if it is alone with its subject.
+        signatures = (MAX_APPROVALS + 1) * len(self._genesis.keys)
+        for entry in array("endorsements", loaded(message, LARGEST, 1 + 6 * signatures)):
             subject, pairs = array("endorsement", entry, 2)
             for author, signature in self.verify(octets("subject", subject, 32), pairs).items():
                 self._add(subject, author, signature)
@@ -101,7 +102,9 @@ class Endorsements:
         for pair in array("signatures", pairs):
             author, signature = array("signature", pair, 2)
             signed[number("author", author)] = octets("signature", signature)
-        if self._genesis.keys.holding(_DOMAIN + subject, signed) != signed:
+        known = self.signatures.get(subject, {})
+        new = {author: each for author, each in signed.items() if known.get(author) != each}
+        if self._genesis.keys.holding(_DOMAIN + subject, new) != new:
             raise InvalidInput("endorsement: a member did not sign it")
         return signed
 
@@ -167,7 +170,7 @@ class Successors:
         if `proof` is malformed, or its signatures are forged or too few. A proposed swarm that is
         not a valid, direct successor of the present one raises the same error.
         """
-        text, pairs = array("candidate", loaded(proof, LARGEST), 2)
+        text, pairs = array("candidate", loaded(proof, LARGEST, 3 + 3 * len(self._genesis.keys)), 2)
         proposal = self._swarm.parse_later(
             octets("swarm", text),
             lambda successor_id: self._is_quorum(self.endorsements.verify(successor_id, pairs)),

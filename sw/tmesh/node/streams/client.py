@@ -5,6 +5,7 @@ import json
 import socket
 import threading
 import time as clock
+import weakref
 from collections.abc import Callable, Generator
 from typing import Any, Self
 
@@ -36,23 +37,17 @@ class ClientTick(BaseTick[threading.Event]):
 class ClientStream:
     """A running stream of a `tmesh.Client`: `update` feeds it, and ``for`` yields its ticks.
 
-    It mirrors `tmesh.node.streams.stream.Stream`, and any thread may call it. Two background
-    threads serve its connection.
+    It mirrors `tmesh.node.streams.stream.Stream`, and any thread may call it.
     """
 
     def __init__(self, name: StreamName, replies: Replies, recorder: Recorder | None) -> None:
-        self.name, self.is_closed, self._unsettled = name, False, Unsettled(recorder)
-        self._lock = threading.Lock()
-        self._has_tick, self._has_line = (threading.Condition(self._lock) for _ in range(2))
-        self._newest: ClientTick | None = None
-        self._line = b""
-        self._error: Exception | None = None
-        self._connection: socket.socket | None = None
-        lines = replies(self._use_connection)
-        next(lines)
-        self._note_acceptance()
-        threading.Thread(target=self._read, args=(lines,), name="ticks", daemon=True).start()
-        threading.Thread(target=self._write, name="evidence", daemon=True).start()
+        self.name, self._channel = name, _Channel(name, replies, recorder)
+        weakref.finalize(self, self._channel.close)
+
+    @property
+    def is_closed(self) -> bool:
+        """Whether the stream has ended."""
+        return self._channel.is_closed
 
     def update(self, evidence: Evidence | None, time: float | None = None) -> None:
         """Replace this robot's evidence for the next ticks, without blocking. None abstains.
@@ -61,16 +56,16 @@ class ClientStream:
         that only the node finds bad ends the stream, whose next call raises `InvalidInput`.
         """
         measured = clock.time() if time is None else encode_time(time) / 1e6
-        line = json.dumps({"time": measured, **describe_evidence(evidence)}).encode() + b"\n"
-        with self._lock:
-            if self.is_closed:
-                raise self._error or InvalidInput("stream: it is closed")
-            self._line = line
-            self._has_line.notify()
+        fields = {"time": measured, **describe_evidence(evidence)}
+        self._channel.put_line(json.dumps(fields).encode() + b"\n")
 
     def close(self) -> None:
         """End this handle. Without another one, the node then only relays the stream."""
-        self.fail(None)
+        self._channel.close()
+
+    def fail(self, error: Exception | None) -> None:
+        """Close the stream, so that its calls raise `error`, unless that is None."""
+        self._channel.close(error)
 
     def __enter__(self) -> Self:
         return self
@@ -82,6 +77,36 @@ class ClientStream:
         return self
 
     def __next__(self) -> ClientTick:
+        tick = self._channel.take_tick()
+        tick.keep_alive(self)
+        return tick
+
+
+class _Channel:
+    """A stream's connection and its two threads, which must not keep the handle alive."""
+
+    def __init__(self, name: StreamName, replies: Replies, recorder: Recorder | None) -> None:
+        self._name, self.is_closed, self._unsettled = name, False, Unsettled(recorder)
+        self._lock = threading.RLock()  # the garbage collector may call `close` at any point
+        self._has_tick, self._has_line = (threading.Condition(self._lock) for _ in range(2))
+        self._newest: ClientTick | None = None
+        self._line = b""
+        self._error: Exception | None = None
+        self._connection: socket.socket | None = None
+        lines = replies(self._use_connection)
+        next(lines)
+        self._note_acceptance()
+        threading.Thread(target=self._read, args=(lines,), name="ticks", daemon=True).start()
+        threading.Thread(target=self._write, name="evidence", daemon=True).start()
+
+    def put_line(self, line: bytes) -> None:
+        with self._lock:
+            if self.is_closed:
+                raise self._error or InvalidInput("stream: it is closed")
+            self._line = line
+            self._has_line.notify()
+
+    def take_tick(self) -> ClientTick:
         with self._lock:
             self._has_tick.wait_for(lambda: self._newest or self.is_closed)
             tick, self._newest = self._newest, None
@@ -89,8 +114,7 @@ class ClientStream:
             raise self._error or StopIteration
         return tick
 
-    def fail(self, error: Exception | None) -> None:
-        """Close the stream, so that its calls raise `error`, unless that is None."""
+    def close(self, error: Exception | None = None) -> None:
         with self._lock:
             if not self.is_closed:
                 self.is_closed, self._error, self._newest = True, error, None
@@ -111,7 +135,7 @@ class ClientStream:
     def _note_acceptance(self) -> None:
         """Let the client's timeout count from when a tick is due, which takes up to two periods."""
         if self._connection is not None and (timeout := self._connection.gettimeout()):
-            self._connection.settimeout(timeout + 2 * self.name.period)
+            self._connection.settimeout(timeout + 2 * self._name.period)
 
     def _read(self, lines: _Lines) -> None:
         try:
@@ -124,7 +148,7 @@ class ClientStream:
                     certificate = TickCertificate.decode(bytes.fromhex(digits)) if digits else None
                     self._unsettled.settle(fields["number"], fields["count"], certificate)
                     continue
-                estimate = parse_estimate(self.name, fields)
+                estimate = parse_estimate(self._name, fields)
                 self._unsettled.add(
                     tick := ClientTick(fields["generation"], estimate, threading.Event())
                 )
@@ -132,7 +156,7 @@ class ClientStream:
                     self._newest = None if self.is_closed else tick
                     self._has_tick.notify()
         except (TMeshError, OSError) as error:
-            self.fail(error)
+            self.close(error)
         finally:
             self.close()
             self._unsettled.drop_all()

@@ -12,7 +12,7 @@ from tmesh.fusion.plain import describe_value
 def describe_estimate(generation: int, estimate: Estimate) -> dict[str, Any]:
     """Return a tick's estimate as a JSON object."""
     fields = _name_tick(estimate.stream, generation, estimate.number, estimate.count, False)
-    fields |= {"opened": estimate.opened, "witnesses": estimate.witnesses}
+    fields |= {"opened": estimate.opened, "witnesses": estimate.witnesses, "fresh": estimate.fresh}
     return fields | _describe_verdict(estimate.verdict, estimate.time)
 
 
@@ -34,7 +34,7 @@ def parse_estimate(stream: StreamName, fields: Mapping[str, Any]) -> Estimate:
     """Rebuild an estimate from its JSON object."""
     tick = stream, fields["number"], fields["count"], fields["opened"]
     verdict = Value.decode(bytes.fromhex(fields["verdict"]))
-    return Estimate(*tick, verdict, fields["witnesses"], fields["time"])
+    return Estimate(*tick, verdict, fields["witnesses"], fields["time"], fields.get("fresh", False))
 
 
 def _name_tick(

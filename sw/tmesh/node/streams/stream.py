@@ -43,7 +43,8 @@ class Stream:
     """A running stream of a `tmesh.Node`: `update` feeds it, and ``async for`` yields its ticks.
 
     A slow reader skips to the newest tick. `close`, or the end of a ``with`` block, ends the
-    iteration. Once the node has stopped for good, `update` and the iteration raise `LinkError`.
+    iteration. The stream also ends when nothing refers to this handle any more. Once the node has
+    stopped for good, `update` and the iteration raise `LinkError`.
     """
 
     def __init__(self, name: StreamName, max_age: float, recorder: Recorder | None) -> None:
@@ -88,6 +89,7 @@ class Stream:
         while not self.is_closed:
             if self._newest is not None:
                 tick, self._newest = self._newest, None
+                tick.keep_alive(self)
                 return tick
             self._news.clear()
             await self._news.wait()
@@ -98,7 +100,7 @@ class Stream:
     def attach(self, host: StreamHost) -> None:
         """Run the stream on a node that has started."""
         self._detach()
-        host.subscribe(self.name, self._hear)
+        host.subscribe(self.name, self._hear, waiters=(self._news, self._unsettled))
         self._host = host
 
     def suspend(self, *, may_restart: bool) -> None:

@@ -34,6 +34,7 @@ class BaseTick(Generic[FlagT]):
     estimate: Estimate
     _ended: FlagT = dataclasses.field(repr=False)
     _certificate: TickCertificate | None = dataclasses.field(default=None, repr=False)
+    _handle: object = dataclasses.field(default=None, repr=False)
 
     @property
     def number(self) -> int:
@@ -49,6 +50,13 @@ class BaseTick(Generic[FlagT]):
         """End the tick, and wake the callers that wait for its certificate."""
         self._certificate = certificate
         self._ended.set()
+        self._handle = None
+
+    def keep_alive(self, handle: object) -> None:
+        """Keep the stream's handle until this tick ends, so that its certificate can still come."""
+        self._handle = handle
+        if self._ended.is_set():
+            self._handle = None
 
 
 class Unsettled:

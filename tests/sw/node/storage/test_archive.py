@@ -63,7 +63,7 @@ def test_a_node_gets_all_that_it_lacks(tmp_path: Path, missing: int) -> None:
             to, message = mail.pop(0)
             assert concerns(message)
             sent += 1
-            mail += [(1 - to, answer) for answer in sides[to][1].receive(message)]
+            mail += [(1 - to, answer) for answer in sides[to][1].receive(message) if answer]
         assert set(sides[1][0]) == set(sides[0][0])
         assert sent < 12 + missing / 20
 

@@ -1,0 +1,164 @@
+"""The one place that chooses where and when a node computes a collapse, for slots and streams."""
+
+import asyncio
+import contextlib
+from collections.abc import Callable, Collection, Hashable, Mapping
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+
+from tmesh.consensus.genesis import SectionRules
+from tmesh.consensus.sections import Collapse
+from tmesh.consensus.shares import Turns
+from tmesh.core.devices import Device
+from tmesh.fusion import KINDS, Value, check_device, collapse
+from tmesh.fusion.reports import find_leading_kind
+from tmesh.node.accelerator import Accelerator
+from tmesh.node.warm_up import TrailKernels, open_model
+from tmesh.support.errors import NotSupported
+
+#: The first bytes of reports whose collapse takes less time than a switch of threads.
+_LIGHT_CODES = frozenset(kind.code for kind in KINDS.values() if not kind.opcodes)
+
+#: The kinds that bring their own arithmetic, whatever the genesis says.
+_OWN_ARITHMETIC = ("map", "trail")
+
+#: The seconds that a payer is charged before its job starts. The job's duration follows.
+_LEAST_COST = 0.001
+
+
+class Lane:
+    """A queue of collapses that run one at a time, in a thread of the `Collapser`.
+
+    Parameters
+    ----------
+    deliver
+        Takes a job's token and its value.
+    list_payers
+        Returns the accounts that can pay for a job. They get equal time, and a job without any is
+        dropped.
+    patience
+        The seconds that a job waits for the device. The model then computes the same bits.
+    """
+
+    def __init__(
+        self,
+        deliver: Callable[[bytes, Value], None],
+        list_payers: Callable[[Collapse], Collection[Hashable]],
+        patience: float,
+    ) -> None:
+        self.deliver, self.list_payers, self.patience = deliver, list_payers, patience
+        self.jobs: dict[bytes, Collapse] = {}
+        self.turns = Turns()
+        self.worker: asyncio.Task[None] | None = None
+
+
+class Collapser:
+    """Computes a node's collapses: at once if they are light, and else in their lane's turn.
+
+    Slots and streams each have a lane, so that no queue of slots delays a tick. `run` calls a
+    function unless the node has stopped, and stops the node if the function raises.
+    """
+
+    def __init__(
+        self,
+        rules: SectionRules,
+        accelerator: Accelerator,
+        run: Callable[[Callable[[], None]], None],
+        stack: contextlib.AsyncExitStack,
+    ) -> None:
+        self._rules, self._accelerator, self._run = rules, accelerator, run
+        self.kernels = TrailKernels(run)
+        self._model, self._loop = open_model(rules), asyncio.get_running_loop()
+        # Each lane runs one job, and may have left another one behind on a hung device.
+        self._threads = ThreadPoolExecutor(4, "collapse")
+        self._lanes = set[Lane]()
+        self._overdue = set[asyncio.Future[Value]]()
+        stack.push_async_callback(self._close)
+
+    def submit(self, lane: Lane, key: bytes, job: Collapse) -> None:
+        """Compute a job, which replaces any waiting one with the same `key`."""
+        if all(report[0] in _LIGHT_CODES for report in job.reports.values()):
+            lane.deliver(job.token, _fuse(job, self._model))
+        elif self.awaits_kernels(job.reports):
+            self.kernels.call_when_ready(partial(self.submit, lane, key, job))
+        else:
+            lane.jobs[key] = job
+            self._lanes.add(lane)
+            if lane.worker is None or lane.worker.done():
+                lane.worker = self._loop.create_task(self._work(lane))
+
+    def awaits_kernels(self, reports: Mapping[int, bytes]) -> bool:
+        """Tell whether the collapse of `reports` must wait until the node can fuse trails."""
+        return not self.kernels.is_ready and find_leading_kind(reports.values()) == "trail"
+
+    def name_device(self) -> str:
+        """Name the node's device if it works and can fuse any kind, and else the model."""
+        device, kinds = self._accelerator.device, (None, *_OWN_ARITHMETIC)
+        if device is None or all(self._find_obstacle(device, kind) for kind in kinds):
+            return "model"
+        return device.name
+
+    async def _work(self, lane: Lane) -> None:
+        while True:
+            first_jobs = dict[Hashable, bytes]()
+            for key, job in list(lane.jobs.items()):
+                if not (payers := lane.list_payers(job)):
+                    del lane.jobs[key]
+                for payer in payers:
+                    first_jobs.setdefault(payer, key)
+            if not first_jobs:
+                return
+            payer, started = lane.turns.choose(first_jobs), self._loop.time()
+            lane.turns.charge(payer, _LEAST_COST)
+            job = lane.jobs.pop(first_jobs[payer])
+            outcome = await self._compute(job, lane.patience)
+            lane.turns.charge(payer, self._loop.time() - started)
+            self._run(partial(_deliver, lane, job, outcome))
+
+    async def _compute(self, job: Collapse, patience: float) -> asyncio.Future[Value]:
+        """Return the finished future of a job. While the device hangs, the model computes it."""
+        start = partial(self._loop.run_in_executor, self._threads)
+        on_model = partial(_fuse, job, open_model(self._rules))
+        if self._accelerator.is_wanted:
+            if not self._overdue:
+                outcome = start(self._fuse_on_device, job)
+                await asyncio.wait([outcome], timeout=patience)
+                if outcome.done():
+                    return outcome
+                self._overdue.add(outcome)
+                outcome.add_done_callback(self._overdue.remove)
+            self._accelerator.count_fallback("outage", "is late with a job")
+        outcome = start(on_model)
+        await asyncio.wait([outcome])
+        return outcome
+
+    def _fuse_on_device(self, job: Collapse) -> Value:
+        kind = find_leading_kind(job.reports.values())
+        obstacle = partial(self._find_obstacle, kind=kind if kind in _OWN_ARITHMETIC else None)
+        on_model = partial(_fuse, job, open_model(self._rules))
+        return self._accelerator.run(partial(_fuse, job), on_model, obstacle)
+
+    def _find_obstacle(self, device: Device, kind: str | None) -> str | None:
+        """Say why `device` cannot fuse maps or trails, or for None the other kinds; else None."""
+        try:
+            for name in {kind} if kind else KINDS.keys() - _OWN_ARITHMETIC:
+                check_device(name, device)
+        except NotSupported:
+            return f"lacks the arithmetic of {kind}s" if kind else "lacks matrices or eigenvectors"
+        own, wanted = device.config.arithmetic, self._rules.arithmetic
+        return None if kind or own == wanted else f"has arithmetic {own}, the genesis {wanted}"
+
+    async def _close(self) -> None:
+        """Drop the waiting jobs, and wait for the running ones, since the device closes next."""
+        for lane in self._lanes:
+            lane.jobs.clear()
+        await asyncio.gather(*(lane.worker for lane in self._lanes if lane.worker))
+        self._threads.shutdown(wait=False)
+
+
+def _deliver(lane: Lane, job: Collapse, outcome: asyncio.Future[Value]) -> None:
+    lane.deliver(job.token, outcome.result())
+
+
+def _fuse(job: Collapse, device: Device) -> Value:
+    return collapse(job.reports, job.agents, job.faults, device).verdict
