@@ -1,0 +1,39 @@
+"""The lines of the control socket's command `track`, against docs/control.md."""
+
+import dataclasses
+import json
+
+from tmesh.node.streams.lines import (
+    describe_certificate,
+    describe_drop,
+    describe_estimate,
+    parse_estimate,
+)
+
+from .examples import EAST, PAD, make_certificate, make_estimate
+
+TICK = {"resource": "pad", "hertz": 4, "generation": 2, "number": 17}
+VALUE = {"time": 12.25, "kind": "choice", "value": "east", "verdict": EAST.encoded.hex()}
+
+
+def test_an_estimate_s_line_has_its_keys_and_gives_the_estimate_back():
+    estimate = make_estimate(count=5)
+    line = json.loads(json.dumps(describe_estimate(2, estimate)))
+    own = {"count": 5, "opened": 100.5, "witnesses": 3, "fresh": True}
+    assert line.items() >= (TICK | VALUE | own).items()
+    assert line["final"] is False
+    assert parse_estimate(PAD, line) == estimate
+
+
+def test_an_estimate_of_an_earlier_release_is_not_fresh():
+    line = describe_estimate(2, make_estimate())
+    del line["fresh"]
+    assert parse_estimate(PAD, line) == dataclasses.replace(make_estimate(), fresh=False)
+
+
+def test_a_final_line_has_the_certificate_or_none():
+    certificate = make_certificate()
+    own = {"count": 0, "final": True, "signers": 3, "certificate": certificate.encoded.hex()}
+    assert describe_certificate(certificate).items() >= (TICK | VALUE | own).items()
+    dropped = describe_drop(2, make_estimate(count=5))
+    assert dropped == TICK | {"count": 5, "final": True, "certificate": None}
