@@ -196,7 +196,7 @@ class ValueCertificate(Certificate):
 
     # The node that returns the certificate adds these, which are neither signed nor encoded.
 
-    #: Whether the caller's evidence came too late to be signed.
+    #: Whether the node saw no sign that the caller's evidence counted, so the value may be old.
     late: bool = dataclasses.field(default=False, compare=False)
     #: Whether the node's last provisional result was the final one; None without any.
     stood: bool | None = dataclasses.field(default=None, compare=False)
