@@ -82,7 +82,7 @@ class Swarm(StreamSimulation):
         self.notices = []
         #: A list, if a test wants (source, target, decoded message) of each delivery.
         self.tape = None
-        self._sensing, self._frozen_until = set(), defaultdict(float)
+        self._sensing, self._frozen_until, self._wakes = set(), defaultdict(float), (None, 0)
 
     @staticmethod
     def make_signer(genesis, agent):
@@ -132,6 +132,8 @@ class Swarm(StreamSimulation):
         self._call_awake(target, super().deliver, source, target, message)
 
     def _wake(self, computer, deadline):
+        self._wakes = (deadline, self._wakes[1] + 1 if deadline == self._wakes[0] else 0)
+        assert self._wakes[1] < 1000, "an agent's deadline does not advance"
         self._call_awake(computer.signer.author, super()._wake, computer, deadline)
 
     def _finish_collapse(self, computer, agent, job):

@@ -9,7 +9,7 @@ from tmesh.consensus.streams import StreamName
 from tmesh.consensus.streams.claims import Claims
 from tmesh.consensus.streams.items import REPORT_BYTES, TickItem
 from tmesh.consensus.streams.message import TickMessage, find_max_bytes
-from tmesh.fusion import Sightings, encode_evidence
+from tmesh.fusion import encode_evidence
 from tmesh.simulation.adversaries.stream_liars import StreamLiar
 
 from .harness import WHERE, CheapKeys, Swarm
@@ -116,14 +116,14 @@ def test_a_member_that_invents_streams_gets_eight_a_second_and_holds_sixteen():
 
 
 @pytest.mark.parametrize(
-    ("is_started", "landmarks", "is_capped"),
+    ("is_started", "labels", "is_capped"),
     [(True, 60, False), (False, 1, False), (False, 60, True)],
 )
 def test_a_member_that_hurries_gets_two_checks_a_period_or_30_kb_a_second(
-    is_started, landmarks, is_capped
+    is_started, labels, is_capped
 ):
-    seen = Sightings({f"{place:30}": [place, 0, 0] for place in range(landmarks)})
-    swarm, report = boot_relay(), encode_evidence(seen, 3)
+    odds = {f"option {number:023}": 1 / labels for number in range(labels)}
+    swarm, report = boot_relay(), encode_evidence(odds, 3)
     per_second = 30_000 / (500 + 16 + len(report)) if is_capped else 20
     if is_started:
         swarm.start(1, WHERE)
