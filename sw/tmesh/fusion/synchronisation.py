@@ -16,9 +16,11 @@ from tmesh.fusion.averaging import Trace, average_rotations, measure_entropies
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.kind import Diagnostics, Link, Testimony
 from tmesh.fusion.sheaf import motions
-from tmesh.fusion.sheaf.attempts import search_poses
+from tmesh.fusion.sheaf.attempts import search_poses, share_trust
 from tmesh.fusion.sheaf.doubt import weigh_doubt
-from tmesh.fusion.sheaf.links import LINK_LIMIT, Links, Poses
+from tmesh.fusion.sheaf.holonomy import count_cycles
+from tmesh.fusion.sheaf.links import Links, Poses
+from tmesh.fusion.sheaf.recipe import RECIPE
 
 
 def synchronise_frames(
@@ -38,7 +40,9 @@ def synchronise_frames(
     links = stated.select(matched & stated.mark_largest_part(matched)[stated.ends[0]])
 
     blame = functools.partial(_blame_ends, links)
-    finding = search_poses(links, [np.ones(len(links))], blame, core.compose)
+    closed, total = count_cycles(links, core.compose)
+    trust = share_trust(links, np.ones(len(links))) * (closed + 0.25) / (total + 0.5)
+    finding = search_poses(links, [trust], blame)
 
     rotations, kept, trace = finding.poses.rotations, finding.kept, Trace()
     for _ in range(MAX_PASSES):
@@ -104,6 +108,6 @@ def _match_ends(
         motions.normalise(first + np.where(motions.overlap(first, last) < 0, -1, 1) * last)
     )
     count = len(starts)
-    variances = np.full(count, chord / LINK_LIMIT), np.ones(count)
+    variances = np.full(count, chord / RECIPE.link_limit), np.ones(count)
     ends = ends.take(order[starts], axis=1)
     return agents, Links(len(agents), ends, means, np.zeros((2, 3, count)), *variances), matched

@@ -125,10 +125,10 @@ def look(truth, marks=None, keys=None):
     return views
 
 
-def make_survey(views):
+def make_survey(views, faults=0):
     """Tabulate a list of `Sightings`. A plain dict gets the sensor `ROUND`."""
     stated = [view if isinstance(view, Sightings) else Sightings(view, ROUND) for view in views]
-    return Survey.from_views(dict(enumerate(map(round_sightings, stated))))
+    return Survey.from_views(dict(enumerate(map(round_sightings, stated))), faults)
 
 
 def make_layout(views, poses, unplaced=()):

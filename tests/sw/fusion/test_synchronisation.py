@@ -106,9 +106,9 @@ def test_gossip_survives_axes_that_overflow():
 def test_an_attempt_blames_both_ends_of_a_false_link_and_twice_the_end_with_more(monkeypatch):
     blames = []
 
-    def search(links, priors, blame, compose):
+    def search(links, trusts, blame):
         blames.extend(blame(to_poses(stand_at(*[(0, 0, 0)] * 8))).tolist())
-        return search_poses(links, priors, blame, compose)
+        return search_poses(links, trusts, blame)
 
     monkeypatch.setattr(synchronisation, "search_poses", search)
     false = [(0, 2), (1, 2), (2, 3), (4, 5)]

@@ -5,23 +5,11 @@ import numpy as np
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.maps.gluing import Layout
-from tmesh.fusion.maps.registration import (
-    MAX_TURN_VARIANCE,
-    Matches,
-    mark_rigid,
-    register_sets,
-    to_poses,
-)
-from tmesh.fusion.maps.survey import SIGHTING_LIMIT
+from tmesh.fusion.maps.registration import Matches, mark_rigid, register_sets, to_poses
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.links import Poses
 from tmesh.fusion.sheaf.motions import dot, sum_all
-
-#: At most this many positions enter a fit, and this many define the lines that are tried.
-_MAX_FITTED, _MAX_LINE_POINTS = 1024, 23
-
-#: The fits of the best half of the positions, and then those of all that the motion explains.
-_TRIMMED_FITS, _FULL_FITS = 2, 2
+from tmesh.fusion.sheaf.recipe import RECIPE
 
 
 def fit_positions(
@@ -38,21 +26,20 @@ def fit_positions(
     if len(authors) < needed:
         return None
     # The map errs by about as much as one sighting, which can be more than the receiver does.
-    means = np.sort(survey.means[layout.kept])
-    variances = np.square(survey.position_noise[authors]) + (
-        means[len(means) // 2] if len(means) else 0
-    )
+    typical = survey.compute_median(survey.means, layout.kept)
+    variances = np.square(survey.position_noise[authors]) + typical
     stated, mapped = survey.positions[:, authors], layout.poses.positions[:, authors]
     everyone = np.zeros_like(authors)
     matches = Matches(everyone, np.array([stated, mapped]), variances, variances)
-    fitting = _thin(np.arange(len(authors)), _MAX_FITTED)
+    fitting = _thin(np.arange(len(authors)), RECIPE.max_positions)
     fitting = fitting[mark_rigid(matches.select(fitting), 1)]
-    for fit in range(1 + _TRIMMED_FITS + _FULL_FITS):
-        points = matches.select(_thin(fitting, _MAX_FITTED))
+    for fit in range(1 + 2 * RECIPE.position_fits):
+        points = matches.select(_thin(fitting, RECIPE.max_positions))
         motion = _fit_level(points, vertical) if vertical.any() else _fit_freely(points, core)
         gaps = stated - motion.to_common(everyone, mapped)
         misfits = dot(gaps, gaps) / variances
-        limit = np.sort(misfits)[needed - 1] if fit < _TRIMMED_FITS else SIGHTING_LIMIT
+        is_trimmed = fit < RECIPE.position_fits
+        limit = np.sort(misfits)[needed - 1] if is_trimmed else RECIPE.sighting_limit
         if len(fitting := np.flatnonzero(misfits <= limit)) < needed:
             return None
     if _lie_near_a_line(mapped[:, fitting], variances[fitting], vertical, faults):
@@ -102,13 +89,13 @@ def _lie_near_a_line(
 
     In a map with a `vertical`, only vertical lines count.
     """
-    sample = points[:, _thin(np.arange(len(variances)), _MAX_LINE_POINTS), None]
+    sample = points[:, _thin(np.arange(len(variances)), RECIPE.line_points), None]
     for first in range(sample.shape[1] - 1):
         origin = sample[:, first, None]
         lines = vertical[:, None, None] if vertical.any() else sample[:, first + 1 :] - origin
         arms = motions.cross(lines, points[:, None] - origin)
         inertia = sum_all(np.sort(dot(arms, arms) / variances)[:, : len(variances) - faults])
-        if (inertia * MAX_TURN_VARIANCE < dot(lines, lines)[:, 0]).any():
+        if (inertia * RECIPE.max_turn_variance < dot(lines, lines)[:, 0]).any():
             return True
     return not np.ptp(sample, axis=1).any()
 

@@ -7,14 +7,12 @@ import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.maps.poll import Poll
-from tmesh.fusion.maps.survey import SIGHTING_LIMIT, Survey
+from tmesh.fusion.maps.survey import Survey
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.laplacian import Plumbs, Springs, divide_cells, relax_poses
-from tmesh.fusion.sheaf.links import LINK_LIMIT, Links, Poses
+from tmesh.fusion.sheaf.links import Links, Poses
 from tmesh.fusion.sheaf.motions import dot
-
-#: The most Gauss–Newton steps with soft weights, and with pruning.
-SOFT_STEPS, HARD_STEPS = 8, 8
+from tmesh.fusion.sheaf.recipe import RECIPE
 
 #: The stiffness that keeps a node from turning, relative to the stiffest link.
 _RIGID = 1e12
@@ -68,38 +66,71 @@ class Layout:
             plumbs = Plumbs(np.zeros_like(poses.positions), rigid, np.zeros(3))
             poses, _ = relax_poses(poses, divide_cells(poses.positions), springs, plumbs)
         self.set_authors(poses)
-        upright = np.flatnonzero(self.survey.upright & self.placed[: links.agents])
-        if 2 * len(upright) > np.count_nonzero(self.placed):
-            ups = motions.rotate(poses.rotations[:, upright], self.survey.ups[:, upright])
+
+    def find_vertical(self, faults: int) -> None:
+        """Take the median of the placed authors' `up`, if most state it and liars cannot set it."""
+        upright = np.flatnonzero(self.survey.upright & self.placed[: self.survey.authors])
+        placed = int(np.count_nonzero(self.placed))
+        if len(upright) > max(placed // 2, min(2 * faults, placed - 1)):
+            ups = motions.rotate(self.poses.rotations[:, upright], self.survey.ups[:, upright])
             median = np.sort(ups)[:, (len(upright) - 1) // 2]
             if dot(median, median) > 0.5:
                 self.vertical = median / np.sqrt(dot(median, median))
+
+    def count_support(self) -> IntArray:
+        """Count each node's kept sightings that are not vague."""
+        survey = self.survey
+        return np.bincount(survey.ends[1, self.kept & survey.precise], minlength=len(survey.keys))
 
     def settle(self, *, soft: bool) -> None:
         """Take Gauss–Newton steps until little changes, and prune the misfits from `kept`.
 
         `soft` steps only weaken a sighting that fits badly, so that a rough map can still reach it.
         """
-        cells, fall = self._cells, np.inf
-        enough = np.count_nonzero(self.active) / (4 if soft else 256)
-        for remaining in reversed(range(1 + (SOFT_STEPS if soft else HARD_STEPS))):
+        if not self.placed.any():
+            return
+        survey, fall = self.survey, np.inf
+        pulling, moving = self.active & survey.binding, self.placed.copy()
+        moving[survey.ends[1, pulling]] = True
+        enough = np.count_nonzero(pulling) / (4 if soft else 256)
+        kept = self.kept & pulling
+        for remaining in reversed(range(1 + RECIPE.max_steps)):
             springs, misfits = self._linearise_sightings()
-            before, self.kept = self.kept, (misfits <= SIGHTING_LIMIT) & self.active
-            if not remaining or (fall <= enough and (soft or np.array_equal(before, self.kept))):
+            before, kept = kept, (misfits <= RECIPE.sighting_limit) & pulling
+            if not remaining or (fall <= enough and (soft or np.array_equal(before, kept))):
                 break
-            weights = _weigh_misfits(misfits, soft) * self.active
-            springs = dataclasses.replace(
-                springs,
-                along=springs.along * weights,
-                across=springs.across * weights,
-                turning=springs.turning * weights,
-            )
-            self.poses, fall = relax_poses(self.poses, cells, springs, self._linearise_ups(soft))
+            springs = springs.weigh(_weigh_misfits(misfits, soft)).select(pulling)
+            fall = self._relax_nodes(moving, springs, self._linearise_ups(soft))
+        # The other nodes follow the authors, and so cost the solver nothing.
+        if (following := self.active & ~moving[survey.ends[1]]).any():
+            points = self.poses.to_common(survey.ends[0], survey.points)
+            Poll(survey, following, self.suspects).locate_nodes(points, self.poses.positions)
+            _, misfits = self._linearise_sightings()
+        self.kept = (misfits <= RECIPE.sighting_limit) & self.active
+
+    def _relax_nodes(self, moving: BoolArray, springs: Springs, plumbs: Plumbs) -> float:
+        """Take one step with the nodes in the mask `moving`. Return the expected fall of χ²."""
+        rotations, positions = self.poses.rotations, self.poses.positions
+        moved, fall = relax_poses(
+            Poses(rotations.compress(moving, axis=1), positions.compress(moving, axis=1)),
+            self._cells[moving],
+            dataclasses.replace(springs, ends=(np.cumsum(moving) - 1)[springs.ends]),
+            Plumbs(plumbs.turns[:, moving], plumbs.stiffness[moving], plumbs.vertical),
+        )
+        rotations[:, moving], positions[:, moving] = moved.rotations, moved.positions
+        return fall
 
     @functools.cached_property
     def _cells(self) -> IntArray:
-        """The solver's cells. They only speed it up, so those of the first step serve for all."""
-        return divide_cells(self.poses.positions)
+        """The solver's cells. They only speed it up, so those of the first step serve for all.
+
+        Each other node lies in the cell of an observer, so that invented landmarks add no cells.
+        """
+        count, cells = self.survey.authors, np.zeros(len(self.placed), np.int64)
+        cells[:count] = divide_cells(self.poses.positions[:, :count])
+        authors, targets = self.survey.ends[:, self.active & (self.survey.ends[1] >= count)]
+        np.maximum.at(cells, targets, cells[authors])
+        return cells
 
     def _linearise_sightings(self) -> tuple[Springs, FloatArray]:
         """Return a spring for each sighting, and its χ²."""
@@ -146,5 +177,5 @@ class Layout:
 def _weigh_misfits(misfits: FloatArray, soft: bool) -> FloatArray:
     """Weigh measurements by their χ²: as Geman and McClure do if `soft`, and else by 1 or 0."""
     if soft:
-        return np.square(LINK_LIMIT / (LINK_LIMIT + misfits))
-    return (misfits <= SIGHTING_LIMIT).astype(np.float64)
+        return np.square(RECIPE.link_limit / (RECIPE.link_limit + misfits))
+    return (misfits <= RECIPE.sighting_limit).astype(np.float64)

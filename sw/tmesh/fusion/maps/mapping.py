@@ -4,7 +4,8 @@
 2. *Cohomology.* A search finds rough poses, and prunes the links whose cycles do not close.
 3. *Gossip* averages the rotations over the kept links.
 4. *Gluing* solves for the positions, and then fits poses and landmarks to the single sightings.
-5. *Collapse.* An author gets its pose if the rotations that its neighbours predict agree.
+5. *Collapse.* An author gets its pose if the rotations that its neighbours predict agree, and
+   if it does not rest on the word of liars.
 6. *Anchoring* chooses the map's frame.
 
 docs/maps.md has the promises, the limits and the bound of work.
@@ -21,25 +22,29 @@ from tmesh.fusion.core import CountingCore
 from tmesh.fusion.kind import Diagnostics, Testimony
 from tmesh.fusion.maps.anchoring import fit_positions, level_frame
 from tmesh.fusion.maps.atlas import Atlas
+from tmesh.fusion.maps.backing import confirm_poses, mark_confirmed
 from tmesh.fusion.maps.gluing import Layout
 from tmesh.fusion.maps.placing import revise_placing
-from tmesh.fusion.maps.restriction import find_links
+from tmesh.fusion.maps.restriction import find_links, select_shares
 from tmesh.fusion.maps.sightings import MAX_POSITION_METRES
-from tmesh.fusion.maps.survey import SIGHTING_LIMIT, Survey
+from tmesh.fusion.maps.survey import Survey
 from tmesh.fusion.maps.suspicion import Judge, mark_disputed, mark_suspects
+from tmesh.fusion.maps.tags import add_axes
 from tmesh.fusion.maps.view import UNITS_PER_METRE, View
 from tmesh.fusion.sheaf import motions
-from tmesh.fusion.sheaf.attempts import Finding, search_poses
+from tmesh.fusion.sheaf.attempts import Finding, search_poses, share_trust
 from tmesh.fusion.sheaf.doubt import weigh_doubt
 from tmesh.fusion.sheaf.links import Links, Poses
+from tmesh.fusion.sheaf.recipe import RECIPE
 
 
 def build_map(testimony: Testimony[View], core: CountingCore) -> tuple[Atlas, Diagnostics]:
     """Fuse the witnesses' sightings into one map."""
-    survey, faults, trace = Survey.from_views(testimony.readings), testimony.faults, Trace()
+    faults, trace = testimony.faults, Trace()
+    survey = add_axes(Survey.from_views(testimony.readings, faults))
     count = survey.authors
 
-    layout, links, finding = search_layout(survey, core)
+    layout, links, finding = search_layout(survey, faults, core)
     if count > 1 and not len(links):
         return Atlas(), Diagnostics(pruned=tuple(survey.dropped))
 
@@ -47,6 +52,7 @@ def build_map(testimony: Testimony[View], core: CountingCore) -> tuple[Atlas, Di
     rotations = average_rotations(trusted, finding.poses.rotations, core, course)
 
     layout.solve_positions(trusted, Poses(rotations, finding.poses.positions))
+    layout.find_vertical(faults)
     layout.settle(soft=True)
     explained = links.mark_explained(layout.poses)
     ambiguous, doubtful = weigh_doubt(links, explained, finding.rivals, faults)
@@ -60,27 +66,30 @@ def build_map(testimony: Testimony[View], core: CountingCore) -> tuple[Atlas, Di
     granted = layout.placed.copy()
     granted[:count] &= linked | registered | (count == 1)
     granted[:count] &= entropies < _compute_entropy_limits(kept, core.f)
+    contested = bool(suspects.any() or len(kept) < len(links))
+    # A contested map has a faulty author, even if the caller expects none.
+    liars = max(faults, contested)
+    granted[:count], backed = confirm_poses(layout, kept, granted[:count], suspects, liars)
     if not granted.any():
         return Atlas(), Diagnostics(pruned=tuple(survey.dropped))
 
-    located = granted | (np.bincount(survey.ends[1, layout.kept], minlength=len(granted)) > 0)
+    located = granted | _mark_located(layout, pruned, faults)
     anchor = fit_positions(layout, located, faults, core)
     motion, spoofed = anchor or (level_frame(layout, int(granted.argmax())), [])
 
     keys = np.array(survey.keys, dtype=object)
-    backers = _mark_backers(layout) & granted[:count] & ~suspects
     atlas = dataclasses.replace(
         _round_layout(layout, motion, located, granted),
         suspects=tuple(keys[:count][suspects]),
         anchored=anchor is not None,
-        contested=bool(suspects.any() or len(kept) < len(links)),
+        contested=contested,
         ambiguous=ambiguous,
-        backed=bool(np.count_nonzero(backers) > 2 * faults and not ambiguous),
+        backed=backed and not ambiguous,
     )
-    rejected = [*zip(*keys[survey.ends[:, pruned]], strict=True), *survey.dropped]
-    rejected.sort(key=lambda pair: (pair[0], isinstance(pair[1], str), pair[1]))
+    rejected = {*zip(*keys[survey.ends[:, pruned]], strict=True), *survey.dropped}
+    in_order = sorted(rejected, key=lambda pair: (pair[0], isinstance(pair[1], str), pair[1]))
     return atlas, Diagnostics(
-        pruned=tuple(rejected),
+        pruned=tuple(in_order),
         entropy=float(entropies.sum() / max(np.count_nonzero(linked), 1)) / 2**core.f,
         links=tuple(zip(*keys[kept.ends], strict=True)),
         trace=tuple(trace),
@@ -88,14 +97,16 @@ def build_map(testimony: Testimony[View], core: CountingCore) -> tuple[Atlas, Di
     )
 
 
-def search_layout(survey: Survey, core: CountingCore) -> tuple[Layout, Links, Finding]:
+def search_layout(survey: Survey, faults: int, core: CountingCore) -> tuple[Layout, Links, Finding]:
     """Link the authors, and search for rough poses in the largest part that the links connect."""
-    links, priors = find_links(survey, core)
+    shares = select_shares(survey, faults)
+    links, priors = find_links(shares, core)
     connected = links.mark_largest_part(np.ones(len(links), np.bool_))
     inside = connected[links.ends[0]]
     links, layout = links.select(inside), Layout(survey, connected)
-    blame = Judge(layout).blame_authors
-    return layout, links, search_poses(links, [*priors[:, inside]], blame, core.compose)
+    blame = Judge(Layout(shares, connected)).blame_authors
+    trusts = [share_trust(links, prior) for prior in priors[:, inside]]
+    return layout, links, search_poses(links, trusts, blame)
 
 
 def _finish_layout(
@@ -106,35 +117,44 @@ def _finish_layout(
     Returns masks of the authors placed without a link, the pruned sightings, and the suspects.
     """
     pruned = layout.active & ~layout.kept
-    outvoted, suspects = mark_disputed(layout, pruned, faults), mark_suspects(layout, pruned)
-    if np.count_nonzero(suspects) <= faults:  # with more, honest authors are among them
-        layout.suspects = suspects
-    registered, unexplained = revise_placing(layout, links, doubtful | outvoted, core)
+    outvoted, suspects = (mark(layout, pruned, faults) for mark in (mark_disputed, mark_suspects))
+    # In a sparse mesh no place has over f observers, so nobody is a suspect. Fewer can still have
+    # an author placed again, unless its pose would stand without them.
+    confirmed = mark_confirmed(layout, layout.placed[: links.agents], faults)
+    unreliable = suspects | (mark_suspects(layout, pruned, min(faults, 1)) & ~confirmed)
+    for mask in (suspects, unreliable):
+        mask &= np.count_nonzero(mask) <= faults  # with more, honest authors are among them
+    layout.suspects = suspects
+    registered, unexplained = revise_placing(layout, links, doubtful | outvoted, unreliable, core)
     layout.settle(soft=False)
     pruned = np.where(layout.active, ~layout.kept, unexplained)
-    ousted = outvoted | (layout.suspects & ~layout.placed[: links.agents])
-    return registered, pruned, mark_suspects(layout, pruned) | ousted
+    ousted = outvoted | (suspects & ~layout.placed[: links.agents])
+    return registered, pruned, mark_suspects(layout, pruned, faults) | ousted
 
 
-def _mark_backers(layout: Layout) -> BoolArray:
-    """Mark the authors with a precise kept sighting, or whose whole pose such a sighting gives."""
+def _mark_located(layout: Layout, pruned: BoolArray, faults: int) -> BoolArray:
+    """Mark the nodes whose kept sightings are over `faults`, or outnumber the `pruned` ones.
+
+    A tie would give a place by one author's word. Suspects have no vote against a place.
+    """
     survey = layout.survey
-    counted = layout.kept & survey.precise
-    backers = np.append(survey.ends[0, counted], survey.ends[1, counted & survey.oriented])
-    return np.bincount(backers, minlength=survey.authors) > 0
+    authors, targets = survey.ends
+    against = pruned & layout.active & ~layout.suspects[authors]
+    kept, against = motions.sum_groups(targets, (layout.kept, against), len(survey.keys))
+    return (kept > np.minimum(against, faults)) & (np.arange(len(kept)) < survey.named)
 
 
 def _compute_entropy_limits(links: Links, f: int) -> IntArray:
     """Return each agent's limit: the entropy of predictions that scatter by four deviations."""
     agents, variances = links.ends.ravel(), np.tile(links.turn_variances, 2)
     weights, degrees = motions.sum_groups(agents, (1 / variances, variances > 0), links.agents)
-    return states.compute_scatter_entropies(SIGHTING_LIMIT * degrees / np.maximum(weights, 1), f)
+    scatter = RECIPE.sighting_limit * degrees / np.maximum(weights, 1)
+    return states.compute_scatter_entropies(scatter, f)
 
 
 def _round_layout(layout: Layout, motion: Poses, located: BoolArray, granted: BoolArray) -> Atlas:
     """Move the map by `motion`, and round the `located` nodes and the `granted` rotations."""
-    survey, keys = layout.survey, layout.survey.keys
-    support = np.bincount(survey.ends[1, layout.kept & survey.precise], minlength=len(keys))
+    keys, support = layout.survey.keys, layout.count_support()
     metres = motion.positions + motions.rotate(motion.rotations, layout.poses.positions)
     metres = np.clip(metres, -MAX_POSITION_METRES, MAX_POSITION_METRES)
     units = np.rint(metres.T * UNITS_PER_METRE).astype(np.int64).tolist()

@@ -5,36 +5,37 @@ import numpy as np
 from tmesh.core.numeric import BoolArray, IntArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.maps.gluing import Layout
-from tmesh.fusion.maps.registration import Matches, register_sets, to_poses
+from tmesh.fusion.maps.registration import Matches, to_poses
+from tmesh.fusion.maps.tags import register_with_axes
 from tmesh.fusion.sheaf.links import Links
-
-#: How often the remaining authors are tried against the growing map, at most.
-PLACING_ROUNDS = 4
+from tmesh.fusion.sheaf.recipe import RECIPE
 
 
 def revise_placing(
-    layout: Layout, links: Links, barred: BoolArray, core: CountingCore
+    layout: Layout, links: Links, barred: BoolArray, unreliable: BoolArray, core: CountingCore
 ) -> tuple[BoolArray, BoolArray]:
     """Take out the `barred` authors, and try against the map those that `links` do not hold.
 
-    The links of a suspect hold nobody, unless the swarm sees poses, which points cannot replace.
+    The links of an `unreliable` author hold nobody, unless the swarm sees poses, which points
+    cannot replace.
 
     Returns masks of the authors that were placed so, and of the sightings that no motion explains.
     """
-    count = layout.survey.authors
+    survey, count = layout.survey, layout.survey.authors
     registered, unexplained = np.zeros(count, np.bool_), np.zeros_like(layout.kept)
-    reliable = ~barred if layout.survey.has_poses else ~barred & ~layout.suspects
+    reliable = ~barred if survey.has_poses else ~barred & ~unreliable
     usable = reliable[links.ends[0]] & reliable[links.ends[1]]
     held = links.mark_largest_part(usable) & layout.placed[:count] & ~barred
     if held.all():
         return registered, unexplained
     layout.set_placed(held)
-    for _ in range(PLACING_ROUNDS):
+    selves = np.tile(np.arange(count), (2, 1))
+    for _ in range(RECIPE.placing_rounds):
         layout.set_authors(layout.poses)
-        points, rows = _match_points(layout)
-        fits, fixed, kept = register_sets(
-            count, np.tile(np.arange(count), (2, 1)), points, _match_ups(layout), core
-        )
+        points, rows = _match_points(layout, unreliable)
+        is_tip = np.append(survey.ends[1], 0)[rows] >= survey.named
+        ups = _match_ups(layout)
+        fits, fixed, kept = register_with_axes(count, selves, points, ups, is_tip, core)
         unexplained[rows[~kept & (rows >= 0)]] = True
         fixed &= ~barred
         fixed[points.sets[~kept & (rows < 0)]] = False  # the others see these authors elsewhere
@@ -50,7 +51,7 @@ def revise_placing(
     return registered, unexplained
 
 
-def _match_points(layout: Layout) -> tuple[Matches, IntArray]:
+def _match_points(layout: Layout, unreliable: BoolArray) -> tuple[Matches, IntArray]:
     """Match the located nodes with each unplaced author's sightings, and with its own origin.
 
     Also returns the sighting behind each match, or −1 for an origin.
@@ -59,7 +60,7 @@ def _match_points(layout: Layout) -> tuple[Matches, IntArray]:
     authors, targets = survey.ends
     # A node is known at least as well as its most precise sighting.
     known = np.full(len(survey.keys), np.inf)
-    credible = active & survey.precise & ~layout.suspects[authors]
+    credible = active & survey.precise & ~unreliable[authors]
     for nodes in (authors, targets):
         np.minimum.at(known, nodes[credible], survey.peaks[credible])
     rows = np.flatnonzero(~active & (known[targets] < np.inf))

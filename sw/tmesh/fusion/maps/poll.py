@@ -3,11 +3,9 @@
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray
-from tmesh.fusion.maps.survey import SIGHTING_LIMIT, Survey
+from tmesh.fusion.maps.survey import Survey
 from tmesh.fusion.sheaf.motions import sum_groups
-
-#: A sighting is compared with at most this many sightings of the same node.
-MAX_PEERS = 32
+from tmesh.fusion.sheaf.recipe import RECIPE
 
 
 class Poll:
@@ -22,13 +20,13 @@ class Poll:
         self._nodes, self._starts, self._groups, sizes = np.unique(
             survey.ends[1, rows], return_index=True, return_inverse=True, return_counts=True
         )
-        first, offsets = np.nonzero(np.arange(MAX_PEERS) < sizes[self._groups, None])
+        first, offsets = np.nonzero(np.arange(RECIPE.max_peers) < sizes[self._groups, None])
         starts, sizes = self._starts[self._groups[first]], sizes[self._groups[first]]
         second = starts + (first - starts + offsets) % sizes
         self._first, self._second, self._peaks = first, second, survey.peaks[rows]
         # Each peer judges by its own noise, or a vague sighting would win by agreeing with all.
-        self._limits = 2 * SIGHTING_LIMIT * self._peaks[second]
-        self._votes = np.where(suspects[survey.ends[0, rows]], 1.0, MAX_PEERS)[second]
+        self._limits = 2 * RECIPE.sighting_limit * self._peaks[second]
+        self._votes = np.where(suspects[survey.ends[0, rows]], 1.0, RECIPE.max_peers)[second]
 
     def locate_nodes(self, points: FloatArray, positions: FloatArray) -> None:
         """Set each node's entry of `positions`, given the `points` (3, s) of all sightings."""

@@ -7,17 +7,11 @@ import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.core import CountingCore
-from tmesh.fusion.maps.survey import SIGHTING_LIMIT
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.links import Links, Poses
 from tmesh.fusion.sheaf.motions import dot, get_vector, subtract
+from tmesh.fusion.sheaf.recipe import RECIPE
 from tmesh.support.compiled import compiled
-
-#: A motion is of no use if its rotation has a greater variance, in rad². It is that of 15°.
-MAX_TURN_VARIANCE = 0.0685
-
-#: The registrations of one set. After each but the last, the worst unexplained match is dropped.
-MAX_FITS = 3
 
 #: The core's rounding, as a variance for a set of radius 1.
 _CORE_VARIANCE = 2.0**-30
@@ -49,7 +43,7 @@ def register_sets(
     sizes = np.bincount(points.sets, minlength=count)
     fields = motions.make_identities(count), np.zeros((2, 3, count)), *np.ones((2, count))
     valid, pending = np.zeros(count, np.bool_), sizes > 0
-    for _ in range(MAX_FITS):
+    for _ in range(RECIPE.max_fits):
         if not pending.any():
             break
         rows = np.flatnonzero(kept & pending[points.sets])
@@ -65,14 +59,15 @@ def register_sets(
     links = Links(agents, ends, *fields)
     # Among many points, a few fit some motion by chance.
     valid &= 2 * np.bincount(points.sets[kept], minlength=count) > sizes
-    return links, valid & (links.turn_variances <= MAX_TURN_VARIANCE), kept
+    return links, valid & (links.turn_variances <= RECIPE.max_turn_variance), kept
 
 
 def mark_rigid(points: Matches, count: int) -> BoolArray:
     """In each of `count` sets, mark points whose distances are the same in both frames."""
     kept, (first, second) = np.ones(len(points.sets), np.bool_), points.vectors
     starts = np.searchsorted(points.sets, np.arange(count + 1))
-    _drop_stretched(starts, first, second, points.peaks, kept, np.zeros(len(kept), np.int64))
+    limits = RECIPE.sighting_limit * points.peaks
+    _drop_stretched(starts, first, second, limits, kept, np.zeros(len(kept), np.int64))
     return kept
 
 
@@ -125,11 +120,11 @@ def _judge_fits(
     gaps = arms[0] - Poses(rotations, np.zeros_like(anchors[0])).to_common(points.sets, arms[1])
     misfits = dot(gaps, gaps) / (points.peaks + 256 * _CORE_VARIANCE * dot(arms[0], arms[0]))
     worst = np.maximum.reduceat(misfits, np.searchsorted(points.sets, np.arange(anchors.shape[2])))
-    valid = worst <= SIGHTING_LIMIT
+    valid = worst <= RECIPE.sighting_limit
     if len(directions.sets):
         first, second = directions.vectors
         gaps = first - motions.rotate(rotations.take(directions.sets, axis=1), second)
-        valid[directions.sets[dot(gaps, gaps) > SIGHTING_LIMIT * directions.peaks]] = False
+        valid[directions.sets[dot(gaps, gaps) > RECIPE.sighting_limit * directions.peaks]] = False
     return valid, np.flatnonzero((misfits == worst[points.sets]) & ~valid[points.sets])
 
 
@@ -138,7 +133,7 @@ def _drop_stretched(
     starts: IntArray,
     first: FloatArray,
     second: FloatArray,
-    peaks: FloatArray,
+    limits: FloatArray,
     kept: BoolArray,
     conflicts: IntArray,
 ) -> None:
@@ -153,7 +148,7 @@ def _drop_stretched(
                     here = subtract(get_vector(first, p), get_vector(first, q))
                     there = subtract(get_vector(second, p), get_vector(second, q))
                     stretch = np.sqrt(dot(here, here)) - np.sqrt(dot(there, there))
-                    if stretch * stretch > SIGHTING_LIMIT * (peaks[p] + peaks[q]):
+                    if stretch * stretch > limits[p] + limits[q]:
                         conflicts[p] += change
                         conflicts[q] += change
             worst, most = start, 0

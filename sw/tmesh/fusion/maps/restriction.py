@@ -4,24 +4,27 @@ import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.core import CountingCore
-from tmesh.fusion.maps.registration import Matches, register_sets
+from tmesh.fusion.maps.registration import Matches
 from tmesh.fusion.maps.sightings import MAX_SIGHTINGS
 from tmesh.fusion.maps.survey import Survey
+from tmesh.fusion.maps.tags import register_with_axes
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.links import Links
+from tmesh.fusion.sheaf.recipe import RECIPE
 from tmesh.support.compiled import compiled
 
-#: An author picks every author that it sees, and fills up to this number by common points.
-PARTNERS = 12
 
-#: Of each point's observers, an author considers this many.
-MAX_OBSERVERS = 64
+def select_shares(survey: Survey, faults: int) -> Survey:
+    """Keep the binding sightings, within each author's share of the search's work.
 
-#: The trust in a link if none, one or both of its ends see the other where the link has it.
-_GLANCE_TRUST = np.array([1 / 64, 1 / 8, 1])
-
-#: The variance of a rotation, that of 3°, at which the trust in a link begins to fall.
-_WEAK_VARIANCE = 0.003
+    If they are many, an author keeps only its nearest ones, and as many as over `faults` authors
+    have. Liars thus gain little by filling their reports.
+    """
+    rows, ranks = survey.rank_sightings(survey.binding)
+    if len(rows) > RECIPE.search_share * survey.authors:
+        common = int(np.count_nonzero(np.bincount(ranks) > faults))
+        rows = rows[ranks < max(common, RECIPE.search_share)]
+    return survey.select(np.sort(rows))
 
 
 def find_links(survey: Survey, core: CountingCore) -> tuple[Links, FloatArray]:
@@ -41,16 +44,16 @@ def find_links(survey: Survey, core: CountingCore) -> tuple[Links, FloatArray]:
     points = Matches(sets, np.array([first[:3], second[:3]]), *(first[3:] + second[3:]))
     posed = np.flatnonzero(oriented[rows].any(axis=0))
     directions = _match_directions(survey, ends, sets[posed], rows[:, posed])
-    links, valid, kept = register_sets(count, ends, points, directions, core)
+    is_tip = targets[rows[0]] >= survey.named
+    links, valid, kept = register_with_axes(count, ends, points, directions, is_tip, core)
 
     # Liars can claim any points, but they cannot make an honest robot see them.
     is_origin = (rows >= sightings).any(axis=0)
     glances = np.bincount(sets[kept & is_origin], minlength=len(links))
-    explained, common = motions.sum_groups(sets, (kept, sets >= 0), len(links))
-    trust = _GLANCE_TRUST[glances] * np.square(explained / np.maximum(common, 1))
-    trust = np.square(trust / (1 + links.turn_variances / _WEAK_VARIANCE))[valid]
+    trust = np.cumprod([1, RECIPE.glance_trust, RECIPE.glance_trust])[glances[valid]]
     # Nor can they make the same honest robots see both ends of an invented link.
-    witnessed = np.square(_share_observers(authors, targets, count, ends[:, valid]) + 0.01)
+    shares = _share_observers(authors, targets, count, ends[:, valid])
+    witnessed = np.square(shares + RECIPE.least_observers)
     return links.select(valid), np.array([trust * witnessed * witnessed, trust])
 
 
@@ -60,7 +63,7 @@ def _share_observers(
     """Of the authors that see either end of each link, return the share that sees both."""
     order = np.lexsort((authors, targets))
     ranks = np.arange(len(order)) - np.searchsorted(targets[order], targets[order])
-    order = order[ranks < MAX_OBSERVERS]
+    order = order[ranks < RECIPE.max_observers]
     starts = np.searchsorted(targets[order], np.arange(count + 1))
     sets = _intersect_rows(starts, authors[order], np.zeros(len(order), np.bool_), ends)[0]
     both = np.bincount(sets, minlength=ends.shape[1])
@@ -92,9 +95,8 @@ def _match_rows(
     target_starts = np.searchsorted(targets[by_target], np.arange(nodes + 1))
     partners = np.full((count, MAX_SIGHTINGS), -1)
     table = author_starts, targets[by_author], oriented[by_author]
-    _pick_partners(
-        *table, target_starts, authors[by_target], np.zeros((2, count), np.int64), partners
-    )
+    limits, scratch = (RECIPE.partners, RECIPE.max_observers), np.zeros((3, count), np.int64)
+    _pick_partners(*table, target_starts, authors[by_target], limits, scratch, partners)
     first, column = np.nonzero(partners >= 0)
     second = partners[first, column]
     pairs = np.unique(np.minimum(first, second) * count + np.maximum(first, second))
@@ -126,18 +128,24 @@ def _pick_partners(
     oriented: BoolArray,
     observer_starts: IntArray,
     observers: IntArray,
+    limits: tuple[int, int],
     scratch: IntArray,
     partners: IntArray,
 ) -> None:
-    """Fill each author's row of `partners`: the authors it sees, then those with most in common."""
-    common, candidates = scratch[0], scratch[1]
+    """Fill each author's row of `partners`: the authors it sees, then those with most in common.
+
+    An author is picked by common points only as often as it may pick. Otherwise liars that claim
+    to see everything would be all that the others pick.
+    """
+    wanted, max_observers = limits
+    common, candidates, picks = scratch[0], scratch[1], scratch[2]
     for author in range(len(partners)):
         picked = listed = 0
         for row in range(starts[author], starts[author + 1]):
             first, count = observer_starts[targets[row]], 0
             if not oriented[row]:
                 count = observer_starts[targets[row] + 1] - first
-            for offset in range(min(count, MAX_OBSERVERS)):
+            for offset in range(min(count, max_observers)):
                 other = observers[first + (author + offset) % count]
                 if common[other] == 0:
                     candidates[listed] = other
@@ -149,13 +157,14 @@ def _pick_partners(
                 if targets[row] != author:
                     partners[author, picked] = targets[row]
                     picked += 1
-        for place in range(picked, PARTNERS):
+        for place in range(picked, wanted):
             most = 1
             for index in range(listed):
-                if common[candidates[index]] > most:
+                if common[candidates[index]] > most and picks[candidates[index]] < wanted:
                     partners[author, place], most = candidates[index], common[candidates[index]]
             if most > 1:
                 common[partners[author, place]] = 0
+                picks[partners[author, place]] += 1
         for index in range(listed):
             common[candidates[index]] = 0
 

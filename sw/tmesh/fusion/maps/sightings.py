@@ -94,7 +94,7 @@ class Sightings:
     Parameters
     ----------
     seen
-        At most 64 points (x, y, z), by an agent's number or a landmark's name. An agent can have a
+        At most 64 points (x, y, z), by an agent's number or a landmark's name. Either can have a
         whole pose instead: a SciPy `RigidTransform` from its frame into this robot's.
     sensor
         The noise of these measurements; ``Sensor()`` by default.
@@ -178,8 +178,6 @@ def _check_sighting(key: Key, value: Any) -> "FloatArray | RigidTransform":
         raise InvalidInput(f"{name} must be x, y and z; give ranges to a tmesh.Trail instead")
     if not hasattr(value, "as_components"):  # robots that see only points need not load SciPy
         return _check_point(name, value, MAX_METRES)
-    if isinstance(key, str):
-        raise InvalidInput(f"{name} must be a point: only agents have poses")
     if not value.single:
         raise InvalidInput(f"{name} must be a single pose, not a stack of {len(value)}")
     _check_point(name, checks.reals(name, value.as_matrix())[:3, 3], MAX_METRES)

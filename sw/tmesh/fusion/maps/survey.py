@@ -6,7 +6,7 @@ import itertools
 import math
 from collections import Counter
 from collections.abc import Mapping
-from typing import Self
+from typing import Any, Self
 
 import numpy as np
 
@@ -15,16 +15,10 @@ from tmesh.fusion.maps.atlas import MAX_LANDMARKS
 from tmesh.fusion.maps.sightings import SENSOR_LIMITS, Key
 from tmesh.fusion.maps.view import UNITS_PER_METRE, View
 from tmesh.fusion.sheaf import motions
+from tmesh.fusion.sheaf.recipe import RECIPE
 
-#: A sighting is pruned beyond this χ², about four standard deviations.
-SIGHTING_LIMIT = 18.0
-
-#: No author counts as more precise than this share of the median noise.
-LEAST_NOISE_SHARE = 0.5
-
-#: A sighting with more than this many times the median noise is *vague*: it makes no link, and
-#: gives no support or backing.
-VAGUE_RATIO = 10
+#: The fields of `Survey` with an entry for each sighting.
+_COLUMNS = "ends", "points", "ranges", "profiles", "extra_noise", "near", "posed", "orientations"
 
 _RADIANS_PER_DEGREE = math.pi / 180
 
@@ -36,12 +30,14 @@ _LEAST_METRES, _LEAST_RADIANS = 1 / UNITS_PER_METRE, 1e-4
 class Survey:
     """The sightings of n authors. *Nodes* are the authors, the agents only seen, and the landmarks.
 
-    Noise is a standard deviation, in metres or radians.
+    Noise is a standard deviation, in metres or radians. `tmesh.fusion.maps.tags` appends further
+    nodes and sightings.
     """
 
     keys: list[Key]  #: of each node
+    named: int  #: the number of nodes before those of tags' axes
     dropped: list[tuple[Key, Key]]  #: author and key of each sighting that the table leaves out
-    ends: IntArray  #: (2, s): the author and the node that it sees, ascending by author
+    ends: IntArray  #: (2, s): the author and the node that it sees
     points: FloatArray  #: (3, s): in the author's frame
     ranges: FloatArray  #: (s,): their lengths
     #: (2, 4, s): for the author's sensor and the median one, the noise along the ray at the
@@ -49,7 +45,8 @@ class Survey:
     profiles: FloatArray
     extra_noise: FloatArray  #: (s,)
     has_range: bool  #: whether most sensors state how far they see
-    oriented: BoolArray  #: (s,): the sightings of another author's whole pose
+    near: BoolArray  #: (s,): the sightings within the reach that over f authors confirm
+    posed: BoolArray  #: (s,): the sightings of a whole pose
     orientations: FloatArray  #: (4, s)
     orientation_noise: FloatArray  #: (n,)
     ups: FloatArray  #: (3, n): unit vectors, or zero
@@ -59,7 +56,7 @@ class Survey:
     position_noise: FloatArray  #: (n,)
 
     @classmethod
-    def from_views(cls, views: Mapping[int, View]) -> Self:
+    def from_views(cls, views: Mapping[int, View], faults: int) -> Self:
         """Tabulate `views`, but for sightings beyond the median range or the bound of landmarks."""
         seen = {agent for view in views.values() for agent in view.agents}
         keys: list[Key] = [*views, *sorted(seen - views.keys()), *_choose_landmarks(views)]
@@ -73,39 +70,43 @@ class Survey:
         points = np.ascontiguousarray(points.reshape(-1, 3).T) / UNITS_PER_METRE
 
         orientations, extra_noise = motions.make_identities(len(authors)), np.zeros(len(authors))
-        oriented = np.zeros(len(authors), np.bool_)
+        posed = np.zeros(len(authors), np.bool_)
         for start, view in zip(itertools.accumulate([0, *counts]), views.values(), strict=False):
             for index, ray in view.orientations.items():
-                orientations[:, start + index], oriented[start + index] = ray, True
+                orientations[:, start + index], posed[start + index] = ray, True
             for index, units in view.extra_noise.items():
                 extra_noise[start + index] = units / UNITS_PER_METRE
 
         sensors = np.array([view.sensor for view in views.values()]).T
         sensors[[3, 5, 6]] *= _RADIANS_PER_DEGREE
         median = np.sort(sensors)[:, (len(views) - 1) // 2, None]
-        angles = np.maximum(sensors[5:], LEAST_NOISE_SHARE * median[5:])
+        angles = np.maximum(sensors[5:], RECIPE.least_noise * median[5:])
         ranges = np.sqrt(motions.dot(points, points))
-        reach = median[4] + math.sqrt(SIGHTING_LIMIT) * (median[0] + median[1] * median[4])
+        reach = median[4] + math.sqrt(RECIPE.sighting_limit) * (median[0] + median[1] * median[4])
         usable = (targets >= 0) & (ranges <= reach)
         used = np.flatnonzero(usable)
         ups = np.array([view.up or (0, 0, 0) for view in views.values()], np.float64).T
         located = np.array([view.position is not None for view in views.values()])
         positions = np.array([view.position or (0, 0, 0) for view in views.values()]).T
+        ends = np.array([authors[used], targets[used]])
         return cls(
             keys=keys,
+            named=len(keys),
             dropped=[(keys[authors[row]], stated[row]) for row in np.flatnonzero(~usable)],
-            ends=np.array([authors[used], targets[used]]),
+            ends=ends,
             points=points.take(used, axis=1),
             ranges=ranges[used],
             profiles=np.array([sensors[:4, authors[used]], median[:4].repeat(len(used), axis=1)]),
             extra_noise=extra_noise[used],
             has_range=bool(median[4, 0] < SENSOR_LIMITS["max_range"][1]),
-            oriented=(oriented & (targets < len(views)))[used],
+            near=_mark_near(ends, ranges[used], len(views), faults),
+            posed=posed[used],
             orientations=np.array(motions.normalise(orientations.take(used, axis=1))),
             orientation_noise=np.maximum(angles[0], _LEAST_RADIANS),
             ups=ups / np.maximum(np.sqrt(motions.dot(ups, ups)), 1),
             up_noise=np.maximum(angles[1], _LEAST_RADIANS),
-            located=located & (sensors[7] <= VAGUE_RATIO * np.maximum(median[7], _LEAST_METRES)),
+            located=located
+            & (sensors[7] <= RECIPE.vague_noise * np.maximum(median[7], _LEAST_METRES)),
             positions=positions / UNITS_PER_METRE,
             position_noise=np.maximum(angles[2], _LEAST_METRES),
         )
@@ -125,10 +126,15 @@ class Survey:
         """Whether most authors see whole poses."""
         return 2 * len(np.unique(self.ends[0, self.oriented])) > self.authors
 
-    @property
-    def median_range(self) -> float:
-        """The distance of the median sighting."""
-        return float(np.sort(self.ranges)[len(self.ranges) // 2]) if len(self.ranges) else 0.0
+    @functools.cached_property
+    def oriented(self) -> BoolArray:
+        """The sightings (s,) of another author's whole pose."""
+        return self.posed & (self.ends[1] < self.authors)
+
+    @functools.cached_property
+    def binding(self) -> BoolArray:
+        """The near sightings (s,) that join authors. Only these bend the map."""
+        return _mark_shared(self.ends[1], self.near, self.authors)
 
     @functools.cached_property
     def means(self) -> FloatArray:
@@ -145,14 +151,55 @@ class Survey:
     def precise(self) -> BoolArray:
         """The sightings (s,) that are not vague."""
         median = self.profiles[1, 0::2] + self.profiles[1, 1::2] * self.ranges
-        limits = VAGUE_RATIO * np.maximum(median.max(axis=0), _LEAST_METRES)
+        limits = RECIPE.vague_noise * np.maximum(median.max(axis=0), _LEAST_METRES)
         return self.peaks <= limits * limits
+
+    def select(self, rows: IntArray) -> Self:
+        """Return the table with only the sightings in `rows`, in that order."""
+        columns: dict[str, Any] = {name: vars(self)[name].take(rows, axis=-1) for name in _COLUMNS}
+        return dataclasses.replace(self, **columns)
+
+    def rank_sightings(self, counted: BoolArray) -> tuple[IntArray, IntArray]:
+        """List the `counted` rows, and for each how many of its author's are nearer."""
+        rows = np.flatnonzero(counted)
+        rows = rows[np.lexsort((self.ranges[rows], self.ends[0, rows]))]
+        authors = self.ends[0, rows]
+        return rows, np.arange(len(rows)) - np.searchsorted(authors, authors)
 
     def compute_variances(self, distances: FloatArray) -> FloatArray:
         """Return the variance (2, s) of each sighting along and across its ray, at `distances`."""
         own, median = self.profiles[:, 0::2] + self.profiles[:, 1::2] * distances
-        noise = np.maximum(np.maximum(own, LEAST_NOISE_SHARE * median), _LEAST_METRES)
+        noise = np.maximum(np.maximum(own, RECIPE.least_noise * median), _LEAST_METRES)
         return noise * noise + self.extra_noise * self.extra_noise
+
+    def compute_median(self, values: FloatArray, counted: BoolArray) -> float:
+        """Return the median of the authors' medians of the `counted` sightings' `values` (s,).
+
+        A median of all sightings would belong to the liars, if they filled their reports.
+        """
+        authors, values = self.ends[0, counted], values[counted]
+        _, starts, counts = np.unique(np.sort(authors), return_index=True, return_counts=True)
+        medians = values[np.lexsort((values, authors))][starts + counts // 2]
+        return float(np.sort(medians)[len(medians) // 2]) if len(medians) else 0.0
+
+
+def _mark_shared(targets: IntArray, counted: BoolArray, authors: int) -> BoolArray:
+    """Mark the `counted` sightings of an author, or of a node that another one of them names."""
+    return counted & ((targets < authors) | (np.bincount(targets, counted)[targets] > 1))
+
+
+def _mark_near(ends: IntArray, ranges: FloatArray, authors: int, faults: int) -> BoolArray:
+    """Mark the sightings that are not far beyond the (f + 1)th longest of the authors' reaches.
+
+    A far sighting is a long lever, with which one author could bend the map within the noise of the
+    others. In a sparse mesh, such as a pose graph, f would cut off true links. It therefore counts
+    only up to the median author's number of sightings.
+    """
+    shared, reaches = _mark_shared(ends[1], ranges >= 0, authors), np.zeros(authors)
+    np.maximum.at(reaches, ends[0, shared], ranges[shared])
+    middle = (authors - 1) // 2
+    typical = np.sort(np.bincount(ends[0, shared], minlength=authors))[middle]
+    return ranges <= RECIPE.max_reach * np.sort(reaches)[-1 - min(faults, typical, middle)]
 
 
 def _choose_landmarks(views: Mapping[int, View]) -> list[str]:

@@ -4,11 +4,9 @@ import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.fusion.maps.gluing import Layout
-from tmesh.fusion.sheaf.links import LINK_LIMIT, Poses
+from tmesh.fusion.sheaf.links import Poses
 from tmesh.fusion.sheaf.motions import dot, sum_groups
-
-#: This many authors stand for all in the count of near strangers, which keeps the work linear.
-MAX_PROBES = 256
+from tmesh.fusion.sheaf.recipe import RECIPE
 
 
 class Judge:
@@ -16,9 +14,10 @@ class Judge:
 
     def __init__(self, layout: Layout) -> None:
         survey, count = layout.survey, layout.survey.authors
-        self._layout, self._stride = layout, -(-count // MAX_PROBES)
+        self._layout, self._stride = layout, -(-count // RECIPE.max_probes)
         # Without a stated range, walls may be what keeps near robots from seeing each other.
-        near = survey.median_range if survey.has_range else 0.0
+        median = survey.compute_median(survey.ranges, survey.binding)
+        near = RECIPE.stranger_range * median * survey.has_range
         placed = layout.placed[:count]
         self._near_squares = near * near * (placed[:: self._stride, None] & placed)
         self._strangers = np.arange(0, count, self._stride)[:, None] != np.arange(count)
@@ -36,10 +35,10 @@ class Judge:
         """Count each author's sightings that `poses` contradict grossly."""
         layout, survey = self._layout, self._layout.survey
         gaps = layout.set_authors(poses) - layout.poses.positions.take(survey.ends[1], axis=1)
-        wrong = dot(gaps, gaps) > LINK_LIMIT * survey.peaks
+        wrong = dot(gaps, gaps) > RECIPE.link_limit * survey.peaks
         if survey.oriented.any():
             turns, stiffness = layout.measure_turns()
-            wrong |= dot(turns, turns) * stiffness > LINK_LIMIT
+            wrong |= dot(turns, turns) * stiffness > RECIPE.link_limit
         return sum_groups(survey.ends[0], [wrong & layout.active], survey.authors)[0]
 
     def _share_strangers(self, poses: Poses) -> FloatArray:
@@ -53,18 +52,23 @@ class Judge:
         return shares.repeat(self._stride)[: near.shape[1]]
 
 
-def mark_disputed(layout: Layout, pruned: BoolArray, faults: int = 0) -> BoolArray:
+def mark_disputed(layout: Layout, pruned: BoolArray, faults: int) -> BoolArray:
     """Mark the authors that a clear majority of observers, and over `faults`, see elsewhere."""
     survey = layout.survey
     against, kept = sum_groups(survey.ends[1], (pruned, layout.kept), len(survey.keys))
     return (against > np.maximum(kept + 1, faults))[: survey.authors]
 
 
-def mark_suspects(layout: Layout, pruned: BoolArray) -> BoolArray:
-    """Mark the authors with many `pruned` sightings, and those that the others see elsewhere."""
-    (authors, targets), count = layout.survey.ends, layout.survey.authors
-    # A liar that misplaces itself must not make suspects of those that see it.
-    excused = np.isin(targets, np.flatnonzero(mark_disputed(layout, pruned)))
-    own, total = sum_groups(authors, (pruned & ~excused, authors >= 0), count)
-    suspects = 8 * own >= 12 + total
-    return suspects | mark_disputed(layout, pruned & ~suspects[authors])
+def mark_suspects(layout: Layout, pruned: BoolArray, faults: int) -> BoolArray:
+    """Mark the authors with many `pruned` sightings, and those that the others see elsewhere.
+
+    A sighting counts against its author only if over `faults` others state the true place, of which
+    a placed author is one. Otherwise liars could frame it.
+    """
+    survey = layout.survey
+    authors, targets = survey.ends
+    named = targets < survey.named
+    confirmed = (layout.count_support() + layout.placed > faults)[targets]
+    own, total = sum_groups(authors, (pruned & confirmed & named, named), survey.authors)
+    suspects = own >= RECIPE.suspect_count + RECIPE.suspect_share * total
+    return suspects | mark_disputed(layout, pruned & ~suspects[authors], faults)

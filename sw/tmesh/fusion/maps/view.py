@@ -112,8 +112,8 @@ def read_view(reader: Reader) -> View:
         raise InvalidInput(f"a sighting must lie within ±{MAX_METRES:,} metres")
 
     orientations, extra_noise, index = {}, {}, -1
-    for _ in range(reader.read_unsigned("the number of poses", 1, 0, len(agents))):
-        index = reader.read_unsigned("the next pose", 1, index + 1, len(agents) - 1)
+    for _ in range(reader.read_unsigned("the number of poses", 1, 0, count)):
+        index = reader.read_unsigned("the next pose", 1, index + 1, count - 1)
         orientations[index] = rays.read_ray(reader, 4)
     index = -1
     for _ in range(reader.read_unsigned("the number of noisy sightings", 1, 0, count)):

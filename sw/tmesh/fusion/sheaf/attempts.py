@@ -17,19 +17,8 @@ import numpy.typing as npt
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.joining import join_groups
-from tmesh.fusion.sheaf.links import LINK_LIMIT, Links, Poses
-
-ATTEMPTS_PER_PRIOR = 8
-
-#: An attempt is nearly as good as the best if it adds at most this much blame to some agents, for
-#: each unit that it lifts from others.
-RIVAL_RATIO = 1.5
-
-#: The most links of a short cycle, and the steps of the search for it.
-MAX_CYCLE, _CYCLE_STEPS = 24, 512
-
-#: Multiplies two batches of rotations (4, m). A collapse passes the core's 4×4 MAC.
-Compose = Callable[[FloatArray, FloatArray], FloatArray]
+from tmesh.fusion.sheaf.links import Links, Poses
+from tmesh.fusion.sheaf.recipe import RECIPE
 
 #: Tells how much poses blame each agent, (n,).
 Blame = Callable[[Poses], FloatArray]
@@ -44,18 +33,14 @@ class Finding:
     rivals: list[Poses]  #: the other attempts that are nearly as good
 
 
-def search_poses(
-    links: Links, priors: Sequence[FloatArray], blame: Blame, compose: Compose
-) -> Finding:
+def search_poses(links: Links, trusts: Sequence[FloatArray], blame: Blame) -> Finding:
     """Find rough poses for the agents of a connected mesh, and the links that they explain.
 
-    Each of the `priors` (m,) is a positive trust in each link, by what the caller knows. They take
+    Each of the `trusts` (m,) is a positive trust in each link, by what the caller knows. They take
     turns, so that a lie has to deceive all of them.
     """
-    closed, total = _count_cycles(links, compose)
-    trusts = [_share_trust(links, prior) * (closed + 0.25) / (total + 0.5) for prior in priors]
     # Chance weakens whole agents, since a liar's links are false together.
-    draws = _draw_fractions(ATTEMPTS_PER_PRIOR * len(priors) * links.agents)
+    draws = _draw_fractions(RECIPE.attempts * len(trusts) * links.agents)
     chances = np.square(draws).reshape(-1, links.agents)
     chances[0] = 1
     attempts: list[tuple[FloatArray, Poses]] = []
@@ -71,53 +56,16 @@ def search_poses(
     return Finding(poses, links.mark_explained(poses, along_cycles=True), rivals)
 
 
-def _share_trust(links: Links, prior: FloatArray) -> FloatArray:
+def share_trust(links: Links, prior: FloatArray) -> FloatArray:
     """Divide each link's trust by the totals at its ends, so that inventing links gains little."""
-    totals = np.bincount(links.ends.ravel(), np.tile(prior, 2)) + 0.3 * prior.max(initial=0)
+    least = RECIPE.least_trust * prior.max(initial=0)
+    totals = np.bincount(links.ends.ravel(), np.tile(prior, 2)) + least
     return prior / (totals[links.ends[0]] * totals[links.ends[1]])
 
 
 def _is_nearly_as_good(blames: FloatArray, least: FloatArray) -> bool:
     added, lifted = motions.sum_all(np.maximum([blames - least, least - blames], 0))
-    return bool(added <= RIVAL_RATIO * lifted)
-
-
-def _count_cycles(links: Links, compose: Compose) -> tuple[FloatArray, FloatArray]:
-    """Close one short cycle through each link. Count the closed and all cycles on each link."""
-    count = len(links)
-    every = np.arange(count)
-    lengths, paths = links.adjacency.trace_cycles(
-        links.ends, every, every >= 0, _CYCLE_STEPS, MAX_CYCLE - 1
-    )
-    offsets = np.cumsum(lengths) - lengths
-    # Each link has a column for either direction: first towards its second end, then back.
-    rotations = np.hstack([links.rotations, motions.invert(links.rotations)])
-    departures, arrivals = np.hstack([*links.anchors]), np.hstack([*links.anchors[::-1]])
-    # Carry each link's rotation and anchor from its second end along the path, to its first.
-    agents, points, turns = links.ends[1].copy(), links.anchors[1].copy(), links.rotations.copy()
-    turn_variances, shift_variances = links.turn_variances.copy(), links.shift_variances.copy()
-    for position in range(lengths.max(initial=0)):
-        cycles = np.flatnonzero(lengths > position)
-        steps = paths[offsets[cycles] + position]
-        hops = steps + count * (links.ends[1, steps] == agents[cycles])
-        agents[cycles], rotation = links.ends[::-1].take(hops), rotations.take(hops, axis=1)
-        turns[:, cycles] = compose(turns.take(cycles, axis=1), rotation)
-        turn_variances[cycles] += links.turn_variances[steps]
-        if links.anchors.any():
-            arms = points.take(cycles, axis=1) - departures.take(hops, axis=1)
-            turned = motions.rotate(motions.invert(rotation), arms)
-            points[:, cycles] = arrivals.take(hops, axis=1) + turned
-            levers = links.turn_variances[steps] * motions.dot(arms, arms)
-            shift_variances[cycles] += links.shift_variances[steps] + levers
-    gaps = points - links.anchors[0]
-    closes = (lengths > 0) & (
-        4 * motions.dot(turns[1:], turns[1:]) <= LINK_LIMIT / 2 * turn_variances
-    )
-    closes &= motions.dot(gaps, gaps) <= LINK_LIMIT / 2 * shift_variances
-    members = np.concatenate([every, paths])
-    cycles = np.concatenate([every, np.repeat(every, lengths)])
-    closed, total = motions.sum_groups(members, (closes[cycles], lengths[cycles] > 0), count)
-    return closed, total
+    return bool(added <= RECIPE.rival_ratio * lifted)
 
 
 def _draw_fractions(count: int) -> FloatArray:

@@ -10,25 +10,30 @@ from collections.abc import Iterator, Sequence
 
 
 def is_backed(neighbours: Sequence[int], members: int, faults: int) -> bool:
-    """Tell whether a backbone has 2f + 1 of the `members`, and leaves out at most f of them.
+    """Tell whether a backbone has 2f + 1 of the `members`, and leaves out at most f of them."""
+    return find_backbone(neighbours, members, faults, spare=faults) != 0
+
+
+def find_backbone(neighbours: Sequence[int], members: int, faults: int, spare: int) -> int:
+    """Return a backbone of 2f + 1 or more `members` that leaves out at most `spare`, or else 0.
 
     `neighbours[i]` is the set of authors that are linked with author i. The search is greedy: it
     can miss a backbone, but never finds a false one.
     """
-    needed = max(2 * faults + 1, members.bit_count() - faults)
+    needed = max(2 * faults + 1, members.bit_count() - spare)
     degrees = {author: (neighbours[author] & members).bit_count() for author in _list(members)}
     starts = [author for author in degrees if degrees[author] >= faults]
     if len(starts) < needed:
-        return False
+        return 0
     reached = 0
     for start in sorted(starts, key=lambda author: -degrees[author])[: faults + 1]:
         if not reached >> start & 1:
             clique = _find_clique(neighbours, members, start, faults + 1)
             backbone = _grow_backbone(neighbours, members, clique, faults)
             if backbone.bit_count() >= needed:
-                return True
+                return backbone
             reached |= backbone
-    return False
+    return 0
 
 
 def _find_clique(neighbours: Sequence[int], members: int, start: int, size: int) -> int:

@@ -12,7 +12,7 @@ from typing import NamedTuple
 import numpy as np
 
 from tmesh.core.numeric import FloatArray, IntArray
-from tmesh.fusion.sheaf.links import LINK_LIMIT, Links, Poses
+from tmesh.fusion.sheaf.links import Links, Poses
 from tmesh.fusion.sheaf.motions import (
     Parts,
     add,
@@ -31,13 +31,8 @@ from tmesh.fusion.sheaf.motions import (
     scale,
     subtract,
 )
+from tmesh.fusion.sheaf.recipe import RECIPE
 from tmesh.support.compiled import compiled, inlined
-
-#: Only this many links of a bundle are heard, the newest first.
-MAX_VOTERS = 64
-
-#: Two links agree within this multiple of the sum of their variances.
-_AGREEMENT = LINK_LIMIT / 2
 
 #: A filed lead is a little too low, or rounding would make a unanimous bundle fall short of it.
 _SHORTFALL = 1 - 1e-9
@@ -56,6 +51,8 @@ class _Mesh(NamedTuple):
     turn_variances: FloatArray
     shift_variances: FloatArray
     trust: FloatArray
+    voters: int  #: only so many links of a bundle are heard, the newest first
+    agreement: float  #: two links agree within this multiple of the sum of their variances
 
 
 class _Groups(NamedTuple):
@@ -83,7 +80,8 @@ def join_groups(links: Links, trust: FloatArray) -> Poses:
     count, adjacency, agents = len(links), links.adjacency, np.arange(links.agents)
     variances = links.turn_variances, links.shift_variances
     motions = links.rotations, links.anchors, *variances
-    mesh = _Mesh(links.ends, adjacency.starts, adjacency.links, *motions, trust)
+    limits = RECIPE.max_voters, RECIPE.link_limit / 2
+    mesh = _Mesh(links.ends, adjacency.starts, adjacency.links, *motions, trust, *limits)
     poses = make_identities(links.agents), np.zeros((3, links.agents))
     groups = _Groups(agents, agents.copy(), np.ones_like(agents), *poses)
     buckets = 1 << count.bit_length()
@@ -98,7 +96,7 @@ def _join_groups(mesh: _Mesh, groups: _Groups, bundles: _Bundles, pending: IntAr
     leads, waiting = bundles.leads, len(pending)
     while True:
         for index in range(waiting):
-            _file_link(mesh.ends, mesh.trust, groups.names, bundles, pending[index])
+            _file_link(mesh.ends, mesh.trust, mesh.voters, groups.names, bundles, pending[index])
         waiting = 0
         if leads[1] == _SETTLED:
             return
@@ -133,7 +131,7 @@ def _join_groups(mesh: _Mesh, groups: _Groups, bundles: _Bundles, pending: IntAr
 
 @inlined
 def _file_link(
-    ends: IntArray, trust: FloatArray, names: IntArray, bundles: _Bundles, link: int
+    ends: IntArray, trust: FloatArray, voters: int, names: IntArray, bundles: _Bundles, link: int
 ) -> None:
     """Put a link into the bundle of its ends' groups, with the lead that it has if all agree."""
     keys, before, after, sums, leads = bundles
@@ -148,7 +146,7 @@ def _file_link(
         after[head] = link
         # Links leave a bundle only all together, so the newest one knows the bundle's totals.
         sums[0, link], sums[1, link], newest = trust[link], 1.0, link
-        for _ in range(MAX_VOTERS):
+        for _ in range(voters):
             newest = after[newest]
             if newest == head:
                 break
@@ -170,7 +168,7 @@ def _hear_bundle(
     total = 1e-9 / mesh.shift_variances[link]  # the link itself may be too old to be heard
     turns, goals, pivots = turn, scale(goal, total), scale(pivot, total)
     head = voter = _find_head(bundles.keys, bundles.leads, link)
-    for _ in range(MAX_VOTERS):
+    for _ in range(mesh.voters):
         voter = bundles.after[voter]
         if voter == head:
             break
@@ -183,7 +181,8 @@ def _hear_bundle(
         turning = mesh.turn_variances[link] + mesh.turn_variances[voter]
         shifting = mesh.shift_variances[link] + mesh.shift_variances[voter]
         shifting += mesh.turn_variances[link] * dot(arm, arm)
-        if max(measure_chord(turn, other_turn) / turning, dot(gap, gap) / shifting) > _AGREEMENT:
+        misfit = max(measure_chord(turn, other_turn) / turning, dot(gap, gap) / shifting)
+        if misfit > mesh.agreement:
             lead -= mesh.trust[voter] / 2
             continue
         lead += mesh.trust[voter]

@@ -8,10 +8,11 @@ map, so the preconditioner also solves exactly for common twists of *cells* of n
 """
 
 import dataclasses
+from typing import Self
 
 import numpy as np
 
-from tmesh.core.numeric import FloatArray, IntArray
+from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.sheaf.links import Poses
 from tmesh.fusion.sheaf.motions import (
     Parts,
@@ -24,17 +25,11 @@ from tmesh.fusion.sheaf.motions import (
     rotate,
     scale,
 )
+from tmesh.fusion.sheaf.recipe import RECIPE
 from tmesh.support.compiled import compiled, inlined
-
-MAX_ITERATIONS = 300
-
-#: The iterations stop once the preconditioned square of the residual has fallen to this share.
-_TOLERANCE = 1e-4
 
 #: No step or coordinate exceeds this, so no evidence can make a later square overflow.
 _FAR = 1e12
-
-_MAX_CELLS, _NODES_PER_CELL = 64, 6
 
 
 @dataclasses.dataclass(frozen=True)
@@ -49,6 +44,15 @@ class Springs:
     turns: FloatArray  #: (3, m): like `shifts`, as rotation vectors
     turning: FloatArray  #: (m,): their stiffness
 
+    def weigh(self, weights: FloatArray) -> Self:
+        """Multiply each edge's stiffness by its weight."""
+        along, across, turning = self.along * weights, self.across * weights, self.turning * weights
+        return dataclasses.replace(self, along=along, across=across, turning=turning)
+
+    def select(self, selected: BoolArray) -> Self:
+        """Return the edges in a mask."""
+        return type(self)(*(array.compress(selected, axis=-1) for array in vars(self).values()))
+
 
 @dataclasses.dataclass(frozen=True)
 class Plumbs:
@@ -62,7 +66,7 @@ class Plumbs:
 def divide_cells(positions: FloatArray) -> IntArray:
     """Number the cell of each of the `positions` (3, n), by halving along the longest side."""
     cells = [np.arange(positions.shape[1])]
-    while len(cells) < _MAX_CELLS and len(cells[0]) >= 2 * _NODES_PER_CELL:
+    while len(cells) < RECIPE.max_cells and len(cells[0]) >= 2 * RECIPE.cell_authors:
         halves = []
         for members in cells:
             points = positions[:, members]
@@ -100,7 +104,8 @@ def relax_poses(
         _invert_blocks(matrices)
     slots = (6 * cells[:, None] + np.arange(6)).ravel()
     system = springs.ends, slots, weights, grounds.reshape(-1, 6), blocks.reshape(-1, 6), coarse[0]
-    fall = _run_conjugate_gradients(*system, vectors.reshape(5, -1), np.zeros((2, size)))
+    limits = RECIPE.max_iterations, RECIPE.tolerance
+    fall = _run_conjugate_gradients(*system, vectors.reshape(5, -1), np.zeros((2, size)), *limits)
     if not np.abs(vectors[0]).max() < _FAR:
         return poses, 0.0
     shifts, turns = vectors[0, :, :3].T, vectors[0, :, 3:].T
@@ -193,6 +198,8 @@ def _run_conjugate_gradients(
     coarse_inverse: FloatArray,
     vectors: FloatArray,
     coarse_vectors: FloatArray,
+    max_iterations: int,
+    tolerance: float,
 ) -> float:
     """Solve for ``vectors[0]`` with the loads ``vectors[1]``, and return their scalar product.
 
@@ -202,7 +209,7 @@ def _run_conjugate_gradients(
     direction, pull = vectors[3], vectors[4]
     cell_loads, cell_twists = coarse_vectors[0], coarse_vectors[1]
     fall, goal, previous, length = 0.0, 0.0, 1.0, 0.0
-    for iteration in range(MAX_ITERATIONS):
+    for iteration in range(max_iterations):
         for row in range(len(slots)):
             twists[row] += length * direction[row]
             residual[row] -= length * pull[row]
@@ -218,7 +225,7 @@ def _run_conjugate_gradients(
             guess[row] = own + cell_twists[slots[row]]
             square += guess[row] * residual[row]
         if iteration == 0:
-            goal = _TOLERANCE * square
+            goal = tolerance * square
         if not square > goal:
             break
 

@@ -9,14 +9,9 @@ import numpy as np
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.motions import add, get_rotation, get_vector, put_vector, rotate
+from tmesh.fusion.sheaf.recipe import RECIPE
 from tmesh.fusion.sheaf.walks import Adjacency
 from tmesh.support.compiled import compiled
-
-#: A link is pruned beyond six standard deviations.
-LINK_LIMIT = 36.0
-
-#: The steps that all searches for cycles through unexplained links share, and the least for each.
-_ALL_STEPS, _LEAST_STEPS = 1 << 19, 256
 
 
 @dataclasses.dataclass(frozen=True)
@@ -71,7 +66,7 @@ class Links:
         return self.adjacency.span_forest(usable).mark_largest_part()
 
     def mark_explained(self, poses: Poses, *, along_cycles: bool = False) -> BoolArray:
-        """Return a mask of the links that `poses` explain within `LINK_LIMIT`.
+        """Return a mask of the links that `poses` explain within the limit of a link.
 
         Poses from a spanning tree leave all noise of a cycle in its last link. With `along_cycles`,
         an unexplained link therefore gets half the variance of its shortest cycle.
@@ -85,13 +80,14 @@ class Links:
         shifts = motions.dot(gaps, gaps)
         # The poses turn about the agents, and an anchor may lie far from both.
         levers = motions.dot(self.anchors[0], self.anchors[0]) * self.turn_variances
-        explained = (turns <= LINK_LIMIT * self.turn_variances) & (
-            shifts <= LINK_LIMIT * self.shift_variances + levers
+        explained = (turns <= RECIPE.link_limit * self.turn_variances) & (
+            shifts <= RECIPE.link_limit * self.shift_variances + levers
         )
         if not along_cycles or explained.all():
             return explained
         doubtful = np.flatnonzero(~explained)
-        budget = max(_ALL_STEPS // len(doubtful), _LEAST_STEPS)
+        shared, least = RECIPE.shared_steps
+        budget = max(shared // len(doubtful), least)
         lengths, paths = self.adjacency.trace_cycles(
             self.ends, doubtful, explained, budget, min(budget // 2, self.agents)
         )
@@ -101,7 +97,7 @@ class Links:
         variances = self.turn_variances[members]
         variances = variances, self.shift_variances[members] + variances * motions.dot(arms, arms)
         turn_limits, shift_limits = (
-            LINK_LIMIT / 2 * motions.sum_groups(closing, variances, len(self))
+            RECIPE.link_limit / 2 * motions.sum_groups(closing, variances, len(self))
         )
         return explained | ((turns < turn_limits) & (shifts < shift_limits))
 

@@ -87,8 +87,18 @@ def test_the_vertical_is_the_lower_median_of_the_ups_of_most_placed_authors(
     truth = scatter(len(ups))
     ups = [up and pose.rotation.inv().apply(up) for up, pose in zip(ups, truth, strict=True)]
     layout = make_layout([Sightings({}, up=up) for up in ups], truth, unplaced)
-    layout.solve_positions(make_links([(0, 1)], truth), to_poses(truth))
+    layout.find_vertical(0)
     assert layout.vertical == pytest.approx(vertical, abs=1e-3)
+
+
+@pytest.mark.parametrize(
+    ("upright", "robots", "found"), [(4, 7, False), (5, 7, True), (3, 3, True)]
+)
+def test_the_vertical_needs_2f_plus_1_authors_or_all_placed_ones(upright, robots, found):
+    views = [Sightings({}, up=(0, 0, 1) if i < upright else None) for i in range(robots)]
+    layout = make_layout(views, stand_at(*[ORIGIN] * robots))
+    layout.find_vertical(2)
+    assert layout.vertical.tolist() == [0, 0, found]
 
 
 @pytest.mark.parametrize("soft", [True, False])
@@ -158,7 +168,7 @@ def test_up_turns_a_placed_author_towards_the_vertical(settle, degrees, soft, we
     layout.vertical = np.array([0, 0, 1.0])
     ((_, plumbs),) = settle(layout, soft)
     assert plumbs.turns[:, 0] == pytest.approx([-np.sin(np.radians(degrees)), 0, 0], abs=1e-4)
-    assert plumbs.stiffness == pytest.approx([weight / np.radians(1) ** 2, 0, 0], rel=0.01)
+    assert plumbs.stiffness == pytest.approx([weight / np.radians(1) ** 2, 0], rel=0.01)
 
 
 @pytest.mark.parametrize(("soft", "enough"), [(True, 4 / 4), (False, 4 / 256)])
@@ -166,7 +176,7 @@ def test_steps_end_once_the_expected_fall_is_small_and_after_eight(settle, soft,
     """Four sightings count. Those of the unplaced author pull nothing."""
     layout = make_layout(look(truth := scatter(3)), truth, unplaced=[2])
     ((springs, _),) = settle(layout, soft, enough)
-    assert springs.along == pytest.approx([64] * 4 + [0] * 2, rel=1e-4)
+    assert springs.along == pytest.approx([64] * 4, rel=1e-4)
     assert len(settle(layout, soft, enough * 1.001)) == 8
 
 

@@ -74,9 +74,9 @@ def test_each_of_the_2f_plus_1_backers_is_precise_and_no_suspect(flaw, backed):
     assert fused.value.suspects == (4,) * (flaw == "suspect")
 
 
-def test_an_author_backs_a_map_by_one_sighting_or_by_its_seen_pose():
-    assert fuse_views([{1: shift(1)}, {2: shift(1)}, {}], 1).backed
-    assert not fuse_views([{1: shift(1)}, {}, {"pad": (1, 0, 0)}], 1).backed
+def test_seen_poses_back_a_map_only_if_no_author_alone_holds_another():
+    assert fuse_views([{1: shift(1), 2: shift(2)}, {2: shift(1)}, {}], 1).backed
+    assert not fuse_views([{1: shift(1)}, {2: shift(1)}, {}], 1).backed
 
 
 @pytest.mark.parametrize(("observers", "placed"), [(2, True), (3, False)])
@@ -87,7 +87,7 @@ def test_an_author_that_over_f_others_see_elsewhere_loses_its_pose(observers, pl
     for i in range(observers):
         views[i][6] = truth[i].inv().apply(truth.translation[6] + [0, 0, 20])
     fused = fuse_views(views, 2)
-    assert (6 in fused.value.poses, fused.value.suspects) == (placed, (6,))
+    assert (6 in fused.value.poses, fused.value.suspects) == (placed, () if placed else (6,))
 
 
 @pytest.mark.parametrize(("faults", "winner"), [(2, 9), (1, 20)])

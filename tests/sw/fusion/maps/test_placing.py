@@ -36,7 +36,8 @@ def revise(views, truth=TRUTH, pairs=((0, 1),), barred=(), suspects=(), vertical
     layout = make_layout(views, move(truth, dict.fromkeys(unplaced, shift(30) * turn(1))), unplaced)
     layout.suspects, layout.vertical = np.isin(authors, suspects), np.array(vertical, float)
     links = make_links(pairs, truth)
-    registered, unexplained = revise_placing(layout, links, np.isin(authors, barred), open_core())
+    masks = np.isin(authors, barred), layout.suspects
+    registered, unexplained = revise_placing(layout, links, *masks, open_core())
     placed = list_marked(layout.placed)
     poses, truth = to_transforms(layout.poses)[placed], truth[placed]
     expected = truth[0].inv() * truth

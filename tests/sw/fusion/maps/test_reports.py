@@ -29,7 +29,6 @@ FAR_POSE = RigidTransform.from_translation([0, 0, 1e6])
         (lambda: Sightings({"pad": (1, 2, np.nan)}), "sighting of landmark 'pad'"),
         (lambda: Sightings({1: (1e6, 0, 0)}), "agent 1 must lie within ±100,000 metres"),
         (lambda: Sightings({1: Rotation.identity()}), "sighting of agent 1"),
-        (lambda: Sightings({"pad": POSE}), "only agents have poses"),
         (lambda: Sightings({1: RigidTransform.identity(2)}), "a single pose"),
         (lambda: Sightings({"é": POINT, "e\u0301": POINT}), "two spellings"),
         (lambda: Sightings(dict.fromkeys(range(65), POINT)), "at most 64 entries, not 65"),
@@ -138,8 +137,8 @@ def draw_hostile_swarm(rng):
             if is_liar and rng.random() < 0.5:
                 point = rng.choice([0, 1e5, -1e5, scale], 3)
             point = np.clip(point, -1e5, 1e5)
-            if target < agents and rng.random() < has_pose:
-                point = RigidTransform.from_components(point, turn.inv() * turns[target])
+            if rng.random() < has_pose:
+                point = RigidTransform.from_components(point, turn.inv() * turns[target % agents])
             seen[target if target < agents else str(target)] = point
         seen.pop(author, None)
         up = rng.normal(size=3) if is_liar else turn.inv().apply([0, 0, 1])

@@ -1,8 +1,8 @@
-"""Which authors get a link, with which motion and uncertainty, and with how much trust."""
+"""Which authors get a link, with which motion and uncertainty."""
 
 import dataclasses
-import itertools
 
+import networkx as nx
 import numpy as np
 import pytest
 
@@ -17,7 +17,7 @@ from tests.sw.fusion.builders import (
 )
 from tmesh import Sensor, Sightings
 from tmesh.fusion.maps.registration import to_poses
-from tmesh.fusion.maps.restriction import find_links
+from tmesh.fusion.maps.restriction import find_links, select_shares
 
 MARKS = {"a": (9, 0, 0), "b": (0, 9, 0), "c": (0, 0, 9), "d": (-9, 0, 0), "e": (0, -9, 0)}
 
@@ -120,33 +120,29 @@ def test_an_author_picks_the_robots_that_it_sees_and_up_to_12_with_most_in_commo
     assert {(0, j) for j in range(1, robots) if j != 5} <= set(links)
 
 
+def test_liars_that_claim_every_landmark_do_not_take_all_picks():
+    """Thirteen liars share more points with each honest robot than any other honest one does."""
+    marks = dict(zip("abcdefghij", scatter(10).translation, strict=True))
+    keys = {i: [*marks][: 10 if i < 13 else 6] for i in range(40)}
+    views = look(scatter(40), marks, keys)
+    views[:13] = [dict(zip(marks, scatter(50 + i).translation, strict=False)) for i in range(13)]
+    linked = nx.Graph(list_links(views))
+    assert max(nx.connected_components(linked), key=len) == set(range(13, 40))
+
+
 @pytest.mark.parametrize(
-    ("glances", "trust", "observers"), [(0, 1 / 64, 0), (1, 1 / 8, 1 / 3), (2, 1, 2 / 3)]
+    ("counts", "faults", "shares"),
+    [
+        ([64, 64, 30, 20, 9], 2, [30, 30, 30, 20, 9]),
+        ([64, 64, 30, 20, 9], 1, [64, 64, 30, 20, 9]),
+        ([64, 64, 3, 3, 3], 2, [16, 16, 3, 3, 3]),
+        ([30, 30, 3, 3, 3], 2, [30, 30, 3, 3, 3]),
+    ],
 )
-def test_trust_grows_with_glances_common_observers_explained_points_and_precision(
-    glances, trust, observers
+def test_the_search_takes_an_authors_nearest_sightings_up_to_the_count_of_over_f_authors(
+    counts, faults, shares
 ):
-    """Each robot observes itself, and robot 2 only robot 1. One landmark is false."""
-    keys = {0: [*MARKS, *[1][:glances]], 1: [*MARKS, *[0][: glances // 2]], 2: [1]}
-    views = look(scatter(3), MARKS, keys)
-    views[0]["e"] = views[0]["e"] + 30
-    views = [Sightings(seen, dataclasses.replace(ROUND, metres=0.4)) for seen in views]
-    links, (witnessed, plain) = link(views)
-    trust *= ((4 + glances) / (5 + glances)) ** 2 / (1 + links.turn_variances / 0.003)
-    assert plain == pytest.approx(trust**2, rel=1e-9, abs=0)
-    assert witnessed == pytest.approx(trust**2 * (observers + 0.01) ** 4, rel=1e-9, abs=0)
-
-
-def test_each_link_has_its_own_share_of_common_observers():
-    keys = {0: [1, *MARKS], 1: [0, 2, *MARKS], 2: MARKS}
-    _, (witnessed, plain) = link(look(scatter(3), MARKS, keys))
-    assert witnessed / plain == pytest.approx(np.add([1, 1 / 3, 1 / 3], 0.01) ** 4)
-
-
-def test_only_the_first_64_observers_of_a_robot_count():
-    """The two ends and 62 others see both ends. Two more see only one of them."""
-    keys = {0: [1, *MARKS], 1: [0, *MARKS]} | {i: [0, 1][: 1 + (i < 64)] for i in range(2, 66)}
-    poses = stand_at(*itertools.product(range(11), range(6), [1]))
-    links, (witnessed, plain) = link(look(poses, MARKS, keys))
-    assert links.ends.T.tolist() == [[0, 1]]
-    assert witnessed / plain == pytest.approx(1.01**4)
+    views = [{str(k): (k + 1, 0, 0) for k in range(count)} for count in counts]
+    survey = select_shares(make_survey(views), faults)
+    assert np.bincount(survey.ends[0]).tolist() == shares
+    assert survey.ranges.max() == max(shares)

@@ -13,7 +13,8 @@ POINT = (3, 0, 4)
 
 def test_nodes_are_the_authors_then_the_agents_only_seen_then_the_landmarks():
     views = {3: {"pad": (1, 2, 3), 7: POINT, 9: POINT}, 7: {"mast": (0, 0, -2), 0: POINT}}
-    survey = Survey.from_views({i: round_sightings(Sightings(seen)) for i, seen in views.items()})
+    rounded = {author: round_sightings(Sightings(seen)) for author, seen in views.items()}
+    survey = Survey.from_views(rounded, 0)
     assert (survey.keys, survey.authors) == ([3, 7, 0, 9, "mast", "pad"], 2)
     assert survey.ends.tolist() == [[0, 0, 0, 1, 1], [1, 3, 5, 2, 4]]
     assert survey.points[:, 2].tolist() == [1, 2, 3]
@@ -72,6 +73,23 @@ def test_an_orientation_counts_only_if_its_target_is_an_author():
     assert survey.orientations[:, 1] == pytest.approx([0.75**0.5, 0, 0, 0.5], abs=1e-4)
     assert not survey.has_poses
     assert make_survey([{1: shift(1)}, {0: shift(-1)}, {}]).has_poses
+
+
+@pytest.mark.parametrize(("faults", "far"), [(0, []), (1, [0]), (2, [0, 1]), (6, [0, 1])])
+def test_a_sighting_is_far_beyond_twice_the_reach_of_over_f_authors(faults, far):
+    """Each author also sees a distant landmark alone, which lengthens no reach."""
+    reaches = [41, 20, 9, 9, 5, 5, 5]
+    views = [{"a": (x, 0, 0), "b": POINT, f"own{i}": (0, 999, 0)} for i, x in enumerate(reaches)]
+    survey = make_survey(views, faults)
+    shared = [(author, key) for author in range(7) for key in "ab"]
+    expected = [(author, key) for author, key in shared if key == "b" or author not in far]
+    assert list_sightings(survey, survey.binding) == expected
+
+
+def test_full_reports_do_not_set_a_median():
+    views = [{"a": POINT}] * 3 + [{str(k): (900, 0, 0) for k in range(64)}] * 2
+    survey = make_survey(views)
+    assert survey.compute_median(survey.ranges, survey.precise) == 5
 
 
 def test_up_becomes_a_unit_vector_and_a_position_stays_in_metres():

@@ -50,7 +50,7 @@ def test_a_seen_pose_is_blamed_for_its_turn_or_its_point(seen, expected):
 def test_with_a_range_near_robots_that_miss_each_other_are_blamed(max_range, shares):
     """The median sighting is 5 m long. Robot 3 stands just that far from 0, and 5 is not placed."""
     poses = stand_at((9, 0, 0), (9.5, 0, 0), (9, 0.5, 0), (4, 0, 0), (14.4, 0, 0), (9, 0, 0.5))
-    views = [{1: (0.5, 0, 0)}, {}, {}, {"a": (0, 5, 0), "b": (0, 6, 0)}, {1: (-4.9, 0, 0)}, {}]
+    views = [{1: (0.5, 0, 0)}, {}, {}, {"a": (0, 5, 0)}, {1: (-4.9, 0, 0)}, {"a": (-5, 0, 0)}]
     assert blame(views, poses, [5], max_range) == pytest.approx(shares)
 
 
@@ -58,7 +58,8 @@ def test_beyond_256_authors_one_stands_for_its_successor():
     """Robots stand in pairs. Only the first two pairs see each other, from either side."""
     poses = stand_at(*[(100 * (i // 2), i % 2, 0) for i in range(258)])
     views = [{}] * 258
-    views[0], views[3], views[9] = {1: (0, 1, 0)}, {2: (0, -1, 0)}, dict.fromkeys("abc", (0, 0, 5))
+    views[0], views[3] = {1: (0, 1, 0)}, {2: (0, -1, 0)}
+    views[8], views[9] = {"a": (0, 3, 4)}, {"a": (0, 2, 4)}
     assert blame(views, poses, max_range=50).tolist() == [0] * 4 + [0.5] * 254
 
 
@@ -74,7 +75,7 @@ def prune(views, pruned):
 def test_an_author_is_a_suspect_with_1_5_and_an_eighth_of_its_sightings_pruned(total, least):
     names = [str(k) for k in range(total)]
     pruned = [(author, name) for author in range(3) for name in names[: least - (author == 0)]]
-    assert list_marked(mark_suspects(*prune([names] * 3, pruned))) == [1, 2]
+    assert list_marked(mark_suspects(*prune([names] * 4, pruned), 0)) == [1, 2]
 
 
 @pytest.mark.parametrize(
@@ -86,16 +87,19 @@ def test_an_author_is_disputed_by_a_clear_majority_of_over_f(against, kept, faul
     assert list_marked(mark_disputed(layout, pruned, faults)) == [0] * disputed
 
 
+@pytest.mark.parametrize(("faults", "suspects"), [(1, [0]), (2, [])])
+def test_a_pruned_sighting_counts_only_against_a_place_that_over_f_others_state(faults, suspects):
+    assert list_marked(mark_suspects(*prune(["ab"] * 3, [(0, "a"), (0, "b")]), faults)) == suspects
+    # A placed author is one of those that state its place.
+    views = [[1, 2], [2], [1]]
+    assert list_marked(mark_suspects(*prune(views, [(0, 1), (0, 2)]), faults)) == suspects
+
+
 def test_authors_that_misplace_themselves_make_no_suspects_of_their_observers():
-    pruned = [(observer, liar) for observer in (2, 3) for liar in (0, 1)]
-    assert list_marked(mark_suspects(*prune([[], [], [0, 1], [0, 1]], pruned))) == [0, 1]
-
-
-def test_only_sightings_of_a_disputed_author_are_excused():
-    pruned = [(observer, target) for observer in (2, 3) for target in (0, 1)]
-    assert list_marked(mark_suspects(*prune([[], [], *[[0, 1]] * 3], pruned))) == [2, 3]
+    pruned = [(observer, liar) for observer in (2, 3, 4) for liar in (0, 1)]
+    assert list_marked(mark_suspects(*prune([[1], [0], *[[0, 1]] * 3], pruned), 2)) == [0, 1]
 
 
 def test_suspects_cannot_make_a_suspect_of_the_author_that_they_see_elsewhere():
     pruned = [(liar, key) for liar in (1, 2) for key in (0, "a", "b")]
-    assert list_marked(mark_suspects(*prune([[], *[[0, "a", "b"]] * 2], pruned))) == [1, 2]
+    assert list_marked(mark_suspects(*prune(["ab", *[[0, "a", "b"]] * 2], pruned), 0)) == [1, 2]

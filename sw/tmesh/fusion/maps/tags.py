@@ -1,0 +1,72 @@
+"""Turns the seen pose of a landmark into three points, with which it links two authors by itself.
+
+A *tag* is a landmark, or an agent that is no author, whose whole pose several authors see. It gets
+two further nodes, at the tips of its x and y axes. These never appear in the map.
+"""
+
+import dataclasses
+
+import numpy as np
+
+from tmesh.core.numeric import BoolArray, IntArray
+from tmesh.fusion.core import CountingCore
+from tmesh.fusion.maps.registration import Matches, register_sets
+from tmesh.fusion.maps.survey import Survey
+from tmesh.fusion.sheaf import motions
+from tmesh.fusion.sheaf.links import Links
+from tmesh.fusion.sheaf.recipe import RECIPE
+
+
+def add_axes(survey: Survey) -> Survey:
+    """Append the tips of the tags' axes to the nodes, and two sightings for each seen tag."""
+    authors, targets = survey.ends
+    posed = survey.posed & ~survey.oriented & survey.precise & survey.binding
+    angles = survey.orientation_noise[authors]
+    posed &= angles * angles <= RECIPE.max_turn_variance
+    posed &= np.bincount(targets, posed)[targets] > 1
+    if not posed.any():
+        return survey
+    rows, ranks = survey.rank_sightings(posed)
+    rows = rows[ranks < RECIPE.max_tags]
+    tags, indices = np.unique(targets[rows], return_inverse=True)
+
+    # All observers must use the same length. At this one, the orientation's noise outweighs that of
+    # the point. A precise orientation would make it so long that other noise grows with it.
+    metres = np.sqrt(survey.compute_median(survey.peaks, survey.binding))
+    length = 2 * metres / max(survey.compute_median(angles, survey.binding), 0.01)
+    axes = length * np.eye(3)[:, :2].repeat(len(rows), axis=1)
+    tips = survey.named + np.append(2 * indices, 2 * indices + 1)
+    rows = np.tile(rows, 2)
+    points = survey.points[:, rows] + motions.rotate(survey.orientations[:, rows], axes)
+
+    count, keys = len(authors), [*survey.keys, *(survey.keys[tag] for tag in tags.repeat(2))]
+    longer = dataclasses.replace(survey.select(np.append(np.arange(count), rows)), keys=keys)
+    longer.ends[1, count:], longer.points[:, count:], longer.posed[count:] = tips, points, False
+    longer.ranges[count:] = np.sqrt(motions.dot(points, points))
+    longer.extra_noise[count:] = np.sqrt(survey.peaks[rows] + np.square(length * angles[rows]))
+    return longer
+
+
+def register_with_axes(
+    agents: int,
+    ends: IntArray,
+    points: Matches,
+    directions: Matches,
+    is_tip: BoolArray,
+    core: CountingCore,
+) -> tuple[Links, BoolArray, BoolArray]:
+    """Do the work of `register_sets`, with the tips among the `points` only where the rest fails.
+
+    A tag's orientation is often flipped or a placeholder, and must not spoil a link of true points.
+    """
+    kept, rows = np.ones(len(is_tip), np.bool_), np.flatnonzero(~is_tip)
+    links, valid, kept[rows] = register_sets(agents, ends, points.select(rows), directions, core)
+    again = ~valid & (np.bincount(points.sets[is_tip], minlength=len(valid)) > 0)
+    if again.any():
+        rows = np.flatnonzero(again[points.sets])
+        second, fixed, fitting = register_sets(agents, ends, points.select(rows), directions, core)
+        for field in ("rotations", "anchors", "turn_variances", "shift_variances"):
+            np.copyto(getattr(links, field), getattr(second, field), where=fixed)
+        kept[rows] = np.where(fixed[points.sets[rows]], fitting, kept[rows])
+        valid |= fixed
+    return links, valid, kept

@@ -1,0 +1,41 @@
+"""Counts the short cycles round which the rotations of links compose to the identity."""
+
+from collections.abc import Callable
+
+import numpy as np
+
+from tmesh.core.numeric import FloatArray
+from tmesh.fusion.sheaf import motions
+from tmesh.fusion.sheaf.links import Links
+from tmesh.fusion.sheaf.recipe import RECIPE
+
+#: Multiplies two batches of rotations (4, m). A collapse passes the core's 4×4 MAC.
+Compose = Callable[[FloatArray, FloatArray], FloatArray]
+
+
+def count_cycles(links: Links, compose: Compose) -> tuple[FloatArray, FloatArray]:
+    """Close one short cycle through each link. Count the closed and all cycles on each link."""
+    count = len(links)
+    every = np.arange(count)
+    lengths, paths = links.adjacency.trace_cycles(
+        links.ends, every, every >= 0, RECIPE.cycle_steps, RECIPE.max_cycle - 1
+    )
+    offsets = np.cumsum(lengths) - lengths
+    # Each link has a column for either direction: first towards its second end, then back.
+    rotations = np.hstack([links.rotations, motions.invert(links.rotations)])
+    # Carry each link's rotation from its second end along the path, to its first.
+    agents, turns = links.ends[1].copy(), links.rotations.copy()
+    variances = links.turn_variances.copy()
+    for position in range(lengths.max(initial=0)):
+        cycles = np.flatnonzero(lengths > position)
+        steps = paths[offsets[cycles] + position]
+        hops = steps + count * (links.ends[1, steps] == agents[cycles])
+        agents[cycles] = links.ends[::-1].take(hops)
+        turns[:, cycles] = compose(turns.take(cycles, axis=1), rotations.take(hops, axis=1))
+        variances[cycles] += links.turn_variances[steps]
+    chords = 4 * motions.dot(turns[1:], turns[1:])
+    closes = (lengths > 0) & (chords <= RECIPE.link_limit / 2 * variances)
+    members = np.concatenate([every, paths])
+    cycles = np.concatenate([every, np.repeat(every, lengths)])
+    closed, total = motions.sum_groups(members, (closes[cycles], lengths[cycles] > 0), count)
+    return closed, total
