@@ -5,7 +5,7 @@ import json
 import re
 import shlex
 import sys
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Literal
 
@@ -216,6 +216,12 @@ def format_value(value: Any) -> str:
     return "inconclusive" if value is None else value
 
 
+def format_spread(kind: str, spread: Sequence[float]) -> str:
+    """Format how far the witnesses lie from a value of this kind."""
+    unit = "°" if kind in ("direction", "attitude") else ""
+    return " ".join(f"{distance:.3g}{unit}" for distance in spread)
+
+
 def list_reasons(reasons: Mapping[Any, str]) -> list[str]:
     """Say which agents have no pose, in one phrase for each reason."""
     agents: dict[str, list[str]] = {}
@@ -236,8 +242,7 @@ def print_notes(certificate: Certificate, *, own_frame: bool = False) -> None:
     suspects = ", ".join(map(str, verdict.answer.suspects)) if is_map else ""
     cause = explain_unbacked(verdict.kind, verdict.ambiguous)
     state = "ambiguous, and so not backed" if verdict.ambiguous else "not backed"
-    unit = "°" if verdict.kind in ("direction", "attitude") else ""
-    spread = " ".join(f"{distance:.3g}{unit}" for distance in certificate.spread)
+    spread = format_spread(verdict.kind, certificate.spread)
     notes = {
         "this evidence came too late, and did not count": certificate.late,
         f"the value is {state}: {cause}": not verdict.backed,

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from tmesh.cli.entry import is_output_lost
-from tmesh.cli.node_text import format_value, list_reasons, parse_json, read_swarm
+from tmesh.cli.node_text import format_spread, format_value, list_reasons, parse_json, read_swarm
 from tmesh.consensus.streams import TickCertificate
 from tmesh.fusion import Evidence, Value
 from tmesh.fusion.plain import describe_evidence, to_plain
@@ -92,6 +92,9 @@ class Tracking:
         """Wait for a tick's end, print its caveats, and return its JSON object."""
         if certificate := tick.certificate():
             verdict, fields = certificate.verdict, describe_certificate(certificate)
+            fields["spread"] = (
+                list(tick.estimate.spread) if verdict == tick.estimate.verdict else []
+            )
         else:
             verdict = tick.estimate.verdict
             fields = describe_estimate(tick.generation, tick.estimate)
@@ -139,6 +142,8 @@ def _print_tick(fields: Mapping[str, Any], as_json: bool) -> None:
     generation = f" of generation {fields['generation']}" if fields["generation"] else ""
     state = f"{fields['signers']} signers" if fields["final"] else "not certified"
     state += "" if fields["backed"] else ", not backed"
+    if any(spread := fields.get("spread", ())):
+        state += f", spread {format_spread(fields['kind'], spread)}"
     name = f"{fields['resource']}, tick {fields['number']}{generation}"
     value = format_value(fields.get("own_value", fields["value"]))
     value += "".join(f"; {reason}" for reason in list_reasons(fields.get("reasons", {})))

@@ -45,7 +45,7 @@ class TickCertificate:
 
     @property
     def backed(self) -> bool:
-        """Whether enough witnesses took part for the kind's promise to hold."""
+        """Whether the evidence suffices for the kind's promise."""
         return self.verdict.backed
 
     @property

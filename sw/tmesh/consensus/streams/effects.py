@@ -41,6 +41,8 @@ class Estimate:
     time: float
     #: Whether a quorum has proved that the tick is current. If not, the openings may be replays.
     fresh: bool = False
+    #: How far the witnesses lie from the value, as in `Fused.spread`; empty with at most 2f.
+    spread: tuple[float, ...] = ()
 
     @property
     def value(self) -> Any:
@@ -49,7 +51,7 @@ class Estimate:
 
     @property
     def backed(self) -> bool:
-        """Whether enough witnesses took part for the kind's promise to hold."""
+        """Whether the evidence suffices for the kind's promise."""
         return self.verdict.backed
 
 

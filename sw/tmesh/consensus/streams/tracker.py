@@ -25,6 +25,7 @@ from tmesh.consensus.streams.relay import PRESENCE, Relay
 from tmesh.consensus.streams.scope import StreamScope
 from tmesh.consensus.wire.bitmasks import bitmap, bits
 from tmesh.fusion import Value
+from tmesh.fusion.section import measure_spread
 
 #: The periods that a section waits for the authors of the tick before.
 WINDOW = 1 / 3
@@ -71,6 +72,7 @@ class _Turn:
 class _Job(NamedTuple):
     turn: _Turn
     references: bytes
+    reports: dict[int, bytes]
     times: list[int]
     started: float
 
@@ -157,7 +159,7 @@ class Tracker:
         """Take the result of this tracker's `Collapse`; ignore that of an earlier tracker."""
         if self._job is None or self._job.turn.token != token:
             return
-        (turn, references, times, started), self._job = self._job, None
+        (turn, references, reports, times, started), self._job = self._job, None
         time, seconds = statistics.median_low(times or [0]), self._scope.now - started
         turn.results[references] = time, verdict
         if turn.pool is not None:
@@ -168,7 +170,9 @@ class Tracker:
         self._loads.append(seconds)
         tick = self._relay.stream, turn.tick, turn.count, turn.opened
         is_fresh = turn.is_whole and self._is_current(turn)
-        turn.estimate = Estimate(*tick, verdict, len(times), time / MICROSECONDS, is_fresh)
+        agents, faults = len(self._scope.genesis.keys), self._relay.deciders.faults
+        spread = measure_spread(verdict, reports, agents, faults)
+        turn.estimate = Estimate(*tick, verdict, len(times), time / MICROSECONDS, is_fresh, spread)
         self._scope.effects.append(turn.estimate)
 
     # Ticks
@@ -328,7 +332,7 @@ class Tracker:
         witnesses = [opening for opening in openings if len(opening.body) > head.size]
         reports = {opening.author: opening.body[head.size :] for opening in witnesses}
         times = [head.unpack_from(opening.body)[1] for opening in witnesses]
-        self._job = _Job(turn, join_references(openings), times, self._scope.now)
+        self._job = _Job(turn, join_references(openings), reports, times, self._scope.now)
         if turn.pool is not None:  # the neighbours are computing too
             relay.stop_repairs(turn.tick)
         agents = len(self._scope.genesis.keys)

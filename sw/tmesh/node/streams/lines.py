@@ -13,6 +13,7 @@ def describe_estimate(generation: int, estimate: Estimate) -> dict[str, Any]:
     """Return a tick's estimate as a JSON object."""
     fields = _name_tick(estimate.stream, generation, estimate.number, estimate.count, False)
     fields |= {"opened": estimate.opened, "witnesses": estimate.witnesses, "fresh": estimate.fresh}
+    fields["spread"] = list(estimate.spread)
     return fields | _describe_verdict(estimate.verdict, estimate.time)
 
 
@@ -34,7 +35,8 @@ def parse_estimate(stream: StreamName, fields: Mapping[str, Any]) -> Estimate:
     """Rebuild an estimate from its JSON object."""
     tick = stream, fields["number"], fields["count"], fields["opened"]
     verdict = Value.decode(bytes.fromhex(fields["verdict"]))
-    return Estimate(*tick, verdict, fields["witnesses"], fields["time"], fields.get("fresh", False))
+    is_fresh, spread = fields.get("fresh", False), tuple(fields.get("spread", ()))
+    return Estimate(*tick, verdict, fields["witnesses"], fields["time"], is_fresh, spread)
 
 
 def _name_tick(
