@@ -43,9 +43,12 @@ REPAIRS = 5
 #: The neighbours that get each request, in turn. Asking all would swamp a swarm that is just slow.
 ASKED = 3
 
-#: Of one author's openings that fit no pool, a neighbour may bring this many in each period, and
-#: twice as many at once. In a stream that the user has not started, also so many bytes a second.
-LOOSE_OPENINGS, LOOSE_RATE = 2, 3e4
+#: A neighbour may move an author on this often in a period, and twice as often at once. So neither
+#: a liar's own openings nor a recording of old ticks draws much more work than an honest stream.
+MOVES = 2
+
+#: In a stream that the user has not started: the bytes a second of those moves that fit no pool.
+LOOSE_RATE = 3e4
 
 #: The bytes that a share is charged for an item or a request, beyond its length.
 HANDLING_BYTES = 500
@@ -97,7 +100,7 @@ class Relay:
         self._speakers, self._swept = set[int](), scope.now
         self._hinted = -math.inf
         #: By neighbour and author, so that no replay or forgery uses up an honest path's share.
-        self._loose = Shares(LOOSE_OPENINGS / stream.period, 2 * LOOSE_OPENINGS)
+        self._moves = Shares(MOVES / stream.period, 2 * MOVES)
         self._last_asked = self._me
         self._outbox = defaultdict[tuple[int, int], list[TickItem]](list)
 
@@ -221,7 +224,8 @@ class Relay:
             pool = None
         # An own opening from a neighbour is an echo, or a replay from an earlier life.
         is_newest = item.author != self._me and self._is_newest(tick, count, item.author)
-        if pool is None and not (is_newest and self._charge_loose(item, source)):
+        is_move = is_newest and self._charge_move(item, source, is_loose=pool is None)
+        if pool is None and not is_move:
             return
         is_trusted = pool is not None and self._may_trust(item, source)
         self._check(tick, item, is_trusted=is_trusted)
@@ -229,15 +233,17 @@ class Relay:
             self._forward(tick, item, source)
         else:
             self._add(pool, item, source, is_trusted=is_trusted)
-        if is_newest:
+        if is_move:
             self._note_newest(tick, count, item)
             self._claim(item.author, time)
 
-    def _charge_loose(self, opening: TickItem, source: int) -> bool:
-        """Charge the check and forwarding of an opening outside the pools, if the share allows."""
-        seconds = 0 if self.is_started else (HANDLING_BYTES + len(opening.body)) / LOOSE_RATE
-        cost = max(1, seconds * LOOSE_OPENINGS / self.stream.period)
-        return self._loose.take((source, opening.author), cost, self._scope.now)
+    def _charge_move(self, opening: TickItem, source: int, *, is_loose: bool) -> bool:
+        """Charge an author's newest opening before its check. Tell whether the share allows it."""
+        cost = 1.0
+        if is_loose and not self.is_started:
+            seconds = (HANDLING_BYTES + len(opening.body)) / LOOSE_RATE
+            cost = max(cost, seconds * MOVES / self.stream.period)
+        return self._moves.take((source, opening.author), cost, self._scope.now)
 
     def _may_trust(self, item: TickItem, source: int) -> bool:
         """Tell whether the check of a signature can wait until the item is passed on.

@@ -134,6 +134,21 @@ def test_a_member_that_hurries_gets_two_checks_a_period_or_30_kb_a_second(
     assert count_checks(swarm, flood, 5) == pytest.approx(4 + 5 * per_second, abs=2)
 
 
+def test_a_recording_of_a_thousand_ticks_draws_the_work_of_five():
+    swarm = boot_relay()
+    tape = [
+        TickMessage(WHERE, tick, 0, tuple(swarm.sign_opening(author, tick) for author in SIGNERS))
+        for tick in range(1, 1001)
+    ]
+    assert count_checks(swarm, tape, 0) == 5 * len(SIGNERS)
+
+
+def test_long_reports_do_not_slow_a_relay():
+    swarm = launch_star()
+    swarm.measure = lambda agent: {f"option {number:053}": 1 / 100 for number in range(100)}
+    assert len(swarm.run(1).list_certificates(0)) == 10
+
+
 def test_replays_do_not_use_up_the_share_of_their_author():
     swarm = boot_relay()
     swarm.launch([2])

@@ -126,6 +126,13 @@ def test_a_side_without_a_quorum_gets_fresh_estimates_of_its_own_and_then_rejoin
     assert swarm.run(0.5).run(1).find_certified_share() == 1
 
 
+def test_an_estimate_says_how_far_its_witnesses_lie_apart():
+    swarm = Swarm(4)
+    swarm.measure = lambda agent: tmesh.Point([3 * agent])
+    [(_, estimate)] = swarm.launch().run(0.15).estimates[0]
+    assert estimate.spread == tmesh.fuse(list(map(swarm.measure, range(4))), faults=1).spread != ()
+
+
 def test_old_evidence_abstains():
     swarm = Swarm(4).launch(range(3))
     swarm.boot(3)
