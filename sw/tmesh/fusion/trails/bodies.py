@@ -94,10 +94,13 @@ class Bodies:
     ) -> Relaxed:
         """Run `phases`, or the first `share` of each. `silenced` marks nodes (nodes, h)."""
         nodes, coordinates = self.node_of_body, self._to_coordinates(poses)
-        mute = np.zeros((len(nodes), HYPOTHESES), np.bool_) if silenced is None else silenced[nodes]
+        marked = (
+            np.zeros((len(nodes), HYPOTHESES), np.bool_) if silenced is None else silenced[nodes]
+        )
         for phase in phases:
             schedule = plan_sweeps(phase, self._sweeps, self._survey.paths.flat)
             schedule = schedule[: math.ceil(share * len(schedule))]
+            mute = marked & phase.silencing
             reply = core.relax(self._rounded.framework, coordinates, mute, schedule, noisy=noisy)
             coordinates = reply.coordinates
         full = phase.row_widths[1] * phase.row_widths[1] / relax.FULL_LOSS
@@ -105,11 +108,12 @@ class Bodies:
         losses = self._average_losses(reply.losses) * full
         return Relaxed(self._to_poses(coordinates, poses), losses, parts)
 
-    def count_newest_links(self, chosen: BoolArray) -> IntArray:
-        """Count for each node the others to which its newest body has a `chosen` part of a link."""
+    def count_newest_links(self, chosen: BoolArray, others: BoolArray) -> IntArray:
+        """Count for each node the `others` that a `chosen` part links with its newest body."""
         ends, nodes = self._rounded.framework.links["ends"][chosen], self._survey.paths.nodes
         own = self.node_of_body[ends]
-        pairs = (own * nodes + own[:, ::-1])[self._is_newest[ends] & (own != own[:, ::-1])]
+        counted = self._is_newest[ends] & (own != own[:, ::-1]) & others[own[:, ::-1]]
+        pairs = (own * nodes + own[:, ::-1])[counted]
         return np.bincount(np.array([*{*pairs.tolist()}], np.int64) // nodes, minlength=nodes)
 
     def mirror_places(self, places: FloatArray) -> FloatArray:

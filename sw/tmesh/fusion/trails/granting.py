@@ -10,6 +10,7 @@ from tmesh.fusion.core import CountingCore
 from tmesh.fusion.trails import mixture
 from tmesh.fusion.trails.bodies import Bodies
 from tmesh.fusion.trails.chart import Reason
+from tmesh.fusion.trails.hearsay import mark_hearsay
 from tmesh.fusion.trails.paths import DEGREE
 from tmesh.fusion.trails.recipe import Recipe
 from tmesh.fusion.trails.refinement import Refined
@@ -56,13 +57,16 @@ def grant_poses(
 
     robots = group & (np.arange(paths.nodes) < paths.robots)
     shifted = (rivals.squares > np.square(recipe.rival_limits * metres)) & group[:, None]
+    # A landmark stays behind while its witnesses are muted.
+    shifted &= check.members[:, None] | ~candidates.muted.any(axis=0)
     turned = (2 - 2 * rivals.cos > np.square(recipe.rival_limits * radians)) & robots[:, None]
     faults = survey.faults * recipe.doubt_robots
     moved, swung = (
         find_doubted(check.excess, survey.ends, marks, check.suspects, faults, recipe.margin)
         for marks in (shifted, turned)
     )
-    moved |= _mark_hearsay(survey, check)
+    told_place, told_heading = mark_hearsay(survey, check.kept, survey.faults, recipe)
+    moved, swung = moved | told_place, swung | told_heading
     contradicted = check.contradicted | refined.slipped
     located = sharp & ~moved & ~contradicted
     # The drift of a robot that stays in one place looks like motion, and fits some heading best.
@@ -72,13 +76,15 @@ def grant_poses(
 
     reasons: dict[int, Reason] = {}
     if withheld := np.flatnonzero(robots & ~placed).tolist():
-        plausible = np.union1d(
-            check.close, np.flatnonzero(candidates.holds[check.kept].all(axis=0))
-        )
+        fitting = candidates.holds[check.kept].all(axis=0) & ~candidates.muted.any(axis=0)
+        plausible = np.union1d(check.close, np.flatnonzero(fitting))
+        if told_heading.any():  # a landmark that no other robot sees is no lever
+            still |= mark_hearsay(survey, check.kept, 0, recipe)[1]
         # The first cause that applies is the reason.
         causes = [
             (contradicted, Reason.CONTRADICTED),
             (still | _mark_formation(survey, recipe), Reason.TOO_LITTLE_MOTION),
+            (told_heading, Reason.TOO_FEW_LINKS),
             ((shifted | turned)[:, plausible].any(axis=1), Reason.TWO_PLACES_FIT),
             (~(sharp & steady), Reason.TOO_LITTLE_MOTION),
             (moved | swung, Reason.TOO_FEW_LINKS),
@@ -104,20 +110,6 @@ def _estimate_unseen(survey: Survey, recipe: Recipe) -> FloatArray:
     covariances[:] = np.diag([1, 1, not paths.flat, 0]) * np.square(survey.unit)
     covariances[:, 3, 3] = paths.swerve[nodes, last] - paths.swerve[nodes, middle]
     return covariances
-
-
-def _mark_hearsay(survey: Survey, check: SheafCheck) -> BoolArray:
-    """Mark the robots that at most f others have sighted, and that no evidence of their own places.
-
-    A range is the evidence of both its ends, since each names the other.
-    """
-    paths, rows = survey.paths, survey.rows
-    counted = (check.kept & survey.votes)[survey.link_of_row]
-    first, second = rows.ends
-    hearsay = survey.count_links(check.kept & (survey.ends[:, 1] < paths.robots)) <= survey.faults
-    hearsay[first[counted]] = hearsay[paths.robots :] = False
-    hearsay[second[counted & (~rows.planar | (first == paths.frame))]] = False
-    return hearsay
 
 
 def _mark_formation(survey: Survey, recipe: Recipe) -> BoolArray:

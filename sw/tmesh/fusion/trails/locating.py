@@ -16,6 +16,7 @@ from tmesh.fusion.kind import Diagnostics, Testimony
 from tmesh.fusion.maps.atlas import MAX_LANDMARKS
 from tmesh.fusion.maps.sightings import Key
 from tmesh.fusion.trails import anchoring, snapshots
+from tmesh.fusion.trails.backing import back_grants
 from tmesh.fusion.trails.bodies import Bodies, Poses
 from tmesh.fusion.trails.chart import MAX_COORDINATE, TURN, Chart, Fix, Reason
 from tmesh.fusion.trails.granting import Grants, grant_poses
@@ -56,7 +57,10 @@ def locate_trails(
     poses = anchoring.change_frame(survey, check.members, refined.poses, anchored)
     refined = dataclasses.replace(refined, poses=poses)
     grants = grant_poses(survey, rigid, candidates, check, refined, core, recipe)
-    chart = _draw_chart(chart, survey, check, poses, grants, anchored)
+    grants, backed = back_grants(survey, check, grants)
+    chart = _draw_chart(
+        dataclasses.replace(chart, backed=backed), survey, check, poses, grants, anchored
+    )
 
     hypotheses: list[tuple[str, FloatArray]] = []
     if testimony.traced:
@@ -109,7 +113,6 @@ def _draw_chart(
         )
         for robot in np.flatnonzero(grants.placed).tolist()
     }
-    backers = np.count_nonzero(grants.placed[:robots] & ~check.suspects)
     return dataclasses.replace(
         chart,
         places={paths.keys[node]: (tuple(places[node]), int(support[node])) for node in nodes},
@@ -117,7 +120,6 @@ def _draw_chart(
         reasons={agent: reason for agent, reason in reasons.items() if agent not in fixes},
         anchored=anchored,
         ambiguous=ambiguous,
-        backed=bool(backers > 2 * survey.faults),
     )
 
 

@@ -15,6 +15,7 @@ class Phase:
     row_widths: tuple[float, float]  #: of the rows' robust loss, in deviations
     link_widths: tuple[float, float]  #: of the links' robust loss, likewise
     flattening: tuple[float, float] = (1, 1)  #: the share of z that a sweep takes from a flat swarm
+    silencing: bool = True  #: whether it leaves out the forces of silenced robots
 
 
 @dataclasses.dataclass(frozen=True)
@@ -25,6 +26,11 @@ class Recipe:
     confirmed_only: bool = True  #: whether a range counts only if both agents name each other
     max_disagreement: float = 3.0  #: between both ends' ranges, in deviations
     max_reach: float = 3.0  #: of a link, as a multiple of the (f + 1)th longest reach
+    #: That reach is at most so many median reaches, since colluders can fake a neighbour's too.
+    reach_ratio: float = 8.0
+    #: The robots' mean number of rows is at most this times that of all but the f busiest.
+    row_slack: float = 1.3
+    min_rows: int = 96  #: a robot with at most so many rows keeps them all
     median_noise: bool = True  #: whether the witnesses' median bounds each author's precision
 
     # Superposition, gossip and interference
@@ -32,17 +38,20 @@ class Recipe:
     sweeps: float = 50.0  #: S is this times 1 + √nodes, for links up to the next length
     short_link: float = 100.0  #: in deviations. S grows with the root of a greater median length,
     max_stretch: float = 4.0  #: by at most this factor.
+    #: That length counts up to this times the lower third's, since faked ranges can raise a median.
+    length_ratio: float = 1.5
     #: The weight of a bias' prior. A link's errors last, so its rows count too often without it.
     bias_prior: float = 6.0
     search: tuple[Phase, ...] = (
         # In a flat swarm, a z that is free at first lets robots pass over each other.
-        Phase(0.6, (6, 14), (1000, 30), (30_000, 30_000), flattening=(0.001, 0.1)),
+        Phase(0.6, (6, 14), (1000, 30), (30_000, 30_000), flattening=(0.001, 0.1), silencing=False),
         Phase(0.5, (14, 24), (30, 2.5), (30, 2), flattening=(0.1, 1)),
     )
 
     # Sheaf check
     max_loss: float = 2.2  #: a link holds below this mean loss, in squared deviations
     blames: int = 2  #: a robot is silenced if so many failed links blame it
+    mute_hearsay: bool = True  #: whether some hypotheses do without a part of the hearsay
     retries: int = 2  #: how often the hypotheses relax again without those robots, at most
     retry: Phase = Phase(0.6, (8, 30), (100, 2.5), (100, 2))
     mirror: bool = True  #: whether the best hypothesis' mirror image joins the others

@@ -33,9 +33,10 @@ def refine_hypotheses(
     copies[1::2] = np.resize(check.close[::-1], HYPOTHESES // 2)
     bodies = Bodies(survey, check.kept, recipe.pieces, recipe)
     relaxed = bodies.relax(rigid.select(copies), [recipe.refine], core, noisy=True)
-    counted = check.kept & survey.votes  # a liar can invent any number of links without a vote
+    counted = check.kept & survey.firm  # liars can add any number of other links
     misfit = find_median(relaxed.losses[counted, 0]) if counted.any() else 1.0
     holds = relaxed.parts < recipe.max_newest_loss
-    failed, holding = bodies.count_newest_links(~holds), bodies.count_newest_links(holds)
+    others = survey.count_links(survey.firm) > 0
+    failed, holding = (bodies.count_newest_links(parts, others) for parts in (~holds, holds))
     slipped = failed > np.maximum(holding, survey.faults)
     return Refined(relaxed.poses, float(np.clip(misfit, *recipe.misfits)), slipped)

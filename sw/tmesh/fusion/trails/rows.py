@@ -36,6 +36,10 @@ class Rows:
         """Whether each row is a plane row."""
         return np.asarray(self.normals.any(axis=0))
 
+    def find_authors(self, robots: int) -> IntArray:
+        """Return the robot that states each row. For a range between two, that is the first."""
+        return np.where(self.ends[0] < robots, self.ends[0], self.ends[1])
+
     def select(self, marked: BoolArray) -> Self:
         """Return the `marked` rows."""
         if marked.all():

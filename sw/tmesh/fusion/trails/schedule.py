@@ -16,8 +16,11 @@ _LN_2 = 0.693
 
 def count_sweeps(survey: Survey, recipe: Recipe) -> int:
     """Return S. News must cross the swarm, and long links hold their ends only weakly sideways."""
-    nodes = int(np.count_nonzero(survey.count_links(survey.votes)))
-    stretch = math.sqrt(max(survey.length / survey.deviation / recipe.short_link, 1))
+    robots = survey.count_links(survey.votes)[: survey.paths.robots]
+    others = survey.count_links(survey.firm)[survey.paths.robots :]
+    nodes = int(np.count_nonzero(robots) + np.count_nonzero(others))
+    length = min(survey.length, recipe.length_ratio * survey.short)
+    stretch = math.sqrt(max(length / survey.deviation / recipe.short_link, 1))
     return round(recipe.sweeps * min(stretch, recipe.max_stretch) * (1 + math.sqrt(max(nodes, 2))))
 
 

@@ -10,6 +10,7 @@ from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.fusion.trails.bodies import Bodies, Poses, Relaxed
+from tmesh.fusion.trails.hearsay import mute_hearsay
 from tmesh.fusion.trails.recipe import Recipe
 from tmesh.fusion.trails.survey import MAX_POINT_UNITS, Survey, mark_largest_group
 
@@ -19,17 +20,23 @@ class Candidates:
     """Relaxed hypotheses, in the order of their capped loss over all links that have a vote."""
 
     poses: Poses
-    costs: FloatArray  #: (links, h): the capped loss, or zero for a link without a vote
+    costs: FloatArray  #: (links, h): the capped loss, times the link's share of a vote
     holds: BoolArray  #: (links, h)
+    muted: BoolArray  #: (nodes, h): whose hearsay each hypothesis does without
 
     @classmethod
-    def rank(cls, survey: Survey, relaxed: Relaxed, recipe: Recipe) -> "Candidates":
+    def rank(
+        cls, survey: Survey, relaxed: Relaxed, muted: BoolArray, recipe: Recipe
+    ) -> "Candidates":
         """Judge each link by its mean loss, and put the best hypothesis first."""
         poses, losses = relaxed.poses, relaxed.losses
         capped = np.minimum(losses, recipe.max_loss)
-        costs = capped * survey.votes[:, None]
-        order = np.lexsort((sum_all(capped.T), sum_all(costs.T)))  # the other links break ties
-        return cls(poses.select(order), costs[:, order], losses[:, order] < recipe.max_loss)
+        costs = capped * survey.shares[:, None]
+        # A muted hypothesis leaves evidence unused, so it must win by the margin.
+        totals = sum_all(costs.T) + recipe.margin * muted.any(axis=0)
+        order = np.lexsort((sum_all(capped.T), totals))  # the other links break ties
+        holds = losses[:, order] < recipe.max_loss
+        return cls(poses.select(order), costs[:, order], holds, muted[:, order])
 
 
 @dataclasses.dataclass(frozen=True)
@@ -39,12 +46,15 @@ class SheafCheck:
     holds: BoolArray  #: by link
     fails: BoolArray  #: by link; only one with a vote can fail
     group: BoolArray  #: by node: whether it is in the largest group that holding links connect
-    members: BoolArray  #: the group, less the landmarks that a liar could have invented
+    members: BoolArray  #: the group, less the landmarks that liars could move
     kept: BoolArray  #: by link: whether it holds, and belongs to that group
-    contradicted: BoolArray  #: by node: whether too many of its links fail
+    disputed: BoolArray  #: by node: whether any failed link counts against it
+    contradicted: BoolArray  #: by node: whether too many do
     suspects: BoolArray  #: by robot: whether more than f of its links fail
     excess: FloatArray  #: (links, h): each hypothesis' cost beyond the best one's, in the group
-    close: IntArray  #: the hypotheses whose whole excess is within the margin; the best is first
+    #: The hypotheses that mute no more than the best, and whose whole excess is within the margin.
+    #: The best is first.
+    close: IntArray
 
 
 def scatter_nodes(survey: Survey, recipe: Recipe) -> Poses:
@@ -61,26 +71,29 @@ def search_hypotheses(
 ) -> Candidates:
     """Relax random hypotheses, and again without the robots that they blame, while those change.
 
-    Then the best one's vertical mirror image replaces the worst, and all settle.
+    Some do without a part of the hearsay throughout. In the end, the best one's vertical mirror
+    image replaces the worst, and all settle.
     """
-    relaxed = rigid.relax(scatter_nodes(survey, recipe), recipe.search, core)
-    candidates = Candidates.rank(survey, relaxed, recipe)
+    planned = mute_hearsay(survey) & recipe.mute_hearsay
+    relaxed = rigid.relax(scatter_nodes(survey, recipe), recipe.search, core, planned)
+    candidates = Candidates.rank(survey, relaxed, planned, recipe)
     silenced = _blame_robots(survey, candidates, recipe)
     tried = np.zeros_like(silenced[:, 0])
     for _ in range(recipe.retries):
         if np.array_equal(silenced[:, 0], tried):
             break
         tried = silenced[:, 0]
-        relaxed = rigid.relax(candidates.poses, [recipe.retry], core, silenced)
-        candidates = Candidates.rank(survey, relaxed, recipe)
+        relaxed = rigid.relax(candidates.poses, [recipe.retry], core, silenced | candidates.muted)
+        candidates = Candidates.rank(survey, relaxed, candidates.muted, recipe)
         silenced = _blame_robots(survey, candidates, recipe)
 
     order = np.append(np.arange(HYPOTHESES - 1), 0)
-    poses = candidates.poses.select(order)
+    poses, muted = candidates.poses.select(order), candidates.muted[:, order]
     if recipe.mirror:
         poses.places[..., -1] = rigid.mirror_places(poses.places[..., -1])
-    relaxed = rigid.relax(poses, [recipe.settle], core, silenced[:, order])
-    return Candidates.rank(survey, relaxed, recipe)
+        muted[:, -1] = planned[:, 1]  # f authors' sightings must not settle the vertical
+    relaxed = rigid.relax(poses, [recipe.settle], core, silenced[:, order] | muted)
+    return Candidates.rank(survey, relaxed, muted, recipe)
 
 
 def check_sheaf(survey: Survey, candidates: Candidates, recipe: Recipe) -> SheafCheck:
@@ -92,27 +105,54 @@ def check_sheaf(survey: Survey, candidates: Candidates, recipe: Recipe) -> Sheaf
         if holds.all()
         else mark_largest_group(paths, survey.ends[holds], survey.faults)
     )
-    failures, is_robot = survey.count_links(fails), np.arange(paths.nodes) < paths.robots
-    excess = (candidates.costs - candidates.costs[:, :1]) * np.logical_or(*group[survey.ends.T])[
-        :, None
-    ]
+    is_robot, blaming = np.arange(paths.nodes) < paths.robots, _mark_blaming(survey, holds[:, None])
+    failures = np.where(is_robot, survey.count_links(blaming[:, 0]), survey.count_links(fails))
+    # A liar can sight any robot, so f such failures contradict nobody.
+    excused = np.minimum(_count_sighted(survey, fails), survey.faults)
+    counted = np.logical_or(*group[survey.ends.T]) & (holds | blaming[:, 0])
+    excess = (candidates.costs - candidates.costs[:, :1]) * counted[:, None]
     excess[excess < 0] *= recipe.benefit
+    is_alike = (candidates.muted <= candidates.muted[:, :1]).all(axis=0)
     return SheafCheck(
         holds,
         fails,
         group,
-        members=group & (is_robot | (survey.count_links(holds & survey.votes) > 0)),
+        members=group & (is_robot | (survey.count_links(holds & survey.firm) > 0)),
         kept=holds & group[survey.ends[:, 0]],
-        contradicted=survey.count_links(holds) < recipe.majority * failures,
+        disputed=failures > excused,
+        contradicted=survey.count_links(holds) < recipe.majority * (failures - excused),
         suspects=failures[: paths.robots] > survey.faults,
         excess=excess,
-        close=np.flatnonzero(sum_all(excess.T) <= recipe.margin),
+        close=np.flatnonzero((sum_all(excess.T) <= recipe.margin) & is_alike),
     )
+
+
+def _mark_blaming(survey: Survey, holds: BoolArray) -> BoolArray:
+    """Mark the failed links (links, h) but those to a landmark that at most f robots hold."""
+    blaming = ~holds
+    links = np.flatnonzero(survey.ends[:, 1] >= survey.paths.robots)
+    holders = np.zeros((survey.paths.nodes, holds.shape[1]), np.int64)
+    np.add.at(holders, survey.ends[links, 1], holds[links])
+    blaming[links] &= holders[survey.ends[links, 1]] > survey.faults
+    return blaming
+
+
+def _count_sighted(survey: Survey, chosen: BoolArray) -> IntArray:
+    """Count for each robot the `chosen` links that consist of another one's sightings of it."""
+    rows, links = survey.rows, survey.link_of_row
+    targets = np.where(
+        rows.planar & (rows.ends < survey.paths.robots).all(axis=0), rows.ends[1], -1
+    )
+    sizes = np.bincount(links)
+    sighted = [
+        chosen & (np.bincount(links, targets == end[links]) == sizes) for end in survey.ends.T
+    ]
+    return np.bincount(survey.ends.T[np.array(sighted)], minlength=survey.paths.nodes)
 
 
 def _blame_robots(survey: Survey, candidates: Candidates, recipe: Recipe) -> BoolArray:
     """Mark the robots (nodes, h) to silence. A failed link blames the end with more failures."""
-    links, hypotheses = np.nonzero(~candidates.holds & survey.votes[:, None])
+    links, hypotheses = np.nonzero(_mark_blaming(survey, candidates.holds))
     size = survey.paths.nodes * HYPOTHESES
     ends: IntArray = survey.ends[links] * HYPOTHESES + hypotheses[:, None]
     failures = np.bincount(ends.ravel(), minlength=size)[ends]

@@ -6,6 +6,7 @@ from tmesh.core.isa.relax import HYPOTHESES
 from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.trails.bodies import Bodies, Poses
+from tmesh.fusion.trails.hearsay import mute_hearsay
 from tmesh.fusion.trails.mixture import align_hypotheses
 from tmesh.fusion.trails.recipe import Recipe
 from tmesh.fusion.trails.search import scatter_nodes
@@ -20,9 +21,11 @@ def replay_search(
 ) -> list[tuple[str, Poses]]:
     """Return the hypotheses as they are drawn, and at some moments of the first search."""
     stages = [("scattered", scatter_nodes(survey, recipe))]
+    muted = mute_hearsay(survey)
     for phase in recipe.search:
         start = stages[-1][1]
-        stages += [("relaxing", rigid.relax(start, [phase], core, share=s).poses) for s in SHARES]
+        steps = [rigid.relax(start, [phase], core, muted, share=share) for share in SHARES]
+        stages += [("relaxing", step.poses) for step in steps]
     return stages
 
 

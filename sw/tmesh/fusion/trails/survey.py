@@ -1,6 +1,7 @@
 """Groups a section's rows into links, chooses its unit of length, and drops what does not count."""
 
 import dataclasses
+from collections import Counter
 
 import numpy as np
 
@@ -19,6 +20,7 @@ from tmesh.fusion.trails.rows import (
     read_fixes,
     read_sightings,
 )
+from tmesh.fusion.trails.thinning import thin_rows
 
 #: The greatest coordinate of a row's point, and the greatest range, in the core's units.
 MAX_POINT_UNITS, MAX_RANGE_UNITS = 16_383, 32_767
@@ -37,13 +39,20 @@ class Survey:
     rows: Rows
     link_of_row: IntArray
     ends: IntArray  #: (links, 2): the nodes, the lower first. That one is a robot.
-    votes: BoolArray  #: whether each link has a vote in the sheaf check
+    shares: FloatArray  #: each link's share of a vote in the sheaf check
+    firm: BoolArray  #: whether each link leads to a robot, or to a landmark with over 2f witnesses
     linked: BoolArray  #: whether each robot has a link to a robot or a landmark, in any group
     group: BoolArray  #: whether each node is a robot or a landmark of the largest group
     unit: float  #: the core's unit of length, in metres
     deviation: float  #: the robots' median deviation of a row, in metres
     length: float  #: their median length of a link
+    short: float  #: the length below which a third of the robots have their median link
     origin: IntArray  #: (3,): the origin of the shared frame's node, in millimetres
+
+    @property
+    def votes(self) -> BoolArray:
+        """Whether each link has any say in the sheaf check."""
+        return self.shares > 0
 
     def count_links(self, chosen: BoolArray) -> IntArray:
         """Count each node's links among the `chosen` ones."""
@@ -58,7 +67,9 @@ def survey_trails(paths: Paths, faults: int, recipe: Recipe) -> Survey:
         targets[author, : len(report.targets)] = [index.get(key, -1) for key in report.targets]
     ranges, sightings = list_ranges(paths, targets, recipe), read_sightings(paths, targets)
     fixes, origin = read_fixes(paths)
-    rows = Rows.join(merge_ranges(paths, ranges, recipe), *sightings, *fixes)
+    sorts = [merge_ranges(paths, ranges, recipe), *sightings, *fixes]
+    rows = Rows.join(*sorts)
+    parts = np.repeat(np.arange(len(sorts)), [len(part.lengths) for part in sorts])
 
     # Each scale comes from the authors' own measurements, so that no f of them can stretch it.
     authors = np.concatenate([ranges.authors, *(part.ends[0] for part in sightings)])
@@ -69,7 +80,9 @@ def survey_trails(paths: Paths, faults: int, recipe: Recipe) -> Survey:
         _find_medians(authors, np.sqrt(variances)),
     )
     length, deviation = (float(find_median(x)) if len(x) else 1.0 for x in (reaches, deviations))
-    reach = recipe.max_reach * _find_supported(reaches, faults)
+    short = float(np.sort(reaches)[len(reaches) // 3]) if len(reaches) else length
+    ceiling = recipe.reach_ratio * length if faults else np.inf
+    reach = recipe.max_reach * min(_find_supported(reaches, faults), ceiling)
     extents, own = np.abs(rows.points).max(axis=0, initial=0), np.zeros(paths.robots)
     owners = np.where(rows.ends < paths.robots, rows.ends, rows.ends[::-1])
     np.maximum.at(own, owners.ravel(), extents.ravel())
@@ -90,10 +103,9 @@ def survey_trails(paths: Paths, faults: int, recipe: Recipe) -> Survey:
     counted &= group[ends[:, 0]]
     fits &= counted[links]
     rows, links, ends = rows.select(fits), (np.cumsum(counted) - 1)[links[fits]], ends[counted]
-    votes = (ends[:, 1] < paths.robots) | (np.bincount(ends[:, 1])[ends[:, 1]] > faults)
-    return Survey(
-        paths, faults, rows, links, ends, votes, linked, group, unit, deviation, length, origin
-    )
+    stays = thin_rows(rows, links, parts[fits], group[: paths.robots], faults, recipe)
+    evidence = rows.select(stays), links[stays], ends, *_share_votes(ends, paths.robots, faults)
+    return Survey(paths, faults, *evidence, linked, group, unit, deviation, length, short, origin)
 
 
 def mark_largest_group(paths: Paths, ends: IntArray, faults: int) -> BoolArray:
@@ -113,6 +125,22 @@ def mark_largest_group(paths: Paths, ends: IntArray, faults: int) -> BoolArray:
         labels[labels == label] = anchored[0]
     robots = np.bincount(labels[: paths.robots]) * (np.bincount(labels[labels >= 0]) > 1)
     return np.asarray((labels == np.argmax(robots)) & robots.any())
+
+
+def _share_votes(ends: IntArray, robots: int, faults: int) -> tuple[FloatArray, BoolArray]:
+    """Return each link's share of a vote, and whether it is firm.
+
+    A landmark with at most f witnesses has no vote. Up to 2f witnesses may be mostly liars, who can
+    restate any number of landmarks. So landmarks with the same few witnesses share one vote.
+    """
+    firm = (ends[:, 1] < robots) | (np.bincount(ends[:, 1])[ends[:, 1]] > 2 * faults)
+    witnesses: dict[int, tuple[int, ...]] = {}
+    for robot, landmark in ends[~firm].tolist():
+        witnesses[landmark] = (*witnesses.get(landmark, ()), robot)
+    alike, shares = Counter(witnesses.values()), firm.astype(np.float64)
+    groups = [witnesses[landmark] for landmark in ends[~firm, 1].tolist()]
+    shares[~firm] = [(len(group) > faults) / alike[group] for group in groups]
+    return shares, firm
 
 
 def _find_medians(authors: IntArray, metres: FloatArray) -> FloatArray:

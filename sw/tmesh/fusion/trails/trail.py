@@ -123,8 +123,15 @@ class Trail:
         metres = inputs.check_metres("the range", metres, 0, MAX_METRES)
         self._add(cells.RANGES, time, inputs.check_target(target), metres)
 
-    def add_sighting(self, time: float, target: Key, point: npt.ArrayLike) -> None:
-        """Record where an agent or a landmark was seen, in the body's frame."""
+    def add_sighting(
+        self, time: float, target: Key, point: "RigidTransform | npt.ArrayLike"
+    ) -> None:
+        """Record where an agent or a landmark was seen, in the body's frame.
+
+        Of a `RigidTransform`, such as a tag's pose, only the translation counts.
+        """
+        if hasattr(point, "as_matrix"):
+            point = inputs.check_pose(point, self._flat)[:3]
         x, y, z = inputs.check_vector("the sighting", point, MAX_METRES, self._flat)
         self._add(cells.SIGHTINGS, time, inputs.check_target(target), x, y, z)
 

@@ -10,6 +10,8 @@ from tmesh import Drift, Sensor, fuse, open_device
 from tmesh.fusion import Value, check_report, collapse, encode_evidence
 from tmesh.fusion.trails import report
 from tmesh.fusion.trails.report_bytes import round_noise
+from tmesh.simulation.adversaries.false_ranges import FLOODS, falsify, flood_reports
+from tmesh.simulation.geometry import turn_about_z
 from tmesh.simulation.swarm.flights import draw_flight
 from tmesh.simulation.swarm.scores import score_map
 
@@ -101,6 +103,35 @@ def test_two_authors_of_any_reports_leave_the_others_their_poses(seed):
     assert len(score.placed) == 5
     assert score.worst < 0.4
     assert set(fused.value.suspects) <= {5, 6}
+
+
+@pytest.mark.slow_cases(agents=[64])
+@pytest.mark.parametrize("flood", FLOODS)
+@pytest.mark.parametrize("agents", [7, 16, 64])
+def test_colluders_with_full_reports_cause_less_than_three_times_the_steps(agents, flood):
+    flight, faults = draw_flight(agents, 1), (agents - 1) // 3
+    liars = range(agents - faults, agents)
+    lying = [trail.to_report() for trail in falsify(flight, liars, "scatter", 1).to_trails()]
+    flooded = collapse_reports(flood_reports(lying, liars, flood, 1), faults)
+    assert flooded.operations["mac"] < 2.5 * fuse(flight.to_trails()).operations["mac"]
+
+
+def test_long_faked_ranges_to_most_robots_cause_less_than_three_times_the_steps():
+    flight = draw_flight(7, 0, neighbours=3)
+    lying = np.isin(range(7), np.argsort(-flight.links.sum(axis=1))[:2])
+    ranges = flight.ranges + 200 * (lying | lying[:, None])[..., None]
+    steps = fuse(dataclasses.replace(flight, ranges=ranges).to_trails()).operations["mac"]
+    assert steps < 2.5 * fuse(flight.to_trails()).operations["mac"]
+
+
+def test_a_lone_camera_among_radios_keeps_enough_rows_to_place_its_landmarks():
+    trails, places = FLIGHT.to_trails(), np.random.default_rng(0).uniform(0, 9, (10, 3))
+    for t, pose in enumerate(FLIGHT.truth[0]):
+        seen = turn_about_z(places - pose[:3], -pose[3])
+        for name, point in zip("abcdefghij", seen, strict=True):
+            trails[0].add_sighting(t, name, point)
+    landmarks = fuse(trails).value.seen_from(0).landmarks
+    np.testing.assert_allclose([*landmarks.values()], seen, atol=0.2)
 
 
 def test_a_liar_cannot_coarsen_the_unit_of_length():

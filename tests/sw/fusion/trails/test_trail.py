@@ -349,3 +349,11 @@ def test_a_bad_measurement_gets_one_line_and_changes_nothing(method, arguments, 
 def test_a_bad_setting_or_trail_is_named(make, message):
     with pytest.raises(InvalidInput, match=message):
         make()
+
+
+def test_the_pose_of_a_tag_counts_as_its_point():
+    trail = Trail()
+    trail.add_odometry(0, (0, 0, 0, 0))
+    tag = RigidTransform.from_components([4, 1, -2], Rotation.from_euler("x", 2))
+    trail.add_sighting(0, "tag", tag)
+    assert trail.to_report().sightings[:, 3:].tolist() == [[4000, 1000, -2000]]
