@@ -104,6 +104,36 @@ def test_each_form_of_a_log_gives_the_same_entries(form: str) -> None:
     assert list_entries(find_trails(write(*FORMS[form]), ReadOptions())) == ENTRIES
 
 
+TAGS = {
+    "a table of tags": (
+        ODOMETRY,
+        RANGES,
+        "t,robot,target,x,y,z,qw,qx,qy,qz\n1,a,7,3,4,0,0,1,0,0\n",
+    ),
+    "with their distances": (ODOMETRY, RANGES, "t,robot,target,x,y,yaw,range\n1,a,7,3,4,2,5\n"),
+    "one table": (
+        (
+            "t,robot,x,y,yaw,target,range\n0,a,0,0,0,,\n1,a,1,0,0.5,,\n0,b,5,5,1,,\n1,b,5,6,1,,\n"
+            "1,a,,,,b,7.25\n1,a,3,4,2,7,\n"
+        ),
+    ),
+    "a quaternion among yaws": (
+        (
+            "t,robot,x,y,yaw,target,qw,qx,qy,qz\n0,a,0,0,0,,,,,\n1,a,1,0,0.5,,,,,\n"
+            "0,b,5,5,1,,,,,\n1,b,5,6,1,,,,,\n1,a,3,4,,7,0,1,0,0\n"
+        ),
+        RANGES,
+    ),
+}
+
+
+@pytest.mark.parametrize("form", TAGS)
+def test_a_tag_with_an_orientation_is_a_sighted_landmark(form: str) -> None:
+    log = find_trails(write(*TAGS[form]), ReadOptions())
+    assert log.names == ["a", "b"]
+    assert list_entries(log) == sorted([*ENTRIES, (1, "a", "sighting", "7", (3, 4, 0))])
+
+
 @pytest.mark.parametrize("names", ["a.csv b.csv.gz", "uav_a_log uav_b_log", "a/log b/log"])
 def test_a_file_without_a_column_of_robots_names_its_robot(names: str) -> None:
     first = "time,x,y,yaw,target,range\n0,0,0,0,,\n1,1,0,0.5,b,7.25\n"

@@ -3,6 +3,7 @@
 The cells that a row fills tell what it holds, so one table may mix all five.
 """
 
+import math
 import re
 from collections.abc import Iterator, Sequence, Set
 from dataclasses import dataclass, replace
@@ -38,6 +39,9 @@ _KEYS = {key for notation in _NOTATIONS.values() for key in " ".join(notation).s
 
 _NEEDED = "time with x,y,yaw, or with target,range (see --rename)"
 
+#: Lengths that are rounded to centimetres agree within this.
+_ROUNDING_METRES = 0.02
+
 #: The name of a file, without endings such as ``.csv.gz``.
 _STEM = re.compile(r"(.+?)(\.[A-Za-z]\w{0,4})*")
 
@@ -50,6 +54,8 @@ class _Sheet:
     robot: Column | None
     target: Column | None
     quantities: dict[str, Sequence[Column]]
+    #: Whether the table writes its robots' own poses beside their ranges.
+    is_beside: bool = False
 
     def has(self, row: Row, quantity: str) -> bool:
         return any(row.cells[c.position] not in NO_NUMBER for c in self.quantities[quantity])
@@ -59,9 +65,11 @@ class _Sheet:
 
     def is_odometry(self, row: Row) -> bool:
         """Tell whether a row's x and y are its robot's own, and not those of a sighted target."""
-        is_beside_range = self.quantities["range"] and self.has(row, "orientation")
-        is_own = not self.has_target(row) or is_beside_range or self.has(row, "range")
-        return bool(is_own) and self.has(row, "point")
+        is_beside = self.is_beside and (self.has(row, "orientation") or self.has(row, "range"))
+        return (is_beside or not self.has_target(row)) and self.has(row, "point")
+
+    def list_ranged_points(self) -> list[Row]:
+        return [row for row in self.table.rows if self.has(row, "range") and self.has(row, "point")]
 
 
 def holds_trails(tables: Sequence[Table]) -> bool:
@@ -70,7 +78,11 @@ def holds_trails(tables: Sequence[Table]) -> bool:
     has_ranges = any(sheet.quantities["range"] and not sheet.quantities["ray"] for sheet in sheets)
     poses = sum(
         sheet.is_odometry(row)
-        and (sheet.has(row, "orientation") or (has_ranges and not sheet.has_target(row)))
+        and (
+            sheet.has(row, "orientation")
+            or sheet.has(row, "yaw")
+            or (has_ranges and not sheet.has_target(row))
+        )
         for sheet in sheets
         for row in sheet.table.rows
     )
@@ -102,7 +114,11 @@ def _find_columns(table: Table) -> _Sheet:
     if columns["orientation"] and not columns["point"]:  # as in the pose of ROS
         columns["point"], columns["position"] = find_quantity(table, Quantity.POSITION), []
     robot, target = find_ends(table)
-    return _Sheet(table, robot, target, {**columns})
+    # A table may give its tags a quaternion, and its odometry a yaw.
+    has_quaternion = len(columns["orientation"]) == 4
+    columns["yaw"] = find_quantity(table, Quantity.HEADING) if has_quaternion else []
+    sheet = _Sheet(table, robot, target, {**columns})
+    return replace(sheet, is_beside=bool(sheet.list_ranged_points()))
 
 
 def _read_rows(sheet: _Sheet, angles: str | None) -> Iterator[Entry]:
@@ -125,6 +141,8 @@ def _read_rows(sheet: _Sheet, angles: str | None) -> Iterator[Entry]:
     check_decimal_marks(table, numbers)
     settled = settle_quantities(table, sheet.quantities, robot, angles)
     sheet = replace(sheet, table=table, quantities=settled)
+    if sheet.is_beside and all(_is_distance(sheet, row) for row in sheet.list_ranged_points()):
+        sheet = replace(sheet, is_beside=False)
     for row, time in zip(table.rows, read_seconds(table, clock, nanoseconds), strict=True):
         for sort, values in _read_row(sheet, row):
             name = read_name(table, row, robot) if robot else ""
@@ -132,6 +150,14 @@ def _read_rows(sheet: _Sheet, angles: str | None) -> Iterator[Entry]:
                 read_name(table, row, target) if target and sort in ("range", "sighting") else ""
             )
             yield Entry(time, name, sort, other, tuple(values), table.path, row.line)
+
+
+def _is_distance(sheet: _Sheet, row: Row) -> bool:
+    """Tell whether a row's range only repeats the length of its point, as logs of tags have it."""
+    point, distance = (
+        read_quantity(sheet.table, row, sheet.quantities[name]) or [] for name in ("point", "range")
+    )
+    return math.isclose(math.hypot(*point), sum(distance), abs_tol=_ROUNDING_METRES)
 
 
 def _read_row(sheet: _Sheet, row: Row) -> Iterator[tuple[Sort, Sequence[float]]]:
@@ -143,6 +169,7 @@ def _read_row(sheet: _Sheet, row: Row) -> Iterator[tuple[Sort, Sequence[float]]]
         yield "odometry", [*[*point, 0.0][:3], *_read_turn(sheet, row)]
     elif point:
         yield "sighting", [*point, 0.0][:3]
+        distance = ray = None  # they repeat the point
     if distance and ray:
         yield "sighting", convert_polar(table, row, *[*distance, *ray, 0.0][:3])
     elif distance:
@@ -158,6 +185,8 @@ def _read_row(sheet: _Sheet, row: Row) -> Iterator[tuple[Sort, Sequence[float]]]
 def _read_turn(sheet: _Sheet, row: Row) -> Sequence[float]:
     """Read the odometry's heading, or else its quaternion."""
     table, columns = sheet.table, sheet.quantities["orientation"]
+    if not sheet.has(row, "orientation"):
+        columns = sheet.quantities["yaw"] or columns
     keys = {column.key for column in columns}
     if keys == {"yaw"} and (heading := read_quantity(table, row, columns)):
         return heading
