@@ -2,6 +2,7 @@
 
 import csv
 import gzip
+import itertools
 import json
 import re
 import shlex
@@ -178,6 +179,57 @@ def test_the_advice_for_a_reason_gives_poses(reason: str, capsys) -> None:
         after = fuse(make_log(), f"{advice} --faults 0")[0]["reasons"]
     # In the ring, two robots can swing about their only two neighbours.
     assert len(after) <= 2 * (make_log is make_ring) < len(before)
+
+
+def make_noisy_log(key: str, metres: float) -> list[dict]:
+    """Let both ends of each link range, or sight each other, with independent noise."""
+    journey, random = make_journey(5), np.random.default_rng(0)
+    rows = [row for row in journey.to_rows() if "yaw" in row]
+    for k, i, j in itertools.product(range(0, 61, 2), range(5), range(5)):
+        x, y, _ = journey.truth[i][k].inv().apply(journey.truth[j].translation[k])
+        cells = {"range": np.hypot(x, y)} if key == "range" else {"x": x, "y": y}
+        noisy = {title: round(random.normal(value, metres), 3) for title, value in cells.items()}
+        head = {"time": journey.times[k], "robot": journey.names[i], "target": journey.names[j]}
+        rows += [head | noisy] * (i != j)
+    return rows
+
+
+@pytest.mark.parametrize(
+    ("key", "reason"), [("range", "no link"), ("x", "contradicted")], ids=["ranges", "sightings"]
+)
+def test_the_advised_sensor_gives_poses_and_keeps_the_stated_fields(key, reason, capsys) -> None:
+    rows = make_noisy_log(key, 0.15)
+    [before] = fuse(rows, "--sensor metres=0.02,range_share=0,across_metres=0.02,bearing_degrees=0")
+    assert reason in before["reasons"].values()
+    advised = re.search(f"\n{reason}: .* --sensor ([^ ]*[0-9])", capsys.readouterr().out)[1]
+    assert "range_share=0," in advised
+    assert not fuse(rows, f"--sensor {advised}")[0]["reasons"]
+
+
+def test_overstated_noise_gets_the_advice_to_lower_it(capsys) -> None:
+    rows = make_noisy_log("x", 0.05)
+    [vague] = fuse(rows, "--sensor metres=4,across_metres=4")
+    assert set(vague["reasons"].values()) == {"too little motion"}
+    advice = capsys.readouterr().out.splitlines()[-1]
+    assert "overstate the noise" in advice
+    assert "--step" not in advice  # the log is too short for a longer trail
+    assert not fuse(rows)[0]["reasons"]
+
+
+def test_a_far_robot_gets_its_link_without_faults_as_advised(capsys) -> None:
+    journey = make_journey(5)
+    journey.truth[4] = RigidTransform.from_translation([70, 0, 0]) * journey.truth[4]
+    assert fuse(list_rows(journey))[0]["reasons"] == {"r5": "no link"}
+    assert "far longer than the others needs --faults 0" in capsys.readouterr().out
+    assert "no link" not in fuse(list_rows(journey), "--faults 0")[0]["reasons"].values()
+
+
+def test_a_map_that_is_not_backed_is_so_with_fewer_faults_as_advised(capsys) -> None:
+    rows = list_rows(make_journey(7))
+    rows = [row for row in rows if row["robot"] > "r3" or row.get("target", "") < "r6"]
+    assert not fuse(rows, "--faults 3")[0]["backed"]
+    assert re.search("\nnot backed: .*smaller --faults", capsys.readouterr().out)
+    assert fuse(rows, "--faults 1")[0]["backed"]
 
 
 def test_heights_settle_the_mirror_image_of_level_flight_as_advised(capsys) -> None:

@@ -1,5 +1,6 @@
 """The summary that `tmesh fuse` prints for trails: poses and deviations, or reasons and advice."""
 
+import dataclasses
 import math
 import statistics
 from collections.abc import Sequence
@@ -11,22 +12,37 @@ from tmesh.cli.report.fused_summary import MAX_ROWS, align_rows, format_excerpt,
 from tmesh.cli.report.plurals import format_count
 from tmesh.formats import TrailLog
 from tmesh.formats.instants import TIME
+from tmesh.fusion.maps.sightings import ALL_SENSOR_LIMITS, Sensor
 from tmesh.fusion.trails.chart import Reason
+from tmesh.fusion.trails.odometry import KEPT_INSTANTS
+from tmesh.fusion.trails.report import MAX_STEP, MILLI
 from tmesh.support.text import escape_controls
 
 _ADVICE: dict[str, str] = {
     Reason.NO_LINK: "No measurement joins it to another trail. Check ids and clocks. If odometry "
-    "comes less often than each {gap:g} s, raise --step.",
+    "comes less often than each {gap:g} s, raise --step. If both ends' ranges differ, state more "
+    "noise, as with --sensor {noisier}.{far}",
     Reason.APART: "No chain of links joins it to the largest group. It needs a range or a sighting "
-    "to that group.",
+    "to that group. If such links are pruned, state more noise, as with --sensor {noisier}.{far}",
     Reason.TOO_LITTLE_MOTION: "Its place or heading stays vague. It must move and turn, or sight "
-    "something. {slow}",
+    "another robot. If --sensor or --drift overstate the noise, lower them.{slow}",
     Reason.TWO_PLACES_FIT: "Its links also fit another place, such as a mirror image. It needs "
-    "more turns or neighbours. {slow}{flat}",
+    "more turns or neighbours.{slow}{flat}",
     Reason.CONTRADICTED: "Too many of its links fail. Check units and clocks. If its data are "
-    "sound, state more noise, as with --sensor metres={metres:g},bias_metres=0.3, or with --drift.",
+    "sound, state more noise, as with --sensor {noisier}, or with --drift.",
     Reason.TOO_FEW_LINKS: "Its pose rests on at most {faults}, which may lie. It needs more "
     "neighbours or motion, or a smaller --faults, down to 0.",
+}
+
+_UNBACKED = (
+    "not backed: The map may fall apart without {liars}. It needs more poses and links, or a "
+    "smaller --faults, down to 0."
+)
+
+#: For each sort of measurement, the fields of `Sensor` that the advice triples, and their least.
+_NOISIER = {
+    "range": {"metres": 0.15, "bias_metres": 0.3},
+    "sighting": {"metres": 0.15, "across_metres": 0.15, "bearing_degrees": 1.8},
 }
 
 
@@ -44,16 +60,37 @@ def format_summary(records: Sequence[Record], log: TrailLog) -> str:
     lines = [state_result(last), "", *align_rows(_list_facts(last)), *_list_places(last, log.names)]
     if len(records) > 1:
         lines += _summarise_ticks(records, log.names)
-    reasons = [reason for reason in _ADVICE if reason in last["reasons"].values()]
+    advice = _list_advice(last, log)
+    return "\n".join(map(escape_controls, lines + [""] * bool(advice) + advice))
+
+
+def _list_advice(record: Record, log: TrailLog) -> list[str]:
+    is_long = log.entries[-1].time - log.entries[0].time > KEPT_INSTANTS * log.step
+    step = min(4 * log.step, MAX_STEP / MILLI) if is_long else log.step
     facts = {
         "gap": 2 * log.step,
-        "slow": f"For slow robots, --step {min(4 * log.step, 60):g} keeps a longer trail.",
+        "slow": f" For slow robots, --step {step:g} keeps a longer trail." * (step > log.step),
         "flat": "" if log.flat else " Give heights, or --flat if all lies in one plane.",
-        "metres": max(3 * log.sensor.metres if log.sensor else 0, 0.15),
-        "faults": format_count(last["faults"], "other robot"),
+        "far": " A link far longer than the others needs --faults 0." * bool(record["faults"]),
+        "liars": format_count(record["faults"], "robot"),
+        "noisier": _format_noisier(log),
+        "faults": format_count(record["faults"], "other robot"),
     }
-    lines += [""] * bool(reasons) + [f"{r}: {_ADVICE[r].format(**facts)}" for r in reasons]
-    return "\n".join(map(escape_controls, lines))
+    given = record["reasons"].values()
+    lines = [f"{reason}: {advice}" for reason, advice in _ADVICE.items() if reason in given]
+    if record["deviations"] and record["faults"] and not record["backed"]:
+        lines.append(_UNBACKED)
+    return [line.format(**facts) for line in lines]
+
+
+def _format_noisier(log: TrailLog) -> str:
+    """Return a value of --sensor with more noise, which keeps the other fields that were stated."""
+    stated, usual = dataclasses.asdict(log.sensor or Sensor()), dataclasses.asdict(Sensor())
+    fields = {name: value for name, value in stated.items() if value != usual[name]}
+    for sort in sorted({entry.sort for entry in log.entries} & _NOISIER.keys()) or ["range"]:
+        for name, least in _NOISIER[sort].items():
+            fields[name] = min(max(3 * stated[name], least), ALL_SENSOR_LIMITS[name][1])
+    return ",".join(f"{name}={fields[name]:.3g}" for name in stated if name in fields)
 
 
 def _list_facts(record: Record) -> list[tuple[str, str]]:
