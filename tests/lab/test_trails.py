@@ -13,7 +13,7 @@ from tests.sw.node.ros.ports import find_free_ports
 from tmesh.cli.main import app
 from tmesh.support.errors import InvalidInput
 from tmesh_lab.experiments import live
-from tmesh_lab.experiments.trails import ablations, accuracy, speed, stream
+from tmesh_lab.experiments.trails import ablations, accuracy, floods, speed, stream
 from tmesh_lab.experiments.trails.cases import Plan, Run, Runs, Swarm
 
 
@@ -59,6 +59,17 @@ def test_the_total_of_the_lies_sums_their_runs():
     *lies, total = measure(accuracy.measure_lies, "2 of 7")
     assert [row["runs"] for row in lies] == [2] * 8
     assert (total["colluders, lie"], total["runs"]) == ("2 of 7, all lies", 16)
+
+
+def test_an_honest_dense_swarm_counts_as_backed():
+    (row,) = measure(accuracy.measure_backed, "^7")
+    assert (row["runs"], row["backed"], row["backed and off"]) == (2, 2, 0)
+
+
+def test_a_flood_costs_more_steps_than_the_same_flight_without_liars():
+    (row,) = measure(floods.measure_floods, "2 of 7")
+    assert row["runs"] == 8
+    assert 1 < float(row["most steps, honest = 1"]) < 3
 
 
 def test_two_groups_withhold_at_least_the_smaller_for_a_true_reason():

@@ -11,8 +11,10 @@ from tmesh_lab.commands.fusion import print_tables
 
 #: The module of `tmesh_lab.experiments.trails` that measures each table.
 _TABLES = {
-    **dict.fromkeys(("real", "honest", "lies", "hard", "motions", "covariances"), "accuracy"),
-    **{name: name for name in ("ablations", "speed", "stream")},
+    **dict.fromkeys(
+        ("real", "honest", "lies", "backed", "hard", "motions", "covariances"), "accuracy"
+    ),
+    **{name: name for name in ("ablations", "speed", "floods", "stream")},
 }
 
 

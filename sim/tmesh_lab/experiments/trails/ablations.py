@@ -21,6 +21,7 @@ from tmesh_lab.experiments.trails.cases import (
     CLIMBING,
     DISTANT,
     ONE_SIDED,
+    SIGHTING,
     Case,
     Plan,
     Run,
@@ -57,6 +58,7 @@ ABLATIONS: dict[str, tuple[dict[str, Any], str]] = {
     "comparing both ends' ranges": ({"max_disagreement": _NEVER}, "5 of 16 one-sided"),
     "the limit of reach": ({"max_reach": 300}, "2 of 7 distant"),
     "the median's bound on noise": ({"median_noise": False}, "2 of 7 boasting"),
+    "muting hearsay": ({"mute_hearsay": False}, "2 of 7 sighting"),
     "momentum": (_change_phases(frictions=(_NEVER, _NEVER)), "16 honest"),
     "the wide phase": ({"search": RECIPE.search[1:]}, "16, four neighbours"),
     "more sweeps for long links": ({"max_stretch": 1}, "7, 50 m apart"),
@@ -115,6 +117,7 @@ SWARMS = {
     "5 of 16 one-sided": Swarm(16, 5, {}, 5, ONE_SIDED),
     "2 of 7 distant": Swarm(7, 2, {}, 2, DISTANT),
     "2 of 7 boasting": Swarm(7, 2, {}, 2, BOASTING),
+    "2 of 7 sighting": Swarm(7, 2, {}, 2, SIGHTING),
     "5 of 16 shrink": Swarm(16, 5, {}, 5, "shrink"),
     "5 of 16 invented": Swarm(16, 5, {}, 5, "invented"),
 }

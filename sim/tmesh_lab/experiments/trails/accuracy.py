@@ -12,6 +12,7 @@ from collections.abc import Iterator
 import numpy as np
 
 from tmesh.fusion.trails.chart import Reason
+from tmesh.fusion.trails.report import MAX_TARGETS
 from tmesh.simulation.swarm.scores import score_places
 from tmesh.support.errors import InvalidInput
 from tmesh_lab.experiments.fusion import Row
@@ -130,6 +131,25 @@ def measure_lies(plan: Plan) -> Iterator[Row]:
                 "colluders, lie": f"{size}, all lies",
                 **_summarise(Runs(itertools.chain(*rows))),
             }
+
+
+def measure_backed(plan: Plan) -> Iterator[Row]:
+    """Count the backed runs of honest swarms, and of all lies together."""
+    swarms = {name: [swarm] for name, swarm in HONEST.items() if swarm.faults < MAX_TARGETS}
+    swarms["64 drones, f = 3"] = [Swarm(64, 3)]
+    for liars, drones in COLLUSIONS:
+        lying = [Swarm(drones, liars, {}, liars, lie) for lie in LIES]
+        swarms[f"{liars} of {drones}, all lies"] = lying
+    for name in plan.select(swarms):
+        runs = Runs(run for swarm in swarms[name] for run in swarm.run(plan.seeds))
+        backed = Runs(run for run in runs if run.backed)
+        yield {
+            "swarm": name,
+            "runs": len(runs),
+            "backed": len(backed),
+            "runs off": runs.located_off,
+            "backed and off": backed.located_off,
+        }
 
 
 def measure_hard(plan: Plan) -> Iterator[Row]:

@@ -2,6 +2,7 @@
 
 import dataclasses
 import functools
+import itertools
 import math
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
@@ -12,7 +13,7 @@ import numpy as np
 from tmesh.core.numeric import FloatArray
 from tmesh.fusion import Drift, Sensor, Trail, fuse
 from tmesh.simulation.adversaries.false_ranges import falsify
-from tmesh.simulation.geometry import compute_distances
+from tmesh.simulation.geometry import compute_distances, turn_about_z
 from tmesh.simulation.swarm.flights import Flight, draw_flight
 from tmesh.simulation.swarm.scores import OFF_METRES, Score, score_map
 from tmesh.support import checks
@@ -28,6 +29,9 @@ CLIMBING = "climbing upside down"
 #: Lies that only ablations need. The colluders fold the swarm by their own ranges alone, fake
 #: ranges of a kilometre at both ends, or bend the swarm and claim to have no noise.
 ONE_SIDED, DISTANT, BOASTING = "one-sided", "distant", "boasting"
+
+#: The colluders keep their ranges true, and sight two of the honest drones 2 m too high.
+SIGHTING = "sighting"
 
 
 @dataclasses.dataclass(frozen=True)
@@ -73,7 +77,8 @@ class Case:
     def run(self) -> "Run":
         """Fuse the trails as a user does."""
         fused = fuse(self.trails, self.faults)
-        return Run.judge(self, fused.value, fused.reasons, fused.spoofed)
+        run = Run.judge(self, fused.value, fused.reasons, fused.spoofed)
+        return dataclasses.replace(run, backed=fused.backed)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -105,6 +110,8 @@ class Swarm:
                 trails = [exact.to_trail(i) if i in liars else own for i, own in enumerate(trails)]
                 for liar, peer in np.argwhere(flight.links & ~flight.links.T).tolist():
                     trails[peer].add_peer(liar)
+            if self.lie == SIGHTING:
+                _add_false_sightings(flight, liars, trails)
             yield flight, Case(trails, flight.truth[:, -1], self.faults, tuple(liars))
 
     def draw_cases(self, seeds: range) -> Iterator[Case]:
@@ -125,6 +132,7 @@ class Run:
     score: Score
     reasons: Mapping[int, str]
     spoofed: Sequence[int]
+    backed: bool = False
 
     @classmethod
     def judge(
@@ -222,6 +230,8 @@ def _to_cases(cut: Callable[[], Iterator[recordings.Window]]) -> Iterator[Case]:
 
 
 def _tell_lie(flight: Flight, liars: list[int], lie: str, seed: int) -> Flight:
+    if lie == SIGHTING:
+        return flight
     if lie == CLIMBING:
         return falsify(_let_climb(flight, liars), liars, "upside-down", seed)
     lying = np.isin(range(len(flight.truth)), liars)[:, None, None]
@@ -237,6 +247,16 @@ def _tell_lie(flight: Flight, liars: list[int], lie: str, seed: int) -> Flight:
             false, ranges=np.where(lying < lying.swapaxes(0, 1), np.nan, false.ranges)
         )
     return false
+
+
+def _add_false_sightings(flight: Flight, liars: list[int], trails: list[Trail]) -> None:
+    honest = [drone for drone in range(len(trails)) if drone not in liars]
+    for liar, drone in itertools.product(liars, honest):
+        offsets = flight.truth[drone, :, :3] - flight.truth[liar, :, :3]
+        offsets[:, 2] += 2 * (drone in honest[:2])
+        points = turn_about_z(offsets, -flight.truth[liar, :, 3])
+        for time, point in zip(flight.times, points, strict=True):
+            trails[liar].add_sighting(time, drone, point)
 
 
 def _let_climb(flight: Flight, drones: list[int]) -> Flight:
