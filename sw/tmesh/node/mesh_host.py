@@ -24,6 +24,7 @@ from tmesh.node.inquiry import Inquiry
 from tmesh.node.members import Swarm
 from tmesh.node.network.envelope import Envelope, Subject
 from tmesh.node.network.reach import Reach
+from tmesh.node.network.transport import MAX_COST
 from tmesh.support.errors import InvalidInput
 
 if TYPE_CHECKING:
@@ -181,7 +182,7 @@ class MeshHost(Host):
                 self._work_off(station, self._hear_letter(station, subject, body))
         finally:
             if len(candidates) == known:
-                self._files.charge(station, self._loop.time() - start, start)
+                self._files.charge(station, min(self._loop.time() - start, MAX_COST), start)
 
     def _answer_catch_up(self, station: int, message: bytes) -> Iterator[None]:
         yield from super()._answer_catch_up(station, message)

@@ -35,6 +35,9 @@ SHARE, SAVED = 1 / 2, 0.25
 #: The seconds that a message and each of its bytes cost at least. They are charged before reading.
 MESSAGE_COST, BYTE_COST = 2e-5, 1e-8
 
+#: The most seconds that a message costs. Beyond them, the node itself was probably suspended.
+MAX_COST = 1.0
+
 #: Bytes of one neighbour's messages that wait to be read. Beyond it the oldest are dropped, and the
 #: agent asks for their content again.
 UNREAD = 1 << 21
@@ -160,7 +163,7 @@ class Unread:
 
         charge(estimate := MESSAGE_COST + BYTE_COST * message.size)
         message.read()
-        charge(max(0.0, clock() - start - estimate))
+        charge(max(0.0, min(clock() - start, MAX_COST) - estimate))
         return True
 
     def _pop(self, sender: int) -> _Message:

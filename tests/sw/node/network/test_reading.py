@@ -62,6 +62,15 @@ def test_a_neighbour_beyond_its_share_delays_no_other_and_is_read_once_it_has_pa
     with_reader(story)
 
 
+def test_a_node_that_was_suspended_while_reading_soon_reads_that_neighbour_again():
+    async def story(node):
+        node.send(1, seconds=600)
+        node.send(1, seconds=0.001)
+        assert node.ends[1] == pytest.approx(600.001)
+
+    with_reader(story)
+
+
 def test_a_long_silence_gives_a_flood_no_lead():
     async def story(node):
         for _ in range(1000):
