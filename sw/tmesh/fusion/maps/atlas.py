@@ -39,9 +39,9 @@ class Map:
     #: For each agent and landmark, the number of other authors whose sighting of it is kept. With
     #: a support above f, an honest robot has seen it there.
     support: Mapping[Key, int]
-    suspects: tuple[int, ...]  #: the authors that the map contradicts in many sightings
+    suspects: tuple[int, ...]  #: the authors that over f others contradict in many sightings
     #: Whether the frame is that of the robots' `position`. If not, it is that of the lowest placed
-    #: agent, with z up if most robots state `up`.
+    #: agent, with z up if 2f + 1 robots state `up`. That agent can move it, so use `seen_from`.
     anchored: bool
 
     def seen_from(self, agent: int) -> "Map":

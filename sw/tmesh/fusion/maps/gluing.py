@@ -99,7 +99,7 @@ class Layout:
             before, kept = kept, (misfits <= RECIPE.sighting_limit) & pulling
             if not remaining or (fall <= enough and (soft or np.array_equal(before, kept))):
                 break
-            springs = springs.weigh(_weigh_misfits(misfits, soft)).select(pulling)
+            springs = springs.weigh(_weigh_misfits(misfits, soft)).select(pulling if soft else kept)
             fall = self._relax_nodes(moving, springs, self._linearise_ups(soft))
         # The other nodes follow the authors, and so cost the solver nothing.
         if (following := self.active & ~moving[survey.ends[1]]).any():

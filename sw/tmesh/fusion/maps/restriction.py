@@ -18,12 +18,15 @@ def select_shares(survey: Survey, faults: int) -> Survey:
     """Keep the binding sightings, within each author's share of the search's work.
 
     If they are many, an author keeps only its nearest ones, and as many as over `faults` authors
-    have. Liars thus gain little by filling their reports.
+    have. A seen pose makes a link by itself, so it keeps fewer of those. Liars thus gain little by
+    filling their reports.
     """
     rows, ranks = survey.rank_sightings(survey.binding)
     if len(rows) > RECIPE.search_share * survey.authors:
         common = int(np.count_nonzero(np.bincount(ranks) > faults))
+        posed, posed_ranks = survey.rank_sightings(survey.binding & survey.oriented)
         rows = rows[ranks < max(common, RECIPE.search_share)]
+        rows = np.setdiff1d(rows, posed[posed_ranks >= RECIPE.partners])
     return survey.select(np.sort(rows))
 
 

@@ -12,6 +12,7 @@ import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.maps.atlas import MAX_LANDMARKS
+from tmesh.fusion.maps.reach import mark_near, mark_shared
 from tmesh.fusion.maps.sightings import SENSOR_LIMITS, Key
 from tmesh.fusion.maps.view import UNITS_PER_METRE, View
 from tmesh.fusion.sheaf import motions
@@ -99,7 +100,7 @@ class Survey:
             profiles=np.array([sensors[:4, authors[used]], median[:4].repeat(len(used), axis=1)]),
             extra_noise=extra_noise[used],
             has_range=bool(median[4, 0] < SENSOR_LIMITS["max_range"][1]),
-            near=_mark_near(ends, ranges[used], len(views), faults),
+            near=mark_near(ends, ranges[used], posed[used], len(views), faults),
             posed=posed[used],
             orientations=np.array(motions.normalise(orientations.take(used, axis=1))),
             orientation_noise=np.maximum(angles[0], _LEAST_RADIANS),
@@ -134,7 +135,7 @@ class Survey:
     @functools.cached_property
     def binding(self) -> BoolArray:
         """The near sightings (s,) that join authors. Only these bend the map."""
-        return _mark_shared(self.ends[1], self.near, self.authors)
+        return mark_shared(self.ends[1], self.near, self.authors)
 
     @functools.cached_property
     def means(self) -> FloatArray:
@@ -181,25 +182,6 @@ class Survey:
         _, starts, counts = np.unique(np.sort(authors), return_index=True, return_counts=True)
         medians = values[np.lexsort((values, authors))][starts + counts // 2]
         return float(np.sort(medians)[len(medians) // 2]) if len(medians) else 0.0
-
-
-def _mark_shared(targets: IntArray, counted: BoolArray, authors: int) -> BoolArray:
-    """Mark the `counted` sightings of an author, or of a node that another one of them names."""
-    return counted & ((targets < authors) | (np.bincount(targets, counted)[targets] > 1))
-
-
-def _mark_near(ends: IntArray, ranges: FloatArray, authors: int, faults: int) -> BoolArray:
-    """Mark the sightings that are not far beyond the (f + 1)th longest of the authors' reaches.
-
-    A far sighting is a long lever, with which one author could bend the map within the noise of the
-    others. In a sparse mesh, such as a pose graph, f would cut off true links. It therefore counts
-    only up to the median author's number of sightings.
-    """
-    shared, reaches = _mark_shared(ends[1], ranges >= 0, authors), np.zeros(authors)
-    np.maximum.at(reaches, ends[0, shared], ranges[shared])
-    middle = (authors - 1) // 2
-    typical = np.sort(np.bincount(ends[0, shared], minlength=authors))[middle]
-    return ranges <= RECIPE.max_reach * np.sort(reaches)[-1 - min(faults, typical, middle)]
 
 
 def _choose_landmarks(views: Mapping[int, View]) -> list[str]:

@@ -19,7 +19,7 @@ QUESTION_METRICS = {
     "error": "distance from the truth, as the root mean square over the honest agents",
     "worst_error": "largest distance from the truth of any honest agent",
     "pruned": "pruned links of trails or frames, sightings of a map, or reports",
-    "backed": "the value has enough witnesses for the promise of its kind",
+    "backed": "the evidence suffices for the promise of the value's kind",
     "contested": "a link was pruned, or an author of a map is a suspect",
     "ambiguous": "a very different value explains the reports nearly as well",
     "placed": "share of the honest agents with a pose, for trails and maps",

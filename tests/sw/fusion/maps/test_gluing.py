@@ -123,7 +123,7 @@ def test_a_sighting_is_kept_up_to_a_chi_square_of_18(settle):
     for y, kept in ((0.375, True), (0.3751, False)):
         layout = see_from_ten_metres((10.375, y, 0))
         ((springs, _), *_) = settle(layout, soft=False)
-        assert (layout.kept.tolist(), springs.along.tolist()) == ([kept], [64 * kept])
+        assert (layout.kept.tolist(), springs.along.tolist()) == ([kept], [64] * kept)
 
 
 @pytest.mark.parametrize(("along", "across"), [(0.1, 0.4), (0.4, 0.1)])
@@ -153,8 +153,8 @@ def test_a_seen_orientation_turns_its_target_up_to_a_chi_square_of_18(settle, si
     layout = see_from_ten_metres(shift(10) * turn(np.radians(degrees), "y"))
     layout.poses.rotations[:, 1] *= sign
     ((springs, _), *_) = settle(layout, soft=False)
-    assert springs.turns[:, 0] == pytest.approx([0, np.radians(degrees), 0], abs=3e-4)
-    assert springs.turning == pytest.approx([kept / np.radians(2) ** 2])
+    assert springs.turns.ravel() == pytest.approx([0, np.radians(degrees), 0] * kept, abs=3e-4)
+    assert springs.turning == pytest.approx([1 / np.radians(2) ** 2] * kept)
     assert layout.kept.tolist() == [kept]
 
 

@@ -114,6 +114,13 @@ def test_one_robot_that_sees_far_still_gets_its_pose_and_its_landmark():
     assert tower == pytest.approx(places["tower"] - places[7], abs=0.1)
 
 
+def test_one_long_step_does_not_break_a_chain_of_poses():
+    steps = [9 if robot == 4 else 1 for robot in range(11)]
+    evidence = [Sightings({robot + 1: shift(step)}) for robot, step in enumerate(steps)]
+    value = fuse([*evidence, Sightings({})]).value
+    assert (len(value.poses), value.positions[11][0]) == (12, pytest.approx(19, abs=0.01))
+
+
 def test_liars_among_a_bare_majority_with_up_do_not_tilt_the_map():
     places = draw_places(7)
     ups = [UP, UP, None, None, None, (0, -0.2, 1), (0, -0.2, 1)]

@@ -12,6 +12,7 @@ from tests.sw.fusion.builders import (
     make_survey,
     open_core,
     scatter,
+    shift,
     stand_at,
     to_transforms,
 )
@@ -118,6 +119,12 @@ def test_an_author_picks_the_robots_that_it_sees_and_up_to_12_with_most_in_commo
     links = list_links(look(scatter(robots), MARKS, keys))
     assert ((0, 5) in links) == linked
     assert {(0, j) for j in range(1, robots) if j != 5} <= set(links)
+
+
+def test_among_many_sightings_an_author_links_by_its_twelve_nearest_poses():
+    views = [{j: shift(j - i) for j in range(20) if j != i} for i in range(20)]
+    survey = select_shares(make_survey(views), 6)
+    assert survey.ends[1, survey.ends[0] == 0].tolist() == [*range(1, 13)]
 
 
 def test_liars_that_claim_every_landmark_do_not_take_all_picks():
