@@ -10,15 +10,16 @@ from tmesh.support.errors import InvalidInput
 from tmesh_lab.commands.fusion import print_tables
 
 _SIMULATED, _PUBLIC = (
-    ("honest", "colluders", "probing", "steps", "speed", "cost"),
-    ("scans", "graphs"),
+    ("honest", "colluders", "backing", "probing", "steps", "speed", "floods", "cost"),
+    ("scans", "graphs", "ablations"),
 )
 
 
 def map(
     table: Annotated[str, typer.Argument(help=f"The table: {', '.join(_SIMULATED + _PUBLIC)}.")],
     data: Annotated[
-        Path | None, typer.Option(help="The folder of the public data, for scans and graphs.")
+        Path | None,
+        typer.Option(help="The folder of the public data, for scans, graphs and ablations."),
     ] = None,
     runs: Annotated[
         int, typer.Option(min=1, help="Runs for each row of the table, each with another seed.")
@@ -28,13 +29,14 @@ def map(
 ) -> None:
     """Measure the accuracy, speed and memory of maps. Most tables compare them with GTSAM."""
     from tmesh.support import checks
-    from tmesh_lab.experiments import maps, public_maps
+    from tmesh_lab.experiments import map_ablations, map_floods, maps, public_maps
 
     checks.choice("table", table, _SIMULATED + _PUBLIC)
     if (table in _PUBLIC) != (data is not None):
         raise InvalidInput(
-            "--data must name a folder for the tables scans and graphs, and no other"
+            "--data must name a folder for the tables scans, graphs and ablations, and no other"
         )
     check_outputs(json_path)
-    measure_rows = getattr(public_maps if data else maps, f"measure_{table}")
+    modules = {"ablations": map_ablations, "floods": map_floods}
+    measure_rows = getattr(modules.get(table, public_maps if data else maps), f"measure_{table}")
     write_json(json_path, print_tables(measure_rows(data or range(seed, seed + runs))))

@@ -27,7 +27,7 @@ from tmesh.fusion.maps.mapping import search_layout
 from tmesh.fusion.maps.survey import Survey
 from tmesh.fusion.maps.view import round_sightings
 from tmesh.fusion.sheaf.links import Poses
-from tmesh.simulation.swarm.site import SENSORS
+from tmesh.simulation.swarm.site import SENSORS, select_placed
 from tmesh_lab.experiments.fusion import Row, compute_rms
 from tmesh_lab.experiments.map_peers import Problem
 from tmesh_lab.experiments.worlds import LIES, World, draw_world
@@ -102,6 +102,29 @@ def measure_colluders(seeds: range) -> Iterator[Row]:
                 "colluders, result": f"{liars}, {name}",
                 **dict(zip(titles, counts, strict=True)),
             }
+
+
+def measure_backing(seeds: range) -> Iterator[Row]:
+    """Count the backed maps without a lie and with f colluders, and those of them that are off."""
+    for agents, faults in ((7, 2), (16, 3), (16, 5), (64, 2), (64, 5), (64, 9)):
+        runs = []
+        for lie, seed in itertools.product(("none", "turn", "fold", "fold-quietly"), seeds):
+            world = _draw_attack(agents, seed, lie, faults)
+            fused = fuse(world.evidence, faults)
+            placed = select_placed(fused.value, world.honest)
+            vouched = {i: place for i, place in placed.items() if fused.value.support[i] > faults}
+            errors = (world.survey.site.measure_errors(places) for places in (placed, vouched))
+            off = [error.max(initial=0) > OFF_METRES for error in errors]
+            runs.append([fused.backed, off[0], *(fused.backed and each for each in off)])
+        honest, attacked = (
+            np.sum(part, axis=0).tolist() for part in np.split(np.array(runs), [len(seeds)])
+        )
+        titles = "attacked: backed", "off", "off and backed", "with a support above f"
+        yield {
+            "robots, f": f"{agents}, {faults}",
+            "honest: backed": honest[0],
+            **dict(zip(titles, attacked, strict=True)),
+        }
 
 
 def measure_probing(seeds: range) -> Iterator[Row]:
@@ -217,8 +240,9 @@ def _count_connected(world: World) -> int:
 def _score_steps(world: World) -> list[float]:
     """Return the errors of `measure_steps` for the robots that links connect."""
     core = CountingCore(open_device("model", MapKind.config))
-    survey = Survey.from_views(dict(enumerate(map(round_sightings, world.evidence))))
-    searched, links, finding = search_layout(survey, core)
+    faults = (len(world.evidence) - 1) // 3
+    survey = Survey.from_views(dict(enumerate(map(round_sightings, world.evidence))), faults)
+    searched, links, finding = search_layout(survey, faults, core)
     links, placed = links.select(finding.kept), np.flatnonzero(searched.placed).tolist()
 
     def score(poses: Poses) -> float:
