@@ -7,7 +7,7 @@ PAD, EAST = StreamName.of("pad", 4), tmesh.fuse(["east"]).verdict
 
 
 def make_estimate(number=17, count=0):
-    return Estimate(PAD, number, count, 100.5, EAST, 3, 12.25, fresh=True)
+    return Estimate(PAD, number, count, 100.5, EAST, 3, 12.25, fresh=True, spread=(0.5,))
 
 
 def make_certificate(number=17):

@@ -19,16 +19,16 @@ VALUE = {"time": 12.25, "kind": "choice", "value": "east", "verdict": EAST.encod
 def test_an_estimate_s_line_has_its_keys_and_gives_the_estimate_back():
     estimate = make_estimate(count=5)
     line = json.loads(json.dumps(describe_estimate(2, estimate)))
-    own = {"count": 5, "opened": 100.5, "witnesses": 3, "fresh": True}
+    own = {"count": 5, "opened": 100.5, "witnesses": 3, "fresh": True, "spread": [0.5]}
     assert line.items() >= (TICK | VALUE | own).items()
     assert line["final"] is False
     assert parse_estimate(PAD, line) == estimate
 
 
-def test_an_estimate_of_an_earlier_release_is_not_fresh():
+def test_an_estimate_of_an_earlier_release_is_not_fresh_and_has_no_spread():
     line = describe_estimate(2, make_estimate())
-    del line["fresh"]
-    assert parse_estimate(PAD, line) == dataclasses.replace(make_estimate(), fresh=False)
+    del line["fresh"], line["spread"]
+    assert parse_estimate(PAD, line) == dataclasses.replace(make_estimate(), fresh=False, spread=())
 
 
 def test_a_final_line_has_the_certificate_or_none():
