@@ -31,6 +31,7 @@ def describe_result(result: Certificate | Provisional) -> dict[str, Any]:
     if isinstance(result, ValueCertificate):
         fields |= {"late": result.late, "stood": result.stood, "warnings": list(result.warnings)}
         fields["own_value"] = to_plain(result.own_value)
+        fields["spread"] = list(result.spread)
     return fields | {"signers": result.signers.bit_count(), "certificate": result.encoded.hex()}
 
 
@@ -43,8 +44,14 @@ def parse_certificate(fields: Mapping[str, Any]) -> Certificate:
     own_value = fields["own_value"]
     if own_value is not None:
         own_value = parse_rotation(own_value) if len(own_value) == 4 else np.array(own_value)
-    return dataclasses.replace(  # the labels are the caller's own
-        certificate, late=late, stood=stood, warnings=warnings, own_value=own_value, spelling=None
+    return dataclasses.replace(
+        certificate,
+        late=late,
+        stood=stood,
+        warnings=warnings,
+        own_value=own_value,
+        spread=tuple(fields.get("spread", ())),
+        spelling=None,  # the labels are the caller's own
     )
 
 

@@ -43,6 +43,7 @@ from tmesh.fusion import (
     encode_evidence,
 )
 from tmesh.fusion.reports import is_trail
+from tmesh.fusion.section import measure_spread
 from tmesh.fusion.trails.trail import take_snapshot
 from tmesh.node.collapser import Collapser, Lane
 from tmesh.node.faults import build_sections_adversary
@@ -90,6 +91,8 @@ class _Part(NamedTuple):
     counted: bytes | None = None
     #: Whether it saw other members' evidence before the certificate.
     was_contested: bool = False
+    #: The spread of the reports that it held.
+    spread: tuple[float, ...] = ()
 
 
 class SectionsHost(MeshHost):
@@ -238,10 +241,17 @@ class SectionsHost(MeshHost):
         check_report(report, self.agent.me, len(self.swarm.members))
         return report
 
-    def _note_own_report(self, slot: Slot, reports: Mapping[int, bytes], counted: bool) -> None:
+    def _note_part(
+        self, certificate: Certificate, reports: Mapping[int, bytes], counted: bool
+    ) -> None:
+        slot, spread = certificate.slot, tuple[float, ...]()
         if self._membership.find_inherited(slot) is None:  # no evidence changes an inherited value
             own = reports.get(self.agent.me, b"") if counted else None
-            _remember(self._parts, slot, _Part(own, bool(reports.keys() - {self.agent.me})))
+            if isinstance(certificate, ValueCertificate):
+                agents, faults = len(self.swarm.members), certificate.deciders.faults
+                spread = measure_spread(certificate.verdict, reports, agents, faults)
+            others = reports.keys() - {self.agent.me}
+            _remember(self._parts, slot, _Part(own, bool(others), spread))
 
     def _collect_labels(self, slot: Slot, reports: Mapping[int, bytes]) -> set[str]:
         """Return the labels of a slot's reports, without those that would pad its certificate."""
@@ -385,7 +395,7 @@ class SectionsHost(MeshHost):
                 labels = self._collect_labels(certificate.slot, reports)
                 labelled = certificate.to_labelled(self.swarm.genesis).with_labels(labels)
                 warn_of_case(certificate.slot, labels)
-                self._note_own_report(certificate.slot, reports, counted)
+                self._note_part(labelled, reports, counted)
                 self._settle(labelled)
             case Asked(slot) if slot in self.beliefs:
                 self._effects.extend(self._state(self.agent.believe, slot, self.beliefs.find(slot)))
@@ -412,10 +422,10 @@ class SectionsHost(MeshHost):
         if instance := self.agent.instances.get(certificate.slot.id):
             verdict = certificate.verdict if isinstance(certificate, ValueCertificate) else None
             counted = verdict is not None and instance.has_counted(verdict)
-            self._note_own_report(certificate.slot, instance.section.reports, counted)
+            self._note_part(certificate, instance.section.reports, counted)
         effects = self.agent.abandon(certificate.slot)
         if isinstance(certificate, ValueCertificate):
-            certificate = self._own_frame.localise(certificate)
+            certificate = self._add_own_fields(certificate)
         super()._settle(certificate)
         self.agent.forget(certificate.slot)
         self.act(effects)
@@ -429,6 +439,11 @@ class SectionsHost(MeshHost):
             certificate = dataclasses.replace(certificate, stood=stood)
         if warnings := self._own_frame.find_renumbering(certificate):
             certificate = dataclasses.replace(certificate, warnings=certificate.warnings + warnings)
+        return self._add_own_fields(certificate)
+
+    def _add_own_fields(self, certificate: ValueCertificate) -> ValueCertificate:
+        if spread := self._parts.get(certificate.slot, _Part()).spread:
+            certificate = dataclasses.replace(certificate, spread=spread)
         return self._own_frame.localise(certificate)
 
 
