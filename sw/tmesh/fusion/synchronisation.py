@@ -18,7 +18,7 @@ from tmesh.fusion.kind import Diagnostics, Link, Testimony
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.attempts import search_poses, share_trust
 from tmesh.fusion.sheaf.doubt import weigh_doubt
-from tmesh.fusion.sheaf.holonomy import count_cycles
+from tmesh.fusion.sheaf.holonomy import weigh_cycles
 from tmesh.fusion.sheaf.links import Links, Poses
 from tmesh.fusion.sheaf.recipe import RECIPE
 
@@ -40,8 +40,7 @@ def synchronise_frames(
     links = stated.select(matched & stated.mark_largest_part(matched)[stated.ends[0]])
 
     blame = functools.partial(_blame_ends, links)
-    closed, total = count_cycles(links, core.compose)
-    trust = share_trust(links, np.ones(len(links))) * (closed + 0.25) / (total + 0.5)
+    trust = weigh_cycles(links, share_trust(links, np.ones(len(links))), core.compose)
     finding = search_poses(links, [trust], blame)
 
     rotations, kept, trace = finding.poses.rotations, finding.kept, Trace()

@@ -34,6 +34,7 @@ from tmesh.fusion.maps.view import UNITS_PER_METRE, View
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.attempts import Finding, search_poses, share_trust
 from tmesh.fusion.sheaf.doubt import weigh_doubt
+from tmesh.fusion.sheaf.holonomy import weigh_cycles
 from tmesh.fusion.sheaf.links import Links, Poses
 from tmesh.fusion.sheaf.recipe import RECIPE
 
@@ -105,8 +106,10 @@ def search_layout(survey: Survey, faults: int, core: CountingCore) -> tuple[Layo
     inside = connected[links.ends[0]]
     links, layout = links.select(inside), Layout(survey, connected)
     blame = Judge(Layout(shares, connected)).blame_authors
-    trusts = [share_trust(links, prior) for prior in priors[:, inside]]
-    return layout, links, search_poses(links, trusts, blame)
+    trusts = np.array([share_trust(links, prior) for prior in priors[:, inside]])
+    if survey.has_poses:  # few ends see each other in a pose graph, so only its cycles tell
+        trusts = weigh_cycles(links, trusts, core.compose)
+    return layout, links, search_poses(links, [*trusts], blame)
 
 
 def _finish_layout(

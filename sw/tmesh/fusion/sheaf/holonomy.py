@@ -13,6 +13,12 @@ from tmesh.fusion.sheaf.recipe import RECIPE
 Compose = Callable[[FloatArray, FloatArray], FloatArray]
 
 
+def weigh_cycles(links: Links, trust: FloatArray, compose: Compose) -> FloatArray:
+    """Multiply the `trust` (…, m) in each link by the share of its cycles that close, or by ½."""
+    closed, total = count_cycles(links, compose)
+    return trust * (closed + 0.25) / (total + 0.5)
+
+
 def count_cycles(links: Links, compose: Compose) -> tuple[FloatArray, FloatArray]:
     """Close one short cycle through each link. Count the closed and all cycles on each link."""
     count = len(links)

@@ -34,7 +34,7 @@ class Recipe:
     stranger_range: float = 1.0  #: robots within so many median ranges should see each other
     max_probes: int = 256  #: so many authors stand for all in the count of such strangers
     rival_ratio: float = 1.5  #: the most blame that a rival adds, for each unit that it lifts
-    max_cycle: int = 24  #: the most links of a short cycle between frames,
+    max_cycle: int = 24  #: the most links of a short cycle of frames or seen poses,
     cycle_steps: int = 512  #: and the steps of the search for it
     #: The steps that all searches for cycles through unexplained links share, and the least of one.
     shared_steps: tuple[int, int] = (1 << 19, 256)

@@ -352,7 +352,7 @@ def test_real_room_scans_with_a_fifth_of_false_links_are_placed_rightly():
     evidence, truth = read_scene(find_data("room-scans"), "hotel1")
     right, wrong = count_right(fuse(evidence).value.poses, truth)
     assert right >= 50
-    assert wrong <= 4
+    assert wrong <= 1
 
 
 @pytest.mark.slow

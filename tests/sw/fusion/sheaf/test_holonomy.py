@@ -6,13 +6,17 @@ import pytest
 
 from tests.sw.fusion.builders import make_links, scatter, turn
 from tmesh.fusion.sheaf import motions
-from tmesh.fusion.sheaf.holonomy import count_cycles
+from tmesh.fusion.sheaf.holonomy import count_cycles, weigh_cycles
 
 TRIANGLE = [(0, 1), (1, 2), (0, 2)]
 
 
+def compose(a, b):
+    return np.array(motions.multiply(a, b))
+
+
 def count(links):
-    return np.array(count_cycles(links, lambda a, b: np.array(motions.multiply(a, b)))).tolist()
+    return np.array(count_cycles(links, compose)).tolist()
 
 
 @pytest.mark.parametrize(("share", "closed"), [(0.999, 3), (1.001, 0)])
@@ -31,3 +35,10 @@ def test_only_cycles_of_up_to_24_links_count(size, cycles):
 def test_cycles_of_different_lengths_close_side_by_side():
     pairs = [*TRIANGLE, (2, 3), (3, 4), (4, 5), (5, 6), (3, 6)]
     assert count(make_links(pairs, scatter(7))) == [[3, 3, 3, 0, 4, 4, 4, 4]] * 2
+
+
+def test_a_link_on_an_open_cycle_earns_less_trust_than_one_on_none_or_on_a_closed_one():
+    pairs = [*TRIANGLE, (2, 3), (3, 4), (4, 5), (3, 5)]
+    links = make_links(pairs, scatter(6), {6: turn(1)})
+    closed, _, _, bridge, still_open, *_ = weigh_cycles(links, np.ones(7), compose)
+    assert 0 < still_open < bridge < closed < 1
