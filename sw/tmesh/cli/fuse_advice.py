@@ -26,6 +26,12 @@ from tmesh.support.errors import TMeshError
 #: time to fuse one sighting.
 MAX_WORK = 100_000
 
+#: A single inconclusive result gets this many trials whatever their work, as nothing else helps.
+_MIN_TRIALS = 4
+
+#: An orientation with more noise, in degrees, hardly fixes a link.
+_VAGUE_DEGREES = 10
+
 #: The work for each map or set of frames, and the core's operations or bytes read in one unit.
 _WORK_PER_MESH, _OPERATIONS_PER_WORK, _BYTES_PER_WORK = 200, 1500, 20
 
@@ -83,6 +89,9 @@ class Adviser:
         if before >= wanted:
             return None
         self._work_left, best, most = MAX_WORK, None, before
+        if len(self.results) == 1 and not before:
+            trial = self._estimate_work(self.results) + self._estimate_reading()
+            self._work_left = max(MAX_WORK, _MIN_TRIALS * trial)
         for change in self._list_changes():
             if (placed := _count_placed(self._try(change))) > most:
                 best, most = change, placed
@@ -139,14 +148,18 @@ class Adviser:
         options = self.options
         views = [e for q in self.questions for e in q.evidence if isinstance(e, Sightings)]
         has_poses = any(isinstance(p, RigidTransform) for v in views for p in v.seen.values())
+        stated, instead = views[0].sensor, " instead of yours" if options.sensor else ""
+
+        def scale(factor: float, names: Sequence[str]) -> _Change:
+            sensor = _scale_noise(stated, names, factor)
+            words = f"--sensor {_format_sensor(sensor)}{instead} if that is the true noise"
+            return _Change(words, replace(options, sensor=sensor))
+
+        if has_poses and stated.orientation_degrees > _VAGUE_DEGREES:
+            yield scale(Sensor.orientation_degrees / stated.orientation_degrees, _ANGLE)
         if options.up is None and any(view.up is None for view in views):
             yield _Change("--up 0,0,1 if all observers are level", replace(options, up=(0, 0, 1)))
-        instead = " instead of yours" if options.sensor else ""
-        for factor, names in _SCALINGS:
-            if has_poses or names != _ANGLE:
-                sensor = _scale_noise(views[0].sensor, names, factor)
-                words = f"--sensor {_format_sensor(sensor)}{instead} if that is the true noise"
-                yield _Change(words, replace(options, sensor=sensor))
+        yield from (scale(*each) for each in _SCALINGS if has_poses or each[1] != _ANGLE)
 
     def _try(self, change: _Change) -> Sequence[Fused]:
         """Fuse with a changed option. Return no results if that fails, or takes too much work."""
@@ -154,7 +167,7 @@ class Adviser:
         if change.options:
             if not all(file.is_file() for file in self.files):  # a pipe is empty now
                 return []
-            work += sum(file.stat().st_size for file in self.files) // _BYTES_PER_WORK
+            work += self._estimate_reading()
         if work > self._work_left:
             return []
         self._work_left -= work
@@ -168,6 +181,9 @@ class Adviser:
         # An inconclusive run ends early, and so understates the work.
         self._work_left -= max(self._estimate_work(results) - self._estimate_work(self.results), 0)
         return results
+
+    def _estimate_reading(self) -> int:
+        return sum(file.stat().st_size for file in self.files) // _BYTES_PER_WORK
 
     def _estimate_work(self, results: Sequence[Fused]) -> int:
         work = sum(sum(fused.operations.values()) for fused in results) // _OPERATIONS_PER_WORK

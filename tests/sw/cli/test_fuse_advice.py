@@ -127,7 +127,10 @@ def test_a_pipe_is_not_read_again_for_advice(capsys) -> None:
         assert fuse(capsys, {}, f"/dev/fd/{source}") == ({"result": 0, "backed result": 0}, [])
 
 
-def test_an_input_too_large_for_a_trial_gets_no_advice(capsys, monkeypatch) -> None:
+def test_a_large_input_gets_advice_only_if_it_has_no_result(capsys, monkeypatch) -> None:
     monkeypatch.setattr(fuse_advice, "MAX_WORK", 10)
     Path("in.txt").write_text(VAGUE)
+    [(option, _, count, noun)] = fuse(capsys, {"--kind": "map"})[1]
+    assert (option, count, noun) == ("--sensor", "6", "poses")
+    Path("in.txt").write_text(join_poses(7, 1))
     assert fuse(capsys, {"--kind": "map"})[1] == []
