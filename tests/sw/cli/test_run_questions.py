@@ -86,7 +86,7 @@ OUTCOMES = {
     ),
     "unbacked": (
         ['question.kind = "choice"', "outcomes = 7", "majority = 0.15"],
-        "not backed: too few witnesses favour it to outweigh 2 liars",
+        "not backed: too few witnesses favour it to withstand 2 liars",
     ),
 }
 

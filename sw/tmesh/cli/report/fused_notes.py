@@ -39,7 +39,7 @@ def note_frames(
 
 
 def _has_backbone(record: Record) -> bool:
-    """Tell whether the kept links of frames would pass the test that backs a map."""
+    """Tell whether the kept links of frames hold together without any f agents."""
     framed = [name for name, frame in record["value"].items() if frame]
     numbers, neighbours = {name: n for n, name in enumerate(framed)}, [0] * len(framed)
     for first, second in record["links"]:

@@ -4,7 +4,7 @@ import math
 from typing import Any
 
 import pytest
-from scipy.spatial.transform import Rotation
+from scipy.spatial.transform import RigidTransform, Rotation
 
 import tmesh
 from tmesh.node.ros.settings import BridgeSettings
@@ -12,7 +12,7 @@ from tmesh.node.ros.settings import BridgeSettings
 pytest.importorskip("cyclonedds", reason="`make robots` installs cyclonedds")
 
 from tmesh.node.ros import messages as msg
-from tmesh.node.ros.translator import MESSAGE_TYPES, Translator
+from tmesh.node.ros.translator import MESSAGE_TYPES, Translator, check_verdict
 
 STAMP = msg.Time(1, 2)
 MAP, OWN = msg.Header(STAMP, "map"), msg.Header(STAMP, "robot0/odom")
@@ -88,6 +88,16 @@ def test_an_unusable_value_gives_no_point(evidence: list[Any], reason: str) -> N
     verdict = tmesh.fuse(evidence, faults=1).verdict
     with pytest.raises(tmesh.InvalidInput, match=reason):
         make_translator("point").build_result("point", verdict, STAMP)
+
+
+def test_a_sparse_swarms_map_is_withheld_for_its_links_unless_allowed() -> None:
+    step = RigidTransform.from_translation([3, 0, 0])
+    views = [{j: step ** (j - i) for j in (i - 1, i + 1) if 0 <= j < 7} for i in range(7)]
+    verdict = tmesh.fuse([*map(tmesh.Sightings, views)], faults=1).verdict
+    with pytest.raises(tmesh.InvalidInput, match=r"linked closely enough.*; --allow-unbacked"):
+        check_verdict(verdict, "map", BridgeSettings({"where": "map"}))
+    check_verdict(verdict, "map", BridgeSettings({"where": "map"}, allow_unbacked=True))
+    assert len(verdict.result.poses) == 7
 
 
 def test_a_robot_outside_the_common_frame_gets_no_result_in_it() -> None:
