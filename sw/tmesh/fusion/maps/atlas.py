@@ -36,8 +36,8 @@ class Map:
     poses: Mapping[int, "RigidTransform"]
     positions: Mapping[int, FloatArray]  #: of the placed agents, and of those that are only seen
     landmarks: Mapping[str, FloatArray]  #: positions by name
-    #: For each agent and landmark, the number of other authors whose sighting of it is kept. With
-    #: a support above f, an honest robot has seen it there.
+    #: For each agent and landmark, the number of other authors whose sighting of it is kept; in a
+    #: backed map, only firm ones. With a support above f, an honest robot has seen it there.
     support: Mapping[Key, int]
     suspects: tuple[int, ...]  #: the authors that over f others contradict in many sightings
     #: Whether the frame is that of the robots' `position`. If not, it is that of the lowest placed

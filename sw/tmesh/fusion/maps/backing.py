@@ -12,28 +12,37 @@ from tmesh.fusion.sheaf.recipe import RECIPE
 
 def confirm_poses(
     layout: Layout, links: Links, granted: BoolArray, suspects: BoolArray, faults: int
-) -> tuple[BoolArray, bool]:
-    """Withhold the `granted` poses (n,) that liars can choose, and tell whether the map is backed.
+) -> tuple[BoolArray, BoolArray]:
+    """Withhold the `granted` poses (n,) that liars can choose. Also return the firm authors.
 
-    A support above f vouches for a pose, so in a backed map that pose must stand without any f
-    authors. No pose rests on one author's word, unless it is the only word in an unbacked map.
+    A support above f vouches for a pose, so in a backed map that pose must be firm. No pose rests
+    on one author's word, unless it is the only word in an unbacked map.
     """
-    survey, count = layout.survey, layout.survey.authors
+    count = layout.survey.authors
+    firm = mark_firm(layout, links, granted & ~suspects, faults)
+    if not faults:
+        return granted, firm
+    sound = _mark_confirmed(layout, layout.placed[:count], 1)
+    if firm.any():
+        return granted & (firm | sound & (layout.count_support(firm)[:count] <= faults)), firm
+    return granted & (sound | (layout.count_support()[:count] <= 1)), firm
+
+
+def mark_firm(layout: Layout, links: Links, members: BoolArray, faults: int) -> BoolArray:
+    """Mark the *firm* authors, whose poses would stand without any `faults` others.
+
+    These are a backbone among the `members` (n,), and the authors that it confirms. Without a
+    backbone, nobody is firm and the map is not backed.
+    """
+    survey = layout.survey
     counted = layout.kept & survey.precise
     backers = np.append(survey.ends[0, counted], survey.ends[1, counted & survey.oriented])
-    members = granted & ~suspects & (np.bincount(backers, minlength=count) > 0)
-    if not faults:
-        return granted, bool(members.any())
-    backbone = _mark_backbone(layout, links, members, faults)
-    support = layout.count_support()[:count]
-    sound = mark_confirmed(layout, layout.placed[:count], 1)
-    if not backbone.any():
-        return granted & (sound | (support <= 1)), False
-    firm = backbone | mark_confirmed(layout, backbone, faults)
-    return granted & (firm | (sound & (support <= faults))), True
+    members = members & (np.bincount(backers, minlength=survey.authors) > 0)
+    backbone = _mark_backbone(layout, links, members, faults) if faults else members
+    return backbone | _mark_confirmed(layout, backbone, faults) if backbone.any() else backbone
 
 
-def mark_confirmed(layout: Layout, witnesses: BoolArray, faults: int) -> BoolArray:
+def _mark_confirmed(layout: Layout, witnesses: BoolArray, faults: int) -> BoolArray:
     """Mark the authors whose pose would stand without any `faults` of the `witnesses` (n,).
 
     Such a pose is stated by over `faults` witnesses, or it follows from the author's own sightings

@@ -77,10 +77,12 @@ class Layout:
             if dot(median, median) > 0.5:
                 self.vertical = median / np.sqrt(dot(median, median))
 
-    def count_support(self) -> IntArray:
-        """Count each node's kept sightings that are not vague."""
-        survey = self.survey
-        return np.bincount(survey.ends[1, self.kept & survey.precise], minlength=len(survey.keys))
+    def count_support(self, witnesses: BoolArray | None = None) -> IntArray:
+        """Count each node's kept sightings that are not vague, by all or the `witnesses` (n,)."""
+        survey, counted = self.survey, self.kept & self.survey.precise
+        if witnesses is not None:
+            counted &= witnesses[survey.ends[0]]
+        return np.bincount(survey.ends[1, counted], minlength=len(survey.keys))
 
     def settle(self, *, soft: bool) -> None:
         """Take Gauss–Newton steps until little changes, and prune the misfits from `kept`.

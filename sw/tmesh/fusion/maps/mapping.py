@@ -22,7 +22,7 @@ from tmesh.fusion.core import CountingCore
 from tmesh.fusion.kind import Diagnostics, Testimony
 from tmesh.fusion.maps.anchoring import fit_positions, level_frame
 from tmesh.fusion.maps.atlas import Atlas
-from tmesh.fusion.maps.backing import confirm_poses, mark_confirmed
+from tmesh.fusion.maps.backing import confirm_poses, mark_firm
 from tmesh.fusion.maps.gluing import Layout
 from tmesh.fusion.maps.placing import revise_placing
 from tmesh.fusion.maps.restriction import find_links, select_shares
@@ -46,7 +46,7 @@ def build_map(testimony: Testimony[View], core: CountingCore) -> tuple[Atlas, Di
     count = survey.authors
 
     layout, links, finding = search_layout(survey, faults, core)
-    if count > 1 and not len(links):
+    if not layout.placed.any():
         return Atlas(), Diagnostics(pruned=tuple(survey.dropped))
 
     trusted, course = links.select(finding.kept), trace if testimony.traced else None
@@ -65,12 +65,12 @@ def build_map(testimony: Testimony[View], core: CountingCore) -> tuple[Atlas, Di
     linked = np.bincount(kept.ends.ravel(), minlength=count) > 0
     entropies = measure_entropies(kept, layout.poses.rotations[:, :count], core)
     granted = layout.placed.copy()
-    granted[:count] &= linked | registered | (count == 1)
+    granted[:count] &= linked | registered | (not len(links))
     granted[:count] &= entropies < _compute_entropy_limits(kept, core.f)
     contested = bool(suspects.any() or len(kept) < len(links))
     # A contested map has a faulty author, even if the caller expects none.
     liars = max(faults, contested)
-    granted[:count], backed = confirm_poses(layout, kept, granted[:count], suspects, liars)
+    granted[:count], firm = confirm_poses(layout, kept, granted[:count], suspects, liars)
     if not granted.any():
         return Atlas(), Diagnostics(pruned=tuple(survey.dropped))
 
@@ -78,14 +78,18 @@ def build_map(testimony: Testimony[View], core: CountingCore) -> tuple[Atlas, Di
     anchor = fit_positions(layout, located, faults, core)
     motion, spoofed = anchor or (level_frame(layout, int(granted.argmax())), [])
 
+    # A rival map cannot move a backbone, unless the liars are more than expected.
+    ambiguous &= not (faults and firm.any())
+    backed = bool(firm.any()) and not ambiguous
+    support = layout.count_support(firm if backed and faults else None)
     keys = np.array(survey.keys, dtype=object)
     atlas = dataclasses.replace(
-        _round_layout(layout, motion, located, granted),
+        _round_layout(layout, motion, located, granted, support),
         suspects=tuple(keys[:count][suspects]),
         anchored=anchor is not None,
         contested=contested,
         ambiguous=ambiguous,
-        backed=backed and not ambiguous,
+        backed=backed,
     )
     rejected = {*zip(*keys[survey.ends[:, pruned]], strict=True), *survey.dropped}
     in_order = sorted(rejected, key=lambda pair: (pair[0], isinstance(pair[1], str), pair[1]))
@@ -103,6 +107,9 @@ def search_layout(survey: Survey, faults: int, core: CountingCore) -> tuple[Layo
     shares = select_shares(survey, faults)
     links, priors = find_links(shares, core)
     connected = links.mark_largest_part(np.ones(len(links), np.bool_))
+    if survey.authors > 1 and not len(links):  # the only author that sees anything is the map
+        connected = np.bincount(survey.ends[0], minlength=survey.authors) > 0
+        connected &= np.count_nonzero(connected) == 1
     inside = connected[links.ends[0]]
     links, layout = links.select(inside), Layout(survey, connected)
     blame = Judge(Layout(shares, connected)).blame_authors
@@ -119,16 +126,21 @@ def _finish_layout(
 
     Returns masks of the authors placed without a link, the pruned sightings, and the suspects.
     """
+    survey, placed = layout.survey, layout.placed[: links.agents]
     pruned = layout.active & ~layout.kept
     outvoted, suspects = (mark(layout, pruned, faults) for mark in (mark_disputed, mark_suspects))
-    # In a sparse mesh no place has over f observers, so nobody is a suspect. Fewer can still have
-    # an author placed again, unless its pose would stand without them.
-    confirmed = mark_confirmed(layout, layout.placed[: links.agents], faults)
-    unreliable = suspects | (mark_suspects(layout, pruned, min(faults, 1)) & ~confirmed)
-    for mask in (suspects, unreliable):
-        mask &= np.count_nonzero(mask) <= faults  # with more, honest authors are among them
+    suspects &= np.count_nonzero(suspects) <= faults  # with more, honest authors are among them
+    contradicted = doubtful | (np.bincount(survey.ends[0], pruned, links.agents) > 0)
+    if faults and contradicted.any() and (firm := mark_firm(layout, links, placed, faults)).any():
+        # Liars may have moved these authors, and the firm ones can tell where they belong.
+        barred, unreliable = outvoted, suspects | (contradicted & ~firm)
+    else:
+        # In a sparse mesh no place has over f observers, so two must do. Points cannot replace the
+        # links of a swarm that sees poses.
+        barred, unreliable = outvoted | doubtful, mark_suspects(layout, pruned, min(faults, 1))
+        unreliable &= np.count_nonzero(unreliable) <= faults and not survey.has_poses
     layout.suspects = suspects
-    registered, unexplained = revise_placing(layout, links, doubtful | outvoted, unreliable, core)
+    registered, unexplained = revise_placing(layout, links, barred, unreliable, faults, core)
     layout.settle(soft=False)
     pruned = np.where(layout.active, ~layout.kept, unexplained)
     ousted = outvoted | (suspects & ~layout.placed[: links.agents])
@@ -155,9 +167,11 @@ def _compute_entropy_limits(links: Links, f: int) -> IntArray:
     return states.compute_scatter_entropies(scatter, f)
 
 
-def _round_layout(layout: Layout, motion: Poses, located: BoolArray, granted: BoolArray) -> Atlas:
+def _round_layout(
+    layout: Layout, motion: Poses, located: BoolArray, granted: BoolArray, support: IntArray
+) -> Atlas:
     """Move the map by `motion`, and round the `located` nodes and the `granted` rotations."""
-    keys, support = layout.survey.keys, layout.count_support()
+    keys = layout.survey.keys
     metres = motion.positions + motions.rotate(motion.rotations, layout.poses.positions)
     metres = np.clip(metres, -MAX_POSITION_METRES, MAX_POSITION_METRES)
     units = np.rint(metres.T * UNITS_PER_METRE).astype(np.int64).tolist()

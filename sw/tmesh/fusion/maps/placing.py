@@ -5,37 +5,44 @@ import numpy as np
 from tmesh.core.numeric import BoolArray, IntArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.maps.gluing import Layout
-from tmesh.fusion.maps.registration import Matches, to_poses
-from tmesh.fusion.maps.tags import register_with_axes
+from tmesh.fusion.maps.registration import Matches, register_in_tiers, to_poses
 from tmesh.fusion.sheaf.links import Links
 from tmesh.fusion.sheaf.recipe import RECIPE
 
 
 def revise_placing(
-    layout: Layout, links: Links, barred: BoolArray, unreliable: BoolArray, core: CountingCore
+    layout: Layout,
+    links: Links,
+    barred: BoolArray,
+    unreliable: BoolArray,
+    faults: int,
+    core: CountingCore,
 ) -> tuple[BoolArray, BoolArray]:
     """Take out the `barred` authors, and try against the map those that `links` do not hold.
 
-    The links of an `unreliable` author hold nobody, unless the swarm sees poses, which points
-    cannot replace.
+    The links of an `unreliable` author hold nobody. Points with a support above `faults` come
+    first, so that liars cannot move an author by restating what it alone sees.
 
     Returns masks of the authors that were placed so, and of the sightings that no motion explains.
     """
     survey, count = layout.survey, layout.survey.authors
     registered, unexplained = np.zeros(count, np.bool_), np.zeros_like(layout.kept)
-    reliable = ~barred if survey.has_poses else ~barred & ~unreliable
+    reliable = ~barred & ~unreliable
     usable = reliable[links.ends[0]] & reliable[links.ends[1]]
-    held = links.mark_largest_part(usable) & layout.placed[:count] & ~barred
+    is_alone = np.count_nonzero(layout.placed) == 1
+    held = (links.mark_largest_part(usable) | is_alone) & layout.placed[:count] & ~barred
     if held.all():
         return registered, unexplained
     layout.set_placed(held)
     selves = np.tile(np.arange(count), (2, 1))
     for _ in range(RECIPE.placing_rounds):
         layout.set_authors(layout.poses)
-        points, rows = _match_points(layout, unreliable)
-        is_tip = np.append(survey.ends[1], 0)[rows] >= survey.named
-        ups = _match_ups(layout)
-        fits, fixed, kept = register_with_axes(count, selves, points, ups, is_tip, core)
+        points, rows, nodes = _match_points(layout, unreliable)
+        is_unconfirmed = (layout.count_support() + layout.placed <= faults)[nodes]
+        tiers = 2 * is_unconfirmed + (nodes >= survey.named)  # the axes of tags follow true points
+        fits, fixed, kept = register_in_tiers(
+            count, selves, points, _match_ups(layout), tiers, core
+        )
         unexplained[rows[~kept & (rows >= 0)]] = True
         fixed &= ~barred
         fixed[points.sets[~kept & (rows < 0)]] = False  # the others see these authors elsewhere
@@ -51,10 +58,10 @@ def revise_placing(
     return registered, unexplained
 
 
-def _match_points(layout: Layout, unreliable: BoolArray) -> tuple[Matches, IntArray]:
+def _match_points(layout: Layout, unreliable: BoolArray) -> tuple[Matches, IntArray, IntArray]:
     """Match the located nodes with each unplaced author's sightings, and with its own origin.
 
-    Also returns the sighting behind each match, or −1 for an origin.
+    Also returns the sighting behind each match, or −1 for an origin, and its node.
     """
     survey, active = layout.survey, layout.active
     authors, targets = survey.ends
@@ -71,7 +78,7 @@ def _match_points(layout: Layout, unreliable: BoolArray) -> tuple[Matches, IntAr
     vectors = np.array([layout.poses.positions[:, nodes], own[:3]])
     order = np.argsort(sets, kind="stable")
     matches = Matches(sets, vectors, *(own[3:] + known[nodes]))
-    return matches.select(order), np.append(rows, np.full(len(seen), -1))[order]
+    return matches.select(order), np.append(rows, np.full(len(seen), -1))[order], nodes[order]
 
 
 def _match_ups(layout: Layout) -> Matches:

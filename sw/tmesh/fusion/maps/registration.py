@@ -62,6 +62,32 @@ def register_sets(
     return links, valid & (links.turn_variances <= RECIPE.max_turn_variance), kept
 
 
+def register_in_tiers(
+    agents: int,
+    ends: IntArray,
+    points: Matches,
+    directions: Matches,
+    tiers: IntArray,
+    core: CountingCore,
+) -> tuple[Links, BoolArray, BoolArray]:
+    """Do the work of `register_sets`, with the points of a higher tier only where the lower fail.
+
+    Many doubtful points, such as the axes of flipped tags, thus cannot outvote a few good ones.
+    """
+    kept, rows = np.ones(len(tiers), np.bool_), np.flatnonzero(tiers == 0)
+    links, valid, kept[rows] = register_sets(agents, ends, points.select(rows), directions, core)
+    for tier in range(1, tiers.max(initial=0) + 1):
+        again = ~valid & (np.bincount(points.sets[tiers == tier], minlength=len(valid)) > 0)
+        if len(rows := np.flatnonzero(again[points.sets] & (tiers <= tier))):
+            fits, fixed, kept[rows] = register_sets(
+                agents, ends, points.select(rows), directions, core
+            )
+            for field in ("rotations", "anchors", "turn_variances", "shift_variances"):
+                np.copyto(getattr(links, field), getattr(fits, field), where=fixed)
+            valid |= fixed
+    return links, valid, kept
+
+
 def mark_rigid(points: Matches, count: int) -> BoolArray:
     """In each of `count` sets, mark points whose distances are the same in both frames."""
     kept, (first, second) = np.ones(len(points.sets), np.bool_), points.vectors

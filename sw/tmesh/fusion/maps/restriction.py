@@ -4,10 +4,9 @@ import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.core import CountingCore
-from tmesh.fusion.maps.registration import Matches
+from tmesh.fusion.maps.registration import Matches, register_in_tiers
 from tmesh.fusion.maps.sightings import MAX_SIGHTINGS
 from tmesh.fusion.maps.survey import Survey
-from tmesh.fusion.maps.tags import register_with_axes
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.links import Links
 from tmesh.fusion.sheaf.recipe import RECIPE
@@ -17,14 +16,15 @@ from tmesh.support.compiled import compiled
 def select_shares(survey: Survey, faults: int) -> Survey:
     """Keep the binding sightings, within each author's share of the search's work.
 
-    If they are many, an author keeps only its nearest ones, and as many as over `faults` authors
-    have. A seen pose makes a link by itself, so it keeps fewer of those. Liars thus gain little by
-    filling their reports.
+    If they are many, an author keeps only as many as over `faults` authors have: first those that
+    so many others confirm, and then the nearest. A seen pose makes a link by itself, so it keeps
+    fewer of those. Liars thus gain little by filling their reports.
     """
-    rows, ranks = survey.rank_sightings(survey.binding)
+    confirmed = np.bincount(survey.ends[1])[survey.ends[1]] > faults + 1
+    rows, ranks = survey.rank_sightings(survey.binding, confirmed)
     if len(rows) > RECIPE.search_share * survey.authors:
         common = int(np.count_nonzero(np.bincount(ranks) > faults))
-        posed, posed_ranks = survey.rank_sightings(survey.binding & survey.oriented)
+        posed, posed_ranks = survey.rank_sightings(survey.binding & survey.oriented, confirmed)
         rows = rows[ranks < max(common, RECIPE.search_share)]
         rows = np.setdiff1d(rows, posed[posed_ranks >= RECIPE.partners])
     return survey.select(np.sort(rows))
@@ -47,8 +47,8 @@ def find_links(survey: Survey, core: CountingCore) -> tuple[Links, FloatArray]:
     points = Matches(sets, np.array([first[:3], second[:3]]), *(first[3:] + second[3:]))
     posed = np.flatnonzero(oriented[rows].any(axis=0))
     directions = _match_directions(survey, ends, sets[posed], rows[:, posed])
-    is_tip = targets[rows[0]] >= survey.named
-    links, valid, kept = register_with_axes(count, ends, points, directions, is_tip, core)
+    tiers = (targets[rows[0]] >= survey.named).astype(np.int64)
+    links, valid, kept = register_in_tiers(count, ends, points, directions, tiers, core)
 
     # Liars can claim any points, but they cannot make an honest robot see them.
     is_origin = (rows >= sightings).any(axis=0)

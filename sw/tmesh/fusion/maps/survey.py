@@ -44,6 +44,7 @@ class Survey:
     #: (2, 4, s): for the author's sensor and the median one, the noise along the ray at the
     #: distance 0 and for each metre, and likewise across the ray.
     profiles: FloatArray
+    coarse_profile: FloatArray  #: (4, 1): likewise, the (f + 1)th greatest of the sensors
     extra_noise: FloatArray  #: (s,)
     has_range: bool  #: whether most sensors state how far they see
     near: BoolArray  #: (s,): the sightings within the reach that over f authors confirm
@@ -58,7 +59,7 @@ class Survey:
 
     @classmethod
     def from_views(cls, views: Mapping[int, View], faults: int) -> Self:
-        """Tabulate `views`, but for sightings beyond the median range or the bound of landmarks."""
+        """Tabulate `views`, but for sightings beyond the range or the bound of landmarks."""
         seen = {agent for view in views.values() for agent in view.agents}
         keys: list[Key] = [*views, *sorted(seen - views.keys()), *_choose_landmarks(views)]
         nodes = {key: node for node, key in enumerate(keys)}
@@ -80,10 +81,12 @@ class Survey:
 
         sensors = np.array([view.sensor for view in views.values()]).T
         sensors[[3, 5, 6]] *= _RADIANS_PER_DEGREE
-        median = np.sort(sensors)[:, (len(views) - 1) // 2, None]
+        ordered, middle = np.sort(sensors), (len(views) - 1) // 2
+        # Liars could shift the median of a mixed fleet, and so shut out its coarser sensors.
+        median, coarse = ordered[:, middle, None], ordered[:, -1 - min(faults, middle)]
         angles = np.maximum(sensors[5:], RECIPE.least_noise * median[5:])
         ranges = np.sqrt(motions.dot(points, points))
-        reach = median[4] + math.sqrt(RECIPE.sighting_limit) * (median[0] + median[1] * median[4])
+        reach = coarse[4] + math.sqrt(RECIPE.sighting_limit) * (coarse[0] + coarse[1] * coarse[4])
         usable = (targets >= 0) & (ranges <= reach)
         used = np.flatnonzero(usable)
         ups = np.array([view.up or (0, 0, 0) for view in views.values()], np.float64).T
@@ -98,6 +101,7 @@ class Survey:
             points=points.take(used, axis=1),
             ranges=ranges[used],
             profiles=np.array([sensors[:4, authors[used]], median[:4].repeat(len(used), axis=1)]),
+            coarse_profile=coarse[:4, None],
             extra_noise=extra_noise[used],
             has_range=bool(median[4, 0] < SENSOR_LIMITS["max_range"][1]),
             near=mark_near(ends, ranges[used], posed[used], len(views), faults),
@@ -106,8 +110,7 @@ class Survey:
             orientation_noise=np.maximum(angles[0], _LEAST_RADIANS),
             ups=ups / np.maximum(np.sqrt(motions.dot(ups, ups)), 1),
             up_noise=np.maximum(angles[1], _LEAST_RADIANS),
-            located=located
-            & (sensors[7] <= RECIPE.vague_noise * np.maximum(median[7], _LEAST_METRES)),
+            located=located & (sensors[7] <= RECIPE.vague_noise * max(coarse[7], _LEAST_METRES)),
             positions=positions / UNITS_PER_METRE,
             position_noise=np.maximum(angles[2], _LEAST_METRES),
         )
@@ -151,8 +154,8 @@ class Survey:
     @functools.cached_property
     def precise(self) -> BoolArray:
         """The sightings (s,) that are not vague."""
-        median = self.profiles[1, 0::2] + self.profiles[1, 1::2] * self.ranges
-        limits = RECIPE.vague_noise * np.maximum(median.max(axis=0), _LEAST_METRES)
+        coarse = self.coarse_profile[0::2] + self.coarse_profile[1::2] * self.ranges
+        limits = RECIPE.vague_noise * np.maximum(coarse.max(axis=0), _LEAST_METRES)
         return self.peaks <= limits * limits
 
     def select(self, rows: IntArray) -> Self:
@@ -160,10 +163,12 @@ class Survey:
         columns: dict[str, Any] = {name: vars(self)[name].take(rows, axis=-1) for name in _COLUMNS}
         return dataclasses.replace(self, **columns)
 
-    def rank_sightings(self, counted: BoolArray) -> tuple[IntArray, IntArray]:
-        """List the `counted` rows, and for each how many of its author's are nearer."""
+    def rank_sightings(
+        self, counted: BoolArray, merits: BoolArray | IntArray
+    ) -> tuple[IntArray, IntArray]:
+        """List the `counted` rows, and rank each among its author's: by merit, then by range."""
         rows = np.flatnonzero(counted)
-        rows = rows[np.lexsort((self.ranges[rows], self.ends[0, rows]))]
+        rows = rows[np.lexsort((self.ranges[rows], -1.0 * merits[rows], self.ends[0, rows]))]
         authors = self.ends[0, rows]
         return rows, np.arange(len(rows)) - np.searchsorted(authors, authors)
 

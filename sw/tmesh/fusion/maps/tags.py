@@ -8,12 +8,8 @@ import dataclasses
 
 import numpy as np
 
-from tmesh.core.numeric import BoolArray, IntArray
-from tmesh.fusion.core import CountingCore
-from tmesh.fusion.maps.registration import Matches, register_sets
 from tmesh.fusion.maps.survey import Survey
 from tmesh.fusion.sheaf import motions
-from tmesh.fusion.sheaf.links import Links
 from tmesh.fusion.sheaf.recipe import RECIPE
 
 
@@ -23,10 +19,11 @@ def add_axes(survey: Survey) -> Survey:
     posed = survey.posed & ~survey.oriented & survey.precise & survey.binding
     angles = survey.orientation_noise[authors]
     posed &= angles * angles <= RECIPE.max_turn_variance
-    posed &= np.bincount(targets, posed)[targets] > 1
+    observers = np.bincount(targets, posed)[targets]
+    posed &= observers > 1
     if not posed.any():
         return survey
-    rows, ranks = survey.rank_sightings(posed)
+    rows, ranks = survey.rank_sightings(posed, observers)
     rows = rows[ranks < RECIPE.max_tags]
     tags, indices = np.unique(targets[rows], return_inverse=True)
 
@@ -45,28 +42,3 @@ def add_axes(survey: Survey) -> Survey:
     longer.ranges[count:] = np.sqrt(motions.dot(points, points))
     longer.extra_noise[count:] = np.sqrt(survey.peaks[rows] + np.square(length * angles[rows]))
     return longer
-
-
-def register_with_axes(
-    agents: int,
-    ends: IntArray,
-    points: Matches,
-    directions: Matches,
-    is_tip: BoolArray,
-    core: CountingCore,
-) -> tuple[Links, BoolArray, BoolArray]:
-    """Do the work of `register_sets`, with the tips among the `points` only where the rest fails.
-
-    A tag's orientation is often flipped or a placeholder, and must not spoil a link of true points.
-    """
-    kept, rows = np.ones(len(is_tip), np.bool_), np.flatnonzero(~is_tip)
-    links, valid, kept[rows] = register_sets(agents, ends, points.select(rows), directions, core)
-    again = ~valid & (np.bincount(points.sets[is_tip], minlength=len(valid)) > 0)
-    if again.any():
-        rows = np.flatnonzero(again[points.sets])
-        second, fixed, fitting = register_sets(agents, ends, points.select(rows), directions, core)
-        for field in ("rotations", "anchors", "turn_variances", "shift_variances"):
-            np.copyto(getattr(links, field), getattr(second, field), where=fixed)
-        kept[rows] = np.where(fixed[points.sets[rows]], fitting, kept[rows])
-        valid |= fixed
-    return links, valid, kept

@@ -8,6 +8,7 @@ from collections.abc import Sequence
 
 import numpy as np
 
+from tmesh.core.numeric import FloatArray
 from tmesh.fusion import rays
 from tmesh.fusion.encoding import Reader, encode_label, read_label
 from tmesh.fusion.maps.sightings import (
@@ -60,11 +61,12 @@ def round_sightings(evidence: Sightings) -> View:
     agents = sorted([key for key in seen if isinstance(key, int)])
     landmarks = sorted([key for key in seen if isinstance(key, str)])
     keys: list[Key] = [*agents, *landmarks]
-    points, orientations, extra_noise = [], {}, {}
+    points, poses, extra_noise = [], {}, {}
     for index, key in enumerate(keys):
         point = seen[key]
         if not isinstance(point, np.ndarray):
-            point, orientations[index] = point.translation, rays.quantise_rotation(point.rotation)
+            poses[index] = point.as_matrix()
+            point = poses[index][:3, 3]
         points.append(point)
         if key in extras and (extra := round(extras[key] * UNITS_PER_METRE)):
             extra_noise[index] = extra
@@ -73,7 +75,7 @@ def round_sightings(evidence: Sightings) -> View:
         tuple(agents),
         tuple(landmarks),
         np.rint(np.array(points) * UNITS_PER_METRE).astype(">i4").tobytes(),
-        orientations,
+        _round_orientations(poses) if poses else {},
         extra_noise,
         None if up is None else rays.quantise_vector(up.tolist()),
         None if position is None else tuple(round(x * UNITS_PER_METRE) for x in position.tolist()),
@@ -142,6 +144,15 @@ def check_ascending(name: str, keys: Sequence[int] | Sequence[str]) -> None:
     """Raise `InvalidInput` unless `keys` ascend strictly."""
     if not all(map(operator.lt, keys, keys[1:])):
         raise InvalidInput(f"the {name} must ascend")
+
+
+def _round_orientations(matrices: dict[int, FloatArray]) -> dict[int, Ray]:
+    from scipy.spatial.transform import RigidTransform
+
+    # One call for all, since SciPy takes far longer for each call than for each pose.
+    poses = RigidTransform(np.array([*matrices.values()]), normalize=False)
+    quaternions = poses.rotation.as_quat(scalar_first=True)
+    return dict(zip(matrices, rays.quantise_rotations(quaternions), strict=True))
 
 
 def _encode_rows(rows: list[bytes]) -> bytes:

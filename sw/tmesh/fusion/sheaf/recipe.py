@@ -13,9 +13,9 @@ class Recipe:
     # Which sightings count
     sighting_limit: float = 18.0  #: a sighting is pruned beyond this χ², about four deviations
     least_noise: float = 0.5  #: of any author, as a share of the median noise
-    vague_noise: float = 10.0  #: a sighting with over so many times the median noise is *vague*
-    max_reach: float = 2.0  #: a sighting is *far* beyond so many times the (f + 1)th longest reach
-    max_tags: int = 8  #: of an author's landmarks with a pose, the nearest so many keep it
+    vague_noise: float = 10.0  #: *vague* noise is over so many times the (f + 1)th greatest
+    max_reach: float = 1.5  #: a sighting is *far* beyond so many times the (f + 1)th longest reach
+    max_tags: int = 8  #: so many of an author's tags keep their pose, the most seen first
 
     # Restriction
     search_share: int = 16  #: the sightings of each author that the search takes in any case

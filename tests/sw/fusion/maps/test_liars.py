@@ -52,6 +52,44 @@ def test_liars_that_restate_private_landmarks_frame_nobody(liars, victims):
     assert len(liars) > 1 or not fused.value.landmarks  # a tie gives no place
 
 
+@pytest.mark.parametrize("lie", [shift(3), turn(1)], ids=["shift", "turn"])
+@pytest.mark.parametrize("corner", [6, 20])
+@pytest.mark.parametrize(
+    ("robots", "faults", "liars", "victims"),
+    [(4, 1, 1, 1), (7, 2, 1, 1), (7, 2, 2, 1), (10, 3, 3, 2), (22, 3, 3, 2)],
+)
+def test_liars_that_restate_a_corner_do_not_move_the_robots_in_it(
+    lie, corner, robots, faults, liars, victims
+):
+    """All see four landmarks. The victims also see each other, and their corner."""
+    places, rng = draw_places(robots), np.random.default_rng(1)
+    places |= {name: rng.uniform(0, 18, 3) for name in "abcd"}
+    own = [*range(robots - victims, robots), *map(str, range(corner))]
+    places |= {key: rng.normal(places[robots - 1], 2) for key in own[victims:]}
+    false = places | {key: lie.apply(places[key]) for key in own}
+    views = [look(places, i, [*"abcd", *(own if i in own else [])]) for i in range(robots)]
+    views[:liars] = [look(false, i, [*"abcd", *own]) for i in range(liars)]
+    fused, honest = fuse([*map(Sightings, views)], faults), range(liars, robots)
+    value = fused.value.seen_from(liars)
+    assert fused.backed
+    assert set(value.poses) >= set(honest) - set(value.suspects) == set(honest)
+    for key, place in (value.positions | value.landmarks).items():
+        if key in honest or value.support[key] > faults:
+            assert place == pytest.approx(places[key] - places[liars], abs=0.3)
+
+
+@pytest.mark.parametrize(
+    ("usual", "lesser"),
+    [(Sensor(max_range=30), Sensor(max_range=1)), (Sensor(), Sensor(0.005, 0, 0.005, 0))],
+    ids=["range", "noise"],
+)
+def test_liars_that_side_with_a_minority_of_sensors_do_not_shut_out_the_others(usual, lesser):
+    places = draw_places(7)
+    views = [{j: places[j] - places[i] for j in range(7) if j != i} for i in range(7)]
+    fused = fuse([Sightings(views[i], usual if i < 3 else lesser) for i in range(7)])
+    assert (len(fused.value.poses), fused.backed, fused.pruned) == (7, True, ())
+
+
 @pytest.mark.parametrize("lie", ["pose", "landmarks", "own pose"])
 @pytest.mark.parametrize(("liars", "faults"), [(1, 1), (1, 2), (2, 2), (1, 6)])
 def test_liars_give_no_rotation_to_a_robot_that_honest_ones_cannot_turn(lie, liars, faults):

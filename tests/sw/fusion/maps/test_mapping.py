@@ -26,6 +26,12 @@ def test_a_lone_witness_is_the_map_and_its_keys_ascend():
     assert fused.value.landmarks["pad"].tolist() == [1, 2, 3]
 
 
+def test_the_only_witness_that_sees_anything_is_the_map():
+    fused = fuse_views([{}, {0: (4, 0, 0), 2: (0, 3, 0)}, {}], 1)
+    assert (list(fused.value.poses), fused.backed) == ([1], False)
+    assert fused.value.positions[2].tolist() == [0, 3, 0]
+
+
 def test_two_witnesses_without_a_link_give_no_map():
     fused = fuse_views([{"a": (1, 0, 0)}, {"b": (1, 0, 0)}])
     assert (fused.kind, fused.value, fused.backed, fused.contested) == ("map", None, False, False)
@@ -75,7 +81,7 @@ def test_each_of_the_2f_plus_1_backers_is_precise_and_no_suspect(flaw, backed):
 
 
 def test_seen_poses_back_a_map_only_if_no_author_alone_holds_another():
-    assert fuse_views([{1: shift(1), 2: shift(2)}, {2: shift(1)}, {}], 1).backed
+    assert fuse_views([{1: shift(1), 2: shift(0, 1)}, {2: shift(-1, 1)}, {}], 1).backed
     assert not fuse_views([{1: shift(1)}, {2: shift(1)}, {}], 1).backed
 
 
@@ -145,7 +151,8 @@ def test_each_rough_map_settles_softly_and_only_the_last_steps_prune(monkeypatch
 
 def test_no_granted_pose_gives_no_map(monkeypatch):
     monkeypatch.setattr(mapping, "measure_entropies", lambda *_: np.full(2, 2**16))
-    fused = fuse([Sightings({1: shift(5), "star": (0, 0, 99)}, Sensor(max_range=9)), Sightings({})])
+    views = {1: shift(5), "star": (0, 0, 99)}, {}
+    fused = fuse([Sightings(seen, Sensor(max_range=9)) for seen in views])
     assert (fused.value, fused.backed, fused.pruned) == (None, False, ((0, "star"),))
 
 

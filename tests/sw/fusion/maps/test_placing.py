@@ -37,7 +37,7 @@ def revise(views, truth=TRUTH, pairs=((0, 1),), barred=(), suspects=(), vertical
     layout.suspects, layout.vertical = np.isin(authors, suspects), np.array(vertical, float)
     links = make_links(pairs, truth)
     masks = np.isin(authors, barred), layout.suspects
-    registered, unexplained = revise_placing(layout, links, *masks, open_core())
+    registered, unexplained = revise_placing(layout, links, *masks, 0, open_core())
     placed = list_marked(layout.placed)
     poses, truth = to_transforms(layout.poses)[placed], truth[placed]
     expected = truth[0].inv() * truth
@@ -102,23 +102,12 @@ def test_a_vague_or_a_suspects_sighting_makes_no_point_known(flaw):
 
 
 @pytest.mark.parametrize("middle", [(2, 3), (3, 2)])
-@pytest.mark.parametrize(
-    ("flaw", "sees_poses", "placed"),
-    [
-        ("barred", False, [0, 1, 2]),
-        ("barred", True, [0, 1, 2]),
-        ("suspects", False, [0, 1, 2]),
-        ("suspects", True, [0, 1, 2, 3, 4]),
-    ],
-)
-def test_links_hold_nobody_through_a_barred_author_or_without_poses_a_suspect(
-    middle, flaw, sees_poses, placed
-):
+@pytest.mark.parametrize("flaw", ["barred", "suspects"])
+def test_links_hold_nobody_through_a_barred_or_an_unreliable_author(middle, flaw):
     truth = scatter(5)
-    steps = truth[:-1].inv() * truth[1:]
-    views = [{i + 1: step if sees_poses else step.translation} for i, step in enumerate(steps)]
+    views = [{i + 1: step} for i, step in enumerate(truth[:-1].inv() * truth[1:])]
     pairs = [(0, 1), (1, 2), middle, (3, 4)]
-    assert revise([*views, {}], truth, pairs, **{flaw: [3]}) == (placed, [], [])
+    assert revise([*views, {}], truth, pairs, **{flaw: [3]}) == ([0, 1, 2], [], [])
 
 
 def test_a_suspect_is_placed_again_by_its_sightings_but_a_barred_author_is_not():

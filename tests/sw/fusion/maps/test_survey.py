@@ -46,18 +46,18 @@ def test_perfect_sensors_keep_the_noise_of_rounding():
     assert np.allclose(noise, 1e-4)
 
 
-def test_over_ten_times_the_median_noise_makes_a_sighting_or_a_position_vague():
+def test_over_ten_times_the_noise_of_over_f_authors_makes_a_sighting_or_a_position_vague():
     sensors = [ROUND] * 4 + [Sensor(x, 0, 0, 0, position_metres=16 * x) for x in (1.25, 1.26)]
     views = [Sightings({"pad": POINT}, sensor, position=POINT) for sensor in sensors]
-    survey = make_survey([*views, {"pad": POINT}])
+    survey = make_survey([*views, {"pad": POINT}], 2)
     assert (list_marked(~survey.precise), list_marked(~survey.located)) == ([5], [5, 6])
 
 
 @pytest.mark.parametrize(("metres", "share", "reach"), [(0, 0, 10), (0.3, 0.02, 12.1213)])
-def test_sightings_count_up_to_the_median_range_and_its_tolerance(metres, share, reach):
+def test_sightings_count_up_to_the_range_of_over_f_authors_and_its_tolerance(metres, share, reach):
     """At 10 m, the second sensor errs by 0.5 m, and √18 times that is 2.1213 m."""
     seen = {"far": (0, reach + 0.0001, 0), "near": (reach, 0, 0)}
-    survey = make_survey([Sightings(seen, Sensor(metres, share, 7, 9, r)) for r in (5, 10, 99)])
+    survey = make_survey([Sightings(seen, Sensor(metres, share, 7, 9, r)) for r in (5, 10, 99)], 1)
     assert list_sightings(survey) == [(author, "near") for author in range(3)]
     assert survey.dropped == [(author, "far") for author in range(3)]
 
@@ -76,9 +76,9 @@ def test_an_orientation_counts_only_if_its_target_is_an_author():
 
 
 @pytest.mark.parametrize(("faults", "far"), [(0, []), (1, [0]), (2, [0, 1]), (6, [0, 1])])
-def test_a_sighting_is_far_beyond_twice_the_reach_of_over_f_authors(faults, far):
+def test_a_sighting_is_far_beyond_one_and_a_half_times_the_reach_of_over_f_authors(faults, far):
     """Each author also sees a distant landmark alone, which lengthens no reach."""
-    reaches = [41, 20, 9, 9, 5, 5, 5]
+    reaches = [31, 20, 13, 9, 5, 5, 5]
     views = [{"a": (x, 0, 0), "b": POINT, f"own{i}": (0, 999, 0)} for i, x in enumerate(reaches)]
     survey = make_survey(views, faults)
     shared = [(author, key) for author in range(7) for key in "ab"]

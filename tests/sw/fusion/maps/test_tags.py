@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 from scipy.spatial.transform import RigidTransform, Rotation
 
-from tests.sw.fusion.builders import scatter, turn
+from tests.sw.fusion.builders import scatter, shift, turn
 from tmesh import Sensor, Sightings, fuse, open_device
 from tmesh.fusion import collapse, encode_evidence
 
@@ -35,6 +35,19 @@ def test_the_pose_of_an_agent_that_abstains_links_its_observers():
     value = fuse([*evidence, None]).value
     assert (list(value.poses), list(value.positions)) == ([0, 1], [0, 1, 2])
     assert measure_error(value, 1) < 0.01
+
+
+@pytest.mark.parametrize("lie", [shift(0), shift(3)], ids=["true", "false"])
+def test_near_tags_that_two_robots_share_do_not_displace_the_tag_that_all_see(lie):
+    robots, near = scatter(7), scatter(8)
+    views = [{"all": robot.inv() * TAGS["a"]} for robot in robots]
+    for k in range(8):
+        tag = robots[6] * RigidTransform.from_components(near[k].translation / 50, near[k].rotation)
+        views[0][str(k)], views[6][str(k)] = robots[0].inv() * lie * tag, robots[6].inv() * tag
+    fused = fuse([*map(Sightings, views)])
+    assert fused.backed
+    error = (robots[1].inv() * robots[6]).inv() * fused.value.seen_from(1).poses[6]
+    assert np.degrees(error.rotation.magnitude()) < 6  # three times the noise of the common tag
 
 
 def test_tags_in_a_row_fix_the_turn_about_their_line():
