@@ -79,12 +79,16 @@ class PointKind(Kind[Point, Ranks, Ranks]):
         return tuple(statistics.median_low(column) for column in columns), Diagnostics()
 
     def measure_spread(self, answer: Ranks, testimony: Testimony[Ranks]) -> tuple[float, ...]:
-        columns = zip(*testimony.readings.values(), strict=True)
-        gaps = (
-            testimony.trim_distances(abs(_to_number(rank) - median) for rank in column)
-            for median, column in zip(map(_to_number, answer), columns, strict=True)
-        )
-        return tuple(min(gap, sys.float_info.max) for gap in gaps)  # JSON has no infinity
+        # Whole points are dropped. With f for each coordinate, scattered points could all vanish.
+        centre = [_to_number(rank) for rank in answer]
+        gaps = [
+            [abs(_to_number(rank) - median) for rank, median in zip(ranks, centre, strict=True)]
+            for ranks in testimony.readings.values()
+        ]
+        radius = testimony.trim_distances(map(max, gaps))
+        columns = zip(*(gap for gap in gaps if max(gap) <= radius), strict=True)
+        # JSON has no infinity.
+        return tuple(min(max(column), sys.float_info.max) for column in columns)
 
     def get_options(self, answer: Ranks) -> bytes:
         return bytes([len(answer)])

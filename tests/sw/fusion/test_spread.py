@@ -26,9 +26,12 @@ def turn_by(degrees: float) -> Attitude:
 @given(st.lists(PAIRS, min_size=5, max_size=8), st.lists(PAIRS, max_size=2))
 def test_two_liars_neither_inflate_nor_hide_the_spread_of_points(honest: list, lies: list) -> None:
     fused = fuse([Point(point) for point in honest + lies], faults=2)
-    gaps = np.sort(np.abs(np.array(honest) - fused.value), axis=0)
-    assert (gaps[-3] <= fused.spread).all()
-    assert (fused.spread <= gaps[-1]).all()
+    gaps = np.sort(np.abs(np.array(honest) - fused.value).max(axis=1))
+    assert gaps[-3] <= max(fused.spread) <= gaps[-1]
+
+
+def test_points_that_scatter_along_different_axes_have_a_spread() -> None:
+    assert fuse([Point([0, 0]), Point([100, 0]), Point([0, 70]), None]).spread == (0, 70)
 
 
 def test_liars_at_the_median_do_not_hide_scattered_points() -> None:
