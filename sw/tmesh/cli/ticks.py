@@ -141,6 +141,7 @@ def _print_tick(fields: Mapping[str, Any], as_json: bool) -> None:
         return
     generation = f" of generation {fields['generation']}" if fields["generation"] else ""
     state = f"{fields['signers']} signers" if fields["final"] else "not certified"
+    state += "" if fields.get("fresh", True) else ", may be old"
     state += "" if fields["backed"] else ", not backed"
     if any(spread := fields.get("spread", ())):
         state += f", spread {format_spread(fields['kind'], spread)}"
