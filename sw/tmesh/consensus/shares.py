@@ -1,8 +1,9 @@
 """Shares: the one scheme that rations a node's time, traffic and memory among the members.
 
-Whoever causes work has an account, which pays before the work is done. The account refills at a
-fixed rate, up to a fixed amount (a token bucket). A quiet member therefore saves little, and a
-greedy one waits. The caller passes the time, in any unit that never runs backwards.
+Whoever causes work has an account, which is checked before the work is done. A cost that is known
+only afterwards can leave it in debt. The account refills at a fixed rate, up to a fixed amount (a
+token bucket). A quiet member therefore saves little, and a greedy one waits. The caller passes the
+time, in any unit that never runs backwards.
 """
 
 from collections.abc import Hashable, Iterable

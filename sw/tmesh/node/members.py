@@ -30,7 +30,8 @@ log = logging.getLogger("tmesh.node")
 #: The most bytes of a swarm file.
 LARGEST = 1 << 26
 
-#: The most values of a swarm file that a node sends. A megabyte of cards has half as many.
+#: The most values of a swarm file that a node sends. A megabyte of cards has half as many,
+#: but many teams can reach it sooner.
 MAX_SENT_VALUES = 1 << 15
 
 #: The rules of either protocol. Their type selects the protocol.
