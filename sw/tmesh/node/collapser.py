@@ -149,7 +149,7 @@ class Collapser:
         return None if kind or own == wanted else f"has arithmetic {own}, the genesis {wanted}"
 
     async def _close(self) -> None:
-        """Drop the waiting jobs, and wait for those that are not overdue: the device closes next."""
+        """Drop the queued jobs and await those not overdue, since the device closes next."""
         for lane in self._lanes:
             lane.jobs.clear()
         await asyncio.gather(*(lane.worker for lane in self._lanes if lane.worker))
