@@ -181,7 +181,7 @@ def warm_up(device: "TensorCore") -> None:
     This takes some seconds on a machine's first run, and a fraction of one later. It skips the
     kinds that `device` cannot compute.
     """
-    from scipy.spatial.transform import Rotation
+    from scipy.spatial.transform import RigidTransform, Rotation
 
     still, corners = Rotation.identity(), {"a": (1, 0, 0), "b": (0, 1, 0), "c": (0, 0, 1)}
     frames = [Frames({1 - author: still}) for author in range(2)]
@@ -189,7 +189,8 @@ def warm_up(device: "TensorCore") -> None:
         [Direction((1, 0, 0))] * 2,
         [Attitude(still)] * 2,
         frames,
-        [Sightings(corners)] * 2,
+        # Only seen poses make a map without lies trace cycles.
+        [Sightings({1 - author: RigidTransform.identity(), **corners}) for author in range(2)],
     ]
     for pair in pairs:
         reports = {author: encode_evidence(entry, author) for author, entry in enumerate(pair)}
