@@ -4,6 +4,7 @@ import tmesh
 
 scenario = tmesh.Scenario(
     agents=16,
+    faults=3,  # a suspect needs more robots than this against it
     question={"kind": "map", "sensor": "camera", "measures": ["up"]},
     byzantine={"turn": 3},  # they report half of the site turned by 40°
     topology={"radius": 0.6},  # the range of a radio, as a share of the site's side

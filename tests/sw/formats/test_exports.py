@@ -146,7 +146,7 @@ def test_a_tilt_stays_a_tilt(text: str, options: dict) -> None:
 )
 def test_links_and_sightings_take_the_same_titles(titles: str, cells: str) -> None:
     link = read(f"source,target,{titles}\na,b,{cells}\n", one_sided=True).evidence[0].links[1]
-    pose = read(f"observer,target,x,y,z,{titles}\na,b,1,2,3,{cells}\n").evidence[0].seen[1]
+    pose = read(f"observer,target,x,y,z,{titles}\na,tag,1,2,3,{cells}\n").evidence[0].seen["tag"]
     for rotation in (link, pose.rotation):
         assert rotation.as_matrix() == pytest.approx(compose_angles(10, -20, 130), abs=1e-5)
 
