@@ -98,5 +98,5 @@ def test_the_shipped_drones_find_the_pad_soon_after_their_partition_heals() -> N
     assert healed < min(answer.decided_at.values()) <= result.seconds < deadline
     assert answer.certificate.epoch == 1
     assert measure_distortion(result) < 1
-    assert answer.certificate.verdict.backed
+    assert not answer.certificate.verdict.backed  # each drone sees fewer than f = 21 others
     assert set(answer.value.suspects).isdisjoint(result.honest)
