@@ -66,11 +66,11 @@ class CatchUp:
                 if wanted:
                     yield _encode_message(Kind.WANTED, wanted)
             case Kind.WANTED:
-                found = list[bytes]()
+                certificates = list[bytes]()
                 for encoded in self._read_requested(body):  # the archive verifies each
-                    found.append(encoded)
+                    certificates.append(encoded)
                     yield b""
-                yield _encode_message(Kind.CERTIFICATES, found)
+                yield _encode_message(Kind.CERTIFICATES, certificates)
             case Kind.CERTIFICATES:
                 before = len(self._archive)
                 for encoded in array("certificates", body):

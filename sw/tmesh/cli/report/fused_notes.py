@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterator, Sequence
 
 from tmesh.cli.report.fused_records import Record
 from tmesh.cli.report.plurals import format_count
-from tmesh.fusion.sheaf.backbone import is_backed
+from tmesh.fusion.sheaf.backbone import find_backbone
 
 #: The frames of more agents get a note on the drift of versions 1 and 2 of the arithmetic.
 _MAX_EXACT_CHAIN = 100
@@ -46,7 +46,8 @@ def _has_backbone(record: Record) -> bool:
         if first in numbers and second in numbers:
             neighbours[numbers[first]] |= 1 << numbers[second]
             neighbours[numbers[second]] |= 1 << numbers[first]
-    return record["faults"] == 0 or is_backed(neighbours, (1 << len(framed)) - 1, record["faults"])
+    members, faults = (1 << len(framed)) - 1, record["faults"]
+    return faults == 0 or find_backbone(neighbours, members, faults, spare=faults) != 0
 
 
 def note_map_frames(records: Sequence[Record], robot: str | None) -> Iterator[str]:

@@ -9,11 +9,6 @@ a link to an earlier one. Sets of authors are bitmasks.
 from collections.abc import Iterator, Sequence
 
 
-def is_backed(neighbours: Sequence[int], members: int, faults: int) -> bool:
-    """Tell whether a backbone has 2f + 1 of the `members`, and leaves out at most f of them."""
-    return find_backbone(neighbours, members, faults, spare=faults) != 0
-
-
 def find_backbone(neighbours: Sequence[int], members: int, faults: int, spare: int) -> int:
     """Return a backbone of 2f + 1 or more `members` that leaves out at most `spare`, or else 0.
 

@@ -5,12 +5,13 @@ import itertools
 import networkx as nx
 import pytest
 
-from tmesh.fusion.sheaf.backbone import is_backed
+from tmesh.fusion.sheaf.backbone import find_backbone
 
 
 def judge(graph, faults, members=None):
     neighbours = [sum(1 << other for other in graph[author]) for author in range(len(graph))]
-    return is_backed(neighbours, sum(1 << author for author in members or graph), faults)
+    members = sum(1 << author for author in members or graph)
+    return find_backbone(neighbours, members, faults, spare=faults) != 0
 
 
 def join(*groups):
