@@ -21,7 +21,7 @@ from tmesh_hw import yosys
 from tmesh_hw.boards.board import Board, BoardTop
 from tmesh_hw.ethernet.udp_core import RGMII_CLOCK
 from tmesh_hw.tools import tool, tool_version
-from tmesh_hw.vendor import Vendor, vendor_of
+from tmesh_hw.vendor import Vendor
 from tmesh_hw.vendor.ecp5 import floorplan
 
 #: The timeout of a tool in seconds, because a router that does not converge runs forever.
@@ -75,7 +75,7 @@ def plan(board: Board) -> tuple[BuildPlan, int]:
 def _plan(board: Board, digest: int) -> BuildPlan:
     # nextpnr fails if the design misses its timing.
     platform = board.platform()
-    options = vendor_of(platform).build_options(board.seed)
+    options = board.vendor.build_options(board.seed) | board.vendor.choose_timing(platform)
     if board.placer:
         options["nextpnr_opts"] += f" --placer {board.placer}"
     return platform.prepare(BoardTop(board, digest), "top", emit_src=False, **options)

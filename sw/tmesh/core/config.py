@@ -232,7 +232,7 @@ CONFIGS = {
         arithmetic=2,
     ),
     "ecpix5-map": CoreConfig(
-        lanes=1, agents=1024, links=8192, rounds=0, iterative=False, clock_hz=150e6, arithmetic=3
+        lanes=1, agents=1024, links=8192, rounds=0, iterative=False, clock_hz=100e6, arithmetic=3
     ),
     "ecpix5-trail": CoreConfig(
         lanes=0,
