@@ -167,7 +167,8 @@ class SimulatedBoard(ServedBoard):
         depth = next(depths, DEPTH)
         top = SerialEngine(config=self.config, divisor=divisor, depth=depth, digest=digest)
         source = Source(lambda: pins_verilog(top), f"{self.digest} board {divisor} {depth}")
-        self._longest_silence = SWEEP_IDLE if self.config.links else IDLE
+        has_sweeps = self.config.links or self.config.relax_lanes
+        self._longest_silence = SWEEP_IDLE if has_sweeps else IDLE
         self.core = VerilatedBytes(source, divisor, None if trace is None else Path(trace))
         # Both ends stay open, so that the terminal outlives the programs that use it.
         self._terminal, self._other = os.openpty()

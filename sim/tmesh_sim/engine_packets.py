@@ -179,7 +179,7 @@ def list_refused(config: CoreConfig) -> Iterator[tuple[int, int, IntArray]]:
     parts = config.link // packets.INTEGER
     for command in Command:
         unit = command.spec.unit
-        optional = Unit.SWEEPS, Unit.SPECTRA, Unit.GEOMETRY, Unit.RELAX
+        optional = Unit.SWEEPS, Unit.SPECTRA, Unit.GEOMETRY, Unit.RELAX, Unit.ALIGN
         if unit in optional and not unit.available(config):
             continue
         spec = command.spec

@@ -14,9 +14,9 @@ from pathlib import Path
 from tmesh.core.config import CoreConfig, core_config
 from tmesh.core.isa import datagrams
 from tmesh.support.errors import InvalidInput
+from tmesh_hw.blocks.crossing import count_engine_cycles
 from tmesh_hw.digest import build_digest
 from tmesh_hw.ethernet import DatagramEngine
-from tmesh_hw.ethernet.crossing import count_engine_cycles
 from tmesh_hw.export import pins_verilog
 from tmesh_sim.board import CLOCKS, ServedBoard
 from tmesh_sim.harness import Source, shared_library

@@ -12,7 +12,8 @@ from tmesh.core.isa import relax_records
 from tmesh.core.isa.commands import RELAXATION, Command
 from tmesh.core.isa.identity import PARTS
 from tmesh.core.numeric import IntArray
-from tmesh_hw.relax.unit import ORDER
+from tmesh.core.tuned.records import pack_records
+from tmesh_hw.relax.formats import ORDER
 from tmesh_sim.engine_packets import DIGEST, packet
 from tmesh_sim.geometry_packets import Request, geometry_config
 
@@ -36,10 +37,8 @@ USUAL = {
 
 def relax_config(f: int, lanes: int) -> CoreConfig:
     """Return a small engine, in which links often share a body, and long links exceed the rows."""
-    sizes = dataclasses.replace(geometry_config(f), lanes=0, agents=2, links=2)
-    return dataclasses.replace(
-        sizes, relax_lanes=lanes, relax_bodies=10, relax_links=20, relax_rows=130
-    )
+    sizes = {"relax_lanes": lanes, "relax_bodies": 10, "relax_links": 20, "relax_rows": 130}
+    return dataclasses.replace(geometry_config(f), lanes=0, links=0, **sizes)
 
 
 def draw_numbers(rng: np.random.Generator, field: relax_records.Bits, count: int) -> IntArray:
@@ -66,12 +65,13 @@ def draw_batches(
     config: CoreConfig, rng: np.random.Generator, scene: int
 ) -> Iterator[tuple[Command, Records]]:
     """Yield the batches of one self-contained test. Their sizes do not depend on `rng`."""
-    limits, links, slots = relax_records.list_limits(config), config.relax_links, config.relax_slots
+    limits = relax_records.list_limits(config)
+    bodies, links, slots = config.relax_bodies, config.relax_links, config.relax_slots
 
     def draw(command: Command, count: int, **given: IntArray) -> tuple[Command, Records]:
         records = draw_records(rng, command.spec.packed_record, count, extreme=scene % 2 == 1)
         for name in sorted(limits.keys() & records.keys()):
-            # Most links lie within a wide pass. The others, and those to one body, are skipped.
+            # Links to one body, or beyond a sweep's last, are skipped. Most lie in the lower half.
             is_far = rng.random(records[name].shape) < 0.1
             records[name] = rng.integers(np.where(is_far, limits[name], limits[name] // 2))
         return command, records | given
@@ -80,12 +80,15 @@ def draw_batches(
         name = next(iter(command.spec.packed_record))
         command, records = draw(command, limits[name], **{name: rng.permutation(limits[name])})
         if command == Command.WRITE_BODY_LINKS and scene == 2:  # the most links in flight
-            records["last_row"] %= 3
+            records["last_row"] %= 6
+            # As in a refinement, many links have the radios of the one before, and other ends.
+            places = records["link"][:, None]
+            records["ends"] = (2 * places + [0, 1]) % (bodies - 2)
+            records["radios"] = (places // [3, 5] % 3 + [0, 2]) % bodies
         yield command, records
     sweeps = {
         "last_link": np.array([links - 1, 0, links - 1]),
-        "last_slot": np.array([slots - 1, 0, rng.integers(slots // 2, slots)]),
-        "narrow": np.array([0, 0, 1]),
+        "last_body": np.array([bodies - 1, 0, rng.integers(bodies // 2, bodies)]),
     }
     for command in (Command.RELAX, Command.READ_LOSSES, Command.RELAX):
         yield draw(command, 3, **sweeps)
@@ -134,7 +137,8 @@ def draw_requests(config: CoreConfig, rng: np.random.Generator, scene: int) -> I
                 wrong.flat[place] = (limits[name], 0xFFFF, 0x8000)[scene % 3]
                 yield command, 1, pack(command, others | {name: wrong})
         # The port must switch between both of its units.
-        yield Command.COMPOSE, 0, rng.integers(1 << 32, size=-(-8 * (config.f + 2) // 32))
+        pair = np.append(rng.integers(1 << config.f - 1, size=6), ~(1 << config.f))
+        yield Command.ALIGN, 0, pack_records([pair[None]], config).reshape(-1).astype(np.int64)
 
 
 def draw_engine_rows(

@@ -116,7 +116,7 @@ def build(name: str, f: int, lanes: int) -> Any:
         "folded_geometry": lambda: Engine(
             config=dataclasses.replace(geometry, lanes=0), digest=DIGEST
         ),
-        "relax_unit": lambda: RelaxUnit(config=relax_packets.relax_config(f, lanes)),
+        "relax_unit": lambda: RelaxUnit(config=relax_packets.relax_config(f, min(lanes, 8))),
         "relax_geometry": lambda: Engine(config=relax_packets.relax_config(f, 2), digest=DIGEST),
         "engine": lambda: Engine(config=engine_config(f, lanes), digest=DIGEST),
         "microcoded_engine": lambda: MicrocodedEngine(

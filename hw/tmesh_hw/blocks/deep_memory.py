@@ -2,21 +2,22 @@
 
 from typing import Any
 
-from amaranth import Array, Module, Signal
+from amaranth import Array, Module, Signal, Value
 from amaranth.lib import data, wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh_hw.blocks.block_memory import BlockMemory
 from tmesh_hw.numbers.pipeline import add_delays
 
-#: The address bits of a bank. A block RAM of 18 kbit then holds nine bits of each word.
-BANK_BITS = 11
+#: The address bits of a bank, and the bits of a column. Two block RAMs of 18 kbit hold their words.
+BANK_BITS, COLUMN_BITS = 11, 18
 
 
 class DeepMemory(wiring.Component):
     """Banks of `BlockMemory`, between registers that bridge the distance to them.
 
-    A word can be read from the cycle after its write.
+    The RAMs may span the chip. Each *column* of the words therefore has its own copy of the
+    address, and chooses among its own banks. A word can be read from the cycle after its write.
 
     Parameters
     ----------
@@ -25,11 +26,11 @@ class DeepMemory(wiring.Component):
     Members
     -------
     write: ``{address, value, valid: 1}``
-    address: the read address
+    address: the read address, which is ignored during a write
     value: the word at `address`, `latency` cycles later
     """
 
-    latency = BlockMemory.latency + 2
+    latency = BlockMemory.latency + 4
 
     def __init__(self, *, width: int, depth: int) -> None:
         self.width, self.depth = width, depth
@@ -38,22 +39,34 @@ class DeepMemory(wiring.Component):
         super().__init__({"write": In(write), "address": In(address), "value": Out(width)})
 
     def elaborate(self, platform: Any) -> Module:
-        m, values = Module(), []
-        write = add_delays(m, self.write, 1, reset_less=True)[-1]
-        addresses = add_delays(m, self.address, self.latency - 1, reset_less=True)
-        for number, start in enumerate(range(0, self.depth, 1 << BANK_BITS)):
-            bank = BlockMemory(width=self.width, depth=min(self.depth - start, 1 << BANK_BITS))
-            m.submodules[f"bank{number}"] = bank
-            writes = Signal()
-            m.d.sync += writes.eq(self.write.valid & (self.write.address[BANK_BITS:] == number))
+        m, write = Module(), Signal.like(self.write, reset_less=True)
+        m.d.sync += write.eq(self.write)
+        with m.If(~self.write.valid):
+            m.d.sync += write.address.eq(self.address)
+        for start in range(0, self.width, COLUMN_BITS):
+            bits = slice(start, start + COLUMN_BITS)
+            chosen = self._add_column(m, write.address, write.value[bits], write.valid)
+            m.d.comb += self.value[bits].eq(add_delays(m, chosen, 1, reset_less=True)[-1])
+        return m
+
+    def _add_column(self, m: Module, address: Value, value: Value, writes: Value) -> Value:
+        """Add the banks of some bits of each word, and return a register with the chosen one's."""
+        addresses = add_delays(m, address[:BANK_BITS], 1, reset_less=True, keep=1)
+        numbers = add_delays(m, address[BANK_BITS:], BlockMemory.latency, reset_less=True)
+        number = add_delays(m, numbers[-1], 1, reset_less=True, keep=1)[-1]
+        written, banks = add_delays(m, value, 1, reset_less=True)[-1], []
+        for start in range(0, self.depth, 1 << BANK_BITS):
+            bank = BlockMemory(width=len(value), depth=min(self.depth - start, 1 << BANK_BITS))
+            is_written = Signal(reset_less=True, attrs={"keep": 1})
+            m.d.sync += is_written.eq(writes & (numbers[0] == len(banks)))
             m.d.comb += [
                 bank.address.eq(addresses[1]),
-                bank.write.address.eq(write.address),
-                bank.write.value.eq(write.value),
-                bank.write.valid.eq(writes),
+                bank.write.address.eq(addresses[1]),
+                bank.write.value.eq(written),
+                bank.write.valid.eq(is_written),
             ]
-            values.append(bank.value)
-        value = Signal(self.width, reset_less=True)
-        m.d.sync += value.eq(Array(values)[addresses[-1][BANK_BITS:]])
-        m.d.comb += self.value.eq(value)
-        return m
+            m.submodules += bank
+            banks.append(bank.value)
+        chosen = Signal(len(value), reset_less=True)
+        m.d.sync += chosen.eq(Array(banks)[number])
+        return chosen

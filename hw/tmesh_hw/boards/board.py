@@ -11,10 +11,10 @@ from amaranth.lib.cdc import FFSynchronizer
 from tmesh.core.config import CONFIGS, CoreConfig
 from tmesh.core.isa import frames
 from tmesh.support import checks
+from tmesh_hw.blocks.crossing import count_engine_cycles
 from tmesh_hw.boards.clock import add_clock
 from tmesh_hw.boards.leds import StatusLights, add_leds
 from tmesh_hw.ethernet import DatagramEngine, UdpCore, udp_core
-from tmesh_hw.ethernet.crossing import count_engine_cycles
 from tmesh_hw.link import SerialEngine
 from tmesh_hw.vendor import Vendor, vendor_of
 
@@ -177,10 +177,12 @@ BOARDS = {
         Board(
             "ulx3s-25f-map", "ULX3S 25F, maps", "LFE5U-25F", _ulx3s("25F"), _LOADER, placer="static"
         ),
+        Board("ulx3s-25f-trail", "ULX3S 25F, trails", "LFE5U-25F", _ulx3s("25F"), _LOADER),
         _ULX3S_85F,
         dataclasses.replace(_ULX3S_85F, name="ulx3s-85f-gossip", title="ULX3S 85F, three lanes"),
         _ECPIX5,
         dataclasses.replace(_ECPIX5, name="ecpix5-map", title="ECPIX-5 85F, maps", placer="static"),
+        dataclasses.replace(_ECPIX5, name="ecpix5-trail", title="ECPIX-5 85F, trails"),
     )
 }
 

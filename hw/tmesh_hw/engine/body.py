@@ -90,7 +90,8 @@ class BodyReader(wiring.Component):
         with m.If(self.start.valid):
             m.d.sync += [left.eq(self.start.words), so_far.eq(1)]
         # The last word is checked one cycle after it arrives, and is in `integers` a cycle later.
-        self._shift(m, came, Cat(value[: f + 2] for value in integers), platform)
+        if len(self.integers):  # an engine may have only commands with records
+            self._shift(m, came, Cat(value[: f + 2] for value in integers), platform)
         return m
 
     def _shift(self, m: Module, came: ValueLike, word: Value, platform: Any) -> None:

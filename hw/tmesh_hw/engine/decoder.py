@@ -135,12 +135,11 @@ class Decoder(wiring.Component):
         lengths = {c: c.spec.integers * INTEGER // config.link for c in known if c.spec.integers}
         status, last = Signal(Status), Signal(o.words.shape())
         m.d.comb += [o.status.eq(status), o.words.eq(last)]
-        m.d.sync += [
-            last.eq(
+        if lengths:
+            m.d.sync += last.eq(
                 onehot_mux([is_it[c] for c in lengths], [Const(n - 1) for n in lengths.values()])
-            ),
-            status.eq(Status.OK),
-        ]
+            )
+        m.d.sync += status.eq(Status.OK)
         with m.If(~whole):
             m.d.sync += status.eq(Status.BAD_LENGTH)
         with m.Elif(header.version != packets.VERSION):

@@ -110,16 +110,19 @@ class Engine(wiring.Component):
     ----------
     config: the core configuration.
     digest: a 128-bit number that identifies the build to the host.
+    relax_clock: the clock of RELAX, if that has its own. It must be no slower than the engine's.
 
     Members
     -------
     i, o: streams of command words and reply words, ``{data: config.link, last: 1}``
     """
 
-    def __init__(self, *, config: CoreConfig, digest: int = 0) -> None:
+    def __init__(
+        self, *, config: CoreConfig, digest: int = 0, relax_clock: Value | None = None
+    ) -> None:
         if not 0 <= operator.index(digest) < 1 << 128:
             raise InvalidInput(f"digest must have 128 bits, not {digest!r}")
-        self.config, self.digest = config, digest
+        self.config, self.digest, self._relax_clock = config, digest, relax_clock
         word = stream.Signature(word_layout(config.link))
         super().__init__({"i": In(word), "o": Out(word)})
 
@@ -128,11 +131,13 @@ class Engine(wiring.Component):
         """The clock cycles that the engine needs for each gossip update, at full throughput.
 
         If the engine has gossip lanes, an update is one new state computed by a GOSSIP command.
-        Otherwise it is the processing of one mesh link by a sweep.
+        Otherwise it is the processing of one mesh link by a sweep, or of one row in one lane.
         """
         lanes = self.config.gossip_lanes
         if lanes:
             return 1 / lanes
+        if not self.config.links:
+            return 1 / self.config.relax_lanes
         if Unit.GEOMETRY.available(self.config):
             return (FoldedDatapath if self.config.folded else LinkDatapath).interval
         from tmesh_hw.legacy.sweeps import SweepUnit
@@ -179,7 +184,7 @@ class Engine(wiring.Component):
         config = self.config
         lanes, rows = config.gossip_lanes, config.rows
         has_matrices = Unit.MATRICES.available(config)
-        states = rounds = sweeps = None
+        states = rounds = sweeps = geometry = None
         if lanes:
             from tmesh_hw.legacy.resident import Resident
 
@@ -196,6 +201,8 @@ class Engine(wiring.Component):
             from tmesh_hw.legacy.sweeps import SweepUnit
 
             sweeps = SweepUnit(config=config)
+        if Unit.ALIGN.available(config):
+            geometry = GeometryPort(config=config, relax_clock=self._relax_clock)
         parts = Parts(
             decoder=Decoder(config=config),
             body=BodyReader(config=config),
@@ -206,7 +213,7 @@ class Engine(wiring.Component):
             matrices=MatrixPort(config=config) if has_matrices else None,
             sweeps=sweeps,
             spectra=SpectraPort(config=config) if Unit.SPECTRA.available(config) else None,
-            geometry=GeometryPort(config=config) if Unit.GEOMETRY.available(config) else None,
+            geometry=geometry,
         )
         for name, part in vars(parts).items():
             if isinstance(part, StateParts):
@@ -652,9 +659,9 @@ class Engine(wiring.Component):
 def _is_for(command: data.View, unit: Unit) -> Value:
     """Return a bit that is high if the one-hot `command` is one that `unit` executes.
 
-    The geometry unit's port also takes the commands of RELAX, if the engine has them.
+    The geometry unit's port also takes ALIGN and the commands of RELAX, if the engine has them.
     """
-    units = (unit, Unit.RELAX) if unit == Unit.GEOMETRY else (unit,)
+    units = (unit, Unit.ALIGN, Unit.RELAX) if unit == Unit.GEOMETRY else (unit,)
     members = command.shape().members
     known = (each for each in Command if each.spec.unit in units and each.name in members)
     return Cat(command[each.name] for each in known).any()

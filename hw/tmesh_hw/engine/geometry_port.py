@@ -11,6 +11,7 @@ from tmesh.core.isa.commands import RELAXATION
 from tmesh.core.isa.packets import Status
 from tmesh.core.isa.spectra import BATCH
 from tmesh_hw.blocks import BlockQueue, Queue, StreamRegister
+from tmesh_hw.blocks.crossing import ClockCrossing
 from tmesh_hw.engine.record_reader import RecordReader, list_commands, order_layout
 from tmesh_hw.geometry import Align, Compose, PauliSweeps, pauli_sweeps
 from tmesh_hw.layouts import pulses, word_layout
@@ -29,6 +30,11 @@ class GeometryPort(wiring.Component):
     packet enters the FIFO meanwhile. If it has the same command, it follows through the datapath
     without draining it. All of the engine's replies pass through this unit.
 
+    Parameters
+    ----------
+    config: the core configuration.
+    relax_clock: the clock of RELAX, if that has its own. It must be no slower than this unit's.
+
     Members
     -------
     start: announces a packet, see `order_layout`; only after the previous reply is `queued`
@@ -40,8 +46,8 @@ class GeometryPort(wiring.Component):
     o: the same stream, with the results appended
     """
 
-    def __init__(self, *, config: CoreConfig) -> None:
-        self.config = config
+    def __init__(self, *, config: CoreConfig, relax_clock: Value | None = None) -> None:
+        self.config, self._relax_clock = config, relax_clock
         word = stream.Signature(word_layout(config.link))
         super().__init__(
             {
@@ -106,26 +112,25 @@ class GeometryPort(wiring.Component):
         """Pass `records` to the datapath of `kind` while `feeding`; return the results' stream."""
         config = self.config
         m.submodules.align = align = Align(f=config.f, folded=config.folded)
-        m.submodules.compose = compose = Compose(f=config.f)
-        m.submodules.sweeps = sweeps = PauliSweeps(
-            f=config.f, agents=config.agents, links=config.links, folded=config.folded
-        )
-        m.submodules.results = results = StreamRegister(align.o.payload.shape().size)
-        sweep_kind = Cat(kind[command.name] for command in pauli_sweeps.COMMANDS)
-        units: list[wiring.Component] = [align, compose, sweeps]
-        chosen = Cat(kind.ALIGN, kind.COMPOSE, sweep_kind.any())
+        # Each unit, with a bit that chooses it, and the bits that precede a record in its operand.
+        parts: list[tuple[wiring.Component, Value, Value]] = [(align, kind.ALIGN, Cat())]
+        if config.links:
+            m.submodules.compose = compose = Compose(f=config.f)
+            m.submodules.sweeps = sweeps = PauliSweeps(
+                f=config.f, agents=config.agents, links=config.links, folded=config.folded
+            )
+            sweep_kind = Cat(kind[command.name] for command in pauli_sweeps.COMMANDS)
+            parts += [(compose, kind.COMPOSE, Cat()), (sweeps, sweep_kind.any(), sweep_kind)]
         if config.relax_lanes:
-            m.submodules.relax = relax = RelaxUnit(config=config)
             relax_kind = Cat(kind[command.name] for command in RELAXATION)
-            m.d.comb += relax.i.payload.eq(Cat(relax_kind, records.payload))
-            units, chosen = [*units, relax], Cat(chosen, relax_kind.any())
+            parts.append((self._add_relax(m), relax_kind.any(), relax_kind))
+        m.submodules.results = results = StreamRegister(align.o.payload.shape().size)
+        units, chosen = [unit for unit, *_ in parts], Cat(bit for _, bit, _ in parts)
         # A copy of `chosen`, to limit fan-out. No result follows a change of the command at once.
         source = Signal.like(chosen, attrs={"keep": 1})
         m.d.sync += source.eq(chosen)
         m.d.comb += [
-            align.i.payload.eq(records.payload.as_value()),
-            compose.i.payload.eq(records.payload.as_value()),
-            sweeps.i.payload.eq(Cat(sweep_kind, records.payload)),
+            *(unit.i.payload.eq(Cat(prefix, records.payload)) for unit, _, prefix in parts),
             records.ready.eq(feeding & ~(chosen & ~Cat(unit.i.ready for unit in units)).any()),
             results.i.payload.eq(onehot_mux(source, [unit.o.payload for unit in units])),
             results.i.valid.eq(Cat(unit.o.valid for unit in units).any()),
@@ -134,6 +139,15 @@ class GeometryPort(wiring.Component):
             m.d.comb += unit.i.valid.eq(is_chosen & records.valid & feeding)
             m.d.comb += unit.o.ready.eq(results.i.ready)
         return results.o
+
+    def _add_relax(self, m: Module) -> wiring.Component:
+        """Add the unit for RELAX, behind a crossing if it has its own clock."""
+        unit: wiring.Component = RelaxUnit(config=self.config)
+        if self._relax_clock is not None:
+            unit = ClockCrossing(unit, one_by_one=True)
+            m.d.comb += unit.clock.eq(self._relax_clock)
+        m.submodules.relax = unit
+        return unit
 
     def _append_results(self, m: Module, kind: Any, results: Any, owed: Any) -> Value:
         """Forward the replies, each with the `results` that its entry in the stream `owed` counts.

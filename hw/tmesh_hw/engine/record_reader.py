@@ -19,7 +19,7 @@ from tmesh_hw.relax.formats import view_record
 
 def list_commands(config: CoreConfig) -> tuple[Command, ...]:
     """List the engine's commands whose body is a batch of records."""
-    return GEOMETRY + RELAXATION if config.relax_lanes else GEOMETRY
+    return tuple(each for each in GEOMETRY + RELAXATION if each.spec.unit.available(config))
 
 
 def order_layout(config: CoreConfig) -> data.StructLayout:
@@ -44,7 +44,9 @@ class RecordReader(wiring.Component):
 
     def __init__(self, *, config: CoreConfig) -> None:
         self.config = config
-        longest = max(command.spec.record_numbers for command in GEOMETRY)
+        specs = [command.spec for command in list_commands(config)]
+        packed = max(relax_records.count_bits(spec.packed_record) for spec in specs)
+        longest = max(-(-packed // config.q.width), *(spec.record_numbers for spec in specs))
         results = BATCH * max(config.relax_links * config.relax_lanes, 1)
         super().__init__(
             {
@@ -106,7 +108,7 @@ class RecordReader(wiring.Component):
         bad = Signal()
         beyond = Cat(
             self.order.kind[command.name] & (self.o.payload[n].as_unsigned() >= limit)
-            for command in GEOMETRY
+            for command in list_commands(self.config)
             for n, limit in enumerate(command.spec.list_limits(self.config))
         )
         if self.config.relax_lanes:
@@ -135,11 +137,7 @@ class RecordReader(wiring.Component):
         if not self.config.relax_lanes:
             return count
         sweep = view_record(relax_records.SWEEP, self.o.payload)
-        wide, narrow = (
-            (sweep.last_link + 1) * relax_records.count_lanes(self.config, each)
-            for each in (False, True)
-        )
-        return Mux(kind.READ_LOSSES, Mux(sweep.narrow, narrow, wide), count)
+        return Mux(kind.READ_LOSSES, (sweep.last_link + 1) * self.config.relax_lanes, count)
 
     def _check_sets(self, m: Module, checking: Value) -> Value:
         """Count `results`; return a bit that is high unless ALIGN's sets all end with weight 1.

@@ -15,9 +15,9 @@ from tmesh.core.isa.datagrams import POSITION_BITS
 from tmesh.core.isa.frames import Kind
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
-from tmesh_hw.engine import component
+from tmesh_hw.blocks.crossing import ClockCrossing
+from tmesh_hw.engine import Engine, component
 from tmesh_hw.ethernet import batcher
-from tmesh_hw.ethernet.crossing import ClockCrossing
 from tmesh_hw.ethernet.layouts import PEER, SOCKET
 from tmesh_hw.ethernet.receiver import DatagramReceiver
 from tmesh_hw.ethernet.sender import DatagramSender
@@ -245,7 +245,7 @@ class DatagramEngine(wiring.Component):
     ----------
     config: the core configuration.
     digest: a 128-bit number that identifies the build to the host.
-    two_clocks: whether the engine has its own clock.
+    two_clocks: whether the engine has its own clock. In an engine with RELAX, only that unit does.
 
     Members
     -------
@@ -258,14 +258,21 @@ class DatagramEngine(wiring.Component):
     def __init__(self, *, config: CoreConfig, digest: int = 0, two_clocks: bool = False) -> None:
         if not config.has_engine:
             raise InvalidInput("config has no engine (gossip_lanes = 0)")
-        self._link, self._engine = DatagramLink(link=config.link), component(config, digest)
         clock = {"engine_clock": In(1)} if two_clocks else {}
         super().__init__({"socket": Out(SOCKET), "busy": Out(1), "reset": In(1), **clock})
+        self._crosses = two_clocks and not config.relax_lanes
+        if config.relax_lanes:
+            # RELAX needs nearly all block RAMs, and little traffic.
+            self._link = DatagramLink(link=config.link, depth=2 * datagrams.WINDOW // config.link)
+            relax_clock = self.engine_clock if two_clocks else None
+            self._engine = Engine(config=config, digest=digest, relax_clock=relax_clock)
+        else:
+            self._link, self._engine = DatagramLink(link=config.link), component(config, digest)
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()
         m.submodules.link = ResetInserter(self.reset)(self._link)
-        if "engine_clock" in self.signature.members:
+        if self._crosses:
             m.submodules.crossing = crossing = ClockCrossing(self._engine)
             wiring.connect(m, self._link.commands, crossing.i)
             wiring.connect(m, crossing.o, self._link.replies)

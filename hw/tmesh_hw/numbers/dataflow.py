@@ -6,7 +6,7 @@ import operator
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from amaranth import C, Cat, Module, Signal, Value, signed
+from amaranth import C, Cat, Module, Shape, Signal, Value, signed
 from amaranth.hdl import ShapeLike, ValueLike
 
 from tmesh.core.numeric import MULTIPLIER_WIDTH
@@ -107,16 +107,23 @@ class Dataflow:
 
         return self.stage(add, b, subtract, *([a] if isinstance(a, Tap) else []))
 
-    def multiply(self, a: Tap, b: Tap) -> Tap:
-        """Return a · b from a hardware multiplier, or from LUTs if `a` is too wide for one."""
+    def multiply(self, a: Tap, b: Tap, shift: int = 0) -> Tap:
+        """Return a · b / 2^`shift`, with halves rounded up in a further stage.
+
+        The product comes from a hardware multiplier, or from LUTs if `a` is too wide for one.
+        """
         if len(a.value) > MULTIPLIER_WIDTH:
-            return self.multiply_in_luts(a, b)
+            return self.multiply_in_luts(a, b, shift)
         multiply = functools.partial(self._vendor.multiply, self._m)
         product = self.wire(operator.mul if self._vendor.retimes else multiply, a, b)
-        return Tap(product.value, product.time + MULTIPLY_LATENCY)
+        product, shape = Tap(product.value, product.time + MULTIPLY_LATENCY), product.value.shape()
+        if not shift:
+            return product
+        shape = Shape(shape.width - shift, shape.signed)
+        return self.stage(lambda x: x.shift_right(shift) + x[shift - 1], product, shape=shape)
 
     def multiply_in_luts(self, a: Tap, b: Tap, shift: int = 0) -> Tap:
-        """Return a · b / 2^`shift` after two stages, with halves rounded up.
+        """Return a · b / 2^`shift` after three stages, with halves rounded up.
 
         `a` is signed, and `b` has 6, 8, 10 or 12 bits. `shift` is 0, or odd and below the bits of
         `b`. Each two bits of `b` make a partial product, and a tree of adders sums these.
@@ -124,7 +131,7 @@ class Dataflow:
         width, half = len(a.value) + len(b.value), 1 << shift >> 1
         if self._vendor.retimes:
             product = self.wire(lambda a, b: (a * b + half if half else a * b)[shift:width], a, b)
-            return Tap(product.value.as_signed(), product.time + 2)
+            return Tap(product.value.as_signed(), product.time + 3)
 
         def multiply_pair(place: int, a: Value, b: Value) -> Value:
             is_top = b.shape().signed and place == len(b) - 2
@@ -141,7 +148,7 @@ class Dataflow:
             return self.wire(join, low[0], high[0]), low[1]
 
         terms = [
-            (self.wire(functools.partial(multiply_pair, place), a, b), place)
+            (self.stage(functools.partial(multiply_pair, place), a, b), place)
             for place in range(0, len(b.value), 2)
         ]
         sums = (functools.reduce(add, terms[n : n + 2]) for n in range(0, len(terms), 2))

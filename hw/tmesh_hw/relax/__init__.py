@@ -1,8 +1,9 @@
 """RELAX, which moves rigid bodies until their rows fit, with the bits of `golden.relax`.
 
 `RelaxUnit` joins the parts. Each `Lane` computes one hypothesis, with the stages `RowMac` and
-`RowKronecker`. All lanes share the serial parts, which serve one lane in each cycle: `Motions`
-before the lanes, `LinkForces` with the stage `LinkTrace` behind them, and `Mover` after a sweep.
+`RowKronecker`. Four lanes form a `Cluster`, and share the serial parts, which serve one lane in
+each cycle: `Motions` before the lanes, and `LinkForces` with the stage `LinkTrace` behind them.
+One `Mover` updates the bodies of all clusters after a sweep.
 """
 
 from .unit import RelaxUnit

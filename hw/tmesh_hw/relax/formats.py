@@ -10,7 +10,9 @@ from tmesh.core.config import CoreConfig
 from tmesh.core.golden.logarithms import SINE_BITS
 from tmesh.core.golden.relax import LEVER_BITS, MOMENTUM_BITS, SHIFT_BITS
 from tmesh.core.isa import relax_records
+from tmesh.core.isa.commands import RELAXATION
 from tmesh.core.isa.relax import BIAS, COORDINATES
+from tmesh_hw.geometry.formats import kind_layout
 
 
 def struct(**members: ShapeLike) -> data.StructLayout:
@@ -54,12 +56,22 @@ SINE_WIDTH, LOGARITHM_WIDTH, FORCE_WIDTH, ROW_BITS = SINE_BITS + 2, 12, 13, 7
 #: The bits of a link's force, torque or pull after its gain.
 WRENCH_WIDTH = MOMENTUM_BITS
 
+#: A record with its command.
+ORDER = struct(
+    kind=kind_layout(RELAXATION),
+    record=max(relax_records.count_bits(each.spec.packed_record) for each in RELAXATION),
+)
+
 BODY = record_layout(relax_records.BODY, "body")
 SWEEP = record_layout(relax_records.SWEEP)
 STORED_ROW = record_layout(relax_records.ROW, "row")
 POSE = record_layout(relax_records.POSE)
 MOMENTA = vector(MOMENTUM_BITS, COORDINATES)
+LOSS = relax_records.LOSS["loss"].width
 TURN = struct(cos=signed(SINE_WIDTH), sin=signed(SINE_WIDTH))
+
+#: All that a slot holds.
+STATE = struct(pose=POSE, silenced=1, momenta=MOMENTA)
 
 #: The bits by which a link shortens the levers on each end.
 LEVER_SHIFTS = data.ArrayLayout(4, 2)
@@ -113,7 +125,7 @@ SUMS = struct(
     force=vector(FORCE_WIDTH + ROW_BITS, 3),
     moments=vector(FORCE_WIDTH + LEVER_BITS - 1 + ROW_BITS, 4),
     pull=signed(FORCE_WIDTH + ROW_BITS),
-    loss=relax_records.LOSS["loss"].width,
+    loss=LOSS,
 )
 
 #: A link's force and torque on each end, and its pull on both biases.
@@ -127,7 +139,26 @@ def link_layout(config: CoreConfig) -> data.StructLayout:
     return struct(**{**members, "ends": pair, "radios": pair})
 
 
+def issued_layout(config: CoreConfig) -> data.StructLayout:
+    """Return the layout of a link in a sweep.
+
+    It is `live` unless it is skipped, and `final` if it ends the sweep. `repeats` has a bit for
+    each radio that the link before has on the same side.
+    """
+    return struct(**link_layout(config).members, live=1, final=1, repeats=2)
+
+
+def count_cluster_lanes(config: CoreConfig) -> int:
+    """Count the lanes of one cluster. Its serial parts then keep up with the shortest links."""
+    return min(config.relax_lanes, relax_records.MIN_LINK_CYCLES)
+
+
+def is_compact(config: CoreConfig) -> bool:
+    """Tell whether the unit has so few lanes that it should save area rather than cycles."""
+    return config.relax_lanes < relax_records.MIN_LINK_CYCLES
+
+
 def slots_layout(config: CoreConfig) -> data.StructLayout:
-    """Return the layout of the slots of a link's ends and radios in one lane."""
-    pair = data.ArrayLayout(range(config.relax_slots), 2)
+    """Return the layout of the slots of a link's ends and radios, in one lane of a cluster."""
+    pair = data.ArrayLayout(range(config.relax_bodies * count_cluster_lanes(config)), 2)
     return struct(ends=pair, radios=pair, valid=1)

@@ -11,13 +11,17 @@ from tmesh_hw.numbers.dataflow import Dataflow
 from tmesh_hw.relax.arithmetic import shorten
 from tmesh_hw.relax.formats import LEVERS, PULLS, SUMS, struct
 from tmesh_hw.relax.mac import RowMac
+from tmesh_hw.vendor import MULTIPLY_LATENCY
 
 
 class RowKronecker(wiring.Component):
     """Adds one row's `tmesh.core.golden.relax.kronecker`, pull and loss to the sums in each cycle.
 
-    The levers have eight bits, so the four products lie in LUTs. The sums of 128 rows cannot
-    overflow.
+    The sums of 128 rows cannot overflow.
+
+    Parameters
+    ----------
+    compact: whether the four products lie in LUTs, and no other lane shares the rows.
 
     Members
     -------
@@ -26,20 +30,23 @@ class RowKronecker(wiring.Component):
     o: `SUMS` up to and including that row, at the time `latency`, straight from the adders
     """
 
-    latency = RowMac.latency + 2
+    latency = RowMac.latency + MULTIPLY_LATENCY
 
-    def __init__(self) -> None:
+    def __init__(self, *, compact: bool = False) -> None:
+        self._compact = compact
         super().__init__({"i": In(struct(pulls=PULLS, levers=LEVERS)), "o": Out(SUMS)})
 
     def elaborate(self, platform: Any) -> Module:
         m, pulls, levers = Module(), self.i.pulls, self.i.levers
         flow = Dataflow(m, platform)
-        shift, clears, *a = flow.enter(levers.shift, levers.clears, *levers.a, shared=True)
+        shared = not self._compact
+        multiply = flow.multiply_in_luts if self._compact else flow.multiply
+        shift, clears, *a = flow.enter(levers.shift, levers.clears, *levers.a, shared=shared)
         turned = flow.enter(*pulls.turned, time=RowMac.turned_time)
         x, y, z, pull, loss = flow.enter(*pulls.force, pulls.pull, pulls.loss, time=RowMac.latency)
         b = [shorten(flow, each, shift, LEVER_BITS) for each in turned]
         factors = (x, a[1]), (y, a[0]), (x, b[1]), (y, b[0])
-        taps = [x, y, z, *(flow.multiply_in_luts(*pair) for pair in factors), pull, loss, clears]
+        taps = [x, y, z, *(multiply(*pair) for pair in factors), pull, loss, clears]
         *terms, clearing = late = [Signal(tap.value.shape(), name="term") for tap in taps]
         flow.drive(self.latency, zip(late, taps, strict=True))
 

@@ -19,6 +19,10 @@ class Lane(wiring.Component):
     The lanes form two shift registers. One brings each lane its next motion, and the other takes
     its sums away, while the lane goes on with other rows. No bus thus spans the chip.
 
+    Parameters
+    ----------
+    compact: whether the narrow products lie in LUTs, which halves the multipliers.
+
     Members
     -------
     i_motion, o_motion: one stage of the shift register of motions, at the times of `RowMac`
@@ -32,7 +36,8 @@ class Lane(wiring.Component):
 
     latency = RowKronecker.latency
 
-    def __init__(self) -> None:
+    def __init__(self, *, compact: bool) -> None:
+        self._compact = compact
         super().__init__(
             {
                 "i_motion": In(MOTION),
@@ -49,8 +54,8 @@ class Lane(wiring.Component):
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()
-        m.submodules.mac = mac = RowMac()
-        m.submodules.kronecker = kronecker = RowKronecker()
+        m.submodules.mac = mac = RowMac(compact=self._compact)
+        m.submodules.kronecker = kronecker = RowKronecker(compact=self._compact)
         flow, loads_shift, unloads = Dataflow(m, platform), Signal(), Signal()
         loads = add_delays(m, self.loads, 1, reset_less=True, keep=1)[-1]  # to limit fan-out
         flow.drive(mac.shift_time, [(loads_shift, *flow.enter(loads))])

@@ -39,7 +39,7 @@ class LinkForces(wiring.Component):
     o: `FORCES`, `latency` cycles later
     """
 
-    latency = _WEIGHING + _SCALING
+    latency, narrowing = _WEIGHING + _SCALING, signed(10)
 
     def __init__(self) -> None:
         operands = struct(
@@ -49,7 +49,7 @@ class LinkForces(wiring.Component):
             planar=1,
             last_row=ROW_BITS,
             gain=signed(LOGARITHM_WIDTH),
-            narrowing=signed(10),
+            narrowing=self.narrowing,
         )
         super().__init__({"i": In(operands), "o": Out(FORCES)})
 

@@ -19,7 +19,12 @@ class RowMac(wiring.Component):
     """Computes one row's force and loss in each cycle, like `tmesh.core.golden.relax.mac`.
 
     Three multipliers turn the point b, and four square the offset and the range. A plane row uses
-    those four for its normal and its error. The narrow products lie in LUTs.
+    those four for its normal and its error. Three more multiply the force's size and its
+    direction.
+
+    Parameters
+    ----------
+    compact: whether those three products lie in LUTs, and no other lane shares the rows.
 
     Members
     -------
@@ -30,17 +35,18 @@ class RowMac(wiring.Component):
     These are times in a lane's `Dataflow`. Each number passes when it is needed, and saves a delay.
     """
 
-    shift_time, turned_time, latency = 4, 5, 29
+    shift_time, turned_time, latency = 4, 5, 31
     late_members = ("shift", "bias")
 
-    def __init__(self) -> None:
+    def __init__(self, *, compact: bool = False) -> None:
+        self._compact = compact
         super().__init__({"i": In(struct(motion=MOTION, row=ROW, noise=NOISE)), "o": Out(PULLS)})
 
     def elaborate(self, platform: Any) -> Module:
         m, row = Module(), self.i.row
         flow = Dataflow(m, platform)
         planar, tolerance, vagueness, *normal = flow.enter(
-            row.planar, row.tolerance, row.vagueness, *row.normal, shared=True
+            row.planar, row.tolerance, row.vagueness, *row.normal, shared=not self._compact
         )
         turned, offset = self._move_point(flow)
         stated = self._state_range(flow, planar)
@@ -63,8 +69,9 @@ class RowMac(wiring.Component):
         size = flow.add_subtract(0, size, negative, FORCE_WIDTH - 1)
         # The offset waits in one memory, and needs no second one as a direction.
         late = flow.delay(flow.wire(lambda x: x[5:], distance), size.time - 4)
+        multiply = flow.multiply_in_luts if self._compact else flow.multiply
         force = [
-            flow.multiply_in_luts(_direct(flow, each, late, n, planar), size, 7)
+            multiply(_direct(flow, each, late, n, planar), size, 7)
             for each, n in zip(offset, normal, strict=True)
         ]
         length = flow.wire(lambda x, planar: Cat(x, ~planar), fraction, planar)
@@ -79,7 +86,9 @@ class RowMac(wiring.Component):
         motion, row = self.i.motion, self.i.row
         cos, plus, minus = flow.enter(motion.cos, motion.sin_plus_cos, motion.sin_minus_cos)
         *shift, lift = flow.enter(*motion.shift, time=self.shift_time)
-        x, y, both, rise, *a = flow.enter(*row.b, row.b_sum, row.rise, *row.a, shared=True)
+        x, y, both, rise, *a = flow.enter(
+            *row.b, row.b_sum, row.rise, *row.a, shared=not self._compact
+        )
         common = flow.multiply(cos, both)
         products = (
             flow.stage(operator.sub, common, flow.multiply(plus, y)),
@@ -96,7 +105,7 @@ class RowMac(wiring.Component):
     def _state_range(self, flow: Dataflow, planar: Tap) -> Tap:
         """Return the range with its error and without the bias, or a plane row's error."""
         row, noise = self.i.row, self.i.noise
-        measured, same, opposite = flow.enter(row.range, *row.errors, shared=True)
+        measured, same, opposite = flow.enter(row.range, *row.errors, shared=not self._compact)
         [bias] = flow.enter(self.i.motion.bias, time=self.shift_time)
         taps = flow.enter(noise.white, noise.constant, noise.noisy)
         white, constant, noisy = (flow.delay(tap, bias.time) for tap in taps)

@@ -1,60 +1,47 @@
 """The unit that executes the commands of RELAX."""
 
-import dataclasses
 from typing import Any
 
-from amaranth import Cat, Module, Mux, Signal, Value
+from amaranth import Array, Cat, Module, Mux, Signal, Value
 from amaranth.lib import stream, wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.config import CoreConfig
 from tmesh.core.isa import relax_records
-from tmesh.core.isa.commands import RELAXATION
 from tmesh.support.errors import InvalidInput
-from tmesh_hw.blocks import Queue, StreamRegister
+from tmesh_hw.blocks import Queue
 from tmesh_hw.blocks.deep_memory import DeepMemory
-from tmesh_hw.geometry.formats import kind_layout
+from tmesh_hw.numbers import onehot_mux
 from tmesh_hw.numbers.pipeline import add_delays, delay_pulse
 from tmesh_hw.relax.body_table import BodyTable
-from tmesh_hw.relax.formats import POSE, SWEEP, assign, struct, view_record
-from tmesh_hw.relax.link_pipeline import LinkPipeline
+from tmesh_hw.relax.cluster import Cluster
+from tmesh_hw.relax.formats import (
+    ORDER,
+    POSE,
+    STATE,
+    assign,
+    count_cluster_lanes,
+    is_compact,
+    struct,
+    view_record,
+)
+from tmesh_hw.relax.link_pipeline import count_row_lag
 from tmesh_hw.relax.link_scheduler import LinkScheduler
-from tmesh_hw.relax.mover import Mover
+from tmesh_hw.relax.loss_queue import LossQueue
+from tmesh_hw.relax.mover import FoldedMover, Mover
 from tmesh_hw.relax.row_feed import RowFeed
-from tmesh_hw.relax.slot_memory import SlotMemory
-from tmesh_hw.relax.slot_numbers import count_lanes, to_body, to_lane
+from tmesh_hw.relax.sequencer import Sequencer
 from tmesh_hw.vendor import vendor_of
 
-#: A record with its command.
-ORDER = struct(
-    kind=kind_layout(RELAXATION),
-    record=max(relax_records.count_bits(each.spec.packed_record) for each in RELAXATION),
-)
-
-#: The depth of the queue of losses, and how many may be owed when a further link begins.
-_LOSSES, _MAX_OWED = 64, 44
-
-
-@dataclasses.dataclass(frozen=True)
-class _Parts:
-    """The unit's submodules."""
-
-    entry: StreamRegister
-    bodies: BodyTable
-    scheduler: LinkScheduler
-    feed: RowFeed
-    slots: SlotMemory
-    pipeline: LinkPipeline
-    mover: Mover
-    losses: Queue
+#: The cycles from the address of a slot to the mover's operands.
+_READING = BodyTable.latency + 1
 
 
 class RelaxUnit(wiring.Component):
     """Executes records of `isa.commands.RELAXATION` in order, like `golden.relax_unit.RelaxModel`.
 
-    A sweep has two phases. First all links pass through `LinkPipeline`, and add their forces to the
-    momenta. Once the last has arrived, all slots pass through `Mover`. The next record waits until
-    the last slot is stored, so no body is read before its update.
+    Lane n lies in cluster n modulo the number of clusters. A unit of one or two lanes is *compact*:
+    its narrow products lie in LUTs, and its mover is folded.
 
     Parameters
     ----------
@@ -67,196 +54,156 @@ class RelaxUnit(wiring.Component):
 
     Timing
     ------
-    In a pass of n lanes, a sweep takes max(rows, n, 8) cycles for each link, n for each body, and
-    about 140 more.
+    A sweep takes the cycles of its links, which `LinkScheduler` states, one for each slot or five
+    if compact, and about 140 more. Any other record takes three cycles.
     """
 
     def __init__(self, *, config: CoreConfig) -> None:
         if not config.relax_lanes:
             raise InvalidInput("config must have relax_lanes, not 0")
         self.config = config
+        self._mover = mover = FoldedMover() if is_compact(config) else Mover()
+        self._sequencer = Sequencer(
+            config=config, interval=mover.interval, latency=_READING + mover.latency
+        )
+        self._bodies, self._feed = BodyTable(bodies=config.relax_bodies), RowFeed(config=config)
+        self._scheduler, self._losses = LinkScheduler(config=config), LossQueue(config=config)
+        count = config.relax_lanes // count_cluster_lanes(config)
+        self._clusters = [Cluster(config=config) for _ in range(count)]
         super().__init__({"i": In(stream.Signature(ORDER)), "o": Out(stream.Signature(POSE.size))})
 
     def elaborate(self, platform: Any) -> Module:
-        m, config = Module(), self.config
-        parts = _Parts(
-            entry=StreamRegister(ORDER),
-            bodies=BodyTable(bodies=config.relax_bodies),
-            scheduler=LinkScheduler(config=config),
-            feed=RowFeed(config=config),
-            slots=SlotMemory(config=config),
-            pipeline=LinkPipeline(config=config),
-            mover=Mover(),
-            losses=Queue(relax_records.LOSS["loss"].width, depth=_LOSSES),
-        )
-        for name, part in vars(parts).items():
-            m.submodules[name] = part
-        wiring.connect(m, wiring.flipped(self.i), parts.entry.i)
-        # The record stays in `entry` until it has run.
-        given, sweep = view_record(relax_records.SWEEP, parts.entry.o.payload.record), Signal(SWEEP)
-        measures, last_lane = Signal(), Signal.like(sweep.hypothesis)
-        m.d.comb += last_lane.eq(count_lanes(config, given) - 1)
-        m.d.sync += [
-            sweep.eq(given),
-            sweep.hypothesis.eq(given.hypothesis & ~last_lane),
-            sweep.last_slot.eq(given.last_slot | last_lane),
-            measures.eq(parts.entry.o.payload.kind.READ_LOSSES),
-        ]
-        self._connect_links(m, platform, parts, sweep, measures)
-        is_paid = self._queue_losses(m, parts, sweep, measures)
-        moves, saturated = Signal(), Signal(config.relax_lanes)
-        has_moved = self._move_bodies(m, parts, sweep, moves, saturated)
-        self._control(m, parts, moves, has_moved, is_paid, saturated)
+        m = Module()
+        for name in ("sequencer", "bodies", "scheduler", "feed", "mover", "losses"):
+            m.submodules[name] = getattr(self, f"_{name}")
+        for number, cluster in enumerate(self._clusters):
+            m.submodules[f"cluster{number}"] = cluster
+        wiring.connect(m, wiring.flipped(self.i), self._sequencer.i)
+        self._write_tables(m)
+        self._feed_clusters(m, platform)
+        state = self._read_slots(m)
+        self._write_slots(m, state)
+        self._answer(m, state)
         return m
 
-    def _connect_links(
-        self, m: Module, platform: Any, parts: _Parts, sweep: Any, measures: Value
-    ) -> None:
-        """Pass the scheduler's links to the pipeline, and its orders to the memory of rows."""
-        scheduler, feed, pipeline, slots = parts.scheduler, parts.feed, parts.pipeline, parts.slots
-        lag, bodies = pipeline.row_lag - feed.latency, parts.bodies
+    def _write_tables(self, m: Module) -> None:
+        """Write each record to the table that its command names, if any."""
+        order, takes = self._sequencer.order, self._sequencer.takes
+        for port, record, chosen in (
+            (self._bodies.write, relax_records.BODY, order.kind.WRITE_BODIES),
+            (self._scheduler.write, relax_records.LINK, order.kind.WRITE_BODY_LINKS),
+            (self._feed.write, relax_records.ROW, order.kind.WRITE_ROWS),
+        ):
+            fields = view_record(record, order.record)
+            m.d.comb += [port.address.eq(fields[next(iter(record))]), *assign(port.value, fields)]
+            m.d.comb += port.valid.eq(takes & chosen)
+
+    def _feed_clusters(self, m: Module, platform: Any) -> None:
+        """Pass the scheduler's links to all clusters, and its orders to the memory of rows."""
+        sequencer, scheduler, feed, bodies = (
+            self._sequencer,
+            self._scheduler,
+            self._feed,
+            self._bodies,
+        )
+        lag, sweep = count_row_lag(self.config) - feed.latency, sequencer.sweep
         shift_lag = 1 + lag + DeepMemory.latency - bodies.shift_latency
+        narrowing = add_delays(m, sweep.row_width - sweep.link_width, 1, reset_less=True)[-1]
         m.d.comb += [
-            *(part.sweep.eq(sweep) for part in (scheduler, feed, pipeline)),
-            *(part.issues.eq(scheduler.issues) for part in (bodies, pipeline)),
+            scheduler.sweep.eq(sweep),
+            scheduler.starts.eq(sequencer.starts),
+            bodies.issues.eq(scheduler.issues),
             bodies.ends.eq(scheduler.link.ends),
-            feed.rewinds.eq(scheduler.starts),
+            feed.sweep.eq(add_delays(m, sweep, 1, reset_less=True)[-1]),
+            feed.rewinds.eq(delay_pulse(m, sequencer.starts, 1)[-1]),
             feed.i.eq(add_delays(m, scheduler.order, lag)[-1]),
             feed.lever_shifts.eq(vendor_of(platform).long_delay(m, bodies.lever_shifts, shift_lag)),
-            pipeline.link.eq(scheduler.link),
-            pipeline.lever_shifts.eq(bodies.lever_shifts),
-            pipeline.ends_link.eq(scheduler.order.last),
-            *(getattr(pipeline, n).eq(getattr(feed, n)) for n in ("row", "noise", "levers")),
-            *(getattr(pipeline, n).eq(getattr(slots, n)) for n in ("ends", "biases")),
-            *(getattr(slots, n).eq(getattr(pipeline, n)) for n in ("pair", "push", "forces")),
+            sequencer.finishes.eq(self._clusters[0].o.finishes),
         ]
-        with m.If(measures):
-            m.d.comb += slots.push.feels.eq(0)
-
-    def _queue_losses(self, m: Module, parts: _Parts, sweep: Any, measures: Value) -> Value:
-        """Queue the losses of READ_LOSSES; return a bit that is high once all have been taken."""
-        losses, loss, scheduler = parts.losses, parts.pipeline.loss, parts.scheduler
-        owed, may_issue, is_paid = Signal(range(_LOSSES)), Signal(), Signal()
-        promised = Mux(scheduler.issues & measures, count_lanes(self.config, sweep), 0)
-        m.d.sync += [
-            owed.eq(owed + promised - (losses.o.valid & losses.o.ready)),
-            may_issue.eq(owed <= _MAX_OWED),
-            is_paid.eq(owed == 0),
-        ]
-        m.d.comb += [
-            losses.i.payload.eq(loss.value),
-            losses.i.valid.eq(loss.valid & measures),
-            scheduler.may_issue.eq(may_issue),
-        ]
-        return is_paid
-
-    def _move_bodies(
-        self, m: Module, parts: _Parts, sweep: Any, moves: Value, saturated: Value
-    ) -> Value:
-        """Update all slots after the pulse `moves`; return a pulse for the last one's write.
-
-        The bitmask `saturated` collects the lanes that overflow in either phase of the sweep.
-        """
-        config, slots, mover = self.config, parts.slots, parts.mover
-        source, target = (Signal(range(config.relax_slots), name=n) for n in ("source", "target"))
-        is_reading, is_last = Signal(), source == sweep.last_slot
-        with m.If(is_reading):
-            m.d.sync += [source.eq(source + 1), is_reading.eq(~is_last)]
-            m.d.comb += slots.read.eq(Cat(source, 1))
-        m.d.comb += [
-            parts.bodies.address.eq(to_body(config, sweep, source)),
-            *assign(mover.i, slots.state),
-            mover.i.body.eq(parts.bodies.body),
-            mover.i.sweep.eq(sweep),
-        ]
-        *_, is_writing, was_writing = delay_pulse(
-            m, is_reading, slots.read_latency + mover.latency + 1
-        )
-        is_silenced = delay_pulse(m, slots.state.silenced, mover.latency)[-1]
-        with m.If(is_writing):
-            m.d.sync += target.eq(target + 1)
+        for number, cluster in enumerate(self._clusters):
+            fed = cluster.i.feed
             m.d.comb += [
-                slots.write.slot.eq(target),
-                *assign(slots.write.state, mover.o),
-                slots.write.state.silenced.eq(is_silenced),
-                slots.write.valid.eq(1),
+                *assign(fed.link, scheduler.link),
+                fed.issues.eq(scheduler.issues),
+                fed.ends_link.eq(scheduler.order.last),
+                fed.lever_shifts.eq(bodies.lever_shifts),
+                fed.row.eq(feed.row),
+                fed.noise.eq(Cat(list(feed.noise)[number :: len(self._clusters)])),
+                fed.levers.eq(feed.levers),
+                fed.narrowing.eq(narrowing),
+                fed.measures.eq(sequencer.measures),
             ]
-        with m.If(moves):
-            m.d.sync += [source.eq(0), target.eq(0), is_reading.eq(1)]
 
-        pushed = add_delays(m, parts.pipeline.lane, slots.push_latency, reset_less=True)[-1]
-        lane = Mux(is_writing, to_lane(config, sweep, target), pushed)
-        overflows = Mux(is_writing, mover.o.saturated, slots.overflow)
-        m.d.sync += saturated.eq(Mux(parts.scheduler.starts, 0, saturated | overflows << lane))
-        return was_writing & ~is_writing
+    def _split_slot(self, slot: Value) -> tuple[Value, Value]:
+        """Return the cluster of a `slot`, and its number in that cluster."""
+        bits = (len(self._clusters) - 1).bit_length()
+        return slot[:bits], slot[bits:]
 
-    def _store(self, m: Module, parts: _Parts) -> None:
-        """Write the record in `entry` to the memory that its command names, if any."""
-        kind, bits = parts.entry.o.payload.kind, parts.entry.o.payload.record
-        for port, record, chosen in (
-            (parts.bodies.write, relax_records.BODY, kind.WRITE_BODIES),
-            (parts.scheduler.write, relax_records.LINK, kind.WRITE_BODY_LINKS),
-            (parts.feed.write, relax_records.ROW, kind.WRITE_ROWS),
-        ):
-            fields = view_record(record, bits)
-            m.d.comb += [port.address.eq(fields[next(iter(record))]), *assign(port.value, fields)]
-            m.d.comb += port.valid.eq(parts.entry.o.valid & chosen)
-        start, write = view_record(relax_records.START, bits), parts.slots.write
-        with m.If(parts.entry.o.valid & kind.WRITE_SLOTS):
-            m.d.comb += [write.slot.eq(start.slot), write.valid.eq(1)]
-            m.d.comb += [*assign(write.state.pose, start), write.state.silenced.eq(start.silenced)]
+    def _read_slots(self, m: Module) -> Any:
+        """Give the mover the slot that the sequencer reads, and return its `STATE`."""
+        sequencer, mover, clusters = self._sequencer, self._mover, self._clusters
+        # The clusters of a compact unit answer sooner than the table of bodies.
+        lag = _READING - 1 - clusters[0].read_latency
+        read = add_delays(m, sequencer.read, lag)[-1]
+        number, slot = self._split_slot(read.slot)
+        number = add_delays(m, number, clusters[0].read_latency, reset_less=True)[-1]
+        state = Signal(STATE, reset_less=True)
+        m.d.sync += state.eq(Array(cluster.o.state for cluster in clusters)[number])
+        m.d.comb += [
+            *(cluster.i.read.eq(Cat(slot, read.valid)) for cluster in clusters),
+            self._bodies.address.eq(sequencer.read.slot // self.config.relax_lanes),
+            *assign(mover.i, state),
+            mover.i.body.eq(add_delays(m, self._bodies.body, 1, reset_less=True)[-1]),
+            mover.i.sweep.eq(add_delays(m, sequencer.sweep, 1, reset_less=True)[-1]),
+        ]
+        if isinstance(mover, FoldedMover):
+            m.d.comb += mover.i.turn.eq(add_delays(m, sequencer.turn, _READING)[-1])
+        return state
 
-    def _control(
-        self,
-        m: Module,
-        parts: _Parts,
-        moves: Value,
-        has_moved: Value,
-        is_paid: Value,
-        saturated: Value,
-    ) -> None:
-        """Add the FSM that runs one record after another."""
-        entry, slots, losses = parts.entry.o, parts.slots, parts.losses.o
-        kind, result = entry.payload.kind, Signal.like(self.o.payload, reset_less=True)
-        reads, starts = Signal(), Signal()
-        has_read = delay_pulse(m, reads, slots.read_latency)[-1]
-        has_pushed = delay_pulse(m, parts.pipeline.finishes, slots.push_latency)[-1]
-        self._store(m, parts)
-        m.d.sync += [reads.eq(0), starts.eq(0)]
-        m.d.comb += [parts.scheduler.starts.eq(starts), self.o.payload.eq(result)]
-        with m.If(reads):
-            slot = view_record(relax_records.SLOT, entry.payload.record).slot
-            m.d.comb += [slots.read.slot.eq(slot), slots.read.valid.eq(1)]
+    def _write_slots(self, m: Module, state: Any) -> None:
+        """Write the mover's results, and the records of WRITE_SLOTS. `state` is its operand."""
+        sequencer, mover = self._sequencer, self._mover
+        start = view_record(relax_records.START, sequencer.order.record)
+        write = Signal(struct(slot=len(sequencer.write.slot), state=STATE), reset_less=True)
+        writes = Signal()
+        m.d.sync += [
+            writes.eq(sequencer.takes & sequencer.order.kind.WRITE_SLOTS),
+            write.slot.eq(start.slot),
+            *assign(write.state.pose, start),
+            write.state.silenced.eq(start.silenced),
+            write.state.momenta.eq(0),
+        ]
+        is_silenced = add_delays(m, state.silenced, mover.latency, reset_less=True)[-1]
+        with m.If(sequencer.write.valid):
+            m.d.sync += [writes.eq(1), write.slot.eq(sequencer.write.slot)]
+            m.d.sync += [*assign(write.state, mover.o), write.state.silenced.eq(is_silenced)]
+        chosen, slot = self._split_slot(write.slot)
+        for number, cluster in enumerate(self._clusters):
+            m.d.comb += cluster.i.write.eq(Cat(slot, write.state, writes & (chosen == number)))
 
-        def answer(value: Value) -> None:
-            m.d.sync += [result.eq(value), self.o.valid.eq(1)]
-
-        with m.If(self.o.ready):
-            m.d.sync += self.o.valid.eq(0)
-        m.d.comb += losses.ready.eq(~self.o.valid)
-        with m.If(losses.valid & losses.ready):
-            answer(losses.payload)
-        with m.FSM():
-            with m.State("IDLE"), m.If(entry.valid):
-                with m.If(kind.READ_SLOTS):
-                    m.d.sync += reads.eq(1)
-                    m.next = "READ"
-                with m.Elif(kind.RELAX | kind.READ_LOSSES):
-                    m.d.sync += starts.eq(1)
-                    m.next = "LINKS"
-                with m.Else():
-                    m.d.comb += entry.ready.eq(1)
-            with m.State("READ"), m.If(has_read):
-                answer(slots.state.pose)
-                m.next = "ANSWER"
-            with m.State("LINKS"), m.If(has_pushed):
-                m.d.comb += moves.eq(kind.RELAX)
-                m.next = "BODIES"
-                with m.If(kind.READ_LOSSES):
-                    m.next = "ANSWER"
-            with m.State("BODIES"), m.If(has_moved):
-                answer(saturated)
-                m.next = "ANSWER"
-            with m.State("ANSWER"), m.If(is_paid & ~self.o.valid):
-                m.d.comb += entry.ready.eq(1)
-                m.next = "IDLE"
+    def _answer(self, m: Module, state: Any) -> None:
+        """Queue each result: a pose from `state`, a loss, or the bitmask of saturated lanes."""
+        sequencer, losses, clusters = self._sequencer, self._losses, self._clusters
+        m.submodules.results = results = Queue(POSE.size)
+        wiring.connect(m, results.o, wiring.flipped(self.o))
+        saturated, has_room = Signal(self.config.relax_lanes), Signal()
+        pushed = Cat(zip(*(cluster.o.overflows for cluster in clusters), strict=True))
+        lane = sequencer.write.slot[: (len(saturated) - 1).bit_length()]
+        moved = (sequencer.write.valid & self._mover.o.saturated) << lane
+        kinds = Cat(
+            delay_pulse(m, sequencer.peeks, _READING)[-1], losses.o.valid, sequencer.has_moved
+        )
+        result = onehot_mux(kinds, [state.pose, losses.o.value, saturated])
+        m.d.sync += [
+            saturated.eq(Mux(sequencer.starts, 0, saturated | pushed | moved)),
+            has_room.eq(results.level < results.depth // 2),  # the others may be on their way
+            results.i.valid.eq(kinds.any()),
+        ]
+        m.d.comb += [
+            results.i.payload.eq(add_delays(m, result, 1, reset_less=True)[-1]),
+            *(part.has_room.eq(has_room) for part in (sequencer, losses)),
+            losses.promises.eq(self._scheduler.issues & sequencer.measures),
+            losses.i.eq(Cat(*(each.o.loss.value for each in clusters), clusters[0].o.loss.valid)),
+            self._scheduler.may_issue.eq(losses.may_issue),
+            sequencer.is_paid.eq(losses.is_paid),
+        ]

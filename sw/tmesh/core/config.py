@@ -13,9 +13,6 @@ from tmesh.support.errors import InvalidInput, NotSupported
 #: Version 3 keeps those, gossips in the Pauli basis, and adds the commands ALIGN and COMPOSE.
 ARITHMETICS = (1, 2, 3)
 
-#: The unit for RELAX stores each of its bodies in at most these lanes.
-NARROW_LANES = 8
-
 #: The check and conversion of a field of each type.
 _CHECKS: dict[Any, Callable[[str, object], object]] = {
     int: checks.integer,
@@ -30,7 +27,7 @@ class CoreConfig:
 
     f: fraction bits of the number format Q(2, f), 8 to 16.
     lanes: complex multipliers for matrix products, 1, 2, 4, 8 or 16, or 0 for a core without such
-    products; a core with links is then folded.
+    products; a core with links or RELAX is then folded.
     gossip_lanes: datapaths that each combine two stored states per cycle, 1, 2 or 3, or 0 for a
     core without them.
     agents: how many agents' states the core stores.
@@ -50,9 +47,8 @@ class CoreConfig:
     arithmetic: version of the arithmetic, 1, 2 or 3; from version 2 on the eigensolver takes half
     the cycles, and version 3 gives a core with links the commands for maps.
     relax_lanes: hypotheses that RELAX, the command for trails, computes at once, 1, 2, 4, 8 or 16,
-    or 0 for a core without it; it needs links and arithmetic 3.
-    relax_bodies: how many bodies the core stores for RELAX, an even number; 16 lanes compute only
-    eight hypotheses at once if over half of these are used.
+    or 0 for a core without it; it needs arithmetic 3, and brings the command ALIGN.
+    relax_bodies: how many bodies the core stores for RELAX, an even number.
     relax_links: how many links between bodies the core stores for RELAX.
     relax_rows: how many rows of those links it stores.
     """
@@ -92,10 +88,10 @@ class CoreConfig:
         checks.choice("cordics", self.cordics, (0, 1, 2, 4, 8))
         checks.integer("links", self.links, 0, 1 << 16)
         checks.choice("arithmetic", self.arithmetic, ARITHMETICS)
+        self._check_relax_unit()
         self._check_together()
         if self.links:
             self._check_sweep_unit()
-        self._check_relax_unit()
 
     def __repr__(self) -> str:
         # Exported modules are named by a digest of this text, so it omits an absent RELAX.
@@ -111,7 +107,7 @@ class CoreConfig:
             raise InvalidInput(
                 f"cordics must be 0 in a core without matrices (lanes = 0), not {self.cordics!r}"
             )
-        if self.arithmetic != 1 and not self.cordics:
+        if self.arithmetic != 1 and not (self.cordics or self.relax_lanes):
             raise InvalidInput(
                 f"arithmetic must be 1 without an eigensolver (cordics = 0), not {self.arithmetic}"
             )
@@ -154,9 +150,16 @@ class CoreConfig:
                 raise InvalidInput(f"relax_{name} must be 0 without relax_lanes, not {size}")
         if self.relax_bodies % 2:
             raise InvalidInput(f"relax_bodies must be even, not {self.relax_bodies}")
-        if self.relax_lanes and not (self.links and self.arithmetic >= 3):
+        if not self.relax_lanes:
+            return
+        if self.arithmetic < 3:
             raise InvalidInput(
-                f"relax_lanes must be 0 without links and arithmetic 3, not {self.relax_lanes}"
+                f"relax_lanes must be 0 without arithmetic 3, not {self.relax_lanes}"
+            )
+        checks.integer("f of a core with RELAX", self.f, 14, MULTIPLIER_WIDTH - 2)
+        if self.rounds and not self.gossip_lanes:
+            raise InvalidInput(
+                f"rounds must be 0 in a core with RELAX but no gossip_lanes, not {self.rounds!r}"
             )
 
     def with_arithmetic(self, version: int) -> Self:
@@ -184,12 +187,12 @@ class CoreConfig:
 
         A core without one takes its operands on wide parallel ports.
         """
-        return self.gossip_lanes > 0 or self.links > 0
+        return self.gossip_lanes > 0 or self.links > 0 or self.relax_lanes > 0
 
     @property
     def folded(self) -> bool:
-        """Whether the core computes maps on few multipliers, with the same bits in more cycles."""
-        return self.arithmetic >= 3 and self.links > 0 and self.lanes == 0
+        """Whether the core's geometry has few multipliers, for the same bits in more cycles."""
+        return self.arithmetic >= 3 and self.links + self.relax_lanes > 0 and self.lanes == 0
 
     @property
     def capacity(self) -> int:
@@ -204,7 +207,7 @@ class CoreConfig:
     @property
     def relax_slots(self) -> int:
         """The number of slots of RELAX, each of which holds one body in one hypothesis."""
-        return self.relax_bodies * min(self.relax_lanes, NARROW_LANES)
+        return self.relax_bodies * self.relax_lanes
 
     @property
     def q(self) -> Q:
@@ -236,16 +239,27 @@ CONFIGS = {
     ),
     "ecpix5-trail": CoreConfig(
         lanes=0,
-        agents=16,
-        links=32,
         rounds=0,
         eigenvectors=False,
-        clock_hz=150e6,
+        clock_hz=180e6,
         arithmetic=3,
-        relax_lanes=16,
+        relax_lanes=8,
         relax_bodies=512,
         relax_links=3072,
         relax_rows=14336,
+    ),
+    "ulx3s-25f-trail": CoreConfig(
+        lanes=0,
+        rounds=0,
+        link=32,
+        cordics=0,
+        eigenvectors=False,
+        clock_hz=60e6,
+        arithmetic=3,
+        relax_lanes=1,
+        relax_bodies=128,
+        relax_links=1024,
+        relax_rows=4096,
     ),
     "ulx3s-25f-map": CoreConfig(
         lanes=0,

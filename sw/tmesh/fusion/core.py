@@ -104,7 +104,8 @@ class CountingCore:
         sine of an angle that sets how strongly it mixes. `tmesh.Device.run_sweeps` lists the shapes
         and formats.
         """
-        self._count_commands(Opcode.EVOLVE, len(couplings) * len(links.pairs) * qubits.shape[1])
+        for block in _PATHS[Opcode.EVOLVE]:
+            self.operations[block] += len(couplings) * len(links.pairs) * qubits.shape[1]
         return self._device.run_sweeps(qubits, links, couplings)
 
     def quantise(self, batch: FloatArray) -> IntArray:
@@ -180,12 +181,8 @@ class CountingCore:
         return self._run_command(Opcode.EIGENVALUES_4, None, mixtures).entropy
 
     def _run_command(self, opcode: Opcode, u: IntArray | None, x: IntArray) -> fixed.Reply:
-        self._count_commands(opcode, len(x))
-        return self._device.run_command(opcode, u, x)
-
-    def _count_commands(self, opcode: Opcode, count: int) -> None:
-        for block in _PATHS[opcode]:
-            self.operations[block] += count
+        with self._count_call(**dict.fromkeys(_PATHS[opcode], len(x))):
+            return self._device.run_command(opcode, u, x)
 
     @contextlib.contextmanager
     def _count_call(self, **counts: int) -> Iterator[None]:

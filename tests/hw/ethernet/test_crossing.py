@@ -9,7 +9,7 @@ from amaranth.sim import Simulator
 from tmesh.core.config import CONFIGS
 from tmesh_hw.blocks import Queue
 from tmesh_hw.ethernet import DatagramEngine
-from tmesh_hw.ethernet.crossing import ClockCrossing
+from tmesh_hw.blocks.crossing import ClockCrossing
 from tmesh_hw.layouts import word_layout
 
 

@@ -55,9 +55,9 @@ class EngineClient:
         self.flagged = 0
         #: The sweep unit, if `identify` found one. Bitstreams of one configuration differ in that.
         self.sweep_unit: SweepClient | None = None
-        #: The geometry unit, which replaces the sweep unit in arithmetic 3.
+        #: The geometry unit, which replaces the sweep unit in arithmetic 3. RELAX brings its ALIGN.
         self.geometry: GeometryClient | None = None
-        #: The command SPECTRA, which comes with either unit.
+        #: The command SPECTRA, which comes with any of these units.
         self.spectra: SpectraClient | None = None
         #: The unit for RELAX, if `identify` found one.
         self.relax: RelaxClient | None = None
@@ -87,18 +87,17 @@ class EngineClient:
         if digest is not None and built != digest:
             raise EngineError(f"the engine is build {built:032x}, not {digest:032x}")
         agents, links = np.ravel(stated)[len(FIELDS) :].tolist()
-        self.sweep_unit = self.geometry = None
-        if links > 0 and self.config.arithmetic >= 3:
+        sizes = read_relax(replies["relax"].tolist())
+        has_units = links > 0 or sizes["relax_lanes"] > 0
+        self.sweep_unit = self.geometry = self.relax = None
+        if has_units and self.config.arithmetic >= 3:
             self.geometry = GeometryClient(self.send_requests, self.config, agents, links)
         elif links > 0:
             self.sweep_unit = SweepClient(self.send_requests, self.config.f, agents, links)
-        has_spectra = links > 0 and self.config.cordics > 0
+        has_spectra = has_units and self.config.cordics > 0
         self.spectra = SpectraClient(self.send_requests, self.config) if has_spectra else None
-        sizes, self.relax = read_relax(replies["relax"].tolist()), None
         if self.geometry and sizes["relax_lanes"]:
-            # The host's configuration may lack the links that the unit needs.
-            unit = _resize(self.config, {"agents": agents, "links": links, **sizes})
-            self.relax = RelaxClient(self.send_requests, unit)
+            self.relax = RelaxClient(self.send_requests, _resize(self.config, sizes))
         return built
 
     def recognise(self) -> CoreConfig:
@@ -123,10 +122,10 @@ class EngineClient:
         if not fitting:
             raise EngineError("the engine has none of the named configurations")
         config, (agents, links) = fitting[max(fitting)], stated[len(FIELDS) :].tolist()
-        if not (config.links and links):
-            return config
         sizes = sizes if config.arithmetic >= 3 else {}
-        return _resize(config, {"agents": agents, "links": links, **sizes})
+        if links and (config.links or config.relax_lanes):
+            sizes |= {"agents": agents, "links": links}
+        return _resize(config, sizes)
 
     def write_states(self, agents: IntArray, r: IntArray) -> None:
         """Store the Bloch vectors `r` (m, 3) as the states of `agents` (m,)."""

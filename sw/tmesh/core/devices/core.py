@@ -43,7 +43,9 @@ class CoreDevice(Device):
         """
 
     def has_command(self, opcode: Opcode) -> bool:
-        return opcode.available(self.config)
+        # A trail needs these few eigenvalues. The host solves them for a core without the room.
+        is_for_trails = opcode == Opcode.EIGENVALUES_4 and self.config.relax_lanes > 0
+        return opcode.available(self.config) or is_for_trails
 
     def run_command(self, opcode: Opcode, u: IntArray | None, x: IntArray) -> fixed.Reply:
         if not self.has_command(opcode):

@@ -86,6 +86,11 @@ class EngineDevice(CoreDevice):
         # The engine's counter leaves out the saturations of a SPECTRA.
         if opcode == Opcode.EIGENVALUES_4 and len(x) and (unit := self._get_spectra()):
             return unit.run_command(x)
+        if not opcode.available(self.config):
+            from tmesh.core.tuned import spectra
+
+            self.fallbacks["unsupported"] += 1
+            return spectra.solve(x, 4, self.config.f, self.config.arithmetic, vectors=False)
         reply = self._client.matrix(opcode, u, x)
         if self._saturations_read is not None:  # `run_command` counts these by their flags
             self._saturations_read += int(np.count_nonzero(reply.saturated))
@@ -97,8 +102,12 @@ class EngineDevice(CoreDevice):
         self.declined_sweeps += unit is not None and swept is None
         return super()._run_sweeps(states, links, couplings) if swept is None else swept
 
-    def _get_geometry(self) -> GeometryClient | None:
+    def _get_align(self) -> GeometryClient | None:
         return self._client.geometry if self.config.has_engine else None  # or a bare core
+
+    def _get_geometry(self) -> GeometryClient | None:
+        unit = self._get_align()
+        return unit if unit and unit.has_links else None
 
     def _run_pauli_sweeps(
         self, axes: IntArray, links: ColouredLinks, couplings: IntArray
@@ -121,7 +130,7 @@ class EngineDevice(CoreDevice):
     def _run_align(
         self, a: IntArray, b: IntArray, weights: IntArray, starts: IntArray
     ) -> AlignReply:
-        if len(a) and (unit := self._get_geometry()):
+        if len(a) and (unit := self._get_align()):
             return unit.run_align(a, b, weights, starts)
         self._count_fallback(len(a))
         return super()._run_align(a, b, weights, starts)

@@ -24,13 +24,14 @@ class GeometryClient:
     """A client that runs Pauli sweeps, ALIGN and COMPOSE on the engine, for checked operands.
 
     It remembers which links the unit holds, to avoid sending them again. `agents` and `links` are
-    the unit's capacities, as the engine reports them.
+    the unit's capacities, as the engine reports them. Without links, it has only ALIGN.
     """
 
     def __init__(self, send: Send, config: CoreConfig, agents: int, links: int) -> None:
         self._send, self._config = send, config
         self._max_agents, self._max_links = agents, links
         self._resident = np.zeros((0, 0), dtype=np.uint32)
+        self.has_links = links > 0
 
     def run_sweeps(
         self, axes: IntArray, links: ColouredLinks, couplings: IntArray

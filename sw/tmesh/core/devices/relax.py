@@ -9,7 +9,15 @@ from tmesh.core.config import CoreConfig
 from tmesh.core.devices.requests import Batch, Send, Words, cut_evenly
 from tmesh.core.isa import relax_records
 from tmesh.core.isa.commands import Command
-from tmesh.core.isa.relax import BIAS, HEADING, HYPOTHESES, Framework, RelaxReply, Table
+from tmesh.core.isa.relax import (
+    BIAS,
+    COORDINATES,
+    HEADING,
+    HYPOTHESES,
+    Framework,
+    RelaxReply,
+    Table,
+)
 from tmesh.core.isa.spectra import BATCH
 from tmesh.core.numeric import BoolArray, IntArray
 
@@ -57,11 +65,10 @@ class RelaxClient:
             self._split(command, _drop_resident(records, resident.get(command, records[:0])))
             for command, records in tables.items()
         ]
-        narrow = bodies * config.relax_lanes > config.relax_slots
-        lanes = relax_records.count_lanes(config, narrow)
+        lanes = config.relax_lanes
         for first in range(0, HYPOTHESES, lanes):
             used = slice(first, first + lanes)
-            order = {"narrow": narrow, "hypothesis": first, "noisy": noisy}
+            order = {"hypothesis": first, "noisy": noisy}
             batches += [
                 self._write_slots(coordinates[..., used], silenced[:, used]),
                 *self._list_sweeps(framework, schedule, order, lanes),
@@ -125,13 +132,13 @@ class RelaxClient:
         self, framework: Framework, schedule: Table, order: Mapping[str, int], lanes: int
     ) -> list[Batch]:
         """Return the sweeps of one pass. The losses are read before the last one moves anything."""
-        links, slots = len(framework.links), len(framework.bodies) * lanes
+        links = len(framework.links)
         sweeps = self._pack(
             Command.RELAX,
             schedule,
             **order,
             last_link=links - 1,
-            last_slot=slots - 1,
+            last_body=len(framework.bodies) - 1,
             minus_damping=-np.maximum(schedule["damping"], -2047),
             minus_flattening=-np.maximum(schedule["flattening"], -2047),
         )
@@ -168,9 +175,9 @@ class RelaxClient:
 
 
 def estimate_cycles(framework: Framework, lanes: int) -> int:
-    """Return a close upper bound of the cycles of one sweep, in a pass of `lanes` hypotheses."""
-    links = np.maximum(framework.links["rows"], max(lanes, relax_records.MIN_LINK_CYCLES))
-    return int(links.sum()) + len(framework.bodies) * lanes + DRAIN_CYCLES
+    """Return an upper bound of the cycles of one sweep, in a pass of `lanes` hypotheses."""
+    links = np.maximum(framework.links["rows"], relax_records.PUSH_CYCLES)
+    return int(links.sum()) + len(framework.bodies) * max(lanes, 2 * COORDINATES) + DRAIN_CYCLES
 
 
 def _drop_resident(records: Words, resident: Words) -> Words:

@@ -219,8 +219,8 @@ _CHECKS = {
         Check("AUDIT", "opinions", _draw_audits),
     ],
     Unit.SWEEPS: [Check("SWEEP", "steps", _draw_sweeps)],
+    Unit.ALIGN: [Check("ALIGN", "sets", _draw_sets)],
     Unit.GEOMETRY: [
-        Check("ALIGN", "sets", _draw_sets),
         Check("COMPOSE", "products", _draw_products),
         Check("PAULI_SWEEP", "steps", _draw_sweeps),
     ],

@@ -51,7 +51,7 @@ class VerilatorDevice(EngineDevice):
         # In a SWEEP, each link takes less than 64 cycles, even if it waits for the one before.
         self._patience = PATIENCE + 64 * (LINKS_PER_COMMAND + self.config.links)
         # A sweep of RELAX replies after all its links, each of at most 128 rows, and all its slots.
-        self._patience += 128 * self.config.relax_links + self.config.relax_slots
+        self._patience += 128 * self.config.relax_links + 5 * self.config.relax_slots
         if self.config.has_engine:
             self._client = EngineClient(self.config, self._find_distance(), self._exchange)
             self._client.identify(digest)

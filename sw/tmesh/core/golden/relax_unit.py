@@ -66,8 +66,8 @@ class RelaxModel:
 
     def _sweep(self, order: Mapping[str, int], *, moves: bool) -> IntArray:
         """Run one record: return the bitmask of saturated lanes if it `moves`, else all losses."""
-        lanes = relax_records.count_lanes(self._config, bool(order["narrow"]))
-        count, first = order["last_slot"] // lanes + 1, order["hypothesis"] & -lanes
+        lanes = self._config.relax_lanes
+        count, first = order["last_body"] + 1, order["hypothesis"] & -lanes
         used = slice(first, first + lanes)
         views = [
             np.moveaxis(memory[: count * lanes].reshape(count, lanes, *memory.shape[1:]), 1, -1)

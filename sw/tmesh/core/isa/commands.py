@@ -105,8 +105,8 @@ class Stream(enum.Enum):
 class Unit(enum.Enum):
     """The hardware units of an engine; each command is executed by one of them.
 
-    The units `ROUNDS`, `MATRICES`, `GEOMETRY` and `RELAX` are pipelined, so consecutive commands
-    for the same one overlap. Any other command waits until earlier commands have finished.
+    The units `ROUNDS`, `MATRICES`, `GEOMETRY`, `ALIGN` and `RELAX` are pipelined, so consecutive
+    commands for the same one overlap. Any other command waits until earlier ones have finished.
     """
 
     CONTROL = enum.auto()
@@ -117,6 +117,7 @@ class Unit(enum.Enum):
     SPECTRA = enum.auto()
     GEOMETRY = enum.auto()
     RELAX = enum.auto()
+    ALIGN = enum.auto()
 
     def available(self, config: CoreConfig) -> bool:
         """Tell whether an engine of this configuration has the unit."""
@@ -126,9 +127,10 @@ class Unit(enum.Enum):
             Unit.MATRICES: config.lanes or config.cordics,
             Unit.STATES: config.gossip_lanes,
             Unit.SWEEPS: config.links * (config.arithmetic < 3),
-            Unit.SPECTRA: config.links * config.cordics,
+            Unit.SPECTRA: (config.links or config.relax_lanes) * config.cordics,
             Unit.GEOMETRY: config.links * (config.arithmetic >= 3),
             Unit.RELAX: config.relax_lanes,
+            Unit.ALIGN: (config.links or config.relax_lanes) * (config.arithmetic >= 3),
         }
         return sizes[self] > 0
 
@@ -223,14 +225,16 @@ def _count_words(numbers: int, packed: relax_records.Record, config: CoreConfig)
     return -(-bits // config.link) if bits else spectra.count_words(numbers, config)
 
 
-def _batched(code: int, effect: str, record: Layout, result: Layout = NO_BODY) -> CommandSpec:
-    """Define a command of the geometry unit, whose body is a batch of records."""
+def _batched(
+    code: int, effect: str, record: Layout, result: Layout = NO_BODY, unit: Unit = Unit.GEOMETRY
+) -> CommandSpec:
+    """Define a command of geometry, whose body is a batch of records."""
     return CommandSpec(
         code,
         effect,
         Argument.LAST_RECORD,
         stream=Stream.RECORDS,
-        unit=Unit.GEOMETRY,
+        unit=unit,
         record=record,
         result=result,
     )
@@ -403,6 +407,7 @@ class Command(enum.IntEnum):
         "register sets of pairs; a set's last pair has its weight complemented",
         _body(a=_VECTOR, b=_VECTOR, weight=_NUMBER),
         _body(rotation=(4,), values=(4,), centroid_a=_VECTOR, centroid_b=_VECTOR),
+        Unit.ALIGN,
     )
     COMPOSE = _batched(
         0x51,
@@ -449,8 +454,8 @@ ROUNDS = tuple(command for command in Command if command.spec.unit == Unit.ROUND
 #: The commands of `Unit.SWEEPS`.
 SWEEPS = tuple(command for command in Command if command.spec.unit == Unit.SWEEPS)
 
-#: The commands of `Unit.GEOMETRY`.
-GEOMETRY = tuple(command for command in Command if command.spec.unit == Unit.GEOMETRY)
+#: The commands of `Unit.ALIGN` and `Unit.GEOMETRY`.
+GEOMETRY = tuple(command for command in Command if command.spec.unit in (Unit.ALIGN, Unit.GEOMETRY))
 
 #: The commands of `Unit.RELAX`.
 RELAXATION = tuple(command for command in Command if command.spec.unit == Unit.RELAX)

@@ -4,8 +4,7 @@ A record starts at a word boundary, and holds its fields without gaps, from the 
 bit pattern of a field has a meaning, so the engine checks only addresses.
 
 The unit relaxes the hypotheses in *passes*, one hypothesis in each lane. A *slot* holds one body in
-one lane, and has the number body · lanes + lane. A *narrow* pass uses at most `NARROW_LANES` lanes,
-so 16 lanes then hold twice the bodies.
+one lane, and has the number body · lanes + lane.
 """
 
 import dataclasses
@@ -15,13 +14,17 @@ from collections.abc import Mapping
 import numpy as np
 import numpy.typing as npt
 
-from tmesh.core.config import NARROW_LANES, CoreConfig
+from tmesh.core.config import CoreConfig
 from tmesh.core.isa.packets import INTEGER
 from tmesh.core.isa.relax import COORDINATES, HEADING_BITS, PLACE_BITS
 from tmesh.core.numeric import IntArray
 
-#: A link takes at least these cycles, in which its forces reach the memory of momenta.
-MIN_LINK_CYCLES = 8
+#: A link takes at least these cycles, in which the parts that four lanes share serve each of them.
+MIN_LINK_CYCLES = 4
+
+#: The cycles in which a link's forces reach the memory of momenta. A link takes at least these if
+#: it *clashes* with the one before: they share an end, or a radio changes sides.
+PUSH_CYCLES = 8
 
 
 @dataclasses.dataclass(frozen=True)
@@ -72,8 +75,7 @@ POSE: Record = {
 START: Record = {**SLOT, **POSE, "silenced": _FLAG}
 SWEEP: Record = {
     "last_link": _ADDRESS,
-    "last_slot": _ADDRESS,  # any slot of the last body
-    "narrow": _FLAG,
+    "last_body": _ADDRESS,
     "hypothesis": Bits(5),  # any hypothesis of the pass
     "noisy": _FLAG,
     "row_width": _WIDTH,
@@ -89,16 +91,11 @@ LOSS: Record = {"loss": Bits(18)}
 def list_limits(config: CoreConfig) -> dict[str, int]:
     """Return the exclusive limit of each field that holds addresses."""
     return {
-        **dict.fromkeys(("body", "ends", "radios"), config.relax_bodies),
+        **dict.fromkeys(("body", "last_body", "ends", "radios"), config.relax_bodies),
         **dict.fromkeys(("link", "last_link"), config.relax_links),
-        **dict.fromkeys(("slot", "last_slot"), config.relax_slots),
+        "slot": config.relax_slots,
         "row": config.relax_rows,
     }
-
-
-def count_lanes(config: CoreConfig, narrow: bool) -> int:
-    """Count the lanes of a pass."""
-    return min(config.relax_lanes, NARROW_LANES) if narrow else config.relax_lanes
 
 
 def count_bits(record: Record) -> int:

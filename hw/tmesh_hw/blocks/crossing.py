@@ -1,15 +1,16 @@
-"""An engine that runs on a faster clock than its link."""
+"""An engine, or one of its units, that runs on a faster clock than its link."""
 
+import functools
 import math
 from typing import Any
 
-from amaranth import ClockDomain, ClockSignal, DomainRenamer, Module, Signal
+from amaranth import ClockDomain, ClockSignal, DomainRenamer, Module, Shape, Signal
 from amaranth.lib import wiring
 from amaranth.lib.cdc import FFSynchronizer
 from amaranth.lib.fifo import AsyncFIFO
 from amaranth.lib.wiring import In, Out
 
-from tmesh_hw.blocks import StreamRegister
+from tmesh_hw.blocks.stream_register import StreamRegister
 from tmesh_hw.vendor import vendor_of
 
 #: The highest clock rate of the link, in Hz. LiteEth reaches little more on an ECP5.
@@ -25,8 +26,40 @@ def count_engine_cycles(hertz: float) -> int:
     return math.ceil(hertz / FASTEST_LINK)
 
 
+class Mailbox(wiring.Component):
+    """Passes one word at a time between two clocks, with the members of an ``AsyncFIFO``.
+
+    Each side flips a bit when it has written or read the word. The word rests in a register while
+    those bits cross, so it needs no synchroniser. Both domains must be reset together.
+    """
+
+    def __init__(self, *, width: int, w_domain: str, r_domain: str) -> None:
+        self._domains = w_domain, r_domain
+        writing = {"w_data": In(width), "w_en": In(1), "w_rdy": Out(1)}
+        super().__init__({**writing, "r_data": Out(width), "r_en": In(1), "r_rdy": Out(1)})
+
+    def elaborate(self, platform: Any) -> Module:
+        m, (writer, reader) = Module(), self._domains
+        word = Signal.like(self.w_data, reset_less=True)
+        sent, arrived, taken, freed = (
+            Signal(name=n) for n in ("sent", "arrived", "taken", "freed")
+        )
+        m.submodules.there = FFSynchronizer(sent, arrived, o_domain=reader)
+        m.submodules.back = FFSynchronizer(taken, freed, o_domain=writer)
+        writes = self.w_en & self.w_rdy
+        m.d[writer] += [sent.eq(sent ^ writes), self.w_rdy.eq((sent == freed) & ~writes)]
+        with m.If(self.w_rdy):
+            m.d[writer] += word.eq(self.w_data)
+        m.d[reader] += taken.eq(taken ^ (self.r_en & self.r_rdy))
+        m.d.comb += [self.r_data.eq(word), self.r_rdy.eq(arrived != taken)]
+        return m
+
+
 class ClockCrossing(wiring.Component):
     """Runs `engine` on the input `clock`, which must be no slower than this component's own.
+
+    With `one_by_one`, a `Mailbox` replaces each FIFO. That is smaller and allows a faster clock,
+    but a payload takes about four cycles of the slow one.
 
     Members
     -------
@@ -34,12 +67,13 @@ class ClockCrossing(wiring.Component):
     reset: a pulse restarts the engine, and drops all words on their way
     """
 
-    def __init__(self, engine: wiring.Component) -> None:
-        self._engine, words = engine, engine.o.signature
-        super().__init__({"clock": In(1), "reset": In(1), "i": In(words), "o": Out(words)})
+    def __init__(self, engine: wiring.Component, *, one_by_one: bool = False) -> None:
+        self._engine, self._one_by_one = engine, one_by_one
+        streams = {"i": In(engine.i.signature.flip()), "o": Out(engine.o.signature)}
+        super().__init__({"clock": In(1), "reset": In(1), **streams})
 
     def elaborate(self, platform: Any) -> Module:
-        m, layout = Module(), self.i.payload.shape()
+        m, layouts = Module(), (self.i.payload.shape(), self.o.payload.shape())
         age, resets = Signal(range(2 * RESETTING + 1)), Signal(init=1)
         is_open, far_resets = age == 2 * RESETTING, Signal()
         m.d.sync += [age.eq(age + ~is_open), resets.eq(age < RESETTING)]
@@ -55,11 +89,12 @@ class ClockCrossing(wiring.Component):
             fast.clk.eq(self.clock),
             fast.rst.eq(vendor_of(platform).global_net(m, far_resets)),
         ]
-        into = AsyncFIFO(width=layout.size, depth=16, w_domain="slow", r_domain="fast")
-        out_of = AsyncFIFO(width=layout.size, depth=16, w_domain="fast", r_domain="slow")
+        make = Mailbox if self._one_by_one else functools.partial(AsyncFIFO, depth=16)
+        into = make(width=Shape.cast(layouts[0]).width, w_domain="slow", r_domain="fast")
+        out_of = make(width=Shape.cast(layouts[1]).width, w_domain="fast", r_domain="slow")
         m.submodules.async_into, m.submodules.async_out_of = into, out_of
         # The engine may be far from the link on the chip.
-        commands, replies = StreamRegister(layout), StreamRegister(layout)
+        commands, replies = map(StreamRegister, layouts)
         for name, part in {
             "commands": commands,
             "engine": self._engine,
