@@ -21,6 +21,7 @@ class BlockMemory(wiring.Component):
     ----------
     width: bits of a word. depth: number of words.
     table: unsigned initial contents, for a memory that is only read.
+    dense: whether to take fewer RAMs for a shallow memory, even if a read is then slower.
 
     Members
     -------
@@ -33,8 +34,10 @@ class BlockMemory(wiring.Component):
     #: Cycles of a read: the memory, then the output register.
     latency = 2
 
-    def __init__(self, *, width: int, depth: int, table: Sequence[int] = ()) -> None:
-        self.width, self.depth, self.table = width, depth, table
+    def __init__(
+        self, *, width: int, depth: int, table: Sequence[int] = (), dense: bool = False
+    ) -> None:
+        self.width, self.depth, self.table, self.dense = width, depth, table, dense
         address = max(1, (depth - 1).bit_length())
         write = data.StructLayout({"address": address, "value": width, "valid": 1})
         super().__init__(

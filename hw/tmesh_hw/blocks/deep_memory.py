@@ -22,6 +22,7 @@ class DeepMemory(wiring.Component):
     Parameters
     ----------
     width: bits of a word. depth: number of words.
+    dense: whether to save area, with one column of dense banks.
 
     Members
     -------
@@ -32,8 +33,8 @@ class DeepMemory(wiring.Component):
 
     latency = BlockMemory.latency + 4
 
-    def __init__(self, *, width: int, depth: int) -> None:
-        self.width, self.depth = width, depth
+    def __init__(self, *, width: int, depth: int, dense: bool) -> None:
+        self.width, self.depth, self.dense = width, depth, dense
         address = max(1, (depth - 1).bit_length())
         write = data.StructLayout({"address": address, "value": width, "valid": 1})
         super().__init__({"write": In(write), "address": In(address), "value": Out(width)})
@@ -43,8 +44,9 @@ class DeepMemory(wiring.Component):
         m.d.sync += write.eq(self.write)
         with m.If(~self.write.valid):
             m.d.sync += write.address.eq(self.address)
-        for start in range(0, self.width, COLUMN_BITS):
-            bits = slice(start, start + COLUMN_BITS)
+        size = self.width if self.dense else COLUMN_BITS
+        for start in range(0, self.width, size):
+            bits = slice(start, start + size)
             chosen = self._add_column(m, write.address, write.value[bits], write.valid)
             m.d.comb += self.value[bits].eq(add_delays(m, chosen, 1, reset_less=True)[-1])
         return m
@@ -56,7 +58,8 @@ class DeepMemory(wiring.Component):
         number = add_delays(m, numbers[-1], 1, reset_less=True, keep=1)[-1]
         written, banks = add_delays(m, value, 1, reset_less=True)[-1], []
         for start in range(0, self.depth, 1 << BANK_BITS):
-            bank = BlockMemory(width=len(value), depth=min(self.depth - start, 1 << BANK_BITS))
+            depth = min(self.depth - start, 1 << BANK_BITS)
+            bank = BlockMemory(width=len(value), depth=depth, dense=self.dense)
             is_written = Signal(reset_less=True, attrs={"keep": 1})
             m.d.sync += is_written.eq(writes & (numbers[0] == len(banks)))
             m.d.comb += [

@@ -6,17 +6,14 @@ from amaranth import Module, Mux, Signal
 from amaranth.lib import data, wiring
 from amaranth.lib.wiring import In, Out
 
+from tmesh.core.config import CoreConfig
 from tmesh_hw.blocks.deep_memory import DeepMemory
 from tmesh_hw.numbers.pipeline import add_delays, delay_pulse, hold
-from tmesh_hw.relax.formats import BODY, LEVER_SHIFTS, struct
+from tmesh_hw.relax.formats import BODY, LEVER_SHIFTS, is_compact, struct
 
 
 class BodyTable(wiring.Component):
     """Stores the bodies' records. A link reads two lever shifts, and `Mover` the rest.
-
-    Parameters
-    ----------
-    bodies: the number of records.
 
     Members
     -------
@@ -30,8 +27,9 @@ class BodyTable(wiring.Component):
     latency = DeepMemory.latency
     shift_latency = latency + 2
 
-    def __init__(self, *, bodies: int) -> None:
-        self._bodies = bodies
+    def __init__(self, *, config: CoreConfig) -> None:
+        bodies = config.relax_bodies
+        self._records = DeepMemory(width=BODY.size, depth=bodies, dense=is_compact(config))
         super().__init__(
             {
                 "write": In(struct(address=range(bodies), value=BODY, valid=1)),
@@ -45,7 +43,7 @@ class BodyTable(wiring.Component):
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()
-        m.submodules.records = records = DeepMemory(width=BODY.size, depth=self._bodies)
+        m.submodules.records = records = self._records
         since, shifts = (
             delay_pulse(m, self.issues, self.latency + 1),
             Signal.like(self.lever_shifts),

@@ -3,12 +3,12 @@
 from typing import Any
 
 from amaranth import Module, Signal
-from amaranth.lib import data, wiring
+from amaranth.lib import wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.config import CoreConfig
 from tmesh.core.isa.relax_records import PUSH_CYCLES
-from tmesh_hw.numbers.pipeline import add_delays, delay_pulse
+from tmesh_hw.numbers.pipeline import add_delays
 from tmesh_hw.relax.formats import STATE, count_cluster_lanes, is_compact, struct
 from tmesh_hw.relax.link_pipeline import LinkPipeline
 from tmesh_hw.relax.slot_memory import SlotMemory
@@ -38,11 +38,11 @@ class Cluster(wiring.Component):
         super().__init__({"i": In(i), "o": Out(o)})
 
     def elaborate(self, platform: Any) -> Module:
-        m, o = Module(), Signal.like(self.o)
+        m, o, hop = Module(), Signal.like(self.o), self._hop
         m.submodules.pipeline = pipeline = self._pipeline
         m.submodules.slots = slots = self._slots
         # Synthesis would merge the inputs' registers with those of the other clusters.
-        i = self._bridge(m, self.i, keep=1)
+        i = add_delays(m, self.i, hop, reset_less=True, keep=1)[-1]
         lane = pipeline.push.slots.ends[0][: (len(o.overflows) - 1).bit_length()]
         pushed = add_delays(m, lane, slots.push_latency, reset_less=True)[-1]
         m.d.comb += [
@@ -54,10 +54,14 @@ class Cluster(wiring.Component):
             o.state.eq(slots.state),
             o.loss.eq(pipeline.loss),
             o.overflows.eq(slots.overflow << pushed),
-            o.finishes.eq(delay_pulse(m, pipeline.finishes, PUSH_CYCLES - 2 - 2 * self._hop)[-1]),
-            self.o.eq(self._bridge(m, o)),
+            self.o.eq(add_delays(m, o, hop, reset_less=True)[-1]),
         ]
+        # These pulses must not outlive a reset.
+        for late, pulse, cycles in (
+            (pipeline.i.issues, self.i.feed.issues, hop),
+            (pipeline.i.ends_link, self.i.feed.ends_link, hop),
+            (self.o.loss.valid, pipeline.loss.valid, hop),
+            (self.o.finishes, pipeline.finishes, PUSH_CYCLES - 2 - hop),
+        ):
+            m.d.comb += late.eq(add_delays(m, pulse, cycles, keep=1)[-1])
         return m
-
-    def _bridge(self, m: Module, value: data.View, **attributes: int) -> Any:
-        return add_delays(m, value, self._hop, reset_less=True, **attributes)[-1]

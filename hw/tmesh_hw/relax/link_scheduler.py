@@ -11,7 +11,15 @@ from tmesh.core.isa.relax_records import MIN_LINK_CYCLES, PUSH_CYCLES
 from tmesh_hw.blocks import Queue
 from tmesh_hw.blocks.deep_memory import DeepMemory
 from tmesh_hw.numbers.pipeline import add_delays, delay_pulse, hold
-from tmesh_hw.relax.formats import ROW_BITS, SWEEP, assign, issued_layout, link_layout, struct
+from tmesh_hw.relax.formats import (
+    ROW_BITS,
+    SWEEP,
+    assign,
+    is_compact,
+    issued_layout,
+    link_layout,
+    struct,
+)
 from tmesh_hw.relax.row_feed import ROW_ORDER
 
 #: Links are fetched while fewer than these wait. As many more may be on their way.
@@ -60,7 +68,9 @@ class LinkScheduler(wiring.Component):
     def _fetch(self, m: Module, level: Value) -> tuple[Any, Value, Value]:
         """Read a link in every other cycle; return it, a pulse for it, and if it is the last."""
         config, layout = self._config, link_layout(self._config)
-        m.submodules.links = links = DeepMemory(width=layout.size, depth=config.relax_links)
+        m.submodules.links = links = DeepMemory(
+            width=layout.size, depth=config.relax_links, dense=is_compact(config)
+        )
         address, is_final = Signal(range(config.relax_links)), Signal()
         is_fetching, has_room, fetches = Signal(), Signal(), Signal()
         m.d.comb += [links.write.eq(self.write.as_value()), links.address.eq(address)]

@@ -23,6 +23,7 @@ class PairedMemory(wiring.Component):
     Parameters
     ----------
     width: bits of a word. slots: number of words, which is even.
+    single: whether a link has only one lane. Its ends then take turns, so one dense bank suffices.
 
     Members
     -------
@@ -34,42 +35,45 @@ class PairedMemory(wiring.Component):
 
     latency = BlockMemory.latency + 2
 
-    def __init__(self, *, width: int, slots: int) -> None:
-        self._width, self._slots = width, slots
+    def __init__(self, *, width: int, slots: int, single: bool) -> None:
+        self._width, self._slots, self._bits = width, slots, int(not single)
         access = In(struct(slot=range(slots), valid=1)).array(2)
         words = {"values": Out(width).array(2), "written": In(width).array(2)}
         super().__init__({"reads": access, "writes": access, **words})
 
     def elaborate(self, platform: Any) -> Module:
-        m = Module()
-        banks = [BlockMemory(width=self._width, depth=self._slots // 2) for _ in range(2)]
+        m, bits = Module(), self._bits
+        banks = [
+            BlockMemory(width=self._width, depth=self._slots >> bits, dense=not bits)
+            for _ in range(1 << bits)
+        ]
         for parity, bank in enumerate(banks):
             m.submodules[f"bank{parity}"] = bank
-            read, write = (_choose(m, ports, parity) for ports in (self.reads, self.writes))
-            is_first = add_delays(m, _uses(self.writes[0], parity), 1, reset_less=True, keep=1)[-1]
+            read, write = (self._choose(m, ports, parity) for ports in (self.reads, self.writes))
+            is_first = add_delays(
+                m, self._uses(self.writes[0], parity), 1, reset_less=True, keep=1
+            )[-1]
             access = Signal.like(bank.write, reset_less=True)
             m.d.sync += [
-                access.address.eq(write.slot[1:]),
+                access.address.eq(write.slot[bits:]),
                 access.value.eq(Mux(is_first, *self.written)),
-                access.valid.eq(_uses(write, parity)),
+                access.valid.eq(self._uses(write, parity)),
             ]
-            m.d.comb += [bank.address.eq(read.slot[1:]), bank.write.eq(access)]
+            m.d.comb += [bank.address.eq(read.slot[bits:]), bank.write.eq(access)]
         for read, output in zip(self.reads, self.values, strict=True):
-            early = add_delays(m, read.slot[0], self.latency - 2, reset_less=True)[-1]
+            early = add_delays(m, read.slot[:bits], self.latency - 2, reset_less=True)[-1]
             is_odd = add_delays(m, early, 1, reset_less=True, keep=1)[-1]
             value = Signal(self._width, reset_less=True)
-            m.d.sync += value.eq(Mux(is_odd, banks[1].value, banks[0].value))
+            m.d.sync += value.eq(Mux(is_odd, banks[-1].value, banks[0].value))
             m.d.comb += output.eq(value)
         return m
 
+    def _uses(self, port: Any, parity: int) -> Value:
+        return Value.cast(port.valid & (port.slot[: self._bits] == parity))
 
-def _uses(port: Any, parity: int) -> Value:
-    return Value.cast(port.valid & (port.slot[0] == parity))
-
-
-def _choose(m: Module, ports: Any, parity: int) -> Any:
-    """Return a register with the first of two `ports` if it uses this bank, else the second."""
-    first, second = ports
-    chosen = Signal.like(first, name="chosen", reset_less=True)
-    m.d.sync += chosen.eq(Mux(_uses(first, parity), first, second))
-    return chosen
+    def _choose(self, m: Module, ports: Any, parity: int) -> Any:
+        """Return a register with the first of two `ports` if it uses this bank, else the second."""
+        first, second = ports
+        chosen = Signal.like(first, name="chosen", reset_less=True)
+        m.d.sync += chosen.eq(Mux(self._uses(first, parity), first, second))
+        return chosen

@@ -21,6 +21,7 @@ from tmesh_hw.relax.formats import (
     ROW,
     STORED_ROW,
     SWEEP,
+    is_compact,
     struct,
     vector,
 )
@@ -48,7 +49,7 @@ class RowFeed(wiring.Component):
     latency = DeepMemory.latency + _PREPARING
 
     def __init__(self, *, config: CoreConfig) -> None:
-        self._rows = config.relax_rows
+        self._rows, self._dense = config.relax_rows, is_compact(config)
         super().__init__(
             {
                 "write": In(struct(address=range(self._rows), value=STORED_ROW, valid=1)),
@@ -64,7 +65,9 @@ class RowFeed(wiring.Component):
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()
-        m.submodules.rows = rows = DeepMemory(width=STORED_ROW.size, depth=self._rows)
+        m.submodules.rows = rows = DeepMemory(
+            width=STORED_ROW.size, depth=self._rows, dense=self._dense
+        )
         address = Signal(range(self._rows))
         m.d.comb += [rows.write.eq(self.write.as_value()), rows.address.eq(address)]
         with m.If(self.i.valid):

@@ -113,7 +113,9 @@ class SlotMemory(wiring.Component):
     def _add_memory(self, m: Module, name: str, part: Any, link: Any, pair: str) -> PairedMemory:
         """Add the memory of one `part` of the written state. A `link` reads its slots `pair`."""
         part = Value.cast(part)
-        m.submodules[name] = memory = PairedMemory(width=len(part), slots=self._slots)
+        m.submodules[name] = memory = PairedMemory(
+            width=len(part), slots=self._slots, single=self._lanes == 1
+        )
         first, second = (Cat(slot, link.valid) for slot in link[pair])
         m.d.comb += [
             memory.reads[0].eq(Mux(self.read.valid, self.read, first)),

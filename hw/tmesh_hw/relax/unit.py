@@ -55,7 +55,7 @@ class RelaxUnit(wiring.Component):
     Timing
     ------
     A sweep takes the cycles of its links, which `LinkScheduler` states, one for each slot or five
-    if compact, and about 140 more. Any other record takes three cycles.
+    if compact, and about 140 more. Any other record takes four cycles.
     """
 
     def __init__(self, *, config: CoreConfig) -> None:
@@ -66,7 +66,7 @@ class RelaxUnit(wiring.Component):
         self._sequencer = Sequencer(
             config=config, interval=mover.interval, latency=_READING + mover.latency
         )
-        self._bodies, self._feed = BodyTable(bodies=config.relax_bodies), RowFeed(config=config)
+        self._bodies, self._feed = BodyTable(config=config), RowFeed(config=config)
         self._scheduler, self._losses = LinkScheduler(config=config), LossQueue(config=config)
         count = config.relax_lanes // count_cluster_lanes(config)
         self._clusters = [Cluster(config=config) for _ in range(count)]

@@ -259,7 +259,7 @@ CONFIGS = {
         relax_lanes=1,
         relax_bodies=128,
         relax_links=1024,
-        relax_rows=4096,
+        relax_rows=3072,
     ),
     "ulx3s-25f-map": CoreConfig(
         lanes=0,
