@@ -19,6 +19,7 @@ def blocks() -> dict[str, "Callable[..., wiring.Component]"]:
     from tmesh_hw.eigen import TriangleJacobi
     from tmesh_hw.ip.gossip import GossipBlock
     from tmesh_hw.ip.registration import RegistrationBlock
+    from tmesh_hw.ip.relax import RelaxBlock
     from tmesh_hw.legacy.resident import PatientLane
     from tmesh_hw.legacy.rounds import Auditor
     from tmesh_hw.matrix import Kronecker, OperatorMac, PartialTrace, TwoBodyDatapath
@@ -33,7 +34,8 @@ def blocks() -> dict[str, "Callable[..., wiring.Component]"]:
         "partial-trace": PartialTrace,
         "eigensolver": TriangleJacobi,
         "datapath": datapath,
-        # Maps
+        # Trails and maps
+        "relax": RelaxBlock,
         "registration": RegistrationBlock,
         "gossip": GossipBlock,
         # Arithmetic

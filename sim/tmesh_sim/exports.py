@@ -39,6 +39,7 @@ PACKED = (
     "pauli-lane f=16",
     "quotient f=16",
     "registration f=16",
+    "relax lanes=1 bodies=2 links=2 rows=2",
     "square-root width=26",
 )
 

@@ -9,12 +9,14 @@ from tmesh.core.golden.reference import partial_swap
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import IntArray, Q
+from tmesh_hw.asic.ring import LINK_ROWS, build_ring
 from tmesh_hw.blocks import ComplexMultiply, Cordic
 from tmesh_hw.eigen import TriangleJacobi
 from tmesh_hw.export import simulation_verilog
 from tmesh_hw.ip.gossip import GossipBlock
 from tmesh_hw.ip.pace import OPINIONS, SQUARINGS, pace
 from tmesh_hw.ip.registration import RegistrationBlock
+from tmesh_hw.ip.relax import RelaxBlock
 from tmesh_hw.legacy.resident import PatientLane
 from tmesh_hw.legacy.rounds import Auditor
 from tmesh_hw.matrix import TwoBodyDatapath
@@ -36,6 +38,7 @@ class Workload(NamedTuple):
     - latency: cycles from the first input to the first result.
     - setup: the number of leading rows that only configure the block. They are sent once, while
       the other rows may be repeated.
+    - steps: the steps in one `interval`, to which rate and energy refer.
     """
 
     rows: IntArray
@@ -43,6 +46,7 @@ class Workload(NamedTuple):
     interval: float
     latency: int
     setup: int = 0
+    steps: int = 1
 
 
 def workload(component: Any, count: int) -> Workload:
@@ -52,6 +56,8 @@ def workload(component: Any, count: int) -> Workload:
     """
     if isinstance(component, GossipBlock):
         return _time_sweeps(component, count)
+    if isinstance(component, RelaxBlock):
+        return _time_relaxation(component)
     interval, latency, _ = pace(component)
     if isinstance(component, RegistrationBlock):
         latency += PAIRS
@@ -68,6 +74,19 @@ def _time_sweeps(block: GossipBlock, count: int) -> Workload:
         core.reset()
         _, total = core.run(operands, 2 * count)
     return Workload(operands, 2 * count, (total - latency) / (count - 1), latency, setup)
+
+
+def _time_relaxation(block: RelaxBlock) -> Workload:
+    """Return a workload of sweeps, each between two reads of all slots. A simulation times it."""
+    setup, sweep, reads = build_ring(block, np.random.default_rng(0))
+    operands, answers = np.concatenate([setup, reads, *[sweep, reads] * 2]), len(reads) + 1
+    with VerilatedCore(ports(block), simulation_verilog(block)) as core:
+        _, latency = core.run(operands[: len(setup) + len(reads)], len(reads))
+        core.reset()
+        _, total = core.run(operands, len(reads) + 2 * answers)
+    steps = block.links * LINK_ROWS * block.lanes
+    interval = (total - latency) / 2
+    return Workload(operands, len(reads) + 2 * answers, interval, latency, len(setup), steps)
 
 
 def _set_rows(rng: np.random.Generator, count: int, f: int) -> IntArray:

@@ -66,17 +66,25 @@ def layouts(names: Sequence[str], folder: Path) -> Iterator[Path]:
         yield place
 
 
-def report(names: Sequence[str], picture: Path | None = None) -> list[dict[str, Any]]:
+def report(
+    names: Sequence[str], picture: Path | None = None, *, proves: bool = True
+) -> list[dict[str, Any]]:
     """Measure the named blocks, print Markdown tables, and return their rows.
 
     picture: a file for a drawing of the first block's placed cells.
+    proves: whether ABC compares each netlist with its source.
 
     Raises `ToolError` if a tool is missing, and `NotSupported` for a block with a memory macro.
     """
     find_placer()
     find_timer()
     find_simulator()
-    print("| block | cells | mm² | kGE | MHz, typical | MHz, slow | M/s per mm² |")
+    print(
+        f"Areas count the cells alone. The placed block is up to {1 / FULL:.2f} times as large.\n"
+    )
+    print(
+        "| block | cells | mm² of cells | kGE | MHz, typical | MHz, slow | M/s per mm² of cells |"
+    )
     print("|---|--:|--:|--:|--:|--:|--:|")
     rows = list[dict[str, Any]]()
     for name in names:
@@ -95,17 +103,17 @@ def report(names: Sequence[str], picture: Path | None = None) -> list[dict[str, 
             netlist.areas.sum(),
             {corner: rate(netlist, wires, corner) for corner in CORNERS},
         )
-        power = measure(made, netlist, wires, work)
+        power, cycles = measure(made, netlist, wires, work), work.interval / work.steps
         row = {
             "block": name,
             "cells": len(netlist.cells),
             "mm2": area / 1e6,
             "kge": area / NAND / 1e3,
             **rates,
-            "density": rates["typical"] / work.interval / area * 1e6,
-            "picojoule": power.dynamic * work.interval,
+            "density": rates["typical"] / cycles / area * 1e6,
+            "picojoule": power.dynamic * cycles,
             "milliwatt": power.milliwatts(CLOCK),
-            "proven": proven(source, mapped),
+            "proven": proven(source, mapped) if proves else None,
         }
         rows.append(row)
         figures = f"{row['mm2']:.3f} | {row['kge']:.0f} | {row['typical']:.0f} | {row['slow']:.0f}"

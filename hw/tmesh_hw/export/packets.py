@@ -82,7 +82,8 @@ class Packets(wiring.Component):
     ----------
     component: a block with streams `i` and `o`. If only some of its operands have a result, its
        method ``has_result(payload)`` tells which. If it has an attribute `tlast`, the input field
-       of that name is no flag, but marks the last operand of a packet.
+       of that name is no flag, but marks the last operand of a packet. Likewise, `continues` names
+       an output field that is high if a further result of the same operand follows.
     beat: bits of a beat, or 0 for a whole operand or result in one beat.
     flag_word: send the flags in an extra word after the numbers, instead of in `user`.
 
@@ -99,7 +100,9 @@ class Packets(wiring.Component):
             side: numbers(getattr(component, side).payload.shape()) for side in ("i", "o")
         }
         self._tlast = getattr(component, "tlast", None)
-        self.numbers["i"] = [number for number in self.numbers["i"] if number.name != self._tlast]
+        self._continues = getattr(component, "continues", None)
+        for side, hidden in (("i", self._tlast), ("o", self._continues)):
+            self.numbers[side] = [number for number in self.numbers[side] if number.name != hidden]
         if SATURATED not in (flag.name for flag in self.flags("o")):
             end = len(Value.cast(component.o.payload))
             self.numbers["o"].append(Number(SATURATED, end, 1, signed=False))
@@ -239,21 +242,27 @@ class Packets(wiring.Component):
         user, left = Signal(len(flags), reset_less=True), Signal(range(beats + 1))
         last, moves = Signal(reset_less=True), o.valid & o.ready
         has_room = notes.r_rdy & ((left == 0) | (moves & (left == 1)))
+        # A note lasts for all results of its operand.
+        loads = is_spent = has_room & (out_of.valid | filler)
+        ends = note.last
+        if self._continues:
+            is_final = filler | ~out_of.payload[self._continues]
+            is_spent, ends = loads & is_final, ends & is_final
         m.d.comb += [
             o.valid.eq(left != 0),
             o.payload.data.eq(words),
             o.payload.user.eq(user),
             o.payload.last.eq(last & (left == 1)),
             out_of.ready.eq(has_room & ~filler),
-            notes.r_en.eq(has_room & (out_of.valid | filler)),
+            notes.r_en.eq(is_spent),
         ]
         with m.If(moves):
             m.d.sync += [words.eq(words >> len(o.payload.data)), left.eq(left - 1)]
-        with m.If(notes.r_en):
+        with m.If(loads if self._continues else notes.r_en):
             m.d.sync += [
                 words.eq(Cat(parts)),
                 user.eq(Cat(flags)),
-                last.eq(note.last),
+                last.eq(ends),
                 left.eq(beats),
             ]
 

@@ -31,6 +31,7 @@ SMALL = {
     "pauli-lane": "f=8",
     "quotient": "f=4",
     "registration": "f=4",
+    "relax": "lanes=1 bodies=2 links=2 rows=2",
     "square-root": "width=4",
 }
 
