@@ -9,6 +9,8 @@ import numpy as np
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.isa.packets import INTEGER, Counter
+from tmesh.core.isa.relax import COORDINATES
+from tmesh.core.isa.relax_records import MIN_LINK_CYCLES, PUSH_CYCLES
 from tmesh.core.numeric import IntArray
 from tmesh_hw.blocks import Timed
 from tmesh_hw.export import simulation_verilog
@@ -16,6 +18,7 @@ from tmesh_sim.engine_packets import packet
 from tmesh_sim.geometry_packets import AGENTS, LINKS, to_sweep_rows
 from tmesh_sim.harness import PATIENCE, Source, VerilatedCore
 from tmesh_sim.payload_rows import ports
+from tmesh_sim.relax_packets import draw_batches, to_unit_rows
 from tmesh_sim.sweep_commands import to_row
 from tmesh_sim.vectors import LARGE, vectors
 
@@ -54,6 +57,7 @@ COMMANDED = (
     "geometry",
     "folded_pauli_sweeps",
     "folded_geometry",
+    "mailbox",
     "relax_unit",
     "relax_geometry",
 )
@@ -107,11 +111,26 @@ def check(
         compare(inputs[i[first] : i[last]], expected[o[first] : o[last]], *BLOCKED)
     if name.endswith("align"):  # a quarter has more sets than the unit holds
         compare(inputs[: len(inputs) // 4], expected[: len(expected) // 4], *BLOCKED)
+    if name == "relax_unit":  # each sweep of READ_LOSSES must wait for room
+        compare(inputs[: len(inputs) // 4], expected[: len(expected) // 4], 0, 0.97)
+        _interrupt_sweeps(core, dut, patience)
     for clocks in RESETS:
         core.run(inputs[-1:], 0, patience)
         core.wait(clocks)
         core.reset()
     compare(inputs, expected, 0, 0)
+
+
+def _interrupt_sweeps(core: VerilatedCore, dut: Any, patience: int) -> None:
+    """Reset the unit for RELAX at many moments of a sweep, after which it must stay silent."""
+    batches = list(draw_batches(dut.config, np.random.default_rng(0), scene=2))
+    for batch in batches[:4]:
+        core.run(to_unit_rows(*batch), 0, patience)
+    for clocks, batch in itertools.product(range(10, 500, 23), batches[4:6]):
+        core.run(to_unit_rows(*batch)[:1], 0, patience)
+        core.wait(clocks)
+        core.reset()
+        assert not core.wait(QUIET), "a reply after a reset"
 
 
 def _find_boundaries(rows: IntArray, name: str) -> IntArray:
@@ -163,6 +182,8 @@ def check_clocks(core: VerilatedCore, name: str, dut: Any, patience: int = PATIE
         _check_sweep_clocks(core, dut, patience)
     if name.endswith("pauli_sweeps"):
         _check_pauli_sweep_clocks(core, dut, patience)
+    if name == "relax_unit":
+        _check_relax_clocks(core, dut, patience)
     if name == "gossip":
         inputs, _ = vectors(name, dut, 400, seed=0)
         core.reset()
@@ -218,6 +239,28 @@ def _check_pauli_sweep_clocks(core: VerilatedCore, dut: Any, patience: int) -> N
         pairs = rng.permutation(AGENTS)[: 2 * gap + 2].reshape(-1, 2)
         pairs[-1, last] = pairs[0, first]
         check_delay(pairs, dut.distance)
+
+
+def _check_relax_clocks(core: VerilatedCore, dut: Any, patience: int) -> None:
+    """Assert that each link and each body adds its documented cycles to a sweep of RELAX."""
+    batches = dict(itertools.islice(draw_batches(dut.config, np.random.default_rng(0), scene=2), 5))
+    sweep, links = batches.pop(Command.RELAX), batches[Command.WRITE_BODY_LINKS]
+    links["last_row"][0] = PUSH_CYCLES  # the first link may clash with the sweep before
+    for batch in batches.items():
+        core.run(to_unit_rows(*batch), 0, patience)
+
+    def count_clocks(link: int, body: int) -> int:
+        last = {"last_link": np.array(link), "last_body": np.array(body)}
+        core.wait(QUIET)
+        return core.run(to_unit_rows(Command.RELAX, sweep | last)[:1], 1, patience)[1]
+
+    ends, radios, lanes = links["ends"], links["radios"], dut.config.relax_lanes
+    clashes = np.any(ends[1:, None] == ends[:-1, :, None], axis=(1, 2))
+    clashes |= np.any(radios[1:] == radios[:-1, ::-1], axis=1)
+    wanted = np.maximum(links["last_row"][1:] + 1, np.where(clashes, PUSH_CYCLES, MIN_LINK_CYCLES))
+    np.testing.assert_array_equal(np.diff([count_clocks(n, 0) for n in range(len(ends))]), wanted)
+    clocks = count_clocks(0, 1) - count_clocks(0, 0)
+    assert clocks == lanes * (COORDINATES if lanes < 4 else 1), f"{clocks} clocks for a body"
 
 
 def counted(core: VerilatedCore, dut: Any, counter: Counter, patience: int) -> tuple[int, int]:

@@ -1,33 +1,38 @@
-"""A wrapper that gives a pipeline of RELAX two streams, so that a bench can drive it."""
+"""Wrappers that give the parts of RELAX two streams and one clock, so that a bench drives them."""
 
 from typing import Any
 
-from amaranth import Module, Mux, Signal
+from amaranth import ClockSignal, Module, Mux, Signal
+from amaranth.hdl import ShapeLike
 from amaranth.lib import stream, wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh_hw.blocks import Queue
+from tmesh_hw.blocks.crossing import ClockCrossing
 from tmesh_hw.numbers.dataflow import Dataflow
-from tmesh_hw.numbers.pipeline import delay_pulse
+from tmesh_hw.numbers.pipeline import delay_pulse, hold
+from tmesh_hw.relax.formats import assign, struct
 from tmesh_hw.relax.kronecker import RowKronecker
 from tmesh_hw.relax.mac import RowMac
+from tmesh_hw.relax.mover import FoldedMover
 
 
 class PatientPipeline(wiring.Component):
     """Runs a `block` with plain ports `i` and `o`, on operands whose results fit a queue.
 
-    The block gets zeros in the other cycles.
+    The block gets zeros in the other cycles. A `FoldedMover` gets each operand for all its turns.
 
     Members
     -------
     i, o: streams of the block's operands and results
     """
 
-    interval = 1
-
     def __init__(self, block: Any) -> None:
-        self.block, self.latency = block, block.latency + Queue.latency
-        i, o = (stream.Signature(port.shape()) for port in (block.i, block.o))
+        self._turns = block.interval if isinstance(block, FoldedMover) else 0
+        self.block, self.interval = block, max(self._turns, 1)
+        self.latency = self._turns + block.latency + Queue.latency
+        operands = {n: shape for n, shape in block.i.shape().members.items() if n != "turn"}
+        i, o = stream.Signature(struct(**operands)), stream.Signature(block.o.shape())
         super().__init__({"i": In(i), "o": Out(o)})
 
     def elaborate(self, platform: Any) -> Module:
@@ -35,18 +40,42 @@ class PatientPipeline(wiring.Component):
         m.submodules.block = block = self.block
         m.submodules.results = results = Queue(block.o.shape(), depth=64)
         wiring.connect(m, results.o, wiring.flipped(self.o))
-        owed, takes, operands = Signal(range(64)), Signal(), Signal.like(block.i)
+        owed, takes, operands = Signal(range(64)), Signal(), Signal.like(self.i.payload)
         m.d.sync += owed.eq(owed + takes - (self.o.valid & self.o.ready))
+        since = delay_pulse(m, takes, self._turns + block.latency)
         m.d.comb += [
-            self.i.ready.eq(owed < 60),
+            self.i.ready.eq((owed < 60) & ~since[1 : self.interval].any()),
             takes.eq(self.i.valid & self.i.ready),
             operands.eq(Mux(takes, self.i.payload, 0)),
-            results.i.valid.eq(delay_pulse(m, takes, block.latency)[-1]),
+            results.i.valid.eq(since[-1]),
         ]
         if isinstance(block, RowMac | RowKronecker):
             _connect_stage(Dataflow(m, platform), block, operands, results.i.payload)
-        else:
-            m.d.comb += [block.i.eq(operands), results.i.payload.eq(block.o)]
+            return m
+        if self._turns:
+            operands = hold(m, operands, takes)
+            m.d.comb += block.i.turn.eq(since[1 : 1 + self._turns])
+        m.d.comb += [*assign(block.i, operands), results.i.payload.eq(block.o)]
+        return m
+
+
+class MailedQueue(wiring.Component):
+    """A `Queue` behind the mailboxes of a `ClockCrossing`, both of whose sides have one clock.
+
+    Members
+    -------
+    i, o: streams of `shape`
+    """
+
+    def __init__(self, shape: ShapeLike) -> None:
+        super().__init__({"i": In(stream.Signature(shape)), "o": Out(stream.Signature(shape))})
+
+    def elaborate(self, platform: Any) -> Module:
+        m, queue = Module(), Queue(self.i.payload.shape(), depth=4)
+        m.submodules.crossing = crossing = ClockCrossing(queue, one_by_one=True)
+        wiring.connect(m, wiring.flipped(self.i), crossing.i)
+        wiring.connect(m, crossing.o, wiring.flipped(self.o))
+        m.d.comb += crossing.clock.eq(ClockSignal())
         return m
 
 

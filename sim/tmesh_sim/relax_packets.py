@@ -1,6 +1,7 @@
 """Test records and packets for the commands of RELAX: usual, extreme and refused ones."""
 
 import dataclasses
+import itertools
 from collections.abc import Iterator
 
 import numpy as np
@@ -11,6 +12,7 @@ from tmesh.core.golden.relax_unit import Records, RelaxModel
 from tmesh.core.isa import relax_records
 from tmesh.core.isa.commands import RELAXATION, Command
 from tmesh.core.isa.identity import PARTS
+from tmesh.core.isa.relax_records import MIN_LINK_CYCLES
 from tmesh.core.numeric import IntArray
 from tmesh.core.tuned.records import pack_records
 from tmesh_hw.relax.formats import ORDER
@@ -37,7 +39,7 @@ USUAL = {
 
 def relax_config(f: int, lanes: int) -> CoreConfig:
     """Return a small engine, in which links often share a body, and long links exceed the rows."""
-    sizes = {"relax_lanes": lanes, "relax_bodies": 10, "relax_links": 20, "relax_rows": 130}
+    sizes = {"relax_lanes": lanes, "relax_bodies": 10, "relax_links": 40, "relax_rows": 130}
     return dataclasses.replace(geometry_config(f), lanes=0, links=0, **sizes)
 
 
@@ -61,15 +63,50 @@ def draw_records(
     return records
 
 
+def draw_short_links(config: CoreConfig, rng: np.random.Generator) -> Records:
+    """Draw the addresses and rows of links that follow each other as closely as a refinement's.
+
+    Most keep the radios of the link before, and have other ends. The others cause each kind of
+    clash, or are skipped. The second half has only links of the least cycles, to fill all queues.
+    """
+    bodies, count = config.relax_bodies, config.relax_links
+    ends, radios = np.zeros((2, count, 2), np.int64)
+    ends[0] = radios[0] = 0, 1
+    last_row = rng.integers(np.where(np.arange(count) < count // 2, 7, MIN_LINK_CYCLES))
+    # Each event repeats one address of the link before: its table, its side, and its side there.
+    events = list(itertools.product((ends, radios), (0, 1), (0, 1)))
+    for n in range(1, count):
+        for table in (ends, radios):
+            table[n] = rng.choice(np.setdiff1d(np.arange(bodies), table[n - 1]), 2, replace=False)
+        if n >= count // 2:
+            radios[n] = np.where(rng.random(2) < 0.7, radios[n - 1], radios[n])
+        elif n % 2:
+            table, side, source = events[n // 2 % len(events)]
+            table[n, side] = table[n - 1, source]
+        else:  # each side's momentum is forwarded over each distance
+            side, last_row[n] = n // 2 % 2, MIN_LINK_CYCLES - 1 + n // 4 % 4
+            radios[n, side] = radios[n - 1, side]
+    skipped = rng.integers(count // 2, count)
+    ends[skipped, 1] = ends[skipped, 0]
+    return {"link": np.arange(count), "ends": ends, "radios": radios, "last_row": last_row}
+
+
 def draw_batches(
     config: CoreConfig, rng: np.random.Generator, scene: int
 ) -> Iterator[tuple[Command, Records]]:
-    """Yield the batches of one self-contained test. Their sizes do not depend on `rng`."""
+    """Yield the batches of one self-contained test. Their sizes do not depend on `rng`.
+
+    Of four scenes, the first has usual numbers, and the second extreme ones. The others have short
+    links, the last with some extreme fields.
+    """
     limits = relax_records.list_limits(config)
     bodies, links, slots = config.relax_bodies, config.relax_links, config.relax_slots
+    extreme_share = (0, 1, 0, 0.25)[scene % 4]
 
     def draw(command: Command, count: int, **given: IntArray) -> tuple[Command, Records]:
-        records = draw_records(rng, command.spec.packed_record, count, extreme=scene % 2 == 1)
+        record = command.spec.packed_record
+        usual, extreme = (draw_records(rng, record, count, extreme=x) for x in (False, True))
+        records = {n: (extreme if rng.random() < extreme_share else usual)[n] for n in record}
         for name in sorted(limits.keys() & records.keys()):
             # Links to one body, or beyond a sweep's last, are skipped. Most lie in the lower half.
             is_far = rng.random(records[name].shape) < 0.1
@@ -78,39 +115,48 @@ def draw_batches(
 
     for command in RELAXATION[:4]:
         name = next(iter(command.spec.packed_record))
-        command, records = draw(command, limits[name], **{name: rng.permutation(limits[name])})
-        if command == Command.WRITE_BODY_LINKS and scene == 2:  # the most links in flight
-            records["last_row"] %= 6
-            # As in a refinement, many links have the radios of the one before, and other ends.
-            places = records["link"][:, None]
-            records["ends"] = (2 * places + [0, 1]) % (bodies - 2)
-            records["radios"] = (places // [3, 5] % 3 + [0, 2]) % bodies
-        yield command, records
+        given = {name: rng.permutation(limits[name])}
+        if command == Command.WRITE_BODY_LINKS and scene % 4 >= 2:
+            given = draw_short_links(config, rng)
+        if command == Command.WRITE_SLOTS:
+            given["silenced"] = (rng.permutation(slots) < slots // 5).astype(np.int64)
+        yield draw(command, limits[name], **given)
     sweeps = {
         "last_link": np.array([links - 1, 0, links - 1]),
         "last_body": np.array([bodies - 1, 0, rng.integers(bodies // 2, bodies)]),
     }
     for command in (Command.RELAX, Command.READ_LOSSES, Command.RELAX):
         yield draw(command, 3, **sweeps)
+    # Each of these records follows at once on one that touches the same slot.
+    pair = np.array([slots - 1, rng.integers(slots - 1)])
+    yield draw(Command.WRITE_SLOTS, 2, slot=pair)
+    yield draw(Command.READ_SLOTS, 2, slot=pair[::-1])
+    yield draw(Command.WRITE_SLOTS, 2, slot=pair)
     yield draw(Command.READ_SLOTS, slots, slot=rng.permutation(slots))
 
 
-def draw_unit_rows(config: CoreConfig, rng: np.random.Generator) -> tuple[IntArray, IntArray]:
-    """Draw the inputs of `RelaxUnit` and the model's results, in four parts of equal length."""
+def to_unit_rows(command: Command, records: Records) -> IntArray:
+    """Return the `records` of a `command` as inputs of `RelaxUnit`."""
+    packed = _pack_columns(command.spec.packed_record, records, ORDER["record"].width)
+    return np.hstack([np.tile([command == each for each in RELAXATION], (len(packed), 1)), packed])
+
+
+def _pack_columns(record: relax_records.Record, values: Records, bits: int) -> IntArray:
+    packed = relax_records.pack(record, values, 32).astype(np.int64)
+    return np.pad(packed, ((0, 0), (0, -(-bits // 32) - packed.shape[1])))
+
+
+def draw_unit_rows(
+    config: CoreConfig, rng: np.random.Generator, n: int
+) -> tuple[IntArray, IntArray]:
+    """Draw inputs of `RelaxUnit` and the model's results: four scenes for each 250 of `n`."""
     model, inputs, expected = RelaxModel(config), [], []
-
-    def pack(record: relax_records.Record, values: Records, bits: int) -> IntArray:
-        packed = relax_records.pack(record, values, 32).astype(np.int64)
-        return np.pad(packed, ((0, 0), (0, -(-bits // 32) - packed.shape[1])))
-
-    for scene in range(4):
+    bits = relax_records.count_bits(relax_records.POSE)
+    for scene in range(4 * max(1, n // 250)):
         for command, records in draw_batches(config, rng, scene):
-            packed = pack(command.spec.packed_record, records, ORDER["record"].width)
-            kinds = np.tile([command == each for each in RELAXATION], (len(packed), 1))
-            inputs.append(np.hstack([kinds, packed]))
+            inputs.append(to_unit_rows(command, records))
             if results := model.execute(command, records)[1]:
-                bits = relax_records.count_bits(relax_records.POSE)
-                expected.append(pack(command.spec.packed_result, results, bits))
+                expected.append(_pack_columns(command.spec.packed_result, results, bits))
     return np.concatenate(inputs), np.concatenate(expected)
 
 

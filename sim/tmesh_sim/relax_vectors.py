@@ -1,5 +1,6 @@
 """The pipelines of RELAX as blocks under test, with operands and the golden model's results."""
 
+import functools
 from collections.abc import Callable
 from typing import Any
 
@@ -16,7 +17,7 @@ from tmesh_hw.relax.kronecker import RowKronecker
 from tmesh_hw.relax.link_forces import LinkForces
 from tmesh_hw.relax.mac import RowMac
 from tmesh_hw.relax.motions import Motions
-from tmesh_hw.relax.mover import Mover
+from tmesh_hw.relax.mover import FoldedMover, Mover
 from tmesh_hw.relax.partial_trace import LinkTrace
 from tmesh_sim.payload_rows import rows
 from tmesh_sim.relax_packets import draw_numbers, draw_records
@@ -169,4 +170,7 @@ PIPELINES: dict[str, tuple[Callable[[], Any], Callable[[Rng, bool], Vectors]]] =
     "link_forces": (LinkForces, _draw_forces),
     "motions": (Motions, _draw_motions),
     "mover": (Mover, _draw_mover),
+    "compact_mac": (functools.partial(RowMac, compact=True), _draw_mac),
+    "compact_kronecker": (functools.partial(RowKronecker, compact=True), _draw_kronecker),
+    "folded_mover": (FoldedMover, _draw_mover),
 }

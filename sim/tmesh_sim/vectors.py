@@ -51,7 +51,7 @@ from tmesh_sim import geometry_packets, relax_packets, relax_vectors, spectra_pa
 from tmesh_sim.bench_adapters import EchoedSpectra, WholeTraces
 from tmesh_sim.engine_packets import DIGEST, engine_config, sections
 from tmesh_sim.payload_rows import rows
-from tmesh_sim.relax_adapters import PatientPipeline
+from tmesh_sim.relax_adapters import MailedQueue, PatientPipeline
 from tmesh_sim.sweep_commands import draw_rows, sweep_config
 
 Vectors = tuple[IntArray, IntArray]
@@ -104,6 +104,7 @@ def build(name: str, f: int, lanes: int) -> Any:
         ),
         "queue": lambda: Queue(data.StructLayout({"x": matrix(2, f + 2)}), depth=8),
         "block_queue": lambda: BlockQueue(data.StructLayout({"x": matrix(2, f + 2)}), depth=8),
+        "mailbox": lambda: MailedQueue(data.StructLayout({"x": matrix(2, f + 2)})),
         "pauli_lane": lambda: PatientLane(f=f),
         "sweep_unit": lambda: SweepUnit(config=sweep_config(f)),
         "spectra_port": lambda: EchoedSpectra(f=f),
@@ -167,6 +168,7 @@ BLOCKS = {
     "folded_pauli_sweeps": False,
     "folded_geometry": False,
     **dict.fromkeys(relax_vectors.PIPELINES, False),
+    "mailbox": False,
     "relax_unit": True,
     "relax_geometry": False,
     "engine": True,
@@ -178,7 +180,7 @@ BLOCKS = {
 LARGE = ("jacobi_2", "jacobi_4", "real_jacobi", "core", "relax_unit")
 
 #: Blocks that are tested for Q(2,14) alone. The formats of RELAX do not depend on f.
-NARROW = ("microcoded_engine", *relax_vectors.PIPELINES, "relax_geometry")
+NARROW = ("microcoded_engine", *relax_vectors.PIPELINES, "mailbox", "relax_geometry")
 
 
 def cases(few: Collection[str] = LARGE) -> list[tuple[str, int, int]]:
@@ -759,6 +761,7 @@ _VECTORS: dict[str, Callable[[Any, np.random.Generator, int], Vectors]] = {
     "stream_register": _unchanged,
     "queue": _unchanged,
     "block_queue": _unchanged,
+    "mailbox": _unchanged,
     "pauli_lane": _pauli_lane,
     "sweep_unit": lambda dut, rng, n: draw_rows(dut.config, rng, n),
     "spectra_port": spectra_packets.draw_rows,
@@ -767,7 +770,7 @@ _VECTORS: dict[str, Callable[[Any, np.random.Generator, int], Vectors]] = {
     "pauli_sweeps": lambda dut, rng, n: geometry_packets.draw_sweep_rows(dut.f, rng, n),
     "geometry": lambda dut, rng, n: geometry_packets.draw_rows(dut.config, rng, n),
     **{name: functools.partial(_relax_pipeline, name) for name in relax_vectors.PIPELINES},
-    "relax_unit": lambda dut, rng, n: relax_packets.draw_unit_rows(dut.config, rng),
+    "relax_unit": lambda dut, rng, n: relax_packets.draw_unit_rows(dut.config, rng, n),
     "relax_geometry": lambda dut, rng, n: relax_packets.draw_engine_rows(dut.config, rng),
     "engine": _engine,
     "microcoded_engine": _engine,

@@ -24,8 +24,8 @@ CASES = [
     f=[16],
     name=["core", "engine", "gossip", "jacobi_4", "microcoded_engine", "real_jacobi", "sweep_unit"],
 )
-@pytest.mark.slow_cases(name=["folded_align", "folded_pauli_sweeps", *PIPELINES])
-@pytest.mark.long_cases(name=["relax_geometry", "relax_unit"])
+@pytest.mark.slow_cases(name=["folded_align", "folded_pauli_sweeps", "relax_unit", *PIPELINES])
+@pytest.mark.long_cases(name=["relax_geometry"])
 @pytest.mark.long_cases(lanes=[16], name=["align", "folded_geometry", "geometry", "pauli_sweeps"])
 @pytest.mark.parametrize(("name", "f", "lanes"), CASES)
 def test_equals_the_model(name: str, f: int, lanes: int) -> None:
