@@ -2,17 +2,14 @@
 
 import dataclasses
 import hashlib
-import inspect
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
-from amaranth.lib.wiring import Component
-
 from tmesh.support.files import write_text
 from tmesh_hw.export import Packets
-from tmesh_hw.export.packets import WORD, Number
+from tmesh_hw.export.packets import WORD
+from tmesh_hw.ip.data_sheet import describe_block
 from tmesh_hw.ip.names import flatten_description, name_python_class, spell_in_vhdl
-from tmesh_hw.ip.pace import pace
 from tmesh_hw.ip.registers import Register
 
 
@@ -186,9 +183,22 @@ def _c_header(design: Design) -> str:
                 members.append(("flags", 1))
             if rest := _padding(design.packets, side):
                 members.append(("padding", rest))  # to the end of the last beat
-            lines += [f"  int32_t {key}[{count}];" for key, count in members]
+            lines += [_declare(design.packets, key, count) for key, count in members]
             lines += [f"}} {design.name}_{what};", ""]
     return "\n".join([*lines, "#endif", ""])
+
+
+def _declare(packets: Packets, key: str, count: int) -> str:
+    """Declare a member of `count` words in C. A record may also have a view for each command."""
+    words, block = f"int32_t {key}[{count}];", packets.component
+    if key != "record" or not hasattr(block, "list_fields"):
+        return f"  {words}"
+    views = [words]
+    for command in block.commands:
+        sizes = ((name, size) for name, (size, _) in block.list_fields(command).items())
+        names = ", ".join(f"{name}[{size}]" if size > 1 else name for name, size in sizes)
+        views.append(f"struct {{ int32_t {names}; }} {command.name.lower()};")
+    return "\n".join(["  union {", *(f"    {view}" for view in views), "  };"])
 
 
 def _padding(packets: Packets, side: str) -> int:
@@ -236,60 +246,15 @@ def _page(design: Design) -> str:
     for port in design.ports:
         way = "out" if port.output else "in"
         lines.append(f"| `{port.name}` | {port.width} | {way} | {port.meaning} |")
-    if design.packets:
-        lines += [*_operation(design.packets), *_words(design.packets)]
     lines += [
         "",
         "`aresetn` may fall at any time, and rises with the clock. No VALID is high until then.",
         "An offered beat stays until it is taken. No output depends on an input of the same clock.",
     ]
+    if design.packets:
+        lines.append("One clock of reset suffices. It drops all operations in progress.")
+        lines += describe_block(design.packets)
     return "\n".join([*lines, ""])
-
-
-def _operation(packets: Packets) -> Iterator[str]:
-    """Yield the paragraphs that say what a block computes, and how fast."""
-    beats = packets.beats
-    if describe := getattr(packets.component, "describe", None):
-        yield f"\n{describe()}"
-        yield f"\nAn operand has {beats['i']} beats, and a result {beats['o']}."
-        return
-    interval, latency, operands = pace(packets.component)
-    interval = max(interval, operands * beats["i"], beats["o"])
-    asks = "an operand" if operands == 1 else f"{operands} operands"
-    yield (
-        f"\nAn operation has {asks} of {beats['i']} beats, and a result of {beats['o']}. "
-        "A packet may hold many operands, and its reply then holds their results. "
-        f"The block computes for {latency} clocks, and begins an operation every {interval:g} in "
-        "the mean. It may begin some at once and then none for that long, so a sender that cannot "
-        "wait needs a queue."
-    )
-    inside = [part for part in vars(packets.component).values() if isinstance(part, Component)]
-    yield "\nFrom the descriptions of the block and of those inside:"
-    for part in (packets.component, *inside):
-        yield f"\n```text\n{type(part).__name__}: {inspect.getdoc(part)}\n```"
-
-
-def _words(packets: Packets) -> Iterator[str]:
-    """Yield the tables of the words of an operand and of a result."""
-    for side, what in (("i", "in"), ("o", "out")):
-        yield f"\n| word {what} | number | bits |\n|--:|---|--:|"
-        word = 0
-        for part in packets.numbers[side]:
-            if not part.is_flag:
-                yield f"| {word} | `{part.name}` | {_bits(part)} |"
-                word += part.words
-        flags = ", ".join(f"`{flag.name}`" for flag in packets.flags(side))
-        if packets.has_flag_word(side):
-            yield f"| {word} | flags, from bit 0: {flags} | {len(packets.flags(side))} |"
-        elif flags:
-            yield f"\nTUSER {what}, from bit 0: {flags}."
-    yield f"\nA word has {WORD} bits, and numbers are sign-extended. The first word is the lowest."
-    yield "A number beyond its bits is clipped, and the next result has the flag `saturated`."
-    yield "If TLAST cuts an operand, its numbers count as zeros, and it sets that flag too."
-
-
-def _bits(one: Number) -> str:
-    return f"{one.width}, signed" if one.signed else str(one.width)
 
 
 #: The generator of each exported file, by suffix. A file with empty text is not written.

@@ -19,6 +19,7 @@ from tmesh_hw.blocks import Queue
 from tmesh_hw.geometry import PauliSweeps
 from tmesh_hw.geometry.formats import numbers
 from tmesh_hw.geometry.pauli_sweeps import COMMANDS
+from tmesh_hw.ip.data_sheet import fill_sheet
 
 
 class GossipBlock(wiring.Component):
@@ -76,26 +77,7 @@ class GossipBlock(wiring.Component):
     def describe(self) -> str:
         """Return the block's part of its data sheet, in Markdown."""
         table = "\n".join(f"| 0x{c:02X} | {c.name} | {_list_fields(c)} |" for c in COMMANDS)
-        return f"""\
-The block stores three axes for each of {self.agents} agents, and {self.links} links. A sweep moves
-the axes at both ends of each link towards agreement. An operand is a command with its record. A
-packet holds any number of them, and its reply holds their results.
-
-| `command` | name | words of `record` |
-|--:|---|---|
-{table}
-
-- `agent`, `agents` and `link` count from 0. All other numbers have {self.f} fraction bits.
-- `axes` are three unit vectors. `rotation` is the unit quaternion (w, x, y, z) that turns the
-  second agent's frame into the first one's. Write each agent and link before its first use.
-- PAULI_SWEEP runs from link 0 to `link`. `coupling` is (cos η, sin η), and a step moves each axis
-  by the share sin² η of their difference. The result is zero. It is `saturated` if the sweep
-  skipped a link at which a number overflowed.
-- The result of READ_AXES holds the axes. A write has a result only at the end of a packet: zero.
-- An unknown command, agent or link changes nothing. Its result is zero and `refused`.
-
-The interval between two links of a sweep is {self._sweeps.interval}, in clocks. A link waits for
-unfinished ones with which it shares an agent, so store the links colour by colour."""
+        return fill_sheet(self, table=table, interval=self._sweeps.interval)
 
     def elaborate(self, platform: Any) -> Module:
         m, operand, result = Module(), self.i.payload, self.o.payload

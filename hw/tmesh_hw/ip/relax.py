@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import Any
 
-from amaranth import Cat, Module, Mux, ResetInserter, Shape, Signal, Value, signed
+from amaranth import Cat, Module, Mux, Shape, Signal, Value, signed
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 
@@ -16,12 +16,40 @@ from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 from tmesh_hw.blocks import Queue
 from tmesh_hw.export.packets import WORD
+from tmesh_hw.ip.data_sheet import fill_sheet
 from tmesh_hw.relax import RelaxUnit
-from tmesh_hw.relax.formats import LOSS, POSE
+from tmesh_hw.relax.formats import LOSS, POSE, is_compact
 
-#: The cycles for which the unit stays in reset after the block. Some of its valid bits pass
-#: registers without a reset, which must first have taken the reset's zeros.
-_WAKING = 8
+#: The meaning of each field of a record that is more than its address, for the data sheet.
+_MEANINGS = {
+    "mobility": "logarithms of the inverse masses of x, y, z, heading and bias",
+    "spring": "logarithm of the stiffness that pulls the bias to 0",
+    "lever_shift": "bits by which the body's points are shortened to levers of 8 bits",
+    "ends": "the first body and the second",
+    "radios": "the two bodies whose biases lengthen the ranges",
+    "last_row": "number of rows minus 1",
+    "planar": "1 for plane rows, 0 for range rows",
+    "deviation": "logarithm of a row's standard deviation in units; a link has its rows' least",
+    "gain": "logarithm of a factor on the link's forces",
+    "renew": "0 to share the constant random error of the link before",
+    "a": "x and y of the first body's point, in units",
+    "b": "x and y of the second body's point, in units",
+    "rise": "z of b minus z of a, in units",
+    "measured": "a range below 32768 units, or a normal of length 127: bytes x, y, z, lowest first",
+    "place": "x, y and z, in 16ths of a unit",
+    "heading": "anticlockwise; a turn has 2²⁰ steps",
+    "bias": "in 16ths of a unit",
+    "silenced": "1 if the body feels forces, but exerts none",
+    "last_link": "the sweep runs from link 0 to this one",
+    "last_body": "the sweep moves body 0 to this one",
+    "hypothesis": "that of any lane; the lanes take an aligned run of hypotheses",
+    "noisy": "1 to add random errors of about a deviation to the rows, except in hypothesis 0",
+    "row_width": "logarithm of the residual that pulls hardest, in deviations",
+    "link_width": "likewise, of the mean residual that quarters a link's pull; 511 for none",
+    "step": "is added to each mobility",
+    "minus_damping": "minus the logarithm of the share of each momentum that a sweep removes",
+    "minus_flattening": "likewise of each z; 2047 for none",
+}
 
 
 class RelaxBlock(wiring.Component):
@@ -76,6 +104,21 @@ class RelaxBlock(wiring.Component):
         record = command.spec.packed_record
         return {name: (bits.count, self._find_range(name, bits)) for name, bits in record.items()}
 
+    def describe(self) -> str:
+        """Return the block's part of its data sheet, in Markdown."""
+        table = []
+        for command in (each for each in RELAXATION if each != Command.READ_LOSSES):
+            first = 0
+            for name, (count, valid) in self.list_fields(command).items():
+                words = f"{first}–{first + count - 1}" if count > 1 else first
+                cells = command.name, words, f"`{name}`", valid[0], valid[-1]
+                table.append(
+                    f"| {' | '.join(map(str, cells))} | {_MEANINGS.get(name, 'address')} |"
+                )
+                first += count
+        clocks = "five clocks" if is_compact(self.config) else "a clock"
+        return fill_sheet(self, table="\n".join(table), slot_clocks=clocks)
+
     def _find_range(self, name: str, bits: Bits) -> range:
         least = -(1 << bits.width - 1) * bits.signed
         limits = relax_records.list_limits(self.config)
@@ -102,10 +145,7 @@ class RelaxBlock(wiring.Component):
 
     def elaborate(self, platform: Any) -> Module:
         m, operand = Module(), self.i.payload
-        asleep = Signal(_WAKING, init=-1 % (1 << _WAKING))
-        m.d.sync += asleep.eq(asleep >> 1)
-        unit = RelaxUnit(config=self.config)
-        m.submodules.unit = ResetInserter(asleep[0])(unit)
+        m.submodules.unit = unit = RelaxUnit(config=self.config)
         # An entry for each answered operand. Without one of the first three, the unit has no part.
         kinds = dict.fromkeys(("pose", "sweep", "losses", "refused"), 1)
         entry = data.StructLayout({**kinds, "last_link": range(self.links)})
@@ -121,7 +161,7 @@ class RelaxBlock(wiring.Component):
         asked = Cat(order.kind.READ_SLOTS, order.kind.RELAX, order.kind.READ_LOSSES)
         m.d.comb += [
             valid.eq(self._is_valid(operand)),
-            self.i.ready.eq(unit.i.ready & owed.i.ready & ~asleep[0]),
+            self.i.ready.eq(unit.i.ready & owed.i.ready),
             unit.i.valid.eq(self.i.valid & self.i.ready & valid),
             owed.i.payload.eq(Cat(Mux(valid, asked, 0), ~valid, operand.record[0])),
             owed.i.valid.eq(self.i.valid & self.i.ready & self.has_result(operand)),

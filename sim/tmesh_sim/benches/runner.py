@@ -36,7 +36,7 @@ QUICK = "OPT_FAST=-O0 OPT_SLOW=-O0 VM_PARALLEL_BUILDS=0"
 IP = {"ip": "engine", "microcoded_ip": "microcoded_engine"}
 
 #: The benches of blocks behind packets, as `tmesh verilog` exports them, and their names there.
-PACKED = {"registration_ip": "registration", "gossip_ip": "gossip"}
+PACKED = {"registration_ip": "registration", "gossip_ip": "gossip", "relax_ip": "relax"}
 
 #: (block, fraction bits, lanes) of every bench; engines of the narrow format have AXI ports.
 BENCHES = [

@@ -177,6 +177,18 @@ def test_the_blocks_for_maps_are_measured_on_valid_work(text: str) -> None:
     assert cycles == pytest.approx(work.latency + 63 * work.interval, abs=2 * work.interval)
 
 
+@pytest.mark.long
+def test_relax_is_measured_on_a_problem_that_keeps_its_lane_busy() -> None:
+    """No command is refused or saturates, and the bodies move without flying apart."""
+    dut = named_block("relax lanes=1 bodies=4 links=4 rows=16")
+    work = workload(dut, 64)
+    with VerilatedCore(ports(dut), simulation_verilog(dut)) as core:
+        results, _ = core.run(work.rows, work.operations)
+    assert not results[:, -3:].any()
+    assert 16 < np.abs(results[-4:, :3] - results[:4, :3]).max() < 16 * 100
+    assert 0.75 < work.steps / work.interval < 1
+
+
 @pytest.mark.slow
 @pytest.mark.skipif(not (shutil.which("sta") and shutil.which("iverilog")), reason="needs both")
 def test_a_block_with_a_memory_macro_is_refused_in_one_line() -> None:

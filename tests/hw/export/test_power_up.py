@@ -7,10 +7,14 @@ import subprocess
 from pathlib import Path
 from typing import Any
 
+import numpy as np
 import pytest
 
+from tmesh.core.isa.commands import Command
+from tmesh_hw.catalogue import block
 from tmesh_hw.export import verilog
-from tmesh_sim.payload_rows import fields, pack, ports
+from tmesh_sim.block_packets import draw_exchanges
+from tmesh_sim.payload_rows import Field, fields, pack, ports, rows
 from tmesh_sim.vectors import build, vectors
 
 pytestmark = pytest.mark.skipif(not shutil.which("iverilog"), reason="Icarus Verilog is missing")
@@ -53,17 +57,24 @@ def powered_up(text: str) -> str:
 
 def answers_rightly(name: str, dut: Any, text: str, folder: Path) -> bool:
     """Whether the Verilog of a block gives the replies of its integer model."""
-    into, out_of = (fields(layout) for layout in ports(dut))
     sent, expected = vectors(name, dut, 8, seed=0)
+    out_of = fields(ports(dut)[1])
+    replies = collect_replies(dut, text, sent, len(expected), folder)
+    return replies == [f"{pack(row, out_of):x}" for row in expected]
+
+
+def collect_replies(dut: Any, text: str, sent: Any, count: int, folder: Path) -> list[str]:
+    """Return up to `count` replies of a block's Verilog, in hexadecimal."""
+    into, out_of = (fields(layout) for layout in ports(dut))
     (folder / "sent.hex").write_text("".join(f"{pack(row, into):x}\n" for row in sent))
     (folder / "block.v").write_text(text)
-    sizes = {"SENT": len(sent), "REPLIES": len(expected)}
+    sizes = {"SENT": len(sent), "REPLIES": count}
     for side, layout in (("IN", into), ("OUT", out_of)):
         sizes[side] = -(-sum(field.width for field in layout) // 8) * 8
     options = [f"-P{BENCH.stem}.{key}={size}" for key, size in sizes.items()]
     subprocess.run(["iverilog", "-g2005", *options, BENCH, "block.v"], cwd=folder, check=True)
     said = subprocess.check_output(["vvp", "a.out"], cwd=folder, text=True, timeout=300)
-    return re.findall(r"reply 0*(\w+)", said) == [f"{pack(row, out_of):x}" for row in expected]
+    return re.findall(r"reply 0*(\w+)", said)
 
 
 @pytest.mark.long_cases(name=["engine", "geometry", "jacobi_4"])
@@ -72,6 +83,25 @@ def answers_rightly(name: str, dut: Any, text: str, folder: Path) -> bool:
 def test_a_reset_suffices_after_power_up(name: str, lanes: int, tmp_path: Path) -> None:
     dut = build(name, 14, lanes)
     assert answers_rightly(name, dut, powered_up(verilog(dut, "block")), tmp_path)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("lanes", [1, 4])
+def test_relax_survives_sweeps_over_the_words_of_power_up(lanes: int, tmp_path: Path) -> None:
+    """Such sweeps have undefined results, but the right number, and do no harm to the next problem.
+
+    From four lanes on, further registers without a reset lie between the parts.
+    """
+    dut, rng = block(f"relax lanes={lanes} bodies=4 links=2 rows=4"), np.random.default_rng(0)
+    blind = rows([Command.READ_LOSSES, Command.RELAX], [[1, 3, *[0] * 9]] * 2)
+    sent, expected = [blind], []
+    for operands, is_cut, results in draw_exchanges("relax", dut, rng, 0):
+        if not is_cut:
+            sent.append(rows(operands, np.arange(len(operands)) == len(operands) - 1))
+            expected += [pack(row, [Field(32, True)] * 5 + [Field(2, False)]) for row in results]
+    text, undefined = powered_up(verilog(dut, "block")), 2 * lanes + 1
+    replies = collect_replies(dut, text, np.concatenate(sent), undefined + len(expected), tmp_path)
+    assert [int(reply, 16) % 2**162 for reply in replies[undefined:]] == expected
 
 
 def test_a_block_without_reset_fails_only_with_random_registers(tmp_path: Path) -> None:

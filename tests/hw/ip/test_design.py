@@ -105,8 +105,10 @@ def test_every_block_has_its_words_and_its_pace(text: str, flag_word: bool) -> N
     assert design.packets is not None
     page, header = FILES["md"](design), FILES["h"](design)
     paces = {"registration": "a set every [1-9]", "gossip": "two links of a sweep is [1-9]"}
+    paces["relax"] = "a link takes a clock for each row"
     usual = r"computes for [1-9]\d* clocks, and begins an operation every [1-9]"
     assert re.search(paces.get(text.split()[0], usual), page)
+    header = re.sub(r"union \{\s+(.*)(\n    .*)+\n  \};", r"\1", header)  # its first member
     for side, what in (("i", "command"), ("o", "reply")):
         (members,) = re.findall(rf"typedef struct {{([^}}]*)}} some_{what};", header)
         words = sum(int(count) for count in re.findall(r"\[(\d+)\];", members))
@@ -121,10 +123,31 @@ def test_the_files_of_the_gossip_block_have_its_commands() -> None:
     assert "#define MESH_WRITE_LINKS 0x54\n" in FILES["h"](design)
 
 
+@pytest.mark.skipif(not shutil.which("gcc"), reason="gcc is not on PATH")
+def test_a_c_program_fills_the_words_of_relax_by_their_names(tmp_path: Path) -> None:
+    packets = Packets(block("relax lanes=1 bodies=2 links=2 rows=2"), 128)
+    (tmp_path / "fit.h").write_text(FILES["h"](Design("fit", "", "", [], 1e8, packets=packets)))
+    (tmp_path / "main.c").write_text("""
+        #include <stdio.h>
+        #include "fit.h"
+        int main(void) {
+          fit_command c = {{FIT_WRITE_ROWS},
+                           .write_rows = {.row = 1, .b = {-4, 5}, .deviation = 8}};
+          for (unsigned n = 0; n < sizeof c / 4; n++) printf("%d ", ((int32_t *)&c)[n]);
+        }""")
+    run(tmp_path, "gcc", "-std=c11", "-pedantic", "-Wall", "-Werror", "main.c")
+    words = run(tmp_path, "./a.out").split()
+    assert words[:9] == ["98", "1", "0", "0", "-4", "5", "0", "0", "8"]
+    assert len(words) == 12
+
+
 @pytest.mark.parametrize(
     ("text", "error"),
     [
         ("registration f=17", "f must be from 4 to 16, not 17"),
+        ("relax lanes=3 bodies=2 links=2 rows=2", "^lanes must be 1, 2, 4, 8 or 16, not 3"),
+        ("relax lanes=1 bodies=3 links=2 rows=2", "^bodies must be even, not 3"),
+        ("relax lanes=1 bodies=2 links=2 rows=65536", "^rows must be from 2 to 65535"),
         ("gossip f=4 agents=32 links=4", "agents must be from 2 to 31, not 32"),
         ("gossip f=16 agents=4 links=0", "links must be from 1 to 131071, not 0"),
     ],

@@ -1,0 +1,152 @@
+"""The data sheet of an exported module: its ports, and a block's function, words and timing.
+
+The folder `sheets` describes each block's function, in a file with the name of its class. A sheet
+must suffice to write a model, so it holds one as a program that the tests run. `sheets/parts` has
+the functions that several programs share.
+"""
+
+import inspect
+from collections.abc import Iterator
+from pathlib import Path
+from string import Template
+from typing import Any
+
+from amaranth.lib.wiring import Component
+
+from tmesh.core.golden import bounds
+from tmesh_hw.blocks import Cordic
+from tmesh_hw.eigen import TriangleJacobi
+from tmesh_hw.export import Packets
+from tmesh_hw.export.packets import WORD, Number
+from tmesh_hw.ip.pace import pace
+from tmesh_hw.matrix import TwoBodyDatapath
+
+_SHEETS = Path(__file__).with_name("sheets")
+
+_EXACTLY = """\
+This Python program defines the results bit for bit. `compute` takes an operand's numbers and \
+flags, and yields its result, in which omitted members are zero.
+Numbers are the integers in the words, and arrays are NumPy's. A pair `re`, `im` is one complex \
+number. Floats of 64 bits hold them all exactly."""
+
+
+def fill_sheet(component: Component, **values: object) -> str:
+    """Return the sheet of a block. A ``$name`` in it is one of `values`, a part or an attribute."""
+    parts = {path.stem: _read(path) for path in _SHEETS.glob("parts/*.txt")}
+    commands = {each.name: f"{each:02X}" for each in getattr(component, "commands", ())}
+    known = {**vars(component), **commands, **parts, "exactly": _EXACTLY, **values}
+    return Template(_read(_find_sheet(component))).substitute(known)
+
+
+def _find_sheet(component: Component) -> Path:
+    return _SHEETS / f"{type(component).__name__}.md"
+
+
+def _read(path: Path) -> str:
+    return path.read_text(encoding="utf-8").rstrip()
+
+
+def describe_function(component: Component) -> str:
+    """Return the Markdown that says what a block computes; its docstrings if it has no sheet."""
+    if describe := getattr(component, "describe", None):
+        return str(describe())
+    if _find_sheet(component).exists():
+        return fill_sheet(component, **_list_values(component))
+    inside = [part for part in vars(component).values() if isinstance(part, Component)]
+    texts = (f"{type(part).__name__}: {inspect.getdoc(part)}" for part in (component, *inside))
+    return "\n\n".join(f"```text\n{text}\n```" for text in texts)
+
+
+def _list_values(component: Component) -> dict[str, Any]:
+    """Return the values that the sheet of a library's block needs besides its attributes."""
+    match component:
+        case TwoBodyDatapath():
+            return {"f": component.config.f}
+        case Cordic(format=words):
+            errors = {
+                "rotation_error": bounds.CORDIC_ROTATION,
+                "length_error": bounds.CORDIC_LENGTH,
+            }
+            tables = {"angles": words.angles, "gain": words.compensation}
+            return (
+                {"f": words.f, "fraction": words.fraction, "angle": words.angle} | errors | tables
+            )
+        case TriangleJacobi(solver=solver):
+            limits = bounds.INNER_EIGENVALUE, bounds.RESIDUAL, bounds.ORTHOGONALITY
+            return {
+                "f": solver.format.f,
+                "n": solver.n,
+                "fraction": solver.format.fraction,
+                "largest": (1 << solver.format.width - 1) - 1,
+                "bounds": {n: tuple(limit[n] for limit in limits) for n in sorted({2, solver.n})},
+            }
+        case _:
+            return {}
+
+
+def describe_block(packets: Packets) -> Iterator[str]:
+    """Yield the lines of a block's data sheet that follow its ports."""
+    yield f"\n## Function\n\n{describe_function(packets.component)}"
+    if any(number.name == "carry" for number in packets.numbers["i"]):
+        yield "\nThe operand's `carry` passes unchanged to its result."
+    yield "\n## Packets\n"
+    yield from _describe_pace(packets)
+    yield from _list_words(packets)
+    yield from _describe_framing(packets)
+
+
+def _describe_pace(packets: Packets) -> Iterator[str]:
+    beats = packets.beats
+    yield f"An operand has {beats['i']} beats, and a result {beats['o']}."
+    if hasattr(packets.component, "describe"):  # such a sheet states its own timing
+        return
+    interval, latency, operands = pace(packets.component)
+    interval = max(interval, operands * beats["i"], beats["o"])
+    if operands > 1:
+        yield f"The following times are for an operation of {operands} operands."
+    yield (
+        f"The block computes for {latency} clocks, and begins an operation every {interval:g} in "
+        "the mean. It may begin some at once and then none for that long, so a sender that cannot "
+        "wait needs a queue."
+    )
+
+
+def _list_words(packets: Packets) -> Iterator[str]:
+    """Yield the tables of the words of an operand and of a result."""
+    for side, what in (("i", "in"), ("o", "out")):
+        yield f"\n| word {what} | number | bits |\n|--:|---|--:|"
+        word = 0
+        for part in packets.numbers[side]:
+            if not part.is_flag:
+                yield f"| {word} | `{part.name}` | {_describe_bits(part)} |"
+                word += part.words
+        flags = ", ".join(f"`{flag.name}`" for flag in packets.flags(side))
+        if packets.has_flag_word(side):
+            yield f"| {word} | flags, from bit 0: {flags} | {len(packets.flags(side))} |"
+        elif flags:
+            yield f"\nTUSER {what}, from bit 0: {flags}."
+
+
+def _describe_bits(number: Number) -> str:
+    return f"{number.width}, signed" if number.signed else str(number.width)
+
+
+def _describe_framing(packets: Packets) -> Iterator[str]:
+    yield f"""
+- A word has {WORD} bits, and the first word of a beat lies in its lowest bits. A wider number \
+takes several words, the lowest first. Signed numbers are sign-extended.
+- Each operand and each result starts a new beat. Words that fill up its last beat are ignored in \
+an operand, and zero in a result.
+- A packet holds any number of operands. Its reply holds their results in order, and ends with \
+TLAST."""
+    if not packets.flag_word:
+        yield "- TUSER counts in an operand's last beat. Every beat of a result carries its flags."
+    if hasattr(packets.component, "has_result") and not hasattr(packets.component, "tlast"):
+        yield (
+            "- If a packet's last operand has no result, a result of zeros ends the reply. A "
+            "packet of whole operands without any result gets no reply."
+        )
+    yield """\
+- A number beyond its bits is clipped to the nearest one that fits, so a negative word gives 0 for \
+a number without a sign. The next result then has the flag `saturated`, whatever else it holds.
+- If TLAST cuts an operand, its words count as zeros, and it sets that flag too."""
