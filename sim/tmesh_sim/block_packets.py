@@ -200,8 +200,8 @@ def _draw_relaxation(
             expected.append(refused)
         if command == Command.READ_LOSSES:  # many results of one operand end this packet
             packet.append(operands(command, records)[:1])
-            expected.append(rows(words[: config.relax_links * config.relax_lanes]) * np.eye(1, 6))
-            yield np.concatenate(packet), False, np.concatenate(expected).astype(np.int64)
+            expected.append(expected[-1 - len(record)][: config.relax_links * config.relax_lanes])
+            yield np.concatenate(packet), False, np.concatenate(expected)
             yield operands(Command.RELAX, records)[:1], True, refused | [0] * 5 + [SATURATED]
             packet, expected = [], []
     unknown = rows([min(RELAXATION) - 1, max(RELAXATION) + 1], np.zeros((2, 10)))

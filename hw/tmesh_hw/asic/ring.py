@@ -5,6 +5,7 @@ fits any link, and long links can run through a short memory of rows again and a
 """
 
 import numpy as np
+import numpy.typing as npt
 
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.relax import FRACTION_BITS, HEADING_BITS, OCTAVE, OFF
@@ -29,8 +30,8 @@ def build_ring(block: RelaxBlock, rng: np.random.Generator) -> tuple[IntArray, I
     """
     columns, count = len(fields(block.i.payload.shape())), block.bodies
 
-    def to_operands(command: Command, *words: object) -> IntArray:
-        table = np.column_stack(np.broadcast_arrays(*map(np.atleast_1d, (command, *words))))
+    def to_operands(command: Command, *words: npt.ArrayLike) -> IntArray:
+        table = np.column_stack(np.broadcast_arrays([command], *words))
         return np.pad(np.rint(table), [(0, 0), (0, columns - table.shape[1])]).astype(np.int64)
 
     turn = np.exp(2j * np.pi / count)

@@ -3,6 +3,7 @@
 The programs run as a reader finds them, and can import nothing of this project.
 """
 
+import itertools
 import re
 from types import SimpleNamespace
 
@@ -14,9 +15,12 @@ from scipy.spatial.transform import Rotation
 from tmesh.core.golden import jacobi
 from tmesh.core.golden.align import align
 from tmesh_hw.catalogue import block, blocks
+from tmesh_hw.export import simulation_verilog
 from tmesh_hw.ip.data_sheet import describe_function
 from tmesh_sim.block_packets import REFUSED, SATURATED, UNCERTAIN, draw_exchanges
 from tmesh_sim.geometry_packets import AGENTS, LINKS
+from tmesh_sim.harness import VerilatedCore
+from tmesh_sim.payload_rows import ports, rows
 from tmesh_sim.vectors import build, spectra, vectors
 
 #: The blocks whose sheets need no commands, by their names in the catalogue and in `vectors`.
@@ -74,6 +78,7 @@ def test_a_sheet_gives_the_bits_of_the_model(name: str, f: int) -> None:
         np.testing.assert_equal({key: np.array(x) for key, x in result.items()}, wanted)
 
 
+@pytest.mark.slow_cases(n=[8])
 @pytest.mark.parametrize(("n", "arithmetic"), [(2, 1), (4, 1), (4, 2), (8, 1)])
 @pytest.mark.parametrize("small", [False, True])
 def test_the_eigensolver_keeps_the_bounds_of_its_sheet(n, arithmetic, small) -> None:
@@ -254,3 +259,20 @@ def test_rounded_weights_have_the_effect_that_the_sheet_states(count: int, round
     angle = measure_angle(found["rotation"], turn.as_quat(scalar_first=True))
     assert 0 < angle <= 2 * missed * radius * distance / np.diff(found["values"])[-1]
     assert abs(found["centroid_b"] - b.mean(0) * one).max() <= 0.5 + missed * 2 * radius
+
+
+@pytest.mark.slow
+def test_the_gateware_accepts_the_weights_that_the_sheet_accepts() -> None:
+    """With eight fraction bits, these sets are long enough to meet both limits of the miss."""
+    made, rng, sets = block("registration f=8"), np.random.default_rng(0), []
+    for count, missed in itertools.product([1, 2, 15, 16, 17, 300], range(-18, 19)):
+        weights = rng.multinomial(256 + missed, np.full(count, 1 / count))
+        sets.append(rows(rng.integers(-140, 140, (count, 6)), weights, np.eye(count)[-1]))
+    with VerilatedCore(ports(made), simulation_verilog(made)) as core:
+        results, _ = core.run(np.concatenate(sets), len(sets), stalls=(0.2, 0.5))
+    sheet = load(made)
+    for pairs, result in zip(sets, results.tolist(), strict=True):
+        wanted = sheet.register(pairs[:, :3], pairs[:, 3:6], pairs[:, 6])
+        assert result[-2] == ("refused" in wanted)
+        assert result[-2] or result[8:14] == [*wanted["centroid_a"], *wanted["centroid_b"]]
+    assert np.count_nonzero(results[:, -2] == 0) == 1 + 3 + 29 + 3 * 31
