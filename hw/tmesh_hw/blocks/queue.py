@@ -27,6 +27,7 @@ class Queue(wiring.Component):
     ----------
     shape: shape of the payload.
     depth: entries of the memory; the queue holds one fewer.
+    in_luts: whether to forbid a block RAM, which synthesis picks if a register follows `o`.
 
     Members
     -------
@@ -36,7 +37,8 @@ class Queue(wiring.Component):
 
     latency = interval = 1
 
-    def __init__(self, shape: ShapeLike, *, depth: int = 16) -> None:
+    def __init__(self, shape: ShapeLike, *, depth: int = 16, in_luts: bool = False) -> None:
+        self._attributes = {"ram_style": "distributed"} if in_luts else {}
         self.depth = check_choice("depth", depth, DEPTHS)
         super().__init__(
             {
@@ -68,7 +70,7 @@ class Queue(wiring.Component):
         size = -(-len(i) // count)
         for n in range(count):
             part = slice(n * size, (n + 1) * size)
-            memory = Memory(shape=len(i[part]), depth=self.depth, init=[])
+            memory = Memory(shape=len(i[part]), depth=self.depth, init=[], attrs=self._attributes)
             m.submodules[f"part{n}"] = memory
             write, read = memory.write_port(), memory.read_port(domain="comb")
             m.d.comb += [

@@ -1,8 +1,8 @@
 """The boards that bitstreams are made for."""
 
 import dataclasses
-from collections.abc import Callable
-from typing import Any
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING, Any
 
 from amaranth import Elaboratable, Module, ResetInserter, Signal
 from amaranth.lib import io, wiring
@@ -17,6 +17,9 @@ from tmesh_hw.boards.leds import StatusLights, add_leds
 from tmesh_hw.ethernet import DatagramEngine, UdpCore, udp_core
 from tmesh_hw.link import SerialEngine
 from tmesh_hw.vendor import Vendor, vendor_of
+
+if TYPE_CHECKING:
+    from tmesh_hw.vendor.ecp5.strips import Strip
 
 
 @dataclasses.dataclass(frozen=True)
@@ -44,6 +47,10 @@ class Board:
     revisions: tuple[tuple[str, str], ...] = ()
     #: nextpnr's placer, if not its default. ``static`` gives shorter wires on a crowded chip.
     placer: str | None = None
+    #: Whether synthesis may join LUTs to wider ones. That saves levels of logic, but costs area.
+    wide_luts: bool = True
+    #: Lists the strips of a floorplan that is drawn by hand. It imports SciPy.
+    strips: Callable[[], "Sequence[Strip]"] | None = None
 
     @property
     def config(self) -> CoreConfig:
@@ -155,6 +162,12 @@ def _ulx3s(size: str) -> Callable[[], Any]:
     return platform
 
 
+def _list_trail_strips() -> "Sequence[Strip]":
+    from tmesh_hw.boards.trail_floorplan import list_strips
+
+    return list_strips()
+
+
 _LOADER = "openFPGALoader -b ulx3s -f"
 _ULX3S_85F = Board("ulx3s-85f", "ULX3S 85F", "LFE5U-85F", _ulx3s("85F"), _LOADER, pins=(0, 72))
 _ECPIX5 = Board(
@@ -177,12 +190,26 @@ BOARDS = {
         Board(
             "ulx3s-25f-map", "ULX3S 25F, maps", "LFE5U-25F", _ulx3s("25F"), _LOADER, placer="static"
         ),
-        Board("ulx3s-25f-trail", "ULX3S 25F, trails", "LFE5U-25F", _ulx3s("25F"), _LOADER),
+        Board(
+            "ulx3s-25f-trail",
+            "ULX3S 25F, trails",
+            "LFE5U-25F",
+            _ulx3s("25F"),
+            _LOADER,
+            placer="static",
+            wide_luts=False,
+        ),
         _ULX3S_85F,
         dataclasses.replace(_ULX3S_85F, name="ulx3s-85f-gossip", title="ULX3S 85F, three lanes"),
         _ECPIX5,
         dataclasses.replace(_ECPIX5, name="ecpix5-map", title="ECPIX-5 85F, maps", placer="static"),
-        dataclasses.replace(_ECPIX5, name="ecpix5-trail", title="ECPIX-5 85F, trails"),
+        dataclasses.replace(
+            _ECPIX5,
+            name="ecpix5-trail",
+            title="ECPIX-5 85F, trails",
+            wide_luts=False,
+            strips=_list_trail_strips,
+        ),
     )
 }
 

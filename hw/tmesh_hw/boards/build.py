@@ -22,7 +22,7 @@ from tmesh_hw.boards.board import Board, BoardTop
 from tmesh_hw.ethernet.udp_core import RGMII_CLOCK
 from tmesh_hw.tools import tool, tool_version
 from tmesh_hw.vendor import Vendor
-from tmesh_hw.vendor.ecp5 import floorplan
+from tmesh_hw.vendor.ecp5 import floorplan, strips
 
 #: The timeout of a tool in seconds, because a router that does not converge runs forever.
 PATIENCE = 2 * 3600
@@ -76,6 +76,8 @@ def _plan(board: Board, digest: int) -> BuildPlan:
     # nextpnr fails if the design misses its timing.
     platform = board.platform()
     options = board.vendor.build_options(board.seed) | board.vendor.choose_timing(platform)
+    if not board.wide_luts:
+        options["script_after_synth"] = options["script_after_synth"].replace("4:7", "4")
     if board.placer:
         options["nextpnr_opts"] += f" --placer {board.placer}"
     return platform.prepare(BoardTop(board, digest), "top", emit_src=False, **options)
@@ -95,6 +97,8 @@ def build(board: Board, root: Path) -> Bitstream:
     for source in (yosys.__file__, floorplan.__file__):
         key.update(Path(source).read_bytes())
     key.update(f"{board.pins} {version('numpy')} {version('scipy')}".encode())
+    if board.strips:
+        key.update(repr(board.strips()).encode() + Path(strips.__file__).read_bytes())
     folder = root / board.name / key.hexdigest()[:16]
     done = folder / "done"
     if not done.exists():
@@ -103,15 +107,22 @@ def build(board: Board, root: Path) -> Bitstream:
         for command in commands:
             _run(command, folder)
             if board.pins and command[0] == "yosys":
-                try:
-                    board.vendor.place_macros(folder / "top.json", board.pins)
-                except ValueError as error:
-                    raise ToolError(f"{board.title}: {error}") from None
+                _place_macros(board, folder / "top.json", board.pins)
         done.touch()
     file = next(path for path in (folder / "top.bin", folder / "top.bit") if path.exists())
     report = read_report(folder / "report.json", board.vendor)
     check_untimed(board, report)
     return Bitstream(board, folder, file, digest, report)
+
+
+def _place_macros(board: Board, netlist: Path, pins: tuple[int, int]) -> None:
+    try:
+        if board.strips:
+            strips.place_on_strips(netlist, board.strips())
+        else:
+            board.vendor.place_macros(netlist, pins)
+    except ValueError as error:
+        raise ToolError(f"{board.title}: {error}") from None
 
 
 def check_untimed(board: Board, report: Report) -> None:

@@ -23,11 +23,12 @@ class Batcher(wiring.Component):
 
     - The engine is idle.
     - The waiting words already fill the host's free buffer space, so the datagram cannot grow.
-    - The batcher has held the datagram back for `LINGER` cycles.
+    - The batcher has held the datagram back for `linger` cycles.
 
     Parameters
     ----------
     most: the number of words in a full datagram.
+    linger: by default `LINGER`.
 
     Members
     -------
@@ -41,8 +42,8 @@ class Batcher(wiring.Component):
     holds: A word or an acknowledgement is being held back.
     """
 
-    def __init__(self, *, most: int) -> None:
-        self.most = most
+    def __init__(self, *, most: int, linger: int | None = None) -> None:
+        self.most, self.linger = most, linger or LINGER
         super().__init__(
             {
                 **{name: In(POSITION_BITS) for name in ("waiting", "room")},
@@ -64,7 +65,7 @@ class Batcher(wiring.Component):
             self.count.eq(Mux(some_waiting < some_room, some_waiting, some_room)),
         ]
         # Words need some cycles from their datagram to the engine, and from the engine to `count`.
-        active, owed, age = Signal(2 * LATENCY), Signal(), Signal(range(LINGER + 1))
+        active, owed, age = Signal(2 * LATENCY), Signal(), Signal(range(self.linger + 1))
         cannot_grow = Signal()
         m.d.sync += [
             active.eq(Cat(self.busy | self.owes, active)),
@@ -73,10 +74,10 @@ class Batcher(wiring.Component):
         ]
         m.d.comb += [
             self.holds.eq(owed | (self.count != 0)),
-            self.due.eq(self.holds & (cannot_grow | ~active.any() | (age == LINGER))),
+            self.due.eq(self.holds & (cannot_grow | ~active.any() | (age == self.linger))),
         ]
         with m.If(self.starts | ~self.holds):
             m.d.sync += age.eq(0)
-        with m.Elif(age != LINGER):
+        with m.Elif(age != self.linger):
             m.d.sync += age.eq(age + 1)
         return m

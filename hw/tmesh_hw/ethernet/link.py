@@ -42,6 +42,7 @@ class DatagramLink(wiring.Component):
     link: bits of a command or reply word, 64 or 128.
     depth: the size of the send queue and of the receive queue, in words; a power of two. By default
        each holds `datagrams.WINDOW` bytes.
+    linger: see `Batcher`.
 
     Members
     -------
@@ -51,14 +52,14 @@ class DatagramLink(wiring.Component):
     busy: High while the link may still send without new input. A simulator may pause if it is low.
     """
 
-    def __init__(self, *, link: int, depth: int | None = None) -> None:
+    def __init__(self, *, link: int, depth: int | None = None, linger: int | None = None) -> None:
         self.link = checks.choice("link", link, datagrams.LINKS)
         depth = depth or 8 * datagrams.WINDOW // link
         self._receiver, self._sender = DatagramReceiver(link=link), DatagramSender(link=link)
         self._inward = CommitQueue(link=link, depth=depth, position_bits=POSITION_BITS)
         self._outward = ReplayQueue(link=link, depth=depth, position_bits=POSITION_BITS)
         self._scheduler = FrameScheduler()
-        self._batcher = batcher.Batcher(most=datagrams.words_per_datagram(link))
+        self._batcher = batcher.Batcher(most=datagrams.words_per_datagram(link), linger=linger)
         word = stream.Signature(word_layout(link))
         super().__init__(
             {
@@ -262,8 +263,9 @@ class DatagramEngine(wiring.Component):
         super().__init__({"socket": Out(SOCKET), "busy": Out(1), "reset": In(1), **clock})
         self._crosses = two_clocks and not config.relax_lanes
         if config.relax_lanes:
-            # RELAX needs nearly all block RAMs, and little traffic.
-            self._link = DatagramLink(link=config.link, depth=2 * datagrams.WINDOW // config.link)
+            # RELAX needs nearly all block RAMs. A sweep has one word of reply, which can wait.
+            depth = 2 * datagrams.WINDOW // config.link
+            self._link = DatagramLink(link=config.link, depth=depth, linger=16 * batcher.LINGER)
             relax_clock = self.engine_clock if two_clocks else None
             self._engine = Engine(config=config, digest=digest, relax_clock=relax_clock)
         else:

@@ -65,7 +65,7 @@ def exp(flow: Dataflow, logarithm: Tap, width: int) -> Tap:
     def shift(logarithm: Value) -> Value:
         exponent = logarithm[5 : 5 + (width - 1).bit_length()]
         power = (Cat(logarithm[:5], 1) << exponent)[5 : 5 + width]
-        return Mux(logarithm < 0, 0, power)
+        return Mux(logarithm < 0, 0, power) if logarithm.shape().signed else power
 
     return flow.stage(shift, logarithm, shape=width)
 

@@ -93,7 +93,7 @@ class LinkPipeline(wiring.Component):
         # No queue can fill: the pipeline holds at most 16 links, and the frames of 12.
         m.submodules.links = links = Queue(i.link.shape(), depth=32)
         m.submodules.shifts = shifts = Queue(formats.LEVER_SHIFTS, depth=32)
-        m.submodules.kept = kept = Queue(_KEPT, depth=16 * self._lanes)
+        m.submodules.kept = kept = Queue(_KEPT, depth=16 * self._lanes, in_luts=True)
         issues = delay_pulse(m, i.issues, row_lag - 1)
         unloads, reads_kept = delay_pulse(m, i.ends_link, row_lag + Lane.latency), Signal()
         early = delay_pulse(m, unloads[-2], self._lanes)[: self._lanes]

@@ -19,12 +19,12 @@ class RowMac(wiring.Component):
     """Computes one row's force and loss in each cycle, like `tmesh.core.golden.relax.mac`.
 
     Three multipliers turn the point b, and four square the offset and the range. A plane row uses
-    those four for its normal and its error. Three more multiply the force's size and its
-    direction.
+    those four for its normal and its error. Two more give x and y of the force, and the other
+    narrow products lie in LUTs.
 
     Parameters
     ----------
-    compact: whether those three products lie in LUTs, and no other lane shares the rows.
+    compact: whether those two lie in LUTs too, and no other lane shares the rows.
 
     Members
     -------
@@ -50,7 +50,12 @@ class RowMac(wiring.Component):
         )
         turned, offset = self._move_point(flow)
         stated = self._state_range(flow, planar)
-        square, excess = _compare(flow, offset, normal, stated, planar)
+        # The direction of the force, which a plane row states in 512ths.
+        along = [
+            flow.wire(lambda d, n, planar: Mux(planar, n.shift_left(2), d), d, n, planar)
+            for d, n in zip(offset, normal, strict=True)
+        ]
+        square, excess = _compare(flow, offset, along, stated, planar)
 
         # |d| − r = (d² − r²) / (|d| + r), and the divisor need not be precise.
         distance = flow.stage(lambda x: x.shift_right(1) + OCTAVE, log(flow, square), shape=9)
@@ -67,13 +72,10 @@ class RowMac(wiring.Component):
         fraction = flow.stage(lambda x, planar: Mux(planar, 0, x[:5]), distance, planar)
         size, loss = _weigh(flow, residual, flow.stage(operator.add, vagueness, fraction))
         size = flow.add_subtract(0, size, negative, FORCE_WIDTH - 1)
-        # The offset waits in one memory, and needs no second one as a direction.
-        late = flow.delay(flow.wire(lambda x: x[5:], distance), size.time - 4)
+        exponent = flow.stage(lambda x, planar: Mux(planar, 9, x[5:]), distance, planar)
+        x, y, z = (_direct(flow, each, flow.delay(exponent, size.time - 2)) for each in along)
         multiply = flow.multiply_in_luts if self._compact else flow.multiply
-        force = [
-            multiply(_direct(flow, each, late, n, planar), size, 7)
-            for each, n in zip(offset, normal, strict=True)
-        ]
+        force = [multiply(x, size, 7), multiply(y, size, 7), flow.multiply_in_luts(z, size, 7)]
         length = flow.wire(lambda x, planar: Cat(x, ~planar), fraction, planar)
         pull = flow.multiply_in_luts(size, length, 5)
         outputs = [*self.o.force, self.o.pull, self.o.loss]
@@ -122,17 +124,14 @@ class RowMac(wiring.Component):
 
 
 def _compare(
-    flow: Dataflow, offset: list[Tap], normal: list[Tap], stated: Tap, planar: Tap
+    flow: Dataflow, offset: list[Tap], along: list[Tap], stated: Tap, planar: Tap
 ) -> tuple[Tap, Tap]:
     """Return a quarter of |d|², and of its excess over r². A plane row has n·d and its excess."""
 
     def multiply(x: Tap, other: Tap) -> Tap:
         return flow.wire(lambda product: product.shift_right(2), flow.multiply(x, other))
 
-    x, y, z = (
-        multiply(d, flow.wire(lambda d, n, planar: Mux(planar, n.shift_left(2), d), d, n, planar))
-        for d, n in zip(offset, normal, strict=True)
-    )
+    x, y, z = map(multiply, offset, along)
     total = flow.stage(operator.add, flow.stage(operator.add, x, y), z, shape=signed(31))
     stated = flow.delay(stated, stated.time + 1)
     wanted = multiply(stated, flow.wire(lambda r, planar: Mux(planar, 512, r[:15]), stated, planar))
@@ -153,7 +152,7 @@ def _weigh(flow: Dataflow, residual: Tap, weakness: Tap) -> tuple[Tap, Tap]:
     return size, loss
 
 
-def _direct(flow: Dataflow, offset: Tap, exponent: Tap, normal: Tap, planar: Tap) -> Tap:
+def _direct(flow: Dataflow, offset: Tap, exponent: Tap) -> Tap:
     """Return one component of the force's direction, of nine bits."""
     doubled = flow.stage(lambda x, d: x.shift_left(8) >> d, offset, exponent, shape=signed(10))
-    return flow.stage(lambda x, n, on: Mux(on, n, x), flow.stage(halve, doubled), normal, planar)
+    return flow.stage(halve, doubled)
