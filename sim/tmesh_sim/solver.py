@@ -54,11 +54,12 @@ def holds(text: str, seconds: int, top: str = "top") -> bool | None:
             "async2sync t:$adff",  # of all cells, it would change assertions, too
             "dffunmap",
             "chformal -lower",
-            "setundef -zero -undriven",
             "opt_clean",
             "techmap",
             "opt_clean",
             "aigmap",
+            # Last, since `opt_clean` refuses the initial values of bits that this ties to zero.
+            "setundef -zero -undriven",
             f"write_aiger -zinit {circuit}",
             "tee -o {out} stat",
         )
