@@ -33,7 +33,7 @@ def buffered(netlist: Netlist, places: FloatArray) -> tuple[Netlist, FloatArray]
                 above.append((f"{name}:A", positions[-1]))
             loads = above
     cells = {name: Cell(kind, wired[name]) for name, kind in kinds.items()}
-    return Netlist(netlist.ports, cells), np.array(positions)
+    return Netlist(netlist.ports, cells, netlist.copies), np.array(positions)
 
 
 def _group_nearby(places: FloatArray) -> Iterator[IntArray]:

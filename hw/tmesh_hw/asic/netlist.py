@@ -2,9 +2,9 @@
 
 import dataclasses
 import json
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from functools import cached_property
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 from amaranth.lib import wiring
@@ -39,11 +39,13 @@ class Net(NamedTuple):
 class Netlist:
     """A hardware block after synthesis for an ASIC: its ports and its standard cells.
 
-    `ports` maps each port's name to its direction and its width in bits.
+    `ports` maps each port's name to its direction and its width in bits. `copies` maps a bit of
+    a port to its net, if that has the name of another bit, as in a sign extension.
     """
 
     ports: Mapping[str, tuple[str, int]]
     cells: Mapping[str, Cell]
+    copies: Mapping[str, str] = dataclasses.field(default_factory=dict)
 
     @cached_property
     def areas(self) -> FloatArray:
@@ -70,10 +72,7 @@ class Netlist:
 
     @cached_property
     def verilog(self) -> str:
-        """The netlist as structural Verilog, for simulation and for timing analysis with OpenSTA.
-
-        If several output ports carry the same net, only the first is connected.
-        """
+        """The netlist as structural Verilog, for simulation and for OpenSTA."""
         lines = [f"module {TOP} ({', '.join(self.ports)});"]
         for name, (direction, bits) in self.ports.items():
             width = f"[{bits - 1}:0] " if bits > 1 else ""
@@ -83,6 +82,7 @@ class Netlist:
         for name, cell in self.cells.items():
             pins = ", ".join(f".{pin}({net})" for pin, net in cell.pins.items())
             lines.append(f"{cell.kind} {name} ({pins});")
+        lines += [f"assign {bit} = {net};" for bit, net in self.copies.items()]
         return "\n".join([*lines, "endmodule", ""])
 
 
@@ -105,10 +105,9 @@ def read(rtlil: str) -> Netlist:
     text = yosys.run(rtlil, *short, "write_json {out}")
     module = json.loads(text)["modules"][TOP]
     names = dict[int, str]()  # a port's name takes precedence
-    for named_nets in (module["ports"], module["netnames"]):
-        for name, net in named_nets.items():
-            for place, bit in enumerate(net["bits"]):
-                names.setdefault(bit, name if len(net["bits"]) == 1 else f"{name}[{place}]")
+    for bit, name in (*_name_bits(module["ports"]), *_name_bits(module["netnames"])):
+        names.setdefault(bit, name)
+    copies = {name: names[bit] for bit, name in _name_bits(module["ports"]) if names[bit] != name}
     names[module["ports"]["aclk"]["bits"][0]] = "clock"
     cells = {
         name: Cell(cell["type"], {pin: names[bit] for pin, (bit,) in cell["connections"].items()})
@@ -116,4 +115,11 @@ def read(rtlil: str) -> Netlist:
     }
     cells["clock_root"] = Cell(BUFFER, {"A": "aclk", "X": "clock"})
     ports = {name: (port["direction"], len(port["bits"])) for name, port in module["ports"].items()}
-    return Netlist(ports, cells)
+    return Netlist(ports, cells, copies)
+
+
+def _name_bits(nets: Mapping[str, Any]) -> Iterator[tuple[int, str]]:
+    """Yield Yosys's number and the Verilog name of each bit of `nets`, from a JSON netlist."""
+    for name, net in nets.items():
+        for place, bit in enumerate(net["bits"]):
+            yield bit, name if len(net["bits"]) == 1 else f"{name}[{place}]"

@@ -9,7 +9,7 @@ from types import SimpleNamespace
 
 import numpy as np
 import pytest
-from amaranth import Module
+from amaranth import Module, Signal, signed
 from amaranth.lib import stream, wiring
 from amaranth.lib.memory import Memory
 from amaranth.lib.wiring import In, Out
@@ -125,6 +125,32 @@ class FiveSquares(wiring.Component):
 
 def test_a_memory_of_any_depth_is_proven() -> None:
     assert proven(to_rtlil(FiveSquares(), Sg13g2()), gates(FiveSquares()))
+
+
+class Extension(wiring.Component):
+    """Subtracts each operand from a signed sum, whose sign five output bits share."""
+
+    i: In(stream.Signature(4))
+    o: Out(stream.Signature(8))
+    interval = latency = 1
+
+    def elaborate(self, platform):
+        m, count = Module(), Signal(signed(4))
+        m.d.comb += [self.o.payload.eq(count), self.i.ready.eq(1)]
+        m.d.sync += self.o.valid.eq(self.i.valid)
+        with m.If(self.i.valid):
+            m.d.sync += count.eq(count - self.i.payload)
+        return m
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not (shutil.which("sta") and shutil.which("iverilog")), reason="needs both")
+def test_output_bits_that_share_a_net_are_all_driven() -> None:
+    dut = Extension()
+    cells = read(gates(dut))
+    wires = np.zeros(len(cells.nets))
+    assert measure(dut, cells, wires, workload(dut, 128)).dynamic > 0
+    assert rate(cells, wires, "typical") > 100
 
 
 @pytest.mark.slow
