@@ -18,7 +18,7 @@ QUICK = ("kronecker", "operator_mac", "partial_trace_0", "jacobi_2")
 
 #: The benches that `make slow` adds: the four blocks' other forms, and the engine's units.
 CHECKED = ("partial_trace_1", "jacobi_4", "real_jacobi", "geometry", "ip", "spectra_port")
-CHECKED += ("registration_ip", "gossip_ip", "relax_ip")
+CHECKED += ("registration_ip", "gossip_ip", "relax_ip", "relax_unit")
 
 #: Each block once, but the whole core. `tmesh check sim` runs all benches.
 SOME = [case for case in BENCHES if case[1:] == (14, 1) and case[0] != "core"]

@@ -18,6 +18,7 @@ from cocotb.task import resume
 from cocotb.triggers import Timer, with_timeout
 from cocotbext.eth import GmiiFrame, RgmiiSink, RgmiiSource
 
+from tmesh.core.config import CoreConfig
 from tmesh.core.isa import datagrams
 from tmesh_hw.blocks.crossing import count_engine_cycles
 from tmesh_hw.ethernet.udp_core import TX_DELAY
@@ -50,9 +51,9 @@ class Host:
         for end in (self.source, self.sink):
             end.log.setLevel("WARNING")
 
-    async def plug_in(self) -> None:
+    async def plug_in(self, config: CoreConfig = CONFIG) -> None:
         """Start the clocks, reset the board, and ask for its MAC address."""
-        hertz = CONFIG.clock_hz / count_engine_cycles(CONFIG.clock_hz)
+        hertz = config.clock_hz / count_engine_cycles(config.clock_hz)
         Clock(self.dut.clk, 2 * round(0.5e12 / hertz), "ps").start()
         Clock(self.dut.rx_clk, 8, "ns").start()
         cocotb.start_soon(self._delay_tx_clock())

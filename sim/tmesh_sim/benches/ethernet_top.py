@@ -7,7 +7,7 @@ from amaranth import Module, ResetSignal
 from amaranth.lib import wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.config import CONFIGS
+from tmesh.core.config import CONFIGS, CoreConfig
 from tmesh_hw.ethernet import DatagramEngine, UdpCore, udp_core
 from tmesh_hw.export import pins_verilog
 from tmesh_sim.loopback import DatagramLoopback
@@ -52,11 +52,14 @@ class EthernetTop(wiring.Component):
         return m
 
 
-def ethernet_verilog(with_engine: bool = False) -> str:
-    """Return the Verilog of `EthernetTop`, with LiteEth and models of the FPGA's I/O cells."""
+def ethernet_verilog(config: CoreConfig | None = None) -> str:
+    """Return the Verilog of `EthernetTop`, with LiteEth and models of the FPGA's I/O cells.
+
+    It has the engine of `config`, or else a loop.
+    """
     user = (
-        DatagramEngine(config=CONFIG, two_clocks=True)
-        if with_engine
+        DatagramEngine(config=config, two_clocks=True)
+        if config
         else DatagramLoopback(link=CONFIG.link)
     )
     cells = Path(__file__).with_name("rgmii_cells.v").read_text(encoding="utf-8")

@@ -8,16 +8,19 @@ from amaranth.sim import Simulator
 
 from tmesh.core.config import CONFIGS
 from tmesh_hw.blocks import Queue
-from tmesh_hw.ethernet import DatagramEngine
 from tmesh_hw.blocks.crossing import ClockCrossing
+from tmesh_hw.ethernet import DatagramEngine
 from tmesh_hw.layouts import word_layout
 
 
+@pytest.mark.parametrize("one_by_one", [False, True])
 @pytest.mark.parametrize("ratio", [1.0, 1.37, 3.0])
-def test_each_session_gets_its_own_words_back_in_order(ratio: float) -> None:
+def test_each_session_gets_its_own_words_back_in_order(ratio: float, one_by_one: bool) -> None:
     m, rng = Module(), random.Random(0)
     m.domains.other = other = ClockDomain()
-    m.submodules.crossing = dut = ClockCrossing(Queue(word_layout(16), depth=4))
+    m.submodules.crossing = dut = ClockCrossing(
+        Queue(word_layout(16), depth=4), one_by_one=one_by_one
+    )
     m.d.comb += dut.clock.eq(other.clk)
 
     async def run_sessions(ctx) -> None:
@@ -36,7 +39,7 @@ def test_each_session_gets_its_own_words_back_in_order(ratio: float) -> None:
                 received += [word] * (takes and valid)
             count = sent if session % 2 else len(received)
             assert received == [session << 8 | n for n in range(count)]
-            assert sent > 30 or cycles < 120
+            assert sent > (5 if one_by_one else 30) or cycles < 120
             ctx.set(dut.i.valid, 0)
             ctx.set(dut.reset, 1)
             await ctx.tick()

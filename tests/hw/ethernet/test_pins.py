@@ -2,6 +2,7 @@
 
 import pytest
 
+from tmesh.core.config import CONFIGS
 from tmesh_sim.benches import ethernet_top, runner
 
 pytestmark = pytest.mark.slow
@@ -12,6 +13,8 @@ def test_a_host_reaches_the_link_through_the_rgmii_pins(tmp_path):
 
 
 @pytest.mark.long
-def test_the_whole_board_fuses_a_map_amid_other_traffic(tmp_path):
-    text = ethernet_top.ethernet_verilog(with_engine=True)
-    runner.simulate(text, "ethernet_map_bench", tmp_path, {}, ethernet_top.PORTS, runner.quick())
+@pytest.mark.parametrize("board", ["ecpix5-map", "ecpix5-trail"])
+def test_the_whole_board_fuses_amid_other_traffic(board, tmp_path):
+    text, variables = ethernet_top.ethernet_verilog(CONFIGS[board]), {"TMESH_BOARD": board}
+    bench = "ethernet_fusion_bench"
+    runner.simulate(text, bench, tmp_path, variables, ethernet_top.PORTS, runner.quick())

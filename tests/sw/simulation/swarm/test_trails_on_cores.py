@@ -19,6 +19,7 @@ from tmesh_hw.geometry.horn_solver import HornSolver
 from tmesh_hw.relax.kronecker import RowKronecker
 from tmesh_hw.relax.mac import RowMac
 from tmesh_hw.relax.partial_trace import LinkTrace
+from tmesh_sim.small_swarms import fuse_beside_model, record_trails
 
 DRONES = Scenario.shipped("trail")
 
@@ -42,6 +43,15 @@ def test_verilator_gives_the_certificate_of_the_model(expected: SectionResult) -
     assert (result.device, result.sections, result.cycles > 0) == ("verilator", 1, True)
     assert all(result.operations.values())
     assert not any(result.host_operations.values())
+
+
+@pytest.mark.long
+def test_the_netlist_gives_a_small_trail_of_the_model() -> None:
+    """The whole engine runs as Yosys's cells of the ECP5. Its simulator builds for minutes."""
+    with tmesh.open_device("netlist", "ulx3s-25f-trail") as device:
+        fused = fuse_beside_model(record_trails(3, instants=4), device)
+        assert set(device.fallbacks) == {"eigenvalues"}  # this core has no eigensolver
+    assert fused.operations["mac"]
 
 
 @pytest.mark.slow

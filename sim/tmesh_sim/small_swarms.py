@@ -1,0 +1,56 @@
+"""Swarms so small that the slowest simulations of a board can fuse them, beside ``model``."""
+
+import functools
+from collections.abc import Callable, Sequence
+from typing import Any
+
+import numpy as np
+from scipy.spatial.transform import Rotation
+
+import tmesh
+
+
+def sight_each_other(robots: int) -> list[tmesh.Sightings]:
+    """Return the noisy sightings of `robots` at random poses, each of which sees all others."""
+    rng = np.random.default_rng(0)
+    places, turns = rng.uniform(-10, 10, (robots, 3)), Rotation.random(robots, rng)
+    evidence = []
+    for me in range(robots):
+        seen = turns[me].inv().apply(places - places[me]) + rng.normal(0, 0.01, (robots, 3))
+        evidence.append(tmesh.Sightings({n: seen[n] for n in range(robots) if n != me}))
+    return evidence
+
+
+def record_trails(robots: int, instants: int) -> list[tmesh.Trail]:
+    """Return the trails of `robots` that wander in a plane, with noisy ranges to all others."""
+    rng = np.random.default_rng(0)
+    ways = rng.normal(0, 0.8, (instants, robots, 2)).cumsum(axis=0)
+    places = rng.uniform(-3, 3, (robots, 2)) + ways
+    trails = [tmesh.Trail(tmesh.Sensor(bias_metres=0.02), flat=True) for _ in range(robots)]
+    for t, me in np.ndindex(instants, robots):
+        trails[me].add_odometry(t, (*ways[t, me], 0))
+        ranges = np.linalg.norm(places[t] - places[t, me], axis=1) + rng.normal(0, 0.01, robots)
+        for peer in set(range(robots)) - {me}:
+            trails[me].add_range(t, peer, ranges[peer])
+    return trails
+
+
+def fuse_beside_model(evidence: Sequence[Any], device: tmesh.Device) -> tmesh.Fused:
+    """Fuse `evidence` on `device`; assert that it places all robots with the bits of ``model``.
+
+    The host's last fit erases small errors, so each result of the device is compared too.
+    """
+    model = tmesh.open_device("model", device.config)
+
+    def compare(method: str, run: Callable[..., Any], *operands: Any, **options: Any) -> Any:
+        replies = run(*operands, **options), getattr(model, method)(*operands, **options)
+        np.testing.assert_equal(*(getattr(reply, "__dict__", reply) for reply in replies))
+        return replies[0]
+
+    for method in ("run_align", "run_compose", "run_pauli_sweeps", "run_relax"):
+        setattr(device, method, functools.partial(compare, method, getattr(device, method)))
+    fused, expected = (tmesh.fuse(evidence, device=each) for each in (device, model))
+    assert len(fused.value.poses) == len(evidence)
+    assert fused.verdict == expected.verdict
+    assert fused.operations == expected.operations
+    return fused
