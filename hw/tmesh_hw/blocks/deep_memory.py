@@ -2,11 +2,12 @@
 
 from typing import Any
 
-from amaranth import Array, Module, Signal, Value
+from amaranth import Cat, Module, Signal, Value
 from amaranth.lib import data, wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh_hw.blocks.block_memory import BlockMemory
+from tmesh_hw.numbers import onehot_mux
 from tmesh_hw.numbers.pipeline import add_delays
 
 #: The address bits of a bank, and the bits of a column. Two block RAMs of 18 kbit hold their words.
@@ -55,9 +56,12 @@ class DeepMemory(wiring.Component):
         """Add the banks of some bits of each word, and return a register with the chosen one's."""
         addresses = add_delays(m, address[:BANK_BITS], 1, reset_less=True, keep=1)
         numbers = add_delays(m, address[BANK_BITS:], BlockMemory.latency, reset_less=True)
-        number = add_delays(m, numbers[-1], 1, reset_less=True, keep=1)[-1]
+        starts = range(0, self.depth, 1 << BANK_BITS)
+        # One-hot, since that choice takes fewer levels of logic.
+        turns = Cat(numbers[-1] == number for number in range(len(starts)))
+        turns = add_delays(m, turns, 1, reset_less=True, keep=1)[-1]
         written, banks = add_delays(m, value, 1, reset_less=True)[-1], []
-        for start in range(0, self.depth, 1 << BANK_BITS):
+        for start in starts:
             depth = min(self.depth - start, 1 << BANK_BITS)
             bank = BlockMemory(width=len(value), depth=depth, dense=self.dense)
             is_written = Signal(reset_less=True, attrs={"keep": 1})
@@ -71,5 +75,5 @@ class DeepMemory(wiring.Component):
             m.submodules += bank
             banks.append(bank.value)
         chosen = Signal(len(value), reset_less=True)
-        m.d.sync += chosen.eq(Array(banks)[number])
+        m.d.sync += chosen.eq(onehot_mux(turns, banks) if banks[1:] else banks[0])
         return chosen

@@ -201,7 +201,7 @@ class Engine(wiring.Component):
             from tmesh_hw.legacy.sweeps import SweepUnit
 
             sweeps = SweepUnit(config=config)
-        if Unit.ALIGN.available(config):
+        if list_commands(config):
             geometry = GeometryPort(config=config, relax_clock=self._relax_clock)
         parts = Parts(
             decoder=Decoder(config=config),

@@ -7,7 +7,7 @@ from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.isa.commands import RELAXATION
+from tmesh.core.isa.commands import RELAXATION, Unit
 from tmesh.core.isa.packets import Status
 from tmesh.core.isa.spectra import BATCH
 from tmesh_hw.blocks import BlockQueue, Queue, StreamRegister
@@ -111,9 +111,11 @@ class GeometryPort(wiring.Component):
     def _add_datapaths(self, m: Module, kind: Any, records: Any, feeding: Value) -> Any:
         """Pass `records` to the datapath of `kind` while `feeding`; return the results' stream."""
         config = self.config
-        m.submodules.align = align = Align(f=config.f, folded=config.folded)
         # Each unit, with a bit that chooses it, and the bits that precede a record in its operand.
-        parts: list[tuple[wiring.Component, Value, Value]] = [(align, kind.ALIGN, Cat())]
+        parts: list[tuple[wiring.Component, Value, Value]] = []
+        if Unit.ALIGN.available(config):
+            m.submodules.align = align = Align(f=config.f, folded=config.folded)
+            parts.append((align, kind.ALIGN, Cat()))
         if config.links:
             m.submodules.compose = compose = Compose(f=config.f)
             m.submodules.sweeps = sweeps = PauliSweeps(
@@ -124,8 +126,8 @@ class GeometryPort(wiring.Component):
         if config.relax_lanes:
             relax_kind = Cat(kind[command.name] for command in RELAXATION)
             parts.append((self._add_relax(m), relax_kind.any(), relax_kind))
-        m.submodules.results = results = StreamRegister(align.o.payload.shape().size)
         units, chosen = [unit for unit, *_ in parts], Cat(bit for _, bit, _ in parts)
+        m.submodules.results = results = StreamRegister(max(len(Cat(u.o.payload)) for u in units))
         # A copy of `chosen`, to limit fan-out. No result follows a change of the command at once.
         source = Signal.like(chosen, attrs={"keep": 1})
         m.d.sync += source.eq(chosen)

@@ -2,13 +2,13 @@
 
 from typing import Any
 
-from amaranth import Cat, Module, Mux, Signal, Value
+from amaranth import C, Cat, Module, Mux, Signal, Value
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.config import CoreConfig
 from tmesh.core.isa import relax_records
-from tmesh.core.isa.commands import GEOMETRY, RELAXATION, Command
+from tmesh.core.isa.commands import GEOMETRY, RELAXATION, Command, Unit
 from tmesh.core.isa.packets import Status
 from tmesh.core.isa.spectra import BATCH
 from tmesh_hw.geometry.formats import kind_layout, numbers
@@ -94,7 +94,14 @@ class RecordReader(wiring.Component):
             m.d.sync += [self.order.eq(order), remaining.eq(order.last), turn.eq(1)]
             m.d.sync += final.eq(onehot_mux(order.kind.as_value(), [1 << n - 1 for n in words]))
             m.d.sync += [reading.eq(1), whole.eq(0)]
-        bad_address, bad_weights = self._check_addresses(m), self._check_sets(m, checking)
+        bad_address, bad_weights = self._check_addresses(m), C(0)
+        if Unit.ALIGN.available(self.config):
+            bad_weights = self._check_sets(m, checking)
+        else:
+            with m.If(self.o.valid & self.o.ready):
+                m.d.sync += self.results.eq(self.results + self._count_results(C(0)))
+            with m.If(self.start.valid):
+                m.d.sync += self.results.eq(0)
         with m.If(~whole):
             m.d.comb += self.status.eq(Status.BAD_LENGTH)
         with m.Elif(bad_address):
@@ -133,7 +140,9 @@ class RecordReader(wiring.Component):
         """Return how many results the record asks for; `ends` is high if it ends a set of ALIGN."""
         kind, commands = self.order.kind, list_commands(self.config)
         answered = Cat(kind[c.name] for c in commands if c.spec.count_result_words(self.config))
-        count = Mux(kind.ALIGN, ends, answered.any())
+        count = (
+            Mux(kind.ALIGN, ends, answered.any()) if Command.ALIGN in commands else answered.any()
+        )
         if not self.config.relax_lanes:
             return count
         sweep = view_record(relax_records.SWEEP, self.o.payload)

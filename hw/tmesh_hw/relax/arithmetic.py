@@ -4,6 +4,7 @@ Each function has the bits of its namesake in `tmesh.core.golden.logarithms` or 
 """
 
 import operator
+from collections.abc import Callable
 
 from amaranth import C, Cat, Mux, Value, signed
 
@@ -29,9 +30,15 @@ def halve(x: Value) -> Value:
     return (half + (x[0] & (half != (1 << len(half) - 1) - 1)))[: len(half)].as_signed()
 
 
+def shift_by(flow: Dataflow, direction: Callable[..., Value], x: Tap, bits: Tap) -> Tap:
+    """Shift `x` by a number of `bits` in two stages. `direction` is a shift operator."""
+    coarse = flow.stage(lambda x, bits: direction(x, Cat(C(0, 2), bits[2:])), x, bits)
+    return flow.stage(lambda x, bits: direction(x, bits[:2]), coarse, bits)
+
+
 def shorten(flow: Dataflow, x: Tap, shift: Tap, width: int) -> Tap:
     """Return x / 2^`shift`, rounded and limited to `width` signed bits."""
-    doubled = flow.stage(lambda x, shift: x.shift_left(1) >> shift, x, shift)
+    doubled = shift_by(flow, operator.rshift, flow.wire(lambda x: x.shift_left(1), x), shift)
     return flow.stage(halve, flow.register(limit(flow, doubled, width + 1)))
 
 
@@ -45,7 +52,7 @@ def rotate(flow: Dataflow, cos: Tap, sin: Tap, x: Tap, y: Tap, bits: int) -> lis
 
 
 def log(flow: Dataflow, x: Tap) -> Tap:
-    """Return 32 log₂ of an unsigned `x` of 17 to 32 bits, after three cycles."""
+    """Return 32 log₂ of an unsigned `x` of 17 to 32 bits, after four cycles."""
     # Each step halves the bits that may hold the leading one, and keeps five bits below them.
     window = flow.wire(lambda x: Cat(C(0, 5), x), x, shape=32 + 5)
     for half in (16, 8, 4, 2, 1):
@@ -55,7 +62,7 @@ def log(flow: Dataflow, x: Tap) -> Tap:
             is_high = bits[half + 5 :].any()
             return Cat(Mux(is_high, bits[half:], bits[: half + 5]), is_high, exponent)
 
-        window = (flow.stage if half in (16, 4, 1) else flow.wire)(narrow, window)
+        window = (flow.wire if half == 2 else flow.stage)(narrow, window)
     return flow.wire(lambda window: Cat(window[:5], window[6:]), window)
 
 
@@ -93,7 +100,5 @@ def split_factor(flow: Dataflow, logarithm: Tap) -> tuple[Tap, Tap]:
 def scale(flow: Dataflow, x: Tap, factor: tuple[Tap, Tap], width: int) -> Tap:
     """Return `x` times a factor from `split_factor`, which must fit `width` signed bits."""
     mantissa, shift = factor
-    product = flow.multiply(x, mantissa)
-    coarse = flow.stage(lambda x, shift: x >> Cat(C(0, 2), shift[2:]), product, shift)
-    doubled = flow.stage(lambda x, shift: x >> shift[:2], coarse, shift)
+    doubled = shift_by(flow, operator.rshift, flow.multiply(x, mantissa), shift)
     return round_shift(flow, doubled, 1, width)

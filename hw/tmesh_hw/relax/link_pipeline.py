@@ -103,13 +103,18 @@ class LinkPipeline(wiring.Component):
             links.i.valid.eq(i.issues),
             shifts.i.payload.eq(i.lever_shifts),
             shifts.i.valid.eq(issues[BodyTable.shift_latency]),
-            *(queue.o.ready.eq(unloads[-1]) for queue in (links, shifts)),
+            *(
+                queue.o.ready.eq(add_delays(m, unloads[-2], 1, keep=1)[-1])
+                for queue in (links, shifts)
+            ),
             kept.o.ready.eq(reads_kept),
         ]
         motion = self._relate(m, kept.i)
         sums = self._add_lanes(m, platform, motion, issues[-1], unloads[row_lag])
-        taken = (add_delays(m, kept.o.payload, 1, reset_less=True)[-1], shifts.o.payload)
-        self._reduce(m, platform, sums, links.o, *taken)
+        slots = self._spread(m, links.o.payload, unloads[-1])
+        link, lever_shifts = (hold(m, queue.o.payload, unloads[-1]) for queue in (links, shifts))
+        frames = add_delays(m, kept.o.payload, 1, reset_less=True)[-1]
+        self._reduce(m, platform, slots, link, (sums, frames, lever_shifts))
         return m
 
     def _spread(self, m: Module, link: Any, begins: Value) -> Any:
@@ -165,18 +170,15 @@ class LinkPipeline(wiring.Component):
         return sums
 
     def _reduce(
-        self, m: Module, platform: Any, sums: Any, links: Any, kept: Any, lever_shifts: Any
+        self, m: Module, platform: Any, slots: Any, link: Any, operands: tuple[Any, Any, Any]
     ) -> None:
-        """Turn the `sums` of each lane into forces, from the cycle after a link is taken."""
+        """Turn a lane's sums, kept frame and lever shifts into forces on the `slots` of `link`."""
         m.submodules.forces = forces = LinkForces()
-        slots, link = (
-            self._spread(m, links.payload, links.ready),
-            hold(m, links.payload, links.ready),
-        )
+        sums, kept, lever_shifts = operands
         m.d.sync += self.loss.eq(Cat(Mux(link.live, sums.loss, 0), slots.valid & self.i.measures))
         m.d.comb += [
             *assign(forces.i, link),
-            forces.i.lever_shifts.eq(hold(m, lever_shifts, links.ready)),
+            forces.i.lever_shifts.eq(lever_shifts),
             forces.i.sums.eq(sums),
             forces.i.frame.eq(kept.frame),
             forces.i.narrowing.eq(self.i.narrowing),

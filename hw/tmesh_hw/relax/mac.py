@@ -11,7 +11,7 @@ from tmesh.core.golden.logarithms import SINE_BITS
 from tmesh.core.golden.relax import LOSS_SCALE, OFFSET_BITS, PULL_SCALE
 from tmesh.core.isa.relax import OCTAVE
 from tmesh_hw.numbers.dataflow import Dataflow, Tap
-from tmesh_hw.relax.arithmetic import exp, halve, limit, log, log_one_plus, round_shift
+from tmesh_hw.relax.arithmetic import exp, halve, limit, log, log_one_plus, round_shift, shift_by
 from tmesh_hw.relax.formats import FORCE_WIDTH, MOTION, NOISE, PULLS, ROW, struct
 
 
@@ -35,7 +35,7 @@ class RowMac(wiring.Component):
     These are times in a lane's `Dataflow`. Each number passes when it is needed, and saves a delay.
     """
 
-    shift_time, turned_time, latency = 4, 5, 31
+    shift_time, turned_time, latency = 4, 5, 33
     late_members = ("shift", "bias")
 
     def __init__(self, *, compact: bool = False) -> None:
@@ -73,7 +73,8 @@ class RowMac(wiring.Component):
         size, loss = _weigh(flow, residual, flow.stage(operator.add, vagueness, fraction))
         size = flow.add_subtract(0, size, negative, FORCE_WIDTH - 1)
         exponent = flow.stage(lambda x, planar: Mux(planar, 9, x[5:]), distance, planar)
-        x, y, z = (_direct(flow, each, flow.delay(exponent, size.time - 2)) for each in along)
+        exponent = flow.delay(exponent, size.time - 4)
+        x, y, z = (_direct(flow, flow.register(each), exponent) for each in along)
         multiply = flow.multiply_in_luts if self._compact else flow.multiply
         force = [multiply(x, size, 7), multiply(y, size, 7), flow.multiply_in_luts(z, size, 7)]
         length = flow.wire(lambda x, planar: Cat(x, ~planar), fraction, planar)
@@ -154,5 +155,7 @@ def _weigh(flow: Dataflow, residual: Tap, weakness: Tap) -> tuple[Tap, Tap]:
 
 def _direct(flow: Dataflow, offset: Tap, exponent: Tap) -> Tap:
     """Return one component of the force's direction, of nine bits."""
-    doubled = flow.stage(lambda x, d: x.shift_left(8) >> d, offset, exponent, shape=signed(10))
-    return flow.stage(halve, doubled)
+    # The shift follows the delay, which thus holds no constant bits.
+    scaled = flow.wire(lambda x: x.shift_left(8), flow.delay(offset, exponent.time))
+    doubled = shift_by(flow, operator.rshift, scaled, exponent)
+    return flow.stage(lambda x: halve(x[:10].as_signed()), doubled)

@@ -10,7 +10,7 @@ from amaranth.lib.wiring import In, Out
 from tmesh.core.golden.logarithms import SINE_BITS
 from tmesh.core.golden.relax import ARM_BITS, SUM_BITS
 from tmesh_hw.numbers.dataflow import Dataflow, Tap
-from tmesh_hw.relax.arithmetic import limit, rotate, round_shift, shorten
+from tmesh_hw.relax.arithmetic import limit, rotate, round_shift, shift_by, shorten
 from tmesh_hw.relax.formats import FRAME, LEVER_SHIFTS, SINE_WIDTH, SUMS, struct, vector
 
 
@@ -26,7 +26,7 @@ class LinkTrace(wiring.Component):
     o: the force in the map's frame, and its torques about both bodies, `latency` cycles later
     """
 
-    latency = 10
+    latency = 11
 
     def __init__(self) -> None:
         operands = struct(
@@ -63,7 +63,7 @@ class LinkTrace(wiring.Component):
         own, other = flow.enter(*self.i.lever_shifts)
         arm = [shorten(flow, each, own, ARM_BITS) for each in flow.enter(*self.i.frame.translation)]
         moment = flow.stage(operator.sub, flow.multiply(arm[0], y), flow.multiply(arm[1], x))
-        moved = flow.stage(operator.rshift, flow.stage(operator.lshift, torque, other), own)
+        moved = shift_by(flow, operator.rshift, shift_by(flow, operator.lshift, torque, other), own)
         # Beyond this width, no moment brings the sum back within its limits.
         width = ARM_BITS + SUM_BITS - 6
         terms = flow.register(limit(flow, moved, width)), round_shift(flow, moment, 7, width)

@@ -30,7 +30,7 @@ from tmesh_hw.relax.formats import (
 ROW_ORDER = struct(planar=1, deviation=9, renews=1, last=1, valid=1)
 
 #: The cycles from a stored row to the lanes.
-_PREPARING = 3
+_PREPARING = 4
 
 
 class RowFeed(wiring.Component):

@@ -9,8 +9,11 @@ from amaranth.lib.wiring import In, Out
 from tmesh.core.config import CoreConfig
 from tmesh.core.isa import relax_records
 from tmesh_hw.blocks import StreamRegister
-from tmesh_hw.numbers.pipeline import delay_pulse
+from tmesh_hw.numbers.pipeline import add_delays, delay_pulse
 from tmesh_hw.relax.formats import ORDER, SWEEP, struct, view_record
+
+#: The registers on the way to the mover's results, which may lie across the chip.
+_HOPS = 2
 
 
 class Sequencer(wiring.Component):
@@ -96,13 +99,14 @@ class Sequencer(wiring.Component):
 
     def _count_slots(self, m: Module, moves: Value) -> None:
         """Drive `read` and `write` with all slots of the sweep, after the pulse `moves`."""
-        read, write, is_moving = self.read, self.write, Signal()
+        read, write, is_moving = self.read, Signal.like(self.write), Signal()
         lane_bits = (self._config.relax_lanes - 1).bit_length()
         body, peeks = read.slot[lane_bits:], self.takes & self.order.kind.READ_SLOTS
         is_last = read.slot[:lane_bits].all() & (body == self.sweep.last_body[: len(body)])
         advances = is_moving & self.turn[-1]
         writes, ends = (delay_pulse(m, x, self._latency) for x in (advances, advances & is_last))
-        m.d.comb += [read.valid.eq(is_moving | self.peeks), write.valid.eq(writes[-1])]
+        m.d.comb += [read.valid.eq(is_moving | self.peeks), write.valid.eq(writes[-1 - _HOPS])]
+        m.d.comb += self.write.eq(add_delays(m, write, _HOPS, keep=1)[-1])
         m.d.sync += [self.peeks.eq(peeks), self.has_moved.eq(ends[-1])]
         with m.If(is_moving):
             m.d.sync += self.turn.eq(Cat(self.turn[-1], self.turn))

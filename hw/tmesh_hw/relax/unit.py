@@ -163,11 +163,12 @@ class RelaxUnit(wiring.Component):
     def _write_slots(self, m: Module, state: Any) -> None:
         """Write the mover's results, and the records of WRITE_SLOTS. `state` is its operand."""
         sequencer, mover = self._sequencer, self._mover
-        start = view_record(relax_records.START, sequencer.order.record)
+        given = view_record(relax_records.START, sequencer.order.record)
+        start = add_delays(m, given, 1, reset_less=True)[-1]
         write = Signal(struct(slot=len(sequencer.write.slot), state=STATE), reset_less=True)
         writes = Signal()
         m.d.sync += [
-            writes.eq(sequencer.takes & sequencer.order.kind.WRITE_SLOTS),
+            writes.eq(delay_pulse(m, sequencer.takes & sequencer.order.kind.WRITE_SLOTS, 1)[-1]),
             write.slot.eq(start.slot),
             *assign(write.state.pose, start),
             write.state.silenced.eq(start.silenced),
@@ -189,13 +190,18 @@ class RelaxUnit(wiring.Component):
         saturated, has_room = Signal(self.config.relax_lanes), Signal()
         pushed = Cat(zip(*(cluster.o.overflows for cluster in clusters), strict=True))
         lane = sequencer.write.slot[: (len(saturated) - 1).bit_length()]
-        moved = (sequencer.write.valid & self._mover.o.saturated) << lane
-        kinds = Cat(
-            delay_pulse(m, sequencer.peeks, _READING)[-1], losses.o.valid, sequencer.has_moved
+        flags = pushed | (sequencer.write.valid & self._mover.o.saturated) << lane
+        # Each result has a register on its way here.
+        has_pose = delay_pulse(m, sequencer.peeks, _READING + 1)[-1]
+        has_moved = delay_pulse(m, sequencer.has_moved, 1)[-1]
+        given = Cat(*(each.o.loss.value for each in clusters))
+        pose, flags, given = (
+            add_delays(m, value, 1, reset_less=True)[-1] for value in (state.pose, flags, given)
         )
-        result = onehot_mux(kinds, [state.pose, losses.o.value, saturated])
+        kinds = Cat(has_pose, losses.o.valid, has_moved)
+        result = onehot_mux(kinds, [pose, losses.o.value, saturated])
         m.d.sync += [
-            saturated.eq(Mux(sequencer.starts, 0, saturated | pushed | moved)),
+            saturated.eq(Mux(sequencer.starts, 0, saturated | flags)),
             has_room.eq(results.level < results.depth // 2),  # the others may be on their way
             results.i.valid.eq(kinds.any()),
         ]
@@ -203,7 +209,7 @@ class RelaxUnit(wiring.Component):
             results.i.payload.eq(add_delays(m, result, 1, reset_less=True)[-1]),
             *(part.has_room.eq(has_room) for part in (sequencer, losses)),
             losses.promises.eq(self._scheduler.issues & sequencer.measures),
-            losses.i.eq(Cat(*(each.o.loss.value for each in clusters), clusters[0].o.loss.valid)),
+            losses.i.eq(Cat(given, delay_pulse(m, clusters[0].o.loss.valid, 1)[-1])),
             self._scheduler.may_issue.eq(losses.may_issue),
             sequencer.is_paid.eq(losses.is_paid),
         ]

@@ -47,7 +47,7 @@ class CoreConfig:
     arithmetic: version of the arithmetic, 1, 2 or 3; from version 2 on the eigensolver takes half
     the cycles, and version 3 gives a core with links the commands for maps.
     relax_lanes: hypotheses that RELAX, the command for trails, computes at once, 1, 2, 4, 8 or 16,
-    or 0 for a core without it; it needs arithmetic 3, and brings the command ALIGN.
+    or 0 for a core without it; it needs arithmetic 3. With an eigensolver, it brings ALIGN.
     relax_bodies: how many bodies the core stores for RELAX, an even number.
     relax_links: how many links between bodies the core stores for RELAX.
     relax_rows: how many rows of those links it stores.
@@ -259,7 +259,7 @@ CONFIGS = {
         relax_lanes=1,
         relax_bodies=128,
         relax_links=1024,
-        relax_rows=3072,
+        relax_rows=4096,
     ),
     "ulx3s-25f-map": CoreConfig(
         lanes=0,

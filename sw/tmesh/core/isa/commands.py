@@ -130,7 +130,8 @@ class Unit(enum.Enum):
             Unit.SPECTRA: (config.links or config.relax_lanes) * config.cordics,
             Unit.GEOMETRY: config.links * (config.arithmetic >= 3),
             Unit.RELAX: config.relax_lanes,
-            Unit.ALIGN: (config.links or config.relax_lanes) * (config.arithmetic >= 3),
+            Unit.ALIGN: (config.links or config.relax_lanes * config.cordics)
+            * (config.arithmetic >= 3),
         }
         return sizes[self] > 0
 
