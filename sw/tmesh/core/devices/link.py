@@ -28,6 +28,10 @@ DISTANCE = 1
 #: The default seconds without progress before a device gives up, and of silence before it resends.
 TIMEOUT, PATIENCE = 5.0, 0.25
 
+#: The words of a serial frame to a board for trails. Its line sets its pace, and the headers of the
+#: usual frames would take a tenth of it.
+LONG_FRAME = 96
+
 
 class LinkDevice(EngineDevice):
     """A device that computes on an FPGA board, over a connection that resends lost data.
@@ -110,6 +114,8 @@ class LinkDevice(EngineDevice):
             raise
         self.config, self._q = self._client.config, self._client.config.q
         self._takes_config = self._takes_arithmetic = False
+        if self.config.relax_lanes:
+            self.link.frame_words = LONG_FRAME
 
     def _counter_packet(self, counter: Counter) -> Words:
         header = np.zeros(1, dtype=packets.HEADER)

@@ -72,6 +72,8 @@ class Link:
         self._draw = draw
         self._nothing = np.empty((0, bits // 32), np.uint32), np.empty(0, np.bool_)
         self._word_bytes, self._most, self._widest = self._choose_sizes()
+        #: The most words in a serial frame to the board. After a loss, fewer are in flight anyway.
+        self.frame_words = self._most
         self._transport: Transport | None = None
         self._begin(0)
 
@@ -299,7 +301,7 @@ class Link:
 
         If `words` is empty, one frame is still sent, to carry the `header`.
         """
-        transport.write(encode_burst(header, words, last, self._most))
+        transport.write(encode_burst(header, words, last, self.frame_words))
 
     def _receive(self, data: bytes) -> list[Content | None]:
         """Pass the received bytes `data` to the decoder, and return the frames that are now whole.

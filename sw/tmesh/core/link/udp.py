@@ -123,6 +123,8 @@ class DatagramLink(Link):
             self._check_board(answer)
             if (answer.session, answer.position, answer.acknowledged) == (self._session, 0, 0):
                 self._limit, self._burst = answer.limit, answer.limit // 4
+                # The board keeps its replies in as long a queue, until they are acknowledged.
+                self._window = self._widest = min(self._choose_sizes()[2], answer.limit)
                 return
             replaced = answer.session
         raise LinkError(f"{self.name}: no answer within {self._timeout:g} s")

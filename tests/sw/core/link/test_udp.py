@@ -137,3 +137,33 @@ def test_a_silent_or_missing_board_is_one_line():
 def test_words_of_32_bits_are_refused():
     with pytest.raises(InvalidInput, match="bits of a word over UDP must be 64 or 128, not 32"):
         tmesh.open_device("udp:127.0.0.1", "icebreaker")
+
+
+def test_a_board_with_short_queues_never_waits_for_an_acknowledgement_or_overflows():
+    """This board has 8 kB each way. Like a busy one, it sends only full datagrams."""
+    depth, most = 1024, len(WORDS) - 4
+
+    class Board:
+        session = taken = limit = sent = acknowledged = 0
+        kind = Kind.RESET
+
+        def write(self, datagram):
+            header, body = decode_datagram(datagram, 64)
+            self.session, self.acknowledged = header.session, header.acknowledged
+            self.kind, self.taken = header.kind, self.taken + len(body) // 8
+            assert self.taken <= self.limit
+
+        def read(self):
+            count = most * (self.sent + most <= min(self.taken, self.acknowledged + depth))
+            assert count or self.kind == Kind.RESET
+            self.sent, self.limit = self.sent + count, self.sent + count + depth
+            header = Header(self.kind, self.session, self.sent - count, self.taken, self.limit, 64)
+            return encode_datagrams(header, WORDS[:count], np.zeros(count, np.bool_))[0]
+
+        def close(self):
+            pass
+
+    link, words = DatagramLink("board", Board, 64, timeout=60, patience=60), WORDS[:most]
+    link.connect()
+    replies = link.exchange(np.tile(words, (20, 1)), np.zeros(20 * most, np.bool_), 20 * most)
+    assert np.array_equal(replies, np.tile(words, (20, 1)))
