@@ -153,12 +153,22 @@ class CountingCore:
         schedule: Table,
         *,
         noisy: bool = False,
+        judged: int = HYPOTHESES,
+        bodies: IntArray | None = None,
     ) -> RelaxReply:
         """Sweep over the links of all hypotheses, as `tmesh.Device.run_relax` does."""
         sweeps = len(schedule) * HYPOTHESES
         steps, links = sweeps * len(framework.rows), sweeps * len(framework.links)
         with self._count_call(mac=steps, kronecker=steps, partial_trace=links):
-            return self._device.run_relax(framework, coordinates, silenced, schedule, noisy=noisy)
+            return self._device.run_relax(
+                framework,
+                coordinates,
+                silenced,
+                schedule,
+                noisy=noisy,
+                judged=judged,
+                bodies=bodies,
+            )
 
     def find_dominant(self, mixtures: IntArray) -> tuple[IntArray, IntArray]:
         """Return the dominant eigenvector and the entropy of each of m density matrices.

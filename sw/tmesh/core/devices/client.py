@@ -12,7 +12,7 @@ from tmesh.core.config import ARITHMETICS, CONFIGS, CoreConfig
 from tmesh.core.devices import schedule
 from tmesh.core.devices.geometry import GeometryClient
 from tmesh.core.devices.relax import RelaxClient
-from tmesh.core.devices.requests import Batch, Replies, Request, Words
+from tmesh.core.devices.requests import Batch, Replies, Request, Script, Words
 from tmesh.core.devices.spectra import SpectraClient
 from tmesh.core.devices.sweeps import SweepClient
 from tmesh.core.golden import fixed, fractions
@@ -90,13 +90,13 @@ class EngineClient:
         sizes = read_relax(replies["relax"].tolist())
         has_units = links > 0 or sizes["relax_lanes"] > 0
         self.sweep_unit = self.geometry = self.relax = None
-        if has_units and self.config.arithmetic >= 3:
+        has_spectra = has_units and self.config.cordics > 0
+        if (links > 0 or has_spectra) and self.config.arithmetic >= 3:
             self.geometry = GeometryClient(self.send_requests, self.config, agents, links)
         elif links > 0:
             self.sweep_unit = SweepClient(self.send_requests, self.config.f, agents, links)
-        has_spectra = has_units and self.config.cordics > 0
         self.spectra = SpectraClient(self.send_requests, self.config) if has_spectra else None
-        if self.geometry and sizes["relax_lanes"]:
+        if sizes["relax_lanes"]:
             self.relax = RelaxClient(self.send_requests, _resize(self.config, sizes))
         return built
 
@@ -307,7 +307,9 @@ class EngineClient:
                 wide[:, low + 1] |= slots[:, lane] >> np.uint64(64 - shift)
         return wide.view(np.uint32)
 
-    def send_requests(self, requests: Sequence[Request | Batch]) -> list[tuple[Replies, Words]]:
+    def send_requests(
+        self, requests: Sequence[Request | Batch | Script]
+    ) -> list[tuple[Replies, Words]]:
         """Send the packets of all `requests` at once, so that the engine never waits for the host.
 
         Returns a pair of arrays for each request. The first holds its decoded replies. The second

@@ -13,8 +13,9 @@ from tmesh.core.golden import align, compose, fixed, fractions, pauli_sweeps, re
 from tmesh.core.golden.align import AlignReply
 from tmesh.core.golden.sweeps import ColouredLinks
 from tmesh.core.isa.opcodes import SPECTRAL, Opcode
-from tmesh.core.isa.relax import Framework, RelaxReply, Table
+from tmesh.core.isa.relax import HYPOTHESES, Framework, RelaxReply, Table
 from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray, IntArray
+from tmesh.support import checks
 from tmesh.support.errors import NotSupported
 
 
@@ -92,11 +93,22 @@ class CoreDevice(Device):
         schedule: Table,
         *,
         noisy: bool = False,
+        judged: int = HYPOTHESES,
+        bodies: IntArray | None = None,
     ) -> RelaxReply:
         operands = relax_operands.check_operands(framework, coordinates, silenced, schedule)
-        reply = self._run_relax(*operands, bool(noisy))
+        judged = checks.integer("judged", judged, 0, HYPOTHESES)
+        bodies = relax_operands.check_bodies(bodies, len(framework.bodies))
+        reply = self._relax_and_read((*operands, bool(noisy)), judged, bodies)
         self.saturations += int(np.count_nonzero(reply.saturated))
         return reply
+
+    def _relax_and_read(
+        self, operands: relax_operands.Operands, judged: int, bodies: IntArray
+    ) -> RelaxReply:
+        """Run RELAX, and return the results that the caller wants. An engine sends no others."""
+        reply = self._run_relax(*operands)
+        return RelaxReply(reply.coordinates[bodies], reply.losses[:, :judged], reply.saturated)
 
     def _solve_horn(
         self, a: FloatArray, b: FloatArray, weights: FloatArray

@@ -11,6 +11,7 @@ from tmesh.core.devices.client import ABSENT, EngineClient
 from tmesh.core.devices.core import CoreDevice
 from tmesh.core.devices.geometry import GeometryClient
 from tmesh.core.devices.operands import KAPPAS
+from tmesh.core.devices.relax_operands import Operands
 from tmesh.core.devices.requests import Request
 from tmesh.core.devices.resident import Observation
 from tmesh.core.devices.spectra import SpectraClient
@@ -89,7 +90,7 @@ class EngineDevice(CoreDevice):
         if not opcode.available(self.config):
             from tmesh.core.tuned import spectra
 
-            self.fallbacks["unsupported"] += 1
+            self.fallbacks["eigenvalues"] += 1
             return spectra.solve(x, 4, self.config.f, self.config.arithmetic, vectors=False)
         reply = self._client.matrix(opcode, u, x)
         if self._saturations_read is not None:  # `run_command` counts these by their flags
@@ -132,12 +133,22 @@ class EngineDevice(CoreDevice):
     ) -> AlignReply:
         if len(a) and (unit := self._get_align()):
             return unit.run_align(a, b, weights, starts)
-        self._count_fallback(len(a))
-        return super()._run_align(a, b, weights, starts)
+        if self.has_relax and len(a):  # this core has no eigensolver, which ALIGN needs too
+            self.fallbacks["eigenvalues"] += 1
+        else:
+            self._count_fallback(len(a))
+        from tmesh.core.tuned.align import align
+
+        return align(a, b, weights, starts, self.config.f)
 
     @property
     def has_relax(self) -> bool:
         return self.config.has_engine and self._client.relax is not None
+
+    def _relax_and_read(self, operands: Operands, judged: int, bodies: IntArray) -> RelaxReply:
+        unit = self._client.relax if self.has_relax else None
+        reply = unit.run_relax(*operands, judged, bodies) if unit else None
+        return reply or super()._relax_and_read(operands, judged, bodies)
 
     def _run_relax(
         self,
@@ -147,10 +158,7 @@ class EngineDevice(CoreDevice):
         schedule: Table,
         noisy: bool,
     ) -> RelaxReply:
-        unit = self._client.relax if self.has_relax else None
-        if unit and (reply := unit.run_relax(framework, coordinates, silenced, schedule, noisy)):
-            return reply
-        self.fallbacks["capacity" if unit else "unsupported"] += 1
+        self.fallbacks["capacity" if self.has_relax else "unsupported"] += 1
         from tmesh.core.tuned.relax import relax
 
         return relax(framework, coordinates, silenced, schedule, noisy)

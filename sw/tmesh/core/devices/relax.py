@@ -1,12 +1,12 @@
 """The host's client for the engine's unit that executes RELAX."""
 
-from collections.abc import Mapping
+import functools
 
 import numpy as np
 import numpy.typing as npt
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.devices.requests import Batch, Send, Words, cut_evenly
+from tmesh.core.devices.requests import Script, Send, Words
 from tmesh.core.isa import relax_records
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.relax import (
@@ -20,6 +20,7 @@ from tmesh.core.isa.relax import (
 )
 from tmesh.core.isa.spectra import BATCH
 from tmesh.core.numeric import BoolArray, IntArray
+from tmesh.core.tuned.relax_records import pack, unpack
 
 #: A packet holds sweeps for about these cycles, or one sweep. The engine thus replies long before a
 #: link's timeout, even on a simulated board.
@@ -31,17 +32,31 @@ DRAIN_CYCLES = 200
 #: The unit runs a packet only once it has all of it, so tables travel in packets of these records.
 RECORDS_PER_COMMAND = BATCH // 4
 
+_TABLES = Command.WRITE_BODIES, Command.WRITE_BODY_LINKS, Command.WRITE_ROWS
+
+#: A command, its records, and the integers of their results.
+_Packet = tuple[Command, Words, int]
+
 
 class RelaxClient:
     """A client that runs RELAX on the engine, for checked operands.
 
     It remembers the bodies, links and rows that the unit holds, and sends only those that differ.
     `config` has the unit's lanes and capacities, as the engine reports them.
+
+    Each pass needs the whole schedule again, which takes a serial line longer than the lanes. So if
+    that saves words, the unit gets copies of the framework, and a lane has a hypothesis in each.
     """
 
     def __init__(self, send: Send, config: CoreConfig) -> None:
         self._send, self._config = send, config
         self._resident: dict[Command, Words] = {}
+        # The bytes of the last framework, and its records. A search has several calls for one.
+        self._packed: tuple[list[bytes], dict[Command, Words]] = [], {}
+        self._result_sizes = {
+            command: relax_records.count_integers(command.spec.packed_result, config.link)
+            for command in (Command.RELAX, Command.READ_LOSSES, Command.READ_SLOTS)
+        }
 
     def run_relax(
         self,
@@ -50,128 +65,175 @@ class RelaxClient:
         silenced: BoolArray,
         schedule: Table,
         noisy: bool,
+        judged: int,
+        bodies: IntArray,
     ) -> RelaxReply | None:
         """Run all passes in one exchange. Return None if `framework` exceeds the unit."""
-        config, bodies, links = self._config, len(framework.bodies), len(framework.links)
-        if (
-            bodies > config.relax_bodies
-            or links > config.relax_links
-            or len(framework.rows) > config.relax_rows
-        ):
+        if not (room := count_room(self._config, framework)):
             return None
+        contents = [table.tobytes() for table in vars(framework).values()]
+        if contents != self._packed[0]:
+            self._packed = contents, self._pack_tables(framework)
+        tables = self._packed[1]
+        # The random errors depend on a row's address, so a copy would get others.
+        copies = 1 if noisy else self._choose_copies(tables, len(schedule), room)
+        operands = coordinates, silenced, schedule, noisy, judged, bodies
+        if copies > 1:
+            copied = _copy_framework(framework, copies)
+            reply = self._run_passes(copied, self._pack_tables(copied), *operands)
+            if not reply.saturated.any():  # a lane does not tell which copy overflowed
+                return reply
+        return self._run_passes(framework, tables, *operands)
+
+    def _choose_copies(self, tables: dict[Command, Words], sweeps: int, room: int) -> int:
+        """Return the number of copies of `tables` with which a call sends the fewest words."""
+        passes, size = HYPOTHESES // self._config.relax_lanes, sum(t.size for t in tables.values())
+        schedules = (
+            passes * sweeps * relax_records.count_integers(relax_records.SWEEP, self._config.link)
+        )
+        rows, held = tables[Command.WRITE_ROWS], 0
+        if (resident := self._resident.get(Command.WRITE_ROWS)) is not None:
+            held = len(resident) // len(rows) * np.array_equal(resident[: len(rows)], rows)
+        choices = [1 << n for n in range(min(room, passes).bit_length())]
+        return min(choices, key=lambda copies: max(copies - held, 0) * size + schedules // copies)
+
+    def _run_passes(
+        self,
+        framework: Framework,
+        tables: dict[Command, Words],
+        coordinates: IntArray,
+        silenced: BoolArray,
+        schedule: Table,
+        noisy: bool,
+        judged: int,
+        bodies: IntArray,
+    ) -> RelaxReply:
+        """Run `framework`, which has the packed `tables`, and may consist of several copies."""
+        lanes, copies = self._config.relax_lanes, len(framework.bodies) // len(silenced)
+        firsts, slots = range(0, HYPOTHESES, lanes * copies), lanes * len(framework.bodies)
         # The transfer may fail half-way, and the unit's tables are unknown then.
-        tables, resident, self._resident = self._pack_tables(framework), self._resident, {}
-        batches = [
-            self._split(command, _drop_resident(records, resident.get(command, records[:0])))
-            for command, records in tables.items()
-        ]
-        lanes = config.relax_lanes
-        for first in range(0, HYPOTHESES, lanes):
-            used = slice(first, first + lanes)
-            order = {"hypothesis": first, "noisy": noisy}
-            batches += [
-                self._write_slots(coordinates[..., used], silenced[:, used]),
-                *self._list_sweeps(framework, schedule, order, lanes),
-                self._split(Command.READ_SLOTS, self._pack_slots(bodies * lanes)),
-            ]
-        results = self._exchange([batch for batch in batches if len(batch.records)])
+        resident, self._resident, packets = self._resident, {}, list[_Packet]()
+        for command, records in tables.items():
+            packets += self._split(command, _drop_resident(records, resident.get(command)))
+        starts = self._pack_starts(coordinates, silenced, slots).reshape(len(firsts), slots, -1)
+        schedules = self._pack_sweeps(framework, schedule, firsts, noisy)
+        wanted = np.arange(slots).reshape(copies, -1, lanes)[:, bodies].ravel()
+        reads = self._split(
+            Command.READ_SLOTS, self._pack(Command.READ_SLOTS, len(wanted), slot=wanted)
+        )
+        size = max(CYCLES_PER_COMMAND // estimate_cycles(framework, lanes), 1)
+        losses = len(framework.links) * lanes * self._result_sizes[Command.READ_LOSSES]
+        for first, start, sweeps in zip(firsts, starts, schedules, strict=True):
+            packets += self._split(Command.WRITE_SLOTS, start)
+            if first < judged:  # the losses are read before the last sweep moves anything
+                packets += self._split(Command.RELAX, sweeps[:-1], size)
+                packets.append((Command.READ_LOSSES, sweeps[-1:], losses))
+                sweeps = sweeps[-1:]
+            packets += self._split(Command.RELAX, sweeps, size) + reads
+        results = self._exchange(packets)
         self._resident = tables
 
         def join_passes(numbers: IntArray, count: int) -> IntArray:
-            passes = numbers.reshape(HYPOTHESES // lanes, count, lanes, -1)
-            return passes.transpose(1, 3, 0, 2).reshape(count, -1, HYPOTHESES)
+            """Turn rows by pass, copy, body or link, and lane into (count, fields, hypotheses)."""
+            fields = numbers.shape[1]
+            passes = numbers.reshape(-1, count, lanes, fields)
+            return passes.transpose(1, 3, 0, 2).reshape(count, fields, len(passes) * lanes)
 
-        masks = results[Command.RELAX].reshape(HYPOTHESES // lanes, -1, 1)
+        masks = np.bitwise_or.reduce(results[Command.RELAX].reshape(len(firsts), -1), axis=1)
+        links = len(framework.links) // copies
         return RelaxReply(
-            coordinates=join_passes(results[Command.READ_SLOTS], bodies),
-            losses=join_passes(results[Command.READ_LOSSES], links)[:, 0],
-            saturated=np.any(masks >> np.arange(lanes) & 1, axis=1).ravel(),
+            coordinates=join_passes(results[Command.READ_SLOTS], len(bodies)),
+            losses=join_passes(results[Command.READ_LOSSES], links)[:, 0, :judged],
+            saturated=(masks.repeat(copies)[:, None] >> np.arange(lanes) & 1 != 0).ravel(),
         )
 
     def _pack_tables(self, framework: Framework) -> dict[Command, Words]:
         bodies, links, rows = framework.bodies, framework.links, framework.rows
-        normals = (rows["normal"] & 0xFF) @ np.array([1, 1 << 8, 1 << 16])
-        is_planar = np.repeat(links["planar"], links["rows"])
-        return {
-            Command.WRITE_BODIES: self._pack(
-                Command.WRITE_BODIES, bodies, body=np.arange(len(bodies))
-            ),
-            Command.WRITE_BODY_LINKS: self._pack(
-                Command.WRITE_BODY_LINKS,
-                links,
-                link=np.arange(len(links)),
-                last_row=links["rows"] - 1,
-            ),
-            Command.WRITE_ROWS: self._pack(
-                Command.WRITE_ROWS,
-                rows,
-                row=np.arange(len(rows)),
-                a=rows["a"][:, :2],
-                b=rows["b"][:, :2],
-                rise=rows["b"][:, 2] - rows["a"][:, 2],
-                measured=np.where(is_planar, normals, rows["range"]),
-            ),
-        }
-
-    def _write_slots(self, coordinates: IntArray, silenced: BoolArray) -> Batch:
-        slots = coordinates.transpose(0, 2, 1).reshape(silenced.size, -1)
-        fields = {
-            "slot": np.arange(len(slots)),
-            "place": slots[:, :HEADING],
-            "heading": slots[:, HEADING],
-            "bias": slots[:, BIAS],
-            "silenced": silenced.ravel(),
-        }
-        records = relax_records.pack(relax_records.START, fields, self._config.link)
-        return self._split(Command.WRITE_SLOTS, records)
-
-    def _pack_slots(self, count: int) -> Words:
-        return relax_records.pack(relax_records.SLOT, {"slot": np.arange(count)}, self._config.link)
-
-    def _list_sweeps(
-        self, framework: Framework, schedule: Table, order: Mapping[str, int], lanes: int
-    ) -> list[Batch]:
-        """Return the sweeps of one pass. The losses are read before the last one moves anything."""
-        links = len(framework.links)
-        sweeps = self._pack(
-            Command.RELAX,
-            schedule,
-            **order,
-            last_link=links - 1,
-            last_body=len(framework.bodies) - 1,
-            minus_damping=-np.maximum(schedule["damping"], -2047),
-            minus_flattening=-np.maximum(schedule["flattening"], -2047),
-        )
-        size = max(CYCLES_PER_COMMAND // estimate_cycles(framework, lanes), 1)
-        losses = self._split(Command.READ_LOSSES, sweeps[-1:])
-        return [
-            self._split(Command.RELAX, sweeps[:-1], size),
-            losses._replace(result_cuts=[0, links * lanes]),
-            self._split(Command.RELAX, sweeps[-1:]),
+        measured = rows["range"]
+        if links["planar"].any():
+            x, y, z = rows["normal"].T & 0xFF
+            measured = np.where(
+                links["planar"].repeat(links["rows"]), x | y << 8 | z << 16, measured
+            )
+        a, b = rows["a"], rows["b"]
+        fields: list[dict[str, npt.ArrayLike]] = [
+            {"body": np.arange(len(bodies))},
+            {"link": np.arange(len(links)), "last_row": links["rows"] - 1},
+            {
+                "row": np.arange(len(rows)),
+                "a": a[:, :2],
+                "b": b[:, :2],
+                "rise": b[:, 2] - a[:, 2],
+                "measured": measured,
+            },
         ]
-
-    def _pack(self, command: Command, table: Table, **fields: npt.ArrayLike) -> Words:
-        """Pack the records of `command`; `table` supplies the columns that `fields` lacks."""
-        columns = {name: table[name] for name in table.dtype.names or ()}
-        return relax_records.pack(command.spec.packed_record, columns | fields, self._config.link)
-
-    def _split(self, command: Command, records: Words, size: int = RECORDS_PER_COMMAND) -> Batch:
-        """Return a batch with packets of `size` records, and a result for each."""
-        cuts = cut_evenly(len(records), size)
-        result_size = relax_records.count_integers(command.spec.packed_result, self._config.link)
-        return Batch(command, records, cuts, cuts, result_size)
-
-    def _exchange(self, batches: list[Batch]) -> dict[Command, IntArray]:
-        """Send all `batches` at once. Return each command's results, a row for each record."""
-        packed: dict[Command, list[Words]] = {}
-        for batch, (_, results) in zip(batches, self._send(batches), strict=True):
-            if batch.result_size:
-                packed.setdefault(batch.command, []).append(results)
-        unpacked = {
-            command: relax_records.unpack(command.spec.packed_result, np.concatenate(parts))
-            for command, parts in packed.items()
+        return {
+            command: self._pack(command, len(table), **_list_columns(table) | more)
+            for command, table, more in zip(_TABLES, (bodies, links, rows), fields, strict=True)
         }
-        return {command: np.column_stack([*each.values()]) for command, each in unpacked.items()}
+
+    def _pack_starts(self, coordinates: IntArray, silenced: BoolArray, slots: int) -> Words:
+        """Pack the records of WRITE_SLOTS for all passes, each of which has so many `slots`."""
+        shape = len(silenced), -1, HYPOTHESES // self._config.relax_lanes, self._config.relax_lanes
+        poses = coordinates.reshape(shape).transpose(1, 2, 0, 3).reshape(COORDINATES, -1)
+        return self._pack(
+            Command.WRITE_SLOTS,
+            silenced.size,
+            slot=np.tile(np.arange(slots), silenced.size // slots),
+            place=poses[:HEADING].T,
+            heading=poses[HEADING],
+            bias=poses[BIAS],
+            silenced=silenced.reshape(shape).transpose(1, 2, 0, 3).ravel(),
+        )
+
+    def _pack_sweeps(
+        self, framework: Framework, schedule: Table, firsts: range, noisy: bool
+    ) -> Words:
+        """Pack the sweeps (passes, sweeps, integers) of the passes that start at `firsts`."""
+        sweeps = np.tile(schedule.view(np.int32), len(firsts)).view(schedule.dtype)
+        records = self._pack(
+            Command.RELAX,
+            len(sweeps),
+            **_list_columns(sweeps),
+            hypothesis=np.repeat(firsts, len(schedule)),
+            noisy=noisy,
+            last_link=len(framework.links) - 1,
+            last_body=len(framework.bodies) - 1,
+            minus_damping=-np.maximum(sweeps["damping"], -2047),
+            minus_flattening=-np.maximum(sweeps["flattening"], -2047),
+        )
+        return records.reshape(len(firsts), len(schedule), -1)
+
+    def _pack(self, command: Command, count: int, **fields: npt.ArrayLike) -> Words:
+        return pack(command.spec.packed_record, fields, count, self._config.link)
+
+    def _split(
+        self, command: Command, records: Words, size: int = RECORDS_PER_COMMAND
+    ) -> list[_Packet]:
+        """Return packets of `size` records. Each record has a result if its command has any."""
+        parts = [records[start : start + size] for start in range(0, len(records), size)]
+        return [(command, part, len(part) * self._result_sizes.get(command, 0)) for part in parts]
+
+    def _exchange(self, packets: list[_Packet]) -> dict[Command, IntArray]:
+        """Send all `packets` at once. Return each command's results, a row for each record."""
+        [(_, integers)] = self._send([Script(packets)])
+        commands, _, counts = zip(*packets, strict=True)
+        owners = np.array(commands, np.uint8).repeat(counts)
+        return {
+            command: unpack(
+                command.spec.packed_result, integers[owners == command.value].reshape(-1, size)
+            )
+            for command, size in self._result_sizes.items()
+        }
+
+
+def count_room(config: CoreConfig, framework: Framework) -> int:
+    """Count how often `framework` fits the unit of `config`."""
+    return min(
+        config.relax_bodies // len(framework.bodies),
+        config.relax_links // len(framework.links),
+        config.relax_rows // len(framework.rows),
+    )
 
 
 def estimate_cycles(framework: Framework, lanes: int) -> int:
@@ -180,8 +242,26 @@ def estimate_cycles(framework: Framework, lanes: int) -> int:
     return int(links.sum()) + len(framework.bodies) * max(lanes, 2 * COORDINATES) + DRAIN_CYCLES
 
 
-def _drop_resident(records: Words, resident: Words) -> Words:
+def _list_columns(table: Table) -> dict[str, npt.ArrayLike]:
+    return {name: table[name] for name in table.dtype.names or ()}
+
+
+def _copy_framework(framework: Framework, copies: int) -> Framework:
+    """Return a framework that consists of unconnected `copies` of the given one."""
+    bodies, links, rows = (np.tile(table, copies) for table in vars(framework).values())
+    for name in ("ends", "radios"):
+        links[name] += (
+            len(framework.bodies) * np.arange(copies).repeat(len(framework.links))[:, None]
+        )
+    return Framework(bodies, links, rows)
+
+
+def _drop_resident(records: Words, resident: Words | None) -> Words:
     """Return those `records` that differ from the `resident` one at the same address."""
+    if resident is None:
+        return records
+    if resident is records:
+        return records[:0]
     count, is_new = min(len(records), len(resident)), np.ones(len(records), np.bool_)
-    is_new[:count] = np.any(records[:count] != resident[:count], axis=1)
-    return records[is_new]
+    is_new[:count] = functools.reduce(np.logical_or, (records[:count] != resident[:count]).T)
+    return records.compress(is_new, axis=0)

@@ -1,12 +1,20 @@
 """Checks of the operands of RELAX. The compiled kernel and the gateware rely on them."""
 
+import math
+
 import numpy as np
+import numpy.typing as npt
 
 from tmesh.core.isa import relax
 from tmesh.core.isa.relax import COORDINATES, HEADING, HYPOTHESES, Field, Framework, Table
 from tmesh.core.numeric import BoolArray, IntArray, Q
 from tmesh.core.tuned.helpers import to_plain
+from tmesh.support import checks
+from tmesh.support.compiled import compiled
 from tmesh.support.errors import InvalidInput
+
+#: A framework, coordinates, who is silenced, a schedule, and whether the rows get random errors.
+Operands = tuple[Framework, IntArray, BoolArray, Table, bool]
 
 
 def check_operands(
@@ -20,7 +28,7 @@ def check_operands(
     rows = _check_table("rows", framework.rows, relax.ROW, relax.ROW_FIELDS)
     schedule = _check_table("schedule", schedule, relax.SWEEP, relax.SWEEP_FIELDS)
     for name in ("ends", "radios"):
-        if links[name].max() >= len(bodies) or np.any(links[name][:, 0] == links[name][:, 1]):
+        if links[name].max() >= len(bodies) or (links[name][:, 0] == links[name][:, 1]).any():
             raise InvalidInput(f"links: {name} must be two different ones of {len(bodies)} bodies")
     if links["rows"].sum() != len(rows):
         raise InvalidInput(f"links must have {len(rows)} rows in all, not {links['rows'].sum()}")
@@ -29,12 +37,22 @@ def check_operands(
     shape = (len(bodies), COORDINATES, HYPOTHESES)
     if coordinates.shape != shape:
         raise InvalidInput(f"coordinates must have shape {shape}, not {coordinates.shape}")
-    if np.any(coordinates[:, HEADING] >> relax.HEADING_BITS):
+    if (coordinates[:, HEADING] >> relax.HEADING_BITS).any():
         raise InvalidInput(f"coordinates: a heading must be from 0 to below 2^{relax.HEADING_BITS}")
     silenced = np.asarray(silenced)
     if silenced.dtype != np.bool_ or silenced.shape != shape[::2]:
         raise InvalidInput(f"silenced must be booleans of shape {shape[::2]}")
     return Framework(bodies, links, rows), to_plain(coordinates), to_plain(silenced), schedule
+
+
+def check_bodies(bodies: IntArray | None, count: int) -> IntArray:
+    """Return the numbers of the `bodies` to read, among `count`. None stands for all."""
+    if bodies is None:
+        return np.arange(count)
+    bodies = checks.integers("bodies", bodies)
+    if bodies.ndim != 1 or not len(bodies) or bodies.min() < 0 or bodies.max() >= count:
+        raise InvalidInput(f"bodies must list one or more numbers from 0 to {count - 1}")
+    return bodies
 
 
 def _check_table(
@@ -44,10 +62,25 @@ def _check_table(
         raise InvalidInput(f"{name} must be a table with the columns {', '.join(fields)}")
     if not len(table):
         raise InvalidInput(f"{name} must not be empty")
-    for column, field in fields.items():
-        for extreme in (table[column].min(), table[column].max()):
-            if not field.least <= extreme <= field.most:
-                raise InvalidInput(
-                    f"{name}: {column} must be from {field.least} to {field.most}, not {extreme}"
-                )
-    return to_plain(table)
+    table = to_plain(table)
+    columns = [
+        (column, field) for column, field in fields.items() for _ in range(math.prod(field.shape))
+    ]
+    bounds = np.array([(field.least, field.most) for _, field in columns], np.int32)
+    numbers = table.view(np.int32)
+    if (place := _find_outlier(numbers.reshape(len(table), -1), bounds)) >= 0:
+        column, field = columns[place % len(columns)]
+        raise InvalidInput(
+            f"{name}: {column} must be from {field.least} to {field.most}, not {numbers[place]}"
+        )
+    return table
+
+
+@compiled
+def _find_outlier(numbers: npt.NDArray[np.int32], bounds: npt.NDArray[np.int32]) -> int:
+    """Return the flat index of the first of `numbers` beyond its column's `bounds`, or −1."""
+    for row in range(len(numbers)):
+        for column in range(len(bounds)):
+            if not bounds[column, 0] <= numbers[row, column] <= bounds[column, 1]:
+                return row * len(bounds) + column
+    return -1

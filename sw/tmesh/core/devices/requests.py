@@ -79,11 +79,7 @@ class Request(NamedTuple):
         replies = np.ascontiguousarray(rows[:, :_REPLY]).view(command.spec.reply)[:, 0]
         if (replies["tag"] != self._list_tags()).any():
             raise EngineError(f"{command.name}: the replies are not those of the packets")
-        status = replies["status"]
-        if status.any() and len(bad := np.flatnonzero((status != 0) & (status != Status.VANISHED))):
-            number = int(status[bad[0]])
-            name = Status(number).name if number in list(Status) else f"unknown status {number}"
-            raise EngineError(f"{command.name} {int(self.arguments[bad[0]])}: {name}")
+        _check_statuses(replies, lambda n: f"{command.name} {int(self.arguments[n])}")
         return replies, rows[:, size - self.results :]
 
     def _count_reply_words(self, parts: int) -> int:
@@ -138,10 +134,58 @@ class Batch(NamedTuple):
         return checked, np.concatenate(results).reshape(self.result_cuts[-1], self.result_size)
 
 
+class Script(NamedTuple):
+    """Packets of several commands, which cost the host far less than a `Batch` for each.
+
+    An entry of `packets` has a command, its packed records, and the number of 32-bit integers that
+    follow its reply. The methods are those of a `Request`.
+    """
+
+    packets: list[tuple[Command, Words, int]]
+
+    def encode_packets(self, parts: int) -> tuple[Words, BoolArray]:
+        """Encode the packets as words, and mark the words that end one."""
+        padding, pieces, sizes = bytes(4 * max(parts - _HEADER, 0)), list[Any](), []
+        for tag, (command, records, _) in enumerate(self.packets):
+            header = _PACKER.pack(command, packets.VERSION, tag % (1 << 16), len(records) - 1)
+            pieces += header + padding, records
+            sizes.append((max(_HEADER, parts) + records.size) // parts)
+        last = np.zeros(sum(sizes), dtype=np.bool_)
+        last[np.cumsum(sizes) - 1] = True
+        return np.frombuffer(bytearray().join(pieces), np.uint32).reshape(-1, parts), last
+
+    def count_answers(self, parts: int) -> int:
+        """Count the words with which the engine will reply."""
+        return sum(-(-_REPLY // parts) + results // parts for *_, results in self.packets)
+
+    def decode_replies(self, words: Words) -> tuple[Replies, Words]:
+        """Return the replies, and all integers that follow them."""
+        integers, size = words.ravel(), -(-_REPLY // words.shape[1]) * words.shape[1]
+        heads, results, place = [], [], 0
+        for *_, count in self.packets:
+            heads.append(integers[place : place + _REPLY])
+            results.append(integers[place + size : place + size + count])
+            place += size + count
+        replies = np.concatenate(heads).view(packets.REPLY)
+        if (replies["tag"] != np.arange(len(replies)).astype(np.uint16)).any():
+            raise EngineError("the replies are not those of the packets")
+        _check_statuses(replies, lambda n: self.packets[n][0].name)
+        return replies, np.concatenate(results)
+
+
+def _check_statuses(replies: Replies, describe: Callable[[int], str]) -> None:
+    """Raise `EngineError` for the first reply with an error. `describe` names its packet."""
+    status = replies["status"]
+    if status.any() and len(bad := np.flatnonzero((status != 0) & (status != Status.VANISHED))):
+        number = int(status[bad[0]])
+        name = Status(number).name if number in list(Status) else f"unknown status {number}"
+        raise EngineError(f"{describe(bad[0])}: {name}")
+
+
 def cut_evenly(records: int, size: int) -> list[int]:
     """Return the cuts that divide `records` ≥ 1 records into packets of at most `size`."""
     return [*range(0, records, size), records]
 
 
 #: Sends requests in one exchange, and returns `Request.decode_replies` of each.
-Send = Callable[[Sequence[Request | Batch]], list[tuple[Replies, Words]]]
+Send = Callable[[Sequence[Request | Batch | Script]], list[tuple[Replies, Words]]]

@@ -10,7 +10,7 @@ from tmesh.core.golden import fixed
 from tmesh.core.golden.align import AlignReply
 from tmesh.core.golden.sweeps import ColouredLinks, build_exchanges, build_operators
 from tmesh.core.isa.opcodes import Opcode
-from tmesh.core.isa.relax import Framework, RelaxReply, Table
+from tmesh.core.isa.relax import HYPOTHESES, Framework, RelaxReply, Table
 from tmesh.core.numeric import BoolArray, IntArray
 from tmesh.support.errors import InvalidInput, NotSupported
 
@@ -24,7 +24,8 @@ class TensorCore:
         self.config = core_config(config)
         self._q = self.config.q
         #: The calls that the host computed in the device's place, by cause. `unsupported` means a
-        #: missing command or arithmetic, and `capacity` too large a job or number.
+        #: missing command or arithmetic, and `capacity` too large a job or number. `eigenvalues`
+        #: means the few of a trail, on a core with RELAX but no eigensolver.
         self.fallbacks = Counter[str]()
 
     def has_command(self, opcode: Opcode) -> bool:
@@ -137,6 +138,8 @@ class TensorCore:
         schedule: Table,
         *,
         noisy: bool = False,
+        judged: int = HYPOTHESES,
+        bodies: IntArray | None = None,
     ) -> RelaxReply:
         """Move the bodies of `framework` from rest until its rows fit, in 32 hypotheses at once.
 
@@ -144,6 +147,9 @@ class TensorCore:
         (bodies, 32) feels forces, but exerts none. `schedule` has an entry for each sweep, and at
         least one. If `noisy`, the rows get random errors in all hypotheses but the first.
         `tmesh.core.isa.relax` has the formats, and `tmesh.core.golden.relax` defines the bits.
+
+        The reply has the losses of the first `judged` hypotheses, and the coordinates of the listed
+        `bodies`; by default of all. A board is quicker with fewer.
 
         Raises `InvalidInput` for other operands. The float64 device raises `NotSupported`.
         """

@@ -43,7 +43,7 @@ class Relaxed:
     """The outcome of some phases."""
 
     poses: Poses  #: of the nodes' newest bodies
-    losses: FloatArray  #: (links, h): the mean of each of the survey's links
+    losses: FloatArray  #: (links, judged hypotheses): the mean of each of the survey's links
     parts: FloatArray  #: the first hypothesis' mean loss in each of the framework's links
 
 
@@ -90,18 +90,25 @@ class Bodies:
         silenced: BoolArray | None = None,
         *,
         noisy: bool = False,
+        judged: int = HYPOTHESES,
         share: float = 1.0,
     ) -> Relaxed:
-        """Run `phases`, or the first `share` of each. `silenced` marks nodes (nodes, h)."""
+        """Run `phases`, or the first `share` of each. `silenced` marks nodes (nodes, h).
+
+        Only the first `judged` hypotheses get losses.
+        """
         nodes, coordinates = self.node_of_body, self._to_coordinates(poses)
         marked = (
             np.zeros((len(nodes), HYPOTHESES), np.bool_) if silenced is None else silenced[nodes]
         )
-        for phase in phases:
+        for count, phase in enumerate(phases, 1):
             schedule = plan_sweeps(phase, self._sweeps, self._survey.paths.flat)
             schedule = schedule[: math.ceil(share * len(schedule))]
-            mute = marked & phase.silencing
-            reply = core.relax(self._rounded.framework, coordinates, mute, schedule, noisy=noisy)
+            operands = self._rounded.framework, coordinates, marked & phase.silencing, schedule
+            if count < len(phases):
+                reply = core.relax(*operands, noisy=noisy, judged=0)
+            else:
+                reply = core.relax(*operands, noisy=noisy, judged=judged, bodies=self._newest)
             coordinates = reply.coordinates
         full = phase.row_widths[1] * phase.row_widths[1] / relax.FULL_LOSS
         parts = reply.losses[:, 0] * full / self._rounded.framework.links["rows"]
@@ -132,9 +139,9 @@ class Bodies:
         coordinates[:, BIAS] = np.rint(biases / unit)
         return coordinates
 
-    def _to_poses(self, coordinates: IntArray, before: Poses) -> Poses:
-        """Read the nodes' newest bodies. A node without a body stays as `before`."""
-        moved, nodes = coordinates[self._newest], self.node_of_body[self._newest]
+    def _to_poses(self, moved: IntArray, before: Poses) -> Poses:
+        """Read the `moved` newest bodies of the nodes. A node without one stays as `before`."""
+        nodes = self.node_of_body[self._newest]
         unit = self._survey.unit / 2**relax.FRACTION_BITS
         places, angles, biases = (array.copy() for array in vars(before).values())
         angles[nodes], biases[nodes] = moved[:, HEADING] >> _HEADING_SHIFT, moved[:, BIAS] * unit
@@ -145,7 +152,7 @@ class Bodies:
     def _average_losses(self, sums: IntArray) -> FloatArray:
         parts, losses = (
             self._rounded.framework.links,
-            np.zeros((len(self._survey.ends), HYPOTHESES)),
+            np.zeros((len(self._survey.ends), sums.shape[1])),
         )
         firsts, links = np.flatnonzero(parts["renew"]), self._rounded.links
         rows = parts["rows"]

@@ -32,7 +32,7 @@ def refine_hypotheses(
     copies = np.zeros(HYPOTHESES, np.int64)
     copies[1::2] = np.resize(check.close[::-1], HYPOTHESES // 2)
     bodies = Bodies(survey, check.kept, recipe.pieces, recipe)
-    relaxed = bodies.relax(rigid.select(copies), [recipe.refine], core, noisy=True)
+    relaxed = bodies.relax(rigid.select(copies), [recipe.refine], core, noisy=True, judged=1)
     counted = check.kept & survey.firm  # liars can add any number of other links
     misfit = find_median(relaxed.losses[counted, 0]) if counted.any() else 1.0
     holds = relaxed.parts < recipe.max_newest_loss
