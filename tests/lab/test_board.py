@@ -21,8 +21,8 @@ def list_wrong(output):
 
 
 @pytest.mark.usefixtures("_one_size")
-@pytest.mark.slow_cases(config=["ecpix5", "ulx3s-85f"])
-@pytest.mark.parametrize("config", ["ecpix5-map", "ecpix5", "ulx3s-85f"])
+@pytest.mark.slow_cases(config=["ecpix5", "ulx3s-85f", "ecpix5-trail"])
+@pytest.mark.parametrize("config", ["ecpix5-map", "ecpix5", "ulx3s-85f", "ecpix5-trail"])
 def test_the_check_sends_every_command_of_a_board(config, capsys):
     with ModelledBoard(config) as board:
         assert main(["check", "board", board.device]) == 0
@@ -38,6 +38,9 @@ PLANTED = [
     ("ecpix5-map", Command.READ_AXES, 6, "PAULI_SWEEP"),
     ("ecpix5-map", Command.PAULI_SWEEP, 6, "PAULI_SWEEP"),  # the host would redo the sweep
     ("ecpix5-map", Command.COUNTER, 3, "RESET, COUNTER"),
+    ("ecpix5-trail", Command.RELAX, 6, "RELAX"),
+    ("ecpix5-trail", Command.READ_SLOTS, 6, "RELAX"),
+    ("ecpix5-trail", Command.READ_LOSSES, 6, "RELAX"),
     ("ecpix5", Command.READ_QUBIT, 2, "SWEEP"),
     ("ecpix5", Command.SWEEP, 1, "SWEEP"),  # EVOLVE would redo the sweep
     ("ulx3s-85f-gossip", Command.UPDATE, 5, "UPDATE"),
@@ -57,6 +60,26 @@ def test_a_wrong_bit_fails_its_command_alone(config, command, integer, name, cap
     assert list_wrong(capsys.readouterr().out) == [name]
 
 
+@pytest.mark.slow
+@pytest.mark.usefixtures("_one_size")
+@pytest.mark.parametrize(
+    ("command", "field"),
+    [
+        (Command.WRITE_BODIES, "mobility"),
+        (Command.WRITE_BODY_LINKS, "gain"),
+        (Command.WRITE_ROWS, "measured"),
+        (Command.WRITE_ROWS, "deviation"),
+    ],
+)
+def test_a_stuck_bit_in_a_table_of_relax_fails_it(command, field, capsys):
+    def stick(*_):
+        board._engine.relax.tables[command][field] |= 1
+
+    with ModelledBoard("ecpix5-trail", stick) as board:
+        assert main(["check", "board", board.device]) == 1
+    assert list_wrong(capsys.readouterr().out) == ["RELAX"]
+
+
 def test_a_missing_board_gets_one_line_of_advice(tmp_path, capsys, monkeypatch):
     monkeypatch.setattr("tmesh_lab.commands.board.TIMEOUT", 0.1)
     with ModelledBoard() as board:
@@ -70,7 +93,7 @@ def test_a_missing_board_gets_one_line_of_advice(tmp_path, capsys, monkeypatch):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("config", ["icebreaker", "ecpix5-map"])
+@pytest.mark.parametrize("config", ["icebreaker", "ecpix5-map", "ulx3s-25f-trail", "ecpix5-trail"])
 def test_a_verilated_board_passes_on_a_host_without_the_extras(config):
     from tmesh_sim.board import SimulatedBoard
     from tmesh_sim.ethernet_board import SimulatedEthernetBoard
@@ -80,10 +103,11 @@ def test_a_verilated_board_passes_on_a_host_without_the_extras(config):
         f"import sys; sys.modules.update(dict.fromkeys({absent}))\n"
         "from tmesh.cli import main; sys.exit(main(sys.argv[1:]))"
     )
-    with (SimulatedBoard if config == "icebreaker" else SimulatedEthernetBoard)(config) as board:
+    with (SimulatedBoard if "ecpix5" not in config else SimulatedEthernetBoard)(config) as board:
         command = [sys.executable, "-c", program, "check", "board", board.device]
         done = subprocess.run(command, capture_output=True, text=True, timeout=300)
     print(done.stdout)
     assert (done.returncode, done.stderr) == (0, "")
     assert done.stdout.startswith(f"{board.device}: {config}, arithmetic")
     assert f"build {board.digest}" in done.stdout
+    assert ("RELAX" in done.stdout) == config.endswith("trail")

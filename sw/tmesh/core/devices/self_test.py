@@ -14,6 +14,7 @@ from tmesh.core.devices.engine import EngineDevice
 from tmesh.core.devices.interface import Device
 from tmesh.core.devices.model import ModelDevice
 from tmesh.core.golden.sweeps import ColouredLinks
+from tmesh.core.isa import relax
 from tmesh.core.isa.commands import Unit
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.isa.packets import Counter
@@ -27,6 +28,26 @@ Rng = np.random.Generator
 SIZES = (16, 64, 256, 1024, 4096)
 
 _COLOURS, _SWEEPS, _PAIRS_PER_SET, _NEIGHBOURS = 4, 8, 10, 4
+
+#: RELAX gets so many sweeps, and links of so many rows on average.
+_RELAX_SWEEPS, _MEAN_ROWS = 3, 6
+
+#: The ranges of RELAX's fields in a real swarm. Over their whole ranges, most results would clip.
+_USUAL = {
+    "mobility": (-400, -250),
+    "spring": (0, 150),
+    "lever_shift": (3, 5),
+    "deviation": (160, 230),
+    "gain": (-30, 70),
+    "a": (-900, 900),
+    "b": (-900, 900),
+    "range": (0, 5000),
+    "row_width": (40, 320),
+    "link_width": (100, 320),
+    "step": (40, 200),
+    "damping": (-220, -60),
+    "flattening": (-400, -30),
+}
 
 
 class _Batch(NamedTuple):
@@ -188,6 +209,42 @@ def _draw_products(rng: Rng, config: CoreConfig, size: int) -> _Batch:
     return _Batch(size, lambda device: device.run_compose(a, b))
 
 
+def _draw_frameworks(rng: Rng, config: CoreConfig, size: int) -> _Batch:
+    """Draw a call of RELAX. The greatest size fills the memories of a board for trails."""
+
+    def draw_table(dtype: np.dtype[np.void], fields: dict[str, relax.Field], count: int) -> Any:
+        table = np.empty(count, dtype)
+        for name, field in fields.items():
+            least, most = _USUAL.get(name, (field.least, field.most))
+            table[name] = rng.integers(least, most, (count, *field.shape), endpoint=True)
+        return table
+
+    count = min(size // 4, config.relax_bodies)
+    links = draw_table(
+        relax.LINK, relax.LINK_FIELDS, min(3 * size // 4, config.relax_links, config.relax_rows)
+    )
+    for name in ("ends", "radios"):
+        steps = rng.integers([0, 1], count, (len(links), 2))
+        links[name] = np.cumsum(steps, axis=1) % count
+    spare = min(config.relax_rows - len(links), len(links) * (_MEAN_ROWS - 1))
+    links["rows"] = 1 + rng.multinomial(spare, rng.dirichlet(np.full(len(links), 2)))
+    framework = relax.Framework(
+        draw_table(relax.BODY, relax.BODY_FIELDS, count),
+        links,
+        draw_table(relax.ROW, relax.ROW_FIELDS, links["rows"].sum()),
+    )
+    schedule = draw_table(relax.SWEEP, relax.SWEEP_FIELDS, _RELAX_SWEEPS)
+    coordinates = rng.integers(-30_000, 30_000, (count, relax.COORDINATES, relax.HYPOTHESES))
+    coordinates[:, relax.HEADING] = rng.integers(
+        1 << relax.HEADING_BITS, size=(count, relax.HYPOTHESES)
+    )
+    silenced = rng.random((count, relax.HYPOTHESES)) < 0.2
+    return _Batch(
+        relax.HYPOTHESES * len(schedule) * len(framework.rows),
+        lambda device: device.run_relax(framework, coordinates, silenced, schedule, noisy=True),
+    )
+
+
 def _draw_resets(rng: Rng, config: CoreConfig, size: int) -> _Batch:
     resets = size // SIZES[0]
 
@@ -219,6 +276,7 @@ _CHECKS = {
         Check("AUDIT", "opinions", _draw_audits),
     ],
     Unit.SWEEPS: [Check("SWEEP", "steps", _draw_sweeps)],
+    Unit.RELAX: [Check("RELAX", "steps", _draw_frameworks)],
     Unit.ALIGN: [Check("ALIGN", "sets", _draw_sets)],
     Unit.GEOMETRY: [
         Check("COMPOSE", "products", _draw_products),
