@@ -1,6 +1,6 @@
 """`tmesh fuse`: the result that a swarm would certify, from measurements in files."""
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -10,6 +10,7 @@ import typer
 
 from tmesh.cli.options import JsonPath, console, print_file_notes, write_json
 from tmesh.cli.outputs import check_files
+from tmesh.cli.report.host_work import note_host
 from tmesh.cli.sighting_options import SensorFields, Up, parse_drift, parse_sensor, parse_vector
 from tmesh.support.errors import InvalidInput
 from tmesh.support.extras import require_package
@@ -246,7 +247,7 @@ def fuse(
     adviser = Adviser(
         questions, results[0], options, faults, used, newer, inputs, partial(read, files)
     )
-    _remark(remarks, _note_host(results[0], device))
+    _remark(remarks, note_host(results[0], device))
     if kind == "frames":
         _remark(remarks, note_frames(records, used.arithmetic, adviser.prunes_other_links))
     elif kind == "map":
@@ -356,12 +357,6 @@ def _fuse_questions(
             cause = f"in the question that starts here, {error}"
             raise blame_line(file, line, cause, "change its rows or options") from None
     return results
-
-
-def _note_host(results: Sequence["Fused"], device_name: str) -> Iterator[str]:
-    if on_host := sum(sum(fused.host_operations.values()) for fused in results):
-        total = sum(sum(fused.operations.values()) for fused in results)
-        yield f"model computed {on_host:,} of {total:,} operations in place of {device_name}"
 
 
 def _split_commas(values: Repeated) -> list[str]:

@@ -10,6 +10,7 @@ from tmesh.cli.outputs import check_files
 from tmesh.cli.report.corrected_odometry import format_odometry
 from tmesh.cli.report.fused_trails import COMPONENTS, Tick, build_record, format_csv
 from tmesh.cli.report.fused_trails_summary import format_summary, state_result
+from tmesh.cli.report.host_work import note_host
 from tmesh.cli.report.trajectories import plan_folder
 from tmesh.cli.report.watch import watched
 from tmesh.core.devices import open_device
@@ -55,6 +56,7 @@ def fuse_trails(log: TrailLog, job: Job, notes: Sequence[str]) -> None:
     if strays := sum(tick.fused.value is not None and not tick.has_frame(frame) for tick in ticks):
         remarks.append(f"results in another frame, as their key 'frame' tells: {strays:,}")
     remarks += _note_old_poses(log, ticks[-1])
+    remarks += note_host([tick.fused for tick in ticks], job.device)
     print_file_notes(remarks)
     document = {"kind": "trail", "components": COMPONENTS, "notes": notes + remarks}
     write_json(outputs["--json"], document | {"results": records})

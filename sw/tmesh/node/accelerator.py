@@ -113,7 +113,8 @@ class Accelerator:
     def _run_on(self, device: Device, job: Callable[[Device], Result]) -> Result:
         before = device.fallbacks.copy()
         result, self._rest = job(device), 1
-        if cause := next(iter(device.fallbacks - before), None):
+        # A trail's few eigenvalues are no cause: the smallest board always leaves them to the host.
+        if cause := min((device.fallbacks - before).keys() & self._fallbacks.keys(), default=None):
             obstacle = "cannot hold a job" if cause == "capacity" else "lacks a command of a job"
             self.count_fallback(cause, obstacle)
         else:
