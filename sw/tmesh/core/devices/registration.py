@@ -24,6 +24,9 @@ Solver = Callable[[FloatArray, FloatArray, FloatArray], tuple[FloatArray, FloatA
 #: A lower bound for divisors, whose inverse is still finite.
 _TINY = 1e-300
 
+#: Below this greatest eigenvalue, a far point of little weight has left the others too few bits.
+_FAINT = 2**-6
+
 
 @dataclasses.dataclass(frozen=True)
 class Registration:
@@ -56,6 +59,9 @@ def register(
     for side, x in enumerate((a, b)):
         _centre_sets(x.reshape(sets, points, 3), weights, balls[side], centroids[side], radii[side])
     quaternions, values = solve(balls[0], balls[1], weights)
+    if (is_faint := values[:, 3] < _FAINT).any():
+        condensed = _condense_sets(*balls[:, is_faint], weights[is_faint])
+        quaternions[is_faint], values[is_faint] = solve(*condensed)
 
     motions, rms = np.zeros((sets, 4, 4)), np.empty(sets)
     _build_motions(to_plain(quaternions), balls, centroids, radii, weights, motions, rms)
@@ -85,6 +91,16 @@ def solve_float(a: FloatArray, b: FloatArray, weights: FloatArray) -> tuple[Floa
     horn[:, 1:, 1:] = covariance + transposed - trace[:, None, None] * np.eye(3)
     values, vectors = np.linalg.eigh(horn, "L")
     return vectors[..., 3], values
+
+
+def _condense_sets(
+    a: FloatArray, b: FloatArray, weights: FloatArray
+) -> tuple[FloatArray, FloatArray, FloatArray]:
+    """Replace each set by six pairs that fill the unit ball, with a multiple of its covariance."""
+    rows = np.einsum("sp,spi,spj->sij", weights, b, a)
+    rows /= np.maximum(np.linalg.norm(rows, axis=2).max(axis=1), _TINY)[:, None, None]
+    first, second = (np.concatenate([x, -x], axis=1) for x in (rows, 0 * rows + np.eye(3)))
+    return first, second, np.full((len(rows), 6), 1 / 6)
 
 
 def _check_sets(

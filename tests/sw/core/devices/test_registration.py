@@ -29,6 +29,13 @@ def test_noisy_weighted_sets_in_any_unit_get_scipys_motion(name, unit, offset) -
         assert fit.rms[k] / unit == pytest.approx(distance / w.sum() ** 0.5, rel=1e-4)
 
 
+@pytest.mark.parametrize(("distance", "weight"), [(30, 1e-4), (300, 1e-9), (1e5, 1e-12)])
+def test_a_far_point_of_little_weight_does_not_coarsen_the_others(name, distance, weight) -> None:
+    b, weights = np.vstack([CUBE * [1, 2, 3], [distance, 0, 0]]), [1] * 8 + [weight]
+    fit = open_device(name).align_points(MOTION.apply(b), b, weights)
+    assert (fit.transform.rotation * MOTION.rotation.inv()).magnitude() < TOLERANCES[name]
+
+
 def test_leading_axes_broadcast_and_a_weight_of_zero_leaves_a_pair_out(name) -> None:
     device, a = open_device(name), MOTION.apply(CUBE)
     assert device.align_points(a, CUBE).transform.single
