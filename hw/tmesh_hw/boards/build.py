@@ -38,11 +38,13 @@ class Report:
     - cells: the number of cells used, by type.
     - reached: the highest clock rate that the routed design allows, in MHz.
     - wanted: the clock rate at which the board runs it, in MHz.
+    - crossing: the longest path from one clock to another, in ns.
     """
 
     cells: dict[str, int]
     reached: float
     wanted: float
+    crossing: float = 0.0
 
 
 @dataclasses.dataclass(frozen=True)
@@ -126,11 +128,16 @@ def _place_macros(board: Board, netlist: Path, pins: tuple[int, int]) -> None:
 
 
 def check_untimed(board: Board, report: Report) -> None:
-    """Raise `ToolError` if a routed design has too little slack for its multipliers.
+    """Raise `ToolError` if a routed design misses a limit that nextpnr does not enforce.
 
     nextpnr leaves part of a multiplier's delay out of its timing, so the slack must cover that
-    part.
+    part. A word between two clocks must arrive before its flag has passed two registers.
     """
+    if not report.crossing < (limit := 2e9 / board.config.clock_hz):
+        raise ToolError(
+            f"{board.title}: a path between two clocks takes {report.crossing:.1f} ns, but has "
+            f"only {limit:.1f} ns; another SEED may do"
+        )
     spare, needed = 1e3 / report.wanted - 1e3 / report.reached, board.vendor.untimed
     if not spare >= needed:
         raise ToolError(
@@ -175,7 +182,12 @@ def read_report(path: Path, family: Vendor) -> Report:
     pins = RGMII_CLOCK / 1e6
     clocks = [c for c in report["fmax"].values() if not c["achieved"] >= c["constraint"] == pins]
     clock = min(clocks or report["fmax"].values(), key=lambda c: c["achieved"] / c["constraint"])
-    return Report(cells, clock["achieved"], clock["constraint"])
+    crossings = [
+        sum(step["delay"] for step in path["path"])
+        for path in report.get("critical_paths", ())
+        if path["from"] != path["to"] and "<async>" not in (path["from"], path["to"])
+    ]
+    return Report(cells, clock["achieved"], clock["constraint"], max(crossings, default=0.0))
 
 
 def _run(command: list[str], folder: Path) -> None:
