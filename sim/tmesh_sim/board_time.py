@@ -60,9 +60,20 @@ class HostTime:
     read: float = 0.0  #: the mean for a datagram from the board
 
 
-def record_call(config: CoreConfig, call: Callable[[Device], Result]) -> tuple[Result, Recording]:
-    """Run `call` on a simulated Ethernet board; return its result and a `Recording` for replay."""
-    return _simulate(config, call, HostTime())
+def record_call(
+    config: CoreConfig, call: Callable[[Device], Result], host: HostTime | None = None
+) -> tuple[Result, Recording]:
+    """Run `call` on a simulated Ethernet board; return its result and a `Recording` for replay.
+
+    A `host` takes its time for each datagram. If that is known, one simulation suffices.
+    """
+    with contextlib.closing(SimulatedEthernetBoard(config)) as board:
+        network = _PacedNetwork(board.core, config.clock_hz, host or HostTime())
+        with _MeteredDevice(network, config, lambda: network.now) as device:
+            device.link.durations, start = [], time.thread_time()
+            result = call(device)
+            simulation = time.thread_time() - start
+    return result, Recording(config, network.received, list(device.link.durations), simulation)
 
 
 def replay_call(
@@ -90,19 +101,7 @@ def measure_host(recording: Recording, call: Callable[[Device], object]) -> Host
 
 def time_call(config: CoreConfig, call: Callable[[Device], object], host: HostTime) -> float:
     """Return the seconds of `call` if board and `host` work at once, without network latency."""
-    return host.alone + _simulate(config, call, host)[1].board
-
-
-def _simulate(
-    config: CoreConfig, call: Callable[[Device], Result], host: HostTime
-) -> tuple[Result, Recording]:
-    with contextlib.closing(SimulatedEthernetBoard(config)) as board:
-        network = _PacedNetwork(board.core, config.clock_hz, host)
-        with _MeteredDevice(network, config, lambda: network.now) as device:
-            device.link.durations, start = [], time.thread_time()
-            result = call(device)
-            simulation = time.thread_time() - start
-    return result, Recording(config, network.received, list(device.link.durations), simulation)
+    return host.alone + record_call(config, call, host)[1].board
 
 
 class _PacedNetwork(BadNetwork):

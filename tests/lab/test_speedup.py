@@ -81,7 +81,7 @@ def test_a_host_delays_a_call_only_where_the_board_waits_for_it():
 @pytest.mark.slow
 def test_the_command_times_board_and_host(tmp_path, monkeypatch, capsys):
     monkeypatch.setattr(speedup, "SETS", 20)
-    command = ["measure", "speedup", "--agents", "12", "--matrices", "300", "--json"]
+    command = ["measure", "speedup", "--part=maps", "--agents", "12", "--matrices", "300", "--json"]
     assert main([*command, str(tmp_path / "out.json")]) == 0
     result = json.loads((tmp_path / "out.json").read_text(encoding="utf-8"))
     # A cycle takes at most one link with its three steps, one pair of points, or one matrix.

@@ -1,16 +1,33 @@
-"""`tmesh measure speedup`: times a simulated board for maps beside the fastest software."""
+"""`tmesh measure speedup`: times the simulated boards beside the fastest software."""
 
 import dataclasses
 import math
-from typing import Annotated
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Annotated, Any
 
 import typer
 
 from tmesh.cli.options import JsonPath, Seed, check_outputs, write_json
+from tmesh.support.errors import ToolError
+
+_PARTS = ("all", "trails", "maps")
+
+_ROBOTS = (8, 16, 64)
 
 
 def speedup(
-    agents: Annotated[int, typer.Option(min=2, max=1024, help="Number of agents.")] = 1000,
+    part: Annotated[str, typer.Option(help=f"What to measure: {', '.join(_PARTS)}.")] = "all",
+    robots: Annotated[
+        list[int] | None,
+        typer.Option(
+            min=4,
+            max=64,
+            help="Size of a swarm with trails; repeat it for several. Default: 8, 16 and 64.",
+        ),
+    ] = None,
+    agents: Annotated[
+        int, typer.Option(min=2, max=1024, help="Number of agents of gossip and map.")
+    ] = 1000,
     matrices: Annotated[
         int,
         typer.Option(
@@ -20,24 +37,72 @@ def speedup(
     seed: Seed = 0,
     json_path: JsonPath = None,
 ) -> None:
-    """Time gossip, registration, spectra and a map on a simulated board and in tuned software."""
+    """Time trails, and then maps with their commands, on simulated boards and in tuned software.
+
+    The simulations of trails take some minutes.
+    """
+    from tmesh.support import checks
+
+    checks.choice("--part", part, _PARTS)
+    check_outputs(json_path)
+    result: dict[str, Any] = {}
+    if part != "maps":
+        result["trails"] = _measure_trails(sorted(set(robots or _ROBOTS)), seed)
+    if part != "trails":
+        result |= _measure_maps(agents, matrices, seed)
+    write_json(json_path, result)
+
+
+def _measure_trails(sizes: Sequence[int], seed: int) -> dict[str, Any]:
+    from tmesh_hw.boards import BOARDS
+    from tmesh_lab.experiments.trails import race, small_core
+
+    try:
+        step = small_core.estimate_step()
+        note = f"is by llvm-mca, for the loops over rows at {small_core.CLOCK_HZ / 1e9:g} GHz"
+    except ToolError as error:
+        step, note = math.nan, f"is absent: {error}"
+    races = [race.race_swarm(robots, seed) for robots in sizes]
+    serial, board = race.time_serial_board(sizes[0], seed), BOARDS[race.SERIAL]
+    columns = [each.tabulate(step, serial if each is races[0] else math.nan) for each in races]
+    print("Trails of honest robots. The boards gave the bits of `model`, and ran all of RELAX.\n")
+    rows = {title: [column[title] for column in columns] for title in columns[0]}
+    _print_table([f"{robots} robots" for robots in sizes], rows)
+    print("No real board ran: its figures come from simulated cycles and the routed clock.")
+    rates = f"{board.config.clock_hz / 1e6:g} MHz and {board.baud / 1e6:g} Mbaud"
+    print(f"The ULX3S has {rates}, and leaves ALIGN and the eigenvalues to the host.")
+    print("Its USB bridge is assumed to delay bytes by up to 1 ms to it, and by 1 to 2 ms back.")
+    print(f"The estimate for a Cortex-A55 {note}.\n")
+    return {
+        "swarms": [dataclasses.asdict(each) for each in races],
+        "cortex_a55_step": None if math.isnan(step) else step,
+        "serial_fusion": None if math.isnan(serial) else serial,
+    }
+
+
+def _measure_maps(agents: int, matrices: int, seed: int) -> dict[str, Any]:
     from tmesh_lab.experiments.speedup import compare_methods
     from tmesh_lab.experiments.workloads import CONFIG, PAIRS
 
-    check_outputs(json_path)
     result = compare_methods(agents, matrices, seed)
-    write_json(json_path, dataclasses.asdict(result))
     print(f"Gossip: {agents:,} agents, {result.links:,} links and {result.steps:,} steps.")
     print(f"Registration: {result.sets:,} sets of {PAIRS} pairs. Spectra: {matrices:,} matrices.")
     print(f"Map: {agents:,} robots. Calls that the board left to the host: {result.fallbacks}.\n")
-    print("| measure | gossip | registration | spectra | map |\n|---|--:|--:|--:|--:|")
-    for title, figures in result.tabulate().items():
-        print(f"| {title} | {' | '.join(map(_format_figure, figures))} |")
+    _print_table(["gossip", "registration", "spectra", "map"], result.tabulate())
     megahertz = CONFIG.clock_hz / 1e6
-    print(f"\nNo real board ran: its time is simulated cycles at {megahertz:g} MHz and 1 Gb/s.")
+    print(f"No real board ran: its time is simulated cycles at {megahertz:g} MHz and 1 Gb/s.")
     print("Other times are processor time; the host gets recorded answers on a loopback socket.")
     print("Overlapped is a second simulation, in which the host takes its measured time.")
+    return dataclasses.asdict(result)
+
+
+def _print_table(titles: Sequence[str], rows: Mapping[str, Iterable[float]]) -> None:
+    print(f"| measure | {' | '.join(titles)} |\n|---|{'--:|' * len(titles)}")
+    for title, figures in rows.items():
+        print(f"| {title} | {' | '.join(map(_format_figure, figures))} |")
+    print()
 
 
 def _format_figure(x: float) -> str:
-    return "–" if math.isnan(x) else f"{x:,.{2 if x < 10 else 1 if x < 100 else 0}f}"
+    digits = 0 if isinstance(x, int) else 2 if x < 10 else 1 if x < 100 else 0
+    return "–" if math.isnan(x) else f"{x:,.{digits}f}"

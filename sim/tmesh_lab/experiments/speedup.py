@@ -1,4 +1,4 @@
-"""`tmesh measure speedup`: times a simulated board for maps beside the fastest software."""
+"""The second part of `tmesh measure speedup`: a simulated board for maps beside software."""
 
 import dataclasses
 from typing import Any

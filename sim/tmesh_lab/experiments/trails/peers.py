@@ -1,11 +1,14 @@
-"""The peers of the kind *trail* for speed: RELAX's step in vectorised C, and GTSAM."""
+"""The peers of the kind *trail* for speed: RELAX's step and Levenberg–Marquardt in C, and GTSAM."""
 
 import ctypes
 import dataclasses
+import functools
 from pathlib import Path
 from typing import Any, Self
 
 import numpy as np
+from scipy import sparse
+from scipy.sparse.csgraph import reverse_cuthill_mckee
 
 from tmesh.core.numeric import FloatArray
 from tmesh_lab.experiments.peers import compile_c
@@ -24,6 +27,32 @@ HUBER_WIDTH = 1.345
 _TILT_RADIANS = 1e-3
 
 
+class RigidTrails:
+    """A flight's range rows between rigid trails, in the form of lanes.h."""
+
+    def __init__(self, graph: Graph) -> None:
+        self.robots, instants, _ = graph.odometry.shape
+        self._points = graph.odometry[..., :3] - graph.odometry[..., :3].mean(1, keepdims=True)
+        since = np.cumsum(np.pad(graph.move_deviations[..., 0], [(0, 0), (0, 1)])[:, ::-1] ** 2, 1)
+        weights = 1 / (graph.range_deviation**2 + since[:, ::-1][graph.pairs].sum(axis=1))
+        ends = self._points[graph.pairs.T]
+        self.rows = np.dstack([*ends, graph.ranges, weights]).astype(np.float32, "C")
+        begins = instants * np.arange(len(graph.pairs))
+        self.links = np.column_stack([graph.pairs, begins, begins + instants]).astype(np.int32, "C")
+        levers = np.sum(ends[..., :2] ** 2, axis=-1)
+        self.masses, self.inertias = (
+            np.bincount(
+                graph.pairs.T.ravel(), np.sum(weights * factor, axis=-1).ravel(), self.robots
+            )
+            for factor in (np.ones_like(levers), levers)
+        )
+
+    def find_newest(self, bodies: FloatArray) -> FloatArray:
+        """Return the newest places (..., robots, 3) of `bodies` with x, y, z, cosine and sine."""
+        (x, y, z, cos, sin), (ahead, left, up) = np.moveaxis(bodies, -1, 0), self._points[:, -1].T
+        return np.stack([x + cos * ahead - sin * left, y + sin * ahead + cos * left, z + up], -1)
+
+
 class FloatRelaxation:
     """Relaxes hypotheses of rigid trails from random starts in relax.c, on the product's schedule.
 
@@ -31,28 +60,14 @@ class FloatRelaxation:
     """
 
     def __init__(self, graph: Graph, rng: np.random.Generator) -> None:
-        self._library = compile_c(Path(__file__).with_name("relax.c"))
+        self._library = _compile("relax.c")
         lanes = ctypes.c_int32.in_dll(self._library, "lanes_in_vector").value
-        robots, instants, _ = graph.odometry.shape
-        self._points = graph.odometry[..., :3] - graph.odometry[..., :3].mean(1, keepdims=True)
-        since = np.cumsum(np.pad(graph.move_deviations[..., 0], [(0, 0), (0, 1)])[:, ::-1] ** 2, 1)
-        weights = 1 / (graph.range_deviation**2 + since[:, ::-1][graph.pairs].sum(axis=1))
-        ends = self._points[graph.pairs.T]
-        self._rows = np.dstack([*ends, graph.ranges, weights]).astype(np.float32, "C")
-        begins = instants * np.arange(len(graph.pairs))
-        self._links = np.column_stack([graph.pairs, begins, begins + instants]).astype(
-            np.int32, "C"
-        )
-        levers = np.sum(ends[..., :2] ** 2, axis=-1)
-        masses, inertias = (
-            np.bincount(graph.pairs.T.ravel(), np.sum(weights * factor, axis=-1).ravel(), robots)
-            for factor in (np.ones_like(levers), levers)
-        )
+        self._trails = trails = RigidTrails(graph)
         # These worlds have no bias, so its mobility is zero. The kernel still does its work.
-        mobilities = [1 / masses] * 3 + [0 * masses, 1 / inertias]
+        mobilities = [1 / trails.masses] * 3 + [0 * trails.masses, 1 / trails.inertias]
         self._mobilities = np.column_stack(mobilities).astype(np.float32, "C")
-        self._sweeps = _plan_sweeps(robots).astype(np.float32, "C")
-        shape = HYPOTHESES // lanes, robots, lanes
+        self._sweeps = _plan_sweeps(trails.robots).astype(np.float32, "C")
+        shape = HYPOTHESES // lanes, trails.robots, lanes
         headings = rng.uniform(-np.pi, np.pi, shape)
         start = *rng.normal(0, START_METRES, (3, *shape)), 0 * headings
         self._start = np.stack([*start, np.cos(headings), np.sin(headings)], 2).astype(
@@ -62,17 +77,69 @@ class FloatRelaxation:
 
     def run(self) -> FloatArray:
         """Return each robot's newest place, (robots, 3), in the hypothesis with the least loss."""
+        places, losses = self.run_all()
+        return np.asarray(places[losses.argmin()])
+
+    def run_all(self) -> tuple[FloatArray, FloatArray]:
+        """Return the newest places (hypotheses, robots, 3), and each hypothesis' loss."""
         bodies, (vectors, robots, _, lanes) = self._start.copy(), self._start.shape
-        losses = np.zeros((vectors, len(self._links), lanes), np.float32)
+        links = self._trails.links
+        losses = np.zeros((vectors, len(links), lanes), np.float32)
         self._library.run_relax(
             *(vectors, robots, bodies.ctypes, self._mobilities.ctypes),
-            *(len(self._links), self._links.ctypes, self._rows.ctypes),
+            *(len(links), links.ctypes, self._trails.rows.ctypes),
             *(len(self._sweeps), self._sweeps.ctypes, losses.ctypes),
         )
-        vector, lane = divmod(int(losses.sum(axis=1).argmin()), lanes)
-        x, y, z, _, cos, sin = bodies[vector, :, :, lane].T
-        ahead, left, up = self._points[:, -1].T
-        return np.column_stack([x + cos * ahead - sin * left, y + sin * ahead + cos * left, z + up])
+        poses = np.moveaxis(bodies[:, :, [0, 1, 2, 4, 5]], -1, 1).reshape(HYPOTHESES, robots, -1)
+        return self._trails.find_newest(poses), losses.sum(axis=1).ravel().astype(np.float64)
+
+
+class Marquardt:
+    """Fits rigid trails by Levenberg–Marquardt in marquardt.c, from up to `MAX_STARTS` random ones.
+
+    Raises `ToolError` without a C compiler.
+    """
+
+    MAX_STARTS = 1024
+
+    #: Both widths of the loss, the first damping, the relative change of the loss that ends a
+    #: stage, and its most iterations. They were tuned for right starts a second, on other flights.
+    SETTINGS = 30, HUBER_WIDTH, 1.0, 1e-3, 100
+
+    def __init__(self, graph: Graph, rng: np.random.Generator) -> None:
+        self._library, robots = _compile("marquardt.c"), len(graph.odometry)
+        linked = sparse.csr_array((np.ones(len(graph.pairs)), graph.pairs.T), (robots, robots))
+        order = reverse_cuthill_mckee(linked)
+        self._ranks = np.argsort(order)
+        pairs = np.sort(self._ranks[graph.pairs], axis=1)
+        ordered = graph.odometry[order], graph.move_deviations[order], pairs
+        self._trails = trails = RigidTrails(Graph(*ordered, graph.ranges, graph.range_deviation))
+        self._firsts = np.arange(robots, dtype=np.int32)
+        np.minimum.at(self._firsts, pairs[:, 1], pairs[:, 0])
+        masses = [trails.masses] * 3 + [trails.inertias]
+        self._masses = np.column_stack(masses).astype(np.float32, "C")
+        headings = rng.uniform(-np.pi, np.pi, (self.MAX_STARTS, robots))
+        places = rng.normal(0, START_METRES, (3, *headings.shape))
+        self._starts = np.dstack([*places, np.cos(headings), np.sin(headings)]).astype(
+            np.float32, "C"
+        )
+
+    def run(self, starts: int) -> tuple[FloatArray, FloatArray]:
+        """Return the newest places (starts, robots, 3) of the first `starts`, and their losses."""
+        bodies, trails = self._starts[:starts].copy(), self._trails
+        losses, settings = np.empty(len(bodies), np.float32), np.array(self.SETTINGS, np.float32)
+        if not self._library.run_marquardt(
+            *(len(bodies), trails.robots, bodies.ctypes, losses.ctypes, self._masses.ctypes),
+            *(self._firsts.ctypes, len(trails.links), trails.links.ctypes, trails.rows.ctypes),
+            settings.ctypes,
+        ):
+            raise MemoryError
+        return trails.find_newest(bodies)[:, self._ranks], losses.astype(np.float64)
+
+
+@functools.cache
+def _compile(name: str) -> ctypes.CDLL:
+    return compile_c(Path(__file__).with_name(name))
 
 
 def _plan_sweeps(robots: int) -> FloatArray:

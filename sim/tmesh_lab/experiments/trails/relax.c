@@ -1,49 +1,13 @@
 /* The C peer of RELAX: sweeps over range rows, as one would write them for speed.
- * It computes in float32 with approximate reciprocals and roots, and neither rounds nor clips.
- * A vector holds one number of several hypotheses. Its type is an extension of GCC and Clang. */
+ * It computes in float32 with approximate reciprocals and roots, and neither rounds nor clips. */
 
-#include <stdint.h>
-#include <string.h>
-
-#if defined(__AVX512F__)
-#include <immintrin.h>
-#define LANES 16
-#define INVERT(x) _mm512_rcp14_ps(x)
-#define INVERT_ROOT(x) _mm512_rsqrt14_ps(x)
-#elif defined(__AVX__)
-#include <immintrin.h>
-#define LANES 8
-#define INVERT(x) _mm256_rcp_ps(x)
-#define INVERT_ROOT(x) _mm256_rsqrt_ps(x)
-#elif defined(__aarch64__)
-#include <arm_neon.h>
-#define LANES 4
-#define INVERT(x) vrecpeq_f32(x)
-#define INVERT_ROOT(x) vrsqrteq_f32(x)
-#else
-#include <xmmintrin.h>
-#define LANES 4
-#define INVERT(x) _mm_rcp_ps(x)
-#define INVERT_ROOT(x) _mm_rsqrt_ps(x)
-#endif
-
-typedef float lanes __attribute__((vector_size(4 * LANES), aligned(4)));
-typedef int32_t mask __attribute__((vector_size(4 * LANES), aligned(4)));
+#include "lanes.h"
 
 enum { X, Y, Z, BIAS, TURN, FREEDOMS };
 
 typedef struct { lanes x, y, z, bias, cos, sin; } Body;
-typedef struct { float a[3], b[3], range, weight; } Row;
-typedef struct { int32_t first, second, begin, end; } Link;
 /* The widths of the two losses come as their inverse squares. */
 typedef struct { float step, momentum, row_narrowness, link_narrowness; } Sweep;
-
-const int32_t lanes_in_vector = LANES;
-
-static inline lanes choose(mask condition, lanes yes, lanes no)
-{
-    return (lanes)((condition & (mask)yes) | (~condition & (mask)no));
-}
 
 /* Add the forces of one link to its bodies, and return its mean loss. */
 static inline lanes pull(const Link *link, const Row *rows, const Sweep *sweep, const Body *bodies,
