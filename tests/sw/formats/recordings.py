@@ -59,7 +59,8 @@ def load_types(is_ros1: bool):
     types = get_typestore(Stores.ROS1_NOETIC if is_ros1 else Stores.ROS2_HUMBLE)
     types.register(get_types_from_msg("float32 secret", "own_msgs/msg/Secret"))
     transforms = "geometry_msgs/TransformStamped[] transforms"
-    types.register(get_types_from_msg(transforms, "tf2_msgs/msg/TFMessage"))
+    for name in ("tf2_msgs/msg/TFMessage", "tf/msg/tfMessage"):
+        types.register(get_types_from_msg(transforms, name))
     return types
 
 
@@ -77,8 +78,11 @@ def build_message(types, name: str, fields: dict[str, Any]):
     return types.types[name](**values)
 
 
-def write_bag(path: Path, messages: Iterable[Message], form: str = "sqlite3") -> Path:
-    """Write a bag in a `form` such as "ros1", "ros1 lz4", "sqlite3 file" or "mcap message"."""
+def write_bag(path: Path, messages: Iterable[Message], form: str = "sqlite3", encode=None) -> Path:
+    """Write a bag in a `form` such as "ros1", "ros1 lz4", "sqlite3 file" or "mcap message".
+
+    `encode` may replace the function that turns a message and its type's name into bytes.
+    """
     storage, _, compression = form.upper().partition(" ")
     types = load_types(is_ros1 := storage == "ROS1")
     if is_ros1:
@@ -90,7 +94,7 @@ def write_bag(path: Path, messages: Iterable[Message], form: str = "sqlite3") ->
         if compression:
             mode = rosbag2.CompressionMode[compression]
             writer.set_compression(mode, rosbag2.CompressionFormat.ZSTD)
-    encode = types.serialize_ros1 if is_ros1 else types.serialize_cdr
+    encode = encode or (types.serialize_ros1 if is_ros1 else types.serialize_cdr)
     with writer:
         connect = functools.cache(functools.partial(writer.add_connection, typestore=types))
         for topic, name, seconds, fields in sorted(messages, key=lambda each: each.seconds):

@@ -83,23 +83,6 @@ def test_a_bag_loads_whole_without_metadata_renamed_and_gzipped(form: str) -> No
         check_flight("packed")
 
 
-@pytest.mark.parametrize("form", FORMS)
-def test_a_bag_that_is_cut_short_is_refused_as_such(form: str) -> None:
-    file = find_storage(write_bag(Path("flight.bag" if "ros1" in form else "flight"), FLIGHT, form))
-    data = file.read_bytes()
-    for size in (len(data) - 30, len(data) // 2, 40):
-        file.write_bytes(data[:size])
-        with pytest.raises(
-            InvalidInput, match=rf"^{file}: the bag is cut short.*; copy it again"
-        ) as e:
-            read(file)
-        assert "tmesh-" not in str(e.value)  # the temporary copy
-        assert ("or try" in str(e.value)) == ("file" not in form and "sqlite3" not in form)
-    file.write_bytes(b"")
-    with pytest.raises(InvalidInput, match="this is no ROS 1 bag"):
-        read(file)
-
-
 def test_a_killed_recorder_loses_no_message_of_its_write_ahead_log() -> None:
     file = find_storage(write_bag(Path("flight"), FLIGHT))
     with contextlib.closing(sqlite3.connect(file, isolation_level=None)) as database:
@@ -301,11 +284,12 @@ def test_folders_and_bags_without_evidence_are_refused() -> None:
         read("log.csv", "/a")
 
 
-def test_each_limit_of_a_bag_is_refused_by_its_name(monkeypatch: pytest.MonkeyPatch) -> None:
-    tags = {f"tag{n}": RigidTransform.identity() for n in range(65)}
+def test_each_limit_of_a_bag_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
+    tags = {f"tag{n}": RigidTransform.from_translation([70 - n, 0, 0]) for n in range(66)}
     crowd = write_bag(Path("crowd"), [make_transforms("/tf", 0, "a", tags)])
-    with pytest.raises(InvalidInput, match=r"frame 'a' at .* at most 64 entries, not 65"):
-        read(crowd)
+    [question] = read(crowd)
+    assert question.evidence[0].seen.keys() == tags.keys() - {"tag0", "tag1"}
+    assert "only the nearest 64 of 66 count" in question.notes[-1]
     bag = write_bag(Path("flight"), FLIGHT, "mcap file")
     monkeypatch.setattr(instants, "MAX_SAMPLES", 20)
     for path in (bag, crowd):

@@ -1,5 +1,8 @@
-"""Reads recordings of ROS 1 and ROS 2 through the package `rosbags`, which only a bag loads.
+"""Reads recordings of ROS 1 and ROS 2. Only a bag loads `rosbags`, which decodes the messages.
 
-`files` opens a recording with the help of `compression`, and `topics` chooses the topics.
-`messages` turns a message into evidence, and `replay` collects that evidence for each instant.
+`files` finds and opens the files, `containers` walks them with the help of `compression`, and
+`decoding` turns bytes into messages. `recordings` joins all that into streams with one clock.
+
+`topics` chooses among the streams. `replay` collects their evidence for each instant, by `messages`
+or by `transforms`.
 """

@@ -1,4 +1,4 @@
-"""Loads the codecs of recordings, and bounds the memory that a compressed chunk can take."""
+"""Unpacks the compressed files, chunks and messages of recordings, as far as they are intact."""
 
 import contextlib
 import functools
@@ -6,45 +6,55 @@ import io
 import pkgutil
 import sys
 from collections.abc import Iterator
-from typing import Any
+from typing import Any, BinaryIO
+
+from tmesh.support.errors import InvalidInput
 
 #: Recorders write chunks of about 1 MiB, or of one larger message.
 MAX_CHUNK_BYTES = 256 << 20
 
 _ZSTD = "compression.zstd" if sys.version_info >= (3, 14) else "backports.zstd"
 
-_MODULES = {"bz2": "bz2", "lz4": "lz4.frame", "zstd": _ZSTD}
+_MODULES = {"bz2": "bz2", "gzip": "gzip", "lz4": "lz4.frame", "zstd": _ZSTD}
 
-#: The tables in which `rosbags` looks up its decompressors. It has no option for a limit.
-_TABLES = ("rosbags.rosbag1.reader:decompressors", "rosbags.rosbag2.storage_mcap:DECOMPRESSORS")
+_MAGICS = {"gzip": b"\x1f\x8b", "zstd": b"\x28\xb5\x2f\xfd"}
 
 
-class ChunkTooLargeError(Exception):
-    """A chunk unpacks to more than `MAX_CHUNK_BYTES`."""
+def detect_codec(head: bytes) -> str:
+    """Name the codec of a file or a message by its first bytes. Return "" for plain data."""
+    return next((codec for codec, magic in _MAGICS.items() if head.startswith(magic)), "")
+
+
+def unpack_blocks(codec: str, packed: BinaryIO) -> Iterator[bytes]:
+    """Yield the plain bytes. Raises `EOFError` at a cut, and `ValueError` for other damage."""
+    module = load_codec(codec)
+    try:
+        with module.open(packed) as stream:
+            while block := stream.read1(1 << 16):  # `read` would lose its bytes before a cut
+                yield block
+    except EOFError:
+        raise
+    except Exception as error:  # each codec has errors of its own
+        raise ValueError(str(error)) from None
+
+
+def unpack_chunk(codec: str, packed: bytes | memoryview) -> memoryview:
+    """Return a chunk's plain bytes up to any cut. Raises `ValueError` if they cannot be trusted."""
+    if codec in ("", "none"):
+        return memoryview(packed)
+    if codec not in _MODULES:
+        raise ValueError(f"the compression {codec!r} is unknown")
+    chunk = bytearray()
+    with contextlib.suppress(EOFError):
+        for block in unpack_blocks(codec, io.BytesIO(packed)):
+            chunk += block
+            if len(chunk) > MAX_CHUNK_BYTES:
+                cause = f"the limit is {MAX_CHUNK_BYTES:,} bytes in an unpacked chunk"
+                raise InvalidInput(f"{cause}; record the bag without compression")
+    return memoryview(chunk)
 
 
 @functools.cache
 def load_codec(name: str) -> Any:
-    """Return the module that reads bz2, lz4 or zstd."""
+    """Return the module that reads bz2, gzip, lz4 or zstd."""
     return pkgutil.resolve_name(_MODULES[name])
-
-
-@contextlib.contextmanager
-def bound_chunks() -> Iterator[None]:
-    """Make `rosbags` raise `ChunkTooLargeError` inside the `with` block, before memory runs out."""
-    with contextlib.ExitStack() as stack:
-        for name in _TABLES:
-            with contextlib.suppress(ImportError, AttributeError):  # a later version may lack it
-                table = pkgutil.resolve_name(name)
-                stack.callback(table.update, dict(table))
-                for codec in table.keys() & _MODULES.keys():
-                    table[codec] = functools.partial(_decompress, codec)
-        yield
-
-
-def _decompress(codec: str, data: bytes, _stated_size: int = 0) -> bytes:
-    with load_codec(codec).open(io.BytesIO(data)) as stream:
-        chunk: bytes = stream.read(MAX_CHUNK_BYTES + 1)
-    if len(chunk) > MAX_CHUNK_BYTES:
-        raise ChunkTooLargeError(f"the limit is {MAX_CHUNK_BYTES:,} bytes in an unpacked chunk")
-    return chunk

@@ -14,6 +14,11 @@ from tmesh.support.errors import InvalidInput
 
 TRANSFORMS, FIX, IMU = "tf2_msgs/msg/TFMessage", "sensor_msgs/msg/NavSatFix", "sensor_msgs/msg/Imu"
 
+ODOMETRY, RANGE = "nav_msgs/msg/Odometry", "sensor_msgs/msg/Range"
+
+#: The words of the note that counts invalid messages.
+INVALID = "samples without valid evidence"
+
 
 def _name_pose(prefix: str) -> dict[str, str]:
     return {"point": f"{prefix}position", "attitude": f"{prefix}orientation"}
@@ -24,7 +29,7 @@ FIELDS: Mapping[str, Mapping[str, str]] = {
     "geometry_msgs/msg/Pose": _name_pose(""),
     "geometry_msgs/msg/PoseStamped": _name_pose("pose."),
     "geometry_msgs/msg/PoseWithCovarianceStamped": _name_pose("pose.pose."),
-    "nav_msgs/msg/Odometry": _name_pose("pose.pose."),
+    ODOMETRY: _name_pose("pose.pose."),
     "geometry_msgs/msg/TransformStamped": {
         "point": "transform.translation",
         "attitude": "transform.rotation",
@@ -43,7 +48,7 @@ FIELDS: Mapping[str, Mapping[str, str]] = {
 def extract_field(message: Any, message_type: str, kind: str) -> Any:
     """Return a message's text or numbers for `kind`, or None if it states that it has none."""
     if message_type == FIX:
-        has_fix = message.status.status >= 0
+        has_fix = message.status.status >= 0 and abs(message.latitude) <= 90
         return (message.latitude, message.longitude, message.altitude) if has_fix else None
     if message_type == IMU and message.orientation_covariance[0] == -1:
         return None

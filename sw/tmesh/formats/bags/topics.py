@@ -1,9 +1,9 @@
 """Chooses the topics of a recording that hold the evidence, and the kind of that evidence."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from fnmatch import fnmatchcase
 
-from tmesh.formats.bags.messages import FIELDS, FIX, TRANSFORMS
+from tmesh.formats.bags.messages import FIELDS, FIX, ODOMETRY, RANGE, TRANSFORMS
 from tmesh.formats.messages import list_names, quote_cell
 from tmesh.support.errors import InvalidInput
 
@@ -36,6 +36,23 @@ def choose_topics(
     return kind, topics
 
 
+def note_other_topics(
+    topics: Sequence[Topic], chosen: Sequence[Topic], kind: str, has_patterns: bool
+) -> Iterator[str]:
+    """Name the topics that a user may expect among the `chosen` ones."""
+    others = [each for each in topics if kind in FIELDS.get(each[1], ()) and each not in chosen]
+    if others := [each for each in others if not has_patterns or each[0].endswith("tf_static")]:
+        yield f"topics of that kind that are not read: {list_topics(others)}"
+    types = {message_type for _, message_type in topics}
+    if not has_patterns and RANGE in types and types & {ODOMETRY, TRANSFORMS}:
+        yield "the bag has ranges, which --kind trail fuses with odometry"
+
+
+def matches(topic: str, pattern: str) -> bool:
+    """Tell whether a topic fits a pattern of `--topics`."""
+    return fnmatchcase(topic.lstrip("/"), pattern.lstrip("/"))
+
+
 def _match_topics(
     topics: Sequence[Topic], patterns: Sequence[str], kind: str | None
 ) -> list[Topic]:
@@ -53,11 +70,10 @@ def _match_topics(
         raise InvalidInput(f"no topic holds {evidence}, only {present}; record {', '.join(types)}")
     chosen = set[Topic]()
     for pattern in patterns or ["*"]:
-        matches = {each for each in usable if fnmatchcase(each[0].lstrip("/"), pattern.lstrip("/"))}
-        if not matches:
+        if not (found := {each for each in usable if matches(each[0], pattern)}):
             cause = f"no topic with {evidence} matches {quote_cell(pattern)}"
             raise InvalidInput(f"{cause}; choose among {list_topics(usable)}")
-        chosen |= matches
+        chosen |= found
     return sorted(chosen)
 
 

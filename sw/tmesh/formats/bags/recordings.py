@@ -1,0 +1,237 @@
+"""Opens recordings as streams of decoded messages, with one clock and the robots told apart."""
+
+import contextlib
+import itertools
+import re
+import tempfile
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from tmesh.formats.bags.containers import Channel, Container
+from tmesh.formats.bags.decoding import MAX_MESSAGE_BYTES, build_decoder, name_type
+from tmesh.formats.bags.files import find_bags, open_container, strip_endings
+from tmesh.formats.bags.messages import TRANSFORMS
+from tmesh.formats.messages import blame_file
+from tmesh.support.errors import InvalidInput
+from tmesh.support.extras import require_package
+from tmesh.support.files import named
+from tmesh.support.text import escape_controls
+
+#: Nanoseconds by which the delays from stamp to recording may differ, if the stamps share a clock.
+#: The parts of a split recording overlap by less.
+_CLOCK_SLACK = 10**9
+
+#: A message of this size has no stamp, like the transforms of a detector that sees nothing.
+_MAX_EMPTY_BYTES = 16
+
+#: The date and the number by which the names of a split recording's files differ.
+_PART = re.compile(r"(_?\d{4}(-\d\d){5})?(_\d+)?$")
+
+
+@dataclass(eq=False)
+class Stream:
+    """The messages of one channel in one file."""
+
+    path: Path
+    number: int
+    channel: Channel
+    count: int
+    #: The first and the last time of recording, in nanoseconds.
+    span: tuple[int, int]
+    #: The first message that may have a stamp, and the last one, each after its time of recording.
+    ends: Sequence[tuple[int, bytes]]
+    #: The name of its recording, if each recording is a robot's own.
+    recording: str = ""
+
+    @property
+    def is_static(self) -> bool:
+        """Whether it has transforms that hold at all times."""
+        return self.channel.type == TRANSFORMS and self.channel.topic.endswith("tf_static")
+
+    def decode(self, data: bytes) -> Any:
+        """Return a message, or raise `InvalidInput`."""
+        channel = self.channel
+        return build_decoder(channel.type, channel.encoding, channel.definition)(data)
+
+
+class Recordings:
+    """The files of some bags. Whatever is damaged or left out gets a note."""
+
+    def __init__(self, paths: Sequence[Path], stack: contextlib.ExitStack) -> None:
+        require_package("rosbags", "bags", "reading a bag")
+        self.path = paths[0]
+        self.streams: list[Stream] = []
+        self._notes: list[str] = []
+        self._losses: list[str] = []
+        self._failures = Counter[str]()
+        self._first_failures: dict[str, str] = {}
+        self._containers: dict[Path, Container] = {}
+        self._lag: int | None = None
+        self._named = set(paths)
+        scratch = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="tmesh-")))
+        files = [file for path in paths for file in find_bags(path, self._notes)]
+        for number, file in enumerate({file.resolve(): file for file in files}.values()):
+            self._survey(file, scratch / str(number))
+        if not self.streams and self._losses:
+            raise InvalidInput(escape_controls(f"{self._losses[0]}; copy or record it again"))
+
+    def choose(self, streams: Sequence[Stream]) -> None:
+        """Find the clock of the streams that are to be read, and set their `recording`."""
+        moving = [stream for stream in streams if not stream.is_static] or streams
+        self._lag = _measure_lag(moving)
+        if self._lag is None:
+            self.add_note("times are the recorder's, as the messages' stamps share no clock")
+        names = _name_recordings(self.streams, moving, self._named)
+        origins = {(s.channel.topic, _list_groups(s.path)[1]) for s in moving}
+        if not names and len(origins) > len({topic for topic, _ in origins}):
+            self.add_note("bags with the same topics follow each other, so they are one recording")
+        for stream in streams:
+            stream.recording = names.get(stream.path, "")
+
+    def read(self, streams: Iterable[Stream]) -> Iterator[tuple[Stream, int, Any]]:
+        """Yield each message that decodes, after its stream and its time of recording."""
+        chosen = defaultdict[Path, dict[int, Stream]](dict)
+        for stream in streams:
+            chosen[stream.path][stream.number] = stream
+        for path, by_number in chosen.items():
+            with named(path):
+                for number, time, data in self._containers[path].walk():
+                    if own := by_number.get(number):
+                        try:
+                            message = own.decode(bytes(data[:MAX_MESSAGE_BYTES]))
+                        except InvalidInput as error:
+                            self.add_failure(
+                                "unreadable messages", f"on {own.channel.topic}", error
+                            )
+                        else:
+                            yield own, time, message
+
+    def find_time(self, recorded: int, message: Any) -> int:
+        """Return the microseconds of a message or a transform, on the clock of the log."""
+        time = recorded if self._lag is None else _read_stamp(message) or recorded - self._lag
+        return (time + 500) // 1000
+
+    def add_note(self, note: str) -> None:
+        """Tell the user of an assumption."""
+        self._notes.append(note)
+
+    def add_failure(self, sort: str, place: str, cause: object) -> None:
+        """Count something that is left out. Each `sort` gets one note, with its first failure."""
+        self._failures[sort] += 1
+        self._first_failures.setdefault(sort, f"{place}: {cause}")
+
+    def list_notes(self) -> list[str]:
+        """Return all notes so far."""
+        notes = [*self._losses, *self._notes, *self._describe_failures()]
+        return [*map(escape_controls, dict.fromkeys(notes))]
+
+    def blame(self, message: str) -> InvalidInput:
+        """Build the error for a lack of data, with the loss that may be its cause."""
+        losses = [*self._losses, *self._describe_failures()]
+        return blame_file(self.path, f"{message} ({losses[0]})" if losses else message)
+
+    def _describe_failures(self) -> list[str]:
+        return [
+            f"{sort}: {count:,}; the first is {self._first_failures[sort]}"
+            for sort, count in self._failures.items()
+        ]
+
+    def _survey(self, path: Path, copy: Path) -> None:
+        """Open a file, and walk it once for its streams."""
+        counts, starts = Counter[int](), dict[int, int]()
+        first, last = dict[int, tuple[int, bytes]](), dict[int, Any]()
+        try:
+            with named(path):
+                container = self._containers[path] = open_container(path, copy)
+                for number, time, data in container.walk():
+                    if number not in first or len(first[number][1]) <= _MAX_EMPTY_BYTES:
+                        first[number] = time, bytes(data[:MAX_MESSAGE_BYTES])
+                        starts.setdefault(number, time)
+                    counts[number] += 1
+                    last[number] = time, data
+        except InvalidInput as error:
+            raise blame_file(path, str(error)) from None
+        except ValueError as error:
+            self._losses.append(f"{path}: {error}")
+            return
+        streams = []
+        for number in filter(container.channels.__contains__, counts):
+            channel, (time, data) = container.channels[number], last[number]
+            channel = channel._replace(type=name_type(channel.type))
+            ends = first[number], (time, bytes(data[:MAX_MESSAGE_BYTES]))
+            streams.append(
+                Stream(path, number, channel, counts[number], (starts[number], time), ends)
+            )
+        if container.is_damaged or len(streams) < len(counts):
+            intact = sum(stream.count for stream in streams)
+            self._losses.append(
+                f"{path}: the bag is cut short or damaged; intact messages: {intact:,}"
+            )
+        self.streams += streams
+
+
+def _name_recordings(
+    streams: Sequence[Stream], chosen: Sequence[Stream], named_paths: set[Path]
+) -> dict[Path, str]:
+    """Name each file's recording, if any two files have a chosen topic at the same time.
+
+    A recording is a folder, or else the parts of a split bag, or else a file: the largest of these
+    in which no two files are such rivals.
+    """
+    times, topics = defaultdict[Path, list[int]](list), defaultdict[Path, set[str]](set)
+    for stream in streams:
+        if not stream.is_static or stream in chosen:  # a recorder may repeat those with old times
+            times[stream.path] += stream.span
+    for stream in chosen:
+        topics[stream.path].add(stream.channel.topic)
+    spans = {path: (min(times[path]), max(times[path]) + 1) for path in topics}
+
+    def are_rivals(a: Path, b: Path) -> bool:
+        (a_start, a_end), (b_start, b_end) = spans[a], spans[b]
+        overlap = min(a_end, b_end) - max(a_start, b_start)
+        slack = min(_CLOCK_SLACK, (a_end - a_start) / 2, (b_end - b_start) / 2)
+        return overlap > slack and not topics[a].isdisjoint(topics[b])
+
+    rivals = [pair for pair in itertools.combinations(topics, 2) if are_rivals(*pair)]
+    shared = {group for a, b in rivals for group in {*_list_groups(a)} & {*_list_groups(b)}}
+    firsts, names = dict[Path, Path](), {}
+    for path in sorted({stream.path for stream in streams}) if rivals else []:
+        folder, split = _list_groups(path)
+        is_ros1 = path.name.startswith(f"{strip_endings(path)}.bag")  # it records into no folder
+        if folder not in shared and path not in named_paths and not is_ros1:
+            names[path] = str(folder)
+        else:
+            names[path] = str(path if split in shared else firsts.setdefault(split, path))
+    return names
+
+
+def _list_groups(path: Path) -> tuple[Path, Path]:
+    """Return a file's folder, and what the parts of its split recording have in common."""
+    return path.parent, path.parent / f"{_PART.sub('', strip_endings(path), count=1)}_*"
+
+
+def _measure_lag(streams: Sequence[Stream]) -> int | None:
+    """Return the nanoseconds from stamp to recording, or None if the stamps share no clock."""
+    lags = []
+    for stream in streams:
+        stamps: list[list[int]] = []
+        for recorded, data in stream.ends:
+            with contextlib.suppress(InvalidInput):
+                message = stream.decode(data)
+                stamps.append([*map(_read_stamp, getattr(message, "transforms", [message]))])
+                # The last message counts only if its driver never renews the stamp.
+                if stamps[-1] == stamps[0]:
+                    if not all(stamps[0]):
+                        return None
+                    lags += [recorded - stamp for stamp in stamps[0]]
+    return min(lags) if lags and max(lags) - min(lags) <= _CLOCK_SLACK else None
+
+
+def _read_stamp(message: Any) -> int:
+    try:
+        return int(message.header.stamp.sec * 10**9 + message.header.stamp.nanosec)
+    except AttributeError:
+        return 0
