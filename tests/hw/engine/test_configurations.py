@@ -82,8 +82,12 @@ def test_the_engine_for_maps_fits_an_85f() -> None:
     assert cells["DP16KD"] <= 150
 
 
-def test_the_engine_for_trails_fits_the_multipliers_and_memories_of_an_85f() -> None:
-    cells = ecp5_cells(component(CONFIGS["ecpix5-trail"]), MACROS)
+@pytest.mark.parametrize(
+    ("name", "multipliers", "memories"),
+    [("ecpix5-trail", 8 * 13 + 2 * 16 + 5 + 2, 208 - 8), ("ulx3s-25f-trail", 7 + 16, 56 - 3)],
+)
+def test_an_engine_for_trails_fits_its_chip_beside_the_link(name, multipliers, memories) -> None:
+    cells = ecp5_cells(component(CONFIGS[name]), MACROS)
     assert "$mul" not in cells
-    assert cells["MULT18X18D"] == 16 * 7 + 16 + 27  # lanes, serial parts, the folded map core
-    assert cells["DP16KD"] <= 208 - 16
+    assert cells["MULT18X18D"] == multipliers  # lanes, serial parts, ALIGN, entropy
+    assert cells["DP16KD"] <= memories

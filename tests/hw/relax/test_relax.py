@@ -77,27 +77,32 @@ class TestTheBoardsCore:
         for seed in range(8):
             compare(core, draw(seed, extreme=extreme, bodies=2 + seed, links=12), seed % 2 == 1)
 
-    def test_full_memories_hold_a_swarm_in_narrow_passes(self, core: Device) -> None:
+    def test_full_memories_hold_a_swarm(self, core: Device) -> None:
         compare(core, draw_even(BOARD.relax_bodies, BOARD.relax_links, BOARD.relax_rows, 1))
 
-    @pytest.mark.parametrize(("rows", "cycles"), [(30, 30), (16, 16), (3, 16)])
-    def test_a_sweep_takes_a_cycle_for_each_row_and_slot(self, core, rows, cycles) -> None:
-        *operands, schedule = draw_even(9, 20, 20 * rows, 12)
+    @pytest.mark.parametrize(
+        ("rows", "step", "cycles"), [(30, 1, 30), (5, 2, 5), (4, 2, 4), (3, 2, 4), (5, 1, 8)]
+    )
+    def test_a_sweep_takes_a_cycle_for_each_row_and_slot(self, core, rows, step, cycles) -> None:
+        """With a `step` of 1, each link shares an end with the one before. All share the radios."""
+        *operands, schedule = draw_even(10, 200, 200 * rows, 12)
+        operands[0].links["ends"] = (step * np.arange(200)[:, None] + [0, 1]) % 10
+        operands[0].links["radios"] = 3, 7
         _, few, many = (compare(core, (*operands, schedule[:n])) for n in (2, 2, 12))
-        assert 0 < (many - few) / (2 * 10) - 20 * cycles - 9 * 16 < 150
+        assert 100 < (many - few) / (4 * 10) - 200 * cycles - 10 * 8 < 150
 
     @pytest.mark.parametrize("stalls", STALLS)
     def test_stalled_and_refused_packets_get_the_models_replies(self, core, stalls) -> None:
         rng, model = np.random.default_rng(1), EngineModel(BOARD, int(core.info.digest, 16))
-        inputs, expected = draw_engine_rows(relax_config(16, 16), rng, model)
+        inputs, expected = draw_engine_rows(relax_config(16, 8), rng, model)
         with open_device("verilator", BOARD) as fresh:
             replies, _ = fresh._core.run(inputs, len(expected), fresh._patience, stalls=stalls)
         np.testing.assert_array_equal(replies, expected)
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("lanes", [1, 4, 8])
-def test_fewer_lanes_have_the_same_bits(lanes: int) -> None:
+@pytest.mark.parametrize("lanes", [1, 2, 4, 16])
+def test_other_numbers_of_lanes_have_the_same_bits(lanes: int) -> None:
     config = dataclasses.replace(relax_config(16, lanes), relax_rows=2600)
     with open_device("verilator", config) as device:
         for seed in range(8):
@@ -106,12 +111,10 @@ def test_fewer_lanes_have_the_same_bits(lanes: int) -> None:
 
 @pytest.mark.long
 def test_a_serial_board_reveals_its_unit_and_runs_a_long_command() -> None:
-    config = dataclasses.replace(
-        CONFIGS["ulx3s-25f-map"], relax_lanes=2, relax_bodies=10, relax_links=20, relax_rows=600
-    )
+    config = CONFIGS["ulx3s-25f-trail"]
     with SimulatedBoard(config) as board, open_device(f"serial:{board.path}") as device:
         assert (device.config, device.has_relax) == (config, True)
-        assert compare(device, draw_even(4, 20, 600, 150)) > 16 * 150 * 600
+        assert compare(device, draw_even(4, 20, 600, 150)) > 32 * 150 * 600
 
 
 @pytest.mark.long

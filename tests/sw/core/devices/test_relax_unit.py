@@ -63,8 +63,7 @@ def draw(seed: int = 0, *, extreme: bool = False, **sizes: int) -> tuple:
 def test_lanes_passes_and_words_change_no_bit(lanes, bodies, link, extreme) -> None:
     device = ModelledEngine(dataclasses.replace(SMALL, relax_lanes=lanes, link=link))
     compare(device, draw(lanes, extreme=extreme, bodies=bodies, links=3), noisy=True)
-    passes = 32 // (8 if (lanes, bodies) == (16, 5) else lanes)
-    assert device.count_records(Command.READ_LOSSES) == [1] * passes
+    assert device.count_records(Command.READ_LOSSES) == [1] * (32 // lanes)
     assert (device.has_relax, dict(device.fallbacks)) == (True, {})
 
 
@@ -91,8 +90,8 @@ def test_a_long_schedule_travels_in_packets_that_each_reply_within_a_millisecond
     device, operands = ModelledEngine(BOARD), draw(bodies=256, links=2, sweeps=33)
     compare(device, operands)
     sweeps = device.count_records(Command.RELAX)
-    assert sum(sweeps) == 2 * 33
-    assert 1 < max(sweeps) < 1e-3 * BOARD.clock_hz / (256 * 16)
+    assert sum(sweeps) == 4 * 33
+    assert 1 < max(sweeps) < 1e-3 * BOARD.clock_hz / (256 * 8)
     assert max(sweeps) < 32
 
 
@@ -154,10 +153,10 @@ def test_an_engine_reveals_its_unit_to_a_host_that_does_not_know_it(config) -> N
 def test_an_impossible_unit_is_refused() -> None:
     def exchange(*arguments):
         replies = ModelledEngine(BOARD)._exchange(*arguments)
-        replies.flat[1] += 1  # 17 lanes
+        replies.flat[1] += 1  # 9 lanes
         return replies
 
-    with pytest.raises(EngineError, match=r"impossible size: relax_lanes .* not 17"):
+    with pytest.raises(EngineError, match=r"impossible size: relax_lanes .* not 9"):
         EngineClient(BOARD, 1, exchange).identify()
 
 
@@ -172,7 +171,7 @@ def test_a_core_without_relax_keeps_the_exported_name_of_release_0_3() -> None:
         ({"relax_lanes": 0}, "relax_bodies must be 0 without relax_lanes, not 512"),
         ({"relax_bodies": 7}, "relax_bodies must be even, not 7"),
         ({"relax_rows": 1 << 16}, "relax_rows must be .* not 65536"),
-        ({"lanes": 1, "arithmetic": 2}, "relax_lanes must be 0 without links and arithmetic 3"),
+        ({"lanes": 1, "arithmetic": 2}, "relax_lanes must be 0 without arithmetic 3"),
     ],
 )
 def test_a_configuration_names_its_bad_field(changes, message) -> None:
