@@ -57,7 +57,12 @@ OTHERS = (
 )
 #: Counters that a bench sets. They must be registers, so nothing changes their outputs.
 PRESET = "(commands|replies|waited|blocked)"
+#: RELAX's unit without the pipelines that have their own vectors. Most of the rest only carries
+#: numbers, so `relax_control` draws from the parts that decide.
+OUTSIDE_PIPELINES = r"(?!.*\b(mac|kronecker|motions|forces|mover)\.)"
 PARTS = {
+    **dict.fromkeys(("relax_unit", "relax_clusters"), ("relax_unit", OUTSIDE_PIPELINES)),
+    "relax_control": ("relax_unit", r"(?!.*\bentry\.).*\b(sequencer|scheduler|losses)\."),
     "interlock": ("engine", r".*\binterlock\."),
     "spectra_port": ("spectra_port", r".*\bport\."),
     **{name: (name, r"(?!.*\bcordic\.)") for name in ("align", "folded_align")},
@@ -78,7 +83,7 @@ LINKS = {"gateware_link": functools.partial(Loopback, depth=32), "datagram_link"
 #: Everything that can be measured. Of the engines for maps, only `geometry_port` is not a block.
 BLOCKS = (
     *(name for name in WITH_VECTORS if not name.endswith("geometry")),
-    *("geometry_port", "interlock", *LINKS, "axi_top"),
+    *("geometry_port", "interlock", "relax_clusters", "relax_control", *LINKS, "axi_top"),
 )
 
 #: The tests of `datagram_link`. Each takes a Verilated board.
@@ -287,7 +292,8 @@ def bus_test(name: str, dut: Any, text: str) -> Callable[[str], bool]:
 def measure(name: str, sample: int, seed: int) -> list[tuple[str, bool]]:
     """Drawn faults of a block that change something, and whether its test notices each."""
     whole, part = PARTS.get(name, (name, ""))
-    dut = LINKS[name](link=64) if name in LINKS else build(whole, f=14, lanes=1)
+    lanes = 8 if name == "relax_clusters" else 1
+    dut = LINKS[name](link=64) if name in LINKS else build(whole, f=14, lanes=lanes)
     converters = {"axi_top": ip.package.to_rtlil, "datagram_link": convert}
     circuit = yosys.run(converters.get(name, to_rtlil)(dut), *PREPARE, "write_rtlil {out}")
     text, faults = drawn(circuit, sample, seed, part)
