@@ -1,0 +1,181 @@
+"""The robot's own TF tree, which relates its sensors, its body and its odometry, without any I/O.
+
+A *motion* is a 4×4 matrix. That of a transform takes the child's coordinates to the parent's.
+"""
+
+import bisect
+import math
+from operator import attrgetter
+from typing import Any, NamedTuple
+
+import numpy as np
+from scipy.spatial.transform import Rotation
+
+from tmesh.core.numeric import FloatArray
+from tmesh.support.errors import InvalidInput
+
+#: How far the length of a quaternion may be from 1.
+NORM_TOLERANCE = 0.01
+
+#: The most samples of one frame, in case the clock stands still.
+MAX_SAMPLES = 10_000
+
+#: The most transforms between two frames. It ends the walk round a loop.
+MAX_DEPTH = 100
+
+_BY_TIME = attrgetter("time")
+
+
+class _Sample(NamedTuple):
+    time: float
+    parent: str
+    transform: Any
+
+
+class TransformBuffer:
+    """Keeps the transforms of `/tf` and `/tf_static`, and interpolates them as tf2 does."""
+
+    def __init__(self) -> None:
+        self._static: dict[str, _Sample] = {}
+        self._moving: dict[str, list[_Sample]] = {}
+
+    def add(self, stamped: Any, *, is_static: bool = False, time: float | None = None) -> None:
+        """Keep a `TransformStamped`. A static one holds for ever, and `time` replaces the stamp.
+
+        Only a lookup checks the numbers, as most are never needed.
+        """
+        time = read_time(stamped.header.stamp) if time is None else time
+        parent, child = stamped.header.frame_id.removeprefix("/"), stamped.child_frame_id
+        sample = _Sample(time, parent, stamped.transform)
+        if is_static:
+            self._static[child.removeprefix("/")] = sample
+        else:
+            samples = self._moving.setdefault(child.removeprefix("/"), [])
+            bisect.insort(samples, sample, key=_BY_TIME)
+            del samples[:-MAX_SAMPLES]
+
+    def keep_between(self, first: float, last: float) -> None:
+        """Forget the moving transforms outside a span of time."""
+        for child, samples in list(self._moving.items()):
+            del samples[bisect.bisect(samples, last, key=_BY_TIME) :]
+            del samples[: bisect.bisect_left(samples, first, key=_BY_TIME)]
+            if not samples:
+                del self._moving[child]
+
+    def has_parent(self, frame: str) -> bool:
+        """Tell whether a kept transform has `frame` as its child."""
+        return frame in self._static or frame in self._moving
+
+    def has_frame(self, frame: str) -> bool:
+        """Tell whether a kept transform has `frame` at either end."""
+        newest = [*self._static.values(), *(samples[-1] for samples in self._moving.values())]
+        return self.has_parent(frame) or any(sample.parent == frame for sample in newest)
+
+    def are_related(self, target: str, source: str) -> bool:
+        """Tell whether the newest transforms have both frames in one tree."""
+        try:
+            self._find_path(target, source, math.inf)
+        except InvalidInput:
+            return False
+        return True
+
+    def look_up(self, target: str, source: str, time: float) -> FloatArray:
+        """Return the motion from the frame `source` into `target` at `time`.
+
+        Raises `InvalidInput` if a transform on the way is missing at that time, or is no motion.
+        """
+        down, up = self._find_path(target, source, time)
+        motion = np.eye(4)
+        for child in up:
+            motion = self._interpolate(child, time) @ motion
+        for child in reversed(down):
+            motion = np.linalg.inv(self._interpolate(child, time)) @ motion
+        return motion
+
+    def list_times(self, target: str, source: str, after: float) -> list[float]:
+        """List the later stamps of the transforms between two frames, as far as all of them reach.
+
+        Raises `InvalidInput` if the frames are not in one tree.
+        """
+        down, up = self._find_path(target, source, math.inf)
+        moving = [self._moving[child] for child in down + up if child not in self._static]
+        last = min((samples[-1].time for samples in moving), default=after)
+        recent = (samples[bisect.bisect(samples, after, key=_BY_TIME) :] for samples in moving)
+        return sorted({each.time for samples in recent for each in samples if each.time <= last})
+
+    def _find_path(self, target: str, source: str, time: float) -> tuple[list[str], list[str]]:
+        """Return each frame with its ancestors, up to the first common one but without it."""
+        down, up = self._list_ancestors(target, time), self._list_ancestors(source, time)
+        for height, frame in enumerate(up):
+            if frame in down:
+                return down[: down.index(frame)], up[:height]
+        for frame, line in ((source, up), (target, down)):
+            if self.has_parent(line[-1]):
+                raise InvalidInput(f"TF has a loop above {frame!r}")
+        raise InvalidInput(f"TF has no path from {target!r} to {source!r}")
+
+    def _list_ancestors(self, frame: str, time: float) -> list[str]:
+        line = [frame.removeprefix("/")]
+        while self.has_parent(child := line[-1]) and len(line) <= MAX_DEPTH:
+            samples = [self._static[child]] if child in self._static else self._moving[child]
+            index = min(bisect.bisect_left(samples, time, key=_BY_TIME), len(samples) - 1)
+            line.append(samples[index].parent)
+        return line
+
+    def _interpolate(self, child: str, time: float) -> FloatArray:
+        if static := self._static.get(child):
+            return read_motion(static.transform)
+        samples = self._moving[child]
+        index = bisect.bisect_left(samples, time, key=_BY_TIME)
+        if index < len(samples) and samples[index].time == time:
+            return read_motion(samples[index].transform)
+        if not 0 < index < len(samples) or samples[index - 1].parent != samples[index].parent:
+            raise InvalidInput(f"TF has no transform of {child!r} at {time:.3f} s")
+        before, after = samples[index - 1 : index + 1]
+        share = (time - before.time) / (after.time - before.time)
+        first, second = _read_numbers(before.transform), _read_numbers(after.transform)
+        if first[3:] @ second[3:] < 0:  # q and -q are one rotation
+            second[3:] *= -1
+        return _build_motion(first + share * (second - first))
+
+
+def read_time(stamp: Any) -> float:
+    """Convert a stamp to seconds."""
+    return float(stamp.sec + stamp.nanosec / 1e9)
+
+
+def read_quaternion(quaternion: Any) -> list[float]:
+    """Return x, y, z and w. Raises `InvalidInput` unless their length is about 1."""
+    components = [quaternion.x, quaternion.y, quaternion.z, quaternion.w]
+    if not abs(math.hypot(*components) - 1) <= NORM_TOLERANCE:
+        raise InvalidInput(f"the quaternion {components} does not have length 1")
+    return components
+
+
+def read_motion(transform: Any) -> FloatArray:
+    """Convert a transform to a motion. Raises `InvalidInput` for bad numbers."""
+    return _build_motion(_read_numbers(transform))
+
+
+def read_pose(pose: Any) -> FloatArray:
+    """Convert a `Pose` to a motion. Raises `InvalidInput` for bad numbers."""
+    return _build_motion(np.array(read_point(pose.position) + read_quaternion(pose.orientation)))
+
+
+def read_point(point: Any) -> list[float]:
+    """Return x, y and z. Raises `InvalidInput` unless they are finite and not absurdly far."""
+    shift = [point.x, point.y, point.z]
+    if not math.hypot(*shift) < 1e9:
+        raise InvalidInput(f"the translation {shift} is not a place on Earth")
+    return shift
+
+
+def _read_numbers(transform: Any) -> FloatArray:
+    numbers = read_point(transform.translation) + read_quaternion(transform.rotation)
+    return np.array(numbers, dtype=float)
+
+
+def _build_motion(numbers: FloatArray) -> FloatArray:
+    motion = np.eye(4)
+    motion[:3, :3], motion[:3, 3] = Rotation.from_quat(numbers[3:]).as_matrix(), numbers[:3]
+    return motion
