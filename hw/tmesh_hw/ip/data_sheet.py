@@ -140,7 +140,9 @@ an operand, and zero in a result.
 - A packet holds any number of operands. Its reply holds their results in order, and ends with \
 TLAST."""
     if not packets.flag_word:
-        yield "- TUSER counts in an operand's last beat. Every beat of a result carries its flags."
+        if packets.flags("i"):
+            yield "- TUSER counts in an operand's last beat."
+        yield "- Every beat of a result carries its flags."
     if hasattr(packets.component, "has_result") and not hasattr(packets.component, "tlast"):
         yield (
             "- If a packet's last operand has no result, a result of zeros ends the reply. A "
