@@ -30,6 +30,15 @@ def test_the_check_sends_every_command_of_a_board(config, capsys):
     assert capsys.readouterr().out.startswith(f"{board.device}: {config}, arithmetic")
 
 
+@pytest.mark.parametrize(
+    ("built", "named"), [("ecpix5-trail", "ecpix5-map"), ("ecpix5-map", "ecpix5-trail")]
+)
+def test_the_name_of_the_boards_other_design_is_refused(built, named, capsys):
+    with ModelledBoard(built) as board:
+        assert main(["check", "board", board.device, "--config", named]) == 2
+    assert f"RELAX, so it is no {named}; leave out --config" in capsys.readouterr().err
+
+
 #: A configuration, a command, the integer of its replies that has a wrong bit, and the check.
 PLANTED = [
     ("ecpix5-map", Command.ALIGN, 6, "ALIGN"),

@@ -38,6 +38,9 @@ def board(
         raise InvalidInput(f"device must be serial:PATH or udp:HOST, not {device!r}")
     try:
         with open_device(device, config, timeout=TIMEOUT) as opened:
+            if opened.has_relax != bool(opened.config.relax_lanes):  # they share their identity
+                cause = f"the board {'has' if opened.has_relax else 'lacks'} RELAX"
+                raise InvalidInput(f"{cause}, so it is no {config}; leave out --config")
             wrong = _print_table(opened)
     except (TakenOver, WrongWordSize):
         raise

@@ -13,7 +13,7 @@ from tmesh.cli.report.fused_trails_summary import format_summary, state_result
 from tmesh.cli.report.host_work import note_host
 from tmesh.cli.report.trajectories import plan_folder
 from tmesh.cli.report.watch import watched
-from tmesh.core.devices import open_device
+from tmesh.core.devices import Device, open_device
 from tmesh.formats import TrailLog
 from tmesh.formats.messages import list_names, quote_cell
 from tmesh.fusion.offline import choose_config, fuse
@@ -49,14 +49,16 @@ def fuse_trails(log: TrailLog, job: Job, notes: Sequence[str]) -> None:
     check_files({**outputs, "--tum": None, **wanted}, job.files)
     print_file_notes(notes)
 
-    ticks = list(_fuse_ticks(log, log.list_ticks(every), job))
+    core = choose_config("trail", job.config, job.arithmetic, job.device)
+    with open_device(job.device, core) as device:
+        ticks = list(_fuse_ticks(log, log.list_ticks(every), device, job.faults))
     frame = names.index(job.frame) if job.frame else _choose_frame(ticks)
     records = [build_record(names, tick, frame) for tick in ticks]
     texts, remarks = format_odometry(log, ticks, frame) if tum else ({}, [])
     if strays := sum(tick.fused.value is not None and not tick.has_frame(frame) for tick in ticks):
         remarks.append(f"results in another frame, as their key 'frame' tells: {strays:,}")
     remarks += _note_old_poses(log, ticks[-1])
-    remarks += note_host([tick.fused for tick in ticks], job.device)
+    remarks += note_host([tick.fused for tick in ticks], job.device, device.fallbacks)
     print_file_notes(remarks)
     document = {"kind": "trail", "components": COMPONENTS, "notes": notes + remarks}
     write_json(outputs["--json"], document | {"results": records})
@@ -71,10 +73,11 @@ def fuse_trails(log: TrailLog, job: Job, notes: Sequence[str]) -> None:
     console.out(format_summary(records, log))
 
 
-def _fuse_ticks(log: TrailLog, times: Sequence[float], job: Job) -> Iterator[Tick]:
-    faults = (len(log.names) - 1) // 3 if job.faults is None else job.faults
-    core = choose_config("trail", job.config, job.arithmetic, job.device)
-    with open_device(job.device, core) as device, watched("ticks", len(times)) as show:
+def _fuse_ticks(
+    log: TrailLog, times: Sequence[float], device: Device, faults: int | None
+) -> Iterator[Tick]:
+    faults = (len(log.names) - 1) // 3 if faults is None else faults
+    with watched("ticks", len(times)) as show:
         for done, (time, trails) in enumerate(zip(times, log.replay(times), strict=True), 1):
             fused = fuse(trails, faults, device)
             starts = {

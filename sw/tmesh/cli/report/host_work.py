@@ -1,14 +1,25 @@
 """The note that tells a user how much of a fusion the chosen device left to the host."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from tmesh.fusion import Fused
 
+#: What each key of `Device.fallbacks` says of the device. Only the first that applies is told.
+_CAUSES = {
+    "unsupported": "lacks the unit",
+    "capacity": "is too small for this swarm",
+    "eigenvalues": "has no eigensolver",
+}
 
-def note_host(results: Sequence["Fused"], device_name: str) -> Iterator[str]:
+
+def note_host(
+    results: Sequence["Fused"], device_name: str, fallbacks: Collection[str] = ()
+) -> Iterator[str]:
     """Yield one line if `model` computed any operations of `results`."""
     if on_host := sum(sum(fused.host_operations.values()) for fused in results):
         total = sum(sum(fused.operations.values()) for fused in results)
-        yield f"model computed {on_host:,} of {total:,} operations in place of {device_name}"
+        cause = next((f", which {text}" for key, text in _CAUSES.items() if key in fallbacks), "")
+        share = f"{on_host:,} of {total:,} operations"
+        yield f"model computed {share} in place of {device_name}{cause}"
