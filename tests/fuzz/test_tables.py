@@ -44,6 +44,17 @@ SAMPLES = {
         "timestamp,lat,lon,alt,fix_type\n1,473977419,85455925,488000,3\n",
         ReadOptions(),
     ),
+    "NMEA": (
+        "time,status,lat,ns,lon,ew,fix,alt_msl\n1,A,4730.5,S,00815.1,W,1,9\n,V,,,,,0,\n",
+        ReadOptions(),
+    ),
+    "flags": (
+        "t,x,y,vz,xy_valid,a.z_valid,valid\n1,1,2,3,1,1,true\n2,1,2,3,0,1,1\n",
+        ReadOptions(),
+    ),
+    "cut": ("# t,x,y\n1,1.5,2.5\n# a\n2,1.5,2.5\n3,1\n4,1.5,2.5\n5,1.5,2.", ReadOptions()),
+    "cut JSON": ('{"rows": [{"x": 1, "y": 2},\n{"x": 1, "y": 2},\n{"x": 1, "', ReadOptions()),
+    "TORO": (f"EDGE2 0 1 1 0 1 9 0 9 9 0 0\nEDGE3 1 2 0 0 0 0 0 1{' 1' * 21}\n", ReadOptions()),
     "ArduPilot": ("TimeUS,Roll,Pitch,Heading\n1,2,3,4\n", ReadOptions()),
     "PlotJuggler": ("__time,/a/pos/x,/a/pos/y,/b\n1.5,1,2,\n1.6,,,3\n", ReadOptions()),
     "TUM": ("1.5 1 2 3 0 0 0 1\n1.6 1 2 3 0 0 0 1\n", ReadOptions()),
@@ -64,7 +75,9 @@ SAMPLES = {
 }
 
 PIECES = st.one_of(
-    st.sampled_from([*',;\t |"\n\r#\x1b\ufeff', "", "NA", "Total", "agent", "yaw", "label", "z"]),
+    st.sampled_from(
+        [*',;\t |"\n\r#%\0\x1b\ufeff', "", "NA", "Total", "agent", "yaw", "label", "z"]
+    ),
     st.sampled_from(["0", "-1", "1,234", "1e308", "5e-324", "1e999", "²", "٣", "9" * 400]),
     st.sampled_from(
         [*"[]{}:", "null", "-nan", '"\\ud800"', '"\\u0000"', "[]", "{}", "x_mm", "q[1]"]
@@ -75,7 +88,7 @@ PIECES = st.one_of(
 
 @st.composite
 def damage_sample(draw: st.DrawFn, text: str) -> bytes:
-    """Replace cells and separators, encode the text, and sometimes replace bytes as well."""
+    """Replace cells and separators, encode the text, and sometimes replace or cut bytes."""
     tokens = re.split(r"([,;\s])", text)
     for _ in range(draw(st.integers(1, 4))):
         tokens[draw(st.integers(0, len(tokens) - 1))] = draw(PIECES)
@@ -86,6 +99,8 @@ def damage_sample(draw: st.DrawFn, text: str) -> bytes:
         start = draw(st.integers(0, len(data)))
         end = draw(st.integers(start, len(data)))
         data = data[:start] + draw(st.binary(max_size=8)) + data[end:]
+    if draw(st.integers(0, 3)) == 3:  # a power loss
+        data = data[: draw(st.integers(0, len(data)))] + draw(st.sampled_from([b"", b"\0" * 9]))
     return data
 
 

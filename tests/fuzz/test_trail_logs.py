@@ -21,6 +21,10 @@ TEXTS = {
         "1,b,2,2,,pad,,,,,\n"
     ),
     "alone": "t_ms;x;y;z;qw;qx;qy;qz;target;range\n0;0;0;0;1;0;0;0;;\n900;1;0;2;0;1;0;0;m;2,5\n",
+    "flags": (
+        "time,x,y,yaw,xy_valid,target,range,min_range,max_range,status\n"
+        "0,0,0,0,1,m,3,1,9,ok\n1,1,0,0,0,m,inf,1,9,ok\n2,2,0,0,1,m,4,1,9,lost\n3,2,0,0,1,m,4,1,9,\n"
+    ),
     "flat PyFG": (
         "VERTEX_SE2 0 A0 0 0 0\nEDGE_SE2 1 A0 A1 1 0 1 1 0 0 1 0 1\n"
         "EDGE_SE2 2 A1 A2 1 0 0 1 0 0 1 0 1\nEDGE_SE2 1 B0 B1 1 0 0 1 0 0 1 0 1\n"

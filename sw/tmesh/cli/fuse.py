@@ -132,6 +132,70 @@ def fuse(
             metavar="SECONDS", help="For trails: the time between two of 30 instants. Default: 1."
         ),
     ] = None,
+    odometry: Annotated[
+        Repeated,
+        typer.Option(
+            metavar="TOPIC",
+            help="For trails from a bag: the topics of Odometry, with {} for the robot's name. "
+            "Default: all, or else TF.",
+        ),
+    ] = None,
+    ranges: Annotated[
+        Repeated,
+        typer.Option(
+            metavar="TOPIC",
+            help="For trails from a bag: the topics of ranges, with {} for the peer, or one for "
+            "each end. Default: each Range whose frame names a robot.",
+        ),
+    ] = None,
+    radios: Annotated[
+        Repeated,
+        typer.Option(
+            metavar="RADIO=ROBOT",
+            help="For trails from a bag: the robot that carries each radio. Others are fixed.",
+        ),
+    ] = None,
+    range_fields: Annotated[
+        Repeated,
+        typer.Option(
+            metavar="ROLE=FIELD",
+            help="Where a custom message has its peer, range and own radio, and their unit, such "
+            "as peer=nodes.id,range=nodes.dis,unit=mm.",
+        ),
+    ] = None,
+    msg: Annotated[
+        list[Path] | None,
+        typer.Option(help="A .msg file or a folder of them, if a bag lacks a custom definition."),
+    ] = None,
+    heights: Annotated[
+        Repeated,
+        typer.Option(
+            metavar="TOPIC",
+            help="For trails from a bag: the topics of Range that hold heights, with {} for the "
+            "robot. Default: those named height.",
+        ),
+    ] = None,
+    sightings: Annotated[
+        Repeated,
+        typer.Option(
+            metavar="PATTERNS",
+            help="For trails from a bag: the child frames on /tf that are sighted, such as 'tag*'.",
+        ),
+    ] = None,
+    agent_frame: Annotated[
+        str | None,
+        typer.Option(
+            metavar="FRAME",
+            help="For trails from a bag: take the odometry from TF below this frame, with {} for "
+            "the robot's name.",
+        ),
+    ] = None,
+    body_frame: Annotated[
+        str | None,
+        typer.Option(
+            metavar="FRAME", help="For trails from a bag: the frame of each robot's body."
+        ),
+    ] = None,
     frame: Annotated[
         str | None,
         typer.Option(
@@ -185,6 +249,7 @@ def fuse(
     from tmesh.formats import ReadOptions, TrailLog, read_questions
     from tmesh.formats.bags.files import is_bag, list_files
     from tmesh.formats.logs import read_log
+    from tmesh.formats.ros.ranges import parse_pairs
     from tmesh.fusion.offline import choose_config
 
     options = ReadOptions(
@@ -205,6 +270,15 @@ def fuse(
         flat=flat,
         antenna=parse_vector("--antenna", antenna),
         step=step,
+        odometry=_split_commas(odometry),
+        ranges=_split_commas(ranges),
+        heights=_split_commas(heights),
+        range_fields=parse_pairs("--range-fields", range_fields),
+        msg=msg or (),
+        radios=parse_pairs("--radios", radios),
+        sightings=_split_commas(sightings),
+        agent_frame=agent_frame,
+        body_frame=body_frame,
     )
     is_log = every is not None or bool(topics) or any(map(is_bag, files))
     read = partial(read_log, topics=_split_commas(topics)) if is_log else read_questions
@@ -213,15 +287,18 @@ def fuse(
     if isinstance(questions, TrailLog):
         from tmesh.cli.fuse_trails import Job, fuse_trails
 
-        _check_picture(picture, [])
-        job = Job(files, every, faults, frame, device, config, arithmetic, outputs | {"--tum": tum})
+        _check_picture(picture, [], is_log)
+        inputs = [file for path in files for file in list_files(path)]
+        job = Job(
+            inputs, every, faults, frame, device, config, arithmetic, outputs | {"--tum": tum}
+        )
         return fuse_trails(questions, job, _note_idle_options("trail", tolerance, frame, options))
     kind, components = questions[0].kind, name_components(questions[0])
     trajectories = plan_trajectories(tum, questions, is_log) if tum else {}
     outputs |= {f"--tum {name}".strip(): path for name, path in trajectories.items()}
     inputs = [file for path in files for file in list_files(path)]
     check_files(outputs, inputs)
-    _check_picture(picture, questions)
+    _check_picture(picture, questions, is_log)
     _check_frame(frame, questions)
     parts = [questions]
     if tum and kind != "map":  # a swarm decides a pose as two questions
@@ -254,6 +331,10 @@ def fuse(
         _remark(remarks, note_map_frames(records, frame))
     texts, gaps = format_trajectories(parts, results, frame) if tum else ({}, [])
     _remark(remarks, gaps)
+    drawn = max((n for n, record in enumerate(records) if record["value"]), default=-1)
+    if picture and len(records) > 1:
+        time = questions[drawn].group["time"]
+        _remark(remarks, [f"--picture draws the instant {time}; --where time=... picks another"])
     advice = adviser.advise()
     document = {"kind": kind, "components": components, "notes": remarks, "advice": advice}
     write_json(json_path, document | {"results": records})
@@ -264,8 +345,8 @@ def fuse(
     if picture is not None:
         from tmesh.cli.report.map_picture import save_map
 
-        title = state_result(kind, components, records[0]["value"])
-        save_map(results[0][0], questions[0].names, frame, title, picture)
+        title = state_result(kind, components, records[drawn]["value"])
+        save_map(results[0][drawn], questions[drawn].names, frame, title, picture)
     console.out(format_summary(kind, components, records, advice))
 
 
@@ -280,17 +361,18 @@ def _read_files(
     Without `--kind`, trails come last, so that a file which fits another kind keeps that kind.
     """
     from tmesh.formats.bags.files import is_bag
+    from tmesh.formats.bags.trails import list_bag_options
     from tmesh.formats.trails.files import find_trails, read_trails
 
     has_bags = bool(topics) or any(map(is_bag, files))
-    if options.kind == "trail":
-        if has_bags:
-            raise InvalidInput("trails come from tables or PyFG; export the bag's topics as CSV")
-        return read_trails(files, options)
+    if (given := list_bag_options(options)) and options.kind not in (None, "trail"):
+        raise InvalidInput(f"{given[0]} is for trails; leave out that option, or --kind")
+    if options.kind == "trail" or given:
+        return read_trails(files, options, _split_commas(topics))
     try:
         return read(files, options)
     except InvalidInput:
-        can_reread = all(file.is_file() for file in files)  # a pipe is empty now
+        can_reread = all(file.is_file() or file.is_dir() for file in files)  # a pipe is empty now
         if options.kind or has_bags or not can_reread or not (log := find_trails(files, options)):
             raise
         return log
@@ -309,15 +391,13 @@ def _remark(remarks: list[str], new: Iterable[str]) -> None:
     remarks += new
 
 
-def _check_picture(path: Path | None, questions: Sequence["EvidenceTable"]) -> None:
+def _check_picture(path: Path | None, questions: Sequence["EvidenceTable"], is_log: bool) -> None:
     if path is None:
         return
     if questions and questions[0].kind != "map":
         raise InvalidInput(f"--picture draws a map, not the kind {questions[0].kind}")
-    if len(questions) > 1:
-        raise InvalidInput(
-            "--picture draws one map; in a table, pick it with --where in place of --by or --every"
-        )
+    if len({tuple(q.group.values())[: -1 if is_log else None] for q in questions}) > 1:
+        raise InvalidInput("--picture draws one map; pick it with --where in place of --by")
     require_package("matplotlib", "plot", "--picture")
     from tmesh.support.figures import check_suffix
 

@@ -101,8 +101,7 @@ def _choose_outcome_columns(table: Table, outcomes: int) -> Sequence[Column]:
     if len(columns) != outcomes:
         cause = f"{outcomes} outcomes do not fit the columns {list_titles(columns)}"
         raise table.blame_header(cause, "keep a column for each outcome, or set outcomes")
-    if unused := table.drop_columns(columns).columns:
-        table.add_note(f"columns not used: {list_titles(unused)}")
+    table.note_unused(columns)
     return columns
 
 

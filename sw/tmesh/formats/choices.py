@@ -15,12 +15,15 @@ from tmesh.formats.numbers import (
     parse_share,
     read_number,
 )
-from tmesh.formats.quantities import list_measured
+from tmesh.formats.quantities import has_vector, list_measured
 from tmesh.formats.table import Column, Row, Table, list_titles
 from tmesh.fusion.encoding import MAX_LABEL_BYTES
 
 #: Each agent's weights by label, or None if it abstains.
 Choices = dict[str, dict[str, float] | None]
+
+#: In a log, larger or negative whole numbers are a sensor's counts rather than labels.
+_MAX_CLASSES = 1000
 
 _NAME_THE_KIND = (
     "give --kind point for coordinates, --kind direction for a vector's x, y and z, or --kind "
@@ -77,16 +80,17 @@ def read_choices(
 
 
 def _holds_measurements(table: Table, columns: Sequence[Column]) -> bool:
-    """Tell whether most cells are numbers, and some of these have a fraction."""
+    """Tell whether most cells are numbers, and some are unlike the numbers of classes."""
     cells = [row.cells[column.position] for row in table.rows for column in columns]
     numbers = [parse_share(cell) for cell in cells if cell not in NO_NUMBER]
-    return 2 * numbers.count(None) < len(numbers) and any(n % 1 for n in numbers if n)
+    measured = (n % 1 or (table.is_log and not 0 <= n < _MAX_CLASSES) for n in numbers if n)
+    return 2 * numbers.count(None) < len(numbers) and any(measured)
 
 
 def _refuse_quantities(table: Table, columns: Sequence[Column]) -> None:
-    """Raise `InvalidInput` if most titles name quantities. A few may be labels by chance."""
+    """Raise `InvalidInput` if the titles name a vector, or if most name quantities."""
     measured = list_measured([column for column in columns if _has_numbers(table, column)])
-    if 2 * len(measured) > len(columns):
+    if 2 * len(measured) > len(columns) or has_vector(measured):
         cause = f"{list_titles(measured)} are measurements, but of no known kind of evidence"
         raise table.blame_header(cause, _NAME_THE_KIND)
 
@@ -120,7 +124,12 @@ def _read_label_column(table: Table, layout: Layout) -> Choices:
     """
     if len(layout.values) == 1:
         rows = assign_rows(table, layout.agent)
-        return {name: _read_answer(table, row, layout.values[0]) for name, row in rows.items()}
+        return {
+            name: None
+            if table.is_flagged(row, layout.values)
+            else _read_answer(table, row, layout.values[0])
+            for name, row in rows.items()
+        }
     if layout.agent is None:
         cause = "weights compare the labels of one agent, but no column names the agent"
         raise table.blame_header(cause, "add a column 'agent', or --ignore the weights")
@@ -198,7 +207,8 @@ def _read_weights(table: Table, rows: Sequence[Row], layout: Layout) -> dict[str
     label_column, weight_column = layout.values
     weights: dict[str, float] = {}
     for row in rows:
-        if all(row.cells[column.position] in MISSING for column in layout.values):
+        is_empty = all(row.cells[column.position] in MISSING for column in layout.values)
+        if is_empty or table.is_flagged(row, layout.values):
             continue
         label = _read_label(table, row, label_column)
         if label in weights:

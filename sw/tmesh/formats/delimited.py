@@ -15,18 +15,22 @@ from dataclasses import replace
 from itertools import islice, pairwise, zip_longest
 from pathlib import Path
 
-from tmesh.formats.messages import blame_line, quote_cell
+from tmesh.formats.comments import split_comments, strip_comments
+from tmesh.formats.messages import blame_emptiness, blame_line
 from tmesh.formats.missing_header import (
-    NO_HEADER,
     TRAJECTORY_TITLES,
     apply_titles,
+    blame_missing_header,
     is_data,
+    is_header,
     is_trajectory,
 )
 from tmesh.formats.numbers import parse_share
+from tmesh.formats.odd_rows import fit_rows
 from tmesh.formats.records import is_json, split_records
-from tmesh.formats.table import Column, Row, Table
-from tmesh.formats.text import MEASUREMENT_LIMITS, Limits, clean_cell, list_notes
+from tmesh.formats.table import Column, Row, Table, measure_width
+from tmesh.formats.text import MEASUREMENT_LIMITS, Limits, clean_cell, describe_cut, list_notes
+from tmesh.formats.times import has_times
 from tmesh.support.errors import InvalidInput
 
 MAX_COLUMNS, MAX_CELL_LETTERS = 4096, 4096
@@ -57,7 +61,7 @@ _UNITS = {
     *("deg", "°", "rad", "degrees", "radians", "mrad", "cdeg", "%", "dB", "dBm", "V"),
 }
 
-_TOTALS = {"total", "totals", "grand total", "sum", "average"}
+INDEX_SKIPPED = "index columns and columns without a name are skipped"
 
 
 def parse_delimited(
@@ -72,27 +76,54 @@ def parse_delimited(
     Raises `InvalidInput` for bad quoting, or if the table exceeds a size limit. Also raises it if
     there are no data rows, or if they do not fit the header.
     """
-    separator, rows = split_table(path, text, known_keys, MEASUREMENT_LIMITS)
+    bare, notes = text if is_json(text) else strip_comments(text, has_names=True), list_notes(text)
+    separator, rows = split_table(path, bare, known_keys, MEASUREMENT_LIMITS, notes)
     start = 0 if titles or is_json(text) else rows.index(find_header(rows, known_keys))
-    header, body, notes = rows[start], rows[start + 1 :], list_notes(text)
-    if not titles and is_data(header, (body or rows)[0]):
-        if separator != " " or not is_trajectory(header):
-            raise blame_line(path, header.line, *NO_HEADER)
+    header, body = rows[start], rows[start + 1 :]
+    if not titles and (comment := _find_commented_header(text, rows, start, known_keys)):
+        header, body, start = comment, rows, 0
+    elif not titles and separator in " \t" and is_trajectory(rows[:_SAMPLE_ROWS]):
         titles = TRAJECTORY_TITLES
         notes.append(f"the rows are read as a TUM trajectory: {' '.join(titles)}")
+    elif not titles and is_data(header, (body or rows)[0]):
+        raise blame_missing_header(path, header)
     if titles:
         header, body = apply_titles(path, rows, titles, known_keys)
         if len(body) < len(rows):
             notes.append(f"the data start in line {header.line}; the lines above it are skipped")
     elif start:
         notes.append(f"line {header.line} is the header; the lines above it are skipped")
-    table = build_table(path, header, body, separator)
+    table = build_table(path, header, body, separator, is_open(bare, rows[-1]))
     table.notes.extend(notes)
     return table
 
 
+def _find_commented_header(
+    text: str, rows: Sequence[Row], start: int, known_keys: Set[str]
+) -> Row | None:
+    """Return a comment that names the columns better than the row `start` does, or None."""
+    if is_json(text) or is_header(rows[start], rows[start + 1 : start + _SAMPLE_ROWS]):
+        return None
+    for comment, is_spaced in split_comments(text, rows[0]):
+        keys = [Column.from_title(0, cell).key for cell in comment.cells]
+        known = count_known(comment.cells, known_keys)
+        fits = measure_width(rows[0]) <= len(keys) and measure_width(comment) <= len(rows[0].cells)
+        if is_spaced and is_trajectory(rows[:_SAMPLE_ROWS]):  # a remark may have eight words too
+            fits = fits and len({key[-1:] for key in keys} & {*"wxyz0123"}) > 2
+        # Titles that miss the rows must be refused, since they may state another order.
+        if (fits or known > 3) and not any(map(parse_share, keys)):
+            is_better = known >= count_known(rows[start].cells, known_keys)
+            return comment if is_better or is_data(rows[start], rows[start]) else None
+    return None
+
+
+def is_open(text: str, last: Row) -> bool:
+    """Tell whether the `last` row of a text has no line end."""
+    return last.line > text.count("\n") and not is_json(text)
+
+
 def split_table(
-    path: Path, text: str, known_keys: Set[str], limits: Limits
+    path: Path, text: str, known_keys: Set[str], limits: Limits, notes: list[str]
 ) -> tuple[str, list[Row]]:
     """Detect the column separator of a file's `text`; return it with the non-empty rows.
 
@@ -100,14 +131,17 @@ def split_table(
     `InvalidInput` if the text has no rows, has bad quoting, or exceeds a size limit.
     """
     if is_json(text):
-        separator, rows = ",", list(_clean_rows(path, split_records(path, text), limits))
+        separator, rows = ",", list(_clean_rows(path, split_records(path, text, notes), limits))
     else:
-        text = _tidy_text(text)
+        text, end = _tidy_text(text), text.rfind("\n")
+        if end > 0 and text.count('"') % 2 and re.search(r'(^|[\t;|,])"[^"]*$', text[end + 1 :]):
+            text = text[: text.rfind("\n") + 1]
+            notes.append(describe_cut(text.count("\n") + 1))
         samples = {separator: _sample_rows(path, text, separator) for separator in _SEPARATORS}
         separator = max(samples, key=lambda mark: _score_separator(mark, samples[mark], known_keys))
         rows = list(split_rows(path, text, separator, limits))
     if not rows:
-        raise blame_line(path, 1, "the file is empty", "write a header and at least one row")
+        raise blame_emptiness(path, 1, "the file is empty")
     return separator, rows
 
 
@@ -121,28 +155,28 @@ def _tidy_text(text: str) -> str:
     return text
 
 
-def build_table(path: Path, header: Row, body: Sequence[Row], separator: str) -> Table:
+def build_table(
+    path: Path, header: Row, body: Sequence[Row], separator: str, is_open: bool
+) -> Table:
     """Build a `Table` from a header and data rows, leaving out row-index columns.
 
-    Raises `InvalidInput` if the rows do not fit the header.
+    The last row has no line end if `is_open`. Raises `InvalidInput` if the rows do not fit.
     """
     titles = tuple(header.cells)
-    if separator == " " and titles[0] == "#":  # NumPy writes its header as a comment
-        titles = titles[1:]
-    elif separator == " " and has_row_names(header, body):
+    if separator == " " and has_row_names(header, body):
         titles = ("", *titles)
     columns = [
         Column.from_title(position, title)
         for position, title in enumerate(titles)
         if not _INDEX_TITLE.fullmatch(title)
     ]
-    table = Table(path, header.line, columns, body, separator)
+    table = Table(path, header.line, columns, body, separator, is_log=has_times(columns))
     if len(body) > 1 and _states_units(body[0], body[1]):
         table = _apply_units(table)
-    _check_rows(table, titles)
+    table = fit_rows(table, titles, is_open)
     first_cells = zip(titles, table.rows[0].cells, strict=False)
     if any(cell and _INDEX_TITLE.fullmatch(title) for title, cell in first_cells):
-        table.add_note("index columns and columns without a name are skipped")
+        table.add_note(INDEX_SKIPPED)
     return table
 
 
@@ -179,11 +213,6 @@ def has_row_names(header: Row, body: Sequence[Row]) -> bool:
         row.cells[0] == str(number) and measure_width(row) == measure_width(header) + 1
         for number, row in enumerate(body, 1)
     )
-
-
-def measure_width(row: Row) -> int:
-    """Count a row's cells, up to the last one that is not empty."""
-    return max((position + 1 for position, cell in enumerate(row.cells) if cell), default=0)
 
 
 def split_rows(
@@ -291,26 +320,3 @@ def find_header(rows: Sequence[Row], known_keys: Set[str]) -> Row:
 def count_known(titles: Iterable[str], known_keys: Set[str]) -> int:
     """Count how many of `known_keys` occur among the column titles."""
     return len(known_keys & {Column.from_title(0, title).key for title in titles})
-
-
-def _check_rows(table: Table, titles: Sequence[str]) -> None:
-    """Raise `InvalidInput` unless the table has data rows that fit its column `titles`.
-
-    It refuses a row with too few or too many cells, a row that repeats the titles, and a last row
-    that looks like a spreadsheet's totals.
-    """
-    if not table.rows:
-        raise table.blame_header("no rows follow the header", "write a header and at least one row")
-    width = measure_width(Row(table.header_line, titles))
-    for row in table.rows:
-        if len(row.cells) < width or any(row.cells[width:]):
-            cause = f"this row ends at cell {len(row.cells)}, the header at cell {width}"
-            fix = f"fill each column, and quote cells that hold {table.separator!r}"
-            raise table.blame_row(row, cause, fix)
-        # Under the header 0,1 of pandas, the row 0,1 is data.
-        if row.cells == titles and not titles[-1].isdecimal():
-            raise table.blame_row(row, "the header appears again", "remove this row")
-    last = table.rows[-1]
-    if last.cells[0].casefold() in _TOTALS and table.rows[0].cells[0].casefold() not in _TOTALS:
-        cause = f"{quote_cell(last.cells[0])} looks like a row of totals"
-        raise table.blame_row(last, cause, "remove it, or move it up if it is data")

@@ -18,10 +18,11 @@ from tmesh.formats.delivery import (
 )
 from tmesh.formats.edge_columns import EDGE_KEYS, EdgeColumns, choose_edge_columns
 from tmesh.formats.edge_formats import simplify_format
+from tmesh.formats.flags import find_flags
 from tmesh.formats.ids import note_similar_names, read_ids, sort_ids
 from tmesh.formats.messages import list_names, quote_cell
 from tmesh.formats.optional_header import Grid, parse_grid
-from tmesh.formats.table import Table, list_titles
+from tmesh.formats.table import Table
 from tmesh.formats.text import SCENARIO_LIMITS, list_notes, read_text
 from tmesh.formats.times import read_times
 
@@ -93,9 +94,12 @@ def parse_edges(path: Path, text: str, options: EdgeOptions) -> EdgeList:
     if channel := find_survey_channel(table):
         columns = columns._replace(time=None)
     qualities = find_delivery_columns(table)
-    used = filter(None, [*columns, *filters, *qualities, channel])
-    if unused := table.drop_columns(used).columns:
-        table.add_note(f"columns not used: {list_titles(unused)}")
+    table = replace(table, flags=find_flags(table.drop_columns(filters)))
+    table.note_unused([*columns, *filters, *qualities, channel])
+    if valid := [row for row in table.rows if not table.is_flagged(row, columns.ends)]:
+        table = replace(table, rows=valid)
+    else:
+        raise table.blame_header("each link is flagged as invalid", "add valid links")
 
     names, pairs = _number_agents(table, columns, options.agents)
     table, pairs = _drop_loops(table, pairs)

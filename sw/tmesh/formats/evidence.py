@@ -1,6 +1,7 @@
 """Reads a user's file into the evidence that `tmesh.fuse` takes."""
 
-from collections.abc import Mapping, Sequence
+import contextlib
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from os import PathLike
 from pathlib import Path
@@ -8,15 +9,14 @@ from typing import NamedTuple
 
 from tmesh.formats.choices import read_choices
 from tmesh.formats.delimited import parse_delimited
-from tmesh.formats.exports import apply_conventions
 from tmesh.formats.g2o import is_g2o, is_pyfg, parse_g2o, parse_pose_graph
-from tmesh.formats.ids import SPLIT_THE_ROWS, note_similar_names, sort_ids
+from tmesh.formats.ids import SPLIT_THE_ROWS, normalise_id, note_similar_names, sort_ids
 from tmesh.formats.instants import sample_instants
 from tmesh.formats.layouts import KINDS, KNOWN_KEYS, Form, Layout, choose_layout
 from tmesh.formats.links import read_links
-from tmesh.formats.measurements import read_measurements, settle_units
-from tmesh.formats.messages import blame_file
-from tmesh.formats.numbers import MISSING, check_decimal_marks, remove_digit_groups
+from tmesh.formats.measurements import is_placeholder, read_measurements, settle_units
+from tmesh.formats.messages import blame_file, quote_cell
+from tmesh.formats.numbers import MISSING, NO_NUMBER, check_decimal_marks, remove_digit_groups
 from tmesh.formats.rotations import ANGLE_UNITS, settle_angle_unit
 from tmesh.formats.sighting_columns import (
     SightingColumns,
@@ -25,8 +25,8 @@ from tmesh.formats.sighting_columns import (
     has_sighting_columns,
 )
 from tmesh.formats.sightings import find_robots, note_roles, read_sightings
-from tmesh.formats.table import Column, Table, list_titles
-from tmesh.formats.text import read_text
+from tmesh.formats.sources import merge_notes, name_robots, open_tables
+from tmesh.formats.table import Column, Row, Table, list_titles
 from tmesh.fusion import Evidence, Sensor
 from tmesh.fusion.encoding import MAX_AGENTS
 from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES, check_tolerance
@@ -71,6 +71,21 @@ class ReadOptions:
     flat: bool | None = None
     antenna: Sequence[float] | None = None
     step: float | None = None
+    #: For trails from a bag: templates of the topics of odometry, ranges and heights.
+    odometry: Sequence[str] = ()
+    ranges: Sequence[str] = ()
+    heights: Sequence[str] = ()
+    #: The paths of a custom message's ``range``, ``peer`` and ``radio``, and its ``unit``.
+    range_fields: Mapping[str, str] = field(default_factory=dict)
+    #: The files or folders that define custom messages, where the bag does not.
+    msg: Sequence[Path | str] = ()
+    #: The robot that carries each radio.
+    radios: Mapping[str, str] = field(default_factory=dict)
+    #: Patterns of the child frames on ``/tf`` that are sighted targets.
+    sightings: Sequence[str] = ()
+    #: Templates of the TF frames of each robot's odometry and body.
+    agent_frame: str | None = None
+    body_frame: str | None = None
 
     def __post_init__(self) -> None:
         if self.kind is not None:
@@ -166,14 +181,14 @@ def read_questions(
         For a bad or ambiguous file, with the line, the cause and the fix.
     """
     paths = list_paths(path)
-    if len(paths) == 1:
-        file = open_file(paths[0], options)
+    if is_one_file(paths):
+        [file] = open_files(paths, options)
         return read_maps([file], options) if holds_map(file, options) else read_other(file, options)
     if options.kind not in (None, "map"):
         fix = "" if options.kind == "frames" else f", or {_REPLAY}"
         cause = f"the kind {options.kind} takes one file"
         raise InvalidInput(f"{cause}; only a map takes several{fix}")
-    files = [open_file(path, replace(options, kind="map")) for path in paths]
+    files = list(open_files(paths, replace(options, kind="map")))
     if options.kind is None and not any(find_ends(file.table)[1] for file in files):
         cause = "several files form a map, but none has the columns observer,target"
         raise files[0].table.blame_header(cause, f"--rename these, or {_REPLAY}")
@@ -185,6 +200,11 @@ def list_paths(path: Path | str | Sequence[Path | str]) -> list[Path]:
     if paths := [Path(path)] if isinstance(path, str | PathLike) else [*map(Path, path)]:
         return paths
     raise InvalidInput("path must name at least one file")
+
+
+def is_one_file(paths: Sequence[Path]) -> bool:
+    """Tell whether the rows of a table, rather than the files, are the agents."""
+    return len(paths) == 1 and not paths[0].is_dir()
 
 
 class ParsedFile(NamedTuple):
@@ -208,36 +228,57 @@ class ParsedFile(NamedTuple):
         return {column.title: cell for column, cell in zip(self.grouping, cells, strict=True)}
 
 
-def open_file(path: Path, options: ReadOptions, is_alone: bool = True) -> ParsedFile:
-    """Parse a file, and keep only the rows of a log's instants. Raises `InvalidInput`."""
-    text, one_sided, sensor = read_text(path), options.one_sided, options.sensor
+def open_files(paths: Sequence[Path], options: ReadOptions) -> Iterator[ParsedFile]:
+    """Parse files and folders, and keep the rows of a log's instants. Raises `InvalidInput`."""
     if options.kind == "trail":
-        raise blame_file(path, "trails are no table of questions; use read_trails")
-    if is_pyfg(text):
-        raise blame_file(path, "a PyFG file holds odometry and ranges; give --kind trail")
-    if not is_g2o(path, text):
-        table = parse_delimited(path, text, KNOWN_KEYS, options.titles)
-    elif options.every is not None:
-        raise blame_file(path, "a pose graph has no times; leave out --every")
-    elif options.kind == "map":
-        table, sensor = parse_pose_graph(path, text, sensor)
-    else:
-        table, one_sided = parse_g2o(path, text, options.tolerance_degrees), True
-    table = apply_conventions(table.rename_columns(options.rename), options.angles)
-    filters = {table.require_column(name): cell for name, cell in options.where.items()}
-    grouping = [table.require_column(name) for name in options.by]
-    is_plotjuggler = any(column.title == "__time" for column in table.columns)
-    table = _drop_ignored(table, options)
-    if is_plotjuggler:
-        table = _drop_other_topics(table, options)
-    if options.every is not None:
-        table, instants = sample_instants(table, options.every, filters, grouping, is_alone)
-        grouping.append(instants)
-    table = table.drop_columns([*filters, *grouping])
-    return ParsedFile(table, filters, grouping, one_sided, sensor)
+        raise blame_file(paths[0], "trails are no table of questions; use read_trails")
+    graphs: dict[Path, Sensor | None] = {}
+
+    def parse(path: Path, text: str) -> Table:
+        if is_pyfg(text):
+            raise blame_file(path, "a PyFG file holds odometry and ranges; give --kind trail")
+        if not is_g2o(path, text):
+            return parse_delimited(path, text, KNOWN_KEYS, options.titles)
+        if options.every is not None:
+            raise blame_file(path, "a pose graph has no times; leave out --every")
+        if options.kind == "map":
+            table, graphs[path] = parse_pose_graph(path, text, options.sensor)
+            return table
+        graphs[path] = options.sensor
+        return parse_g2o(path, text, options.tolerance_degrees)
+
+    for table, filters in open_tables(paths, options, parse, options.every is not None):
+        grouping = [table.require_column(name) for name in options.by]
+        free = table.drop_columns([*filters, *grouping])
+        if any(column.title == "__time" for column in table.columns):
+            table = _drop_other_topics(table, free, options)
+        if options.every is not None:
+            sampling = filters, grouping, is_one_file(paths), _detect_values(free, options)
+            table, instants = sample_instants(table, options.every, *sampling)
+            grouping.append(instants)
+        yield ParsedFile(
+            table.drop_columns([*filters, *grouping]),
+            filters,
+            grouping,
+            options.one_sided or table.path in graphs,
+            graphs.get(table.path, options.sensor),
+        )
 
 
-def holds_map(file: ParsedFile, options: ReadOptions) -> bool:
+def _detect_values(table: Table, options: ReadOptions) -> Callable[[Row], bool]:
+    """Return a test of whether a row of a log has evidence."""
+    layout = Layout("map", Form.VECTOR, [c for c in table.columns if c.key in ("x", "range")])
+    if options.kind != "map":
+        with contextlib.suppress(InvalidInput):  # the table holds a map, or is refused later
+            layout = find_layout(table, options)
+    return lambda row: (
+        NO_NUMBER.isdisjoint([row.cells[column.position] for column in layout.values])
+        and not table.is_flagged(row, layout.values)
+        and not is_placeholder(table, row, layout)
+    )
+
+
+def holds_map(file: ParsedFile, options: ReadOptions, is_alone: bool = True) -> bool:
     """Tell whether a file has sightings, and is no valid table of another kind.
 
     Under ``observer,target,x,y``, the rows are the kind point if all observers of a question have
@@ -245,6 +286,10 @@ def holds_map(file: ParsedFile, options: ReadOptions) -> bool:
     """
     if options.kind or not has_sighting_columns(file.table):
         return options.kind == "map"
+    observer, target = find_ends(file.table)
+    if target and not observer:  # each robot has its own file
+        targets = {row.cells[target.position] for row in file.table.rows} - MISSING
+        return not is_alone and (len(targets) > 1 or not file.table.find_column(["x"]))
     try:
         layout = find_layout(file.table, options)
     except InvalidInput:
@@ -265,7 +310,7 @@ def read_maps(files: Sequence[ParsedFile], options: ReadOptions) -> list[Evidenc
     """Read the sightings of all `files` together. Raises `InvalidInput`."""
     groups: dict[tuple[str, ...], list[tuple[Table, SightingColumns]]] = {}
     whole = []
-    for file in files:
+    for file in _name_observers(files):
         chosen = _match_all(file.table, options.columns)
         columns = find_sighting_columns(file.table, chosen, options.angles)
         table = remove_digit_groups(file.table, columns.numbers)
@@ -295,10 +340,27 @@ def read_maps(files: Sequence[ParsedFile], options: ReadOptions) -> list[Evidenc
             notes=notes,
         )
         questions.append(question)
-    for table, *_ in files:
-        notes += [f"{table.path}: {note}" if len(files) > 1 else note for note in table.notes]
+    notes += merge_notes({table.path: table.notes for table, *_ in files})
     notes += note_roles(reports)
     return questions
+
+
+def _name_observers(files: Sequence[ParsedFile]) -> Iterator[ParsedFile]:
+    """Give each of several tables that names no observer a column with the name of its file."""
+    ends = {file.table.path: find_ends(file.table) for file in files}
+    cells = {
+        row.cells[end.position] for t, *_ in files for end in ends[t.path] if end for row in t.rows
+    }
+    nameless = [path for path, (observer, _) in ends.items() if not observer and len(files) > 1]
+    names = name_robots(nameless, {*map(normalise_id, cells)})
+    for file in files:
+        if name := names.get(file.table.path):
+            table, at = file.table, max(len(row.cells) for row in file.table.rows)
+            table.add_note(f"no column names the observer, so it is {quote_cell(name)}")
+            rows = [Row(line, (*old, *[""] * (at - len(old)), name)) for line, old in table.rows]
+            columns = [*table.columns, Column.from_title(at, "observer")]
+            file = file._replace(table=replace(table, columns=columns, rows=rows))
+        yield file
 
 
 def read_other(file: ParsedFile, options: ReadOptions) -> list[EvidenceTable]:
@@ -338,17 +400,12 @@ def read_other(file: ParsedFile, options: ReadOptions) -> list[EvidenceTable]:
     return questions
 
 
-def _drop_ignored(table: Table, options: ReadOptions) -> Table:
-    ignored = _match_all(table, options.ignore)
-    if any(column.key == "yaw" for column in ignored):  # a heading would take its place
-        ignored += [column for column in table.columns if column.key in ("heading", "hdg", "psi")]
-    return table.drop_columns(ignored)
-
-
-def _drop_other_topics(table: Table, options: ReadOptions) -> Table:
+def _drop_other_topics(table: Table, free: Table, options: ReadOptions) -> Table:
     """Leave out the rows in which PlotJuggler has only other topics; they are no abstentions."""
+    if options.kind == "map":
+        return table
     try:
-        layout = find_layout(table, options)
+        layout = find_layout(free, options)
     except InvalidInput:  # the table holds a map, or is refused later
         return table
     rows = [row for row in table.rows if any(row.cells[c.position] for c in layout.columns)]
@@ -385,8 +442,7 @@ def _interpret_header(table: Table, options: ReadOptions) -> Layout:
         table.add_note(
             f"the columns {list_titles(layout.values)} are read as {keys}; if not, use --rename"
         )
-    if unused := table.drop_columns(layout.columns).columns:
-        table.add_note(f"columns not used: {list_titles(unused)}")
+    table.note_unused(layout.columns)
     if layout.form is Form.ANGLES:
         return settle_angle_unit(table, layout, options.angles)
     if options.angles:

@@ -4,7 +4,8 @@
 |---|---|---|
 | ArduPilot | ``TimeUS`` or ``DesRoll`` | angles are in degrees, and ``Q1`` is a scalar part |
 | PX4 | ``timestamp`` beside an array or ``timestamp_sample`` | the time is in microseconds |
-| PX4, MAVLink | ``fix_type`` or ``time_boot_ms`` | whole numbers are 1e-7 degrees and millimetres |
+| PX4, MAVLink, u-blox | ``fix_type`` or ``time_boot_ms`` | whole numbers are 1e-7° and mm |
+| NMEA | ``N`` or ``S`` after a latitude | it gives the sign; large numbers are ddmm.mm |
 | EuRoC | ``#timestamp`` beside ``p_RS_R_x`` or the like | the time is in nanoseconds |
 | ROS 1 | ``%time`` | likewise, and each other title starts with ``field.`` |
 | ROS 2 | ``sec`` and ``nanosec`` | the time has two parts |
@@ -12,17 +13,16 @@
 """
 
 import re
+from collections.abc import Sequence
 from dataclasses import replace
 
-from tmesh.formats.numbers import parse_number
-from tmesh.formats.table import Column, Table
+from tmesh.formats.numbers import NO_NUMBER, parse_number
+from tmesh.formats.quantities import list_altitudes, list_places
+from tmesh.formats.table import Column, Row, Table, list_titles
 
 _CLOCKS = {"%time": "ns", "__time": "s"}
 
 _PX4_TITLE = re.compile(r"timestamp_sample|time_utc_usec|lat_lon_reset_counter|\w+\[\d+\]")
-
-#: The units of a place in whole numbers.
-_SCALED_UNITS = {"lat": "dege7", "lon": "dege7", "alt": "mm"}
 
 #: The keys of ArduPilot's quaternion.
 _QUATERNION_KEYS = {"Q1": "qw", "Q2": "qx", "Q3": "qy", "Q4": "qz"}
@@ -47,8 +47,11 @@ def apply_conventions(table: Table, angles: str | None) -> Table:
         if axes and not angles:
             units |= dict.fromkeys(axes, "deg")
             table.add_note("angles are read as degrees, as ArduPilot logs them")
-    if fields & {"fix_type", "time_boot_ms"} and _has_scaled_places(table):
-        units |= _SCALED_UNITS
+    places = list_places(table.columns)
+    if fields & {"fix_type", "fixType", "time_boot_ms"} and _are_scaled(table, places):
+        units |= {_name_field(column): "dege7" for column in places}
+        units |= {_name_field(column): "mm" for column in list_altitudes(table.columns)}
+    table = _apply_hemispheres(table, places)
     columns = []
     for column in table.columns:
         field, key = _name_field(column), column.key
@@ -72,9 +75,33 @@ def _is_from_px4(table: Table) -> bool:
     return titles[:1] == ["timestamp"] and is_since_boot and any(map(_PX4_TITLE.fullmatch, titles))
 
 
-def _has_scaled_places(table: Table) -> bool:
-    """Tell whether the latitudes and longitudes are whole numbers, some too large for degrees."""
-    places = [column for column in table.columns if _name_field(column) in ("lat", "lon")]
-    cells = (row.cells[column.position] for row in table.rows for column in places)
-    numbers = [parse_number(cell) or 0.0 for cell in cells]
-    return all(map(float.is_integer, numbers)) and max(map(abs, numbers), default=0) > 360
+def _list_sizes(table: Table, column: Column) -> list[float]:
+    return [abs(parse_number(row.cells[column.position]) or 0.0) for row in table.rows]
+
+
+def _are_scaled(table: Table, places: Sequence[Column]) -> bool:
+    """Tell whether latitudes and longitudes are whole numbers, and all 0 or not all degrees."""
+    sizes = [size for column in places for size in _list_sizes(table, column)]
+    return bool(sizes) and all(map(float.is_integer, sizes)) and not 0 < max(sizes) <= 360
+
+
+def _apply_hemispheres(table: Table, places: Sequence[Column]) -> Table:
+    """Convert a latitude and a longitude that are each followed by a letter to signed degrees."""
+    following = {column.position - 1: column for column in table.columns}
+    signs = [following[place.position] for place in places if place.position in following]
+    letters = {row.cells[sign.position] for row in table.rows for sign in signs} - NO_NUMBER
+    if len(signs) != 2 or len(places) != 2 or not letters or letters - {*"NSEW"}:
+        return table
+    limits = {"latitude": 90, "longitude": 180}
+    has_minutes = any(max(_list_sizes(table, place)) > limits[place.key] for place in places)
+    rows = []
+    for line, old in table.rows:
+        cells = list(old)
+        for at in (place.position for place in places):
+            if number := parse_number(cells[at]):
+                size = abs(number) // 100 + abs(number) % 100 / 60 if has_minutes else abs(number)
+                cells[at] = f"{-size if cells[at + 1] in ('S', 'W') else size:.9f}"
+        rows.append(Row(line, cells))
+    form = "degrees and minutes, as in NMEA" if has_minutes else "degrees"
+    table.add_note(f"{list_titles(places)} are read as {form}, with {list_titles(signs)} as signs")
+    return replace(table, rows=rows).drop_columns(signs)

@@ -10,10 +10,11 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tmesh.formats.g2o_records import LANDMARK_EDGES, POSE_EDGES, Edge, Records
-from tmesh.formats.messages import blame_line, list_names
+from tmesh.formats.g2o_records import LANDMARK_EDGES, Edge, Records, read_records
+from tmesh.formats.messages import blame_line, list_lines, list_names
 from tmesh.formats.numbers import parse_number
 from tmesh.formats.table import Column, Row, Table
+from tmesh.formats.text import list_notes
 from tmesh.fusion import Sensor
 from tmesh.fusion.encoding import MAX_AGENTS
 from tmesh.fusion.frames import MAX_NEIGHBOURS
@@ -22,7 +23,7 @@ from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES
 
 _TITLES = ("source", "target", "qx", "qy", "qz", "qw")
 
-_POSE_RECORD = re.compile(r"^[ \t]*(VERTEX|EDGE)_SE(2|2_XY|3:QUAT|3_TRACKXYZ)[ \t]", re.MULTILINE)
+_POSE_RECORD = re.compile(r"(?m)^[ \t]*(VERTEX|EDGE)(_SE(2|2_XY|3:QUAT|3_TRACKXYZ)|[23])[ \t]+\d")
 
 #: Where an edge of g2o has its second id, an edge of PyFG has the name of a pose.
 _PYFG_EDGE = re.compile(r"^[ \t]*EDGE_SE(2|3:QUAT)[ \t]+[^\s#]+[ \t]+[A-Za-z]+\d", re.MULTILINE)
@@ -118,7 +119,8 @@ def _read_edges(path: Path, text: str, is_map: bool) -> tuple[list[Edge], list[s
     records, edges = Records(path, has_points=is_map), []
     part, limit = ("point", MAX_SIGHTINGS) if is_map else ("rotation", MAX_NEIGHBOURS)
     targets: dict[str, set[tuple[str, bool]]] = {}
-    for edge in records.read_edges(text):
+    notes = list_notes(text)
+    for edge in read_records(text, records.read, notes):
         edges.append(edge)
         if edge.shape.rotation:
             targets.setdefault(edge.target, set())
@@ -133,25 +135,19 @@ def _read_edges(path: Path, text: str, is_map: bool) -> tuple[list[Edge], list[s
             raise blame_line(path, edge.line, cause, f"remove some of vertex {edge.source}")
     hint = "--kind map reads its landmarks" if records.skipped_tags & {*LANDMARK_EDGES} else ""
     if not edges:
-        fix = hint or f"write them as {' or '.join(POSE_EDGES)}"
+        fix = hint or "write them as EDGE_SE2 or EDGE_SE3:QUAT"
         raise blame_line(path, 1, "the graph has no edges between poses", fix)
     if not any(targets.values()):
         cause = f"no edge measures a whole {part}: information 0 means unmeasured"
         raise blame_line(path, edges[0].line, cause, "write a positive diagonal")
-    notes = []
     if records.skipped_tags:
         skipped = f"records skipped: {list_names(sorted(records.skipped_tags))}"
         notes.append(f"{skipped}; {hint}" if hint else skipped)
     if lines := [edge.line for edge in edges if edge.shape.rotation and not edge.quaternion]:
-        notes.append(f"rotations with information 0 are unmeasured: {_list_lines(lines)}")
+        notes.append(f"rotations with information 0 are unmeasured: {list_lines(lines)}")
     if lines := [edge.line for edge in edges if is_map and not edge.point]:
-        notes.append(f"points with information 0 are unmeasured: {_list_lines(lines)}")
+        notes.append(f"points with information 0 are unmeasured: {list_lines(lines)}")
     return edges, notes
-
-
-def _list_lines(lines: Sequence[int]) -> str:
-    more = f" and {len(lines) - 6:,} more" if len(lines) > 6 else ""
-    return f"line{'s' * (len(lines) > 1)} {', '.join(map(str, lines[:6]))}{more}"
 
 
 def _prune_parallel(
@@ -174,7 +170,7 @@ def _prune_parallel(
             majority = []
         pruned |= {each.edge.line for each in group} - {each.edge.line for each in majority}
     if pruned:
-        lines = _list_lines(sorted(pruned))
+        lines = list_lines(sorted(pruned))
         notes.append(f"edges that contradict others between the same vertices are pruned: {lines}")
     return groups
 
@@ -242,5 +238,6 @@ def _read_noise(path: Path, edge: Edge) -> _Measured:
 
     metres = read_deviation(slice(axes)) if edge.point else math.inf
     # In space, g2o states the noise of a quaternion's x, y and z, which are half angles.
-    radians = read_deviation(slice(axes, size)) * (axes - 1) if edge.quaternion else math.inf
+    factor = 2 if edge.shape.rotation == 4 else 1
+    radians = read_deviation(slice(axes, size)) * factor if edge.quaternion else math.inf
     return _Measured(edge, metres, min(math.degrees(radians), 180))

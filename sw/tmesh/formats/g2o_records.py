@@ -7,14 +7,15 @@ of j's frame into i's. The vertices' first guesses are left out.
 import functools
 import math
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
-from typing import NamedTuple
+from typing import NamedTuple, TypeVar
 
 from scipy.spatial.transform import Rotation
 
 from tmesh.formats.messages import blame_line, quote_cell
 from tmesh.formats.numbers import is_unit_length, parse_number
+from tmesh.formats.text import describe_cut
 from tmesh.support.errors import InvalidInput
 
 
@@ -22,7 +23,7 @@ class Shape(NamedTuple):
     """The numbers in an edge's record, after its ids."""
 
     axes: int  #: the coordinates of its point
-    rotation: int  #: an angle, a quaternion, or nothing for a landmark
+    rotation: int  #: one angle or three, a quaternion, or nothing for a landmark
 
     @property
     def size(self) -> int:
@@ -30,15 +31,22 @@ class Shape(NamedTuple):
         return self.axes + min(self.rotation, 3)
 
 
-POSE_EDGES = {"EDGE_SE2": Shape(2, 1), "EDGE_SE3:QUAT": Shape(3, 4)}
+#: The older names are those of TORO and GTSAM, and have roll, pitch and yaw in space.
+_POSE_EDGES = {
+    **dict.fromkeys(("EDGE_SE2", "EDGE2"), Shape(2, 1)),
+    **dict.fromkeys(("EDGE_SE3", "EDGE3"), Shape(3, 3)),
+    "EDGE_SE3:QUAT": Shape(3, 4),
+}
 LANDMARK_EDGES = {"EDGE_SE2_XY": Shape(2, 0), "EDGE_SE3_TRACKXYZ": Shape(3, 0)}
-_SHAPES = POSE_EDGES | LANDMARK_EDGES
+_SHAPES = _POSE_EDGES | LANDMARK_EDGES
 
 #: The pose of a sensor on its robot. `EDGE_SE3_TRACKXYZ` names one after its ids.
 _MOUNT = "PARAMS_SE3OFFSET"
 
 #: Records of laser scans are long, but skipped.
 _MAX_WORDS = 64
+
+Record = TypeVar("Record")
 
 _ID = re.compile(r"\d{1,40}")
 _ZERO = re.compile(r"[-+]?[0.,]+([eE][-+]?\d+)?")
@@ -56,6 +64,26 @@ class Edge(NamedTuple):
     information: Sequence[str]
 
 
+def read_records(
+    text: str, read: Callable[[int, str, list[str]], Record | None], notes: list[str]
+) -> Iterator[Record]:
+    """Call `read` with the line, type and fields of each record of g2o or PyFG; yield its results.
+
+    A malformed last record without a line end was cut, and only adds to `notes`.
+    """
+    lines, has_results = re.sub(r"#.*", "", text).split("\n"), False
+    for line, record in enumerate(lines, 1):
+        tag, *fields = record.split(maxsplit=_MAX_WORDS) or [""]
+        try:
+            if tag and (result := read(line, tag, fields)) is not None:
+                has_results = True
+                yield result
+        except InvalidInput:
+            if line < len(lines) or not has_results:
+                raise
+            notes.append(describe_cut(line))
+
+
 class Records:
     """Reads the edges of a g2o file, and remembers the types of record that it skips.
 
@@ -69,20 +97,18 @@ class Records:
         self._definitions: dict[tuple[str, str], tuple[int, list[str]]] = {}
         self._mounts: dict[str, tuple[list[float], Rotation]] = {}
 
-    def read_edges(self, text: str) -> Iterator[Edge]:
-        """Yield the edges in the order of the file."""
-        for line, record in enumerate(re.sub(r"#.*", "", text).split("\n"), 1):
-            if not (words := record.split(maxsplit=_MAX_WORDS)):
-                continue
-            self._line, (tag, *fields) = line, words
-            if tag in (_SHAPES if self._has_points else POSE_EDGES):
-                yield self._read_edge(tag, fields)
-            elif tag == _MOUNT and self._has_points:
-                self._read_mount(fields)
-            elif tag.startswith("VERTEX_") and fields:
-                self._define(tag, fields)
-            elif not tag.startswith("FIX"):
-                self.skipped_tags.add(tag)
+    def read(self, line: int, tag: str, fields: list[str]) -> Edge | None:
+        """Read a record, and return it if it is an edge."""
+        self._line = line
+        if tag in (_SHAPES if self._has_points else _POSE_EDGES):
+            return self._read_edge(tag, fields)
+        if tag == _MOUNT and self._has_points:
+            self._read_mount(fields)
+        elif tag.startswith("VERTEX") and fields:
+            self._define(tag, fields)
+        elif not tag.startswith("FIX"):
+            self.skipped_tags.add(tag)
+        return None
 
     def _define(self, tag: str, fields: list[str]) -> None:
         # Some writers number poses and landmarks separately, so the tag is part of the key.
@@ -112,6 +138,8 @@ class Records:
         source, target, *mount = map(self._read_id, fields[: 2 + has_mount])
         numbers = fields[2 + has_mount :]
         information = numbers[axes + rotation :]
+        if tag == "EDGE2" and _is_diagonal_first(information):
+            information = [information[index] for index in (0, 1, 4, 2, 5, 3)]
         is_measured = [not _ZERO.fullmatch(information[index]) for index in list_diagonal(size)]
         point = quaternion = None
         if self._has_points and all(is_measured[:axes]):
@@ -129,8 +157,10 @@ class Records:
         return [a + b for a, b in zip(offset, rotation.apply(point).tolist(), strict=True)]
 
     def _read_quaternion(self, cells: Sequence[str]) -> list[float]:
-        """Read an angle about z in radians, or a quaternion."""
-        numbers = self._read_numbers("angle" if len(cells) == 1 else "component", cells)
+        """Read an angle about z in radians, or roll, pitch and yaw, or a quaternion."""
+        numbers = self._read_numbers("angle" if len(cells) < 4 else "component", cells)
+        if len(numbers) == 3:
+            return list(Rotation.from_euler("xyz", numbers).as_quat().tolist())
         if len(numbers) == 1:
             return [0.0, 0.0, math.sin(numbers[0] / 2), math.cos(numbers[0] / 2)]
         if not is_unit_length(numbers):
@@ -159,6 +189,12 @@ class Records:
 
     def _blame(self, cause: str, fix: str) -> InvalidInput:
         return blame_line(self._path, self._line, cause, fix)
+
+
+def _is_diagonal_first(information: Sequence[str]) -> bool:
+    """Tell TORO's order xx xy yy θθ xθ yθ from g2o's, which some files of EDGE2 have."""
+    third, sixth = (parse_number(information[index]) or 0.0 for index in (2, 5))
+    return third > sixth
 
 
 @functools.cache

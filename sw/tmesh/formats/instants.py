@@ -4,14 +4,14 @@ Each agent contributes its sample that lies nearest to an instant, within half a
 whole microseconds here, so that the rounding of floats moves no sample to another instant.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import groupby
 from operator import itemgetter
 from pathlib import Path
 
 from tmesh.formats.messages import blame_file
-from tmesh.formats.numbers import read_number
+from tmesh.formats.numbers import NO_NUMBER, read_number
 from tmesh.formats.sighting_columns import find_ends
 from tmesh.formats.table import Column, Row, Table, list_titles
 from tmesh.formats.times import TIME_KEYS, read_stamps
@@ -70,18 +70,29 @@ def read_seconds(table: Table, clock: Column, nanoseconds: Column | None) -> Ite
         yield seconds
 
 
+def drop_timeless_rows(table: Table, clock: Column, has_value: Callable[[Row], bool]) -> Table:
+    """Leave out the rows with neither a time nor a value, such as those of a receiver's start."""
+    rows = [r for r in table.rows if r.cells[clock.position] not in NO_NUMBER or has_value(r)]
+    if not 0 < len(rows) < len(table.rows):
+        return table
+    table.add_note(f"rows without a time or a value are skipped: {len(table.rows) - len(rows):,}")
+    return replace(table, rows=rows)
+
+
 def sample_instants(
     table: Table,
     every: float,
     filters: Mapping[Column, str],
     grouping: Sequence[Column],
     is_alone: bool,
+    has_value: Callable[[Row], bool],
 ) -> tuple[Table, Column]:
     """Keep the rows that are nearest to each instant; return them and the column of instants.
 
     Only rows with the cells of `filters` count. They compete if they have the same agent and
     target, and the same cells in `grouping`. A table without a column of agents is one agent,
-    unless it `is_alone` in its log. Raises `InvalidInput` if the rows have no valid times.
+    unless it `is_alone` in its log. A row that `has_value` beats one that abstains, and only the
+    latter may lack a time. Raises `InvalidInput` if the rows have no valid times.
     """
     for column, cell in filters.items():
         table = table.keep_rows(column, cell)
@@ -93,26 +104,28 @@ def sample_instants(
     if clock is None:
         cause = f"--every finds no time in {list_titles(free.columns)}"
         raise table.blame_header(cause, "name its column with --rename OLD=time")
+    table = drop_timeless_rows(table, clock, has_value)
     agent, target = find_ends(table)
     positions = [column.position for column in (*grouping, agent, target) if column]
     # Rows of one time belong together if they weigh an agent's labels, or are an agent each.
     weight = table.find_column(["weight", "probability", "confidence"])
     are_joint = weight if agent else is_alone
-    nearest: dict[tuple[int, tuple[str, ...]], tuple[int, int, list[Row]]] = {}
+    nearest: dict[tuple[int, tuple[str, ...]], tuple[tuple[bool, int, int], list[Row]]] = {}
     for row, seconds in zip(table.rows, read_seconds(table, clock, nanoseconds), strict=True):
         instant, distance = find_instant(time := round(seconds * _MICROSECONDS), period)
         key = instant, tuple([row.cells[position] for position in positions])
-        best = nearest.get(key)
-        if best is None or (distance, time) < best[:2]:
-            nearest[key] = distance, time, [row]
-        elif are_joint and time == best[1]:
-            best[2].append(row)
+        rank, best = (not has_value(row), distance, time), nearest.get(key)
+        if best and are_joint and time == best[0][2]:
+            best[1].append(row)
+            nearest[key] = min(rank, best[0]), best[1]
+        elif best is None or rank < best[0]:
+            nearest[key] = rank, [row]
 
     rows, at = [], clock.position
     for start, keys in groupby(sorted(nearest), itemgetter(0)):
         cell = format_instant(start)
         for key in keys:
-            for line, cells in nearest[key][2]:
+            for line, cells in nearest[key][1]:
                 rows.append(Row(line, (*cells[:at], cell, *cells[at + 1 :])))
     instants = Column(at, TIME, TIME, "s")
     columns = [instants if column == clock else column for column in table.columns]

@@ -8,10 +8,16 @@ from enum import Enum, auto
 from typing import NamedTuple
 
 from tmesh.formats.messages import quote_cell
-from tmesh.formats.missing_header import NO_HEADER
-from tmesh.formats.numbers import parse_share
-from tmesh.formats.quantities import Quantity, complete_angles, find_quantity
-from tmesh.formats.table import Column, Table, list_titles
+from tmesh.formats.missing_header import blame_missing_header
+from tmesh.formats.numbers import NO_NUMBER, parse_share
+from tmesh.formats.quantities import (
+    Quantity,
+    complete_angles,
+    find_quantity,
+    list_altitudes,
+    list_words,
+)
+from tmesh.formats.table import Column, Row, Table, list_titles
 from tmesh.fusion.point import MAX_DIMENSION
 
 KINDS = ("choice", "point", "direction", "attitude", "frames", "map", "trail")
@@ -149,11 +155,28 @@ def choose_layout(table: Table, kind: str | None, chosen: Sequence[Column] = ())
         named = _match_quantities(candidates, kind, agent, find_link_ends(table))
         fitting = [named or _use_all_columns(candidates, kind, agent)]
     [layout] = fitting
+    if layout.form is Form.GEOGRAPHIC:
+        layout = _settle_altitude(candidates, layout)
+    elif [column.key for column in layout.values] == ["x", "y"]:  # beside a title like z_mm
+        heights = [column for column in candidates.columns if list_words(column) == ["z"]]
+        layout = replace(layout, values=[*layout.values, *heights[:1]])
     if kind == "point" and chosen and len(layout.values) < len(candidates.columns):
         return _use_all_columns(candidates, kind, agent)
     if kind is None and layout.kind == "attitude":
         _refuse_lone_link_end(table)
     return layout
+
+
+def _settle_altitude(table: Table, layout: Layout) -> Layout:
+    """Give a place the first altitude that has numbers, whatever its title adds to that word."""
+
+    def has_numbers(column: Column) -> bool:
+        return any(row.cells[column.position] not in NO_NUMBER for row in table.rows)
+
+    place, altitudes = layout.values[:2], [*layout.values[2:], *list_altitudes(table.columns)]
+    if has_numbers(place[0]):
+        altitudes = [*filter(has_numbers, altitudes)]
+    return replace(layout, values=[*place, *altitudes[:1]])
 
 
 def find_link_ends(table: Table) -> tuple[Column, Column] | None:
@@ -251,7 +274,7 @@ def _check_own_titles(table: Table) -> None:
     # pandas numbers its columns from 0, and people number theirs from 1.
     counting = any(numbers == list(range(start, start + len(titles))) for start in (0, 1))
     if titles and None not in numbers and not counting:
-        raise table.blame_header(*NO_HEADER)
+        raise blame_missing_header(table.path, Row(table.header_line, titles))
     for title, uses in Counter(titles).items():
         if uses > 1:
             raise table.blame_header(f"{uses} columns are named {quote_cell(title)}", "rename them")

@@ -8,21 +8,27 @@ from pathlib import Path
 
 from tmesh.formats.bags.files import is_bag
 from tmesh.formats.bags.replay import read_bags
+from tmesh.formats.bags.trails import list_bag_options
 from tmesh.formats.evidence import (
     EvidenceTable,
     ParsedFile,
     ReadOptions,
     find_layout,
     holds_map,
+    is_one_file,
     list_paths,
-    open_file,
+    open_files,
     read_maps,
     read_other,
 )
 from tmesh.formats.ids import ROWS_AS_AGENTS, sort_ids
-from tmesh.formats.instants import check_size, to_period
+from tmesh.formats.instants import TIME, check_size, find_instant, format_instant, to_period
 from tmesh.formats.messages import blame_file, list_names
+from tmesh.formats.quantities import list_places
 from tmesh.formats.sighting_columns import find_ends
+from tmesh.formats.sources import merge_notes
+from tmesh.formats.table import Column
+from tmesh.formats.times import parse_time
 from tmesh.fusion import Evidence, Frames, Sightings
 from tmesh.fusion.encoding import MAX_AGENTS
 from tmesh.support.errors import InvalidInput
@@ -41,6 +47,7 @@ def read_log(
     Instants lie `options.every` seconds apart, by default 1. Each question has its instant under
     ``group["time"]``, and all agents of the log. An agent abstains if it has no sample within half
     a period. `topics` are the names or patterns, such as ``/drone*/imu``, that a bag is read from.
+    The title ``time`` in `options.where` picks one instant.
 
     Raises
     ------
@@ -52,37 +59,59 @@ def read_log(
     paths, options = list(dict.fromkeys(list_paths(path))), options or ReadOptions()
     topics = [topics] if isinstance(topics, str) else topics
     every = 1.0 if options.every is None else options.every
-    period, bags = to_period(every), [each for each in paths if is_bag(each)]
-    if not bags:
-        if topics:
-            raise blame_file(paths[0], "this is no bag; leave out --topics")
+    period, where = to_period(every), dict(options.where)
+    time, options = where.pop(TIME, None), replace(options, where=where)
+    if not are_bags(paths, options, topics):
         questions = _read_tables(paths, replace(options, every=every))
         questions.sort(key=lambda question: float([*question.group.values()][-1]))
-    elif others := [each for each in paths if each not in bags]:
-        raise blame_file(others[0], "this is no bag; give either bags or tables")
-    elif given := [name for name in _TABLE_OPTIONS if getattr(options, name)]:
-        raise blame_file(paths[0], f"--{given[0]} is for tables; choose a bag's data with --topics")
     else:
         questions = read_bags(paths, options, period, topics)
     notes = [*questions[0].notes]
     if options.every is None:
         notes.append("instants lie 1 s apart; --every changes that")
-    return _add_absent_agents(paths[0], questions, notes)
+    questions = _add_absent_agents(paths[0], questions, notes)
+    return questions if time is None else _pick_instant(paths[0], questions, time, period)
+
+
+def _pick_instant(
+    path: Path, questions: Sequence[EvidenceTable], time: str, period: int
+) -> list[EvidenceTable]:
+    """Return the questions of the instant that is nearest to a user's `time`."""
+    if (seconds := parse_time(time)) is not None and abs(seconds) < 1e12:
+        instant = format_instant(find_instant(round(seconds * 1e6), period)[0])
+        if picked := [question for question in questions if question.group[TIME] == instant]:
+            return picked
+    instants = list_names([*dict.fromkeys(question.group[TIME] for question in questions)])
+    raise blame_file(path, f"no instant lies at {list_names([time])}; choose among {instants}")
+
+
+def are_bags(paths: Sequence[Path], options: ReadOptions, topics: Sequence[str]) -> bool:
+    """Tell bags from tables. Raises `InvalidInput` for a mix, or for an option of the other."""
+    others = [path for path in paths if not is_bag(path)]
+    if len(others) == len(paths):
+        if given := ["--topics"] * bool(topics) + list_bag_options(options):
+            raise blame_file(paths[0], f"this is no bag; leave out {given[0]}")
+        return False
+    if others:
+        raise blame_file(others[0], "this is no bag; give either bags or tables")
+    if given := [name for name in _TABLE_OPTIONS if getattr(options, name)]:
+        raise blame_file(paths[0], f"--{given[0]} is for tables; choose a bag's data with --topics")
+    return True
 
 
 @collect_seldom()
 def _read_tables(paths: Sequence[Path], options: ReadOptions) -> list[EvidenceTable]:
     """Read tables. Unless they form a map, the agents of several files are named after those."""
-    files, size = [], _Size()
-    for path in paths:
-        files.append(open_file(path, options, is_alone=len(paths) == 1))
-        if holds_map(files[-1], options):
+    files, size, is_alone = [], _Size(), is_one_file(paths)
+    for file in open_files(paths, options):
+        files.append(file)
+        if holds_map(file, options, is_alone):
             options = replace(options, kind="map")
-        size.add(files[-1], options)
+        size.add(file, options)
     if options.kind == "map":
         return read_maps(files, options)
     logs = {file.table.path: read_other(file, options) for file in files}
-    return logs[paths[0]] if len(paths) == 1 else _merge_logs(logs)
+    return logs[paths[0]] if is_alone else _merge_logs(logs)
 
 
 class _Size:
@@ -119,18 +148,14 @@ def _merge_logs(logs: Mapping[Path, Sequence[EvidenceTable]]) -> list[EvidenceTa
     first_path, (first, *_) = next(iter(logs.items()))
     if first.kind == "frames":
         raise blame_file(first_path, "the kind frames takes one file; join the links in one table")
-    notes = [
-        note if all(note in other[0].notes for other in logs.values()) else f"{path}: {note}"
-        for path, log in logs.items()
-        for note in log[0].notes
-    ]
-    notes = [note for note in dict.fromkeys(notes) if not note.endswith(ROWS_AS_AGENTS)]
+    notes = merge_notes({path: log[0].notes for path, log in logs.items()})
+    notes = [note for note in notes if not note.endswith(ROWS_AS_AGENTS)]
     merged: dict[tuple[str, ...], EvidenceTable] = {}
     for path, log in logs.items():
         if _list_shared(log[0]) != _list_shared(first):
             own, other = list_names(_list_shared(log[0])), list_names(_list_shared(first))
             cause = f"it has {own}, and {first_path} {other}"
-            raise blame_file(path, f"{cause}; give all files the same columns")
+            raise blame_file(path, f"{cause}; give all files the same columns, or --ignore some")
         is_one_agent = len({name for question in log for name in question.names}) == 1
         for question in log:
             names = [f"{path}" if is_one_agent else f"{path}:{name}" for name in question.names]
@@ -146,7 +171,11 @@ def _list_shared(question: EvidenceTable) -> list[str]:
     """List what the files of a log must share. Only a point's numbers keep their units."""
     if question.kind != "point":
         return [question.kind]
-    parts = zip(question.titles, question.units, strict=True)
+    columns = [Column.from_title(*pair) for pair in enumerate(question.titles)]
+    units = [column.unit or unit for column, unit in zip(columns, question.units, strict=True)]
+    if [place.key for place in list_places(columns[:2])] == ["latitude", "longitude"]:
+        return ["lat", "lon", *(f"alt ({unit or 'm'})" for unit in units[2:])]
+    parts = zip(question.titles, units, strict=True)
     return [title if unit in title.casefold() else f"{title} ({unit})" for title, unit in parts]
 
 

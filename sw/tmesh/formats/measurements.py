@@ -7,7 +7,7 @@ from tmesh.formats.ids import assign_rows
 from tmesh.formats.layouts import Form, Layout
 from tmesh.formats.longitudes import unwrap_longitudes
 from tmesh.formats.messages import list_names
-from tmesh.formats.numbers import read_numbers
+from tmesh.formats.numbers import parse_number, read_numbers
 from tmesh.formats.rotations import read_rotation
 from tmesh.formats.table import Row, Table, list_titles
 from tmesh.formats.units import METRES, RADIANS, UNIT_WORDS
@@ -90,12 +90,22 @@ def _unwrap_points(
     return shifted
 
 
+def is_placeholder(table: Table, row: Row, layout: Layout) -> bool:
+    """Tell whether a row has the zeros that a sensor writes before it has measured anything."""
+    columns = layout.values[:2] if layout.form is Form.GEOGRAPHIC else layout.values
+    if layout.kind != "direction" and layout.form not in (Form.GEOGRAPHIC, Form.QUATERNION):
+        return False
+    if is_zero := all(parse_number(row.cells[column.position]) == 0 for column in columns):
+        table.add_note(f"rows with only zeros in {list_titles(columns)} abstain")
+    return is_zero
+
+
 def _read_row(table: Table, row: Row, layout: Layout, tolerance_degrees: float) -> Evidence | None:
     if layout.kind == "attitude":
         rotation = read_rotation(table, row, layout)
         return None if rotation is None else Attitude(rotation, tolerance_degrees)
     numbers = read_numbers(table, row, layout.values)
-    if numbers is None:
+    if numbers is None or (table.is_log and is_placeholder(table, row, layout)):
         return None
     numbers = [
         number if factor == 1 else float(f"{number * factor:.15g}")  # without a tail of rounding

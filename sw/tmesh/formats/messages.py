@@ -23,6 +23,12 @@ def list_names(names: Sequence[str]) -> str:
     return f"{listed} and {rest:,} more" if rest > 0 else listed
 
 
+def list_lines(lines: Sequence[int]) -> str:
+    """Format line numbers for a note: the first few, then "and N more"."""
+    more = f" and {len(lines) - _MAX_NAMES:,} more" if len(lines) > _MAX_NAMES else ""
+    return f"line{'s' * (len(lines) > 1)} {', '.join(map(str, lines[:_MAX_NAMES]))}{more}"
+
+
 def blame_file(path: Path, message: str) -> InvalidInput:
     """Build the error for a whole file."""
     return InvalidInput(escape_controls(f"{path}: {message}"))
@@ -31,3 +37,12 @@ def blame_file(path: Path, message: str) -> InvalidInput:
 def blame_line(path: Path, line: int, cause: str, fix: str) -> InvalidInput:
     """Build the error for a line of a file. Lines count from 1, as in an editor."""
     return blame_file(path, f"line {line}: {cause}; {fix}")
+
+
+class EmptyTable(InvalidInput):
+    """A file has no rows, as when its logger died at the start."""
+
+
+def blame_emptiness(path: Path, line: int, cause: str) -> EmptyTable:
+    """Build the error for a file without rows."""
+    return EmptyTable(str(blame_line(path, line, cause, "write a header and at least one row")))

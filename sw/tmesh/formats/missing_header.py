@@ -15,12 +15,18 @@ from tmesh.formats.numbers import (
 )
 from tmesh.formats.table import Column, Row
 from tmesh.formats.text import clean_cell
+from tmesh.support.errors import InvalidInput
 
-#: The cause and the fix. The example fits `ros2 topic echo --csv` on a stamped orientation.
-NO_HEADER = (
-    "this row holds numbers, so the header is missing",
-    "add one, or name the columns as in --titles sec,nanosec,frame,qx,qy,qz,qw,...",
-)
+#: The titles that follow the stamp in `ros2 topic echo --csv`, by the number of a row's cells.
+_ECHOES = {
+    6: ",x,y,z",  # PointStamped
+    10: ",x,y,z,qx,qy,qz,qw",  # PoseStamped
+    11: ",,x,y,z,qx,qy,qz,qw",  # TransformStamped
+    18: ",status,,lat,lon,alt,...",  # NavSatFix
+    40: ",qx,qy,qz,qw,orientation_covariance0,...",  # Imu
+    46: ",x,y,z,qx,qy,qz,qw,...",  # PoseWithCovarianceStamped
+    89: ",,x,y,z,qx,qy,qz,qw,...",  # Odometry
+}
 
 TRAJECTORY_TITLES = ("timestamp", "tx", "ty", "tz", "qx", "qy", "qz", "qw")
 
@@ -28,6 +34,15 @@ _COMMENT = re.compile(r"%|#(?!\d|N/A)")
 
 #: The last rows, which tell the columns that hold numbers.
 _SAMPLE_ROWS = 100
+
+
+def blame_missing_header(path: Path, row: Row) -> InvalidInput:
+    """Build the error for a first row of numbers. Its example fits a stamped message of ROS 2."""
+    titles = "agent,x,y,..."
+    if len(row.cells) > 5 and all(map(str.isdecimal, row.cells[:2])):
+        titles = f"sec,nanosec,{_ECHOES.get(len(row.cells), ',qx,qy,qz,qw,...')}"
+    fix = f"add one, or name the columns as in --titles {titles}"
+    return blame_line(path, row.line, "this row holds numbers, so the header is missing", fix)
 
 
 def is_data(header: Row, below: Row) -> bool:
@@ -51,10 +66,20 @@ def _find_numbers(row: Row) -> dict[int, float]:
     return {place: number for place, number in numbers if number is not None}
 
 
-def is_trajectory(row: Row) -> bool:
-    """Tell whether a row is like those of TUM: eight numbers that end in a unit quaternion."""
-    numbers = [parse_number(cell) or 0.0 for cell in row.cells if cell]
-    return len(numbers) == len(TRAJECTORY_TITLES) and is_unit_length(numbers[-4:])
+def is_header(row: Row, below: Sequence[Row]) -> bool:
+    """Tell whether a row has only words, one of which stands above a number."""
+    words = {place for place, cell in enumerate(row.cells) if cell not in NO_NUMBER}
+    return not _find_numbers(row) and any(words & _find_numbers(other).keys() for other in below)
+
+
+def is_trajectory(rows: Sequence[Row]) -> bool:
+    """Tell whether rows are like those of TUM: eight numbers that end in a unit quaternion."""
+    cells = [cell for cell in rows[0].cells if cell]
+    if len(cells) != len(TRAJECTORY_TITLES) or parse_number(cells[0]) is None:
+        return False
+    quaternions = ([parse_number(cell) or 0.0 for cell in row.cells[4:8]] for row in rows)
+    verdicts = [is_unit_length(numbers) for numbers in quaternions if any(numbers)]
+    return 2 * sum(verdicts) >= len(verdicts) > 0
 
 
 def apply_titles(
@@ -65,14 +90,11 @@ def apply_titles(
     An empty title leaves its column without a name. A last title ``...`` cuts off the rest of each
     row. Raises `InvalidInput` if the titles do not fit the first row.
     """
-    numeric = {place for row in rows[-_SAMPLE_ROWS:] for place in _find_numbers(row)}
 
     def is_preamble(row: Row) -> bool:
         keys = {Column.from_title(0, cell).key for cell in row.cells if cell}
-        if _COMMENT.match(row.cells[0]) or keys <= known_keys:
-            return True
-        words = {place for place, cell in enumerate(row.cells) if cell not in NO_NUMBER}
-        return not _find_numbers(row) and bool(words & numeric)
+        is_comment = _COMMENT.match(row.cells[0])
+        return bool(is_comment) or keys <= known_keys or is_header(row, rows[-_SAMPLE_ROWS:])
 
     body = [*dropwhile(is_preamble, rows[:-1]), rows[-1]]
     names = [clean_cell(title) or f"Unnamed: {place}" for place, title in enumerate(titles)]

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from tmesh.formats.messages import quote_cell
-from tmesh.formats.table import Column, Row, Table
+from tmesh.formats.table import Column, Row, Table, list_titles
 from tmesh.fusion.rays import LENGTH_SLACK
 
 #: The ways in which spreadsheets, R, pandas and databases write a missing value.
@@ -14,6 +14,9 @@ MISSING = frozenset({"", "NA", "N/A", "n/a", "#N/A", "NaN", "nan", "NULL", "null
 
 #: These may be names, and so are missing only where a number belongs.
 NO_NUMBER = MISSING | {"NAN", "None"}
+
+_NANS = {"nan", "NaN", "NAN"}
+_NOT_MEASURED = NO_NUMBER | {"inf", "-inf", "Inf", "-Inf", "Infinity", "-Infinity", ".inf", "-.inf"}
 
 #: Stricter than `float`, which also takes ``inf`` and ``1_000``.
 _NUMBER = re.compile(r"[-+−]?(\d+([.,]\d*)?|[.,]\d+)([eE][-+−]?\d+)?")
@@ -70,10 +73,15 @@ def read_number(table: Table, row: Row, column: Column) -> float:
 def read_numbers(table: Table, row: Row, columns: Sequence[Column]) -> list[float] | None:
     """Return the numbers in the given `columns` of a row.
 
-    Returns None if every one of these cells is empty or marks a missing value, such as ``NA``.
-    In any other row, a cell that is not a number raises `InvalidInput`.
+    Returns None if the row's flags call them invalid, if one is NaN, or if all are missing, such as
+    ``NA``. In a log, one missing or infinite number suffices. Any other cell that is no number
+    raises `InvalidInput`.
     """
-    if all(row.cells[column.position] in NO_NUMBER for column in columns):
+    cells = [row.cells[column.position] for column in columns]
+    if NO_NUMBER.issuperset(cells) or table.is_flagged(row, columns):
+        return None
+    if not (_NOT_MEASURED if table.is_log else _NANS).isdisjoint(cells):
+        table.add_note(f"rows that lack a number in {list_titles(columns)} abstain")
         return None
     return [read_number(table, row, column) for column in columns]
 

@@ -1,37 +1,28 @@
 """Parses tables that may have comments and no header, such as edge lists and matrices."""
 
-import re
 from collections.abc import Sequence, Set
 from dataclasses import dataclass, replace
 from itertools import islice
 from pathlib import Path
 from typing import Self
 
+from tmesh.formats.comments import split_comments, strip_comments
 from tmesh.formats.delimited import (
+    INDEX_SKIPPED,
     build_table,
     count_known,
     find_header,
     has_row_names,
-    measure_width,
+    is_open,
     split_table,
 )
-from tmesh.formats.ids import SPREADSHEET_ERROR
 from tmesh.formats.messages import blame_line
 from tmesh.formats.numbers import MISSING, parse_share
 from tmesh.formats.records import is_json
-from tmesh.formats.table import Column, Row, Table
+from tmesh.formats.table import Column, Row, Table, measure_width
 from tmesh.formats.text import SCENARIO_LIMITS
 
-#: A spreadsheet's error starts like a comment, and its row must not vanish.
-_MARK = rf"(?!#N/A|#QNAN|#SNAN|#IND|{SPREADSHEET_ERROR.pattern})#"
-_COMMENT_LINE = re.compile(rf"^[ \t]*(?:%|{_MARK}).*", re.MULTILINE)
-
-#: A colour such as #ff0000 in a further column is no comment.
-_COMMENT_AFTER_NUMBERS = re.compile(
-    rf"^([-+\d.,eE \t]*[\d.])[ \t]*{_MARK}(?![\da-fA-F]{{6}}\b).*", re.MULTILINE
-)
-
-#: The most comments and title rows among which a header is sought.
+#: The most title rows among which a header is sought.
 _MAX_PREAMBLE = 100
 
 
@@ -43,12 +34,13 @@ class Grid:
     separator: str
     header: Row | None
     rows: Sequence[Row]
-    #: The lines of the title rows that were skipped.
-    title_lines: Sequence[int]
+    notes: Sequence[str]
+    #: Whether the last row has no line end.
+    is_open: bool
 
     def promote_first_row(self) -> Self:
         """Return a copy in which the first data row has become the header."""
-        return type(self)(self.path, self.separator, self.rows[0], self.rows[1:], self.title_lines)
+        return replace(self, header=self.rows[0], rows=self.rows[1:])
 
     def to_table(self, min_columns: int, titles: Sequence[str] = ()) -> Table:
         """Convert these rows to a `Table` with named columns.
@@ -65,13 +57,13 @@ class Grid:
         elif header is None:
             numbers = range(1, measure_width(self.rows[0]) + 1)
             header = Row(self.rows[0].line, [f"#{number}" for number in numbers])
-        table = build_table(self.path, header, self.rows, self.separator)
+        table = build_table(self.path, header, self.rows, self.separator, self.is_open)
         if len(table.columns) < min_columns == measure_width(table.rows[0]):
             cells = [*header.cells, *[""] * min_columns][:min_columns]
             columns = [Column.from_title(position, cell) for position, cell in enumerate(cells)]
-            table = replace(table, columns=columns, notes=[])
-        if self.title_lines:
-            table.add_note(f"the text up to line {self.title_lines[-1]} is skipped as a title")
+            notes = [note for note in table.notes if note != INDEX_SKIPPED]
+            table = replace(table, columns=columns, notes=notes)
+        table.notes.extend(self.notes)
         return table
 
 
@@ -84,10 +76,8 @@ def parse_grid(path: Path, text: str, known_keys: Set[str]) -> Grid:
     Raises `InvalidInput` if the text is empty, too large or badly quoted. It also does if a line
     above the table starts with a number, since that suggests an incomplete data row.
     """
-    bare = _COMMENT_LINE.sub("", text)
-    if "#" in bare:
-        bare = _COMMENT_AFTER_NUMBERS.sub(r"\1", bare)
-    separator, rows = split_table(path, bare, known_keys, SCENARIO_LIMITS)
+    bare, notes = strip_comments(text, has_names=False), list[str]()
+    separator, rows = split_table(path, bare, known_keys, SCENARIO_LIMITS, notes)
     first_full = 0 if is_json(text) else rows.index(find_header(rows, known_keys))
     for row in rows[:first_full]:
         if parse_share(row.cells[0]) is not None:
@@ -99,7 +89,9 @@ def parse_grid(path: Path, text: str, known_keys: Set[str]) -> Grid:
         header: Row | None = above.pop()
     else:
         header = _find_commented_header(text, body[0], known_keys)
-    return Grid(path, separator, header, body, [row.line for row in above])
+    if above:
+        notes.append(f"the text up to line {above[-1].line} is skipped as a title")
+    return Grid(path, separator, header, body, notes, is_open(bare, rows[-1]))
 
 
 def is_counting(cells: Sequence[str]) -> bool:
@@ -145,20 +137,10 @@ def _fits_rows(header: Row, body: Sequence[Row], known_keys: Set[str]) -> bool:
 
 
 def _find_commented_header(text: str, first_row: Row, known_keys: Set[str]) -> Row | None:
-    """Return a header that is written as a comment above the data, or None.
-
-    NumPy's `savetxt` and the SNAP graph datasets write their column names that way.
-    """
-    lines = text.split("\n", first_row.line - 1)[:-1]
-    for number, line in reversed(list(enumerate(lines, 1))[-_MAX_PREAMBLE:]):
-        if not _COMMENT_LINE.match(line):
-            continue
-        words = line.strip().lstrip("#% ")
-        cells, min_known = re.split(r"[\t;|,]", words), 1
-        if len(cells) == 1:  # any sentence has spaces, so it takes more to be a header
-            cells, min_known = words.split(), 2
-        header = Row(number, [cell.strip(' "') for cell in cells])
-        is_known = count_known(header.cells, known_keys) >= min_known
+    """Return a header that is written as a comment above the data, or None."""
+    for header, is_spaced in split_comments(text, first_row):
+        # Any sentence has spaces, so it takes more to be a header.
+        is_known = count_known(header.cells, known_keys) > is_spaced
         if is_known and _fits_rows(header, [first_row], set()):
             return header
     return None

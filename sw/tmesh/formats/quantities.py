@@ -36,6 +36,12 @@ _POSITION_STEMS = {"position", "pos", "translation", "point", "location", "p", "
 #: With one of these in its stem, a roll, pitch or yaw is no angle of an attitude.
 _RATE_STEMS = {"rate", "rates", "gyro", "vel", "velocity", "std", "var", "err", "error", "delta"}
 
+_ALTITUDE_WORDS = {"alt", "altitude", "height", "elevation", "ele", "msl", "amsl", "hmsl", "hae"}
+_NO_ALTITUDE_WORDS = {
+    *(*_RATE_STEMS, "acc", "accuracy", "sigma", "sd", "valid", "reset", "unit", "units", "type"),
+    *("terrain", "geoid", "ref", "home", "target", "des", "setpoint", "sat", "image"),
+}
+
 _VECTOR_STEMS = {
     *(*_ROTATION_STEMS, *_POSITION_STEMS, *_RATE_STEMS, "a", "v", "w", "n", "m", "g", "d"),
     *("acc", "accel", "acceleration", "gyr", "mag", "gravity", "linear", "angular", "dir", "euler"),
@@ -77,6 +83,29 @@ def _split_title(column: Column) -> tuple[_Stem, Column]:
     if key.isdecimal():
         key = key.lstrip("0") or "0"  # PlotJuggler writes q.00
     return tuple(stem), column._replace(key=key, unit=unit)
+
+
+def list_words(column: Column) -> list[str]:
+    """Split a title into words in lower case, without its unit."""
+    stem, part = _split_title(column)
+    return [*stem, part.key]
+
+
+def list_places(columns: Iterable[Column]) -> list[Column]:
+    """Return the latitudes and longitudes, with those words as their keys."""
+    parts = (_pick({part.key: part}, _PLACE_NAMES) for _, part in map(_split_title, columns))
+    return [column for part in parts for key, column in part.items() if key != "altitude"]
+
+
+def list_altitudes(columns: Iterable[Column]) -> list[Column]:
+    """Return the columns that may be a place's altitude. Those above the sea come first."""
+    altitudes = []
+    for stem, part in map(_split_title, columns):
+        words = {*stem, part.key}
+        if words & _ALTITUDE_WORDS and not words & _NO_ALTITUDE_WORDS:
+            rank = not words & {"msl", "amsl", "hmsl"}, part.key not in _PLACE_NAMES["altitude"]
+            altitudes.append((rank, part._replace(key="altitude")))
+    return [column for _, column in sorted(altitudes)]
 
 
 def _group_by_stem(columns: Iterable[Column]) -> dict[_Stem, dict[str, Column]]:
@@ -192,6 +221,12 @@ def complete_angles(table: Table, angles: Sequence[Column]) -> Sequence[Column]:
         cause = "beside phi or psi, theta may be a pitch, a yaw or a polar angle"
         raise table.blame_header(cause, "--rename the angles to roll, pitch or yaw")
     return angles
+
+
+def has_vector(columns: Sequence[Column]) -> bool:
+    """Tell whether some titles are the x, y and z of a known quantity, as ``MagX`` is."""
+    groups = _group_by_stem(columns).items()
+    return any(_VECTOR_STEMS & {*stem[-1:]} and parts.keys() >= {*"xyz"} for stem, parts in groups)
 
 
 def list_measured(columns: Sequence[Column]) -> list[Column]:

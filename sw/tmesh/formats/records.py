@@ -10,18 +10,23 @@ from pathlib import Path
 from typing import Any
 
 from tmesh.formats.messages import blame_line, quote_cell
-from tmesh.formats.text import MEASUREMENT_LIMITS
+from tmesh.formats.text import MEASUREMENT_LIMITS, describe_cut
 from tmesh.support.errors import InvalidInput
 
 #: A comment, or the code fence of Markdown.
-_REMARK = r"(?://.*|```\w*)$"
+_REMARK = r"(?:(?://|#).*|```\w*)$"
 
-_START = re.compile(rf'(?:\s|{_REMARK})*+(\[\s*([\[{{]|\]\s*\Z)|\{{\s*")', re.MULTILINE)
+_START = re.compile(
+    rf'(?:\s|{_REMARK})*+(\[(?:\s|{_REMARK})*+([\[{{]|\]\s*\Z)|\{{\s*")', re.MULTILINE
+)
 
 #: A K7 trace, for example, has a line of JSON above its CSV table.
-_ABOVE_A_TABLE = re.compile(r"\{.*\}[ \t]*\n\s*(?!//|```\s*\Z)[^\s{]")
+_ABOVE_A_TABLE = re.compile(rf"\{{.*\}}[ \t]*\n(?:\s|{_REMARK})*+[^{{]", re.MULTILINE)
 
 _GAP = re.compile(r"[\s,]*")
+
+#: The text that follows a syntax error, if a cut caused it: a part of a string, word or number.
+_STUB = re.compile(r'"([^"\\\n]|\\.)*+\\?|[-+.\w\\]*')
 
 _WRITE_RECORDS = 'write a list of records, such as [{"agent": "a", "label": "east"}]'
 
@@ -35,16 +40,18 @@ def is_json(text: str) -> bool:
     return bool(start and not _ABOVE_A_TABLE.match(text, start.start(1)))
 
 
-def split_records(path: Path, text: str) -> Iterator[tuple[int, list[str]]]:
+def split_records(path: Path, text: str, notes: list[str]) -> Iterator[tuple[int, list[str]]]:
     """Yield the line and the cells of each row. Records get a header, and lists get none.
 
-    Raises `InvalidInput` if the text is no JSON, or holds no table.
+    A text that is cut short gives its whole records, and adds to `notes`. Raises `InvalidInput` if
+    the text is no JSON, or holds no table.
     """
     if len(text) > MEASUREMENT_LIMITS.bytes:  # the decoder needs many times as much memory
         cause = f"the limit for JSON is {MEASUREMENT_LIMITS.bytes:,} characters"
         raise blame_line(path, 1, cause, "save the table as CSV")
     try:
-        yield from _tabulate(path, _find_records(path, re.sub(f"(?m)^[ \t]*{_REMARK}", "", text)))
+        bare = re.sub(f"(?m)^[ \t]*{_REMARK}", "", text)
+        yield from _tabulate(path, _find_records(path, bare, notes))
     except json.JSONDecodeError as error:
         cause = f"this is no valid JSON ({error.msg.removesuffix(' at').lower()})"
         raise blame_line(path, error.lineno, cause, f"correct column {error.colno}") from None
@@ -67,15 +74,11 @@ def _decode_values(path: Path, text: str, is_list: bool) -> Iterator[_Located]:
     decoder = json.JSONDecoder(
         object_pairs_hook=build_object, parse_float=str, parse_int=str, parse_constant=str
     )
-    position, end = 0, len(text.rstrip())
-    if is_list:
-        position, end = text.index("[") + 1, end - 1
+    position, end = text.index("[") + 1 if is_list else 0, len(text.rstrip())
     for _ in range(MEASUREMENT_LIMITS.lines + 1):
         if gap := _GAP.match(text, position):
             position = gap.end()
-        if is_list and (position > end or (position == end and text[end] != "]")):
-            raise json.JSONDecodeError("the list does not end", text, end)
-        if position >= end:
+        if (position == end - 1 and text[position] == "]") if is_list else position >= end:
             return
         line, counted = line + text.count("\n", counted, position), position
         value, position = decoder.raw_decode(text, position)
@@ -84,9 +87,21 @@ def _decode_values(path: Path, text: str, is_list: bool) -> Iterator[_Located]:
     raise blame_line(path, line, cause, "split the file")
 
 
-def _find_records(path: Path, text: str) -> list[_Located]:
-    is_list = text.lstrip().startswith("[")
-    values = list(_decode_values(path, text, is_list))
+def _find_records(path: Path, text: str, notes: list[str]) -> list[_Located]:
+    is_list, values = text.lstrip().startswith("["), list[_Located]()
+    try:
+        for value in _decode_values(path, text, is_list):
+            values.append(value)
+    except json.JSONDecodeError as error:
+        if not _STUB.fullmatch(text[error.pos :].strip()):
+            raise
+        if not values and not is_list and (start := re.search(r"\[\s*\{", text)):
+            above = "\n" * text.count("\n", 0, start.start())
+            return _find_records(path, above + text[start.start() :], notes)
+        if not values:
+            raise
+        notes.append(describe_cut(text.rstrip().count("\n") + 1))
+        return values
     if is_list or len(values) > 1:
         return values
     [(line, document)] = values

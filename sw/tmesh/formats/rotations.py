@@ -86,8 +86,8 @@ def read_rotation(table: Table, row: Row, layout: Layout) -> Rotation | None:
     Roll, pitch and yaw stand for the rotation Rz(yaw) Ry(pitch) Rx(roll), as in ROS. If the table
     has no column for one of these angles, that angle is 0.
 
-    Raises `InvalidInput` if only some of the cells have a value, or if one is not a finite number.
-    A quaternion whose length is not about 1 raises it too.
+    Raises `InvalidInput` as `read_numbers` does, and for a quaternion whose length is not about 1.
+    One of zeros marks a sensor without an orientation, and gives None.
     """
     numbers = read_numbers(table, row, layout.values)
     if numbers is None:
@@ -97,6 +97,9 @@ def read_rotation(table: Table, row: Row, layout: Layout) -> Rotation | None:
         for column, angle in zip(layout.values, numbers, strict=True):
             angles[_AXES[column.key]] = angle * RADIANS[column.unit]
         return Rotation.from_euler("xyz", angles)
+    if not any(numbers):
+        table.add_note("quaternions of zeros abstain")
+        return None
     if not is_unit_length(numbers):
         cause = f"the quaternion has length {math.hypot(*numbers):.4g}, not 1"
         raise table.blame_row(row, cause, "check its four numbers, or normalise them")

@@ -52,10 +52,10 @@ class SightingColumns:
 
 
 def has_sighting_columns(table: Table) -> bool:
-    """Tell whether a header names an observer, a target, and a point, a range or a bearing."""
+    """Tell whether a header names a target, and a point, a range or a bearing."""
     keys = {column.key for column in name_columns(table).columns}
     has_point = keys >= {"x", "y"} or bool(keys & {"range", "bearing"})
-    return has_point and "w" not in keys and all(find_ends(table))  # x,y,z,w is a quaternion
+    return has_point and "w" not in keys and bool(find_ends(table)[1])  # x,y,z,w is a quaternion
 
 
 def find_sighting_columns(
@@ -81,9 +81,7 @@ def find_sighting_columns(
         other = ", or for odometry give --kind trail" if is_pose else ""
         raise table.blame_header(cause, f"the header needs {_NEEDED}{other}")
     found = SightingColumns(observer, target, quantities)
-    used = {column.position for column in (observer, target, *found.numbers) if column}
-    if unused := [column for column in table.columns if column.position not in used]:
-        table.add_note(f"columns not used: {list_titles(unused)}")
+    table.note_unused([observer, target, *found.numbers])
     if named.find_column(["range"]) and not named.find_column(["bearing"]):
         table.add_note(f"a map uses no ranges without bearings; {_USE_TRAILS}")
     return replace(found, quantities=settle_quantities(table, quantities, observer, angles))

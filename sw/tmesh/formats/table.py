@@ -2,7 +2,7 @@
 
 import contextlib
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
 from fnmatch import fnmatchcase
 from pathlib import Path
@@ -13,11 +13,7 @@ from tmesh.formats.text import clean_cell
 from tmesh.support.errors import InvalidInput
 
 #: The unit at the end of a title: any in brackets, or a common one after a space or underscore.
-#: An altitude takes any length, since `quantities` finds the units of vectors only.
-_UNIT = re.compile(
-    r"[(\[]([^()\[\]]*)[)\]]$|[ _](deg|degrees|rad|radians|m)$"
-    r"|(?:(?<=^alt)|(?<=^altitude))[ _]([kcm]m|ft|feet)$"
-)
+_UNIT = re.compile(r"[(\[]([^()\[\]]*)[)\]]$|[ _](deg|degrees|rad|radians|m)$")
 
 
 class Column(NamedTuple):
@@ -39,7 +35,7 @@ class Column(NamedTuple):
         """
         name, unit = title.casefold(), ""
         if match := _UNIT.search(name):
-            name, unit = name[: match.start()], match[1] or match[2] or match[3] or ""
+            name, unit = name[: match.start()], match[1] or match[2] or ""
         return cls(position, title, re.sub(r"[\s_#]", "", name), unit.strip())
 
 
@@ -48,6 +44,15 @@ class Row(NamedTuple):
 
     line: int
     cells: Sequence[str]
+
+
+class Flag(NamedTuple):
+    """A column in which some cells declare their row's measurement invalid."""
+
+    column: Column
+    cells: Set[str]
+    #: The positions of the columns that it judges.
+    positions: Set[int]
 
 
 @dataclass(frozen=True)
@@ -64,6 +69,9 @@ class Table:
     separator: str
     #: Assumptions and omissions to show to the user. All selections of a file share this list.
     notes: list[str] = field(default_factory=list)
+    #: Whether a column holds times. A program wrote such a table, so single bad rows are no typos.
+    is_log: bool = False
+    flags: Sequence[Flag] = ()
 
     def blame_header(self, cause: str, fix: str) -> InvalidInput:
         """Build the error for a bad header, with its line, the `cause` and a suggested `fix`."""
@@ -85,6 +93,22 @@ class Table:
         """Record a note for the user, such as an assumption. Duplicates are dropped."""
         if note not in self.notes:
             self.notes.append(note)
+
+    def note_unused(self, used: Iterable[Column | None]) -> None:
+        """Name the columns other than the `used` ones and the flags, if there are any."""
+        flags = (flag.column for flag in self.flags)
+        if unused := self.drop_columns([*filter(None, used), *flags]).columns:
+            self.add_note(f"columns not used: {list_titles(unused)}")
+
+    def is_flagged(self, row: Row, columns: Sequence[Column]) -> bool:
+        """Tell whether a row's own flags call one of `columns` invalid, and note it if so."""
+        for column, cells, positions in self.flags:
+            if row.cells[column.position] in cells and any(
+                each.position in positions for each in columns
+            ):
+                self.add_note(f"rows that {list_titles([column])} calls invalid abstain")
+                return True
+        return False
 
     def find_column(self, keys: Iterable[str]) -> Column | None:
         """Return the first column found by trying `keys` in order, or None.
@@ -174,6 +198,11 @@ class Table:
             return cell
         cause = f"column {quote_cell(column.title)} is empty"
         raise self.blame_row(row, cause, "fill it in, or remove the row")
+
+
+def measure_width(row: Row) -> int:
+    """Count a row's cells, up to the last one that is not empty."""
+    return max((position + 1 for position, cell in enumerate(row.cells) if cell), default=0)
 
 
 def list_titles(columns: Iterable[Column]) -> str:

@@ -1,8 +1,10 @@
 """The text of a user's file: decompressed, decoded, and of bounded size."""
 
 import codecs
+import contextlib
 import gzip
 import io
+import re
 import unicodedata
 import zlib
 from collections.abc import Sequence
@@ -42,6 +44,7 @@ _OTHER_FORMATS = {
         "this is a log of ArduPilot",
         "export one type of message, as with mavlogdump.py --format csv --types ATT",
     ),
+    (b"$GP", b"$GN"): ("these are sentences of NMEA", "convert them to a table of time,lat,lon"),
 }
 
 
@@ -64,10 +67,10 @@ def read_text(path: Path | str, limits: Limits = MEASUREMENT_LIMITS) -> FileText
     """
     path = Path(path)
     try:
-        data = read_at_most(path, limits.bytes)
+        data, is_cut = read_at_most(path, limits.bytes), False
         if data.startswith(_GZIP_MAGIC):
-            data = _decompress_gzip(path, data, limits.bytes)
-        content, notes = _decode(path, data)
+            data, is_cut = _decompress_gzip(path, data, limits.bytes)
+        content, notes = _decode(path, data, is_cut)
     except InvalidInput as error:
         raise InvalidInput(escape_controls(str(error))) from None
     text = FileText(content)
@@ -81,15 +84,21 @@ def read_text(path: Path | str, limits: Limits = MEASUREMENT_LIMITS) -> FileText
     return text
 
 
-def _decode(path: Path, data: bytes) -> tuple[str, list[str]]:
+def _decode(path: Path, data: bytes, is_cut: bool) -> tuple[str, list[str]]:
     """Return the text of a file, with notes. Excel on Windows saves CSV in a code page."""
     if data.startswith(_ZIP_MAGIC):
         return convert_workbook(path, data)
     for magics, (cause, fix) in _OTHER_FORMATS.items():
         if data.startswith(magics):
             raise blame_line(path, 1, cause, fix)
+    notes = list[str]()
+    if not data.startswith(_UTF16_MARKS):
+        data = _remove_padding(data, is_cut, notes)
+    elif is_cut or data.endswith(b"\0" * 4):
+        whole = data.decode("utf-16", errors="ignore").encode()
+        data = _remove_padding(whole, is_cut, notes)
     try:
-        return decode_text(path, data), []
+        return decode_text(path, data), notes
     except InvalidInput:
         # In a mix of UTF-8 and a code page, one name could have two spellings.
         is_unicode = data.startswith(_UTF16_MARKS) or not data.decode(errors="ignore").isascii()
@@ -97,18 +106,54 @@ def _decode(path: Path, data: bytes) -> tuple[str, list[str]]:
         if is_unicode or "\N{REPLACEMENT CHARACTER}" in text:
             raise
     note = f"the file is read as Windows-1252; if names look wrong, {_SAVE_AS_UTF8}"
-    return decode_text(path, text.encode()), [note]
+    return decode_text(path, text.encode()), [*notes, note]
 
 
-def _decompress_gzip(path: Path, data: bytes, max_bytes: int) -> bytes:
-    try:
-        with gzip.open(io.BytesIO(data)) as stream:
-            content = stream.read(max_bytes + 1)
-    except (OSError, EOFError, zlib.error) as error:
-        raise InvalidInput(f"{path}: damaged gzip data ({error}); copy the file again") from None
+def _remove_padding(data: bytes, is_cut: bool, notes: list[str]) -> bytes:
+    """Remove the blocks that a power loss left unwritten, and the lines that they tear.
+
+    Such blocks read as NUL on a disk, and as 0xFF in a flash memory.
+    """
+    written = data.rstrip(b"\0\xff") if data.endswith((b"\0", b"\xff\xff")) else data
+    with contextlib.suppress(UnicodeDecodeError):  # a cut may also split a character
+        start, length = codecs.utf_8_decode(written, "strict", False)
+        is_cut |= length < len(written) and not start.isascii()
+    if is_cut or len(written) < len(data):
+        end = written.rfind(b"\n") + 1 or len(written)
+        line = written.count(b"\n") + 1
+        notes.append(describe_cut(line) if is_cut or written[end:] else "padding is skipped")
+        written = written[:end]
+    if b"\0" in written:
+        unpadded = re.sub(rb"(?m)^\0+", b"", written)
+        intact, torn = re.subn(rb"(?<=\n)[^\n\0]*\0.*", b"", unpadded)
+        if 2 * torn < written.count(b"\n"):  # else the file is no text at all
+            notes.append(f"NUL bytes are skipped; lines that they tear: {torn:,}")
+            return intact
+    return written
+
+
+def describe_cut(line: int) -> str:
+    """Return the note on a file that ends within `line`."""
+    return f"the file is cut short in line {line}; only the part before is read"
+
+
+def _decompress_gzip(path: Path, data: bytes, max_bytes: int) -> tuple[bytes, bool]:
+    """Return the content, and whether it is cut short. Padding after a cut would unpack to junk."""
+    for packed in (data, data.rstrip(b"\0")):
+        content, failure = bytearray(), None
+        try:
+            with gzip.open(io.BytesIO(packed)) as stream:
+                while len(content) <= max_bytes and (block := stream.read1(1 << 16)):
+                    content += block
+        except (OSError, EOFError, zlib.error) as error:
+            failure = error
+        if failure is None and len(content) <= max_bytes:
+            return bytes(content), False
     if len(content) > max_bytes:
         raise InvalidInput(f"{path}: over {max_bytes:,} bytes once decompressed; split the file")
-    return content
+    if isinstance(failure, EOFError) and b"\n" in content:
+        return bytes(content), True
+    raise InvalidInput(f"{path}: damaged gzip data ({failure}); copy the file again")
 
 
 def clean_cell(cell: str) -> str:

@@ -3,7 +3,7 @@
 import contextlib
 import functools
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from datetime import UTC, datetime, timedelta
 
 import numpy as np
@@ -40,7 +40,7 @@ TIME_KEYS = {
     "seconds": "s",
 }
 
-_TIME_OF_DAY = re.compile(r"(\d{1,4}):([0-5]\d):([0-5]\d(?:[.,]\d+)?)")
+_TIME_OF_DAY = re.compile(r"(\d{1,4}):([0-5]\d):([0-5]\d(?:[.,]\d+)?)(?:Z|\+00:00)?")
 
 _HALF_A_DAY = 12 * 3600
 
@@ -59,6 +59,11 @@ _DATE_AND_CLOCK = re.compile(
 _SPREADSHEET_DAYS = (36_526, 54_789)
 
 _WRITE_SECONDS = "write seconds from 0 on, or dates like 2024-01-31 12:00:00"
+
+
+def has_times(columns: Iterable[Column]) -> bool:
+    """Tell whether a title names a time, also as ``%time`` or ``header.stamp.sec`` do."""
+    return any(re.split("[./%]", column.key)[-1] in (*TIME_KEYS, "sec") for column in columns)
 
 
 def parse_time(cell: str, slash_format: str = "%d/%m/%Y") -> float | None:
@@ -121,7 +126,7 @@ def read_stamps(table: Table, column: Column) -> FloatArray:
     times, unit = _read_column(table, column)
     stated = Column.from_title(0, column.title)  # an export's convention may have set the unit
     if unit == "" or (unit and not stated.unit and not TIME_KEYS.get(stated.key)):
-        unit = unit or _infer_unit(float(times.min()))
+        unit = unit or _infer_unit(float(np.median(times)))  # a receiver without a fix writes 0
         title = quote_cell(column.title)
         table.add_note(f"column {title} is read in {unit}; a title like time_ms states the unit")
     return times * _SECONDS_BY_UNIT[unit or "s"]

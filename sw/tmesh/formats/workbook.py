@@ -9,7 +9,7 @@ from datetime import timedelta
 from pathlib import Path
 from typing import Any
 
-from tmesh.formats.messages import blame_line, quote_cell
+from tmesh.formats.messages import blame_line, list_names, quote_cell
 from tmesh.support.errors import InvalidInput
 
 #: The bytes of the unpacked workbook, and the rows and cells of the rectangle that a sheet fills.
@@ -48,16 +48,17 @@ def convert_workbook(path: Path, data: bytes) -> tuple[str, list[str]]:
 
 def _read_first_table(path: Path, data: bytes) -> tuple[list[list[str]], list[str]]:
     """Read the first visible sheet with two rows of several cells, or else the first with any."""
-    sheets = [sheet for sheet in _open(data).worksheets if sheet.sheet_state == "visible"]
+    sheets = _open(data).worksheets
     rows: list[list[str]] = []
     notes = []
-    for sheet in sheets:
+    for sheet in (sheet for sheet in sheets if sheet.sheet_state == "visible"):
         cells = _read_sheet(path, data, sheet)
         is_table = sum(sum(map(bool, row)) > 1 for row in cells) > 1
         if is_table or not any(map(any, rows)):
             rows = cells
-            title = quote_cell(sheet.title)
-            notes = [f"only the sheet {title} is read; to read another, put it first"]
+            others = list_names([other.title for other in sheets if other is not sheet])
+            read = f"only the sheet {quote_cell(sheet.title)} is read, and not {others}"
+            notes = [f"{read}; save each other table as a file of its own"]
         if is_table:
             break
     return rows, notes if len(sheets) > 1 else []

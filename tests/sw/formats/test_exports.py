@@ -166,6 +166,7 @@ def test_links_and_sightings_take_the_same_titles(titles: str, cells: str) -> No
             "field.latitude,field.longitude",
             [47.5, 8.5],
         ),
+        ("x,y,z_mm\n1,2,3\n", "x,y,z_mm", [1, 2, 3]),
         ("agent,y_mm,x_km\na,2,1\n", "x_km,y_mm", [1, 2]),
         ("lat,lon,heading\n47.5,8.5,90\n", "lat,lon", [47.5, 8.5]),
     ],
@@ -218,7 +219,7 @@ def test_each_export_has_its_clock(text: str, options: dict) -> None:
 
 
 @pytest.mark.parametrize("frame", ["base_link", "imu", ""])
-@pytest.mark.parametrize("rest", ["", ",0.0,0.0,9.81"])
+@pytest.mark.parametrize("rest", ["", ",0.0" * 32 + ",9.81"], ids=["alone", "Imu"])
 def test_the_advice_for_an_echo_of_ros_2_works(frame: str, rest: str, capsys) -> None:
     Path("log").write_text("".join(f"170000000{n},5000,{frame},{XYZW}{rest}\n" for n in range(4)))
     assert main(["fuse", "log"]) != 0
@@ -283,11 +284,6 @@ def test_measurements_are_refused_for_their_true_cause(message: str) -> None:
     text, options = REFUSALS[message]
     with pytest.raises(InvalidInput, match=f"line 1: .*{message}"):
         read(text, **options)
-
-
-def test_a_sensor_without_an_orientation_is_refused_for_its_zeros() -> None:
-    with pytest.raises(InvalidInput, match="line 2: the quaternion has length 0"):
-        read(f"%time,{name_parts('field.orientation.{}')}\n9,0,0,0,0\n")
 
 
 def test_renaming_settles_the_order_of_a_quaternion() -> None:

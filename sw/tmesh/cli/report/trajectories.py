@@ -74,7 +74,13 @@ def format_trajectories(
     # In a pose graph, the id of a vertex serves as its time.
     names, value = questions[0].names, results[0][0].value
     poses = sorted(view_map(value, names, robot)[0].poses.items()) if value else []
-    return {"": "".join(_format_line(names[n], *pose.as_components()) for n, pose in poses)}, []
+    times, notes = names, []
+    if len(poses) < len(names):
+        notes.append(f"--tum skips the agents without a pose: {len(names) - len(poses):,}")
+    if max(map(int, names)) > 1 << 53:  # as the keys of GTSAM, which collide as floats
+        times = [str(number) for number in range(len(names))]
+        notes.append("the ids are too large for times, so --tum counts them from 0 in their order")
+    return {"": "".join(_format_line(times[n], *pose.as_components()) for n, pose in poses)}, notes
 
 
 def _format_poses(

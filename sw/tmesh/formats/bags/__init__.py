@@ -4,5 +4,5 @@
 `decoding` turns bytes into messages. `recordings` joins all that into streams with one clock.
 
 `topics` chooses among the streams. `replay` collects their evidence for each instant, by `messages`
-or by `transforms`.
+or by `transforms`. `trails` collects a log of trails, with the help of `robots` and `radios`.
 """

@@ -2,7 +2,8 @@
 
 import functools
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from pathlib import Path
 from typing import Any
 
 from tmesh.formats.bags.compression import detect_codec, load_codec
@@ -10,6 +11,7 @@ from tmesh.formats.bags.containers import Channel
 from tmesh.formats.bags.messages import TRANSFORMS
 from tmesh.formats.messages import quote_cell
 from tmesh.support.errors import InvalidInput
+from tmesh.support.files import named
 
 #: No message that holds evidence comes near this size, nor does a definition.
 MAX_MESSAGE_BYTES = 1 << 20
@@ -29,6 +31,22 @@ def name_type(stated: str) -> str:
 def is_standard(channel: Channel) -> bool:
     """Tell whether a channel's type needs no definition."""
     return channel.type in _load_standard_types(channel.encoding == "ros1").types
+
+
+def compose_definition(name: str, paths: Sequence[Path]) -> str:
+    """Join the .msg files that a type needs, from files or folders. Return "" if they lack it."""
+    package, _, stem = name.split("/") if _TYPE_NAME.fullmatch(name) else ("", "", "")
+    files = [file for p in paths for file in (sorted(p.rglob("*.msg")) if p.is_dir() else [p])]
+    parts, needed = list[str](), [(package, stem)]
+    for package, stem in needed:
+        if own := [file for file in files if file.stem == stem]:
+            file = max(own, key=lambda each: package in each.parts)
+            with named(file):
+                text = file.read_text("utf-8-sig", "replace")
+            parts.append(f"{'=' * 80}\nMSG: {package}/{stem}\n{text}\n" if parts else f"{text}\n")
+            used = re.findall(r"(?m)^\s*(?:(\w+)/(?:msg/)?)?([A-Z]\w*)", text)
+            needed += sorted({(other or package, each) for other, each in used} - {*needed})
+    return "".join(parts)
 
 
 @functools.lru_cache(maxsize=64)

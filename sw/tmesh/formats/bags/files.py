@@ -15,6 +15,7 @@ from pathlib import Path
 from tmesh.formats.bags.compression import detect_codec, unpack_blocks
 from tmesh.formats.bags.containers import Container, Database, McapFile, Ros1Bag, map_written
 from tmesh.formats.messages import blame_file, list_names
+from tmesh.formats.sources import list_folder
 from tmesh.support.errors import InvalidInput
 from tmesh.support.files import named
 
@@ -37,10 +38,10 @@ _SIDE_FILE = re.compile(rf"\..*|.*\.db3-(wal|shm|journal)|{_METADATA.pattern}")
 
 
 def is_bag(path: Path) -> bool:
-    """Tell whether a path is a folder, or a file of a recording. A pipe is neither."""
+    """Tell whether a path is a file of a recording, or a folder with one. A pipe is neither."""
     with contextlib.suppress(OSError, EOFError, ValueError, ImportError):  # tables explain those
         if not path.is_file():
-            return path.is_dir()
+            return path.is_dir() and bool(_search_folder(path, [], _MAX_DEPTH))
         if _BAG_NAME.fullmatch(path.name) or _METADATA.fullmatch(path.name):
             return True
         with path.open("rb") as file:
@@ -65,6 +66,8 @@ def list_files(path: Path) -> list[Path]:
     """Return all files that belong to an input, which may be a recording's folder."""
     if not path.is_dir() and not _METADATA.fullmatch(path.name):
         return [path]
+    if not is_bag(path):
+        return list_folder(path)[0]
     files = find_bags(path, [])
     return [*files, *(m for f in {file.parent for file in files} for m in f.glob("metadata.yaml*"))]
 

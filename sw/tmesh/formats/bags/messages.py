@@ -15,6 +15,7 @@ from tmesh.support.errors import InvalidInput
 TRANSFORMS, FIX, IMU = "tf2_msgs/msg/TFMessage", "sensor_msgs/msg/NavSatFix", "sensor_msgs/msg/Imu"
 
 ODOMETRY, RANGE = "nav_msgs/msg/Odometry", "sensor_msgs/msg/Range"
+POINT = "geometry_msgs/msg/PointStamped"
 
 #: The words of the note that counts invalid messages.
 INVALID = "samples without valid evidence"
@@ -34,7 +35,7 @@ FIELDS: Mapping[str, Mapping[str, str]] = {
         "point": "transform.translation",
         "attitude": "transform.rotation",
     },
-    "geometry_msgs/msg/PointStamped": {"point": "point"},
+    POINT: {"point": "point"},
     FIX: {"point": ""},
     "geometry_msgs/msg/QuaternionStamped": {"attitude": "quaternion"},
     IMU: {"attitude": "orientation"},

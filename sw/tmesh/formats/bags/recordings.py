@@ -91,10 +91,12 @@ class Recordings:
         for stream in streams:
             stream.recording = names.get(stream.path, "")
 
-    def read(self, streams: Iterable[Stream]) -> Iterator[tuple[Stream, int, Any]]:
+    def read(
+        self, streams: Iterable[Stream], counts_failures: bool = True
+    ) -> Iterator[tuple[Stream, int, Any]]:
         """Yield each message that decodes, after its stream and its time of recording."""
         chosen = defaultdict[Path, dict[int, Stream]](dict)
-        for stream in streams:
+        for stream in sorted(streams, key=lambda each: each.span):  # part 10 follows part 9
             chosen[stream.path][stream.number] = stream
         for path, by_number in chosen.items():
             with named(path):
@@ -103,9 +105,9 @@ class Recordings:
                         try:
                             message = own.decode(bytes(data[:MAX_MESSAGE_BYTES]))
                         except InvalidInput as error:
-                            self.add_failure(
-                                "unreadable messages", f"on {own.channel.topic}", error
-                            )
+                            if counts_failures:
+                                place = f"on {own.channel.topic}"
+                                self.add_failure("unreadable messages", place, error)
                         else:
                             yield own, time, message
 

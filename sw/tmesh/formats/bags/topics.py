@@ -1,9 +1,10 @@
 """Chooses the topics of a recording that hold the evidence, and the kind of that evidence."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from fnmatch import fnmatchcase
 
 from tmesh.formats.bags.messages import FIELDS, FIX, ODOMETRY, RANGE, TRANSFORMS
+from tmesh.formats.bags.recordings import Stream
 from tmesh.formats.messages import list_names, quote_cell
 from tmesh.support.errors import InvalidInput
 
@@ -75,6 +76,11 @@ def _match_topics(
             raise InvalidInput(f"{cause}; choose among {list_topics(usable)}")
         chosen |= found
     return sorted(chosen)
+
+
+def list_streams(streams: Iterable[Stream]) -> str:
+    """List the first topics of streams."""
+    return list_topics(sorted(stream.channel[:2] for stream in streams))
 
 
 def list_topics(topics: Sequence[Topic]) -> str:

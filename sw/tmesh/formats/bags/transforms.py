@@ -85,15 +85,10 @@ class TransformReader:
         self, instants: Mapping[str, Mapping[Edge, _Numbers]]
     ) -> dict[Edge, tuple[str, str]]:
         """Put a tree's name before each frame that is also a parent in a tree beside it."""
-        edges = {*self._static, *(edge for view in instants.values() for edge in view)}
-        original = _find_originals(instants)
-        owners = defaultdict[str, set[str]](set)
-        for tree, parent, _ in edges:
-            owners[parent].add(original.get(tree, tree))
-        rivals = {
-            frame: [a for a in trees if not all(_are_nested(a, b) for b in trees)]
-            for frame, trees in owners.items()
-        }
+        moving = {edge for view in instants.values() for edge in view}
+        edges, original = {*self._static, *moving}, _find_originals(instants)
+        # Equal static transforms alone are no sign, as each bag may have those of all robots.
+        rivals = _find_rivals(edges, original) if _find_rivals(moving, original) else {}
 
         def name_frame(tree: str, frame: str) -> str:
             near = sorted(
@@ -101,7 +96,7 @@ class TransformReader:
             )
             return near[0] + frame if near and near[-1].startswith(near[0]) else frame
 
-        if repeated := sorted(frame for frame in rivals if rivals[frame]):
+        if repeated := sorted(rivals):
             cause = f"several robots have the frames {list_names(repeated)}"
             self._bags.add_note(f"{cause}, so these are named after their bags and namespaces")
         sources = defaultdict[str, set[tuple[str, str]]](set)
@@ -213,6 +208,18 @@ def name_tree(stream: Stream) -> str:
 
 def _are_nested(a: str, b: str) -> bool:
     return a.startswith(b) or b.startswith(a)
+
+
+def _find_rivals(edges: Iterable[Edge], original: Mapping[str, str]) -> dict[str, list[str]]:
+    """Return the frames that are parents in trees side by side, each with those trees."""
+    owners = defaultdict[str, set[str]](set)
+    for tree, parent, _ in edges:
+        owners[parent].add(original.get(tree, tree))
+    return {
+        frame: rivals
+        for frame, trees in owners.items()
+        if (rivals := [a for a in trees if not all(_are_nested(a, b) for b in trees)])
+    }
 
 
 def _find_originals(instants: Mapping[str, Mapping[Edge, _Numbers]]) -> dict[str, str]:

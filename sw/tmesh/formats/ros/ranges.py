@@ -63,17 +63,14 @@ class RangeRules:
         frame = getattr(getattr(message, "header", None), "frame_id", "").removeprefix("/")
         owners = self._list_ends(message, "radio", holes[0] if holes[1:] else "", len(values))
         peers = self._list_ends(message, "peer", holes[-1] if holes else frame, len(values))
-        # REP 117 discards readings beyond the bounds, but many drivers leave both at zero.
-        low, high = getattr(message, "min_range", 0), getattr(message, "max_range", 0)
-        low, high = (low, high) if high > low else (0, math.inf)
         unit, rangings = METRES[self.fields.get("unit", "m")], []
         for owner, peer, value in zip(owners, peers, values, strict=True):
-            if 0 < value < math.inf and low <= value <= high:
+            if (distance := read_distance(message, value)) is not None:
                 if not peer:
                     raise InvalidInput(
                         "the range names no peer: put it in the frame_id, or give --ranges a {}"
                     )
-                rangings.append(Ranging(owner or None, peer, unit * float(value)))
+                rangings.append(Ranging(owner or None, peer, unit * distance))
         return rangings
 
     def _list_ends(self, message: Any, role: str, default: str, count: int) -> list[str]:
@@ -86,6 +83,14 @@ class RangeRules:
             raise InvalidInput(f"the field {path!r} has {len(ids)} ids for {count} ranges")
         names = [self.radios.get(name, name) for name in map(str, ids)]
         return names if len(names) == count else names * count
+
+
+def read_distance(message: Any, value: float) -> float | None:
+    """Return one of a message's readings, or None if it failed or lies beyond the bounds."""
+    # REP 117 discards readings beyond the bounds, but many drivers leave both at zero.
+    low, high = getattr(message, "min_range", 0), getattr(message, "max_range", 0)
+    is_within = low <= value <= high or not high > low
+    return float(value) if 0 < value < math.inf and is_within else None
 
 
 def match_template(template: str, name: str) -> tuple[str, ...] | None:

@@ -1,18 +1,18 @@
 """Opens the files of a log of trails, and applies the user's options."""
 
-import contextlib
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
+from tmesh.formats.bags.trails import read_bag_trails
 from tmesh.formats.delimited import parse_delimited
-from tmesh.formats.evidence import ReadOptions, list_paths
-from tmesh.formats.exports import apply_conventions
+from tmesh.formats.evidence import ReadOptions, is_one_file, list_paths
 from tmesh.formats.g2o import is_g2o, is_pyfg
 from tmesh.formats.layouts import KNOWN_KEYS
+from tmesh.formats.logs import are_bags
 from tmesh.formats.messages import blame_file
+from tmesh.formats.sources import open_tables
 from tmesh.formats.table import Table
-from tmesh.formats.text import read_text
 from tmesh.formats.trails.log import TrailLog
 from tmesh.formats.trails.pyfg import parse_pyfg
 from tmesh.formats.trails.tables import holds_trails, read_tables
@@ -24,9 +24,13 @@ _TRAIL_OPTIONS = ("sensor", "drift", "flat", "antenna", "step")
 
 
 def read_trails(
-    path: Path | str | Sequence[Path | str], options: ReadOptions | None = None
+    path: Path | str | Sequence[Path | str],
+    options: ReadOptions | None = None,
+    topics: str | Sequence[str] = (),
 ) -> TrailLog:
-    """Read robots' odometry, ranges and sightings from a PyFG file, or from tables with times.
+    """Read robots' odometry, ranges and sightings from ROS bags, a PyFG file or tables with times.
+
+    `topics` are the names or patterns that a bag is read from; by default, all.
 
     Raises
     ------
@@ -38,7 +42,9 @@ def read_trails(
     >>> log = read_trails("examples/trails.csv")  # doctest: +SKIP
     >>> maps = [tmesh.fuse(trails) for trails in log.replay(log.list_ticks(5))]  # doctest: +SKIP
     """
-    options = options or ReadOptions()
+    options, topics = options or ReadOptions(), [topics] if isinstance(topics, str) else topics
+    if are_bags(paths := list_paths(path), options, topics):
+        return _apply_options(read_bag_trails(paths, options, topics), options)
     return _interpret(_open_files(list_paths(path), options), options)
 
 
@@ -56,41 +62,24 @@ def find_trails(paths: Sequence[Path], options: ReadOptions) -> TrailLog | None:
 @collect_seldom()
 def _open_files(paths: Sequence[Path], options: ReadOptions) -> tuple[Path, str] | list[Table]:
     """Return the path and text of a PyFG file, or the tables' selected rows and columns."""
-    tables = []
-    for path in dict.fromkeys(paths):
-        text = read_text(path)
+    graphs = []
+
+    def parse(path: Path, text: str) -> Table | None:
         if is_pyfg(text) or path.name.lower().endswith((".pyfg", ".pyfg.gz")):
-            if len(paths) > 1:
+            if not is_one_file(paths):
                 raise blame_file(path, "a PyFG file holds a whole log; give no other file")
-            return path, text
+            graphs.append((path, text))
+            return None
         if is_g2o(path, text):
             raise blame_file(path, "a pose graph has no times; give --kind map")
-        tables.append(parse_delimited(path, text, KNOWN_KEYS, options.titles))
-    for index, old_titles in enumerate(_share_out(tables, options.rename)):
-        renamed = tables[index].rename_columns({old: options.rename[old] for old in old_titles})
-        tables[index] = apply_conventions(renamed, options.angles)
-    for index, names in enumerate(_share_out(tables, options.where)):
-        for name in names:
-            column = tables[index].require_column(name)
-            kept = tables[index].keep_rows(column, options.where[name])
-            tables[index] = kept.drop_columns([column])
-    return [
-        table.drop_columns(column for name in names for column in table.match_columns(name))
-        for table, names in zip(tables, _share_out(tables, options.ignore), strict=True)
-    ]
+        return parse_delimited(path, text, KNOWN_KEYS, options.titles)
 
-
-def _share_out(tables: Sequence[Table], names: Iterable[str]) -> list[list[str]]:
-    """List for each table the `names` of columns that it has. Refuse a name that none has."""
-    shares: list[list[str]] = [[] for _ in tables]
-    for name in names:
-        for table, share in zip(tables, shares, strict=True):
-            with contextlib.suppress(InvalidInput):
-                table.match_columns(name)
-                share.append(name)
-        if not any(name in share for share in shares):
-            tables[0].match_columns(name)
-    return shares
+    tables = []
+    for table, filters in open_tables(paths, replace(options, by=()), parse, needs_times=True):
+        for column, cell in filters.items():
+            table = table.keep_rows(column, cell)
+        tables.append(table.drop_columns(filters))
+    return graphs[0] if graphs else tables
 
 
 @collect_seldom()
@@ -103,6 +92,10 @@ def _interpret(files: tuple[Path, str] | list[Table], options: ReadOptions) -> T
         raise blame_file(files[0], f"--{given[0]} is for tables, and this is a PyFG file")
     else:
         log = parse_pyfg(*files)
+    return _apply_options(log, options)
+
+
+def _apply_options(log: TrailLog, options: ReadOptions) -> TrailLog:
     notes = list(log.notes)
     if log.sensor and not options.sensor:
         fields = f"metres={log.sensor.metres:g},range_share=0,bearing_degrees=0"

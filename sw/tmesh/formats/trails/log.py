@@ -15,8 +15,10 @@ from tmesh.formats.ids import sort_ids
 from tmesh.formats.instants import check_size, format_instant, to_period
 from tmesh.formats.messages import blame_file, blame_line, list_names, quote_cell
 from tmesh.fusion.encoding import MAX_AGENTS
-from tmesh.fusion.maps.sightings import Sensor
+from tmesh.fusion.maps.sightings import MAX_METRES, MAX_POSITION_METRES, Sensor
+from tmesh.fusion.trails import inputs
 from tmesh.fusion.trails.drift import Drift
+from tmesh.fusion.trails.report import MAX_TARGETS
 from tmesh.fusion.trails.trail import Trail
 from tmesh.support.errors import InvalidInput
 
@@ -33,10 +35,12 @@ class Entry(NamedTuple):
     #: Odometry has x, y, z, and then a heading or a quaternion with its scalar last.
     numbers: tuple[float, ...]
     path: Path
-    line: int
+    line: int  #: 0 in a bag
 
     def blame(self, cause: str, fix: str) -> InvalidInput:
         """Build the error for this measurement, with its file and line."""
+        if not self.line:
+            return blame_file(self.path, f"at {self.time} s: {cause}")
         return blame_line(self.path, self.line, cause, fix)
 
 
@@ -74,7 +78,9 @@ class TrailLog:
             for _ in self.names
         ]
         evidence: list[Trail | None] = [None] * len(trails)
-        entries = (entry for entry in self.entries if entry.time >= start)
+        entries: Iterator[Entry] = (entry for entry in self.entries if entry.time >= start)
+        if len({entry.target for entry in self.entries} - {""} | numbers.keys()) > MAX_TARGETS + 1:
+            entries = _mirror_ranges(entries, numbers)
         entry = next(entries, None)
         for time in times:
             while entry and entry.time <= time:
@@ -115,6 +121,34 @@ def to_quaternion(turn: Sequence[float]) -> Sequence[float]:
     return turn if len(turn) == 4 else (0.0, 0.0, math.sin(turn[0] / 2), math.cos(turn[0] / 2))
 
 
+def check_entry(entry: Entry) -> None:
+    """Raise `InvalidInput` for a measurement that a trail would refuse."""
+    inputs.check_time(entry.time)
+    if entry.sort == "odometry":
+        inputs.check_pose((*entry.numbers[:3], 0.0), flat=False)
+        return
+    most = MAX_POSITION_METRES if entry.sort == "position" else MAX_METRES
+    inputs.check_metres(f"the {entry.sort}", math.hypot(*entry.numbers), 0, most)
+    if entry.sort in ("range", "sighting"):
+        inputs.check_target(entry.target)
+    if entry.robot == entry.target:
+        raise InvalidInput("the robot is its own target")
+
+
+def _mirror_ranges(entries: Iterable[Entry], robots: Mapping[str, int]) -> Iterator[Entry]:
+    """Repeat each range at its other end, until that end logs the pair itself.
+
+    A trail keeps its nearest targets, and a peer that it merely names has no distance.
+    """
+    logged = set[tuple[str, str]]()
+    for entry in entries:
+        yield entry
+        if entry.sort == "range" and entry.target in robots:
+            logged.add((entry.robot, entry.target))
+            if (entry.target, entry.robot) not in logged:
+                yield entry._replace(robot=entry.target, target=entry.robot)
+
+
 def _record(entry: Entry, trails: Sequence[Trail], agents: Mapping[str, int]) -> None:
     time, robot, sort, name, numbers, _, _ = entry
     trail, target = trails[agents[robot]], agents.get(name, name)
@@ -148,7 +182,12 @@ def build_log(path: Path, entries: Sequence[Entry], notes: Sequence[str]) -> Tra
     if len(ends) > MAX_AGENTS:
         raise blame_file(path, f"the limit is {MAX_AGENTS:,} agents; split the log")
     _check_odometry(odometry)
-    measured = [_give_to_robot(entry, ends) for entry in entries if entry.sort != "odometry"]
+    measured = [entry for entry in entries if entry.sort != "odometry"]
+    if (idle := [e for e in measured if _is_idle(e, ends)]) and len(idle) < len(measured):
+        radios = list_names(sort_ids(end for e in idle for end in (e.robot, e.target)))
+        notes.append(f"ranges between two fixed radios, or to oneself, are skipped: {radios}")
+        measured = [entry for entry in measured if not _is_idle(entry, ends)]
+    measured = [_give_to_robot(entry, ends) for entry in measured]
     kept = [e for e in measured if e.sort != "range" or e.numbers[0] > 0]  # 0 or -1: no answer
     if len(kept) < len(measured):
         notes.append(f"ranges of 0 or less are skipped: {len(measured) - len(kept):,}")
@@ -179,6 +218,12 @@ def _check_odometry(odometry: Sequence[Entry]) -> None:
         file = "" if first.path == second.path else f" of {first.path}"
         cause = f"{quote_cell(first.robot)} has another pose at this time in line {first.line}"
         raise second.blame(cause + file, "name each pose's robot, and keep the times' decimals")
+
+
+def _is_idle(entry: Entry, robots: Mapping[str, float]) -> bool:
+    """Tell whether a range says nothing about a robot, as some in a matrix of all radios do."""
+    has_robot = entry.robot in robots or entry.target in robots
+    return entry.sort == "range" and (entry.robot == entry.target or not has_robot)
 
 
 def _give_to_robot(entry: Entry, robots: Mapping[str, float]) -> Entry:

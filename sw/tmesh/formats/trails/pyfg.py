@@ -17,7 +17,7 @@ from typing import NamedTuple
 import numpy as np
 from scipy.spatial.transform import Rotation
 
-from tmesh.formats.g2o_records import Shape, list_diagonal
+from tmesh.formats.g2o_records import Shape, list_diagonal, read_records
 from tmesh.formats.messages import blame_file, blame_line, list_names, quote_cell
 from tmesh.formats.numbers import is_unit_length, parse_number
 from tmesh.formats.text import list_notes
@@ -63,8 +63,8 @@ def parse_pyfg(path: Path, text: str) -> TrailLog:
     steps: dict[str, _Edge] = {}  # by the pose to which they lead
     others = []
     for edge in edges:
-        if edge.turn and successors.get(edge.source) == edge.target:
-            steps.setdefault(edge.target, edge)
+        if edge.turn and successors.get(edge.source) == edge.target and edge.target not in steps:
+            steps[edge.target] = edge
         else:
             others.append(edge)
     if not steps:
@@ -88,15 +88,18 @@ def parse_pyfg(path: Path, text: str) -> TrailLog:
 
 def _read_records(path: Path, text: str) -> tuple[list[_Edge], list[str]]:
     """Return a file's edges, and the notes on it."""
-    edges, skipped = [], set[str]()
-    for line, record in enumerate(re.sub(r"#.*", "", text).split("\n"), 1):
-        tag, *fields = record.split(maxsplit=64) or [""]
+    notes, skipped = list_notes(text), set[str]()
+
+    def read(line: int, tag: str, fields: list[str]) -> _Edge | None:
         if tag in _EDGES:
-            edges.append(_read_edge(path, line, tag, fields))
-        elif tag and tag not in _VERTICES:
+            return _read_edge(path, line, tag, fields)
+        if tag not in _VERTICES:
             skipped.add(tag)
+        return None
+
+    edges = list(read_records(text, read, notes))
     note = f"records of other types are skipped: {list_names(sorted(skipped))}"
-    return edges, list_notes(text) + [note] * bool(skipped)
+    return edges, notes + [note] * bool(skipped)
 
 
 def _read_edge(path: Path, line: int, tag: str, fields: Sequence[str]) -> _Edge:

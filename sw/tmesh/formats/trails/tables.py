@@ -3,16 +3,17 @@
 The cells that a row fills tell what it holds, so one table may mix all five.
 """
 
+import itertools
 import math
-import re
-from collections.abc import Iterator, Sequence, Set
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
 from tmesh.formats.ids import note_similar_names, read_name
-from tmesh.formats.instants import CLOCK_KEYS, read_seconds
+from tmesh.formats.instants import CLOCK_KEYS, drop_timeless_rows, read_seconds
 from tmesh.formats.layouts import Form, Layout
-from tmesh.formats.messages import quote_cell
+from tmesh.formats.messages import blame_file, quote_cell
 from tmesh.formats.numbers import MISSING, NO_NUMBER, check_decimal_marks, remove_digit_groups
 from tmesh.formats.quantities import Quantity, find_quantity
 from tmesh.formats.rotations import read_rotation
@@ -24,6 +25,7 @@ from tmesh.formats.sighting_columns import (
     settle_quantities,
 )
 from tmesh.formats.sightings import convert_polar, read_quantity
+from tmesh.formats.sources import merge_notes, name_robots
 from tmesh.formats.table import Column, Row, Table, list_titles
 from tmesh.formats.trails.log import Entry, Sort, TrailLog, build_log
 
@@ -41,9 +43,6 @@ _NEEDED = "time with x,y,yaw, or with target,range (see --rename)"
 
 #: Lengths that are rounded to centimetres agree within this.
 _ROUNDING_METRES = 0.02
-
-#: The name of a file, without endings such as ``.csv.gz``.
-_STEM = re.compile(r"(.+?)(\.[A-Za-z]\w{0,4})*")
 
 
 @dataclass(frozen=True)
@@ -93,18 +92,27 @@ def read_tables(tables: Sequence[Table], angles: str | None) -> TrailLog:
     """Read the rows of all `tables` together. `angles` is the unit that the user gave, if any."""
     entries = [entry for table in tables for entry in _read_rows(_find_columns(table), angles)]
     ids = {name for entry in entries for name in (entry.robot, entry.target)} - {""}
-    owners = _name_robots([*dict.fromkeys(e.path for e in entries if not e.robot)], ids)
+    owners = name_robots([*dict.fromkeys(e.path for e in entries if not e.robot)], ids)
+    _check_owners(entries, owners)
     entries = [e if e.robot else e._replace(robot=owners[e.path]) for e in entries]
     note_similar_names(tables[0], "ids", {*ids, *owners.values()})
     for table in tables:
         if table.path in owners:
             table.add_note(f"no column names the robot, so it is {quote_cell(owners[table.path])}")
-    notes = [
-        note if all(note in other.notes for other in tables) else f"{table.path}: {note}"
-        for table in tables
-        for note in table.notes
-    ]
-    return build_log(tables[0].path, entries, [*dict.fromkeys(notes)])
+    return build_log(tables[0].path, entries, merge_notes({t.path: t.notes for t in tables}))
+
+
+def _check_owners(entries: Sequence[Entry], owners: Mapping[Path, str]) -> None:
+    """Refuse two files whose names give the same robot two odometries at once."""
+    times = defaultdict[Path, list[float]](list)
+    for entry in entries:
+        if entry.sort == "odometry" and not entry.robot:
+            times[entry.path].append(entry.time)
+    spans = sorted((owners[path], min(own), max(own), path) for path, own in times.items())
+    for (robot, _, end, first), (other, start, _, second) in itertools.pairwise(spans):
+        if robot == other and start < end:
+            cause = f"this and {first} are both odometry of {quote_cell(robot)}, at the same time"
+            raise blame_file(second, f"{cause}; leave one out, or name each after its robot alone")
 
 
 def _find_columns(table: Table) -> _Sheet:
@@ -132,11 +140,10 @@ def _read_rows(sheet: _Sheet, angles: str | None) -> Iterator[Entry]:
     if not target and (aimed := [*sheet.quantities["range"], *sheet.quantities["ray"]]):
         cause = f"no column names the target of {list_titles(aimed)}"
         raise table.blame_header(cause, "name it with --rename OLD=target")
-    used = [column for column in (clock, nanoseconds, robot, target, *numbers) if column]
     if [column.title.casefold()[:7] for column in sheet.quantities["orientation"]] == ["heading"]:
         table.add_note("the heading is read as a yaw, from x towards y")
-    if unused := table.drop_columns(used).columns:
-        table.add_note(f"columns not used: {list_titles(unused)}")
+    table.note_unused([clock, nanoseconds, robot, target, *numbers])
+    table = drop_timeless_rows(table, clock, lambda row: any(sheet.has(row, q) for q in _NOTATIONS))
     table = remove_digit_groups(table, numbers)
     check_decimal_marks(table, numbers)
     settled = settle_quantities(table, sheet.quantities, robot, angles)
@@ -166,7 +173,8 @@ def _read_row(sheet: _Sheet, row: Row) -> Iterator[tuple[Sort, Sequence[float]]]
         read_quantity(table, row, sheet.quantities[name]) for name in _NOTATIONS
     )
     if point and sheet.is_odometry(row):
-        yield "odometry", [*[*point, 0.0][:3], *_read_turn(sheet, row)]
+        if turn := _read_turn(sheet, row):
+            yield "odometry", [*[*point, 0.0][:3], *turn]
     elif point:
         yield "sighting", [*point, 0.0][:3]
         distance = ray = None  # they repeat the point
@@ -183,7 +191,7 @@ def _read_row(sheet: _Sheet, row: Row) -> Iterator[tuple[Sort, Sequence[float]]]
 
 
 def _read_turn(sheet: _Sheet, row: Row) -> Sequence[float]:
-    """Read the odometry's heading, or else its quaternion."""
+    """Read the odometry's heading, or else its quaternion. An invalid one gives nothing."""
     table, columns = sheet.table, sheet.quantities["orientation"]
     if not sheet.has(row, "orientation"):
         columns = sheet.quantities["yaw"] or columns
@@ -192,23 +200,10 @@ def _read_turn(sheet: _Sheet, row: Row) -> Sequence[float]:
         return heading
     form = Form.QUATERNION if len(columns) == 4 else Form.ANGLES
     rotation = read_rotation(table, row, Layout("trail", form, columns))
+    if rotation is None and any(row.cells[column.position] for column in columns):
+        table.add_note("odometry without a valid orientation is skipped")
+        return []
     if rotation is None or keys == {"roll", "pitch"}:
         fix = "add yaw or qw,qx,qy,qz; a sighting needs a target and no range beside x,y"
         raise table.blame_row(row, "this odometry has no heading", fix)
     return list(rotation.as_quat().tolist())
-
-
-def _name_robots(paths: Sequence[Path], ids: Set[str]) -> dict[Path, str]:
-    """Name each file's robot after the file, or after its folder if the files' names repeat.
-
-    If that name holds just one of the `ids` as a word, as ``uav2_odom`` holds ``2``, the id wins.
-    """
-    labels = [match[1] if (match := _STEM.fullmatch(path.name)) else path.name for path in paths]
-    if len(set(labels)) < len(labels):
-        labels = [path.absolute().parent.name or "/" for path in paths]
-    names = {}
-    for path, label in zip(paths, labels, strict=True):
-        cuts = [0, *(word.end() for word in re.finditer(r"\d+|[^\W\d_]+|.", label))]
-        held = ids & {label[start:end] for start in cuts for end in cuts}
-        names[path] = min(held) if len(held) == 1 else label
-    return names
