@@ -10,14 +10,16 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from tmesh import InvalidInput
+from tmesh.formats.ros.ranges import RangeRules, parse_pairs
+from tmesh.formats.ros.transforms import TransformBuffer
 from tmesh.fusion import check_report, encode_evidence
-from tmesh.node.ros.settings import BridgeSettings
+from tmesh.node.ros.settings import BridgeSettings, parse_domain
 
 pytest.importorskip("cyclonedds", reason="`make robots` installs cyclonedds")
 
 from tmesh.node.ros import messages as msg
+from tmesh.node.ros.recorder import TrailRecorder
 from tmesh.node.ros.sightings import SightingBuffer
-from tmesh.node.ros.transforms import TransformBuffer
 from tmesh.node.ros.translator import Translator
 
 #: `make fuzz` sets the number of inputs, and a seed.
@@ -70,3 +72,55 @@ def test_any_transforms_give_sightings_that_a_node_takes(
             buffer.add(stamped.child_frame_id, stamped, 5)
     if snapshot := buffer.take_snapshot(5):
         check_report(encode_evidence(snapshot.sightings, 0), 0, 4)
+
+
+STAMPED_HEADER = st.builds(msg.Header, STAMP, FRAME)
+RANGE = st.builds(msg.Range, STAMPED_HEADER, st.just(0), *[NUMBER] * 5)
+POSE = st.builds(msg.Pose, st.builds(msg.Point, NUMBER, NUMBER, NUMBER), TURN | QUATERNION)
+ESTIMATE = st.builds(msg.PoseWithCovariance, POSE, st.none())
+ODOMETRY = st.builds(msg.Odometry, STAMPED_HEADER, FRAME, ESTIMATE, st.none())
+
+
+@FUZZ
+@given(st.sampled_from([None, "/odom"]), MOTION, st.lists(STAMPED | RANGE | ODOMETRY, max_size=8))
+def test_any_messages_give_a_trail_that_a_node_takes(
+    topic: str | None, motion: Any, messages: list[Any]
+) -> None:
+    transforms, frames = TransformBuffer(), {"agent_frame": "odom", "body_frame": "body"}
+    transforms.add(msg.TransformStamped(msg.Header(msg.Time(5, 0), "odom"), "body", motion))
+    settings = BridgeSettings({"where": "trail"}, odometry=topic, **frames)
+    recorder = TrailRecorder(settings, "/t", 0, 4, transforms, lambda reason: None)
+    for message in messages:
+        with contextlib.suppress(InvalidInput):
+            if isinstance(message, msg.Odometry):
+                recorder.add_odometry(message, 5)
+            elif isinstance(message, msg.Range):
+                recorder.add_height(message, 5)
+                recorder.add_range("/t/ranges", message, 5)
+            else:
+                transforms.add(message)
+                recorder.add_sighting(message.child_frame_id, message, 5)
+    recorder.catch_up(5)
+    if recorder.trail.has_odometry:
+        check_report(encode_evidence(recorder.trail, 0), 0, 4)
+
+
+PATH = st.sampled_from(["range", "header", "header.frame_id", "header.stamp.sec", "serialize"])
+FIELD = st.tuples(st.sampled_from(["range", "peer", "radio", "unit"]), PATH | st.text())
+
+
+@FUZZ
+@given(st.text("/n{}"), st.text("/n1"), st.lists(FIELD.map("=".join), max_size=3), RANGE)
+def test_any_rules_give_ranges_or_invalid_input(
+    template: str, topic: str, fields: list[str], message: Any
+) -> None:
+    with contextlib.suppress(InvalidInput):
+        rules = RangeRules([template], parse_pairs("--range-fields", fields))
+        assert all(peer and metres >= 0 for _, peer, metres in rules.read(topic, message))
+
+
+@FUZZ
+@given(st.text("0189xXf+- ") | st.text())
+def test_any_text_is_a_domain_or_invalid_input(text: str) -> None:
+    with contextlib.suppress(InvalidInput):
+        assert 0 <= parse_domain(text) <= 232

@@ -5,7 +5,7 @@ from typing import Annotated
 
 import typer
 
-from tmesh.cli.sighting_options import SensorFields, parse_sensor, parse_vector
+from tmesh.cli.sighting_options import SensorFields, parse_drift, parse_sensor, parse_vector
 from tmesh.support.errors import InvalidInput
 from tmesh.support.text import start_logging
 
@@ -15,7 +15,8 @@ def ros(
     resources: Annotated[
         list[str],
         typer.Argument(
-            help="RESOURCE=KIND, where KIND is map, choice, point, direction, attitude or frames."
+            help="RESOURCE=KIND, where KIND is trail, map, choice, point, direction, attitude or "
+            "frames."
         ),
     ],
     namespace: Annotated[str, typer.Option(help="Prefix of topics and new TF frames.")] = "/tmesh",
@@ -39,8 +40,9 @@ def ros(
         ),
     ] = False,
     domain: Annotated[
-        int, typer.Option(min=0, max=232, envvar="ROS_DOMAIN_ID", help="The ROS 2 domain.")
-    ] = 0,
+        int | None,
+        typer.Option(min=0, max=232, help="The ROS 2 domain. Default: ROS_DOMAIN_ID, or else 0."),
+    ] = None,
     network: Annotated[
         bool,
         typer.Option(
@@ -52,33 +54,108 @@ def ros(
         bool, typer.Option("--use-sim-time", help="Take the time from the topic /clock.")
     ] = False,
     hertz: Annotated[
-        float, typer.Option(help="For a map: its ticks in a second, the same on all robots.")
-    ] = 10.0,
+        float | None,
+        typer.Option(
+            help="The ticks in a second, the same on all robots. Default: 10 for a map, and 2 for "
+            "trails."
+        ),
+    ] = None,
     body_frame: Annotated[
-        str, typer.Option(help="For a map: the frame of each robot's body.")
+        str, typer.Option(help="For a map or trails: the frame of each robot's body.")
     ] = "robot{}/base_link",
     sensor: SensorFields = None,
     landmark: Annotated[
         list[str] | None,
         typer.Option(
             metavar="NAME=X,Y,Z",
-            help="For a map: a landmark's surveyed place in the world frame. Give three or more.",
+            help="For a map or trails: a landmark's surveyed place in the world frame. Give three "
+            "or more.",
         ),
     ] = None,
+    lead: Annotated[
+        float,
+        typer.Option(
+            metavar="SECONDS",
+            help="For a map or trails: how far transforms are dated ahead. With 0, each has the "
+            "time of its evidence.",
+        ),
+    ] = 0.3,
+    remap: Annotated[
+        list[str] | None,
+        typer.Option(metavar="FROM:=TO", help="Rename a topic, as in /tf:=/robot0/tf."),
+    ] = None,
+    odometry: Annotated[
+        str | None,
+        typer.Option(
+            metavar="TOPIC",
+            help="For trails: a topic of nav_msgs/Odometry, with {} for the agent number. "
+            "Default: the odometry is in TF.",
+        ),
+    ] = None,
+    ranges: Annotated[
+        list[str] | None,
+        typer.Option(
+            metavar="TOPIC",
+            help="For trails: topics of sensor_msgs/Range. One {} stands for the peer, and two for "
+            "both ends. Without any, the frame_id is the peer.",
+        ),
+    ] = None,
+    radios: Annotated[
+        list[str] | None,
+        typer.Option(
+            metavar="RADIO=AGENT",
+            help="For trails: the agent that carries each radio, such as 7=0,2=1. Other radios are "
+            "fixed.",
+        ),
+    ] = None,
+    peer: Annotated[
+        list[int] | None,
+        typer.Option(
+            min=0,
+            metavar="AGENT",
+            help="For trails: an agent that ranges to this robot and alone gets the ranges.",
+        ),
+    ] = None,
+    drift: Annotated[
+        list[str] | None,
+        typer.Option(
+            metavar="NAME=NUMBER",
+            help="For trails: the odometry's error, by the fields of tmesh.Drift, such as "
+            "metres=0.05,degrees=3.",
+        ),
+    ] = None,
+    flat: Annotated[
+        bool, typer.Option("--flat", help="For trails: all robots and radios lie in one plane.")
+    ] = False,
+    antenna: Annotated[
+        str | None,
+        typer.Option(metavar="X,Y,Z", help="For trails: where ranges start, in the body's frame."),
+    ] = None,
+    step: Annotated[
+        float,
+        typer.Option(metavar="SECONDS", help="For trails: the time between two of 30 instants."),
+    ] = 1.0,
 ) -> None:
     """Feed a running node from ROS 2 topics, and publish its results and TF, until Ctrl-C."""
     import contextlib
     import logging
+    import os
     import signal
 
+    from tmesh.formats.ros.ranges import RangeRules, parse_pairs
     from tmesh.fusion import Sensor
     from tmesh.node.client import Client
-    from tmesh.node.ros.settings import BridgeSettings, parse_kinds
+    from tmesh.node.ros.settings import BridgeSettings, parse_domain, parse_kinds, parse_remaps
     from tmesh.node.service import list_stop_signals
     from tmesh.support.extras import require_package
 
+    kinds = parse_kinds(resources)
+    if hertz is None:
+        hertz = 2.0 if "trail" in kinds.values() else 10.0
+    if domain is None:
+        domain = parse_domain(os.environ.get("ROS_DOMAIN_ID", ""))
     settings = BridgeSettings(
-        parse_kinds(resources),
+        kinds,
         namespace,
         world_frame,
         agent_frame,
@@ -90,6 +167,15 @@ def ros(
         body_frame,
         parse_sensor(sensor) or Sensor(),
         _parse_landmarks(landmark or []),
+        lead=lead,
+        remaps=parse_remaps(remap or []),
+        odometry=odometry,
+        ranges=RangeRules(tuple(ranges or ()), radios=parse_pairs("--radios", radios)),
+        peers=peer or (),
+        drift=parse_drift(drift),
+        flat=flat,
+        antenna=parse_vector("--antenna", antenna) or (0, 0, 0),
+        step=step,
     )
     require_package("cyclonedds", "ros", "the bridge to ROS 2")
     from tmesh.node.ros.bridge import Bridge
@@ -103,7 +189,8 @@ def ros(
     for number in list_stop_signals():
         signal.signal(number, signal.default_int_handler)
     with contextlib.suppress(KeyboardInterrupt):
-        Bridge(client, settings, Participant(domain, network=network)).run_forever()
+        dds = Participant(domain, network=network, remaps=settings.remaps)
+        Bridge(client, settings, dds).run_forever()
 
 
 def _parse_landmarks(words: list[str]) -> dict[str, list[float]]:

@@ -24,7 +24,7 @@ MOVED = {
     "tmesh.report.tidy": "tmesh.formats.tidy",
     **_move("ros storage", "tmesh", "tmesh.node"),
     "tmesh.ros.bridge:WARNING_INTERVAL": "tmesh.node.ros.problems:WARNING_INTERVAL",
-    "tmesh.ros.translator:NORM_TOLERANCE": "tmesh.node.ros.transforms:NORM_TOLERANCE",
+    "tmesh.ros.translator:NORM_TOLERANCE": "tmesh.formats.ros.transforms:NORM_TOLERANCE",
     **_move("archive beliefs journal_reader records", "tmesh.node", "tmesh.node.storage"),
     **_move(
         "addresses broadcaster envelope exchange multicast", "tmesh.node", "tmesh.node.network"

@@ -15,6 +15,7 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Any, NamedTuple, NoReturn
 
 from tmesh.consensus.finality import Certificate, ValueCertificate
+from tmesh.formats.ros.transforms import read_time
 from tmesh.fusion import Evidence
 from tmesh.node.client import Client
 from tmesh.node.home import Home
@@ -22,11 +23,13 @@ from tmesh.node.inquiry import Inquiry
 from tmesh.node.replies import describe_result
 from tmesh.node.ros import messages
 from tmesh.node.ros.dds import Participant, take_messages
+from tmesh.node.ros.map_tracker import MapTracker
 from tmesh.node.ros.memory import LastResult
 from tmesh.node.ros.problems import ProblemLog, log
 from tmesh.node.ros.settings import BridgeSettings
-from tmesh.node.ros.tracker import MapTracker
-from tmesh.node.ros.transforms import build_stamp, read_time
+from tmesh.node.ros.tracker import Tracker
+from tmesh.node.ros.trail_tracker import TrailTracker
+from tmesh.node.ros.transforms import build_stamp
 from tmesh.node.ros.translator import MESSAGE_TYPES, Translator
 from tmesh.support.errors import InvalidInput, LinkError
 
@@ -104,10 +107,12 @@ class Bridge:
         self._translator = Translator(settings, self._agent)
         self._tf_writer = dds.create_writer("/tf_static", messages.TFMessage)
         self._resources: dict[str, _Resource] = {}
-        self._tracker: MapTracker | None = None
+        self._tracker: Tracker | None = None
         for name, kind in settings.kinds.items():
             if kind == "map":
                 self._tracker = MapTracker(name, client, settings, dds)
+            elif kind == "trail":
+                self._tracker = TrailTracker(name, client, settings, dds)
             else:
                 self._resources[name] = _Resource(name, settings, dds)
         self._clock_reader, self._sim_time = None, 0.0

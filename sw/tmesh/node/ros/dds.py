@@ -1,6 +1,7 @@
 """ROS 2 topics on Cyclone DDS: their names, quality of service, and discovery."""
 
-from collections.abc import Callable, Iterator
+import os
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 from cyclonedds.builtin import (
@@ -44,6 +45,14 @@ LOOPBACK_CONFIG = """
 </Domain></CycloneDDS>
 """.strip()
 
+#: Cyclone rejects some type objects of Fast DDS 3, whose vendor is 1.15, and then never connects
+#: (cyclonedds issue 2333). Without them it compares the names of types, as ROS 2 does.
+_COMPATIBILITY_CONFIG = """
+<CycloneDDS><Domain><Compatibility>
+  <IgnoreTypeInformation>1.15</IgnoreTypeInformation>
+</Compatibility></Domain></CycloneDDS>
+""".strip()
+
 #: Messages that a reliable topic keeps for a slow reader.
 DEPTH = 64
 
@@ -60,11 +69,16 @@ class Participant:
     """This process's DDS participant in a ROS 2 domain. Raises `LinkError` if DDS cannot start.
 
     Discovery stays on loopback unless `network` is set; then CYCLONEDDS_URI configures it.
+    `remaps` gives topics other names.
     """
 
-    def __init__(self, domain: int, *, network: bool = False) -> None:
+    def __init__(
+        self, domain: int, *, network: bool = False, remaps: Mapping[str, str] | None = None
+    ) -> None:
+        config = os.environ.get("CYCLONEDDS_URI", "") if network else LOOPBACK_CONFIG
+        self._remaps = remaps or {}
         try:
-            self._domain = None if network else Domain(domain, LOOPBACK_CONFIG)
+            self._domain = Domain(domain, f"{_COMPATIBILITY_CONFIG},{config}")
             self._participant = DomainParticipant(domain)
         except DDSException as error:
             raise LinkError(f"DDS cannot join domain {domain}: {error}") from None
@@ -79,9 +93,12 @@ class Participant:
         #: For each endpoint: its topic, the role of its peers, and the call for its QoS status.
         self._endpoints: list[tuple[str, str, Callable[[], Any]]] = []
         self._type_names: dict[str, str] = {}
+        #: The type of each topic for which `find_mismatches` has met a publisher.
+        self.published: dict[str, str] = {}
 
     def create_writer(self, topic: str, message_type: type, *, latched: bool = True) -> DataWriter:
         """Return a reliable writer. If `latched`, it keeps its last message for later readers."""
+        topic = self._remaps.get(topic, topic)
         qos = _build_qos(message_type, _RELIABLE, DEPTH, latched)
         writer = DataWriter(self._participant, self._create_topic(topic, message_type), qos)
         self._endpoints.append((topic, "subscriber", writer.get_offered_incompatible_qos_status))
@@ -101,6 +118,7 @@ class Participant:
         Unless `reliable` is set, messages may be lost, and the reader keeps only the newest one. If
         the topic `is_shared`, the reader keeps many, but none of this participant's own.
         """
+        topic = self._remaps.get(topic, topic)
         reliability = _RELIABLE if reliable else Policy.Reliability.BestEffort
         depth = SHARED_DEPTH if is_shared else DEPTH if reliable else 1
         qos = _build_qos(message_type, reliability, depth, latched)
@@ -136,7 +154,11 @@ class Participant:
                 yield topic, f"a {role} is not connected, as its QoS differs in {policy}"
         for role, reader in self._announcements.items():
             for peer in reader.take(SHARED_DEPTH):
-                wanted = peer.sample_info.valid_data and self._type_names.get(peer.topic_name)
+                if not (peer.sample_info.valid_data and peer.topic_name.startswith("rt/")):
+                    continue
+                if role == "publisher":
+                    self.published[peer.topic_name[2:]] = _name_type(peer.type_name)
+                wanted = self._type_names.get(peer.topic_name)
                 if wanted and peer.type_name != wanted:
                     types = f"{_name_type(peer.type_name)}, not {_name_type(wanted)}"
                     yield peer.topic_name[2:], f"a {role} is not connected, as its type is {types}"

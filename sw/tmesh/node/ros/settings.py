@@ -3,14 +3,17 @@
 import dataclasses
 import re
 from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
 
 import numpy as np
 
 from tmesh.consensus.streams import StreamName
 from tmesh.core.numeric import FloatArray
-from tmesh.fusion import KINDS, Sensor
+from tmesh.formats.ros.ranges import RangeRules, match_template
+from tmesh.formats.ros.transforms import read_time
+from tmesh.fusion import KINDS, Drift, Sensor, Trail
 from tmesh.fusion.encoding import normalise_label
-from tmesh.fusion.maps.sightings import MAX_POSITION_METRES
+from tmesh.fusion.maps.sightings import MAX_POSITION_METRES, Key
 from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES, check_tolerance
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
@@ -18,8 +21,19 @@ from tmesh.support.errors import InvalidInput
 #: One part of a ROS 2 name, between slashes.
 _TOKEN = "[A-Za-z_][A-Za-z0-9_]*"
 
+_TOPIC = f"(/{_TOKEN})+"
+
+#: The kinds that the bridge streams.
+STREAMED = ("map", "trail")
+
 #: The longest namespace or resource; ROS 2 limits a whole name to about 250 characters.
 MAX_NAME_LENGTH = 100
+
+#: The most seconds by which transforms may be dated ahead. By default tf2 keeps ten.
+MAX_LEAD = 5
+
+#: The highest domain whose UDP ports exist.
+MAX_DOMAIN = 232
 
 
 @dataclasses.dataclass(frozen=True)
@@ -45,21 +59,38 @@ class BridgeSettings:
     allow_unbacked: bool = False
     #: Whether the time comes from the topic /clock.
     use_sim_time: bool = False
-    #: For a map: its ticks in a second, the frame of each robot's body, and the noise of sightings.
+    #: For a stream: its ticks in a second, the frame of each robot's body, and the sensors' noise.
     hertz: float = 10.0
     body_frame: str = "robot{}/base_link"
     sensor: Sensor = dataclasses.field(default_factory=Sensor)
-    #: For a map: the positions of surveyed landmarks in the world frame.
+    #: For a stream: the positions of surveyed landmarks in the world frame.
     landmarks: Mapping[str, Sequence[float]] = dataclasses.field(default_factory=dict)
+    #: For a stream: the seconds by which its transforms are dated ahead. With 0, each has the time
+    #: of its evidence.
+    lead: float = 0.3
+    #: The other name of each remapped topic.
+    remaps: Mapping[str, str] = dataclasses.field(default_factory=dict)
+    #: For trails: the topic of the odometry, with {} for the agent number. None stands for TF.
+    odometry: str | None = None
+    #: For trails: the topics of ranges, and the agent number of each radio.
+    ranges: RangeRules = dataclasses.field(default_factory=RangeRules)
+    #: For trails: the agents that range to this robot, where only they get the ranges.
+    peers: Sequence[int] = ()
+    #: For trails: the arguments of `Trail`.
+    drift: Drift | None = None
+    flat: bool = False
+    antenna: Sequence[float] = (0, 0, 0)
+    step: float = 1.0
 
     def __post_init__(self) -> None:
-        _check_name("namespace", self.namespace, f"(/{_TOKEN})+", "/robot0/tmesh")
+        _check_name("namespace", self.namespace, _TOPIC, "/robot0/tmesh")
         for resource, kind in self.kinds.items():
             _check_name("resource", resource, f"{_TOKEN}(/{_TOKEN})*", "landing_pad")
-            checks.choice(f"the kind of {resource}", kind, [k for k in KINDS if k != "trail"])
-        for kind in ("frames", "map"):
-            if list(self.kinds.values()).count(kind) > 1:
-                raise InvalidInput(f"a bridge takes at most one resource of the kind {kind}")
+            checks.choice(f"the kind of {resource}", kind, list(KINDS))
+        for kinds in (("frames",), STREAMED):
+            if sum(kind in kinds for kind in self.kinds.values()) > 1:
+                names = " or ".join(kinds)
+                raise InvalidInput(f"a bridge takes at most one resource of the kind {names}")
         for frame in (self.world_frame, self.agent_frame, self.body_frame):
             if not frame or frame.startswith("/"):
                 raise InvalidInput(f"a TF frame needs a name without a leading /, not {frame!r}")
@@ -70,6 +101,10 @@ class BridgeSettings:
         StreamName.of("map", self.hertz)
         if self.landmarks:
             self._check_landmarks()
+        self._check_remaps()
+        self._check_trails()
+        if not checks.real("lead", self.lead, 0) <= MAX_LEAD:
+            raise InvalidInput(f"lead must be at most {MAX_LEAD} seconds, not {self.lead:g}")
         check_tolerance(self.tolerance_degrees)
         if not checks.real("max age", self.max_age) > 0:
             raise InvalidInput(f"max age must be above 0 seconds, not {self.max_age:g}")
@@ -87,15 +122,64 @@ class BridgeSettings:
         """Return the TF frames of an agent's odometry and of its body."""
         return self.agent_frame.replace("{}", str(agent)), self.body_frame.replace("{}", str(agent))
 
+    def build_trail(self) -> Trail:
+        """Return an empty trail with these settings."""
+        return Trail(
+            self.sensor, drift=self.drift, flat=self.flat, antenna=self.antenna, step=self.step
+        )
+
+    def parse_target(self, name: str, agent: int, agents: int) -> Key:
+        """Return the member or landmark that a frame stands for, as seen by `agent` of `agents`.
+
+        Raises `InvalidInput` for the robot itself, and for a robot that is no member.
+        """
+        for template in ("robot{}", self.body_frame):
+            holes = match_template(template, name)
+            if holes is not None and all(map(is_agent_number, holes)):
+                target = int(holes[0]) if holes else agent
+                if target == agent or target >= agents:
+                    raise InvalidInput(f"{name!r} is none of the other members")
+                return target
+        return normalise_label(name.removeprefix("/"))
+
+    def read_stamp(self, stamp: Any, now: float) -> float:
+        """Return the time of evidence; a stamp of 0 means `now`. Raises as `check_stamp` does."""
+        self.check_stamp(time := read_time(stamp) or now, now)
+        return time
+
     def check_stamp(self, time: float, now: float) -> None:
         """Raise `InvalidInput` unless the stamp `time` is within `max_age` of the clock."""
         if time < 0 or not abs(time - now) <= self.max_age:
             clock = "/clock" if self.use_sim_time else "the clock (see --use-sim-time)"
             raise InvalidInput(f"the stamp {time:.3f} s is {abs(time - now):.3f} s off {clock}")
 
+    def _check_remaps(self) -> None:
+        own = tuple(f"{self.namespace}/{resource}/" for resource in self.kinds)
+        for topic, other in self.remaps.items():
+            if topic not in ("/tf", "/tf_static", "/clock") and not topic.startswith(own):
+                known = ", ".join(["/tf, /tf_static, /clock", *(f"{each}..." for each in own)])
+                raise InvalidInput(f"--remap: the bridge has no topic {topic!r}, but {known}")
+            _check_name("--remap", other, _TOPIC, "/robot0/tf")
+
+    def _check_trails(self) -> None:
+        if "trail" not in self.kinds.values():
+            given = self.odometry, self.ranges != RangeRules(), self.peers, self.drift, self.flat
+            if any(given) or any(self.antenna) or self.step != 1:
+                raise InvalidInput("the options for trails need a resource of the kind trail")
+            return
+        self.build_trail()
+        if self.odometry is None and self.agent_frame == self.body_frame:
+            raise InvalidInput("a trail needs odometry, so --agent-frame cannot be --body-frame")
+        for topic in filter(None, [self.odometry, *self.ranges.topics]):
+            if not re.fullmatch(_TOPIC, topic.replace("{}", "x")) or len(topic) > MAX_NAME_LENGTH:
+                raise InvalidInput(f"{topic!r} is not a ROS 2 topic such as /odom or /uwb/n_{{}}")
+        for radio, agent in self.ranges.radios.items():
+            if not is_agent_number(agent.removeprefix("robot")):
+                raise InvalidInput(f"--radios takes an agent's number for {radio!r}, not {agent!r}")
+
     def _check_landmarks(self) -> None:
-        if "map" not in self.kinds.values():
-            raise InvalidInput("surveyed landmarks need a resource of the kind map")
+        if not {*STREAMED} & {*self.kinds.values()}:
+            raise InvalidInput("surveyed landmarks need a resource of the kind map or trail")
         if self.world_frame in (self.agent_frame, self.body_frame):
             raise InvalidInput(f"the frame {self.world_frame!r} cannot be its own parent")
         for name, point in self.landmarks.items():
@@ -106,6 +190,11 @@ class BridgeSettings:
                 raise InvalidInput(f"landmark {name!r} must be x, y and z on Earth, not {point}")
         if len(self.landmarks) < 3 or measure_width(np.array([*self.landmarks.values()])) < 1e-3:
             raise InvalidInput("surveyed landmarks must be at least three that lie on no line")
+
+
+def is_agent_number(text: str) -> bool:
+    """Tell whether a text is a whole number that could be an agent's."""
+    return re.fullmatch("[0-9]{1,5}", text) is not None
 
 
 def measure_width(points: FloatArray) -> float:
@@ -128,6 +217,33 @@ def parse_kinds(words: Iterable[str]) -> dict[str, str]:
             raise InvalidInput(f"resource: {resource!r} is named twice")
         kinds[resource] = kind
     return kinds
+
+
+def parse_remaps(words: Iterable[str]) -> dict[str, str]:
+    """Parse arguments such as `/tf:=/robot0/tf`. Raises `InvalidInput` for another form."""
+    remaps: dict[str, str] = {}
+    for word in words:
+        topic, separator, other = word.partition(":=")
+        if not separator or topic in remaps:
+            raise InvalidInput(f"--remap takes FROM:=TO once for each topic, not {word!r}")
+        remaps[topic] = other
+    return remaps
+
+
+def parse_domain(text: str) -> int:
+    """Read ROS_DOMAIN_ID as ROS 2 does, with C's `strtoul`: 065 is octal, and 0x35 hexadecimal.
+
+    Raises `InvalidInput` if ROS 2 would refuse it too, or if DDS has no such domain.
+    """
+    pattern = r"\s*([+-]?)(?:0[xX]([0-9a-fA-F]+)|(0[0-7]*)|([0-9]{1,9}))(.*)"
+    if match := re.fullmatch(pattern, text or "0", re.ASCII | re.DOTALL):
+        sign, hexadecimal, octal, decimal, rest = match.groups()
+        digits, base = (hexadecimal, 16) if hexadecimal else (octal, 8) if octal else (decimal, 10)
+        if 0 <= (domain := int(sign + digits, base)) <= MAX_DOMAIN and (domain or not rest):
+            return domain
+    raise InvalidInput(
+        f"ROS_DOMAIN_ID must be from 0 to {MAX_DOMAIN}, and is octal after a 0, not {text!r}"
+    )
 
 
 def _check_name(role: str, name: str, pattern: str, example: str) -> None:

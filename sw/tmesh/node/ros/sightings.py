@@ -3,7 +3,6 @@
 import collections
 import functools
 import math
-import re
 import statistics
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
@@ -12,12 +11,11 @@ import numpy as np
 from scipy.spatial.transform import RigidTransform
 
 from tmesh.core.numeric import FloatArray
+from tmesh.formats.ros.transforms import NORM_TOLERANCE, TransformBuffer, read_motion
 from tmesh.fusion import Map, Sightings
-from tmesh.fusion.encoding import normalise_label
 from tmesh.fusion.maps.sightings import MAX_METRES, MAX_SIGHTINGS, Key
 from tmesh.node.ros import messages
 from tmesh.node.ros.settings import BridgeSettings
-from tmesh.node.ros.transforms import NORM_TOLERANCE, TransformBuffer, read_motion, read_time
 from tmesh.support.errors import InvalidInput
 
 #: The noise that a sighting gains with its age, as targets move and odometry drifts.
@@ -70,9 +68,8 @@ class SightingBuffer:
 
     def add(self, name: str, stamped: messages.TransformStamped, now: float) -> None:
         """Take a sighting of the target `name`. Raises `InvalidInput` for a bad one."""
-        time = read_time(stamped.header.stamp) or now
-        self._settings.check_stamp(time, now)
-        key, transform = self._parse_name(name.removeprefix("/")), stamped.transform
+        time, transform = self._settings.read_stamp(stamped.header.stamp, now), stamped.transform
+        key = self._settings.parse_target(name, self._agent, self._agents)
         # A transform must state a rotation, so a detector of points fills in the identity.
         has_pose = transform.rotation != _NO_TURN
         if isinstance(key, str):  # some leave a landmark's quaternion at zero
@@ -131,16 +128,6 @@ class SightingBuffer:
             return False
         self._located[target.key] = target, body
         return True
-
-    def _parse_name(self, name: str) -> Key:
-        for template in ("robot{}", self._settings.body_frame):
-            pattern = "([0-9]{1,5})".join(map(re.escape, template.split("{}")))
-            if match := re.fullmatch(pattern, name):
-                agent = int(match[1]) if "{}" in template else self._agent
-                if agent == self._agent or agent >= self._agents:
-                    raise InvalidInput(f"{name!r} is none of the other members")
-                return agent
-        return normalise_label(name)
 
 
 def find_snapshot(snapshots: Sequence[Snapshot], atlas: Map, agent: int) -> Snapshot | None:

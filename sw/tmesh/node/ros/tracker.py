@@ -1,6 +1,6 @@
-"""The stream of a map in the bridge: sightings come in from ROS 2, and a TF tree goes out."""
+"""What the bridge's streams share: evidence comes in from ROS 2, and a TF tree goes out."""
 
-import collections
+import abc
 import json
 import math
 import queue
@@ -10,16 +10,14 @@ from collections.abc import Callable
 from functools import partial
 
 from tmesh.consensus.streams import TickCertificate
+from tmesh.formats.ros.transforms import TransformBuffer
 from tmesh.node.client import Client
 from tmesh.node.home import Home
 from tmesh.node.ros import messages
 from tmesh.node.ros.dds import Participant, take_messages
 from tmesh.node.ros.problems import ProblemLog, log
 from tmesh.node.ros.settings import BridgeSettings
-from tmesh.node.ros.sightings import SightingBuffer, Snapshot, find_snapshot
-from tmesh.node.ros.transforms import TransformBuffer
-from tmesh.node.ros.translator import check_verdict
-from tmesh.node.ros.tree import TreeBuilder
+from tmesh.node.ros.transforms import Tree, build_transforms
 from tmesh.node.streams.client import ClientStream, ClientTick
 from tmesh.node.streams.lines import describe_certificate
 from tmesh.support.errors import InvalidInput
@@ -27,20 +25,23 @@ from tmesh.support.errors import InvalidInput
 #: The most updates of the node's evidence in a period. Each costs bridge and node some time.
 UPDATES_PER_PERIOD = 4
 
+#: How often a tree is repeated within the time by which it is dated ahead.
+REPEATS_PER_LEAD = 4
+
 #: Seconds for which TF is kept, beyond the age limit of sightings.
 HISTORY_SECONDS = 5.0
 
 _Event = ClientTick | Exception
 
 
-class MapTracker:
-    """Runs the stream of the map `name`. Only the bridge's main thread may call it."""
+class Tracker(abc.ABC):
+    """Runs the stream of the resource `name`. Only the bridge's main thread may call it."""
 
     def __init__(
         self, name: str, client: Client, settings: BridgeSettings, dds: Participant
     ) -> None:
         self._name, self._client, self._settings, self._dds = name, client, settings, dds
-        topics = f"{settings.namespace}/{name}"
+        self._topics = topics = f"{settings.namespace}/{name}"
         self._prefix = f"{topics[1:]}/"
         self._tf_writer = dds.create_writer("/tf", messages.TFMessage, latched=False)
         self._certificate_writer = dds.create_writer(f"{topics}/certificate", messages.String)
@@ -49,8 +50,10 @@ class MapTracker:
         self._tf_reader = read("/tf", reliable=False)
         self._static_reader = read("/tf_static", latched=True)
         self._problems, self._transforms = ProblemLog(), TransformBuffer()
-        #: The seconds between two updates, and so the longest wait between two calls of `step`.
-        self.interval = 1 / (UPDATES_PER_PERIOD * settings.hertz)
+        self._update_interval = 1 / (UPDATES_PER_PERIOD * settings.hertz)
+        self._repeat_interval = max(settings.lead / REPEATS_PER_LEAD, 0.01)
+        #: The longest wait between two calls of `step`, in seconds.
+        self.interval = min(self._update_interval, self._repeat_interval)
         self._next_update = self._now = -math.inf
         self._open_stream()
 
@@ -65,30 +68,59 @@ class MapTracker:
         self._now = now
         self._read_topics()
         if time.monotonic() >= self._next_update:
-            self._next_update = time.monotonic() + self.interval
-            self._update_evidence()
+            self._next_update = time.monotonic() + self._update_interval
+            with self._problems.catch(f"{self._name}: evidence dropped"):
+                self._update_evidence()
+            history = self._settings.max_age + HISTORY_SECONDS
+            self._transforms.keep_between(now - history, now + history)
         while not self._ticks.empty():
             self._handle_tick(self._ticks.get())
+        ahead = now + self._settings.lead
+        if self._settings.lead and ahead >= self._last_stamp + self._repeat_interval:
+            self._publish_tree(ahead)
+
+    # What each kind supplies
+
+    @abc.abstractmethod
+    def _start_afresh(self, agents: int, faults: int) -> None:
+        """Forget the robot's past. A place without a pose needs a support above `faults`."""
+
+    @abc.abstractmethod
+    def _add_sighting(self, name: str, stamped: messages.TransformStamped) -> None:
+        """Take a sighting of the target `name`, or raise `InvalidInput`."""
+
+    @abc.abstractmethod
+    def _update_evidence(self) -> None:
+        """Hand new evidence to the stream, or raise `InvalidInput`."""
+
+    @abc.abstractmethod
+    def _adopt(self, certificate: TickCertificate, opened: float) -> None:
+        """Take the result of a tick, or raise `InvalidInput` with the reason why it is of no use.
+
+        The node opened the tick at the monotonic time `opened`.
+        """
+
+    @abc.abstractmethod
+    def _build_tree(self, stamp: float) -> Tree:
+        """Return the last result's tree for the time `stamp`."""
+
+    @abc.abstractmethod
+    def _explain(self, reason: str) -> None:
+        """Log why the last tick gave no result. The reason is empty if it gave one."""
 
     # The stream
 
     def _open_stream(self) -> None:
         """Start the stream with the present members, and with no knowledge of the robot's past."""
-        name, settings, warn = self._name, self._settings, self._problems.warn
+        name, settings = self._name, self._settings
         self._stream = self._client.stream(name, settings.hertz, max_age=settings.max_age)
         home = Home(self._client.folder)
         swarm, self._agent = home.swarm, home.signer.author
         faults = swarm.genesis.find_deciders(name.encode()).faults
-        self._generation, self._last_stamp = swarm.generation, -math.inf
-        dropped = partial(warn, f"{name}: sighting dropped")
-        unfixed = partial(warn, f"{name}: following odometry")
-        agent, agents = self._agent, len(swarm.members)
-        self._sightings = SightingBuffer(settings, agent, agents, self._transforms, dropped)
-        self._tree = TreeBuilder(
-            settings, agent, self._prefix, 0 if settings.allow_unbacked else faults, unfixed
-        )
-        #: The last snapshots, each with the monotonic time at which it went to the node.
-        self._stated = collections.deque[tuple[float, Snapshot]](maxlen=16 * UPDATES_PER_PERIOD)
+        self._generation = swarm.generation
+        #: The last tree's stamp, and the monotonic time until which the last result is repeated.
+        self._last_stamp = self._expiry = -math.inf
+        self._start_afresh(len(swarm.members), 0 if settings.allow_unbacked else faults)
         self._ticks = _follow_ticks(self._stream, self._dds.interrupt_wait)
 
     def _reopen_stream(self) -> None:
@@ -107,27 +139,19 @@ class MapTracker:
         seen = f"{self._prefix}seen/"
         for stamped in self._take_transforms(self._tf_reader):
             if (child := stamped.child_frame_id.removeprefix("/")).startswith(seen):
-                self._add_sighting(child.removeprefix(seen), stamped)
+                self._try_sighting(child.removeprefix(seen), stamped)
             else:
                 self._transforms.add(stamped)
         for stamped in self._take_transforms(self._evidence_reader):
-            self._add_sighting(stamped.child_frame_id, stamped)
+            self._try_sighting(stamped.child_frame_id, stamped)
 
     def _take_transforms(self, reader: object) -> list[messages.TransformStamped]:
         taken = take_messages(reader, partial(self._problems.warn, f"{self._name}: TF dropped"))
         return [stamped for message in taken for stamped in message.transforms]
 
-    def _add_sighting(self, name: str, stamped: messages.TransformStamped) -> None:
+    def _try_sighting(self, name: str, stamped: messages.TransformStamped) -> None:
         with self._problems.catch(f"{self._name}: sighting dropped"):
-            self._sightings.add(name, stamped, self._now)
-
-    def _update_evidence(self) -> None:
-        history = self._settings.max_age + HISTORY_SECONDS
-        self._transforms.keep_between(self._now - history, self._now + history)
-        with self._problems.catch(f"{self._name}: evidence dropped"):
-            if snapshot := self._sightings.take_snapshot(self._now):
-                self._stream.update(snapshot.sightings, snapshot.time)
-                self._stated.append((time.monotonic(), snapshot))
+            self._add_sighting(name, stamped)
 
     # From the node to ROS 2
 
@@ -140,27 +164,34 @@ class MapTracker:
         elif tick.generation != self._generation:
             self._reopen_stream()
         elif certificate := tick.certificate():
-            with self._problems.catch(f"{self._name}: no map"):
-                self._publish_tree(certificate, tick.estimate.opened)
-            fields = describe_certificate(certificate)
-            self._certificate_writer.write(messages.String(json.dumps(fields)))
+            self._handle_certificate(certificate, tick.estimate.opened)
         elif tick.count:
-            self._problems.warn(f"{self._name}: no map", "no quorum runs this stream at this rate")
+            self._explain("no quorum runs this stream at this rate")
 
-    def _publish_tree(self, certificate: TickCertificate, opened: float) -> None:
-        check_verdict(certificate.verdict, "map", self._settings)
-        if certificate.time <= self._last_stamp:  # tf2 takes one transform for each time
+    def _handle_certificate(self, certificate: TickCertificate, opened: float) -> None:
+        settings = self._settings
+        try:
+            self._adopt(certificate, opened)
+        except InvalidInput as error:
+            self._explain(str(error))
+        else:
+            self._explain("")
+            self._expiry = time.monotonic() + 1 / settings.hertz + settings.max_age
+            self._publish_tree(self._now + settings.lead if settings.lead else certificate.time)
+        fields = describe_certificate(certificate)
+        self._certificate_writer.write(messages.String(json.dumps(fields)))
+
+    def _publish_tree(self, stamp: float) -> None:
+        # tf2 takes one transform for each time, and a stamp has whole microseconds.
+        if time.monotonic() > self._expiry or not self._last_stamp + 2e-6 < stamp < 2**31 - 1:
             return
-        self._settings.check_stamp(certificate.time, min(certificate.time, self._now))
-        earlier = [snapshot for stated, snapshot in self._stated if stated <= opened]
-        own = find_snapshot(earlier[-2 * UPDATES_PER_PERIOD :], certificate.value, self._agent)
-        tree = self._tree.build(certificate.value, certificate.time, own)
-        odom = self._settings.name_frames(self._agent)[0]
-        if tree[-1].child_frame_id == odom and self._transforms.has_parent(odom):
-            self._problems.warn(f"{odom}: left out", "another program publishes its parent")
-            tree.pop()
-        self._tf_writer.write(messages.TFMessage(tree))
-        self._last_stamp = certificate.time
+        self._last_stamp, tree = stamp, dict(self._build_tree(stamp))
+        for child in [child for child in tree if not child.startswith(self._prefix)]:
+            if self._transforms.has_parent(child):
+                self._problems.report(f"{child}: left out", "another program publishes its parent")
+                del tree[child]
+        if tree:
+            self._tf_writer.write(messages.TFMessage(build_transforms(tree, stamp)))
 
 
 def _follow_ticks(stream: ClientStream, wake: Callable[[], None]) -> queue.SimpleQueue[_Event]:

@@ -10,11 +10,11 @@ from typing import Any
 
 from scipy.spatial.transform import Rotation
 
+from tmesh.formats.ros.transforms import read_quaternion
 from tmesh.fusion import Attitude, Choice, Direction, Evidence, Frames, Point, Value
 from tmesh.fusion.explanation import explain_unbacked
 from tmesh.node.ros import messages
 from tmesh.node.ros.settings import BridgeSettings
-from tmesh.node.ros.transforms import read_quaternion
 from tmesh.support.errors import InvalidInput
 
 #: The message of each kind, for evidence and for results.

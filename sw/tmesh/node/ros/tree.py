@@ -9,19 +9,15 @@ parent to no other frame than its own robot's odometry.
 from collections.abc import Callable
 
 import numpy as np
-from scipy.spatial.transform import Rotation
 
 from tmesh.core.numeric import FloatArray
 from tmesh.fusion import Map
 from tmesh.fusion.maps.sightings import Key
-from tmesh.node.ros import messages
-from tmesh.node.ros.settings import BridgeSettings, measure_width
+from tmesh.node.ros.settings import BridgeSettings
 from tmesh.node.ros.sightings import Snapshot
-from tmesh.node.ros.transforms import build_stamp
+from tmesh.node.ros.survey import fit_landmarks
+from tmesh.node.ros.transforms import Tree
 from tmesh.support.errors import InvalidInput
-
-#: The surveyed landmarks must lie this many times as far off one line as they err.
-WIDTH_PER_ERROR = 10
 
 
 class TreeBuilder:
@@ -46,10 +42,8 @@ class TreeBuilder:
         self._correction: FloatArray | None = None
         self._corrected_at = -np.inf
 
-    def build(
-        self, atlas: Map, time: float, own: Snapshot | None
-    ) -> list[messages.TransformStamped]:
-        """Return the transforms of a map. Raises `InvalidInput` if it fits no fixed frame.
+    def build(self, atlas: Map, own: Snapshot | None) -> Tree:
+        """Return the tree of a map. Raises `InvalidInput` if it fits no fixed frame.
 
         `own` has the robot's own sightings in this map.
         """
@@ -71,14 +65,7 @@ class TreeBuilder:
         motions = self._list_motions(atlas, into_parent)
         if self._correction is not None:
             motions[self._odom] = self._correction
-        header, stack = messages.Header(build_stamp(time), parent), np.array([*motions.values()])
-        turns = Rotation.from_matrix(stack[:, :3, :3]).as_quat(canonical=True).tolist()
-        return [
-            messages.TransformStamped(
-                header, child, messages.Transform(messages.Vector3(*xyz), messages.Quaternion(*q))
-            )
-            for child, xyz, q in zip(motions, stack[:, :3, 3].tolist(), turns, strict=True)
-        ]
+        return {child: (parent, motion) for child, motion in motions.items()}
 
     def _list_motions(self, atlas: Map, into_parent: FloatArray) -> dict[str, FloatArray]:
         motions = {}
@@ -96,33 +83,9 @@ class TreeBuilder:
     def _fix_world(self, atlas: Map, into_odom: FloatArray | None) -> FloatArray:
         """Return the motion from the map into the world's frame."""
         try:
-            return self._fit_landmarks(atlas)
+            return fit_landmarks(atlas, self._settings, self._faults).motion
         except InvalidInput as error:
             if self._correction is None or into_odom is None:
                 raise
             self._warn(str(error))
             return self._correction @ into_odom
-
-    def _fit_landmarks(self, atlas: Map) -> FloatArray:
-        known = self._settings.landmarks
-        names = [name for name in known if atlas.support.get(name, 0) > self._faults]
-        if len(names) < 3:
-            raise InvalidInput(
-                f"{len(names)} surveyed landmarks have a support above {self._faults}, not 3"
-            )
-        surveyed = np.array([known[name] for name in names], dtype=float)
-        mapped = np.array([atlas.landmarks[name] for name in names])
-        centre, mapped_centre = surveyed.mean(axis=0), mapped.mean(axis=0)
-        # Kabsch's method. SciPy's would warn of points on one line, which a liar may be behind.
-        left, _, right = np.linalg.svd((surveyed - centre).T @ (mapped - mapped_centre))
-        turn = left @ np.diag([1, 1, np.linalg.det(left @ right)]) @ right
-        gaps = (mapped - mapped_centre) @ turn.T + centre - surveyed
-        error = max(np.linalg.norm(gaps) / len(names) ** 0.5, self._settings.sensor.metres)
-        if not (width := measure_width(surveyed)) > WIDTH_PER_ERROR * error:
-            raise InvalidInput(
-                f"the surveyed landmarks {', '.join(names)} err by {error:.2f} m, "
-                f"but lie only {width:.2f} m off one line"
-            )
-        motion = np.eye(4)
-        motion[:3, :3], motion[:3, 3] = turn, centre - turn @ mapped_centre
-        return motion

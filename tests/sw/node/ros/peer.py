@@ -9,6 +9,8 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
+import numpy as np
+import pytest
 from cyclonedds.domain import Domain, DomainParticipant
 from cyclonedds.idl import make_idl_struct, types
 from cyclonedds.pub import DataWriter
@@ -22,6 +24,7 @@ from tmesh.node.ros.dds import LOOPBACK_CONFIG
 
 STORE = get_typestore(Stores.ROS2_JAZZY)
 _PACKAGES = ("builtin_interfaces", "std_msgs", "geometry_msgs", "tf2_msgs", "rosgraph_msgs")
+_PACKAGES += ("nav_msgs", "sensor_msgs")
 FULL_NAMES = {name.split("/")[-1]: name for name in STORE.types if name.startswith(_PACKAGES)}
 
 _DEFAULT_QOS = (Policy.Reliability.Reliable(10**9), Policy.History.KeepLast(10))
@@ -37,6 +40,28 @@ def build_transform(parent: str, child: str, seconds: float, xyz: Any, xyzw: Any
     turn = build_message("Quaternion", *((0, 0, 0, 1) if xyzw is None else xyzw))
     transform = build_message("Transform", build_message("Vector3", *xyz), turn)
     return build_message("TransformStamped", header, child, transform)
+
+
+def stamp_pose(parent: str, child: str, seconds: float, pose: Any) -> Any:
+    return build_transform(parent, child, seconds, pose.translation, pose.rotation.as_quat())
+
+
+def build_odometry(parent: str, child: str, seconds: float, pose: Any) -> Any:
+    place = build_message("Point", *pose.translation)
+    motion = build_message("Pose", place, build_message("Quaternion", *pose.rotation.as_quat()))
+    twist = build_message("Twist", *[build_message("Vector3", 0, 0, 0)] * 2)
+    return build_message(
+        "Odometry",
+        build_message("Header", build_time(seconds), parent),
+        child,
+        build_message("PoseWithCovariance", motion, np.zeros(36)),
+        build_message("TwistWithCovariance", twist, np.zeros(36)),
+    )
+
+
+def build_range(frame: str, seconds: float, metres: float) -> Any:
+    header = build_message("Header", build_time(seconds), frame)
+    return build_message("Range", header, 0, 0, 0, 0, metres, 0)
 
 
 def build_time(seconds: float) -> Any:
@@ -56,6 +81,16 @@ def run_bridge(
             yield bridge
         finally:
             bridge.terminate()
+
+
+@contextlib.contextmanager
+def open_machine(*command: str) -> Iterator[tuple[int, list[str]]]:
+    """Yield the process that holds a new namespace, and the command that enters it."""
+    pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
+    with subprocess.Popen([*command, "sh", "-c", "echo; exec cat"], **pipes) as holder:
+        if not holder.stdout.readline():
+            pytest.skip("this user cannot create network namespaces")
+        yield holder.pid, ["nsenter", f"-t{holder.pid}", "-U", "-n", "--preserve-credentials"]
 
 
 def await_truthy(poll: Callable[[], Any]) -> Any:
@@ -89,6 +124,8 @@ def _convert_field(node_type: Nodetype, detail: Any) -> Any:
         return _build_carrier(detail)
     if node_type == Nodetype.SEQUENCE:
         return types.sequence[_convert_field(*detail[0])]
+    if node_type == Nodetype.ARRAY:
+        return types.array[_convert_field(*detail[0]), detail[1]]
     return str if detail[0] == "string" else getattr(types, detail[0])
 
 

@@ -15,7 +15,7 @@ import pytest
 pytest.importorskip("cyclonedds", reason="`make robots` installs cyclonedds")
 pytest.importorskip("rosbags", reason="`make robots` installs rosbags")
 
-from .peer import STORE, await_truthy, build_message, build_transform, run_bridge
+from .peer import STORE, await_truthy, build_message, build_transform, open_machine, run_bridge
 
 pytestmark = pytest.mark.slow
 
@@ -34,16 +34,6 @@ def program(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFac
     source = HERE / "fast_dds_peer.cpp"
     subprocess.run(["g++", source, "-o", path, "-lfastrtps", "-lfastcdr"], check=True)
     return [str(path)]
-
-
-@contextlib.contextmanager
-def open_machine(*command: str) -> Iterator[tuple[int, list[str]]]:
-    """Yield the process that holds a new namespace, and the command that enters it."""
-    pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
-    with subprocess.Popen([*command, "sh", "-c", "echo; exec cat"], **pipes) as holder:
-        if not holder.stdout.readline():
-            pytest.skip("this user cannot create network namespaces")
-        yield holder.pid, ["nsenter", f"-t{holder.pid}", "-U", "-n", "--preserve-credentials"]
 
 
 @pytest.fixture

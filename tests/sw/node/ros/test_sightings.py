@@ -1,5 +1,6 @@
 """Stamped transforms become one instant's sightings in the body's frame, judged by the truth."""
 
+import itertools
 import math
 from typing import Any
 
@@ -14,9 +15,9 @@ from .world import CAMERA, LANDMARKS, build_pose, find_body, find_odom, measure_
 
 pytest.importorskip("cyclonedds", reason="`make robots` installs cyclonedds")
 
+from tmesh.formats.ros.transforms import TransformBuffer
 from tmesh.node.ros import messages as msg
 from tmesh.node.ros.sightings import SightingBuffer, find_snapshot
-from tmesh.node.ros.transforms import TransformBuffer
 
 ME, ODOM, BODY = 1, "robot1/odom", "robot1/base_link"
 
@@ -160,3 +161,15 @@ def test_a_frame_outside_the_robots_tree_is_named(frame: str, reason: str) -> No
         transforms.look_up(ODOM, frame, 5)
     transforms.keep_between(6, 7)
     assert not transforms.has_parent("a")
+
+
+def test_any_two_frames_of_a_tree_are_related_without_the_frames_above_them() -> None:
+    frames = {"base": "odom", "mast": "base", "camera": "mast", "arm": "base", "hand": "arm"}
+    poses = {name: build_pose([n, 1, -n], [0.3, n, 0]) for n, name in enumerate(["odom", *frames])}
+    transforms = TransformBuffer()
+    for child, parent in frames.items():
+        time = 9 if parent == "odom" else 5
+        transforms.add(stamp_pose(parent, child, time, poses[parent].inv() * poses[child]))
+    for target, source in itertools.product(frames, repeat=2):
+        truth = (poses[target].inv() * poses[source]).as_matrix()
+        assert transforms.look_up(target, source, 5) == pytest.approx(truth, abs=1e-9)

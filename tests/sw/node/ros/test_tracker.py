@@ -32,6 +32,7 @@ from .peer import (
     build_time,
     build_transform,
     run_bridge,
+    stamp_pose,
 )
 from .ports import find_free_domain, find_free_ports
 
@@ -44,10 +45,6 @@ LATENCY = 0.6
 
 OPTIONS = ["where=map", f"--hertz={HERTZ}", "--use-sim-time"]
 OPTIONS += [f"--landmark={name}={x},{y},{z}" for name, (x, y, z) in list(LANDMARKS.items())[:3]]
-
-
-def stamp_pose(parent: str, child: str, time: float, pose: Any) -> Any:
-    return build_transform(parent, child, time, pose.translation, pose.rotation.as_quat())
 
 
 class Simulator:
@@ -65,9 +62,10 @@ class Simulator:
         self.peer.publish_message("/tf_static", build_message("TFMessage", cameras), LATCHED)
         self.heard: list[Any] = []
 
-    def run_bridge(self, agent: int) -> Any:
-        home = self.homes[agent]
-        return run_bridge(home, self.domain, home / "ros.log", *OPTIONS, f"--namespace=/r{agent}")
+    def run_bridge(self, agent: int, lead: float = 0) -> Any:
+        """Without a lead, each tree has the time of its evidence, and so can meet the truth."""
+        home, words = self.homes[agent], [*OPTIONS, f"--namespace=/r{agent}", f"--lead={lead}"]
+        return run_bridge(home, self.domain, home / "ros.log", *words)
 
     def publish(self, topic: str, transforms: list[Any]) -> None:
         self.peer.publish_message(topic, build_message("TFMessage", transforms))
@@ -166,6 +164,14 @@ def test_a_restarted_bridge_finds_the_same_frames(simulator: Simulator) -> None:
     simulator.bridges[1].kill()
     simulator.bridges[1] = simulator.stack.enter_context(simulator.run_bridge(1))
     check_trees(simulator.collect_trees(1, 7), 1)
+
+
+def test_a_tree_with_a_lead_lies_ahead_of_the_newest_odometry(simulator: Simulator) -> None:
+    simulator.bridges[1].kill()
+    simulator.bridges[1] = simulator.stack.enter_context(simulator.run_bridge(1, lead=0.3))
+    [*_, tree] = simulator.collect_trees(1, 7)
+    assert all(simulator.time < read_time(t) < simulator.time + 0.31 for t in tree.values())
+    assert measure_gap(read_pose(tree["robot1/odom"]), find_odom(1)) < 0.1
 
 
 def test_the_bridge_leaves_odometry_to_another_localiser(simulator: Simulator) -> None:

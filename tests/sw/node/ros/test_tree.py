@@ -13,6 +13,7 @@ pytest.importorskip("cyclonedds", reason="`make robots` installs cyclonedds")
 
 from tmesh.node.ros import messages as msg
 from tmesh.node.ros.sightings import Snapshot
+from tmesh.node.ros.transforms import build_transforms
 from tmesh.node.ros.tree import TreeBuilder
 
 ME, ODOM = 1, "robot1/odom"
@@ -37,7 +38,9 @@ def take_snapshot(time: float, odom: Any) -> Snapshot:
 
 
 def build_tree(builder: TreeBuilder, time: float, parent: str, **options: Any) -> dict[str, Any]:
-    tree = builder.build(fuse_map(time, **options), time, take_snapshot(time, find_odom(ME)))
+    tree = build_transforms(
+        builder.build(fuse_map(time, **options), take_snapshot(time, find_odom(ME))), time
+    )
     assert all(t.header == msg.Header(msg.Time(int(time), 250_000_000), parent) for t in tree)
     return {t.child_frame_id.removeprefix("swarm/"): read_pose(t) for t in tree}
 
@@ -77,20 +80,20 @@ def test_odometry_carries_the_world_while_a_surveyed_landmark_is_hidden() -> Non
 def test_only_new_sightings_correct_the_odometry() -> None:
     builder, own = make_builder(landmarks=SURVEYED), take_snapshot(2, find_odom(ME))
     for time in (2, 2.3):  # the robot has gone blind, and the others see it drive on
-        correction = builder.build(fuse_map(time), time, own)[-1]
+        correction = build_transforms(builder.build(fuse_map(time), own), time)[-1]
         assert measure_gap(read_pose(correction), find_odom(ME)) < 0.01
     drifted = build_pose([0.5, 0, 0], [0, 0, 0.1]) * find_odom(ME)
-    correction = builder.build(fuse_map(3), 3, take_snapshot(3, drifted))[-1]
+    correction = build_transforms(builder.build(fuse_map(3), take_snapshot(3, drifted)), 3)[-1]
     assert measure_gap(read_pose(correction), drifted) < 0.01
 
 
 def test_a_robot_without_odometry_never_keeps_an_old_pose() -> None:
     builder = make_builder(landmarks=SURVEYED, agent_frame="base_link", body_frame="base_link")
-    last = builder.build(fuse_map(2), 2, take_snapshot(2, find_body(ME, 2)))[-1]
+    last = build_transforms(builder.build(fuse_map(2), take_snapshot(2, find_body(ME, 2))), 2)[-1]
     assert last.child_frame_id == "base_link"
     assert measure_gap(read_pose(last), find_body(ME, 2)) < 0.01
     with pytest.raises(tmesh.InvalidInput, match="surveyed landmarks"):
-        builder.build(fuse_map(3, hidden="gate"), 3, take_snapshot(3, find_body(ME, 3)))
+        builder.build(fuse_map(3, hidden="gate"), take_snapshot(3, find_body(ME, 3)))
 
 
 def test_a_robot_without_a_pose_needs_surveyed_landmarks() -> None:

@@ -1,0 +1,138 @@
+"""The stream of trails in the bridge."""
+
+import math
+from functools import partial
+from typing import Any
+
+from tmesh.consensus.streams import TickCertificate
+from tmesh.fusion.trails.chart import Reason
+from tmesh.node.client import Client
+from tmesh.node.ros import messages
+from tmesh.node.ros.dds import Participant, take_messages
+from tmesh.node.ros.neighbours import Neighbourhood
+from tmesh.node.ros.problems import log
+from tmesh.node.ros.recorder import TrailRecorder
+from tmesh.node.ros.settings import BridgeSettings
+from tmesh.node.ros.tracker import Tracker
+from tmesh.node.ros.transforms import Tree
+from tmesh.node.ros.translator import check_verdict
+from tmesh.support.errors import InvalidInput
+
+#: The most topics of ranges.
+MAX_TOPICS = 256
+
+_REMEDIES = {
+    Reason.NO_LINK: "both ends of a range must name each other; see --ranges, --radios and --peer",
+    Reason.APART: "come nearer to the others, or state more noise with --sensor",
+    Reason.TOO_LITTLE_MOTION: "move along curves, and not as the others do",
+    Reason.TWO_PLACES_FIT: "climb or turn, publish heights, or pass --flat on a floor",
+    Reason.CONTRADICTED: "check clocks and odometry, or state more noise with --sensor and --drift",
+    Reason.TOO_FEW_LINKS: "measure more robots",
+}
+
+
+class TrailTracker(Tracker):
+    """States the robot's trail, and publishes its neighbours and its place in the world."""
+
+    def __init__(
+        self, name: str, client: Client, settings: BridgeSettings, dds: Participant
+    ) -> None:
+        super().__init__(name, client, settings, dds)
+        self._subscribe = partial(dds.create_reader, reliable=False, is_shared=True)
+        self._height_reader = self._subscribe(f"{self._topics}/height", messages.Range)
+        self._position_reader = self._subscribe(f"{self._topics}/position", messages.PointStamped)
+        #: The readers and writers that appear as they are needed, by topic.
+        self._odometry_readers: dict[str, Any] = {}
+        self._range_readers: dict[str, Any] = {}
+        self._pose_writers: dict[str, Any] = {}
+        #: The published topics that have been compared with the templates.
+        self._known_topics = set[str]()
+        for topic in self._recorder.rules.topics:
+            if "{}" not in topic:
+                self._range_readers[topic] = self._subscribe(topic, messages.Range)
+        self._has_pose = False
+
+    def _start_afresh(self, agents: int, faults: int) -> None:
+        settings, agent, name = self._settings, self._agent, self._name
+        dropped = partial(self._problems.warn, f"{name}: measurement dropped")
+        unfixed = partial(self._problems.report, f"{name}: not anchored")
+        topics = self._topics
+        self._recorder = TrailRecorder(settings, topics, agent, agents, self._transforms, dropped)
+        self._neighbourhood = Neighbourhood(settings, agent, self._prefix, faults, unfixed)
+        self._known_topics, self._stated = set(), -math.inf
+
+    # From ROS 2 to the node
+
+    def _read_topics(self) -> None:
+        super()._read_topics()
+        recorder = self._recorder
+        if topic := recorder.odometry_topic:
+            if topic not in self._odometry_readers:  # the robot's number may change
+                self._odometry_readers[topic] = self._subscribe(topic, messages.Odometry)
+            for each, reader in self._odometry_readers.items():
+                self._read(reader, each, recorder.add_odometry if each == topic else None)
+        for topic, reader in self._range_readers.items():
+            self._read(reader, topic, partial(recorder.add_range, topic))
+        self._read(self._height_reader, f"{self._topics}/height", recorder.add_height)
+        self._read(self._position_reader, f"{self._topics}/position", recorder.add_position)
+
+    def _read(self, reader: Any, topic: str, record: Any) -> None:
+        subject = f"{topic}: message dropped"
+        for message in take_messages(reader, partial(self._problems.warn, subject)):
+            with self._problems.catch(subject):
+                if record:
+                    record(message, self._now)
+
+    def _find_range_topics(self) -> None:
+        for topic in self._dds.published.keys() - self._known_topics - self._range_readers.keys():
+            self._known_topics.add(topic)
+            if not self._recorder.wants(topic):
+                continue
+            if (type_name := self._dds.published[topic]) != "sensor_msgs/msg/Range":
+                log.warning("%s: left out, as its type is %s, not a Range", topic, type_name)
+            elif len(self._range_readers) >= MAX_TOPICS:
+                log.warning("%s: left out, as %d topics have ranges already", topic, MAX_TOPICS)
+            else:
+                log.info("%s: reading ranges", topic)
+                self._range_readers[topic] = self._subscribe(topic, messages.Range)
+
+    def _add_sighting(self, name: str, stamped: messages.TransformStamped) -> None:
+        self._recorder.add_sighting(name, stamped, self._now)
+
+    def _update_evidence(self) -> None:
+        self._find_range_topics()
+        self._recorder.catch_up(self._now)
+        if self._recorder.newest > self._stated:
+            self._stated = self._recorder.newest
+            self._stream.update(self._recorder.trail, self._stated)
+
+    # From the node to ROS 2
+
+    def _adopt(self, certificate: TickCertificate, opened: float) -> None:
+        verdict, settings = certificate.verdict, self._settings
+        if reason := verdict.reasons.get(self._agent):
+            self._neighbourhood.clear()
+            raise InvalidInput(f"{reason}: {_REMEDIES[reason]}")
+        check_verdict(verdict, "trail", settings)
+        if self._agent not in certificate.value.poses:
+            raise InvalidInput("its trail is not among those that the swarm fused")
+        settings.check_stamp(certificate.value.times[self._agent], self._now)
+        poses = self._neighbourhood.adopt(certificate.value, self._recorder.odom, self._now)
+        for agent, pose in poses.items():
+            topic = self._topics + ("/pose" if agent == self._agent else f"/robot{agent}/pose")
+            if topic not in self._pose_writers:
+                self._pose_writers[topic] = self._dds.create_writer(
+                    topic, type(pose), latched=False
+                )
+            self._pose_writers[topic].write(pose)
+
+    def _build_tree(self, stamp: float) -> Tree:
+        return self._neighbourhood.build_tree(stamp)
+
+    def _explain(self, reason: str) -> None:
+        if reason and self._recorder.newest < self._now - self._settings.max_age:
+            reason = self._recorder.explain_silence()
+        self._problems.report(f"{self._name}: no pose", reason)
+        if not reason and not self._has_pose:
+            log.info("%s: this robot has a pose", self._name)
+        self._has_pose = not reason

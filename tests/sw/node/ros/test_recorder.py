@@ -1,0 +1,132 @@
+"""A robot's messages reach its trail, whichever way they name their peers."""
+
+import math
+from typing import Any
+
+import pytest
+
+import tmesh
+from tmesh.formats.ros.ranges import RangeRules
+from tmesh.formats.ros.transforms import TransformBuffer
+from tmesh.fusion import encode_evidence
+from tmesh.node.ros.problems import ProblemLog
+from tmesh.node.ros.settings import BridgeSettings
+
+from .world import CAMERA, build_pose, find_body
+
+pytest.importorskip("cyclonedds", reason="`make robots` installs cyclonedds")
+pytest.importorskip("rosbags", reason="`make robots` installs rosbags")
+
+from rosbags.typesys import Stores, get_typestore
+
+from tmesh.node.ros import messages as msg
+from tmesh.node.ros.recorder import TrailRecorder
+
+from .peer import (
+    build_message,
+    build_odometry,
+    build_range,
+    build_time,
+    build_transform,
+    stamp_pose,
+)
+
+RADIOS = {"7": "1", "2": "robot3"}
+
+
+def make_recorder(transforms: Any = None, **options: Any) -> TrailRecorder:
+    settings = BridgeSettings({"where": "trail"}, **options)
+    return TrailRecorder(settings, "/t", 1, 4, transforms or TransformBuffer(), pytest.fail)
+
+
+def record_range(topic: str, frame: str, metres: float = 2.5, **options: Any) -> Any:
+    """Return the report of robot 1, which gets the same range for three seconds."""
+    recorder = make_recorder(odometry="/odom", **options)
+    for time in (1, 2, 3):
+        recorder.add_odometry(build_odometry("", "", time, build_pose([time, 0, 0], [0] * 3)), time)
+        recorder.add_range(topic, build_range(frame, time, metres), time)
+        recorder.catch_up(time)
+    return encode_evidence(recorder.trail, 1)
+
+
+def expect_range(target: Any, is_measured: bool = True) -> Any:
+    trail = tmesh.Trail()
+    for time in (1, 2, 3):
+        trail.add_odometry(time, (time, 0, 0, 0))
+        if is_measured:
+            trail.add_range(time, target, 2.5)
+    if target is not None:
+        trail.add_peer(target)
+    return encode_evidence(trail, 1)
+
+
+@pytest.mark.parametrize(
+    ("topic", "frame", "options", "target"),
+    [
+        ("/t/ranges", "robot3", {}, 3),
+        ("/t/ranges", "/robot3/uwb_link", {}, 3),
+        ("/t/ranges", "3", {}, 3),
+        ("/t/ranges", "lab/uav3/uwb", {"body_frame": "lab/uav{}/base"}, 3),
+        ("/t/ranges", "mast", {}, "mast"),
+        ("/t/ranges/robot2", "robot1/uwb", {}, 2),
+        ("/uwb/n_2", "", {"ranges": RangeRules(["/uwb/n_{}"])}, 2),
+        ("/uwb/n_2", "", {"ranges": RangeRules(["/uwb/n_{}"], radios=RADIOS)}, 3),
+        ("/uwb/n_1", "", {"ranges": RangeRules(["/uwb/n_{}"], radios=RADIOS)}, "1"),
+        ("/n7/n2", "", {"ranges": RangeRules(["/n{}/n{}"], radios=RADIOS)}, 3),
+        ("/n2/n7", "", {"ranges": RangeRules(["/n{}/n{}"], radios=RADIOS)}, 3),
+        ("/n2/n1", "", {"ranges": RangeRules(["/n{}/n{}"], radios=RADIOS)}, None),
+    ],
+)
+def test_a_range_finds_its_peer(topic: str, frame: str, options: Any, target: Any) -> None:
+    expected = expect_range(target, target is not None)
+    assert record_range(topic, frame, **options) == expected
+
+
+@pytest.mark.parametrize("metres", [0, -1, math.nan, math.inf])
+def test_a_failed_range_abstains_and_a_named_peer_stays(metres: float) -> None:
+    report = record_range("/t/ranges", "robot3", metres, peers=[1, 2])
+    assert report == expect_range(2, is_measured=False)
+
+
+@pytest.mark.parametrize(
+    ("frame", "reason"),
+    [("", "names no peer"), ("robot1/uwb", "none of the other"), ("4", "none of the other")],
+)
+def test_a_range_without_a_possible_peer_is_refused(frame: str, reason: str) -> None:
+    with pytest.raises(tmesh.InvalidInput, match=reason):
+        record_range("/t/ranges", frame)
+
+
+def test_a_range_of_humble_is_decoded_without_its_variance() -> None:
+    humble, name = get_typestore(Stores.ROS2_HUMBLE), "sensor_msgs/msg/Range"
+    message = humble.types[name](build_message("Header", build_time(3), "robot2"), 1, 0, 0, 9, 2.5)
+    decoded = msg.Range.deserialize(bytes(humble.serialize_cdr(message, name)))
+    assert (decoded.header.frame_id, decoded.max_range, decoded.range) == ("robot2", 9, 2.5)
+
+
+@pytest.mark.parametrize("topic", [None, "/odom"], ids=["TF", "Odometry"])
+def test_a_cameras_odometry_and_sightings_count_for_the_body(topic: str | None) -> None:
+    transforms, expected = TransformBuffer(), tmesh.Trail()
+    recorder = make_recorder(transforms, odometry=topic)
+    transforms.add(stamp_pose("camera", "robot1/base_link", 0, CAMERA.inv()), is_static=True)
+    for time in (1, 2, 3):
+        camera = "robot1/odom", "camera", time, find_body(1, time) * CAMERA
+        if topic:
+            recorder.add_odometry(build_odometry(*camera), time)
+        else:
+            transforms.add(stamp_pose(*camera))
+        seen = build_transform("camera", "pad", time, CAMERA.inv().apply([4, time, 1]))
+        recorder.add_sighting("pad", seen, time)
+        recorder.add_height(build_range("", time, 1.5), time)
+        recorder.catch_up(time)
+        expected.add_odometry(time, find_body(1, time))
+        expected.add_sighting(time, "pad", [4, time, 1])
+        expected.add_height(time, 1.5)
+    assert encode_evidence(recorder.trail, 1) == encode_evidence(expected, 1)
+
+
+def test_a_lasting_problem_is_logged_once_for_each_change(caplog: pytest.LogCaptureFixture) -> None:
+    problems = ProblemLog()
+    for reason in ["apart", "apart", "2.1 s late", "2.6 s late", "", "2.6 s late"]:
+        problems.report("no pose", reason)
+    assert caplog.messages == ["no pose: apart", "no pose: 2.1 s late", "no pose: 2.6 s late"]
