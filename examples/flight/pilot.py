@@ -1,9 +1,10 @@
-"""One drone's own software. Its only inputs are its sensors' readings, and maps.
+"""One drone's own software. Its only inputs are its sensors' readings, its ranges, and maps.
 
 Each drone keeps an *odometry frame*, which starts at its own launch place and heading, and drifts.
 Horizontal vectors are complex numbers, so a product turns them.
 """
 
+import itertools
 import math
 from typing import NamedTuple
 
@@ -12,7 +13,7 @@ from scipy.spatial.transform import Rotation
 
 import tmesh
 
-TIME_STEP, GRAVITY = 0.01, 9.81
+TIME_STEP, GRAVITY = 0.02, 9.81
 MASS, INERTIA = 1.0, np.array([0.01, 0.01, 0.018])
 
 #: Each rotor's x and y on the body, and its drag torque per unit of thrust.
@@ -21,26 +22,32 @@ ROTORS = [(0.12, 0.12, 0.02), (-0.12, 0.12, -0.02), (-0.12, -0.12, 0.02), (0.12,
 #: Turns the total thrust and three torques into the thrust of each rotor.
 MIXER = np.linalg.inv([[1, y, -x, drag] for x, y, drag in ROTORS])
 
-#: Its noise is the same along and across the ray.
-CAMERA = tmesh.Sensor(metres=0.05, range_share=0.01, bearing_degrees=math.degrees(0.01))
+#: What a drone states about its radio, its altimeter and its odometry.
+SENSOR = tmesh.Sensor(metres=0.15, range_share=0, bias_metres=0.5, height_metres=0.05)
+DRIFT = tmesh.Drift(metres=0.03, degrees=1, idle_metres=0.03)
 
 #: Gains of the cascaded loops, in 1/s, and their limits.
 POSITION_GAIN, VELOCITY_GAIN, ATTITUDE_GAIN, RATE_GAIN = 1.0, 3.0, 9.0, 30.0
-MAX_SPEED, MAX_ACCELERATION, SINK_SPEED = 2.0, 3.0, 0.6
+MAX_SPEED, MAX_ACCELERATION, SINK_SPEED = 3.0, 3.0, 0.6
 
 #: Gains with which flow and altimeter correct the odometry: in 1/s, and for the tilt in rad/m.
 FILTER_GAIN, TILT_GAIN = 3.0, 0.25
 
-#: The formation is a ring with a radius of 1.5 m, in which each drone has its own height.
+#: The formation is a ring with a radius of 2.5 m, in which each drone has its own height.
 DRONES, FAULTS = 5, 1
-RING = 1.5 * np.exp(2j * np.pi * np.arange(DRONES) / DRONES)
-HEIGHTS = [3.5, 3.0, 2.0, 2.5, 4.0]
+RING = 2.5 * np.exp(2j * np.pi * np.arange(DRONES) / DRONES)
+HEIGHTS = [3.4, 2.7, 2.0, 4.1, 4.8]
 
-#: The most metres that one map moves the ring, and those from its spot at which a drone lands.
-STRIDE, ARRIVAL = 1.2, 0.4
+#: Until it is placed, each drone swings along x and y: by these metres, at its own rates in rad/s.
+SEARCH_METRES = 2.0
+SEARCH_RATES = np.array([(0.3, 0.6), (-0.55, 0.35), (0.45, -0.25), (-0.25, -0.5), (0.6, 0.4)])
 
-#: The seconds of the climb, and those without a map after which a drone lands where it is.
-CLIMB, PATIENCE = 2.0, 4.0
+#: The ring flies a figure of eight of this size and rate, and spins at the last rate, in rad/s.
+#: Ranges fix no poses of drones that hover, or that all move alike.
+EIGHT_METRES, EIGHT_RATE, SPIN_RATE = 2.5, 0.25, 0.3
+
+#: The seconds of the climb, and those without a certificate after which a drone lands.
+CLIMB, PATIENCE = 3.0, 5.0
 
 
 class Readings(NamedTuple):
@@ -52,21 +59,34 @@ class Readings(NamedTuple):
     height: float
 
 
-def compute_noise(point: np.ndarray) -> float:
-    """Return the standard deviation of each coordinate of a sighting."""
-    return CAMERA.metres + CAMERA.range_share * math.hypot(*point)
-
-
 def limit_length(vector: np.ndarray | complex, limit: float) -> np.ndarray | complex:
     return vector * limit / max(np.linalg.norm(vector), limit)
 
 
-def fit_ring(atlas: tmesh.Map) -> tuple[complex, complex]:
-    """Return the centre and the turn of the ring that best fits the map's placed drones."""
-    places = np.array([complex(*atlas.positions[drone][:2]) for drone in atlas.poses])
-    spots = RING[list(atlas.poses)]
+def plan_spot(drone: int, time: float) -> complex:
+    """Return where a drone belongs at a time, in the frame of the flight plan."""
+    centre = EIGHT_METRES * complex(math.sin(EIGHT_RATE * time), math.sin(2 * EIGHT_RATE * time))
+    return centre + np.exp(1j * SPIN_RATE * time) * RING[drone]
+
+
+def fit_motion(spots: np.ndarray, places: np.ndarray) -> tuple[complex, complex]:
+    """Return the shift and the turn that bring `shift + turn * spots` nearest to `places`."""
     turn = np.exp(1j * np.angle(np.vdot(spots - spots.mean(), places)))
     return places.mean() - turn * spots.mean(), turn
+
+
+def fit_plan(atlas: tmesh.TrailMap) -> tuple[complex, complex]:
+    """Return the motion that lays the flight plan on a map, without the drones that fit worst."""
+    spots = np.array([plan_spot(drone, time) for drone, time in atlas.times.items()])
+    places = np.array([complex(*atlas.positions[drone][:2]) for drone in atlas.times])
+
+    def measure_misfit(chosen: list[int]) -> float:
+        shift, turn = fit_motion(spots[chosen], places[chosen])
+        return np.linalg.norm(shift + turn * spots[chosen] - places[chosen])
+
+    choices = itertools.combinations(range(len(spots)), max(3, len(spots) - FAULTS))
+    best = min(map(list, choices), key=measure_misfit)
+    return fit_motion(spots[best], places[best])
 
 
 class Odometry:
@@ -87,48 +107,46 @@ class Odometry:
 
 
 class Pilot:
-    """Climbs, flies in the ring to the pad, and lands. Between two maps it flies on odometry."""
+    """Climbs, moves until a map places it, and then flies the plan. Odometry bridges the maps."""
 
     def __init__(self, me: int) -> None:
-        self.me, self.is_landing = me, False
-        #: The time of the sightings behind the last map that it followed.
-        self.guided_at = CLIMB
+        self.me, self.trail = me, tmesh.Trail(SENSOR, drift=DRIFT)
         self._odometry, self._goal = Odometry(), np.array([0, 0, HEIGHTS[me]])
-        #: The odometry's place and heading at the time of each report.
-        self._history: dict[float, tuple[complex, complex]] = {}
+        #: The shift and the turn from the plan's frame into the odometry's, once it is placed.
+        self._plan_frame: tuple[complex, complex] | None = None
+        self._height, self._certified_at, self._is_landing = 0.0, 0.0, False
 
-    @property
-    def is_off(self) -> bool:
-        """Whether the rotors have stopped. A goal below the ground makes the touchdown firm."""
-        return self._goal[2] < -1
-
-    def report(self, seen: dict[int | str, np.ndarray], now: float) -> tmesh.Sightings:
-        """Turn the camera's points into evidence."""
+    def record(self, ranges: np.ndarray, now: float) -> None:
+        """Add the odometry, the height and the range to each other drone to the trail."""
         position, axes = self._odometry.position, self._odometry.axes
-        self._history[now] = complex(*position[:2]), complex(*axes[:2, 0])
-        return tmesh.Sightings(seen, CAMERA, up=axes[2])
+        self.trail.add_odometry(now, (*position, math.atan2(axes[1, 0], axes[0, 0])))
+        self.trail.add_height(now, self._height)
+        for peer in set(range(DRONES)) - {self.me}:
+            self.trail.add_range(now, peer, ranges[peer])
 
-    def follow(self, atlas: tmesh.Map, time: float) -> None:
-        """Take the next goal from a map of the sightings at `time`, however late it comes."""
-        is_pad_sure = atlas.support.get("pad", 0) > FAULTS
-        if time <= self.guided_at or self.me not in atlas.poses or not is_pad_sure:
-            return
-        (centre, turn), pose = fit_ring(atlas), atlas.poses[self.me].as_matrix()
-        to_pad = complex(*atlas.landmarks["pad"][:2]) - centre
-        to_spot = centre + turn * RING[self.me] - complex(*pose[:2, 3])
-        # The map shows the past, so the way starts at the odometry's pose of that time.
-        place, heading = self._history[min(self._history, key=lambda then: abs(then - time))]
-        into_odometry = np.exp(1j * np.angle(heading / complex(*pose[:2, 0])))
-        goal = place + into_odometry * (to_spot + limit_length(to_pad, STRIDE))
-        self._goal[:2], self.guided_at = (goal.real, goal.imag), time
-        self.is_landing |= abs(to_spot + to_pad) < ARRIVAL
+    def follow(self, atlas: tmesh.TrailMap | None, now: float) -> None:
+        """Take a certificate's map. Without a pose in it, keep the course."""
+        self._certified_at = now
+        if atlas is not None and self.me in atlas.poses:
+            self._plan_frame = fit_plan(atlas.in_odometry_of(self.me))
 
     def steer(self, readings: Readings, now: float) -> np.ndarray:
         """Return the thrust of each rotor for the next time step."""
         self._odometry.integrate(readings)
-        self.is_landing |= now > self.guided_at + PATIENCE
-        self._goal[2] -= self.is_landing * SINK_SPEED * TIME_STEP
-        return np.zeros(len(ROTORS)) if self.is_off else self._compute_thrusts(readings.rates)
+        self._height = readings.height
+        self._is_landing |= now > self._certified_at + PATIENCE
+        if self._is_landing:
+            self._goal[2] -= SINK_SPEED * TIME_STEP
+        elif self._plan_frame is None:
+            self._goal[:2] = SEARCH_METRES * np.sin(SEARCH_RATES[self.me] * max(0, now - CLIMB))
+        else:
+            shift, turn = self._plan_frame
+            # The position loop lags by the inverse of its gain, so the goal leads by as much.
+            goal = shift + turn * plan_spot(self.me, now + 1 / POSITION_GAIN)
+            self._goal[:2] = goal.real, goal.imag
+        # A goal below the ground makes the touchdown firm, before the rotors stop.
+        is_off = self._goal[2] < -1
+        return np.zeros(len(ROTORS)) if is_off else self._compute_thrusts(readings.rates)
 
     def _compute_thrusts(self, rates: np.ndarray) -> np.ndarray:
         odometry = self._odometry

@@ -2,7 +2,7 @@
 
 import mujoco
 import numpy as np
-from flight.pilot import GRAVITY, INERTIA, MASS, ROTORS, TIME_STEP, Readings, compute_noise
+from flight.pilot import GRAVITY, INERTIA, MASS, ROTORS, TIME_STEP, Readings
 
 MAX_THRUST, WIND = 6.0, (1.0, -2.0)
 
@@ -10,10 +10,7 @@ MAX_THRUST, WIND = 6.0, (1.0, -2.0)
 NOISE = np.repeat([0.01, 0.1, 0.05, 0.03], [3, 3, 3, 1])
 
 #: Likewise for their biases, which last a whole flight. They make each drone's odometry drift.
-BIAS = np.repeat([0.005, 0.03, 0.05, 0.0], [3, 3, 3, 1])
-
-#: The probability that a camera misses a target.
-MISS = 0.05
+BIAS = np.repeat([0.001, 0.03, 0.01, 0.0], [3, 3, 3, 1])
 
 
 def build_model(starts: np.ndarray, headings: np.ndarray) -> mujoco.MjModel:
@@ -49,9 +46,7 @@ class Quadrotors:
         self._model = build_model(starts, headings)
         self._data = mujoco.MjData(self._model)
         mujoco.mj_forward(self._model, self._data)
-        # Separate generators give each flight of a seed the same inertial noise.
-        self._inertial_rng, self._camera_rng = rng.spawn(2)
-        self._biases = rng.normal(0, BIAS, (len(starts), len(BIAS)))
+        self._rng, self._biases = rng, rng.normal(0, BIAS, (len(starts), len(BIAS)))
 
     @property
     def positions(self) -> np.ndarray:
@@ -66,16 +61,5 @@ class Quadrotors:
     def read_sensors(self) -> list[Readings]:
         """Return each drone's noisy readings."""
         exact = np.column_stack([self._data.sensordata.reshape(-1, 9), self.positions[:, 2]])
-        noisy = self._inertial_rng.normal(exact + self._biases, NOISE)
+        noisy = self._rng.normal(exact + self._biases, NOISE)
         return [Readings(row[:3], row[3:6], row[6:9], row[9]) for row in noisy]
-
-    def sight(self, drone: int, landmarks: dict[str, np.ndarray]) -> dict[int | str, np.ndarray]:
-        """Return the noisy points of the other drones and of `landmarks`, in a drone's frame."""
-        targets, rng = dict(enumerate(self.positions)) | landmarks, self._camera_rng
-        origin, axes = targets.pop(drone), self._data.xmat[1 + drone].reshape(3, 3)
-        points = {key: (place - origin) @ axes for key, place in targets.items()}
-        return {
-            key: rng.normal(point, compute_noise(point))
-            for key, point in points.items()
-            if rng.random() > MISS
-        }
