@@ -1,14 +1,15 @@
 """Readers for users' tables. Column names in the header determine how each column is read.
 
-A file is first parsed: `text` decodes it, with the help of `workbook`. Then `delimited`,
-`optional_header` or `g2o` turns the text into a `table`; `records` splits JSON for them, and
-`missing_header` supplies titles. `numbers`, `ids` and `times` read single cells.
+`sources` opens files and folders, and applies the `options`. A file is first parsed: `text` decodes
+it, with the help of `workbook`. Then `delimited`, `optional_header` or `g2o` turns the text into a
+`table`. For them, `records` splits JSON, `missing_header` supplies titles, and `comments` and
+`odd_rows` leave out lines. `flags` finds invalid rows. `numbers`, `ids` and `times` read cells.
 
 Three modules interpret a parsed table:
 
-- `evidence` reads measurements. `layouts` gives the columns their roles, and knows robots' titles
-  through `quantities`, `exports` and `units`. `choices`, `measurements` or `links` turns the rows
-  into evidence. For a map, `sighting_columns` and `sightings` do so.
+- `evidence` reads the measurements in `parsed_files`. `layouts` gives the columns their roles, and
+  knows robots' titles through `quantities`, `exports` and `units`. `choices`, `measurements` or
+  `links` turns the rows into evidence. For a map, `sighting_columns` and `sightings` do so.
 - `edges` reads a mesh, with the help of `edge_formats`, `edge_columns` and `delivery`.
 - `beliefs` reads each agent's probabilities for a scenario.
 

@@ -83,8 +83,16 @@ def _holds_measurements(table: Table, columns: Sequence[Column]) -> bool:
     """Tell whether most cells are numbers, and some are unlike the numbers of classes."""
     cells = [row.cells[column.position] for row in table.rows for column in columns]
     numbers = [parse_share(cell) for cell in cells if cell not in NO_NUMBER]
-    measured = (n % 1 or (table.is_log and not 0 <= n < _MAX_CLASSES) for n in numbers if n)
-    return 2 * numbers.count(None) < len(numbers) and any(measured)
+    if 2 * numbers.count(None) >= len(numbers):
+        return False
+    if (has_fractions := any(n % 1 for n in numbers if n)) or not table.is_log:
+        return has_fractions
+    # Agents mostly agree with one another, and the channels of a sensor do not.
+    rows = ([row.cells[column.position] for column in columns] for row in table.rows)
+    agreements = sum(2 * max(Counter(row).values()) >= len(row) for row in rows)
+    is_numbered = len({column.title.rstrip("0123456789") for column in columns}) == 1
+    are_classes = all(0 <= n < _MAX_CLASSES for n in numbers if n)
+    return not (are_classes and (is_numbered or 2 * agreements >= len(table.rows)))
 
 
 def _refuse_quantities(table: Table, columns: Sequence[Column]) -> None:

@@ -81,7 +81,8 @@ def parse_delimited(
     start = 0 if titles or is_json(text) else rows.index(find_header(rows, known_keys))
     header, body = rows[start], rows[start + 1 :]
     if not titles and (comment := _find_commented_header(text, rows, start, known_keys)):
-        header, body, start = comment, rows, 0
+        header, body = comment, [row for row in rows if row.line > comment.line]
+        start = len(rows) - len(body)
     elif not titles and separator in " \t" and is_trajectory(rows[:_SAMPLE_ROWS]):
         titles = TRAJECTORY_TITLES
         notes.append(f"the rows are read as a TUM trajectory: {' '.join(titles)}")
@@ -102,18 +103,19 @@ def _find_commented_header(
     text: str, rows: Sequence[Row], start: int, known_keys: Set[str]
 ) -> Row | None:
     """Return a comment that names the columns better than the row `start` does, or None."""
-    if is_json(text) or is_header(rows[start], rows[start + 1 : start + _SAMPLE_ROWS]):
+    first = rows[start]
+    if is_json(text) or is_header(first, rows[start + 1 : start + _SAMPLE_ROWS]):
         return None
-    for comment, is_spaced in split_comments(text, rows[0]):
+    for comment, is_spaced in split_comments(text, first):
         keys = [Column.from_title(0, cell).key for cell in comment.cells]
         known = count_known(comment.cells, known_keys)
-        fits = measure_width(rows[0]) <= len(keys) and measure_width(comment) <= len(rows[0].cells)
+        fits = measure_width(first) <= len(keys) and measure_width(comment) <= len(first.cells)
         if is_spaced and is_trajectory(rows[:_SAMPLE_ROWS]):  # a remark may have eight words too
             fits = fits and len({key[-1:] for key in keys} & {*"wxyz0123"}) > 2
         # Titles that miss the rows must be refused, since they may state another order.
         if (fits or known > 3) and not any(map(parse_share, keys)):
-            is_better = known >= count_known(rows[start].cells, known_keys)
-            return comment if is_better or is_data(rows[start], rows[start]) else None
+            is_better = known >= count_known(first.cells, known_keys)
+            return comment if is_better or is_data(first, first) else None
     return None
 
 

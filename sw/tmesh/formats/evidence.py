@@ -1,23 +1,30 @@
 """Reads a user's file into the evidence that `tmesh.fuse` takes."""
 
-import contextlib
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from os import PathLike
 from pathlib import Path
-from typing import NamedTuple
 
 from tmesh.formats.choices import read_choices
-from tmesh.formats.delimited import parse_delimited
-from tmesh.formats.g2o import is_g2o, is_pyfg, parse_g2o, parse_pose_graph
-from tmesh.formats.ids import SPLIT_THE_ROWS, normalise_id, note_similar_names, sort_ids
-from tmesh.formats.instants import sample_instants
-from tmesh.formats.layouts import KINDS, KNOWN_KEYS, Form, Layout, choose_layout
+from tmesh.formats.ids import (
+    SPLIT_THE_ROWS,
+    note_similar_names,
+    sort_ids,
+)
+from tmesh.formats.layouts import Form, Layout
 from tmesh.formats.links import read_links
-from tmesh.formats.measurements import is_placeholder, read_measurements, settle_units
-from tmesh.formats.messages import blame_file, quote_cell
-from tmesh.formats.numbers import MISSING, NO_NUMBER, check_decimal_marks, remove_digit_groups
-from tmesh.formats.rotations import ANGLE_UNITS, settle_angle_unit
+from tmesh.formats.measurements import read_measurements, settle_units
+from tmesh.formats.numbers import MISSING, check_decimal_marks, remove_digit_groups
+from tmesh.formats.options import ReadOptions as ReadOptions
+from tmesh.formats.parsed_files import (
+    ParsedFile,
+    find_layout,
+    is_one_file,
+    match_all,
+    name_observers,
+    open_files,
+)
+from tmesh.formats.rotations import settle_angle_unit
 from tmesh.formats.sighting_columns import (
     SightingColumns,
     find_ends,
@@ -25,75 +32,14 @@ from tmesh.formats.sighting_columns import (
     has_sighting_columns,
 )
 from tmesh.formats.sightings import find_robots, note_roles, read_sightings
-from tmesh.formats.sources import merge_notes, name_robots, open_tables
-from tmesh.formats.table import Column, Row, Table, list_titles
+from tmesh.formats.sources import merge_notes
+from tmesh.formats.table import Column, Table, list_titles
 from tmesh.fusion import Evidence, Sensor
 from tmesh.fusion.encoding import MAX_AGENTS
-from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES, check_tolerance
-from tmesh.fusion.trails.drift import Drift
-from tmesh.support import checks
+from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES
 from tmesh.support.errors import InvalidInput
 
 _REPLAY = "give --every to replay a log for each robot"
-
-
-@dataclass(frozen=True, kw_only=True)
-class ReadOptions:
-    """The user's instructions for reading a file. Each is an option of `tmesh fuse`."""
-
-    #: One of `KINDS`. By default the header tells it.
-    kind: str | None = None
-    tolerance_degrees: float = DEFAULT_TOLERANCE_DEGREES
-    #: Whether a link counts if only one end states it. A g2o file implies this.
-    one_sided: bool = False
-    #: The unit of angles in the file: ``degrees`` or ``radians``.
-    angles: str | None = None
-    #: A title for each column of a file without a header. A last title ``...`` skips the rest.
-    titles: Sequence[str] = ()
-    #: New titles by old title. The options below use the new ones.
-    rename: Mapping[str, str] = field(default_factory=dict)
-    #: Only rows with these cells are read.
-    where: Mapping[str, str] = field(default_factory=dict)
-    #: Rows with equal cells in these columns form one question.
-    by: Sequence[str] = ()
-    #: For a log: the seconds between the instants that form one question each.
-    every: float | None = None
-    #: The columns that hold the evidence, as names or patterns such as ``o*``.
-    columns: Sequence[str] = ()
-    #: The columns to leave out, as names or patterns.
-    ignore: Sequence[str] = ()
-    #: For a map or trails: the noise. By default it is ``Sensor()``, or a graph's own.
-    sensor: Sensor | None = None
-    #: For a map: the direction against gravity, for each observer whose rows state none.
-    up: Sequence[float] | None = None
-    #: For trails: the arguments of every `Trail`. By default, the file or `Trail` sets them.
-    drift: Drift | None = None
-    flat: bool | None = None
-    antenna: Sequence[float] | None = None
-    step: float | None = None
-    #: For trails from a bag: templates of the topics of odometry, ranges and heights.
-    odometry: Sequence[str] = ()
-    ranges: Sequence[str] = ()
-    heights: Sequence[str] = ()
-    #: The paths of a custom message's ``range``, ``peer`` and ``radio``, and its ``unit``.
-    range_fields: Mapping[str, str] = field(default_factory=dict)
-    #: The files or folders that define custom messages, where the bag does not.
-    msg: Sequence[Path | str] = ()
-    #: The robot that carries each radio.
-    radios: Mapping[str, str] = field(default_factory=dict)
-    #: Patterns of the child frames on ``/tf`` that are sighted targets.
-    sightings: Sequence[str] = ()
-    #: Templates of the TF frames of each robot's odometry and body.
-    agent_frame: str | None = None
-    body_frame: str | None = None
-
-    def __post_init__(self) -> None:
-        if self.kind is not None:
-            checks.choice("kind", self.kind, KINDS)
-        if self.angles is not None:
-            checks.choice("angles", self.angles, ANGLE_UNITS)
-        checks.flag("one_sided", self.one_sided)
-        check_tolerance(self.tolerance_degrees)
 
 
 @dataclass(frozen=True)
@@ -202,83 +148,7 @@ def list_paths(path: Path | str | Sequence[Path | str]) -> list[Path]:
     raise InvalidInput("path must name at least one file")
 
 
-def is_one_file(paths: Sequence[Path]) -> bool:
-    """Tell whether the rows of a table, rather than the files, are the agents."""
-    return len(paths) == 1 and not paths[0].is_dir()
-
-
-class ParsedFile(NamedTuple):
-    """A parsed file without the columns that select and group its rows, or are ignored."""
-
-    table: Table
-    filters: Mapping[Column, str]
-    grouping: Sequence[Column]
-    one_sided: bool
-    sensor: Sensor | None
-
-    def split_rows(self) -> dict[tuple[str, ...], Table]:
-        """Select the rows, and return those of each question by their shared cells."""
-        table = self.table
-        for column, cell in self.filters.items():
-            table = table.keep_rows(column, cell)
-        return table.group_rows(self.grouping)
-
-    def name_group(self, cells: Sequence[str]) -> dict[str, str]:
-        """Return a question's shared cells by their titles."""
-        return {column.title: cell for column, cell in zip(self.grouping, cells, strict=True)}
-
-
-def open_files(paths: Sequence[Path], options: ReadOptions) -> Iterator[ParsedFile]:
-    """Parse files and folders, and keep the rows of a log's instants. Raises `InvalidInput`."""
-    if options.kind == "trail":
-        raise blame_file(paths[0], "trails are no table of questions; use read_trails")
-    graphs: dict[Path, Sensor | None] = {}
-
-    def parse(path: Path, text: str) -> Table:
-        if is_pyfg(text):
-            raise blame_file(path, "a PyFG file holds odometry and ranges; give --kind trail")
-        if not is_g2o(path, text):
-            return parse_delimited(path, text, KNOWN_KEYS, options.titles)
-        if options.every is not None:
-            raise blame_file(path, "a pose graph has no times; leave out --every")
-        if options.kind == "map":
-            table, graphs[path] = parse_pose_graph(path, text, options.sensor)
-            return table
-        graphs[path] = options.sensor
-        return parse_g2o(path, text, options.tolerance_degrees)
-
-    for table, filters in open_tables(paths, options, parse, options.every is not None):
-        grouping = [table.require_column(name) for name in options.by]
-        free = table.drop_columns([*filters, *grouping])
-        if any(column.title == "__time" for column in table.columns):
-            table = _drop_other_topics(table, free, options)
-        if options.every is not None:
-            sampling = filters, grouping, is_one_file(paths), _detect_values(free, options)
-            table, instants = sample_instants(table, options.every, *sampling)
-            grouping.append(instants)
-        yield ParsedFile(
-            table.drop_columns([*filters, *grouping]),
-            filters,
-            grouping,
-            options.one_sided or table.path in graphs,
-            graphs.get(table.path, options.sensor),
-        )
-
-
-def _detect_values(table: Table, options: ReadOptions) -> Callable[[Row], bool]:
-    """Return a test of whether a row of a log has evidence."""
-    layout = Layout("map", Form.VECTOR, [c for c in table.columns if c.key in ("x", "range")])
-    if options.kind != "map":
-        with contextlib.suppress(InvalidInput):  # the table holds a map, or is refused later
-            layout = find_layout(table, options)
-    return lambda row: (
-        NO_NUMBER.isdisjoint([row.cells[column.position] for column in layout.values])
-        and not table.is_flagged(row, layout.values)
-        and not is_placeholder(table, row, layout)
-    )
-
-
-def holds_map(file: ParsedFile, options: ReadOptions, is_alone: bool = True) -> bool:
+def holds_map(file: ParsedFile, options: ReadOptions) -> bool:
     """Tell whether a file has sightings, and is no valid table of another kind.
 
     Under ``observer,target,x,y``, the rows are the kind point if all observers of a question have
@@ -286,10 +156,6 @@ def holds_map(file: ParsedFile, options: ReadOptions, is_alone: bool = True) -> 
     """
     if options.kind or not has_sighting_columns(file.table):
         return options.kind == "map"
-    observer, target = find_ends(file.table)
-    if target and not observer:  # each robot has its own file
-        targets = {row.cells[target.position] for row in file.table.rows} - MISSING
-        return not is_alone and (len(targets) > 1 or not file.table.find_column(["x"]))
     try:
         layout = find_layout(file.table, options)
     except InvalidInput:
@@ -310,8 +176,8 @@ def read_maps(files: Sequence[ParsedFile], options: ReadOptions) -> list[Evidenc
     """Read the sightings of all `files` together. Raises `InvalidInput`."""
     groups: dict[tuple[str, ...], list[tuple[Table, SightingColumns]]] = {}
     whole = []
-    for file in _name_observers(files):
-        chosen = _match_all(file.table, options.columns)
+    for file in name_observers(files):
+        chosen = match_all(file.table, options.columns)
         columns = find_sighting_columns(file.table, chosen, options.angles)
         table = remove_digit_groups(file.table, columns.numbers)
         check_decimal_marks(table, columns.numbers)
@@ -343,24 +209,6 @@ def read_maps(files: Sequence[ParsedFile], options: ReadOptions) -> list[Evidenc
     notes += merge_notes({table.path: table.notes for table, *_ in files})
     notes += note_roles(reports)
     return questions
-
-
-def _name_observers(files: Sequence[ParsedFile]) -> Iterator[ParsedFile]:
-    """Give each of several tables that names no observer a column with the name of its file."""
-    ends = {file.table.path: find_ends(file.table) for file in files}
-    cells = {
-        row.cells[end.position] for t, *_ in files for end in ends[t.path] if end for row in t.rows
-    }
-    nameless = [path for path, (observer, _) in ends.items() if not observer and len(files) > 1]
-    names = name_robots(nameless, {*map(normalise_id, cells)})
-    for file in files:
-        if name := names.get(file.table.path):
-            table, at = file.table, max(len(row.cells) for row in file.table.rows)
-            table.add_note(f"no column names the observer, so it is {quote_cell(name)}")
-            rows = [Row(line, (*old, *[""] * (at - len(old)), name)) for line, old in table.rows]
-            columns = [*table.columns, Column.from_title(at, "observer")]
-            file = file._replace(table=replace(table, columns=columns, rows=rows))
-        yield file
 
 
 def read_other(file: ParsedFile, options: ReadOptions) -> list[EvidenceTable]:
@@ -400,21 +248,6 @@ def read_other(file: ParsedFile, options: ReadOptions) -> list[EvidenceTable]:
     return questions
 
 
-def _drop_other_topics(table: Table, free: Table, options: ReadOptions) -> Table:
-    """Leave out the rows in which PlotJuggler has only other topics; they are no abstentions."""
-    if options.kind == "map":
-        return table
-    try:
-        layout = find_layout(free, options)
-    except InvalidInput:  # the table holds a map, or is refused later
-        return table
-    rows = [row for row in table.rows if any(row.cells[c.position] for c in layout.columns)]
-    if not 0 < len(rows) < len(table.rows):
-        return table
-    table.add_note("rows that hold only other topics are skipped")
-    return replace(table, rows=rows)
-
-
 def _check_size(group: Table, ids: Sequence[Column | None]) -> None:
     """Refuse a question with too many agents, before its rows become evidence."""
     if len(group.rows) * len(ids) <= MAX_AGENTS:
@@ -423,16 +256,6 @@ def _check_size(group: Table, ids: Sequence[Column | None]) -> None:
     if (count := len(names) or len(group.rows)) > MAX_AGENTS:
         cause = f"the limit is {MAX_AGENTS:,} agents in a question, and this one has {count:,}"
         raise group.blame_row(group.rows[0], cause, SPLIT_THE_ROWS)
-
-
-def _match_all(table: Table, patterns: Sequence[str]) -> list[Column]:
-    matches = (column for pattern in patterns for column in table.match_columns(pattern))
-    return list(dict.fromkeys(matches))
-
-
-def find_layout(table: Table, options: ReadOptions) -> Layout:
-    """Return the layout of a table that holds no map. Raises `InvalidInput`."""
-    return choose_layout(table, options.kind, _match_all(table, options.columns))
 
 
 def _interpret_header(table: Table, options: ReadOptions) -> Layout:

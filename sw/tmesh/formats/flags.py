@@ -18,7 +18,12 @@ from tmesh.formats.numbers import parse_number
 from tmesh.formats.quantities import list_places, list_words
 from tmesh.formats.table import Column, Flag, Table
 
-_NO = re.compile(r"(?i)false|no|n|f|v|void|invalid|bad|error|fail(ed)?|lost|(.*_)?no[ _-]?fix")
+_NO = re.compile(r"(?i)false|no|none|[nfv]|void|invalid|bad|error|fail(ed)?|lost|timeout|.*no.?fix")
+
+#: Each flag is compared with all titles, so this bounds the work.
+_MAX_FLAGS = 256
+
+_TITLE = re.compile(r"(?i)valid|health|ok$|fix|qual|status$|orientation_covariance|^range")
 
 _RECEIVER = {"gps", "gnss", "fix", "rtk"}
 _TURNS = {"q", "quat", "quaternion", "orientation", "attitude", "att", "roll", "pitch", "yaw"}
@@ -28,7 +33,7 @@ _POSITIONS = {"pos", "position", "translation"}
 def find_flags(table: Table) -> list[Flag]:
     """Return the flags of a table, also those that call no row invalid."""
     flags = []
-    for column in table.columns:
+    for column in [column for column in table.columns if _TITLE.search(column.title)][:_MAX_FLAGS]:
         judged, low, high = _interpret(table, column)
         if judged:
             cells = {row.cells[column.position] for row in table.rows}

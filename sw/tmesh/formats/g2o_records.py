@@ -69,18 +69,22 @@ def read_records(
 ) -> Iterator[Record]:
     """Call `read` with the line, type and fields of each record of g2o or PyFG; yield its results.
 
-    A malformed last record without a line end was cut, and only adds to `notes`.
+    A last record without a line end was cut if it is malformed, or shorter than the one before of
+    its type. It then only adds to `notes`.
     """
-    lines, has_results = re.sub(r"#.*", "", text).split("\n"), False
+    lines, counts = re.sub(r"#.*", "", text).split("\n"), dict[str, int]()
     for line, record in enumerate(lines, 1):
         tag, *fields = record.split(maxsplit=_MAX_WORDS) or [""]
+        is_open = line == len(lines) and any(name.startswith("EDGE") for name in counts)
+        is_cut = is_open and bool(tag) and len(fields) < counts.get(tag, 1)
         try:
-            if tag and (result := read(line, tag, fields)) is not None:
-                has_results = True
+            if tag and not is_cut and (result := read(line, tag, fields)) is not None:
                 yield result
         except InvalidInput:
-            if line < len(lines) or not has_results:
+            if not (is_cut := is_open):
                 raise
+        counts[tag] = len(fields)
+        if is_cut:
             notes.append(describe_cut(line))
 
 

@@ -18,6 +18,8 @@ SPLIT_THE_ROWS = "separate the questions with --by COLUMN, or pick one with --wh
 
 ROWS_AS_AGENTS = "no column names the agents, so the rows that are not empty count from 0"
 
+_SAMPLE_ROWS = 200
+
 #: pandas writes the id 3 as 3.0 beside a missing value, and NumPy writes 3.000e+00.
 _WRITTEN_AS_FLOAT = re.compile(r"\d{1,15}[.,]0+|\d([.,]\d+)?[eE]\+0\d")
 
@@ -89,6 +91,21 @@ def assign_rows(table: Table, agent: Column | None) -> dict[str, Row]:
             raise table.blame_row(row, cause, SPLIT_THE_ROWS)
         rows[name] = row
     return rows
+
+
+def note_hidden_agents(table: Table, unused: Iterable[Column]) -> None:
+    """Name an `unused` column whose cells take turns, as the ids of a log's agents would."""
+    for column in unused:
+        cells = [row.cells[column.position] for row in table.rows[:_SAMPLE_ROWS]]
+        turns = sum(a != b for a, b in itertools.pairwise(cells))
+        are_ids = all(cell and "." not in cell for cell in cells)
+        if are_ids and 2 * len(set(cells)) <= len(cells) < 1.5 * turns + 1:
+            title = column.title
+            table.add_note(
+                f"the rows with {list_names(sort_ids(cells))} in column {quote_cell(title)} count "
+                "as one agent; --rename it to agent, or pick one with --where"
+            )
+            return
 
 
 def note_similar_names(table: Table, plural: str, names: Iterable[str]) -> None:

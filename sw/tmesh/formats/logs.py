@@ -11,21 +11,19 @@ from tmesh.formats.bags.replay import read_bags
 from tmesh.formats.bags.trails import list_bag_options
 from tmesh.formats.evidence import (
     EvidenceTable,
-    ParsedFile,
     ReadOptions,
-    find_layout,
     holds_map,
-    is_one_file,
     list_paths,
-    open_files,
     read_maps,
     read_other,
 )
 from tmesh.formats.ids import ROWS_AS_AGENTS, sort_ids
 from tmesh.formats.instants import TIME, check_size, find_instant, format_instant, to_period
 from tmesh.formats.messages import blame_file, list_names
+from tmesh.formats.numbers import MISSING
+from tmesh.formats.parsed_files import ParsedFile, find_layout, is_one_file, open_files
 from tmesh.formats.quantities import list_places
-from tmesh.formats.sighting_columns import find_ends
+from tmesh.formats.sighting_columns import find_ends, name_columns
 from tmesh.formats.sources import merge_notes
 from tmesh.formats.table import Column
 from tmesh.formats.times import parse_time
@@ -102,10 +100,17 @@ def are_bags(paths: Sequence[Path], options: ReadOptions, topics: Sequence[str])
 @collect_seldom()
 def _read_tables(paths: Sequence[Path], options: ReadOptions) -> list[EvidenceTable]:
     """Read tables. Unless they form a map, the agents of several files are named after those."""
-    files, size, is_alone = [], _Size(), is_one_file(paths)
+    files, size, is_alone, targets = [], _Size(), is_one_file(paths), set[str]()
     for file in open_files(paths, options):
         files.append(file)
-        if holds_map(file, options, is_alone):
+        table, (observer, target) = file.table, find_ends(file.table)
+        # Each robot may have its own file. Points of several targets cannot be one point.
+        if target and not (observer or is_alone or options.kind):
+            keys = {column.key for column in name_columns(table).columns}
+            targets |= {row.cells[target.position] for row in table.rows} - MISSING
+            if "bearing" in keys or ("x" in keys and len(targets) > 1):
+                options = replace(options, kind="map")
+        if holds_map(file, options):
             options = replace(options, kind="map")
         size.add(file, options)
     if options.kind == "map":

@@ -71,4 +71,5 @@ def _is_cut(table: Table, width: int) -> bool:
     if not last[-1] or not numbers or cell.isalpha():
         return not last[-1] and len(numbers) == len(above) > 0
     is_stub = not cell[-1:].isdecimal() and parse_number(f"{cell}0") is not None
-    return is_stub or (len(numbers) > 2 and len(cell) < min(map(len, numbers)))
+    enough = 3 if "." in cell or "." not in numbers[-1] else 2
+    return is_stub or (len(numbers) >= enough and len(cell) < min(map(len, numbers)))

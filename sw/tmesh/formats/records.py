@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
-from tmesh.formats.messages import blame_line, quote_cell
+from tmesh.formats.messages import blame_line, list_lines, quote_cell
 from tmesh.formats.text import MEASUREMENT_LIMITS, describe_cut
 from tmesh.support.errors import InvalidInput
 
@@ -27,6 +27,9 @@ _GAP = re.compile(r"[\s,]*")
 
 #: The text that follows a syntax error, if a cut caused it: a part of a string, word or number.
 _STUB = re.compile(r'"([^"\\\n]|\\.)*+\\?|[-+.\w\\]*')
+
+#: A line that is followed by a record with a time.
+_LINE_OF_A_LOG, _MAX_TORN = re.compile(r'.*\n(?=\{.*"(t|(?i:time|stamp)\w{0,9})":)'), 100
 
 _WRITE_RECORDS = 'write a list of records, such as [{"agent": "a", "label": "east"}]'
 
@@ -59,8 +62,11 @@ def split_records(path: Path, text: str, notes: list[str]) -> Iterator[tuple[int
         raise blame_line(path, 1, "the JSON is nested too deeply", _WRITE_RECORDS) from None
 
 
-def _decode_values(path: Path, text: str, is_list: bool) -> Iterator[_Located]:
-    """Decode the items of the list that is the whole `text`, or else its successive values."""
+def _decode_values(path: Path, text: str, is_list: bool, torn: list[int]) -> Iterator[_Located]:
+    """Decode the items of the list that is the whole `text`, or else its successive values.
+
+    A log in JSON Lines may go on after a torn record, whose line is then added to `torn`.
+    """
     line, counted = 1, 0
 
     def build_object(pairs: Sequence[tuple[str, Any]]) -> dict[str, Any]:
@@ -81,16 +87,25 @@ def _decode_values(path: Path, text: str, is_list: bool) -> Iterator[_Located]:
         if (position == end - 1 and text[position] == "]") if is_list else position >= end:
             return
         line, counted = line + text.count("\n", counted, position), position
-        value, position = decoder.raw_decode(text, position)
-        yield line, value
+        try:
+            value, position = decoder.raw_decode(text, position)
+        except json.JSONDecodeError:
+            rest = _LINE_OF_A_LOG.match(text, position)
+            if is_list or not rest or len(torn) == _MAX_TORN:
+                raise
+            torn.append(line)
+            position = rest.end()
+        else:
+            yield line, value
     cause = f"the limit is {MEASUREMENT_LIMITS.lines:,} records"
     raise blame_line(path, line, cause, "split the file")
 
 
 def _find_records(path: Path, text: str, notes: list[str]) -> list[_Located]:
     is_list, values = text.lstrip().startswith("["), list[_Located]()
+    torn = list[int]()
     try:
-        for value in _decode_values(path, text, is_list):
+        for value in _decode_values(path, text, is_list, torn):
             values.append(value)
     except json.JSONDecodeError as error:
         if not _STUB.fullmatch(text[error.pos :].strip()):
@@ -101,8 +116,10 @@ def _find_records(path: Path, text: str, notes: list[str]) -> list[_Located]:
         if not values:
             raise
         notes.append(describe_cut(text.rstrip().count("\n") + 1))
-        return values
-    if is_list or len(values) > 1:
+        is_list = True
+    if torn:
+        notes.append(f"records that are no valid JSON are skipped: {list_lines(torn)}")
+    if is_list or len(values) != 1:
         return values
     [(line, document)] = values
     records = _unwrap(document)

@@ -52,10 +52,10 @@ class SightingColumns:
 
 
 def has_sighting_columns(table: Table) -> bool:
-    """Tell whether a header names a target, and a point, a range or a bearing."""
+    """Tell whether a header names an observer, a target, and a point, a range or a bearing."""
     keys = {column.key for column in name_columns(table).columns}
     has_point = keys >= {"x", "y"} or bool(keys & {"range", "bearing"})
-    return has_point and "w" not in keys and bool(find_ends(table)[1])  # x,y,z,w is a quaternion
+    return has_point and "w" not in keys and all(find_ends(table))  # x,y,z,w is a quaternion
 
 
 def find_sighting_columns(

@@ -5,20 +5,17 @@ import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from tmesh.formats.exports import apply_conventions
 from tmesh.formats.flags import find_flags
 from tmesh.formats.messages import EmptyTable, blame_file, list_names
+from tmesh.formats.options import ReadOptions
 from tmesh.formats.quantities import list_altitudes
 from tmesh.formats.table import Column, Table
 from tmesh.formats.text import read_text
 from tmesh.formats.times import has_times
 from tmesh.support.errors import InvalidInput
 from tmesh.support.files import named
-
-if TYPE_CHECKING:
-    from tmesh.formats.evidence import ReadOptions
 
 _TABLE_NAME = re.compile(r"(?i).*\.(csv|tsv|txt|tum|dat|log|jsonl?|ndjson|xlsx|g2o|pyfg)(\.gz)?")
 
@@ -41,7 +38,7 @@ def list_folder(folder: Path) -> tuple[list[Path], list[Path]]:
 
 def open_tables(
     paths: Sequence[Path],
-    options: "ReadOptions",
+    options: ReadOptions,
     parse: Callable[[Path, str], Table | None],
     needs_times: bool,
 ) -> Iterator[tuple[Table, dict[Column, str]]]:
@@ -53,7 +50,7 @@ def open_tables(
     """
     files, omissions = _list_files(paths)
     unmatched = dict.fromkeys([*options.rename, *options.where, *options.ignore])
-    first, notes, errors = None, list[list[str]](), list[InvalidInput]()
+    headers, errors = list[Table](), list[InvalidInput]()
     for path in files:
         try:
             if (table := parse(path, read_text(path))) is None:
@@ -67,16 +64,15 @@ def open_tables(
         if needs_times and not table.is_log and path not in paths:
             errors.append(blame_file(path, "it has no times"))
             continue
-        first = first or replace(table, rows=[])
-        notes.append(table.notes)
+        headers.append(replace(table, rows=[]))  # a caller may keep only some of the rows
         yield table, filters
-    if errors and not first:
+    if errors and not headers:
         raise errors[0]
-    for name in unmatched if first else ():
-        assert first is not None
-        first.match_columns(name)
-    for own in notes:
-        own += [*omissions, *(f"not read: {str(error).split('; ')[0]}" for error in errors)]
+    omissions += [f"not read: {str(error).split('; ')[0]}" for error in errors]
+    for header in headers:
+        header.notes.extend(omissions)
+        for name in unmatched:
+            header.match_columns(name)
 
 
 def _list_files(paths: Sequence[Path]) -> tuple[list[Path], list[str]]:
@@ -94,7 +90,7 @@ def _list_files(paths: Sequence[Path]) -> tuple[list[Path], list[str]]:
 
 
 def _apply_options(
-    table: Table, options: "ReadOptions", unmatched: dict[str, None], is_alone: bool
+    table: Table, options: ReadOptions, unmatched: dict[str, None], is_alone: bool
 ) -> tuple[Table, dict[Column, str]]:
     def select(names: Iterable[str]) -> Iterator[str]:
         for name in names:

@@ -33,6 +33,9 @@ SCENARIO_LIMITS = Limits(256 << 20, 2_000_000, 8_000_000)
 _GZIP_MAGIC, _ZIP_MAGIC = b"\x1f\x8b", b"PK\x03\x04"
 _UTF16_MARKS = (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
 
+#: Padding between lines, or the end of a string of C. UTF-16 has a NUL after each letter instead.
+_HARMLESS_NULS = rb"(?m)^\0+|(?<=[^\0]{2})\0{1,64}(?=[,;\t\r\n])"
+
 _SAVE_AS_UTF8 = "save the table as CSV in UTF-8"
 
 #: The cause and the fix for files that hold no table, by their first bytes.
@@ -94,7 +97,7 @@ def _decode(path: Path, data: bytes, is_cut: bool) -> tuple[str, list[str]]:
     notes = list[str]()
     if not data.startswith(_UTF16_MARKS):
         data = _remove_padding(data, is_cut, notes)
-    elif is_cut or data.endswith(b"\0" * 4):
+    elif (is_cut := is_cut or len(data) % 2 == 1) or data.endswith(b"\0" * 4):
         whole = data.decode("utf-16", errors="ignore").encode()
         data = _remove_padding(whole, is_cut, notes)
     try:
@@ -124,7 +127,7 @@ def _remove_padding(data: bytes, is_cut: bool, notes: list[str]) -> bytes:
         notes.append(describe_cut(line) if is_cut or written[end:] else "padding is skipped")
         written = written[:end]
     if b"\0" in written:
-        unpadded = re.sub(rb"(?m)^\0+", b"", written)
+        unpadded = re.sub(_HARMLESS_NULS, b"", written)
         intact, torn = re.subn(rb"(?<=\n)[^\n\0]*\0.*", b"", unpadded)
         if 2 * torn < written.count(b"\n"):  # else the file is no text at all
             notes.append(f"NUL bytes are skipped; lines that they tear: {torn:,}")

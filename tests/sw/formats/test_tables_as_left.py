@@ -63,6 +63,11 @@ LOGS = {
     "CSV": (read_points, "time,x,y\n", "{k},0.5,{n}"),
     "quoted CSV": (read_points, '"time","x","y"\n', '"{k}","0.5","{n}"'),
     "rostopic": (read_points, "%time,field.x,field.y\n", "170000000{k}000000000,0.5,{n}"),
+    "rostopic with a warning": (
+        read_points,
+        "WARNING: no messages received\n%time,field.x,field.y\n",
+        "170000000{k}000000000,0.5,{n}",
+    ),
     "TUM": (read_points, "", "170000000{k}.0 0.5 {n} 0 0 0 0.600000 0.800000"),
     "JSON Lines": (read_points, "", '{{"time": {k}, "ü": true, "x": 0.5, "y": {n}}}'),
     "JSON list": (read_points, "[\n", '{{"time": {k}, "x": 0.5, "y": {n}}},'),
@@ -87,7 +92,7 @@ def test_a_log_cut_at_any_byte_gives_its_whole_rows_and_a_note(name: str, paddin
         numbers, notes = LOGS[name][0](write("log", data))
         if numbers != NUMBERS:  # the cut may spare all that is read
             assert numbers == NUMBERS[:-1]
-            assert re.search("cut short|other types|records skipped", notes), data
+            assert "cut short" in notes, data
 
 
 @pytest.mark.parametrize("padding", [b"", b"\0" * 512], ids=["", "NUL"])
@@ -112,11 +117,13 @@ def test_a_comment_or_padding_costs_no_row(name: str, place: int, line: str) -> 
     assert LOGS[name][0](write("log", "".join([head, *rows])))[0] == NUMBERS
 
 
-@pytest.mark.parametrize("name", ["CSV", "rostopic", "trails"])
+@pytest.mark.parametrize("name", ["CSV", "rostopic", "trails", "JSON Lines"])
 @pytest.mark.parametrize("start", ["{head}", "3,0{head}", "3,0\n", "A message was lost!!!\n"])
 def test_a_logger_may_start_again_in_the_same_file(name: str, start: str) -> None:
     head, rows = format_log(name)
-    rows.insert(3, start.format(head=head))
+    rows.insert(
+        3, start.format(head=head) if head else f"{rows[3][:9]}{start.format(head=rows[0])}"
+    )
     assert LOGS[name][0](write("log", "".join([head, *rows])))[0] == NUMBERS
 
 
@@ -140,6 +147,10 @@ def test_a_whole_last_row_needs_no_line_end(name: str) -> None:
 def test_a_comment_may_state_another_order_than_that_of_tum(comment: str, angle: float) -> None:
     [attitude] = read_evidence(write("log", f"{comment}\n1 1 2 3 0 0 0 1\n"), "attitude").evidence
     assert math.degrees(attitude.rotation.magnitude()) == pytest.approx(angle)
+
+
+def test_strings_of_c_may_keep_their_nul() -> None:
+    assert read_evidence(write("log", "agent,x,y\nann\0\0,1,2.5\0\n")).evidence == [Point([1, 2.5])]
 
 
 def test_names_may_start_like_comments() -> None:
@@ -188,6 +199,7 @@ FLAGS = {
     "NMEA RMC": ("status,lat,lon", "V,47,8", "A,47,8"),
     "u-blox": ("lat,lon,fixType,gnssFixOK", "47,8,3,0", "47,8,3,1"),
     "words": ("lat,lon,fix", "47,8,NO_FIX", "47,8,3D"),
+    "GPSBabel": ("Latitude,Longitude,FIX", "47,8,none", "47,8,3d"),
     "any": ("x,y,is_valid", "1,2,False", "1,2,True"),
     "label": ("label,valid", "east,0", "east,1"),
     "weight": ("agent,label,weight,valid", "a,east,1,0", "a,east,1,1"),
@@ -281,6 +293,7 @@ def test_receivers_of_all_ages_meet_and_one_may_never_get_a_fix(capsys) -> None:
     [
         "TimeUS,MagX,MagY,MagZ,OfsX,OfsY,OfsZ,MOX,MOY,MOZ,S\n5,200,150,500,4,3,8,0,0,0,7\n",
         "TimeUS,C1,C2,C3\n5,1500,1500,1100\n",
+        "timestamp,xacc,yacc,zacc,xmag\n5,2,3,998,200\n",
         "timestamp,left,right\n5,-20,31\n",
     ],
 )
@@ -341,6 +354,19 @@ def test_a_folder_of_tables_names_each_file_that_it_leaves_out() -> None:
     [question] = read_log(["day/a.csv", "day/dead.csv", "day/b/../a.csv"])
     assert (question.names, "dead.csv" in " ".join(question.notes)) == (["day/a.csv"], True)
     assert main(["fuse", "day", "--every", "1", "--output", "day/a.csv"]) != 0
+
+
+def test_a_note_names_the_column_whose_agents_would_merge() -> None:
+    write("log", "time,I,x,y\n" + "".join(f"{k / 10},{k % 2},{k % 2},0\n" for k in range(4)))
+    assert "in column 'I' count as one agent" in " ".join(read_log("log")[0].notes)
+    [question] = read_log("log", ReadOptions(rename={"I": "agent"}))
+    assert question.evidence == [Point([0, 0]), Point([1, 0])]
+    assert read_log("log", ReadOptions(where={"I": "1"}))[0].evidence == [Point([1, 0])]
+
+
+def test_the_points_of_different_targets_do_not_merge() -> None:
+    paths = [write(f"{n}.csv", f"time,target,x,y\n1,{t},1,1\n") for n, t in enumerate("ppq")]
+    assert [read_log(paths[:count])[0].kind for count in (2, 3)] == ["point", "map"]
 
 
 ODOMETRY = "time,x,y,yaw\n0,0,0,0\n1,1,0,0\n"

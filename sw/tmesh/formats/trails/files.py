@@ -6,11 +6,12 @@ from pathlib import Path
 
 from tmesh.formats.bags.trails import read_bag_trails
 from tmesh.formats.delimited import parse_delimited
-from tmesh.formats.evidence import ReadOptions, is_one_file, list_paths
+from tmesh.formats.evidence import ReadOptions, list_paths
 from tmesh.formats.g2o import is_g2o, is_pyfg
 from tmesh.formats.layouts import KNOWN_KEYS
 from tmesh.formats.logs import are_bags
 from tmesh.formats.messages import blame_file
+from tmesh.formats.parsed_files import is_one_file
 from tmesh.formats.sources import open_tables
 from tmesh.formats.table import Table
 from tmesh.formats.trails.log import TrailLog

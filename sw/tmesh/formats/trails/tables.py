@@ -10,12 +10,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from tmesh.formats.ids import note_similar_names, read_name
+from tmesh.formats.ids import note_hidden_agents, note_similar_names, read_name
 from tmesh.formats.instants import CLOCK_KEYS, drop_timeless_rows, read_seconds
 from tmesh.formats.layouts import Form, Layout
 from tmesh.formats.messages import blame_file, quote_cell
 from tmesh.formats.numbers import MISSING, NO_NUMBER, check_decimal_marks, remove_digit_groups
-from tmesh.formats.quantities import Quantity, find_quantity
+from tmesh.formats.quantities import Quantity, find_quantity, list_altitudes
 from tmesh.formats.rotations import read_rotation
 from tmesh.formats.sighting_columns import (
     find_ends,
@@ -142,7 +142,14 @@ def _read_rows(sheet: _Sheet, angles: str | None) -> Iterator[Entry]:
         raise table.blame_header(cause, "name it with --rename OLD=target")
     if [column.title.casefold()[:7] for column in sheet.quantities["orientation"]] == ["heading"]:
         table.add_note("the heading is read as a yaw, from x towards y")
-    table.note_unused([clock, nanoseconds, robot, target, *numbers])
+    used = [column for column in (clock, nanoseconds, robot, target, *numbers) if column]
+    table.note_unused(used)
+    if not robot:
+        note_hidden_agents(table, table.drop_columns(used).columns)
+    if not sheet.quantities["height"] and (
+        heights := list_altitudes(table.drop_columns(used).columns)
+    ):
+        table.add_note(f"to use {list_titles(heights[:1])}, --rename it to height or z")
     table = drop_timeless_rows(table, clock, lambda row: any(sheet.has(row, q) for q in _NOTATIONS))
     table = remove_digit_groups(table, numbers)
     check_decimal_marks(table, numbers)

@@ -1,0 +1,71 @@
+"""The options with which a user tells how to read files."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from tmesh.formats.layouts import KINDS
+from tmesh.formats.rotations import ANGLE_UNITS
+from tmesh.fusion import Sensor
+from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES, check_tolerance
+from tmesh.fusion.trails.drift import Drift
+from tmesh.support import checks
+
+
+@dataclass(frozen=True, kw_only=True)
+class ReadOptions:
+    """The user's instructions for reading a file. Each is an option of `tmesh fuse`."""
+
+    #: One of `KINDS`. By default the header tells it.
+    kind: str | None = None
+    tolerance_degrees: float = DEFAULT_TOLERANCE_DEGREES
+    #: Whether a link counts if only one end states it. A g2o file implies this.
+    one_sided: bool = False
+    #: The unit of angles in the file: ``degrees`` or ``radians``.
+    angles: str | None = None
+    #: A title for each column of a file without a header. A last title ``...`` skips the rest.
+    titles: Sequence[str] = ()
+    #: New titles by old title. The options below use the new ones.
+    rename: Mapping[str, str] = field(default_factory=dict)
+    #: Only rows with these cells are read.
+    where: Mapping[str, str] = field(default_factory=dict)
+    #: Rows with equal cells in these columns form one question.
+    by: Sequence[str] = ()
+    #: For a log: the seconds between the instants that form one question each.
+    every: float | None = None
+    #: The columns that hold the evidence, as names or patterns such as ``o*``.
+    columns: Sequence[str] = ()
+    #: The columns to leave out, as names or patterns.
+    ignore: Sequence[str] = ()
+    #: For a map or trails: the noise. By default it is ``Sensor()``, or a graph's own.
+    sensor: Sensor | None = None
+    #: For a map: the direction against gravity, for each observer whose rows state none.
+    up: Sequence[float] | None = None
+    #: For trails: the arguments of every `Trail`. By default, the file or `Trail` sets them.
+    drift: Drift | None = None
+    flat: bool | None = None
+    antenna: Sequence[float] | None = None
+    step: float | None = None
+    #: For trails from a bag: templates of the topics of odometry, ranges and heights.
+    odometry: Sequence[str] = ()
+    ranges: Sequence[str] = ()
+    heights: Sequence[str] = ()
+    #: The paths of a custom message's ``range``, ``peer`` and ``radio``, and its ``unit``.
+    range_fields: Mapping[str, str] = field(default_factory=dict)
+    #: The files or folders that define custom messages, where the bag does not.
+    msg: Sequence[Path | str] = ()
+    #: The robot that carries each radio.
+    radios: Mapping[str, str] = field(default_factory=dict)
+    #: Patterns of the child frames on ``/tf`` that are sighted targets.
+    sightings: Sequence[str] = ()
+    #: Templates of the TF frames of each robot's odometry and body.
+    agent_frame: str | None = None
+    body_frame: str | None = None
+
+    def __post_init__(self) -> None:
+        if self.kind is not None:
+            checks.choice("kind", self.kind, KINDS)
+        if self.angles is not None:
+            checks.choice("angles", self.angles, ANGLE_UNITS)
+        checks.flag("one_sided", self.one_sided)
+        check_tolerance(self.tolerance_degrees)
