@@ -78,7 +78,7 @@ class Participant:
         config = os.environ.get("CYCLONEDDS_URI", "") if network else LOOPBACK_CONFIG
         self._remaps = remaps or {}
         try:
-            self._domain = Domain(domain, f"{_COMPATIBILITY_CONFIG},{config}")
+            self._domain = _open_domain(domain, config, may_exist=network)
             self._participant = DomainParticipant(domain)
         except DDSException as error:
             raise LinkError(f"DDS cannot join domain {domain}: {error}") from None
@@ -187,6 +187,16 @@ def take_messages(reader: DataReader, warn: Callable[[str], None] | None = None)
                 raise InvalidInput(reason) from None
             warn(reason)
     return taken
+
+
+def _open_domain(domain: int, config: str, *, may_exist: bool) -> Domain | None:
+    """Configure a domain. Return None if this process has already done so, and `may_exist`."""
+    try:
+        return Domain(domain, f"{_COMPATIBILITY_CONFIG},{config}")
+    except DDSException as error:
+        if may_exist and error.code == DDSException.DDS_RETCODE_PRECONDITION_NOT_MET:
+            return None
+        raise
 
 
 def _name_type(dds_name: str) -> str:

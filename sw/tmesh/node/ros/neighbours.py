@@ -110,7 +110,7 @@ class Neighbourhood:
         """Take the speed from the neighbour's own odometry, which is free of the map's noise."""
         time, pose, last = view.times[agent], view.poses[agent], self._tracks.get(agent)
         odometry, twist = view.corrections[agent].inv() * pose, np.zeros(6)
-        if last and time > last.time:
+        if last and 0 < time - last.time <= self._settings.max_age + 1 / self._settings.hertz:
             twist = (last.odometry.inv() * odometry).as_exp_coords() / (time - last.time)
         return _Track(time, pose, odometry, twist)
 

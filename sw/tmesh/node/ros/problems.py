@@ -13,6 +13,9 @@ log = logging.getLogger("tmesh.ros")
 #: Seconds between two warnings about one subject.
 WARNING_INTERVAL = 5.0
 
+#: The most frames and topics whose publishers the log compares.
+MAX_SOURCES = 4096
+
 
 class ProblemLog:
     """Logs one warning about a subject in each `WARNING_INTERVAL`."""
@@ -20,6 +23,8 @@ class ProblemLog:
     def __init__(self) -> None:
         self._quiet_until: dict[str, float] = {}
         self._states: dict[str, str] = {}
+        #: The last two different publishers of each frame or topic.
+        self._publishers: dict[str, list[int]] = {}
 
     def warn(self, subject: str, reason: str) -> None:
         """Log a warning. `subject` must not vary with the input, as the log remembers each."""
@@ -34,6 +39,17 @@ class ProblemLog:
             self._states[subject] = state
             if reason:
                 log.warning("%s: %s", subject, reason)
+
+    def check_publisher(self, name: str, publisher: int) -> None:
+        """Warn if programs take turns with a frame or topic, as robots with equal names do."""
+        if len(self._publishers) > MAX_SOURCES:
+            self._publishers.clear()
+        last = self._publishers.setdefault(name, [publisher])
+        if publisher != last[-1]:
+            if publisher in last:
+                fix = "give each robot its own frames and topics, or see --remap"
+                self.warn("messages are mixed", f"several programs publish {name!r}: {fix}")
+            last[:] = last[-1], publisher
 
     @contextlib.contextmanager
     def catch(self, subject: str) -> Iterator[None]:

@@ -134,20 +134,22 @@ class Tracker(abc.ABC):
     # From ROS 2 to the node
 
     def _read_topics(self) -> None:
-        for stamped in self._take_transforms(self._static_reader):
+        for stamped, _ in self._take_transforms(self._static_reader):
             self._transforms.add(stamped, is_static=True)
         seen = f"{self._prefix}seen/"
-        for stamped in self._take_transforms(self._tf_reader):
+        for stamped, publisher in self._take_transforms(self._tf_reader):
             if (child := stamped.child_frame_id.removeprefix("/")).startswith(seen):
                 self._try_sighting(child.removeprefix(seen), stamped)
             else:
+                self._problems.check_publisher(child, publisher)
                 self._transforms.add(stamped)
-        for stamped in self._take_transforms(self._evidence_reader):
+        for stamped, _ in self._take_transforms(self._evidence_reader):
             self._try_sighting(stamped.child_frame_id, stamped)
 
-    def _take_transforms(self, reader: object) -> list[messages.TransformStamped]:
+    def _take_transforms(self, reader: object) -> list[tuple[messages.TransformStamped, int]]:
+        """Return the new transforms, each with the handle of its publisher."""
         taken = take_messages(reader, partial(self._problems.warn, f"{self._name}: TF dropped"))
-        return [stamped for message in taken for stamped in message.transforms]
+        return [(each, m.sample_info.publication_handle) for m in taken for each in m.transforms]
 
     def _try_sighting(self, name: str, stamped: messages.TransformStamped) -> None:
         with self._problems.catch(f"{self._name}: sighting dropped"):

@@ -1,6 +1,7 @@
 """The stream of trails in the bridge."""
 
 import math
+from collections.abc import Callable
 from functools import partial
 from typing import Any
 
@@ -66,22 +67,25 @@ class TrailTracker(Tracker):
     def _read_topics(self) -> None:
         super()._read_topics()
         recorder = self._recorder
-        if topic := recorder.odometry_topic:
-            if topic not in self._odometry_readers:  # the robot's number may change
-                self._odometry_readers[topic] = self._subscribe(topic, messages.Odometry)
-            for each, reader in self._odometry_readers.items():
-                self._read(reader, each, recorder.add_odometry if each == topic else None)
+        if (topic := recorder.odometry_topic) and topic not in self._odometry_readers:
+            self._odometry_readers[topic] = self._subscribe(topic, messages.Odometry)
+        for topic, reader in self._odometry_readers.items():
+            self._read(reader, topic, partial(self._add_odometry, topic))
         for topic, reader in self._range_readers.items():
             self._read(reader, topic, partial(recorder.add_range, topic))
         self._read(self._height_reader, f"{self._topics}/height", recorder.add_height)
         self._read(self._position_reader, f"{self._topics}/position", recorder.add_position)
 
-    def _read(self, reader: Any, topic: str, record: Any) -> None:
+    def _read(self, reader: Any, topic: str, record: Callable[[Any, float], None]) -> None:
         subject = f"{topic}: message dropped"
         for message in take_messages(reader, partial(self._problems.warn, subject)):
             with self._problems.catch(subject):
-                if record:
-                    record(message, self._now)
+                record(message, self._now)
+
+    def _add_odometry(self, topic: str, message: Any, now: float) -> None:
+        if topic == self._recorder.odometry_topic:  # the robot's number may have changed
+            self._problems.check_publisher(topic, message.sample_info.publication_handle)
+            self._recorder.add_odometry(message, now)
 
     def _find_range_topics(self) -> None:
         for topic in self._dds.published.keys() - self._known_topics - self._range_readers.keys():

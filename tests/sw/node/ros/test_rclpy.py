@@ -53,6 +53,18 @@ def read_recording() -> tuple[list[Any], list[np.ndarray]]:
     return rows, truth
 
 
+def align_heading(track: np.ndarray) -> np.ndarray:
+    """Turn a true track's headings so that the robot drives forwards, as its wheels demand.
+
+    Motion capture knows only a robot's markers, and those of C sit 3.4° askew.
+    """
+    earlier, later = track[:-10], track[10:]
+    _, x, y, turn = (later - earlier).T
+    is_straight = (np.hypot(x, y) > 0.08) & (abs(turn) < 0.1)
+    slips = np.angle((x + 1j * y) / np.exp(1j * (earlier[:, 3] + turn / 2)))
+    return track + np.array([0, 0, 0, np.median(slips[is_straight])])
+
+
 def replay(rows: list[Any], python: str, folder: Path) -> dict[str, Any]:
     (folder / "rows.json").write_text(json.dumps(rows))
     homes = folders(folder, len(ROBOTS), find_free_ports(len(ROBOTS)))
@@ -92,17 +104,26 @@ def measure_errors(
     return errors
 
 
+def print_errors(title: str, *run: Any) -> list[list[float]]:
+    """Print a line for each robot, and return the errors of its look-ups."""
+    errors = [[] for _ in ROBOTS]
+    for robot, other in itertools.permutations(range(len(ROBOTS)), 2):
+        errors[robot] += measure_errors(*run, robot, other)
+    for name, own in zip(ROBOTS, errors, strict=True):
+        median, high = np.quantile(own, [0.5, 0.9], method="higher")
+        found = f"{np.isfinite(own).mean():.1%} found"
+        print(f"{name}, {title}: {found}, median {median:.3f} m, 9 of 10 within {high:.3f} m")
+    return errors
+
+
 def test_each_robots_neighbours_in_tf_err_by_15_cm_at_most(tmp_path: Path) -> None:
     if not (python := os.environ.get("ROS2_PYTHON")):
         pytest.skip("set ROS2_PYTHON to a Python with rclpy; install_rclpy.sh makes one")
     rows, truth = read_recording()
-    records, errors = replay(rows, python, tmp_path), [[] for _ in ROBOTS]
-    for robot, other in itertools.permutations(range(len(ROBOTS)), 2):
-        errors[robot] += measure_errors(rows, truth, records, robot, other)
-    for name, own in zip(ROBOTS, errors, strict=True):
-        median, high = np.quantile(own, [0.5, 0.9], method="higher")
-        print(f"{name}: {np.isfinite(own).mean():.1%} found, {median:.3f} m, 9 of 10 {high:.3f} m")
-    assert np.median(errors, axis=1).max() <= 0.15
-    assert np.isfinite(errors).mean() > 0.9
+    records = replay(rows, python, tmp_path)
+    print_errors("as captured", rows, truth, records)
+    errors = print_errors("aligned", rows, [*map(align_heading, truth)], records)
+    assert max(map(np.median, errors)) <= 0.15
+    assert np.isfinite(np.concatenate(errors)).mean() > 0.9
     assert {frame for frame, *_ in records["poses"]} == {"odom"}
     assert all(covariance[0] > 0 for _, *covariance in records["poses"])

@@ -130,3 +130,14 @@ def test_a_lasting_problem_is_logged_once_for_each_change(caplog: pytest.LogCapt
     for reason in ["apart", "apart", "2.1 s late", "2.6 s late", "", "2.6 s late"]:
         problems.report("no pose", reason)
     assert caplog.messages == ["no pose: apart", "no pose: 2.1 s late", "no pose: 2.6 s late"]
+
+
+def test_publishers_that_take_turns_are_named_but_a_restarted_one_is_not(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    problems = ProblemLog()
+    for publisher in (1, 1, 2, 2, 3):
+        problems.check_publisher("base_link", publisher)
+    assert not caplog.messages
+    problems.check_publisher("base_link", 2)
+    assert "several programs publish 'base_link'" in caplog.text

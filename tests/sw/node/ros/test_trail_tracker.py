@@ -178,4 +178,4 @@ def test_the_log_says_once_why_the_robot_has_no_pose(simulator: Simulator) -> No
     simulator.collect("/r0/tf", "r0/where/robot3", 1)
     before, after = simulator.read_log(0).split("this robot has a pose", 1)
     assert before.count("no pose: TF has no present transform from 'robot0/odom'") == 1
-    assert "dropped" not in after
+    assert "mixed" not in before + after
