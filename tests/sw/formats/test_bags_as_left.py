@@ -108,6 +108,16 @@ def test_zeros_that_a_power_loss_leaves_give_no_false_numbers(form: str) -> None
     assert CUT in notes
 
 
+def test_a_database_that_lacks_the_pages_above_its_first_rows_still_gives_those() -> None:
+    def encode(message, name: str) -> bytes:
+        return bytes(load_types(False).serialize_cdr(message, name)) + b"\1" * 1500
+
+    file = find_storage(write_bag(Path("cut"), walk(0, 1500), encode=encode))
+    data = file.read_bytes()[: 100 * 4096]
+    file.write_bytes(data)
+    assert count_walked(file)[0] == sum(point.tobytes() in data for point in WALK) > 150
+
+
 @pytest.mark.parametrize("form", ["ros1", "ros1 lz4"])
 def test_the_open_chunk_of_a_killed_ros1_recorder_is_read(form: str) -> None:
     file = write_file("run/a.bag.active", walk(0, 50), form)
@@ -275,6 +285,13 @@ def test_robots_with_equal_frames_are_told_apart_by_namespace_or_bag() -> None:
 def test_robots_that_all_recorded_one_tree_stay_single() -> None:
     messages = [sight_tags("/tf", t, f"r{n}", BODIES[n]) for n in range(4) for t in range(2)]
     bags = [write_bag(Path(f"bag{n}"), messages[n:]) for n in range(2)]
+    check_bodies(bags, ["r0", "r1", "r2", "r3"])
+
+
+def test_bags_may_each_have_the_static_transforms_of_all_robots() -> None:
+    mounts = [make_transforms("/tf_static", 0, f"r{n}", {f"eye{n}": MOUNTS[n]}) for n in range(4)]
+    views = [sight_tags("/tf", 0, f"eye{n}", BODIES[n] * MOUNTS[n]) for n in range(4)]
+    bags = [write_bag(Path(f"bag{n}"), [*mounts, views[n]]) for n in range(4)]
     check_bodies(bags, ["r0", "r1", "r2", "r3"])
 
 

@@ -20,13 +20,17 @@ _MODULES = {"bz2": "bz2", "gzip": "gzip", "lz4": "lz4.frame", "zstd": _ZSTD}
 _MAGICS = {"gzip": b"\x1f\x8b", "zstd": b"\x28\xb5\x2f\xfd"}
 
 
+class DamageError(ValueError):
+    """A part of a recording cannot be trusted. The reader leaves it out, with a note."""
+
+
 def detect_codec(head: bytes) -> str:
     """Name the codec of a file or a message by its first bytes. Return "" for plain data."""
     return next((codec for codec, magic in _MAGICS.items() if head.startswith(magic)), "")
 
 
 def unpack_blocks(codec: str, packed: BinaryIO) -> Iterator[bytes]:
-    """Yield the plain bytes. Raises `EOFError` at a cut, and `ValueError` for other damage."""
+    """Yield the plain bytes. Raises `EOFError` at a cut, and `DamageError` for other damage."""
     module = load_codec(codec)
     try:
         with module.open(packed) as stream:
@@ -35,15 +39,15 @@ def unpack_blocks(codec: str, packed: BinaryIO) -> Iterator[bytes]:
     except EOFError:
         raise
     except Exception as error:  # each codec has errors of its own
-        raise ValueError(str(error)) from None
+        raise DamageError(str(error)) from None
 
 
 def unpack_chunk(codec: str, packed: bytes | memoryview) -> memoryview:
-    """Return a chunk's plain bytes up to any cut. Raises `ValueError` if they cannot be trusted."""
+    """Return a chunk's plain bytes up to any cut. Raises `DamageError` for other damage."""
     if codec in ("", "none"):
         return memoryview(packed)
     if codec not in _MODULES:
-        raise ValueError(f"the compression {codec!r} is unknown")
+        raise DamageError(f"the compression {codec!r} is unknown")
     chunk = bytearray()
     with contextlib.suppress(EOFError):
         for block in unpack_blocks(codec, io.BytesIO(packed)):

@@ -1,4 +1,4 @@
-"""Walks the three containers of messages from their start: ROS 1's bag, MCAP and SQLite.
+"""Walks the containers of messages from their start: ROS 1's bag, and MCAP.
 
 A recorder writes its index last, so a power loss leaves none, and MCAP's is optional anyway. These
 walks use no index, and so read a cut file like a whole one. The readers of `rosbags` refuse it.
@@ -6,18 +6,24 @@ walks use no index, and so read a cut file like a whole one. The readers of `ros
 
 import contextlib
 import mmap
-import sqlite3
+import re
 import struct
 import zlib
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from tmesh.formats.bags.compression import unpack_chunk
+from tmesh.formats.bags.compression import DamageError, unpack_chunk
 from tmesh.support.errors import InvalidInput
 
 #: A closed bag of ROS 1 or MCAP ends in far fewer zeros.
 _MAX_ZEROS = 64
+
+
+#: The usual header of a message in ROS 1, and its size. Splitting it would take most of a walk.
+_ROS1_MESSAGE = re.compile(
+    rb"(?s)&\0\0\0(?:\x04\0\0\0op=\x02|\t\0\0\0conn=(.{4})|\r\0\0\0time=(.{8})){3}(.{4})"
+)
 
 
 class Channel(NamedTuple):
@@ -60,7 +66,7 @@ class Container:
             yield
         except InvalidInput:
             raise
-        except (EOFError, KeyError, ValueError, struct.error, sqlite3.DatabaseError):
+        except (EOFError, KeyError, ValueError, struct.error):
             self.is_damaged = True
 
 
@@ -84,6 +90,14 @@ class Ros1Bag(Container):
 
     def _walk_records(self, records: "_Cursor", may_hold_chunks: bool) -> Iterator[Packet]:
         while records.rest:
+            if (usual := _ROS1_MESSAGE.match(records.rest)) and usual[1] and usual[2]:
+                number, seconds, rest, size = struct.unpack("<IIII", b"".join(usual.groups()))
+                yield (
+                    number,
+                    seconds * 10**9 + rest,
+                    records.take(usual.end() + size)[usual.end() :],
+                )
+                continue
             header = self._split_fields(records.take_sized())
             if (sort := header[b"op"]) == self._CHUNK and may_hold_chunks:
                 codec, [size] = _decode(header[b"compression"]), records.unpack("<I")
@@ -134,11 +148,13 @@ class McapFile(Container):
                     chunk = self._open_chunk(_Cursor(records.take_available(size)))
                     yield from self._walk_records(chunk, is_file=False)
                 continue
-            record = _Cursor(records.take(size))
+            data = records.take(size)
             if sort == self._MESSAGE:
-                number, _, time, _ = record.unpack("<HIQQ")
-                yield number, time, record.rest
-            elif sort == self._SCHEMA:
+                number, _, time, _ = struct.unpack_from("<HIQQ", data)
+                yield number, time, data[22:]
+                continue
+            record = _Cursor(data)
+            if sort == self._SCHEMA:
                 [number] = record.unpack("<H")
                 name, _, definition = (_decode(record.take_sized()) for _ in range(3))
                 self._schemas[number] = name, definition
@@ -150,7 +166,7 @@ class McapFile(Container):
             elif sort == self._FOOTER:
                 return
             elif not sort:
-                raise ValueError("no record has this code")
+                raise DamageError("no record has this code")
 
     def _open_chunk(self, record: "_Cursor") -> "_Cursor":
         _, _, plain_size, checksum = record.unpack("<QQQI")
@@ -158,41 +174,14 @@ class McapFile(Container):
         is_whole = size <= len(record.rest)
         chunk = unpack_chunk(codec, record.take_available(size))
         if is_whole and (len(chunk) != plain_size or checksum not in (0, zlib.crc32(chunk))):
-            raise ValueError("the chunk is damaged")
+            raise DamageError("the chunk is damaged")
         return _Cursor(chunk)
-
-
-class Database(Container):
-    """The SQLite storage of rosbag2, in any version of its schema."""
-
-    def _walk(self) -> Iterator[Packet]:
-        # Only our own copy has a write-ahead log to apply. The user's folder stays as it is.
-        log = Path(f"{self._path}-wal")
-        mode = "" if log.is_file() and log.stat().st_size else "?immutable=1"
-        uri = self._path.absolute().as_uri() + mode
-        with contextlib.closing(sqlite3.connect(uri, uri=True)) as database:
-            database.text_factory = _decode
-            database.execute("PRAGMA writable_schema=ON")  # accepts a file shorter than it states
-            definitions = {}
-            with contextlib.suppress(sqlite3.DatabaseError):  # the table came with Iron
-                columns = "topic_type, CAST(encoded_message_definition AS TEXT)"
-                definitions = dict(database.execute(f"SELECT {columns} FROM message_definitions"))
-            for number, *cells in database.execute(
-                "SELECT id, name, type, serialization_format FROM topics"
-            ):
-                topic, name, encoding = map(str, cells)
-                self.channels[number] = Channel(topic, name, encoding, definitions.get(name) or "")
-            for number, time, data in database.execute(
-                "SELECT topic_id, timestamp, data FROM messages NOT INDEXED"
-            ):
-                if isinstance(time, int) and isinstance(data, bytes):
-                    yield number, time, data
-                else:
-                    self.is_damaged = True
 
 
 def map_written(path: Path, zeros: int) -> memoryview:
     """Return a file's bytes. If it ends in so many `zeros`, its end never reached the disk."""
+    if not path.stat().st_size:
+        return memoryview(b"")
     with path.open("rb") as file:
         data = memoryview(mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ))
     if data[-zeros:] == bytes(zeros):
@@ -209,13 +198,13 @@ class _Cursor:
         self.rest = data
 
     def take_available(self, size: int) -> memoryview:
-        taken, self.rest = self.rest[:size], self.rest[size:]
-        return taken
+        return self.take(min(size, len(self.rest)))
 
     def take(self, size: int) -> memoryview:
         if size > len(self.rest):
             raise EOFError
-        return self.take_available(size)
+        taken, self.rest = self.rest[:size], self.rest[size:]
+        return taken
 
     def take_sized(self) -> memoryview:
         return self.take(self.unpack("<I")[0])

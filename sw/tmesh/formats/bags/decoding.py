@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
-from tmesh.formats.bags.compression import detect_codec, load_codec
+from tmesh.formats.bags.compression import DamageError, detect_codec, load_codec
 from tmesh.formats.bags.containers import Channel
 from tmesh.formats.bags.messages import TRANSFORMS
 from tmesh.formats.messages import quote_cell
@@ -98,7 +98,7 @@ def _load_custom_types(name: str, definition: str, standard: Any) -> Any:
         raise KeyError(name)
     # `rosbags` runs the code that it writes for a type, so the name must be no more than a name.
     if not _TYPE_NAME.fullmatch(name) or _LONG_ARRAY.search(definition):
-        raise ValueError(name)
+        raise DamageError(name)
     own: dict[str, Any] = {}
     for part in re.split(r"(?m)^=+\nIDL: .*\n", definition)[1:]:
         own |= get_types_from_idl(part)

@@ -5,15 +5,13 @@ recorder that was killed leaves none.
 """
 
 import contextlib
-import os
 import re
-import shutil
-import struct
 from collections.abc import Iterator
 from pathlib import Path
 
-from tmesh.formats.bags.compression import detect_codec, unpack_blocks
-from tmesh.formats.bags.containers import Container, Database, McapFile, Ros1Bag, map_written
+from tmesh.formats.bags.compression import DamageError, detect_codec, unpack_blocks
+from tmesh.formats.bags.containers import Container, McapFile, Ros1Bag
+from tmesh.formats.bags.database import Database
 from tmesh.formats.messages import blame_file, list_names
 from tmesh.formats.sources import list_folder
 from tmesh.support.errors import InvalidInput
@@ -80,7 +78,7 @@ def strip_endings(path: Path) -> str:
 def open_container(path: Path, copy: Path) -> Container:
     """Open a file, which stays as it is. If it must be unpacked or mended, that happens in `copy`.
 
-    Raises `InvalidInput` if it is too large, and another `ValueError` if it is no recording.
+    Raises `InvalidInput` if it is too large, and `DamageError` if it is no recording.
     """
     with path.open("rb") as file:
         is_packed = detect_codec(file.read(4))
@@ -90,10 +88,10 @@ def open_container(path: Path, copy: Path) -> Container:
     with plain.open("rb") as file:
         head = file.read(32)
     if len(head) < 32 or not any(head):
-        raise ValueError("the bag is cut short before its first message")
+        raise DamageError("the bag is cut short before its first message")
     if not (container := _detect_format(head)):
-        raise ValueError("this is no ROS 1 bag, SQLite bag or MCAP file")
-    return _open_database(plain, head, copy) if container is Database else container(plain)
+        raise DamageError("this is no ROS 1 bag, SQLite bag or MCAP file")
+    return Database(plain, copy) if container is Database else container(plain)
 
 
 def _search_folder(folder: Path, notes: list[str], depth: int) -> list[Path]:
@@ -142,19 +140,3 @@ def _unpack_file(path: Path, copy: Path) -> None:
                 cause = f"the limit is {MAX_UNPACKED_BYTES:,} bytes once unpacked"
                 raise InvalidInput(f"{cause}; unpack the file first")
             plain.write(block)
-
-
-def _open_database(path: Path, head: bytes, copy: Path) -> Database:
-    """Join the write-ahead log of a killed recorder, and drop half a page, which reads as zeros."""
-    page, pages = struct.unpack_from(">H10xI", head, 16)
-    page = page if page > 1 else 1 << 16
-    size, log = len(map_written(path, page)) // page * page, Path(f"{path}-wal")
-    has_log = log.is_file() and log.stat().st_size > 0
-    if has_log or size != path.stat().st_size:
-        path = copy if path == copy else shutil.copyfile(path, copy)
-        os.truncate(copy, size)
-    if has_log:
-        shutil.copyfile(log, f"{copy}-wal")
-    database = Database(path)
-    database.is_damaged = size < pages * page
-    return database

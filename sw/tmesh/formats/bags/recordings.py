@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from tmesh.formats.bags.compression import DamageError
 from tmesh.formats.bags.containers import Channel, Container
 from tmesh.formats.bags.decoding import MAX_MESSAGE_BYTES, build_decoder, name_type
 from tmesh.formats.bags.files import find_bags, open_container, strip_endings
@@ -156,7 +157,7 @@ class Recordings:
                     last[number] = time, data
         except InvalidInput as error:
             raise blame_file(path, str(error)) from None
-        except ValueError as error:
+        except DamageError as error:
             self._losses.append(f"{path}: {error}")
             return
         streams = []
