@@ -14,6 +14,10 @@ from rosbags.typesys import Stores, get_types_from_msg, get_typestore
 START = 1_700_000_000
 
 
+#: The fields of a radio's own messages.
+CUSTOM = {"Node": "uint8 id\nuint32 mm", "Nodes": "std_msgs/Header header\nuint8 id\nNode[] nodes"}
+
+
 class Message(NamedTuple):
     """A message as nested dicts. Fields that are left out get zeros."""
 
@@ -56,8 +60,10 @@ def make_transforms(topic: str, seconds: float, parent: str, children: dict) -> 
 
 @functools.cache
 def load_types(is_ros1: bool):
-    types = get_typestore(Stores.ROS1_NOETIC if is_ros1 else Stores.ROS2_HUMBLE)
+    types = get_typestore(Stores.ROS1_NOETIC if is_ros1 else Stores.ROS2_JAZZY)
     types.register(get_types_from_msg("float32 secret", "own_msgs/msg/Secret"))
+    for name, fields in CUSTOM.items():
+        types.register(get_types_from_msg(fields, f"uwb_msgs/msg/{name}"))
     transforms = "geometry_msgs/TransformStamped[] transforms"
     for name in ("tf2_msgs/msg/TFMessage", "tf/msg/tfMessage"):
         types.register(get_types_from_msg(transforms, name))

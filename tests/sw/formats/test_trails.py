@@ -218,13 +218,26 @@ def test_the_odometry_of_turku_stays_as_near_its_truth_as_the_data_state() -> No
     assert Rotation.align_vectors(*ways)[1] / math.sqrt(len(truth)) < 0.26
 
 
+def test_in_a_crowd_both_ends_keep_a_near_link_that_only_one_logs() -> None:
+    rows = [f"{t},{a},0,0,0,," for t in (0, 1) for a in range(40)]
+    rows += [f"1,{a},,,,{b},{a - b}" for a in range(40) for b in range(a)]  # they stand in a line
+    [trails] = read_trails(write("\n".join(["time,robot,x,y,yaw,target,range", *rows]))).replay([1])
+    assert trails[20].to_report().targets == (*range(12, 20), *range(21, 29))
+
+
+def test_a_matrix_of_ranges_may_have_a_diagonal_and_fixed_radios() -> None:
+    log = read_trails(write(ODOMETRY, RANGES + "1,a,a,0\n1,mast,pad,3\n"))
+    assert list_entries(log) == ENTRIES
+    assert any(note.endswith("are skipped: 'a', 'mast', 'pad'") for note in log.notes)
+
+
 REFUSALS = {
     "no robot has odometry": (RANGES,),
     "line 1: no time in": (ODOMETRY, "robot,target,range\na,b,1\n"),
     "line 1: no column names the target of 'range'": (ODOMETRY, "time,robot,range\n1,a,1\n"),
     "line 2: this odometry has no heading": ("time,robot,x,y\n0,a,1,2\n",),
-    "line 3: 'a' is its own target": (ODOMETRY, RANGES + "1,a,a,1\n"),
-    "line 3: 'c' has no odometry": (ODOMETRY, RANGES + "1,c,d,1\n"),
+    "line 2: 'a' is its own target": (ODOMETRY, "time,robot,target,range\n1,a,a,1\n"),
+    "line 2: 'c' has no odometry": (ODOMETRY, "time,robot,target,range\n1,c,d,1\n"),
     "line 2: 'a' measures nothing here during": (ODOMETRY, RANGES.replace("\n1,", "\n1000,")),
     "line 4: 'one' has another pose at this time in line 2": (ODOMETRY.replace("robot", "who"),),
     "line 2: the range must be from 0 to 100,000": (ODOMETRY, RANGES.replace("7.25", "1e9")),
