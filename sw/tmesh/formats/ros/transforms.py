@@ -66,11 +66,6 @@ class TransformBuffer:
         """Tell whether a kept transform has `frame` as its child."""
         return frame in self._static or frame in self._moving
 
-    def has_frame(self, frame: str) -> bool:
-        """Tell whether a kept transform has `frame` at either end."""
-        newest = [*self._static.values(), *(samples[-1] for samples in self._moving.values())]
-        return self.has_parent(frame) or any(sample.parent == frame for sample in newest)
-
     def are_related(self, target: str, source: str) -> bool:
         """Tell whether the newest transforms have both frames in one tree."""
         try:
