@@ -45,7 +45,8 @@ class Board:
     address: str | None = None
     #: The revisions of the board that need another `flash` command, each with that command.
     revisions: tuple[tuple[str, str], ...] = ()
-    #: nextpnr's placer, if not its default. ``static`` gives shorter wires on a crowded chip.
+    #: nextpnr's placer, if not its default. ``static`` gives shorter wires on a crowded chip,
+    #: but may never end if the design takes every block RAM.
     placer: str | None = None
     #: Whether synthesis may join LUTs to wider ones. That saves levels of logic, but costs area.
     wide_luts: bool = True
@@ -196,7 +197,6 @@ BOARDS = {
             "LFE5U-25F",
             _ulx3s("25F"),
             _LOADER,
-            placer="static",
             wide_luts=False,
         ),
         _ULX3S_85F,
