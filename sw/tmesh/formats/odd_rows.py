@@ -61,13 +61,15 @@ def fit_rows(table: Table, titles: Sequence[str], is_open: bool) -> Table:
 
 
 def _is_cut(table: Table, width: int) -> bool:
-    """Tell whether the last row lacks cells, or ends a log with an unusually short number."""
+    """Tell whether the last row lacks cells, or ends a log with a short number or name."""
     *above, last = (row.cells for row in table.rows[-_RECENT_ROWS:])
     if len(last) != width or not table.is_log:
         return len(last) < width
     cells = [row[width - 1] for row in above if len(row) >= width]
     numbers = [cell.lstrip("-") for cell in cells if parse_number(cell) is not None]
     cell = last[-1].lstrip("-")
+    if cell and not numbers and all(row.cells[width - 1 :] != last[-1:] for row in table.rows[:-1]):
+        return any(name.startswith(cell) for name in cells)
     if not last[-1] or not numbers or cell.isalpha():
         return not last[-1] and len(numbers) == len(above) > 0
     is_stub = not cell[-1:].isdecimal() and parse_number(f"{cell}0") is not None

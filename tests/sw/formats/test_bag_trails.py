@@ -312,7 +312,7 @@ def test_a_definition_may_be_idl_and_a_types_name_is_never_run() -> None:
         (NODES | {"radios": {"10": "uav7"}}, "'uav7', which is no robot; choose among 'uav0'"),
         (
             NODES | {"range_fields": {"peer": "nodes.id", "range": "nodes.mm"}},
-            "no robot's name is in /uwb; .* --range-fields a radio",
+            "nothing in /uwb names the robot .* --range-fields a radio",
         ),
         ({"agent_frame": "{}/odom"}, "no robot has odometry; "),
         ({"ignore": ["x"]}, "--ignore is for tables"),
@@ -321,6 +321,19 @@ def test_a_definition_may_be_idl_and_a_types_name_is_never_run() -> None:
 def test_a_wrong_option_is_refused_with_the_choices(options: dict, message: str) -> None:
     with pytest.raises(InvalidInput, match=message):
         read(write_bag(Path("run"), ODOMETRY + make_nodes()), **options)
+
+
+def test_radios_that_are_on_no_robot_get_the_advice_to_name_them() -> None:
+    bag = write_bag(Path("run"), ODOMETRY + make_ranges("/uav{a}/uwb/n_1{b}"))
+    assert "radios '11', '12'; if they ride on robots, give --radios" in " ".join(
+        read_trails(bag, ReadOptions(ranges=["/uav0/uwb/n_{}", "/uav1/uwb/n_{}"])).notes
+    )
+
+
+def test_a_clock_that_is_ahead_by_less_than_a_second_gets_a_note() -> None:
+    ahead = [m._replace(seconds=m.seconds - 0.8 * ("uav2" in m.topic)) for m in ODOMETRY]
+    notes = read_trails(write_bag(Path("run"), ahead + make_ranges("/uav{a}/uwb", "uav{b}"))).notes
+    assert any("the robots' clocks differ" in note for note in notes)
 
 
 def test_the_advice_for_several_topics_of_odometry_works() -> None:

@@ -243,6 +243,28 @@ def test_flags_judge_workbooks_json_links_and_sightings() -> None:
     assert read_evidence("log").evidence[0].seen.keys() == {"p"}
 
 
+def test_positions_of_zeros_anchor_no_trail() -> None:
+    write("a.csv", "time,agent,x,y,yaw,position_x,position_y\n0,a,0,0,0,0,0\n1,a,1,0,0,0,5\n")
+    log = read_trails("a.csv")
+    assert [entry.numbers for entry in log.entries if entry.sort == "position"] == [(0, 5, 0)]
+    assert "positions of zeros are skipped" in " ".join(log.notes)
+
+
+def test_a_folder_of_trails_may_hold_a_table_of_other_things() -> None:
+    for name in "ab":
+        write(f"run/{name}.csv", "time,x,y,yaw\n0,0,0,0\n1,1,0,0\n")
+    write("run/battery.csv", "time,voltage\n0,12.1\n1,12.0\n")
+    log = read_trails("run")
+    assert list(log.names) == ["a", "b"]
+    assert sum("battery.csv: it has no odometry" in note for note in log.notes) == 1
+
+
+def test_a_cut_name_is_no_further_agent() -> None:
+    rows = "".join(f"{t},1,2,uav{n}\n" for t in (0, 1) for n in (1, 2))
+    questions = read_log(write("a.csv", f"time,x,y,agent\n{rows[:-2]}"), ReadOptions(every=1))
+    assert {len(question.evidence) for question in questions} == {2}
+
+
 def test_trails_leave_out_only_what_their_flags_call_invalid() -> None:
     poses = "0,a,0,0,0,0,0,1,5,5,0,1\n1,a,1,0,0,0,0,0,6,5,3,1\n2,a,2,0,0,0,0,1,,,0,0\n"
     titles = "time,agent,x,y,qx,qy,qz,qw,position_x,position_y,fix_type,xy_valid"

@@ -61,7 +61,7 @@ class RangeReader:
         if unknown := sort_ids(name for name in radios.values() if not swarm.find_named(name)):
             fix = f"choose among {list_names(sort_ids(swarm.robots))}"
             raise bags.blame(f"--radios names {quote_cell(unknown[0])}, which is no robot; {fix}")
-        heard, fixed = set[str | None](), set[str]()
+        heard, fixed, peers = set[str | None](), set[str](), set[str]()
         for stream, rangings in self._rangings.items():
             name_ends = functools.cache(functools.partial(self._name_ends, swarm, stream))
             ends = {name_ends(*ranging[:2]) for _, ranging in rangings}
@@ -70,17 +70,24 @@ class RangeReader:
             if not is_chosen and all(b not in swarm.robots or a in ("", b) for a, b in ends):
                 continue
             used.append(stream)
+            peers.update(peer for _, peer in ends)
             for time, ranging in rangings:
                 own, peer = name_ends(*ranging[:2])
                 if not own:
-                    fix = "give --ranges a {} for each end, or --range-fields a radio"
-                    raise bags.blame(f"no robot's name is in {stream.channel.topic}; {fix}")
+                    cause = f"nothing in {stream.channel.topic} names the robot that measures"
+                    fix = (
+                        "list the topics without {}, give each end a {}, or --range-fields a radio"
+                    )
+                    raise bags.blame(f"{cause}, as a single {{}} is the peer; {fix}")
                 if own not in swarm.robots:
                     own, peer = peer, own
                 if own in swarm.robots:
                     yield Entry(time, own, "range", peer, (ranging.metres,), bags.path, 0)
                 else:
                     fixed |= {own, peer}
+        if peers and not (radios or fixed or peers & swarm.robots.keys()):
+            fix = "if they ride on robots, give --radios RADIO=ROBOT,..."
+            bags.add_note(f"ranges reach only the radios {list_names(sort_ids(peers))}; {fix}")
         self._add_notes(used, sort_ids(fixed), sort_ids(radios.keys() - heard))
 
     def _add_notes(
@@ -155,7 +162,8 @@ class RangeReader:
             return swarm.find_named(end) or swarm.find_owner(end) or end
 
         # The peer's part of the topic must not pass for the owner's.
-        if any(peer in (match_template(each, topic) or ()) for each in self._standard.topics):
+        holes = (match_template(each, topic) or () for each in self._standard.topics)
+        if "peer" not in self._options.range_fields and any(peer in each for each in holes):
             topic = "".join(topic.rsplit(peer, 1))
         owner = swarm.find_owner(topic, stream.recording)
         if own is None or (own not in radios and owner and swarm.find_named(own) == owner):

@@ -2,6 +2,7 @@
 
 import contextlib
 import itertools
+import math
 import re
 import tempfile
 from collections import Counter, defaultdict
@@ -82,9 +83,14 @@ class Recordings:
     def choose(self, streams: Sequence[Stream]) -> None:
         """Find the clock of the streams that are to be read, and set their `recording`."""
         moving = [stream for stream in streams if not stream.is_static] or streams
-        self._lag = _measure_lag(moving)
+        lags = _measure_lags(moving)
+        spread = max(lags) - min(lags) if lags else math.inf
+        self._lag = min(lags) if spread <= _CLOCK_SLACK else None
         if self._lag is None:
             self.add_note("times are the recorder's, as the messages' stamps share no clock")
+        elif spread > _CLOCK_SLACK / 4:
+            cause = f"some stamps lag their recording by {spread / 1e9:.1f} s more than others"
+            self.add_note(f"{cause}; unless that is a delay, the robots' clocks differ")
         names = _name_recordings(self.streams, moving, self._named)
         origins = {(s.channel.topic, _list_groups(s.path)[1]) for s in moving}
         if not names and len(origins) > len({topic for topic, _ in origins}):
@@ -216,8 +222,8 @@ def _list_groups(path: Path) -> tuple[Path, Path]:
     return path.parent, path.parent / f"{_PART.sub('', strip_endings(path), count=1)}_*"
 
 
-def _measure_lag(streams: Sequence[Stream]) -> int | None:
-    """Return the nanoseconds from stamp to recording, or None if the stamps share no clock."""
+def _measure_lags(streams: Sequence[Stream]) -> list[int]:
+    """Return the nanoseconds from each first stamp to its recording; none if a stamp is unset."""
     lags = []
     for stream in streams:
         stamps: list[list[int]] = []
@@ -228,9 +234,9 @@ def _measure_lag(streams: Sequence[Stream]) -> int | None:
                 # The last message counts only if its driver never renews the stamp.
                 if stamps[-1] == stamps[0]:
                     if not all(stamps[0]):
-                        return None
+                        return []
                     lags += [recorded - stamp for stamp in stamps[0]]
-    return min(lags) if lags and max(lags) - min(lags) <= _CLOCK_SLACK else None
+    return lags
 
 
 def _read_stamp(message: Any) -> int:

@@ -16,7 +16,7 @@ from tmesh.formats.sources import open_tables
 from tmesh.formats.table import Table
 from tmesh.formats.trails.log import TrailLog
 from tmesh.formats.trails.pyfg import parse_pyfg
-from tmesh.formats.trails.tables import holds_trails, read_tables
+from tmesh.formats.trails.tables import has_measurements, holds_trails, read_tables
 from tmesh.support.errors import InvalidInput
 from tmesh.support.garbage import collect_seldom
 
@@ -80,7 +80,16 @@ def _open_files(paths: Sequence[Path], options: ReadOptions) -> tuple[Path, str]
         for column, cell in filters.items():
             table = table.keep_rows(column, cell)
         tables.append(table.drop_columns(filters))
-    return graphs[0] if graphs else tables
+    return graphs[0] if graphs else _drop_other_tables(tables, paths)
+
+
+def _drop_other_tables(tables: list[Table], named: Sequence[Path]) -> list[Table]:
+    """Leave out a folder's tables of other things, such as a battery's voltage, with a note."""
+    kept = [table for table in tables if table.path in named or has_measurements(table)]
+    for path in sorted({table.path for table in tables} - {table.path for table in kept}):
+        for table in kept:
+            table.add_note(f"not read: {path}: it has no odometry or measurement (see --rename)")
+    return kept or tables
 
 
 @collect_seldom()

@@ -191,6 +191,9 @@ def build_log(path: Path, entries: Sequence[Entry], notes: Sequence[str]) -> Tra
     kept = [e for e in measured if e.sort != "range" or e.numbers[0] > 0]  # 0 or -1: no answer
     if len(kept) < len(measured):
         notes.append(f"ranges of 0 or less are skipped: {len(measured) - len(kept):,}")
+    if unset := sum(map(_is_unset, kept)):
+        notes.append(f"positions of zeros are skipped, as those of GPS without a fix: {unset:,}")
+        kept = [entry for entry in kept if not _is_unset(entry)]
     timely = {(e.path, e.robot) for e in kept if starts[e.robot] <= e.time <= ends[e.robot]}
     if stray := next((e for e in kept if (e.path, e.robot) not in timely), None):
         span = f"{starts[stray.robot]:.15g} to {ends[stray.robot]:.15g} s"
@@ -224,6 +227,10 @@ def _is_idle(entry: Entry, robots: Mapping[str, float]) -> bool:
     """Tell whether a range says nothing about a robot, as some in a matrix of all radios do."""
     has_robot = entry.robot in robots or entry.target in robots
     return entry.sort == "range" and (entry.robot == entry.target or not has_robot)
+
+
+def _is_unset(entry: Entry) -> bool:
+    return entry.sort == "position" and not any(entry.numbers)
 
 
 def _give_to_robot(entry: Entry, robots: Mapping[str, float]) -> Entry:

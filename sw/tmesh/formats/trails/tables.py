@@ -88,6 +88,11 @@ def holds_trails(tables: Sequence[Table]) -> bool:
     return poses > 1 and any(sheet.target for sheet in sheets)
 
 
+def has_measurements(table: Table) -> bool:
+    """Tell whether a table has a column that a trail can use."""
+    return any(_find_columns(table).quantities.values())
+
+
 def read_tables(tables: Sequence[Table], angles: str | None) -> TrailLog:
     """Read the rows of all `tables` together. `angles` is the unit that the user gave, if any."""
     entries = [entry for table in tables for entry in _read_rows(_find_columns(table), angles)]
