@@ -212,11 +212,15 @@ def draw(rows: list[dict[str, Any]], path: Path) -> None:
 
     Each design was placed with several seeds, and its slowest placement gives the throughput.
     """
+    panels = {
+        "engine": ("engine for resident states", "million updated states/s"),
+        "eigensolver": ("eigensolver for 4×4 matrices", "million matrices/s"),
+    }
     figure, axes = plt.subplots(1, 2, figsize=(9, 3.4), layout="constrained")
-    for axis, kind, title in zip(
-        axes, ("engine", "eigensolver"), ("updated states", "eigenvalues of 4×4"), strict=True
-    ):
-        for device in DEVICES:
+    for axis, (kind, (title, unit)) in zip(axes, panels.items(), strict=True):
+        # A design's points on different devices nearly coincide, so they share one label.
+        labels: dict[str, tuple[float, float]] = {}
+        for device, style in zip(DEVICES, ("C1x--", "C2+:", "C0o-"), strict=True):
             points = [
                 (row["lut"], row["mhz_min"] / row["interval"], row["design"].split(", ")[1])
                 for row in rows
@@ -224,11 +228,13 @@ def draw(rows: list[dict[str, Any]], path: Path) -> None:
             ]
             if points:
                 x, y, names = zip(*sorted(points), strict=True)
-                axis.plot(x, y, "o-", label=f"LFE5U-{device}")
-                for at in zip(names, x, y, strict=True):
-                    axis.annotate(at[0], at[1:], xytext=(6, -10), textcoords="offset points")
-        axis.set(title=f"{title}, M/s", xlabel="LUTs", xlim=(0, None), ylim=(0, None))
-        axis.margins(x=0.25)
+                axis.plot(x, y, style, markersize=8, fillstyle="none", label=f"LFE5U-{device}")
+                labels.update(zip(names, zip(x, y, strict=True), strict=True))
+        for name, point in labels.items():
+            axis.annotate(name, point, xytext=(6, -12), textcoords="offset points")
+        axis.margins(x=0.4, y=0.1)  # before the limits, which freeze the axes
+        axis.set(title=title, xlabel="LUTs", ylabel=unit, xlim=(0, None), ylim=(0, None))
+        axis.locator_params(axis="x", nbins=5)
         if axis.lines:
             axis.legend()
     write(figure, path)
