@@ -47,8 +47,8 @@ def commands() -> Iterator[str]:
     root: Any = get_command(app)
     for name in root.list_commands(None):
         command = root.commands[name]
-        group = getattr(command, "commands", {})
-        found += [(f"{name} {one}", each) for one, each in group.items()] or [(name, command)]
+        listed = command.list_commands(None) if hasattr(command, "commands") else []
+        found += [(f"{name} {one}", command.commands[one]) for one in listed] or [(name, command)]
     for name, command in found:
         yield f"\n## tmesh {name}\n\n{command.help}\n"
         for one in command.params:

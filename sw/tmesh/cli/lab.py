@@ -1,5 +1,6 @@
 """The commands that examine T-MESH itself. Each is loaded from `tmesh_lab` when it is called."""
 
+import itertools
 import pkgutil
 from collections import UserDict
 from typing import Any
@@ -10,12 +11,17 @@ from typer.core import TyperGroup
 #: The commands of each group. `tmesh_lab.commands` has a module and a function of each name.
 GROUPS = {
     "measure": (
-        *("map", "fusion", "arena", "swarms", "exclusions", "ties", "scale", "radio", "votes"),
-        *("traces", "live", "overload", "hops", "outage", "reality", "kernels", "bench", "speedup"),
-        *("trail", "streams", "tracks", "groups"),
-        *("growth", "start", "accuracy", "convergence", "area", "timing", "boards", "asic"),
+        *("trail", "map", "fusion", "streams", "tracks", "groups", "radio", "votes", "traces"),
+        *("live", "overload", "hops", "outage", "kernels", "bench", "speedup", "start"),
+        *("accuracy", "convergence", "area", "timing", "boards", "asic"),
     ),
-    "check": ("board", "sim", "exports", "link", "oracles", "claims", "vectors"),
+    "check": ("board", "sim", "exports", "link", "oracles"),
+}
+
+#: Further commands, which help omits because they examine only `tmesh.legacy` and its gateware.
+HIDDEN = {
+    "measure": ("arena", "swarms", "exclusions", "ties", "scale", "reality", "growth"),
+    "check": ("claims", "vectors"),
 }
 
 
@@ -24,10 +30,11 @@ class LabGroup(TyperGroup):
 
     def __init__(self, **options: Any) -> None:
         super().__init__(**options)
-        self.commands = _Commands(dict.fromkeys(GROUPS[options["name"]]))
+        self._listed = list(GROUPS[options["name"]])
+        self.commands = _Commands(dict.fromkeys([*self._listed, *HIDDEN[options["name"]]]))
 
     def list_commands(self, ctx: Any) -> list[str]:
-        return list(self.commands)
+        return self._listed
 
 
 class RootGroup(TyperGroup):
@@ -36,7 +43,7 @@ class RootGroup(TyperGroup):
     def __init__(self, **options: Any) -> None:
         super().__init__(**options)
         self._listed = list(self.commands)
-        unlisted = dict.fromkeys(name for names in GROUPS.values() for name in names)
+        unlisted = dict.fromkeys(itertools.chain(*GROUPS.values(), *HIDDEN.values()))
         self.commands = _Commands({**unlisted, **self.commands})  # `tmesh board` is not the lab's
 
     def list_commands(self, ctx: Any) -> list[str]:

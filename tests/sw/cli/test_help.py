@@ -4,6 +4,7 @@ import pytest
 from typer.main import get_command
 
 from tmesh.cli import app, main
+from tmesh.cli.lab import HIDDEN
 
 
 def test_the_help_fits_a_terminal_of_24_lines(capsys):
@@ -38,3 +39,13 @@ def test_a_command_has_the_same_options_without_its_group(group, name, capsys):
     grouped = capsys.readouterr().out
     main([name, "--help"])
     assert capsys.readouterr().out == grouped.replace(f" {group} {name}", f" {name}") != grouped
+
+
+@pytest.mark.parametrize("group", HIDDEN)
+def test_commands_for_legacy_code_are_unlisted_but_keep_their_help(group, capsys):
+    main([group, "--help"])
+    listing = capsys.readouterr().out
+    assert [name for name in HIDDEN[group] if f"\n  {name} " in listing] == []
+    for name in HIDDEN[group]:
+        assert main([group, name, "--help"]) == 0
+        assert f"{group} {name} [OPTIONS]" in capsys.readouterr().out
