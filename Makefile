@@ -26,17 +26,16 @@ run: $(VENV)/.run ## eight drones find each other from ranges, on the simulated 
 test: setup ## the tests of every module
 	$(PYTEST) -m "not slow"
 
-sim: setup ## the cocotb benches of all blocks
-	$(TMESH) check sim $(ARGS)
+sim: setup ## the cocotb benches of all blocks; ONLY=relax for those with that word
+	$(TMESH) check sim $(if $(ONLY),--only "$(ONLY)") $(ARGS)
 
-# SEED=4 places the design otherwise, and ADDRESS is the IPv4 address of BOARD=ecpix5. Missed timing fails.
-bitstream: fpga ## a bitstream, such as BOARD=icebreaker; see docs/boards.md
-	PYTHONHASHSEED=0 $(TMESH) bitstream "$(BOARD)" $(if $(SEED),--seed $(SEED)) $(if $(ADDRESS),--address "$(ADDRESS)")
+# SEED=4 places the design otherwise, and ADDRESS is the IPv4 address of an ECPIX-5. Missed timing fails.
+bitstream: fpga ## a bitstream: BOARD=ulx3s-25f-trail by default, or ecpix5-trail; see docs/boards.md
+	PYTHONHASHSEED=0 $(TMESH) bitstream "$(or $(BOARD),ulx3s-25f-trail)" $(if $(SEED),--seed $(SEED)) $(if $(ADDRESS),--address "$(ADDRESS)")
 
 # BLOCK="cordic f=16" exports a block, with options in ARGS.
-CONFIG ?= default
-verilog: $(VENV)/.run ## the engine as Verilog with AXI ports; CONFIG=icebreaker for another one
-	$(TMESH) verilog $(if $(BLOCK),"$(BLOCK)",--config $(CONFIG)) $(ARGS)
+verilog: $(VENV)/.run ## the engine as Verilog with AXI ports; CONFIG=ecpix5-trail for that of trails
+	$(TMESH) verilog $(if $(BLOCK),"$(BLOCK)",$(if $(CONFIG),--config $(CONFIG))) $(ARGS)
 
 ##@ Install
 

@@ -31,6 +31,11 @@ def test_bench(name: str, f: int, lanes: int, tmp_path: Path) -> None:
     run(name, f, lanes, tmp_path, transactions=40, seed=f + lanes)
 
 
+def test_a_word_selects_benches() -> None:
+    assert {name for name, *_ in runner.select_benches("jacobi_")} == {"jacobi_2", "jacobi_4"}
+    assert runner.select_benches("") == [*BENCHES, runner.ETHERNET]
+
+
 @pytest.mark.slow
 def test_the_inputs_beyond_four_equal_parts_are_checked(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch

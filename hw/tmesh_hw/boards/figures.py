@@ -15,7 +15,7 @@ import numpy as np
 
 import tmesh
 from tmesh.core.golden.reference import partial_swap
-from tmesh.support.errors import ToolError
+from tmesh.support.errors import InvalidInput, ToolError
 from tmesh.support.files import write_text
 from tmesh_hw.boards.board import BOARDS, Board, board
 from tmesh_hw.boards.build import Bitstream, build, route
@@ -149,6 +149,10 @@ def changes(records: Sequence[dict[str, Any]]) -> str:
 
 def update(file: Path, name: str | None, root: Path, seeds: int) -> None:
     """Print the records in `file`; first measure the board `name`, if one is given."""
+    if name is None and not file.exists():
+        raise InvalidInput(
+            f"{file}: no such file; run this in a checkout, or give --file or a board"
+        )
     records = json.loads(file.read_text(encoding="utf-8")) if file.exists() else []
     if name is not None:
         source = commit()  # before the build, which takes long

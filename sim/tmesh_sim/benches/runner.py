@@ -13,6 +13,7 @@ from cocotb_tools.runner import Runner, get_runner
 
 from tmesh.core.config import CoreConfig
 from tmesh.core.numeric import IntArray
+from tmesh.support.errors import InvalidInput
 from tmesh_hw.export import TOP, verilog
 from tmesh_hw.ip import package, ports
 from tmesh_sim.benches import ethernet_top
@@ -218,11 +219,21 @@ def outcome(bench: tuple[str, int, int]) -> tuple[bool, str]:
     )
 
 
-def report() -> int:
-    """Run all benches in parallel and print a line for each. Return 1 if any fails, else 0."""
-    failed = 0
+def select_benches(text: str) -> list[tuple[str, int, int]]:
+    """List the benches whose name contains `text`. Raises `InvalidInput` if there is none."""
+    if selected := [bench for bench in [*BENCHES, ETHERNET] if text in bench[0]]:
+        return selected
+    raise InvalidInput(f"--only: no bench's name contains {text!r}; try relax, jacobi or ethernet")
+
+
+def report(only: str = "") -> int:
+    """Run the benches that `only` selects in parallel, and print a line for each.
+
+    Returns 1 if any fails, else 0.
+    """
+    benches, failed = select_benches(only), 0
     with ProcessPoolExecutor() as pool:
-        for passed, line in pool.map(outcome, [*BENCHES, ETHERNET]):
+        for passed, line in pool.map(outcome, benches):
             print(line, flush=True)
             failed += not passed
     return int(failed > 0)

@@ -6,7 +6,7 @@ import json
 import re
 from importlib.util import find_spec
 from pathlib import Path
-from typing import Any
+from typing import Any, get_type_hints
 
 import pytest
 from amaranth import Elaboratable, Module
@@ -14,6 +14,7 @@ from amaranth.build import Clock
 from amaranth.lib import wiring
 from amaranth.lib.wiring import In, Out
 
+from tmesh.cli.bitstream import bitstream
 from tmesh.support.errors import ToolError
 from tmesh_hw.boards import BOARDS, build, figures
 from tmesh_hw.boards.clock import add_clock
@@ -376,6 +377,11 @@ def test_figures_include_seeds_that_miss_the_clock(monkeypatch: pytest.MonkeyPat
     monkeypatch.setattr(figures, "cycles", lambda board: {"events": 100.0})
     record = figures.measure(made, 3, "abc")
     assert (record["mhz_min"], record["mhz_median"]) == (20, 26)
+
+
+def test_the_help_of_the_command_names_every_board() -> None:
+    text = get_type_hints(bitstream, include_extras=True)["name"].__metadata__[0].help
+    assert set(BOARDS) <= set(re.findall(r"[\w-]+", text))
 
 
 def test_changes_are_told() -> None:

@@ -26,6 +26,8 @@ MISTAKES = {
     "bitstream ecpix5 --address 10.0.0": "address must be IPv4",
     "bitstream ecpix5 --address 224.0.0.1": "address must be that of a host",
     "bitstream icebreaker --address 192.0.2.1": "the iCEBreaker has no Ethernet",
+    "measure boards --file {}/none.json": "none.json: no such file; run this in a checkout",
+    "check sim --only warp": "no bench's name contains 'warp'; try relax",
     "run --device serial:quantum://x": "quantum",
     "run --config huge": "config must be one of default, ",
     "run --linear --json /dev/null/x": "/dev/null/x: File exists",
