@@ -169,8 +169,10 @@ def test_a_measurement_stores_its_rows_and_commit_and_spares_other_tables(
 def test_the_readme_shows_the_result_of_the_shipped_scenario() -> None:
     """All devices give the same bits, and so the same result."""
     printed = CliRunner().invoke(app, ["run", "trail", "--device", "model"]).stdout.splitlines()
-    shown = TEXTS["README.md"].partition("The result begins like this:\n\n")[2].splitlines()
-    assert [line.split() for line in shown[:8]] == [line.split() for line in printed[:8]]
+    sample = TEXTS["README.md"].partition("The result includes these rows:\n\n")[2]
+    shown = {tuple(line.split()) for line in sample.partition("\n\n")[0].splitlines()}
+    assert len(shown) >= 4
+    assert shown <= {tuple(line.split()) for line in printed}
 
 
 def test_the_table_of_mutants_has_the_results(monkeypatch: pytest.MonkeyPatch) -> None:
