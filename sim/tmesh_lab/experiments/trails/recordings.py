@@ -1,6 +1,6 @@
 """Public recordings of real robots, cut into windows that each start from nothing.
 
-The robots drive on a floor, so all trails are flat. docs/trails.md has the credits.
+The robots drive on a floor, so all trails are flat. docs/trail-figures.md has the credits.
 """
 
 import dataclasses
