@@ -1,6 +1,7 @@
 """Modules depend on each other in one direction, and light ones load no heavy packages."""
 
 import ast
+import collections
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -64,7 +65,15 @@ REACH_LEGACY = {
     "tmesh.consensus.finality.certificate",
     "tmesh.consensus.genesis.genesis",
     "tmesh.simulation.swarm.released",
+    # Classes with calls on resident states, or on the older sweep unit
+    "tmesh.core.devices.client",
+    "tmesh.core.devices.resident",
+    "tmesh.core.golden.engine",
 }
+
+#: The models of the legacy gateware, and the packages and modules that may import them.
+LEGACY_MODELS = ("tmesh.legacy.resident", "tmesh.legacy.sweeps")
+MODEL_USERS = ("tmesh_hw.legacy", "tmesh_hw.asic.operands", "tmesh_sim")
 
 
 def is_within(module: str, *packages: str) -> bool:
@@ -97,6 +106,7 @@ def downwards(graph) -> nx.DiGraph:
         (name, other)
         for name, other in graph.edges
         if (name in REACH_LEGACY and is_within(other, "tmesh.legacy"))
+        or (is_within(name, *MODEL_USERS) and is_within(other, *LEGACY_MODELS))
         or (name == "tmesh.node.faults" and is_within(other, "tmesh.simulation"))
         or (name == "tmesh.cli.protocols" and is_within(other, "tmesh_lab"))
     ]
@@ -118,7 +128,8 @@ def test_no_module_imports_a_higher_room(downwards) -> None:
 
 
 def test_only_interfaces_entry_points_and_released_attributes_reach_legacy(graph) -> None:
-    assert list_importers(graph, "tmesh.legacy", "tmesh_lab") == {"tmesh", *REACH_LEGACY}
+    importers = list_importers(graph, "tmesh.legacy", "tmesh_lab", *MODEL_USERS)
+    assert importers == {"tmesh", *REACH_LEGACY}
 
 
 def test_only_commands_reach_the_lab(graph) -> None:
@@ -157,6 +168,13 @@ PROGRAMS = {
         """
 seen = tmesh.Sightings({"a": [1, 0, 0], "b": [0, 2, 0], "c": [0, 0, 3], "d": [4, 4, 1]})
 assert tmesh.fuse([seen] * 4).backed
+""",
+        ("consensus", "node", "simulation", "cli"),
+    ),
+    "trail": (
+        """
+from tmesh.fusion.trails.sample import record_sample
+assert tmesh.fuse(record_sample(), faults=1).value is not None
 """,
         ("consensus", "node", "simulation", "cli"),
     ),
@@ -217,6 +235,23 @@ for name in {legacy}:
 assert list_members() == before
 """
     subprocess.run([sys.executable, "-c", program], check=True)
+
+
+def test_public_classes_outside_legacy_have_distinct_names() -> None:
+    """The classes of ROS messages bear the names that ROS gives them."""
+    exempt = ("tmesh.legacy", "tmesh_hw.legacy", "tmesh.node.ros.messages")
+    homes = collections.defaultdict(set)
+    for name, path in MODULES.items():
+        for node in ast.parse(path.read_text(encoding="utf-8")).body:
+            if (
+                isinstance(node, ast.ClassDef)
+                and node.name[0] != "_"
+                and not is_within(name, *exempt)
+            ):
+                homes[node.name].add(name)
+    shared = {name: modules for name, modules in homes.items() if len(modules) > 1}
+    # Amaranth writes the name of the frames' enumeration into each circuit, and so into its digest.
+    assert shared == {"Kind": {"tmesh.core.isa.frames", "tmesh.fusion.kind"}}
 
 
 HEAVY = "numba networkx pydantic cryptography matplotlib scipy amaranth"

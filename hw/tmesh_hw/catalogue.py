@@ -15,13 +15,15 @@ if TYPE_CHECKING:
 
 def blocks() -> dict[str, "Callable[..., wiring.Component]"]:
     """Return the constructor of each block by name. The first call is slow: it imports them."""
-    from tmesh_hw.blocks import ComplexMultiply, Cordic, Normalise, Quotient, SquareRoot
+    from tmesh_hw.blocks import ComplexMultiply, Cordic, Normalise
     from tmesh_hw.eigen import TriangleJacobi
     from tmesh_hw.ip.gossip import GossipBlock
     from tmesh_hw.ip.registration import RegistrationBlock
     from tmesh_hw.ip.relax import RelaxBlock
     from tmesh_hw.legacy.resident import PatientLane
     from tmesh_hw.legacy.rounds import Auditor
+    from tmesh_hw.legacy.rounds.quotient import Quotient
+    from tmesh_hw.legacy.rounds.square_root import SquareRoot
     from tmesh_hw.matrix import Kronecker, OperatorMac, PartialTrace, TwoBodyDatapath
 
     def datapath(*, f: int = 16, lanes: int = 1) -> "wiring.Component":

@@ -18,6 +18,8 @@ SOURCES = (
     "tmesh/core/golden",
     "tmesh/core/numeric",
     "tmesh/core/config.py",
+    "tmesh/legacy/resident",
+    "tmesh/legacy/sweeps",
 )
 
 

@@ -79,7 +79,7 @@ def _encode_unknown_kind(frame: Frame) -> bytes:
     return bytes(cobs.encode(bytes(content) + check))
 
 
-class Noise:
+class NoisyConnection:
     """A test connection to a simulated board. It inserts bad frames before each good one.
 
     It implements `tmesh.core.link.Transport`. The list `inputs` holds two counts: the bad frames
@@ -136,7 +136,7 @@ def fuzz(board: VerilatedBytes, inputs: int, seed: int) -> tuple[list[int], int,
     ``([bad frames to the board, bad frames to the host], words sent, words echoed wrongly)``.
     """
     rng = np.random.default_rng(seed)
-    noise = Noise(board, seed)
+    noise = NoisyConnection(board, seed)
     draw = random.Random(seed).randrange
     end = Link("loopback", lambda: noise, WORD, 0.2, 1e-3, lambda: board.cycles / 100e6, draw)
     end.connect()

@@ -21,7 +21,7 @@ from tmesh.core.numeric import IntArray
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput, SimulationError, ToolError
 from tmesh.support.files import cache_folder
-from tmesh_sim.payload_rows import Field, fields
+from tmesh_sim.payload_rows import PayloadField, fields
 from tmesh_sim.toolchain import (
     RUNTIME_FLAGS,
     building,
@@ -66,11 +66,11 @@ all.cpp: $(addsuffix .cpp,$(VM_FAST) driver $(VM_SLOW))
 """
 
 
-def _ports(i: list[Field], o: list[Field]) -> str:
+def _ports(i: list[PayloadField], o: list[PayloadField]) -> str:
     def table(name: str, values: list[int]) -> str:
         return f"static const unsigned {name}[] = {{{', '.join(map(str, values))}}};\n"
 
-    def words(layout: list[Field]) -> int:
+    def words(layout: list[PayloadField]) -> int:
         # `unpack` reads two words beyond the one in which a field begins.
         return -(-sum(field.width for field in layout) // 32) + 2
 
@@ -108,7 +108,9 @@ class Source:
     library: Path | None = None
 
 
-def build(source: str | Source, i: list[Field], o: list[Field], trace: Path | None = None) -> Path:
+def build(
+    source: str | Source, i: list[PayloadField], o: list[PayloadField], trace: Path | None = None
+) -> Path:
     """Verilate a stream component into a cached shared library, and return the library's path.
 
     `i` and `o` list the fields of the component's input and output payloads.

@@ -7,15 +7,15 @@ from amaranth.lib import stream, wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh_hw.blocks import Queue
-from tmesh_hw.ethernet import DatagramLink
+from tmesh_hw.ethernet import BoardDatagramLink
 from tmesh_hw.ethernet.layouts import SOCKET
 from tmesh_hw.layouts import word_layout
-from tmesh_hw.link import Link
+from tmesh_hw.link import BoardLink
 from tmesh_hw.link.wire import BYTE
 
 
 class Loopback(wiring.Component):
-    """Test gateware that receives the host's words through a `tmesh_hw.link.Link`, and echoes them.
+    """Test gateware that echoes the host's words through a `tmesh_hw.link.BoardLink`.
 
     In the last word of each packet, the echo has bit 0 flipped.
 
@@ -35,7 +35,7 @@ class Loopback(wiring.Component):
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()
-        m.submodules.link = link = Link(link=self.link, depth=self.depth)
+        m.submodules.link = link = BoardLink(link=self.link, depth=self.depth)
         m.d.comb += [link.i.payload.eq(self.i.payload), link.i.valid.eq(self.i.valid)]
         wiring.connect(m, link.o, wiring.flipped(self.o))
         _loop_back(m, link)
@@ -43,7 +43,7 @@ class Loopback(wiring.Component):
 
 
 class DatagramLoopback(wiring.Component):
-    """Test gateware that echoes the host's words over UDP, through a `DatagramLink`.
+    """Test gateware that echoes the host's words over UDP, through a `BoardDatagramLink`.
 
     In the last word of each packet, the echo has bit 0 flipped.
 
@@ -54,7 +54,7 @@ class DatagramLoopback(wiring.Component):
     """
 
     def __init__(self, *, link: int, depth: int | None = None) -> None:
-        self._link = DatagramLink(link=link, depth=depth)
+        self._link = BoardDatagramLink(link=link, depth=depth)
         super().__init__({"socket": Out(SOCKET), "busy": Out(1)})
 
     def elaborate(self, platform: Any) -> Module:
@@ -66,7 +66,7 @@ class DatagramLoopback(wiring.Component):
         return m
 
 
-def _loop_back(m: Module, link: Link | DatagramLink) -> None:
+def _loop_back(m: Module, link: BoardLink | BoardDatagramLink) -> None:
     word = Queue(word_layout(link.link), depth=4)
     m.submodules.word = ResetInserter(link.reset)(word)
     wiring.connect(m, link.commands, word.i)

@@ -18,14 +18,14 @@ WIDEST, PART = 62, 32
 
 
 @dataclasses.dataclass(frozen=True)
-class Field:
+class PayloadField:
     """The width and signedness of one scalar field of a payload."""
 
     width: int
     signed: bool
 
 
-def fields(layout: Any) -> list[Field]:
+def fields(layout: Any) -> list[PayloadField]:
     """Flatten an Amaranth layout into its scalar fields, lowest bits first; skip empty members."""
     if isinstance(layout, data.StructLayout):
         return [leaf for _, member in layout for leaf in fields(member.shape)]
@@ -33,10 +33,10 @@ def fields(layout: Any) -> list[Field]:
         return [leaf for _ in range(layout.length) for leaf in fields(layout.elem_shape)]
     shape = Shape.cast(layout)
     if 0 < shape.width <= WIDEST:
-        return [Field(shape.width, shape.signed)]
+        return [PayloadField(shape.width, shape.signed)]
     whole, rest = divmod(shape.width, PART)
-    top = [Field(rest, shape.signed)] if rest else []
-    return [Field(PART, False)] * whole + top
+    top = [PayloadField(rest, shape.signed)] if rest else []
+    return [PayloadField(PART, False)] * whole + top
 
 
 def ports(component: Any) -> tuple[Any, Any]:
@@ -44,7 +44,7 @@ def ports(component: Any) -> tuple[Any, Any]:
     return component.i.payload.shape(), component.o.payload.shape()
 
 
-def pack(row: IntArray, layout: list[Field]) -> int:
+def pack(row: IntArray, layout: list[PayloadField]) -> int:
     """Pack a row of field values into the bits of a payload."""
     bits, at = 0, 0
     for value, field in zip(row.tolist(), layout, strict=True):
@@ -53,7 +53,7 @@ def pack(row: IntArray, layout: list[Field]) -> int:
     return bits
 
 
-def unpack(bits: int, layout: list[Field]) -> IntArray:
+def unpack(bits: int, layout: list[PayloadField]) -> IntArray:
     """Split the bits of a payload into a row of field values."""
     row = []
     for field in layout:

@@ -16,7 +16,7 @@ from tmesh_hw.relax.formats import SUMS
 from tmesh_hw.relax.kronecker import RowKronecker
 from tmesh_hw.relax.link_forces import LinkForces
 from tmesh_hw.relax.mac import RowMac
-from tmesh_hw.relax.motions import Motions
+from tmesh_hw.relax.motions import MotionPipeline
 from tmesh_hw.relax.mover import FoldedMover, Mover
 from tmesh_hw.relax.partial_trace import LinkTrace
 from tmesh_sim.payload_rows import rows
@@ -168,7 +168,7 @@ PIPELINES: dict[str, tuple[Callable[[], Any], Callable[[Rng, bool], Vectors]]] =
     "row_kronecker": (RowKronecker, _draw_kronecker),
     "link_trace": (LinkTrace, _draw_trace),
     "link_forces": (LinkForces, _draw_forces),
-    "motions": (Motions, _draw_motions),
+    "motions": (MotionPipeline, _draw_motions),
     "mover": (Mover, _draw_mover),
     "compact_mac": (functools.partial(RowMac, compact=True), _draw_mac),
     "compact_kronecker": (functools.partial(RowKronecker, compact=True), _draw_kronecker),

@@ -8,10 +8,10 @@ from collections.abc import Iterator
 import numpy as np
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.golden.sweep_unit import SweepUnitModel, count_window_bits
 from tmesh.core.isa.commands import SWEEPS, Command
 from tmesh.core.isa.packets import AXES, COUPLINGS
 from tmesh.core.numeric import FloatArray, IntArray
+from tmesh.legacy.sweeps.unit_model import SweepUnitModel, count_window_bits
 from tmesh_sim.payload_rows import rows
 
 #: A command, its argument and its body.

@@ -14,19 +14,18 @@ import numpy as np
 from amaranth.lib import data
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.golden import align, fixed, jacobi, pauli, reference
+from tmesh.core.golden import align, fixed, jacobi, reference
 from tmesh.core.isa.opcodes import SPECTRAL, Opcode
 from tmesh.core.numeric import ComplexArray, FloatArray, IntArray, Q
+from tmesh.legacy.resident import pauli
 from tmesh_hw.blocks import (
     BlockQueue,
     ComplexMultiply,
     Cordic,
     Normalise,
     Queue,
-    Quotient,
     Reciprocal,
     RoundedProduct,
-    SquareRoot,
     StreamRegister,
 )
 from tmesh_hw.eigen.entropy import Entropy
@@ -36,6 +35,8 @@ from tmesh_hw.geometry import Align, Compose, PauliSweeps
 from tmesh_hw.legacy.microcode import MicrocodedEngine
 from tmesh_hw.legacy.resident import PatientLane
 from tmesh_hw.legacy.rounds.auditor import MOST, Auditor
+from tmesh_hw.legacy.rounds.quotient import Quotient
+from tmesh_hw.legacy.rounds.square_root import SquareRoot
 from tmesh_hw.legacy.sweeps import SweepUnit
 from tmesh_hw.matrix import (
     Core,

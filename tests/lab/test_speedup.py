@@ -57,7 +57,7 @@ def test_speeds_refer_to_the_fastest_software_of_each_workload():
         {"NumPy": 16.0, "`model`": 4.0},
         {"`model`": 6.0},
     )
-    rows = speedup.Comparison(1, 1, 1, 1, 1, *(work | board for work in works), 0).tabulate()
+    rows = speedup.WorkloadTimes(1, 1, 1, 1, 1, *(work | board for work in works), 0).tabulate()
     speeds = rows["**speed with link and host, fastest software = 1**"]
     assert speeds.tolist() == [0.125, 0.25, 0.5, 0.75]
     chip = rows["speed of the chip, fastest software = 1"]

@@ -14,7 +14,7 @@ from tmesh.cli.main import app
 from tmesh.support.errors import InvalidInput
 from tmesh_lab.experiments import live
 from tmesh_lab.experiments.trails import ablations, accuracy, floods, speed, stream
-from tmesh_lab.experiments.trails.cases import Plan, Run, Runs, Swarm
+from tmesh_lab.experiments.trails.cases import CaseRun, CaseRuns, Plan, SwarmSetup
 
 
 def measure(table, only):
@@ -39,16 +39,16 @@ def test_a_table_refuses_rows_that_it_lacks():
 
 
 def test_the_figures_count_only_honest_robots_and_tell_poses_from_positions():
-    (case,) = Swarm(7, 2).draw_cases(range(1))
+    (case,) = SwarmSetup(7, 2).draw_cases(range(1))
     places = dict(enumerate(case.truth[:, :3] + np.outer(np.arange(7) == 3, [0, 0, 2])))
 
     def judge(placed, colluders=()):
         poses = {robot: RigidTransform.from_translation(places[robot]) for robot in placed}
         value = SimpleNamespace(poses=poses, positions=places)
-        return Run.judge(dataclasses.replace(case, colluders=colluders), value, {})
+        return CaseRun.judge(dataclasses.replace(case, colluders=colluders), value, {})
 
-    runs = Runs(
-        [judge(range(7)), judge(range(7), (3,)), judge(range(3)), Run.judge(case, None, {})]
+    runs = CaseRuns(
+        [judge(range(7)), judge(range(7), (3,)), judge(range(3)), CaseRun.judge(case, None, {})]
     )
     assert (runs.off, runs.robots_off, runs.located_off) == (1, 1, 2)
     assert (runs.placed, runs.located) == (16 / 27, 20 / 27)
@@ -91,7 +91,7 @@ def test_the_covariances_have_a_row_for_each_coordinate():
 
 @pytest.mark.slow
 def test_each_ablation_runs_and_rigid_trails_are_less_accurate(monkeypatch):
-    monkeypatch.setattr(ablations, "SWARMS", {part: Swarm(7, 2) for part in ablations.SWARMS})
+    monkeypatch.setattr(ablations, "SWARMS", {part: SwarmSetup(7, 2) for part in ablations.SWARMS})
     rows = {
         row["without"].partition(";")[0]: row for row in measure(ablations.measure_ablations, "")
     }

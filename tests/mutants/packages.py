@@ -74,7 +74,6 @@ PACKAGES = {
         (
             "tests/hw/blocks/test_blocks.py",
             "tests/sw/core/golden",
-            "tests/sw/core/devices/test_resident.py",
             "tests/sw/fusion/test_same_bits.py",
         ),
         (
@@ -117,6 +116,11 @@ PACKAGES = {
         ),
     ),
     "agent": Package("tmesh/legacy/rounds/agent/*", ("tests/sw/legacy/rounds/agent",)),
+    "resident": Package(
+        "tmesh/legacy/resident/*",
+        ("tests/sw/legacy/resident",),
+        skipped=("verilated_core_gives_the_bits_of_the_model",),
+    ),
     "ledger": Package("tmesh/legacy/ledger/*", ("tests/sw/legacy/ledger",)),
     "sheaf": Package("tmesh/legacy/sheaf/*", ("tests/sw/legacy/test_sheaf.py",)),
 }

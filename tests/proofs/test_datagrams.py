@@ -61,7 +61,7 @@ class Network(Elaboratable, abc.ABC):
         for module in (receiver, sender):
             patch.setattr(module, "HEADER", HEADER)
             patch.setattr(module, "HEADER_BEATS", 2)
-        self.dut = link.DatagramLink(link=64, depth=DEPTH)
+        self.dut = link.BoardDatagramLink(link=64, depth=DEPTH)
 
     def elaborate(self, platform: object) -> Module:
         m = Module()

@@ -10,7 +10,7 @@ from amaranth.hdl import Assert, Elaboratable
 from amaranth.lib import data
 
 from tmesh_hw.geometry.axes_memory import AxesMemory
-from tmesh_hw.geometry.link_scheduler import LinkScheduler
+from tmesh_hw.geometry.link_scheduler import GossipScheduler
 from tmesh_hw.numbers.pipeline import delay_pulse
 from tmesh_sim.solver import proven
 
@@ -37,7 +37,7 @@ def choose_constant(m: Module, count: int) -> Value:
 class Sweeps(Elaboratable):
     """A scheduler that is offered any links, in any cycles."""
 
-    def __init__(self, interval: int, distance: int, scheduler: Any = LinkScheduler) -> None:
+    def __init__(self, interval: int, distance: int, scheduler: Any = GossipScheduler) -> None:
         self.interval, self.distance = interval, distance
         layout = data.StructLayout({"agents": data.ArrayLayout(range(AGENTS), 2)})
         self.dut = scheduler(layout=layout, interval=interval, distance=distance)
@@ -91,7 +91,7 @@ def test_no_link_shares_an_agent_with_an_unfinished_one(interval: int, distance:
         ("for b in old)", "for b in old[:1])"),
         ("[self._distance - 2]", "[self._distance - 3]"),
     ):
-        assert not proven(Exclusion(interval, distance, plant_fault(LinkScheduler, *fault)))
+        assert not proven(Exclusion(interval, distance, plant_fault(GossipScheduler, *fault)))
 
 
 @pytest.mark.slow
@@ -100,7 +100,7 @@ def test_every_link_is_launched_once_and_in_time(interval: int, distance: int) -
     assert proven(Progress(interval, distance))
     # The faults never retire a link, and take one that they have no room for.
     for fault in (("launches != retires", "launches"), ("ready.eq(moves)", "ready.eq(1)")):
-        assert not proven(Progress(interval, distance, plant_fault(LinkScheduler, *fault)))
+        assert not proven(Progress(interval, distance, plant_fault(GossipScheduler, *fault)))
 
 
 class Accesses(Elaboratable):

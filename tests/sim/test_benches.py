@@ -7,7 +7,8 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from tmesh.core.golden import pauli, reference
+from tmesh.core.golden import reference
+from tmesh.legacy.resident import pauli
 from tmesh_hw.export import TOP, simulation_verilog, verilog
 from tmesh_sim.benches import rate, runner
 from tmesh_sim.benches.runner import BENCHES, run

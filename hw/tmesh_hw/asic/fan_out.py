@@ -5,7 +5,7 @@ from collections.abc import Iterator
 import numpy as np
 
 from tmesh.core.numeric import FloatArray, IntArray
-from tmesh_hw.asic.netlist import BUFFER, Cell, Netlist
+from tmesh_hw.asic.netlist import BUFFER, Netlist, StandardCell
 
 #: The most loads of a net.
 MOST = 10
@@ -32,7 +32,7 @@ def buffered(netlist: Netlist, places: FloatArray) -> tuple[Netlist, FloatArray]
                 positions.append(np.mean([loads[load][1] for load in group], axis=0))
                 above.append((f"{name}:A", positions[-1]))
             loads = above
-    cells = {name: Cell(kind, wired[name]) for name, kind in kinds.items()}
+    cells = {name: StandardCell(kind, wired[name]) for name, kind in kinds.items()}
     return Netlist(netlist.ports, cells, netlist.copies), np.array(positions)
 
 

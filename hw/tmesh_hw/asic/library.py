@@ -24,7 +24,7 @@ class Pin(NamedTuple):
     energy: float
 
 
-class Kind(NamedTuple):
+class CellType(NamedTuple):
     """A type of ASIC standard cell, with its area in µm², leakage power in µW, and pins."""
 
     area: float
@@ -33,7 +33,7 @@ class Kind(NamedTuple):
 
 
 @functools.cache
-def library() -> dict[str, Kind]:
+def library() -> dict[str, CellType]:
     """Return the types of standard cells by name, at 1.2 V and 25 °C."""
     parts = re.split(r"\n  cell \((\w+)\) \{", liberty().read_text(encoding="utf-8"))
     kinds = {}
@@ -41,7 +41,7 @@ def library() -> dict[str, Kind]:
         head, *pins = re.split(r"\n    pin \((\w+)\) \{", body)
         leakage = _number("cell_leakage_power", head) * 1e-6
         described = {pin: _pin(text) for pin, text in zip(pins[::2], pins[1::2], strict=True)}
-        kinds[name] = Kind(_number("area", head), leakage, described)
+        kinds[name] = CellType(_number("area", head), leakage, described)
     return kinds
 
 

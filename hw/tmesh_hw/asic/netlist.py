@@ -16,7 +16,7 @@ from tmesh_hw.export import TOP, to_rtlil
 from tmesh_hw.vendor import Sg13g2
 
 
-class Cell(NamedTuple):
+class StandardCell(NamedTuple):
     """A standard cell in a netlist: its library type `kind`, and the net's name at each pin."""
 
     kind: str
@@ -44,7 +44,7 @@ class Netlist:
     """
 
     ports: Mapping[str, tuple[str, int]]
-    cells: Mapping[str, Cell]
+    cells: Mapping[str, StandardCell]
     copies: Mapping[str, str] = dataclasses.field(default_factory=dict)
 
     @cached_property
@@ -110,10 +110,12 @@ def read(rtlil: str) -> Netlist:
     copies = {name: names[bit] for bit, name in _name_bits(module["ports"]) if names[bit] != name}
     names[module["ports"]["aclk"]["bits"][0]] = "clock"
     cells = {
-        name: Cell(cell["type"], {pin: names[bit] for pin, (bit,) in cell["connections"].items()})
+        name: StandardCell(
+            cell["type"], {pin: names[bit] for pin, (bit,) in cell["connections"].items()}
+        )
         for name, cell in module["cells"].items()
     }
-    cells["clock_root"] = Cell(BUFFER, {"A": "aclk", "X": "clock"})
+    cells["clock_root"] = StandardCell(BUFFER, {"A": "aclk", "X": "clock"})
     ports = {name: (port["direction"], len(port["bits"])) for name, port in module["ports"].items()}
     return Netlist(ports, cells, copies)
 

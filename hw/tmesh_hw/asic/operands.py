@@ -4,11 +4,12 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from tmesh.core.golden import fixed, pauli
+from tmesh.core.golden import fixed
 from tmesh.core.golden.reference import partial_swap
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import IntArray, Q
+from tmesh.legacy.resident import pauli
 from tmesh_hw.asic.ring import LINK_ROWS, build_ring
 from tmesh_hw.blocks import ComplexMultiply, Cordic
 from tmesh_hw.eigen import TriangleJacobi
@@ -29,7 +30,7 @@ from tmesh_sim.vectors import operators, spectra, states
 PAIRS = 10
 
 
-class Workload(NamedTuple):
+class Stimulus(NamedTuple):
     """The input with which a block is simulated to measure its energy.
 
     - rows: one row of integers per input transaction.
@@ -49,8 +50,8 @@ class Workload(NamedTuple):
     steps: int = 1
 
 
-def workload(component: Any, count: int) -> Workload:
-    """Return a `Workload` of `count` typical operations, to measure the energy of `component`.
+def workload(component: Any, count: int) -> Stimulus:
+    """Return a `Stimulus` of `count` typical operations, to measure the energy of `component`.
 
     If the component is a gossip lane, the workload first loads the coefficients of its unitary.
     """
@@ -63,20 +64,20 @@ def workload(component: Any, count: int) -> Workload:
         latency += PAIRS
     operands = _rows(component, count)
     setup = len(operands) - count if isinstance(component, PatientLane) else 0
-    return Workload(operands, count, interval, setup + latency, setup)
+    return Stimulus(operands, count, interval, setup + latency, setup)
 
 
-def _time_sweeps(block: GossipBlock, count: int) -> Workload:
+def _time_sweeps(block: GossipBlock, count: int) -> Stimulus:
     """Return a workload of `count` sweeps. Links wait for each other, so a simulation times it."""
     operands, setup = _rows(block, count), block.agents + block.links
     with VerilatedCore(ports(block), simulation_verilog(block)) as core:
         _, latency = core.run(operands[: setup + 2], 2)
         core.reset()
         _, total = core.run(operands, 2 * count)
-    return Workload(operands, 2 * count, (total - latency) / (count - 1), latency, setup)
+    return Stimulus(operands, 2 * count, (total - latency) / (count - 1), latency, setup)
 
 
-def _time_relaxation(block: RelaxBlock) -> Workload:
+def _time_relaxation(block: RelaxBlock) -> Stimulus:
     """Return a workload of sweeps, each between two reads of all slots. A simulation times it."""
     setup, sweep, reads = build_ring(block, np.random.default_rng(0))
     operands, answers = np.concatenate([setup, reads, *[sweep, reads] * 2]), len(reads) + 1
@@ -86,7 +87,7 @@ def _time_relaxation(block: RelaxBlock) -> Workload:
         _, total = core.run(operands, len(reads) + 2 * answers)
     steps = block.links * LINK_ROWS * block.lanes
     interval = (total - latency) / 2
-    return Workload(operands, len(reads) + 2 * answers, interval, latency, len(setup), steps)
+    return Stimulus(operands, len(reads) + 2 * answers, interval, latency, len(setup), steps)
 
 
 def _set_rows(rng: np.random.Generator, count: int, f: int) -> IntArray:

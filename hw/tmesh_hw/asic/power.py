@@ -15,7 +15,7 @@ from tmesh.core.numeric import FloatArray
 from tmesh.support.errors import SimulationError, ToolError
 from tmesh_hw.asic.library import SUPPLY, library
 from tmesh_hw.asic.netlist import Netlist
-from tmesh_hw.asic.operands import Workload
+from tmesh_hw.asic.operands import Stimulus
 from tmesh_hw.asic.timing import CAPACITANCE
 from tmesh_hw.export import TOP, simulation_verilog
 from tmesh_hw.vendor import Sg13g2
@@ -47,7 +47,7 @@ def find_simulator() -> None:
         raise ToolError("iverilog is missing (Debian: apt-get install iverilog)")
 
 
-def measure(component: Any, netlist: Netlist, lengths: FloatArray, work: Workload) -> Power:
+def measure(component: Any, netlist: Netlist, lengths: FloatArray, work: Stimulus) -> Power:
     """Estimate an ASIC block's power at full throughput, by simulating its gate-level `netlist`.
 
     `work` has the inputs to apply, and `lengths` the length of each net in µm. `component` is the

@@ -13,10 +13,8 @@ from .complex_multiply import ComplexMultiply
 from .cordic import Cordic
 from .normalise import Normalise
 from .queue import Queue
-from .quotient import Quotient
 from .reciprocal import Reciprocal
 from .rounded_product import RoundedProduct
-from .square_root import SquareRoot
 from .stream_register import StreamRegister
 from .timed import Timed
 
@@ -27,10 +25,8 @@ __all__ = [
     "Cordic",
     "Normalise",
     "Queue",
-    "Quotient",
     "Reciprocal",
     "RoundedProduct",
-    "SquareRoot",
     "StreamRegister",
     "Timed",
 ]

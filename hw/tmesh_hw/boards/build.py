@@ -32,7 +32,7 @@ CELLS = ("lut", "ff", "dsp", "bram", "spram")
 
 
 @dataclasses.dataclass(frozen=True)
-class Report:
+class RoutingReport:
     """The result of placing and routing a design on an FPGA.
 
     - cells: the number of cells used, by type.
@@ -58,7 +58,7 @@ class Bitstream:
     folder: Path
     file: Path
     digest: int
-    report: Report
+    report: RoutingReport
 
 
 def plan(board: Board) -> tuple[BuildPlan, int]:
@@ -127,7 +127,7 @@ def _place_macros(board: Board, netlist: Path, pins: tuple[int, int]) -> None:
         raise ToolError(f"{board.title}: {error}") from None
 
 
-def check_untimed(board: Board, report: Report) -> None:
+def check_untimed(board: Board, report: RoutingReport) -> None:
     """Raise `ToolError` if a routed design misses a limit that nextpnr does not enforce.
 
     nextpnr leaves part of a multiplier's delay out of its timing, so the slack must cover that
@@ -147,7 +147,7 @@ def check_untimed(board: Board, report: Report) -> None:
         )
 
 
-def route(bitstream: Bitstream, seed: int) -> Report:
+def route(bitstream: Bitstream, seed: int) -> RoutingReport:
     """Place and route a build again with another `seed`, and return the report.
 
     Missed timing is no error here. The report is cached in the build's folder.
@@ -168,7 +168,7 @@ def route(bitstream: Bitstream, seed: int) -> Report:
     return read_report(report, bitstream.board.vendor)
 
 
-def read_report(path: Path, family: Vendor) -> Report:
+def read_report(path: Path, family: Vendor) -> RoutingReport:
     """Read the cell counts and the clock rate from nextpnr's JSON report.
 
     If the design has several clocks, the result has the one with the least relative timing margin.
@@ -187,7 +187,7 @@ def read_report(path: Path, family: Vendor) -> Report:
         for path in report.get("critical_paths", ())
         if path["from"] != path["to"] and "<async>" not in (path["from"], path["to"])
     ]
-    return Report(cells, clock["achieved"], clock["constraint"], max(crossings, default=0.0))
+    return RoutingReport(cells, clock["achieved"], clock["constraint"], max(crossings, default=0.0))
 
 
 def _run(command: list[str], folder: Path) -> None:

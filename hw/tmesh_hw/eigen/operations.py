@@ -44,7 +44,7 @@ class UnitOperation:
     flags: dict[str, bool]
 
 
-class Recording:
+class OperationList:
     """The list of CORDIC and adder operations that diagonalise one n×n matrix.
 
     The constructor runs the algorithm `tmesh.core.golden.real_jacobi` with this object in place of

@@ -14,7 +14,7 @@ import functools
 import itertools
 from collections.abc import Sequence
 
-from tmesh_hw.eigen.operations import Operand, Recording, UnitOperation
+from tmesh_hw.eigen.operations import Operand, OperationList, UnitOperation
 
 #: The ports of the units, each with the ticks by which it is ahead of its operation. Angles are
 #: added on their way to the CORDIC.
@@ -41,9 +41,9 @@ Row = dict[str, int]
 class Program:
     """The eigensolver's microcode: a repeating schedule of the operations on each matrix.
 
-    The operations come from a `Recording`, and run on one CORDIC and one adder. Time is counted in
-    ticks, the cycles in which that datapath is enabled; the CORDIC takes `latency` ticks. Several
-    matrices are in flight at once (modulo scheduling).
+    The operations come from an `OperationList`, and run on one CORDIC and one adder. Time is
+    counted in ticks, the cycles in which that datapath is enabled; the CORDIC takes `latency`
+    ticks. Several matrices are in flight at once (modulo scheduling).
 
     Attributes
     ----------
@@ -54,7 +54,7 @@ class Program:
        They are less than `interval` apart.
     """
 
-    def __init__(self, recording: Recording, latency: int) -> None:
+    def __init__(self, recording: OperationList, latency: int) -> None:
         self._recording, self._latencies = recording, {"cordic": latency, "adder": 1}
         busiest = max(collections.Counter(o.unit for o in recording.operations).values())
         # The next matrix needs three ticks to replace the one whose entries were just loaded.
@@ -214,7 +214,7 @@ class Program:
 @functools.cache
 def schedule_program(n: int, vectors: bool, latency: int) -> Program:
     """Return the eigensolver's schedule for n×n matrices, given the CORDIC's `latency`."""
-    return Program(Recording(n, vectors), latency)
+    return Program(OperationList(n, vectors), latency)
 
 
 def size_banks(programs: Sequence[Program]) -> dict[str, int]:

@@ -41,7 +41,7 @@ def header_layout(config: CoreConfig) -> data.StructLayout:
     )
 
 
-class Decoder(wiring.Component):
+class PacketDecoder(wiring.Component):
     """Splits command packets into header and body, and checks each header before its command runs.
 
     The check takes two cycles. Meanwhile the body waits in a queue. The decoder reads the next

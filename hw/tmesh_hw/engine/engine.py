@@ -1,6 +1,7 @@
 """The engine: hardware that executes command packets, and replies.
 
-A unit of `tmesh_hw.legacy` is imported only for a configuration that has it.
+A unit of `tmesh_hw.legacy` brings its own wiring, and is imported only for a configuration that has
+it.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from amaranth.lib.wiring import In, Out
 
 from tmesh.core.config import CoreConfig
 from tmesh.core.isa import packets
-from tmesh.core.isa.commands import ROUNDS, SWEEPS, Command, Unit
+from tmesh.core.isa.commands import Command, Unit
 from tmesh.core.isa.identity import describe_relax, identity
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.isa.packets import INTEGER, Counter, Status
@@ -23,32 +24,21 @@ from tmesh.core.isa.spectra import TRIANGLE
 from tmesh.support.errors import InvalidInput
 from tmesh_hw.engine.body import BodyReader
 from tmesh_hw.engine.counters import Counters
-from tmesh_hw.engine.decoder import Decoder
+from tmesh_hw.engine.decoder import PacketDecoder
 from tmesh_hw.engine.geometry_port import GeometryPort
 from tmesh_hw.engine.matrix_port import MatrixPort
-from tmesh_hw.engine.operators import Operators
-from tmesh_hw.engine.packet_io import BundleReader, ReplyWriter
+from tmesh_hw.engine.packet_io import ReplyWriter
 from tmesh_hw.engine.record_reader import list_commands
 from tmesh_hw.engine.spectra_port import SpectraPort
 from tmesh_hw.geometry.folded_datapath import FoldedDatapath
 from tmesh_hw.geometry.link_datapath import LinkDatapath
 from tmesh_hw.layouts import word_layout
 from tmesh_hw.numbers import onehot_mux
-from tmesh_hw.vendor import vendor_of
 
 if TYPE_CHECKING:
-    from tmesh_hw.legacy.resident import Resident
-    from tmesh_hw.legacy.rounds import Rounds
-    from tmesh_hw.legacy.sweeps import SweepUnit
-
-
-@dataclasses.dataclass(frozen=True)
-class StateParts:
-    """The submodules of an engine that store Bloch vectors and combine them."""
-
-    bundles: BundleReader
-    operators: Operators
-    resident: Resident
+    from tmesh_hw.legacy.resident.engine_wiring import StateWiring
+    from tmesh_hw.legacy.rounds.engine_wiring import RoundWiring
+    from tmesh_hw.legacy.sweeps.engine_wiring import SweepWiring
 
 
 @dataclasses.dataclass(frozen=True)
@@ -68,14 +58,14 @@ class Parts:
     skipped: the number of gossip steps that the submodule `sweeps` skipped during the command
     """
 
-    decoder: Decoder
+    decoder: PacketDecoder
     body: BodyReader
-    states: StateParts | None
+    states: StateWiring | None
     counters: Counters
     replies: ReplyWriter
-    rounds: Rounds | None
+    rounds: RoundWiring | None
     matrices: MatrixPort | None
-    sweeps: SweepUnit | None
+    sweeps: SweepWiring | None
     spectra: SpectraPort | None
     geometry: GeometryPort | None
     status: Any = dataclasses.field(default_factory=lambda: Signal(Status, name="status"))
@@ -91,20 +81,13 @@ class Parts:
 class Engine(wiring.Component):
     """The hardware that executes the host's command packets (`isa`), and replies in order.
 
-    A GOSSIP command combines stored states, at one bundle per cycle if the input words are wide
-    enough. Its reply follows when the last result is stored. A GOSSIP that uses a different
-    operator than the previous one first spends 96 cycles loading it.
+    `GeometryPort` serves RELAX, ALIGN and the other commands of arithmetic 3. It receives one
+    packet while it executes the one before. `MatrixPort` serves MATRIX, and is pipelined too.
+    Consecutive commands for the same unit overlap. Any other command waits until the units are
+    idle, and then takes one cycle per packet word, plus a few cycles.
 
-    Two units are pipelined: `Rounds`, for UPDATE and related commands, and `MatrixPort`, for
-    MATRIX. Consecutive commands for the same unit overlap. Any other command waits until both units
-    are idle, and then takes one cycle per packet word, plus a few cycles.
-
-    A SWEEP command, which gossips along stored mesh links, lasts until its last result is stored. A
-    SPECTRA command, which finds the eigenvalues of many matrices, has exclusive use of the
-    eigensolver in `MatrixPort`.
-
-    In arithmetic 3, `GeometryPort` replaces the unit for SWEEP. It receives one packet while it
-    executes the one before, and other commands wait until it is idle. It also serves RELAX.
+    A SPECTRA command, which finds the eigenvalues of many matrices, has exclusive use of the
+    eigensolver in `MatrixPort`. Each older unit describes its commands in its `engine_wiring`.
 
     Parameters
     ----------
@@ -157,19 +140,17 @@ class Engine(wiring.Component):
             parts.body.i.payload.eq(words.payload),
             parts.body.start.words.eq(header.words),
         ]
-        if states := parts.states:
-            m.d.comb += Cat(states.operators.row).eq(Cat(parts.body.last(packets.ROW_LENGTH)))
-            self._connect_states(m, parts, states.resident)
-            self._connect_bundles(m, parts, states)
+        if parts.states:
+            parts.states.connect(m, parts)
         self._count(m, parts)
         self._control(m, parts)
         self._answer(m, parts)
-        if parts.rounds and states:
-            self._connect_rounds(m, parts, parts.rounds, states)
+        if parts.rounds and parts.states:
+            parts.rounds.connect(m, parts, parts.states)
         if parts.matrices:
             self._connect_matrices(m, parts, parts.matrices)
         if parts.sweeps:
-            self._connect_sweeps(m, parts, parts.sweeps)
+            parts.sweeps.connect(m, parts)
         if parts.spectra and parts.matrices:
             self._connect_spectra(m, parts, parts.spectra, parts.matrices)
         if parts.geometry:
@@ -182,29 +163,24 @@ class Engine(wiring.Component):
         Returns them, bundled with the signals that they share.
         """
         config = self.config
-        lanes, rows = config.gossip_lanes, config.rows
         has_matrices = Unit.MATRICES.available(config)
         states = rounds = sweeps = geometry = None
-        if lanes:
-            from tmesh_hw.legacy.resident import Resident
+        if config.gossip_lanes:
+            from tmesh_hw.legacy.resident.engine_wiring import StateWiring
 
-            states = StateParts(
-                bundles=BundleReader(link=config.link, lanes=lanes, rows=rows),
-                operators=Operators(config=config),
-                resident=Resident(f=config.f, lanes=lanes, rows=rows),
-            )
+            states = StateWiring(config)
         if config.rounds:
-            from tmesh_hw.legacy.rounds import Rounds
+            from tmesh_hw.legacy.rounds.engine_wiring import RoundWiring
 
-            rounds = Rounds(config=config)
+            rounds = RoundWiring(config)
         if Unit.SWEEPS.available(config):
-            from tmesh_hw.legacy.sweeps import SweepUnit
+            from tmesh_hw.legacy.sweeps.engine_wiring import SweepWiring
 
-            sweeps = SweepUnit(config=config)
+            sweeps = SweepWiring(config)
         if list_commands(config):
             geometry = GeometryPort(config=config, relax_clock=self._relax_clock)
         parts = Parts(
-            decoder=Decoder(config=config),
+            decoder=PacketDecoder(config=config),
             body=BodyReader(config=config),
             states=states,
             counters=Counters(),
@@ -216,68 +192,23 @@ class Engine(wiring.Component):
             geometry=geometry,
         )
         for name, part in vars(parts).items():
-            if isinstance(part, StateParts):
-                for inner_name, inner_part in vars(part).items():
-                    m.submodules[inner_name] = inner_part
-            elif isinstance(part, wiring.Component) and part is not parts.rounds:
+            if isinstance(part, wiring.Component):
                 m.submodules[name] = part
-        if parts.rounds:
-            # No round is in progress while bundles stream.
-            awake = Signal(init=1)
-            m.d.sync += awake.eq(~parts.streams)
-            m.submodules.rounds = vendor_of(platform).gate_in_simulation(parts.rounds, awake)
-        return parts
-
-    def _connect_bundles(self, m: Module, parts: Parts, states: StateParts) -> None:
-        """Route the body of a GOSSIP packet to the lanes, the datapaths that combine states."""
-        words, bundles = parts.decoder.body, states.bundles
-        wiring.connect(m, bundles.o, states.resident.i)
-        m.d.comb += [
-            bundles.i.valid.eq(words.valid & parts.streams),
-            bundles.i.payload.eq(words.payload),
-            states.operators.argument.eq(parts.decoder.o.payload.argument),
-            states.resident.form.eq(states.operators.form),
-        ]
-        with m.If(parts.streams):
-            m.d.comb += words.ready.eq(bundles.i.ready)
-            with m.If(words.valid & bundles.i.ready & words.payload.last):
-                m.d.sync += parts.streams.eq(0)
-
-    def _connect_states(self, m: Module, parts: Parts, resident: Resident) -> None:
-        """Share the state memory's ports between READ_STATE, WRITE_STATE and the `Rounds` unit."""
-        from tmesh_hw.legacy.resident.resident import read_latency
-
-        rounds = parts.rounds
-        row, bank = packets.place(parts.decoder.o.payload.argument)
-        for port, uses in ((resident.read, parts.reads), (resident.write, parts.writes)):
-            m.d.comb += [port.place.row.eq(row), port.place.bank.eq(bank), port.valid.eq(uses)]
-        r = parts.body.last(Command.WRITE_STATE.spec.integers)
-        m.d.comb += [resident.write.r[n].eq(r[n]) for n in range(3)]
-        # The state arrives that many cycles later.
-        waiting = Signal(read_latency(self.config.gossip_lanes))
-        m.d.sync += waiting.eq(Mux(parts.reads, Cat(1, waiting), 0))
-        m.d.comb += parts.arrived.eq(waiting[-1])
+            elif name in ("states", "sweeps") and part:
+                part.add_submodules(m)
         if rounds:
-            with m.If(~parts.reads):
-                m.d.comb += resident.read.eq(rounds.read)
-            with m.If(~parts.writes):
-                m.d.comb += resident.write.eq(rounds.write)
+            rounds.add_submodules(m, parts, platform)
+        return parts
 
     def _count(self, m: Module, parts: Parts) -> None:
         """Connect the performance counters to their events, such as stalls and saturations."""
-        rounds, matrices = parts.rounds, parts.matrices
+        matrices = parts.matrices
         saturations, steps = Const(0), {Counter.CYCLES: Const(1)}
         if parts.states:
-            resident, bundles = parts.states.resident, parts.states.bundles
-            starved = bundles.i.ready & ~bundles.i.valid & ~resident.idle
-            starved &= (resident.issued == 0) & ~resident.held
-            saturations = resident.saturations
-            steps |= {
-                Counter.EVENTS: resident.issued,
-                Counter.HELD: resident.held,
-                Counter.STARVED: starved,
-            }
-        if rounds:
+            saturations = parts.states.resident.saturations
+            steps |= parts.states.list_steps()
+        if parts.rounds:
+            rounds = parts.rounds.unit
             saturations += rounds.saturates
             steps |= {Counter.ROUNDS: rounds.counts, Counter.WAITED: rounds.waits}
         if matrices:
@@ -296,7 +227,7 @@ class Engine(wiring.Component):
         """
         header, words, reply = parts.decoder.o, parts.decoder.body, parts.replies.i
         units = {
-            Unit.ROUNDS: parts.rounds,
+            Unit.ROUNDS: parts.rounds.unit if parts.rounds else None,
             Unit.MATRICES: parts.matrices,
             Unit.GEOMETRY: parts.geometry,
         }
@@ -322,21 +253,15 @@ class Engine(wiring.Component):
             with m.State("EXECUTE"):
                 self._execute(m, parts)
             if parts.states:
-                self._stream_bundles(m, parts, parts.states)
+                parts.states.add_fsm_states(m, parts)
             if parts.sweeps:
-                self._await_sweeps(m, parts, parts.sweeps)
+                parts.sweeps.add_fsm_states(m, parts)
             if parts.spectra:
                 self._await_spectra(m, parts, parts.spectra)
             if parts.geometry:
                 self._await_records(m, parts, parts.geometry)
             if parts.rounds:
-                with m.State("ROUND"):
-                    m.d.comb += [
-                        parts.rounds.i.valid.eq(words.valid),
-                        words.ready.eq(parts.rounds.i.ready),
-                    ]
-                    with m.If(words.valid & words.ready & words.payload.last):
-                        m.next = "START"
+                parts.rounds.add_fsm_states(m, parts)
             with m.State("SKIP"):
                 m.d.comb += words.ready.eq(~parts.ended)
                 with m.If(parts.ended | (words.valid & words.payload.last)):
@@ -358,15 +283,10 @@ class Engine(wiring.Component):
             m.next = "SKIP"
         if rounds:
             with m.Elif(_is_for(command, Unit.ROUNDS)):
-                m.d.comb += [rounds.start.valid.eq(1), header.ready.eq(rounds.start.ready)]
-                with m.If(rounds.start.ready & ~header.payload.ended):
-                    m.next = "ROUND"
+                rounds.dispatch(m, parts)
         if states:
             with m.Elif(command[Command.GOSSIP.name]):
-                m.next = "LOAD"
-                with m.If(states.operators.holds):
-                    m.d.sync += parts.streams.eq(1)
-                    m.next = "BUNDLES"
+                states.dispatch(m, parts)
         if parts.spectra:
             with m.Elif(command[Command.SPECTRA.name]):
                 m.d.sync += parts.spectra.start.valid.eq(1)
@@ -399,41 +319,6 @@ class Engine(wiring.Component):
                 m.d.sync += parts.status.eq(Status.BAD_VALUE)
             with m.Else():
                 m.next = "EXECUTE"
-
-    def _stream_bundles(self, m: Module, parts: Parts, states: StateParts) -> None:
-        """Add the states of the control FSM that execute a GOSSIP command.
-
-        They load the command's operator, pass the packet's bundles to the lanes, and wait until all
-        results are stored.
-        """
-        bundles = states.bundles
-        with m.State("LOAD"):
-            m.d.comb += states.operators.loads.eq(1)
-            with m.If(states.operators.last):
-                m.d.sync += parts.streams.eq(1)
-                m.next = "BUNDLES"
-        with m.State("BUNDLES"), m.If(~parts.streams):
-            m.next = "DRAIN"
-        with m.State("DRAIN"), m.If(bundles.empty & states.resident.idle):
-            m.d.sync += parts.status.eq(bundles.status)
-            m.next = "REPLY"
-
-    def _await_sweeps(self, m: Module, parts: Parts, sweeps: SweepUnit) -> None:
-        """Add the control FSM's states that hand a command to `sweeps`, and wait for its answer.
-
-        `sweeps` is the unit that gossips along stored mesh links, in the command SWEEP.
-        """
-        with m.State("ASK_SWEEPS"):
-            m.d.comb += sweeps.i.valid.eq(1)
-            with m.If(sweeps.i.ready):
-                m.next = "AWAIT_SWEEPS"
-        with m.State("AWAIT_SWEEPS"), m.If(sweeps.o.valid):
-            m.d.comb += sweeps.o.ready.eq(1)
-            m.d.sync += [
-                parts.status.eq(sweeps.o.payload.status),
-                parts.skipped.eq(sweeps.o.payload.skipped),
-            ]
-            m.next = "REPLY"
 
     def _await_spectra(self, m: Module, parts: Parts, spectra: SpectraPort) -> None:
         """Add the control FSM's state for SPECTRA, the command that finds many matrices' spectra.
@@ -472,13 +357,7 @@ class Engine(wiring.Component):
             m.next = "REPLY"
         m.d.comb += parts.counters.reset.eq(command[Command.RESET.name])
         if parts.states:
-            m.d.sync += parts.writes.eq(command[Command.WRITE_STATE.name])
-            with m.If(command[Command.READ_STATE.name] & parts.arrived):
-                m.next = "REPLY"
-            with m.If(command[Command.WRITE_OPERATOR.name]):
-                m.d.comb += parts.states.operators.stores.eq(1)
-                with m.If(parts.states.operators.last):
-                    m.next = "REPLY"
+            parts.states.execute(m, parts)
         if parts.sweeps:
             with m.If(_is_for(command, Unit.SWEEPS)):
                 m.next = "ASK_SWEEPS"
@@ -500,24 +379,11 @@ class Engine(wiring.Component):
         header, answer = parts.decoder.o.payload, parts.replies.i.payload.reply
         size, flags, count = 4 * INTEGER, Const(0), Const(0)
         unit_bodies = {}
-        if states := parts.states:
-            gossip, saturated = header.command[Command.GOSSIP.name], Signal()
-            with m.If(states.bundles.start):
-                m.d.sync += saturated.eq(0)
-            with m.If(states.resident.saturations != 0):
-                m.d.sync += saturated.eq(1)
-            flags = Mux(saturated & gossip, packets.SATURATED, 0)
-            count = Mux(gossip, states.bundles.count, 0)
-            state = data.View(answer.body.shape(), Signal(size, name="state", reset_less=True))
-            m.d.sync += [state[n].eq(states.resident.r[n] if n < 3 else 0) for n in range(4)]
-            unit_bodies[Command.READ_STATE] = state.as_value()
+        if parts.states:
+            flags, count, unit_bodies[Command.READ_STATE] = parts.states.answer(m, parts)
         if parts.sweeps:
-            from tmesh_hw.legacy.sweeps.formats import QUBIT
-
             count |= parts.skipped
-            qubit, stored = Signal(answer.body.shape()), parts.sweeps.o.payload.qubit
-            m.d.comb += [qubit[n].eq(stored[name]) for n, name in enumerate(QUBIT)]
-            unit_bodies[Command.READ_QUBIT] = qubit.as_value()
+            unit_bodies[Command.READ_QUBIT] = parts.sweeps.answer(m, parts)
         if parts.spectra:
             verdict = parts.spectra.o_verdict.payload
             is_answered = header.command[Command.SPECTRA.name] & (parts.status == Status.OK)
@@ -555,30 +421,6 @@ class Engine(wiring.Component):
             answer.body.eq(value),
         ]
 
-    def _connect_rounds(self, m: Module, parts: Parts, rounds: Rounds, states: StateParts) -> None:
-        """Connect the `Rounds` unit, which executes UPDATE and related commands, to the engine.
-
-        While that unit is busy, it controls the read address of the memory of operators, and it is
-        the source of the engine's replies.
-        """
-        header, replies = parts.decoder.o.payload, parts.replies
-        m.d.comb += [
-            rounds.i.payload.eq(parts.decoder.body.payload),
-            *(rounds.start.payload.kind[c.name].eq(header.command[c.name]) for c in ROUNDS),
-            rounds.start.payload.tag.eq(header.tag),
-            rounds.start.payload.argument.eq(header.argument),
-            rounds.r.eq(states.resident.r),
-            rounds.coefficient.eq(states.operators.coefficient),
-            states.operators.shared.eq(~rounds.idle),
-            states.operators.address.eq(rounds.address),
-        ]
-        with m.If(~rounds.idle):
-            m.d.comb += [
-                replies.i.payload.reply.eq(rounds.o.payload),
-                replies.i.valid.eq(rounds.o.valid),
-                rounds.o.ready.eq(replies.i.ready),
-            ]
-
     def _connect_matrices(self, m: Module, parts: Parts, matrices: MatrixPort) -> None:
         """Connect the unit for MATRIX commands: operands from the packet, results to the reply."""
         header, replies, command = parts.decoder.o.payload, parts.replies, matrices.i.payload
@@ -596,19 +438,6 @@ class Engine(wiring.Component):
                 replies.i.valid.eq(matrices.o.valid),
                 matrices.o.ready.eq(replies.i.ready),
             ]
-
-    def _connect_sweeps(self, m: Module, parts: Parts, sweeps: SweepUnit) -> None:
-        """Wire the current packet's header and body to `sweeps`, the unit that executes SWEEP."""
-        header, command = parts.decoder.o.payload, sweeps.i.payload
-        body = parts.body.last(Command.WRITE_LINK.spec.integers)
-        m.d.comb += [
-            *(command.kind[each.name].eq(header.command[each.name]) for each in SWEEPS),
-            command.argument.eq(header.argument),
-            command.agents.eq(Cat(body[:2])),
-            command.numbers.eq(Cat(body[-4:])),
-        ]
-        with m.If(parts.decoder.o.ready):
-            m.d.sync += parts.skipped.eq(0)
 
     def _connect_spectra(
         self, m: Module, parts: Parts, spectra: SpectraPort, matrices: MatrixPort

@@ -1,6 +1,6 @@
 """Gateware for the FPGA's end of the UDP link to the host.
 
-`DatagramLink` is the link alone, and `DatagramEngine` connects it to an engine.
+`BoardDatagramLink` is the link alone, and `DatagramEngine` connects it to an engine.
 """
 
 from typing import Any
@@ -28,7 +28,7 @@ from tmesh_hw.link.queues import CommitQueue, ReplayQueue
 from tmesh_hw.link.receiver import fits
 
 
-class DatagramLink(wiring.Component):
+class BoardDatagramLink(wiring.Component):
     """The FPGA's end of a reliable, ordered connection to the host over UDP.
 
     It tolerates lost, repeated and reordered datagrams, and ignores damaged ones. A host opens a
@@ -240,7 +240,7 @@ def _is_after(position: Value, other: Value) -> Value:
 
 
 class DatagramEngine(wiring.Component):
-    """An engine and its `DatagramLink`: an Ethernet board's design, except for the UDP core.
+    """An engine and its `BoardDatagramLink`: an Ethernet board's design, except for the UDP core.
 
     Parameters
     ----------
@@ -265,11 +265,16 @@ class DatagramEngine(wiring.Component):
         if config.relax_lanes:
             # RELAX needs nearly all block RAMs. A sweep has one word of reply, which can wait.
             depth = 2 * datagrams.WINDOW // config.link
-            self._link = DatagramLink(link=config.link, depth=depth, linger=16 * batcher.LINGER)
+            self._link = BoardDatagramLink(
+                link=config.link, depth=depth, linger=16 * batcher.LINGER
+            )
             relax_clock = self.engine_clock if two_clocks else None
             self._engine = Engine(config=config, digest=digest, relax_clock=relax_clock)
         else:
-            self._link, self._engine = DatagramLink(link=config.link), component(config, digest)
+            self._link, self._engine = (
+                BoardDatagramLink(link=config.link),
+                component(config, digest),
+            )
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()

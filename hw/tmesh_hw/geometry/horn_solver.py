@@ -8,7 +8,7 @@ from amaranth.lib.wiring import In, Out
 
 from tmesh.core.golden import align
 from tmesh_hw.blocks import Cordic
-from tmesh_hw.eigen.operations import Operand, Recording
+from tmesh_hw.eigen.operations import Operand, OperationList
 from tmesh_hw.eigen.program import Program, size_banks
 from tmesh_hw.eigen.real_datapath import RealDatapath
 from tmesh_hw.eigen.real_lane import build_microcode
@@ -20,7 +20,7 @@ from tmesh_hw.numbers.rounding import exceeds
 from tmesh_hw.vendor import vendor_of
 
 
-class _HornRecording(Recording):
+class _HornRecording(OperationList):
     """The operations of `tmesh.core.golden.align.solve_horn`."""
 
     def __init__(self) -> None:

@@ -11,7 +11,7 @@ from tmesh_hw.numbers.pipeline import delay_pulse, hold
 from tmesh_hw.vendor import vendor_of
 
 
-class LinkScheduler(wiring.Component):
+class GossipScheduler(wiring.Component):
     """Launches links in order, and holds one back while it shares an agent with an unfinished one.
 
     The result is therefore that of strictly sequential links. Each link is compared with its

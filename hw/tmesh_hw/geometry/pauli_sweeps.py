@@ -12,7 +12,7 @@ from tmesh_hw.geometry.folded_datapath import FoldedDatapath
 from tmesh_hw.geometry.formats import kind_layout, narrow, numbers
 from tmesh_hw.geometry.link_datapath import LinkDatapath
 from tmesh_hw.geometry.link_memory import LinkMemory
-from tmesh_hw.geometry.link_scheduler import LinkScheduler
+from tmesh_hw.geometry.link_scheduler import GossipScheduler
 from tmesh_hw.numbers import round_shift
 from tmesh_hw.numbers.pipeline import delay_pulse, hold
 from tmesh_hw.vendor import vendor_of
@@ -95,7 +95,7 @@ class PauliSweeps(wiring.Component):
     def _add_scheduler(self, m: Module, links: LinkMemory) -> Value:
         """Pass the `links` to the datapath; return a pulse that follows the last one's results."""
         link = self._datapath.link
-        m.submodules.scheduler = scheduler = LinkScheduler(
+        m.submodules.scheduler = scheduler = GossipScheduler(
             layout=data.StructLayout({**link.payload.shape().members, "last": 1}),
             interval=self.interval,
             distance=self.distance,

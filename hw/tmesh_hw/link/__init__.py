@@ -1,7 +1,7 @@
 """Gateware for a board's link to the host: reliable framing over any byte stream, and a UART."""
 
 from .cobs import CobsDecoder, CobsEncoder
-from .link import Link
+from .link import BoardLink
 from .linked_engine import LinkedEngine, SerialEngine
 from .queues import CommitQueue, ReplayQueue
 from .receiver import FrameReceiver
@@ -9,12 +9,12 @@ from .sender import FrameSender
 from .uart import UartReceiver, UartTransmitter
 
 __all__ = [
+    "BoardLink",
     "CobsDecoder",
     "CobsEncoder",
     "CommitQueue",
     "FrameReceiver",
     "FrameSender",
-    "Link",
     "LinkedEngine",
     "ReplayQueue",
     "SerialEngine",

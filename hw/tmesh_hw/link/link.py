@@ -17,7 +17,7 @@ from tmesh_hw.link.session_receiver import SessionReceiver
 from tmesh_hw.link.wire import BYTE
 
 
-class Link(wiring.Component):
+class BoardLink(wiring.Component):
     """The FPGA's end of a reliable connection to the host, over a byte stream that may have errors.
 
     It delivers the host's commands in order and exactly once, and keeps each reply until the host

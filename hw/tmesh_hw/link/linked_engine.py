@@ -10,7 +10,7 @@ from tmesh.core.config import CoreConfig
 from tmesh.support.errors import InvalidInput
 from tmesh_hw.blocks import StreamRegister
 from tmesh_hw.engine import component
-from tmesh_hw.link.link import Link
+from tmesh_hw.link.link import BoardLink
 from tmesh_hw.link.uart import UartReceiver, UartTransmitter
 from tmesh_hw.link.wire import BYTE
 from tmesh_hw.vendor import vendor_of
@@ -49,7 +49,7 @@ def connect_engine(
 
 
 class LinkedEngine(wiring.Component):
-    """An engine together with the `Link` that connects it reliably to the host over a byte stream.
+    """An engine, and the `BoardLink` that connects it reliably to the host over a byte stream.
 
     Parameters
     ----------
@@ -66,7 +66,7 @@ class LinkedEngine(wiring.Component):
     def __init__(self, *, config: CoreConfig, depth: int = 512, digest: int = 0) -> None:
         if not config.has_engine:
             raise InvalidInput("config has no engine (gossip_lanes = 0)")
-        self._link = Link(link=config.link, depth=depth)
+        self._link = BoardLink(link=config.link, depth=depth)
         self._engine = component(config, digest)
         super().__init__(
             {

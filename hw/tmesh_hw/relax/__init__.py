@@ -2,8 +2,8 @@
 
 `RelaxUnit` joins the parts. Each `Lane` computes one hypothesis, with the stages `RowMac` and
 `RowKronecker`. Four lanes form a `Cluster`, and share the serial parts, which serve one lane in
-each cycle: `Motions` before the lanes, and `LinkForces` with the stage `LinkTrace` behind them.
-One `Mover` updates the bodies of all clusters after a sweep.
+each cycle: `MotionPipeline` before the lanes, and `LinkForces` with the stage `LinkTrace` behind
+them. One `Mover` updates the bodies of all clusters after a sweep.
 """
 
 from .unit import RelaxUnit

@@ -18,12 +18,12 @@ from tmesh_hw.relax.formats import assign, count_cluster_lanes, slots_layout, st
 from tmesh_hw.relax.lane import Lane
 from tmesh_hw.relax.link_forces import LinkForces
 from tmesh_hw.relax.mac import RowMac
-from tmesh_hw.relax.motions import Motions
+from tmesh_hw.relax.motions import MotionPipeline
 from tmesh_hw.relax.slot_memory import SlotMemory, push_layout
 from tmesh_hw.vendor import vendor_of
 
 #: The cycles from the issue of a link to the motion of its first lane.
-_RELATING = 1 + SlotMemory.pair_latency + Motions.latency
+_RELATING = 1 + SlotMemory.pair_latency + MotionPipeline.latency
 
 #: What the forces of a link need of its ends in one lane.
 _KEPT = struct(frame=formats.FRAME, silenced=2)
@@ -62,8 +62,8 @@ def feed_layout(config: CoreConfig) -> data.StructLayout:
 class LinkPipeline(wiring.Component):
     """Computes the forces of each issued link in the lanes of a cluster, and never stalls.
 
-    While the lanes take one link's rows, `Motions` prepares the following links, and `LinkForces`
-    reduces the earlier ones. Each of these two serves one lane in a cycle.
+    While the lanes take one link's rows, `MotionPipeline` prepares the following links, and
+    `LinkForces` reduces the earlier ones. Each of these two serves one lane in a cycle.
 
     Members
     -------
@@ -134,7 +134,7 @@ class LinkPipeline(wiring.Component):
 
     def _relate(self, m: Module, kept: Any) -> Any:
         """Return the motions of each link, lane after lane, and fill the stream `kept`."""
-        m.submodules.motions = motions = Motions()
+        m.submodules.motions = motions = MotionPipeline()
         link, silenced = self.i.link, Cat(end.silenced for end in self.ends)
         m.d.comb += [
             self.pair.eq(self._spread(m, link, self.i.issues)),

@@ -19,7 +19,7 @@ from tmesh_hw.relax.sine_table import SineTable
 _TURNING = 5
 
 
-class Motions(wiring.Component):
+class MotionPipeline(wiring.Component):
     """Computes `tmesh.core.golden.relax.relate_bodies` for one link and lane in each cycle.
 
     Members

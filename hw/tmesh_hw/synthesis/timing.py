@@ -124,7 +124,7 @@ def place(
 
 
 @dataclasses.dataclass(frozen=True)
-class Design:
+class TimedDesign:
     """A design to place and route on the FPGA `device`, for measuring its clock rate.
 
     `component()` builds it. `figures(component)` returns its initiation interval and latency in
@@ -138,7 +138,7 @@ class Design:
     large: bool = False
 
 
-def designs() -> Iterator[Design]:
+def designs() -> Iterator[TimedDesign]:
     """Yield the designs whose clock rates are measured, each with an FPGA that it fits.
 
     They are eigenvalue solvers with 1 to 8 CORDIC units, and engines with 1 to 3 lanes that only
@@ -147,7 +147,7 @@ def designs() -> Iterator[Design]:
     solvers = (("25F", 4, 1), ("25F", 4, 4), ("85F", 4, 1), ("85F", 4, 4), ("85F", 4, 8))
     for device, n, cordics in (*solvers, ("85F", 8, 4)):
         solver = partial(HermitianJacobi, f=16, n=n, cordics=cordics)
-        yield Design(
+        yield TimedDesign(
             _name_with_count("eigensolver" if n == 4 else f"eigensolver {n}×{n}", cordics, "unit"),
             device,
             solver,
@@ -156,7 +156,7 @@ def designs() -> Iterator[Design]:
     for lanes in (1, 2, 3):
         link = 64 if lanes == 1 else 128
         config = CoreConfig(lanes=0, gossip_lanes=lanes, rounds=0, link=link, cordics=0)
-        yield Design(
+        yield TimedDesign(
             _name_with_count("engine", lanes, "lane"),
             "85F",
             partial(Engine, config=config),
@@ -169,7 +169,7 @@ def _name_with_count(name: str, count: int, what: str) -> str:
     return f"{name}, {count} {what}{'s' if count > 1 else ''}"
 
 
-def measure(design: Design, seeds: Sequence[int]) -> dict[str, Any]:
+def measure(design: TimedDesign, seeds: Sequence[int]) -> dict[str, Any]:
     """Place and route `design` once per seed, and return its row of the report.
 
     The row has cell counts, the lowest and median clock rate, and the initiation interval and

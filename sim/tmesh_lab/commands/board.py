@@ -9,7 +9,7 @@ from tmesh.support.errors import InvalidInput, LinkError, TakenOver, WrongWordSi
 
 if TYPE_CHECKING:
     from tmesh.core.devices import Device
-    from tmesh.core.devices.self_test import Check, Outcome
+    from tmesh.core.devices.self_test import Check, CheckOutcome
 
 #: The seconds that a board may be silent, and those after which a command's batch stops growing.
 TIMEOUT, LONG_ENOUGH = 2.0, 0.1
@@ -72,7 +72,7 @@ def _print_table(device: "Device") -> list[str]:
     return wrong
 
 
-def _run_growing(check: "Check", device: "Device") -> "Outcome":
+def _run_growing(check: "Check", device: "Device") -> "CheckOutcome":
     """Run ever larger batches, until one is wrong or long enough to time. Return the last."""
     from tmesh.core.devices.self_test import SIZES
 

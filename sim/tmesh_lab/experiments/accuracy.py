@@ -12,10 +12,11 @@ from typing import Any
 
 import numpy as np
 
-from tmesh.core.golden import bounds, cordic, entropy, fixed, fractions, jacobi, pauli, reference
+from tmesh.core.golden import bounds, cordic, entropy, fixed, jacobi, reference
 from tmesh.core.golden.cordic import CordicFormat
 from tmesh.core.golden.reference import SYMMETRIC
 from tmesh.core.numeric import ComplexArray, FloatArray, IntArray, Q
+from tmesh.legacy.resident import floats, fractions, pauli
 from tmesh_lab.experiments.convergence import eigenvalue_errors, vector_errors
 from tmesh_lab.experiments.geometry_accuracy import measure_align, measure_compose, measure_step
 from tmesh_sim.vectors import operators, spectra, states
@@ -31,7 +32,7 @@ SPECTRAL_SHARE = 10
 
 
 @dataclasses.dataclass(frozen=True)
-class Row:
+class AccuracyRow:
     """A row of the accuracy table: an operation's largest measured error, and its error bound.
 
     `work` names the operation, and `cases` is the number of random operands tried. Error and bound
@@ -65,7 +66,7 @@ def pairs(rng: np.random.Generator, n: int, f: int) -> tuple[IntArray, IntArray]
     return a, np.select([kind == 3, kind == 4], [a, opposite], b)
 
 
-def evolve_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[Row]:
+def evolve_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[AccuracyRow]:
     """Yield the accuracy table's rows for `fixed.evolve`, which applies an operator to two states.
 
     It compares Q(2, f) with float64 on `n` random cases. The operators are unitaries, projectors,
@@ -91,11 +92,11 @@ def evolve_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[Row]:
     for name, rows in (("evolve, unitary", unitary), ("evolve, any other: error·p", ~unitary)):
         here = rows & fits
         measured, limit = ((x * p)[here].max() for x in (error, bound))
-        yield Row(name, f, int(here.sum()), float(measured), float(limit))
-    yield Row("weight p", f, n, float(weights.max()), bounds.WEIGHT)
+        yield AccuracyRow(name, f, int(here.sum()), float(measured), float(limit))
+    yield AccuracyRow("weight p", f, n, float(weights.max()), bounds.WEIGHT)
 
 
-def other_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[Row]:
+def other_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[AccuracyRow]:
     """Yield the accuracy table's rows for five operations, from about `n` random cases in Q(2, f).
 
     They are the swap test, purification, the Kronecker product, combining two Bloch vectors, and
@@ -106,23 +107,23 @@ def other_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[Row]:
     symmetric = Q(2, f).quantise(np.stack([SYMMETRIC.real, SYMMETRIC.imag], axis=-1))
     state, _, _ = reference.evolve(SYMMETRIC, exact_a, exact_b)
     got = _value(fixed.evolve(symmetric, a, b, f).states[:, 0], f)
-    yield Row("interfere", f, n, float(_worst(got - state, f).max()), bounds.INTERFERE)
+    yield AccuracyRow("interfere", f, n, float(_worst(got - state, f).max()), bounds.INTERFERE)
     rho = a
     for kappa in (2, 4, 8):
         rho = fixed.square(rho, f).states[:, 0]
         error = _worst(_value(rho, f) - reference.purify(exact_a, kappa), f)
-        yield Row(f"purify, κ = {kappa}", f, n, float(error.max()), bounds.purify(kappa))
+        yield AccuracyRow(f"purify, κ = {kappa}", f, n, float(error.max()), bounds.purify(kappa))
     k, _ = fixed.kron(a, b, f, fine=False)
     joint = reference.kron(exact_a, exact_b)
-    yield Row("kron", f, n, float(_worst(_value(k, f) - joint, f).max()), bounds.KRON)
+    yield AccuracyRow("kron", f, n, float(_worst(_value(k, f) - joint, f).max()), bounds.KRON)
     yield _meeting_row(rng, n, f)
     u = operators(rng, n, f)
     y, _ = fixed.round_joint(fixed.operator_mac(u, k, u, f, hermitian=True)[0], f)
     error = _worst(_value(y, f) - reference.conjugate(_value(u, f), _value(k, f)), f)
-    yield Row("conjugate", f, n, float(error.max()), bounds.CONJUGATE)
+    yield AccuracyRow("conjugate", f, n, float(error.max()), bounds.CONJUGATE)
 
 
-def _meeting_row(rng: np.random.Generator, n: int, f: int) -> Row:
+def _meeting_row(rng: np.random.Generator, n: int, f: int) -> AccuracyRow:
     """Measure the fixed-point error of combining two Bloch vectors under random unitaries.
 
     Returns the accuracy table's row for `pauli.evolve`, from about `n` pairs of vectors in Q(2, f).
@@ -136,12 +137,12 @@ def _meeting_row(rng: np.random.Generator, n: int, f: int) -> Row:
         own, other = np.trunc(r * unit)
         for form in c:
             got, _ = pauli.evolve(np.rint(form * unit), own, other, f)
-            exact = reference.meet(form, own / unit, other / unit) * unit
+            exact = floats.meet(form, own / unit, other / unit) * unit
             worst = max(worst, float(np.abs(got - exact).max()))
-    return Row("meeting (Bloch vector)", f, 2 * count * EACH, worst, bounds.MEET)
+    return AccuracyRow("meeting (Bloch vector)", f, 2 * count * EACH, worst, bounds.MEET)
 
 
-def round_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[Row]:
+def round_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[AccuracyRow]:
     """Measure the fixed-point errors of the commands UPDATE, INTERFERE, EVOLVE and OBSERVE.
 
     Yields rows of the accuracy table, each from about `n` random operands in Q(2, f).
@@ -157,23 +158,23 @@ def round_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[Row]:
         exact[:, :2] *= not dephase
         for squarings, kappa in enumerate((1, 2, 4, 8)):
             got, _ = fractions.settle(fraction, squarings, f)
-            error = np.abs(got - reference.squared(exact, squarings) * unit).max()
+            error = np.abs(got - floats.squared(exact, squarings) * unit).max()
             name = f"agent round, κ = {kappa}{', dephased' if dephase else ''} (Bloch vector)"
-            yield Row(name, f, n, float(error), bounds.agent_round(kappa))
+            yield AccuracyRow(name, f, n, float(error), bounds.agent_round(kappa))
     fraction = fractions.interfere(own, b, f)
     got, _ = fractions.settle(fraction, 0, f)
     visibility = (3 + np.sum(own * b, axis=1) / unit**2) / 4
     error = np.abs(got - (own + b) / (2 * visibility[:, None])).max()
-    yield Row("swap test (Bloch vector)", f, n, float(error), bounds.SWAP_TEST)
+    yield AccuracyRow("swap test (Bloch vector)", f, n, float(error), bounds.SWAP_TEST)
     yield _weighted_row(rng, n, f)
     observation, length = fractions.observe(own, f), np.linalg.norm(own, axis=1) / unit
     error = np.abs(observation.eigenvalues[:, 1] - (1 + length) / 2 * unit).max()
-    yield Row("observed eigenvalue", f, n, float(error), bounds.EIGENVALUE[2])
+    yield AccuracyRow("observed eigenvalue", f, n, float(error), bounds.EIGENVALUE[2])
     gap = np.abs(observation.entropy / unit - reference.binary_entropy(length)).max() * 1e3
-    yield Row("observed entropy in mnat", f, n, float(gap), bounds.entropy(f) * 1e3)
+    yield AccuracyRow("observed entropy in mnat", f, n, float(gap), bounds.entropy(f) * 1e3)
 
 
-def _weighted_row(rng: np.random.Generator, n: int, f: int) -> Row:
+def _weighted_row(rng: np.random.Generator, n: int, f: int) -> AccuracyRow:
     """Measure the fixed-point error of combining two states under random non-unitary operators.
 
     That operation, `fractions.weigh`, normalises its result by dividing by a trace. A small trace
@@ -188,10 +189,10 @@ def _weighted_row(rng: np.random.Generator, n: int, f: int) -> Row:
         for form in pauli.forms(pauli.rows(u)):
             fraction = fractions.weigh(np.rint(form * unit).astype(np.int64), own, other, f)
             got, _ = fractions.settle(fraction, 0, f)
-            *vector, p = reference.meet(form, own.T / unit, other.T / unit)
+            *vector, p = floats.meet(form, own.T / unit, other.T / unit)
             error = np.abs(got.T * p - np.stack(vector) * unit)[:, ~fraction.vanished]
             worst = max(worst, float(error.max(initial=0.0)))
-    return Row("weighted meeting: error·p", f, 2 * count * EACH, worst, bounds.WEIGHTED)
+    return AccuracyRow("weighted meeting: error·p", f, 2 * count * EACH, worst, bounds.WEIGHTED)
 
 
 def _vectors(rng: np.random.Generator, shape: tuple[int, ...], f: int) -> IntArray:
@@ -204,7 +205,7 @@ def _vectors(rng: np.random.Generator, shape: tuple[int, ...], f: int) -> IntArr
     return np.trunc(r * (1 << f)).astype(np.int64)
 
 
-def spectral_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[Row]:
+def spectral_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[AccuracyRow]:
     """Yield the accuracy table's rows for fixed-point eigenvalues, eigenvectors and entropy.
 
     They cover random Hermitian matrices in Q(2, f), from families such as pure states and
@@ -232,7 +233,7 @@ def spectral_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[Row]:
                 ("eigh, orthogonality", orthogonality, bounds.ORTHOGONALITY),
             ):
                 error = float(np.abs(errors).max())
-                yield Row(f"{work}, {name}", f, count, error, limits[size])
+                yield AccuracyRow(f"{work}, {name}", f, count, error, limits[size])
             if size < 8 and kind in (
                 "density matrices",
                 "pure",
@@ -241,10 +242,12 @@ def spectral_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[Row]:
             ):
                 s = Q(2, f).value(entropy.entropy(values_only.values, f))
                 nats = float(np.abs(s - reference.entropy(exact)).max())
-                yield Row(f"entropy in mnat, {name}", f, n, nats * 1e3, bounds.entropy(f) * 1e3)
+                yield AccuracyRow(
+                    f"entropy in mnat, {name}", f, n, nats * 1e3, bounds.entropy(f) * 1e3
+                )
 
 
-def cordic_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[Row]:
+def cordic_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[AccuracyRow]:
     """Measure the errors of CORDIC rotation and vectoring, for vectors of length up to 2."""
     fmt = CordicFormat(f)
     unit = 2.0 ** (f - fmt.fraction)  # in LSB of the format
@@ -255,25 +258,25 @@ def cordic_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[Row]:
     exact = (x + 1j * y) * np.exp(1j * np.pi * z * 2.0**-fmt.angle)
     turned = cordic.rotate(x, y, z, fmt)
     error = np.maximum(np.abs(turned[0] - exact.real), np.abs(turned[1] - exact.imag)).max() * unit
-    yield Row("CORDIC rotation", f, n, float(error), bounds.CORDIC_ROTATION)
+    yield AccuracyRow("CORDIC rotation", f, n, float(error), bounds.CORDIC_ROTATION)
     lengths, _ = cordic.vector(x, y, fmt)
     error = np.abs(np.abs(lengths) - np.hypot(x, y)).max() * unit
-    yield Row("CORDIC length", f, n, float(error), bounds.CORDIC_LENGTH)
+    yield AccuracyRow("CORDIC length", f, n, float(error), bounds.CORDIC_LENGTH)
 
 
-def geometry_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[Row]:
+def geometry_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[AccuracyRow]:
     """Measure the errors of the operations of arithmetic 3."""
     q, sets = Q(2, f), max(1, n // SPECTRAL_SHARE)
-    yield Row("Pauli step", f, n, measure_step(rng, n, q), bounds.PAULI_STEP)
-    yield Row("COMPOSE", f, n, measure_compose(rng, n, q), bounds.COMPOSE)
+    yield AccuracyRow("Pauli step", f, n, measure_step(rng, n, q), bounds.PAULI_STEP)
+    yield AccuracyRow("COMPOSE", f, n, measure_compose(rng, n, q), bounds.COMPOSE)
     values, rotation = measure_align(rng, sets, q)
-    yield Row("ALIGN, eigenvalues", f, sets, values, bounds.ALIGN_VALUE)
-    yield Row("ALIGN, rotation: radians·gap", f, sets, rotation, bounds.ALIGN_ROTATION)
+    yield AccuracyRow("ALIGN, eigenvalues", f, sets, values, bounds.ALIGN_VALUE)
+    yield AccuracyRow("ALIGN, rotation: radians·gap", f, sets, rotation, bounds.ALIGN_ROTATION)
 
 
-def measure(cases: int, seed: int, f: int) -> list[Row]:
+def measure(cases: int, seed: int, f: int) -> list[AccuracyRow]:
     """Measure every operation on `cases` random operands in Q(2, f); return a row for each."""
-    merged: dict[str, Row] = {}
+    merged: dict[str, AccuracyRow] = {}
     for start in range(0, cases, CHUNK):
         n = min(CHUNK, cases - start)
         # Each kind of work has separate random numbers.

@@ -16,7 +16,7 @@ from tmesh.support.text import escape_controls
 
 
 @dataclasses.dataclass(frozen=True)
-class Row:
+class ArenaRow:
     """Statistics over the simulated runs of one scenario, with one attack and number of liars.
 
     Runs either simulate every message, or use the round model, which simulates none. These fields
@@ -125,9 +125,9 @@ class Arena:
         self._rounds.measure(done)
         self._messages.measure(done)
 
-    def rows(self) -> list[Row]:
+    def rows(self) -> list[ArenaRow]:
         """Return a row for each scenario and channel whose runs have all been measured."""
-        rows = list[Row]()
+        rows = list[ArenaRow]()
         for scenario, channel, cell in self._rows:
             results = (self._rounds if channel is None else self._messages).results(cell)
             if len(results) == self._seeds:
@@ -137,11 +137,11 @@ class Arena:
 
 def _summarise_runs(
     scenario: Scenario, channel: str | None, ends: Sequence[Mapping[str, Any]]
-) -> Row:
+) -> ArenaRow:
     rounds = [end["rounds"] for end in ends if end["decided"]]
     stated = [end["stated"] for end in ends if end["stated"] is not None]
     names, rules = list(scenario.byzantine), scenario.swarm_rules(16)
-    return Row(
+    return ArenaRow(
         protocol="t-mesh",
         level=rules.level,
         k=rules.k,
@@ -180,7 +180,7 @@ def _quantile(values: Sequence[float], q: float) -> float | None:
     return float(np.quantile(values, q)) if values else None
 
 
-def table(measured: Sequence[Row]) -> Iterator[str]:
+def table(measured: Sequence[ArenaRow]) -> Iterator[str]:
     """Yield the lines of a Markdown table of results, with a row for each swarm and attack.
 
     Percentages are shares of the runs, and the other figures are medians.
@@ -202,7 +202,7 @@ def table(measured: Sequence[Row]) -> Iterator[str]:
     yield f"\nRuns in which honest agents got different outcomes: {split}"
 
 
-def _describe_swarm(row: Row) -> str:
+def _describe_swarm(row: ArenaRow) -> str:
     """Label a row of results with its mesh topology, initial opinions and channel.
 
     Initial opinions appear as the percentages for and against, such as 60/40. The audit level is

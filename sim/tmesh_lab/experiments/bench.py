@@ -17,10 +17,11 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
 from tmesh.consensus.wire import KeySet
 from tmesh.core.config import CONFIGS, CoreConfig
 from tmesh.core.devices import Device, open_device
-from tmesh.core.golden import pauli, reference
-from tmesh.core.golden.levels import in_levels
+from tmesh.core.golden import reference
 from tmesh.core.numeric import ComplexArray, FloatArray, IntArray
 from tmesh.core.numeric.states import density
+from tmesh.legacy.resident import floats, pauli
+from tmesh.legacy.resident.levels import in_levels
 from tmesh.legacy.rounds.agent.opinion import Work, evaluate
 
 #: The batch sizes for gossip steps, and for eigenvalues.
@@ -46,7 +47,7 @@ FEW = 200
 
 
 @dataclasses.dataclass(frozen=True)
-class Row:
+class BenchRow:
     """One row of the benchmark table: the time that one implementation takes for one operation.
 
     `work` names the operation, and `by` names the implementation, such as "NumPy". `ratio` is this
@@ -61,7 +62,7 @@ class Row:
     note: str
 
 
-def rows(seed: int = 0) -> Iterator[Row]:
+def rows(seed: int = 0) -> Iterator[BenchRow]:
     """Run all benchmarks, and yield a row for each timing."""
     yield from _time_gossip(np.random.default_rng(seed))
     yield from _time_means(np.random.default_rng(seed))
@@ -77,7 +78,7 @@ def machine() -> str:
     return f"Python {platform.python_version()} on {platform.machine()}, {versions}"
 
 
-def table(measured: list[Row]) -> Iterator[str]:
+def table(measured: list[BenchRow]) -> Iterator[str]:
     """Yield the lines of a Markdown table of the timings, without their batch sizes and notes."""
     yield f"{machine()}\n"
     yield "| work | by | ns per operation | ratio |\n|---|---|--:|--:|"
@@ -120,7 +121,7 @@ def _evolve_with_qutip(u: ComplexArray, a: ComplexArray, b: ComplexArray) -> Non
         (operator * joint * operator.dag()).ptrace(0)
 
 
-def _time_gossip(rng: np.random.Generator) -> Iterator[Row]:
+def _time_gossip(rng: np.random.Generator) -> Iterator[BenchRow]:
     r = rng.normal(size=(2, BATCH, 3))
     r /= np.linalg.norm(r, axis=-1, keepdims=True) * rng.uniform(1, 2, (2, BATCH, 1))
     a, b = density(r)
@@ -128,11 +129,11 @@ def _time_gossip(rng: np.random.Generator) -> Iterator[Row]:
     u = np.linalg.qr(g)[0]
     work = "gossip step, any unitary"
     base = _time_fastest(lambda: reference.evolve(u, a, b)) / BATCH * 1e9
-    yield Row(work, "NumPy, kron and matmul", BATCH, base, 1.0, "device reference, unchecked")
+    yield BenchRow(work, "NumPy, kron and matmul", BATCH, base, 1.0, "device reference, unchecked")
 
-    def row(by: str, call: Callable[[], object], batch: int, note: str) -> Row:
+    def row(by: str, call: Callable[[], object], batch: int, note: str) -> BenchRow:
         ns = _time_fastest(call) / batch * 1e9
-        return Row(work, by, batch, ns, ns / base, note)
+        return BenchRow(work, by, batch, ns, ns / base, note)
 
     few = (u[:FEW], a[:FEW], b[:FEW])
     yield row("QuTiP objects", partial(_evolve_with_qutip, *few), FEW, "first state only")
@@ -149,10 +150,10 @@ def _time_gossip(rng: np.random.Generator) -> Iterator[Row]:
             yield row(f"verilator, {name}", partial(core.evolve, u, a, b), BATCH, note)
             ns = cycles / config.clock_hz * 1e9
             note = f"cycles at an assumed {config.clock_hz / 1e6:g} MHz"
-            yield Row(work, f"core, {name}", BATCH, ns, ns / base, note)
+            yield BenchRow(work, f"core, {name}", BATCH, ns, ns / base, note)
 
 
-def _time_means(rng: np.random.Generator) -> Iterator[Row]:
+def _time_means(rng: np.random.Generator) -> Iterator[BenchRow]:
     """Time the plain mean of density matrices, and the log-Euclidean one (Arsigny et al. 2006)."""
     states = density(rng.normal(size=(BATCH, 9, 3)) / 4)
     work = "mean of nine 2×2 states"
@@ -165,9 +166,9 @@ def _time_means(rng: np.random.Generator) -> Iterator[Row]:
         return (vectors * weights[..., None, :]) @ np.conj(vectors.swapaxes(-1, -2))
 
     base = _time_fastest(lambda: states.mean(axis=1)) / BATCH * 1e9
-    yield Row(work, "NumPy", BATCH, base, 1.0, "complex128")
+    yield BenchRow(work, "NumPy", BATCH, base, 1.0, "complex128")
     ns = _time_fastest(logarithms) / BATCH * 1e9
-    yield Row(work, "NumPy, by logarithms", BATCH, ns, ns / base, "LAPACK eigh")
+    yield BenchRow(work, "NumPy, by logarithms", BATCH, ns, ns / base, "LAPACK eigh")
 
 
 def _meet_with_numpy(r: FloatArray, pairs: IntArray, c: FloatArray, both: bool) -> None:
@@ -180,12 +181,12 @@ def _meet_with_numpy(r: FloatArray, pairs: IntArray, c: FloatArray, both: bool) 
     for _, meetings in in_levels(pairs, both, r.shape[1]):
         a, b = meetings.T
         own, other = r[:, a], r[:, b]
-        r[:, a] = reference.meet(c[0], own, other)
+        r[:, a] = floats.meet(c[0], own, other)
         if both:
-            r[:, b] = reference.meet(c[1], other, own)
+            r[:, b] = floats.meet(c[1], other, own)
 
 
-def _time_meetings(rng: np.random.Generator) -> Iterator[Row]:
+def _time_meetings(rng: np.random.Generator) -> Iterator[BenchRow]:
     """Time gossip between random pairs of states that stay in a device's memory.
 
     Each device is timed twice: updating only the first state of each pair, and updating both.
@@ -205,13 +206,15 @@ def _time_meetings(rng: np.random.Generator) -> Iterator[Row]:
             / MEETINGS
             * 1e9
         )
-        yield Row(work, "NumPy, Bloch form", MEETINGS, base, 1.0, "float64, ordered in levels")
+        yield BenchRow(work, "NumPy, Bloch form", MEETINGS, base, 1.0, "float64, ordered in levels")
         with open_device("reference", "sim-gossip") as device:
             ns = _time_meeting(device, r, pairs, u, write)
-        yield Row(work, "Numba, in order", MEETINGS, ns, ns / base, "device reference, float64")
+        yield BenchRow(
+            work, "Numba, in order", MEETINGS, ns, ns / base, "device reference, float64"
+        )
         with open_device("model", "sim-gossip") as device:
             ns = _time_meeting(device, r, pairs, u, write)
-        yield Row(work, "model", MEETINGS, ns, ns / base, "integers, the core's bits")
+        yield BenchRow(work, "model", MEETINGS, ns, ns / base, "integers, the core's bits")
         verilated = {}
         for name in ("sim-gossip", "three-lanes", "default"):
             with open_device("verilator", name) as device:
@@ -222,9 +225,9 @@ def _time_meetings(rng: np.random.Generator) -> Iterator[Row]:
                 lanes, clock = device.info.lanes, device.config.clock_hz
             busy = (2 if write == "both" else 1) / cycles / lanes
             note = f"Verilated; {busy:.3f} states per cycle and lane, {lanes} of them"
-            yield Row(work, f"verilator, {name}", MEETINGS, ns, ns / base, note)
+            yield BenchRow(work, f"verilator, {name}", MEETINGS, ns, ns / base, note)
             ns = cycles / clock * 1e9
-            yield Row(
+            yield BenchRow(
                 work, _describe_core(name, clock), MEETINGS, ns, ns / base, f"{cycles:.3f} cycles"
             )
         if write == "first":
@@ -234,7 +237,7 @@ def _time_meetings(rng: np.random.Generator) -> Iterator[Row]:
 
 def _time_cocotb(
     work: str, r: FloatArray, pairs: IntArray, u: ComplexArray, base: float, verilated: float
-) -> Iterator[Row]:
+) -> Iterator[BenchRow]:
     """Time gossip on the Verilated core under a cocotb bench; yield a row for each build.
 
     work: the operation's name in the table.
@@ -249,10 +252,10 @@ def _time_cocotb(
     for by, seconds in rate.seconds(config, config.q.quantise(r), form, few, REPEATS):
         ns = seconds / COCOTB_MEETINGS * 1e9
         note = f"sim-gossip; {ns / verilated:.0f} times verilator, sim-gossip"
-        yield Row(work, f"cocotb, {by}", COCOTB_MEETINGS, ns, ns / base, note)
+        yield BenchRow(work, f"cocotb, {by}", COCOTB_MEETINGS, ns, ns / base, note)
 
 
-def _time_rounds(rng: np.random.Generator) -> Iterator[Row]:
+def _time_rounds(rng: np.random.Generator) -> Iterator[BenchRow]:
     """Time two operations on each device: updating an opinion, and reading a state's entropy.
 
     An update averages nine states, purifies the mean ρ to ρ⁴/Tr ρ⁴, and computes its entropy.
@@ -278,21 +281,21 @@ def _time_rounds(rng: np.random.Generator) -> Iterator[Row]:
                 ns = _time_fastest(partial(call, device)) / ROUNDS * 1e9
                 base = base or ns
                 if device.cycles is None:
-                    yield Row(work, name, ROUNDS, ns, ns / base, "NumPy, batches")
+                    yield BenchRow(work, name, ROUNDS, ns, ns / base, "NumPy, batches")
                     continue
                 before = device.cycles
                 call(device)
                 cycles = (device.cycles - before) / ROUNDS
                 clock = device.config.clock_hz
             note = f"Verilated, {device.config.rounds} at once, {cycles:.1f} cycles each"
-            yield Row(work, f"{name}, {config}", ROUNDS, ns, ns / base, note)
+            yield BenchRow(work, f"{name}, {config}", ROUNDS, ns, ns / base, note)
         ns = cycles / clock * 1e9
-        yield Row(
+        yield BenchRow(
             work, _describe_core("default", clock), ROUNDS, ns, ns / base, f"{cycles:.1f} cycles"
         )
 
 
-def _time_audits(rng: np.random.Generator) -> Iterator[Row]:
+def _time_audits(rng: np.random.Generator) -> Iterator[BenchRow]:
     """Time the audit of a statement with eight citations, beside an Ed25519 verification."""
     work = "check a statement, k = 8"
     keys, signers = KeySet.simulated(1, 0)
@@ -306,12 +309,12 @@ def _time_audits(rng: np.random.Generator) -> Iterator[Row]:
             public.verify(signature, message)
 
     base = _time_fastest(verify) / FEW * 1e9
-    yield Row(work, "Ed25519 verification, OpenSSL", FEW, base, 1.0, "RFC 8032")
+    yield BenchRow(work, "Ed25519 verification, OpenSSL", FEW, base, 1.0, "RFC 8032")
     works = [
         Work(own, tuple(heard), 4) for own, *heard in rng.integers(-40000, 40000, (FEW, 9)).tolist()
     ]
     ns = _time_fastest(lambda: evaluate(works, 16)) / FEW * 1e9
-    yield Row(work, "whole numbers, Python", FEW, ns, ns / base, "as `tmesh node`")
+    yield BenchRow(work, "whole numbers, Python", FEW, ns, ns / base, "as `tmesh node`")
     for name, batch in (("model", 1), ("model", AUDITS), ("verilator", AUDITS)):
         z = np.rint(rng.uniform(-1, 1, (batch, 9)) * 2.0**16) / 2.0**16
         with open_device(name, "default") as device:
@@ -323,11 +326,11 @@ def _time_audits(rng: np.random.Generator) -> Iterator[Row]:
             ns = _time_fastest(call) / batch * 1e9
             note = f"{cycles / batch:.0f} cycles" if cycles else "NumPy"
             size = "alone" if batch == 1 else f"{batch} at once"
-            yield Row(work, f"{name}, {size}", batch, ns, ns / base, note)
+            yield BenchRow(work, f"{name}, {size}", batch, ns, ns / base, note)
             if cycles and device.info.clock_hz:
                 clock = device.info.clock_hz
                 ns = cycles / batch / clock * 1e9
-                yield Row(work, _describe_core("default", clock), batch, ns, ns / base, note)
+                yield BenchRow(work, _describe_core("default", clock), batch, ns, ns / base, note)
 
 
 def _describe_core(config: str, clock: float) -> str:
@@ -346,16 +349,16 @@ def _time_meeting(
     return _time_fastest(lambda: device.gossip(pairs, u, write)) / MEETINGS * 1e9
 
 
-def _time_eigenvalues(rng: np.random.Generator) -> Iterator[Row]:
+def _time_eigenvalues(rng: np.random.Generator) -> Iterator[BenchRow]:
     g = rng.normal(size=(SPECTRAL_BATCH, 4, 4)) + 1j * rng.normal(size=(SPECTRAL_BATCH, 4, 4))
     x = g @ np.conj(g.swapaxes(1, 2))
     x /= np.trace(x, axis1=1, axis2=2)[:, None, None]
     work = "4×4 Hermitian eigenvalues"
     base = _time_fastest(lambda: np.linalg.eigvalsh(x)) / len(x) * 1e9
-    yield Row(work, "NumPy, eigvalsh", len(x), base, 1.0, "LAPACK")
+    yield BenchRow(work, "NumPy, eigvalsh", len(x), base, 1.0, "LAPACK")
     objects = [qutip.Qobj(matrix) for matrix in x[:FEW]]
     ns = _time_fastest(lambda: [o.eigenenergies() for o in objects]) / FEW * 1e9
-    yield Row(work, "QuTiP objects", FEW, ns, ns / base, "objects made beforehand")
+    yield BenchRow(work, "QuTiP objects", FEW, ns, ns / base, "objects made beforehand")
     for name, batch in (("default", 1_000), ("sim-eigen", SPECTRAL_BATCH)):
         with open_device("verilator", name) as core:
             few, before = x[:batch], core.cycles or 0
@@ -365,11 +368,11 @@ def _time_eigenvalues(rng: np.random.Generator) -> Iterator[Row]:
             cycles = ((core.cycles or 0) - before) / batch
             kind = "iterative" if core.config.iterative else "pipelined"
             note = f"Verilated, {core.config.cordics} {kind} CORDIC, {cycles:,.0f} cycles each"
-            yield Row(work, f"verilator, {name}", batch, ns, ns / base, note)
+            yield BenchRow(work, f"verilator, {name}", batch, ns, ns / base, note)
     yield from _list_routed(work, "eigensolver", SPECTRAL_BATCH, base)
 
 
-def _list_routed(work: str, kind: str, batch: int, base: float) -> Iterator[Row]:
+def _list_routed(work: str, kind: str, batch: int, base: float) -> Iterator[BenchRow]:
     """Yield a benchmark row for each FPGA design whose name starts with `kind`.
 
     Nothing is run. The time per operation follows from the design's clock rate after place and
@@ -380,4 +383,4 @@ def _list_routed(work: str, kind: str, batch: int, base: float) -> Iterator[Row]
             ns = routed["interval"] / routed["mhz_median"] * 1e3
             at = f"{routed['interval']:.3g} cycles at {routed['mhz_median']:g} MHz"
             note = f"{at}, {routed['device']}, post-route"
-            yield Row(work, f"{routed['design']}, alone", batch, ns, ns / base, note)
+            yield BenchRow(work, f"{routed['design']}, alone", batch, ns, ns / base, note)

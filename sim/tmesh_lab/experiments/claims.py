@@ -24,7 +24,7 @@ from tmesh.simulation.swarm import Scenario, run
 AGENTS = 16
 
 
-class Table(NamedTuple):
+class ClaimTable(NamedTuple):
     """The result of an experiment: titles of the columns, and the figures of each named row."""
 
     titles: tuple[str, ...]
@@ -38,7 +38,7 @@ class Table(NamedTuple):
             yield f"| {name} | {' | '.join(f'{round(figure, 2):g}' for figure in figures)} |"
 
 
-def superposition() -> Table:
+def superposition() -> ClaimTable:
     """Test whether quantum superposition changes the result of amplifying an opinion.
 
     Two density matrices with the same outcome probabilities are amplified, by raising them to a
@@ -51,10 +51,10 @@ def superposition() -> Table:
             after = device.purify(device.purify(before, 8), 8)
             chances = (float(state[0, 0].real) for state in (before, after))
             rows[name] = (float(device.entropy(before)), *chances)
-    return Table(("opinion", "entropy, nat", "P(outcome 0)", "P(outcome 0), purified"), rows)
+    return ClaimTable(("opinion", "entropy, nat", "P(outcome 0)", "P(outcome 0), purified"), rows)
 
 
-def collapse(seeds: Sequence[int]) -> Table:
+def collapse(seeds: Sequence[int]) -> ClaimTable:
     """Test whether amplifying opinions too early splits a swarm whose mesh is a ring.
 
     The returned table compares two rules: agents amplify after a fixed 8 rounds, or once they pass
@@ -68,7 +68,7 @@ def collapse(seeds: Sequence[int]) -> Table:
         agreed = sum(result.decided == 1 and not result.disagreements for result in results)
         rows[name] = len(results), sum(map(_split, results)), agreed
     titles = "runs", "runs that settle on both outcomes", "runs that certify one outcome"
-    return Table(("agents amplify", *titles), rows)
+    return ClaimTable(("agents amplify", *titles), rows)
 
 
 def _split(result: Result) -> bool:
@@ -76,7 +76,7 @@ def _split(result: Result) -> bool:
     return {tree(2).outcome(opinions, result.genesis.rules) for opinions in first} >= {0, 1}
 
 
-def cohomology() -> Table:
+def cohomology() -> ClaimTable:
     """Test the claim that H¹ = 0 proves agreement between agents, and return a table.
 
     H¹ is the mesh's first sheaf cohomology group. Here its dimension counts the mesh's independent
@@ -93,4 +93,4 @@ def cohomology() -> Table:
         sheaf = CellularSheaf.on_graph(AGENTS, links, dim=1)
         for name, z in opinions.items():
             rows[f"{mesh}, {name}"] = (sheaf.betti()[1], sheaf.consistency_radius(z))
-    return Table(("mesh and opinions", "dim H¹", "consistency radius"), rows)
+    return ClaimTable(("mesh and opinions", "dim H¹", "consistency radius"), rows)

@@ -34,7 +34,7 @@ def found() -> bool:
 
 
 @dataclasses.dataclass(frozen=True)
-class Member:
+class EtcdMember:
     """The three addresses of one etcd member, each as `HOST:PORT`.
 
     - `listen`: where this member accepts connections from other members.
@@ -50,7 +50,7 @@ class Member:
 
 @contextlib.contextmanager
 def running(
-    members: Sequence[Member], command: Command = lambda member, command: command
+    members: Sequence[EtcdMember], command: Command = lambda member, command: command
 ) -> Iterator[None]:
     """Run an etcd process for each member while the context lasts.
 
@@ -75,10 +75,10 @@ def running(
         yield
 
 
-class Client:
+class EtcdClient:
     """An HTTP client of one etcd member, which reads and writes a single key."""
 
-    def __init__(self, member: Member) -> None:
+    def __init__(self, member: EtcdMember) -> None:
         host, _, port = member.clients.rpartition(":")
         self._http = http.client.HTTPConnection(host, int(port), timeout=DEADLINE)
 
@@ -129,11 +129,13 @@ def writes(members: int, count: int, delay: float, port: int) -> list[float]:
     and `port` the first port to use.
     """
     public = [port + 3 * member for member in range(members)]
-    cluster = [Member(*(f"127.0.0.1:{base + n}" for n in (1, 0, 2))) for base in public]
+    cluster = [EtcdMember(*(f"127.0.0.1:{base + n}" for n in (1, 0, 2))) for base in public]
     with contextlib.ExitStack() as stack:
         stack.enter_context(relays({base: base + 1 for base in public}, delay))
         stack.enter_context(running(cluster))
-        clients = [stack.enter_context(contextlib.closing(Client(member))) for member in cluster]
+        clients = [
+            stack.enter_context(contextlib.closing(EtcdClient(member))) for member in cluster
+        ]
         for client in clients:
             client.wait()
         seconds = list[float]()

@@ -20,7 +20,7 @@ from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES
 from tmesh.simulation.adversaries.false_links import LINK_LIES
 from tmesh.simulation.swarm.sensors import draw_noise, frame_errors
 from tmesh_lab.experiments import solvers
-from tmesh_lab.experiments.meshes import MUTE, NOISE_DEGREES, Mesh, draw_mesh, measure_graph
+from tmesh_lab.experiments.meshes import MUTE, NOISE_DEGREES, FramesCase, draw_mesh, measure_graph
 
 Row = dict[str, str | int | float]
 
@@ -137,7 +137,7 @@ def measure_cost(
             }
 
 
-def _compare_honest(name: str, meshes: list[Mesh], config: CoreConfig) -> Row:
+def _compare_honest(name: str, meshes: list[FramesCase], config: CoreConfig) -> Row:
     device = open_device("model", config)
     errors, contested = [], 0
     for mesh in meshes:
@@ -159,7 +159,9 @@ def _compare_honest(name: str, meshes: list[Mesh], config: CoreConfig) -> Row:
     }
 
 
-def _solve_mesh(mesh: Mesh, with_gtsam: bool, arithmetic: int) -> dict[str, dict[int, Rotation]]:
+def _solve_mesh(
+    mesh: FramesCase, with_gtsam: bool, arithmetic: int
+) -> dict[str, dict[int, Rotation]]:
     """Estimate a mesh's frames with T-MESH, plain least squares and optionally GTSAM.
 
     Returns a dict from each solver's name to its rotation for each agent.
@@ -192,7 +194,7 @@ def _compare_attitude(lie_degrees: float, rng: np.random.Generator) -> FloatArra
     return np.degrees([(a * b.inv()).magnitude() for a, b in pairs])
 
 
-def _profile_collapse(mesh: Mesh, arithmetic: int) -> tuple[int, int, float, int]:
+def _profile_collapse(mesh: FramesCase, arithmetic: int) -> tuple[int, int, float, int]:
     """Fuse the frames of `mesh` on the software model of the core, and measure the cost.
 
     Returns the number of links left after pruning, the number of gossip steps, the processor time

@@ -14,12 +14,13 @@ import numpy as np
 from matplotlib.figure import Figure
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.devices import Device, open_device, schedule
-from tmesh.core.devices.client import EVENTS as PACKET
+from tmesh.core.devices import Device, open_device
 from tmesh.core.devices.engine import EngineDevice
 from tmesh.core.golden.reference import SYMMETRIC, partial_swap
 from tmesh.core.isa.packets import Counter
 from tmesh.core.numeric import IntArray
+from tmesh.legacy.resident import schedule
+from tmesh.legacy.resident.client import EVENTS as PACKET
 from tmesh.support.figures import write
 
 #: Agents at a fixed number of events, and events at a fixed number of agents.
@@ -39,7 +40,7 @@ DEVICES = ("reference", "model", "verilator")
 
 
 @dataclasses.dataclass(frozen=True)
-class Point:
+class GrowthPoint:
     """One measurement of gossip: the mean nanoseconds and clock cycles to combine two states.
 
     The `device` had `lanes` lanes, and combined `events` random pairs among `agents` agents.
@@ -53,7 +54,7 @@ class Point:
     cycles: float | None
 
 
-def points(seed: int) -> Iterator[Point]:
+def points(seed: int) -> Iterator[GrowthPoint]:
     """Time several runs of gossip, and yield each run's nanoseconds and cycles per pair of states.
 
     The runs vary first the number of agents, then the number of pairs to combine, then the lanes.
@@ -66,7 +67,7 @@ def points(seed: int) -> Iterator[Point]:
         yield _point("verilator", lanes, 4096, EVENTS[-1], seed)
 
 
-def _point(name: str, lanes: int, agents: int, events: int, seed: int) -> Point:
+def _point(name: str, lanes: int, agents: int, events: int, seed: int) -> GrowthPoint:
     pairs = _draw_pairs(agents, events, seed)
     with open_device(name, _config(lanes, agents)) as device:
         device.load(np.zeros((agents, 3)))
@@ -76,7 +77,7 @@ def _point(name: str, lanes: int, agents: int, events: int, seed: int) -> Point:
             device.gossip(pairs, partial_swap(0.5))
             seconds.append(time.perf_counter() - start)
         cycles = None if device.cycles is None else (device.cycles - (before or 0)) / events
-    return Point(name, lanes, agents, events, min(seconds) / events * 1e9, cycles)
+    return GrowthPoint(name, lanes, agents, events, min(seconds) / events * 1e9, cycles)
 
 
 def _draw_pairs(agents: int, events: int, seed: int) -> IntArray:
@@ -187,7 +188,7 @@ def _count_bundles(pairs: IntArray, both: bool, lanes: int) -> Iterator[int]:
         yield int(schedule.bundles(part, both, 4096, lanes, distance(lanes)).max()) + 1
 
 
-def picture(measured: list[Point], path: Path) -> None:
+def picture(measured: list[GrowthPoint], path: Path) -> None:
     """Plot the gossip measurements, and save the figure at `path`.
 
     One panel shows multiplications per cycle against the lanes' number of hardware multipliers. It

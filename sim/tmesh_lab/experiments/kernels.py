@@ -14,13 +14,21 @@ from tmesh.core.golden.reference import dagger
 from tmesh.core.numeric import ComplexArray, FloatArray
 from tmesh.fusion.maps.kind import MapKind
 from tmesh_lab.experiments import peers, workloads
-from tmesh_lab.experiments.workloads import CONFIG, MODEL, NUMPY, PAIRS, SETS, Peer, Workload
+from tmesh_lab.experiments.workloads import (
+    CONFIG,
+    MODEL,
+    NUMPY,
+    PAIRS,
+    SETS,
+    PeerSoftware,
+    Workload,
+)
 
 AGENTS, MATRICES, FEW_MATRICES = 1000, 20_000, 100
 
 
 @dataclasses.dataclass(frozen=True)
-class Row:
+class KernelRow:
     """The nanoseconds that a peer and `model` take for one item of some work."""
 
     work: str
@@ -29,7 +37,7 @@ class Row:
     model_ns: float
 
 
-def measure_kernels(seed: int, repeats: int) -> Iterator[Row]:
+def measure_kernels(seed: int, repeats: int) -> Iterator[KernelRow]:
     """Time each kernel and its peers in turns; the fastest of `repeats` turns counts.
 
     Raises `ToolError` without a C compiler, and `SimulationError` if a peer gives other results.
@@ -39,7 +47,7 @@ def measure_kernels(seed: int, repeats: int) -> Iterator[Row]:
         work.check_peers(work.run(model))
         turns = [work.time_software(model) for _ in range(repeats)]
         ns = {name: to_ns * min(turn[name] for turn in turns) for name in turns[0]}
-        yield from (Row(work.title, name, ns[name], ns[MODEL]) for name in work.peers)
+        yield from (KernelRow(work.title, name, ns[name], ns[MODEL]) for name in work.peers)
 
 
 def _list_workloads(seed: int) -> Iterator[tuple[str, Workload]]:
@@ -60,7 +68,9 @@ def _plan_eigenvectors(x: ComplexArray) -> Workload:
     def rebuild(values: FloatArray, vectors: ComplexArray) -> Any:
         return vectors * values[:, None, :] @ dagger(vectors)
 
-    peer = Peer(partial(np.linalg.eigh, x), lambda a, b: abs(rebuild(*a) - rebuild(*b)).max())
+    peer = PeerSoftware(
+        partial(np.linalg.eigh, x), lambda a, b: abs(rebuild(*a) - rebuild(*b)).max()
+    )
     return Workload(f"`eigh` of {len(x):,}", len(x), lambda device: device.eigh(x), {NUMPY: peer})
 
 
@@ -78,5 +88,5 @@ def _plan_align(a: FloatArray, b: FloatArray) -> Workload:
         f"ALIGN, {len(a):,} sets of {PAIRS} pairs",
         len(a),
         lambda device: device.run_align(first, second, weights, starts),
-        {NUMPY: Peer(partial(peers.align_with_numpy, a, b), compare)},
+        {NUMPY: PeerSoftware(partial(peers.align_with_numpy, a, b), compare)},
     )

@@ -51,7 +51,7 @@ class Pauses(NamedTuple):
 
 
 @dataclasses.dataclass(frozen=True)
-class Case:
+class LiveCase:
     """The setup of one swarm of real nodes whose decisions are timed.
 
     - loss: the share of datagrams that are lost.
@@ -112,14 +112,14 @@ class Case:
 
 
 CASES = (
-    *(Case(loss=loss) for loss in (0.0, 0.08, 0.2)),
-    Case(rounds=True),
-    *(Case(kind=kind) for kind in ("point", "direction", "attitude", "frames")),
-    *(Case(byzantine=kind) for kind in KINDS),
-    Case(far=0.1),
-    Case(pauses=Pauses(3, 1)),
-    Case(pauses=Pauses(0.01, 0.09)),  # a tenth of a core
-    *(Case(nodes=nodes) for nodes in (16, 32, 64)),
+    *(LiveCase(loss=loss) for loss in (0.0, 0.08, 0.2)),
+    LiveCase(rounds=True),
+    *(LiveCase(kind=kind) for kind in ("point", "direction", "attitude", "frames")),
+    *(LiveCase(byzantine=kind) for kind in KINDS),
+    LiveCase(far=0.1),
+    LiveCase(pauses=Pauses(3, 1)),
+    LiveCase(pauses=Pauses(0.01, 0.09)),  # a tenth of a core
+    *(LiveCase(nodes=nodes) for nodes in (16, 32, 64)),
 )
 
 
@@ -147,7 +147,7 @@ def report(decisions: int, only: str) -> list[dict[str, Any]]:
     return rows
 
 
-def measure(case: Case, decisions: int, port: int) -> dict[str, Any]:
+def measure(case: LiveCase, decisions: int, port: int) -> dict[str, Any]:
     """Run real nodes as `case` describes, and time `decisions` decisions.
 
     Returns the latency of each decision, and a node's mean traffic and processor time per decision.
@@ -174,7 +174,7 @@ def measure(case: Case, decisions: int, port: int) -> dict[str, Any]:
 
 
 @contextlib.contextmanager
-def run_case(case: Case, port: int) -> Iterator[tuple[list[Path], list[Process]]]:
+def run_case(case: LiveCase, port: int) -> Iterator[tuple[list[Path], list[Process]]]:
     """Run a swarm of real nodes as `case` describes, for the duration of a `with` block.
 
     Each node gets its evidence in advance. Yields the nodes' folders, and their processes so that

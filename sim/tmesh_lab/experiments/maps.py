@@ -24,7 +24,7 @@ from tmesh.fusion.core import CountingCore
 from tmesh.fusion.maps.gluing import Layout
 from tmesh.fusion.maps.kind import MapKind
 from tmesh.fusion.maps.mapping import search_layout
-from tmesh.fusion.maps.survey import Survey
+from tmesh.fusion.maps.survey import MapSurvey
 from tmesh.fusion.maps.view import round_sightings
 from tmesh.fusion.sheaf.links import Poses
 from tmesh.simulation.swarm.site import SENSORS, select_placed
@@ -241,7 +241,7 @@ def _score_steps(world: World) -> list[float]:
     """Return the errors of `measure_steps` for the robots that links connect."""
     core = CountingCore(open_device("model", MapKind.config))
     faults = (len(world.evidence) - 1) // 3
-    survey = Survey.from_views(dict(enumerate(map(round_sightings, world.evidence))), faults)
+    survey = MapSurvey.from_views(dict(enumerate(map(round_sightings, world.evidence))), faults)
     searched, links, finding = search_layout(survey, faults, core)
     links, placed = links.select(finding.kept), np.flatnonzero(searched.placed).tolist()
 

@@ -23,7 +23,7 @@ MUTE = "mute"
 
 
 @dataclasses.dataclass(frozen=True)
-class Mesh:
+class FramesCase:
     """A test case for frames: the reported links, the true rotations, and the honest agents."""
 
     links: Links
@@ -35,7 +35,7 @@ class Mesh:
         return [Frames(stated) if stated else None for stated in self.links]
 
 
-def draw_mesh(agents: int, seed: int, liars: int = 0, lie: str = MUTE) -> Mesh:
+def draw_mesh(agents: int, seed: int, liars: int = 0, lie: str = MUTE) -> FramesCase:
     """Generate a test case for fusing frames: a random geometric mesh with `liars` colluders.
 
     The honest agents are always connected. `lie` names the colluders' attack. It is `MUTE` if they
@@ -59,7 +59,7 @@ def draw_mesh(agents: int, seed: int, liars: int = 0, lie: str = MUTE) -> Mesh:
     return dataclasses.replace(mesh, honest=honest)
 
 
-def measure_graph(graph: nx.Graph, rng: np.random.Generator) -> Mesh:
+def measure_graph(graph: nx.Graph, rng: np.random.Generator) -> FramesCase:
     """Build an honest test case for frames on a graph with the nodes 0 to n − 1.
 
     Each agent gets a random true attitude, and each edge a noisy measurement of the relative
@@ -73,4 +73,4 @@ def measure_graph(graph: nx.Graph, rng: np.random.Generator) -> Mesh:
         for neighbour in links[author]:
             if neighbour < author:
                 links[author][neighbour] = links[neighbour][author].inv()
-    return Mesh(links, truth, agents)
+    return FramesCase(links, truth, agents)

@@ -13,7 +13,7 @@ from tmesh.simulation.network import Topology
 from tmesh_lab.protocols import PROTOCOLS, Ending, Game, rounds
 from tmesh_lab.protocols.game import NONE
 from tmesh_lab.protocols.means import GeodesicGossip, LinearGossip
-from tmesh_lab.protocols.protocol import Heard
+from tmesh_lab.protocols.protocol import PollAnswers
 
 #: The runs behind each figure, and the confidence of its interval. At this confidence, a correct
 #: figure hardly ever falls outside by chance.
@@ -42,7 +42,7 @@ class Oracle:
 
 
 @dataclasses.dataclass(frozen=True)
-class Measured:
+class SimulatedMean:
     """The simulated mean of a number that theory predicts, and its confidence interval."""
 
     oracle: Oracle
@@ -57,15 +57,15 @@ class Measured:
         return self.low - slack <= self.oracle.expected <= self.high + slack
 
 
-def measured(oracle: Oracle) -> Measured:
+def measured(oracle: Oracle) -> SimulatedMean:
     """Simulate the number that `oracle` predicts, and return its mean and confidence interval."""
     values = [oracle.measure(seed) for seed in range(SEEDS)]
     mean, spread = float(np.mean(values)), float(sem(values))
     half = spread * float(t.ppf((1 + CONFIDENCE) / 2, len(values) - 1))
-    return Measured(oracle, mean, mean - half, mean + half)
+    return SimulatedMean(oracle, mean, mean - half, mean + half)
 
 
-def row(one: Measured) -> str:
+def row(one: SimulatedMean) -> str:
     """Format a predicted number, its measured mean and the confidence interval as a table row."""
     known = one.oracle
     figures = (f"{value:.5g}" for value in (known.expected, one.mean, one.low, one.high))
@@ -94,7 +94,7 @@ def _after(name: str, share: float, seed: int) -> FloatArray:
     run = PROTOCOLS[name](Game.between(500, share, seed=seed))
     everybody = np.arange(500)
     peers = run.ask(everybody, 0)
-    run.hear(Heard(everybody, peers, run.words[peers], 0))
+    run.hear(PollAnswers(everybody, peers, run.words[peers], 0))
     return np.array([np.mean(run.opinions == outcome) for outcome in (0, 1, NONE)])
 
 
@@ -108,7 +108,7 @@ def _polls(seed: int) -> float:
     while not run.ended:
         agents = np.flatnonzero(~run.stopped & ~game.byzantine)
         peers = run.ask(agents, 0)
-        run.hear(Heard(agents, peers, run.told(agents, peers, run.words[peers], 0), 0))
+        run.hear(PollAnswers(agents, peers, run.told(agents, peers, run.words[peers], 0), 0))
         polls += len(agents)
     return polls / int(np.sum(~game.byzantine))
 

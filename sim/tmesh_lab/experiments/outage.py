@@ -118,11 +118,11 @@ def _mesh(ether: Ether) -> Iterator[System]:
 @contextlib.contextmanager
 def _etcd(ether: Ether) -> Iterator[System]:
     hosts = [ether.address(machine) for machine in range(MACHINES)]
-    members = [etcd.Member(f"{host}:2380", f"{host}:2380", f"{host}:2379") for host in hosts]
+    members = [etcd.EtcdMember(f"{host}:2380", f"{host}:2380", f"{host}:2379") for host in hosts]
     with contextlib.ExitStack() as stack:
         stack.enter_context(etcd.running(members, ether.command))
         clients = [
-            stack.enter_context(contextlib.closing(etcd.Client(member))) for member in members
+            stack.enter_context(contextlib.closing(etcd.EtcdClient(member))) for member in members
         ]
 
         def at(machine: int, work: Callable[[], Any]) -> Any:

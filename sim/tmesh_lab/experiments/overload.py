@@ -14,7 +14,7 @@ from typing import Any
 import numpy as np
 
 from tmesh.node.client import Client
-from tmesh_lab.experiments.live import Case, read_costs, run_case
+from tmesh_lab.experiments.live import LiveCase, read_costs, run_case
 
 PORT = 26_000
 
@@ -37,7 +37,7 @@ def measure_overload(counts: Sequence[int]) -> Iterator[dict[str, Any]]:
     """
     allowed, ceiling = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (max(allowed, 2 * max(counts) + 100), ceiling))
-    with run_case(Case(), PORT) as (swarm, _), _occupy_cores():
+    with run_case(LiveCase(), PORT) as (swarm, _), _occupy_cores():
         first = 0
         for at_once, decisions in [(1, LONE_DECISIONS), *((count, count) for count in counts)]:
             yield _measure_batch(swarm, range(first, first + decisions), at_once)
@@ -45,7 +45,7 @@ def measure_overload(counts: Sequence[int]) -> Iterator[dict[str, Any]]:
 
 
 def _measure_batch(swarm: Sequence[Path], numbers: range, at_once: int) -> dict[str, Any]:
-    evidence = Case().list_evidence()
+    evidence = LiveCase().list_evidence()
 
     def decide(number: int) -> bool:
         node = number % len(swarm)

@@ -82,7 +82,7 @@ FIGURES = ("steps", "depth", "seconds", "frames", "bytes", "airtime_seconds", "s
 
 
 @dataclasses.dataclass(frozen=True)
-class Row:
+class ProtocolRow:
     """Statistics over all runs with the same protocol, attack and number of Byzantine agents.
 
     `shares` maps each of these results to its share of the runs, with a 95 % Wilson interval:
@@ -299,7 +299,7 @@ class Comparison:
             cell.update(byzantine=scenario.faulty, given=encode_cell(scenario))
         return comparison
 
-    def measure(self) -> tuple[list[Row], list[dict[str, Any]]]:
+    def measure(self) -> tuple[list[ProtocolRow], list[dict[str, Any]]]:
         """Run the simulations that are not yet cached in the file `RUNS`.
 
         Returns a summary row for each protocol and attack, and the results of the single runs.
@@ -331,7 +331,7 @@ def _label(protocol: str) -> str:
     return LABELS.get(protocol, protocol)
 
 
-def _row(cell: Mapping[str, Any], ends: list[dict[str, Any]]) -> Row:
+def _row(cell: Mapping[str, Any], ends: list[dict[str, Any]]) -> ProtocolRow:
     def share(key: str) -> tuple[float, float, float]:
         count = sum(end[key] for end in ends)
         low, high = binomtest(count, len(ends)).proportion_ci(method="wilson")
@@ -341,7 +341,7 @@ def _row(cell: Mapping[str, Any], ends: list[dict[str, Any]]) -> Row:
         values = [end[key] for end in ends if end[key] is not None]
         return float(np.median(values)) if values else None
 
-    return Row(
+    return ProtocolRow(
         cell["protocol"],
         cell["adversary"],
         cell["byzantine"],
@@ -352,7 +352,7 @@ def _row(cell: Mapping[str, Any], ends: list[dict[str, Any]]) -> Row:
     )
 
 
-def tables(rows: Sequence[Row]) -> Iterator[str]:
+def tables(rows: Sequence[ProtocolRow]) -> Iterator[str]:
     """Yield the lines of three Markdown tables that compare the protocols in `rows`.
 
     The first shows how the runs ended, their duration and their bytes. The second shows causal
@@ -379,12 +379,12 @@ def tables(rows: Sequence[Row]) -> Iterator[str]:
         yield "\nBytes and signatures of T-MESH rounds are estimates, without repeated messages."
 
 
-def _relations(rows: Sequence[Row], title: str, time: str) -> Iterator[str]:
+def _relations(rows: Sequence[ProtocolRow], title: str, time: str) -> Iterator[str]:
     """Yield the lines of a Markdown table that compares each baseline protocol with T-MESH.
 
     Duration, bytes and signature checks appear as ratios, baseline / T-MESH. The shares of
     undecided and of wrong runs appear as differences, in percentage points. `time` is the
-    duration's key in `Row.medians`, and `title` heads its column.
+    duration's key in `ProtocolRow.medians`, and `title` heads its column.
     """
     variants = {*OURS, SECTIONS}
     ours = {(_who(row), row.protocol): row for row in rows if row.protocol in variants}
@@ -405,11 +405,11 @@ def _relations(rows: Sequence[Row], title: str, time: str) -> Iterator[str]:
         yield f"{_start(row)} / {_label(base.protocol)} | {' | '.join(cells)} |"
 
 
-def _start(row: Row) -> str:
+def _start(row: ProtocolRow) -> str:
     return f"| {_who(row)} | {_label(row.protocol)}"
 
 
-def _who(row: Row) -> str:
+def _who(row: ProtocolRow) -> str:
     return f"{row.byzantine} {row.adversary}" if row.byzantine else "none"
 
 
@@ -425,7 +425,7 @@ def _text(value: float | None, scale: float) -> str:
     return "–" if value is None else f"{scale * value:,.0f}"
 
 
-def draw(rows: Sequence[Row], path: Path) -> None:
+def draw(rows: Sequence[ProtocolRow], path: Path) -> None:
     """Save a heat map of how often each protocol chose the right outcome under each attack."""
     columns = list(dict.fromkeys((row.byzantine, row.adversary) for row in rows))
     lines = list(dict.fromkeys(row.protocol for row in rows))

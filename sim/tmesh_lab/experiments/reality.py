@@ -18,7 +18,7 @@ from tmesh.legacy.rounds.swarm.simulation import Simulation
 from tmesh.node.home import Home
 from tmesh.node.testnet import folders
 from tmesh.simulation.network import GilbertElliott, Mesh, Network, Topology
-from tmesh_lab.experiments.live import EVIDENCE, NODES, ROUNDS_RULES, Case, measure
+from tmesh_lab.experiments.live import EVIDENCE, NODES, ROUNDS_RULES, LiveCase, measure
 
 DELAY, PORT = 0.05, 27_000
 
@@ -41,7 +41,7 @@ def report(decisions: int) -> list[dict[str, Any]]:
         port = PORT + 100 * number
         for world, figures in (
             ("simulated", simulated(loss, decisions, port)),
-            ("real", measure(Case(loss=loss, delay=DELAY, rounds=True), decisions, port)),
+            ("real", measure(LiveCase(loss=loss, delay=DELAY, rounds=True), decisions, port)),
         ):
             rows.append({"loss": loss, "world": world, **figures})
             p50, p95 = np.quantile(figures["seconds"], [0.5, 0.95]) * 1e3

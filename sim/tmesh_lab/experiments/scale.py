@@ -19,7 +19,7 @@ AGENTS = (250, 1_000, 4_000)
 
 
 @dataclasses.dataclass(frozen=True)
-class Point:
+class ScalePoint:
     """The cost of simulating a swarm of one size: processor seconds, and peak memory in bytes."""
 
     agents: int
@@ -28,7 +28,7 @@ class Point:
     memory: int
 
 
-def points(agents: Sequence[int], rounds: int, seed: int) -> Iterator[Point]:
+def points(agents: Sequence[int], rounds: int, seed: int) -> Iterator[ScalePoint]:
     """Yield the time and memory to simulate `rounds` rounds, for each swarm size in `agents`.
 
     The agents start without any preference. None of them then settles on an outcome and stops
@@ -47,7 +47,7 @@ def points(agents: Sequence[int], rounds: int, seed: int) -> Iterator[Point]:
         seconds = time.process_time() - start
         if end.settled or end.rounds != rounds:
             raise SimulationError("agents settled, so not all of them took part in all rounds")
-        yield Point(count, rounds, seconds, peak_memory())
+        yield ScalePoint(count, rounds, seconds, peak_memory())
 
 
 def report(agents: Sequence[int], rounds: int, seed: int) -> list[dict[str, Any]]:

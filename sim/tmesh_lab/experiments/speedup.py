@@ -24,7 +24,7 @@ ON_BOARD = SIMULATOR, CHIP, BOARD, HOST, ADDED, OVERLAPPED
 
 
 @dataclasses.dataclass(frozen=True)
-class Comparison:
+class WorkloadTimes:
     """The sizes of four workloads, and for each the seconds by method."""
 
     agents: int
@@ -61,7 +61,7 @@ class Comparison:
         }
 
 
-def compare_methods(agents: int, matrices: int, seed: int) -> Comparison:
+def compare_methods(agents: int, matrices: int, seed: int) -> WorkloadTimes:
     """Time gossip, registration, spectra and a whole map, in software and on a simulated board.
 
     Raises `SimulationError` if the board's bits differ from the model's, or a peer disagrees.
@@ -76,7 +76,7 @@ def compare_methods(agents: int, matrices: int, seed: int) -> Comparison:
     with open_device("verilator", CONFIG) as chip:
         sweeps, registration, spectra, whole = (_time_methods(w, chip) for w in (gossip, *others))
     sizes = agents, len(pairs), gossip.items, SETS, matrices
-    return Comparison(*sizes, sweeps, registration, spectra, whole, chip.fallbacks.total())
+    return WorkloadTimes(*sizes, sweeps, registration, spectra, whole, chip.fallbacks.total())
 
 
 def _time_methods(work: Workload, chip: Device) -> dict[str, float]:

@@ -37,16 +37,16 @@ DECISIONS = 49
 LANDMARKS = 4
 
 
-class Setup(NamedTuple):
+class StreamSetup(NamedTuple):
     """A row of the table: a stream of a `kind` in a swarm, or with the kind "slot" its slots."""
 
-    swarm: live.Case
+    swarm: live.LiveCase
     kind: str = "point"
     finds_rate: bool = False
     dead: int = 0
 
 
-class Source(Protocol):
+class EvidenceSource(Protocol):
     """Supplies a stream's evidence, and may judge its results."""
 
     def draw(self, robot: int, tick: int = 0) -> dict[str, Any]:
@@ -56,20 +56,20 @@ class Source(Protocol):
         """Take a certified tick, as the robot's control socket gives it."""
 
 
-_SEVEN, _SIXTEEN = live.Case(kind="point"), live.Case(kind="point", nodes=16)
+_SEVEN, _SIXTEEN = live.LiveCase(kind="point"), live.LiveCase(kind="point", nodes=16)
 
 #: Consecutive setups of one swarm share its processes.
 SETUPS = {
-    "points": Setup(_SEVEN),
-    "slots of points": Setup(_SEVEN, "slot"),
-    "maps": Setup(_SEVEN, "map"),
-    "points, highest rate": Setup(_SEVEN, finds_rate=True),
-    "maps, highest rate": Setup(_SEVEN, "map", finds_rate=True),
-    "points, two nodes dead": Setup(_SEVEN, dead=2),
-    "points, 20 % lost": Setup(dataclasses.replace(_SEVEN, loss=0.2)),
-    "points, two liars": Setup(dataclasses.replace(_SEVEN, byzantine="selective")),
-    "points, highest rate of 16 nodes": Setup(_SIXTEEN, finds_rate=True),
-    "maps, highest rate of 16 nodes": Setup(_SIXTEEN, "map", finds_rate=True),
+    "points": StreamSetup(_SEVEN),
+    "slots of points": StreamSetup(_SEVEN, "slot"),
+    "maps": StreamSetup(_SEVEN, "map"),
+    "points, highest rate": StreamSetup(_SEVEN, finds_rate=True),
+    "maps, highest rate": StreamSetup(_SEVEN, "map", finds_rate=True),
+    "points, two nodes dead": StreamSetup(_SEVEN, dead=2),
+    "points, 20 % lost": StreamSetup(dataclasses.replace(_SEVEN, loss=0.2)),
+    "points, two liars": StreamSetup(dataclasses.replace(_SEVEN, byzantine="selective")),
+    "points, highest rate of 16 nodes": StreamSetup(_SIXTEEN, finds_rate=True),
+    "maps, highest rate of 16 nodes": StreamSetup(_SIXTEEN, "map", finds_rate=True),
 }
 ETCD = "etcd, writes"
 
@@ -162,7 +162,9 @@ def _time_slots(swarm: Sequence[Path]) -> dict[str, float]:
     }
 
 
-def _find_highest_rate(swarm: Sequence[Path], setup: Setup, seconds: float) -> dict[str, float]:
+def _find_highest_rate(
+    swarm: Sequence[Path], setup: StreamSetup, seconds: float
+) -> dict[str, float]:
     """Go up from 10 Hz while nearly all ticks are certified, or else down until they are."""
 
     def try_rates(rates: Sequence[int]) -> Iterator[dict[str, float]]:
@@ -178,7 +180,11 @@ def _find_highest_rate(swarm: Sequence[Path], setup: Setup, seconds: float) -> d
 
 
 def measure_stream(
-    swarm: Sequence[Path], setup: Setup, hertz: float, seconds: float, source: Source | None = None
+    swarm: Sequence[Path],
+    setup: StreamSetup,
+    hertz: float,
+    seconds: float,
+    source: EvidenceSource | None = None,
 ) -> dict[str, float]:
     """Run a stream for `seconds`, and return its row: medians and means over the honest nodes.
 
@@ -279,7 +285,7 @@ class _Track:
         folder: Path,
         resource: str,
         hertz: float,
-        sensors: Source,
+        sensors: EvidenceSource,
         robot: int,
     ) -> None:
         self.connection = stack.enter_context(_connect(folder))

@@ -14,7 +14,7 @@ from tmesh.cli.report.watch import counted
 from tmesh.simulation.campaigns import Store
 from tmesh.simulation.network import PROFILES, Topology
 from tmesh.simulation.swarm import Scenario
-from tmesh_lab.experiments.arena import Arena, Row, scenarios, table
+from tmesh_lab.experiments.arena import Arena, ArenaRow, scenarios, table
 
 #: The agents of each mesh have about 14, 8, 12 and 63 neighbours, and draw about 8 of them.
 MESHES = (
@@ -62,7 +62,7 @@ def report(seeds: int) -> list[dict[str, Any]]:
     random geometric mesh also run `seeds` times message by message, over simulated Wi-Fi.
     """
     variants = list(cells())
-    rows = list[Row]()
+    rows = list[ArenaRow]()
     RUNS.parent.mkdir(exist_ok=True)
     with Store(RUNS) as store:
         near = [variant for variant in variants if variant.topology == MESHES[0]]

@@ -39,7 +39,7 @@ AGREEMENT = 2e-3
 C, NUMPY, MODEL = "C", "NumPy", "`model`"
 
 
-class Peer(NamedTuple):
+class PeerSoftware(NamedTuple):
     """Other software for a workload."""
 
     run: Callable[[], Any]
@@ -54,7 +54,7 @@ class Workload:
     title: str
     items: int
     run: Callable[[Device], Any]
-    peers: dict[str, Peer]
+    peers: dict[str, PeerSoftware]
 
     def check_peers(self, expected: Any) -> None:
         """Raise `SimulationError` unless each peer agrees with a device's result, `expected`."""
@@ -106,10 +106,12 @@ def plan_gossip(frames: Rotation, pairs: IntArray, turns: Rotation) -> Workload:
         3 * len(pairs) * len(couplings),
         lambda device: device.run_pauli_sweeps(axes, links, couplings),
         {
-            C: Peer(gossip.run_in_c, compare_axes),
-            "Numba": Peer(gossip.run_in_numba, compare_axes),
-            "SciPy, sparse LU": Peer(partial(fit, peers.solve_by_lu), compare_residuals),
-            "SciPy, Cholesky": Peer(partial(fit, peers.solve_by_cholesky), compare_residuals),
+            C: PeerSoftware(gossip.run_in_c, compare_axes),
+            "Numba": PeerSoftware(gossip.run_in_numba, compare_axes),
+            "SciPy, sparse LU": PeerSoftware(partial(fit, peers.solve_by_lu), compare_residuals),
+            "SciPy, Cholesky": PeerSoftware(
+                partial(fit, peers.solve_by_cholesky), compare_residuals
+            ),
         },
     )
 
@@ -128,8 +130,10 @@ def plan_registration(a: FloatArray, b: FloatArray) -> Workload:
         len(a),
         lambda device: device.align_points(a, b).transform.as_matrix()[:, :3],
         {
-            "SciPy, `align_vectors`": Peer(partial(peers.align_with_scipy, a, b), _compare_numbers),
-            NUMPY: Peer(partial(peers.align_with_numpy, a, b), _compare_numbers),
+            "SciPy, `align_vectors`": PeerSoftware(
+                partial(peers.align_with_scipy, a, b), _compare_numbers
+            ),
+            NUMPY: PeerSoftware(partial(peers.align_with_numpy, a, b), _compare_numbers),
         },
     )
 
@@ -143,7 +147,7 @@ def draw_density_matrices(count: int, seed: int) -> ComplexArray:
 
 def plan_spectra(x: ComplexArray) -> Workload:
     """Return the eigenvalues of the matrices `x`, which NumPy leaves to LAPACK."""
-    peer = Peer(partial(np.linalg.eigvalsh, x), _compare_numbers)
+    peer = PeerSoftware(partial(np.linalg.eigvalsh, x), _compare_numbers)
     title = f"`eigvalsh` of {len(x):,}"
     return Workload(title, len(x), lambda device: device.eigvalsh(x), {NUMPY: peer})
 

@@ -4,7 +4,7 @@ import numpy as np
 
 from tmesh.core.numeric import IntArray
 from tmesh_lab.protocols.game import NONE, Game
-from tmesh_lab.protocols.protocol import Heard, Protocol
+from tmesh_lab.protocols.protocol import PollAnswers, Protocol
 
 
 class BenOr(Protocol):
@@ -29,7 +29,7 @@ class BenOr(Protocol):
         """Return the peers that each of `agents` listens to: all agents, including itself."""
         return np.broadcast_to(np.arange(self.game.agents), (len(agents), self.game.agents))
 
-    def hear(self, heard: Heard) -> None:
+    def hear(self, heard: PollAnswers) -> None:
         """Run one step of Ben-Or's protocol on the answers that the agents received.
 
         In an even step, each agent chooses its proposal. In an odd step, it counts the proposals

@@ -5,7 +5,7 @@ import abc
 import numpy as np
 
 from tmesh.core.numeric import IntArray
-from tmesh_lab.protocols.protocol import Heard, Protocol
+from tmesh_lab.protocols.protocol import PollAnswers, Protocol
 
 #: An agent with a certificate answers with this number plus the outcome.
 CERTIFIED = 1e6
@@ -16,7 +16,7 @@ class Certifying(Protocol):
 
     lockstep = True
 
-    def hear(self, heard: Heard) -> None:
+    def hear(self, heard: PollAnswers) -> None:
         """Update the agents from `heard`, the answers that their peers gave in one step.
 
         An agent that received a certificate adopts its outcome and stops. The other agents run the
@@ -28,10 +28,12 @@ class Certifying(Protocol):
         if told.all():
             return
         left = ~told
-        self.work(Heard(heard.agents[left], heard.peers[left], heard.answers[left], heard.step))
+        self.work(
+            PollAnswers(heard.agents[left], heard.peers[left], heard.answers[left], heard.step)
+        )
 
     @abc.abstractmethod
-    def work(self, heard: Heard) -> None:
+    def work(self, heard: PollAnswers) -> None:
         """Run one step of the protocol for the agents that have no certificate yet.
 
         `heard` lists these agents, and the answers that their peers gave in this step.

@@ -8,7 +8,7 @@ import numpy as np
 from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.simulation.network import Network
 from tmesh_lab.protocols.game import NONE, Game
-from tmesh_lab.protocols.protocol import ANSWER, QUESTION, RELAYED, Ending, Heard, Protocol
+from tmesh_lab.protocols.protocol import ANSWER, QUESTION, RELAYED, Ending, PollAnswers, Protocol
 
 #: An agent asks again after this number of mean delays: question and answer take two.
 WAIT = 4
@@ -205,9 +205,9 @@ class _Run:
         if not self._run.stopped[agent]:
             self._begin(agent)
 
-    def _heard(self, agent: int) -> Heard:
+    def _heard(self, agent: int) -> PollAnswers:
         desk = self._desks[agent]
-        return Heard(np.array([agent]), desk.peers[None], desk.answers[None], desk.step)
+        return PollAnswers(np.array([agent]), desk.peers[None], desk.answers[None], desk.step)
 
     def _ask(self, agent: int) -> None:
         """Make `agent` ask each peer whose value it still lacks in its current protocol step."""

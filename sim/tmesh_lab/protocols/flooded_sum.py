@@ -7,7 +7,7 @@ from tmesh.consensus.finality import quorum
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh_lab.protocols.certifying import Certifying
 from tmesh_lab.protocols.game import Game
-from tmesh_lab.protocols.protocol import Heard
+from tmesh_lab.protocols.protocol import PollAnswers
 
 
 class FloodedSum(Certifying):
@@ -54,7 +54,7 @@ class FloodedSum(Certifying):
             lies = np.zeros_like(lies)
         return super().claims(lies, truth, step)
 
-    def work(self, heard: Heard) -> None:
+    def work(self, heard: PollAnswers) -> None:
         """Run one step of flooding: first of the agents' evidence, and later of their votes.
 
         An agent votes when the flood of evidence ends, and decides on a quorum of equal votes.

@@ -8,7 +8,7 @@ import numpy as np
 
 from tmesh.core.numeric import IntArray
 from tmesh_lab.protocols.game import Game
-from tmesh_lab.protocols.protocol import Heard, Protocol
+from tmesh_lab.protocols.protocol import PollAnswers, Protocol
 
 #: `K` neighbours are polled, and `ROW` equal opinions in a row decide. `FIRST` is the threshold of
 #: the first round, and later thresholds stay `BETA` away from 0 and 1.
@@ -36,7 +36,7 @@ class Fpc(Protocol):
         """Choose the `K` random neighbours that each of `agents` polls in this step."""
         return self.game.sample(agents, K)
 
-    def hear(self, heard: Heard) -> None:
+    def hear(self, heard: PollAnswers) -> None:
         """Update each agent's preferred outcome from the answers to its latest poll.
 
         An agent decides once its preference has stayed the same for `ROW` consecutive polls.

@@ -4,7 +4,7 @@ import numpy as np
 
 from tmesh.core.numeric import FloatArray, IntArray
 from tmesh_lab.protocols.game import Game
-from tmesh_lab.protocols.protocol import Heard, Protocol
+from tmesh_lab.protocols.protocol import PollAnswers, Protocol
 
 #: A value has settled once it changes by less than `STEP` in `CALM` consecutive steps.
 STEP, CALM = 1e-4, 5
@@ -42,7 +42,7 @@ class LinearGossip(Protocol):
         """Return the peers that each of `agents` polls in a step: all its neighbours."""
         return self.game.neighbours[agents]
 
-    def hear(self, heard: Heard) -> None:
+    def hear(self, heard: PollAnswers) -> None:
         """Average each agent's value with its neighbours' answers in `heard`.
 
         An agent decides once its value has barely changed for several steps.

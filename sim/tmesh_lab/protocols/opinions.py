@@ -11,7 +11,7 @@ import numpy as np
 
 from tmesh.core.numeric import FloatArray, IntArray
 from tmesh_lab.protocols.game import NONE
-from tmesh_lab.protocols.protocol import Heard, Protocol
+from tmesh_lab.protocols.protocol import PollAnswers, Protocol
 
 
 class _Dynamics(Protocol):
@@ -24,7 +24,7 @@ class _Dynamics(Protocol):
         """Choose `self.asked` random neighbours for each of `agents` to poll in this step."""
         return self.game.sample(agents, self.asked)
 
-    def hear(self, heard: Heard) -> None:
+    def hear(self, heard: PollAnswers) -> None:
         """Update the agents' outcomes, and end the run if all honest agents agree."""
         self.words[heard.agents] = self.update(self.words[heard.agents], heard.answers)
         honest = self.words[~self.game.byzantine]

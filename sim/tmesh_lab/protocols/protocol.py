@@ -23,7 +23,7 @@ QUESTION, ANSWER, RELAYED = 56, 124, 72
 
 
 @dataclasses.dataclass(frozen=True)
-class Heard:
+class PollAnswers:
     """The answers that m agents received in one step of a baseline protocol.
 
     - agents (m,): the agents that asked.
@@ -106,10 +106,10 @@ class Protocol(abc.ABC):
         """
 
     @abc.abstractmethod
-    def hear(self, heard: Heard) -> None:
+    def hear(self, heard: PollAnswers) -> None:
         """Update the agents `heard.agents` from the answers that their peers gave in one step."""
 
-    def ready(self, heard: Heard) -> bool:
+    def ready(self, heard: PollAnswers) -> bool:
         """Tell whether an agent has enough answers from the peers it polled to end its step early.
 
         `heard` has the answers that this one agent has received so far. This method is not called

@@ -8,7 +8,7 @@ from tmesh.consensus.finality import quorum
 from tmesh.core.numeric import FloatArray, IntArray
 from tmesh_lab.protocols.certifying import Certifying
 from tmesh_lab.protocols.game import NONE, Game
-from tmesh_lab.protocols.protocol import Heard
+from tmesh_lab.protocols.protocol import PollAnswers
 
 
 class _Views(Certifying):
@@ -45,7 +45,7 @@ class _Views(Certifying):
         """
         return np.tile(np.arange(self.game.agents), (len(agents), 1))
 
-    def accept(self, heard: Heard) -> None:
+    def accept(self, heard: PollAnswers) -> None:
         """Make each agent vote for the outcome that the leader proposed, if its lock allows that.
 
         The proposal says when the leader locked its outcome. An agent refuses the proposal if it
@@ -64,7 +64,7 @@ class _Views(Certifying):
         """
         self._outcome[agents], self._locked[agents] = outcomes, step // self.steps + 1
 
-    def propose(self, heard: Heard) -> None:
+    def propose(self, heard: PollAnswers) -> None:
         """Prepare a change of leader: each agent adopts the most recent lock that it has heard of.
 
         The next leader will propose the outcome of the lock that it adopted.
@@ -85,7 +85,7 @@ class _Views(Certifying):
         """
         self.words[agents] = self._outcome[agents] + 2 * self._locked[agents]
 
-    def work(self, heard: Heard) -> None:
+    def work(self, heard: PollAnswers) -> None:
         """Run one step of a leader's term (view): the proposal, a vote, or the change of leader."""
         phase = heard.step % self.steps
         if phase == 0:
@@ -96,7 +96,7 @@ class _Views(Certifying):
             self.agree(heard, phase)
 
     @abc.abstractmethod
-    def agree(self, heard: Heard, phase: int) -> None:
+    def agree(self, heard: PollAnswers, phase: int) -> None:
         """Run one step of voting on the leader's proposal, `phase` steps after it was made."""
 
 
@@ -122,11 +122,11 @@ class Pbft(_Views):
             peers[:, self.leader(step)] = NONE
         return peers
 
-    def ready(self, heard: Heard) -> bool:
+    def ready(self, heard: PollAnswers) -> bool:
         """Tell whether an agent can end a voting step early, because a quorum of votes agree."""
         return heard.step % self.steps in (1, 2) and self._votes(heard).max() >= self._quorum
 
-    def agree(self, heard: Heard, phase: int) -> None:
+    def agree(self, heard: PollAnswers, phase: int) -> None:
         """Lock an outcome that a quorum prepared, or decide one that a quorum committed."""
         agents, votes = heard.agents, self._votes(heard)
         enough, side = votes.max(axis=1) >= self._quorum, votes.argmax(axis=1)
@@ -137,7 +137,7 @@ class Pbft(_Views):
             self.show(agents)
             self.certify(agents[enough], side[enough])
 
-    def _votes(self, heard: Heard) -> IntArray:
+    def _votes(self, heard: PollAnswers) -> IntArray:
         votes = heard.counts()
         if heard.step % self.steps == 1:  # the proposal that the agent accepted
             accepted = self.opinions[heard.agents]
@@ -175,11 +175,11 @@ class HotStuff2(_Views):
         """
         return truth if step % self.steps in (2, 4) else super().claims(lies, truth, step)
 
-    def ready(self, heard: Heard) -> bool:
+    def ready(self, heard: PollAnswers) -> bool:
         """Tell whether the leader can stop collecting votes, because a quorum of them agree."""
         return heard.step % self.steps in (1, 3) and heard.counts().max() >= self._quorum
 
-    def agree(self, heard: Heard, phase: int) -> None:
+    def agree(self, heard: PollAnswers, phase: int) -> None:
         """Run one of HotStuff-2's four voting steps, numbered by `phase`.
 
         In phases 1 and 3, the leader counts votes. If it announces a quorum, the agents lock the

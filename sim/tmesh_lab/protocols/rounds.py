@@ -3,7 +3,7 @@
 import numpy as np
 
 from tmesh_lab.protocols.game import NONE, Game
-from tmesh_lab.protocols.protocol import ANSWER, QUESTION, RELAYED, Ending, Heard, Protocol
+from tmesh_lab.protocols.protocol import ANSWER, QUESTION, RELAYED, Ending, PollAnswers, Protocol
 
 
 def play(kind: type[Protocol], game: Game) -> Ending:
@@ -31,7 +31,7 @@ def play(kind: type[Protocol], game: Game) -> Ending:
             signed += int(np.count_nonzero(np.bincount(liars[same])))
             liars, words = liars[~same], words[~same]
         relayed += int(given @ run.relayed)
-        run.hear(Heard(agents, peers, answers, step))
+        run.hear(PollAnswers(agents, peers, answers, step))
         step += 1
     return Ending(
         outcomes=np.where(game.byzantine, NONE, run.decided),

@@ -4,7 +4,7 @@ import numpy as np
 
 from tmesh.core.numeric import IntArray
 from tmesh_lab.protocols.game import NONE, Game
-from tmesh_lab.protocols.protocol import Heard, Protocol
+from tmesh_lab.protocols.protocol import PollAnswers, Protocol
 
 #: Neighbours in a poll, answers that make it a success, and successes in a row that decide.
 K, ALPHA, BETA = 20, 15, 20
@@ -28,7 +28,7 @@ class Snowflake(Protocol):
         """Choose the `K` random neighbours that each of `agents` polls in this step."""
         return self.game.sample(agents, K)
 
-    def hear(self, heard: Heard) -> None:
+    def hear(self, heard: PollAnswers) -> None:
         """Count the answers of one poll, which succeeds if at least `ALPHA` name the same outcome.
 
         An agent decides an outcome after `BETA` successful polls for it in a row.
@@ -43,7 +43,7 @@ class Snowflake(Protocol):
         done = agents[self._row[agents] >= BETA]
         self.decide(done, self._last[done])
 
-    def ready(self, heard: Heard) -> bool:
+    def ready(self, heard: PollAnswers) -> bool:
         """Tell whether an agent's poll can end early, because `ALPHA` answers already agree."""
         return bool(heard.counts().max() >= ALPHA)
 

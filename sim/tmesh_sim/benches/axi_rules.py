@@ -11,7 +11,7 @@ from cocotb.triggers import FallingEdge, RisingEdge, Timer
 
 
 @dataclasses.dataclass(frozen=True)
-class Channel:
+class AxiChannel:
     """The port names of an AXI channel that the design drives: VALID, READY and the payload."""
 
     valid: str
@@ -52,7 +52,7 @@ def write_waits(clocks: Counter[str]) -> None:
     Path(os.environ["TMESH_VECTORS"]).with_name(WAITS).write_text(json.dumps(counts), "utf-8")
 
 
-async def valid_is_low_in_reset(dut: Any, channels: list[Channel]) -> None:
+async def valid_is_low_in_reset(dut: Any, channels: list[AxiChannel]) -> None:
     """Assert that each channel's VALID is low during a reset, as AXI requires.
 
     A reset lasts from the fall of ARESETn until the first rising clock edge after its rise. VALID
@@ -69,7 +69,7 @@ async def valid_is_low_in_reset(dut: Any, channels: list[Channel]) -> None:
         held = not released
 
 
-async def valid_waits_for_ready(dut: Any, channels: list[Channel]) -> None:
+async def valid_waits_for_ready(dut: Any, channels: list[AxiChannel]) -> None:
     """Assert that VALID and its payload are stable until READY or a reset (IHI 0022, A3.2.1)."""
     waiting: dict[str, tuple[int, ...]] = {}
     while True:

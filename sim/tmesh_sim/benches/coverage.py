@@ -7,7 +7,7 @@ import numpy as np
 from tmesh.core.isa.commands import Command
 from tmesh.core.numeric import IntArray
 from tmesh_hw.export import Packets
-from tmesh_sim.payload_rows import Field, fields
+from tmesh_sim.payload_rows import PayloadField, fields
 
 
 def covered(dut: Any, sent: IntArray) -> str:
@@ -32,7 +32,7 @@ def covered(dut: Any, sent: IntArray) -> str:
     return f"{seen} of {sum(map(len, wanted))} corners"
 
 
-def corners(field: Field) -> set[int]:
+def corners(field: PayloadField) -> set[int]:
     """Return the corner values of a field: both ends of its range, zero, and zero's neighbours."""
     if field.signed:
         half = 1 << (field.width - 1)

@@ -13,23 +13,23 @@ from cocotbext.eth import GmiiFrame
 from tmesh.core.isa import datagrams
 from tmesh.core.link import DatagramLink
 from tmesh_sim.bad_wire import looped_back, packets
-from tmesh_sim.benches.ethernet_host import Host
+from tmesh_sim.benches.ethernet_host import EthernetHost
 from tmesh_sim.benches.ethernet_top import CONFIG
-from tmesh_sim.benches.lan_traffic import ANSWERED, Station, other_traffic
+from tmesh_sim.benches.lan_traffic import ANSWERED, LanStation, other_traffic
 
 bench = cocotb.test(timeout_time=2, timeout_unit="ms")
 
-STRANGER = Station.numbered(99)
+STRANGER = LanStation.numbered(99)
 
 
-async def plugged_in(dut: Any) -> Host:
+async def plugged_in(dut: Any) -> EthernetHost:
     """Return a host whose board has just started."""
-    host = Host(dut)
+    host = EthernetHost(dut)
     await host.plug_in()
     return host
 
 
-async def carry(host: Host, count: int, patience: float = 5e-5) -> float:
+async def carry(host: EthernetHost, count: int, patience: float = 5e-5) -> float:
     """Send `count` random words to the board, and check that it echoes them.
 
     The host resends after `patience` seconds. Returns the simulated seconds of the exchange.
@@ -44,7 +44,7 @@ async def carry(host: Host, count: int, patience: float = 5e-5) -> float:
     return host.now - start
 
 
-async def expect_echo(host: Host, data: bytes, case: object = None) -> None:
+async def expect_echo(host: EthernetHost, data: bytes, case: object = None) -> None:
     """Check that the board's next packet for `host` answers a ping with `data`."""
     answer = await host.receive(20)
     assert answer is not None, case
@@ -107,7 +107,7 @@ async def traffic_in_any_order_costs_no_datagram(dut: Any) -> None:
 async def requests_wait_while_the_board_sends(dut: Any) -> None:
     """The board has room for two requests of each kind. The others must leave no trace."""
     host = await plugged_in(dut)
-    askers = [Station.numbered(number) for number in range(100, 104)]
+    askers = [LanStation.numbered(number) for number in range(100, 104)]
     exchange = cocotb.start_soon(carry(host, datagrams.words_per_datagram(CONFIG.link)))
     while host.source.current_frame is None or len(host.source.current_frame) < datagrams.PAYLOAD:
         await Timer(1, "us")
@@ -127,7 +127,7 @@ async def requests_wait_while_the_board_sends(dut: Any) -> None:
 async def a_second_host_takes_the_board_over(dut: Any) -> None:
     host = await plugged_in(dut)
     for number in (7, 8, 9, 8):
-        host.station = Station.numbered(number)
+        host.station = LanStation.numbered(number)
         await carry(host, number)
 
 

@@ -13,13 +13,13 @@ from cocotb.task import bridge
 import tmesh
 from tmesh.core.config import CONFIGS
 from tmesh.core.devices.link import DatagramDevice
-from tmesh_sim.benches.ethernet_host import Host
+from tmesh_sim.benches.ethernet_host import EthernetHost
 from tmesh_sim.small_swarms import fuse_beside_model, record_trails, sight_each_other
 
 
 @cocotb.test(timeout_time=20, timeout_unit="ms")
 async def a_fusion_amid_other_traffic_has_the_bits_of_the_model(dut: Any) -> None:
-    host, config = Host(dut), CONFIGS[os.environ["TMESH_BOARD"]]
+    host, config = EthernetHost(dut), CONFIGS[os.environ["TMESH_BOARD"]]
     evidence = record_trails(3, instants=4) if config.relax_lanes else sight_each_other(5)
     Clock(dut.engine_clock, 2 * round(0.5e12 / config.clock_hz), "ps").start()
     await host.plug_in(config)

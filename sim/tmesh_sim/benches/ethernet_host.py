@@ -23,7 +23,7 @@ from tmesh.core.isa import datagrams
 from tmesh_hw.blocks.crossing import count_engine_cycles
 from tmesh_hw.ethernet.udp_core import TX_DELAY
 from tmesh_sim.benches.ethernet_top import CONFIG
-from tmesh_sim.benches.lan_traffic import BOARD_IP, BOARD_MAC, Station, other_traffic
+from tmesh_sim.benches.lan_traffic import BOARD_IP, BOARD_MAC, LanStation, other_traffic
 
 # cocotbext-eth 0.1.28 makes calls that cocotb 2 renames.
 warnings.filterwarnings("ignore", category=DeprecationWarning, module=r"cocotbext\.")
@@ -31,7 +31,7 @@ warnings.filterwarnings("ignore", category=DeprecationWarning, module=r"cocotbex
 HOST_PORT = 40_123
 
 
-class Host:
+class EthernetHost:
     """A simulated computer on the board's Ethernet cable; a `link.Transport` of datagrams.
 
     - station: the computer's addresses.
@@ -42,7 +42,7 @@ class Host:
     """
 
     def __init__(self, dut: Any) -> None:
-        self.dut, self.station = dut, Station.numbered(7)
+        self.dut, self.station = dut, LanStation.numbered(7)
         self.damaged: Container[int] = ()
         self.crowd, self.overheard = 0, list[Any]()
         self.rng, self._numbers, self.now = random.Random(0), itertools.count(), 0.0
@@ -87,7 +87,7 @@ class Host:
     def send_other_traffic(self, count: int) -> None:
         """Queue `count` frames of random kinds from random other stations."""
         for _ in range(count):
-            kinds = other_traffic(Station.numbered(self.rng.randrange(100, 200)), self.rng)
+            kinds = other_traffic(LanStation.numbered(self.rng.randrange(100, 200)), self.rng)
             self.send(self.rng.choice(list(kinds.values())))
 
     async def receive(self, microseconds: float) -> Any:

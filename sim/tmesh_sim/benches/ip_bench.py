@@ -24,7 +24,7 @@ from tmesh.core.isa.commands import Command
 from tmesh_hw.ip import REGISTERS
 from tmesh_hw.ip.registers import ADDRESS_BITS
 from tmesh_sim.benches.axi_rules import (
-    Channel,
+    AxiChannel,
     count_waits,
     cut_quarter,
     reset_in_the_middle,
@@ -50,9 +50,9 @@ warnings.filterwarnings("ignore", category=DeprecationWarning, module=r"cocotbex
 
 #: The channels that the top drives.
 ANSWERS = [
-    Channel("m_axis_tvalid", "m_axis_tready", ("m_axis_tdata", "m_axis_tlast")),
-    Channel("s_axil_bvalid", "s_axil_bready", ("s_axil_bresp",)),
-    Channel("s_axil_rvalid", "s_axil_rready", ("s_axil_rdata", "s_axil_rresp")),
+    AxiChannel("m_axis_tvalid", "m_axis_tready", ("m_axis_tdata", "m_axis_tlast")),
+    AxiChannel("s_axil_bvalid", "s_axil_bready", ("s_axil_bresp",)),
+    AxiChannel("s_axil_rvalid", "s_axil_rready", ("s_axil_rdata", "s_axil_rresp")),
 ]
 
 ADDRESS = {register.name: register.address for register in REGISTERS}

@@ -29,13 +29,13 @@ ANSWERED = (
 
 
 @dataclass(frozen=True)
-class Station:
+class LanStation:
     """A computer on the LAN, which builds its frames without preamble and checksum."""
 
     ip: bytes
 
     @classmethod
-    def numbered(cls, number: int) -> "Station":
+    def numbered(cls, number: int) -> "LanStation":
         """Return the station whose address in the board's subnet ends with `number`."""
         return cls(BOARD_IP[:3] + bytes([number]))
 
@@ -69,10 +69,10 @@ class Station:
         return self.packet(dpkt.ip.IP_PROTO_UDP, datagram, **fields)
 
 
-def other_traffic(sender: Station, rng: random.Random) -> dict[str, GmiiFrame]:
+def other_traffic(sender: LanStation, rng: random.Random) -> dict[str, GmiiFrame]:
     """Return one frame of each kind by name, with random contents and lengths."""
     short, medium = rng.randbytes(rng.randrange(40)), rng.randbytes(rng.randrange(129, 260))
-    neighbour, far = Station.numbered(254).ip, socket.inet_aton("198.51.100.1")
+    neighbour, far = LanStation.numbered(254).ip, socket.inet_aton("198.51.100.1")
     mdns: dict[str, Any] = {
         "to": bytes.fromhex("01005e0000fb"),
         "dst": socket.inet_aton("224.0.0.251"),

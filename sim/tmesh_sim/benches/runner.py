@@ -20,7 +20,7 @@ from tmesh_sim.benches import ethernet_top
 from tmesh_sim.benches.axi_rules import WAITS
 from tmesh_sim.benches.coverage import covered
 from tmesh_sim.block_packets import build_packets, draw_beats
-from tmesh_sim.payload_rows import Field, fields, pack
+from tmesh_sim.payload_rows import PayloadField, fields, pack
 from tmesh_sim.toolchain import runtime, runtime_variables, verilator_environment
 from tmesh_sim.vectors import build, cases, share, vectors
 
@@ -186,7 +186,7 @@ def tested(runner: Runner, module: str, folder: Path, variables: dict[str, str])
 
 
 def payloads(
-    rows: IntArray, layout: list[Field]
+    rows: IntArray, layout: list[PayloadField]
 ) -> np.ndarray[tuple[int, int], np.dtype[np.uint8]]:
     """Pack each row of field values into one stream payload of `layout`, as little-endian bytes."""
     size = -(-sum(field.width for field in layout) // 8)

@@ -18,7 +18,7 @@ from cocotb.queue import Queue
 from cocotb.triggers import RisingEdge, SimTimeoutError, with_timeout
 
 from tmesh_sim.benches.axi_rules import (
-    Channel,
+    AxiChannel,
     count_waits,
     cut_quarter,
     reset_in_the_middle,
@@ -137,7 +137,7 @@ async def a_reset_obeys_axi(dut: Any) -> None:
         sent = _payloads(archive["sent"])
     rng = np.random.default_rng(int(os.environ["TMESH_SEED"]))
     bench = StreamBench(dut, sent, [], int(os.environ["TMESH_SEED"]))
-    answers = [Channel("m_axis_tvalid", "m_axis_tready", list_payload_ports(dut, "m"))]
+    answers = [AxiChannel("m_axis_tvalid", "m_axis_tready", list_payload_ports(dut, "m"))]
     cocotb.start_soon(valid_is_low_in_reset(dut, answers))
     cocotb.start_soon(valid_waits_for_ready(dut, answers))
     await bench.reset()

@@ -8,7 +8,7 @@ from typing import NamedTuple
 from tmesh.cli.options import console, print_file_notes, write_json
 from tmesh.cli.outputs import check_files
 from tmesh.cli.report.corrected_odometry import format_odometry
-from tmesh.cli.report.fused_trails import COMPONENTS, Tick, build_record, format_csv
+from tmesh.cli.report.fused_trails import COMPONENTS, FusedTick, build_record, format_csv
 from tmesh.cli.report.fused_trails_summary import format_summary, state_result
 from tmesh.cli.report.host_work import note_host
 from tmesh.cli.report.trajectories import plan_folder
@@ -75,7 +75,7 @@ def fuse_trails(log: TrailLog, job: Job, notes: Sequence[str]) -> None:
 
 def _fuse_ticks(
     log: TrailLog, times: Sequence[float], device: Device, faults: int | None
-) -> Iterator[Tick]:
+) -> Iterator[FusedTick]:
     faults = (len(log.names) - 1) // 3 if faults is None else faults
     with watched("ticks", len(times)) as show:
         for done, (time, trails) in enumerate(zip(times, log.replay(times), strict=True), 1):
@@ -83,11 +83,11 @@ def _fuse_ticks(
             starts = {
                 n: trail.to_report().times[0] / 1000 for n, trail in enumerate(trails) if trail
             }
-            yield Tick(time, fused, faults, starts)
+            yield FusedTick(time, fused, faults, starts)
             show(done, f"{done:,} of {len(times):,}")
 
 
-def _note_old_poses(log: TrailLog, tick: Tick) -> list[str]:
+def _note_old_poses(log: TrailLog, tick: FusedTick) -> list[str]:
     times = tick.fused.value.times if tick.fused.value else {}
     return [
         f"the pose of {quote_cell(log.names[agent])} is {age:,.1f} s old: its odometry ends then"
@@ -96,7 +96,7 @@ def _note_old_poses(log: TrailLog, tick: Tick) -> list[str]:
     ]
 
 
-def _choose_frame(ticks: Sequence[Tick]) -> int | None:
+def _choose_frame(ticks: Sequence[FusedTick]) -> int | None:
     """Return None if most maps are anchored, and else the agent that has a pose most often."""
     maps = [tick.fused.value for tick in ticks if tick.fused.value and tick.fused.value.poses]
     if maps and 2 * sum(value.anchored for value in maps) > len(maps):

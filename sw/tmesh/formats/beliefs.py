@@ -17,7 +17,7 @@ from tmesh.formats.table import Column, Row, Table, list_titles
 from tmesh.formats.text import list_notes
 
 
-class Beliefs(NamedTuple):
+class BeliefTable(NamedTuple):
     """Each agent's probability for each outcome, as read from a scenario's evidence file.
 
     `probabilities` has the shape (agents, outcomes). `notes` tells the user which assumptions were
@@ -30,7 +30,7 @@ class Beliefs(NamedTuple):
     names: Sequence[str] = ()
 
 
-def parse_beliefs(path: Path, text: str, agents: int, outcomes: int) -> Beliefs:
+def parse_beliefs(path: Path, text: str, agents: int, outcomes: int) -> BeliefTable:
     """Parse a table with a row of probabilities for each agent, and a column for each outcome.
 
     The outcomes are numbered in the order of their columns. Raises `InvalidInput` if the table does
@@ -56,7 +56,7 @@ def parse_beliefs(path: Path, text: str, agents: int, outcomes: int) -> Beliefs:
         raise table.blame_row(row, cause, f"write a row for each, or set agents = {len(rows)}")
     if grid.header is not None:
         table.add_note(f"the outcomes count from 0 in the order {list_titles(columns)}")
-    return Beliefs(weights / weights.sum(axis=1, keepdims=True), table.notes, list(rows_by_id))
+    return BeliefTable(weights / weights.sum(axis=1, keepdims=True), table.notes, list(rows_by_id))
 
 
 def _has_numbers(row: Row) -> bool:

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from tmesh.formats.ids import SPLIT_THE_ROWS, assign_rows, note_similar_names, read_name
-from tmesh.formats.layouts import Form, Layout
+from tmesh.formats.layouts import Notation, TableLayout
 from tmesh.formats.messages import blame_line, quote_cell
 from tmesh.formats.numbers import (
     MISSING,
@@ -34,7 +34,7 @@ _NAME_THE_KIND = (
 def read_choices(
     table: Table,
     groups: Sequence[Table],
-    layout: Layout,
+    layout: TableLayout,
     *,
     kind_chosen: bool,
     columns_chosen: bool,
@@ -51,7 +51,7 @@ def read_choices(
     different title (``truth``) also raises `InvalidInput`. That check is skipped if the user named
     the columns (`columns_chosen`).
     """
-    if layout.form is Form.LABEL:
+    if layout.form is Notation.LABEL:
         check_decimal_marks(table, layout.values[1:])
         read_group = _read_label_column
     elif (
@@ -125,7 +125,7 @@ def _has_numbers(table: Table, column: Column) -> bool:
     return any(parse_share(row.cells[column.position]) is not None for row in table.rows)
 
 
-def _read_label_column(table: Table, layout: Layout) -> Choices:
+def _read_label_column(table: Table, layout: TableLayout) -> Choices:
     """Read each agent's choice from a table with one column of labels.
 
     If the table also has a column of weights, an agent may have several rows, one for each label.
@@ -149,19 +149,19 @@ def _read_label_column(table: Table, layout: Layout) -> Choices:
     return {name: _read_weights(table, rows, layout) for name, rows in rows_by_agent.items()}
 
 
-def _read_agent_columns(table: Table, layout: Layout) -> Choices:
+def _read_agent_columns(table: Table, layout: TableLayout) -> Choices:
     """Read each agent's choice from a one-row table, whose column titles are the agents' ids."""
     [row] = table.rows
     return {column.title: _read_answer(table, row, column) for column in layout.values}
 
 
-def _read_probability_columns(table: Table, layout: Layout) -> Choices:
+def _read_probability_columns(table: Table, layout: TableLayout) -> Choices:
     """Read a row for each agent, in which each column holds a label's probability."""
     rows = assign_rows(table, layout.agent)
     return {name: _read_distribution(table, row, layout.values) for name, row in rows.items()}
 
 
-def _drop_text_columns(table: Table, layout: Layout) -> Layout:
+def _drop_text_columns(table: Table, layout: TableLayout) -> TableLayout:
     """Skip columns without any number, such as remarks, in a table of probabilities by label.
 
     `layout` lists the columns to read as probabilities. Returns it without the text columns, or
@@ -211,7 +211,9 @@ def _read_answer(table: Table, row: Row, column: Column) -> dict[str, float] | N
     return None
 
 
-def _read_weights(table: Table, rows: Sequence[Row], layout: Layout) -> dict[str, float] | None:
+def _read_weights(
+    table: Table, rows: Sequence[Row], layout: TableLayout
+) -> dict[str, float] | None:
     label_column, weight_column = layout.values
     weights: dict[str, float] = {}
     for row in rows:

@@ -11,7 +11,7 @@ from tmesh.formats.ids import (
     note_similar_names,
     sort_ids,
 )
-from tmesh.formats.layouts import Form, Layout
+from tmesh.formats.layouts import Notation, TableLayout
 from tmesh.formats.links import read_links
 from tmesh.formats.measurements import read_measurements, settle_units
 from tmesh.formats.numbers import MISSING, check_decimal_marks, remove_digit_groups
@@ -160,9 +160,9 @@ def holds_map(file: ParsedFile, options: ReadOptions) -> bool:
         layout = find_layout(file.table, options)
     except InvalidInput:
         return True
-    if layout.form is Form.WIDE:
+    if layout.form is Notation.WIDE:
         return True
-    if layout.form is Form.VECTOR:
+    if layout.form is Notation.VECTOR:
         ends = [column.position for column in find_ends(file.table) if column]
         for group in file.split_rows().values():
             observers, targets = ({row.cells[end] for row in group.rows} for end in ends)
@@ -258,7 +258,7 @@ def _check_size(group: Table, ids: Sequence[Column | None]) -> None:
         raise group.blame_row(group.rows[0], cause, SPLIT_THE_ROWS)
 
 
-def _interpret_header(table: Table, options: ReadOptions) -> Layout:
+def _interpret_header(table: Table, options: ReadOptions) -> TableLayout:
     layout = find_layout(table, options)
     if any(column not in table.columns for column in layout.values):
         keys = ", ".join(column.key for column in layout.values)
@@ -266,7 +266,7 @@ def _interpret_header(table: Table, options: ReadOptions) -> Layout:
             f"the columns {list_titles(layout.values)} are read as {keys}; if not, use --rename"
         )
     table.note_unused(layout.columns)
-    if layout.form is Form.ANGLES:
+    if layout.form is Notation.ANGLES:
         return settle_angle_unit(table, layout, options.angles)
     if options.angles:
         table.add_note("--angles has no effect without roll, pitch or yaw")
@@ -274,7 +274,7 @@ def _interpret_header(table: Table, options: ReadOptions) -> Layout:
 
 
 def _read_reports(
-    table: Table, groups: Sequence[Table], layout: Layout, options: ReadOptions
+    table: Table, groups: Sequence[Table], layout: TableLayout, options: ReadOptions
 ) -> Sequence[Mapping[str, Evidence | None]]:
     """Read a mapping from agent id to evidence for each question in a table.
 

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tmesh.formats.g2o_records import LANDMARK_EDGES, Edge, Records, read_records
+from tmesh.formats.g2o_records import LANDMARK_EDGES, Edge, G2oRecords, read_records
 from tmesh.formats.messages import blame_line, list_lines, list_names
 from tmesh.formats.numbers import parse_number
 from tmesh.formats.table import Column, Row, Table
@@ -116,7 +116,7 @@ def _build_table(
 
 def _read_edges(path: Path, text: str, is_map: bool) -> tuple[list[Edge], list[str]]:
     """Return a file's edges and the notes on them. Refuse a graph as soon as it passes a limit."""
-    records, edges = Records(path, has_points=is_map), []
+    records, edges = G2oRecords(path, has_points=is_map), []
     part, limit = ("point", MAX_SIGHTINGS) if is_map else ("rotation", MAX_NEIGHBOURS)
     targets: dict[str, set[tuple[str, bool]]] = {}
     notes = list_notes(text)

@@ -88,7 +88,7 @@ def read_records(
             notes.append(describe_cut(line))
 
 
-class Records:
+class G2oRecords:
     """Reads the edges of a g2o file, and remembers the types of record that it skips.
 
     Only with `has_points` does it read translations and landmarks. Its methods raise `InvalidInput`

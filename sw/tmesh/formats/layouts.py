@@ -46,7 +46,7 @@ _SYNONYMS = {
 }
 
 
-class Form(Enum):
+class Notation(Enum):
     """The notation of a table's evidence, such as a quaternion or angles for a rotation."""
 
     LABEL = auto()  # a label, and perhaps its weight
@@ -59,33 +59,33 @@ class Form(Enum):
 
 class _Pattern(NamedTuple):
     kind: str
-    form: Form
+    form: Notation
     required: tuple[str, ...]
     optional: tuple[str, ...] = ()
 
 
 #: Within a kind, the first pattern that fits is used. Frames are an attitude with a link's ends.
 _PATTERNS = (
-    _Pattern("choice", Form.LABEL, ("label",), ("weight",)),
-    _Pattern("point", Form.GEOGRAPHIC, ("latitude", "longitude"), ("altitude",)),
-    _Pattern("point", Form.VECTOR, ("x", "y"), ("z",)),
-    _Pattern("direction", Form.VECTOR, ("dx", "dy", "dz")),
-    _Pattern("direction", Form.VECTOR, ("x", "y", "z")),
-    _Pattern("attitude", Form.QUATERNION, ("qx", "qy", "qz", "qw")),
-    _Pattern("attitude", Form.QUATERNION, ("x", "y", "z", "w")),
-    _Pattern("attitude", Form.ANGLES, ("roll", "pitch"), ("yaw",)),
-    _Pattern("attitude", Form.ANGLES, ("yaw",), ("roll", "pitch")),
+    _Pattern("choice", Notation.LABEL, ("label",), ("weight",)),
+    _Pattern("point", Notation.GEOGRAPHIC, ("latitude", "longitude"), ("altitude",)),
+    _Pattern("point", Notation.VECTOR, ("x", "y"), ("z",)),
+    _Pattern("direction", Notation.VECTOR, ("dx", "dy", "dz")),
+    _Pattern("direction", Notation.VECTOR, ("x", "y", "z")),
+    _Pattern("attitude", Notation.QUATERNION, ("qx", "qy", "qz", "qw")),
+    _Pattern("attitude", Notation.QUATERNION, ("x", "y", "z", "w")),
+    _Pattern("attitude", Notation.ANGLES, ("roll", "pitch"), ("yaw",)),
+    _Pattern("attitude", Notation.ANGLES, ("yaw",), ("roll", "pitch")),
 )
 
 #: The kinds that each quantity serves, in order of preference. With None, it needs no `--kind`.
-_QUANTITIES: dict[Quantity, tuple[tuple[str | None, ...], Form]] = {
-    Quantity.QUATERNION: ((None, "attitude", "frames"), Form.QUATERNION),
-    Quantity.ANGLES: ((None, "attitude", "frames"), Form.ANGLES),
-    Quantity.PLACE: ((None, "point"), Form.GEOGRAPHIC),
-    Quantity.POSITION: ((None, "point"), Form.VECTOR),
-    Quantity.DIRECTION: ((None, "direction"), Form.VECTOR),
-    Quantity.VECTOR: (("point", "direction"), Form.VECTOR),
-    Quantity.HEADING: ((None, "attitude", "frames"), Form.ANGLES),
+_QUANTITIES: dict[Quantity, tuple[tuple[str | None, ...], Notation]] = {
+    Quantity.QUATERNION: ((None, "attitude", "frames"), Notation.QUATERNION),
+    Quantity.ANGLES: ((None, "attitude", "frames"), Notation.ANGLES),
+    Quantity.PLACE: ((None, "point"), Notation.GEOGRAPHIC),
+    Quantity.POSITION: ((None, "point"), Notation.VECTOR),
+    Quantity.DIRECTION: ((None, "direction"), Notation.VECTOR),
+    Quantity.VECTOR: (("point", "direction"), Notation.VECTOR),
+    Quantity.HEADING: ((None, "attitude", "frames"), Notation.ANGLES),
 }
 
 #: A path, an index, or a title of EuRoC. Such a table has columns that are no coordinates.
@@ -110,11 +110,11 @@ KNOWN_KEYS = frozenset(AGENT_KEYS).union(
 
 
 @dataclass(frozen=True)
-class Layout:
+class TableLayout:
     """The kind of evidence in a table, and the columns that hold its values and agent ids."""
 
     kind: str
-    form: Form
+    form: Notation
     #: The columns of the evidence itself, in the order of the pattern.
     values: Sequence[Column]
     #: The author of a row. Without this column, each row is another agent.
@@ -128,7 +128,7 @@ class Layout:
         return [column for column in (self.agent, self.neighbour, *self.values) if column]
 
 
-def choose_layout(table: Table, kind: str | None, chosen: Sequence[Column] = ()) -> Layout:
+def choose_layout(table: Table, kind: str | None, chosen: Sequence[Column] = ()) -> TableLayout:
     """Infer from a table's header which kind of evidence it holds, and in which columns.
 
     `kind`, if given, is the only kind to consider. `chosen`, if given, lists the only columns that
@@ -138,7 +138,7 @@ def choose_layout(table: Table, kind: str | None, chosen: Sequence[Column] = ())
     candidates = replace(table, columns=chosen or table.columns)
     if agent:
         candidates = candidates.drop_columns([agent])
-    layouts: dict[str, Layout] = {}
+    layouts: dict[str, TableLayout] = {}
     for layout in _match_patterns(candidates, kind, agent, find_link_ends(table)):
         if kind in (None, layout.kind):
             layouts.setdefault(layout.kind, layout)
@@ -155,7 +155,7 @@ def choose_layout(table: Table, kind: str | None, chosen: Sequence[Column] = ())
         named = _match_quantities(candidates, kind, agent, find_link_ends(table))
         fitting = [named or _use_all_columns(candidates, kind, agent)]
     [layout] = fitting
-    if layout.form is Form.GEOGRAPHIC:
+    if layout.form is Notation.GEOGRAPHIC:
         layout = _settle_altitude(candidates, layout)
     elif [column.key for column in layout.values] == ["x", "y"]:  # beside a title like z_mm
         heights = [column for column in candidates.columns if list_words(column) == ["z"]]
@@ -167,7 +167,7 @@ def choose_layout(table: Table, kind: str | None, chosen: Sequence[Column] = ())
     return layout
 
 
-def _settle_altitude(table: Table, layout: Layout) -> Layout:
+def _settle_altitude(table: Table, layout: TableLayout) -> TableLayout:
     """Give a place the first altitude that has numbers, whatever its title adds to that word."""
 
     def has_numbers(column: Column) -> bool:
@@ -196,21 +196,21 @@ def _find_columns(table: Table, keys: Sequence[str]) -> dict[str, Column]:
 
 def _match_patterns(
     table: Table, kind: str | None, agent: Column | None, link_ends: _Ends | None
-) -> Iterator[Layout]:
+) -> Iterator[TableLayout]:
     for pattern in _PATTERNS:
         columns = _find_columns(table, pattern.required + pattern.optional)
         if columns.keys() >= set(pattern.required):
             values: Sequence[Column] = [*columns.values()]
-            if pattern.form is Form.ANGLES and kind in (None, "attitude", "frames"):
+            if pattern.form is Notation.ANGLES and kind in (None, "attitude", "frames"):
                 values = complete_angles(table, values)
-            yield Layout(pattern.kind, pattern.form, values, agent)
+            yield TableLayout(pattern.kind, pattern.form, values, agent)
             if pattern.kind == "attitude" and link_ends:
-                yield Layout("frames", pattern.form, values, *link_ends)
+                yield TableLayout("frames", pattern.form, values, *link_ends)
 
 
 def _match_quantities(
     table: Table, kind: str | None, agent: Column | None, link_ends: _Ends | None
-) -> Layout | None:
+) -> TableLayout | None:
     """Return the layout of the first quantity that robots' titles name, or None."""
     is_log = len(table.columns) > MAX_DIMENSION or any(
         _LOG_TITLE.search(column.title) for column in table.columns
@@ -221,15 +221,15 @@ def _match_quantities(
         if kind not in kinds or not (values := find_quantity(table, quantity)):
             continue
         if "attitude" in kinds and kind != "attitude" and link_ends:
-            return Layout("frames", form, values, *link_ends)
+            return TableLayout("frames", form, values, *link_ends)
         # The position of a target may be a sighting, in its observer's own frame.
         is_sighting = kind is None and "point" in kinds and table.find_column(["target"])
         if kind != "frames" and not is_sighting and (kind != "direction" or len(values) == 3):
-            return Layout(kind or str(kinds[1]), form, values, agent)
+            return TableLayout(kind or str(kinds[1]), form, values, agent)
     return None
 
 
-def _is_part_of(layout: Layout, other: Layout) -> bool:
+def _is_part_of(layout: TableLayout, other: TableLayout) -> bool:
     kinds = layout.kind, other.kind
     return kinds == ("attitude", "frames") or set(layout.values) < set(other.values)
 
@@ -244,8 +244,8 @@ def _refuse_lone_link_end(table: Table) -> None:
         raise table.blame_header(cause, "name both ends source,target, or give --kind attitude")
 
 
-def _use_all_columns(table: Table, kind: str | None, agent: Column | None) -> Layout:
-    """Return a `Layout` that treats all columns as evidence, for a table with unfamiliar titles.
+def _use_all_columns(table: Table, kind: str | None, agent: Column | None) -> TableLayout:
+    """Return a layout that treats all columns as evidence, for a table with unfamiliar titles.
 
     If `kind` is "point", each column is a coordinate. Two or more columns are read as a choice if
     `kind` is "choice", or if it is None and no title is familiar. Any other case raises
@@ -257,11 +257,11 @@ def _use_all_columns(table: Table, kind: str | None, agent: Column | None) -> La
         fix = f"choose 1 to {MAX_DIMENSION} coordinates with --columns, or --rename them to x,y,z"
         raise table.blame_header(cause, fix)
     if kind == "point" and table.columns:
-        return Layout("point", Form.VECTOR, table.columns, agent)
+        return TableLayout("point", Notation.VECTOR, table.columns, agent)
     known = any(column.key in KNOWN_KEYS for column in table.columns)
     if len(table.columns) > 1 and (kind == "choice" or (kind is None and not known)):
         # `read_choices` decides later whether each column is one option or one agent.
-        return Layout("choice", Form.WIDE, table.columns, agent)
+        return TableLayout("choice", Notation.WIDE, table.columns, agent)
     cause = f"no {kind or 'evidence'} in {list_titles(table.columns) or 'any column'}"
     needed = _NEEDED_COLUMNS[kind] if kind else "names like label or lat,lon or qw,qx,qy,qz"
     raise table.blame_header(cause, f"the header needs {needed} (see --rename and --kind)")

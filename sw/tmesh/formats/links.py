@@ -5,7 +5,7 @@ import math
 from scipy.spatial.transform import Rotation
 
 from tmesh.formats.ids import SPLIT_THE_ROWS, read_name, sort_ids
-from tmesh.formats.layouts import Layout
+from tmesh.formats.layouts import TableLayout
 from tmesh.formats.messages import quote_cell
 from tmesh.formats.rotations import read_rotation
 from tmesh.formats.table import Row, Table
@@ -16,7 +16,7 @@ _Sightings = list[tuple[Row, Rotation]]
 
 
 def read_links(
-    table: Table, layout: Layout, tolerance_degrees: float, one_sided: bool
+    table: Table, layout: TableLayout, tolerance_degrees: float, one_sided: bool
 ) -> dict[str, Frames]:
     """Read from a table the rotations that each agent measured to its neighbours.
 
@@ -43,7 +43,7 @@ def read_links(
 
 
 def _collect_sightings(
-    table: Table, layout: Layout
+    table: Table, layout: TableLayout
 ) -> tuple[dict[str, Row], dict[tuple[str, str], _Sightings]]:
     """Collect the measured rotations from a table with one directed link in each row.
 

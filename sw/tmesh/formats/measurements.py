@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from tmesh.formats.ids import assign_rows
-from tmesh.formats.layouts import Form, Layout
+from tmesh.formats.layouts import Notation, TableLayout
 from tmesh.formats.longitudes import unwrap_longitudes
 from tmesh.formats.messages import list_names
 from tmesh.formats.numbers import parse_number, read_numbers
@@ -14,7 +14,7 @@ from tmesh.formats.units import METRES, RADIANS, UNIT_WORDS
 from tmesh.fusion import Attitude, Direction, Evidence, Point
 
 
-def settle_units(table: Table, layout: Layout) -> Layout:
+def settle_units(table: Table, layout: TableLayout) -> TableLayout:
     """Return the `layout` of a place or a direction, with titles that fit its converted numbers.
 
     A place becomes degrees, and a direction metres if its units differ. Other coordinates keep the
@@ -36,24 +36,24 @@ def settle_units(table: Table, layout: Layout) -> Layout:
     return replace(layout, values=values)
 
 
-def _has_mixed_lengths(layout: Layout) -> bool:
+def _has_mixed_lengths(layout: TableLayout) -> bool:
     units = {column.unit for column in layout.values}
     return len(units) > 1 and "" not in units and units <= METRES.keys()
 
 
-def _list_factors(layout: Layout) -> list[float]:
+def _list_factors(layout: TableLayout) -> list[float]:
     """Return the factor that converts each coordinate, as `settle_units` describes."""
     units = [column.unit for column in layout.values]
     if layout.kind == "direction" and _has_mixed_lengths(layout):
         return [METRES[unit] for unit in units]
-    if layout.form is not Form.GEOGRAPHIC:
+    if layout.form is not Notation.GEOGRAPHIC:
         return [1.0] * len(units)
     angles = [RADIANS.get(unit, RADIANS["deg"]) / RADIANS["deg"] for unit in units[:2]]
     return angles + [METRES.get(unit, 1.0) if angles[0] != 1 else 1.0 for unit in units[2:]]
 
 
 def read_measurements(
-    table: Table, layout: Layout, tolerance_degrees: float
+    table: Table, layout: TableLayout, tolerance_degrees: float
 ) -> dict[str, Evidence | None]:
     """Read each agent's measurement, or None if its cells are missing. Raises `InvalidInput`."""
     rows = assign_rows(table, layout.agent)
@@ -61,7 +61,7 @@ def read_measurements(
     for axis, column in enumerate(layout.values if layout.kind == "point" else ()):
         # Without a latitude beside it, a column named `long` may be a length.
         if column.key in ("longitude", "lon", "lng") or (
-            layout.form is Form.GEOGRAPHIC and axis == 1
+            layout.form is Notation.GEOGRAPHIC and axis == 1
         ):
             reports.update(_unwrap_points(table, reports, axis))
     return reports
@@ -90,17 +90,19 @@ def _unwrap_points(
     return shifted
 
 
-def is_placeholder(table: Table, row: Row, layout: Layout) -> bool:
+def is_placeholder(table: Table, row: Row, layout: TableLayout) -> bool:
     """Tell whether a row has the zeros that a sensor writes before it has measured anything."""
-    columns = layout.values[:2] if layout.form is Form.GEOGRAPHIC else layout.values
-    if layout.kind != "direction" and layout.form not in (Form.GEOGRAPHIC, Form.QUATERNION):
+    columns = layout.values[:2] if layout.form is Notation.GEOGRAPHIC else layout.values
+    if layout.kind != "direction" and layout.form not in (Notation.GEOGRAPHIC, Notation.QUATERNION):
         return False
     if is_zero := all(parse_number(row.cells[column.position]) == 0 for column in columns):
         table.add_note(f"rows with only zeros in {list_titles(columns)} abstain")
     return is_zero
 
 
-def _read_row(table: Table, row: Row, layout: Layout, tolerance_degrees: float) -> Evidence | None:
+def _read_row(
+    table: Table, row: Row, layout: TableLayout, tolerance_degrees: float
+) -> Evidence | None:
     if layout.kind == "attitude":
         rotation = read_rotation(table, row, layout)
         return None if rotation is None else Attitude(rotation, tolerance_degrees)
@@ -111,7 +113,7 @@ def _read_row(table: Table, row: Row, layout: Layout, tolerance_degrees: float) 
         number if factor == 1 else float(f"{number * factor:.15g}")  # without a tail of rounding
         for number, factor in zip(numbers, _list_factors(layout), strict=True)
     ]
-    if layout.form is Form.GEOGRAPHIC:
+    if layout.form is Notation.GEOGRAPHIC:
         _check_on_earth(table, row, numbers)
     with table.blaming(row, "correct the row, or choose other columns with --columns"):
         return Point(numbers) if layout.kind == "point" else Direction(numbers, tolerance_degrees)

@@ -12,7 +12,7 @@ import numpy as np
 import numpy.typing as npt
 
 from tmesh.core.numeric import BoolArray, FloatArray
-from tmesh.formats.beliefs import Beliefs
+from tmesh.formats.beliefs import BeliefTable
 from tmesh.formats.edges import EdgeList, EdgeOptions
 from tmesh.formats.times import align_times
 from tmesh.support.errors import InvalidInput
@@ -25,7 +25,7 @@ MAX_BYTES = 1 << 28
 _TOLERANCE = 1e-6
 
 
-def read_belief_array(path: Path, agents: int, outcomes: int) -> Beliefs:
+def read_belief_array(path: Path, agents: int, outcomes: int) -> BeliefTable:
     """Read each agent's probabilities of the outcomes from the array `evidence` of an NPZ file.
 
     Raises `InvalidInput` unless the array has the shape (agents, outcomes), and each row holds
@@ -37,7 +37,7 @@ def read_belief_array(path: Path, agents: int, outcomes: int) -> Beliefs:
     _check_rows(path, "evidence", whole, "holds no probabilities that sum to 1")
     if len(chances) != agents:
         raise InvalidInput(f"{path}: evidence: {len(chances)} rows, not {agents}")
-    return Beliefs(chances / chances.sum(axis=1, keepdims=True), notes=())
+    return BeliefTable(chances / chances.sum(axis=1, keepdims=True), notes=())
 
 
 def read_edge_array(path: Path, options: EdgeOptions) -> EdgeList:

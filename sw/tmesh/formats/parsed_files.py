@@ -14,7 +14,7 @@ from tmesh.formats.ids import (
     note_hidden_agents,
 )
 from tmesh.formats.instants import sample_instants
-from tmesh.formats.layouts import KNOWN_KEYS, Form, Layout, choose_layout
+from tmesh.formats.layouts import KNOWN_KEYS, Notation, TableLayout, choose_layout
 from tmesh.formats.measurements import is_placeholder
 from tmesh.formats.messages import blame_file, quote_cell
 from tmesh.formats.numbers import NO_NUMBER
@@ -96,15 +96,17 @@ def open_files(paths: Sequence[Path], options: ReadOptions) -> Iterator[ParsedFi
         )
 
 
-def _guess_layout(table: Table, options: ReadOptions) -> Layout:
+def _guess_layout(table: Table, options: ReadOptions) -> TableLayout:
     """Return a table's layout. If it holds a map, or is refused later, a part of it suffices."""
     if options.kind != "map":
         with contextlib.suppress(InvalidInput):
             return find_layout(table, options)
-    return Layout("map", Form.VECTOR, [c for c in table.columns if c.key in ("x", "range")])
+    return TableLayout(
+        "map", Notation.VECTOR, [c for c in table.columns if c.key in ("x", "range")]
+    )
 
 
-def _has_value(table: Table, layout: Layout, row: Row) -> bool:
+def _has_value(table: Table, layout: TableLayout, row: Row) -> bool:
     """Tell whether a row of a log has evidence."""
     return (
         NO_NUMBER.isdisjoint([row.cells[column.position] for column in layout.values])
@@ -113,7 +115,7 @@ def _has_value(table: Table, layout: Layout, row: Row) -> bool:
     )
 
 
-def _drop_other_topics(table: Table, layout: Layout) -> Table:
+def _drop_other_topics(table: Table, layout: TableLayout) -> Table:
     """Leave out the rows in which PlotJuggler has only other topics; they are no abstentions."""
     rows = [row for row in table.rows if any(row.cells[c.position] for c in layout.columns)]
     if layout.kind == "map" or not 0 < len(rows) < len(table.rows):
@@ -127,7 +129,7 @@ def match_all(table: Table, patterns: Sequence[str]) -> list[Column]:
     return list(dict.fromkeys(matches))
 
 
-def find_layout(table: Table, options: ReadOptions) -> Layout:
+def find_layout(table: Table, options: ReadOptions) -> TableLayout:
     """Return the layout of a table that holds no map. Raises `InvalidInput`."""
     return choose_layout(table, options.kind, match_all(table, options.columns))
 

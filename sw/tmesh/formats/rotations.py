@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from scipy.spatial.transform import Rotation
 
-from tmesh.formats.layouts import Form, Layout
+from tmesh.formats.layouts import Notation, TableLayout
 from tmesh.formats.messages import quote_cell
 from tmesh.formats.numbers import is_unit_length, parse_number, read_numbers
 from tmesh.formats.table import Row, Table, list_titles
@@ -20,7 +20,7 @@ _AXES = {"roll": 0, "pitch": 1, "yaw": 2, "theta": 2}
 _FULL_TURN = 6.3
 
 
-def settle_angle_unit(table: Table, layout: Layout, given: str | None) -> Layout:
+def settle_angle_unit(table: Table, layout: TableLayout, given: str | None) -> TableLayout:
     """Give each column of angles a unit of `RADIANS`, and return the updated `layout`.
 
     Unless each title states its own, the columns share one unit: that of the other titles, or
@@ -42,7 +42,7 @@ def settle_angle_unit(table: Table, layout: Layout, given: str | None) -> Layout
     return replace(layout, values=[column._replace(unit=unit) for column in columns])
 
 
-def _infer_angle_unit(table: Table, layout: Layout) -> str:
+def _infer_angle_unit(table: Table, layout: TableLayout) -> str:
     """Guess from their size whether a table's angles are in radians or degrees.
 
     They are radians if no angle exceeds 2π. They are degrees if most rows have an angle above 2π,
@@ -67,7 +67,7 @@ def _infer_angle_unit(table: Table, layout: Layout) -> str:
     return unit
 
 
-def _is_majority(layout: Layout, part: Sequence[Row], whole: Sequence[Row]) -> bool:
+def _is_majority(layout: TableLayout, part: Sequence[Row], whole: Sequence[Row]) -> bool:
     """Tell whether the table rows `part` are more than half of the rows `whole`.
 
     They must also come from more than half of the agents in `whole`, because a single agent could
@@ -80,7 +80,7 @@ def _is_majority(layout: Layout, part: Sequence[Row], whole: Sequence[Row]) -> b
     return 2 * len(part) > len(whole) and 2 * count_agents(part) > count_agents(whole)
 
 
-def read_rotation(table: Table, row: Row, layout: Layout) -> Rotation | None:
+def read_rotation(table: Table, row: Row, layout: TableLayout) -> Rotation | None:
     """Read a rotation from a table's row, or return None if the rotation's cells have no value.
 
     Roll, pitch and yaw stand for the rotation Rz(yaw) Ry(pitch) Rx(roll), as in ROS. If the table
@@ -92,7 +92,7 @@ def read_rotation(table: Table, row: Row, layout: Layout) -> Rotation | None:
     numbers = read_numbers(table, row, layout.values)
     if numbers is None:
         return None
-    if layout.form is Form.ANGLES:
+    if layout.form is Notation.ANGLES:
         angles = [0.0, 0.0, 0.0]
         for column, angle in zip(layout.values, numbers, strict=True):
             angles[_AXES[column.key]] = angle * RADIANS[column.unit]

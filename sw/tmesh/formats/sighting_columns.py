@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass, replace
 
-from tmesh.formats.layouts import AGENT_KEYS, Form, Layout, find_link_ends
+from tmesh.formats.layouts import AGENT_KEYS, Notation, TableLayout, find_link_ends
 from tmesh.formats.messages import quote_cell
 from tmesh.formats.quantities import Quantity, complete_angles, find_quantity
 from tmesh.formats.rotations import settle_angle_unit
@@ -166,7 +166,7 @@ def settle_quantities(
     _check_lengths(table, numbers)
     angles: Sequence[Column] = [column for column in numbers if column.key in _ANGLE_KEYS]
     if angles:
-        layout = Layout("map", Form.ANGLES, angles, observer)
+        layout = TableLayout("map", Notation.ANGLES, angles, observer)
         angles = settle_angle_unit(table, layout, angle_unit).values
     settled = {column.position: column for column in angles}
     return {name: [settled.get(c.position, c) for c in cs] for name, cs in quantities.items()}

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 from scipy.spatial.transform import RigidTransform
 
 from tmesh.formats.ids import SPLIT_THE_ROWS, normalise_id, read_name, sort_ids
-from tmesh.formats.layouts import Form, Layout
+from tmesh.formats.layouts import Notation, TableLayout
 from tmesh.formats.messages import list_names, quote_cell
 from tmesh.formats.numbers import MISSING, read_numbers
 from tmesh.formats.rotations import read_rotation
@@ -167,8 +167,8 @@ def _read_place(
     point = [*numbers, 0.0][:3]
     if point_columns[0].key == "range":
         point = convert_polar(table, row, *point)
-    form = Form.QUATERNION if len(orientation) == 4 else Form.ANGLES
-    rotation = read_rotation(table, row, Layout("map", form, orientation))
+    form = Notation.QUATERNION if len(orientation) == 4 else Notation.ANGLES
+    rotation = read_rotation(table, row, TableLayout("map", form, orientation))
     return point if rotation is None else RigidTransform.from_components(point, rotation)
 
 

@@ -1,26 +1,51 @@
 """The collapse of frames in arithmetic 3, with the search and the gossip of maps.
 
-Its steps are those of `tmesh.fusion.alignment`, which has the earlier versions.
+1. Keep the links whose two agents report the same rotation.
+2. The rotations around a cycle of links must compose to the identity. Estimate rough frames, and
+   prune the links that break this rule.
+3. Refine the frames by gossip, which averages along the kept links.
+4. Keep exactly the links that fit the refined frames. Repeat step 3 if that changes the set of kept
+   links.
+5. Predict each agent's frame from each of its neighbours' frames. The agent gets a frame in the
+   result only if these predictions agree with each other.
+
+docs/fusion.md calls these steps restriction, cohomology, gossip, projection and collapse.
 """
 
+import dataclasses
 import functools
 import itertools
+from collections.abc import Mapping
 
 import numpy as np
 
 from tmesh.core.golden import quaternions
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion import rays, states
-from tmesh.fusion.alignment import MAX_PASSES, Alignment, RotationTable
 from tmesh.fusion.averaging import Trace, average_rotations, measure_entropies
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.kind import Diagnostics, Link, Testimony
+from tmesh.fusion.rays import Ray
 from tmesh.fusion.sheaf import motions
-from tmesh.fusion.sheaf.attempts import search_poses, share_trust
 from tmesh.fusion.sheaf.doubt import weigh_doubt
 from tmesh.fusion.sheaf.holonomy import weigh_cycles
 from tmesh.fusion.sheaf.links import Links, Poses
 from tmesh.fusion.sheaf.recipe import RECIPE
+from tmesh.fusion.sheaf.search import search_poses, share_trust
+
+MAX_PASSES = 4
+
+#: Rotations by agent, in ascending order.
+RotationTable = Mapping[int, Ray]
+
+
+@dataclasses.dataclass(frozen=True)
+class Alignment:
+    """The answer of the kind *frames*: each agent's rotation, and the links that were pruned."""
+
+    frames: RotationTable  #: from the common frame into each agent's; empty if inconclusive
+    pruned: tuple[Link, ...] = ()  #: in ascending order
+    ambiguous: bool = False  #: only from arithmetic 3 on
 
 
 def synchronise_frames(

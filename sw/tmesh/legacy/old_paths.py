@@ -9,15 +9,76 @@ def _move(names: str, old: str, new: str) -> dict[str, str]:
     return {f"{old}.{name}": f"{new}.{name}" for name in names.split()}
 
 
+def _move_names(names: str, old: str, new: str) -> dict[str, str]:
+    """Return the rows of names that moved from the module `old` to `new`."""
+    return {f"{old}:{name}": f"{new}:{name}" for name in names.split()}
+
+
+#: The classes that took another name within their module.
+_RENAMED = {
+    "tmesh.cli.findings:Finding": "ToolFinding",
+    "tmesh.consensus.streams.relay:Relay": "StreamRelay",
+    "tmesh.core.devices.self_test:Outcome": "CheckOutcome",
+    "tmesh.core.isa.commands:Stream": "BodyKind",
+    "tmesh.core.tuned.programs:Program": "VectorProgram",
+    "tmesh.core.tuned.programs:Recorder": "ProgramRecorder",
+    "tmesh.core.tuned.programs:Word": "ProgramWord",
+    "tmesh.formats.beliefs:Beliefs": "BeliefTable",
+    "tmesh.formats.g2o_records:Records": "G2oRecords",
+    "tmesh.formats.layouts:Form": "Notation",
+    "tmesh.formats.layouts:Layout": "TableLayout",
+    "tmesh.fusion.maps.survey:Survey": "MapSurvey",
+    "tmesh.fusion.older_frames.gossip:Gossip": "FrameGossip",
+    "tmesh.node.catch_up:Kind": "MessageKind",
+    "tmesh.node.network.transport:Transport": "NodeTransport",
+    "tmesh.simulation.campaigns.chunks:Answer": "ChunkReply",
+    "tmesh.simulation.swarm.result:Estimate": "ProvisionalValue",
+    "tmesh_hw.asic.library:Kind": "CellType",
+    "tmesh_hw.asic.netlist:Cell": "StandardCell",
+    "tmesh_hw.asic.operands:Workload": "Stimulus",
+    "tmesh_hw.boards.build:Report": "RoutingReport",
+    "tmesh_hw.eigen.operations:Recording": "OperationList",
+    "tmesh_hw.engine.decoder:Decoder": "PacketDecoder",
+    "tmesh_hw.ethernet:DatagramLink": "BoardDatagramLink",
+    "tmesh_hw.ethernet.link:DatagramLink": "BoardDatagramLink",
+    "tmesh_hw.geometry.link_scheduler:LinkScheduler": "GossipScheduler",
+    "tmesh_hw.link:Link": "BoardLink",
+    "tmesh_hw.link.link:Link": "BoardLink",
+    "tmesh_hw.synthesis.timing:Design": "TimedDesign",
+    "tmesh_lab.experiments.accuracy:Row": "AccuracyRow",
+    "tmesh_lab.experiments.arena:Row": "ArenaRow",
+    "tmesh_lab.experiments.bench:Row": "BenchRow",
+    "tmesh_lab.experiments.claims:Table": "ClaimTable",
+    "tmesh_lab.experiments.etcd:Client": "EtcdClient",
+    "tmesh_lab.experiments.etcd:Member": "EtcdMember",
+    "tmesh_lab.experiments.growth:Point": "GrowthPoint",
+    "tmesh_lab.experiments.kernels:Row": "KernelRow",
+    "tmesh_lab.experiments.live:Case": "LiveCase",
+    "tmesh_lab.experiments.meshes:Mesh": "FramesCase",
+    "tmesh_lab.experiments.oracles:Measured": "SimulatedMean",
+    "tmesh_lab.experiments.protocols:Row": "ProtocolRow",
+    "tmesh_lab.experiments.scale:Point": "ScalePoint",
+    "tmesh_lab.experiments.speedup:Comparison": "WorkloadTimes",
+    "tmesh_lab.experiments.streams:Setup": "StreamSetup",
+    "tmesh_lab.experiments.workloads:Peer": "PeerSoftware",
+    "tmesh_lab.protocols.protocol:Heard": "PollAnswers",
+    "tmesh_sim.benches.axi_rules:Channel": "AxiChannel",
+    "tmesh_sim.benches.ethernet_host:Host": "EthernetHost",
+    "tmesh_sim.benches.lan_traffic:Station": "LanStation",
+    "tmesh_sim.fuzz:Noise": "NoisyConnection",
+    "tmesh_sim.payload_rows:Field": "PayloadField",
+}
+
 #: Maps each old import path, `module` or `module:name`, to today's. The row of a module also covers
 #: its names and submodules, unless these have their own rows.
 MOVED = {
+    **{old: f"{old.partition(':')[0]}:{name}" for old, name in _RENAMED.items()},
     # Packages and modules that moved into rooms
     **_move("checks compiled errors extras figures files", "tmesh", "tmesh.support"),
     **_move("plugins settings text user_code", "tmesh", "tmesh.support"),
     "tmesh.compat.deprecation": "tmesh.support.deprecation",
     **_move("config devices golden isa link numeric", "tmesh", "tmesh.core"),
-    **_move("cocycle cycles graph search", "tmesh.sheaf", "tmesh.fusion.sheaf"),
+    "tmesh.sheaf.graph": "tmesh.fusion.sheaf.graph",
     **_move("finality genesis seam sections wire", "tmesh", "tmesh.consensus"),
     "tmesh.finality.encoding": "tmesh.consensus.wire.bitmasks",
     "tmesh.tables": "tmesh.formats",
@@ -110,6 +171,45 @@ MOVED = {
     "tmesh.swarm.rounds_summary": "tmesh.legacy.rounds.swarm.summary",
     "tmesh.swarm.rounds_swarm": "tmesh.legacy.rounds.swarm.world",
     **_move("microcode resident rounds sweeps", "tmesh_hw", "tmesh_hw.legacy"),
+    # Resident states, and the older sweep unit
+    **_move("fractions levels pauli", "tmesh.golden", "tmesh.legacy.resident"),
+    **_move("fractions levels pauli", "tmesh.core.golden", "tmesh.legacy.resident"),
+    **_move("schedule", "tmesh.devices", "tmesh.legacy.resident"),
+    **_move("schedule", "tmesh.core.devices", "tmesh.legacy.resident"),
+    "tmesh.devices.sweeps": "tmesh.legacy.sweeps.client",
+    "tmesh.core.devices.sweeps": "tmesh.legacy.sweeps.client",
+    "tmesh.golden.sweep_unit": "tmesh.legacy.sweeps.unit_model",
+    "tmesh.core.golden.sweep_unit": "tmesh.legacy.sweeps.unit_model",
+    "tmesh.devices.interface:Observation": "tmesh.legacy.resident.store:Observation",
+    "tmesh.core.devices.resident:Observation": "tmesh.legacy.resident.store:Observation",
+    "tmesh.core.golden.engine:Place": "tmesh.legacy.resident.unit_model:Place",
+    **_move_names("ABSENT EVENTS", "tmesh.core.devices.client", "tmesh.legacy.resident.client"),
+    **_move_names(
+        "EXCESS MOST_NEIGHBOURS agents bloch_vectors form is_unitary neighbours opinions",
+        "tmesh.core.devices.operands",
+        "tmesh.legacy.resident.arguments",
+    ),
+    **_move_names(
+        "meet meet_in_order squared unchecked_meet",
+        "tmesh.core.golden.reference",
+        "tmesh.legacy.resident.floats",
+    ),
+    **_move_names(
+        "pack_qubits unpack_qubits", "tmesh.core.golden.sweeps", "tmesh.legacy.sweeps.unit_model"
+    ),
+    **_move("quotient square_root", "tmesh_hw.blocks", "tmesh_hw.legacy.rounds"),
+    "tmesh_hw.blocks:Quotient": "tmesh_hw.legacy.rounds.quotient:Quotient",
+    "tmesh_hw.blocks:SquareRoot": "tmesh_hw.legacy.rounds.square_root:SquareRoot",
+    "tmesh_hw.engine.operators": "tmesh_hw.legacy.resident.operators",
+    "tmesh_hw.engine.packet_io:BundleReader": "tmesh_hw.legacy.resident.bundle_reader:BundleReader",
+    # Frames in arithmetic 1 and 2
+    **_move("alignment gossip", "tmesh.fusion", "tmesh.fusion.older_frames"),
+    **_move("cocycle cycles search", "tmesh.sheaf", "tmesh.fusion.older_frames"),
+    **_move("cocycle cycles", "tmesh.fusion.sheaf", "tmesh.fusion.older_frames"),
+    **_move_names(
+        "FrameSearch MAX_PROPOSALS", "tmesh.fusion.sheaf.search", "tmesh.fusion.older_frames.search"
+    ),
+    "tmesh.fusion.sheaf.attempts": "tmesh.fusion.sheaf.search",
     # The lab
     **_move("experiments protocols", "tmesh", "tmesh_lab"),
     "tmesh.network.ether": "tmesh_lab.experiments.ether",
@@ -127,7 +227,6 @@ MOVED = {
         for old, module in {
             ".interface:KAPPAS": "operands",
             ".interface:MINIMUM_WEIGHT": "matrices",
-            ".interface:Observation": "resident",
             ".interface:check_weight": "matrices",
             ":ModelDevice": "model",
             ":NetlistDevice": "netlist",
@@ -141,7 +240,7 @@ MOVED = {
     "tmesh.doctor": "tmesh.cli.findings",
     "tmesh.frames": "tmesh.core.isa.frames",
     "tmesh.frames:tables": "tmesh.core.isa.tables:of_frames",
-    "tmesh.golden.rounds": "tmesh.core.golden.fractions",
+    "tmesh.golden.rounds": "tmesh.legacy.resident.fractions",
     "tmesh.golden.sweeps:run_sweeps": "tmesh.core.tuned.sweeps:run_sweeps",
     "tmesh.fusion.choice:MAX_LABEL_BYTES": "tmesh.fusion.encoding:MAX_LABEL_BYTES",
     "tmesh.fusion.plain:LENGTH_SLACK": "tmesh.fusion.rays:LENGTH_SLACK",
@@ -152,8 +251,8 @@ MOVED = {
     "tmesh.packets:Command": "tmesh.core.isa.commands:Command",
     "tmesh.packets:ROUNDS": "tmesh.core.isa.commands:ROUNDS",
     "tmesh.packets:tables": "tmesh.core.isa.tables:of_packets",
-    "tmesh.schedule": "tmesh.core.golden.levels",
-    "tmesh.schedule:bundles": "tmesh.core.devices.schedule:bundles",
+    "tmesh.schedule": "tmesh.legacy.resident.levels",
+    "tmesh.schedule:bundles": "tmesh.legacy.resident.schedule:bundles",
     "tmesh.states": "tmesh.core.numeric.states",
     "tmesh.transport": "tmesh.core.link",
     # Keys, encodings and journals

@@ -23,7 +23,7 @@ VERSION = 1
 WANTED, BYTES = 512, 1 << 18
 
 
-class Kind(enum.IntEnum):
+class MessageKind(enum.IntEnum):
     """The types of message. Those of an agent of *rounds* share their link, with other numbers."""
 
     RANGES = 4  # a message of a `Reconciler`
@@ -48,7 +48,7 @@ class CatchUp:
 
     def open(self) -> bytes:
         """Return the first message to another node, to find out which certificates either lacks."""
-        return _encode_message(Kind.RANGES, self._archive.reconciler.open())
+        return _encode_message(MessageKind.RANGES, self._archive.reconciler.open())
 
     def receive(self, message: bytes) -> Iterator[bytes]:
         """Handle a message and yield the replies. Raises `InvalidInput` for a malformed one.
@@ -58,20 +58,20 @@ class CatchUp:
         version, kind, body = array("message", loaded(message, LARGEST, WANTED + 4), 3)
         number("version", version, least=VERSION, below=VERSION + 1)
         match kind:
-            case Kind.RANGES:
+            case MessageKind.RANGES:
                 answer, _, lacking = self._archive.reconciler.answer(octets("ranges", body))
                 if answer is not None:
-                    yield _encode_message(Kind.RANGES, answer)
+                    yield _encode_message(MessageKind.RANGES, answer)
                 wanted = [key for key in sorted(lacking) if self._archive.lacks(key)][:WANTED]
                 if wanted:
-                    yield _encode_message(Kind.WANTED, wanted)
-            case Kind.WANTED:
+                    yield _encode_message(MessageKind.WANTED, wanted)
+            case MessageKind.WANTED:
                 certificates = list[bytes]()
                 for encoded in self._read_requested(body):  # the archive verifies each
                     certificates.append(encoded)
                     yield b""
-                yield _encode_message(Kind.CERTIFICATES, certificates)
-            case Kind.CERTIFICATES:
+                yield _encode_message(MessageKind.CERTIFICATES, certificates)
+            case MessageKind.CERTIFICATES:
                 before = len(self._archive)
                 for encoded in array("certificates", body):
                     certificate = Certificate.decode(octets("certificate", encoded), self._screen)
@@ -96,5 +96,5 @@ class CatchUp:
                 yield data
 
 
-def _encode_message(kind: Kind, body: object) -> bytes:
+def _encode_message(kind: MessageKind, body: object) -> bytes:
     return cbor2.dumps([VERSION, int(kind), body], canonical=True)

@@ -26,7 +26,7 @@ _OWN_ARITHMETIC = ("map", "trail")
 _LEAST_COST = 0.001
 
 
-class Lane:
+class CollapseQueue:
     """A queue of collapses that run one at a time, in a thread of the `Collapser`.
 
     Parameters
@@ -71,11 +71,11 @@ class Collapser:
         self._model, self._loop = open_model(rules), asyncio.get_running_loop()
         # Each lane runs one job, and may have left another one behind on a hung device.
         self._threads = ThreadPoolExecutor(4, "collapse")
-        self._lanes = set[Lane]()
+        self._lanes = set[CollapseQueue]()
         self._overdue = set[asyncio.Future[Value]]()
         stack.push_async_callback(self._close)
 
-    def submit(self, lane: Lane, key: bytes, job: Collapse) -> None:
+    def submit(self, lane: CollapseQueue, key: bytes, job: Collapse) -> None:
         """Compute a job, which replaces any waiting one with the same `key`."""
         if all(report[0] in _LIGHT_CODES for report in job.reports.values()):
             lane.deliver(job.token, _fuse(job, self._model))
@@ -98,7 +98,7 @@ class Collapser:
             return "model"
         return device.name
 
-    async def _work(self, lane: Lane) -> None:
+    async def _work(self, lane: CollapseQueue) -> None:
         while True:
             first_jobs = dict[Hashable, bytes]()
             for key, job in list(lane.jobs.items()):
@@ -156,7 +156,7 @@ class Collapser:
         self._threads.shutdown(wait=False)
 
 
-def _deliver(lane: Lane, job: Collapse, outcome: asyncio.Future[Value]) -> None:
+def _deliver(lane: CollapseQueue, job: Collapse, outcome: asyncio.Future[Value]) -> None:
     lane.deliver(job.token, outcome.result())
 
 

@@ -45,7 +45,7 @@ from tmesh.fusion import (
 from tmesh.fusion.reports import is_trail
 from tmesh.fusion.section import measure_spread
 from tmesh.fusion.trails.trail import take_snapshot
-from tmesh.node.collapser import Collapser, Lane
+from tmesh.node.collapser import CollapseQueue, Collapser
 from tmesh.node.faults import build_sections_adversary
 from tmesh.node.feeds import Feed
 from tmesh.node.home import Home
@@ -104,7 +104,7 @@ class SectionsHost(MeshHost):
         super().__init__(home, stack)
         assert self.swarm.sections is not None
         self._collapser = Collapser(self.swarm.sections, self.accelerator, self._run, stack)
-        self._lane = Lane(self._take_value, self._list_payers, DEVICE_PATIENCE)
+        self._lane = CollapseQueue(self._take_value, self._list_payers, DEVICE_PATIENCE)
         #: Publishes each slot that starts to wait for this node's evidence.
         self._inquiries = Feed[Inquiry](self.stopped)
         self._provisionals: dict[Slot, Value] = {}

@@ -17,7 +17,7 @@ from amaranth.lib.wiring import In, Out
 from tmesh.support.errors import NotSupported, SimulationError
 from tmesh_hw.asic.equivalence import proven
 from tmesh_hw.asic.fan_out import MOST, buffered
-from tmesh_hw.asic.netlist import Cell, Netlist, gates, read
+from tmesh_hw.asic.netlist import Netlist, StandardCell, gates, read
 from tmesh_hw.asic.operands import workload
 from tmesh_hw.asic.placement import ROW, lengths, place
 from tmesh_hw.asic.power import changes, measure
@@ -166,7 +166,7 @@ def test_energy_follows_the_wires_and_the_work(block: Netlist) -> None:
     idle = measure(dut, block, near, busy._replace(rows=np.zeros_like(busy.rows)))
     assert idle.dynamic < 0.9 * power.dynamic
     name, cell = next(one for one in block.cells.items() if one[1].kind == "sg13g2_nand2_1")
-    broken = Netlist(block.ports, {**block.cells, name: Cell("sg13g2_nor2_1", cell.pins)})
+    broken = Netlist(block.ports, {**block.cells, name: StandardCell("sg13g2_nor2_1", cell.pins)})
     with pytest.raises(SimulationError, match="other bits than its source"):
         measure(dut, broken, near, busy)
 

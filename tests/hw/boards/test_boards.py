@@ -207,7 +207,9 @@ def test_a_board_drives_its_leds(no_engines: None, name: str, pins: int) -> None
 
 
 def test_the_summary_names_the_flash_command_of_each_revision() -> None:
-    made = build.Bitstream(BOARDS["ecpix5"], Path(), Path("top.bit"), 0, build.Report({}, 1, 1))
+    made = build.Bitstream(
+        BOARDS["ecpix5"], Path(), Path("top.bit"), 0, build.RoutingReport({}, 1, 1)
+    )
     assert "flash   openFPGALoader -b ecpix5 -f top.bit\n" in build.summary(made)
     assert "on r03  openFPGALoader -b ecpix5_r03 -f top.bit\n" in build.summary(made)
 
@@ -243,7 +245,9 @@ def test_a_seed_is_routed_once(tmp_path: Path) -> None:
     text = json.dumps({"fmax": clock, "utilization": {"TRELLIS_FF": {"used": 5}}})
     (tmp_path / "report-3.json").write_text(text, encoding="utf-8")
     board = BOARDS["ulx3s-25f"]
-    made = build.Bitstream(board, tmp_path, tmp_path / "top.bit", 0, build.Report({}, 1.0, 1.0))
+    made = build.Bitstream(
+        board, tmp_path, tmp_path / "top.bit", 0, build.RoutingReport({}, 1.0, 1.0)
+    )
     assert build.route(made, 3).reached == 30.0
 
 
@@ -352,13 +356,15 @@ def test_a_tool_that_does_not_end_is_given_up(
 def test_seeds_that_cannot_be_routed_are_counted(monkeypatch: pytest.MonkeyPatch) -> None:
     """Others are taken for them; a design that cannot be routed at all is an error."""
     counts = dict.fromkeys(("lut", "ff", "dsp", "bram", "spram"), 1)
-    made = build.Bitstream(BOARDS["icebreaker"], Path(), Path(), 0, build.Report(counts, 30, 21))
+    made = build.Bitstream(
+        BOARDS["icebreaker"], Path(), Path(), 0, build.RoutingReport(counts, 30, 21)
+    )
     rates = {2: 28.0, 4: 26.0}
 
-    def route(made: build.Bitstream, seed: int) -> build.Report:
+    def route(made: build.Bitstream, seed: int) -> build.RoutingReport:
         if seed not in rates:
             raise ToolError("it does not end")
-        return build.Report(counts, rates[seed], 21)
+        return build.RoutingReport(counts, rates[seed], 21)
 
     monkeypatch.setattr(figures, "route", route)
     monkeypatch.setattr(figures, "cycles", lambda board: {"events": 100.0})
@@ -372,8 +378,10 @@ def test_seeds_that_cannot_be_routed_are_counted(monkeypatch: pytest.MonkeyPatch
 def test_figures_include_seeds_that_miss_the_clock(monkeypatch: pytest.MonkeyPatch) -> None:
     counts, rates = dict.fromkeys(build.CELLS, 1), {1: 20.0, 3: 26.0}
     board = dataclasses.replace(BOARDS["icebreaker"], seed=2)
-    made = build.Bitstream(board, Path(), Path(), 0, build.Report(counts, 30, 21))
-    monkeypatch.setattr(figures, "route", lambda _, seed: build.Report(counts, rates[seed], 21))
+    made = build.Bitstream(board, Path(), Path(), 0, build.RoutingReport(counts, 30, 21))
+    monkeypatch.setattr(
+        figures, "route", lambda _, seed: build.RoutingReport(counts, rates[seed], 21)
+    )
     monkeypatch.setattr(figures, "cycles", lambda board: {"events": 100.0})
     record = figures.measure(made, 3, "abc")
     assert (record["mhz_min"], record["mhz_median"]) == (20, 26)
@@ -403,13 +411,13 @@ def test_the_table_of_the_documentation_is_that_of_the_figures() -> None:
 def test_a_clock_has_room_for_what_nextpnr_does_not_time() -> None:
     """Through the iCE40 multiplier: of 47.6 ns, 6.0 have to be left. All records leave that."""
     board = BOARDS["icebreaker"]
-    build.check_untimed(board, build.Report({}, 24.1, 21.0))
+    build.check_untimed(board, build.RoutingReport({}, 24.1, 21.0))
     for reached in (23.9, 21.0, float("nan")):
         with pytest.raises(ToolError, match=r"the multiplier needs 6\.0 ns"):
-            build.check_untimed(board, build.Report({}, reached, 21.0))
-    build.check_untimed(BOARDS["ulx3s-25f"], build.Report({}, 50.1, 50.0))
+            build.check_untimed(board, build.RoutingReport({}, reached, 21.0))
+    build.check_untimed(BOARDS["ulx3s-25f"], build.RoutingReport({}, 50.1, 50.0))
     kept = json.loads((Path(__file__).parents[3] / "docs" / "boards.json").read_text("utf-8"))
     records = [record for record in kept if record["board"] == "icebreaker"]
     assert records
     for record in records:
-        build.check_untimed(board, build.Report({}, record["mhz_min"], record["mhz"]))
+        build.check_untimed(board, build.RoutingReport({}, record["mhz_min"], record["mhz"]))

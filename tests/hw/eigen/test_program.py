@@ -5,14 +5,14 @@ import itertools
 import pytest
 
 from tmesh_hw.eigen import HermitianJacobi
-from tmesh_hw.eigen.operations import Recording
+from tmesh_hw.eigen.operations import OperationList
 from tmesh_hw.eigen.program import BANKS, READ, schedule_program, size_banks
 
 
 def test_one_unit_is_kept_busy_and_values_do_not_pay_for_vectors():
     solver = HermitianJacobi(f=16, n=4, cordics=1, vectors=True, arithmetic=2)
     for vectors, work, cycles in ((False, 58, 58), (True, 194, 197)):
-        operations = Recording(4, vectors).operations
+        operations = OperationList(4, vectors).operations
         assert sum(operation.unit == "cordic" for operation in operations) == work
         assert solver.interval(vectors=vectors) == cycles
 

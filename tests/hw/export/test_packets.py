@@ -10,11 +10,11 @@ from tmesh_hw.catalogue import block as named_block
 from tmesh_hw.eigen import HermitianJacobi, TriangleJacobi
 from tmesh_hw.export import Packets, simulation_verilog
 from tmesh_sim.harness import VerilatedCore
-from tmesh_sim.payload_rows import Field, fields, ports, rows
+from tmesh_sim.payload_rows import PayloadField, fields, ports, rows
 from tmesh_sim.vectors import build, spectra, vectors
 
 
-def packets(values: IntArray, layout: list[Field], beat: int) -> list[IntArray]:
+def packets(values: IntArray, layout: list[PayloadField], beat: int) -> list[IntArray]:
     """Each row as the beats of a packet: words of 32 bits, flags, the last one's mark."""
     found = []
     for row in values.tolist():

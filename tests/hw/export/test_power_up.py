@@ -14,7 +14,7 @@ from tmesh.core.isa.commands import Command
 from tmesh_hw.catalogue import block
 from tmesh_hw.export import verilog
 from tmesh_sim.block_packets import draw_exchanges
-from tmesh_sim.payload_rows import Field, fields, pack, ports, rows
+from tmesh_sim.payload_rows import PayloadField, fields, pack, ports, rows
 from tmesh_sim.vectors import build, vectors
 
 pytestmark = pytest.mark.skipif(not shutil.which("iverilog"), reason="Icarus Verilog is missing")
@@ -98,7 +98,10 @@ def test_relax_survives_sweeps_over_the_words_of_power_up(lanes: int, tmp_path: 
     for operands, is_cut, results in draw_exchanges("relax", dut, rng, 0):
         if not is_cut:
             sent.append(rows(operands, np.arange(len(operands)) == len(operands) - 1))
-            expected += [pack(row, [Field(32, True)] * 5 + [Field(2, False)]) for row in results]
+            expected += [
+                pack(row, [PayloadField(32, True)] * 5 + [PayloadField(2, False)])
+                for row in results
+            ]
     text, undefined = powered_up(verilog(dut, "block")), 2 * lanes + 1
     replies = collect_replies(dut, text, np.concatenate(sent), undefined + len(expected), tmp_path)
     assert [int(reply, 16) % 2**162 for reply in replies[undefined:]] == expected

@@ -13,9 +13,9 @@ from amaranth.lib.wiring import In, Out
 from amaranth.sim import Simulator
 
 from tmesh.core.config import CONFIGS, CoreConfig
-from tmesh.core.golden import fractions
 from tmesh.core.isa.commands import Command
 from tmesh.core.numeric import IntArray
+from tmesh.legacy.resident import fractions
 from tmesh_hw import yosys
 from tmesh_hw.export import to_rtlil
 from tmesh_hw.legacy.microcode import MicrocodedEngine

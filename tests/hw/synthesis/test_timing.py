@@ -10,7 +10,7 @@ import pytest
 from tmesh_hw.synthesis import timing
 
 
-def _row(design: timing.Design, seeds: Sequence[int]) -> dict[str, Any]:
+def _row(design: timing.TimedDesign, seeds: Sequence[int]) -> dict[str, Any]:
     """A row as `timing.measure` returns it."""
     figures = dict.fromkeys(("lut", "ff", "dsp", "bram"), 1_000)
     rates = {"mhz_min": 100.0, "mhz_median": 120.0, "interval": 2.0, "latency": 50}
@@ -24,7 +24,7 @@ def test_a_run_goes_on_where_another_ended(
     """Each routed design is written at once and not routed again. The table has all designs."""
     routed: list[str] = []
 
-    def measure(design: timing.Design, seeds: Sequence[int]) -> dict[str, Any]:
+    def measure(design: timing.TimedDesign, seeds: Sequence[int]) -> dict[str, Any]:
         if len(routed) == 3:
             raise RuntimeError("out of time")
         routed.append(f"{design.name} {design.device}")

@@ -22,7 +22,7 @@ from tmesh.legacy.rounds.decision import Decision
 from tmesh.legacy.rounds.rules import RULES
 from tmesh.node.testnet import folders
 from tmesh.support.errors import InvalidInput
-from tmesh_lab.experiments.live import DELAY, Case
+from tmesh_lab.experiments.live import DELAY, LiveCase
 
 TMESH = [sys.executable, "-m", "tmesh"]
 
@@ -104,7 +104,7 @@ def test_cards_become_a_swarm_file(tmp_path: Path) -> None:
 def test_live_measures_honest_and_byzantine_swarms(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    cases = (Case(nodes=4, loss=0.1), Case(nodes=4, byzantine="loud", rounds=True))
+    cases = (LiveCase(nodes=4, loss=0.1), LiveCase(nodes=4, byzantine="loud", rounds=True))
     monkeypatch.setattr("tmesh_lab.experiments.live.CASES", cases)
     call("live", "--decisions", 2, "--json", tmp_path / "live.json")
     lossy, loud, *_ = json.loads((tmp_path / "live.json").read_text())

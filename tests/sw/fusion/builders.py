@@ -6,9 +6,9 @@ from scipy.spatial.transform import RigidTransform, Rotation
 from tmesh import Frames, Sensor, Sightings, open_device
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.maps.gluing import Layout
-from tmesh.fusion.maps.survey import Survey
+from tmesh.fusion.maps.survey import MapSurvey
 from tmesh.fusion.maps.view import round_sightings
-from tmesh.fusion.sheaf.cocycle import Cocycle
+from tmesh.fusion.older_frames.cocycle import Cocycle
 from tmesh.fusion.sheaf.links import Links, Poses
 
 #: It errs by 1/8 m along every axis and at any distance, which keeps the variances exact.
@@ -128,7 +128,7 @@ def look(truth, marks=None, keys=None):
 def make_survey(views, faults=0):
     """Tabulate a list of `Sightings`. A plain dict gets the sensor `ROUND`."""
     stated = [view if isinstance(view, Sightings) else Sightings(view, ROUND) for view in views]
-    return Survey.from_views(dict(enumerate(map(round_sightings, stated))), faults)
+    return MapSurvey.from_views(dict(enumerate(map(round_sightings, stated))), faults)
 
 
 def make_layout(views, poses, unplaced=()):

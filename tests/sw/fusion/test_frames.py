@@ -13,7 +13,7 @@ from tests.sw.fusion.builders import state_yaws, turn_about_z
 from tmesh import CoreConfig, Frames, InvalidInput, fuse, open_device
 from tmesh.fusion import Value
 from tmesh.simulation.swarm.sensors import frame_errors
-from tmesh_lab.experiments.meshes import Mesh, draw_mesh, measure_graph
+from tmesh_lab.experiments.meshes import FramesCase, draw_mesh, measure_graph
 from tmesh_lab.experiments.solvers import average_ends, solve_least_squares
 
 
@@ -23,7 +23,7 @@ def fuse_frames(request: pytest.FixtureRequest):
     return functools.partial(fuse, arithmetic=request.param)
 
 
-def measure_rms(frames: dict[int, Rotation], mesh: Mesh) -> float:
+def measure_rms(frames: dict[int, Rotation], mesh: FramesCase) -> float:
     assert set(mesh.honest) <= set(frames)
     return np.sqrt(np.mean(frame_errors(frames, mesh.truth, mesh.honest) ** 2))
 

@@ -10,8 +10,8 @@ from tmesh import Frames, fuse, open_device
 from tmesh.fusion import Value, synchronisation
 from tmesh.fusion.averaging import average_rotations
 from tmesh.fusion.core import CountingCore
-from tmesh.fusion.sheaf.attempts import search_poses
 from tmesh.fusion.sheaf.links import Links
+from tmesh.fusion.sheaf.search import search_poses
 from tmesh.simulation.swarm.sensors import frame_errors
 from tmesh_lab.experiments.meshes import draw_mesh, measure_graph
 from tmesh_lab.experiments.solvers import average_ends, solve_least_squares

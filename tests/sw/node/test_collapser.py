@@ -10,7 +10,7 @@ import tmesh
 from tmesh.consensus.finality.slot import Slot
 from tmesh.consensus.sections import Collapse
 from tmesh.fusion import encode_evidence
-from tmesh.node.collapser import Lane
+from tmesh.node.collapser import CollapseQueue
 from tmesh.node.home import Home
 from tmesh.node.warm_up import open_model
 from tmesh.support.errors import LinkError
@@ -69,7 +69,9 @@ async def test_members_get_equal_time_of_the_device_and_ended_slots_get_none(tmp
         names = {slot.id: name for name, own in slots.items() for slot in own}
         slow_down(monkeypatch, lambda call: 0.5 if names[call.args[0].token] == "slow" else 0.2)
         order = []
-        lane = Lane(lambda token, _: order.append(names[token]), node._host._list_payers, 30)
+        lane = CollapseQueue(
+            lambda token, _: order.append(names[token]), node._host._list_payers, 30
+        )
         for token in (Slot("ended").id, *names):
             node._host._collapser.submit(lane, token, make_job(token))
         await asyncio.sleep(5)

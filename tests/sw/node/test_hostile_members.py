@@ -222,7 +222,7 @@ async def test_a_relayed_certificate_keeps_neither_its_senders_spelling_nor_its_
     assert dataclasses.replace(decoded, late=True).label == "K"
     assert decoded.with_labels([kelvin]).label == kelvin
     async with running(folders[:1]) as (node,):
-        message = [catch_up.VERSION, int(catch_up.Kind.CERTIFICATES), [edited.encoded]]
+        message = [catch_up.VERSION, int(catch_up.MessageKind.CERTIFICATES), [edited.encoded]]
         deliver(node, Subject.CATCH_UP, message)
         assert (await node.final("unit")).encoded == genuine.encoded
 
@@ -265,7 +265,7 @@ async def test_a_lying_team_of_one_gets_nothing_into_the_seals_of_the_swarm(tmp_
             for node in nodes:
                 deliver(node, Subject.LOCKS, [forge(number, Act.ATTEST) for number in range(9)])
                 finals = [forge(number, Act.COMMIT) for number in range(9, 18)]
-                deliver(node, Subject.CATCH_UP, [1, int(catch_up.Kind.CERTIFICATES), finals])
+                deliver(node, Subject.CATCH_UP, [1, int(catch_up.MessageKind.CERTIFICATES), finals])
             assert (await decide_all(nodes, "pad", EAST, generation))[0].value == "east"
             heritage = nodes[0]._host._membership.heritage
             assert (heritage.list_locks(), nodes[0].status()["refused"]) == ([], 0)

@@ -28,7 +28,7 @@ from .swarms import make_swarm, now, running, simulated
 from .test_streams import await_certificate, start_all
 
 FLOOD = cbor2.dumps([[]] * 30_000)
-CERTIFICATES = [catch_up.VERSION, int(catch_up.Kind.CERTIFICATES)]
+CERTIFICATES = [catch_up.VERSION, int(catch_up.MessageKind.CERTIFICATES)]
 EAST = tmesh.fuse(["east"]).verdict
 
 
@@ -60,7 +60,7 @@ def certify(folders, numbers, value=EAST, act=Act.COMMIT):
         *((subject, FLOOD) for subject in Subject),
         (Subject.CATCH_UP, [*CERTIFICATES, [FLOOD]]),
         (Subject.CATCH_UP, [*CERTIFICATES, [b""] * 600]),
-        (Subject.CATCH_UP, [catch_up.VERSION, int(catch_up.Kind.RANGES), FLOOD * 2]),
+        (Subject.CATCH_UP, [catch_up.VERSION, int(catch_up.MessageKind.RANGES), FLOOD * 2]),
         (Subject.LOCKS, [FLOOD]),
         (Subject.GOSSIP, ["s1", b"pad", 0, [], 0, b"", b"", 0, [], FLOOD, b"", b""]),
     ],

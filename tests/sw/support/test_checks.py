@@ -15,13 +15,13 @@ from hypothesis import strategies as st
 import tmesh
 from tests.sw import hostile
 from tmesh.core.config import CONFIGS
-from tmesh.core.devices import schedule
-from tmesh.core.golden import bounds, cordic, fixed, jacobi, levels, reference
+from tmesh.core.golden import bounds, cordic, fixed, jacobi, reference
 from tmesh.core.golden.cordic import CordicFormat
 from tmesh.core.golden.engine import EngineModel
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import Q, round_shift, saturate
 from tmesh.legacy.monogamy import concurrence, residual_tangle, support
+from tmesh.legacy.resident import floats, levels, schedule
 from tmesh.legacy.rounds.model.course import decide
 from tmesh.legacy.rounds.swarm.linear import linear
 from tmesh.legacy.sheaf import CellularSheaf, Incidence
@@ -200,7 +200,7 @@ PURE: list[tuple[str, Callable[[], object]]] = [
     ("length holds nan", lambda: reference.binary_entropy(np.array([np.nan]))),
     ("eta must be real numbers", lambda: reference.partial_swap(1j)),  # type: ignore[arg-type]
     ("pairs: agents are numbered 0 to 1, not 2",
-     lambda: reference.meet_in_order(R.copy(), EDGES, np.zeros((2, 3, 4, 4)), True, 1.0)),
+     lambda: floats.meet_in_order(R.copy(), EDGES, np.zeros((2, 3, 4, 4)), True, 1.0)),
     ("rho is too large", lambda: tmesh.bloch(np.diag([1.7e308, -1.7e308]))),
     ("rho is not Hermitian: it differs from its adjoint by 0.2",
      lambda: tmesh.bloch([[0.5, 0.3], [0.1, 0.5]])),

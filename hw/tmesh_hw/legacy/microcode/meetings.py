@@ -1,8 +1,8 @@
 """Microcode of the GOSSIP command, which combines pairs of states stored on the chip."""
 
-from tmesh.core.golden import pauli
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.packets import Counter
+from tmesh.legacy.resident import pauli
 from tmesh_hw.legacy.microcode import layout
 from tmesh_hw.legacy.microcode.instruction import Flow, Operand, Operation, Register
 from tmesh_hw.legacy.microcode.layout import Page
@@ -12,7 +12,7 @@ from tmesh_hw.legacy.microcode.macros import LEFT, READ, Macros, reading
 class Meetings(Macros):
     """The microcode of the GOSSIP command, which combines pairs of stored states.
 
-    Its results equal those of the integer model in `tmesh.core.golden.pauli`.
+    Its results equal those of the integer model in `tmesh.legacy.resident.pauli`.
     """
 
     def _gossip(self) -> None:

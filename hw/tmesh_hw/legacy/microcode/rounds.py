@@ -1,8 +1,8 @@
 """Microcode of the commands UPDATE, INTERFERE, EVOLVE and AUDIT."""
 
-from tmesh.core.golden import fractions
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.packets import Counter, Status
+from tmesh.legacy.resident import fractions
 from tmesh.support.errors import InvalidInput
 from tmesh_hw.legacy.microcode import layout
 from tmesh_hw.legacy.microcode.instruction import Access, Flow, Operand, Operation, Register
@@ -13,7 +13,7 @@ from tmesh_hw.legacy.microcode.macros import OTHER, WRITE, Macros, reading
 class Rounds(Macros):
     """The microcode of the commands UPDATE, INTERFERE, EVOLVE and AUDIT.
 
-    Its results equal those of the integer model in `tmesh.core.golden.fractions`.
+    Its results equal those of the integer model in `tmesh.legacy.resident.fractions`.
     """
 
     def _round(self) -> None:

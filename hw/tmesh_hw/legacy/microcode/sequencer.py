@@ -9,7 +9,7 @@ from amaranth.lib import data, stream, wiring
 from amaranth.lib.memory import Memory
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.golden import pauli
+from tmesh.legacy.resident import pauli
 from tmesh.support.errors import InvalidInput
 from tmesh_hw.layouts import word_layout
 from tmesh_hw.legacy.microcode.instruction import (

@@ -10,8 +10,8 @@ from amaranth.hdl import ValueLike
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.golden import pauli
 from tmesh.core.numeric import BoolArray, IntArray
+from tmesh.legacy.resident import pauli
 from tmesh.support.deprecation import warn_deprecated
 from tmesh_hw.blocks.checks import check_fraction
 from tmesh_hw.numbers import clip, round_shift
@@ -41,7 +41,7 @@ class PauliLane(wiring.Component):
     A two-qubit operator acts on the vectors `own` and `other`. With a 1 prepended to each, the
     result is ``r = einsum("ijk,j,k->i", c, own, other)``. If rounding makes r longer than 1, the
     lane shrinks it to |r| ≤ 1 + 2 LSB. The operator's coefficients c come from
-    `tmesh.core.golden.pauli.transfer`, and that module defines formats and rounding.
+    `tmesh.legacy.resident.pauli.transfer`, and that module defines formats and rounding.
 
     The lane stores one operator: 48 coefficients for the first agent of a pair, and 48 for the
     second. To replace them, send 96 inputs with `load` set while the pipeline is empty. Those

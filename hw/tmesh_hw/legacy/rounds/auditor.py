@@ -10,12 +10,12 @@ from amaranth import Module, Mux, Signal, Value, signed
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.golden import fractions
 from tmesh.core.isa import packets
 from tmesh.core.numeric import IntArray
+from tmesh.legacy.resident import fractions
 from tmesh.support.errors import InvalidInput
-from tmesh_hw.blocks import Quotient
 from tmesh_hw.legacy.rounds.audit import add_mean
+from tmesh_hw.legacy.rounds.quotient import Quotient
 
 #: The largest number of opinions in a statement.
 MOST = 1 << packets.ROUND["others"]

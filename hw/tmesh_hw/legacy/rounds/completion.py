@@ -10,9 +10,10 @@ from amaranth.lib.wiring import In, Out
 from tmesh.core.config import CoreConfig
 from tmesh.core.golden.cordic import CordicFormat
 from tmesh.core.isa.packets import SATURATED, Status
-from tmesh_hw.blocks import Queue, SquareRoot
+from tmesh_hw.blocks import Queue
 from tmesh_hw.eigen import Entropy
 from tmesh_hw.layouts import TAG, place_layout, reply_layout
+from tmesh_hw.legacy.rounds.square_root import SquareRoot
 from tmesh_hw.numbers import round_shift, saturate
 
 #: Replies that may wait for their entropy or for the link. `Entropy` holds as many.

@@ -10,7 +10,7 @@ from amaranth.lib import data, wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.golden import pauli
+from tmesh.legacy.resident import pauli
 from tmesh_hw.numbers import round_shift, saturate
 from tmesh_hw.numbers.pipeline import add_delays
 from tmesh_hw.vendor import MULTIPLY_LATENCY, vendor_of
@@ -22,10 +22,10 @@ STEPS = 64
 class Contraction(wiring.Component):
     """Applies a two-qubit operator to two Bloch vectors, or computes their dot product.
 
-    The operator is a table of coefficients c, as in `tmesh.core.golden.pauli`. With a 1 prepended
-    to each vector, a row of c gives ``Σ_j own[j] Σ_k c[row, j, k] other[k]``. Three rows give the
-    new vector's x, y and z, and a fourth gives the weight by which they must be divided. One
-    multiplier computes the inner sums over k, and another the outer sums over j.
+    The operator is a table of coefficients c, as in `tmesh.legacy.resident.pauli`. With a 1
+    prepended to each vector, a row of c gives ``Σ_j own[j] Σ_k c[row, j, k] other[k]``. Three rows
+    give the new vector's x, y and z, and a fourth gives the weight by which they must be divided.
+    One multiplier computes the inner sums over k, and another the outer sums over j.
 
     Parameters
     ----------

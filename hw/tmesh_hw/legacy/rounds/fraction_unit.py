@@ -8,8 +8,8 @@ from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.golden import fractions
 from tmesh.core.isa.packets import Status
+from tmesh.legacy.resident import fractions
 from tmesh_hw.layouts import TAG, place_layout
 from tmesh_hw.legacy.rounds.contraction import STEPS, Contraction
 from tmesh_hw.legacy.rounds.operand_fetch import KIND, round_layout
@@ -79,7 +79,7 @@ class FractionUnit(wiring.Component):
     """Computes a command's new Bloch vector as numerators and a denominator, for `Quotient`.
 
     `Quotient` is the divider that follows. Each state is a Bloch vector, and the arithmetic is that
-    of `tmesh.core.golden.fractions`. The commands are:
+    of `tmesh.legacy.resident.fractions`. The commands are:
 
     - UPDATE averages states, in 2 cycles.
     - INTERFERE merges two vectors a and b into 2 (a + b) / (3 + a·b), in 13 cycles.

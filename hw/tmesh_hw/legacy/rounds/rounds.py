@@ -7,12 +7,12 @@ from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.config import CoreConfig
-from tmesh_hw.blocks import Quotient
 from tmesh_hw.layouts import place_layout, reply_layout, word_layout
 from tmesh_hw.legacy.rounds.audit import Audit
 from tmesh_hw.legacy.rounds.completion import Completion
 from tmesh_hw.legacy.rounds.fraction_unit import FractionUnit, ticket_layout
 from tmesh_hw.legacy.rounds.operand_fetch import START, OperandFetch
+from tmesh_hw.legacy.rounds.quotient import Quotient
 
 
 class Rounds(wiring.Component):

@@ -6,7 +6,7 @@ from amaranth import Cat, Module, Mux, Signal, Value, signed
 from amaranth.lib import data, wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.golden.sweep_unit import count_window_bits
+from tmesh.legacy.sweeps.unit_model import count_window_bits
 from tmesh_hw.layouts import pulses
 from tmesh_hw.legacy.sweeps.formats import QUBIT, STEP_CYCLES, qubit_layout
 from tmesh_hw.legacy.sweeps.traced_mac import traces_layout

@@ -38,7 +38,8 @@ class SweepUnit(wiring.Component):
 
     It executes the commands of `tmesh.core.isa.commands.SWEEPS` one at a time, and gives one reply
     to each. The caller must check that the argument in a packet's header is in range; this unit
-    checks the packet's body. Its bit-exact model is `tmesh.core.golden.sweep_unit.SweepUnitModel`.
+    checks the packet's body. Its bit-exact model is
+    `tmesh.legacy.sweeps.unit_model.SweepUnitModel`.
 
     Each link of a sweep takes 12 cycles (the attribute `interval`). It takes more if it must wait
     for qubits that an earlier link still updates. The unit has 103 multipliers.

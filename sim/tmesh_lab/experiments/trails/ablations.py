@@ -12,7 +12,7 @@ from tmesh.fusion.core import CountingCore
 from tmesh.fusion.kind import Testimony
 from tmesh.fusion.trails.kind import TrailKind
 from tmesh.fusion.trails.locating import locate_trails
-from tmesh.fusion.trails.recipe import RECIPE, Recipe
+from tmesh.fusion.trails.recipe import RECIPE, TrailRecipe
 from tmesh.simulation.geometry import compute_distances, turn_about_z
 from tmesh.simulation.swarm.flights import Flight
 from tmesh_lab.experiments.fusion import Row
@@ -23,10 +23,10 @@ from tmesh_lab.experiments.trails.cases import (
     ONE_SIDED,
     SIGHTING,
     Case,
+    CaseRun,
+    CaseRuns,
     Plan,
-    Run,
-    Runs,
-    Swarm,
+    SwarmSetup,
     format_figure,
     format_share,
 )
@@ -105,21 +105,21 @@ def _ground(flight: Flight) -> Flight:
 
 
 SWARMS = {
-    "16 honest": Swarm(16, 5),
-    "7 blocked": Swarm(7, 2, {"blocked": 0.2}),
-    "7, 50 m apart": Swarm(7, 0, {"spacing": 50}),
-    "16, four neighbours": Swarm(16, 1, {"neighbours": 4, "blocked": 0.2}),
-    "7, ranges of ±1 m": Swarm(7, 0, alter=_roughen),
-    "7, one slips": Swarm(7, 2, alter=_slip),
-    FLAT: Swarm(24, 1, {"motion": "level", "neighbours": 5}, alter=_ground),
-    "16 level": Swarm(16, 0, {"motion": "level"}),
-    "7 level, one upside down": Swarm(7, 2, {"motion": "level"}, 1, CLIMBING),
-    "5 of 16 one-sided": Swarm(16, 5, {}, 5, ONE_SIDED),
-    "2 of 7 distant": Swarm(7, 2, {}, 2, DISTANT),
-    "2 of 7 boasting": Swarm(7, 2, {}, 2, BOASTING),
-    "2 of 7 sighting": Swarm(7, 2, {}, 2, SIGHTING),
-    "5 of 16 shrink": Swarm(16, 5, {}, 5, "shrink"),
-    "5 of 16 invented": Swarm(16, 5, {}, 5, "invented"),
+    "16 honest": SwarmSetup(16, 5),
+    "7 blocked": SwarmSetup(7, 2, {"blocked": 0.2}),
+    "7, 50 m apart": SwarmSetup(7, 0, {"spacing": 50}),
+    "16, four neighbours": SwarmSetup(16, 1, {"neighbours": 4, "blocked": 0.2}),
+    "7, ranges of ±1 m": SwarmSetup(7, 0, alter=_roughen),
+    "7, one slips": SwarmSetup(7, 2, alter=_slip),
+    FLAT: SwarmSetup(24, 1, {"motion": "level", "neighbours": 5}, alter=_ground),
+    "16 level": SwarmSetup(16, 0, {"motion": "level"}),
+    "7 level, one upside down": SwarmSetup(7, 2, {"motion": "level"}, 1, CLIMBING),
+    "5 of 16 one-sided": SwarmSetup(16, 5, {}, 5, ONE_SIDED),
+    "2 of 7 distant": SwarmSetup(7, 2, {}, 2, DISTANT),
+    "2 of 7 boasting": SwarmSetup(7, 2, {}, 2, BOASTING),
+    "2 of 7 sighting": SwarmSetup(7, 2, {}, 2, SIGHTING),
+    "5 of 16 shrink": SwarmSetup(16, 5, {}, 5, "shrink"),
+    "5 of 16 invented": SwarmSetup(16, 5, {}, 5, "invented"),
 }
 
 
@@ -128,7 +128,7 @@ def measure_ablations(plan: Plan) -> Iterator[Row]:
 
     Ablations on recordings are left out unless their folder is known.
     """
-    recordings, whole = plan.list_recordings(), dict[str, Runs]()
+    recordings, whole = plan.list_recordings(), dict[str, CaseRuns]()
     with open_device("model", TrailKind.config) as device:
         for name in plan.select(ABLATIONS):
             changes, part = ABLATIONS[name]
@@ -136,10 +136,10 @@ def measure_ablations(plan: Plan) -> Iterator[Row]:
                 cases = (
                     SWARMS[part].draw_cases(plan.seeds) if part in SWARMS else recordings[part]()
                 )
-                whole[part] = Runs(_run(case, RECIPE, device) for case in cases)
+                whole[part] = CaseRuns(_run(case, RECIPE, device) for case in cases)
             if part in whole:
                 recipe = dataclasses.replace(RECIPE, **changes)
-                without = Runs(_run(run.case, recipe, device) for run in whole[part])
+                without = CaseRuns(_run(run.case, recipe, device) for run in whole[part])
                 summarise = _summarise_ratios if name in (JOINT, MISFIT) else _summarise
                 row: Row = {"without": f"{name}; {part}"}
                 for title, figure in summarise(whole[part]).items():
@@ -147,16 +147,16 @@ def measure_ablations(plan: Plan) -> Iterator[Row]:
                 yield row
 
 
-def _run(case: Case, recipe: Recipe, device: TensorCore) -> Run:
+def _run(case: Case, recipe: TrailRecipe, device: TensorCore) -> CaseRun:
     reports = {author: trail.to_report() for author, trail in enumerate(case.trails)}
     if not case.truth[:, 2].any():
         reports = {author: dataclasses.replace(own, flat=True) for author, own in reports.items()}
     testimony = Testimony(reports, b"", 0, case.faults, traced=False)
     chart, _ = locate_trails(testimony, CountingCore(device), recipe=recipe)
-    return Run.judge(case, chart.to_map(), chart.reasons)
+    return CaseRun.judge(case, chart.to_map(), chart.reasons)
 
 
-def _summarise(runs: Runs) -> Row:
+def _summarise(runs: CaseRuns) -> Row:
     off = sum(
         robot in run.score.off or abs(residual[3]) > OFF_RADIANS
         for run in runs
@@ -169,7 +169,7 @@ def _summarise(runs: Runs) -> Row:
     }
 
 
-def _summarise_ratios(runs: Runs) -> Row:
+def _summarise_ratios(runs: CaseRuns) -> Row:
     ratios = runs.compute_ratios()[:, [0, 1, 3]]  # the recordings are flat
     return {
         "within three deviations, %": format_share(float(np.mean(ratios <= 3))),

@@ -19,9 +19,9 @@ from tmesh_lab.experiments.fusion import Row
 from tmesh_lab.experiments.trails.cases import (
     CLIMBING,
     Case,
+    CaseRuns,
     Plan,
-    Runs,
-    Swarm,
+    SwarmSetup,
     compute_median,
     format_figure,
     format_share,
@@ -33,9 +33,9 @@ from tmesh_lab.experiments.trails.smoother import smooth
 
 def _name_swarms(
     name: str, sizes: list[tuple[int, int]], liars: int = 0, lie: str = "", **options: object
-) -> dict[str, Swarm]:
+) -> dict[str, SwarmSetup]:
     """Return a swarm for each pair of drones and f, by the name of its row."""
-    swarms = (Swarm(drones, faults, options, liars, lie) for drones, faults in sizes)
+    swarms = (SwarmSetup(drones, faults, options, liars, lie) for drones, faults in sizes)
     return {f"{name}, {swarm}": swarm for swarm in swarms}
 
 
@@ -43,7 +43,7 @@ _DEFAULTS = [(7, 2), (16, 5)]
 
 HONEST = {
     str(swarm): swarm
-    for swarm in itertools.starmap(Swarm, [(7, 2), (16, 5), (16, 3), (64, 21), (64, 9)])
+    for swarm in itertools.starmap(SwarmSetup, [(7, 2), (16, 5), (16, 3), (64, 21), (64, 9)])
 }
 
 #: Colluders and drones.
@@ -79,7 +79,7 @@ def measure_real(plan: Plan) -> Iterator[Row]:
         raise InvalidInput("the table real needs the folder --data, or --mrclam, or both")
     covariances = list[Row]()
     for name in plan.select(recordings):
-        runs = Runs(map(Case.run, recordings[name]()))
+        runs = CaseRuns(map(Case.run, recordings[name]()))
         yield {
             "recording": name,
             "windows": len(runs),
@@ -96,7 +96,7 @@ def measure_real(plan: Plan) -> Iterator[Row]:
 def measure_honest(plan: Plan) -> Iterator[Row]:
     """Compare swarms without liars with the smoother, on the drones that get a pose."""
     for name in plan.select(HONEST):
-        runs, errors = Runs(), []
+        runs, errors = CaseRuns(), []
         for flight, case in HONEST[name].draw_flights(plan.seeds):
             runs.append(case.run())
             places = smooth(to_graph(flight), flight.truth)[:, -1, :3]
@@ -118,31 +118,31 @@ def measure_honest(plan: Plan) -> Iterator[Row]:
 def measure_lies(plan: Plan) -> Iterator[Row]:
     """Let colluders tell each lie, with `faults` at their number."""
     swarms = {
-        f"{liars} of {drones}, {lie}": Swarm(drones, liars, {}, liars, lie)
+        f"{liars} of {drones}, {lie}": SwarmSetup(drones, liars, {}, liars, lie)
         for (liars, drones), lie in itertools.product(COLLUSIONS, LIES)
     }
     for size, names in itertools.groupby(plan.select(swarms), lambda name: name.partition(",")[0]):
-        rows = list[Runs]()
+        rows = list[CaseRuns]()
         for name in names:
             rows.append(swarms[name].run(plan.seeds))
             yield {"colluders, lie": name, **_summarise(rows[-1])}
         if len(rows) == len(LIES):
             yield {
                 "colluders, lie": f"{size}, all lies",
-                **_summarise(Runs(itertools.chain(*rows))),
+                **_summarise(CaseRuns(itertools.chain(*rows))),
             }
 
 
 def measure_backed(plan: Plan) -> Iterator[Row]:
     """Count the backed runs of honest swarms, and of all lies together."""
     swarms = {name: [swarm] for name, swarm in HONEST.items() if swarm.faults < MAX_TARGETS}
-    swarms["64 drones, f = 3"] = [Swarm(64, 3)]
+    swarms["64 drones, f = 3"] = [SwarmSetup(64, 3)]
     for liars, drones in COLLUSIONS:
-        lying = [Swarm(drones, liars, {}, liars, lie) for lie in LIES]
+        lying = [SwarmSetup(drones, liars, {}, liars, lie) for lie in LIES]
         swarms[f"{liars} of {drones}, all lies"] = lying
     for name in plan.select(swarms):
-        runs = Runs(run for swarm in swarms[name] for run in swarm.run(plan.seeds))
-        backed = Runs(run for run in runs if run.backed)
+        runs = CaseRuns(run for swarm in swarms[name] for run in swarm.run(plan.seeds))
+        backed = CaseRuns(run for run in runs if run.backed)
         yield {
             "swarm": name,
             "runs": len(runs),
@@ -179,7 +179,7 @@ def measure_motions(plan: Plan) -> Iterator[Row]:
     """Measure motions that fix few poses or none, and then count the reasons that are not true."""
     untrue = list[Row]()
     for name in plan.select(MOTIONS):
-        runs, withheld, wrong = Runs(), 0, Counter[str]()
+        runs, withheld, wrong = CaseRuns(), 0, Counter[str]()
         for flight, case in MOTIONS[name].draw_flights(plan.seeds):
             runs.append(case.run())
             paths, given = flight.truth[..., :3], runs[-1].reasons
@@ -204,13 +204,15 @@ def measure_motions(plan: Plan) -> Iterator[Row]:
 def measure_covariances(plan: Plan) -> Iterator[Row]:
     """Compare the errors of simulated drones with their stated deviations."""
     names = "blocked links, 16 drones, f = 3", "biased ranges, 7 drones, f = 2"
-    swarms = {str(swarm): swarm for swarm in (Swarm(7, 2), Swarm(16, 5), Swarm(64, 9))}
+    swarms = {
+        str(swarm): swarm for swarm in (SwarmSetup(7, 2), SwarmSetup(16, 5), SwarmSetup(64, 9))
+    }
     swarms |= {name: HARD[name] for name in names}
     for name in plan.select(swarms):
         yield from _judge_covariances(name, swarms[name].run(plan.seeds), flat=False)
 
 
-def _summarise(runs: Runs) -> Row:
+def _summarise(runs: CaseRuns) -> Row:
     placed = sum(len(run.score.placed) for run in runs)
     return {
         "runs": len(runs),
@@ -222,7 +224,7 @@ def _summarise(runs: Runs) -> Row:
     }
 
 
-def _judge_covariances(name: str, runs: Runs, *, flat: bool) -> Iterator[Row]:
+def _judge_covariances(name: str, runs: CaseRuns, *, flat: bool) -> Iterator[Row]:
     """Yield a row for each coordinate. Gaussian errors would give 99.7 % and a median of 0.67."""
     for coordinate, ratios in zip(("x", "y", "z", "heading"), runs.compute_ratios().T, strict=True):
         if len(ratios) and not (flat and coordinate == "z"):

@@ -18,7 +18,7 @@ from tmesh.simulation.swarm.flights import Flight, draw_flight
 from tmesh.simulation.swarm.scores import OFF_METRES, Score, score_map
 from tmesh.support import checks
 from tmesh_lab.experiments.trails import recordings
-from tmesh_lab.experiments.trails.smoother import Graph
+from tmesh_lab.experiments.trails.smoother import MeasurementGraph
 
 #: Swarms of so many drones or more get a third of the seeds.
 LARGE = 64
@@ -74,15 +74,15 @@ class Case:
         """The robots that count in the figures."""
         return [robot for robot in range(len(self.trails)) if robot not in self.colluders]
 
-    def run(self) -> "Run":
+    def run(self) -> "CaseRun":
         """Fuse the trails as a user does."""
         fused = fuse(self.trails, self.faults)
-        run = Run.judge(self, fused.value, fused.reasons, fused.spoofed)
+        run = CaseRun.judge(self, fused.value, fused.reasons, fused.spoofed)
         return dataclasses.replace(run, backed=fused.backed)
 
 
 @dataclasses.dataclass(frozen=True)
-class Swarm:
+class SwarmSetup:
     """A row of a table: flights with the `options` of `draw_flight`, in which some drones lie."""
 
     drones: int
@@ -118,13 +118,13 @@ class Swarm:
         """Yield each seed's case."""
         return (case for _, case in self.draw_flights(seeds))
 
-    def run(self, seeds: range) -> "Runs":
+    def run(self, seeds: range) -> "CaseRuns":
         """Fuse each seed's case."""
-        return Runs(map(Case.run, self.draw_cases(seeds)))
+        return CaseRuns(map(Case.run, self.draw_cases(seeds)))
 
 
 @dataclasses.dataclass(frozen=True)
-class Run:
+class CaseRun:
     """The result of one case, and its score."""
 
     case: Case
@@ -142,7 +142,7 @@ class Run:
         return cls(case, value, score_map(value, case.truth, case.honest), reasons, spoofed)
 
 
-class Runs(list[Run]):
+class CaseRuns(list[CaseRun]):
     """The runs of one row. All figures count honest robots only."""
 
     @property
@@ -213,7 +213,7 @@ def format_share(share: float) -> str:
     return format_figure(100 * share, 1)
 
 
-def to_graph(flight: Flight) -> Graph:
+def to_graph(flight: Flight) -> MeasurementGraph:
     """Return an honest flight's measurements, with the noise that the simulator gave them."""
     steps, drift = np.diff(flight.truth, axis=1), flight.drift
     ways = np.linalg.norm(steps[..., :3], axis=-1)
@@ -222,7 +222,7 @@ def to_graph(flight: Flight) -> Graph:
     swerves = np.radians(drift.degrees) * np.sqrt(abs(steps[..., 3]) + ways / 10 + 1e-4)
     pairs = np.argwhere(np.triu(flight.links))
     deviations, ranges = np.dstack([slips, slips, slips, swerves]), flight.ranges[tuple(pairs.T)]
-    return Graph(flight.odometry, deviations, pairs, ranges, flight.sensor.metres)
+    return MeasurementGraph(flight.odometry, deviations, pairs, ranges, flight.sensor.metres)
 
 
 def _to_cases(cut: Callable[[], Iterator[recordings.Window]]) -> Iterator[Case]:

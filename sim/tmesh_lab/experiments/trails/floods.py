@@ -9,7 +9,7 @@ from tmesh.fusion import fuse
 from tmesh.fusion.trails.report import TrailReport
 from tmesh.simulation.adversaries.false_ranges import FLOODS, flood_reports
 from tmesh_lab.experiments.fusion import Row
-from tmesh_lab.experiments.trails.cases import Case, Plan, Swarm
+from tmesh_lab.experiments.trails.cases import Case, Plan, SwarmSetup
 
 #: Colluders and drones.
 COLLUSIONS = (2, 7), (5, 16), (9, 64), (21, 64)
@@ -23,8 +23,8 @@ def measure_floods(plan: Plan) -> Iterator[Row]:
     sizes = {f"{liars} of {drones}": (liars, drones) for liars, drones in COLLUSIONS}
     for name in plan.select(sizes):
         liars, drones = sizes[name]
-        honest = Swarm(drones, liars).draw_cases(plan.seeds)
-        lying = Swarm(drones, liars, {}, liars, "scatter").draw_cases(plan.seeds)
+        honest = SwarmSetup(drones, liars).draw_cases(plan.seeds)
+        lying = SwarmSetup(drones, liars, {}, liars, "scatter").draw_cases(plan.seeds)
         ratios = []
         for seed, usual, case in zip(plan.seeds, honest, lying, strict=False):
             costs = _measure_costs(_list_reports(usual), liars)

@@ -13,7 +13,7 @@ from scipy.sparse.csgraph import reverse_cuthill_mckee
 from tmesh.core.numeric import FloatArray
 from tmesh_lab.experiments.peers import compile_c
 from tmesh_lab.experiments.solvers import import_gtsam
-from tmesh_lab.experiments.trails.smoother import Graph
+from tmesh_lab.experiments.trails.smoother import MeasurementGraph
 
 HYPOTHESES = 32
 
@@ -30,7 +30,7 @@ _TILT_RADIANS = 1e-3
 class RigidTrails:
     """A flight's range rows between rigid trails, in the form of lanes.h."""
 
-    def __init__(self, graph: Graph) -> None:
+    def __init__(self, graph: MeasurementGraph) -> None:
         self.robots, instants, _ = graph.odometry.shape
         self._points = graph.odometry[..., :3] - graph.odometry[..., :3].mean(1, keepdims=True)
         since = np.cumsum(np.pad(graph.move_deviations[..., 0], [(0, 0), (0, 1)])[:, ::-1] ** 2, 1)
@@ -59,7 +59,7 @@ class FloatRelaxation:
     `steps` counts the rows of all sweeps and hypotheses. Raises `ToolError` without a C compiler.
     """
 
-    def __init__(self, graph: Graph, rng: np.random.Generator) -> None:
+    def __init__(self, graph: MeasurementGraph, rng: np.random.Generator) -> None:
         self._library = _compile("relax.c")
         lanes = ctypes.c_int32.in_dll(self._library, "lanes_in_vector").value
         self._trails = trails = RigidTrails(graph)
@@ -106,14 +106,16 @@ class Marquardt:
     #: stage, and its most iterations. They were tuned for right starts a second, on other flights.
     SETTINGS = 30, HUBER_WIDTH, 1.0, 1e-3, 100
 
-    def __init__(self, graph: Graph, rng: np.random.Generator) -> None:
+    def __init__(self, graph: MeasurementGraph, rng: np.random.Generator) -> None:
         self._library, robots = _compile("marquardt.c"), len(graph.odometry)
         linked = sparse.csr_array((np.ones(len(graph.pairs)), graph.pairs.T), (robots, robots))
         order = reverse_cuthill_mckee(linked)
         self._ranks = np.argsort(order)
         pairs = np.sort(self._ranks[graph.pairs], axis=1)
         ordered = graph.odometry[order], graph.move_deviations[order], pairs
-        self._trails = trails = RigidTrails(Graph(*ordered, graph.ranges, graph.range_deviation))
+        self._trails = trails = RigidTrails(
+            MeasurementGraph(*ordered, graph.ranges, graph.range_deviation)
+        )
         self._firsts = np.arange(robots, dtype=np.int32)
         np.minimum.at(self._firsts, pairs[:, 1], pairs[:, 0])
         masses = [trails.masses] * 3 + [trails.inertias]
@@ -165,7 +167,7 @@ class FactorGraph:
     newest: range  #: the keys of the newest poses
 
     @classmethod
-    def from_graph(cls, graph: Graph, start: FloatArray) -> Self:
+    def from_graph(cls, graph: MeasurementGraph, start: FloatArray) -> Self:
         """State the measurements with their true noise, and start at the poses `start`."""
         gtsam, instants = import_gtsam(), start.shape[1]
         factors, values, noise = gtsam.NonlinearFactorGraph(), gtsam.Values(), gtsam.noiseModel
@@ -199,7 +201,7 @@ class FactorGraph:
         return np.array([result.atPose3(key).translation() for key in self.newest])
 
 
-def scatter_odometry(graph: Graph, rng: np.random.Generator) -> FloatArray:
+def scatter_odometry(graph: MeasurementGraph, rng: np.random.Generator) -> FloatArray:
     """Return a random start (n, k, 4): each robot's odometry at a random place and heading."""
     poses = graph.odometry - graph.odometry.mean(axis=1, keepdims=True) * [1, 1, 1, 0]
     turns = rng.uniform(-np.pi, np.pi, (len(poses), 1))

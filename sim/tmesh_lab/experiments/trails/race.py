@@ -28,7 +28,7 @@ from tmesh.fusion.trails.search import scatter_nodes
 from tmesh.fusion.trails.survey import survey_trails
 from tmesh.simulation.swarm.scores import OFF_METRES, score_places
 from tmesh.support.errors import SimulationError
-from tmesh_lab.experiments.trails.cases import Case, Swarm, to_graph
+from tmesh_lab.experiments.trails.cases import Case, SwarmSetup, to_graph
 from tmesh_lab.experiments.trails.chip_cycles import (
     ROWS,
     SWEEPS,
@@ -195,8 +195,8 @@ def _check_board(board: Device, value: bytes, expected: bytes, allowed: Iterable
         raise SimulationError(f"the simulated board left calls to the host: {', '.join(causes)}")
 
 
-def _choose_swarm(robots: int) -> Swarm:
-    return Swarm(robots, min((robots - 1) // 3, 9))  # as in `tmesh measure trail`
+def _choose_swarm(robots: int) -> SwarmSetup:
+    return SwarmSetup(robots, min((robots - 1) // 3, 9))  # as in `tmesh measure trail`
 
 
 def _fuse(case: Case, device: Device) -> bytes:

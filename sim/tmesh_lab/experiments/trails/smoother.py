@@ -23,7 +23,7 @@ _MAX_STEPS = 100
 
 
 @dataclasses.dataclass(frozen=True)
-class Graph:
+class MeasurementGraph:
     """The measurements of n robots at k instants. A pose is x, y, z and heading."""
 
     odometry: Floats  #: (n, k, 4), in a frame of each robot
@@ -38,7 +38,7 @@ class Graph:
         return _compute_moves(self.odometry)
 
 
-def smooth(graph: Graph, start: Floats, tolerance: float = 1e-3) -> Floats:
+def smooth(graph: MeasurementGraph, start: Floats, tolerance: float = 1e-3) -> Floats:
     """Return the most likely poses (n, k, 4) near `start`, by reweighted Gauss–Newton steps.
 
     The iteration ends once no pose moves by more than `tolerance`, in metres and radians.
@@ -68,7 +68,7 @@ def _compute_moves(poses: Floats) -> Floats:
 
 
 def _linearise_moves(
-    graph: Graph, poses: Floats, columns: Indices
+    graph: MeasurementGraph, poses: Floats, columns: Indices
 ) -> tuple[sparse.csr_array, Floats]:
     """Return the Jacobian and the residuals of the odometry, in deviations."""
     moves = _compute_moves(poses)
@@ -85,7 +85,7 @@ def _linearise_moves(
 
 
 def _linearise_ranges(
-    graph: Graph, poses: Floats, columns: Indices
+    graph: MeasurementGraph, poses: Floats, columns: Indices
 ) -> tuple[sparse.csr_array, Floats]:
     """Return the Jacobian and the residuals of the ranges, with the weights of Cauchy's loss."""
     first, second = graph.pairs.T

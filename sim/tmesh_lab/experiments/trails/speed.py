@@ -17,13 +17,18 @@ from tmesh.fusion.trails.kind import TrailKind
 from tmesh.simulation.swarm.scores import OFF_METRES, score_places
 from tmesh.support.errors import SimulationError
 from tmesh_lab.experiments.fusion import Row
-from tmesh_lab.experiments.trails.cases import Case, Plan, Swarm, format_share, to_graph
+from tmesh_lab.experiments.trails.cases import Case, Plan, SwarmSetup, format_share, to_graph
 from tmesh_lab.experiments.trails.peers import FactorGraph, FloatRelaxation, scatter_odometry
 
 T = TypeVar("T")
 
 #: Honest swarms by their size.
-SWARMS = {7: Swarm(7, 2), 16: Swarm(16, 5), 64: Swarm(64, 9), 160: Swarm(160, 9)}
+SWARMS = {
+    7: SwarmSetup(7, 2),
+    16: SwarmSetup(16, 5),
+    64: SwarmSetup(64, 9),
+    160: SwarmSetup(160, 9),
+}
 
 #: Turns of a kernel and its peer, of which the fastest counts.
 TURNS = 7
@@ -31,7 +36,7 @@ TURNS = 7
 
 def measure_speed(plan: Plan) -> Iterator[Row]:
     """Time a step, and whole fusions. Each time is a median over the seeds, unless it says more."""
-    works: list[tuple[str, Callable[[Swarm, range], Row], tuple[int, ...]]] = [
+    works: list[tuple[str, Callable[[SwarmSetup, range], Row], tuple[int, ...]]] = [
         ("a step, {} drones", _time_step, (7, 16, 64)),
         ("{} drones, a random start", functools.partial(_race, at_truth=False), (7, 16)),
         ("{} drones, started at the truth", functools.partial(_race, at_truth=True), (7, 16, 64)),
@@ -48,7 +53,7 @@ def measure_speed(plan: Plan) -> Iterator[Row]:
         yield {"work": name, **rows[name]()}
 
 
-def _time_step(swarm: Swarm, seeds: range) -> Row:
+def _time_step(swarm: SwarmSetup, seeds: range) -> Row:
     """Time a fusion's commands RELAX, beside the C on the same flight.
 
     The first command has only range rows between rigid trails, as the C has.
@@ -73,7 +78,7 @@ def _time_step(swarm: Swarm, seeds: range) -> Row:
     }
 
 
-def _race(swarm: Swarm, seeds: range, *, at_truth: bool) -> Row:
+def _race(swarm: SwarmSetup, seeds: range, *, at_truth: bool) -> Row:
     """Time the whole of `fuse`, beside GTSAM's optimiser on a finished graph."""
     runs, rng = [], np.random.default_rng(seeds[0])
     for flight, case in swarm.draw_flights(seeds):
@@ -92,7 +97,7 @@ def _race(swarm: Swarm, seeds: range, *, at_truth: bool) -> Row:
     }
 
 
-def _measure_cost(swarm: Swarm, seeds: range) -> Row:
+def _measure_cost(swarm: SwarmSetup, seeds: range) -> Row:
     times, inside, sizes = [], 0.0, list[int]()
     for case in swarm.draw_cases(seeds):
         with _time_commands() as (device, calls):

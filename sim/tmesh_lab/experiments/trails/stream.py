@@ -14,10 +14,10 @@ from tmesh_lab.experiments import live, streams
 from tmesh_lab.experiments.fusion import Row
 from tmesh_lab.experiments.trails.cases import (
     Case,
+    CaseRun,
+    CaseRuns,
     Plan,
-    Run,
-    Runs,
-    Swarm,
+    SwarmSetup,
     format_figure,
     format_share,
 )
@@ -28,20 +28,20 @@ HERTZ = 2
 TRAIL_SECONDS, SECONDS_PER_SEED = 30, 2
 
 SWARMS = {
-    "seven nodes": live.Case(kind="point"),
-    "seven nodes, 20 % lost": live.Case(kind="point", loss=0.2),
+    "seven nodes": live.LiveCase(kind="point"),
+    "seven nodes, 20 % lost": live.LiveCase(kind="point", loss=0.2),
 }
 
 
 def measure_stream(plan: Plan) -> Iterator[Row]:
     """Run one flight through each swarm, and score the maps that its first node gets certified."""
     names = plan.select(SWARMS)
-    Swarm(7, 2).run(range(1))  # compiles into the cache, so that the nodes need not
+    SwarmSetup(7, 2).run(range(1))  # compiles into the cache, so that the nodes need not
     for name, port in zip(names, live.PORTS, strict=False):
         with live.run_case(SWARMS[name], port) as (folders, _):
             seconds, setup = (
                 SECONDS_PER_SEED * len(plan.seeds),
-                streams.Setup(SWARMS[name], "trail"),
+                streams.StreamSetup(SWARMS[name], "trail"),
             )
             # A node loads the kernels at its first trail, so a short stream goes first.
             streams.measure_stream(folders, setup, HERTZ, 2, Replay(len(folders), plan.seeds[0], 2))
@@ -79,9 +79,9 @@ class Replay:
         if robot == 0:
             self._verdicts[certificate["number"]] = certificate["verdict"]
 
-    def score(self) -> Runs:
+    def score(self) -> CaseRuns:
         """Judge each certified map. Its corrections carry a late node's pose up to the tick."""
-        runs = Runs()
+        runs = CaseRuns()
         for tick, digits in self._verdicts.items():
             index, value = self._find_window(tick), Value.decode(bytes.fromhex(digits)).result
             flight = self._windows[index]
@@ -92,7 +92,7 @@ class Replay:
                 poses = {i: motion * odometry[i] for i, motion in value.corrections.items()}
                 places = {i: pose.translation for i, pose in poses.items()}
                 value = dataclasses.replace(value, poses=poses, positions=places)
-            runs.append(Run.judge(Case(self._trails[index], flight.truth[:, -1], 0), value, {}))
+            runs.append(CaseRun.judge(Case(self._trails[index], flight.truth[:, -1], 0), value, {}))
         return runs
 
     def _find_window(self, tick: int) -> int:

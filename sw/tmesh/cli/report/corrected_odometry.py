@@ -5,7 +5,7 @@ from collections.abc import Sequence
 import numpy as np
 from scipy.spatial.transform import RigidTransform, Rotation
 
-from tmesh.cli.report.fused_trails import Tick
+from tmesh.cli.report.fused_trails import FusedTick
 from tmesh.cli.report.trajectories import Trajectories
 from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.formats import TrailLog
@@ -14,7 +14,7 @@ from tmesh.formats.messages import list_names, quote_cell
 from tmesh.fusion.trails.odometry import KEPT_INSTANTS, SAMPLES_PER_STEP, Odometry
 
 
-def format_odometry(log: TrailLog, ticks: Sequence[Tick], frame: int | None) -> Trajectories:
+def format_odometry(log: TrailLog, ticks: Sequence[FusedTick], frame: int | None) -> Trajectories:
     """Format each robot's trajectory in agent `frame`'s odometry frame, or in the shared frame.
 
     A correction holds only between two jumps of the robot's odometry.

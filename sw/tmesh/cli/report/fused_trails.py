@@ -15,7 +15,7 @@ _DEVIATIONS = ("deviation_x", "deviation_y", "deviation_z", "deviation_heading_d
 _FACTS = ("frame", "backed", "contested", "ambiguous", "witnesses", "digest")
 
 
-class Tick(NamedTuple):
+class FusedTick(NamedTuple):
     """The fused trails at one time of a log.
 
     In its methods, a `frame` is the odometry frame of an agent, or the shared frame if it is None.
@@ -39,7 +39,7 @@ class Tick(NamedTuple):
         return value.in_odometry_of(frame) if value and frame is not None else value, frame
 
 
-def build_record(names: Sequence[str], tick: Tick, frame: int | None) -> Record:
+def build_record(names: Sequence[str], tick: FusedTick, frame: int | None) -> Record:
     """Convert a tick to a JSON record, naming agents by their ids. docs/logs.md has the keys."""
     fused, (value, frame) = tick.fused, tick.move(frame)
     deviations = {}

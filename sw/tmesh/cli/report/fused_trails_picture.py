@@ -7,7 +7,7 @@ import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from tmesh.cli.report.fused_trails import Tick
+from tmesh.cli.report.fused_trails import FusedTick
 from tmesh.cli.report.map_picture import draw_map
 from tmesh.cli.report.run_picture import apply_style, save_figure
 from tmesh.cli.report.symbols import BLUE, GREY, ORANGE
@@ -23,8 +23,8 @@ _MAX_PANELS = 8
 _VISIBLE = 0.01
 
 
-def save_trails(log: TrailLog, tick: Tick, frame: int | None, title: str, path: Path) -> None:
-    """Write the picture of one tick of a log. `frame` is as for `Tick.move`."""
+def save_trails(log: TrailLog, tick: FusedTick, frame: int | None, title: str, path: Path) -> None:
+    """Write the picture of one tick of a log. `frame` is as for `FusedTick.move`."""
     value, frame = tick.move(frame)
     ways = {
         agent: poses.translation[(times >= tick.starts[agent] - log.step) & (times <= tick.time)]

@@ -1,8 +1,8 @@
 """One agent's part in streams, as a state machine: docs/streams.md specifies it.
 
-`StreamAgent` has a `Relay` for each stream that it hears of, and a `Tracker` for each that its user
-started. The relay keeps each recent tick's items in a `TickPool`. `Claims` bounds the relays, and
-`Receipts` tells a current tick from a replayed one.
+`StreamAgent` has a `StreamRelay` for each stream that it hears of, and a `Tracker` for each that
+its user started. The relay keeps each recent tick's items in a `TickPool`. `Claims` bounds the
+relays, and `Receipts` tells a current tick from a replayed one.
 """
 
 from tmesh.consensus.streams.agent import StreamAgent

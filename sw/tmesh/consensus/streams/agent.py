@@ -11,7 +11,7 @@ from tmesh.consensus.streams.claims import MAX_STREAMS, Claims
 from tmesh.consensus.streams.effects import StoreBound, StreamEffect
 from tmesh.consensus.streams.items import MAX_DECIDERS, REPORT_BYTES, StreamName, encode_time
 from tmesh.consensus.streams.message import TickMessage, find_max_bytes
-from tmesh.consensus.streams.relay import Relay
+from tmesh.consensus.streams.relay import StreamRelay
 from tmesh.consensus.streams.scope import StreamScope
 from tmesh.consensus.streams.tracker import Tracker
 from tmesh.consensus.wire import Signer
@@ -60,7 +60,7 @@ class StreamAgent:
         bounds: Mapping[bytes, int] | None = None,
     ) -> None:
         self.genesis, self.me, self.refused = genesis, signer.author, 0
-        self.relays: dict[bytes, Relay] = {}
+        self.relays: dict[bytes, StreamRelay] = {}
         self.trackers: dict[bytes, Tracker] = {}
         self.paused: set[bytes] = set()
         self._scope = StreamScope(genesis, generation, signer, genesis.neighbours[self.me])
@@ -181,9 +181,9 @@ class StreamAgent:
             for author in authors
         )
 
-    def _find_relay(self, stream: StreamName) -> Relay:
+    def _find_relay(self, stream: StreamName) -> StreamRelay:
         if stream.id not in self.relays:
-            self.relays[stream.id] = Relay(self._scope, stream, partial(self._claim, stream))
+            self.relays[stream.id] = StreamRelay(self._scope, stream, partial(self._claim, stream))
         return self.relays[stream.id]
 
     def _claim(self, stream: StreamName, author: int, time: int) -> None:

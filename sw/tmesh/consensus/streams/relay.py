@@ -67,7 +67,7 @@ class _Newest(NamedTuple):
     opening: TickItem
 
 
-class Relay:
+class StreamRelay:
     """Holds a stream's recent ticks and each author's newest opening, and serves the neighbours.
 
     The callback `claim(author, time)` gets the signed time of each newest opening of a member.

@@ -21,7 +21,7 @@ from tmesh.consensus.streams.items import (
     join_references,
 )
 from tmesh.consensus.streams.pool import TickPool
-from tmesh.consensus.streams.relay import PRESENCE, Relay
+from tmesh.consensus.streams.relay import PRESENCE, StreamRelay
 from tmesh.consensus.streams.scope import StreamScope
 from tmesh.consensus.wire.bitmasks import bitmap, bits
 from tmesh.fusion import Value
@@ -87,7 +87,7 @@ class Tracker:
     def __init__(
         self,
         scope: StreamScope,
-        relay: Relay,
+        relay: StreamRelay,
         last: int,
         reserve: Callable[[int], None],
         count_start: Callable[[], int],

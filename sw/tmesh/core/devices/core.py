@@ -8,8 +8,7 @@ from tmesh.core.config import CoreConfig
 from tmesh.core.devices import integer_operands, operands, registration, relax_operands
 from tmesh.core.devices.interface import Device, DeviceInfo
 from tmesh.core.devices.matrices import check_weight
-from tmesh.core.devices.resident import Observation
-from tmesh.core.golden import align, compose, fixed, fractions, pauli_sweeps, relax
+from tmesh.core.golden import align, compose, fixed, pauli_sweeps, relax
 from tmesh.core.golden.align import AlignReply
 from tmesh.core.golden.sweeps import ColouredLinks
 from tmesh.core.isa.opcodes import SPECTRAL, Opcode
@@ -162,10 +161,6 @@ class CoreDevice(Device):
     def _conjugate(self, u: ComplexArray, x: ComplexArray) -> ComplexArray:
         return self._value(self.run_command(Opcode.CONJUGATE, self._grid(u), self._grid(x)).y)
 
-    def _joint_state(self, u: ComplexArray, a: ComplexArray, b: ComplexArray) -> ComplexArray:
-        x = fixed.block_diagonal(self._grid(a), self._grid(b))
-        return self._value(self.run_command(Opcode.JOINT, self._grid(u), x).y)
-
     def _partial_trace(self, x: ComplexArray, keep: int) -> ComplexArray:
         y = self.run_command(Opcode.PARTIAL_TRACE, None, self._grid(x)).y
         return self._value(y[:, :2, :2] if keep == 0 else y[:, 2:, 2:])
@@ -215,16 +210,3 @@ class CoreDevice(Device):
 
     def _entropy(self, x: ComplexArray) -> FloatArray:
         return self.config.q.value(self._spectrum(x, vectors=False).entropy)
-
-    def _observation(self, seen: fractions.Observation) -> Observation:
-        q = self.config.q
-        rest = (1 << q.f) - seen.diagonal
-        return Observation(
-            eigenvalues=q.value(seen.eigenvalues),
-            entropy=q.value(seen.entropy),
-            purity=q.value(seen.purity),
-            diagonal=q.value(np.stack([seen.diagonal, rest], axis=1)),
-        )
-
-    def _form(self, c: FloatArray) -> IntArray:
-        return operands.form(c, self._q)

@@ -7,13 +7,16 @@ import numpy as np
 from tmesh.core.config import CoreConfig
 from tmesh.core.devices.link_order import order_links
 from tmesh.core.devices.requests import Batch, Send, Words, cut_evenly
-from tmesh.core.devices.sweeps import LINKS_PER_COMMAND
 from tmesh.core.golden.align import AlignReply
 from tmesh.core.golden.sweeps import ColouredLinks
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.spectra import BATCH, count_integers
 from tmesh.core.numeric import BoolArray, IntArray
 from tmesh.core.tuned.records import pack_records, unpack_records
+
+#: A command ends after the sweep in which it reaches this many links. The engine is silent until
+#: then, and a simulated board must answer before its link times out.
+LINKS_PER_COMMAND = 1 << 15
 
 #: The unit runs a packet only once it has all of it, and reads the next one meanwhile. A batch
 #: therefore travels in this many packets, unless they would have fewer than `MIN_RECORDS` each.

@@ -93,7 +93,7 @@ class LinkDevice(EngineDevice):
 
         Any density matrices that were stored on the board must then be loaded again.
         """
-        self._resident, self._saturations_read = 0, None
+        self._store = self._saturations_read = None
         try:
             self.link.connect()
         except WrongWordSize as error:

@@ -58,7 +58,7 @@ class _Batch(NamedTuple):
     states: FloatArray | None = None
 
 
-class Outcome(NamedTuple):
+class CheckOutcome(NamedTuple):
     """Whether a batch had the bits of `model`, its operations, and their time with the link."""
 
     is_right: bool
@@ -71,10 +71,10 @@ class Check:
     """The test of the command `name`, and of the commands that move its operands."""
 
     name: str
-    unit: str  #: what the operations of its `Outcome` are, in the plural
+    unit: str  #: what the operations of its `CheckOutcome` are, in the plural
     _draw: Callable[[Rng, CoreConfig, int], _Batch]
 
-    def run(self, device: Device, size: int = SIZES[0]) -> Outcome:
+    def run(self, device: Device, size: int = SIZES[0]) -> CheckOutcome:
         """Run a batch on `device` and on `model`. It overwrites the device's resident states.
 
         A command that the device refuses, or leaves to the host, counts as wrong. Raises
@@ -86,9 +86,11 @@ class Check:
         try:
             results, seconds = _run_batch(batch, device)
         except (EngineError, InvalidInput):
-            return Outcome(False, batch.operations, 0.0)
+            return CheckOutcome(False, batch.operations, 0.0)
         is_equal = all(map(np.array_equal, results, expected))
-        return Outcome(is_equal and _count_detours(device) == detours, batch.operations, seconds)
+        return CheckOutcome(
+            is_equal and _count_detours(device) == detours, batch.operations, seconds
+        )
 
 
 def list_checks(config: CoreConfig) -> list[Check]:

@@ -10,9 +10,9 @@ from tmesh.core.config import CoreConfig
 from tmesh.core.devices.client import EngineClient
 from tmesh.core.devices.core import device_info
 from tmesh.core.devices.engine import EngineDevice
+from tmesh.core.devices.geometry import LINKS_PER_COMMAND
 from tmesh.core.devices.interface import DeviceInfo
 from tmesh.core.devices.requests import Words
-from tmesh.core.devices.sweeps import LINKS_PER_COMMAND
 from tmesh.core.golden import fixed
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import IntArray

@@ -53,24 +53,3 @@ def build_operators(exchanges: IntArray, cosine: int, sine: int, f: int) -> IntA
     """
     scaled = round_shift(sine * exchanges, f)
     return np.stack([cosine * np.eye(4, dtype=np.int64) + scaled[..., 1], -scaled[..., 0]], axis=-1)
-
-
-def pack_qubits(states: IntArray, f: int) -> IntArray:
-    """Reduce each 2×2 density matrix ρ to the three numbers ρ₀₀ − ½, Re ρ₀₁ and Im ρ₀₁.
-
-    `states` has the shape (..., 2, 2, 2), with real and imaginary parts on the last axis. The
-    result has the shape (..., 3). Both are integers with `f` fraction bits.
-    """
-    return np.concatenate([states[..., 0, 0, :1] - (1 << (f - 1)), states[..., 0, 1, :]], axis=-1)
-
-
-def unpack_qubits(qubits: IntArray, f: int) -> IntArray:
-    """Rebuild 2×2 density matrices ρ from `qubits` (..., 3): ρ₀₀ − ½, Re ρ₀₁ and Im ρ₀₁.
-
-    The result has the shape (..., 2, 2, 2), with real and imaginary parts on the last axis. All
-    numbers are integers with `f` fraction bits. This is the inverse of `pack_qubits`.
-    """
-    z, re, im = np.moveaxis(qubits, -1, 0)
-    half, zero = 1 << (f - 1), np.zeros_like(z)
-    entries = [half + z, zero, re, im, re, -im, half - z, zero]
-    return np.stack(entries, axis=-1).reshape(*z.shape, 2, 2, 2)

@@ -89,7 +89,7 @@ class Argument(enum.Enum):
                 return argument < self.count(config)
 
 
-class Stream(enum.Enum):
+class BodyKind(enum.Enum):
     """The kinds of data that a command with a variable-length body can carry.
 
     Each member's value is the description that the documentation prints for it.
@@ -179,7 +179,7 @@ class CommandSpec:
     effect: str
     argument: Argument = Argument.NONE
     body: Layout = NO_BODY
-    stream: Stream | None = None
+    stream: BodyKind | None = None
     reply: Layout = PLAIN_REPLY
     unit: Unit = Unit.CONTROL
     record: Layout = NO_BODY
@@ -234,7 +234,7 @@ def _batched(
         code,
         effect,
         Argument.LAST_RECORD,
-        stream=Stream.RECORDS,
+        stream=BodyKind.RECORDS,
         unit=unit,
         record=record,
         result=result,
@@ -249,7 +249,7 @@ def _relaxing(
         code,
         effect,
         Argument.LAST_RECORD,
-        stream=Stream.RECORDS,
+        stream=BodyKind.RECORDS,
         unit=Unit.RELAX,
         packed_record=record,
         packed_result=result or {},
@@ -309,7 +309,7 @@ class Command(enum.IntEnum):
         code=0x20,
         effect="combine pairs of states",
         argument=Argument.OPERATOR,
-        stream=Stream.BUNDLES,
+        stream=BodyKind.BUNDLES,
         reply=_reply("executed"),
         unit=Unit.STATES,
     )
@@ -317,7 +317,7 @@ class Command(enum.IntEnum):
         code=0x21,
         effect="average states, purify",
         argument=Argument.AGENT,
-        stream=Stream.ROUND,
+        stream=BodyKind.ROUND,
         reply=_reply("outcome", r=_VECTOR, entropy=_NUMBER),
         unit=Unit.ROUNDS,
     )
@@ -325,7 +325,7 @@ class Command(enum.IntEnum):
         code=0x22,
         effect="swap test",
         argument=Argument.AGENT,
-        stream=Stream.ROUND,
+        stream=BodyKind.ROUND,
         reply=_reply(r=_VECTOR, visibility=_NUMBER),
         unit=Unit.ROUNDS,
     )
@@ -333,7 +333,7 @@ class Command(enum.IntEnum):
         code=0x23,
         effect="combine two states, any operator",
         argument=Argument.AGENT,
-        stream=Stream.ROUND,
+        stream=BodyKind.ROUND,
         reply=_reply(r=_VECTOR, weight=_NUMBER),
         unit=Unit.ROUNDS,
     )
@@ -348,7 +348,7 @@ class Command(enum.IntEnum):
         code=0x25,
         effect="recompute a dephased update",
         argument=Argument.ROUND,
-        stream=Stream.OPINIONS,
+        stream=BodyKind.OPINIONS,
         reply=_reply("equal", r=_VECTOR),
         unit=Unit.ROUNDS,
     )
@@ -364,7 +364,7 @@ class Command(enum.IntEnum):
         code=0x31,
         effect="eigenvalues and entropy of many 4×4 matrices",
         argument=Argument.LAST_MATRIX,
-        stream=Stream.TRIANGLES,
+        stream=BodyKind.TRIANGLES,
         unit=Unit.SPECTRA,
     )
     READ_QUBIT = CommandSpec(

@@ -11,7 +11,7 @@ from tmesh.core.golden.align import AlignReply, solve_horn
 from tmesh.core.golden.cordic import CordicFormat
 from tmesh.core.numeric import IntArray
 from tmesh.core.tuned.helpers import round_even, to_plain
-from tmesh.core.tuned.programs import Program
+from tmesh.core.tuned.programs import VectorProgram
 from tmesh.core.tuned.spectra import Solver, sort_eigenpairs
 from tmesh.support.compiled import compiled
 
@@ -28,7 +28,7 @@ def align(a: IntArray, b: IntArray, weights: IntArray, starts: IntArray, f: int)
 
 
 @functools.cache
-def _record_solver(f: int) -> tuple[Program, int]:
+def _record_solver(f: int) -> tuple[VectorProgram, int]:
     """Record the way from a covariance to rotation, spectrum and flag.
 
     Also returns the number of bits by which the exact covariance is finer than the program's.

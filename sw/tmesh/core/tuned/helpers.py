@@ -10,7 +10,7 @@ from tmesh.support.compiled import inlined
 
 @inlined
 def round_even(x: Any, shift: int) -> Any:
-    """Round ``x / 2**shift`` as `numeric.round_shift` does; `x` is an integer or a `Word`."""
+    """Round ``x / 2**shift`` as `numeric.round_shift` does; `x` is an int or a `ProgramWord`."""
     return (x + ((1 << (shift - 1)) - 1) + ((x >> shift) & 1)) >> shift
 
 

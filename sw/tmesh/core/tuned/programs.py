@@ -1,8 +1,9 @@
 """A small vector machine that runs one branch-free program on each row of a batch.
 
 The eigensolver is such a program: some hundred CORDIC operations whose order never depends on the
-data. A `Recorder` writes the operations down once, and `Program.run` interprets them on 32 rows at
-a time. Interpreting costs little at that width, and one short kernel serves all solvers.
+data. A `ProgramRecorder` writes the operations down once, and `VectorProgram.run` interprets them
+on 32 rows at a time. Interpreting costs little at that width, and one short kernel serves all
+solvers.
 
 All words are int32 and wrap around. A *mask* is a word that is −1 for true and 0 for false.
 """
@@ -37,85 +38,89 @@ _HALVES = (1 << np.arange(DOWN, dtype=np.int32)) >> 1
 
 
 @dataclasses.dataclass(frozen=True, eq=False)
-class Word:
+class ProgramWord:
     """A value of a program that is being recorded. Its operators record further instructions."""
 
-    recorder: "Recorder"
+    recorder: "ProgramRecorder"
 
-    def __add__(self, other: "Word | int") -> "Word":
+    def __add__(self, other: "ProgramWord | int") -> "ProgramWord":
         return self.recorder.apply(ADD, self, other)
 
-    def __sub__(self, other: "Word | int") -> "Word":
+    def __sub__(self, other: "ProgramWord | int") -> "ProgramWord":
         return self.recorder.apply(SUBTRACT, self, other)
 
-    def __mul__(self, other: "Word | int") -> "Word":
+    def __mul__(self, other: "ProgramWord | int") -> "ProgramWord":
         return self.recorder.apply(MULTIPLY, self, other)
 
-    def __and__(self, other: "Word | int") -> "Word":
+    def __and__(self, other: "ProgramWord | int") -> "ProgramWord":
         return self.recorder.apply(AND, self, other)
 
-    def __or__(self, other: "Word | int") -> "Word":
+    def __or__(self, other: "ProgramWord | int") -> "ProgramWord":
         return self.recorder.apply(OR, self, other)
 
-    def __xor__(self, other: "Word | int") -> "Word":
+    def __xor__(self, other: "ProgramWord | int") -> "ProgramWord":
         return self.recorder.apply(XOR, self, other)
 
-    def __lshift__(self, other: "Word | int") -> "Word":
+    def __lshift__(self, other: "ProgramWord | int") -> "ProgramWord":
         return self.recorder.apply(LEFT, self, other)
 
-    def __rshift__(self, other: "Word | int") -> "Word":
+    def __rshift__(self, other: "ProgramWord | int") -> "ProgramWord":
         return self.recorder.apply(RIGHT, self, other)
 
-    def __invert__(self) -> "Word":
+    def __invert__(self) -> "ProgramWord":
         return self ^ -1
 
-    def is_below(self, other: "Word | int") -> "Word":
+    def is_below(self, other: "ProgramWord | int") -> "ProgramWord":
         """Return the mask of ``self < other``. Their difference must fit a word."""
         return (self - other) >> 31
 
-    def choose(self, if_true: "Word | int", if_false: "Word") -> "Word":
+    def choose(self, if_true: "ProgramWord | int", if_false: "ProgramWord") -> "ProgramWord":
         """Select one of two words by this mask."""
         return if_false ^ ((if_false ^ if_true) & self)
 
 
-class Recorder:
+class ProgramRecorder:
     """Collects the instructions of a program whose CORDIC has the format `fmt`."""
 
     def __init__(self, fmt: CordicFormat) -> None:
         self.format = fmt
-        self._instructions: list[tuple[int, Sequence[Word], Sequence[Word], int]] = []
-        self._constants: dict[int, Word] = {}
-        self._known: dict[tuple[object, ...], list[Word]] = {}  # so that nothing is computed twice
+        self._instructions: list[tuple[int, Sequence[ProgramWord], Sequence[ProgramWord], int]] = []
+        self._constants: dict[int, ProgramWord] = {}
+        self._known: dict[
+            tuple[object, ...], list[ProgramWord]
+        ] = {}  # so that nothing is computed twice
         self._tables: list[int] = []
-        self._angle: Word | None = None
+        self._angle: ProgramWord | None = None
 
-    def constant(self, value: int) -> Word:
+    def constant(self, value: int) -> ProgramWord:
         """Return a word that has the same `value` for every row."""
-        return self._constants.setdefault(value, Word(self))
+        return self._constants.setdefault(value, ProgramWord(self))
 
-    def read(self, column: int) -> Word:
+    def read(self, column: int) -> ProgramWord:
         """Return the number in a column of the operands."""
         return self._record(READ, 1, number=column)[0]
 
-    def apply(self, operation: int, a: Word, b: Word | int) -> Word:
+    def apply(self, operation: int, a: ProgramWord, b: ProgramWord | int) -> ProgramWord:
         """Return the result of an operation on two words, such as `ADD`."""
         key = (operation, a, self.constant(b) if isinstance(b, int) else b)
         if key not in self._known:
             self._known[key] = self._record(operation, 1, *key[1:])
         return self._known[key][0]
 
-    def look_up(self, table: Sequence[int], index: Word) -> Word:
+    def look_up(self, table: Sequence[int], index: ProgramWord) -> ProgramWord:
         """Return ``table[index]``. The index must lie within the table."""
         self._tables += table
         return self._record(LOOK_UP, 1, index, number=len(self._tables) - len(table))[0]
 
-    def vector(self, x: Word, y: Word) -> tuple[Word, Word]:
+    def vector(self, x: ProgramWord, y: ProgramWord) -> tuple[ProgramWord, ProgramWord]:
         """Return the signed length and the angle of (x, y), as `cordic.vector` does."""
         length, angle = self._record(VECTOR, 2, x, y)
         self._angle = None
         return length, angle
 
-    def rotate(self, x: Word, y: Word, angle: Word) -> tuple[Word, Word]:
+    def rotate(
+        self, x: ProgramWord, y: ProgramWord, angle: ProgramWord
+    ) -> tuple[ProgramWord, ProgramWord]:
         """Rotate (x, y) as `cordic.rotate` does. Repeating the last `angle` saves a third."""
         if (x, y, angle) not in self._known:
             if angle is not self._angle:
@@ -124,7 +129,7 @@ class Recorder:
         x, y = self._known[x, y, angle]
         return x, y
 
-    def finish(self, results: Sequence[Word]) -> "Program":
+    def finish(self, results: Sequence[ProgramWord]) -> "VectorProgram":
         """Return the program whose columns of output are `results`."""
         for column, word in enumerate(results):
             self._record(WRITE, 0, word, number=column)
@@ -133,7 +138,7 @@ class Recorder:
         registers = {word: n for n, word in enumerate(self._constants.values(), FIRST_FREE)}
         fresh, free, rows = itertools.count(FIRST_FREE + len(registers)), list[int](), []
 
-        def assign(words: Sequence[Word]) -> list[int]:
+        def assign(words: Sequence[ProgramWord]) -> list[int]:
             for word in words:
                 if word not in registers:
                     registers[word] = free.pop() if free else next(fresh)
@@ -149,16 +154,18 @@ class Recorder:
         tables = np.array(self._tables, dtype=np.int32)
         angles = np.array(self.format.angles, dtype=np.int32)
         code = np.array(rows[::-1], dtype=np.uint16)
-        return Program(code, words, tables, angles, 1 << self.format.angle, len(results))
+        return VectorProgram(code, words, tables, angles, 1 << self.format.angle, len(results))
 
-    def _record(self, operation: int, count: int, *sources: Word, number: int = 0) -> list[Word]:
-        targets = [Word(self) for _ in range(count)]
+    def _record(
+        self, operation: int, count: int, *sources: ProgramWord, number: int = 0
+    ) -> list[ProgramWord]:
+        targets = [ProgramWord(self) for _ in range(count)]
         self._instructions.append((operation, targets, sources, number))
         return targets
 
 
 @dataclasses.dataclass(frozen=True)
-class Program:
+class VectorProgram:
     """A recorded program, with all that the kernel needs to run it."""
 
     code: npt.NDArray[np.uint16]  #: (n, 6): operation, two targets, two sources and a number

@@ -15,13 +15,13 @@ from tmesh.core.golden import entropy, fixed, jacobi, real_jacobi
 from tmesh.core.golden.cordic import CordicFormat
 from tmesh.core.numeric import IntArray
 from tmesh.core.tuned.helpers import round_even
-from tmesh.core.tuned.programs import Program, Recorder, Word
+from tmesh.core.tuned.programs import ProgramRecorder, ProgramWord, VectorProgram
 
 #: The upper triangle of a Hermitian matrix, by (row, column, part). Part 1 is the imaginary part.
-Triangle = dict[tuple[int, int, int], Word]
+Triangle = dict[tuple[int, int, int], ProgramWord]
 
 #: An eigenvalue, followed by the real and imaginary part of each entry of its eigenvector.
-Eigenpair = list[Word]
+Eigenpair = list[ProgramWord]
 
 
 def solve(
@@ -40,7 +40,9 @@ def solve(
 
 
 @functools.cache
-def _record_command(n: int, f: int, arithmetic: int, vectors: bool, entropies: bool) -> Program:
+def _record_command(
+    n: int, f: int, arithmetic: int, vectors: bool, entropies: bool
+) -> VectorProgram:
     """Record a command. Its results are four eigenvalues, entropy, flag, and perhaps Y."""
     solver = Solver(f)
     matrix = {
@@ -74,7 +76,7 @@ class Solver:
     """Records the eigensolver for Q(2, f). It offers the operations of `real_jacobi.Units`."""
 
     def __init__(self, f: int) -> None:
-        self.recorder = Recorder(CordicFormat(f))
+        self.recorder = ProgramRecorder(CordicFormat(f))
         self.read, self._f, self._fraction = self.recorder.read, f, CordicFormat(f).fraction
         self.extra_bits = self._fraction - f
         self.zero, self.one = map(self.recorder.constant, (0, 1 << self._fraction))
@@ -82,7 +84,7 @@ class Solver:
         self._checked = {self.zero, self.one}
 
     @property
-    def saturated(self) -> Word:
+    def saturated(self) -> ProgramWord:
         """The mask of the matrices for which a number has left its range so far."""
         return self._overflow >> 31
 
@@ -95,45 +97,49 @@ class Solver:
         pairs = solve(matrix, n, steps, vectors)
         return [[word & ~self.saturated for word in pair] for pair in sort_eigenpairs(pairs)]
 
-    def vector(self, x: Word, y: Word) -> tuple[Word, Word]:
+    def vector(self, x: ProgramWord, y: ProgramWord) -> tuple[ProgramWord, ProgramWord]:
         self.check_range(x, y)
         return self.recorder.vector(x, y)
 
-    def rotate(self, x: Word, y: Word, *angles: Word, halve: bool = False) -> tuple[Word, Word]:
+    def rotate(
+        self, x: ProgramWord, y: ProgramWord, *angles: ProgramWord, halve: bool = False
+    ) -> tuple[ProgramWord, ProgramWord]:
         self.check_range(x, y)
         angle = sum(angles[1:], angles[0])
         return self.recorder.rotate(x, y, angle >> 1 if halve else angle)
 
-    def butterfly(self, a: Word, b: Word, *, halve: bool = False) -> tuple[Word, Word]:
+    def butterfly(
+        self, a: ProgramWord, b: ProgramWord, *, halve: bool = False
+    ) -> tuple[ProgramWord, ProgramWord]:
         self.check_range(a, b)
         return ((a + b) >> 1, (a - b) >> 1) if halve else (a + b, a - b)
 
-    def route(self, a: Word, b: Word) -> tuple[Word, Word]:
+    def route(self, a: ProgramWord, b: ProgramWord) -> tuple[ProgramWord, ProgramWord]:
         self.check_range(a, b)
         return a & ~(b >> 31), a & (b >> 31)
 
-    def round(self, word: Word) -> Word:
+    def round(self, word: ProgramWord) -> ProgramWord:
         """Round a result of the solver to f fraction bits."""
         return round_even(word, self.extra_bits)
 
-    def clip(self, word: Word, fraction: int) -> Word:
+    def clip(self, word: ProgramWord, fraction: int) -> ProgramWord:
         """Clip `word` to Q(2, `fraction`), and note in `saturated` if that changes it."""
         overflow = self._note_overflow(word, 2 << fraction)
         return (overflow >> 31).choose((word >> 31) ^ ((2 << fraction) - 1), word)
 
-    def measure_entropy(self, values: Sequence[Word]) -> Word:
+    def measure_entropy(self, values: Sequence[ProgramWord]) -> ProgramWord:
         """Return the entropy of the eigenvalues `values`, as `entropy.entropy` does."""
         total = sum(map(self._find_entropy_term, values), self.zero)
         return round_even(total, entropy.SUM_FRACTION - self._f)
 
-    def check_range(self, *words: Word) -> None:
+    def check_range(self, *words: ProgramWord) -> None:
         """Note in `saturated` if one of `words` lies outside the solver's range."""
         for word in words:
             if word not in self._checked:
                 self._checked.add(word)
                 self._note_overflow(word, jacobi.RANGE << self._fraction)
 
-    def _note_overflow(self, word: Word, limit: int) -> Word:
+    def _note_overflow(self, word: ProgramWord, limit: int) -> ProgramWord:
         """Return a word that is negative unless −`limit` ≤ `word` < `limit`, and remember that."""
         overflow = (word + limit) | (self.recorder.constant(limit - 1) - word)
         self._overflow |= overflow
@@ -164,7 +170,7 @@ class Solver:
             columns = [columns[place] for place in places]
         return [[x[i, i, 0], *columns[i]] for i in range(n)]
 
-    def _solve_pair(self, x: Triangle, p: int) -> tuple[Word, Word]:
+    def _solve_pair(self, x: Triangle, p: int) -> tuple[ProgramWord, ProgramWord]:
         """Diagonalise the 2×2 block at row `p` in place; return its phase and its doubled angle."""
         q = p + 1
         trace, gap = x[p, p, 0] + x[q, q, 0], x[p, p, 0] - x[q, q, 0]
@@ -175,7 +181,9 @@ class Solver:
         self.check_range(x[p, p, 0], x[q, q, 0])
         return phase, turn
 
-    def _turn_block(self, x: Triangle, phases: Sequence[Word], turns: Sequence[Word]) -> None:
+    def _turn_block(
+        self, x: Triangle, phases: Sequence[ProgramWord], turns: Sequence[ProgramWord]
+    ) -> None:
         """Apply both pairs' phases and rotations to the upper right 2×2 block of `x`, in place."""
         rotate, block = self.recorder.rotate, [(0, 2), (0, 3), (1, 2), (1, 3)]
         shifts = (~phases[1], phases[0], phases[0] - phases[1])
@@ -189,7 +197,7 @@ class Solver:
             x[0, 2, part], x[0, 3, part] = alpha + gamma, delta - beta
             x[1, 2, part], x[1, 3, part] = delta + beta, alpha - gamma
 
-    def _find_entropy_term(self, value: Word) -> Word:
+    def _find_entropy_term(self, value: ProgramWord) -> ProgramWord:
         """Return −λ ln λ for the eigenvalue λ = `value`, as `entropy.terms` does."""
         look_up = self.recorder.look_up
         # The term is 0 for λ ≤ 0 as for λ ≥ 1.
@@ -212,7 +220,7 @@ class Solver:
         return ((mantissa >> lost) * log + low) >> shift
 
 
-def _get_entry(x: Triangle, row: int, column: int, part: int) -> Word:
+def _get_entry(x: Triangle, row: int, column: int, part: int) -> ProgramWord:
     """Return a part of any entry of `x`. Below the diagonal, that is of its mirror's conjugate."""
     if row <= column:
         return x[row, column, part]

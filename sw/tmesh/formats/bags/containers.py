@@ -26,7 +26,7 @@ _ROS1_MESSAGE = re.compile(
 )
 
 
-class Channel(NamedTuple):
+class BagChannel(NamedTuple):
     """A topic, or in ROS 1 one of its publishers."""
 
     topic: str
@@ -48,7 +48,7 @@ class Container:
     def __init__(self, path: Path) -> None:
         self._path = path
         #: The channels by their numbers. They are complete after one walk.
-        self.channels: dict[int, Channel] = {}
+        self.channels: dict[int, BagChannel] = {}
         #: Whether a walk has met a cut or other damage.
         self.is_damaged = False
 
@@ -117,7 +117,7 @@ class Ros1Bag(Container):
                 topic, name = _decode(header[b"topic"]), _decode(fields[b"type"])
                 texts = (_decode(fields.get(key)) for key in (b"message_definition", b"callerid"))
                 [number] = struct.unpack("<I", header[b"conn"])
-                self.channels[number] = Channel(topic, name, "ros1", *texts)
+                self.channels[number] = BagChannel(topic, name, "ros1", *texts)
             self._indexed += sort == self._CHUNK_INFO
 
     @staticmethod
@@ -162,7 +162,7 @@ class McapFile(Container):
                 number, schema = record.unpack("<HH")
                 topic, encoding = (_decode(record.take_sized()) for _ in range(2))
                 name, definition = self._schemas.get(schema, ("", ""))
-                self.channels[number] = Channel(topic, name, encoding, definition)
+                self.channels[number] = BagChannel(topic, name, encoding, definition)
             elif sort == self._FOOTER:
                 return
             elif not sort:

@@ -8,7 +8,7 @@ import struct
 from collections.abc import Iterator
 from pathlib import Path
 
-from tmesh.formats.bags.containers import Channel, Container, Packet, map_written
+from tmesh.formats.bags.containers import BagChannel, Container, Packet, map_written
 
 #: The first byte of a page that holds a table's rows, and the bytes of each type of integer.
 #: See sqlite.org/fileformat.html.
@@ -61,7 +61,7 @@ class Database(Container):
         query = "SELECT id, name, type, serialization_format FROM topics"
         for number, *cells in database.execute(query):
             topic, name, encoding = map(str, cells)
-            self.channels[number] = Channel(topic, name, encoding, definitions.get(name) or "")
+            self.channels[number] = BagChannel(topic, name, encoding, definitions.get(name) or "")
 
     def _salvage_rows(self, last: int) -> Iterator[Packet]:
         """Yield the messages after the row `last` from the pages themselves.

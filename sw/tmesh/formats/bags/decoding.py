@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from tmesh.formats.bags.compression import DamageError, detect_codec, load_codec
-from tmesh.formats.bags.containers import Channel
+from tmesh.formats.bags.containers import BagChannel
 from tmesh.formats.bags.messages import TRANSFORMS
 from tmesh.formats.messages import quote_cell
 from tmesh.support.errors import InvalidInput
@@ -28,7 +28,7 @@ def name_type(stated: str) -> str:
     return TRANSFORMS if name == "tf/msg/tfMessage" else name
 
 
-def is_standard(channel: Channel) -> bool:
+def is_standard(channel: BagChannel) -> bool:
     """Tell whether a channel's type needs no definition."""
     return channel.type in _load_standard_types(channel.encoding == "ros1").types
 

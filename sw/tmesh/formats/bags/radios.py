@@ -9,8 +9,8 @@ from typing import Any
 
 from tmesh.formats.bags.decoding import compose_definition, is_standard
 from tmesh.formats.bags.messages import RANGE
-from tmesh.formats.bags.recordings import Recordings, Stream
-from tmesh.formats.bags.robots import Swarm
+from tmesh.formats.bags.recordings import ChannelMessages, Recordings
+from tmesh.formats.bags.robots import RecordedRobots
 from tmesh.formats.bags.topics import list_streams, matches
 from tmesh.formats.evidence import ReadOptions
 from tmesh.formats.ids import sort_ids
@@ -31,7 +31,9 @@ class RangeReader:
     Without that option, a topic of `Range` counts if it names a robot, since a sonar's does not.
     """
 
-    def __init__(self, bags: Recordings, streams: Sequence[Stream], options: ReadOptions) -> None:
+    def __init__(
+        self, bags: Recordings, streams: Sequence[ChannelMessages], options: ReadOptions
+    ) -> None:
         self._bags, self._options = bags, options
         self._present = [stream for stream in streams if stream.channel.type == RANGE]
         self.streams = self._choose_streams(streams)
@@ -42,11 +44,11 @@ class RangeReader:
         usual = [f"{each}/{{}}" for each in folders if re.fullmatch(r"[\w/]*/ranges", each)]
         fields = {} if has_custom else options.range_fields
         self._standard = RangeRules(options.ranges or usual, fields)
-        self._rangings = defaultdict[Stream, list[tuple[float, Ranging]]](list)
+        self._rangings = defaultdict[ChannelMessages, list[tuple[float, Ranging]]](list)
         for stream in self.streams if options.ranges else ():
             self._check_stream(stream)
 
-    def add(self, stream: Stream, time: float, message: Any) -> None:
+    def add(self, stream: ChannelMessages, time: float, message: Any) -> None:
         """Take a message of one of the `streams`. Raises `InvalidInput` for a bad one."""
         rules, topic = self._standard, stream.channel.topic
         if not (self._options.ranges or rules.matches(topic) or message.header.frame_id):
@@ -55,7 +57,7 @@ class RangeReader:
             self._bags.add_failure(FAILED, f"on {topic} at {time} s", OUT_OF_BOUNDS)
         self._rangings[stream] += [(time, ranging) for ranging in rangings]
 
-    def list_entries(self, swarm: Swarm) -> Iterator[Entry]:
+    def list_entries(self, swarm: RecordedRobots) -> Iterator[Entry]:
         """Yield each range that has a robot at an end, with that robot first."""
         bags, radios, used = self._bags, self._options.radios, []
         if unknown := sort_ids(name for name in radios.values() if not swarm.find_named(name)):
@@ -91,7 +93,7 @@ class RangeReader:
         self._add_notes(used, sort_ids(fixed), sort_ids(radios.keys() - heard))
 
     def _add_notes(
-        self, used: Sequence[Stream], fixed: Sequence[str], silent: Sequence[str]
+        self, used: Sequence[ChannelMessages], fixed: Sequence[str], silent: Sequence[str]
     ) -> None:
         bags = self._bags
         if used:
@@ -107,7 +109,7 @@ class RangeReader:
         if silent:
             bags.add_note(f"--radios names radios that no range has: {list_names(silent)}")
 
-    def _choose_streams(self, streams: Sequence[Stream]) -> list[Stream]:
+    def _choose_streams(self, streams: Sequence[ChannelMessages]) -> list[ChannelMessages]:
         options, standard = self._options, self._present
         custom = [stream for stream in streams if not is_standard(stream.channel)]
         choice = f"choose among {list_streams([*standard, *custom] or streams)}"
@@ -124,7 +126,7 @@ class RangeReader:
             chosen += likely or fitting
         return [*dict.fromkeys(chosen)]
 
-    def _check_stream(self, stream: Stream) -> None:
+    def _check_stream(self, stream: ChannelMessages) -> None:
         """Give a custom type the user's definition, and refuse options that fit no message."""
         channel, folders = stream.channel, [*map(Path, self._options.msg)]
         if not is_standard(channel) and (own := compose_definition(channel.type, folders)):
@@ -144,12 +146,12 @@ class RangeReader:
                 f"{channel.topic}: {error}{fix * (channel.type != RANGE)}"
             ) from None
 
-    def _read(self, stream: Stream, message: Any) -> list[Ranging]:
+    def _read(self, stream: ChannelMessages, message: Any) -> list[Ranging]:
         rules = self._standard if stream.channel.type == RANGE else self._custom
         return rules.read(stream.channel.topic, message)
 
     def _name_ends(
-        self, swarm: Swarm, stream: Stream, own: str | None, peer: str
+        self, swarm: RecordedRobots, stream: ChannelMessages, own: str | None, peer: str
     ) -> tuple[str, str]:
         """Return both ends as robots or fixed radios. The first is "" if nothing names it."""
         radios, topic = self._options.radios, stream.channel.topic

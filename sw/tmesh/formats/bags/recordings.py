@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from tmesh.formats.bags.compression import DamageError
-from tmesh.formats.bags.containers import Channel, Container
+from tmesh.formats.bags.containers import BagChannel, Container
 from tmesh.formats.bags.decoding import MAX_MESSAGE_BYTES, build_decoder, name_type
 from tmesh.formats.bags.files import find_bags, open_container, strip_endings
 from tmesh.formats.bags.messages import TRANSFORMS
@@ -34,12 +34,12 @@ _PART = re.compile(r"(_?\d{4}(-\d\d){5})?(_\d+)?$")
 
 
 @dataclass(eq=False)
-class Stream:
+class ChannelMessages:
     """The messages of one channel in one file."""
 
     path: Path
     number: int
-    channel: Channel
+    channel: BagChannel
     count: int
     #: The first and the last time of recording, in nanoseconds.
     span: tuple[int, int]
@@ -65,7 +65,7 @@ class Recordings:
     def __init__(self, paths: Sequence[Path], stack: contextlib.ExitStack) -> None:
         require_package("rosbags", "bags", "reading a bag")
         self.path = paths[0]
-        self.streams: list[Stream] = []
+        self.streams: list[ChannelMessages] = []
         self._notes: list[str] = []
         self._losses: list[str] = []
         self._failures = Counter[str]()
@@ -80,7 +80,7 @@ class Recordings:
         if not self.streams and self._losses:
             raise InvalidInput(escape_controls(f"{self._losses[0]}; copy or record it again"))
 
-    def choose(self, streams: Sequence[Stream]) -> None:
+    def choose(self, streams: Sequence[ChannelMessages]) -> None:
         """Find the clock of the streams that are to be read, and set their `recording`."""
         moving = [stream for stream in streams if not stream.is_static] or streams
         lags = _measure_lags(moving)
@@ -99,10 +99,10 @@ class Recordings:
             stream.recording = names.get(stream.path, "")
 
     def read(
-        self, streams: Iterable[Stream], counts_failures: bool = True
-    ) -> Iterator[tuple[Stream, int, Any]]:
+        self, streams: Iterable[ChannelMessages], counts_failures: bool = True
+    ) -> Iterator[tuple[ChannelMessages, int, Any]]:
         """Yield each message that decodes, after its stream and its time of recording."""
-        chosen = defaultdict[Path, dict[int, Stream]](dict)
+        chosen = defaultdict[Path, dict[int, ChannelMessages]](dict)
         for stream in sorted(streams, key=lambda each: each.span):  # part 10 follows part 9
             chosen[stream.path][stream.number] = stream
         for path, by_number in chosen.items():
@@ -172,7 +172,7 @@ class Recordings:
             channel = channel._replace(type=name_type(channel.type))
             ends = first[number], (time, bytes(data[:MAX_MESSAGE_BYTES]))
             streams.append(
-                Stream(path, number, channel, counts[number], (starts[number], time), ends)
+                ChannelMessages(path, number, channel, counts[number], (starts[number], time), ends)
             )
         if container.is_damaged or len(streams) < len(counts):
             intact = sum(stream.count for stream in streams)
@@ -183,7 +183,7 @@ class Recordings:
 
 
 def _name_recordings(
-    streams: Sequence[Stream], chosen: Sequence[Stream], named_paths: set[Path]
+    streams: Sequence[ChannelMessages], chosen: Sequence[ChannelMessages], named_paths: set[Path]
 ) -> dict[Path, str]:
     """Name each file's recording, if any two files have a chosen topic at the same time.
 
@@ -222,7 +222,7 @@ def _list_groups(path: Path) -> tuple[Path, Path]:
     return path.parent, path.parent / f"{_PART.sub('', strip_endings(path), count=1)}_*"
 
 
-def _measure_lags(streams: Sequence[Stream]) -> list[int]:
+def _measure_lags(streams: Sequence[ChannelMessages]) -> list[int]:
     """Return the nanoseconds from each first stamp to its recording; none if a stamp is unset."""
     lags = []
     for stream in streams:

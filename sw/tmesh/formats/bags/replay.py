@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from tmesh.formats.bags import messages, transforms
-from tmesh.formats.bags.recordings import Recordings, Stream
+from tmesh.formats.bags.recordings import ChannelMessages, Recordings
 from tmesh.formats.bags.topics import choose_topics, list_topics, note_other_topics
 from tmesh.formats.evidence import EvidenceTable, ReadOptions
 from tmesh.formats.ids import sort_ids
@@ -55,7 +55,7 @@ def read_bags(
 
 def _choose_streams(
     bags: Recordings, patterns: Sequence[str], wanted: str | None
-) -> tuple[str, list[Stream]]:
+) -> tuple[str, list[ChannelMessages]]:
     counts = Counter[tuple[str, str]]()
     for stream in bags.streams:
         counts[stream.channel[:2]] += stream.count
@@ -74,7 +74,7 @@ def _choose_streams(
 
 
 def _read_fields(
-    bags: Recordings, streams: Sequence[Stream], kind: str
+    bags: Recordings, streams: Sequence[ChannelMessages], kind: str
 ) -> Iterator[tuple[int, str, Any]]:
     """Yield the time, the agent and the field of each message."""
     agents = {s: f"{s.recording}:{s.channel.topic}".removeprefix(":") for s in streams}
@@ -95,7 +95,10 @@ def _read_fields(
 
 
 def _sample(
-    bags: Recordings, streams: Sequence[Stream], fields: Iterator[tuple[int, Any, Any]], period: int
+    bags: Recordings,
+    streams: Sequence[ChannelMessages],
+    fields: Iterator[tuple[int, Any, Any]],
+    period: int,
 ) -> dict[str, _Samples]:
     """Keep the field of each key that is nearest to each instant."""
     most = Counter[tuple[Path, str]]()  # in ROS 1, each publisher of a topic has a stream

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from tmesh.formats.bags.files import strip_endings
-from tmesh.formats.bags.recordings import Recordings, Stream
+from tmesh.formats.bags.recordings import ChannelMessages, Recordings
 from tmesh.formats.bags.topics import list_streams
 from tmesh.formats.bags.transforms import name_tree
 from tmesh.formats.ros.ranges import match_template
@@ -29,11 +29,11 @@ class Robot:
     odom: str
     body: str
     #: Its messages of odometry. Without any, TF has its odometry.
-    streams: list[Stream] = field(default_factory=list)
+    streams: list[ChannelMessages] = field(default_factory=list)
     recordings: set[str] = field(default_factory=set)
 
 
-class Swarm:
+class RecordedRobots:
     """The robots of a recording, in the order of their discovery."""
 
     def __init__(self, robots: Iterable[Robot]) -> None:
@@ -60,8 +60,11 @@ class Swarm:
 
 
 def find_by_topics(
-    bags: Recordings, streams: Sequence[Stream], templates: Sequence[str], body_frame: str | None
-) -> Swarm:
+    bags: Recordings,
+    streams: Sequence[ChannelMessages],
+    templates: Sequence[str],
+    body_frame: str | None,
+) -> RecordedRobots:
     """Take each topic of odometry for a robot. Its name is a template's {}, or its namespace."""
     topics = sorted({stream.channel.topic for stream in streams})
     labels = _find_differences(topics)
@@ -97,10 +100,10 @@ def find_by_topics(
 
 def find_by_frames(
     bags: Recordings,
-    parents: Mapping[Stream, Mapping[str, str]],
+    parents: Mapping[ChannelMessages, Mapping[str, str]],
     agent_frame: str | None,
     body_frame: str | None,
-) -> Swarm:
+) -> RecordedRobots:
     """Take each frame of odometry for a robot, given the parent of each frame on each stream."""
     robots, known = [], {frame for own in parents.values() for frame in own}
     for stream, own in parents.items():
@@ -117,7 +120,7 @@ def find_by_frames(
     return _merge(bags, robots)
 
 
-def _merge(bags: Recordings, robots: Sequence[Robot]) -> Swarm:
+def _merge(bags: Recordings, robots: Sequence[Robot]) -> RecordedRobots:
     """Join the sources of one name. If each recording has one, they are named after those."""
     held = {(recording, robot.name) for robot in robots for recording in robot.recordings}
     recordings = {recording for recording, _ in held}
@@ -134,7 +137,7 @@ def _merge(bags: Recordings, robots: Sequence[Robot]) -> Swarm:
         if (first := merged.setdefault(robot.name, robot)) is not robot:
             first.streams += robot.streams
             first.recordings |= robot.recordings
-    return Swarm(merged.values())
+    return RecordedRobots(merged.values())
 
 
 def _find_differences(paths: Sequence[str]) -> dict[str, str]:

@@ -4,7 +4,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from fnmatch import fnmatchcase
 
 from tmesh.formats.bags.messages import FIELDS, FIX, ODOMETRY, RANGE, TRANSFORMS
-from tmesh.formats.bags.recordings import Stream
+from tmesh.formats.bags.recordings import ChannelMessages
 from tmesh.formats.messages import list_names, quote_cell
 from tmesh.support.errors import InvalidInput
 
@@ -78,7 +78,7 @@ def _match_topics(
     return sorted(chosen)
 
 
-def list_streams(streams: Iterable[Stream]) -> str:
+def list_streams(streams: Iterable[ChannelMessages]) -> str:
     """List the first topics of streams."""
     return list_topics(sorted(stream.channel[:2] for stream in streams))
 

@@ -11,7 +11,7 @@ from typing import Any
 from tmesh.formats.bags import robots
 from tmesh.formats.bags.messages import ODOMETRY, POINT, RANGE, TRANSFORMS
 from tmesh.formats.bags.radios import FAILED, OUT_OF_BOUNDS, RangeReader
-from tmesh.formats.bags.recordings import Recordings, Stream
+from tmesh.formats.bags.recordings import ChannelMessages, Recordings
 from tmesh.formats.bags.topics import list_streams, matches
 from tmesh.formats.evidence import ReadOptions
 from tmesh.formats.ids import sort_ids
@@ -65,7 +65,9 @@ def read_bag_trails(
 
 
 class _Collector:
-    def __init__(self, bags: Recordings, streams: Sequence[Stream], options: ReadOptions) -> None:
+    def __init__(
+        self, bags: Recordings, streams: Sequence[ChannelMessages], options: ReadOptions
+    ) -> None:
         self._bags, self._options = bags, options
         self._odometry = _choose_streams(bags, streams, ODOMETRY, "--odometry", options.odometry)
         if options.agent_frame and not options.odometry:
@@ -88,10 +90,10 @@ class _Collector:
         bags.choose(self._chosen)
         #: The parent of each frame, and the static transforms, on each stream of TF.
         self._parents = {stream: dict[str, str]() for stream in self._trees}
-        self._static = defaultdict[Stream, dict[str, Any]](dict)
+        self._static = defaultdict[ChannelMessages, dict[str, Any]](dict)
         self._survey_trees()
         self._swarm = self._find_robots()
-        self._buffers = defaultdict[Stream, list[TransformBuffer]](list)
+        self._buffers = defaultdict[ChannelMessages, list[TransformBuffer]](list)
         self._readers = self._build_readers()
         self._find_observer = functools.cache(self._search_observer)
         self._entries: dict[Any, Entry] = {}
@@ -138,7 +140,7 @@ class _Collector:
                 if stream.is_static:
                     self._static[stream][child] = each
 
-    def _find_robots(self) -> robots.Swarm:
+    def _find_robots(self) -> robots.RecordedRobots:
         bags, options = self._bags, self._options
         if self._odometry:
             swarm = robots.find_by_topics(
@@ -166,7 +168,7 @@ class _Collector:
     def _build_readers(self) -> dict[str, TrailReader]:
         """Give each robot the TF of its recordings, except that in other robots' namespaces."""
         owners = {s: self._swarm.find_owner(s.channel.topic) for s in self._trees}
-        buffers, readers = dict[tuple[Stream, ...], TransformBuffer](), {}
+        buffers, readers = dict[tuple[ChannelMessages, ...], TransformBuffer](), {}
         for name, robot in self._swarm.robots.items():
             trees = [
                 s for s in owners if owners[s] in (None, name) and s.recording in robot.recordings
@@ -192,7 +194,7 @@ class _Collector:
             raise InvalidInput(f"its frame is {quote_cell(frame)}, not {quote_cell(first)}")
         self._readers[name].add_odometry(time, message)
 
-    def _add_place(self, stream: Stream, time: float, message: Any) -> None:
+    def _add_place(self, stream: ChannelMessages, time: float, message: Any) -> None:
         topic, path = stream.channel.topic, self._bags.path
         if not (name := self._swarm.find_owner(topic, stream.recording)):
             raise InvalidInput("no robot's name is in the topic")
@@ -203,7 +205,7 @@ class _Collector:
         else:
             self._bags.add_failure(FAILED, f"on {topic} at {time} s", OUT_OF_BOUNDS)
 
-    def _add_transform(self, stream: Stream, time: float, stamped: Any) -> None:
+    def _add_transform(self, stream: ChannelMessages, time: float, stamped: Any) -> None:
         target = stamped.child_frame_id.removeprefix("/")
         if stream in self._parents and not (target := self._name_target(target)):
             for buffer in self._buffers[stream]:
@@ -222,7 +224,7 @@ class _Collector:
             return child
         return child.partition(_SEEN)[2]
 
-    def _search_observer(self, stream: Stream, frame: str) -> str | None:
+    def _search_observer(self, stream: ChannelMessages, frame: str) -> str | None:
         """Return the robot whose body lies above a sensor's frame, or else that has the topic."""
         parents = {c: p for own in self._parents.values() for c, p in own.items()}
         line = [frame]
@@ -272,12 +274,12 @@ class _Collector:
 
 def _choose_streams(
     bags: Recordings,
-    streams: Sequence[Stream],
+    streams: Sequence[ChannelMessages],
     message_type: str,
     option: str,
     templates: Sequence[str],
     default: str = "*",
-) -> list[Stream]:
+) -> list[ChannelMessages]:
     """Return the streams of a type that fit an option's `templates`, or else the `default`."""
     present = [stream for stream in streams if stream.channel.type == message_type]
     chosen = [] if templates else [s for s in present if matches(s.channel.topic, default)]
@@ -289,6 +291,8 @@ def _choose_streams(
     return [*dict.fromkeys(chosen)]
 
 
-def _refuse_topics(bags: Recordings, option: str, streams: Sequence[Stream]) -> InvalidInput:
+def _refuse_topics(
+    bags: Recordings, option: str, streams: Sequence[ChannelMessages]
+) -> InvalidInput:
     fix = f"choose among {list_streams(streams)}" if streams else "leave it out"
     return bags.blame(f"no topic fits {option}; {fix}")

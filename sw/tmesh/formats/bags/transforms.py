@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from scipy.spatial.transform import RigidTransform
 
 from tmesh.formats.bags.messages import INVALID, convert_quaternion, list_components
-from tmesh.formats.bags.recordings import Recordings, Stream
+from tmesh.formats.bags.recordings import ChannelMessages, Recordings
 from tmesh.formats.evidence import ReadOptions
 from tmesh.formats.ids import sort_ids
 from tmesh.formats.instants import check_size
@@ -22,7 +22,7 @@ from tmesh.fusion.maps.sightings import MAX_METRES, MAX_SIGHTINGS
 from tmesh.support.errors import InvalidInput
 
 
-class Edge(NamedTuple):
+class TransformEnds(NamedTuple):
     """The ends of a transform."""
 
     #: The recording and the namespace of its topic, as in ``r1.bag:uav1/``.
@@ -42,23 +42,25 @@ class TransformReader:
     """Turns the transforms of some `streams` into evidence of the `kind` map or frames."""
 
     def __init__(
-        self, bags: Recordings, streams: Sequence[Stream], kind: str, options: ReadOptions
+        self, bags: Recordings, streams: Sequence[ChannelMessages], kind: str, options: ReadOptions
     ) -> None:
         self._bags, self._streams, self._options = bags, streams, options
         self._is_map = kind == "map"
-        self._static: dict[Edge, _Numbers] = {}
+        self._static: dict[TransformEnds, _Numbers] = {}
         #: The topics and publishers on which each parent of a tree has moving transforms.
         self._sources = defaultdict[tuple[str, str], set[tuple[str, str]]](set)
         #: For each frame that is fixed to another: the top frame, and the motion into that.
         self._mounts: dict[str, tuple[str, RigidTransform]] = {}
 
-    def read_transforms(self) -> Iterator[tuple[int, Edge, _Numbers]]:
+    def read_transforms(self) -> Iterator[tuple[int, TransformEnds, _Numbers]]:
         """Yield each transform after its time, but keep the static ones, unless all are static."""
         has_moving = not all(stream.is_static for stream in self._streams)
         for stream, recorded, message in self._bags.read(self._streams):
             tree, channel = name_tree(stream), stream.channel
             for each in message.transforms:
-                edge = Edge(tree, each.header.frame_id.lstrip("/"), each.child_frame_id.lstrip("/"))
+                edge = TransformEnds(
+                    tree, each.header.frame_id.lstrip("/"), each.child_frame_id.lstrip("/")
+                )
                 motion = each.transform
                 numbers = list_components(motion.translation), list_components(motion.rotation)
                 if stream.is_static and has_moving:
@@ -68,7 +70,7 @@ class TransformReader:
                     yield self._bags.find_time(recorded, each), edge, numbers
 
     def convert(
-        self, instants: Mapping[str, Mapping[Edge, _Numbers]]
+        self, instants: Mapping[str, Mapping[TransformEnds, _Numbers]]
     ) -> dict[str, dict[str, Evidence | None]]:
         """Return each agent's evidence for each instant's samples of `read_transforms`."""
         ends = self._name_frames(instants)
@@ -82,8 +84,8 @@ class TransformReader:
         return {t: self._convert_view(view, agents, oriented, t) for t, view in views.items()}
 
     def _name_frames(
-        self, instants: Mapping[str, Mapping[Edge, _Numbers]]
-    ) -> dict[Edge, tuple[str, str]]:
+        self, instants: Mapping[str, Mapping[TransformEnds, _Numbers]]
+    ) -> dict[TransformEnds, tuple[str, str]]:
         """Put a tree's name before each frame that is also a parent in a tree beside it."""
         moving = {edge for view in instants.values() for edge in view}
         edges, original = {*self._static, *moving}, _find_originals(instants)
@@ -200,7 +202,7 @@ class TransformReader:
             raise self._bags.blame(f"frame {quote_cell(agent)} at {time} s: {error}") from None
 
 
-def name_tree(stream: Stream) -> str:
+def name_tree(stream: ChannelMessages) -> str:
     """Return a stream's recording and namespace, as a text to put before a name."""
     namespace = stream.channel.topic.strip("/").rpartition("/")[0]
     return f"{stream.recording}:" * bool(stream.recording) + f"{namespace}/" * bool(namespace)
@@ -210,7 +212,9 @@ def _are_nested(a: str, b: str) -> bool:
     return a.startswith(b) or b.startswith(a)
 
 
-def _find_rivals(edges: Iterable[Edge], original: Mapping[str, str]) -> dict[str, list[str]]:
+def _find_rivals(
+    edges: Iterable[TransformEnds], original: Mapping[str, str]
+) -> dict[str, list[str]]:
     """Return the frames that are parents in trees side by side, each with those trees."""
     owners = defaultdict[str, set[str]](set)
     for tree, parent, _ in edges:
@@ -222,7 +226,7 @@ def _find_rivals(edges: Iterable[Edge], original: Mapping[str, str]) -> dict[str
     }
 
 
-def _find_originals(instants: Mapping[str, Mapping[Edge, _Numbers]]) -> dict[str, str]:
+def _find_originals(instants: Mapping[str, Mapping[TransformEnds, _Numbers]]) -> dict[str, str]:
     """Map each tree that mostly repeats another to that one, as if two bags recorded one `/tf`."""
     sizes, echoes = Counter[str](), Counter[tuple[str, str]]()
     for view in instants.values():

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from tmesh.formats.ids import note_hidden_agents, note_similar_names, read_name
 from tmesh.formats.instants import CLOCK_KEYS, drop_timeless_rows, read_seconds
-from tmesh.formats.layouts import Form, Layout
+from tmesh.formats.layouts import Notation, TableLayout
 from tmesh.formats.messages import blame_file, quote_cell
 from tmesh.formats.numbers import MISSING, NO_NUMBER, check_decimal_marks, remove_digit_groups
 from tmesh.formats.quantities import Quantity, find_quantity, list_altitudes
@@ -210,8 +210,8 @@ def _read_turn(sheet: _Sheet, row: Row) -> Sequence[float]:
     keys = {column.key for column in columns}
     if keys == {"yaw"} and (heading := read_quantity(table, row, columns)):
         return heading
-    form = Form.QUATERNION if len(columns) == 4 else Form.ANGLES
-    rotation = read_rotation(table, row, Layout("trail", form, columns))
+    form = Notation.QUATERNION if len(columns) == 4 else Notation.ANGLES
+    rotation = read_rotation(table, row, TableLayout("trail", form, columns))
     if rotation is None and any(row.cells[column.position] for column in columns):
         table.add_note("odometry without a valid orientation is skipped")
         return []

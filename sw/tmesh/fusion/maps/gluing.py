@@ -7,7 +7,7 @@ import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.maps.poll import Poll
-from tmesh.fusion.maps.survey import Survey
+from tmesh.fusion.maps.survey import MapSurvey
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.laplacian import Plumbs, Springs, divide_cells, relax_poses
 from tmesh.fusion.sheaf.links import Links, Poses
@@ -24,7 +24,7 @@ class Layout:
     Only the sightings of `placed` authors count. Each other node lies where most of these see it.
     """
 
-    def __init__(self, survey: Survey, placed: BoolArray) -> None:
+    def __init__(self, survey: MapSurvey, placed: BoolArray) -> None:
         nodes = len(survey.keys)
         self.survey = survey
         self.poses = Poses(motions.make_identities(nodes), np.zeros((3, nodes)))

@@ -27,22 +27,22 @@ from tmesh.fusion.maps.gluing import Layout
 from tmesh.fusion.maps.placing import revise_placing
 from tmesh.fusion.maps.restriction import find_links, select_shares
 from tmesh.fusion.maps.sightings import MAX_POSITION_METRES
-from tmesh.fusion.maps.survey import Survey
+from tmesh.fusion.maps.survey import MapSurvey
 from tmesh.fusion.maps.suspicion import Judge, mark_disputed, mark_suspects
 from tmesh.fusion.maps.tags import add_axes
 from tmesh.fusion.maps.view import UNITS_PER_METRE, View
 from tmesh.fusion.sheaf import motions
-from tmesh.fusion.sheaf.attempts import Finding, search_poses, share_trust
 from tmesh.fusion.sheaf.doubt import weigh_doubt
 from tmesh.fusion.sheaf.holonomy import weigh_cycles
 from tmesh.fusion.sheaf.links import Links, Poses
 from tmesh.fusion.sheaf.recipe import RECIPE
+from tmesh.fusion.sheaf.search import Finding, search_poses, share_trust
 
 
 def build_map(testimony: Testimony[View], core: CountingCore) -> tuple[Atlas, Diagnostics]:
     """Fuse the witnesses' sightings into one map."""
     faults, trace = testimony.faults, Trace()
-    survey = add_axes(Survey.from_views(testimony.readings, faults))
+    survey = add_axes(MapSurvey.from_views(testimony.readings, faults))
     count = survey.authors
 
     layout, links, finding = search_layout(survey, faults, core)
@@ -102,7 +102,9 @@ def build_map(testimony: Testimony[View], core: CountingCore) -> tuple[Atlas, Di
     )
 
 
-def search_layout(survey: Survey, faults: int, core: CountingCore) -> tuple[Layout, Links, Finding]:
+def search_layout(
+    survey: MapSurvey, faults: int, core: CountingCore
+) -> tuple[Layout, Links, Finding]:
     """Link the authors, and search for rough poses in the largest part that the links connect."""
     shares = select_shares(survey, faults)
     links, priors = find_links(shares, core)

@@ -3,7 +3,7 @@
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray
-from tmesh.fusion.maps.survey import Survey
+from tmesh.fusion.maps.survey import MapSurvey
 from tmesh.fusion.sheaf.motions import sum_groups
 from tmesh.fusion.sheaf.recipe import RECIPE
 
@@ -14,7 +14,7 @@ class Poll:
     All `suspects` together have fewer votes than one other author.
     """
 
-    def __init__(self, survey: Survey, counted: BoolArray, suspects: BoolArray) -> None:
+    def __init__(self, survey: MapSurvey, counted: BoolArray, suspects: BoolArray) -> None:
         rows = np.flatnonzero(counted)
         self._rows = rows = rows[np.argsort(survey.ends[1, rows], kind="stable")]
         self._nodes, self._starts, self._groups, sizes = np.unique(

@@ -6,14 +6,14 @@ from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.maps.registration import Matches, register_in_tiers
 from tmesh.fusion.maps.sightings import MAX_SIGHTINGS
-from tmesh.fusion.maps.survey import Survey
+from tmesh.fusion.maps.survey import MapSurvey
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.links import Links
 from tmesh.fusion.sheaf.recipe import RECIPE
 from tmesh.support.compiled import compiled
 
 
-def select_shares(survey: Survey, faults: int) -> Survey:
+def select_shares(survey: MapSurvey, faults: int) -> MapSurvey:
     """Keep the binding sightings, within each author's share of the search's work.
 
     If they are many, an author keeps only as many as over `faults` authors have: first those that
@@ -30,7 +30,7 @@ def select_shares(survey: Survey, faults: int) -> Survey:
     return survey.select(np.sort(rows))
 
 
-def find_links(survey: Survey, core: CountingCore) -> tuple[Links, FloatArray]:
+def find_links(survey: MapSurvey, core: CountingCore) -> tuple[Links, FloatArray]:
     """Register the views of pairs of authors. Return the links, and two priors (2, m) of trust."""
     count, sightings = survey.authors, survey.ends.shape[1]
     # Each author also has its own origin, without noise. These rows follow those of the sightings.
@@ -108,7 +108,7 @@ def _match_rows(
     return ends, matches[0], by_author[matches[1:]]
 
 
-def _match_directions(survey: Survey, ends: IntArray, sets: IntArray, rows: IntArray) -> Matches:
+def _match_directions(survey: MapSurvey, ends: IntArray, sets: IntArray, rows: IntArray) -> Matches:
     """Match the three axes of the poses in `rows` (2, p), and the `up` of each link's `ends`."""
     sighting = rows.min(axis=0)  # the other row is the seen author's origin
     units = np.broadcast_to(np.eye(3)[:, None], (3, len(sets), 3))

@@ -18,7 +18,7 @@ from tmesh.fusion.maps.view import UNITS_PER_METRE, View
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.recipe import RECIPE
 
-#: The fields of `Survey` with an entry for each sighting.
+#: The fields of `MapSurvey` with an entry for each sighting.
 _COLUMNS = "ends", "points", "ranges", "profiles", "extra_noise", "near", "posed", "orientations"
 
 _RADIANS_PER_DEGREE = math.pi / 180
@@ -28,7 +28,7 @@ _LEAST_METRES, _LEAST_RADIANS = 1 / UNITS_PER_METRE, 1e-4
 
 
 @dataclasses.dataclass(frozen=True)
-class Survey:
+class MapSurvey:
     """The sightings of n authors. *Nodes* are the authors, the agents only seen, and the landmarks.
 
     Noise is a standard deviation, in metres or radians. `tmesh.fusion.maps.tags` appends further

@@ -8,12 +8,12 @@ import dataclasses
 
 import numpy as np
 
-from tmesh.fusion.maps.survey import Survey
+from tmesh.fusion.maps.survey import MapSurvey
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.recipe import RECIPE
 
 
-def add_axes(survey: Survey) -> Survey:
+def add_axes(survey: MapSurvey) -> MapSurvey:
     """Append the tips of the tags' axes to the nodes, and two sightings for each seen tag."""
     authors, targets = survey.ends
     posed = survey.posed & ~survey.oriented & survey.precise & survey.binding

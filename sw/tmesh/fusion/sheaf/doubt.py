@@ -3,8 +3,8 @@
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, IntArray
-from tmesh.fusion.sheaf.attempts import hash_numbers
 from tmesh.fusion.sheaf.links import Links, Poses
+from tmesh.fusion.sheaf.search import hash_numbers
 
 
 def weigh_doubt(

@@ -7,7 +7,7 @@ import dataclasses
 
 
 @dataclasses.dataclass(frozen=True)
-class Recipe:
+class MapRecipe:
     """The method's constants. `tmesh measure map ablations` shows what its rules are good for."""
 
     # Which sightings count
@@ -59,4 +59,4 @@ class Recipe:
     position_fits: int = 2  #: of the best half of the positions, and again of all that fit
 
 
-RECIPE = Recipe()
+RECIPE = MapRecipe()

@@ -9,10 +9,10 @@ from tmesh.fusion.sheaf.backbone import find_backbone
 from tmesh.fusion.trails.chart import Reason
 from tmesh.fusion.trails.granting import Grants
 from tmesh.fusion.trails.search import SheafCheck
-from tmesh.fusion.trails.survey import Survey
+from tmesh.fusion.trails.survey import TrailSurvey
 
 
-def back_grants(survey: Survey, check: SheafCheck, grants: Grants) -> tuple[Grants, bool]:
+def back_grants(survey: TrailSurvey, check: SheafCheck, grants: Grants) -> tuple[Grants, bool]:
     """Tell whether the located robots have a backbone with 2f + 1 poses, and revoke what it doubts.
 
     A backbone may leave out f robots, since liars can always stay aside. Honest robots that
@@ -41,7 +41,7 @@ def back_grants(survey: Survey, check: SheafCheck, grants: Grants) -> tuple[Gran
     return dataclasses.replace(grants, located=located, placed=placed, reasons=reasons), True
 
 
-def _list_neighbours(survey: Survey, kept: BoolArray) -> list[int]:
+def _list_neighbours(survey: TrailSurvey, kept: BoolArray) -> list[int]:
     """Return each robot's neighbours as a bitmask. The witnesses of a landmark are neighbours.
 
     So are the robots with positions, but not those with heights.

@@ -14,11 +14,11 @@ from tmesh.core.tuned.helpers import to_plain
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.trails.framework import build_framework
 from tmesh.fusion.trails.paths import Paths
-from tmesh.fusion.trails.recipe import Phase, Recipe
+from tmesh.fusion.trails.recipe import Phase, TrailRecipe
 from tmesh.fusion.trails.report import MAX_INSTANTS
 from tmesh.fusion.trails.rows import Rows
 from tmesh.fusion.trails.schedule import count_sweeps, plan_sweeps
-from tmesh.fusion.trails.survey import MAX_POINT_UNITS, Survey
+from tmesh.fusion.trails.survey import MAX_POINT_UNITS, TrailSurvey
 from tmesh.support.compiled import compiled
 
 _HEADING_SHIFT = relax.HEADING_BITS - ANGLE_BITS
@@ -26,23 +26,23 @@ _COSINES, _SINES = (wave(np.arange(1 << ANGLE_BITS)) / 2**SINE_BITS for wave in 
 
 
 @dataclasses.dataclass(frozen=True)
-class Poses:
+class HypothesisPoses:
     """Where each node's frame lies in each hypothesis, which is the last axis of each array."""
 
     places: FloatArray  #: (nodes, 3, h), in metres
     angles: IntArray  #: (nodes, h): the turn about z, in 2⁻¹⁴ of a whole turn
     biases: FloatArray  #: (nodes, h), in metres
 
-    def select(self, hypotheses: IntArray) -> "Poses":
+    def select(self, hypotheses: IntArray) -> "HypothesisPoses":
         """Return the given `hypotheses`, in their order."""
-        return Poses(*(array[..., hypotheses] for array in vars(self).values()))
+        return HypothesisPoses(*(array[..., hypotheses] for array in vars(self).values()))
 
 
 @dataclasses.dataclass(frozen=True)
 class Relaxed:
     """The outcome of some phases."""
 
-    poses: Poses  #: of the nodes' newest bodies
+    poses: HypothesisPoses  #: of the nodes' newest bodies
     losses: FloatArray  #: (links, judged hypotheses): the mean of each of the survey's links
     parts: FloatArray  #: the first hypothesis' mean loss in each of the framework's links
 
@@ -53,7 +53,9 @@ class Bodies:
     Odometry joins the bodies of a trail. Every other node is one body.
     """
 
-    def __init__(self, survey: Survey, kept: BoolArray, pieces: int, recipe: Recipe) -> None:
+    def __init__(
+        self, survey: TrailSurvey, kept: BoolArray, pieces: int, recipe: TrailRecipe
+    ) -> None:
         paths, is_kept = survey.paths, kept[survey.link_of_row]
         rows, links = survey.rows.select(is_kept), survey.link_of_row[is_kept]
         self._survey, self._sweeps = survey, count_sweeps(survey, recipe)
@@ -84,7 +86,7 @@ class Bodies:
 
     def relax(
         self,
-        poses: Poses,
+        poses: HypothesisPoses,
         phases: Sequence[Phase],
         core: CountingCore,
         silenced: BoolArray | None = None,
@@ -129,7 +131,7 @@ class Bodies:
         mirrored[nodes, Z] = -places[nodes, Z] - 2 * self._rounded.centres[:, Z]
         return mirrored
 
-    def _to_coordinates(self, poses: Poses) -> IntArray:
+    def _to_coordinates(self, poses: HypothesisPoses) -> IntArray:
         places, angles, biases = (array[self.node_of_body] for array in vars(poses).values())
         unit, bound = self._survey.unit / 2**relax.FRACTION_BITS, (1 << relax.PLACE_BITS - 1) - 1
         centres = places + turn_points(self._rounded.centres[..., None], angles)
@@ -139,7 +141,7 @@ class Bodies:
         coordinates[:, BIAS] = np.rint(biases / unit)
         return coordinates
 
-    def _to_poses(self, moved: IntArray, before: Poses) -> Poses:
+    def _to_poses(self, moved: IntArray, before: HypothesisPoses) -> HypothesisPoses:
         """Read the `moved` newest bodies of the nodes. A node without one stays as `before`."""
         nodes = self.node_of_body[self._newest]
         unit = self._survey.unit / 2**relax.FRACTION_BITS
@@ -147,7 +149,7 @@ class Bodies:
         angles[nodes], biases[nodes] = moved[:, HEADING] >> _HEADING_SHIFT, moved[:, BIAS] * unit
         arms = turn_points(self._rounded.centres[self._newest, :, None], angles[nodes])
         places[nodes] = moved[:, :HEADING] * unit - arms
-        return Poses(places, angles, biases)
+        return HypothesisPoses(places, angles, biases)
 
     def _average_losses(self, sums: IntArray) -> FloatArray:
         parts, losses = (
@@ -210,7 +212,7 @@ def _sum_drift(
 
 
 def _join_bodies(
-    survey: Survey, nodes: IntArray, older: IntArray, newer: IntArray, recipe: Recipe
+    survey: TrailSurvey, nodes: IntArray, older: IntArray, newer: IntArray, recipe: TrailRecipe
 ) -> list[Rows]:
     """Return the plane rows that tie each of `nodes`' poses at the instant `older` to `newer`.
 

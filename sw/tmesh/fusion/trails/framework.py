@@ -11,7 +11,7 @@ from tmesh.core.isa.relax import BIAS, HEADING, OCTAVE, OFF, Framework
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.core.tuned.helpers import to_plain
 from tmesh.fusion.trails.rows import Rows
-from tmesh.fusion.trails.survey import Survey
+from tmesh.fusion.trails.survey import TrailSurvey
 from tmesh.support.compiled import compiled
 
 #: A link of the median deviation has this gain. It leaves the momenta room at both ends.
@@ -45,7 +45,7 @@ class Rounded:
 
 
 def build_framework(
-    survey: Survey,
+    survey: TrailSurvey,
     rows: Rows,
     ends: IntArray,
     links: IntArray,

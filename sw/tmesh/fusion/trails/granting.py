@@ -12,11 +12,11 @@ from tmesh.fusion.trails.bodies import Bodies
 from tmesh.fusion.trails.chart import Reason
 from tmesh.fusion.trails.hearsay import mark_hearsay
 from tmesh.fusion.trails.paths import DEGREE
-from tmesh.fusion.trails.recipe import Recipe
+from tmesh.fusion.trails.recipe import TrailRecipe
 from tmesh.fusion.trails.refinement import Refined
 from tmesh.fusion.trails.rivals import find_doubted
 from tmesh.fusion.trails.search import Candidates, SheafCheck
-from tmesh.fusion.trails.survey import Survey
+from tmesh.fusion.trails.survey import TrailSurvey
 
 
 @dataclasses.dataclass(frozen=True)
@@ -31,13 +31,13 @@ class Grants:
 
 
 def grant_poses(
-    survey: Survey,
+    survey: TrailSurvey,
     rigid: Bodies,
     candidates: Candidates,
     check: SheafCheck,
     refined: Refined,
     core: CountingCore,
-    recipe: Recipe,
+    recipe: TrailRecipe,
 ) -> Grants:
     """Grant what the `refined` hypotheses agree on, and what no rival among `candidates` doubts."""
     paths, group = survey.paths, check.group
@@ -99,7 +99,7 @@ def grant_poses(
     return Grants(located, placed, refined.misfit * covariances, reasons, entropy)
 
 
-def _estimate_unseen(survey: Survey, recipe: Recipe) -> FloatArray:
+def _estimate_unseen(survey: TrailSurvey, recipe: TrailRecipe) -> FloatArray:
     """Return the covariances (nodes, 4, 4) that no hypothesis shows.
 
     A place is rounded to the unit. A heading is the mean of its newest body, and has drifted since.
@@ -112,7 +112,7 @@ def _estimate_unseen(survey: Survey, recipe: Recipe) -> FloatArray:
     return covariances
 
 
-def _mark_formation(survey: Survey, recipe: Recipe) -> BoolArray:
+def _mark_formation(survey: TrailSurvey, recipe: TrailRecipe) -> BoolArray:
     """Mark the nodes most of whose links to others are ranges that hardly change."""
     rows, links = survey.rows, survey.link_of_row
     changes = rows.lengths - (np.bincount(links, rows.lengths) / np.bincount(links))[links]

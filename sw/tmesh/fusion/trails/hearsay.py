@@ -10,14 +10,14 @@ import numpy as np
 from tmesh.core.isa.relax import HYPOTHESES
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.sheaf.motions import sum_all
-from tmesh.fusion.trails.recipe import Recipe
-from tmesh.fusion.trails.survey import Survey
+from tmesh.fusion.trails.recipe import TrailRecipe
+from tmesh.fusion.trails.survey import TrailSurvey
 
 #: The source of a row that is the robot's own evidence.
 _OWN = -1
 
 
-def mute_hearsay(survey: Survey) -> BoolArray:
+def mute_hearsay(survey: TrailSurvey) -> BoolArray:
     """Mark the nodes (nodes, h) that each hypothesis silences, so that some escape the liars' pull.
 
     Each odd hypothesis silences f authors of hearsay: the first of them those with the most weight,
@@ -37,7 +37,7 @@ def mute_hearsay(survey: Survey) -> BoolArray:
 
 
 def mark_hearsay(
-    survey: Survey, kept: BoolArray, faults: int, recipe: Recipe
+    survey: TrailSurvey, kept: BoolArray, faults: int, recipe: TrailRecipe
 ) -> tuple[BoolArray, BoolArray]:
     """Mark the robots whose place rests on the word of `faults` others, and likewise the headings.
 
@@ -65,7 +65,7 @@ def mark_hearsay(
     return places, headings
 
 
-def _find_sources(survey: Survey, kept: BoolArray) -> IntArray:
+def _find_sources(survey: TrailSurvey, kept: BoolArray) -> IntArray:
     """Return for both ends (2, m) of each row the robot on whose word it rests, or `_OWN`.
 
     A landmark that at most f others hold rests on the first of them. One that no other robot

@@ -17,22 +17,22 @@ from tmesh.fusion.maps.atlas import MAX_LANDMARKS
 from tmesh.fusion.maps.sightings import Key
 from tmesh.fusion.trails import anchoring, snapshots
 from tmesh.fusion.trails.backing import back_grants
-from tmesh.fusion.trails.bodies import Bodies, Poses
+from tmesh.fusion.trails.bodies import Bodies, HypothesisPoses
 from tmesh.fusion.trails.chart import MAX_COORDINATE, TURN, Chart, Fix, Reason
 from tmesh.fusion.trails.granting import Grants, grant_poses
 from tmesh.fusion.trails.paths import Paths
-from tmesh.fusion.trails.recipe import RECIPE, Recipe
+from tmesh.fusion.trails.recipe import RECIPE, TrailRecipe
 from tmesh.fusion.trails.refinement import refine_hypotheses
 from tmesh.fusion.trails.report import MILLI, TrailReport
 from tmesh.fusion.trails.search import SheafCheck, check_sheaf, search_hypotheses
-from tmesh.fusion.trails.survey import Survey, survey_trails
+from tmesh.fusion.trails.survey import TrailSurvey, survey_trails
 
 #: Only so many witnesses count, the lowest. Their bodies then fit the numbers of RELAX.
 MAX_WITNESSES = 2048
 
 
 def locate_trails(
-    testimony: Testimony[TrailReport], core: CountingCore, recipe: Recipe = RECIPE
+    testimony: Testimony[TrailReport], core: CountingCore, recipe: TrailRecipe = RECIPE
 ) -> tuple[Chart, Diagnostics]:
     """Fuse the witnesses' trails into a chart."""
     paths = Paths(dict(itertools.islice(testimony.readings.items(), MAX_WITNESSES)), recipe)
@@ -80,9 +80,9 @@ def locate_trails(
 
 def _draw_chart(
     chart: Chart,
-    survey: Survey,
+    survey: TrailSurvey,
     check: SheafCheck,
-    poses: Poses,
+    poses: HypothesisPoses,
     grants: Grants,
     anchored: bool,
 ) -> Chart:
@@ -123,7 +123,7 @@ def _draw_chart(
     )
 
 
-def _name_links(survey: Survey, chosen: BoolArray) -> tuple[tuple[int, Key], ...]:
+def _name_links(survey: TrailSurvey, chosen: BoolArray) -> tuple[tuple[int, Key], ...]:
     """Name the ends of the `chosen` links, but for those of heights and positions."""
     paths = survey.paths
     pairs = survey.ends[chosen & (survey.ends[:, 1] < paths.floor)].tolist()

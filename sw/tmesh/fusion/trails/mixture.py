@@ -9,7 +9,7 @@ from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.fusion import states
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.sheaf.motions import sum_all
-from tmesh.fusion.trails.bodies import Poses, to_headings
+from tmesh.fusion.trails.bodies import HypothesisPoses, to_headings
 from tmesh.fusion.trails.paths import find_median
 
 #: A place is the pure state (1, x, y, z), whose lengths count so many limits of its spread.
@@ -38,7 +38,7 @@ class Deviations:
 
 
 def align_hypotheses(
-    poses: Poses, members: BoolArray, least: float, core: CountingCore
+    poses: HypothesisPoses, members: BoolArray, least: float, core: CountingCore
 ) -> Deviations:
     """Turn and shift each hypothesis, so that the marked nodes lie nearest to the first one's.
 

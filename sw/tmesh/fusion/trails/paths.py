@@ -13,7 +13,7 @@ import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.maps.sightings import Key
-from tmesh.fusion.trails.recipe import Recipe
+from tmesh.fusion.trails.recipe import TrailRecipe
 from tmesh.fusion.trails.report import MAX_INSTANTS, MILLI, TrailReport
 
 DEGREE = math.pi / 180
@@ -44,7 +44,7 @@ class Noise:
 class Paths:
     """Holds an entry for each node and instant. Those beyond a node's `lengths` mean nothing."""
 
-    def __init__(self, readings: Mapping[int, TrailReport], recipe: Recipe) -> None:
+    def __init__(self, readings: Mapping[int, TrailReport], recipe: TrailRecipe) -> None:
         self.reports = reports = list(readings.values())
         names = {key for report in reports for key in report.targets if isinstance(key, str)}
         self.agents = list(readings)
@@ -122,7 +122,7 @@ def find_median(values: FloatArray) -> FloatArray:
     return np.sort(values, axis=0)[(len(values) - 1) // 2]
 
 
-def _read_noise(reports: list[TrailReport], recipe: Recipe) -> Noise:
+def _read_noise(reports: list[TrailReport], recipe: TrailRecipe) -> Noise:
     stated = np.array(
         [
             (

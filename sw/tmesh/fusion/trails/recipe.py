@@ -19,7 +19,7 @@ class Phase:
 
 
 @dataclasses.dataclass(frozen=True)
-class Recipe:
+class TrailRecipe:
     """The method's constants. `tmesh measure trail ablations` shows what its rules are good for."""
 
     # Which links count
@@ -82,4 +82,4 @@ class Recipe:
     min_change: float = 2.0  #: ranges that stay within so many deviations show too little motion
 
 
-RECIPE = Recipe()
+RECIPE = TrailRecipe()

@@ -7,18 +7,18 @@ import numpy as np
 from tmesh.core.isa.relax import HYPOTHESES
 from tmesh.core.numeric import BoolArray
 from tmesh.fusion.core import CountingCore
-from tmesh.fusion.trails.bodies import Bodies, Poses
+from tmesh.fusion.trails.bodies import Bodies, HypothesisPoses
 from tmesh.fusion.trails.paths import find_median
-from tmesh.fusion.trails.recipe import Recipe
+from tmesh.fusion.trails.recipe import TrailRecipe
 from tmesh.fusion.trails.search import SheafCheck
-from tmesh.fusion.trails.survey import Survey
+from tmesh.fusion.trails.survey import TrailSurvey
 
 
 @dataclasses.dataclass(frozen=True)
 class Refined:
     """The result as the first hypothesis, and others whose rows had random errors."""
 
-    poses: Poses
+    poses: HypothesisPoses
     misfit: float  #: the factor by which the rows' variances seem to exceed the stated ones
     #: By node: whether most links of its newest body fail, and more than f. The whole links still
     #: hold if its odometry slipped only seconds ago.
@@ -26,7 +26,11 @@ class Refined:
 
 
 def refine_hypotheses(
-    survey: Survey, rigid: Poses, check: SheafCheck, core: CountingCore, recipe: Recipe
+    survey: TrailSurvey,
+    rigid: HypothesisPoses,
+    check: SheafCheck,
+    core: CountingCore,
+    recipe: TrailRecipe,
 ) -> Refined:
     """Relax the kept links between pieces of trails, from the best of `rigid` and close rivals."""
     copies = np.zeros(HYPOTHESES, np.int64)

@@ -32,7 +32,7 @@ class Setup:
     step: int  #: in milliseconds
 
 
-class Column(NamedTuple):
+class PackedInstant(NamedTuple):
     """An instant with its measurements. Joining the packed integers of all instants is quick."""
 
     instant: Instant
@@ -42,17 +42,21 @@ class Column(NamedTuple):
     ranges: bytes  #: of those
 
 
-def round_instant(setup: Setup, instant: Instant, measured: Measured) -> Column:
+def round_instant(setup: Setup, instant: Instant, measured: Measured) -> PackedInstant:
     """Round an instant's odometry and ranges."""
     time, pose, way, turn = instant
     x, y, z = rotate(pose, *setup.antenna) if any(setup.antenna) else setup.antenna
     lengths = [round(metres * MILLI) for metres in (*pose[:3], x, y, 0 if setup.flat else z)]
     motion = array("q", [round(time * setup.step), *lengths, way, turn])
     ranged = _sort_targets(frozenset(measured.ranges))
-    return Column(instant, measured, motion.tobytes(), ranged, _pack_ranges(measured, ranged))
+    return PackedInstant(
+        instant, measured, motion.tobytes(), ranged, _pack_ranges(measured, ranged)
+    )
 
 
-def round_trail(setup: Setup, columns: list[Column], peers: Mapping[Key, bool]) -> TrailReport:
+def round_trail(
+    setup: Setup, columns: list[PackedInstant], peers: Mapping[Key, bool]
+) -> TrailReport:
     """Join the `columns` of a trail's instants into its report.
 
     `peers` has the named peers, the last one first, and whether each was named recently.

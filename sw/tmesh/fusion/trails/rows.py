@@ -7,7 +7,7 @@ import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.trails.paths import Paths
-from tmesh.fusion.trails.recipe import Recipe
+from tmesh.fusion.trails.recipe import TrailRecipe
 from tmesh.fusion.trails.report import MAX_INSTANTS, MILLI, NO_RANGE
 
 #: The least deviation of a measurement in metres, which is the resolution of a report.
@@ -63,7 +63,7 @@ class Ranges(NamedTuple):
     variances: FloatArray
 
 
-def list_ranges(paths: Paths, targets: IntArray, recipe: Recipe) -> Ranges:
+def list_ranges(paths: Paths, targets: IntArray, recipe: TrailRecipe) -> Ranges:
     """List the ranges that the other end confirms. `targets` has each robot's, as nodes or −1."""
     metres = np.full((*targets.shape, MAX_INSTANTS), NO_RANGE)
     heard = np.zeros_like(targets, np.bool_)
@@ -83,7 +83,7 @@ def list_ranges(paths: Paths, targets: IntArray, recipe: Recipe) -> Ranges:
     return Ranges(authors, targets.take(slots), instants, lengths, _to_variances(deviations))
 
 
-def merge_ranges(paths: Paths, ranges: Ranges, recipe: Recipe) -> Rows:
+def merge_ranges(paths: Paths, ranges: Ranges, recipe: TrailRecipe) -> Rows:
     """Average the ranges that both ends report for one time, and drop a link where these differ."""
     authors, others, instants, lengths, variances = ranges
     times, pairs = paths.times.take(authors * MAX_INSTANTS + instants), pair_nodes(authors, others)

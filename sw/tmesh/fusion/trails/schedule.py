@@ -8,13 +8,13 @@ import numpy as np
 from tmesh.core.isa import relax
 from tmesh.core.isa.relax import OCTAVE, OFF, Table
 from tmesh.fusion.trails.framework import to_logarithm
-from tmesh.fusion.trails.recipe import Phase, Recipe
-from tmesh.fusion.trails.survey import Survey
+from tmesh.fusion.trails.recipe import Phase, TrailRecipe
+from tmesh.fusion.trails.survey import TrailSurvey
 
 _LN_2 = 0.693
 
 
-def count_sweeps(survey: Survey, recipe: Recipe) -> int:
+def count_sweeps(survey: TrailSurvey, recipe: TrailRecipe) -> int:
     """Return S. News must cross the swarm, and long links hold their ends only weakly sideways."""
     robots = survey.count_links(survey.votes)[: survey.paths.robots]
     others = survey.count_links(survey.firm)[survey.paths.robots :]

@@ -9,24 +9,24 @@ from tmesh.core.isa.relax import HYPOTHESES
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.sheaf.motions import sum_all
-from tmesh.fusion.trails.bodies import Bodies, Poses, Relaxed
+from tmesh.fusion.trails.bodies import Bodies, HypothesisPoses, Relaxed
 from tmesh.fusion.trails.hearsay import mute_hearsay
-from tmesh.fusion.trails.recipe import Recipe
-from tmesh.fusion.trails.survey import MAX_POINT_UNITS, Survey, mark_largest_group
+from tmesh.fusion.trails.recipe import TrailRecipe
+from tmesh.fusion.trails.survey import MAX_POINT_UNITS, TrailSurvey, mark_largest_group
 
 
 @dataclasses.dataclass(frozen=True)
 class Candidates:
     """Relaxed hypotheses, in the order of their capped loss over all links that have a vote."""
 
-    poses: Poses
+    poses: HypothesisPoses
     costs: FloatArray  #: (links, h): the capped loss, times the link's share of a vote
     holds: BoolArray  #: (links, h)
     muted: BoolArray  #: (nodes, h): whose hearsay each hypothesis does without
 
     @classmethod
     def rank(
-        cls, survey: Survey, relaxed: Relaxed, muted: BoolArray, recipe: Recipe
+        cls, survey: TrailSurvey, relaxed: Relaxed, muted: BoolArray, recipe: TrailRecipe
     ) -> "Candidates":
         """Judge each link by its mean loss, and put the best hypothesis first."""
         poses, losses = relaxed.poses, relaxed.losses
@@ -57,17 +57,17 @@ class SheafCheck:
     close: IntArray
 
 
-def scatter_nodes(survey: Survey, recipe: Recipe) -> Poses:
+def scatter_nodes(survey: TrailSurvey, recipe: TrailRecipe) -> HypothesisPoses:
     """Draw a place and a heading for each node and hypothesis, whatever the evidence says."""
     nodes = survey.paths.nodes
     draws = np.random.PCG64(0).random_raw((nodes, 4, HYPOTHESES)) >> np.uint64(64 - ANGLE_BITS)
     spread = min(recipe.scatter_metres, MAX_POINT_UNITS * survey.unit / 4)
     places = (draws[:, :3] / 2**ANGLE_BITS - 0.5) * (spread * np.sqrt(12))
-    return Poses(places, draws[:, 3].astype(np.int64), np.zeros((nodes, HYPOTHESES)))
+    return HypothesisPoses(places, draws[:, 3].astype(np.int64), np.zeros((nodes, HYPOTHESES)))
 
 
 def search_hypotheses(
-    survey: Survey, rigid: Bodies, core: CountingCore, recipe: Recipe
+    survey: TrailSurvey, rigid: Bodies, core: CountingCore, recipe: TrailRecipe
 ) -> Candidates:
     """Relax random hypotheses, and again without the robots that they blame, while those change.
 
@@ -96,7 +96,7 @@ def search_hypotheses(
     return Candidates.rank(survey, relaxed, muted, recipe)
 
 
-def check_sheaf(survey: Survey, candidates: Candidates, recipe: Recipe) -> SheafCheck:
+def check_sheaf(survey: TrailSurvey, candidates: Candidates, recipe: TrailRecipe) -> SheafCheck:
     """Sort the links and nodes by how they fare in the best of the `candidates`."""
     paths, holds = survey.paths, candidates.holds[:, 0]
     fails = ~holds & survey.votes
@@ -127,7 +127,7 @@ def check_sheaf(survey: Survey, candidates: Candidates, recipe: Recipe) -> Sheaf
     )
 
 
-def _mark_blaming(survey: Survey, holds: BoolArray) -> BoolArray:
+def _mark_blaming(survey: TrailSurvey, holds: BoolArray) -> BoolArray:
     """Mark the failed links (links, h) but those to a landmark that at most f robots hold."""
     blaming = ~holds
     links = np.flatnonzero(survey.ends[:, 1] >= survey.paths.robots)
@@ -137,7 +137,7 @@ def _mark_blaming(survey: Survey, holds: BoolArray) -> BoolArray:
     return blaming
 
 
-def _count_sighted(survey: Survey, chosen: BoolArray) -> IntArray:
+def _count_sighted(survey: TrailSurvey, chosen: BoolArray) -> IntArray:
     """Count for each robot the `chosen` links that consist of another one's sightings of it."""
     rows, links = survey.rows, survey.link_of_row
     targets = np.where(
@@ -150,7 +150,7 @@ def _count_sighted(survey: Survey, chosen: BoolArray) -> IntArray:
     return np.bincount(survey.ends.T[np.array(sighted)], minlength=survey.paths.nodes)
 
 
-def _blame_robots(survey: Survey, candidates: Candidates, recipe: Recipe) -> BoolArray:
+def _blame_robots(survey: TrailSurvey, candidates: Candidates, recipe: TrailRecipe) -> BoolArray:
     """Mark the robots (nodes, h) to silence. A failed link blames the end with more failures."""
     links, hypotheses = np.nonzero(_mark_blaming(survey, candidates.holds))
     size = survey.paths.nodes * HYPOTHESES

@@ -5,20 +5,20 @@ import numpy as np
 from tmesh.core.isa.relax import HYPOTHESES
 from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.fusion.core import CountingCore
-from tmesh.fusion.trails.bodies import Bodies, Poses
+from tmesh.fusion.trails.bodies import Bodies, HypothesisPoses
 from tmesh.fusion.trails.hearsay import mute_hearsay
 from tmesh.fusion.trails.mixture import align_hypotheses
-from tmesh.fusion.trails.recipe import Recipe
+from tmesh.fusion.trails.recipe import TrailRecipe
 from tmesh.fusion.trails.search import scatter_nodes
-from tmesh.fusion.trails.survey import Survey
+from tmesh.fusion.trails.survey import TrailSurvey
 
 #: The shares of each phase of the search after which the hypotheses are shown.
 SHARES = (0.05, 0.15, 0.3, 0.6, 1.0)
 
 
 def replay_search(
-    survey: Survey, rigid: Bodies, core: CountingCore, recipe: Recipe
-) -> list[tuple[str, Poses]]:
+    survey: TrailSurvey, rigid: Bodies, core: CountingCore, recipe: TrailRecipe
+) -> list[tuple[str, HypothesisPoses]]:
     """Return the hypotheses as they are drawn, and at some moments of the first search."""
     stages = [("scattered", scatter_nodes(survey, recipe))]
     muted = mute_hearsay(survey)
@@ -30,12 +30,18 @@ def replay_search(
 
 
 def show_hypotheses(
-    survey: Survey, shown: Poses, result: Poses, members: BoolArray, core: CountingCore
+    survey: TrailSurvey,
+    shown: HypothesisPoses,
+    result: HypothesisPoses,
+    members: BoolArray,
+    core: CountingCore,
 ) -> FloatArray:
     """Return the robots' places (h, agents, 3) in `shown`, each aligned with the `result`."""
     paths = survey.paths
     both = zip(vars(result).values(), vars(shown).values(), strict=True)
-    poses = Poses(*(np.concatenate([first[..., :1], rest], axis=-1) for first, rest in both))
+    poses = HypothesisPoses(
+        *(np.concatenate([first[..., :1], rest], axis=-1) for first, rest in both)
+    )
     shifts = align_hypotheses(poses, members, survey.deviation, core).shifts
     aligned = (result.places[..., :1] + shifts[..., 1:]).transpose(2, 0, 1)
     robots = np.intersect1d(survey.ends, np.arange(paths.robots))

@@ -8,7 +8,7 @@ import numpy as np
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.sheaf.graph import Graph
 from tmesh.fusion.trails.paths import Paths, find_median
-from tmesh.fusion.trails.recipe import Recipe
+from tmesh.fusion.trails.recipe import TrailRecipe
 from tmesh.fusion.trails.report import MAX_TARGETS
 from tmesh.fusion.trails.rows import (
     PAIR_BASE,
@@ -31,7 +31,7 @@ UNITS_PER_DEVIATION = 64
 
 
 @dataclasses.dataclass(frozen=True)
-class Survey:
+class TrailSurvey:
     """The evidence that counts: all links of the largest connected group."""
 
     paths: Paths
@@ -59,7 +59,7 @@ class Survey:
         return np.bincount(self.ends[chosen].ravel(), minlength=self.paths.nodes)
 
 
-def survey_trails(paths: Paths, faults: int, recipe: Recipe) -> Survey:
+def survey_trails(paths: Paths, faults: int, recipe: TrailRecipe) -> TrailSurvey:
     """Collect the rows of all reports, choose the unit of length, and keep the largest group."""
     index = {key: node for node, key in enumerate(paths.keys)}
     targets = np.full((paths.robots, MAX_TARGETS), -1)  # −1 for an agent without a trail
@@ -105,7 +105,9 @@ def survey_trails(paths: Paths, faults: int, recipe: Recipe) -> Survey:
     rows, links, ends = rows.select(fits), (np.cumsum(counted) - 1)[links[fits]], ends[counted]
     stays = thin_rows(rows, links, parts[fits], group[: paths.robots], faults, recipe)
     evidence = rows.select(stays), links[stays], ends, *_share_votes(ends, paths.robots, faults)
-    return Survey(paths, faults, *evidence, linked, group, unit, deviation, length, short, origin)
+    return TrailSurvey(
+        paths, faults, *evidence, linked, group, unit, deviation, length, short, origin
+    )
 
 
 def mark_largest_group(paths: Paths, ends: IntArray, faults: int) -> BoolArray:

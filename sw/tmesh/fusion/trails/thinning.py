@@ -3,12 +3,17 @@
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, IntArray
-from tmesh.fusion.trails.recipe import Recipe
+from tmesh.fusion.trails.recipe import TrailRecipe
 from tmesh.fusion.trails.rows import PAIR_BASE, Rows
 
 
 def thin_rows(
-    rows: Rows, links: IntArray, parts: IntArray, members: BoolArray, faults: int, recipe: Recipe
+    rows: Rows,
+    links: IntArray,
+    parts: IntArray,
+    members: BoolArray,
+    faults: int,
+    recipe: TrailRecipe,
 ) -> BoolArray:
     """Mark the rows that stay, once the busiest of the robots `members` are cut to one quota.
 

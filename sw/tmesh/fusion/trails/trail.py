@@ -95,7 +95,7 @@ class Trail:
         self._cells: dict[int, cells.Cell] = {}
         self._floor, self._needed = -math.inf, set[int]()  # below the floor, only these cells count
         self._peers: dict[Key, float] = {}  # when each was last named, in that order
-        self._columns: dict[float, rounding.Column] = {}  # by the time of a kept instant
+        self._columns: dict[float, rounding.PackedInstant] = {}  # by the time of a kept instant
         self._stale = math.inf  # no cell before this one has changed since they were made
         self._start = -math.inf  # of the trail that the columns belong to
         self._report: TrailReport | None = None

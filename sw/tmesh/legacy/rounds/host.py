@@ -21,7 +21,7 @@ from tmesh.legacy.rounds.agent.agent import undecided
 from tmesh.legacy.rounds.agent.records import RecordKind
 from tmesh.legacy.rounds.decision import Decision, build_decision, succession
 from tmesh.legacy.rounds.evaluator import Evaluator
-from tmesh.node.catch_up import VERSION, Kind
+from tmesh.node.catch_up import VERSION, MessageKind
 from tmesh.node.handover.successors import check_runnable
 from tmesh.node.home import NEXT, Home
 from tmesh.node.host import Host, list_labels, warn_of_case
@@ -281,7 +281,9 @@ def build_rounds_adversary(
 
 def concerns(message: bytes) -> bool:
     """Return whether a message belongs to the catch-up protocol rather than to the agent."""
-    return message[1:2] == bytes([VERSION]) and message[2:3] in {bytes([kind]) for kind in Kind}
+    return message[1:2] == bytes([VERSION]) and message[2:3] in {
+        bytes([kind]) for kind in MessageKind
+    }
 
 
 def _check_choice(evidence: Evidence | None) -> Mapping[str, float]:

@@ -6,7 +6,7 @@ from typing import Annotated, Literal
 import numpy as np
 from pydantic import BeforeValidator, Field
 
-from tmesh.core.golden import fractions
+from tmesh.legacy.resident import fractions
 from tmesh.support import checks
 from tmesh.support.settings import Settings
 

@@ -48,7 +48,7 @@ _Result = TypeVar("_Result")
 Reader = Callable[[int, bytes], None]
 
 
-class Transport(Protocol):
+class NodeTransport(Protocol):
     """Carries messages of up to 1 MiB between agents.
 
     Messages may be lost, delayed or duplicated, but their sender is authenticated.

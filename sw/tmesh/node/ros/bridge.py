@@ -27,7 +27,7 @@ from tmesh.node.ros.map_tracker import MapTracker
 from tmesh.node.ros.memory import LastResult
 from tmesh.node.ros.problems import ProblemLog, log
 from tmesh.node.ros.settings import BridgeSettings
-from tmesh.node.ros.tracker import Tracker
+from tmesh.node.ros.tracker import BridgeTracker
 from tmesh.node.ros.trail_tracker import TrailTracker
 from tmesh.node.ros.transforms import build_stamp
 from tmesh.node.ros.translator import MESSAGE_TYPES, Translator
@@ -107,7 +107,7 @@ class Bridge:
         self._translator = Translator(settings, self._agent)
         self._tf_writer = dds.create_writer("/tf_static", messages.TFMessage)
         self._resources: dict[str, _Resource] = {}
-        self._tracker: Tracker | None = None
+        self._tracker: BridgeTracker | None = None
         for name, kind in settings.kinds.items():
             if kind == "map":
                 self._tracker = MapTracker(name, client, settings, dds)

@@ -7,13 +7,13 @@ from functools import partial
 from tmesh.consensus.streams import TickCertificate
 from tmesh.node.ros import messages
 from tmesh.node.ros.sightings import SightingBuffer, Snapshot, find_snapshot
-from tmesh.node.ros.tracker import UPDATES_PER_PERIOD, Tracker
+from tmesh.node.ros.tracker import UPDATES_PER_PERIOD, BridgeTracker
 from tmesh.node.ros.transforms import Tree
 from tmesh.node.ros.translator import check_verdict
 from tmesh.node.ros.tree import TreeBuilder
 
 
-class MapTracker(Tracker):
+class MapTracker(BridgeTracker):
     """States the robot's newest sightings, and holds each certified map until the next."""
 
     def _start_afresh(self, agents: int, faults: int) -> None:

@@ -34,7 +34,7 @@ HISTORY_SECONDS = 5.0
 _Event = ClientTick | Exception
 
 
-class Tracker(abc.ABC):
+class BridgeTracker(abc.ABC):
     """Runs the stream of the resource `name`. Only the bridge's main thread may call it."""
 
     def __init__(

@@ -14,7 +14,7 @@ from tmesh.node.ros.neighbours import Neighbourhood
 from tmesh.node.ros.problems import log
 from tmesh.node.ros.recorder import TrailRecorder
 from tmesh.node.ros.settings import BridgeSettings
-from tmesh.node.ros.tracker import Tracker
+from tmesh.node.ros.tracker import BridgeTracker
 from tmesh.node.ros.transforms import Tree
 from tmesh.node.ros.translator import check_verdict
 from tmesh.support.errors import InvalidInput
@@ -32,7 +32,7 @@ _REMEDIES = {
 }
 
 
-class TrailTracker(Tracker):
+class TrailTracker(BridgeTracker):
     """States the robot's trail, and publishes its neighbours and its place in the world."""
 
     def __init__(

@@ -21,7 +21,7 @@ from tmesh.consensus.streams import (
     StreamName,
 )
 from tmesh.fusion import KINDS, Evidence, Value
-from tmesh.node.collapser import Collapser, Lane
+from tmesh.node.collapser import CollapseQueue, Collapser
 from tmesh.node.faults import build_stream_agent
 from tmesh.node.home import Home
 from tmesh.node.storage.journal import Journal
@@ -62,7 +62,9 @@ class StreamHost:
         genesis, self.generation = home.swarm.genesis, home.swarm.generation
         self._run, self._send, self._check = run, send, check
         self._collapser, self._kernels = collapser, collapser.kernels
-        self._lane = Lane(self._take_value, lambda job: [_find_stream_id(job)], DEVICE_PATIENCE)
+        self._lane = CollapseQueue(
+            self._take_value, lambda job: [_find_stream_id(job)], DEVICE_PATIENCE
+        )
         self._bounds = TickBounds(stack.enter_context(Journal(home.folder / TICKS)), genesis.id)
         identity = genesis, home.signer, self.generation, self._bounds.read()
         self.agent = build_stream_agent(home.settings.byzantine, *identity)

@@ -15,7 +15,7 @@ from concurrent.futures import BrokenExecutor, Executor, Future
 from concurrent.futures.process import BrokenProcessPool
 from typing import Any, TypeVar
 
-from tmesh.simulation.campaigns.chunks import Answer, Backlog, Run, as_json, work
+from tmesh.simulation.campaigns.chunks import Backlog, ChunkReply, Run, as_json, work
 from tmesh.simulation.campaigns.code import Measure, identify_code
 from tmesh.simulation.campaigns.processes import (
     MAX_PROCESSES,
@@ -133,7 +133,7 @@ class Campaign:
         return [self._results[key] for key in self._list_keys(cell) if key in self._results]
 
     def _spread(self, executor: Executor, backlog: Backlog, done: Callable[[Run], object]) -> None:
-        pending: dict[Future[Answer], list[Run]] = {}
+        pending: dict[Future[ChunkReply], list[Run]] = {}
         while True:
             while len(pending) < backlog.slots and (chunk := backlog.take()):
                 with defer_interrupt():
@@ -162,7 +162,7 @@ class Campaign:
             for run in kept:
                 done(run)
 
-    def _submit(self, executor: Executor, chunk: list[Run]) -> Future[Answer]:
+    def _submit(self, executor: Executor, chunk: list[Run]) -> Future[ChunkReply]:
         """Submit a batch of runs to the executor, and return its future.
 
         If the executor is broken, the error goes into the future instead of being raised. The
@@ -171,7 +171,7 @@ class Campaign:
         try:
             return executor.submit(work, self._measure, chunk, self._code)
         except BrokenExecutor as error:
-            failed = Future[Answer]()
+            failed = Future[ChunkReply]()
             failed.set_exception(error)
             return failed
 

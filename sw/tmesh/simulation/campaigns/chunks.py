@@ -32,7 +32,7 @@ class Run(NamedTuple):
     key: str
 
 
-class Answer(NamedTuple):
+class ChunkReply(NamedTuple):
     """A worker's reply to a batch of runs: the finished results, in order, and the seconds spent.
 
     The worker may stop before the end of the batch. If a run failed, `error` is its exception.
@@ -47,8 +47,8 @@ class Answer(NamedTuple):
         return _unpack_answer, (self.results, self.seconds, packed)
 
 
-def _unpack_answer(results: list[Any], seconds: float, packed: PackedError | None) -> Answer:
-    return Answer(results, seconds, None if packed is None else packed.unpack())
+def _unpack_answer(results: list[Any], seconds: float, packed: PackedError | None) -> ChunkReply:
+    return ChunkReply(results, seconds, None if packed is None else packed.unpack())
 
 
 def as_json(name: str, value: object) -> str:
@@ -62,12 +62,12 @@ def as_json(name: str, value: object) -> str:
         raise InvalidInput(f"{name}: no JSON value: {error}") from None
 
 
-def work(measure: Measure, chunk: Sequence[Run], code: Code | None = None) -> Answer:
+def work(measure: Measure, chunk: Sequence[Run], code: Code | None = None) -> ChunkReply:
     """Call the campaign's function `measure` for each run in `chunk`, and return the results.
 
     The worker skips the remaining runs once a run fails, or two seconds (`SECONDS`) have passed.
     `code` is the fingerprint of the campaign's source code. If the worker has loaded different
-    code, the returned `Answer` holds an error and no results.
+    code, the returned `ChunkReply` holds an error and no results.
     """
     if code is None:
         return _measure_chunk(measure, chunk)
@@ -76,11 +76,11 @@ def work(measure: Measure, chunk: Sequence[Run], code: Code | None = None) -> An
         answer = _measure_chunk(measure, chunk)
         check_code(measure, code)  # a run may have imported more
     except SimulationError as error:
-        return Answer([], 0.0, error)
+        return ChunkReply([], 0.0, error)
     return answer
 
 
-def _measure_chunk(measure: Measure, chunk: Sequence[Run]) -> Answer:
+def _measure_chunk(measure: Measure, chunk: Sequence[Run]) -> ChunkReply:
     start, results = time.monotonic(), list[Any]()
     for run in chunk:
         try:
@@ -92,10 +92,10 @@ def _measure_chunk(measure: Measure, chunk: Sequence[Run]) -> Answer:
             error: Any = SimulationError(f"a run raised {raised!r}") if is_exit else raised
             error.add_note(traceback.format_exc())  # a traceback does not leave its process
             error.add_note(f"in the run of cell {dict(run.cell)} with seed {run.seed}")
-            return Answer(results, time.monotonic() - start, error)
+            return ChunkReply(results, time.monotonic() - start, error)
         if time.monotonic() - start >= SECONDS:
             break
-    return Answer(results, time.monotonic() - start)
+    return ChunkReply(results, time.monotonic() - start)
 
 
 class Backlog:
@@ -120,7 +120,7 @@ class Backlog:
         size = max(1, min(self._fitting, self.finished // self.slots, waiting // self.slots))
         return [self._runs.popleft() for _ in range(min(size, waiting))]
 
-    def settle(self, chunk: Sequence[Run], answer: Answer) -> None:
+    def settle(self, chunk: Sequence[Run], answer: ChunkReply) -> None:
         """Record a worker's answer, and requeue the chunk's runs that have no result."""
         count = len(answer.results)
         self._runs.extendleft(reversed(chunk[count:]))

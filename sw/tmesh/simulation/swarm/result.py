@@ -62,7 +62,7 @@ class Suspect:
 
 
 @dataclasses.dataclass(frozen=True)
-class Estimate:
+class ProvisionalValue:
     """A provisional value that some honest agents computed at one time."""
 
     time: float
@@ -100,7 +100,7 @@ class Answer:
     unit: str
     #: Whether all honest agents can read the value within the tolerance; None without a truth.
     right: bool | None
-    provisional: tuple[Estimate, ...]
+    provisional: tuple[ProvisionalValue, ...]
     #: For trails and maps, the share of the honest agents with a pose. None without a certificate.
     placed: float | None = None
 

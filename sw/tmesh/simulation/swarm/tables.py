@@ -4,7 +4,7 @@ import functools
 from pathlib import Path
 
 from tmesh.core.numeric import FloatArray, IntArray
-from tmesh.formats.beliefs import Beliefs, parse_beliefs
+from tmesh.formats.beliefs import BeliefTable, parse_beliefs
 from tmesh.formats.edges import EdgeList, EdgeOptions, parse_edges
 from tmesh.formats.npz import read_belief_array, read_edge_array
 from tmesh.formats.text import SCENARIO_LIMITS, read_text
@@ -19,7 +19,7 @@ def is_npz(path: Path) -> bool:
     return path.suffix.lower() == ".npz"
 
 
-def load_beliefs(path: Path, agents: int, outcomes: int) -> Beliefs:
+def load_beliefs(path: Path, agents: int, outcomes: int) -> BeliefTable:
     """Read from a file the probability that each agent gives to each outcome of a decision.
 
     Do not modify the result: it may be cached.

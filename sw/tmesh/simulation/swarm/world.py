@@ -21,7 +21,7 @@ from tmesh.simulation.network import Mesh, Network, RadioChannel, RadioNetwork
 from tmesh.simulation.network.radio import RadioMedium
 from tmesh.simulation.network.topology import links_of
 from tmesh.simulation.swarm.event_loop import KILLING
-from tmesh.simulation.swarm.result import Air, Answer, Estimate, SectionResult, Suspect
+from tmesh.simulation.swarm.result import Air, Answer, ProvisionalValue, SectionResult, Suspect
 from tmesh.simulation.swarm.signatures import CountingKeys
 from tmesh.simulation.swarm.simulation import SectionSimulation
 from tmesh.simulation.swarm.site import select_placed
@@ -226,13 +226,13 @@ class SectionWorld:
             placed=placed,
         )
 
-    def _group_estimates(self, slot: Slot, final: Value | None) -> tuple[Estimate, ...]:
+    def _group_estimates(self, slot: Slot, final: Value | None) -> tuple[ProvisionalValue, ...]:
         groups = defaultdict[tuple[float, Value, int], list[int]](list)
         for time, agent, effect in self.simulation.provisional:
             if effect.slot == slot:
                 groups[time, effect.verdict, effect.witnesses].append(agent)
         return tuple(
-            Estimate(
+            ProvisionalValue(
                 time,
                 tuple(agents),
                 value,

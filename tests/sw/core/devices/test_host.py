@@ -99,7 +99,7 @@ def test_saturations_are_counted_like_the_model_does():
             dev.gossip(pairs, partial_swap(0.3))
             dev.run_command(Opcode.CONJUGATE, huge, huge)
             counts[-1].append(dev.saturations)
-            dev._gossip(pairs, np.ones((8, 16)), True)
+            dev._open_store()._gossip(pairs, np.ones((8, 16)), True)
             counts[-1].append(dev.saturations)
     assert counts[0] == counts[1] == [2, 8, 10, 16]
 

@@ -10,10 +10,11 @@ import pytest
 
 from tmesh.core.config import CoreConfig
 from tmesh.core.devices.model import GoldenDevice, ModelDevice
-from tmesh.core.golden.sweeps import ColouredLinks, unpack_qubits
+from tmesh.core.golden.sweeps import ColouredLinks
 from tmesh.core.isa.opcodes import SPECTRAL, Opcode
 from tmesh.core.isa.packets import MAX_PAIRS
 from tmesh.core.tuned.hermitian import CHUNK
+from tmesh.legacy.sweeps.unit_model import unpack_qubits
 from tmesh.support.errors import InvalidInput, NotSupported
 
 FORMATS = range(8, 17)

@@ -28,7 +28,7 @@ def test_a_bad_command_is_refused_and_changes_nothing() -> None:
     config = engine_config(16, 1)
     model = EngineModel(config)
     model.execute(packet(config, Command.WRITE_STATE, 2, [1, 2, 3, 0]))
-    before = model.states.copy()
+    before = model.resident.states.copy()
     for status, words in (
         (Status.UNKNOWN_COMMAND, packet(config, 0x55, 0)),
         (Status.BAD_VERSION, packet(config, Command.RESET, 0, version=0)),
@@ -42,4 +42,4 @@ def test_a_bad_command_is_refused_and_changes_nothing() -> None:
         words[0, 0] |= 7 << 16
         reply = model.execute(words).reshape(-1)[:6].view(packets.REPLY)[0]
         assert (reply["status"], reply["tag"]) == (status, 7)
-        assert (model.states == before).all()
+        assert (model.resident.states == before).all()

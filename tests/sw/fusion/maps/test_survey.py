@@ -5,7 +5,7 @@ import pytest
 
 from tests.sw.fusion.builders import ROUND, list_marked, list_sightings, make_survey, shift, turn
 from tmesh import Sensor, Sightings
-from tmesh.fusion.maps.survey import Survey
+from tmesh.fusion.maps.survey import MapSurvey
 from tmesh.fusion.maps.view import round_sightings
 
 POINT = (3, 0, 4)
@@ -14,7 +14,7 @@ POINT = (3, 0, 4)
 def test_nodes_are_the_authors_then_the_agents_only_seen_then_the_landmarks():
     views = {3: {"pad": (1, 2, 3), 7: POINT, 9: POINT}, 7: {"mast": (0, 0, -2), 0: POINT}}
     rounded = {author: round_sightings(Sightings(seen)) for author, seen in views.items()}
-    survey = Survey.from_views(rounded, 0)
+    survey = MapSurvey.from_views(rounded, 0)
     assert (survey.keys, survey.authors) == ([3, 7, 0, 9, "mast", "pad"], 2)
     assert survey.ends.tolist() == [[0, 0, 0, 1, 1], [1, 3, 5, 2, 4]]
     assert survey.points[:, 2].tolist() == [1, 2, 3]

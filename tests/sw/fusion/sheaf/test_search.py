@@ -1,64 +1,74 @@
-"""The two greedy searches of arithmetic 1 and 2, on planar links that leave no doubt."""
+"""The search of arithmetic 3: how it trusts links, and which attempt it keeps."""
 
-import networkx as nx
+import itertools
+
 import numpy as np
 import pytest
 
-from tests.sw.fusion.builders import make_cocycle, to_degrees
-from tmesh.fusion.sheaf.search import FrameSearch
+from tests.sw.fusion.builders import make_links, move, scatter, shift, to_poses
+from tmesh.fusion.sheaf.search import hash_numbers, search_poses, share_trust
+
+#: The first outputs of SplitMix64 from the seed 0.
+SPLITMIX = [0xE220A8397B1DCDAF, 0x6E789E6AA1B965F4, 0x06C45D188009454F]
+
+TRIANGLE = [(0, 1), (1, 2), (0, 2)]
 
 
-def grow(yaws, root=0):
-    return to_degrees(FrameSearch(make_cocycle(yaws), 800).grow_frames(root))
+@pytest.fixture
+def search(monkeypatch):
+    """Return a search whose attempts give the `poses` in turn. It also returns their trusts."""
+
+    def run(links, poses, blames=None):
+        trusts, script = [], itertools.cycle(poses)
+        monkeypatch.setattr(
+            "tmesh.fusion.sheaf.search.join_groups",
+            lambda _, trust: trusts.append(trust) or next(script),
+        )
+        blames = iter(blames or itertools.repeat([0.0] * links.agents))
+        return search_poses(links, [np.ones(len(links))], lambda _: np.array(next(blames))), trusts
+
+    return run
 
 
-def join(yaws, order):
-    cocycle = make_cocycle(yaws)
-    links = map(cocycle.list_links().index, order)
-    return to_degrees(FrameSearch(cocycle, 800).join_frames(links))
+def test_the_hash_is_splitmix64():
+    assert hash_numbers(np.arange(3)).tolist() == SPLITMIX
 
 
-def test_growing_starts_at_the_root_and_serves_equal_leads_breadth_first():
-    yaws = {(0, 1): 10, (1, 2): 10, (2, 3): 10, (3, 4): 10, (0, 4): 100}
-    assert grow(yaws, root=2) == [20, 10, 0, -10, -20]
+def test_a_first_attempt_that_explains_all_links_is_the_only_one(search):
+    truth = scatter(3)
+    finding, trusts = search(make_links(TRIANGLE, truth), [poses := to_poses(truth)])
+    assert finding.poses is poses
+    assert (finding.kept.tolist(), finding.rivals, len(trusts)) == ([True] * 3, [], 1)
 
 
-@pytest.mark.parametrize("false", range(3))
-def test_an_agent_waits_while_its_neighbours_disagree_and_then_follows_their_majority(false):
-    """The agents 1 to 3 propose frames to agent 4. Two of them lie within the tolerance."""
-    proposals = np.insert([20, 27.8], false, 90)
-    yaws = {(0, i): 0 for i in (1, 2, 3)} | {(i, 4): -yaw for i, yaw in enumerate(proposals, 1)}
-    assert grow(yaws) == [0, 0, 0, 0, 23.9]
+def test_a_lie_has_to_deceive_each_of_the_trusts():
+    """One link of a ring is false. The first trust favours it beyond any chance."""
+    truth = scatter(4)
+    links = make_links([(0, 1), (1, 2), (2, 3), (0, 3)], truth, {3: shift(9)})
+    deceived, sober = np.array([1, 1, 1, 1e30]), np.array([1, 1, 1, 1e-30])
+
+    def blame(poses):
+        return np.full(4, 1.0 * links.mark_explained(poses)[3])
+
+    assert search_poses(links, [deceived], blame).kept[3]
+    assert search_poses(links, [deceived, sober], blame).kept.tolist() == [True] * 3 + [False]
 
 
-def test_a_contradicted_agent_lets_a_later_one_go_first():
-    """Agent 3 is first in line when agent 2 contradicts agent 1. Agent 4 then breaks the tie."""
-    assert grow({(0, 1): 0, (0, 2): 0, (1, 3): 90, (2, 3): 0, (2, 4): 0, (3, 4): 0}) == [0] * 5
+def test_an_author_gains_little_trust_in_all_by_inventing_links():
+    def sum_trust(invented):
+        pairs = [*itertools.pairwise(range(1, 41)), *((0, j) for j in range(1, 1 + invented))]
+        return share_trust(make_links(pairs), np.ones(len(pairs)))[39:].sum()
+
+    assert sum_trust(40) < 1.1 * sum_trust(4)
 
 
-def test_of_two_equal_groups_of_proposals_the_earlier_wins():
-    yaws = dict.fromkeys(nx.complete_graph(5).edges, 0)
-    assert grow(yaws | {(1, 5): 0, (2, 5): 50, (3, 5): 50, (4, 5): 0})[5] == 0
-
-
-@pytest.mark.parametrize("proposals", [(27, 20, 34), (20, 27, 34), (20, 34, 27)])
-def test_the_proposal_that_agrees_with_most_others_is_the_centre_of_the_mean(proposals):
-    yaws = dict.fromkeys(nx.complete_graph(4).edges, 0)
-    assert grow(yaws | {(i, 4): -yaw for i, yaw in enumerate(proposals, 1)})[4] == 27
-
-
-def test_an_agent_hears_its_first_32_neighbours():
-    yaws = {(0, i): 0 for i in range(1, 41)} | {(i, i + 1): 0 for i in range(1, 40)}
-    yaws |= {(i, 41): -9.0 * min(i, 33) for i in range(1, 41)}
-    assert grow(yaws)[41] == 9
-
-
-def test_joining_follows_the_most_trusted_links_and_turns_the_smaller_group():
-    yaws = {(0, 1): 10, (0, 2): 90, (1, 2): 20, (2, 3): 30}
-    assert join(yaws, [(1, 2), (0, 1), (0, 2), (2, 3)]) == [30, 20, 0, -30]
-    assert join(yaws, [(0, 2), (1, 2), (0, 1), (2, 3)]) == [90, 20, 0, -30]
-
-
-@pytest.mark.parametrize(("yaw", "mean"), [(7.8, 3.9), (8.2, 0), (352.2, -3.9)])
-def test_joining_averages_the_links_within_the_tolerance_of_the_trusted_one(yaw, mean):
-    assert join({(0, 1): 0, (0, 2): yaw, (1, 2): 0}, [(1, 2), (0, 1)]) == [mean, 0, 0]
+def test_the_least_blame_wins_and_rivals_add_at_most_half_more_than_they_lift(search):
+    truth = scatter(3)
+    links = make_links(TRIANGLE, truth, {2: shift(0.7)}, shifting=0.01)
+    poses = [to_poses(move(truth, {1: shift(9 * (k != 2))})) for k in range(8)]
+    blames = [[0, 3, 0], [0, 3.01, 0], [2, 0, 0], [2, 0.1, 0], [0, 1, 1], *[[9, 9, 9]] * 3]
+    finding, _ = search(links, poses, blames=blames)
+    numbers = {id(attempt): number for number, attempt in enumerate(poses)}
+    assert numbers[id(finding.poses)] == 2
+    assert [numbers[id(rival)] for rival in finding.rivals] == [4, 0]
+    assert finding.kept.all()  # the last link is within the noise of its cycle

@@ -6,19 +6,19 @@ import numpy as np
 import pytest
 
 from tests.public_data import find_data
-from tmesh_lab.experiments.trails.cases import Case, Plan, Runs
+from tmesh_lab.experiments.trails.cases import Case, CaseRuns, Plan
 
 pytestmark = pytest.mark.slow
 
 
 @functools.cache
-def fuse_windows(recording: str) -> Runs:
+def fuse_windows(recording: str) -> CaseRuns:
     if recording.startswith("MRCLAM"):
         plan = Plan(mrclam=find_data("mrclam-6"))
     else:
         find_data("turku-ranges")
         plan = Plan(data=find_data("turku-tracks").parent)
-    return Runs(map(Case.run, plan.list_recordings()[recording]()))
+    return CaseRuns(map(Case.run, plan.list_recordings()[recording]()))
 
 
 def test_calibrated_ranges_place_all_robots_within_three_centimetres():

@@ -231,10 +231,10 @@ def test_a_run_that_ends_before_the_pool_breaks_is_kept() -> None:
 
         def submit(self, call: Any, *arguments: Any, **named: Any) -> "Future[Any]":
             if not self.left:
-                self.futures[1].set_result(chunks.Answer([2], 1.0))
+                self.futures[1].set_result(chunks.ChunkReply([2], 1.0))
                 raise BrokenProcessPool
             if len(self.left) == 2:
-                self.futures[0].set_result(chunks.Answer([1], 1.0))
+                self.futures[0].set_result(chunks.ChunkReply([1], 1.0))
             return self.left.pop(0)
 
     stopped = Campaign(fail, [{"a": 1}], [1, 2, 3])
@@ -326,7 +326,7 @@ def test_chunks_last_seconds_also_when_runs_become_slower(monkeypatch: pytest.Mo
 
     monkeypatch.setattr(chunks, "time", SimpleNamespace(monotonic=lambda: now))
     backlog = chunks.Backlog([chunks.Run({}, seed, "") for seed in range(5100)], slots=2)
-    answers = list[chunks.Answer]()
+    answers = list[chunks.ChunkReply]()
     while chunk := backlog.take():
         answers.append(chunks.work(timed, chunk))
         backlog.settle(chunk, answers[-1])

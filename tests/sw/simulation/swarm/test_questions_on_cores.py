@@ -11,9 +11,9 @@ import pytest
 import tmesh
 from tmesh.core.devices import Device
 from tmesh.core.devices.model import GoldenDevice, ModelDevice
-from tmesh.core.devices.sweeps import SweepClient
 from tmesh.core.golden import entropy, fixed, jacobi
-from tmesh.core.golden.sweep_unit import SweepUnitModel
+from tmesh.legacy.sweeps.client import SweepClient
+from tmesh.legacy.sweeps.unit_model import SweepUnitModel
 from tmesh.simulation.swarm import Scenario, SectionResult
 from tmesh_sim.board import SimulatedBoard
 from tmesh_sim.ethernet_board import SimulatedEthernetBoard

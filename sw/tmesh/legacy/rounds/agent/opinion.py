@@ -219,7 +219,8 @@ def evaluate(works: Sequence[Work], f: int) -> list[int]:
 
 
 def _evaluate_update(work: Work, f: int) -> int:
-    # The formulas of `tmesh.core.golden.fractions`, restricted to Bloch vectors along the z axis.
+    # The formulas of `tmesh.legacy.resident.fractions`, restricted to Bloch vectors along the z
+    # axis.
     mean = _divide_saturating(work.own + sum(work.heard), len(work.heard) + 1, f)
     if not work.order:
         return _shorten(_interfere(work.own, _shorten(mean, f), f), f)

@@ -21,8 +21,8 @@ from typing import Any
 import numpy as np
 
 from tmesh.consensus.genesis import Genesis
-from tmesh.core.golden import fractions
 from tmesh.core.numeric import BoolArray, IntArray
+from tmesh.legacy.resident import fractions
 from tmesh.legacy.rounds.adversaries import Byzantine
 from tmesh.legacy.rounds.agent.coin import Coin
 from tmesh.legacy.rounds.agent.draw import draw

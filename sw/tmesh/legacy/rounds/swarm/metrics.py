@@ -2,8 +2,8 @@
 
 import numpy as np
 
-from tmesh.core.golden import fractions
 from tmesh.core.numeric import FloatArray, IntArray
+from tmesh.legacy.resident import fractions
 from tmesh.legacy.sheaf import CellularSheaf
 
 

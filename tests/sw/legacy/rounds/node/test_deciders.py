@@ -11,7 +11,7 @@ from tmesh.consensus.finality import Act, Certificate, Vote
 from tmesh.legacy.rounds.agent import Agent, Decided, Persist
 from tmesh.legacy.rounds.agent.message import VERSION, Bundle
 from tmesh.legacy.rounds.decision import Decision
-from tmesh.node.catch_up import Kind
+from tmesh.node.catch_up import MessageKind
 from tmesh.node.home import SWARM, Home
 from tmesh.node.node import Node
 from tmesh.node.storage.archive import Archive
@@ -77,7 +77,7 @@ def test_a_node_announces_no_certificate_of_a_single_member(tmp_path: Path) -> N
     async def work() -> None:
         async with running(folders[:2]) as (node, liar):
             announced = asyncio.ensure_future(anext(node.watch()))
-            message = cbor2.dumps([VERSION, int(Kind.CERTIFICATES), body])
+            message = cbor2.dumps([VERSION, int(MessageKind.CERTIFICATES), body])
             await send_until_handled(liar, node, message)
             assert await announced == valid
             assert node.status()["certificates"] == 1

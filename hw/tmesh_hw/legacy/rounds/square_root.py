@@ -6,8 +6,8 @@ from amaranth import Cat, Module, Mux, Signal, unsigned
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.golden import fractions
 from tmesh.core.numeric import IntArray
+from tmesh.legacy.resident import fractions
 from tmesh.support.errors import InvalidInput
 
 

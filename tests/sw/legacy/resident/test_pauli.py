@@ -4,8 +4,9 @@ import numpy as np
 import pytest
 
 import tmesh
-from tmesh.core.golden import bounds, fractions, pauli, reference
+from tmesh.core.golden import bounds, reference
 from tmesh.core.numeric import ComplexArray
+from tmesh.legacy.resident import floats, fractions, pauli
 
 
 def unitaries(rng: np.random.Generator, n: int) -> ComplexArray:
@@ -27,7 +28,7 @@ def test_transfer_is_the_evolve_of_density_matrices() -> None:
         ):
             wanted = tmesh.bloch(got[n]) * p[n]
             np.testing.assert_allclose(
-                reference.meet(form, own[:, None], other[:, None])[:, 0], wanted, atol=1e-12
+                floats.meet(form, own[:, None], other[:, None])[:, 0], wanted, atol=1e-12
             )
 
 
@@ -41,7 +42,7 @@ def test_error_is_within_the_bound() -> None:
         r /= np.linalg.norm(r, axis=1, keepdims=True) * rng.choice([1, 1, 1.3], (2, 1, 2000))
         own, other = np.trunc(r * one)
         got, saturated = pauli.evolve(form, own, other, f)
-        exact = reference.meet(pauli.transfer(u)[0], own / one, other / one) * one
+        exact = floats.meet(pauli.transfer(u)[0], own / one, other / one) * one
         assert not saturated.any()
         assert np.abs(got - exact).max() <= bounds.MEET
 

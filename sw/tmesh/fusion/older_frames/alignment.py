@@ -1,19 +1,7 @@
 """The collapse of frames in arithmetic 1 and 2: a rotation for each agent, from those of links.
 
-1. Keep the links whose two agents report the same rotation.
-2. The rotations around a cycle of links must compose to the identity. Estimate rough frames, and
-   prune the links that break this rule.
-3. Refine the frames by gossip, which averages along the kept links.
-4. Keep exactly the links that fit the refined frames. Repeat step 3 if that changes the set of kept
-   links.
-5. Predict each agent's frame from each of its neighbours' frames. The agent gets a frame in the
-   result only if these predictions agree with each other.
-
-docs/fusion.md calls these steps restriction, cohomology, gossip, projection and collapse.
+It takes the steps of `tmesh.fusion.synchronisation`, with its own search and gossip.
 """
-
-import dataclasses
-from collections.abc import Mapping
 
 import numpy as np
 
@@ -21,25 +9,11 @@ from tmesh.core.golden import quaternions
 from tmesh.core.numeric import IntArray
 from tmesh.fusion import rays, states
 from tmesh.fusion.core import CountingCore
-from tmesh.fusion.gossip import Gossip, measure_disagreement
 from tmesh.fusion.kind import Diagnostics, Link, Testimony
-from tmesh.fusion.rays import Ray
-from tmesh.fusion.sheaf.cocycle import Cocycle, match_ends
-from tmesh.fusion.sheaf.cycles import check_cycles
-
-MAX_PASSES = 4
-
-#: Rotations by agent, in ascending order.
-RotationTable = Mapping[int, Ray]
-
-
-@dataclasses.dataclass(frozen=True)
-class Alignment:
-    """The answer of the kind *frames*: each agent's rotation, and the links that were pruned."""
-
-    frames: RotationTable  #: from the common frame into each agent's; empty if inconclusive
-    pruned: tuple[Link, ...] = ()  #: in ascending order
-    ambiguous: bool = False  #: only from arithmetic 3 on
+from tmesh.fusion.older_frames.cocycle import Cocycle, match_ends
+from tmesh.fusion.older_frames.cycles import check_cycles
+from tmesh.fusion.older_frames.gossip import FrameGossip, measure_disagreement
+from tmesh.fusion.synchronisation import MAX_PASSES, Alignment, RotationTable
 
 
 def align_frames(
@@ -57,7 +31,7 @@ def align_frames(
 
     frames, kept = check_cycles(cocycle, tolerance, core.compose_rotations)
 
-    gossip = Gossip(core, testimony.traced)
+    gossip = FrameGossip(core, testimony.traced)
     for _ in range(MAX_PASSES):
         frames = gossip.refine_frames(cocycle.select_links(kept), frames)
         before, kept = kept, cocycle.mark_explained(frames, tolerance, core.compose_rotations)

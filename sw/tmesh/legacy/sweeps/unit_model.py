@@ -26,6 +26,27 @@ def count_window_bits(f: int) -> int:
     return (f - 6) // 2
 
 
+def pack_qubits(states: IntArray, f: int) -> IntArray:
+    """Reduce each 2×2 density matrix ρ to the three numbers ρ₀₀ − ½, Re ρ₀₁ and Im ρ₀₁.
+
+    `states` has the shape (..., 2, 2, 2), with real and imaginary parts on the last axis. The
+    result has the shape (..., 3). Both are integers with `f` fraction bits.
+    """
+    return np.concatenate([states[..., 0, 0, :1] - (1 << (f - 1)), states[..., 0, 1, :]], axis=-1)
+
+
+def unpack_qubits(qubits: IntArray, f: int) -> IntArray:
+    """Rebuild 2×2 density matrices ρ from `qubits` (..., 3): ρ₀₀ − ½, Re ρ₀₁ and Im ρ₀₁.
+
+    The result has the shape (..., 2, 2, 2), with real and imaginary parts on the last axis. All
+    numbers are integers with `f` fraction bits. This is the inverse of `pack_qubits`.
+    """
+    z, re, im = np.moveaxis(qubits, -1, 0)
+    half, zero = 1 << (f - 1), np.zeros_like(z)
+    entries = [half + z, zero, re, im, re, -im, half - z, zero]
+    return np.stack(entries, axis=-1).reshape(*z.shape, 2, 2, 2)
+
+
 def fits_qubit(qubits: IntArray, f: int) -> bool:
     """Tell whether the memory of the gossip hardware can hold all of `qubits` (..., 3).
 
@@ -119,9 +140,9 @@ class SweepUnitModel:
         for cosine, sine in couplings.tolist():
             operators = sweeps.build_operators(exchanges, cosine, sine, f)
             for pair, exchange, u in zip(self.pairs[:links], exchanges, operators, strict=True):
-                a, b = sweeps.unpack_qubits(self.qubits[pair], f)
+                a, b = unpack_qubits(self.qubits[pair], f)
                 skipped = mark_skipped(exchange, u, a, b, f)
-                evolved = sweeps.pack_qubits(fixed.evolve(u, a, b, f).states, f)
+                evolved = pack_qubits(fixed.evolve(u, a, b, f).states, f)
                 for end, agent in enumerate(pair):
                     self.qubits[agent, ~skipped] = evolved[~skipped, end]
                 skipped_steps += int(skipped.sum())

@@ -14,7 +14,7 @@ a step of purifying, ρ²/Tr ρ²      2 r / (1 + |r|²)
 
 Each quotient is a new Bloch vector. Applying U to the states a and b gives the two-qubit matrix
 U(a⊗b)U†. C_0 is its trace, and C_i is component i of the first qubit's new Bloch vector before the
-division. Both are bilinear in a and b, see `tmesh.core.golden.pauli`.
+division. Both are bilinear in a and b, see `tmesh.legacy.resident.pauli`.
 
 Rounding can leave a vector longer than 1. If the excess is e LSB, and e ≥ ½, a last step multiplies
 the vector by 1 − e·2⁻ᶠ.
@@ -25,10 +25,10 @@ import dataclasses
 import numpy as np
 
 from tmesh.core.golden import entropy as entropies
-from tmesh.core.golden import pauli
 from tmesh.core.golden.cordic import CordicFormat
 from tmesh.core.isa.packets import WEIGHT_BITS
 from tmesh.core.numeric import BoolArray, IntArray, round_shift, saturate
+from tmesh.legacy.resident import pauli
 
 
 @dataclasses.dataclass(frozen=True)
@@ -86,9 +86,9 @@ def weigh(c: IntArray, own: IntArray, other: IntArray, f: int) -> Fraction:
     """Combine the Bloch vectors `own` and `other` (m, 3) under any operator, unitary or not.
 
     `c` (4, 4, 4) describes the operator as four bilinear forms of the two vectors, from
-    `tmesh.core.golden.pauli.forms`. Three give the new x, y and z of `own`. The fourth gives the
-    weight, the trace by which these must be divided. Returns both as an undivided `Fraction`, with
-    2f + 1 fraction bits.
+    `tmesh.legacy.resident.pauli.forms`. Three give the new x, y and z of `own`. The fourth gives
+    the weight, the trace by which these must be divided. Returns both as an undivided `Fraction`,
+    with 2f + 1 fraction bits.
     """
     moved = np.einsum("ijk,mk->mij", c[..., 1:], other) + (c[..., 0] << f)
     fine, outside = saturate(round_shift(moved[..., 1:], f - 1), f + 2, pauli.SLACK)

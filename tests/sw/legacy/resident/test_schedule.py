@@ -5,9 +5,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from tmesh.core.devices import schedule
-from tmesh.core.golden import levels
 from tmesh.core.numeric import IntArray
+from tmesh.legacy.resident import levels, schedule
 
 AGENTS = 6
 

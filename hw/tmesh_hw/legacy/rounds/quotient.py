@@ -12,8 +12,8 @@ from amaranth.lib import data, stream, wiring
 from amaranth.lib.memory import Memory
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.golden import fractions
 from tmesh.core.numeric import BoolArray, IntArray
+from tmesh.legacy.resident import fractions
 from tmesh.support.errors import InvalidInput
 from tmesh_hw.blocks.checks import check_fraction
 from tmesh_hw.numbers import round_shift
@@ -38,7 +38,7 @@ class Quotient(wiring.Component):
 
     The division is ``r = i.n * 2**f / i.d``. Purifying moves a state towards the nearest pure one,
     by ρ → ρ²/Tr ρ², or ``r = 2 r / (1 + |r|²)``. It is repeated ``i.squarings`` times. A result
-    longer than 1 is shortened towards length 1. `tmesh.core.golden.fractions` is the software
+    longer than 1 is shortened towards length 1. `tmesh.legacy.resident.fractions` is the software
     model.
 
     One pipelined non-restoring divider does all divisions, and takes one component per cycle. Each

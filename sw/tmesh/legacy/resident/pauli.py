@@ -34,8 +34,8 @@ import numpy as np
 import numpy.typing as npt
 
 from tmesh.core.golden import reference
-from tmesh.core.golden.levels import in_levels
 from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray, IntArray
+from tmesh.legacy.resident.levels import in_levels
 
 #: Units of 2^-(f+1) by which M may exceed 1.0, clipped and not flagged. Identity and swap have
 #: entries of exactly 1, and operators are admitted to within 4 LSB.

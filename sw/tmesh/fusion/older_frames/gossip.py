@@ -13,13 +13,13 @@ from tmesh.core.isa.packets import AXES
 from tmesh.core.numeric import IntArray, round_shift
 from tmesh.fusion import states
 from tmesh.fusion.core import CountingCore
+from tmesh.fusion.older_frames.cocycle import Cocycle
 from tmesh.fusion.schedule import SWEEPS_PER_PROJECTION, plan_couplings
-from tmesh.fusion.sheaf.cocycle import Cocycle
 
 _UNIT_AXES = np.eye(AXES, dtype=np.int64) * quaternions.ONE
 
 
-class Gossip:
+class FrameGossip:
     """Refines the agents' frames by simulating, on a core, how neighbours average them.
 
     The work proceeds in sweeps, each of which averages once along every link. If `traced` is set,

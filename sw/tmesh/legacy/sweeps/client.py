@@ -9,18 +9,16 @@ from collections.abc import Iterator
 import numpy as np
 import numpy.typing as npt
 
+from tmesh.core.devices.geometry import LINKS_PER_COMMAND
 from tmesh.core.devices.requests import Request, Send
-from tmesh.core.golden.sweep_unit import fits_qubit
-from tmesh.core.golden.sweeps import ColouredLinks, pack_qubits, unpack_qubits
+from tmesh.core.golden.sweeps import ColouredLinks
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.packets import AXES, COUPLINGS
 from tmesh.core.numeric import IntArray
+from tmesh.legacy.sweeps.unit_model import fits_qubit, pack_qubits, unpack_qubits
 
 Records = npt.NDArray[np.void]
 
-#: A SWEEP ends after the sweep in which it reaches this many links. The engine is silent until
-#: then, and a simulated board must answer before its link times out.
-LINKS_PER_COMMAND = 1 << 15
 
 #: This many packets bound the memory of an exchange.
 PACKETS_PER_EXCHANGE = 1 << 16

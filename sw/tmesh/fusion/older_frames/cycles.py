@@ -17,8 +17,8 @@ import numpy as np
 
 from tmesh.core.golden import quaternions
 from tmesh.core.numeric import BoolArray, IntArray
-from tmesh.fusion.sheaf.cocycle import Cocycle, Compose
-from tmesh.fusion.sheaf.search import FrameSearch
+from tmesh.fusion.older_frames.cocycle import Cocycle, Compose
+from tmesh.fusion.older_frames.search import FrameSearch
 
 #: Attempts of each of the two searches.
 ATTEMPTS = 4

@@ -7,7 +7,7 @@ from amaranth.sim import Simulator
 
 from tmesh.core.isa import packets
 from tmesh.core.isa.packets import Status
-from tmesh_hw.engine.packet_io import BundleReader
+from tmesh_hw.legacy.resident.bundle_reader import BundleReader
 
 
 @pytest.mark.parametrize("takes_every", [1, 5])

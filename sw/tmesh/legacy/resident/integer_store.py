@@ -1,0 +1,37 @@
+"""The base of the stores that compute in the core's fixed-point arithmetic."""
+
+import numpy as np
+
+from tmesh.core.devices.core import CoreDevice
+from tmesh.core.golden import fixed
+from tmesh.core.isa.opcodes import Opcode
+from tmesh.core.numeric import ComplexArray, FloatArray, IntArray
+from tmesh.legacy.resident import arguments, fractions
+from tmesh.legacy.resident.store import Observation, StateStore
+
+
+class IntegerStore(StateStore):
+    """A store that holds integers in Q(2, f), and counts saturations on its device."""
+
+    def __init__(self, device: CoreDevice) -> None:
+        super().__init__(device)
+        self._device = device
+
+    def _joint_state(self, u: ComplexArray, a: ComplexArray, b: ComplexArray) -> ComplexArray:
+        x = fixed.block_diagonal(self._device._grid(a), self._device._grid(b))
+        return self._device._value(
+            self._device.run_command(Opcode.JOINT, self._device._grid(u), x).y
+        )
+
+    def _observation(self, seen: fractions.Observation) -> Observation:
+        q = self.config.q
+        rest = (1 << q.f) - seen.diagonal
+        return Observation(
+            eigenvalues=q.value(seen.eigenvalues),
+            entropy=q.value(seen.entropy),
+            purity=q.value(seen.purity),
+            diagonal=q.value(np.stack([seen.diagonal, rest], axis=1)),
+        )
+
+    def _form(self, c: FloatArray) -> IntArray:
+        return arguments.form(c, self._q)

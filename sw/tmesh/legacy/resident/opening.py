@@ -1,0 +1,22 @@
+"""Chooses the store of resident states that fits a device."""
+
+from tmesh.core.devices.core import CoreDevice
+from tmesh.core.devices.engine import EngineDevice
+from tmesh.core.devices.reference import ReferenceDevice
+from tmesh.core.devices.resident import ResidentStates
+from tmesh.legacy.resident.engine_store import EngineStore
+from tmesh.legacy.resident.model_store import ModelStore
+from tmesh.legacy.resident.reference_store import ReferenceStore
+from tmesh.legacy.resident.store import StateStore
+from tmesh.support.errors import NotSupported
+
+
+def open_store(device: ResidentStates) -> StateStore:
+    """Return an empty store for `device`."""
+    if isinstance(device, EngineDevice):
+        return EngineStore(device)
+    if isinstance(device, CoreDevice):
+        return ModelStore(device)
+    if isinstance(device, ReferenceDevice):
+        return ReferenceStore(device)
+    raise NotSupported(f"a {type(device).__name__} has no resident states")
