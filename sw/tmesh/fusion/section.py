@@ -4,23 +4,19 @@ import contextlib
 import dataclasses
 import statistics
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
-from tmesh.fusion.attitude import Attitude
 from tmesh.fusion.choice import count_favourites
 from tmesh.fusion.core import BLOCKS, CountingCore
-from tmesh.fusion.direction import Direction
 from tmesh.fusion.encoding import MAX_AGENTS
-from tmesh.fusion.frames import Frames
 from tmesh.fusion.kind import Diagnostics, Report, Testimony
-from tmesh.fusion.kinds import KINDS, Evidence, check_device, has_arithmetic
-from tmesh.fusion.maps.sightings import Sightings
-from tmesh.fusion.reports import Decoded, decode_report, encode_evidence
+from tmesh.fusion.kinds import KINDS, check_device, has_arithmetic
+from tmesh.fusion.reports import Decoded, decode_report
 from tmesh.fusion.trails.chart import Reason
 from tmesh.fusion.value import NO_WITNESSES, Value
 from tmesh.support import checks
-from tmesh.support.errors import InvalidInput, NotSupported
+from tmesh.support.errors import InvalidInput
 
 if TYPE_CHECKING:
     from tmesh.core.devices import TensorCore
@@ -173,29 +169,6 @@ def measure_spread(
         return ()
     readings = {author: report.reading for author, report in witnesses.items()}
     return kind.measure_spread(verdict.answer, Testimony(readings, options, 0, faults, False))
-
-
-def warm_up(device: "TensorCore") -> None:
-    """Compile what a collapse of any kind but trails needs on `device`, by fusing tiny swarms.
-
-    This takes some seconds on a machine's first run, and a fraction of one later. It skips the
-    kinds that `device` cannot compute.
-    """
-    from scipy.spatial.transform import RigidTransform, Rotation
-
-    still, corners = Rotation.identity(), {"a": (1, 0, 0), "b": (0, 1, 0), "c": (0, 0, 1)}
-    frames = [Frames({1 - author: still}) for author in range(2)]
-    pairs: list[Sequence[Evidence]] = [
-        [Direction((1, 0, 0))] * 2,
-        [Attitude(still)] * 2,
-        frames,
-        # Only seen poses make a map without lies trace cycles.
-        [Sightings({1 - author: RigidTransform.identity(), **corners}) for author in range(2)],
-    ]
-    for pair in pairs:
-        reports = {author: encode_evidence(entry, author) for author, entry in enumerate(pair)}
-        with contextlib.suppress(NotSupported):
-            collapse(reports, 2, 0, device)
 
 
 def early_value(reports: Mapping[int, bytes], agents: int, faults: int) -> Value | None:

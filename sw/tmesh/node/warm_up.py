@@ -1,6 +1,7 @@
-"""Compiles the fusion before a node starts, so that its first decision is as quick as the rest.
+"""Compiles the fusion before a node starts, and checks that the machine code gives the right bits.
 
-The kernels for trails take long, so a node compiles them only once it meets a trail.
+The first decision is then as quick as the rest, and a faulty compiler or cache costs no vote.
+The kernels for trails take long, so a node compiles and checks them only once it meets a trail.
 """
 
 import asyncio
@@ -8,16 +9,16 @@ import contextlib
 import fcntl
 import functools
 import logging
+import os
 import time
 from collections.abc import Callable, Iterator
+from importlib.metadata import version
 
 from tmesh.consensus.genesis import SectionRules
 from tmesh.core.config import CoreConfig
 from tmesh.core.devices import Device, open_device
-from tmesh.fusion import fuse
-from tmesh.fusion.section import warm_up
-from tmesh.fusion.trails.sample import record_sample
-from tmesh.support.errors import FileError
+from tmesh.fusion import KINDS
+from tmesh.support.errors import FileError, ToolError
 from tmesh.support.files import cache_folder
 
 log = logging.getLogger("tmesh.node")
@@ -34,7 +35,7 @@ def open_model(rules: SectionRules) -> Device:
 async def compile_fusion(rules: SectionRules) -> None:
     """Compile the fusion of all kinds but trails in a worker thread, or load it from the disk.
 
-    That happens once in a process.
+    That happens once in a process. Raises `ToolError` if the compiled code gives wrong bits.
     """
     config = open_model(rules).config
     await asyncio.get_running_loop().run_in_executor(None, _compile, config)
@@ -74,14 +75,52 @@ class TrailKernels:
 def _compile_trails() -> None:
     log.info("loading the compiled fusion of trails; a machine's first use compiles it")
     with _let_one_lead():
-        _ = fuse(record_sample(), faults=1).value
+        _check_kernels("trail")
+        _check_sample("trail", CoreConfig())
 
 
 @functools.cache
 def _compile(config: CoreConfig) -> None:
     log.info("loading the compiled fusion; a machine's first start compiles it")
     with _let_one_lead():
-        warm_up(open_device("model", config))
+        _check_kernels("map")
+        for name in ("direction", "attitude", "frames", "map", "anchored map"):
+            _check_sample(name, config)
+
+
+def _check_kernels(kind: str) -> None:
+    """Compare the core's commands for a kind with the golden models, to the last bit.
+
+    A value is rounded, so its digest alone would miss most errors in a kernel's last bit.
+    """
+    from tmesh.core.devices.model import GoldenDevice
+    from tmesh.core.devices.self_test import list_checks
+
+    golden = GoldenDevice(KINDS[kind].config or "default")
+    for check in list_checks(golden.config):
+        if not check.run(golden).is_right:
+            raise _blame_compiler(check.name)
+
+
+def _check_sample(name: str, config: CoreConfig) -> None:
+    """Fuse a sample, which also runs the kernels outside the core, and compare its digest."""
+    from tmesh.fusion.samples import SAMPLES
+
+    sample, usual = SAMPLES[name], CoreConfig(arithmetic=config.arithmetic)
+    if sample.compute_digest(open_device("model", usual)) != sample.digests[usual.arithmetic - 1]:
+        raise _blame_compiler(f"the sample {name!r}")
+    if config != usual:  # another format runs the same machine code, but records its own programs
+        sample.compute_digest(open_device("model", config))
+
+
+def _blame_compiler(subject: str) -> ToolError:
+    remedy = "install the versions in T-MESH's requirements/run.lock"
+    with contextlib.suppress(FileError):
+        cache = os.environ.get("NUMBA_CACHE_DIR") or cache_folder() / "numba"
+        remedy = f"delete {cache}, and if that fails too, {remedy}"
+    return ToolError(
+        f"the code that Numba {version('numba')} compiled gives wrong bits for {subject}: {remedy}"
+    )
 
 
 @contextlib.contextmanager

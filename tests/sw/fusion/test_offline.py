@@ -7,7 +7,6 @@ from tmesh import InvalidInput, NotSupported, fuse, open_device
 from tmesh.core.config import core_config
 from tmesh.fusion import check_device, collapse, encode_evidence
 from tmesh.fusion.offline import choose_config
-from tmesh.fusion.section import warm_up
 
 
 @pytest.mark.parametrize(("agents", "faults"), [(3, 0), (4, 1), (6, 1), (7, 2)])
@@ -68,20 +67,6 @@ def test_a_collapse_of_the_reports_gives_the_same_diagnostics_and_a_trace_only_i
     arguments = reports, len(reports), 1, open_device("model")
     assert collapse(*arguments).trace == fuse(EVIDENCE[kind]).trace == ()
     assert collapse(*arguments, trace=True).trace == fuse(EVIDENCE[kind], trace=True).trace != ()
-
-
-@pytest.mark.parametrize(
-    ("config", "kinds"),
-    [("default", ["direction", "attitude", "frames", "map"]), ("icebreaker", ["map"])],
-)
-def test_warming_up_fuses_each_kind_that_the_device_can_compute(monkeypatch, config, kinds):
-    fused = []
-    monkeypatch.setattr(
-        "tmesh.fusion.section.collapse", lambda *arguments: fused.append(collapse(*arguments))
-    )
-    warm_up(open_device("model", config))
-    assert [(each.kind, each.witnesses) for each in fused] == [(kind, 2) for kind in kinds]
-    assert all(each.value is not None for each in fused)
 
 
 @pytest.mark.parametrize(("name", "config"), [("model", "default"), ("reference", "ecpix5-map")])

@@ -1,6 +1,8 @@
-"""A node compiles while it starts, and nodes that start together compile once."""
+"""A node compiles and checks its kernels while it starts. Several nodes compile only once."""
 
 import fcntl
+import functools
+import pkgutil
 import subprocess
 import sys
 import threading
@@ -9,11 +11,18 @@ from pathlib import Path
 
 import pytest
 
-from tmesh.core.config import CoreConfig
+import tmesh
+from tests.waiting import PATIENCE, run_patiently
+from tmesh.core.config import ARITHMETICS, CoreConfig
+from tmesh.fusion.samples import SAMPLES
 from tmesh.node import warm_up
+from tmesh.node.home import Home
+from tmesh.node.storage.journal import Journal
 from tmesh.node.testnet import folders
+from tmesh.support.errors import LinkError, ToolError
 
 from .links import find_free_port
+from .swarms import make_swarm, simulated
 
 EXAMPLES = Path(__file__).parents[3] / "examples"
 
@@ -49,13 +58,114 @@ def test_a_started_node_needs_no_further_code_for_a_contested_map_or_frames(tmp_
 def test_a_node_waits_a_while_for_another_that_compiles(tmp_path, monkeypatch, leader):
     compiled = threading.Event()
     monkeypatch.setenv("TMESH_CACHE", str(tmp_path))
-    monkeypatch.setattr(warm_up, "warm_up", lambda device: compiled.set())
-    monkeypatch.setattr(warm_up, "PATIENCE", 0.5 if leader == "hangs" else 60)
+    for check in ("_check_kernels", "_check_sample"):
+        monkeypatch.setattr(warm_up, check, lambda *_: compiled.set())
+    monkeypatch.setattr(warm_up, "PATIENCE", 0.5 if leader == "hangs" else PATIENCE)
     with ThreadPoolExecutor(1) as thread, (tmp_path / "compile.lock").open("a") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         follower = thread.submit(warm_up._compile.__wrapped__, CoreConfig())
         if leader == "finishes":
             assert not compiled.wait(0.2)
             fcntl.flock(lock, fcntl.LOCK_UN)
-        follower.result(30)
+        follower.result(PATIENCE)
     assert compiled.is_set()
+
+
+#: Prints the samples' digests by the golden models. The other kernels run as plain Python, in which
+#: only a `recarray` has fields as attributes.
+GOLDEN = """
+import sys
+import numpy as np
+import tmesh.support.compiled
+
+def to_records(array):
+    is_table = isinstance(array, np.ndarray) and array.dtype.names
+    return array.view(np.recarray) if is_table else array
+
+sys.modules["numba"] = None
+tmesh.support.compiled.compiled = lambda kernel: lambda *given: kernel(*map(to_records, given))
+
+from tmesh.core.config import ARITHMETICS, CoreConfig
+from tmesh.core.devices.model import GoldenDevice
+from tmesh.fusion import KINDS
+from tmesh.fusion.samples import SAMPLES
+
+for name, sample in SAMPLES.items():
+    own = KINDS[name.split()[-1]].config
+    configs = [own] if own else [CoreConfig(arithmetic=version) for version in ARITHMETICS]
+    print(*(sample.compute_digest(GoldenDevice(config)) for config in configs))
+"""
+
+
+@pytest.mark.slow
+def test_the_known_digests_are_those_of_the_golden_models_without_numba():
+    output = subprocess.check_output([sys.executable, "-c", GOLDEN], text=True)
+    known = [set(sample.digests) for sample in SAMPLES.values()]
+    assert [set(line.split()) for line in output.splitlines()] == known
+
+
+@pytest.mark.parametrize("arithmetic", ARITHMETICS)
+@pytest.mark.parametrize("f", [12, 16])
+def test_right_kernels_pass_in_each_arithmetic_and_format(f, arithmetic):
+    warm_up._compile.__wrapped__(CoreConfig(f=f, arithmetic=arithmetic))
+
+
+@pytest.fixture
+def plant(monkeypatch):
+    """Return a function that spoils a kernel's result, in a process that has checked nothing."""
+    for name in ("_compile", "_compile_trails"):
+        monkeypatch.setattr(warm_up, name, functools.cache(getattr(warm_up, name).__wrapped__))
+
+    def plant(name, spoil):
+        kernel = pkgutil.resolve_name(name)
+        monkeypatch.setattr(name, lambda *given, **named: spoil(kernel(*given, **named), given))
+
+    return plant
+
+
+def flip_last_bits(reply, arguments):
+    """Spoil the first array of a kernel's reply."""
+    first, *_ = reply if isinstance(reply, tuple) else vars(reply).values()
+    first ^= 1
+    return reply
+
+
+def push_one_node(reply, arguments):
+    arguments[-1][1] += 1
+
+
+@pytest.mark.parametrize(
+    ("kernel", "spoil", "subject"),
+    [
+        ("core.tuned.align.align", flip_last_bits, "ALIGN"),
+        ("core.tuned.compose.compose", flip_last_bits, "COMPOSE"),
+        ("core.tuned.pauli_sweeps.run_sweeps", flip_last_bits, "PAULI_SWEEP"),
+        ("core.tuned.spectra.solve", flip_last_bits, "SPECTRA"),
+        ("core.tuned.sweeps.run_sweeps", flip_last_bits, "the sample 'frames'"),
+        ("fusion.sheaf.laplacian._weigh_edges", push_one_node, "the sample 'map'"),
+    ],
+)
+@simulated
+async def test_a_node_with_a_wrong_kernel_does_not_start(tmp_path, plant, kernel, spoil, subject):
+    (folder,) = make_swarm(tmp_path, 1)
+    plant(f"tmesh.{kernel}", spoil)
+    with pytest.raises(ToolError, match=f"wrong bits for {subject}: delete .*run.lock$"):
+        await tmesh.Node(folder).__aenter__()
+
+
+@pytest.mark.slow
+def test_a_node_with_a_wrong_kernel_for_trails_stops_before_it_signs_one(tmp_path, plant):
+    plant("tmesh.core.tuned.relax.relax", flip_last_bits)
+    trail, (folder,) = tmesh.Trail(), make_swarm(tmp_path, 1)
+    trail.add_odometry(0, (0, 0, 0, 0))
+
+    async def work():
+        async with tmesh.Node(folder) as node:
+            with pytest.raises(LinkError, match="stopped"):
+                await node.decide("where", trail)
+            with pytest.raises(ToolError, match="wrong bits for RELAX"):
+                await node.wait()
+
+    run_patiently(work())
+    with Journal(Home(folder).journal) as journal:
+        assert not journal.records

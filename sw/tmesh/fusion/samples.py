@@ -1,0 +1,98 @@
+"""Small swarms of each kind that needs compiled kernels, with the digests of their values.
+
+A node fuses them to compile its kernels, and to check that these give every other member's bits.
+The digests are those of the golden models, run without Numba. All but the trail's are also in
+docs/fusion-vectors.json.
+"""
+
+import itertools
+from collections.abc import Callable, Sequence
+from functools import partial
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+import numpy as np
+from scipy.spatial.transform import RigidTransform, Rotation
+
+from tmesh.fusion.attitude import Attitude
+from tmesh.fusion.direction import Direction
+from tmesh.fusion.frames import Frames
+from tmesh.fusion.kinds import Evidence
+from tmesh.fusion.maps.sightings import Sightings
+from tmesh.fusion.reports import encode_evidence
+from tmesh.fusion.section import collapse
+from tmesh.fusion.trails.sample import record_sample
+
+if TYPE_CHECKING:
+    from tmesh.core.devices import TensorCore
+
+
+class SampleSwarm(NamedTuple):
+    """The evidence of a swarm that tolerates one liar, and its known result."""
+
+    state_evidence: Callable[[], Sequence[Evidence]]
+    #: The first bytes of the value's digest with 16 fraction bits, in arithmetic 1, 2 and 3.
+    digests: tuple[str, ...]
+
+    def compute_digest(self, device: "TensorCore") -> str:
+        """Fuse the evidence on `device`, and return the result in the form of `digests`."""
+        evidence = self.state_evidence()
+        reports = {author: encode_evidence(entry, author) for author, entry in enumerate(evidence)}
+        return collapse(reports, len(reports), 1, device).verdict.digest[:8].hex()
+
+
+def _state_directions() -> list[Direction]:
+    return [Direction([50, i**3, -20]) for i in range(4)]
+
+
+def _state_attitudes() -> list[Attitude]:
+    return [Attitude(Rotation.from_quat([90, i**3, -40, 70])) for i in range(4)]
+
+
+def _state_links() -> list[Frames]:
+    """Return a complete mesh of five with small errors, in which agents 1 and 3 lie."""
+    bodies = [Rotation.from_quat([i, 2 - i, i * i, 3]) for i in range(5)]
+    links: list[dict[int, Rotation]] = [{} for _ in bodies]
+    for i, j in itertools.permutations(range(5), 2):
+        links[i][j] = Rotation.from_quat([i, -j, 1, 300]) * bodies[i] * bodies[j].inv()
+    links[1][3] = links[3][1] = Rotation.identity()
+    return [Frames(stated) for stated in links]
+
+
+def _state_sightings(*, anchored: bool) -> list[Sightings]:
+    """Return five views with small errors, in which agent 3 lies about half of what it sees."""
+    places = np.array(
+        [[0, 0, 0], [9, 1, 2], [2, 8, 1], [10, 9, 3], [5, 4, 6], [5, 3, 0], [14, 2, 1]]
+    )
+    turns = [Rotation.from_quat([i, 2 - i, i * i, 3]) for i in range(5)]
+    views = []
+    for i, turn in enumerate(turns):
+        seen: dict[Any, Any] = {}
+        for j, key in enumerate([*range(5), "pad", "mast"]):
+            error = np.array([i - j, j % 3, 1]) / 100 + (4 * j if i == 3 and j % 2 == 0 else 0)
+            seen[key] = turn.inv().apply(places[j] - places[i]) + error
+        del seen[i]
+        if anchored and i:
+            seen[i - 1] = RigidTransform.from_components(seen[i - 1], turn.inv() * turns[i - 1])
+        # Two parts of one `up` are equal. Unrounded, the processor's last bit would break that tie.
+        up = turn.inv().apply([0, 0, 1]).round(9)
+        position = 10 * (i == 1) + places[i] + [4e5, 5e6, i / 4]
+        views.append(
+            Sightings(seen, None, up, position, {"pad": 0.1}) if anchored else Sightings(seen)
+        )
+    return views
+
+
+SAMPLES = {
+    "direction": SampleSwarm(_state_directions, 3 * ("011b0ba88cea4790",)),
+    "attitude": SampleSwarm(
+        _state_attitudes, ("7186d95fc3359568", "2c4a3a3755b78a50", "2c4a3a3755b78a50")
+    ),
+    "frames": SampleSwarm(
+        _state_links, ("2b17fcdcb24a8bbf", "dc5d3d312f313a57", "d59709b07288df2f")
+    ),
+    "map": SampleSwarm(partial(_state_sightings, anchored=False), 3 * ("d00b03aa41873e59",)),
+    "anchored map": SampleSwarm(
+        partial(_state_sightings, anchored=True), 3 * ("4eed4bf42c98a495",)
+    ),
+    "trail": SampleSwarm(record_sample, 3 * ("25253c53908da5f9",)),
+}
