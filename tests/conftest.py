@@ -1,30 +1,28 @@
 """Settings of all tests."""
 
 import os
-from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from hypothesis import settings
+from hypothesis import HealthCheck, settings
 
 # Examples are the same in each run, except in `make fuzz`, and a busy machine fails no test.
 settings.register_profile(
-    "tests", deadline=None, database=None, derandomize="TMESH_FUZZ" not in os.environ
+    "tests",
+    deadline=None,
+    suppress_health_check=[HealthCheck.too_slow],
+    database=None,
+    derandomize="TMESH_FUZZ" not in os.environ,
 )
 settings.load_profile("tests")
 
-#: The folder of IHP-Open-PDK: named by the user, or beside this repository.
-PDK = Path(os.environ.get("PDK_ROOT") or Path(__file__).parents[2] / "shared" / "pdk")
-
 
 @pytest.fixture(scope="session")
-def pdk() -> Iterator[None]:
-    """The files of the ASIC process. Without them, a test is skipped."""
-    if not (PDK / "ihp-sg13g2").exists():
+def pdk() -> None:
+    """Skip a test without the files of the ASIC process."""
+    folder = os.environ.get("PDK_ROOT", "")
+    if not (folder and Path(folder, "ihp-sg13g2").exists()):
         pytest.skip("PDK_ROOT names no checkout of IHP-Open-PDK")
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setenv("PDK_ROOT", str(PDK))
-        yield
 
 
 @pytest.hookimpl(tryfirst=True)  # before `-m` selects

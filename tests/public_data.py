@@ -23,14 +23,12 @@ SOURCES = {
     "turku-tracks": "adthoms/dcora",
 }
 
-#: The folder without TMESH_DATA: `shared/data` beside the checkout.
-DEFAULT_FOLDER = Path(__file__).resolve().parents[2] / "shared" / "data"
-
 
 def find_data(name: str) -> Path:
     """Return the path of a file or folder such as `bluebirds/labels.csv`, or skip the test."""
     source = SOURCES[name.partition("/")[0]]
-    path = Path(os.environ.get("TMESH_DATA") or DEFAULT_FOLDER).absolute() / name
-    if not path.exists():
+    folder = os.environ.get("TMESH_DATA", "")
+    path = Path(folder).absolute() / name
+    if not (folder and path.exists()):
         pytest.skip(f"set TMESH_DATA to a folder with {name}, made from github.com/{source}")
     return path
