@@ -5,6 +5,7 @@ from typing import Annotated
 
 import typer
 
+from tmesh.cli.options import notes
 from tmesh.support.errors import InvalidInput
 from tmesh.support.text import escape_controls
 
@@ -52,6 +53,8 @@ def verilog(
         design = ip.block_design(blocks.block(block), made_of, name, beat, flag_word=flag_word)
         written = ip.write(design, folder)
     else:
+        if config is None:
+            notes.out("Exporting `default`. The engine for trails is `--config ecpix5-trail`.")
         written = package.write(config or "default", folder, name)
     for path in written:
         print(escape_controls(str(path)))

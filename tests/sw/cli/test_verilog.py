@@ -1,0 +1,28 @@
+"""`tmesh verilog` keeps its default, and points to the engine for trails."""
+
+from pathlib import Path
+
+import pytest
+
+from tmesh.cli import main
+from tmesh_hw.ip import package
+
+
+@pytest.mark.parametrize(
+    ("options", "config", "hints"), [([], "default", 1), (["--config", "narrow"], "narrow", 0)]
+)
+def test_only_an_export_without_a_configuration_points_to_trails(
+    options: list[str],
+    config: str,
+    hints: int,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    """The hint goes to standard error, since scripts read the paths from standard output."""
+    # A real export of `default` is slow, and tests/hw/ip checks the exports.
+    monkeypatch.setattr(package, "write", lambda chosen, folder, _: [folder / f"{chosen}.v"])
+    assert main(["verilog", "--folder", str(tmp_path), *options]) == 0
+    printed = capsys.readouterr()
+    assert printed.out == f"{tmp_path / config}.v\n"
+    assert ["--config ecpix5-trail" in line for line in printed.err.splitlines()] == [True] * hints
