@@ -1,6 +1,6 @@
 """Adds the last results of `make mutants` to docs/mutants.json and docs/verification.md.
 
-Survivors that equivalent.toml has by now are not counted. Run it at the commit that was measured.
+Survivors that equivalent.toml lists are not counted. Run it at the commit that was measured.
 """
 
 import json

@@ -1,13 +1,14 @@
-"""The page of verification lists all proofs, and no other."""
+"""The manual lists all proofs, and no other."""
 
 import re
 from pathlib import Path
 
 HERE = Path(__file__).parent
+DOCS, PAGES = HERE.parents[1] / "docs", ("verification.md", "older-units.md")
 
 
-def test_the_page_lists_every_proof() -> None:
-    page = (HERE.parents[1] / "docs" / "verification.md").read_text("utf-8")
+def test_the_manual_lists_every_proof() -> None:
+    pages = "".join((DOCS / name).read_text("utf-8") for name in PAGES)
     found = set()
     for file in HERE.glob("test_*.py"):
         for name, body in re.findall(
@@ -15,4 +16,4 @@ def test_the_page_lists_every_proof() -> None:
         ):
             if re.search(r"assert (proven|reads_wait|check)\(", body):
                 found.add(name)
-    assert set(re.findall(r"\| `(test_\w+)` \|", page)) == found
+    assert set(re.findall(r"\| `(test_\w+)` \|", pages)) == found

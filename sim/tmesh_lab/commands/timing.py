@@ -24,7 +24,7 @@ def timing(
     report: Annotated[Path, typer.Option(help="JSON file of results to update.")] = Path(
         "sim/tmesh_lab/experiments/routed.json"
     ),
-    picture: Annotated[Path, typer.Option(help="Picture to write.")] = Path("docs/routed.svg"),
+    picture: Annotated[Path, typer.Option(help="Picture to write.")] = Path("build/routed.svg"),
 ) -> None:
     """Place and route the engine and the eigensolver for ECP5 FPGAs, and print their clock rates.
 
