@@ -1,7 +1,10 @@
 """Settings of all tests."""
 
+import math
 import os
+from collections.abc import Iterator
 from pathlib import Path
+from unittest import mock
 
 import pytest
 from hypothesis import HealthCheck, settings
@@ -15,6 +18,13 @@ settings.register_profile(
     derandomize="TMESH_FUZZ" not in os.environ,
 )
 settings.load_profile("tests")
+
+
+@pytest.fixture(autouse=True, scope="session")
+def _no_progress_lines() -> Iterator[None]:
+    """A command that takes long prints its progress, so its output would depend on the load."""
+    with mock.patch("tmesh.cli.report.watch.SILENCE", math.inf):
+        yield
 
 
 @pytest.fixture(scope="session")

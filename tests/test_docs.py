@@ -10,6 +10,7 @@ import pytest
 from typer.main import get_command
 from typer.testing import CliRunner
 
+from tests.waiting import run_patiently
 from tmesh.cli import app
 from tmesh.legacy.importer import find_moved_module
 from tmesh.legacy.old_paths import MOVED
@@ -33,6 +34,7 @@ BLOCKS = [
 @pytest.mark.parametrize(("page", "block"), BLOCKS)
 def test_block_runs(page: str, block: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr("asyncio.run", run_patiently)
     exec(compile(block, page, "exec"), {"__name__": "__main__"})
 
 

@@ -28,6 +28,7 @@ from typer.main import get_command
 from typer.testing import CliRunner
 
 import tmesh
+from tests.waiting import PATIENCE, run_patiently
 from tmesh.cli import app
 from tmesh.consensus.finality import Certificate
 from tmesh.formats.tidy import load_runs
@@ -240,7 +241,7 @@ def test_the_released_scenario_gives_its_result_under_the_released_keys(
 
 @contextlib.asynccontextmanager
 async def run_nodes(folders: list[Path]) -> AsyncIterator[list[tmesh.Node]]:
-    async with asyncio.timeout(60), contextlib.AsyncExitStack() as stack:
+    async with asyncio.timeout(PATIENCE), contextlib.AsyncExitStack() as stack:
         nodes = [await stack.enter_async_context(tmesh.Node(folder)) for folder in folders]
         for node, folder in zip(nodes, folders, strict=True):
             await stack.enter_async_context(Control(node, folder))
@@ -282,7 +283,7 @@ def test_nodes_answer_the_released_socket_commands(folders: list[Path], expected
             approvals = (ask_socket(folder, "amend", swarm=proposal) for folder in folders)
             assert set(map(read_label, await asyncio.gather(*approvals))) == {"yes"}
 
-    asyncio.run(work())
+    run_patiently(work())
 
 
 # Stored data
@@ -315,7 +316,7 @@ def test_each_released_node_has_all_its_decisions_without_help_from_others(
         resource, holders = expected["open"]["resource"], expected["open"]["nodes"]
         assert (resource in run_tmesh(f"journal show {folder}")) == (folder.name in holders)
         for _ in range(2):  # the first start may rewrite files
-            asyncio.run(check_node(folder, stored, [resource] if folder.name in holders else []))
+            run_patiently(check_node(folder, stored, [resource] if folder.name in holders else []))
 
 
 def test_released_nodes_finish_their_open_decision_with_the_stored_evidence(
@@ -334,7 +335,7 @@ def test_released_nodes_finish_their_open_decision_with_the_stored_evidence(
                 assert (await node.final(node.decision(resource, [first, second]))).label == second
                 assert node.status()["excluded"] == []
 
-    asyncio.run(work())
+    run_patiently(work())
 
 
 def test_the_released_swarm_moves_to_sections_with_every_certificate(
@@ -368,7 +369,7 @@ def test_the_released_swarm_moves_to_sections_with_every_certificate(
                 assert {certificate.label for certificate in kept} == {labels[old.decision.name]}
                 assert kept[0].encoded == old.encoded
 
-    asyncio.run(move_swarm())
+    run_patiently(move_swarm())
     output = run_tmesh("verify pad.cert --swarm testnet/0/swarm.json")
     assert output.splitlines()[0] == expected["certificate"]
 

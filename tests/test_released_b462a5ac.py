@@ -37,6 +37,7 @@ from tests.test_released_c4705b8 import (
     run_fuse,
     run_scenario,
 )
+from tests.waiting import PATIENCE, run_patiently
 from tmesh.consensus.finality import Certificate
 from tmesh.formats import read_evidence
 from tmesh.node.members import Swarm
@@ -239,7 +240,7 @@ def test_nodes_stream_a_map_over_their_sockets(folders: list[Path]) -> None:
                     missing.discard(stage)
             check_keys("socket status", await ask_socket(folders[0], "status"), SURFACE)
 
-    asyncio.run(work())
+    run_patiently(work())
 
 
 def test_socket_commands_take_each_released_argument(folders: list[Path]) -> None:
@@ -262,7 +263,7 @@ def test_socket_commands_take_each_released_argument(folders: list[Path]) -> Non
                 for arguments in calls:
                     assert await ask_socket(folders[0], command, **arguments) == {}
 
-    asyncio.run(work())
+    run_patiently(work())
 
 
 async def run_program(command: str) -> list[Any]:
@@ -271,7 +272,7 @@ async def run_program(command: str) -> list[Any]:
     words = f"programs/{command}".split()
     process = await asyncio.create_subprocess_exec(interpreter, *words, stdout=PIPE)
     try:
-        output, _ = await asyncio.wait_for(process.communicate(), 120)
+        output, _ = await asyncio.wait_for(process.communicate(), PATIENCE)
     finally:
         if process.returncode is None:
             process.kill()
@@ -312,7 +313,7 @@ async def run_robot(program: str, folders: list[Path]) -> list[Any]:
 
 @pytest.mark.slow
 def test_the_released_client_streams_and_records_a_map(folders: list[Path]) -> None:
-    (result,) = asyncio.run(run_robot("client_stream.py", folders))
+    (result,) = run_patiently(run_robot("client_stream.py", folders))
     check_pose(result["pad"], EXPECTED["stream"]["value"]["landmarks"]["pad"])
     assert result["number"] > find_bound("where")
     assert result["number"] in [tick["number"] for tick in verify("new.ticks")]
@@ -320,7 +321,7 @@ def test_the_released_client_streams_and_records_a_map(folders: list[Path]) -> N
 
 @pytest.mark.slow
 def test_the_released_shell_script_streams_and_verifies_a_map(folders: list[Path]) -> None:
-    ticks = asyncio.run(run_robot("track.sh", folders))
+    ticks = run_patiently(run_robot("track.sh", folders))
     assert min(tick["number"] for tick in ticks) > find_bound("where")
     best = max(ticks, key=lambda tick: tick["value"]["support"]["landmarks"].get("pad", 0))
     check_map(best, EXPECTED["stream"])
@@ -370,8 +371,8 @@ def test_each_released_node_has_its_map_and_bounds_without_help_from_others(
     for folder in folders:
         stored = sorted(read_archive(folder))
         for _ in range(2):  # the first start may rewrite files
-            asyncio.run(check_node(folder, stored))
-        asyncio.run(check_bounds(folder))
+            run_patiently(check_node(folder, stored))
+        run_patiently(check_bounds(folder))
         assert sorted(read_archive(folder)) == stored
 
 
@@ -387,7 +388,7 @@ def test_released_nodes_finish_their_open_map_with_the_stored_sightings(
                 check_map(reply, EXPECTED["open"]["result"])
             assert [node.status()["excluded"] for node in nodes] == [[]] * len(nodes)
 
-    asyncio.run(work())
+    run_patiently(work())
 
 
 @pytest.mark.parametrize("number", [2, 3])
@@ -403,7 +404,7 @@ def test_released_nodes_decide_a_map_with_their_stored_beliefs(
             check_keys("socket decide", reply, SURFACE)
             check_map(reply, EXPECTED["belief"])
 
-    asyncio.run(work())
+    run_patiently(work())
 
 
 @pytest.mark.parametrize(
@@ -430,4 +431,4 @@ def test_stored_beliefs_keep_their_limits(folders: list[Path], resource: str, nu
             assert select(await question, slot) == slot
             assert (await decision)["value"] == "open"
 
-    asyncio.run(work())
+    run_patiently(work())

@@ -31,6 +31,7 @@ from tests.test_released import (
     run_nodes,
     run_tmesh,
 )
+from tests.waiting import run_patiently
 from tmesh.cli import app
 from tmesh.consensus.finality import Certificate
 from tmesh.formats import read_evidence
@@ -214,7 +215,7 @@ def test_nodes_answer_the_released_socket_commands(folders: list[Path]) -> None:
             replies = await asyncio.gather(check("amend", swarm=proposal), *others)
             assert {reply["successor"] for reply in replies} == {EXPECTED["successor"]}
 
-    asyncio.run(work())
+    run_patiently(work())
     for command, arguments in SURFACE["socket commands"].items():
         assert {command, *arguments.replace("=", "").split()} <= asked
 
@@ -231,7 +232,7 @@ def test_nodes_take_each_released_form_of_evidence(folders: list[Path], command:
                 certificates = await asyncio.gather(*(n.decide(resource, None) for n in nodes[1:]))
                 assert certificates[0].verdict.encoded.hex() == verdict
 
-    asyncio.run(work())
+    run_patiently(work())
 
 
 # Stored data
@@ -285,7 +286,7 @@ def test_each_released_node_has_all_its_decisions_without_help_from_others(
         stored = sorted(read_archive(folder))
         assert (resource in run_tmesh(f"journal show {folder}")) == (folder.name in holders)
         for _ in range(2):  # the first start may rewrite files
-            asyncio.run(check_node(folder, stored))
+            run_patiently(check_node(folder, stored))
         assert sorted(read_archive(folder)) == stored
 
 
@@ -303,7 +304,7 @@ def test_released_nodes_decide_with_their_stored_evidence_beliefs_and_answers(
                     assert np.array_equal(certificate.value, value)
             assert [node.status()["excluded"] for node in nodes] == [[]] * len(nodes)
 
-    asyncio.run(work())
+    run_patiently(work())
 
 
 def test_the_released_proposal_changes_the_rules_and_keeps_every_value(folders: list[Path]) -> None:
@@ -318,7 +319,7 @@ def test_the_released_proposal_changes_the_rules_and_keeps_every_value(folders: 
             resource = EXPECTED["open"]["resource"]
             await asyncio.gather(*(node.decide(resource, "right") for node in nodes))
 
-    asyncio.run(work())
+    run_patiently(work())
 
 
 def test_the_released_campaign_opens_whole_and_continues() -> None:

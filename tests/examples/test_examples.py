@@ -23,6 +23,7 @@ import tmesh
 from tests.public_data import find_data
 from tests.sw.cli.test_fuse_maps import TRUTH
 from tests.sw.node.ros.ports import find_free_ports
+from tests.waiting import PATIENCE, run_patiently
 
 ROOT = Path(__file__).resolve().parents[2]
 EXAMPLES = ROOT / "examples"
@@ -36,6 +37,7 @@ def run_example(tmp_path, monkeypatch, capsys):
 
     def run(name, *arguments):
         monkeypatch.chdir(tmp_path)
+        monkeypatch.setattr("asyncio.run", run_patiently)
         monkeypatch.setattr(sys, "argv", [name, *map(str, arguments)])
         names = runpy.run_path(str(EXAMPLES / name), run_name="__main__")
         return SimpleNamespace(**names, printed=capsys.readouterr().out)
@@ -44,7 +46,7 @@ def run_example(tmp_path, monkeypatch, capsys):
 
 
 def run_command(*command):
-    done = subprocess.run(command, capture_output=True, text=True, timeout=300)
+    done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE)
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
 

@@ -10,6 +10,7 @@ import numpy as np
 import pytest
 
 from tests.sw.node.ros.ports import find_free_domain, find_free_ports
+from tests.waiting import PATIENCE
 
 pytestmark = pytest.mark.slow
 
@@ -21,7 +22,7 @@ def test_the_ros_example_prints_the_true_pad() -> None:
     path = EXAMPLES / "07_connect_ros2.py"
     options = [f"--port={find_free_ports(4)}", f"--domain={find_free_domain()}"]
     command = [sys.executable, "-W", "error", path, *options]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=300)
+    done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE)
     assert done.returncode == 0, done.stderr
     point = np.array(re.findall(r"[xyz]=(-?[\d.]+)", done.stdout), dtype=float)
     assert point == pytest.approx(runpy.run_path(str(path))["PAD"], abs=0.02)

@@ -6,18 +6,18 @@ import random
 import socket
 import subprocess
 import sys
-import time
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from unittest import mock
 
+from tests.sw.node.test_control import is_serving
+from tests.waiting import PATIENCE, await_condition, wait_until
 from tmesh.node.client import Client
 from tmesh.node.network.exchange import Datagram
 from tmesh.node.network.session import DATAGRAM_BYTES
 from tmesh.node.network.udp import UdpWire
 from tmesh.node.node import Node
 from tmesh.node.testnet import folders
-from tmesh.support.errors import LinkError
 
 from .test_parsers import RUNS
 
@@ -32,13 +32,11 @@ def started(folder: Path) -> Iterator[None]:
     """Its node, as a process."""
     command = [sys.executable, "-m", "tmesh", "node", "start", str(folder)]
     with subprocess.Popen(command, stderr=subprocess.DEVNULL) as process:
-        for _ in range(300):
-            with contextlib.suppress(LinkError):
-                Client(folder).status()
-                break
-            time.sleep(0.1)
-        yield
-        process.terminate()
+        try:
+            wait_until(lambda: process.poll() is not None or is_serving(Client(folder)))
+            yield
+        finally:
+            process.terminate()
 
 
 async def decide(others: Sequence[Path], victim: Path, number: int) -> list[bytes]:
@@ -51,11 +49,10 @@ async def decide(others: Sequence[Path], victim: Path, number: int) -> list[byte
         put(self, datagram)
 
     with mock.patch.object(UdpWire, "put", record):
-        async with asyncio.timeout(60), contextlib.AsyncExitStack() as stack:
+        async with asyncio.timeout(PATIENCE), contextlib.AsyncExitStack() as stack:
             nodes = [await stack.enter_async_context(Node(one)) for one in others]
             await nodes[0].decide("pad", {"east": 0.7, "west": 0.3}, number)
-            while Client(victim).status()["certificates"] <= number:
-                await asyncio.sleep(0.05)
+            await await_condition(lambda: Client(victim).status()["certificates"] > number)
     return sent
 
 

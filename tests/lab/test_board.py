@@ -6,6 +6,7 @@ import sys
 import pytest
 
 from tests.sw.modelled_board import ModelledBoard, flip_bit
+from tests.waiting import PATIENCE
 from tmesh.cli import main
 from tmesh.core.devices import self_test
 from tmesh.core.isa.commands import Command
@@ -114,7 +115,7 @@ def test_a_verilated_board_passes_on_a_host_without_the_extras(config):
     )
     with (SimulatedBoard if "ecpix5" not in config else SimulatedEthernetBoard)(config) as board:
         command = [sys.executable, "-c", program, "check", "board", board.device]
-        done = subprocess.run(command, capture_output=True, text=True, timeout=300)
+        done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE)
     print(done.stdout)
     assert (done.returncode, done.stderr) == (0, "")
     assert done.stdout.startswith(f"{board.device}: {config}, arithmetic")

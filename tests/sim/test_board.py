@@ -17,6 +17,7 @@ import serial
 from typer.testing import CliRunner
 
 import tmesh
+from tests.waiting import PATIENCE, run_patiently
 from tmesh.cli import app, main
 from tmesh.core.devices.link import SerialDevice
 from tmesh.core.isa.frames import Kind
@@ -41,7 +42,7 @@ def board() -> Iterator[SimulatedBoard]:
 
 @pytest.fixture
 def device(board: SimulatedBoard) -> Iterator[SerialDevice]:
-    with tmesh.open_device(f"serial:{board.path}", "board") as opened:
+    with tmesh.open_device(f"serial:{board.path}", "board", timeout=PATIENCE) as opened:
         assert isinstance(opened, SerialDevice)
         yield opened
 
@@ -105,7 +106,7 @@ def test_any_serial_program_can_talk_to_it(board: SimulatedBoard) -> None:
     nothing = np.empty((0, 2), np.uint32), np.empty(0, np.bool_)
     reset = Frame(Kind.RESET, 77, 0, 0, 1000, *nothing, link=64)
     identify = np.array([[1 | VERSION << 8 | 5 << 16, 0]], np.uint32)
-    with serial.Serial(board.path, timeout=5) as port:
+    with serial.Serial(board.path, timeout=PATIENCE) as port:
         port.write(b"AT\r\n\0" + encode(reset))
         decoder = Decoder(64)
         kinds: list[Kind] = []
@@ -201,7 +202,7 @@ def test_the_commands(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Non
             # While it is open, no other pseudo-terminal gets its name.
             port = os.open(device.removeprefix("serial:"), os.O_RDWR | os.O_NOCTTY)
             process.send_signal(signal.SIGINT)
-        assert process.wait(30) == 0
+        assert process.wait(PATIENCE) == 0
     on_board, on_model = results
     assert json.loads(path.read_text())["device"] == device == on_board.pop("device")
     cycles = [on_board.pop(key) for key in CYCLES]
@@ -218,9 +219,10 @@ def test_the_commands(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Non
 
 
 def test_an_agent_on_a_board_decides_with_agents_on_the_model(
-    board: SimulatedBoard, tmp_path: Path
+    board: SimulatedBoard, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """They have rounds to compute, and audit each other's. A wrong bit would exclude somebody."""
+    monkeypatch.setattr("tmesh.node.accelerator.TIMEOUT", PATIENCE)
     swarm = folders(tmp_path, 4, 17_500, rules=RULES.model_copy(update={"early": False}))
     members = Swarm.load(swarm[0] / SWARM)
     settings = swarm[2] / SETTINGS
@@ -229,7 +231,7 @@ def test_an_agent_on_a_board_decides_with_agents_on_the_model(
     settings.write_text(text.replace('device = "model"', line), encoding="utf-8")
 
     async def work() -> None:
-        async with asyncio.timeout(120), contextlib.AsyncExitStack() as stack:
+        async with asyncio.timeout(PATIENCE), contextlib.AsyncExitStack() as stack:
             nodes = [await stack.enter_async_context(tmesh.Node(folder)) for folder in swarm]
             for number in range(3):
                 evidence = {"east": 0.7, "west": 0.3}
@@ -243,4 +245,4 @@ def test_an_agent_on_a_board_decides_with_agents_on_the_model(
             assert status["device_jobs"] > 3
             assert not any(status["fallbacks"].values())
 
-    asyncio.run(work())
+    run_patiently(work())

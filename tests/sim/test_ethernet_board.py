@@ -4,6 +4,7 @@ import numpy as np
 import pytest
 
 import tmesh
+from tests.waiting import PATIENCE
 from tmesh.core.config import CoreConfig
 from tmesh.core.devices.link import UdpDevice
 from tmesh.core.golden.reference import partial_swap
@@ -43,7 +44,10 @@ def test_the_board_gives_the_bits_of_the_model(faulty, monkeypatch):
         monkeypatch.setattr(UdpTransport, "offload", lambda transport, burst: False)
     with tmesh.open_device("model", SMALL) as model:
         expected = gossip(model)
-    with SimulatedEthernetBoard(SMALL) as board, tmesh.open_device(board.device, SMALL) as device:
+    with (
+        SimulatedEthernetBoard(SMALL) as board,
+        tmesh.open_device(board.device, SMALL, timeout=PATIENCE) as device,
+    ):
         assert isinstance(device, UdpDevice)
         assert device.info.digest == board.digest
         for _ in range(2):

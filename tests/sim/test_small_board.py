@@ -3,6 +3,7 @@
 import numpy as np
 
 import tmesh
+from tests.waiting import PATIENCE
 from tmesh.core.golden.reference import partial_swap
 from tmesh_hw.boards import BOARDS
 from tmesh_sim.board import SimulatedBoard
@@ -18,7 +19,7 @@ def test_it_gives_the_bits_of_the_model() -> None:
     answers = []
     with (
         SimulatedBoard("icebreaker", BOARDS["icebreaker"].divisor) as board,
-        tmesh.open_device(f"serial:{board.path}", "icebreaker") as serial,
+        tmesh.open_device(f"serial:{board.path}", "icebreaker", timeout=PATIENCE) as serial,
         tmesh.open_device("model", "icebreaker") as model,
     ):
         for device in (serial, model):

@@ -5,15 +5,19 @@ It follows the rules of docs/link.md for a network that loses nothing, and fails
 
 import socket
 import threading
+import time
+from unittest import mock
 
 import numpy as np
 
 from tmesh.core.config import core_config
+from tmesh.core.devices.link import UdpDevice
 from tmesh.core.golden.engine import EngineModel
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.frames import Kind
 from tmesh.core.link.framing import Header
-from tmesh.core.link.udp import decode_datagram, encode_datagrams
+from tmesh.core.link.serial_port import MOMENT
+from tmesh.core.link.udp import DatagramLink, decode_datagram, encode_datagrams
 
 ROOM = 2048
 
@@ -23,6 +27,9 @@ class ModelledBoard:
 
     `fault(command, reply)` may change each reply in place. While `is_silent`, the board drops all
     datagrams. `commands` lists the executed commands, and `sessions` counts the sessions.
+
+    The model is far slower than a board, so the hosts in this process get a clock that stands still
+    while it computes. Only a board that truly fails then reaches their timeouts.
     """
 
     def __init__(self, config="ecpix5-map", fault=None):
@@ -35,8 +42,11 @@ class ModelledBoard:
         self._thread = threading.Thread(target=self._serve, daemon=True)
         self._engine, self._restarts = EngineModel(self.config), threading.Event()
         self._begin(0, None)
+        self._is_computing, self._now, self._read_at = False, 0.0, time.monotonic()
+        self._links = mock.patch.object(UdpDevice, "_link_type", self._make_link)
 
     def __enter__(self):
+        self._links.start()
         self._thread.start()
         return self
 
@@ -44,10 +54,21 @@ class ModelledBoard:
         self._socket.sendto(b"", self._socket.getsockname())
         self._thread.join()
         self._socket.close()
+        self._links.stop()
 
     def restart(self):
         """Forget the session and all memories, as after a power cut."""
         self._restarts.set()
+
+    def _make_link(self, name, transport, bits, timeout, patience, clock, draw):
+        return DatagramLink(name, transport, bits, timeout, patience, self._read_clock, draw)
+
+    def _read_clock(self):
+        """A waiting host reads the clock after each `MOMENT`. A longer gap stems from load."""
+        before, self._read_at = self._read_at, time.monotonic()
+        if not self._is_computing:
+            self._now += min(self._read_at - before, MOMENT)
+        return self._now
 
     def _begin(self, session, host):
         self._session, self._host, self._taken, self._sent = session, host, 0, 0
@@ -72,7 +93,11 @@ class ModelledBoard:
                     self.sessions += 1
                 self._send(Kind.RESET, [], peer)
             elif header.session == self._session:
-                self._take(header, body, int.from_bytes(datagram[20:44], "little"))
+                self._is_computing = True
+                try:
+                    self._take(header, body, int.from_bytes(datagram[20:44], "little"))
+                finally:
+                    self._is_computing = False
 
     def _take(self, header, body, marks):
         words = np.frombuffer(body, np.uint32).reshape(-1, self.config.link // 32)

@@ -10,6 +10,7 @@ from typing import Any
 import numpy as np
 import pytest
 
+from tests.waiting import PATIENCE
 from tmesh.core.isa.commands import Command
 from tmesh_hw.catalogue import block
 from tmesh_hw.export import verilog
@@ -73,7 +74,7 @@ def collect_replies(dut: Any, text: str, sent: Any, count: int, folder: Path) ->
         sizes[side] = -(-sum(field.width for field in layout) // 8) * 8
     options = [f"-P{BENCH.stem}.{key}={size}" for key, size in sizes.items()]
     subprocess.run(["iverilog", "-g2005", *options, BENCH, "block.v"], cwd=folder, check=True)
-    said = subprocess.check_output(["vvp", "a.out"], cwd=folder, text=True, timeout=300)
+    said = subprocess.check_output(["vvp", "a.out"], cwd=folder, text=True, timeout=PATIENCE)
     return re.findall(r"reply 0*(\w+)", said)
 
 

@@ -6,6 +6,7 @@ import sys
 
 import pytest
 
+from tests.waiting import PATIENCE
 from tmesh_hw.ip import package
 
 #: A user's SoC. Its only master is a Wishbone port, which the testbench drives.
@@ -63,7 +64,9 @@ endmodule
 @pytest.mark.slow
 def test_a_wishbone_master_reads_and_writes_the_registers(tmp_path):
     def run(*command):
-        done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=300)
+        done = subprocess.run(
+            command, cwd=tmp_path, capture_output=True, text=True, timeout=PATIENCE
+        )
         assert done.returncode == 0, done.stderr[-2000:]
         return done.stdout
 

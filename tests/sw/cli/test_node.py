@@ -3,18 +3,20 @@
 import asyncio
 import contextlib
 import json
-import os
 import shutil
 import signal
 import subprocess
 import sys
 from pathlib import Path
 
+import psutil
 import pytest
 from scipy.spatial.transform import Rotation
 from typer.testing import CliRunner
 
 import tmesh
+from tests.sw.node.swarms import simulated
+from tests.waiting import PATIENCE, wait_until
 from tmesh.cli import app, main
 from tmesh.cli.node_text import print_notes, print_result
 from tmesh.consensus.finality import Act, ValueCertificate, Vote
@@ -47,11 +49,11 @@ def test_a_swarm_of_processes_decides_and_anybody_verifies(tmp_path: Path) -> No
         options = ["pad 3", "east=0.7", "west=0.3", "--certificate", certificate]
         assert call("node", "decide", folder / "0", *options) == "west\n"
         assert call("node", "decide", folder / "2", "pad 3", "east=1", "west=0") == "west\n"
-        status = json.loads(call("node", "status", folder / "3"))
-        assert status["final"][0]["outcome"] == "west"
+        final = wait_until(lambda: json.loads(call("node", "status", folder / "3"))["final"])
+        assert final[0]["outcome"] == "west"
         assert main(["node", "decide", str(folder / "0"), "pad 4", "east=-0.7"]) == 2
-        search = ["pgrep", "-P", str(swarm.pid), "-f", "swarm/3$"]
-        os.kill(int(subprocess.check_output(search)), signal.SIGKILL)
+        nodes = {node.cmdline()[-1]: node for node in psutil.Process(swarm.pid).children()}
+        nodes[str(folder / "3")].kill()
         assert any("3: stopped: signal 9" in line for line in swarm.stdout)
         for other in "12":
             call("node", "believe", folder / other, "pad 5", "east=70%", "west=0.3")
@@ -68,7 +70,7 @@ def test_a_swarm_of_processes_decides_and_anybody_verifies(tmp_path: Path) -> No
         )
         assert main(["node", "amend", str(folder / "0"), str(proposal), "--timeout", "0.2"]) == 124
         swarm.send_signal(signal.SIGINT)
-        assert swarm.wait(10) == 0
+        assert swarm.wait(PATIENCE) == 0
     shutil.move(folder / "0" / "swarm.json", tmp_path)
     shown = call("verify", certificate, "--swarm", tmp_path / "swarm.json")
     assert shown == "pad 3: west\n3 of 4 members signed it\n"
@@ -151,28 +153,25 @@ def test_a_testnet_whose_port_is_taken_says_so_and_leaves_no_process(tmp_path: P
         assert first.stdout is not None
         first.stdout.readline()
         other = [*TMESH, "testnet", "1", "--folder", str(tmp_path / "b"), "--port", "7490"]
-        second = subprocess.run(other, capture_output=True, text=True, timeout=60)
+        second = subprocess.run(other, capture_output=True, text=True, timeout=PATIENCE)
         assert second.returncode == 2
         assert "in use" in second.stderr
         first.terminate()
-        assert first.wait(10) == 0
-    left = subprocess.run(["ps", "-eo", "args"], capture_output=True, text=True, check=True).stdout
-    assert str(tmp_path) not in left
+        assert first.wait(PATIENCE) == 0
+    left = [process.info for process in psutil.process_iter(["cmdline"])]
+    assert str(tmp_path) not in str(left)
 
 
-def test_a_journal_shows_open_decisions(tmp_path: Path) -> None:
+@simulated
+async def test_a_journal_shows_open_decisions(tmp_path: Path) -> None:
     """Also while the node runs."""
     *_, folder = folders(tmp_path, 4, 7_520, rules=RULES)
-
-    async def work() -> str:
-        async with tmesh.Node(folder) as node:
-            opened = asyncio.create_task(node.decide("pad 3", {"east": 0.75, "west": 0.25}))
-            await asyncio.sleep(0.05)
-            shown = await asyncio.to_thread(call, "journal", "show", folder)
-            opened.cancel()
-            return shown
-
-    assert asyncio.run(work()).splitlines() == [
+    async with tmesh.Node(folder) as node:
+        opened = asyncio.create_task(node.decide("pad 3", {"east": 0.75, "west": 0.25}))
+        await asyncio.sleep(0.05)
+        shown = call("journal", "show", folder)
+        opened.cancel()
+    assert shown.splitlines() == [
         "pad 3: opening +32768",
         "pad 3: enter epoch 1",
         "pad 3: statement epoch 1 round 0: +32768",

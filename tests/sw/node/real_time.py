@@ -1,4 +1,4 @@
-"""Swarms of real nodes in one process, on the real clock and loopback sockets."""
+"""Swarms of real nodes in one process, on loopback sockets, for `run_patiently`."""
 
 import asyncio
 import contextlib
@@ -6,6 +6,7 @@ import socket
 from collections.abc import AsyncIterator, Sequence
 from pathlib import Path
 
+from tests.waiting import PATIENCE
 from tmesh.node.home import CARD, SWARM, Home
 from tmesh.node.members import Member, ProtocolRules, Swarm
 from tmesh.node.node import Node
@@ -27,5 +28,5 @@ def make_swarm(folder: Path, nodes: int = 4, *, rules: ProtocolRules) -> list[Pa
 
 @contextlib.asynccontextmanager
 async def running(folders: Sequence[Path]) -> AsyncIterator[list[Node]]:
-    async with asyncio.timeout(60), contextlib.AsyncExitStack() as stack:
+    async with asyncio.timeout(PATIENCE), contextlib.AsyncExitStack() as stack:
         yield [await stack.enter_async_context(Node(folder)) for folder in folders]

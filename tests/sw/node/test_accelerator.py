@@ -5,11 +5,13 @@ import contextlib
 import dataclasses
 import itertools
 import logging
+from unittest import mock
 
 import pytest
 
 import tmesh
 from tests.sw.modelled_board import ModelledBoard, flip_bit
+from tests.waiting import PATIENCE, run_patiently
 from tmesh.core.config import CONFIGS
 from tmesh.core.isa.commands import Command
 from tmesh.legacy.rounds.rules import RULES
@@ -39,10 +41,12 @@ def run_swarm(folders, device, work, config="default"):
     settings.write_text(settings.read_text().replace('device = "model"', lines))
 
     async def run():
-        async with running(folders) as nodes, asyncio.timeout(60):
+        async with running(folders) as nodes, asyncio.timeout(PATIENCE):
             await work(*nodes)
 
-    asyncio.run(run())
+    # The modelled board is slow, and its jobs must not count as overdue.
+    with mock.patch("tmesh.node.sections_host.DEVICE_PATIENCE", PATIENCE):
+        run_patiently(run())
 
 
 def run_node(place, device, work, config="default"):

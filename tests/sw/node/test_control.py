@@ -7,7 +7,6 @@ import logging
 import socket
 import subprocess
 import threading
-import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from unittest import mock
@@ -16,6 +15,7 @@ import numpy as np
 import pytest
 
 import tmesh
+from tests.waiting import PATIENCE, run_patiently, wait_until
 from tmesh.cli import main
 from tmesh.consensus.genesis import SectionRules
 from tmesh.node import service
@@ -29,11 +29,9 @@ from .swarms import EAST, WEST, Air, make_swarm, running, simulated
 EXAMPLE = Path(__file__).parents[3] / "examples" / "decide.cpp"
 
 
-def wait_until(condition):
-    deadline = time.monotonic() + 60
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.02)
+def is_serving(client):
+    with contextlib.suppress(LinkError):
+        return client.status()
 
 
 @contextlib.contextmanager
@@ -49,10 +47,11 @@ def serving(folders):
         await asyncio.wait(tasks)
 
     with ThreadPoolExecutor(1) as thread:
-        thread.submit(asyncio.run, serve())
+        thread.submit(run_patiently, serve())
         try:
-            wait_until(lambda: all((folder / "control.sock").exists() for folder in folders))
-            yield [tmesh.Client(folder, timeout=60) for folder in folders]
+            clients = [tmesh.Client(folder, timeout=PATIENCE) for folder in folders]
+            wait_until(lambda: all(map(is_serving, clients)))
+            yield clients
         finally:
             ended.set()
 
@@ -121,8 +120,10 @@ def test_calls_that_time_out_say_why_and_leave_no_descriptors(tmp_path, run_comm
         return len(list(Path("/dev/fd").iterdir()))
 
     with serving([folder]) as (client,):
-        shown = run_command("node", "decide", folder, "pad", "east=1", "--timeout", 0.1, status=124)
-        assert "1 members are reachable, and 3 are needed" in shown.err
+        words = "node", "decide", folder, "pad", "east=1", "--timeout", 0.1
+        # The command waits only a second for the status that explains its timeout.
+        cause = "1 members are reachable, and 3 are needed"
+        wait_until(lambda: cause in run_command(*words, status=124).err)
         assert run_command("node", "provisional", folder, "pad").out.endswith("witnesses 1: east\n")
         before, hasty = count_descriptors(), tmesh.Client(folder, timeout=0.002)
         for _ in range(50):
@@ -144,7 +145,7 @@ def test_one_call_can_have_a_shorter_timeout_than_its_client(tmp_path):
 
 
 def test_a_caller_that_closes_its_sending_side_gets_the_reply(tmp_path, monkeypatch):
-    folders = make_swarm(tmp_path, 2, window=60.0)
+    folders = make_swarm(tmp_path, 2, window=float(PATIENCE))
     monkeypatch.chdir(folders[0])
     with serving(folders) as clients, socket.socket(socket.AF_UNIX) as caller:
         caller.connect("control.sock")
@@ -158,7 +159,7 @@ def test_a_caller_that_closes_its_sending_side_gets_the_reply(tmp_path, monkeypa
 
 
 def test_a_call_outlasts_a_change_of_members_but_not_its_node(tmp_path):
-    folders = make_swarm(tmp_path, 2, window=600.0)
+    folders = make_swarm(tmp_path, 2, window=float(PATIENCE))
     swarm = Home(folders[0]).swarm
     proposal = swarm.successor(swarm.members, rules=SectionRules(window=0.1)).model_dump_json()
     with ThreadPoolExecutor(4) as callers, serving(folders) as clients:
@@ -179,7 +180,7 @@ def test_the_example_in_cpp_compiles_and_decides(tmp_path):
     with serving(folders) as clients:
         clients[1].believe("meet", tmesh.Point([11, 5, 31]))
         command = [program, "control.sock", "12", "4.5", "30"]
-        reply = subprocess.check_output(command, cwd=folders[0], timeout=60)
+        reply = subprocess.check_output(command, cwd=folders[0], timeout=PATIENCE)
     assert json.loads(reply)["value"] == [11, 4.5, 30]
 
 
@@ -258,7 +259,7 @@ def test_a_stopping_node_leaves_no_connection_without_an_end(tmp_path, turns):
         return caller.recv(99, socket.MSG_DONTWAIT)
 
     with socket.socket(socket.AF_UNIX) as caller:
-        assert asyncio.run(stop_during_a_call(caller)) == b"{}\n"
+        assert run_patiently(stop_during_a_call(caller)) == b"{}\n"
 
 
 def test_amend_does_not_wait_for_a_status_that_never_comes(tmp_path, monkeypatch):
@@ -268,11 +269,12 @@ def test_amend_does_not_wait_for_a_status_that_never_comes(tmp_path, monkeypatch
         with open_socket_address(tmp_path) as address:
             server.bind(address)
         server.listen()
-        server.settimeout(30)
+        server.settimeout(PATIENCE)
         call = thread.submit(tmesh.Client(tmp_path).amend, '{"sections": {"f": 16}}')
         with contextlib.ExitStack() as connections:
             for reply in replies:
                 connection = connections.enter_context(server.accept()[0])
                 connection.recv(999)
-                connection.sendall(reply or b"")
-            assert call.result(30) is None
+                with contextlib.suppress(BrokenPipeError):  # the client may have lost patience
+                    connection.sendall(reply or b"")
+            assert call.result(PATIENCE) is None

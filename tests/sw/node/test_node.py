@@ -10,6 +10,7 @@ from urllib.request import urlopen
 
 import pytest
 
+from tests.waiting import run_patiently
 from tmesh.consensus.genesis import SectionRules
 from tmesh.legacy.rounds.rules import SwarmRules
 from tmesh.node.home import SETTINGS, SWARM, Home
@@ -45,7 +46,7 @@ def test_all_nodes_get_certificates_of_several_decisions_at_once(tmp_path: Path,
         assert [one["outcome"] for one in status["final"]] == ["east", "west", "west", "west"]
         assert all(peer["answers"] for peer in status["peers"].values())
 
-    asyncio.run(work())
+    run_patiently(work())
 
 
 def test_evidence_counts_whoever_opens_the_decision(tmp_path: Path, swarm) -> None:
@@ -57,7 +58,7 @@ def test_evidence_counts_whoever_opens_the_decision(tmp_path: Path, swarm) -> No
             assert certificate.label == "west"
             assert await nodes[3].final(certificate.decision) is not None
 
-    asyncio.run(work())
+    run_patiently(work())
 
 
 def test_a_node_that_was_killed_continues_from_its_journal(tmp_path: Path, swarm) -> None:
@@ -79,7 +80,7 @@ def test_a_node_that_was_killed_continues_from_its_journal(tmp_path: Path, swarm
             assert {one.label for one in found} == {"east"}
             assert [node.status()["excluded"] for node in nodes] == [[]] * 4
 
-    asyncio.run(work())
+    run_patiently(work())
 
 
 def test_a_node_that_was_away_gets_the_certificate(tmp_path: Path, swarm) -> None:
@@ -90,7 +91,7 @@ def test_a_node_that_was_away_gets_the_certificate(tmp_path: Path, swarm) -> Non
             async with running(folders[3:]) as (late,):
                 assert (await late.decide("pad", WEST)).outcome == first[0].outcome
 
-    asyncio.run(work())
+    run_patiently(work())
 
 
 def full(self: Journal, record: bytes) -> None:
@@ -108,7 +109,7 @@ def test_the_disk_is_full(tmp_path: Path, swarm, monkeypatch: pytest.MonkeyPatch
             with pytest.raises(OSError, match="No space"):
                 await node.wait()
 
-    asyncio.run(work())
+    run_patiently(work())
 
 
 def test_everybody_who_waits_learns_that_the_node_stopped(
@@ -132,7 +133,7 @@ def test_everybody_who_waits_learns_that_the_node_stopped(
                 with pytest.raises(LinkError, match="stopped"):
                     await one
 
-    asyncio.run(work())
+    run_patiently(work())
 
 
 def test_an_invitation_that_was_lost_is_repeated(tmp_path: Path, swarm) -> None:
@@ -148,7 +149,7 @@ def test_an_invitation_that_was_lost_is_repeated(tmp_path: Path, swarm) -> None:
             async with running(folders[1:]):
                 assert (await decision).label == "east"
 
-    asyncio.run(work())
+    run_patiently(work())
 
 
 def test_an_address_in_use_and_a_second_node_of_a_folder_are_refused(tmp_path: Path, swarm) -> None:
@@ -162,7 +163,7 @@ def test_an_address_in_use_and_a_second_node_of_a_folder_are_refused(tmp_path: P
             with pytest.raises(LinkError, match="in use"):
                 await Node(folders[1]).__aenter__()
 
-    asyncio.run(work())
+    run_patiently(work())
 
 
 def configured(folders: Sequence[Path], lines: Sequence[str]) -> None:
@@ -191,7 +192,7 @@ def test_datagrams_travel_over_zenoh(tmp_path: Path, swarm) -> None:
             found = await asyncio.gather(*(node.decide("pad", EAST) for node in nodes))
             assert {one.label for one in found} == {"east"}
 
-    asyncio.run(work())
+    run_patiently(work())
 
 
 def test_prometheus_gets_figures(tmp_path: Path, swarm) -> None:
@@ -208,6 +209,6 @@ def test_prometheus_gets_figures(tmp_path: Path, swarm) -> None:
             opened.cancel()
             return str(found.read(), "ascii")
 
-    text = asyncio.run(work())
+    text = run_patiently(work())
     assert "\ntmesh_open_decisions 1.0\n" in text
     assert "\ntmesh_certificates_total 0.0\n" in text

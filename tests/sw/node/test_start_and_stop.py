@@ -7,21 +7,18 @@ import signal
 import socket
 import subprocess
 import sys
-import time
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
+from tests.waiting import PATIENCE, wait_until
 from tmesh.node.testnet import LOG, folders, running
 from tmesh.support.errors import LinkError
 
 from .links import find_free_port
 
 UNIT = Path(__file__).parents[3] / "examples" / "tmesh-node.service"
-
-#: Seconds after which a process counts as hung.
-HUNG = 60
 
 
 @contextlib.contextmanager
@@ -39,12 +36,14 @@ def start_tmesh(*arguments: object) -> Iterator[subprocess.Popen[str]]:
 
 def await_exit(folder: Path) -> None:
     """Wait until the node of a testnet releases the lock on its log."""
-    with (folder / LOG).open() as log:
-        for _ in range(HUNG * 20):
-            with contextlib.suppress(BlockingIOError):
-                return fcntl.flock(log, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            time.sleep(0.05)
-    pytest.fail("the node still runs")
+
+    def try_lock() -> bool:
+        with (folder / LOG).open() as log, contextlib.suppress(BlockingIOError):
+            fcntl.flock(log, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            return True
+        return False
+
+    wait_until(try_lock)
 
 
 @pytest.mark.slow_cases(number=[signal.SIGHUP])
@@ -59,7 +58,7 @@ def test_a_testnet_owns_its_folder_and_its_nodes_end_with_it(
         with pytest.raises(LinkError, match="another testnet runs"), running([node]):
             pass
         testnet.send_signal(number)
-        assert testnet.wait(HUNG) == status
+        assert testnet.wait(PATIENCE) == status
     await_exit(node)
     assert "stopping" in (node / LOG).read_text()
     assert "Traceback" not in (node / LOG).read_text()
@@ -87,7 +86,7 @@ def test_sigterm_ends_a_node_while_zenoh_connects(tmp_path: Path) -> None:
     pytest.importorskip("zenoh", exc_type=ImportError)
     (folder,) = folders(tmp_path, 1, find_free_port())
     with socket.create_server(("127.0.0.1", 0)) as mute_router:
-        mute_router.settimeout(HUNG)
+        mute_router.settimeout(PATIENCE)
         with (folder / "node.toml").open("a") as settings:
             settings.write(
                 '[zenoh]\nmode = "client"\n"scouting/multicast/enabled" = false\n'
@@ -96,7 +95,7 @@ def test_sigterm_ends_a_node_while_zenoh_connects(tmp_path: Path) -> None:
             )
         with start_tmesh("node", "start", folder) as node, mute_router.accept()[0]:
             node.terminate()
-            output, _ = node.communicate(timeout=HUNG)
+            output, _ = node.communicate(timeout=PATIENCE)
     assert node.returncode == 0, output
     assert "Traceback" not in output
 

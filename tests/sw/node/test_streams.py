@@ -15,6 +15,7 @@ import numpy as np
 import pytest
 
 import tmesh
+from tests.waiting import PATIENCE, wait_until
 from tmesh.cli import main
 from tmesh.consensus.genesis import SectionRules
 from tmesh.legacy.rounds.rules import RULES
@@ -24,7 +25,7 @@ from tmesh.node.storage.tick_bounds import TickBounds
 from tmesh.support.errors import CorruptJournal, FileError, InvalidInput, LinkError, NotSupported
 
 from .swarms import Air, make_folders, make_swarm, now, read_cards, running, simulated
-from .test_control import serving, wait_until
+from .test_control import serving
 
 CORNERS = {"a": [1, 0, 0], "b": [0, 2, 0], "c": [0, 0, 3], "d": [4, 4, 1]}
 
@@ -225,9 +226,16 @@ def test_a_client_s_stream_outlasts_a_change_of_members_but_not_its_node(tmp_pat
 
 def test_a_client_s_timeout_ends_no_stream_with_a_longer_period(tmp_path):
     [folder] = make_swarm(tmp_path, 1)
-    with serving([folder]), tmesh.Client(folder, timeout=1.5).stream("pad", hertz=0.5) as stream:
-        stream.update("east")
-        assert next(stream).certificate().value == "east"
+
+    def await_tick():
+        """On a busy machine, the node may truly be silent for too long."""
+        client = tmesh.Client(folder, timeout=1.5)
+        with contextlib.suppress(TimeoutError), client.stream("pad", hertz=0.5) as stream:
+            stream.update("east")
+            return next(stream).certificate()
+
+    with serving([folder]):
+        assert wait_until(await_tick).value == "east"
 
 
 def test_a_client_s_timeout_ends_the_stream_of_a_silent_node(tmp_path):
@@ -237,8 +245,9 @@ def test_a_client_s_timeout_ends_the_stream_of_a_silent_node(tmp_path):
         with ThreadPoolExecutor(1) as caller:
             ticks = caller.submit(lambda: list(tmesh.Client(tmp_path, 0.3).stream("pad", 100)))
             with server.accept()[0] as connection:
-                connection.sendall(b"{}\n")
-                assert isinstance(ticks.exception(60), TimeoutError)
+                with contextlib.suppress(BrokenPipeError):  # the timeout may be over already
+                    connection.sendall(b"{}\n")
+                assert isinstance(ticks.exception(PATIENCE), TimeoutError)
 
 
 @pytest.mark.parametrize(
@@ -254,7 +263,7 @@ def test_a_client_s_timeout_ends_the_stream_of_a_silent_node(tmp_path):
 def test_the_socket_sends_two_lines_a_tick_and_refuses_a_bad_line(tmp_path, line, reason):
     [folder] = make_swarm(tmp_path, 1)
     with serving([folder]), contextlib.chdir(folder), socket.socket(socket.AF_UNIX) as connection:
-        connection.settimeout(60)
+        connection.settimeout(PATIENCE)
         connection.connect("control.sock")
         connection.sendall(b'{"track": {"resource": "pad", "hertz": 20, "max_age": 600}}\n')
         connection.sendall(b'{"evidence": "east", "time": 3}\n')
@@ -273,15 +282,22 @@ def test_the_commands_track_record_and_verify(tmp_path, capsys, monkeypatch):
     folders, record = make_swarm(tmp_path, 2), tmp_path / "meet.ticks"
     options = ["meet", "--kind", "point", "--hertz", "10", "--max-age", "600"]
     verify = ["verify", str(record), "--swarm", str(folders[0] / SWARM)]
+
+    def track(*words, text=""):
+        (tmp_path / "input").write_text(text)
+        with (tmp_path / "input").open() as lines:
+            monkeypatch.setattr(sys, "stdin", lines)
+            return main(["node", "track", str(folders[0]), *options, *words])
+
+    def ends_with(end, *words, text=""):
+        """The evidence travels beside the ticks, and may miss all of them on a busy machine."""
+        assert track("--ticks", "3", *words, text=text) == 0
+        return capsys.readouterr().out.splitlines()[-1].endswith(end)
+
     with serving(folders) as clients, clients[1].stream("meet", 10):
-        assert main(["node", "track", str(folders[0]), *options, "-1", "2", "--ticks", "8"]) == 0
-        assert capsys.readouterr().out.splitlines()[-1].endswith(": -1.0 2.0")
-        for text, status in [("5 6\n", 0), ("5 6\nfive\n", 2)]:
-            (tmp_path / "input").write_text(text)
-            with (tmp_path / "input").open() as lines:
-                monkeypatch.setattr(sys, "stdin", lines)
-                words = [*options, "--ticks", "8", "--record", str(record)]
-                assert main(["node", "track", str(folders[0]), *words]) == status
+        wait_until(lambda: ends_with(": -1.0 2.0", "-1", "2"))
+        wait_until(lambda: ends_with(" signers: 5.0 6.0", "--record", str(record), text="5 6\n"))
+        assert track("--ticks", str(10 * PATIENCE), text="5 6\nfive\n") == 2
         assert "line 2: evidence: 'five'" in capsys.readouterr().err
     assert main(verify) == 0
     assert capsys.readouterr().out.splitlines()[-1].endswith(", 2 signers: 5.0 6.0")

@@ -14,6 +14,7 @@ import tmesh
 from tests.sw.fusion.trails.test_formats import TILT, TRIANGLE, to_value
 from tests.sw.modelled_board import ModelledBoard
 from tests.sw.node.handover.test_handover import change_members
+from tests.waiting import PATIENCE, wait_until
 from tmesh.cli import main
 from tmesh.consensus.sections.scope import SlotScope
 from tmesh.consensus.streams import StreamName, TickCertificate
@@ -310,16 +311,22 @@ def test_clients_commands_and_raw_json_on_the_socket_give_the_same_value(
                 trails[agent]
             )
         raw = stack.enter_context(socket.socket(socket.AF_UNIX))
-        raw.settimeout(60)
+        raw.settimeout(PATIENCE)
         with open_socket_address(folders[1]) as address:
             raw.connect(address)
         lines = [{"track": {"resource": "where", "hertz": 2, "max_age": 600}}]
         lines += [{"kind": "trail", "evidence": line} for line in list_lines(1)]
         raw.sendall("".join(json.dumps(line) + "\n" for line in lines).encode())
         file.write_text("\n".join(map(json.dumps, list_lines(0))))
-        monkeypatch.setattr(sys, "stdin", stack.enter_context(file.open()))
         options = "--kind=trail", "--hertz=2", "--max-age=600", "--ticks=3", "--json"
-        tick = json.loads(run("node", "track", folders[0], "where", *options).out.splitlines()[-1])
+
+        def fetch_whole_tick():
+            """On a busy machine, some evidence may miss all ticks of a run."""
+            monkeypatch.setattr(sys, "stdin", stack.enter_context(file.open()))
+            *_, line = run("node", "track", folders[0], "where", *options).out.splitlines()
+            return expected.verdict.encoded.hex() in line and json.loads(line)
+
+        tick = wait_until(fetch_whole_tick)
         replies = map(json.loads, stack.enter_context(raw.makefile()))
         reply = next(each for each in replies if each.get("number", 0) >= tick["number"])
     verified = json.loads(run("verify", proof, "--swarm", folders[0] / SWARM, "--json").out)
@@ -338,8 +345,12 @@ def test_the_commands_say_why_a_robot_has_no_pose(tmp_path, capsys):
     with serving([folder]):
         main(["node", "decide", *words])
         assert "note: no pose for 0: no link" in capsys.readouterr().err
-        assert main(["node", "track", *words, "--ticks=3", "--max-age=600"]) == 0
-        assert capsys.readouterr().out.endswith("inconclusive; no pose for 0: no link\n")
+
+        def is_reason_shown():
+            assert main(["node", "track", *words, "--ticks=3", "--max-age=600"]) == 0
+            return capsys.readouterr().out.endswith("inconclusive; no pose for 0: no link\n")
+
+        wait_until(is_reason_shown)
 
 
 #: Prints the number of loaded functions before and after a node's first trail, and after fusions.

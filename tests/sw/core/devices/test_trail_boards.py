@@ -11,6 +11,7 @@ import tmesh
 from tests.sw.modelled_board import ModelledBoard
 from tests.sw.node.test_accelerator import list_warnings, run_swarm
 from tests.sw.node.test_trails import decide_all, make_swarm
+from tests.waiting import PATIENCE
 from tmesh.cli import main
 from tmesh.core.config import CONFIGS
 from tmesh.core.isa.commands import Command
@@ -64,7 +65,7 @@ def test_run_and_fuse_say_that_the_model_relaxed_a_large_swarm(capsys):
 def test_a_node_warns_of_a_large_swarm_but_not_of_the_eigenvalues(tmp_path, caplog, config, jobs):
     async def work(*nodes):
         await decide_all(nodes, "where", TRAILS)
-        async with asyncio.timeout(60):  # the others may certify before the board is done
+        async with asyncio.timeout(PATIENCE):  # the others may certify before the board is done
             while not (
                 (status := nodes[0].status())["device_jobs"] or any(status["fallbacks"].values())
             ):

@@ -122,6 +122,11 @@ def test_bad_frames_change_nothing() -> None:
     assert wrong == 0
 
 
+def make_clock() -> Callable[[], float]:
+    """Return a simulated clock, which advances by a millisecond at each reading."""
+    return itertools.count(0, 0.001).__next__
+
+
 class Script:
     """A transport that answers each frame of the host with what `answer` makes of it."""
 
@@ -413,7 +418,7 @@ def _crc(content: bytes) -> bytes:
 def test_a_peer_that_is_no_board_is_refused(answer: Callable[[Frame], bytes], reason: str) -> None:
     script = Script(answer)
     with pytest.raises(LinkError, match=reason):
-        Link("board", lambda: script, 64, timeout=0.05, patience=0.01).connect()
+        Link("board", lambda: script, 64, timeout=0.05, patience=0.01, clock=make_clock()).connect()
     assert script.closed
 
 
@@ -440,7 +445,7 @@ def test_a_lost_board_is_an_error_and_connecting_begins_anew() -> None:
         )
         return (encode(late) if len(sessions) > 1 else b"") + encode(echo)
 
-    link = Link("board", lambda: Script(board), 64, timeout=0.2, patience=0.02)
+    link = Link("board", lambda: Script(board), 64, timeout=0.2, patience=0.02, clock=make_clock())
     with pytest.raises(LinkError, match="board: not connected"):
         link.exchange(words, last, 4)
     link.connect()
@@ -460,7 +465,7 @@ def test_a_board_that_stops_is_given_up() -> None:
     def board(frame: Frame) -> bytes:
         return encode(frame) if frame.kind == Kind.RESET else b""
 
-    link = Link("board", lambda: Script(board), 64, timeout=0.05, patience=0.01)
+    link = Link("board", lambda: Script(board), 64, timeout=0.05, patience=0.01, clock=make_clock())
     link.connect()
     with pytest.raises(LinkError, match=r"board: no progress for 0\.05 s"):
         link.exchange(np.zeros((1, 2), np.uint32), np.ones(1, np.bool_), 1)
@@ -499,7 +504,7 @@ def test_a_frame_cut_off_earlier_is_not_read_after_connecting() -> None:
         resets += frame.kind == Kind.RESET
         return encode(frame) if frame.kind == Kind.RESET else encode(frame)[:5]
 
-    link = Link("board", lambda: Script(board), 64, timeout=0.05, patience=0.01)
+    link = Link("board", lambda: Script(board), 64, timeout=0.05, patience=0.01, clock=make_clock())
     link.connect()
     with pytest.raises(LinkError, match="no progress"):
         link.exchange(np.zeros((1, 2), np.uint32), np.ones(1, np.bool_), 1)
@@ -530,7 +535,7 @@ def test_a_board_that_sends_more_than_was_asked_is_given_up() -> None:
         last = np.zeros(200, np.bool_)
         return encode(dataclasses.replace(frame, acknowledged=0, words=many, last=last))
 
-    link = Link("board", lambda: Script(board), 64, timeout=5, patience=0.01)
+    link = Link("board", lambda: Script(board), 64, timeout=5, patience=0.01, clock=make_clock())
     link.connect()
     with pytest.raises(LinkError, match="board: 199 words of replies that were not requested"):
         link.exchange(np.zeros((1, 2), np.uint32), np.ones(1, np.bool_), 1)

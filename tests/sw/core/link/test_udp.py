@@ -9,6 +9,7 @@ import numpy as np
 import pytest
 
 import tmesh
+from tests.waiting import PATIENCE
 from tmesh.core.devices.link import UdpDevice
 from tmesh.core.isa.frames import Kind
 from tmesh.core.link import DatagramLink, UdpTransport
@@ -56,7 +57,7 @@ def test_a_session_that_the_board_already_had_is_not_used_again():
         def read(self):
             return answers.pop(0)
 
-    DatagramLink("board", Board, 64, draw=lambda below: 0).connect()
+    DatagramLink("board", Board, 64, PATIENCE, PATIENCE, draw=lambda below: 0).connect()
     assert state == {"session": 2, "position": 0}
 
 
@@ -69,7 +70,7 @@ def test_a_burst_arrives_as_its_datagrams_even_if_the_kernel_refuses_to_offload(
     expected = encode_datagrams(header, words, last)
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as board:
         board.bind(("127.0.0.1", 0))
-        board.settimeout(5)
+        board.settimeout(PATIENCE)
         transport = UdpTransport(f"127.0.0.1:{board.getsockname()[1]}")
         transport._socket.setsockopt(socket.SOL_SOCKET, no_checksums, refused)
         DatagramLink("board", lambda: transport, 64)._send(transport, header, words, last)
@@ -163,7 +164,10 @@ def test_a_board_with_short_queues_never_waits_for_an_acknowledgement_or_overflo
         def close(self):
             pass
 
-    link, words = DatagramLink("board", Board, 64, timeout=60, patience=60), WORDS[:most]
+    link, words = (
+        DatagramLink("board", Board, 64, timeout=PATIENCE, patience=PATIENCE),
+        WORDS[:most],
+    )
     link.connect()
     replies = link.exchange(np.tile(words, (20, 1)), np.zeros(20 * most, np.bool_), 20 * most)
     assert np.array_equal(replies, np.tile(words, (20, 1)))

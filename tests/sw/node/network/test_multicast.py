@@ -4,11 +4,11 @@ import asyncio
 import contextlib
 import socket
 import threading
-import time
 
 import pytest
 
 import tmesh
+from tests.waiting import PATIENCE, wait_until
 from tmesh.consensus.genesis import SectionRules
 from tmesh.node import testnet
 from tmesh.node.home import SETTINGS, NodeSettings
@@ -22,8 +22,6 @@ from tmesh_lab.experiments.ether import Ether, missing
 
 REASON = missing() or ("" if socket.has_ipv6 else "this machine lacks IPv6")
 needs_namespaces = pytest.mark.skipif(bool(REASON), reason=REASON)
-
-PATIENCE = 60
 
 
 class TappedEther(Ether):
@@ -83,13 +81,6 @@ def make_robots(place, interfaces, **rules):
             path.write_text(f'multicast = "{interface}"\n{path.read_text()}')
             robots.append(stack.enter_context(contextlib.closing(Robot(ether, host, folder))))
         yield ether, robots
-
-
-def wait_until(condition):
-    end = time.monotonic() + PATIENCE
-    while not condition():
-        assert time.monotonic() < end
-        time.sleep(0.1)
 
 
 def await_audiences(robots, hearing):

@@ -3,13 +3,13 @@
 import asyncio
 import json
 import socket
-from collections.abc import Callable
 from typing import Any
 from unittest import mock
 
 import pytest
 
 from tests.sw.node.links import FIRST, SECOND, SWARM, find_free_port, make_exchange
+from tests.waiting import PATIENCE, await_condition
 from tmesh.node.network.transport import Messenger
 from tmesh.support.errors import LinkError
 
@@ -26,7 +26,7 @@ ISOLATED = {
 @pytest.fixture
 def endpoint(monkeypatch: pytest.MonkeyPatch) -> str:
     monkeypatch.setattr("tmesh.node.network.zenoh.RECHECK", 0.05)
-    monkeypatch.setattr("tmesh.node.network.zenoh.STARTUP", 60)
+    monkeypatch.setattr("tmesh.node.network.zenoh.STARTUP", PATIENCE)
     return f"tcp/127.0.0.1:{find_free_port(socket.SOCK_STREAM)}"
 
 
@@ -41,12 +41,6 @@ def make_messenger(me: int, settings: dict[str, Any]) -> Messenger:
     from tmesh.node.network.zenoh import ZenohWire
 
     return Messenger(make_exchange(me), ZenohWire(SWARM, ISOLATED | settings), lambda *_: None)
-
-
-async def await_condition(condition: Callable[[], object]) -> None:
-    async with asyncio.timeout(30):
-        while not condition():
-            await asyncio.sleep(0.02)
 
 
 def test_clients_meet_through_a_router_that_starts_late_and_restarts(endpoint: str) -> None:
@@ -88,7 +82,7 @@ def test_a_busy_node_keeps_only_a_backlog_of_samples_and_no_long_one(monkeypatch
             await asyncio.sleep(0)
         wire.close()
 
-    monkeypatch.setattr("tmesh.node.network.zenoh.STARTUP", 60)
+    monkeypatch.setattr("tmesh.node.network.zenoh.STARTUP", PATIENCE)
     asyncio.run(story())
     assert list(map(len, received)) == 2 * [1200, 1, 2]
 

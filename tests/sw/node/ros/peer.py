@@ -4,7 +4,6 @@ import contextlib
 import functools
 import subprocess
 import sys
-import time
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Any
@@ -20,6 +19,7 @@ from cyclonedds.topic import Topic
 from rosbags.interfaces import Nodetype
 from rosbags.typesys import Stores, get_typestore
 
+from tests.waiting import wait_until
 from tmesh.node.ros.dds import LOOPBACK_CONFIG
 
 STORE = get_typestore(Stores.ROS2_JAZZY)
@@ -94,12 +94,8 @@ def open_machine(*command: str) -> Iterator[tuple[int, list[str]]]:
 
 
 def await_truthy(poll: Callable[[], Any]) -> Any:
-    """Return the first true result of `poll`. The deadline only keeps a failure from hanging."""
-    deadline = time.monotonic() + 60
-    while not (result := poll()):
-        assert time.monotonic() < deadline, "nothing arrived"
-        time.sleep(0.05)
-    return result
+    """Return the first true result of `poll`. A poll that publishes sets the pace of a sensor."""
+    return wait_until(poll, pause=0.05)
 
 
 @functools.cache

@@ -12,6 +12,7 @@ import pytest
 from scipy.spatial.transform import Rotation
 
 import tmesh
+from tests.waiting import PATIENCE
 from tmesh.consensus.finality import Certificate
 from tmesh.consensus.genesis import SectionRules
 from tmesh.node.members import Swarm
@@ -42,7 +43,7 @@ class Rig:
     domain: int
 
     def connect_node(self, agent: int) -> tmesh.Client:
-        return tmesh.Client(self.homes[agent], timeout=60)
+        return tmesh.Client(self.homes[agent], timeout=PATIENCE)
 
     def set_beliefs(self, resource: str, make_evidence: Callable[[int], Any]) -> None:
         self.connect_node(ABSTAINER).believe(resource, None)
@@ -74,13 +75,13 @@ class Rig:
 @pytest.fixture(scope="module")
 def rig(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Rig]:
     place, domain = tmp_path_factory.mktemp("ros"), find_free_domain()
-    homes = folders(place, 4, find_free_ports(4), rules=SectionRules(window=60))
+    homes = folders(place, 4, find_free_ports(4), rules=SectionRules(window=PATIENCE))
     log, words = place / "bridge.log", map("=".join, KINDS.items())
     with running(homes) as nodes, run_bridge(homes[ME], domain, log, *words) as bridge:
         yield Rig(homes, Peer(domain), log, domain)
         # The bridge must end with its node. A separate test would start two more processes.
         nodes[homes[ME]].terminate()
-        assert bridge.wait(60) == 2
+        assert bridge.wait(PATIENCE) == 2
     assert log.read_text().splitlines()[-1].startswith(f"tmesh: {homes[ME]}: ")
 
 

@@ -12,6 +12,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.waiting import PATIENCE
+
 pytest.importorskip("cyclonedds", reason="`make robots` installs cyclonedds")
 pytest.importorskip("rosbags", reason="`make robots` installs rosbags")
 
@@ -68,7 +70,7 @@ def run_peer(command: list[str], setting: str, landmark: str) -> Iterator[subpro
 
 def check_meeting(command: list[str], setting: str, landmark: str) -> None:
     with run_peer(command, setting, landmark) as peer:
-        digits = peer.communicate(timeout=60)[0].decode()
+        digits = peer.communicate(timeout=PATIENCE)[0].decode()
     tree = STORE.deserialize_cdr(bytes.fromhex(digits), TYPE).transforms
     [shift] = [t.transform.translation for t in tree if t.child_frame_id.endswith(landmark)]
     assert [shift.x, shift.y, shift.z] == pytest.approx(PLACE, abs=0.001)

@@ -15,6 +15,7 @@ import numpy as np
 import pytest
 
 from tests.public_data import find_data
+from tests.waiting import PATIENCE
 from tmesh.formats import read_trails
 from tmesh.formats.text import read_text
 from tmesh.node.testnet import folders, running
@@ -76,7 +77,9 @@ def replay(rows: list[Any], python: str, folder: Path) -> dict[str, Any]:
             up.enter_context(run_bridge(home, 0, home / "ros.log", *OPTIONS, *words, prefix=enter))
         files = Path(__file__).with_name("rclpy_robots.py"), "rows.json", "records.json"
         settings = {"PATH": os.environ["PATH"], "ROS_HOME": str(folder)}
-        subprocess.run([*enter, python, *files], cwd=folder, env=settings, check=True, timeout=300)
+        subprocess.run(
+            [*enter, python, *files], cwd=folder, env=settings, check=True, timeout=PATIENCE
+        )
     return json.loads((folder / "records.json").read_text())
 
 

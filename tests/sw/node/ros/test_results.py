@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 
 import tmesh
+from tests.waiting import PATIENCE
 
 pytest.importorskip("cyclonedds", reason="`make robots` installs cyclonedds")
 pytest.importorskip("rosbags", reason="`make robots` installs rosbags")
@@ -24,7 +25,7 @@ pytestmark = pytest.mark.slow
 class Robot:
     def __init__(self, home: Path) -> None:
         self.home, self.log, self.domain = home, home / "ros.log", find_free_domain()
-        self.peer, self.client = Peer(self.domain), tmesh.Client(home, timeout=60)
+        self.peer, self.client = Peer(self.domain), tmesh.Client(home, timeout=PATIENCE)
 
     def run_bridge(self, *words: str) -> Any:
         return run_bridge(self.home, self.domain, self.log, *words)

@@ -15,6 +15,7 @@ import numpy as np
 import pytest
 
 import tmesh
+from tests.waiting import PATIENCE
 from tmesh.consensus.streams import TickCertificate
 from tmesh.node.members import Swarm
 from tmesh.node.testnet import folders, running
@@ -191,7 +192,7 @@ def test_the_tree_goes_on_across_a_change_of_members(simulator: Simulator) -> No
     rules = swarm.sections.model_copy(update={"window": 7.0})
     proposal = swarm.successor(swarm.members, rules=rules).model_dump_json()
     with ThreadPoolExecutor() as pool:
-        list(pool.map(lambda home: tmesh.Client(home, 60).amend(proposal), simulator.homes))
+        list(pool.map(lambda home: tmesh.Client(home, PATIENCE).amend(proposal), simulator.homes))
     simulator.time += 3  # earlier ticks cannot pass for new ones
     start = simulator.time - LATENCY
     await_truthy(lambda: read_time(simulator.collect_trees(0, 1)[0]["robot0"]) > start)
@@ -215,7 +216,7 @@ def test_the_tree_goes_on_when_the_robot_gets_another_number(tmp_path: Path) -> 
 
     with running(homes), run_bridge(homes[1], domain, log, "where=map", *frames):
         with ThreadPoolExecutor() as pool:
-            list(pool.map(lambda home: tmesh.Client(home, 60).amend(proposal), homes))
+            list(pool.map(lambda home: tmesh.Client(home, PATIENCE).amend(proposal), homes))
         pad = await_truthy(find_pad)
     assert pad.header.frame_id == "base0"
     assert read_pose(pad).translation == pytest.approx([4, 2, 1], abs=0.001)

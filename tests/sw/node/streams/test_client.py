@@ -9,6 +9,7 @@ import time
 import pytest
 
 import tmesh
+from tests.waiting import PATIENCE
 from tmesh.node.streams.client import ClientStream
 from tmesh.node.streams.lines import describe_certificate, describe_drop, describe_estimate
 from tmesh.node.streams.recording import Recorder
@@ -16,7 +17,7 @@ from tmesh.support.errors import InvalidInput, LinkError
 
 from .examples import PAD, make_certificate, make_estimate
 
-RESTART, PATIENCE = "restart", 20
+RESTART = "restart"
 
 
 class ScriptedNode:

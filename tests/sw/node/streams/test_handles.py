@@ -10,7 +10,8 @@ import pytest
 
 import tmesh
 from tests.sw.node.swarms import make_swarm, running, simulated
-from tests.sw.node.test_control import serving, wait_until
+from tests.sw.node.test_control import serving
+from tests.waiting import wait_until
 
 
 def list_streams(node):

@@ -5,7 +5,6 @@ import resource
 import signal
 import subprocess
 import sys
-import time
 from collections import Counter
 from collections.abc import Callable, Mapping
 from concurrent.futures import Executor, Future, ThreadPoolExecutor
@@ -17,6 +16,7 @@ from typing import Any
 import numpy as np
 import pytest
 
+from tests.waiting import PATIENCE, wait_until
 from tmesh.simulation.campaigns import Campaign, Effort, Store, chunks, spawn_seeds
 from tmesh.support.errors import FileError, InvalidInput, SimulationError
 
@@ -47,13 +47,6 @@ def runs_begun(folder: Path) -> int:
     return sum(count for name, count in begun(folder).items() if name != "import")
 
 
-def until(condition: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + 60
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.01)
-
-
 def kept(folder: Path) -> int:
     return (folder / "store").read_bytes().count(b"\n")
 
@@ -70,34 +63,34 @@ def group_is_empty(group: int) -> bool:
 def test_a_stopped_campaign_leaves_no_process_and_repeats_no_finished_run(
     number: signal.Signals, tmp_path: Path
 ) -> None:
-    stopped = start(tmp_path, 60)
+    stopped = start(tmp_path, 2 * PATIENCE)
     assert stopped.stdout is not None
     for _ in range(3):
         stopped.stdout.readline()
-    until(lambda: runs_begun(tmp_path) == 5)  # two workers, each in a run of a minute
+    wait_until(lambda: runs_begun(tmp_path) == 5)  # two workers, each in an endless run
     if number == signal.SIGINT:  # a terminal sends it to all processes
         os.killpg(stopped.pid, number)
     else:
         stopped.send_signal(number)
-    _, said = stopped.communicate(timeout=60)
+    _, said = stopped.communicate(timeout=PATIENCE)
     assert "SpawnProcess" not in said
-    until(lambda: group_is_empty(stopped.pid))
+    wait_until(lambda: group_is_empty(stopped.pid))
     assert kept(tmp_path) == 3
     (tmp_path / "marks").unlink()
-    output, _ = start(tmp_path, 0).communicate(timeout=60)
+    output, _ = start(tmp_path, 0).communicate(timeout=PATIENCE)
     assert output.endswith(ALL)
     assert runs_begun(tmp_path) == 12 - 3
 
 
 def test_no_worker_complains_of_ctrl_c_while_it_imports(tmp_path: Path) -> None:
-    begins = start(tmp_path, 0)
-    until(lambda: begun(tmp_path)["import"] > 0)
+    begins = start(tmp_path, 2 * PATIENCE)
+    wait_until(lambda: begun(tmp_path)["import"] > 0)
     os.killpg(begins.pid, signal.SIGINT)
-    _, said = begins.communicate(timeout=60)
+    _, said = begins.communicate(timeout=PATIENCE)
     assert "KeyboardInterrupt" in said
     assert "SpawnProcess" not in said
     assert "spawn_main" not in said
-    until(lambda: group_is_empty(begins.pid))
+    wait_until(lambda: group_is_empty(begins.pid))
 
 
 def double(cell: Mapping[str, Any], seed: int) -> list[int]:
@@ -285,7 +278,7 @@ def test_a_killed_worker_ends_the_campaign_in_one_line(tmp_path: Path) -> None:
     program = tmp_path / "program.py"
     program.write_text(text)
     command = [sys.executable, str(program), str(tmp_path / "store"), str(tmp_path / "marks"), "9"]
-    done = subprocess.run(command, capture_output=True, text=True, timeout=60)
+    done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE)
     assert "SimulationError: a worker process ended" in done.stderr
     assert kept(tmp_path) >= 2  # each worker had sent a result
 

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.waiting import PATIENCE
 from tmesh.simulation.campaigns import Campaign, Store, cluster
 from tmesh.simulation.campaigns.processes import open_processes
 from tmesh.simulation.studies.study import Runs, Study
@@ -85,8 +86,8 @@ def dask(tmp_path):
         for command in commands
     )
     try:
-        with pytest.importorskip("distributed").Client(address, timeout=120) as client:
-            client.wait_for_workers(1, timeout=120)
+        with pytest.importorskip("distributed").Client(address, timeout=PATIENCE) as client:
+            client.wait_for_workers(1, timeout=PATIENCE)
         yield address, scheduler, worker
     finally:
         for process in (worker, scheduler):

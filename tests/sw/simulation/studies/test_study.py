@@ -5,12 +5,12 @@ import csv
 import json
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 import pytest
 from typer.testing import CliRunner
 
+from tests.waiting import PATIENCE, wait_until
 from tmesh.cli import app, main
 from tmesh.formats.tidy import as_csv, load_runs
 from tmesh.legacy.rounds.model.course import decide
@@ -168,13 +168,14 @@ def test_machines_that_lose_a_worker_lose_no_result(file: Path) -> None:
         options = ["--nthreads", "1", "--no-dashboard", "--no-nanny"]
         workers = [start(host, dask, "worker", address, *options) for host in (1, 2)]
         campaign = start(0, tmesh, "campaign", file, "--output", together, "--workers", address)
-        end = time.monotonic() + 120
-        while not (runs.exists() and runs.read_bytes().count(b"\n") > 2):
+
+        def has_results() -> bool:
             assert campaign.poll() is None
-            assert time.monotonic() < end, "no worker measures anything"
-            time.sleep(0.01)
+            return runs.exists() and runs.read_bytes().count(b"\n") > 2
+
+        wait_until(has_results, pause=0.01)
         workers[0].kill()
-        assert campaign.wait(120) == 0
+        assert campaign.wait(PATIENCE) == 0
     assert alone.read_bytes() == together.read_bytes()
 
 

@@ -7,6 +7,7 @@ from pathlib import Path
 import cbor2
 import pytest
 
+from tests.waiting import run_patiently
 from tmesh.consensus.finality import Act, Certificate, Vote
 from tmesh.legacy.rounds.agent import Agent, Decided, Persist
 from tmesh.legacy.rounds.agent.message import VERSION, Bundle
@@ -65,7 +66,7 @@ def test_a_node_refuses_an_invitation_with_other_deciders(
             assert nodes[0].status()["open"] == []
             assert (await nodes[0].decide("pad", EAST)).label == "east"
 
-    asyncio.run(work())
+    run_patiently(work())
 
 
 def test_a_node_announces_no_certificate_of_a_single_member(tmp_path: Path) -> None:
@@ -83,7 +84,7 @@ def test_a_node_announces_no_certificate_of_a_single_member(tmp_path: Path) -> N
             assert node.status()["certificates"] == 1
             assert node.status()["refused"]
 
-    asyncio.run(work())
+    run_patiently(work())
 
 
 def test_a_node_ignores_stored_decisions_of_other_deciders(tmp_path: Path) -> None:
@@ -111,7 +112,7 @@ def test_a_node_ignores_stored_decisions_of_other_deciders(tmp_path: Path) -> No
             assert nodes[2].status()["refused"] == 0
             assert (await nodes[0].decide("pad", EAST)).label == "east"
 
-    asyncio.run(work())
+    run_patiently(work())
     with contextlib.closing(Archive(home.archive)) as archive:
         assert ALONE.id in archive  # evidence against its signer
 

@@ -8,6 +8,7 @@ import pytest
 
 from tests.sw.node.real_time import make_swarm, running
 from tests.sw.node.swarms import EAST, WEST
+from tests.waiting import run_patiently
 from tmesh.legacy.rounds.rules import SwarmRules
 from tmesh.node.home import CARD, SWARM, Home
 from tmesh.node.members import Member, Swarm
@@ -32,7 +33,7 @@ def test_five_nodes_certify_the_undisputed_favourite_of_three_outcomes(tmp_path:
             )
         assert [certificate.label for certificate in certificates] == ["west"] * 7
 
-    asyncio.run(work())
+    run_patiently(work())
 
 
 def test_members_change_while_decisions_run(tmp_path: Path) -> None:
@@ -71,7 +72,7 @@ def test_members_change_while_decisions_run(tmp_path: Path) -> None:
         with pytest.raises(InvalidInput, match="none of its 4 members"):
             await Node(folders[3]).__aenter__()
 
-    asyncio.run(work())
+    run_patiently(work())
 
 
 def test_a_node_that_was_killed_before_it_changed_its_members_does_so_later(
@@ -91,7 +92,7 @@ def test_a_node_that_was_killed_before_it_changed_its_members_does_so_later(
             await node.wait()
         assert len(Home(folder).swarm.members) == 2
 
-    asyncio.run(work())
+    run_patiently(work())
 
 
 def test_bad_evidence_is_refused_and_the_node_stays_usable(tmp_path: Path) -> None:
@@ -107,7 +108,7 @@ def test_bad_evidence_is_refused_and_the_node_stays_usable(tmp_path: Path) -> No
                 await node.decide("pad", {"east": 1.0})
             assert (await node.decide("pad", EAST)).label == "east"
 
-    asyncio.run(work())
+    run_patiently(work())
 
 
 def test_a_node_that_was_away_learns_of_decisions_that_it_never_heard_of(tmp_path: Path) -> None:
@@ -120,7 +121,7 @@ def test_a_node_that_was_away_learns_of_decisions_that_it_never_heard_of(tmp_pat
                     assert (await late.final(one.decision)).label == "east"
                 assert late.status()["certificates"] == 5
 
-    asyncio.run(work())
+    run_patiently(work())
 
 
 def test_final_decisions_leave_memory_and_journal_but_not_the_disk(tmp_path: Path) -> None:
@@ -138,4 +139,4 @@ def test_final_decisions_leave_memory_and_journal_but_not_the_disk(tmp_path: Pat
         with Journal(Home(folders[2]).journal) as journal:
             assert journal.records == []
 
-    asyncio.run(work())
+    run_patiently(work())

@@ -11,6 +11,7 @@ import pytest
 from playwright.sync_api import Page, expect, sync_playwright
 
 import tmesh
+from tests.waiting import PATIENCE
 from tmesh.legacy.rounds.report import page
 
 SCENARIO = tmesh.Scenario.default().varied(device="model")
@@ -23,10 +24,7 @@ LINKS = (
     "[...document.querySelectorAll('#swarm .js-line')].filter(a => +a.style.strokeOpacity).length"
 )
 
-#: Milliseconds that a step may take on a busy machine.
-PATIENCE = 120_000
-
-expect.set_options(timeout=PATIENCE)
+expect.set_options(timeout=1000 * PATIENCE)  # in milliseconds
 pytestmark = pytest.mark.slow
 
 
@@ -65,7 +63,7 @@ def tab() -> Iterator[Page]:
         pytest.skip("chromium is missing")
     with sync_playwright() as driver, driver.chromium.launch(executable_path=chromium) as browser:
         opened, messages = browser.new_page(offline=True), list[object]()
-        opened.set_default_timeout(PATIENCE)
+        opened.set_default_timeout(1000 * PATIENCE)
         opened.on("console", lambda message: messages.append(message))
         opened.on("pageerror", lambda error: messages.append(error))
         yield opened
