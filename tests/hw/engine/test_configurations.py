@@ -27,7 +27,7 @@ MACROS = (
 
 #: The most used configuration with matrices. `ulx3s-85f` differs in its pipelined CORDIC, which
 #: tests/hw/eigen has. tests/sim/test_board.py simulates `board`, and
-#: tests/sw/core/devices/test_resident.py simulates configurations without matrices.
+#: tests/sw/legacy/resident/test_resident.py simulates configurations without matrices.
 MATRIX = ["default"]
 #: The configurations of the ULX3S boards, and two that differ most from them. `make area`
 #: synthesises all.
