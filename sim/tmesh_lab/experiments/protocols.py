@@ -431,14 +431,17 @@ def draw(rows: Sequence[ProtocolRow], path: Path) -> None:
     lines = list(dict.fromkeys(row.protocol for row in rows))
     right = {(row.protocol, (row.byzantine, row.adversary)): row.shares["right"][0] for row in rows}
     shares = 100 * np.array([[right[line, column] for column in columns] for line in lines])
-    figure = Figure(figsize=(2 + 1.1 * len(columns), 1 + 0.3 * len(lines)), layout="constrained")
+    inches = 3 + 1.1 * len(columns), 1.2 + 0.3 * len(lines)
+    figure = Figure(figsize=inches, layout="constrained")
+    figure.suptitle("Share of runs with the right outcome")
     axes = figure.subplots()
     axes.imshow(shares, cmap="RdBu", vmin=-40, vmax=140, aspect="auto")
     axes.set_xticks(
         range(len(columns)), [f"{count} {kind}" if count else "none" for count, kind in columns]
     )
     axes.set_yticks(range(len(lines)), list(map(_label, lines)))
-    axes.tick_params(length=0, top=True, labeltop=True, bottom=False, labelbottom=False)
+    axes.set_xlabel("number and kind of Byzantine agents")
+    axes.tick_params(length=0)
     for (line, column), share in np.ndenumerate(shares):
-        axes.text(column, line, f"{share:.0f}", ha="center", va="center")
+        axes.text(column, line, f"{share:.0f} %", ha="center", va="center")
     write(figure, path)
