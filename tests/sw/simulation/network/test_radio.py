@@ -2,7 +2,6 @@
 
 import json
 import math
-from pathlib import Path
 
 import numpy as np
 import pytest
@@ -12,7 +11,6 @@ from tmesh.simulation.network.radio import RadioMedium
 from tmesh.simulation.network.radio_profiles import RADIOS
 from tmesh.support.errors import InvalidInput
 
-PAGE = Path(__file__).parents[4] / "docs" / "radio.md"
 HIDDEN = [{1: 1.0}, {0: 1.0, 2: 1.0}, {1: 1.0}]
 
 
@@ -104,9 +102,7 @@ def test_an_oversized_frame_is_refused():
 
 
 @pytest.mark.parametrize("case", compare.CASES, ids=str)
-def test_delivery_and_delay_are_within_a_fifth_of_ns3s(case):
+def test_delivery_and_delay_are_within_a_tenth_of_ns3s(case):
+    """docs/scale.md states this bound."""
     theirs = json.loads(compare.FIGURES.read_text(encoding="utf-8"))[str(case)]
-    ours = compare.run_medium(case)
-    assert ours == pytest.approx(theirs, rel=0.2)
-    if case.load == 80:  # the page shows only the heavier load
-        assert compare.format_row(case, ours, theirs) in PAGE.read_text(encoding="utf-8")
+    assert compare.run_medium(case) == pytest.approx(theirs, rel=0.1)

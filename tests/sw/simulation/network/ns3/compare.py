@@ -1,7 +1,7 @@
 """The radio medium beside ns-3, on the same layouts and the same traffic.
 
 `python -m tests.sw.simulation.network.ns3.compare` builds broadcast.cc against Debian's libns3-dev,
-stores ns-3's figures in figures.json, and prints the table of docs/radio.md.
+stores ns-3's figures in figures.json, and prints them beside ours.
 """
 
 import itertools
