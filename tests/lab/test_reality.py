@@ -8,7 +8,6 @@ from tmesh_lab.experiments.reality import report
 
 @pytest.mark.long
 def test_real_processes_are_like_simulated_ones() -> None:
-    """docs/node-figures.md states these bands."""
     rows = report(20)
     for simulated, real in zip(rows[::2], rows[1::2], strict=True):
         for key in ("statements", "kb_sent"):

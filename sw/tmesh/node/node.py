@@ -175,6 +175,8 @@ class Node:
         resource, number
             The slot, which gets one value for good. Another number decides the resource again.
             "next" takes the lowest unspent number, and further ones until this evidence counts.
+            Robots that call at about the same time share one slot. A call that timed out keeps its
+            slot, so a retry decides a further one. Text is normalised to NFC, but case counts.
         evidence
             For a choice, a dict from each option's label to its weight. For the other kinds, a
             `tmesh.Trail`, `Sightings`, `Point`, `Direction`, `Attitude` or `Frames`. None abstains.
@@ -184,6 +186,7 @@ class Node:
         Certificate
             A `tmesh.consensus.finality.ValueCertificate` on *sections*. Its `value` is the result.
             Its flag `late` is true unless the node saw that this call's evidence counted.
+            Evidence is always late for a slot that ended before a restart or 1,024 decisions ago.
 
         Raises
         ------

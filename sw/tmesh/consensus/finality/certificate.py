@@ -202,7 +202,8 @@ class ValueCertificate(Certificate):
     stood: bool | None = dataclasses.field(default=None, compare=False)
     #: The result in this robot's frame, if the witnesses referred to frames that include it.
     own_value: Any = dataclasses.field(default=None, compare=False)
-    #: Messages for the user about the result.
+    #: Messages for the user: labels differ in case alone, the value answers another question, or a
+    #: map has the agent numbers of earlier members.
     warnings: tuple[str, ...] = dataclasses.field(default=(), compare=False)
     #: `Fused.spread` among the reports that the node held; empty unless those were over 2f.
     spread: tuple[float, ...] = dataclasses.field(default=(), compare=False)

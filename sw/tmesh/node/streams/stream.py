@@ -45,6 +45,9 @@ class Stream:
     A slow reader skips to the newest tick. `close`, or the end of a ``with`` block, ends the
     iteration. The stream also ends when nothing refers to this handle any more. Once the node has
     stopped for good, `update` and the iteration raise `LinkError`.
+
+    A handle yields each tick once, so each reader needs its own. The handles of one node share the
+    stream, and the newest evidence counts, with its handle's `max_age`.
     """
 
     def __init__(self, name: StreamName, max_age: float, recorder: Recorder | None) -> None:
