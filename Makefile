@@ -136,7 +136,7 @@ arm: setup ## the digests of all kinds on an emulated Raspberry Pi 4 (needs Debi
 LOWEST := build/lowest
 TESTS ?= $(addprefix tests/sw/,cli/test_help.py cli/test_genesis.py cli/test_campaign_files.py \
   cli/test_fuse.py cli/report/test_bands.py simulation/campaigns/test_failures.py simulation/swarm/test_unused.py \
-  legacy/rounds/report/test_page.py fusion/test_same_bits.py consensus/wire/test_keys.py node/test_health.py \
+  legacy/rounds/report/test_page.py fusion/test_same_bits.py consensus/wire/test_keys.py node/test_health.py node/test_warm_up.py \
   node/network/test_zenoh.py core/link/test_link.py)
 lowest: $(VENV)/.uv ## some tests on the oldest dependencies that pyproject.toml allows; TESTS=tests for all
 	$(BIN)/uv venv --quiet --clear --python $(PYTHON) $(LOWEST)
