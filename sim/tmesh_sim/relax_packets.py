@@ -39,8 +39,15 @@ USUAL = {
 
 def relax_config(f: int, lanes: int) -> CoreConfig:
     """Return a small engine, in which links often share a body, and long links exceed the rows."""
-    sizes = {"relax_lanes": lanes, "relax_bodies": 10, "relax_links": 40, "relax_rows": 130}
-    return dataclasses.replace(geometry_config(f), lanes=0, links=0, **sizes)
+    return dataclasses.replace(
+        geometry_config(f),
+        lanes=0,
+        links=0,
+        relax_lanes=lanes,
+        relax_bodies=10,
+        relax_links=40,
+        relax_rows=130,
+    )
 
 
 def draw_numbers(rng: np.random.Generator, field: relax_records.Bits, count: int) -> IntArray:

@@ -60,7 +60,8 @@ class DeepMemory(wiring.Component):
         # One-hot, since that choice takes fewer levels of logic.
         turns = Cat(numbers[-1] == number for number in range(len(starts)))
         turns = add_delays(m, turns, 1, reset_less=True, keep=1)[-1]
-        written, banks = add_delays(m, value, 1, reset_less=True)[-1], []
+        written = add_delays(m, value, 1, reset_less=True)[-1]
+        banks: list[BlockMemory] = []
         for start in starts:
             depth = min(self.depth - start, 1 << BANK_BITS)
             bank = BlockMemory(width=len(value), depth=depth, dense=self.dense)

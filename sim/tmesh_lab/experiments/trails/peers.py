@@ -47,7 +47,7 @@ class RigidTrails:
             for factor in (np.ones_like(levers), levers)
         )
 
-    def find_newest(self, bodies: FloatArray) -> FloatArray:
+    def find_newest(self, bodies: np.typing.NDArray[np.floating]) -> FloatArray:
         """Return the newest places (..., robots, 3) of `bodies` with x, y, z, cosine and sine."""
         (x, y, z, cos, sin), (ahead, left, up) = np.moveaxis(bodies, -1, 0), self._points[:, -1].T
         return np.stack([x + cos * ahead - sin * left, y + sin * ahead + cos * left, z + up], -1)

@@ -125,8 +125,8 @@ def race_swarm(robots: int, seed: int) -> Race:
         with list_calls(model) as timed:
             whole = _time_call(functools.partial(run, model))
         inside = [sum(call.seconds for call in part) for part in (timed[SEARCH], timed)]
-        peers = in_c.run_all, functools.partial(marquardt.run, starts)
-        turns.append([whole, *inside, *map(_time_call, peers)])
+        peers = _time_call(in_c.run_all), _time_call(functools.partial(marquardt.run, starts))
+        turns.append([whole, *inside, *peers])
         replays += [measure_host(recording, run) for _ in range(2)]
     whole, search, phases, c_seconds, marquardt_seconds = np.min(turns, axis=0).tolist()
     host = min(replays, key=lambda replay: replay.total)

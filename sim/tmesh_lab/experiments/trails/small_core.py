@@ -80,10 +80,9 @@ def _compile_stages() -> str:
             store(state, n, total)
 
     compiled(lambda: None)()  # tells Numba of the helpers
-    words, kernel = (
-        np.zeros((7, HYPOTHESES), np.int32),
-        numba.njit(error_model="numpy", _nrt=False)(run_stages),
-    )
+    words = np.zeros((7, HYPOTHESES), np.int32)
+    # Numba's stubs omit `_nrt`.
+    kernel = numba.njit(error_model="numpy", _nrt=False)(run_stages)  # type: ignore[call-overload]
     kernel(words, np.zeros(0, relax._STEP), words, words.astype(np.int16), 0, 0)
 
     binding.initialize_all_targets()

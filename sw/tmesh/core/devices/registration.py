@@ -60,7 +60,7 @@ def register(
         _centre_sets(x.reshape(sets, points, 3), weights, balls[side], centroids[side], radii[side])
     quaternions, values = solve(balls[0], balls[1], weights)
     if (is_faint := values[:, 3] < _FAINT).any():
-        condensed = _condense_sets(*balls[:, is_faint], weights[is_faint])
+        condensed = _condense_sets(balls[0, is_faint], balls[1, is_faint], weights[is_faint])
         quaternions[is_faint], values[is_faint] = solve(*condensed)
 
     motions, rms = np.zeros((sets, 4, 4)), np.empty(sets)
