@@ -99,8 +99,7 @@ FORMS = {
 
 REFUSALS = {
     "line 1: the file is empty": "[]",
-    "line 3: this is no valid JSON": LINES[:-9],
-    "line 1: this is no valid JSON .the list does not end": json.dumps(RECORDS)[:-1],
+    "line 2: this is no valid JSON": '[{"x": 1, "y": 3},\n{"x" 2},\n{"x": 1, "y": 3}]',
     "line 4: agent 'Zoë' already reported in line 1": LINES * 2,
     "line 7: 'far' in column 'x'": json.dumps(RECORDS, indent=2).replace("0.25", '"far"'),
     "line 1: the key 'x' repeats": '[{"x": 1, "x": 2, "y": 3}]',
@@ -114,6 +113,13 @@ REFUSALS = {
     "line 1: this is a damaged workbook": save_workbook(ROWS)[:-30],
     "the limit is 500,000 rows": save_workbook(ROWS, replace=('row r="4"', 'row r="999999999"')),
 }
+
+
+@pytest.mark.parametrize("text", [LINES[:-9], json.dumps(RECORDS)[:-9]])
+def test_cut_json_gives_its_whole_records_and_a_note(tmp_path: Path, text: str) -> None:
+    table = read_evidence(write(tmp_path, text))
+    assert table.evidence == [Point([1.5, -2]), Point([0.25, 40])]
+    assert any("cut" in note for note in table.notes)
 
 
 @pytest.mark.parametrize("form", FORMS)

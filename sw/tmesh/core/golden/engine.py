@@ -54,6 +54,16 @@ class EngineModel:
 
         return ResidentModel(self.config, self.counters)
 
+    @property
+    def states(self) -> IntArray:
+        """The memory of resident states: (rows, lanes, 3)."""
+        return self.resident.states
+
+    @property
+    def operators(self) -> IntArray:
+        """The memory of the resident states' operators."""
+        return self.resident.operators
+
     @functools.cached_property
     def sweep_unit(self) -> "SweepUnitModel":
         """The model of the older sweep unit, which its first command loads."""
