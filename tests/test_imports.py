@@ -220,6 +220,7 @@ def test_the_product_loads_only_the_table_of_old_paths_from_legacy(name, tmp_pat
     assert loaded == {"tmesh.legacy", "tmesh.legacy.importer", "tmesh.legacy.old_paths"}
 
 
+@pytest.mark.slow
 def test_importing_legacy_changes_no_class_or_function_of_the_product() -> None:
     legacy = [name for name in MODULES if is_within(name, "tmesh.legacy")]
     program = f"""

@@ -10,6 +10,8 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from unittest import mock
 
+import pytest
+
 from tests.sw.node.test_control import is_serving
 from tests.waiting import PATIENCE, await_condition, wait_until
 from tmesh.node.client import Client
@@ -70,6 +72,7 @@ def made(rng: random.Random, real: list[bytes]) -> bytes:
     return bytes(data)
 
 
+@pytest.mark.slow
 def test_a_flood_of_datagrams_changes_nothing(tmp_path: Path) -> None:
     """The node decides with the others before and after it. It answers a command after each batch,
     so the kernel drops none."""

@@ -217,6 +217,7 @@ def test_the_program_is_of_one_format(monkeypatch: pytest.MonkeyPatch) -> None:
         Program(config)
 
 
+@pytest.mark.slow
 def test_a_microcoded_engine_keeps_its_states_in_a_reset() -> None:
     """It clears its memory at power-up only."""
     dut = build("microcoded_engine", 14, 1)

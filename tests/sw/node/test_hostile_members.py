@@ -79,6 +79,7 @@ async def test_the_next_number_skips_a_slot_that_ended_while_the_caller_was_cut_
     assert (result.slot.number, result.value[0]) == (1, 5)
 
 
+@pytest.mark.slow_cases(pause=[0.01])
 @pytest.mark.parametrize("withholds", [False, True], ids=["openly", "hidden from the caller"])
 @pytest.mark.parametrize("pause", [0.05, 0.01])
 @simulated
@@ -192,6 +193,7 @@ async def test_a_swarm_of_rounds_has_no_next_number(tmp_path):
             await node.decide("pad", EAST, "next")
 
 
+@pytest.mark.slow
 @simulated
 async def test_junk_slots_of_a_belief_are_bounded_and_delay_no_call_after_a_restart(tmp_path):
     folders = make_swarm(tmp_path, witnesses=2)

@@ -156,6 +156,7 @@ async def test_a_node_parses_a_long_value_only_under_the_signatures_of_a_quorum(
         assert show(genuine) == (True, 1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("subject", [Subject.CATCH_UP, Subject.LOCKS], ids=lambda s: s.name)
 @simulated
 async def test_ticks_keep_their_pace_while_a_node_verifies_a_long_list(tmp_path, subject):

@@ -63,6 +63,7 @@ print(*sys.modules)
 """
 
 
+@pytest.mark.slow
 def test_a_node_of_sections_and_its_commands_load_neither_rounds_nor_the_simulator(tmp_path):
     day = subprocess.run([sys.executable, "-c", DAY], cwd=tmp_path, capture_output=True, text=True)
     assert day.returncode == 0, day.stderr

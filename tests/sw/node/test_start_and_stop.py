@@ -46,7 +46,7 @@ def await_exit(folder: Path) -> None:
     wait_until(try_lock)
 
 
-@pytest.mark.slow_cases(number=[signal.SIGHUP])
+@pytest.mark.slow
 @pytest.mark.parametrize(("number", "status"), [(signal.SIGHUP, 0), (signal.SIGKILL, -9)])
 def test_a_testnet_owns_its_folder_and_its_nodes_end_with_it(
     tmp_path: Path, number: int, status: int

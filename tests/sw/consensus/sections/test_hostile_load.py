@@ -155,6 +155,7 @@ def test_a_distant_agent_that_missed_a_slot_counts_again_from_the_slot_after_nex
     assert counted == [False, False, True, True, True]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("targets", [(1,), range(5)], ids=["one believer", "all"])
 def test_a_liar_gets_a_bounded_number_of_beliefs_and_delays_no_call(targets, monkeypatch):
     """Four believers and an abstention are too few witnesses, so no junk slot ever ends."""

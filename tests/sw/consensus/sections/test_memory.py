@@ -37,6 +37,7 @@ def offer_junk(swarm: Swarm, numbers: range) -> None:
         swarm.inject_gossip(3, 0, swarm.sign_opening(3, "west", slot), offer, slot=slot)
 
 
+@pytest.mark.slow
 def test_200_slots_at_once_end_in_whichever_order_agents_open_them() -> None:
     swarm, slots = Swarm(witnesses=2), [Slot("pad", number) for number in range(200)]
     for agent in range(4):

@@ -71,6 +71,7 @@ FAULTS = {
 }
 
 
+@pytest.mark.slow_cases(name=["claims by time", "one receipt", "no receipts"])
 @pytest.mark.parametrize("name", FAULTS)
 def test_a_planted_fault_breaks_a_promise(name, monkeypatch):
     patches, breach = FAULTS[name]

@@ -26,7 +26,7 @@ from tmesh_hw.synthesis.netlist import netlist
 from tmesh_hw.vendor import Ice40
 
 pytestmark = [
-    pytest.mark.slow_cases(device=["netlist:ice40"]),
+    pytest.mark.slow_cases(device=["verilator", "netlist:ice40"], name=["verilator"]),
     pytest.mark.long_cases(
         device=["netlist", "netlist:sg13g2"],
         name=["netlist", "netlist:sg13g2", "ulx3s-85f-gossip", "ulx3s-25f"],

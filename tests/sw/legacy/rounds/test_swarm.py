@@ -58,6 +58,7 @@ def test_the_last_links_join_all_honest_agents_of_the_shipped_swarm(shipped: Res
     assert nx.is_connected(graph)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kills", [0, 20])
 def test_links_and_consistency_radius_include_agents_that_finished_early(kills: int) -> None:
     """Seven agents draw all pairs. Agent 6 is cut off until the others have long finished."""
@@ -137,6 +138,7 @@ def test_a_proof_reaches_all_honest_agents_over_the_fewest_links() -> None:
         assert one.last - one.first <= (diameter + 0.1) * channel.mean
 
 
+@pytest.mark.slow
 def test_the_seed_decides_everything() -> None:
     first, again, other = (run(seed, channel="wifi") for seed in (1, 1, 2))
     assert first.to_json() == again.to_json()

@@ -59,6 +59,7 @@ def group_is_empty(group: int) -> bool:
     return False
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
 def test_a_stopped_campaign_leaves_no_process_and_repeats_no_finished_run(
     number: signal.Signals, tmp_path: Path
@@ -82,6 +83,7 @@ def test_a_stopped_campaign_leaves_no_process_and_repeats_no_finished_run(
     assert runs_begun(tmp_path) == 12 - 3
 
 
+@pytest.mark.slow
 def test_no_worker_complains_of_ctrl_c_while_it_imports(tmp_path: Path) -> None:
     begins = start(tmp_path, 2 * PATIENCE)
     wait_until(lambda: begun(tmp_path)["import"] > 0)

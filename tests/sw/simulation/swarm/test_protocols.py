@@ -36,6 +36,7 @@ def files(tmp_path, monkeypatch):
     Path("study.toml").write_text("scenario = 'point.toml'\nseeds = 1\nvary.agents = [4]\n")
 
 
+@pytest.mark.slow
 def test_a_run_and_a_campaign_of_sections_load_only_the_table_of_old_paths():
     done = subprocess.run([sys.executable, "-c", PROGRAM], capture_output=True, text=True)
     assert done.returncode == 0, done.stderr

@@ -218,7 +218,7 @@ def test_an_array_of_another_length_is_no_error_of_the_agent() -> None:
     assert refused >= 2 * len(kinds)
 
 
-@pytest.mark.slow_cases(first=[10, 20, 30])
+@pytest.mark.slow
 @pytest.mark.parametrize("first", range(0, 40, 10))
 def test_no_schedule_excludes_an_honest_agent_or_splits_the_swarm(first: int) -> None:
     kinds = sorted(Byzantine.kinds)

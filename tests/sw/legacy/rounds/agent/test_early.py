@@ -20,7 +20,7 @@ def test_openings_are_enough_for_a_certificate() -> None:
     assert {one.round for one in ended.statements.values()} == {0}
 
 
-@pytest.mark.slow_cases(labels=[("a", "b", "c", "d", "e")])
+@pytest.mark.slow
 @pytest.mark.parametrize("labels", [("no", "yes"), ("a", "b", "c", "d", "e")])
 def test_it_gives_the_outcome_of_the_rounds(labels: tuple[str, ...]) -> None:
     """With evidence that is drawn, so that many outcomes are close."""
@@ -40,6 +40,7 @@ def test_it_gives_the_outcome_of_the_rounds(labels: tuple[str, ...]) -> None:
     assert len(found) > 1
 
 
+@pytest.mark.slow
 def test_a_lost_opening_delays_nobody_for_long() -> None:
     """An agent without one asks for it, and the others continue with rounds."""
     for seed in range(20):
