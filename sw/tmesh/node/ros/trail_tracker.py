@@ -26,10 +26,16 @@ _REMEDIES = {
     Reason.NO_LINK: "both ends of a range must name each other; see --ranges, --radios and --peer",
     Reason.APART: "come nearer to the others, or state more noise with --sensor",
     Reason.TOO_LITTLE_MOTION: "move along curves, and not as the others do",
-    Reason.TWO_PLACES_FIT: "climb or turn, publish heights, or pass --flat on a floor",
+    Reason.TWO_PLACES_FIT: "turn, or measure more robots{heights}",
     Reason.CONTRADICTED: "check clocks and odometry, or state more noise with --sensor and --drift",
     Reason.TOO_FEW_LINKS: "measure more robots",
 }
+
+
+def suggest_remedy(reason: Reason, is_flat: bool) -> str:
+    """Say what a robot can do against `reason`, in the terms of the bridge's options."""
+    heights = "" if is_flat else "; climb, publish heights, or pass --flat on a floor"
+    return _REMEDIES[reason].format(heights=heights)
 
 
 class TrailTracker(BridgeTracker):
@@ -116,7 +122,7 @@ class TrailTracker(BridgeTracker):
         verdict, settings = certificate.verdict, self._settings
         if reason := verdict.reasons.get(self._agent):
             self._neighbourhood.clear()
-            raise InvalidInput(f"{reason}: {_REMEDIES[reason]}")
+            raise InvalidInput(f"{reason}: {suggest_remedy(reason, settings.flat)}")
         check_verdict(verdict, "trail", settings)
         if self._agent not in certificate.value.poses:
             raise InvalidInput("its trail is not among those that the swarm fused")
