@@ -133,11 +133,15 @@ def list_swarm_rows(result: SectionResult) -> list[Row]:
         ("Byzantine", f"{len(result.suspects):,}", f"of {format_count(agents, 'agent')}{proofs}"),
         ("simulated time", f"{result.seconds:,.3f}", f"s, with seed {result.seed}"),
         ("sent", f"{result.bytes / agents / 1e3:,.1f}", messages),
-        ("collapses", f"{result.collapses:,}", "requested by all agents"),
+        (
+            "collapses",
+            f"{result.collapses:,}",
+            f"{inflect_noun(result.collapses, 'fusion')} that the agents requested",
+        ),
         (
             "distinct sections",
             f"{result.sections:,}",
-            f"{inflect_noun(result.sections, 'section')}; the simulator collapses each once",
+            f"{inflect_noun(result.sections, 'input')}; the simulator collapses each once",
         ),
     ]
     device = result.device.partition(":")[0]
