@@ -29,7 +29,7 @@ class Design:
 
     `made_of` names the block or engine configuration in the module. `hertz` is the clock rate for
     its timing constraints. `packets` describes the packet format of a single block, and is None for
-    an engine.
+    an engine. `caveat` is a warning about the constraints, for their file and for the data sheet.
     """
 
     name: str
@@ -39,6 +39,7 @@ class Design:
     hertz: float
     registers: Sequence[Register] = ()
     packets: Packets | None = None
+    caveat: str = ""
 
     @property
     def digest(self) -> str:
@@ -95,8 +96,9 @@ targets:
 
 
 def _constraints(design: Design) -> str:
+    caveat = f"# {design.caveat}\n" if design.caveat else ""
     return f"""# {design.name}. Vivado reads this file as XDC.
-create_clock -name aclk -period {1e9 / design.hertz:.3f} [get_ports aclk]
+{caveat}create_clock -name aclk -period {1e9 / design.hertz:.3f} [get_ports aclk]
 # Its fall is taken at once, its rise by the clock.
 set_false_path -fall_from [get_ports aresetn]
 """
@@ -251,6 +253,8 @@ def _page(design: Design) -> str:
         "`aresetn` may fall at any time, and rises with the clock. No VALID is high until then.",
         "An offered beat stays until it is taken. No output depends on an input of the same clock.",
     ]
+    if design.caveat:
+        lines += ["", design.caveat]
     if design.packets:
         lines.append("One clock of reset suffices. It drops all operations in progress.")
         lines += describe_block(design.packets)

@@ -22,6 +22,11 @@ from tmesh_hw.ip.top import IpTop, ports
 if TYPE_CHECKING:
     from tmesh_hw.legacy.microcode import MicrocodedEngine
 
+_SLOWER_UNITS = (
+    "The constraints ask RELAX's clock of the whole engine. On an ECP5, lower it: the ECPIX-5 runs "
+    "the other units at 60 MHz."
+)
+
 
 def module_name(config: str | CoreConfig) -> str:
     """Return the default name of the exported Verilog module, and of its file, for `config`.
@@ -64,9 +69,10 @@ def write(config: str | CoreConfig, folder: str | Path, name: str = "") -> list[
     name = name or module_name(config)
     text = verilog(component(chosen, build_digest(chosen)), name)
     made_of = f"T-MESH engine, {chosen}"
-    return design.write(
-        design.Design(name, made_of, text, ports(chosen), chosen.clock_hz, REGISTERS), folder
-    )
+    engine = design.Design(name, made_of, text, ports(chosen), chosen.clock_hz, REGISTERS)
+    if chosen.relax_lanes and chosen.cordics:
+        engine = dataclasses.replace(engine, caveat=_SLOWER_UNITS)
+    return design.write(engine, folder)
 
 
 def parameters() -> dict[str, str]:
