@@ -1,17 +1,14 @@
 """Agents in separate processes that are killed at any moment, or while they write."""
 
 import contextlib
-import os
-import signal
 import subprocess
 import sys
-import time
 from collections.abc import Callable, Iterator
 
 #: Forks an agent for every line of its input, so that Python starts once. `live(seed)` is the
 #: agent's; in some lives its write number `torn` is cut short, and the process is gone.
 SOURCE = """
-import os, sys
+import os, signal, sys
 
 def tear(torn, size):
     write, calls = os.pwrite, 0
@@ -27,18 +24,20 @@ def tear(torn, size):
     os.pwrite = tearing
 
 for line in sys.stdin:
-    torn, size, seed = map(int, line.split())
+    torn, size, seed, microseconds = map(int, line.split())
     child = os.fork()
     if not child:
         tear(torn, size)
+        # SIGPROF kills without any clean-up. Its timer counts processor time, so a busy machine
+        # does not shorten a life.
+        signal.setitimer(signal.ITIMER_PROF, microseconds / 1e6)
         live(seed)
-    print(child, flush=True)
     os.waitpid(child, 0)
     print("gone", flush=True)
 """
 
 #: torn: which of its writes is cut short, 0 for none; size: where, in bytes; seed; and seconds
-#: until it is killed, None for never.
+#: of processor time until it is killed, None for never.
 Life = Callable[[int, int, int, float | None], None]
 
 
@@ -54,12 +53,7 @@ def crash_harness(agent: str, *arguments: str) -> Iterator[Life]:
         assert stdout is not None
 
         def life(torn: int, size: int, seed: int, seconds: float | None) -> None:
-            print(torn, size, seed, file=stdin)
-            child = int(stdout.readline())
-            if seconds is not None:
-                time.sleep(seconds)  # the moment of the kill; nothing waits for it
-                with contextlib.suppress(ProcessLookupError):
-                    os.kill(child, signal.SIGKILL)
+            print(torn, size, seed, 0 if seconds is None else 1 + int(1e6 * seconds), file=stdin)
             assert stdout.readline() == "gone\n"
 
         yield life
