@@ -181,6 +181,14 @@ def test_the_first_problem_of_relax_finds_its_bodies(seed: int) -> None:
     assert 40 < np.mean(run_relax(made, sheet, [0x66, *record]), axis=0)[0] / 8 < 160
 
 
+@pytest.mark.parametrize("error", [0, 5, 47, 48, 5000])
+def test_the_schedule_of_relax_narrows_to_three_deviations_from_any_start(error):
+    sweeps = load(block("relax lanes=1 bodies=4 links=8 rows=64")).plan_sweeps(2, 2, error, 16)
+    widths = [record[4] for record in sweeps]
+    assert widths == sorted(widths, reverse=True)
+    assert widths[-1] == 51  # 32 log₂ 3
+
+
 def read_figure(made, pattern):
     return float(re.search(pattern, describe_function(made))[1])
 
