@@ -161,6 +161,9 @@ class MatrixOperations(TensorCore, abc.ABC):
 
         The host centres and scales each set, and the command ALIGN finds its rotation. An exact
         device without that command computes the same bits on the host.
+
+        Check each result's `gap`. Below 0.001 the points lie nearly on a line, and the turn about
+        that line can be wrong by any angle.
         """
         return registration.register(a, b, weights, self._solve_horn)
 
