@@ -85,6 +85,11 @@ def select(actual: Any, released: Any) -> Any:
     return actual
 
 
+def check_stored_value(value: Any, released: Any) -> None:
+    """Check that each released field of a value is unchanged. Further fields are allowed."""
+    assert (value and {key: value[key] for key in released}) == released
+
+
 def check_pose(pose: Any, released: Any) -> None:
     """Compare places, and the quaternions after them if the record has one."""
     assert np.linalg.norm(np.subtract(pose[:3], released[:3])) <= METRES, (pose, released)
@@ -113,7 +118,11 @@ def check_map(result: Any, released: Any) -> None:
 
 @pytest.mark.parametrize("names", ["documented names", "exported names"])
 def test_released_names_take_their_released_arguments(names: str) -> None:
-    entries = SURFACE[names].items()
+    check_names(SURFACE[names])
+
+
+def check_names(names: dict[str, str | None]) -> None:
+    entries = list(names.items())
     if not importlib.util.find_spec("cyclonedds"):  # the release's bridge needed this extra too
         entries = [entry for entry in entries if not entry[0].startswith("tmesh.node.ros.")]
     assert [entry for entry in entries if not keeps_name(*entry)] == []
@@ -209,14 +218,20 @@ async def track(folder: Path, *updates: Any, **arguments: Any) -> AsyncIterator[
 
 
 @contextlib.asynccontextmanager
-async def stream_sightings(folders: list[Path]) -> AsyncIterator[None]:
-    """Let all nodes but the first stream their sightings in `where`."""
-    stream = {"resource": "where", "hertz": EXPECTED["hertz"]["where"], "max_age": 60}
+async def stream_evidence(
+    folders: list[Path], kind: str, evidence: list[Any], hertz: float
+) -> AsyncIterator[None]:
+    """Let all nodes but the first stream their evidence in `where`."""
+    stream = {"resource": "where", "hertz": hertz, "max_age": 60}
     async with contextlib.AsyncExitStack() as stack:
-        for folder, seen in zip(folders[1:], SIGHTINGS[1:], strict=True):
-            update = {"kind": "map", "evidence": seen, "time": time.time()}
+        for folder, seen in zip(folders[1:], evidence[1:], strict=True):
+            update = {"kind": kind, "evidence": seen, "time": time.time()}
             await stack.enter_async_context(track(folder, update, **stream))
         yield
+
+
+def stream_sightings(folders: list[Path]) -> contextlib.AbstractAsyncContextManager[None]:
+    return stream_evidence(folders, "map", SIGHTINGS, EXPECTED["hertz"]["where"])
 
 
 def test_nodes_stream_a_map_over_their_sockets(folders: list[Path]) -> None:
@@ -348,23 +363,31 @@ def test_each_released_node_has_its_map_and_bounds_without_help_from_others(
     folders: list[Path],
 ) -> None:
     (site,) = EXPECTED["certificates"]["certificates/map.cert"]
+    check_stored_nodes(folders, EXPECTED, site, EXPECTED["open"]["nodes"], EXPECTED["hertz"])
+
+
+def check_stored_nodes(
+    folders: list[Path], expected: Any, site: Any, open_nodes: list[str], hertz: dict[str, float]
+) -> None:
+    """Start each node alone, and check its certificate `site`, its open slot and its bounds."""
 
     async def check_node(folder: Path, stored: list[bytes]) -> None:
         async with run_nodes([folder]) as (node,):
             status = node.status()
-            assert (status["swarm"], status["certificates"]) == (EXPECTED["swarm"], len(stored))
-            unfinished = ["yard"] if folder.name in EXPECTED["open"]["nodes"] else []
+            assert (status["swarm"], status["certificates"]) == (expected["swarm"], len(stored))
+            unfinished = ["yard"] if folder.name in open_nodes else []
             assert [row["decision"] for row in status["open"]] == unfinished
             reply = await ask_socket(folder, "final", resource=site["resource"])
-            assert (reply["verdict"], reply["value"]) == (site["verdict"], site["value"])
+            assert reply["verdict"] == site["verdict"]
+            check_stored_value(reply["value"], site["value"])
             certificate = Certificate.decode(bytes.fromhex(reply["certificate"]))
             assert certificate.encoded in stored
             Swarm.load(Path("swarm.json")).verify(certificate)
 
     async def check_bounds(folder: Path) -> None:
         async with run_nodes([folder]) as (node,):
-            for resource, bound in EXPECTED["bounds"][folder.name].items():
-                with node.stream(resource, EXPECTED["hertz"][resource]) as stream:
+            for resource, bound in expected["bounds"][folder.name].items():
+                with node.stream(resource, hertz[resource]) as stream:
                     stream.update(tmesh.Point([1, 2]))
                     assert (await anext(aiter(stream))).number == bound + 1
 
