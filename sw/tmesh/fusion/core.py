@@ -153,6 +153,8 @@ class CountingCore:
         schedule: Table,
         *,
         noisy: bool = False,
+        seed: int = 0,
+        exempt: BoolArray | None = None,
         judged: int = HYPOTHESES,
         bodies: IntArray | None = None,
     ) -> RelaxReply:
@@ -166,6 +168,8 @@ class CountingCore:
                 silenced,
                 schedule,
                 noisy=noisy,
+                seed=seed,
+                exempt=exempt,
                 judged=judged,
                 bodies=bodies,
             )

@@ -34,7 +34,15 @@ def inlined(function: Callable[P, R]) -> Callable[P, R]:
     return function
 
 
-def compiled(function: Callable[P, R]) -> Callable[P, R]:
+def compiled_without_gil(function: Callable[P, R]) -> Callable[P, R]:
+    """Decorate a long kernel like `compiled`, and let other threads run during its calls.
+
+    A short kernel should keep the GIL, since a busy thread takes up to 5 ms to hand it back.
+    """
+    return compiled(function, nogil=True)
+
+
+def compiled(function: Callable[P, R], *, nogil: bool = False) -> Callable[P, R]:
     """Decorate `function` so that Numba compiles it at its first call, and caches the code.
 
     Numba's own ``njit(cache=True)`` makes the import of a module fail if no cache folder is
@@ -56,7 +64,7 @@ def compiled(function: Callable[P, R]) -> Callable[P, R]:
             try:
                 folder = Path(before or cache_folder() / "numba")
                 settings.CACHE_DIR = str(folder / _hash_dependencies(function))
-                return numba.njit(cache=True, **_OPTIONS)(function)
+                return numba.njit(cache=True, nogil=nogil, **_OPTIONS)(function)
             except (FileError, RuntimeError):
                 return plain()
             finally:
@@ -66,7 +74,7 @@ def compiled(function: Callable[P, R]) -> Callable[P, R]:
     def plain() -> Callable[..., R]:
         import numba
 
-        return numba.njit(**_OPTIONS)(function)
+        return numba.njit(nogil=nogil, **_OPTIONS)(function)
 
     @functools.wraps(function)
     def call(*arguments: P.args, **named: P.kwargs) -> R:

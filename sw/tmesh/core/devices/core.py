@@ -12,7 +12,7 @@ from tmesh.core.golden import align, compose, fixed, pauli_sweeps, relax
 from tmesh.core.golden.align import AlignReply
 from tmesh.core.golden.sweeps import ColouredLinks
 from tmesh.core.isa.opcodes import SPECTRAL, Opcode
-from tmesh.core.isa.relax import HYPOTHESES, Framework, RelaxReply, Table
+from tmesh.core.isa.relax import HYPOTHESES, SEED_BITS, Framework, RelaxReply, Table
 from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray, IntArray
 from tmesh.support import checks
 from tmesh.support.errors import NotSupported
@@ -92,13 +92,17 @@ class CoreDevice(Device):
         schedule: Table,
         *,
         noisy: bool = False,
+        seed: int = 0,
+        exempt: BoolArray | None = None,
         judged: int = HYPOTHESES,
         bodies: IntArray | None = None,
     ) -> RelaxReply:
         operands = relax_operands.check_operands(framework, coordinates, silenced, schedule)
         judged = checks.integer("judged", judged, 0, HYPOTHESES)
         bodies = relax_operands.check_bodies(bodies, len(framework.bodies))
-        reply = self._relax_and_read((*operands, bool(noisy)), judged, bodies)
+        seed = checks.integer("seed", seed, 0, (1 << SEED_BITS) - 1)
+        is_noisy = ~relax_operands.check_exempt(exempt, len(framework.links)) & bool(noisy)
+        reply = self._relax_and_read((*operands, is_noisy, seed), judged, bodies)
         self.saturations += int(np.count_nonzero(reply.saturated))
         return reply
 
@@ -106,7 +110,7 @@ class CoreDevice(Device):
         self, operands: relax_operands.Operands, judged: int, bodies: IntArray
     ) -> RelaxReply:
         """Run RELAX, and return the results that the caller wants. An engine sends no others."""
-        reply = self._run_relax(*operands)
+        reply = self._run_relax(operands)
         return RelaxReply(reply.coordinates[bodies], reply.losses[:, :judged], reply.saturated)
 
     def _solve_horn(
@@ -132,15 +136,8 @@ class CoreDevice(Device):
     ) -> AlignReply:
         return align.align(a, b, weights, starts, self.config.f)
 
-    def _run_relax(
-        self,
-        framework: Framework,
-        coordinates: IntArray,
-        silenced: BoolArray,
-        schedule: Table,
-        noisy: bool,
-    ) -> RelaxReply:
-        return relax.relax(framework, coordinates, silenced, schedule, noisy)
+    def _run_relax(self, operands: relax_operands.Operands) -> RelaxReply:
+        return relax.relax(*operands)
 
     def _name_missing_block(self, opcode: Opcode) -> str:
         if opcode not in SPECTRAL:

@@ -17,7 +17,7 @@ from tmesh.core.golden.sweeps import ColouredLinks
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.isa.packets import Counter
-from tmesh.core.isa.relax import Framework, RelaxReply, Table
+from tmesh.core.isa.relax import RelaxReply
 from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray, IntArray
 
 
@@ -142,21 +142,17 @@ class EngineDevice(CoreDevice):
 
     def _relax_and_read(self, operands: Operands, judged: int, bodies: IntArray) -> RelaxReply:
         unit = self._client.relax if self.has_relax else None
-        reply = unit.run_relax(*operands, judged, bodies) if unit else None
+        noisy, seed = operands[4:]
+        if noisy.any() and (seed or not noisy.all()):
+            unit = None
+        reply = unit.run_relax(*operands[:4], bool(noisy.any()), judged, bodies) if unit else None
         return reply or super()._relax_and_read(operands, judged, bodies)
 
-    def _run_relax(
-        self,
-        framework: Framework,
-        coordinates: IntArray,
-        silenced: BoolArray,
-        schedule: Table,
-        noisy: bool,
-    ) -> RelaxReply:
+    def _run_relax(self, operands: Operands) -> RelaxReply:
         self.fallbacks["capacity" if self.has_relax else "unsupported"] += 1
         from tmesh.core.tuned.relax import relax
 
-        return relax(framework, coordinates, silenced, schedule, noisy)
+        return relax(*operands)
 
     def _count_fallback(self, operands: int) -> None:
         """Count a call that the host computes in place of the geometry unit, unless it is empty."""

@@ -5,11 +5,12 @@ import numpy.typing as npt
 
 from tmesh.core.devices.core import CoreDevice, device_info
 from tmesh.core.devices.interface import DeviceInfo
+from tmesh.core.devices.relax_operands import Operands
 from tmesh.core.golden import fixed
 from tmesh.core.golden.align import AlignReply
 from tmesh.core.golden.sweeps import ColouredLinks
 from tmesh.core.isa.opcodes import SPECTRAL, Opcode
-from tmesh.core.isa.relax import Framework, RelaxReply, Table
+from tmesh.core.isa.relax import RelaxReply
 from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray, IntArray
 
 #: So few 2×2 matrices, as for a direction, stay with the golden model, which compiles faster.
@@ -93,17 +94,10 @@ class ModelDevice(GoldenDevice):
 
         return align(a, b, weights, starts, self.config.f)
 
-    def _run_relax(
-        self,
-        framework: Framework,
-        coordinates: IntArray,
-        silenced: BoolArray,
-        schedule: Table,
-        noisy: bool,
-    ) -> RelaxReply:
+    def _run_relax(self, operands: Operands) -> RelaxReply:
         from tmesh.core.tuned.relax import relax
 
-        return relax(framework, coordinates, silenced, schedule, noisy)
+        return relax(*operands)
 
     def _is_batch(self, x: IntArray) -> bool:
         """Tell whether `x` holds valid operands (m, 4, 4, 2). The golden model handles all else."""

@@ -13,8 +13,8 @@ from tmesh.support import checks
 from tmesh.support.compiled import compiled
 from tmesh.support.errors import InvalidInput
 
-#: A framework, coordinates, who is silenced, a schedule, and whether the rows get random errors.
-Operands = tuple[Framework, IntArray, BoolArray, Table, bool]
+#: A framework, coordinates, who is silenced, a schedule, the links with random errors, and a seed.
+Operands = tuple[Framework, IntArray, BoolArray, Table, BoolArray, int]
 
 
 def check_operands(
@@ -53,6 +53,14 @@ def check_bodies(bodies: IntArray | None, count: int) -> IntArray:
     if bodies.ndim != 1 or not len(bodies) or bodies.min() < 0 or bodies.max() >= count:
         raise InvalidInput(f"bodies must list one or more numbers from 0 to {count - 1}")
     return bodies
+
+
+def check_exempt(exempt: BoolArray | None, count: int) -> BoolArray:
+    """Return which of `count` links get no random errors. None exempts no link."""
+    exempt = np.zeros(count, np.bool_) if exempt is None else np.asarray(exempt)
+    if exempt.dtype != np.bool_ or exempt.shape != (count,):
+        raise InvalidInput(f"exempt must be booleans of shape {(count,)}")
+    return exempt
 
 
 def _check_table(

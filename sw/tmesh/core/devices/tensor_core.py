@@ -138,6 +138,8 @@ class TensorCore:
         schedule: Table,
         *,
         noisy: bool = False,
+        seed: int = 0,
+        exempt: BoolArray | None = None,
         judged: int = HYPOTHESES,
         bodies: IntArray | None = None,
     ) -> RelaxReply:
@@ -145,8 +147,11 @@ class TensorCore:
 
         `coordinates` (bodies, 5, 32) is where the bodies start. A body that is `silenced`
         (bodies, 32) feels forces, but exerts none. `schedule` has an entry for each sweep, and at
-        least one. If `noisy`, the rows get random errors in all hypotheses but the first.
-        `tmesh.core.isa.relax` has the formats, and `tmesh.core.golden.relax` defines the bits.
+        least one. `tmesh.core.isa.relax` has the formats, and `tmesh.core.golden.relax` the bits.
+
+        If `noisy`, the rows get random errors in all hypotheses but the first. Each `seed` from 0
+        to 65,535 gives independent errors. `exempt` (links,) marks the links whose rows get none,
+        and leaves the errors of other links unchanged.
 
         The reply has the losses of the first `judged` hypotheses, and the coordinates of the listed
         `bodies`; by default of all. A board is quicker with fewer.

@@ -18,6 +18,7 @@ Arrays have the hypothesis as their last axis. `tmesh.core.isa.relax` describes 
 """
 
 import dataclasses
+from typing import Any
 
 import numpy as np
 
@@ -39,6 +40,7 @@ from tmesh.core.isa.relax import (
     HYPOTHESES,
     OCTAVE,
     PLACE_BITS,
+    SEED_BITS,
     Framework,
     RelaxReply,
     Table,
@@ -61,7 +63,7 @@ TURN_BITS = HEADING_BITS - 2
 #: The logarithms of the integers that stand for a pull of one width, and for the full loss.
 PULL_SCALE, LOSS_SCALE = 12 * OCTAVE - 1, 10 * OCTAVE
 
-#: The states from which each sweep draws the random errors of rows, and those of links.
+#: The states from which each sweep draws the random errors of rows, and those of links, for seed 0.
 ROW_SEED, LINK_SEED = 0x9E3779B9, 0x7F4A7C15
 
 
@@ -90,15 +92,25 @@ class Pulls:
 
 
 def relax(
-    framework: Framework, coordinates: IntArray, silenced: BoolArray, schedule: Table, noisy: bool
+    framework: Framework,
+    coordinates: IntArray,
+    silenced: BoolArray,
+    schedule: Table,
+    noisy: bool | BoolArray,
+    seed: int = 0,
 ) -> RelaxReply:
-    """Run a sweep for each entry of `schedule`; `tmesh.Device.run_relax` has the arguments."""
+    """Run a sweep for each entry of `schedule`; `tmesh.Device.run_relax` has the arguments.
+
+    Here, `noisy` may have an entry for each link, which is false if the link is exempt.
+    """
     links = framework.links
-    errors = draw_errors(links, framework.rows, np.repeat(np.arange(len(links)), links["rows"]))
+    owner = np.repeat(np.arange(len(links)), links["rows"])
+    errors = draw_errors(links, framework.rows, owner, mix_seed(seed))
+    errors *= np.broadcast_to(noisy, len(links))[owner, None]
     momenta, saturated = np.zeros_like(coordinates), np.zeros(HYPOTHESES, np.bool_)
     for sweep in schedule:
         coordinates, momenta, losses, clipped = run_sweep(
-            framework, coordinates, momenta, silenced, errors * noisy, sweep
+            framework, coordinates, momenta, silenced, errors, sweep
         )
         saturated |= clipped
     return RelaxReply(coordinates, losses, saturated)
@@ -135,15 +147,16 @@ def run_sweep(
     return coordinates, momenta, losses, saturated | clipped
 
 
-def draw_errors(links: Table, rows: Table, owner: IntArray) -> IntArray:
+def draw_errors(links: Table, rows: Table, owner: IntArray, mixed_seed: int = 0) -> IntArray:
     """Return each row's random error: ± its deviation, and ± half of it for a whole link.
 
     Each row, and each link with `renew`, first steps a generator. Bit k of its state makes the sign
     negative in hypothesis k. Hypothesis 0 has no errors.
     """
     hypotheses, deviation = np.arange(HYPOTHESES), _read(rows, "deviation")
-    white = _list_states(ROW_SEED, len(rows))[1:]
-    constant = _list_states(LINK_SEED, len(links))[np.cumsum(links["renew"])][owner]
+    row_state, link_state = seed_generators(mixed_seed)
+    white = _list_states(row_state, len(rows))[1:]
+    constant = _list_states(link_state, len(links))[np.cumsum(links["renew"])][owner]
     signs = 1 - 2 * (np.array([white, constant])[..., None] >> hypotheses & 1)
     return (signs[0] * exp(deviation) + signs[1] * exp(deviation - OCTAVE)) * (hypotheses > 0)
 
@@ -268,6 +281,25 @@ def move_bodies(
     moved[:, Z] -= scale(moved[:, Z], np.array(sweep["flattening"], np.int64))
     momenta = momenta - scale(momenta, np.array(sweep["damping"], np.int64))
     return moved, momenta, np.asarray((too_fast | too_far).any(axis=(0, 1)))
+
+
+def mix_seed(seed: int) -> int:
+    """Hash `seed` one to one, and 0 to 0. The host does this for the gateware.
+
+    The generators are linear. Unhashed, seeds 2n and 2n + 1 would always flip the same signs.
+    """
+    for factor in (0x79B9, 0x7C15, 0x9E37):
+        seed = (seed ^ seed >> SEED_BITS // 2) * factor % (1 << SEED_BITS)
+    return seed ^ seed >> SEED_BITS // 2
+
+
+def seed_generators(mixed_seed: Any) -> tuple[Any, Any]:
+    """Return the first states of the generators of rows and of links, for an int or a signal.
+
+    The shifts make each sign of the first rows and links a different parity of the seed's bits.
+    """
+    doubled = mixed_seed ^ mixed_seed << SEED_BITS
+    return ROW_SEED ^ doubled ^ mixed_seed << 4, LINK_SEED ^ doubled ^ mixed_seed << 5
 
 
 def step_generator(state: int) -> int:

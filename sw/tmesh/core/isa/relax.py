@@ -39,6 +39,9 @@ FULL_LOSS = 1024
 #: The most rows of a link.
 MAX_ROWS = 127
 
+#: The bits of the seed of the random errors.
+SEED_BITS = 16
+
 #: A structured array with the fields of one of the tables below.
 Table = npt.NDArray[Any]
 

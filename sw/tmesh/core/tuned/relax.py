@@ -15,14 +15,14 @@ from tmesh.core.golden.logarithms import ANGLE_BITS, MAX_SCALE, MIN_SCALE, SINE_
 from tmesh.core.golden.relax import (
     ARM_BITS,
     LEVER_BITS,
-    LINK_SEED,
     LOSS_SCALE,
     MOMENTUM_BITS,
     PULL_SCALE,
-    ROW_SEED,
     SHIFT_BITS,
     SUM_BITS,
     TURN_BITS,
+    mix_seed,
+    seed_generators,
 )
 from tmesh.core.isa.relax import (
     BIAS,
@@ -51,7 +51,7 @@ from tmesh.core.tuned.short_lanes import (
     shift_down,
     to_float_bits,
 )
-from tmesh.support.compiled import compiled, inlined
+from tmesh.support.compiled import compiled, compiled_without_gil, inlined
 
 Words = npt.NDArray[np.int32]
 Shorts = npt.NDArray[np.int16]
@@ -81,15 +81,20 @@ _COARSE = HEADING_BITS - ANGLE_BITS
 
 
 def relax(
-    framework: Framework, coordinates: IntArray, silenced: BoolArray, schedule: Table, noisy: bool
+    framework: Framework,
+    coordinates: IntArray,
+    silenced: BoolArray,
+    schedule: Table,
+    noisy: bool | BoolArray,
+    seed: int = 0,
 ) -> RelaxReply:
-    """Run a sweep for each entry of `schedule`; `tmesh.Device.run_relax` has the arguments."""
+    """Run a sweep for each entry of `schedule`, as `tmesh.core.golden.relax.relax` does."""
     bodies, links, rows = framework.bodies, framework.links, framework.rows
     state = copy_aligned(np.zeros((len(bodies), _STRIDE, HYPOTHESES), np.int32))
     state[:, :COORDINATES], state[:, _MASK] = coordinates, silenced.astype(np.int32) - 1
-    steps = np.empty(len(rows), _STEP)
-    errors = copy_aligned(np.zeros((len(rows) if noisy else 1, HYPOTHESES), np.int32))
-    _prepare_steps(bodies, links, rows, noisy, steps, errors)
+    steps, noisy = np.empty(len(rows), _STEP), np.full(len(links), noisy)
+    errors = copy_aligned(np.zeros((len(rows) if noisy.any() else 1, HYPOTHESES), np.int32))
+    _prepare_steps(bodies, links, rows, noisy, seed_generators(mix_seed(seed)), steps, errors)
     losses = copy_aligned(np.empty((len(links), HYPOTHESES), np.int32))
     flags = np.zeros((1, HYPOTHESES), np.int32)
     work = copy_aligned(np.zeros((_SLOTS * links["rows"].max(), HYPOTHESES), np.int16))
@@ -107,11 +112,17 @@ def _tabulate_waves() -> Words:
 
 @compiled
 def _prepare_steps(
-    bodies: Any, links: Any, rows: Any, noisy: bool, steps: Any, errors: Words
+    bodies: Any,
+    links: Any,
+    rows: Any,
+    noisy: BoolArray,
+    generators: tuple[int, int],
+    steps: Any,
+    errors: Words,
 ) -> None:
-    """Do all that is the same in each sweep: fill `steps`, and if `noisy` draw the `errors`."""
-    first, white, constant = 0, ROW_SEED, LINK_SEED
-    for link in links:
+    """Do all that is the same in each sweep: fill `steps`, and the `errors` of `noisy` links."""
+    first, (white, constant) = 0, generators
+    for n, link in enumerate(links):
         shift, bound = bodies[link.ends[0]].lever_shift, 1 << LEVER_BITS - 1
         if link.renew:
             constant = _step_generator(constant)
@@ -124,8 +135,8 @@ def _prepare_steps(
             y = min(max(row.a[Y] + (1 << shift >> 1) >> shift, -bound), bound - 1)
             step.lever, step.deviation = -y & 0xFFFF | x << 16, row.deviation
             step.level = PULL_SCALE - max(row.deviation - link.deviation, 0)
-            if noisy:
-                white = _step_generator(white)
+            white = _step_generator(white)
+            if noisy[n]:
                 size = (32 + (row.deviation & 31)) << (row.deviation >> 5) >> 5
                 for h in range(1, HYPOTHESES):
                     own, shared = 1 - 2 * (white >> h & 1), 1 - 2 * (constant >> h & 1)
@@ -133,7 +144,7 @@ def _prepare_steps(
         first += link.rows
 
 
-@compiled
+@compiled_without_gil
 def _relax(
     state: Words,
     bodies: Any,

@@ -102,14 +102,46 @@ def test_the_random_errors_have_the_stated_size_and_spare_the_first_hypothesis()
     assert abs(np.corrcoef(errors[:, 1:].T) - np.eye(31)).max() < 0.16
 
 
+@pytest.mark.parametrize("renews_first", [0, 1])
+def test_consecutive_seeds_give_independent_errors_from_the_first_row_on(renews_first):
+    links, rows = np.zeros(3, LINK), np.zeros(3, ROW)
+    links["renew"], rows["deviation"] = [renews_first, 1, 1], 32 * 6
+    mixed = map(relax.mix_seed, range(4098))
+    errors = np.array([relax.draw_errors(links, rows, np.arange(3), m)[:, 1:] for m in mixed])
+    white = np.sign(errors)
+    signs = np.hstack([white, np.sign(errors - 64 * white)]).reshape(4098, -1)
+    # The ones test the means. Among 156,000 pairs, one beyond 5.5σ has a chance of 0.6 %.
+    samples = np.hstack([np.ones((4096, 1)), signs[:-2], signs[1:-1], signs[2:]])
+    assert abs(np.triu(samples.T @ samples, 1)).max() < 5.5 * np.sqrt(4096)
+
+
+def test_each_seed_starts_the_generators_elsewhere_and_none_stalls_them():
+    states = np.array([relax.seed_generators(relax.mix_seed(seed)) for seed in range(65536)])
+    assert states[0].tolist() == [0x9E3779B9, 0x7F4A7C15]
+    assert [len(np.unique(column)) for column in states.T] == [65536, 65536]
+    assert (states[:, 0] != states[:, 1]).all()
+    assert 0 < states.min() <= states.max() < 2**32
+
+
+def test_an_exempt_link_gets_no_errors_and_the_others_keep_theirs():
+    operands = draw_operands(np.random.default_rng(0), extreme=False, sweeps=1)
+    device, exempt = open_device("model"), np.arange(6) % 2 == 0
+    quiet = device.run_relax(*operands, seed=7).losses
+    noisy = device.run_relax(*operands, noisy=True, seed=7).losses
+    mixed = device.run_relax(*operands, noisy=True, seed=7, exempt=exempt).losses
+    assert (quiet != noisy).any(axis=1).all()
+    assert np.array_equal(mixed, np.where(exempt[:, None], quiet, noisy))
+    assert not np.array_equal(noisy, device.run_relax(*operands, noisy=True, seed=8).losses)
+
+
 def compare_models(seeds):
     device = open_device("model", "ecpix5-trail")
     for seed in seeds:
-        operands = draw_operands(np.random.default_rng(seed), extreme=seed % 2 == 1)
-        tuned, golden = (
-            device.run_relax(*operands, noisy=seed % 4 > 1),
-            relax.relax(*operands, seed % 4 > 1),
-        )
+        rng = np.random.default_rng(seed)
+        operands = draw_operands(rng, extreme=seed % 2 == 1)
+        noisy, exempt = seed % 4 > 1, rng.random(6) < 0.3
+        tuned = device.run_relax(*operands, noisy=noisy, seed=seed, exempt=exempt)
+        golden = relax.relax(*operands, noisy & ~exempt, seed)
         np.testing.assert_equal(vars(tuned), vars(golden), f"seed {seed}")
     assert device.saturations
 
