@@ -229,5 +229,6 @@ def _join_bodies(
         points, normals = np.stack([middles, middles], axis=1), np.zeros_like(middles)
         points[0], normals[axis] = points[0] + side * levers, 1
         points = points.clip(-bound, bound)
-        joints.append(Rows(ends, instants, points, normals, 0 * slip, slip * (1 + abs(side))))
+        variances, times = slip * (1 + abs(side)), paths.times[nodes, newer]
+        joints.append(Rows(ends, instants, points, normals, 0 * slip, variances, times))
     return joints

@@ -5,7 +5,7 @@ import dataclasses
 from tmesh.fusion.maps.sightings import check_range
 
 #: The greatest value of each field of `Drift`.
-_LIMITS = {"metres": 100, "degrees": 180, "idle_metres": 100}
+_LIMITS = {"metres": 100, "degrees": 180, "idle_metres": 100, "scale": 1}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -20,6 +20,9 @@ class Drift:
         The error of the heading after one radian of turn, or after ten metres of way.
     idle_metres
         The creep along each axis after one second, whether the robot moves or not.
+    scale
+        The error of the odometry's scale, which does not grow: 0.1 if all its distances may be
+        10 % too long or too short. Tracking estimates the scale.
 
     Raises
     ------
@@ -30,6 +33,7 @@ class Drift:
     metres: float = 0.03
     degrees: float = 1.0
     idle_metres: float = 0.002
+    scale: float = 0.0
 
     def __post_init__(self) -> None:
         for name, most in _LIMITS.items():

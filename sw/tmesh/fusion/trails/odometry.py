@@ -45,6 +45,8 @@ class Instant(NamedTuple):
     pose: Pose
     way: int
     turn: int
+    started: float  #: the time of the trail's very first keyframe
+    resumed: float  #: that of the first keyframe after the latest gap
 
 
 class _Course(NamedTuple):
@@ -204,13 +206,14 @@ def _interpolate(before: Sample, after: Sample, time: float) -> Pose | None:
 def _follow(instants: tuple[Instant, ...], time: float, pose: Pose) -> Instant:
     """Make the instant after `instants`. Its way is the chord, so that jitter does not add up."""
     if not instants:
-        return Instant(time, pose, 0, 0)
-    _, (x, y, z, w, i, j, k), way, turn = instants[-1]
+        return Instant(time, pose, 0, 0, time, time)
+    last, (x, y, z, w, i, j, k), way, turn, started, resumed = instants[-1]
     # The turn about z, of the rotation from the last pose to this one.
     cosine = pose[3] * w + pose[4] * i + pose[5] * j + pose[6] * k
     sine = pose[6] * w - pose[3] * k + pose[5] * i - pose[4] * j
     way += round(MILLI * math.hypot(pose[0] - x, pose[1] - y, pose[2] - z))
-    return Instant(time, pose, way, turn + round(MILLI * 2 * math.atan2(abs(sine), abs(cosine))))
+    turn += round(MILLI * 2 * math.atan2(abs(sine), abs(cosine)))
+    return Instant(time, pose, way, turn, started, time if time - last > MAX_GAP else resumed)
 
 
 def _extend(course: _Course, time: float, instant: Instant) -> _Course:

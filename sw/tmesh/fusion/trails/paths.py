@@ -57,6 +57,8 @@ class Paths:
         #: How many instants each node has.
         self.lengths: IntArray = np.ones(self.nodes, np.int64)
         self.lengths[: self.robots] = [len(report.times) for report in reports]
+        #: Each node's first keyframe whose measurements count.
+        self.firsts: IntArray = np.zeros(self.nodes, np.int64)
         self._present = np.arange(MAX_INSTANTS) < self.lengths[: self.robots, None]
         self.times = self._pad([report.times for report in reports], _NEVER)
         #: The rank of each robot's times among those of all robots.

@@ -37,6 +37,7 @@ _TABLES: dict[str, tuple[str, range, Callable[[Trail, list[Any]], None]]] = {
     ),
     "heights": ("t, metres", range(2, 3), lambda to, r: to.add_height(*r)),
     "positions": ("t, x, y, z", range(3, 5), lambda to, r: to.add_position(r[0], r[1:])),
+    "anchors": ("name, x, y, z", range(3, 5), lambda to, r: to.add_anchor(r[0], r[1:])),
 }
 
 

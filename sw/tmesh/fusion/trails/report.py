@@ -1,6 +1,10 @@
 """The report of the kind *trail*: one author's recent motion and measurements, in integers."""
 
 import dataclasses
+from collections.abc import Mapping
+from typing import TypeAlias
+
+import numpy as np
 
 from tmesh.core.numeric import IntArray
 from tmesh.fusion.maps.sightings import Key, Sensor
@@ -13,6 +17,12 @@ MILLI = 1000
 #: The most instants of a report, with the newest pose, and the most agents and landmarks.
 MAX_INSTANTS, MAX_TARGETS = 32, 16
 
+#: The most surveyed anchors that a report states.
+MAX_ANCHORS = 32
+
+#: A whole turn, in the unit of a jump's rotation.
+JUMP_TURN = 1 << 16
+
 #: Stands for a range that was not measured.
 NO_RANGE = -1
 
@@ -24,6 +34,9 @@ MAX_LENGTH = 100_000_000  # 100 km
 MAX_ANTENNA = 100_000
 MAX_WAY = 1_000_000_000
 MAX_POSITION = 50_000_000_000  # it holds UTM coordinates
+MAX_ODOMETER = (1 << 48) - 1
+
+Point: TypeAlias = tuple[int, int, int]
 
 
 @dataclasses.dataclass(frozen=True, eq=False)
@@ -58,3 +71,25 @@ class TrailReport:
     sightings: IntArray
     heights: IntArray  #: rows of instant and height, within ±`MAX_LENGTH`
     positions: IntArray  #: rows of instant, x, y, z, in the shared frame, within ±`MAX_POSITION`
+    #: (targets, k): how long after its keyframe each range was measured, bounded like a sighting's
+    #: delay. It is zero without a range, and by default.
+    delays: IntArray = dataclasses.field(default_factory=lambda: np.zeros((0, 0), np.int64))
+    #: Since when the odometry is continuous: at most the first time, which is the default.
+    started: int = MAX_TIME
+    #: The sums of all ways and turns from then until the first keyframe, up to `MAX_ODOMETER`.
+    odometer: tuple[int, int] = (0, 0)
+    #: The time of the first keyframe after the latest gap that could hide a jump, or `started`.
+    resumed: int = -MAX_TIME
+    #: After bridged jumps, only `orientation` keeps the raw odometry's frame. This is the raw
+    #: newest point, which lies within ±`MAX_POINT`, minus the last of `points`. The rotation about
+    #: z from the raw frame into that of `points` follows, from 0 to `JUMP_TURN` − 1.
+    jump: tuple[int, int, int, int] = (0, 0, 0, 0)
+    #: Up to `MAX_ANCHORS` surveyed landmarks in the shared frame, within ±`MAX_POSITION`.
+    anchors: Mapping[str, Point] = dataclasses.field(default_factory=dict)
+
+    def __post_init__(self) -> None:
+        started = min(self.started, self.times.item(0))
+        object.__setattr__(self, "started", started)
+        object.__setattr__(self, "resumed", max(min(self.resumed, self.times.item(-1)), started))
+        if self.delays.shape != self.ranges.shape and not self.delays.any():
+            object.__setattr__(self, "delays", np.zeros_like(self.ranges))

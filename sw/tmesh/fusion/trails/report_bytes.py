@@ -6,10 +6,11 @@ Most numbers are differences to the instant before, as varints, so a range takes
 import dataclasses
 import functools
 import struct
+from typing import Any
 
 import numpy as np
 
-from tmesh.core.numeric import IntArray
+from tmesh.core.numeric import BoolArray, IntArray
 from tmesh.fusion import rays
 from tmesh.fusion.encoding import Reader, encode_label, encode_varint, read_label
 from tmesh.fusion.maps.sightings import Key, Sensor
@@ -20,7 +21,14 @@ from tmesh.fusion.trails.report import MAX_INSTANTS, MAX_TARGETS, NO_RANGE, Trai
 from tmesh.support.errors import InvalidInput
 
 _SENSOR_FIELDS = [field.name for field in dataclasses.fields(Sensor)]
+
+#: The last number is the drift's scale. It travels in the tail, and is zero otherwise.
 _NOISE = struct.Struct(f">{len(_SENSOR_FIELDS) + len(dataclasses.fields(Drift))}f")
+_NO_SCALE = bytes(4)
+
+#: The parts of the tail, as the bits of its first byte.
+_SCALE, _HISTORY, _JUMP, _DELAYS, _ANCHORS = 1, 2, 4, 8, 16
+_HISTORY_BYTES, _JUMP_FIELDS = 6, struct.Struct(">3iH")
 
 #: Seven bytes hold the difference of any two times.
 _VARINT_BYTES = 7
@@ -52,27 +60,25 @@ def encode_trail(trail: TrailReport) -> bytes:
         trail.heights[:, 1:],
         trail.positions[:, 1:],
     ]
-    numbers = _encode_numbers(
-        np.concatenate([np.diff(table, axis=0, prepend=0).T.ravel() for table in series])
-    )
+    noise = _encode_noise(trail.sensor, trail.drift)
     return b"".join(
         [
-            _encode_noise(trail.sensor, trail.drift),
+            noise[: -len(_NO_SCALE)],
             bytes([trail.flat, has_antenna, count]),
             rays.encode_ray(trail.orientation),
             bytes([len(agents), len(targets) - len(agents)]),
             *[encode_label(key) if isinstance(key, str) else key.to_bytes(2) for key in targets],
             np.packbits([*(target in trail.peers for target in targets), *is_used.flat]).tobytes(),
             np.packbits(present[is_used]).tobytes(),
-            encode_varint(len(numbers)),
-            numbers,
+            _encode_series(series),
+            _encode_tail(trail, noise[-len(_NO_SCALE) :], trail.delays[present[: len(targets)]]),
         ]
     )
 
 
 def read_trail(reader: Reader) -> TrailReport:
     """Read the output of `encode_trail`. Raise `InvalidInput` for any other bytes."""
-    sensor, drift = _decode_noise(reader.read_bytes("the sensor", _NOISE.size))
+    noise = reader.read_bytes("the sensor", _NOISE.size - len(_NO_SCALE))
     flat, has_antenna = reader.read_flag("flat"), reader.read_flag("antenna")
     count = reader.read_unsigned("the number of instants", 1, 1, MAX_INSTANTS)
     orientation = rays.read_ray(reader, 4)
@@ -95,9 +101,10 @@ def read_trail(reader: Reader) -> TrailReport:
     sightings, heights, positions = map(np.hstack, zip(indices, tables, strict=True))
     if has_antenna and not antennas.any():
         raise InvalidInput("the antenna of a trail is stated, but zero")
+    _check_bounds("the time between instants", np.diff(motion[:, 0]), 1, 2 * limits.MAX_TIME)
+    scale, tail = _read_tail(reader, motion[:, 0], present[:size])
     trail = TrailReport(
-        sensor,
-        drift,
+        *_decode_noise(noise + scale),
         flat,
         times=motion[:, 0].copy(),
         points=motion[:, 1:4].copy(),
@@ -111,9 +118,64 @@ def read_trail(reader: Reader) -> TrailReport:
         sightings=sightings,
         heights=heights,
         positions=positions,
+        **tail,
     )
     _check_trail(trail)
     return trail
+
+
+def _encode_tail(trail: TrailReport, scale: bytes, delays: IntArray) -> bytes:
+    """Encode the optional fields that differ from their defaults."""
+    parts = {_SCALE: scale} if any(scale) else {}
+    history = trail.times[0] - trail.started, trail.resumed - trail.started, *trail.odometer
+    try:
+        if any(history):
+            parts[_HISTORY] = b"".join([int(number).to_bytes(_HISTORY_BYTES) for number in history])
+        if any(trail.jump):
+            parts[_JUMP] = _JUMP_FIELDS.pack(*trail.jump)
+    except (OverflowError, struct.error):
+        raise InvalidInput("a number of the trail is out of range") from None
+    if delays.any():
+        parts[_DELAYS] = _encode_series([delays[:, None]])
+    if names := sorted(trail.anchors):
+        points = _encode_series([np.array([trail.anchors[name] for name in names])])
+        parts[_ANCHORS] = b"".join([encode_varint(len(names)), *map(encode_label, names), points])
+    return b"".join([bytes([sum(parts)]), *parts.values()]) if parts else b""
+
+
+def _read_tail(reader: Reader, times: IntArray, ranged: BoolArray) -> tuple[bytes, dict[str, Any]]:
+    """Read the output of `_encode_tail`. Return the scale's bytes, and the report's fields."""
+    parts = 0 if reader.at_end else reader.read_unsigned("the trail's tail", 1, 1, 2 * _ANCHORS - 1)
+    scale = _read_nonzero(reader, "the scale", len(_NO_SCALE)) if parts & _SCALE else _NO_SCALE
+    fields: dict[str, Any] = {"delays": np.zeros(ranged.shape, np.int64)}
+    if parts & _HISTORY:
+        read = Reader(_read_nonzero(reader, "the history", 4 * _HISTORY_BYTES)).read_unsigned
+        first, last = times.item(0), times.item(-1)
+        started = first - read("the odometry's age", _HISTORY_BYTES, 0, first + limits.MAX_TIME)
+        resumed = started + read("the end of the last gap", _HISTORY_BYTES, 0, last - started)
+        way, turn = (read("the odometer", _HISTORY_BYTES, 0, limits.MAX_ODOMETER) for _ in range(2))
+        fields.update(started=started, resumed=resumed, odometer=(way, turn))
+    if parts & _JUMP:
+        fields["jump"] = _JUMP_FIELDS.unpack(_read_nonzero(reader, "the jump", _JUMP_FIELDS.size))
+    if parts & _DELAYS:
+        (delays,), most = _read_series(reader, (int(ranged.sum()),), (1,)), limits.MAX_STEP // 2
+        if not delays.any():
+            raise InvalidInput("the delays of a trail are stated, but zero")
+        fields["delays"][ranged] = _check_bounds("a range's delay", delays[:, 0], -most, most)
+    if parts & _ANCHORS:
+        count = reader.read_varint("the number of anchors", 1, limits.MAX_ANCHORS)
+        names = [read_label(reader) for _ in range(count)]
+        check_ascending("anchors", names)
+        (points,) = _read_series(reader, (count,), (3,))
+        _check_bounds("an anchor", points, -limits.MAX_POSITION, limits.MAX_POSITION)
+        fields["anchors"] = dict(zip(names, map(tuple, points.tolist()), strict=True))
+    return scale, fields
+
+
+def _read_nonzero(reader: Reader, name: str, size: int) -> bytes:
+    if not any(field := reader.read_bytes(name, size)):
+        raise InvalidInput(f"{name} of a trail is stated, but zero")
+    return field
 
 
 def _check_trail(trail: TrailReport) -> None:
@@ -122,6 +184,7 @@ def _check_trail(trail: TrailReport) -> None:
         ("a time", trail.times, limits.MAX_TIME),
         ("a point", trail.points, limits.MAX_POINT),
         ("a point's offset from the newest", trail.points - trail.points[-1], limits.MAX_LENGTH),
+        ("the raw newest point", trail.points[-1] + trail.jump[:3], limits.MAX_POINT),
         ("the antenna", trail.antennas, limits.MAX_ANTENNA),
         ("a sighting's delay", trail.sightings[:, 2], limits.MAX_STEP // 2),
         ("a sighting", trail.sightings[:, 3:], limits.MAX_LENGTH),
@@ -129,13 +192,14 @@ def _check_trail(trail: TrailReport) -> None:
         ("a position", trail.positions[:, 1:], limits.MAX_POSITION),
     ):
         _check_bounds(name, numbers, -most, most)
-    _check_bounds("the time between instants", np.diff(trail.times), 1, 2 * limits.MAX_TIME)
     _check_bounds("a way or turn", np.array([trail.ways, trail.turns]), 0, limits.MAX_WAY)
     if trail.ways[0] or trail.turns[0]:
         raise InvalidInput("the first instant of a trail has no way and no turn")
-    vertical = trail.points, trail.antennas, trail.sightings, trail.positions
-    if trail.flat and (len(trail.heights) or any(table[:, -1].any() for table in vertical)):
-        raise InvalidInput("a flat trail has no heights, and each z is zero")
+    if trail.flat:
+        others = np.array([trail.jump[:3], *trail.anchors.values()])
+        vertical = trail.points, trail.antennas, trail.sightings, trail.positions, others
+        if len(trail.heights) or any(table[:, -1].any() for table in vertical):
+            raise InvalidInput("a flat trail has no heights, and each z is zero")
 
 
 def _check_bounds(name: str, numbers: IntArray, least: int, most: int) -> IntArray:
@@ -155,11 +219,21 @@ def _read_targets(reader: Reader) -> tuple[Key, ...]:
     return (*agents, *landmarks)
 
 
-def _read_bits(reader: Reader, count: int) -> "np.typing.NDArray[np.bool_]":
+def _read_bits(reader: Reader, count: int) -> BoolArray:
     bits = np.unpackbits(np.frombuffer(reader.read_bytes("a bitmask", -(-count // 8)), np.uint8))
     if bits[count:].any():
         raise InvalidInput("a bitmask must be padded with zeros")
     return bits[:count].view(np.bool_)
+
+
+def _encode_series(tables: list[IntArray]) -> bytes:
+    differences = []
+    for table in filter(len, tables):
+        columns = table.T.copy()
+        columns[:, 1:] -= table[:-1].T
+        differences.append(columns.ravel())
+    numbers = _encode_numbers(np.concatenate(differences))
+    return encode_varint(len(numbers)) + numbers
 
 
 def _read_series(

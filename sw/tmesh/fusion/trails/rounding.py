@@ -15,6 +15,7 @@ from tmesh.core.numeric import IntArray
 from tmesh.fusion import rays
 from tmesh.fusion.maps.sightings import Key, Sensor
 from tmesh.fusion.trails import report
+from tmesh.fusion.trails.anchor_table import AnchorTable
 from tmesh.fusion.trails.cells import Measured
 from tmesh.fusion.trails.drift import Drift
 from tmesh.fusion.trails.odometry import Instant, rotate
@@ -44,7 +45,7 @@ class PackedInstant(NamedTuple):
 
 def round_instant(setup: Setup, instant: Instant, measured: Measured) -> PackedInstant:
     """Round an instant's odometry and ranges."""
-    time, pose, way, turn = instant
+    time, pose, way, turn = instant[:4]
     x, y, z = rotate(pose, *setup.antenna) if any(setup.antenna) else setup.antenna
     lengths = [round(metres * MILLI) for metres in (*pose[:3], x, y, 0 if setup.flat else z)]
     motion = array("q", [round(time * setup.step), *lengths, way, turn])
@@ -55,7 +56,7 @@ def round_instant(setup: Setup, instant: Instant, measured: Measured) -> PackedI
 
 
 def round_trail(
-    setup: Setup, columns: list[PackedInstant], peers: Mapping[Key, bool]
+    setup: Setup, columns: list[PackedInstant], peers: Mapping[Key, bool], anchors: AnchorTable
 ) -> TrailReport:
     """Join the `columns` of a trail's instants into its report.
 
@@ -68,7 +69,7 @@ def round_trail(
     np.minimum(covered, report.MAX_WAY, out=covered)
     is_long = instants[-1].way - instants[0].way > MAX_LENGTH // 2
     if is_long and np.abs(table[:, 1:4] - table[-1, 1:4]).max() > MAX_LENGTH:
-        return round_trail(setup, columns[1:], peers)
+        return round_trail(setup, columns[1:], peers, anchors)
 
     ranged = frozenset[Key]().union(*set(ranged_lists))
     targets = _choose_targets(ranged, measured, peers)
@@ -99,6 +100,10 @@ def round_trail(
         sightings=sightings,
         heights=_round_rows(heights, 2, MAX_LENGTH),
         positions=positions,
+        started=round(instants[-1].started * setup.step),
+        odometer=(instants[0].way, instants[0].turn),
+        resumed=round(instants[-1].resumed * setup.step),
+        anchors=anchors.choose(targets),
     )
 
 

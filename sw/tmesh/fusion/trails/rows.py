@@ -30,6 +30,7 @@ class Rows:
     normals: FloatArray  #: (3, m): of a plane row, in the first node's frame; zero for a range row
     lengths: FloatArray  #: a range, or the distance of a sighting; zero for any other row
     variances: FloatArray  #: without the odometry's drift
+    times: IntArray  #: of each measurement, in milliseconds
 
     @property
     def planar(self) -> BoolArray:
@@ -75,7 +76,8 @@ def list_ranges(paths: Paths, targets: IntArray, recipe: TrailRecipe) -> Ranges:
     answers = np.minimum(targets, paths.robots - 1)
     named = ((targets[answers] == robots[..., None]) & heard[answers]).any(axis=2)
     counted = (targets >= 0) & (named | (targets >= paths.robots) | (not recipe.confirmed_only))
-    index = np.flatnonzero((metres != NO_RANGE) & counted[..., None])
+    is_new = np.arange(MAX_INSTANTS) >= paths.firsts[: paths.robots, None, None]
+    index = np.flatnonzero((metres != NO_RANGE) & counted[..., None] & is_new)
     slots, lengths = index // MAX_INSTANTS, metres.take(index) / MILLI
     authors = slots // targets.shape[1]
     deviations = paths.noise.metres[authors] + paths.noise.range_share[authors] * lengths
@@ -107,13 +109,14 @@ def merge_ranges(paths: Paths, ranges: Ranges, recipe: TrailRecipe) -> Rows:
     ends = np.array(np.divmod(pairs[order], PAIR_BASE))
     points, instants, bends, inside = paths.interpolate(paths.antennas, ends, times[order])
     variances = variances[order] + bends[0] + bends[1]
-    rows = Rows(ends, instants, points, np.zeros((3, len(order))), lengths[order], variances)
+    normals = np.zeros((3, len(order)))
+    rows = Rows(ends, instants, points, normals, lengths[order], variances, times[order])
     return rows.select(inside[0] & inside[1])
 
 
 def read_sightings(paths: Paths, targets: IntArray) -> list[Rows]:
     """Return the plane rows along each sighting's ray, those across it, and in space a third."""
-    authors, table = _stack([report.sightings for report in paths.reports])
+    authors, table = _stack(paths, [report.sightings for report in paths.reports], 1)
     if not len(table):
         return []
     ends, instants = np.array([authors, targets[authors, table[:, 0]]]), table[:, 1]
@@ -135,27 +138,31 @@ def read_sightings(paths: Paths, targets: IntArray) -> list[Rows]:
     ]
     common, counted = (ends, np.array([instants, nearest]), points), inside & (ends[1] >= 0)
     return [
-        Rows(*common, np.array(normals), lengths, variances).select(counted)
+        Rows(*common, np.array(normals), lengths, variances, times).select(counted)
         for normals, variances in axes[: 3 - paths.flat]
     ]
 
 
-def read_fixes(paths: Paths) -> tuple[list[Rows], IntArray]:
-    """Return the plane rows of heights and positions, and the origin from which positions count."""
-    parts, origin = [], np.zeros(3, np.int64)
-    authors, table = _stack([report.heights for report in paths.reports])
+def read_fixes(paths: Paths, origin: IntArray | None = None) -> tuple[list[Rows], IntArray, int]:
+    """Return the plane rows of heights and positions, with the origin and the level in millimetres.
+
+    Positions count from the origin, and heights from the level. Each is the authors' median,
+    unless it is given.
+    """
+    parts, level = [], 0
+    authors, table = _stack(paths, [report.heights for report in paths.reports], 0)
     if len(table) and not paths.flat:
-        places = np.outer(table[:, 1], [0, 0, 1])
-        fixes = authors, table[:, 0], places - _find_centre(authors, places)
+        level = int(_find_centre(authors, table[:, 1]))
+        fixes = authors, table[:, 0], np.outer(table[:, 1] - level, [0, 0, 1])
         parts.append(_fix_axis(paths, paths.floor, 2, paths.noise.height, *fixes))
-    authors, table = _stack([report.positions for report in paths.reports])
+    authors, table = _stack(paths, [report.positions for report in paths.reports], 0)
     if len(table):
         places = table[:, 1:] * np.array([1, 1, not paths.flat], np.int64)
-        origin = _find_centre(authors, places)
+        origin = _find_centre(authors, places) if origin is None else origin
         fixes = authors, table[:, 0], places - origin
         for axis in range(3 - paths.flat):
             parts.append(_fix_axis(paths, paths.frame, axis, paths.noise.position, *fixes))
-    return parts, origin
+    return parts, np.zeros(3, np.int64) if origin is None else origin, level
 
 
 def pair_nodes(first: IntArray, second: IntArray) -> IntArray:
@@ -182,12 +189,15 @@ def _fix_axis(
     points = np.stack([places.T / MILLI, paths.points[:, authors, instants]], axis=1)
     normals, variances = np.zeros((3, len(authors))), _to_variances(deviations[authors])
     normals[axis] = 1
-    return Rows(ends, np.outer([0, 1], instants), points, normals, 0 * variances, variances)
+    times = paths.times[authors, instants]
+    return Rows(ends, np.outer([0, 1], instants), points, normals, 0 * variances, variances, times)
 
 
-def _stack(tables: list[IntArray]) -> tuple[IntArray, IntArray]:
-    """Return the author of each row of the authors' `tables`, and all these rows."""
-    return np.repeat(np.arange(len(tables)), [*map(len, tables)]), np.concatenate(tables)
+def _stack(paths: Paths, tables: list[IntArray], column: int) -> tuple[IntArray, IntArray]:
+    """Return the authors and the rows of their `tables` whose keyframe, in `column`, counts."""
+    authors, table = np.repeat(np.arange(len(tables)), [*map(len, tables)]), np.concatenate(tables)
+    counted = table[:, column] >= paths.firsts.take(authors)
+    return authors[counted], table.compress(counted, axis=0)
 
 
 def _find_centre(authors: IntArray, places: IntArray) -> IntArray:

@@ -66,7 +66,7 @@ def survey_trails(paths: Paths, faults: int, recipe: TrailRecipe) -> TrailSurvey
     for author, report in enumerate(paths.reports):
         targets[author, : len(report.targets)] = [index.get(key, -1) for key in report.targets]
     ranges, sightings = list_ranges(paths, targets, recipe), read_sightings(paths, targets)
-    fixes, origin = read_fixes(paths)
+    fixes, origin, _ = read_fixes(paths)
     sorts = [merge_ranges(paths, ranges, recipe), *sightings, *fixes]
     rows = Rows.join(*sorts)
     parts = np.repeat(np.arange(len(sorts)), [len(part.lengths) for part in sorts])

@@ -5,8 +5,10 @@ from typing import TYPE_CHECKING, TypeVar
 
 import numpy.typing as npt
 
+from tmesh.fusion.encoding import normalise_label
 from tmesh.fusion.maps.sightings import MAX_METRES, MAX_POSITION_METRES, Key, Sensor
 from tmesh.fusion.trails import cells, inputs, rounding
+from tmesh.fusion.trails.anchor_table import AnchorTable
 from tmesh.fusion.trails.drift import Drift
 from tmesh.fusion.trails.odometry import KEPT_INSTANTS, Odometry
 from tmesh.fusion.trails.report import MAX_ANTENNA, MAX_STEP, MILLI, TrailReport
@@ -95,6 +97,7 @@ class Trail:
         self._cells: dict[int, cells.Cell] = {}
         self._floor, self._needed = -math.inf, set[int]()  # below the floor, only these cells count
         self._peers: dict[Key, float] = {}  # when each was last named, in that order
+        self._anchors = AnchorTable()
         self._columns: dict[float, rounding.PackedInstant] = {}  # by the time of a kept instant
         self._stale = math.inf  # no cell before this one has changed since they were made
         self._start = -math.inf  # of the trail that the columns belong to
@@ -145,6 +148,19 @@ class Trail:
         x, y, z = inputs.check_vector("the position", point, MAX_POSITION_METRES, self._flat)
         self._add(cells.POSITIONS, time, 0, x, y, z)
 
+    def add_anchor(self, name: str, point: npt.ArrayLike) -> None:
+        """State the surveyed position of a fixed radio or tag, in the frame that all robots share.
+
+        One call lasts, and a later one replaces it. An anchor counts if more than f robots state
+        it, so give all anchors to all robots. A trail holds 10,000, and reports the 32 nearest to
+        those that it measured last.
+        """
+        name = normalise_label(name)
+        metres = inputs.check_vector("the anchor", point, MAX_POSITION_METRES, self._flat)
+        x, y, z = (round(length * MILLI) for length in metres)
+        self._anchors.add(name, (x, y, 0 if self._flat else z))
+        self._report = None
+
     def add_peer(self, target: Key) -> None:
         """Confirm that `target` ranges to this robot, where only that end gets the ranges.
 
@@ -165,7 +181,8 @@ class Trail:
             self._update_columns(math.inf)
             recent = self._odometry.newest - KEPT_INSTANTS
             peers = {peer: time >= recent for peer, time in reversed(self._peers.items())}
-            self._report = rounding.round_trail(self._setup, [*self._columns.values()], peers)
+            columns = [*self._columns.values()]
+            self._report = rounding.round_trail(self._setup, columns, peers, self._anchors)
         return self._report
 
     def _add(self, sort: int, seconds: float, target: Key, *numbers: float) -> None:
@@ -184,6 +201,8 @@ class Trail:
             if is_next and middle <= self._odometry.newest - 1:  # the odometry came first
                 self._update_columns(middle - 1)
         cell.add(sort, target, (time, *numbers))
+        if type(target) is str:
+            self._anchors.note_measurement(time, target)
         self._report = None
         if middle < self._stale:
             self._stale = middle
@@ -196,7 +215,7 @@ class Trail:
             if instant.time > until:
                 break
             column = known.get(instant.time)
-            if column is None or column.measured.last_cell >= self._stale:
+            if column is None or column.instant != instant or column.measured.last_cell >= self._stale:
                 measured = cells.reduce_cells(self._cells, self._odometry, instant, start)
                 column = rounding.round_instant(self._setup, instant, measured)
             self._columns[instant.time] = column
