@@ -107,6 +107,14 @@ def fuse(
     ] = False,
     sensor: SensorFields = None,
     up: Up = None,
+    posed_targets: Annotated[
+        str | None,
+        typer.Option(
+            metavar="ROLE",
+            help="For a map from tables: whether targets that have an orientation and observe "
+            "nothing are agents or landmarks. Default: agents if named like the observers.",
+        ),
+    ] = None,
     drift: Annotated[
         Repeated,
         typer.Option(
@@ -266,6 +274,7 @@ def fuse(
         ignore=_split_commas(ignore),
         sensor=parse_sensor(sensor),
         up=parse_vector("--up", up),
+        posed_targets=posed_targets,
         drift=parse_drift(drift),
         flat=flat,
         antenna=parse_vector("--antenna", antenna),
@@ -465,6 +474,7 @@ def _note_idle_options(
         "--one-sided": options.one_sided and kind != "frames",
         "--sensor": options.sensor is not None and kind not in ("map", "trail"),
         "--frame": frame is not None and kind not in ("map", "trail"),
+        "--posed-targets": options.posed_targets is not None and kind != "map",
         "--up": options.up is not None and kind != "map",
         **{
             name: v is not None and kind != "trail"

@@ -189,7 +189,7 @@ def read_maps(files: Sequence[ParsedFile], options: ReadOptions) -> list[Evidenc
             _check_size(group, [columns.observer])
             groups.setdefault(cells, []).append((group, columns))
     sensor = next((file.sensor for file in files if file.sensor), Sensor())
-    robots, notes = find_robots(whole), list[str]()
+    robots, notes = find_robots(whole, options.posed_targets), list[str]()
     questions, reports = [], []
     for cells, tables in groups.items():
         is_flat = all(columns.is_flat for _, columns in tables)

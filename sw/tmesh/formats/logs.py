@@ -23,7 +23,7 @@ from tmesh.formats.messages import blame_file, list_names
 from tmesh.formats.numbers import MISSING
 from tmesh.formats.parsed_files import ParsedFile, find_layout, is_one_file, open_files
 from tmesh.formats.quantities import list_places
-from tmesh.formats.sighting_columns import find_ends, name_columns
+from tmesh.formats.sighting_columns import find_ends, find_orientation, name_columns
 from tmesh.formats.sources import merge_notes
 from tmesh.formats.table import Column
 from tmesh.formats.times import parse_time
@@ -100,23 +100,54 @@ def are_bags(paths: Sequence[Path], options: ReadOptions, topics: Sequence[str])
 @collect_seldom()
 def _read_tables(paths: Sequence[Path], options: ReadOptions) -> list[EvidenceTable]:
     """Read tables. Unless they form a map, the agents of several files are named after those."""
-    files, size, is_alone, targets = [], _Size(), is_one_file(paths), set[str]()
+    files, size, is_alone, targets = [], _Size(), is_one_file(paths), _Targets()
     for file in open_files(paths, options):
         files.append(file)
-        table, (observer, target) = file.table, find_ends(file.table)
-        # Each robot may have its own file. Points of several targets cannot be one point.
-        if target and not (observer or is_alone or options.kind):
-            keys = {column.key for column in name_columns(table).columns}
-            targets |= {row.cells[target.position] for row in table.rows} - MISSING
-            if "bearing" in keys or ("x" in keys and len(targets) > 1):
-                options = replace(options, kind="map")
+        if not (is_alone or options.kind) and targets.add(file):
+            options = replace(options, kind="map")
         if holds_map(file, options):
             options = replace(options, kind="map")
         size.add(file, options)
+    if targets.differ:
+        kind, other = ("map", "point") if options.kind else ("point", "map")
+        for file in files:
+            file.table.add_note(
+                f"the rows are read as the kind {kind}; if not, give --kind {other}"
+            )
     if options.kind == "map":
         return read_maps(files, options)
     logs = {file.table.path: read_other(file, options) for file in files}
     return logs[paths[0]] if is_alone else _merge_logs(logs)
+
+
+class _Targets:
+    """Tells sightings from estimates of one point, where each robot has its own file."""
+
+    def __init__(self) -> None:
+        self._by_instant = defaultdict[tuple[str, ...], set[str]](set)
+
+    @property
+    def differ(self) -> bool:
+        """Whether the files so far have points of several targets."""
+        return len(set[str]().union(*self._by_instant.values())) > 1
+
+    def add(self, file: ParsedFile) -> bool:
+        """Take a file, and tell whether the files so far form a map.
+
+        One common point at a time cannot align the robots' frames, but one common pose can.
+        """
+        table, (observer, target) = file.table, find_ends(file.table)
+        if observer or not target:
+            return False
+        keys = {column.key for column in name_columns(table).columns}
+        if "bearing" in keys or "x" not in keys:
+            return "bearing" in keys
+        for _, cells in table.rows:
+            instant = tuple(cells[column.position] for column in file.grouping)
+            self._by_instant[instant] |= {cells[target.position]} - MISSING
+        if find_orientation(table):
+            return self.differ
+        return any(len(names) > 1 for names in self._by_instant.values())
 
 
 class _Size:

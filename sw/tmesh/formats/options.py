@@ -41,6 +41,9 @@ class ReadOptions:
     sensor: Sensor | None = None
     #: For a map: the direction against gravity, for each observer whose rows state none.
     up: Sequence[float] | None = None
+    #: For a map: whether a table's targets that have an orientation and observe nothing are
+    #: ``agents`` or ``landmarks``. By default, those named like the observers are agents.
+    posed_targets: str | None = None
     #: For trails: the arguments of every `Trail`. By default, the file or `Trail` sets them.
     drift: Drift | None = None
     flat: bool | None = None
@@ -67,5 +70,7 @@ class ReadOptions:
             checks.choice("kind", self.kind, KINDS)
         if self.angles is not None:
             checks.choice("angles", self.angles, ANGLE_UNITS)
+        if self.posed_targets is not None:
+            checks.choice("posed targets", self.posed_targets, ("agents", "landmarks"))
         checks.flag("one_sided", self.one_sided)
         check_tolerance(self.tolerance_degrees)

@@ -11,7 +11,7 @@ from scipy.spatial.transform import RigidTransform
 from tmesh.formats.ids import SPLIT_THE_ROWS, normalise_id, read_name, sort_ids
 from tmesh.formats.layouts import Notation, TableLayout
 from tmesh.formats.messages import list_names, quote_cell
-from tmesh.formats.numbers import MISSING, read_numbers
+from tmesh.formats.numbers import MISSING, NO_NUMBER, read_numbers
 from tmesh.formats.rotations import read_rotation
 from tmesh.formats.sighting_columns import SightingColumns
 from tmesh.formats.table import Column, Row, Table
@@ -34,19 +34,31 @@ class _Observer:
     vectors: dict[str, list[float]] = field(default_factory=dict)
 
 
-def find_robots(tables: Iterable[tuple[Table, SightingColumns]]) -> set[str]:
+def find_robots(tables: Iterable[tuple[Table, SightingColumns]], role: str | None) -> set[str]:
     """Return the ids that observe in any row, and the targets that are named like one of them.
 
     Ids are alike if only their numbers or single letters differ, as in ``uav2`` and ``uav10``. Tags
     often have bare numbers or letters too, so those count only if such an observer is a target.
+    Plain words count only if such an observer is sighted with an orientation. A `role` of
+    `ReadOptions.posed_targets` overrides the names.
     """
-    observers, targets = set[str](), set[str]()
+    observers, targets, posed = set[str](), set[str](), set[str]()
     for table, columns in tables:
-        for ids, column in ((observers, columns.observer), (targets, columns.target)):
-            if column:
-                ids.update(map(normalise_id, {row.cells[column.position] for row in table.rows}))
+        observers |= _collect_ids(table.rows, columns.observer)
+        targets |= _collect_ids(table.rows, columns.target)
+        for angle in columns.quantities["orientation"][:1]:
+            rows = (row for row in table.rows if row.cells[angle.position] not in NO_NUMBER)
+            posed |= _collect_ids(rows, columns.target)
+    if role:
+        return observers | targets if role == "agents" else observers
     forms = {_mask_id(name) for name in observers if name in targets or len(_mask_id(name)) > 1}
-    return observers | {name for name in targets if _mask_id(name) in forms}
+    words = {name for name in posed if len(name) > 1 and name.isalpha()}
+    alike = {name for name in targets if _mask_id(name) in forms}
+    return observers | alike | (words if words & observers else set())
+
+
+def _collect_ids(rows: Iterable[Row], column: Column | None) -> set[str]:
+    return {*map(normalise_id, {row.cells[column.position] for row in rows})} if column else set()
 
 
 def _mask_id(name: str) -> str:
@@ -68,13 +80,13 @@ def note_roles(questions: Iterable[Mapping[str, Sightings | None]]) -> Iterator[
                 landmarks.update(key for key in posed if isinstance(key, str))
     if silent := sort_ids(agents - observers):
         yield (
-            f"targets with an orientation and a robot's id are agents: {list_names(silent)}; "
-            "a landmark needs an id unlike the observers'"
+            f"targets with an orientation that observe nothing are agents: {list_names(silent)}; "
+            "--posed-targets landmarks makes them landmarks"
         )
     if landmarks:
         yield (
             f"targets that observe nothing are landmarks: {list_names(sort_ids(landmarks))}; "
-            "a robot among them needs a row as an observer, in which the rest may be empty"
+            "--posed-targets agents makes them agents, and so does an empty row as an observer"
         )
 
 

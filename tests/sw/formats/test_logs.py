@@ -187,3 +187,18 @@ def test_limits_are_refused_before_any_evidence_is_read(titles, rows, files, by,
     monkeypatch.setattr(instants, "MAX_SAMPLES", len(rows) * files - 1)
     with pytest.raises(InvalidInput, match="samples in all instants"):
         read(*texts, by=by)
+
+
+def test_files_with_one_target_at_a_time_hold_points() -> None:
+    pad, gate = read(*["time,target,x,y\n0,pad,1,2\n1,gate,5,7\n"] * 2)
+    assert (pad.evidence, gate.evidence) == ([Point([1, 2])] * 2, [Point([5, 7])] * 2)
+    assert "the rows are read as the kind point; if not, give --kind map" in pad.notes
+
+
+@pytest.mark.parametrize(
+    "text", ["x,y\n0,pad,1,2\n0,gate,5,7\n", "x,y,yaw\n0,pad,1,2,0\n1,gate,5,7,0\n"]
+)
+def test_files_with_several_targets_at_a_time_or_with_poses_hold_a_map(text: str) -> None:
+    question = read(*[f"time,target,{text}"] * 2)[0]
+    assert question.kind == "map"
+    assert "the rows are read as the kind map; if not, give --kind point" in question.notes

@@ -74,6 +74,7 @@ def test_a_target_keeps_its_orientation_as_agent_or_landmark(titles: str, cells:
         ("left>tag1 right>tag1 right>door", "left right"),
         ("0>10 1>10 1>11", "0 1"),
         ("L>A R>A", "L R"),
+        ("left>right right>rear right>tag1", "left rear right"),
         ("r0>r1 r1>tag36h11:0 r1>7", "r0 r1"),
         ("0>1 1>2 1>tag3", "0 1 2"),
         ("0>1.0 1>2.0", "0 1 2"),
@@ -188,3 +189,19 @@ def test_a_spatial_pose_graph_states_the_noise_of_half_angles() -> None:
     assert (first.up, first.sensor.metres) == (None, pytest.approx(0.2))
     assert first.sensor.orientation_degrees == pytest.approx(math.degrees(0.1))
     assert read(text, kind="map", sensor=Sensor(3)).evidence[0].sensor == Sensor(3)
+
+
+@pytest.mark.parametrize(
+    ("yaw", "role", "agents", "option"),
+    [
+        ("0", None, "alpha bravo echo", "landmarks"),
+        ("0", "landmarks", "alpha bravo", "agents"),
+        ("", None, "alpha bravo", "agents"),
+        ("", "agents", "alpha bravo echo", "landmarks"),
+    ],
+)
+def test_a_note_names_the_option_for_a_posed_targets_other_role(yaw, role, agents, option) -> None:
+    rows = f"alpha,bravo,8,0,{yaw}\nbravo,echo,1,2,0\nbravo,pad,3,3,\n"
+    question = read(f"observer,target,x,y,yaw_deg\n{rows}", posed_targets=role)
+    assert question.names == agents.split()
+    assert f"'echo'; --posed-targets {option}" in question.notes[-1]

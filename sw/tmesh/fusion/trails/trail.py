@@ -215,7 +215,11 @@ class Trail:
             if instant.time > until:
                 break
             column = known.get(instant.time)
-            if column is None or column.instant != instant or column.measured.last_cell >= self._stale:
+            if (
+                column is None
+                or column.instant != instant
+                or column.measured.last_cell >= self._stale
+            ):
                 measured = cells.reduce_cells(self._cells, self._odometry, instant, start)
                 column = rounding.round_instant(self._setup, instant, measured)
             self._columns[instant.time] = column

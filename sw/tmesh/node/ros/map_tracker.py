@@ -6,6 +6,7 @@ from functools import partial
 
 from tmesh.consensus.streams import TickCertificate
 from tmesh.node.ros import messages
+from tmesh.node.ros.problems import log
 from tmesh.node.ros.sightings import SightingBuffer, Snapshot, find_snapshot
 from tmesh.node.ros.tracker import UPDATES_PER_PERIOD, BridgeTracker
 from tmesh.node.ros.transforms import Tree
@@ -25,6 +26,9 @@ class MapTracker(BridgeTracker):
         #: The last snapshots, each with the monotonic time at which it went to the node.
         self._stated = collections.deque[tuple[float, Snapshot]](maxlen=16 * UPDATES_PER_PERIOD)
         self._tree: Tree = {}
+        if settings.lead:
+            text = "%s: transforms are dated %g s ahead; --lead 0 gives their evidence's time"
+            log.info(text, self._name, settings.lead)
 
     def _add_sighting(self, name: str, stamped: messages.TransformStamped) -> None:
         self._sightings.add(name, stamped, self._now)

@@ -2,16 +2,21 @@
 
 import asyncio
 import time as clock
+import weakref
 from collections.abc import Callable
 from typing import Self
 
 from tmesh.consensus.streams import Estimate, Settled, StreamName, TickCertificate
+from tmesh.consensus.streams.claims import MAX_STREAMS
 from tmesh.fusion import Evidence
 from tmesh.node.client import RESTART_SECONDS
 from tmesh.node.streams.host import StreamHost
 from tmesh.node.streams.recording import Recorder
 from tmesh.node.streams.ticks import BaseTick, Unsettled
 from tmesh.support.errors import InvalidInput, LinkError, TMeshError
+
+#: For each host and stream, the timer that refers to the handle with the newest evidence.
+_LEASES = weakref.WeakKeyDictionary[StreamHost, dict[StreamName, asyncio.TimerHandle]]()
 
 
 class Tick(BaseTick[asyncio.Event]):
@@ -43,8 +48,9 @@ class Stream:
     """A running stream of a `tmesh.Node`: `update` feeds it, and ``async for`` yields its ticks.
 
     A slow reader skips to the newest tick. `close`, or the end of a ``with`` block, ends the
-    iteration. The stream also ends when nothing refers to this handle any more. Once the node has
-    stopped for good, `update` and the iteration raise `LinkError`.
+    iteration. If nothing refers to this handle any more, the stream runs until its evidence
+    expires, or until the node needs room for another. Once the node has stopped for good, `update`
+    and the iteration raise `LinkError`.
 
     A handle yields each tick once, so each reader needs its own. The handles of one node share the
     stream, and the newest evidence counts, with its handle's `max_age`.
@@ -60,6 +66,7 @@ class Stream:
         self._news = asyncio.Event()
         self._error: TMeshError | None = None
         self._timeout: asyncio.TimerHandle | None = None
+        self._lease: asyncio.TimerHandle | None = None
 
     def update(self, evidence: Evidence | None, time: float | None = None) -> None:
         """Replace this robot's evidence for the next ticks, without blocking. None abstains.
@@ -72,6 +79,10 @@ class Stream:
         if self._host is not None:  # else the members are changing, and their numbers with them
             measured = clock.time() if time is None else time
             self._host.update(self.name, evidence, measured, self._max_age)
+            _end_lease(self._host, self.name)
+            if evidence is not None:
+                timer = asyncio.get_running_loop().call_later(self._max_age, self._release)
+                self._lease = _LEASES.setdefault(self._host, {})[self.name] = timer
 
     def close(self) -> None:
         """End this handle. Without another one, the node then only relays the stream."""
@@ -103,6 +114,9 @@ class Stream:
     def attach(self, host: StreamHost) -> None:
         """Run the stream on a node that has started."""
         self._detach()
+        for name in list(_LEASES.get(host, ())):  # the oldest evidence comes first
+            if self.name.id not in host.agent.trackers and len(host.describe()) >= MAX_STREAMS:
+                _end_lease(host, name)
         host.subscribe(self.name, self._hear, waiters=(self._news, self._unsettled))
         self._host = host
 
@@ -121,7 +135,12 @@ class Stream:
             self._error = error
             self.close()
 
+    def _release(self) -> None:
+        if self._host and self._lease and not self._lease.cancelled():
+            _end_lease(self._host, self.name)
+
     def _detach(self) -> None:
+        self._release()
         if self._timeout is not None:
             self._timeout.cancel()
         if self._host is not None:
@@ -141,3 +160,8 @@ class Stream:
             self._newest = Tick(self._host.generation, event, asyncio.Event())
             self._unsettled.add(self._newest)
             self._news.set()
+
+
+def _end_lease(host: StreamHost, name: StreamName) -> None:
+    if timer := _LEASES.get(host, {}).pop(name, None):
+        timer.cancel()

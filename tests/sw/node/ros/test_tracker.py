@@ -173,6 +173,7 @@ def test_a_tree_with_a_lead_lies_ahead_of_the_newest_odometry(simulator: Simulat
     [*_, tree] = simulator.collect_trees(1, 7)
     assert all(simulator.time < read_time(t) < simulator.time + 0.31 for t in tree.values())
     assert measure_gap(read_pose(tree["robot1/odom"]), find_odom(1)) < 0.1
+    assert "--lead 0 gives" in (simulator.homes[1] / "ros.log").read_text()
 
 
 def test_the_bridge_leaves_odometry_to_another_localiser(simulator: Simulator) -> None:

@@ -23,14 +23,30 @@ async def test_dropped_handles_end_their_streams_and_make_room_for_others(tmp_pa
     async with running(make_swarm(tmp_path, 1)) as [node]:
         kept = node.stream("kept", 10)
         for number in range(20):
-            node.stream(f"dropped {number}", 10).update("east")
+            node.stream(f"dropped {number}", 10, max_age=0.05).update("east")
         node.stream("kept", 10)
+        assert {"kept", "dropped 19"} <= set(list_streams(node))
         await asyncio.sleep(0.15)
         assert list(node._host.streams.agent.trackers) == [kept.name.id]
         assert (await anext(kept)).number == 1
         del kept
         await asyncio.sleep(0)
         assert list_streams(node) == []
+
+
+@simulated
+async def test_a_stream_without_a_handle_runs_until_its_evidence_expires(tmp_path):
+    async with running(make_swarm(tmp_path, 2)) as [reader, feeder]:
+        feeder.stream("pad", 10, max_age=3).update("east")
+        feeder.stream("pad", 10).close()
+        with feeder.stream("closed", 10, max_age=60) as closed:
+            closed.update("west")
+        with reader.stream("pad", 10) as stream:
+            await asyncio.sleep(2)
+            assert (await (await anext(stream)).certificate()).value == "east"
+        assert list_streams(feeder) == ["pad"]
+        await asyncio.sleep(1.1)
+        assert list_streams(feeder) == []
 
 
 @simulated
