@@ -18,6 +18,7 @@ from tmesh.core.isa.packets import Status
 from tmesh.core.numeric import IntArray
 from tmesh_hw.catalogue import block
 from tmesh_hw.export import Packets
+from tmesh_hw.ip.relax import get_record
 from tmesh_sim.geometry_packets import draw_pairs, draw_vectors, geometry_config
 from tmesh_sim.payload_rows import rows
 from tmesh_sim.relax_packets import draw_batches, draw_records
@@ -174,13 +175,15 @@ def _draw_relaxation(
     refused = np.array([[0] * 5 + [REFUSED]])
 
     def operands(command: Command, records: Records) -> IntArray:
-        words = rows(*(records[name] for name in command.spec.packed_record))
+        words = rows(*(records[name] for name in get_record(command)))
         unused = rng.integers(-(1 << 31), 1 << 31, (len(words), 10 - words.shape[1]))
         return rows(np.full(len(words), command), words, unused)
 
     packet, expected = list[IntArray](), list[IntArray]()
     for command, records in draw_batches(config, rng, scene):
-        record, (_, results) = command.spec.packed_record, model.execute(command, records)
+        record, (_, results) = get_record(command), model.execute(command, records)
+        if command == Command.WRITE_BODY_LINKS:
+            records["renew"] += 2 * records["exempt"] + 4 * records["mixed_seed"]
         packet.append(operands(command, records))
         if results:
             words = rows(*results.values())

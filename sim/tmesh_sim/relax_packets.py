@@ -27,6 +27,7 @@ USUAL = {
     "last_row": (0, 20),
     "deviation": (160, 230),
     "gain": (-30, 70),
+    "mixed_seed": (0, 65535),
     **dict.fromkeys(("a", "b", "rise"), (-900, 900)),
     **dict.fromkeys(("place", "bias"), (-30_000, 30_000)),
     "row_width": (40, 320),

@@ -77,6 +77,7 @@ def test_a_wrong_bit_fails_its_command_alone(config, command, integer, name, cap
     [
         (Command.WRITE_BODIES, "mobility"),
         (Command.WRITE_BODY_LINKS, "gain"),
+        (Command.WRITE_BODY_LINKS, "exempt"),
         (Command.WRITE_ROWS, "measured"),
         (Command.WRITE_ROWS, "deviation"),
     ],

@@ -31,7 +31,7 @@ _MEANINGS = {
     "planar": "1 for plane rows, 0 for range rows",
     "deviation": "logarithm of a row's standard deviation in units; a link has its rows' least",
     "gain": "logarithm of a factor on the link's forces",
-    "renew": "0 to share the constant random error of the link before",
+    "renew": "three fields for the random errors, see below",
     "a": "x and y of the first body's point, in units",
     "b": "x and y of the second body's point, in units",
     "rise": "z of b minus z of a, in units",
@@ -50,6 +50,15 @@ _MEANINGS = {
     "minus_damping": "minus the logarithm of the share of each momentum that a sweep removes",
     "minus_flattening": "likewise of each z; 2047 for none",
 }
+
+
+def get_record(command: Command) -> Record:
+    """Return the fields of a command's words. A link's last three share one, to fit ten words."""
+    record = dict(command.spec.packed_record)
+    if command == Command.WRITE_BODY_LINKS:
+        widths = [record.pop(name).width for name in ("renew", "exempt", "mixed_seed")]
+        record["renew"] = Bits(sum(widths))
+    return record
 
 
 class RelaxBlock(wiring.Component):
@@ -88,7 +97,7 @@ class RelaxBlock(wiring.Component):
             relax_links=self.links,
             relax_rows=self.rows,
         )
-        longest = max(len(list(self._list_words(each.spec.packed_record))) for each in RELAXATION)
+        longest = max(len(list(self._list_words(get_record(each)))) for each in RELAXATION)
         operand = {"command": 8, "record": data.ArrayLayout(signed(WORD), longest), "last": 1}
         flags = dict.fromkeys(("saturated", "refused", "more"), 1)
         result = {"result": data.ArrayLayout(signed(WORD), COORDINATES), **flags}
@@ -101,7 +110,7 @@ class RelaxBlock(wiring.Component):
 
     def list_fields(self, command: Command) -> dict[str, tuple[int, range]]:
         """Return the number of words and the valid values of each field of a command's record."""
-        record = command.spec.packed_record
+        record = get_record(command)
         return {name: (bits.count, self._find_range(name, bits)) for name, bits in record.items()}
 
     def describe(self) -> str:
@@ -138,7 +147,7 @@ class RelaxBlock(wiring.Component):
         """Return a bit that is high if the command is known, and each of its words is in range."""
         verdicts = []
         for command in RELAXATION:
-            words = zip(operand.record, self._list_words(command.spec.packed_record), strict=False)
+            words = zip(operand.record, self._list_words(get_record(command)), strict=False)
             fits = Cat(_is_within(word, valid) for word, (_, valid) in words)
             verdicts.append((operand.command == command) & fits.all())
         return Cat(verdicts).any()
@@ -152,7 +161,7 @@ class RelaxBlock(wiring.Component):
         m.submodules.owed = owed = Queue(entry, depth=8)
         valid, order = Signal(), unit.i.payload
         for command in RELAXATION:
-            words = zip(operand.record, self._list_words(command.spec.packed_record), strict=False)
+            words = zip(operand.record, self._list_words(get_record(command)), strict=False)
             with m.If(operand.command == command):
                 m.d.comb += [
                     order.kind[command.name].eq(1),

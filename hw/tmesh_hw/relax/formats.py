@@ -135,7 +135,7 @@ FORCES = struct(ends=data.ArrayLayout(vector(WRENCH_WIDTH, BIAS), 2), stretch=si
 def link_layout(config: CoreConfig) -> data.StructLayout:
     """Return the layout of a stored link, whose addresses are only as wide as needed."""
     pair = data.ArrayLayout(range(config.relax_bodies), 2)
-    members = record_layout(relax_records.LINK, "link").members
+    members = record_layout(relax_records.LINK, "link", "mixed_seed").members
     return struct(**{**members, "ends": pair, "radios": pair})
 
 

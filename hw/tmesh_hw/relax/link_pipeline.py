@@ -46,7 +46,11 @@ def feed_layout(config: CoreConfig) -> data.StructLayout:
     members = formats.issued_layout(config).members
     return struct(
         link=struct(
-            **{n: shape for n, shape in members.items() if n not in ("deviation", "renew")}
+            **{
+                n: shape
+                for n, shape in members.items()
+                if n not in ("deviation", "renew", "exempt")
+            }
         ),
         issues=1,
         ends_link=1,

@@ -8,8 +8,8 @@ from amaranth.lib import data, wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.golden.relax import LEVER_BITS, LINK_SEED, ROW_SEED
-from tmesh.core.isa.relax import HYPOTHESES
+from tmesh.core.golden.relax import LEVER_BITS, seed_generators
+from tmesh.core.isa.relax import HYPOTHESES, SEED_BITS
 from tmesh_hw.blocks.deep_memory import DeepMemory
 from tmesh_hw.numbers.dataflow import Dataflow, Tap
 from tmesh_hw.numbers.pipeline import add_delays
@@ -27,7 +27,7 @@ from tmesh_hw.relax.formats import (
 )
 
 #: What a row needs of its link. `renews` is high in the first row of a link with `renew`.
-ROW_ORDER = struct(planar=1, deviation=9, renews=1, last=1, valid=1)
+ROW_ORDER = struct(planar=1, deviation=9, renews=1, exempt=1, last=1, valid=1)
 
 #: The cycles from a stored row to the lanes.
 _PREPARING = 4
@@ -39,6 +39,7 @@ class RowFeed(wiring.Component):
     Members
     -------
     write: ``{address, value: STORED_ROW, valid: 1}``
+    mixed_seed: ``{value, valid: 1}``, for each `rewinds` from two cycles later on
     sweep: the running sweep, with the first `hypothesis` of its pass
     rewinds: a pulse before each sweep
     i: a `ROW_ORDER`
@@ -53,6 +54,7 @@ class RowFeed(wiring.Component):
         super().__init__(
             {
                 "write": In(struct(address=range(self._rows), value=STORED_ROW, valid=1)),
+                "mixed_seed": In(struct(value=SEED_BITS, valid=1)),
                 "sweep": In(SWEEP),
                 "rewinds": In(1),
                 "i": In(ROW_ORDER),
@@ -77,21 +79,31 @@ class RowFeed(wiring.Component):
         *_, early, order = add_delays(m, self.i, rows.latency)
         flow = Dataflow(m, platform)
         results = self._prepare(flow, STORED_ROW(rows.value), order)
+        row_seed, link_seed = seed_generators(self._hold_seed(m))
         for name, seed, steps in (
-            ("white", ROW_SEED, early.valid),
-            ("constant", LINK_SEED, early.renews),
+            ("white", row_seed, early.valid),
+            ("constant", link_seed, early.renews),
         ):
             state, first = flow.enter(self._add_generator(m, seed, steps), self.sweep.hypothesis)
             signs = flow.stage(operator.rshift, state, first, shape=len(self.noise))
             m.d.comb += Cat(noise[name] for noise in self.noise).eq(late := Signal(len(self.noise)))
             results.append((late, signs))
         flow.leave(_PREPARING, results)
+        is_exempt = add_delays(m, order.exempt, _PREPARING - 1)[-1]
         for lane, noise in enumerate(self.noise):
-            is_noisy = self.sweep.noisy & ((self.sweep.hypothesis != 0) | (lane > 0))
+            is_noisy = self.sweep.noisy & ~is_exempt & ((self.sweep.hypothesis != 0) | (lane > 0))
             m.d.comb += noise.noisy.eq(add_delays(m, is_noisy, 1)[-1])
         return m
 
-    def _add_generator(self, m: Module, seed: int, steps: Value) -> Value:
+    def _hold_seed(self, m: Module) -> Value:
+        """Return the newest `mixed_seed`. Like the links that bring it, it outlasts a reset."""
+        given = add_delays(m, self.mixed_seed, 1, reset_less=True)[-1]
+        seed = Signal(SEED_BITS, reset_less=True)
+        with m.If(given.valid):
+            m.d.sync += seed.eq(given.value)
+        return seed
+
+    def _add_generator(self, m: Module, seed: Value, steps: Value) -> Value:
         """Return the state of a generator like `golden.relax.step_generator`."""
         state, first, second = (Signal(HYPOTHESES, name=n) for n in ("state", "first", "second"))
         m.d.comb += [

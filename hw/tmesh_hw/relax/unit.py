@@ -97,6 +97,8 @@ class RelaxUnit(wiring.Component):
             fields = view_record(record, order.record)
             m.d.comb += [port.address.eq(fields[next(iter(record))]), *assign(port.value, fields)]
             m.d.comb += port.valid.eq(takes & chosen)
+        link = view_record(relax_records.LINK, order.record)
+        m.d.comb += self._feed.mixed_seed.eq(Cat(link.mixed_seed, self._scheduler.write.valid))
 
     def _feed_clusters(self, m: Module, platform: Any) -> None:
         """Pass the scheduler's links to all clusters, and its orders to the memory of rows."""

@@ -14,6 +14,7 @@ from scipy.spatial.transform import Rotation
 
 from tmesh.core.golden import jacobi
 from tmesh.core.golden.align import align
+from tmesh.core.golden.relax import mix_seed
 from tmesh_hw.catalogue import block, blocks
 from tmesh_hw.export import simulation_verilog
 from tmesh_hw.ip.data_sheet import describe_function
@@ -179,6 +180,11 @@ def test_the_first_problem_of_relax_finds_its_bodies(seed: int) -> None:
     assert abs(found[:, :3] / 16 - places).max() * unit < 0.3
     assert abs(np.angle(np.exp(1j * (found[:, 3] * 2 * np.pi / 2**20 - headings)))).max() < 0.05
     assert 40 < np.mean(run_relax(made, sheet, [0x66, *record]), axis=0)[0] / 8 < 160
+
+
+def test_the_sheet_of_relax_mixes_seeds_as_the_host_does() -> None:
+    sheet, seeds = load(block("relax lanes=1 bodies=2 links=2 rows=2")), range(0, 65536, 257)
+    assert list(map(sheet.mix_seed, seeds)) == list(map(mix_seed, seeds))
 
 
 @pytest.mark.parametrize("error", [0, 5, 47, 48, 5000])

@@ -36,7 +36,9 @@ def core() -> Iterator[Device]:
 def compare(device: Device, operands: tuple, noisy: bool = True) -> int:
     """Assert that the device itself gives the results of `model`; return its cycles."""
     model, cycles = open_device("model", BOARD), device.cycles
-    replies = (vars(each.run_relax(*operands, noisy=noisy)) for each in (device, model))
+    rng = np.random.default_rng(len(operands[0].rows))
+    errors = {"seed": rng.integers(65536), "exempt": rng.random(len(operands[0].links)) < 0.3}
+    replies = (vars(each.run_relax(*operands, noisy=noisy, **errors)) for each in (device, model))
     np.testing.assert_equal(*replies)
     assert not device.fallbacks
     return device.cycles - cycles

@@ -16,7 +16,14 @@ from tmesh.core.devices.spectra import SpectraClient
 from tmesh.core.golden import fixed
 from tmesh.core.isa import packets
 from tmesh.core.isa.commands import Command
-from tmesh.core.isa.identity import ARITHMETIC_SHIFT, FIELDS, PARTS, identity, read_relax
+from tmesh.core.isa.identity import (
+    ARITHMETIC_SHIFT,
+    FIELDS,
+    PARTS,
+    RELAX_HAS_SEED,
+    identity,
+    read_relax,
+)
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.isa.packets import Counter, Status
 from tmesh.core.numeric import BoolArray, IntArray
@@ -96,7 +103,8 @@ class EngineClient:
             self.sweep_unit = SweepClient(self.send_requests, self.config.f, agents, links)
         self.spectra = SpectraClient(self.send_requests, self.config) if has_spectra else None
         if sizes["relax_lanes"]:
-            self.relax = RelaxClient(self.send_requests, _resize(self.config, sizes))
+            has_seed = bool(replies["relax"][-1] & RELAX_HAS_SEED)
+            self.relax = RelaxClient(self.send_requests, _resize(self.config, sizes), has_seed)
         return built
 
     def recognise(self) -> CoreConfig:

@@ -140,16 +140,23 @@ class EngineDevice(CoreDevice):
     def has_relax(self) -> bool:
         return self.config.has_engine and self._client.relax is not None
 
-    def _relax_and_read(self, operands: Operands, judged: int, bodies: IntArray) -> RelaxReply:
+    @property
+    def has_relax_seed(self) -> bool:
+        """Whether the engine's RELAX takes a seed and exempt links. That of 0.4.0 does not."""
         unit = self._client.relax if self.has_relax else None
-        noisy, seed = operands[4:]
-        if noisy.any() and (seed or not noisy.all()):
-            unit = None
-        reply = unit.run_relax(*operands[:4], bool(noisy.any()), judged, bodies) if unit else None
-        return reply or super()._relax_and_read(operands, judged, bodies)
+        return unit is not None and unit.has_seed
+
+    def _relax_and_read(self, operands: Operands, judged: int, bodies: IntArray) -> RelaxReply:
+        unit, (*_, noisy, seed) = self._client.relax if self.has_relax else None, operands
+        if unit is None or not unit.can_draw_errors(noisy, seed):
+            self.fallbacks["unsupported"] += 1
+        elif reply := unit.run_relax(*operands, judged, bodies):
+            return reply
+        else:
+            self.fallbacks["capacity"] += 1
+        return super()._relax_and_read(operands, judged, bodies)
 
     def _run_relax(self, operands: Operands) -> RelaxReply:
-        self.fallbacks["capacity" if self.has_relax else "unsupported"] += 1
         from tmesh.core.tuned.relax import relax
 
         return relax(*operands)

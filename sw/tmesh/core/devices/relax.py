@@ -7,6 +7,7 @@ import numpy.typing as npt
 
 from tmesh.core.config import CoreConfig
 from tmesh.core.devices.requests import Script, Send, Words
+from tmesh.core.golden.relax import mix_seed
 from tmesh.core.isa import relax_records
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.relax import (
@@ -42,21 +43,26 @@ class RelaxClient:
     """A client that runs RELAX on the engine, for checked operands.
 
     It remembers the bodies, links and rows that the unit holds, and sends only those that differ.
-    `config` has the unit's lanes and capacities, as the engine reports them.
+    `config` has the unit's lanes and capacities, as the engine reports them. `has_seed` is false
+    for an older unit, which ignores the seed and exempts no link.
 
     Each pass needs the whole schedule again, which takes a serial line longer than the lanes. So if
     that saves words, the unit gets copies of the framework, and a lane has a hypothesis in each.
     """
 
-    def __init__(self, send: Send, config: CoreConfig) -> None:
-        self._send, self._config = send, config
+    def __init__(self, send: Send, config: CoreConfig, has_seed: bool) -> None:
+        self._send, self._config, self.has_seed = send, config, has_seed
         self._resident: dict[Command, Words] = {}
         # The bytes of the last framework, and its records. A search has several calls for one.
-        self._packed: tuple[list[bytes], dict[Command, Words]] = [], {}
+        self._packed: tuple[list[bytes | int], dict[Command, Words]] = [], {}
         self._result_sizes = {
             command: relax_records.count_integers(command.spec.packed_result, config.link)
             for command in (Command.RELAX, Command.READ_LOSSES, Command.READ_SLOTS)
         }
+
+    def can_draw_errors(self, noisy: BoolArray, seed: int) -> bool:
+        """Tell whether the unit can give the errors of `seed` to exactly the `noisy` links."""
+        return bool(self.has_seed or not noisy.any() or (noisy.all() and seed == 0))
 
     def run_relax(
         self,
@@ -64,20 +70,23 @@ class RelaxClient:
         coordinates: IntArray,
         silenced: BoolArray,
         schedule: Table,
-        noisy: bool,
+        noisy: BoolArray,
+        seed: int,
         judged: int,
         bodies: IntArray,
     ) -> RelaxReply | None:
         """Run all passes in one exchange. Return None if `framework` exceeds the unit."""
         if not (room := count_room(self._config, framework)):
             return None
-        contents = [table.tobytes() for table in vars(framework).values()]
+        is_noisy = bool(noisy.any())
+        exempt = ~noisy & is_noisy
+        contents = [seed, *(table.tobytes() for table in (*vars(framework).values(), exempt))]
         if contents != self._packed[0]:
-            self._packed = contents, self._pack_tables(framework)
+            self._packed = contents, self._pack_tables(framework, exempt, seed)
         tables = self._packed[1]
         # The random errors depend on a row's address, so a copy would get others.
-        copies = 1 if noisy else self._choose_copies(tables, len(schedule), room)
-        operands = coordinates, silenced, schedule, noisy, judged, bodies
+        copies = 1 if is_noisy else self._choose_copies(tables, len(schedule), room)
+        operands = coordinates, silenced, schedule, is_noisy, judged, bodies
         if copies > 1:
             copied = _copy_framework(framework, copies)
             reply = self._run_passes(copied, self._pack_tables(copied), *operands)
@@ -147,7 +156,9 @@ class RelaxClient:
             saturated=(masks.repeat(copies)[:, None] >> np.arange(lanes) & 1 != 0).ravel(),
         )
 
-    def _pack_tables(self, framework: Framework) -> dict[Command, Words]:
+    def _pack_tables(
+        self, framework: Framework, exempt: BoolArray | bool = False, seed: int = 0
+    ) -> dict[Command, Words]:
         bodies, links, rows = framework.bodies, framework.links, framework.rows
         measured = rows["range"]
         if links["planar"].any():
@@ -158,7 +169,12 @@ class RelaxClient:
         a, b = rows["a"], rows["b"]
         fields: list[dict[str, npt.ArrayLike]] = [
             {"body": np.arange(len(bodies))},
-            {"link": np.arange(len(links)), "last_row": links["rows"] - 1},
+            {
+                "link": np.arange(len(links)),
+                "last_row": links["rows"] - 1,
+                "exempt": exempt,
+                "mixed_seed": mix_seed(seed),
+            },
             {
                 "row": np.arange(len(rows)),
                 "a": a[:, :2],

@@ -56,6 +56,8 @@ class _Batch(NamedTuple):
     operations: int
     call: Callable[[Device], Any]
     states: FloatArray | None = None
+    #: Replaces `call` for an engine whose RELAX takes no seed, which is old but not faulty.
+    unseeded: Callable[[Device], Any] | None = None
 
 
 class CheckOutcome(NamedTuple):
@@ -81,6 +83,8 @@ class Check:
         `LinkError` if a board does not answer.
         """
         batch = self._draw(np.random.default_rng(size), device.config, size)
+        if batch.unseeded and isinstance(device, EngineDevice) and not device.has_relax_seed:
+            batch = batch._replace(call=batch.unseeded)
         expected, _ = _run_batch(batch, ModelDevice(device.config))
         detours = _count_detours(device)
         try:
@@ -241,9 +245,12 @@ def _draw_frameworks(rng: Rng, config: CoreConfig, size: int) -> _Batch:
         1 << relax.HEADING_BITS, size=(count, relax.HYPOTHESES)
     )
     silenced = rng.random((count, relax.HYPOTHESES)) < 0.2
+    seed, exempt = int(rng.integers(1 << relax.SEED_BITS)), np.arange(len(links)) % 3 == 1
+    drawn = framework, coordinates, silenced, schedule
     return _Batch(
         relax.HYPOTHESES * len(schedule) * len(framework.rows),
-        lambda device: device.run_relax(framework, coordinates, silenced, schedule, noisy=True),
+        lambda device: device.run_relax(*drawn, noisy=True, seed=seed, exempt=exempt),
+        unseeded=lambda device: device.run_relax(*drawn, noisy=True),
     )
 
 

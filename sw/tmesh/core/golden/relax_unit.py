@@ -37,6 +37,7 @@ class RelaxModel:
         }
         self.coordinates, self.momenta = np.zeros((2, config.relax_slots, COORDINATES), np.int64)
         self.silenced = np.zeros(config.relax_slots, np.bool_)
+        self.mixed_seed = 0
 
     def execute(self, command: Command, records: Records) -> tuple[Status, Records]:
         """Execute `command` on its unpacked `records`; return the status and any result records."""
@@ -44,6 +45,8 @@ class RelaxModel:
             if name in records and records[name].max() >= limit:
                 return Status.BAD_ADDRESS, {}
         addresses = next(iter(records.values()))
+        if command == Command.WRITE_BODY_LINKS:
+            self.mixed_seed = int(records["mixed_seed"][-1])
         if command in self.tables:
             for name, column in self.tables[command].items():
                 column[addresses] = records[name]
@@ -91,7 +94,8 @@ class RelaxModel:
         sweep = np.zeros(1, relax.SWEEP)[0]
         for name in relax.SWEEP_FIELDS:
             sweep[name] = order[name] if name in order else -order[f"minus_{name}"]
-        errors = golden.draw_errors(links, rows, owner) * order["noisy"]
+        errors = golden.draw_errors(links, rows, owner, self.mixed_seed) * order["noisy"]
+        errors[self.tables[Command.WRITE_BODY_LINKS]["exempt"][owner] == 1] = 0
         coordinates, momenta, losses, saturated = golden.run_sweep(
             Framework(bodies, links, rows), coordinates, momenta, silenced, errors, sweep
         )

@@ -15,6 +15,9 @@ FIELDS = ("version", "f", "lanes", "link", "states", "operators")
 #: The fields of a configuration that describe its unit for RELAX. A host needs no match of these.
 RELAX_FIELDS = ("relax_lanes", "relax_bodies", "relax_links", "relax_rows")
 
+#: A flag in the field `relax` of the last part: the unit reads a link's `exempt` and `mixed_seed`.
+RELAX_HAS_SEED = 1
+
 #: From this bit on, the field `f` holds the version of the arithmetic minus one. Version 1 thus
 #: answers with plain f, and a host that knows no other version refuses the others.
 ARITHMETIC_SHIFT = 16
@@ -38,10 +41,11 @@ def identity(config: CoreConfig, digest: int) -> list[list[int]]:
 def describe_relax(config: CoreConfig) -> list[int]:
     """Return the field `relax` of each reply to IDENTIFY, which is 0 in an engine without RELAX.
 
-    From the lowest up, its halves of 16 bits are the four fields `RELAX_FIELDS` of `config`.
+    From the lowest up, its halves of 16 bits are the four fields `RELAX_FIELDS` of `config`. The
+    last reply has flags.
     """
     lanes, bodies, links, rows = (getattr(config, name) for name in RELAX_FIELDS)
-    return [lanes | bodies << 16, links | rows << 16, 0]
+    return [lanes | bodies << 16, links | rows << 16, RELAX_HAS_SEED if lanes else 0]
 
 
 def read_relax(values: Sequence[int]) -> dict[str, int]:

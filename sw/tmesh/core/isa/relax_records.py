@@ -16,7 +16,7 @@ import numpy.typing as npt
 
 from tmesh.core.config import CoreConfig
 from tmesh.core.isa.packets import INTEGER
-from tmesh.core.isa.relax import COORDINATES, HEADING_BITS, PLACE_BITS
+from tmesh.core.isa.relax import COORDINATES, HEADING_BITS, PLACE_BITS, SEED_BITS
 from tmesh.core.numeric import IntArray
 
 #: A link takes at least these cycles, in which the parts that four lanes share serve each of them.
@@ -57,6 +57,10 @@ LINK: Record = {
     "deviation": _WIDTH,
     "gain": _LOGARITHM,
     "renew": _FLAG,
+    "exempt": _FLAG,  # whether the link's rows get no random errors
+    # A result of `golden.relax.mix_seed`. Sweeps use that of the link that was written last, since
+    # their own record has no room for it in words of 32 bits.
+    "mixed_seed": Bits(SEED_BITS),
 }
 ROW: Record = {
     "row": _ADDRESS,

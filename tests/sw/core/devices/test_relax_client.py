@@ -60,6 +60,19 @@ def test_a_wish_for_missing_results_is_refused(option):
         ModelledEngine(BOARD).run_relax(*draw(), **option)
 
 
+@pytest.mark.parametrize(
+    "option",
+    [
+        *({"seed": each} for each in (-1, 65536, 0.5, None)),
+        *({"exempt": each} for each in (True, [True] * 5, [0] * 6, [[True] * 6])),
+    ],
+    ids=str,
+)
+def test_a_bad_seed_or_mask_of_exempt_links_is_refused(option):
+    with pytest.raises(InvalidInput, match=f"^{next(iter(option))} must be"):
+        ModelledEngine(BOARD).run_relax(*draw(), noisy=True, **option)
+
+
 def draw_long_schedule(*, extreme=False):
     """Draw one link of few rows, whose schedule takes more words than its tables."""
     framework, *others = draw(3, extreme=extreme, bodies=2, links=1, sweeps=24)

@@ -9,6 +9,7 @@ import tmesh
 from tmesh.core.config import CONFIGS, CoreConfig
 from tmesh.core.devices.client import EngineClient
 from tmesh.core.devices.engine import EngineDevice
+from tmesh.core.devices.self_test import list_checks
 from tmesh.core.golden import relax as golden
 from tmesh.core.golden.engine import EngineModel
 from tmesh.core.isa import relax_records
@@ -47,9 +48,10 @@ class ModelledEngine(EngineDevice):
         return replies
 
 
-def compare(device: EngineDevice, operands: tuple, noisy: bool = False) -> None:
-    reply = device.run_relax(*operands, noisy=noisy)
-    np.testing.assert_equal(vars(reply), vars(golden.relax(*operands, noisy)))
+def compare(device: EngineDevice, operands: tuple, noisy=False, seed=0, exempt=()) -> None:
+    is_exempt = np.isin(np.arange(len(operands[0].links)), exempt)
+    reply = device.run_relax(*operands, noisy=noisy, seed=seed, exempt=is_exempt)
+    np.testing.assert_equal(vars(reply), vars(golden.relax(*operands, noisy & ~is_exempt, seed)))
 
 
 def draw(seed: int = 0, *, extreme: bool = False, **sizes: int) -> tuple:
@@ -62,7 +64,9 @@ def draw(seed: int = 0, *, extreme: bool = False, **sizes: int) -> tuple:
 )
 def test_lanes_passes_and_words_change_no_bit(lanes, bodies, link, extreme) -> None:
     device = ModelledEngine(dataclasses.replace(SMALL, relax_lanes=lanes, link=link))
-    compare(device, draw(lanes, extreme=extreme, bodies=bodies, links=3), noisy=True)
+    compare(
+        device, draw(lanes, extreme=extreme, bodies=bodies, links=3), True, seed=link, exempt=[1]
+    )
     assert device.count_records(Command.READ_LOSSES) == [1] * (32 // lanes)
     assert (device.has_relax, dict(device.fallbacks)) == (True, {})
 
@@ -74,6 +78,42 @@ def test_only_changed_records_travel_again() -> None:
     operands[0].rows["normal"][[3, 5]] //= 2
     compare(device, operands)
     assert [device.count_records(command) for command in RELAXATION[:3]] == [[], [], [2]]
+
+
+def test_no_seed_or_exempt_link_outlasts_its_call() -> None:
+    device, operands = ModelledEngine(SMALL), draw(sweeps=1)
+    for seed, exempt in (65535, [0]), (65535, [0]), (65535, [2]), (1, [2]), (0, []):
+        compare(device, operands, True, seed, exempt)
+    assert not device.fallbacks
+
+
+def test_a_link_has_its_flag_and_seed_in_the_padding_of_release_0_4() -> None:
+    fields = dict.fromkeys(relax_records.LINK, 0) | {"ends": [0, 0], "radios": [0, 0]}
+    for name, bit in ("renew", 109), ("exempt", 110), ("mixed_seed", 111):
+        packed = relax_records.pack(relax_records.LINK, fields | {name: 1}, 32)
+        assert packed.tobytes() == (1 << bit).to_bytes(16, "little")
+
+
+@pytest.mark.slow  # the host's kernel compiles
+@pytest.mark.parametrize("is_old", [False, True])
+def test_a_unit_that_ignores_seeds_is_either_old_and_helped_or_faulty(is_old, monkeypatch) -> None:
+    if is_old:
+        monkeypatch.setattr("tmesh.core.isa.identity.RELAX_HAS_SEED", 0)
+    device = ModelledEngine(SMALL)
+    execute, zero = device.engine.relax.execute, np.zeros(1, np.int64)
+    padding = {"exempt": zero, "mixed_seed": zero}
+    device.engine.relax.execute = lambda command, records: execute(
+        command, records | padding if command == Command.WRITE_BODY_LINKS else records
+    )
+    [check] = [check for check in list_checks(SMALL) if check.name == "RELAX"]
+    assert check.run(device).is_right == is_old
+    compare(device, draw(), noisy=True)
+    compare(device, draw(), noisy=False, seed=5, exempt=[1])
+    assert not device.fallbacks
+    if is_old:
+        compare(device, draw(), noisy=True, seed=5)
+        compare(device, draw(), noisy=True, exempt=[1])
+        assert device.fallbacks == {"unsupported": 2}
 
 
 def test_all_tables_travel_again_after_a_failed_exchange() -> None:
@@ -120,7 +160,7 @@ def test_a_refused_packet_changes_nothing() -> None:
     def read_memories() -> list[np.ndarray]:
         tables = [column for table in model.relax.tables.values() for column in table.values()]
         slots = model.relax.coordinates, model.relax.momenta, model.relax.silenced
-        return [each.copy() for each in (*tables, *slots)]
+        return [np.copy(each) for each in (*tables, *slots, model.relax.mixed_seed)]
 
     for request in draw_requests(config, rng, 0):
         before, reply = read_memories(), model.execute(packet(config, *request))
