@@ -57,6 +57,8 @@ class Testimony(Generic[ReadingT]):
     tolerance: int  #: the lower median of the witnesses' tolerances
     faults: int
     traced: bool  #: whether the caller asked for the course of the entropy
+    checkpoint: bytes | None = None  #: as in `tmesh.fusion.collapse`
+    audit: bool | None = None  #: likewise
 
     def trim_distances(self, distances: Iterable[float]) -> float:
         """Return the greatest of the witnesses' `distances`, after dropping the f greatest.
@@ -84,6 +86,8 @@ class Diagnostics:
     hypotheses: tuple[tuple[str, FloatArray], ...] = dataclasses.field(
         default=(), compare=False, repr=False
     )
+    #: For trails, the state from which the next fusion tracks; empty if there is no track.
+    checkpoint: bytes = dataclasses.field(default=b"", repr=False)
 
 
 class Kind(abc.ABC, Generic[EvidenceT, ReadingT, AnswerT]):

@@ -7,8 +7,10 @@ from typing import TYPE_CHECKING
 from tmesh.core.config import ARITHMETICS, CoreConfig, core_config
 from tmesh.fusion.kinds import KINDS, Evidence, check_device
 from tmesh.fusion.maps.kind import MapKind
-from tmesh.fusion.reports import round_evidence
+from tmesh.fusion.reports import Decoded, round_evidence
 from tmesh.fusion.section import Fused, check_swarm, collapse_decoded
+from tmesh.fusion.trails.checkpoint import FLOOR, decode_checkpoint
+from tmesh.fusion.trails.report import MILLI
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput, NotSupported
 
@@ -24,6 +26,7 @@ def fuse(
     config: str | CoreConfig | None = None,
     trace: bool = False,
     arithmetic: int | None = None,
+    previous: Fused | None = None,
 ) -> Fused:
     """Fuse the measurements of n agents, of which some may lie.
 
@@ -46,6 +49,9 @@ def fuse(
         The version of the arithmetic, in place of the configuration's. Version 3 gives frames a
         better and faster search. Maps and trails always use it, by default in the configurations
         ``ecpix5-map`` and ``ecpix5-trail``.
+    previous
+        For trails, the last result of the same robots. The fusion then tracks from it, which is
+        much faster, and works in any motion. Without a track in it, the fusion acquires one.
 
     Raises
     ------
@@ -68,6 +74,7 @@ def fuse(
     reports = round_evidence(entries)
     names = {kind.name for kind, _ in reports.values()}
     kind = names.pop() if len(names) == 1 else None
+    checkpoint = None if previous is None else _check_previous(previous, reports, len(entries))
     with contextlib.ExitStack() as stack:
         if not isinstance(device, TensorCore):
             name = "model" if device is None else device
@@ -80,7 +87,7 @@ def fuse(
             raise NotSupported(f"this {device.name} device lacks arithmetic {arithmetic}")
         if kind and KINDS[kind].config and device.name != "model":
             check_device(kind, device)  # the collapse would bypass it in silence
-        return collapse_decoded(reports, faults, device, trace)
+        return collapse_decoded(reports, faults, device, trace, checkpoint)
 
 
 def choose_config(
@@ -102,6 +109,33 @@ def choose_config(
     if arithmetic is None:
         return config
     return core_config("default" if config is None else config).with_arithmetic(arithmetic)
+
+
+def _check_previous(previous: object, reports: Decoded, agents: int) -> bytes | None:
+    """Return the checkpoint of `previous`, if it has one. Refuse one that cannot fit `reports`."""
+    if not isinstance(previous, Fused):
+        raise InvalidInput(f"previous must be a result of fuse, not a {type(previous).__name__}")
+    trails = {i: report.reading for i, (kind, report) in reports.items() if kind.name == "trail"}
+    if reports and not trails:
+        raise InvalidInput("previous: only trails can be tracked, and the evidence has none")
+    if not previous.checkpoint:
+        if previous.kind not in ("", "trail"):
+            raise InvalidInput(f"previous must be a result of trails, not of a {previous.kind}")
+        return None
+    state = decode_checkpoint(previous.checkpoint)
+    stored = zip(state.keys[:FLOOR], state.nodes["time"].tolist(), strict=False)
+    times = {key: time for key, time in stored if isinstance(key, int)}
+    if max(times) >= agents:
+        raise InvalidInput(
+            f"previous has agent {max(times)}, but the evidence has {agents} entries; "
+            "give None for an absent robot"
+        )
+    leads = [times[i] - trail.times.item(-1) for i, trail in trails.items() if i in times]
+    if leads and min(leads) > 0:
+        raise InvalidInput(f"previous is {min(leads) / MILLI:g} s newer than the trails")
+    if trails and all(trail.flat != state.flat for trail in trails.values()):
+        raise InvalidInput(f"previous has flat={state.flat}, unlike the trails")
+    return previous.checkpoint
 
 
 def _check_arithmetic(kind: str | None, arithmetic: int | None) -> int | None:

@@ -88,6 +88,8 @@ def collapse(
     device: "TensorCore",
     *,
     trace: bool = False,
+    checkpoint: bytes | None = None,
+    audit: bool | None = None,
 ) -> Fused:
     """Fuse the reports of a section into the value that every honest agent computes from them.
 
@@ -108,6 +110,11 @@ def collapse(
     trace
         Whether to record in `Fused.trace` the reports' disagreement, as an entropy, during the
         fusion. This is computed in software, and changes no other field.
+    checkpoint
+        The `Value.checkpoint` from which a tick of trails tracks, or ``b""`` if there is none yet.
+        None stands for a slot, whose value never carries one. Other kinds ignore it.
+    audit
+        Whether an acquisition challenges the track in this tick; None for whenever one is due.
 
     Raises
     ------
@@ -117,14 +124,25 @@ def collapse(
         If `agents` or `faults` is out of range. A malformed report never raises an exception.
     """
     agents, faults = check_swarm(agents, faults)
-    return collapse_decoded(_decode_reports(reports, agents), faults, device, trace)
+    return collapse_decoded(
+        _decode_reports(reports, agents), faults, device, trace, checkpoint, audit
+    )
 
 
-def collapse_decoded(reports: Decoded, faults: int, device: "TensorCore", trace: bool) -> Fused:
+def collapse_decoded(
+    reports: Decoded,
+    faults: int,
+    device: "TensorCore",
+    trace: bool,
+    checkpoint: bytes | None = None,
+    audit: bool | None = None,
+) -> Fused:
     """Do the work of `collapse`, for well-formed reports by ascending author."""
     questions = _group_by_question(reports)
     if not questions:
-        return Fused(Value.decode(NO_WITNESSES), 0, dict.fromkeys(BLOCKS, 0))
+        return Fused(
+            Value.decode(NO_WITNESSES), 0, dict.fromkeys(BLOCKS, 0), checkpoint=checkpoint or b""
+        )
 
     # Of several questions with equally many witnesses, `max` takes the first in sorted order.
     name, options = max(sorted(questions), key=lambda question: len(questions[question]))
@@ -144,12 +162,15 @@ def collapse_decoded(reports: Decoded, faults: int, device: "TensorCore", trace:
         tolerance=statistics.median_low(report.tolerance for report in witnesses.values()),
         faults=faults,
         traced=trace,
+        checkpoint=checkpoint,
+        audit=audit,
     )
     answer, diagnostics = kind.collapse(testimony, core)
     verdict = Value.from_answer(kind, answer, kind.is_backed(answer, testimony))
     on_host = dict(core.operations) if is_replaced else core.host_operations
     spread = kind.measure_spread(answer, testimony)
-    return Fused(verdict, len(witnesses), core.operations, on_host, spread, **vars(diagnostics))
+    details = vars(diagnostics) | {"checkpoint": diagnostics.checkpoint or checkpoint or b""}
+    return Fused(verdict, len(witnesses), core.operations, on_host, spread, **details)
 
 
 def measure_spread(

@@ -68,6 +68,11 @@ class Value:
         """For trails, why each witness without a pose has none. It is empty for other kinds."""
         return dict(self.answer.reasons) if isinstance(self.answer, Chart) else {}
 
+    @property
+    def checkpoint(self) -> bytes:
+        """For a tick of trails that advanced the track, the filter's new state; else empty."""
+        return self.answer.checkpoint if isinstance(self.answer, Chart) else b""
+
     @functools.cached_property
     def digest(self) -> bytes:
         """The 32 bytes by which votes name this value."""

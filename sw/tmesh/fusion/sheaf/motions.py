@@ -127,4 +127,6 @@ def sum_groups(groups: IntArray, values: Parts, count: int) -> FloatArray:
 
 def sum_all(values: FloatArray) -> Any:
     """Sum over the last axis, from left to right."""
+    if not values.shape[-1]:
+        return values.sum(axis=-1)
     return np.add.accumulate(values, axis=-1)[..., -1]

@@ -2,11 +2,10 @@
 
 import numpy as np
 
-from tmesh.core.golden.logarithms import ANGLE_BITS
 from tmesh.core.numeric import BoolArray
 from tmesh.fusion.sheaf.motions import sum_all
-from tmesh.fusion.trails.bodies import HypothesisPoses, turn_points
-from tmesh.fusion.trails.paths import DEGREE, find_median
+from tmesh.fusion.trails.paths import DEGREE, NEVER, find_median
+from tmesh.fusion.trails.poses import HypothesisPoses, turn_points
 from tmesh.fusion.trails.recipe import TrailRecipe
 from tmesh.fusion.trails.search import SheafCheck
 from tmesh.fusion.trails.survey import TrailSurvey
@@ -19,16 +18,15 @@ INDEPENDENT_POSITIONS = 4
 def is_anchored(
     survey: TrailSurvey, check: SheafCheck, poses: HypothesisPoses, recipe: TrailRecipe
 ) -> bool:
-    """Tell whether the positions that hold would fix the map's heading without any f of them."""
-    if survey.count_links(check.kept)[survey.paths.frame] <= survey.faults:
-        return False
-    rows = survey.rows
+    """Tell whether the positions and anchors would fix the map's heading without any f robots."""
+    rows, links = survey.rows, survey.link_of_row
     eastings = (rows.ends[0] == survey.paths.frame) & (rows.normals[0] != 0)
-    rows = rows.select(check.kept[survey.link_of_row] & eastings)
-    robots = rows.ends[1]
-    weights = INDEPENDENT_POSITIONS / (rows.variances * np.bincount(robots)[robots])
-    points = turn_points(rows.points[:, 1].T[..., None], poses.angles[robots, :1])[..., 0]
-    x, y, _ = (points + poses.places[robots, :, 0]).T
+    counted = check.kept[links] & (eastings | survey.known.anchors[rows.ends[1]])
+    rows, links = rows.select(counted), links[counted]
+    robots, nodes = survey.ends[links, 0], rows.ends[1]  # a receiver or an anchor is the lever
+    weights = INDEPENDENT_POSITIONS / (rows.variances * np.bincount(links)[links])
+    points = turn_points(rows.points[:, 1].T[..., None], poses.angles[nodes, :1])[..., 0]
+    x, y, _ = (points + poses.places[nodes, :, 0]).T
     for _ in range(survey.faults + 1):
         if not weights.any():  # the positions had no levers
             return False
@@ -46,16 +44,18 @@ def change_frame(
     origin, angle = find_median(poses.places[members, :, 0]), 0
     if anchored:
         origin, angle = poses.places[survey.paths.frame, :, 0], poses.angles[survey.paths.frame, 0]
-    places = turn_points(poses.places - origin[:, None], np.full_like(poses.angles, -angle))
-    return HypothesisPoses(places, (poses.angles - angle) % (1 << ANGLE_BITS), poses.biases)
+    return poses.move_into(origin[:, None], np.array([angle]))
 
 
 def list_spoofed(survey: TrailSurvey, check: SheafCheck) -> tuple[int, ...]:
-    """List the agents of the group whose positions do not hold, or lay too far off to count."""
+    """List the agents of the group whose positions are outliers, or lay too far off to count."""
     paths = survey.paths
+    if survey.known.since[paths.frame] == NEVER:  # no position was judged
+        return ()
     holding = survey.count_links(check.holds & (survey.ends[:, 1] == paths.frame))
     return tuple(
         agent
         for robot, (agent, report) in enumerate(zip(paths.agents, paths.reports, strict=True))
-        if len(report.positions) and check.group[robot] and not holding[robot]
+        if check.group[robot] and not holding[robot]
+        if (report.positions[:, 0] >= paths.firsts[robot]).any()
     )

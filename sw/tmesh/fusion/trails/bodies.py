@@ -6,36 +6,20 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from tmesh.core.golden.logarithms import ANGLE_BITS, SINE_BITS, cosine, sine
 from tmesh.core.isa import relax
-from tmesh.core.isa.relax import BIAS, HEADING, HYPOTHESES, Z
+from tmesh.core.isa.relax import BIAS, HYPOTHESES, OFF, Z
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.core.tuned.helpers import to_plain
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.trails.framework import build_framework
 from tmesh.fusion.trails.paths import Paths
+from tmesh.fusion.trails.poses import HypothesisPoses
 from tmesh.fusion.trails.recipe import Phase, TrailRecipe
 from tmesh.fusion.trails.report import MAX_INSTANTS
 from tmesh.fusion.trails.rows import Rows
 from tmesh.fusion.trails.schedule import count_sweeps, plan_sweeps
 from tmesh.fusion.trails.survey import MAX_POINT_UNITS, TrailSurvey
 from tmesh.support.compiled import compiled
-
-_HEADING_SHIFT = relax.HEADING_BITS - ANGLE_BITS
-_COSINES, _SINES = (wave(np.arange(1 << ANGLE_BITS)) / 2**SINE_BITS for wave in (cosine, sine))
-
-
-@dataclasses.dataclass(frozen=True)
-class HypothesisPoses:
-    """Where each node's frame lies in each hypothesis, which is the last axis of each array."""
-
-    places: FloatArray  #: (nodes, 3, h), in metres
-    angles: IntArray  #: (nodes, h): the turn about z, in 2⁻¹⁴ of a whole turn
-    biases: FloatArray  #: (nodes, h), in metres
-
-    def select(self, hypotheses: IntArray) -> "HypothesisPoses":
-        """Return the given `hypotheses`, in their order."""
-        return HypothesisPoses(*(array[..., hypotheses] for array in vars(self).values()))
 
 
 @dataclasses.dataclass(frozen=True)
@@ -50,7 +34,7 @@ class Relaxed:
 class Bodies:
     """The `kept` links of a survey, between trails that are each cut into `pieces` bodies.
 
-    Odometry joins the bodies of a trail. Every other node is one body.
+    Odometry joins the bodies of a trail. Every other node is one body, and a known one is frozen.
     """
 
     def __init__(
@@ -59,7 +43,10 @@ class Bodies:
         paths, is_kept = survey.paths, kept[survey.link_of_row]
         rows, links = survey.rows.select(is_kept), survey.link_of_row[is_kept]
         self._survey, self._sweeps = survey, count_sweeps(survey, recipe)
-        counts = np.minimum(paths.lengths, pieces) * (survey.count_links(kept) > 0)
+        known = survey.known
+        counts = np.where(known.nodes, 1, np.minimum(paths.lengths, pieces)) * (
+            survey.count_links(kept) > 0
+        )
         #: Each body's node. A node's newest body is its last.
         self.node_of_body = nodes = np.repeat(np.arange(paths.nodes), counts)
         firsts, bodies = np.cumsum(counts) - counts, np.arange(len(nodes))
@@ -70,7 +57,7 @@ class Bodies:
         anchors = ((bodies - firsts[nodes] + 1) * paths.lengths[nodes] - 1) // counts[nodes]
         body_at = firsts[:, None] + np.outer(counts, range(MAX_INSTANTS)) // paths.lengths[:, None]
         ends = body_at.take(rows.ends * MAX_INSTANTS + rows.instants)
-        rows = _add_drift(paths, rows, anchors[ends])
+        rows = add_drift(paths, rows, anchors[ends])
         if len(older):
             joints = _join_bodies(survey, nodes[older], anchors[older], anchors[older + 1], recipe)
             rows, older = Rows.join(rows, *joints), np.tile(older, len(joints))
@@ -81,6 +68,8 @@ class Bodies:
         offsets[: paths.robots] = paths.noise.bias
         biases = offsets[nodes] / math.sqrt(2 * recipe.bias_prior)
         self._rounded = build_framework(survey, rows, ends, links, newest, biases)
+        mobility = self._rounded.framework.bodies["mobility"]
+        mobility[known.nodes[nodes], :BIAS] = mobility[(known.nodes & ~known.anchors)[nodes]] = OFF
         #: Each body's root mean square lever about z, in deviations of its rows.
         self.levers = self._rounded.levers
 
@@ -112,10 +101,22 @@ class Bodies:
             else:
                 reply = core.relax(*operands, noisy=noisy, judged=judged, bodies=self._newest)
             coordinates = reply.coordinates
-        full = phase.row_widths[1] * phase.row_widths[1] / relax.FULL_LOSS
+        full = phase.full_loss / relax.FULL_LOSS
         parts = reply.losses[:, 0] * full / self._rounded.framework.links["rows"]
-        losses = self._average_losses(reply.losses) * full
-        return Relaxed(self._to_poses(coordinates, poses), losses, parts)
+        losses = self._rounded.average_losses(reply.losses, len(self._survey.ends), phase)
+        # A node without a body stays where it was.
+        states = poses.to_states()
+        states[nodes[self._newest]] = self._rounded.to_poses(coordinates, self._newest).to_states()
+        return Relaxed(HypothesisPoses.from_states(states), losses, parts)
+
+    def measure_losses(
+        self, poses: HypothesisPoses, judged: int, phase: Phase, core: CountingCore
+    ) -> FloatArray:
+        """Return each edge's mean loss (edges, `judged`) in `poses`, with a phase's last width."""
+        nobody = np.zeros((len(self.node_of_body), HYPOTHESES), np.bool_)
+        operands = self._to_coordinates(poses), nobody, plan_sweeps(phase, self._sweeps, False)[-1:]
+        reply = core.relax(self._rounded.framework, *operands, judged=judged)
+        return self._rounded.average_losses(reply.losses, len(self._survey.ends), phase)
 
     def count_newest_links(self, chosen: BoolArray, others: BoolArray) -> IntArray:
         """Count for each node the `others` that a `chosen` part links with its newest body."""
@@ -129,57 +130,14 @@ class Bodies:
         """Return the places (nodes, 3) that put each rigid body's centre at its negated height."""
         mirrored, nodes = places.copy(), self.node_of_body
         mirrored[nodes, Z] = -places[nodes, Z] - 2 * self._rounded.centres[:, Z]
-        return mirrored
+        return np.where(self._survey.known.nodes[:, None], places, mirrored)
 
     def _to_coordinates(self, poses: HypothesisPoses) -> IntArray:
-        places, angles, biases = (array[self.node_of_body] for array in vars(poses).values())
-        unit, bound = self._survey.unit / 2**relax.FRACTION_BITS, (1 << relax.PLACE_BITS - 1) - 1
-        centres = places + turn_points(self._rounded.centres[..., None], angles)
-        coordinates = np.empty((len(places), relax.COORDINATES, HYPOTHESES), np.int64)
-        coordinates[:, :HEADING] = np.rint(centres / unit).clip(-bound, bound)
-        coordinates[:, HEADING] = angles << _HEADING_SHIFT
-        coordinates[:, BIAS] = np.rint(biases / unit)
-        return coordinates
-
-    def _to_poses(self, moved: IntArray, before: HypothesisPoses) -> HypothesisPoses:
-        """Read the `moved` newest bodies of the nodes. A node without one stays as `before`."""
-        nodes = self.node_of_body[self._newest]
-        unit = self._survey.unit / 2**relax.FRACTION_BITS
-        places, angles, biases = (array.copy() for array in vars(before).values())
-        angles[nodes], biases[nodes] = moved[:, HEADING] >> _HEADING_SHIFT, moved[:, BIAS] * unit
-        arms = turn_points(self._rounded.centres[self._newest, :, None], angles[nodes])
-        places[nodes] = moved[:, :HEADING] * unit - arms
-        return HypothesisPoses(places, angles, biases)
-
-    def _average_losses(self, sums: IntArray) -> FloatArray:
-        parts, losses = (
-            self._rounded.framework.links,
-            np.zeros((len(self._survey.ends), sums.shape[1])),
-        )
-        firsts, links = np.flatnonzero(parts["renew"]), self._rounded.links
-        rows = parts["rows"]
-        if len(firsts) < len(parts):
-            sums, rows = np.add.reduceat(sums, firsts), np.add.reduceat(rows, firsts)
-        means = sums / rows[:, None]
-        losses[links[links < len(losses)]] = means[links < len(losses)]  # the others are joints
-        return losses
+        of_bodies = (array[self.node_of_body] for array in vars(poses).values())
+        return self._rounded.to_coordinates(HypothesisPoses(*of_bodies))
 
 
-def turn_points(points: FloatArray, angles: IntArray) -> FloatArray:
-    """Turn `points` (m, 3, h) about z by `angles` (m, h), as the core does."""
-    cos, sin = to_headings(angles)
-    x, y, turned = points[:, 0], points[:, 1], np.empty((len(angles), 3, angles.shape[1]))
-    turned[:, 0], turned[:, 1], turned[:, 2] = cos * x - sin * y, sin * x + cos * y, points[:, 2]
-    return turned
-
-
-def to_headings(angles: IntArray) -> tuple[FloatArray, FloatArray]:
-    """Return the core's cosines and sines of `angles`."""
-    angles = angles & len(_SINES) - 1
-    return _COSINES[angles], _SINES[angles]
-
-
-def _add_drift(paths: Paths, rows: Rows, anchors: IntArray) -> Rows:
+def add_drift(paths: Paths, rows: Rows, anchors: IntArray) -> Rows:
     """Add to each row's variance the drift of both odometries, until their `anchors` (2, m)."""
     variances = rows.variances.copy()
     spans = to_plain(rows.ends), to_plain(rows.instants), to_plain(anchors)

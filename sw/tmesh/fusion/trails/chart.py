@@ -2,16 +2,19 @@
 
 import dataclasses
 import enum
+import math
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
 import numpy as np
 
+from tmesh.core.isa.relax import HYPOTHESES
 from tmesh.core.numeric import FloatArray
 from tmesh.fusion.maps.atlas import Map
 from tmesh.fusion.maps.sightings import Key
 from tmesh.fusion.maps.view import Place
 from tmesh.fusion.rays import Ray
+from tmesh.fusion.trails.odometry import rotate
 from tmesh.fusion.trails.report import MILLI
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
@@ -24,6 +27,12 @@ TURN = 1 << 16
 
 #: The bound of a coordinate in a chart, in millimetres.
 MAX_COORDINATE = (1 << 39) - 1
+
+#: The steps of a sample in one standard deviation. No sample exceeds √31 of those.
+SAMPLE_STEPS = 22
+
+#: The samples of a fix: x, y, z and heading in each hypothesis but the first.
+SAMPLES = (4, HYPOTHESES - 1)
 
 #: Where each entry of a covariance lies in its upper triangle.
 TRIANGLE = ((0, 1, 2, 3), (1, 4, 5, 6), (2, 5, 7, 8), (3, 6, 8, 9))
@@ -56,11 +65,27 @@ class TrailMap(Map):
     covariances: Mapping[int, FloatArray]
     #: For each placed agent, the time of its pose in seconds. A silent robot's can be old.
     times: Mapping[int, float]
+    #: Whether the map continues an earlier one. It is False for a fresh acquisition.
+    tracked: bool = False
+    _chart: "Chart | None" = dataclasses.field(default=None, repr=False)
+
+    def relative_covariance(self, observer: int, other: int) -> FloatArray:
+        """Return the covariance (4, 4) of `other`'s x, y, z and heading in `observer`'s body frame.
+
+        It includes the errors of both poses, with their correlation. The units are metres and
+        radians. Raises `InvalidInput` if either agent has no pose.
+        """
+        chart = self._chart or Chart()
+        for agent in observer, other:
+            if checks.integer("agent", agent) not in chart.fixes:
+                raise InvalidInput(f"agent {agent} has no pose in this map")
+        pair = {agent: chart.fixes[agent] for agent in (observer, other)}
+        return Chart(chart.places, pair).compute_relative_covariances(observer)[other]
 
     def in_odometry_of(self, agent: int) -> "TrailMap":
         """Return the same map in `agent`'s odometry frame. Raise `InvalidInput` if it has no pose.
 
-        The covariances are turned with the map. They do not gain the error of `agent`'s own pose.
+        The covariances are turned with the map. `relative_covariance` adds `agent`'s own error.
         """
         return self._move(self.corrections, agent)
 
@@ -97,6 +122,8 @@ class Fix:
     #: Each number is a finite float32.
     covariance: tuple[float, ...]
     time: int  #: of its newest odometry, in milliseconds
+    #: `SAMPLES` of its error as signed bytes, in `SAMPLE_STEPS`; empty in values of release 0.4.0.
+    samples: bytes = b""
 
 
 @dataclasses.dataclass(frozen=True)
@@ -115,6 +142,8 @@ class Chart:
     contested: bool = False
     ambiguous: bool = False
     backed: bool = dataclasses.field(default=False, compare=False)  #: encoded by `Value`
+    tracked: bool = False
+    checkpoint: bytes = dataclasses.field(default=b"", repr=False)  #: if this tick advanced it
 
     @property
     def is_conclusive(self) -> bool:
@@ -139,6 +168,27 @@ class Chart:
             motions[3:] *= np.where(motions[3] < 0, -1, 1)
         return poses.T, corrections.T
 
+    def compute_relative_covariances(self, observer: int) -> dict[int, FloatArray]:
+        """Return `TrailMap.relative_covariance` for each fix, as `observer`'s fix sees it."""
+        fixes, own = self.fixes.values(), list(self.fixes).index(observer)
+        covariances = np.array([fix.covariance for fix in fixes])[:, TRIANGLE]
+        variances = np.diagonal(covariances, axis1=1, axis2=2)
+        steps = b"".join(fix.samples or bytes(math.prod(SAMPLES)) for fix in fixes)
+        samples = np.frombuffer(steps, np.int8).reshape(-1, *SAMPLES) / SAMPLE_STEPS
+        samples *= np.sqrt(variances / SAMPLES[1])[..., None]
+        # The errors that no sample shows are independent.
+        unseen = np.sqrt(np.maximum(variances - np.square(samples).sum(axis=2), 0))
+        unseen = unseen[..., None] * np.eye(4)
+
+        poses, _ = self.compute_poses()
+        x, y = (poses[:, :2] - poses[own, :2]).T
+        levers = np.tile(np.eye(4), (len(poses), 1, 1))  # how the observer's error moves the others
+        levers[:, 0, 3], levers[:, 1, 3] = -y, x
+        errors = np.dstack([samples - levers @ samples[own], unseen, levers @ unseen[own]])
+        axes = np.array([rotate(tuple(poses[own]), *axis) for axis in np.eye(3)])
+        errors[:, :3], errors[own] = axes @ errors[:, :3], 0
+        return dict(zip(self.fixes, errors @ errors.swapaxes(1, 2), strict=True))
+
     def to_map(self) -> TrailMap | None:
         """Convert to metres and SciPy's poses; None if no agent is located."""
         if not self.is_conclusive:
@@ -157,6 +207,8 @@ class Chart:
             corrections=dict(zip(self.fixes, motions[len(self.fixes) :], strict=True)),
             covariances=dict(zip(self.fixes, triangles[:, TRIANGLE], strict=True)),
             times={agent: fix.time / MILLI for agent, fix in self.fixes.items()},
+            tracked=self.tracked,
+            _chart=self,
         )
 
 

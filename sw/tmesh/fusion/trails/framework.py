@@ -6,10 +6,13 @@ from typing import Any
 
 import numpy as np
 
+from tmesh.core.golden.logarithms import ANGLE_BITS
 from tmesh.core.isa import relax
 from tmesh.core.isa.relax import BIAS, HEADING, OCTAVE, OFF, Framework
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.core.tuned.helpers import to_plain
+from tmesh.fusion.trails.poses import HypothesisPoses, turn_points
+from tmesh.fusion.trails.recipe import Phase
 from tmesh.fusion.trails.rows import Rows
 from tmesh.fusion.trails.survey import TrailSurvey
 from tmesh.support.compiled import compiled
@@ -24,6 +27,8 @@ MIN_UNITS = 2
 _FULL_PULL, _MAX_LEVER = 4096, 127
 
 _FRACTION = 1 << relax.FRACTION_BITS
+_MAX_PLACE = (1 << (relax.PLACE_BITS - 1)) - 1
+_HEADING_SHIFT = relax.HEADING_BITS - ANGLE_BITS
 
 #: 2^(−1 + (k + ½)/32), by square roots alone, since those have the same bits on every machine.
 _HALF_STEP = math.sqrt(math.sqrt(math.sqrt(math.sqrt(math.sqrt(math.sqrt(2))))))
@@ -42,6 +47,34 @@ class Rounded:
     levers: FloatArray  #: each body's root mean square lever about z, in deviations of its rows
     #: The survey's link behind each run of the framework's links. `renew` marks a run's first.
     links: IntArray
+    unit: float  #: of the coordinates, in metres
+
+    def to_coordinates(self, poses: HypothesisPoses) -> IntArray:
+        """Round the `poses` of all bodies to the operand of RELAX."""
+        centres = poses.places + turn_points(self.centres[..., None], poses.angles)
+        coordinates = np.empty((len(centres), relax.COORDINATES, relax.HYPOTHESES), np.int64)
+        coordinates[:, :HEADING] = np.rint(centres / self.unit).clip(-_MAX_PLACE, _MAX_PLACE)
+        # The core truncates a heading, so it starts in the middle of its step.
+        coordinates[:, HEADING] = (2 * poses.angles + 1) << (_HEADING_SHIFT - 1)
+        coordinates[:, BIAS] = np.rint(poses.biases / self.unit).clip(-_MAX_PLACE, _MAX_PLACE)
+        return coordinates
+
+    def to_poses(self, coordinates: IntArray, bodies: IntArray) -> HypothesisPoses:
+        """Read the `coordinates` of some `bodies`."""
+        angles = coordinates[:, HEADING] >> _HEADING_SHIFT
+        arms = turn_points(self.centres[bodies, :, None], angles)
+        places = coordinates[:, :HEADING] * self.unit - arms
+        return HypothesisPoses(places, angles, coordinates[:, BIAS] * self.unit)
+
+    def average_losses(self, sums: IntArray, count: int, phase: Phase) -> FloatArray:
+        """Turn the `sums` of a phase's last sweep into the mean losses of a survey's `count` edges."""
+        parts, losses = self.framework.links, np.zeros((count, sums.shape[1]))
+        firsts, rows = np.flatnonzero(parts["renew"]), parts["rows"]
+        if len(firsts) < len(parts):
+            sums, rows = np.add.reduceat(sums, firsts), np.add.reduceat(rows, firsts)
+        is_edge = self.links < count  # the others are joints or priors
+        losses[self.links[is_edge]] = (sums / rows[:, None])[is_edge]
+        return losses * (phase.full_loss / relax.FULL_LOSS)
 
 
 def build_framework(
@@ -96,7 +129,7 @@ def build_framework(
     mobility[biases < unit, BIAS] = OFF
     levers = np.sqrt(inertias / rows_of_body)
     framework = Framework(table_of_bodies, parts, table)
-    return Rounded(framework, centres * unit, levers, links[firsts[is_new]])
+    return Rounded(framework, centres * unit, levers, links[firsts[is_new]], unit / _FRACTION)
 
 
 @compiled

@@ -12,6 +12,7 @@ from tmesh.fusion.trails.bodies import Bodies
 from tmesh.fusion.trails.chart import Reason
 from tmesh.fusion.trails.hearsay import mark_hearsay
 from tmesh.fusion.trails.paths import DEGREE
+from tmesh.fusion.trails.poses import RADIAN
 from tmesh.fusion.trails.recipe import TrailRecipe
 from tmesh.fusion.trails.refinement import Refined
 from tmesh.fusion.trails.rivals import find_doubted
@@ -26,6 +27,7 @@ class Grants:
     located: BoolArray
     placed: BoolArray  #: only robots
     covariances: FloatArray  #: (nodes, 4, 4)
+    samples: FloatArray  #: (nodes, 4, h − 1): of the errors. They show how the nodes correlate.
     reasons: dict[int, Reason]  #: by node, for the robots of the group that are not placed
     entropy: float  #: the mean of the places, in nat
 
@@ -36,24 +38,27 @@ def grant_poses(
     candidates: Candidates,
     check: SheafCheck,
     refined: Refined,
+    pinned: bool,
     core: CountingCore,
     recipe: TrailRecipe,
 ) -> Grants:
-    """Grant what the `refined` hypotheses agree on, and what no rival among `candidates` doubts."""
+    """Grant what the `refined` hypotheses agree on, and what no rival among `candidates` doubts.
+
+    The hypotheses are `pinned` if known nodes hold them in one frame.
+    """
     paths, group = survey.paths, check.group
-    metres = max(recipe.limit_metres, recipe.limit_share * survey.length)
-    radians = recipe.limit_degrees * DEGREE
+    metres, radians = _get_limits(survey, recipe)
     least = survey.deviation if recipe.weigh_members else 1e9
     shaken, rivals = (
-        mixture.align_hypotheses(poses, check.members, least, core)
+        mixture.compare_hypotheses(poses)
+        if pinned
+        else mixture.align_hypotheses(poses, check.members, least, core)
         for poses in (refined.poses, candidates.poses)
     )
-    shaken = shaken.select(group, slice(1, None))
-    sharp, steady = np.zeros((2, paths.nodes), np.bool_)
-    spreads = recipe.max_spread * metres, recipe.max_spread * radians
-    sharp[group], steady[group], entropy = mixture.mark_certain(shaken, *spreads, core)
-    covariances = _estimate_unseen(survey, recipe)
-    covariances[group] += mixture.estimate_covariances(shaken)
+    sharp, steady, entropy = judge_spread(survey, shaken, group, core, recipe)
+    samples = shaken.to_samples() * np.sqrt(refined.misfit)
+    covariances = mixture.estimate_covariances(samples)
+    covariances += refined.misfit * _estimate_unseen(survey, recipe)
 
     robots = group & (np.arange(paths.nodes) < paths.robots)
     shifted = (rivals.squares > np.square(recipe.rival_limits * metres)) & group[:, None]
@@ -96,7 +101,38 @@ def grant_poses(
         common = Counter(reasons.values()).most_common(1) or [(Reason.TOO_LITTLE_MOTION, 0)]
         reasons = dict.fromkeys(np.flatnonzero(placed).tolist(), common[0][0]) | reasons
         located[:] = placed[:] = False
-    return Grants(located, placed, refined.misfit * covariances, reasons, entropy)
+    return Grants(located, placed, covariances, samples, reasons, entropy)
+
+
+def judge_spread(
+    survey: TrailSurvey,
+    deviations: mixture.Deviations,
+    chosen: BoolArray,
+    core: CountingCore,
+    recipe: TrailRecipe,
+) -> tuple[BoolArray, BoolArray, float]:
+    """Mark the `chosen` nodes whose position has a low entropy, and those whose heading has.
+
+    Also returns the positions' mean entropy, in nat.
+    """
+    sharp, steady = np.zeros((2, survey.paths.nodes), np.bool_)
+    metres, radians = (recipe.max_spread * limit for limit in _get_limits(survey, recipe))
+    sampled = deviations.select(chosen, slice(1, None))
+    sharp[chosen], steady[chosen], entropy = mixture.mark_certain(sampled, metres, radians, core)
+    return sharp, steady, entropy
+
+
+def estimate_rounding(survey: TrailSurvey) -> FloatArray:
+    """Return the covariance (4, 4) that the core's resolution adds to each pose."""
+    return np.diag(
+        np.square([survey.unit, survey.unit, survey.unit * (not survey.paths.flat), 1 / RADIAN])
+    )
+
+
+def _get_limits(survey: TrailSurvey, recipe: TrailRecipe) -> tuple[float, float]:
+    """Return the greatest spread of a position in metres, and that of a heading in radians."""
+    metres = max(recipe.limit_metres, recipe.limit_share * survey.length)
+    return metres, recipe.limit_degrees * DEGREE
 
 
 def _estimate_unseen(survey: TrailSurvey, recipe: TrailRecipe) -> FloatArray:
@@ -107,8 +143,8 @@ def _estimate_unseen(survey: TrailSurvey, recipe: TrailRecipe) -> FloatArray:
     paths, nodes = survey.paths, np.arange(survey.paths.nodes)
     last, covariances = paths.lengths - 1, np.zeros((paths.nodes, 4, 4))
     middle = last - paths.lengths // (2 * recipe.pieces)
-    covariances[:] = np.diag([1, 1, not paths.flat, 0]) * np.square(survey.unit)
-    covariances[:, 3, 3] = paths.swerve[nodes, last] - paths.swerve[nodes, middle]
+    covariances[:] = estimate_rounding(survey)
+    covariances[:, 3, 3] += paths.swerve[nodes, last] - paths.swerve[nodes, middle]
     return covariances
 
 

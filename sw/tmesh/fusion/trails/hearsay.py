@@ -49,6 +49,8 @@ def mark_hearsay(
     counted = kept[survey.link_of_row] & (rows.ends < paths.robots) & (rows.ends[0] != paths.floor)
     least = np.square(recipe.min_lever * survey.deviation)
     places, headings = np.zeros((2, paths.nodes), np.bool_)
+    if np.count_nonzero(survey.group[: paths.robots]) == 1:  # a lone robot has only its own word
+        return places, headings
     entries = np.flatnonzero(counted)  # an entry is one end of a row
     entries = entries[np.argsort(rows.ends.take(entries), kind="stable")]
     robots, planar = rows.ends.take(entries), rows.planar
@@ -78,7 +80,10 @@ def _find_sources(survey: TrailSurvey, kept: BoolArray) -> IntArray:
         holders.setdefault(landmark, []).append(robot)
     by_link = np.full(len(kept), _OWN)
     for link, (robot, landmark) in zip(links, survey.ends[links].tolist(), strict=True):
-        if len(group := holders[landmark]) <= survey.faults + 1:
+        if (
+            len(group := holders[landmark]) <= survey.faults + 1
+            and not survey.known.nodes[landmark]
+        ):
             by_link[link] = next((other for other in group if other != robot), robot)
     sources = np.tile(by_link[survey.link_of_row], (2, 1))
     is_seen = rows.planar & (rows.ends < robots).all(axis=0)

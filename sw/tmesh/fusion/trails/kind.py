@@ -51,7 +51,7 @@ class TrailKind(Kind[Trail | TrailReport, TrailReport, Chart]):
     def collapse(
         self, testimony: Testimony[TrailReport], core: CountingCore
     ) -> tuple[Chart, Diagnostics]:
-        from tmesh.fusion.trails.locating import locate_trails
+        from tmesh.fusion.trails.tracking import locate_trails
 
         return locate_trails(testimony, core)
 

@@ -1,130 +1,85 @@
-"""The collapse of the kind *trail*, step by step. docs/trails.md explains the method.
-
-The core does all that is iterated. The host uses only integers and the float64 operations that
-IEEE 754 rounds exactly, in a fixed order, so every machine gets the same bits.
-"""
+"""Acquisition: finds poses from a window of keyframes alone. docs/trails.md explains the method."""
 
 import dataclasses
-import itertools
 
 import numpy as np
 
-from tmesh.core.golden.logarithms import ANGLE_BITS
-from tmesh.core.numeric import BoolArray, FloatArray
+from tmesh.core.isa.relax import HYPOTHESES
+from tmesh.core.numeric import FloatArray
 from tmesh.fusion.core import CountingCore
-from tmesh.fusion.kind import Diagnostics, Testimony
-from tmesh.fusion.maps.atlas import MAX_LANDMARKS
-from tmesh.fusion.maps.sightings import Key
 from tmesh.fusion.trails import anchoring, snapshots
 from tmesh.fusion.trails.backing import back_grants
-from tmesh.fusion.trails.bodies import Bodies, HypothesisPoses
-from tmesh.fusion.trails.chart import MAX_COORDINATE, TURN, Chart, Fix, Reason
+from tmesh.fusion.trails.bodies import Bodies
+from tmesh.fusion.trails.chart import Reason
 from tmesh.fusion.trails.granting import Grants, grant_poses
-from tmesh.fusion.trails.paths import Paths
-from tmesh.fusion.trails.recipe import RECIPE, TrailRecipe
+from tmesh.fusion.trails.poses import HypothesisPoses
+from tmesh.fusion.trails.recipe import TrailRecipe
 from tmesh.fusion.trails.refinement import refine_hypotheses
-from tmesh.fusion.trails.report import MILLI, TrailReport
-from tmesh.fusion.trails.search import SheafCheck, check_sheaf, search_hypotheses
-from tmesh.fusion.trails.survey import TrailSurvey, survey_trails
-
-#: Only so many witnesses count, the lowest. Their bodies then fit the numbers of RELAX.
-MAX_WITNESSES = 2048
+from tmesh.fusion.trails.report import MILLI
+from tmesh.fusion.trails.search import SheafCheck, check_sheaf, judge_edges, search_hypotheses
+from tmesh.fusion.trails.survey import TrailSurvey
 
 
-def locate_trails(
-    testimony: Testimony[TrailReport], core: CountingCore, recipe: TrailRecipe = RECIPE
-) -> tuple[Chart, Diagnostics]:
-    """Fuse the witnesses' trails into a chart."""
-    paths = Paths(dict(itertools.islice(testimony.readings.items(), MAX_WITNESSES)), recipe)
-    survey = survey_trails(paths, testimony.faults, recipe)
-    reasons = dict.fromkeys(testimony.readings, Reason.NO_LINK)
-    reasons |= dict.fromkeys(paths.name_robots(survey.linked), Reason.APART)
+@dataclasses.dataclass(frozen=True)
+class Solution:
+    """A solved factor graph: the outcome of an acquisition, or of a step of the filter."""
+
+    survey: TrailSurvey
+    check: SheafCheck
+    poses: HypothesisPoses
+    grants: Grants
+    reasons: dict[int, Reason]  #: by node, for each robot without a pose
+    anchored: bool = False
+    backed: bool = False
+    tracked: bool = False
+    stages: tuple[tuple[str, FloatArray], ...] = ()  #: as `Diagnostics.hypotheses`
+
+
+def acquire_poses(
+    survey: TrailSurvey, core: CountingCore, recipe: TrailRecipe, *, traced: bool = False
+) -> Solution:
+    """Search from random starts for the nodes of `survey` that are not known."""
     if not len(survey.ends):
-        return Chart(reasons=reasons), Diagnostics()
-
+        return _grant_nothing(survey, judge_edges(survey, np.zeros(0), recipe))
     rigid = Bodies(survey, np.ones_like(survey.votes), 1, recipe)
     candidates = search_hypotheses(survey, rigid, core, recipe)
     check = check_sheaf(survey, candidates, recipe)
-    reasons |= dict.fromkeys(paths.name_robots(check.contradicted), Reason.CONTRADICTED)
-    suspects = tuple(paths.name_robots(check.suspects))
-    chart = Chart(reasons=reasons, suspects=suspects, contested=bool(check.fails.any()))
-    pruned = _name_links(survey, check.fails)
-    if not check.group.any():
-        return chart, Diagnostics(pruned=pruned)
+    if not check.kept.any():
+        return _grant_nothing(survey, check)
 
     refined = refine_hypotheses(survey, candidates.poses, check, core, recipe)
+    if survey.known.nodes[: survey.paths.robots].any():  # the track has chosen the frame
+        grants = grant_poses(survey, rigid, candidates, check, refined, True, core, recipe)
+        return Solution(survey, check, refined.poses, grants, _list_reasons(survey, check, grants))
     anchored = anchoring.is_anchored(survey, check, refined.poses, recipe)
     poses = anchoring.change_frame(survey, check.members, refined.poses, anchored)
     refined = dataclasses.replace(refined, poses=poses)
-    grants = grant_poses(survey, rigid, candidates, check, refined, core, recipe)
+    pinned = anchored and bool((survey.known.anchors & check.group).any())
+    grants = grant_poses(survey, rigid, candidates, check, refined, pinned, core, recipe)
     grants, backed = back_grants(survey, check, grants)
-    chart = _draw_chart(
-        dataclasses.replace(chart, backed=backed), survey, check, poses, grants, anchored
-    )
 
-    hypotheses: list[tuple[str, FloatArray]] = []
-    if testimony.traced:
+    stages = []
+    if traced:
         model, origin = core.open_model(), survey.origin * anchored / MILLI
-        stages = snapshots.replay_search(survey, rigid, model, recipe)
-        for name, shown in [*stages, ("relaxed", candidates.poses), ("collapsed", poses)]:
+        replayed = snapshots.replay_search(survey, rigid, model, recipe)
+        for name, shown in [*replayed, ("relaxed", candidates.poses), ("collapsed", poses)]:
             places = snapshots.show_hypotheses(survey, shown, poses, check.members, model)
-            hypotheses.append((name, origin + places))
-    return chart, Diagnostics(
-        pruned=pruned,
-        links=tuple((i, j) for i, j in _name_links(survey, check.kept) if isinstance(j, int)),
-        entropy=grants.entropy,
-        spoofed=anchoring.list_spoofed(survey, check) if chart.anchored else (),
-        hypotheses=tuple(hypotheses),
-    )
+            stages.append((name, origin + places))
+    reasons = _list_reasons(survey, check, grants)
+    return Solution(survey, check, poses, grants, reasons, anchored, backed, stages=tuple(stages))
 
 
-def _draw_chart(
-    chart: Chart,
-    survey: TrailSurvey,
-    check: SheafCheck,
-    poses: HypothesisPoses,
-    grants: Grants,
-    anchored: bool,
-) -> Chart:
-    """Add to `chart` what is granted of the first of `poses`."""
-    paths, robots = survey.paths, survey.paths.robots
-    reasons = {**chart.reasons, **{paths.agents[n]: why for n, why in grants.reasons.items()}}
-    ambiguous = Reason.TWO_PLACES_FIT in grants.reasons.values()
-    if not grants.located[:robots].any():
-        return dataclasses.replace(chart, reasons=reasons, ambiguous=ambiguous)
-
-    millimetres = np.rint(poses.places[..., 0] * MILLI).astype(np.int64) + survey.origin * anchored
-    places = millimetres.clip(-MAX_COORDINATE, MAX_COORDINATE).tolist()
-    ends = survey.ends[check.kept]
-    support = np.bincount(ends[ends[:, ::-1] < robots], minlength=paths.nodes)
-    landmarks = robots + np.flatnonzero(grants.located[robots:])
-    landmarks = np.sort(landmarks[np.argsort(-support[landmarks], kind="stable")][:MAX_LANDMARKS])
-    nodes = np.append(np.flatnonzero(grants.located[:robots]), landmarks).tolist()
-
-    # Adding zero removes the sign of a zero.
-    triangles = grants.covariances[:, *np.triu_indices(4)].astype(np.float32) + 0
-    fixes = {
-        paths.agents[robot]: Fix(
-            int(poses.angles[robot, 0]) * (TURN >> ANGLE_BITS),
-            tuple(paths.reports[robot].points[-1].tolist()),
-            paths.reports[robot].orientation,
-            tuple(triangles[robot].tolist()),
-            int(paths.reports[robot].times[-1]),
-        )
-        for robot in np.flatnonzero(grants.placed).tolist()
-    }
-    return dataclasses.replace(
-        chart,
-        places={paths.keys[node]: (tuple(places[node]), int(support[node])) for node in nodes},
-        fixes=fixes,
-        reasons={agent: reason for agent, reason in reasons.items() if agent not in fixes},
-        anchored=anchored,
-        ambiguous=ambiguous,
-    )
+def _grant_nothing(survey: TrailSurvey, check: SheafCheck) -> Solution:
+    nobody = np.zeros(survey.paths.nodes, np.bool_)
+    covariances, samples = (np.zeros((len(nobody), 4, size)) for size in (4, HYPOTHESES - 1))
+    grants = Grants(nobody, nobody, covariances, samples, {}, 0.0)
+    return Solution(survey, check, survey.known.poses, grants, _list_reasons(survey, check, grants))
 
 
-def _name_links(survey: TrailSurvey, chosen: BoolArray) -> tuple[tuple[int, Key], ...]:
-    """Name the ends of the `chosen` links, but for those of heights and positions."""
-    paths = survey.paths
-    pairs = survey.ends[chosen & (survey.ends[:, 1] < paths.floor)].tolist()
-    return tuple((paths.agents[robot], paths.keys[other]) for robot, other in pairs)
+def _list_reasons(survey: TrailSurvey, check: SheafCheck, grants: Grants) -> dict[int, Reason]:
+    """Add to the reasons of `grants` those of the robots outside the group."""
+    reasons = {}
+    for robot in np.flatnonzero(~grants.placed[: survey.paths.robots]).tolist():
+        outside = Reason.APART if survey.linked[robot] else Reason.NO_LINK
+        reasons[robot] = Reason.CONTRADICTED if check.contradicted[robot] else outside
+    return reasons | grants.reasons

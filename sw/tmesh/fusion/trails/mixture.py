@@ -9,8 +9,8 @@ from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.fusion import states
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.sheaf.motions import sum_all
-from tmesh.fusion.trails.bodies import HypothesisPoses, to_headings
 from tmesh.fusion.trails.paths import find_median
+from tmesh.fusion.trails.poses import HypothesisPoses, to_headings
 
 #: A place is the pure state (1, x, y, z), whose lengths count so many limits of its spread.
 LIMITS_PER_STATE = 4
@@ -35,6 +35,17 @@ class Deviations:
     def select(self, nodes: BoolArray, hypotheses: slice) -> "Deviations":
         """Return some `hypotheses` of the marked `nodes`."""
         return Deviations(*(array[nodes][..., hypotheses] for array in vars(self).values()))
+
+    def to_samples(self) -> FloatArray:
+        """Return the errors (nodes, 4, h − 1) of x, y, z and heading that the others sample."""
+        chords = np.sqrt(np.square(1 - self.cos) + np.square(self.sin))
+        return np.concatenate([self.shifts, np.copysign(chords, self.sin)[:, None]], 1)[..., 1:]
+
+
+def compare_hypotheses(poses: HypothesisPoses) -> Deviations:
+    """Return the deviations of hypotheses that already lie in one frame."""
+    turns = to_headings(poses.angles - poses.angles[:, :1])
+    return Deviations(poses.places - poses.places[..., :1], *turns)
 
 
 def align_hypotheses(
@@ -73,7 +84,7 @@ def mark_certain(
     kets = np.concatenate([np.ones((count, 1, hypotheses)), shifts], axis=1)
     kets /= np.sqrt(sum_all(np.square(kets).swapaxes(1, 2)))[:, None]
     mixtures = np.zeros((2, count + 1, 4, 4))
-    mixtures[0, :-1] = sum_all(kets[:, :, None] * kets[:, None]) / hypotheses
+    mixtures[0, :-1] = estimate_covariances(kets)
     # A heading is the qubit (cos θ/2, sin θ/2).
     z, x = sum_all(np.array([deviations.cos, deviations.sin])) / (2 * hypotheses)
     mixtures[1, :-1, :2, :2] = np.array([[0.5 + z, x], [x, 0.5 - z]]).transpose(2, 0, 1)
@@ -84,14 +95,12 @@ def mark_certain(
     rounded = np.rint(mixtures * 2**core.f).astype(np.int64).reshape(-1, 4, 4)
     entropies = core.measure_entropies(states.to_complex(rounded)).reshape(2, -1)
     located, oriented = entropies[:, :-1] <= entropies[:, -1:]
-    return located, oriented, int(entropies[0, :-1].sum()) / 2**core.f / count
+    return located, oriented, int(entropies[0, :-1].sum()) / 2**core.f / max(count, 1)
 
 
-def estimate_covariances(deviations: Deviations) -> FloatArray:
-    """Return the mean products (nodes, 4, 4) of the deviations in x, y, z and heading."""
-    chords = np.sqrt(np.square(1 - deviations.cos) + np.square(deviations.sin))
-    errors = np.concatenate([deviations.shifts, np.copysign(chords, deviations.sin)[:, None]], 1)
-    return sum_all(errors[:, :, None] * errors[:, None]) / errors.shape[2]
+def estimate_covariances(samples: FloatArray) -> FloatArray:
+    """Return the mean products (nodes, 4, 4) of `samples` (nodes, 4, h)."""
+    return np.asarray(sum_all(samples[:, :, None] * samples[:, None]) / samples.shape[2])
 
 
 def _measure_strains(points: FloatArray) -> FloatArray:

@@ -5,6 +5,7 @@ then the floor from which heights count, and last the shared frame of the positi
 frame here has the axes of its odometry, and its newest point as the origin.
 """
 
+import copy
 import dataclasses
 import math
 from collections.abc import Mapping
@@ -21,8 +22,8 @@ DEGREE = math.pi / 180
 #: So many metres of way make a heading drift as much as a turn of one radian does.
 METRES_PER_RADIAN = 10
 
-#: A time in a report, with a sighting's delay, stays below `_NEVER`.
-_TIME_BITS, _NEVER = 50, 1 << 48
+#: A time in a report, with a sighting's delay, stays below `NEVER`.
+_TIME_BITS, NEVER = 50, 1 << 48
 
 
 @dataclasses.dataclass(frozen=True)
@@ -39,19 +40,32 @@ class Noise:
     drift: FloatArray
     swerve: FloatArray
     idle: FloatArray
+    scale: FloatArray
+
+    def compute_drift(
+        self, ways: FloatArray, turns: FloatArray, seconds: FloatArray
+    ) -> tuple[FloatArray, FloatArray]:
+        """Return the variances along an axis and of the heading. The robot is the last axis."""
+        slip = np.square(self.drift) * ways + np.square(self.idle) * seconds
+        return slip, np.square(self.swerve) * (turns + ways / METRES_PER_RADIAN)
 
 
 class Paths:
     """Holds an entry for each node and instant. Those beyond a node's `lengths` mean nothing."""
 
-    def __init__(self, readings: Mapping[int, TrailReport], recipe: TrailRecipe) -> None:
+    def __init__(
+        self, readings: Mapping[int, TrailReport], recipe: TrailRecipe, flat: bool | None = None
+    ) -> None:
         self.reports = reports = list(readings.values())
         names = {key for report in reports for key in report.targets if isinstance(key, str)}
         self.agents = list(readings)
         self.keys: list[Key] = [*readings, *sorted(names)]
+        self.index = {key: node for node, key in enumerate(self.keys)}
         self.robots, self.floor = len(reports), len(self.keys)
         self.frame, self.nodes = self.floor + 1, self.floor + 2
-        self.flat = 2 * sum(report.flat for report in reports) > len(reports)
+        self.flat = (
+            2 * sum(report.flat for report in reports) > len(reports) if flat is None else flat
+        )
         self.noise = _read_noise(reports, recipe)
 
         #: How many instants each node has.
@@ -60,30 +74,58 @@ class Paths:
         #: Each node's first keyframe whose measurements count.
         self.firsts: IntArray = np.zeros(self.nodes, np.int64)
         self._present = np.arange(MAX_INSTANTS) < self.lengths[: self.robots, None]
-        self.times = self._pad([report.times for report in reports], _NEVER)
+        self.times = self._pad([report.times for report in reports], NEVER)
         #: The rank of each robot's times among those of all robots.
         self.moments = np.unique(self.times[: self.robots], return_inverse=True)[1]
-        points = self._pad([report.points - report.points[-1] for report in reports])
+        points = self._pad([report.points for report in reports])
+        robots, newest = (
+            slice(self.robots),
+            (np.arange(self.robots), self.lengths[: self.robots] - 1),
+        )
+        #: Each robot's newest odometry, in milliseconds and millimetres.
+        self.newest_times, self.newest_points = self.times[newest], points[newest]
+        points[robots] -= self.newest_points[:, None] * self._present[..., None]
         antennas = points + self._pad([report.antennas for report in reports])
         scale = np.array([1, 1, not self.flat]) / MILLI
         #: (3, nodes, instants), in metres
         self.points, self.antennas = (
             np.ascontiguousarray((track * scale).transpose(2, 0, 1)) for track in (points, antennas)
         )
-        self.ways = self._pad([report.ways for report in reports]) / MILLI
+        ways = self._pad([report.ways for report in reports])
+        turns = self._pad([report.turns for report in reports])[robots]
+        self.ways = ways / MILLI
+        #: (robots, 2): the millimetres and milliradians that each odometry has covered in all.
+        self.odometers = np.array([report.odometer for report in reports])
+        self.odometers += np.array([ways[robots].sum(axis=1), turns.sum(axis=1)]).T
 
-        robots, noise = slice(self.robots), self.noise
-        seconds = (
-            np.diff(self.times[robots], prepend=self.times[robots, :1]) * self._present / MILLI
-        )
-        turns = self._pad([report.turns for report in reports])[robots] / MILLI
-        turns += self.ways[robots] / METRES_PER_RADIAN
-        #: The variances that each odometry has gathered since its first instant: along an axis,
+        steps = np.diff(self.times[robots], prepend=self.times[robots, :1]) * self._present
+        #: The robots' median time between their last two keyframes on the grid, in milliseconds.
+        self.step = int(find_median(steps[newest[0], newest[1] - 1]))
+        #: The variances that each odometry has gathered since its first keyframe: along an axis,
         #: and of the heading.
         self.slip, self.swerve = np.zeros((2, self.nodes, MAX_INSTANTS))
-        slips = np.square(noise.drift)[:, None] * self.ways[robots]
-        self.slip[robots] = np.cumsum(slips + np.square(noise.idle)[:, None] * seconds, axis=1)
-        self.swerve[robots] = np.cumsum(np.square(noise.swerve)[:, None] * turns, axis=1)
+        drift = self.noise.compute_drift(self.ways[robots].T, turns.T / MILLI, steps.T / MILLI)
+        self.slip[robots], self.swerve[robots] = (np.cumsum(each.T, axis=1) for each in drift)
+
+    def count_keyframes(self, times: IntArray) -> IntArray:
+        """Count each robot's keyframes from its entry in `times` on, without its newest pose."""
+        return np.asarray(
+            ((self.times[: self.robots] >= times[:, None]) & self._present).sum(1) - 1
+        )
+
+    def keep_keyframes(self, counts: IntArray) -> "Paths":
+        """Return a view in which only each robot's last `counts` keyframes have measurements."""
+        recent = copy.copy(self)
+        recent.firsts = self.firsts.copy()
+        recent.firsts[: self.robots] = np.maximum(self.lengths[: self.robots] - counts, 0)
+        return recent
+
+    def apply_scales(self, errors: FloatArray) -> None:
+        """Stretch each robot's trail by 1 plus its entry in `errors`."""
+        if errors.any():
+            growth = self.points[:, : self.robots] * errors[:, None]
+            self.points[:, : self.robots] += growth
+            self.antennas[:, : self.robots] += growth
 
     def name_robots(self, marked: BoolArray) -> list[int]:
         """List the agents whose nodes are `marked`."""
@@ -138,6 +180,7 @@ def _read_noise(reports: list[TrailReport], recipe: TrailRecipe) -> Noise:
                 drift.metres,
                 drift.degrees * DEGREE,
                 drift.idle_metres,
+                drift.scale,
             )
             for sensor, drift in ((report.sensor, report.drift) for report in reports)
         ]

@@ -17,6 +17,11 @@ class Phase:
     flattening: tuple[float, float] = (1, 1)  #: the share of z that a sweep takes from a flat swarm
     silencing: bool = True  #: whether it leaves out the forces of silenced robots
 
+    @property
+    def full_loss(self) -> float:
+        """The loss of a gross outlier in the last sweep, in squared deviations."""
+        return self.row_widths[1] * self.row_widths[1]
+
 
 @dataclasses.dataclass(frozen=True)
 class TrailRecipe:
@@ -80,6 +85,27 @@ class TrailRecipe:
     #: The links' median loss scales the covariances, within these bounds.
     misfits: tuple[float, float] = (0.6, 4)
     min_change: float = 2.0  #: ranges that stay within so many deviations show too little motion
+
+    # Tracking
+    block: int = 5  #: the checkpoint advances after so many keyframes
+    tick_sweeps: int = 30  #: S for the correction
+    correct: Phase = Phase(1, (10.5, 10.5), (9, 3), (9, 3))
+    #: The correction's losses start at least so many predicted spreads of the median edge wide.
+    start_spreads: float = 3.0
+    min_prior: float = 0.1  #: the least deviation of a prior, as a share of the residuals' median
+    creep: float = 0.02  #: of a bias or a scale after one second, as a share of its deviation
+    loss_memory: float = 12.0  #: an edge's smoothed loss weighs as much as so many new residuals
+    max_edge_age: int = 6  #: the checkpoints after which an edge without measurements is forgotten
+    max_absence: int = 120  #: likewise for the track of a robot without reports
+
+    # Audit
+    audit_period: int = 6  #: in checkpoints
+    audit_sigmas: float = 5.0  #: two maps differ if any pose does by so many deviations
+    audit_gain: float = 1.5  #: an acquisition that agrees wins if it is so many times as sharp
+
+    def is_audit_due(self, count: int) -> bool:
+        """Tell whether an audit follows checkpoint `count`. Early maps rest on short trails."""
+        return count < self.audit_period - 1 or (count + 1) % self.audit_period == 0
 
 
 RECIPE = TrailRecipe()

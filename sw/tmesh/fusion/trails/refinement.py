@@ -7,8 +7,9 @@ import numpy as np
 from tmesh.core.isa.relax import HYPOTHESES
 from tmesh.core.numeric import BoolArray
 from tmesh.fusion.core import CountingCore
-from tmesh.fusion.trails.bodies import Bodies, HypothesisPoses
+from tmesh.fusion.trails.bodies import Bodies
 from tmesh.fusion.trails.paths import find_median
+from tmesh.fusion.trails.poses import HypothesisPoses
 from tmesh.fusion.trails.recipe import TrailRecipe
 from tmesh.fusion.trails.search import SheafCheck
 from tmesh.fusion.trails.survey import TrailSurvey
@@ -36,7 +37,13 @@ def refine_hypotheses(
     copies = np.zeros(HYPOTHESES, np.int64)
     copies[1::2] = np.resize(check.close[::-1], HYPOTHESES // 2)
     bodies = Bodies(survey, check.kept, recipe.pieces, recipe)
-    relaxed = bodies.relax(rigid.select(copies), [recipe.refine], core, noisy=True, judged=1)
+    # Hypothesis h of a free node belongs to hypothesis h of the known ones.
+    states, known = rigid.select(copies).to_states(), survey.known
+    tracked = known.nodes & ~known.anchors
+    states[tracked] = known.poses.to_states()[tracked]
+    relaxed = bodies.relax(
+        HypothesisPoses.from_states(states), [recipe.refine], core, noisy=True, judged=1
+    )
     counted = check.kept & survey.firm  # liars can add any number of other links
     misfit = find_median(relaxed.losses[counted, 0]) if counted.any() else 1.0
     holds = relaxed.parts < recipe.max_newest_loss

@@ -143,16 +143,16 @@ def read_sightings(paths: Paths, targets: IntArray) -> list[Rows]:
     ]
 
 
-def read_fixes(paths: Paths, origin: IntArray | None = None) -> tuple[list[Rows], IntArray, int]:
+def read_fixes(paths: Paths, origin: IntArray | None = None, level: int | None = None) -> tuple[list[Rows], IntArray, int]:
     """Return the plane rows of heights and positions, with the origin and the level in millimetres.
 
     Positions count from the origin, and heights from the level. Each is the authors' median,
     unless it is given.
     """
-    parts, level = [], 0
+    parts = []
     authors, table = _stack(paths, [report.heights for report in paths.reports], 0)
     if len(table) and not paths.flat:
-        level = int(_find_centre(authors, table[:, 1]))
+        level = int(_find_centre(authors, table[:, 1])) if level is None else level
         fixes = authors, table[:, 0], np.outer(table[:, 1] - level, [0, 0, 1])
         parts.append(_fix_axis(paths, paths.floor, 2, paths.noise.height, *fixes))
     authors, table = _stack(paths, [report.positions for report in paths.reports], 0)
@@ -162,7 +162,7 @@ def read_fixes(paths: Paths, origin: IntArray | None = None) -> tuple[list[Rows]
         fixes = authors, table[:, 0], places - origin
         for axis in range(3 - paths.flat):
             parts.append(_fix_axis(paths, paths.frame, axis, paths.noise.position, *fixes))
-    return parts, np.zeros(3, np.int64) if origin is None else origin, level
+    return parts, np.zeros(3, np.int64) if origin is None else origin, level or 0
 
 
 def pair_nodes(first: IntArray, second: IntArray) -> IntArray:

@@ -16,9 +16,9 @@ _LN_2 = 0.693
 
 def count_sweeps(survey: TrailSurvey, recipe: TrailRecipe) -> int:
     """Return S. News must cross the swarm, and long links hold their ends only weakly sideways."""
-    robots = survey.count_links(survey.votes)[: survey.paths.robots]
-    others = survey.count_links(survey.firm)[survey.paths.robots :]
-    nodes = int(np.count_nonzero(robots) + np.count_nonzero(others))
+    is_robot = np.arange(survey.paths.nodes) < survey.paths.robots
+    edges = np.where(is_robot, survey.count_links(survey.votes), survey.count_links(survey.firm))
+    nodes = np.count_nonzero(edges[~survey.known.nodes])
     length = min(survey.length, recipe.length_ratio * survey.short)
     stretch = math.sqrt(max(length / survey.deviation / recipe.short_link, 1))
     return round(recipe.sweeps * min(stretch, recipe.max_stretch) * (1 + math.sqrt(max(nodes, 2))))

@@ -9,8 +9,10 @@ from tmesh.core.isa.relax import HYPOTHESES
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.sheaf.motions import sum_all
-from tmesh.fusion.trails.bodies import Bodies, HypothesisPoses, Relaxed
+from tmesh.fusion.trails.bodies import Bodies
 from tmesh.fusion.trails.hearsay import mute_hearsay
+from tmesh.fusion.trails.paths import find_median
+from tmesh.fusion.trails.poses import HypothesisPoses
 from tmesh.fusion.trails.recipe import TrailRecipe
 from tmesh.fusion.trails.survey import MAX_POINT_UNITS, TrailSurvey, mark_largest_group
 
@@ -20,29 +22,35 @@ class Candidates:
     """Relaxed hypotheses, in the order of their capped loss over all links that have a vote."""
 
     poses: HypothesisPoses
+    losses: FloatArray  #: (links, h)
     costs: FloatArray  #: (links, h): the capped loss, times the link's share of a vote
     holds: BoolArray  #: (links, h)
     muted: BoolArray  #: (nodes, h): whose hearsay each hypothesis does without
 
     @classmethod
     def rank(
-        cls, survey: TrailSurvey, relaxed: Relaxed, muted: BoolArray, recipe: TrailRecipe
+        cls,
+        survey: TrailSurvey,
+        poses: HypothesisPoses,
+        losses: FloatArray,
+        muted: BoolArray,
+        recipe: TrailRecipe,
     ) -> "Candidates":
         """Judge each link by its mean loss, and put the best hypothesis first."""
-        poses, losses = relaxed.poses, relaxed.losses
         capped = np.minimum(losses, recipe.max_loss)
         costs = capped * survey.shares[:, None]
         # A muted hypothesis leaves evidence unused, so it must win by the margin.
         totals = sum_all(costs.T) + recipe.margin * muted.any(axis=0)
         order = np.lexsort((sum_all(capped.T), totals))  # the other links break ties
         holds = losses[:, order] < recipe.max_loss
-        return cls(poses.select(order), costs[:, order], holds, muted[:, order])
+        return cls(poses.select(order), losses[:, order], costs[:, order], holds, muted[:, order])
 
 
 @dataclasses.dataclass(frozen=True)
 class SheafCheck:
     """What the links say about the best hypothesis."""
 
+    losses: FloatArray  #: by link
     holds: BoolArray  #: by link
     fails: BoolArray  #: by link; only one with a vote can fail
     group: BoolArray  #: by node: whether it is in the largest group that holding links connect
@@ -58,12 +66,20 @@ class SheafCheck:
 
 
 def scatter_nodes(survey: TrailSurvey, recipe: TrailRecipe) -> HypothesisPoses:
-    """Draw a place and a heading for each node and hypothesis, whatever the evidence says."""
+    """Draw a place and a heading for each free node and hypothesis, near its known neighbours."""
     nodes = survey.paths.nodes
     draws = np.random.PCG64(0).random_raw((nodes, 4, HYPOTHESES)) >> np.uint64(64 - ANGLE_BITS)
     spread = min(recipe.scatter_metres, MAX_POINT_UNITS * survey.unit / 4)
     places = (draws[:, :3] / 2**ANGLE_BITS - 0.5) * (spread * np.sqrt(12))
-    return HypothesisPoses(places, draws[:, 3].astype(np.int64), np.zeros((nodes, HYPOTHESES)))
+    states = np.concatenate([places, draws[:, 3:], np.zeros_like(places[:, :1])], axis=1)
+    known = survey.known
+    if known.nodes.any():
+        states[known.nodes] = known.poses.to_states()[known.nodes, :, :1]
+        inner = survey.ends[survey.ends[:, 1] < survey.paths.floor]
+        own, other = np.hstack([inner.T, inner.T[::-1]])
+        for node in np.unique(own[known.nodes[other]]).tolist():
+            states[node, :3] += find_median(states[other[known.nodes[other] & (own == node)], :3])
+    return HypothesisPoses.from_states(states)
 
 
 def search_hypotheses(
@@ -76,16 +92,18 @@ def search_hypotheses(
     """
     planned = mute_hearsay(survey) & recipe.mute_hearsay
     relaxed = rigid.relax(scatter_nodes(survey, recipe), recipe.search, core, planned)
-    candidates = Candidates.rank(survey, relaxed, planned, recipe)
-    silenced = _blame_robots(survey, candidates, recipe)
+    candidates = Candidates.rank(survey, relaxed.poses, relaxed.losses, planned, recipe)
+    silenced = blame_robots(survey, candidates.holds, recipe)
     tried = np.zeros_like(silenced[:, 0])
     for _ in range(recipe.retries):
         if np.array_equal(silenced[:, 0], tried):
             break
         tried = silenced[:, 0]
         relaxed = rigid.relax(candidates.poses, [recipe.retry], core, silenced | candidates.muted)
-        candidates = Candidates.rank(survey, relaxed, candidates.muted, recipe)
-        silenced = _blame_robots(survey, candidates, recipe)
+        candidates = Candidates.rank(
+            survey, relaxed.poses, relaxed.losses, candidates.muted, recipe
+        )
+        silenced = blame_robots(survey, candidates.holds, recipe)
 
     order = np.append(np.arange(HYPOTHESES - 1), 0)
     poses, muted = candidates.poses.select(order), candidates.muted[:, order]
@@ -93,7 +111,7 @@ def search_hypotheses(
         poses.places[..., -1] = rigid.mirror_places(poses.places[..., -1])
         muted[:, -1] = planned[:, 1]  # f authors' sightings must not settle the vertical
     relaxed = rigid.relax(poses, [recipe.settle], core, silenced[:, order] | muted)
-    return Candidates.rank(survey, relaxed, muted, recipe)
+    return Candidates.rank(survey, relaxed.poses, relaxed.losses, muted, recipe)
 
 
 def check_sheaf(survey: TrailSurvey, candidates: Candidates, recipe: TrailRecipe) -> SheafCheck:
@@ -103,7 +121,7 @@ def check_sheaf(survey: TrailSurvey, candidates: Candidates, recipe: TrailRecipe
     group = (
         survey.group
         if holds.all()
-        else mark_largest_group(paths, survey.ends[holds], survey.faults)
+        else mark_largest_group(paths, survey.ends[holds], survey.faults, survey.known.nodes)
     )
     is_robot, blaming = np.arange(paths.nodes) < paths.robots, _mark_blaming(survey, holds[:, None])
     failures = np.where(is_robot, survey.count_links(blaming[:, 0]), survey.count_links(fails))
@@ -114,6 +132,7 @@ def check_sheaf(survey: TrailSurvey, candidates: Candidates, recipe: TrailRecipe
     excess[excess < 0] *= recipe.benefit
     is_alike = (candidates.muted <= candidates.muted[:, :1]).all(axis=0)
     return SheafCheck(
+        candidates.losses[:, 0],
         holds,
         fails,
         group,
@@ -127,6 +146,13 @@ def check_sheaf(survey: TrailSurvey, candidates: Candidates, recipe: TrailRecipe
     )
 
 
+def judge_edges(survey: TrailSurvey, losses: FloatArray, recipe: TrailRecipe) -> SheafCheck:
+    """Run the sheaf check on the edges' `losses` in one hypothesis, which has no rivals."""
+    unmuted = np.zeros((survey.paths.nodes, 1), np.bool_)
+    only = Candidates.rank(survey, survey.known.poses, losses[:, None], unmuted, recipe)
+    return check_sheaf(survey, only, recipe)
+
+
 def _mark_blaming(survey: TrailSurvey, holds: BoolArray) -> BoolArray:
     """Mark the failed links (links, h) but those to a landmark that at most f robots hold."""
     blaming = ~holds
@@ -134,6 +160,7 @@ def _mark_blaming(survey: TrailSurvey, holds: BoolArray) -> BoolArray:
     holders = np.zeros((survey.paths.nodes, holds.shape[1]), np.int64)
     np.add.at(holders, survey.ends[links, 1], holds[links])
     blaming[links] &= holders[survey.ends[links, 1]] > survey.faults
+    blaming |= ~holds & survey.known.anchors[survey.ends[:, 1:]]
     return blaming
 
 
@@ -150,12 +177,13 @@ def _count_sighted(survey: TrailSurvey, chosen: BoolArray) -> IntArray:
     return np.bincount(survey.ends.T[np.array(sighted)], minlength=survey.paths.nodes)
 
 
-def _blame_robots(survey: TrailSurvey, candidates: Candidates, recipe: TrailRecipe) -> BoolArray:
+def blame_robots(survey: TrailSurvey, holds: BoolArray, recipe: TrailRecipe) -> BoolArray:
     """Mark the robots (nodes, h) to silence. A failed link blames the end with more failures."""
-    links, hypotheses = np.nonzero(_mark_blaming(survey, candidates.holds))
-    size = survey.paths.nodes * HYPOTHESES
-    ends: IntArray = survey.ends[links] * HYPOTHESES + hypotheses[:, None]
+    links, hypotheses = np.nonzero(_mark_blaming(survey, holds))
+    count = holds.shape[1]
+    size = survey.paths.nodes * count
+    ends: IntArray = survey.ends[links] * count + hypotheses[:, None]
     failures = np.bincount(ends.ravel(), minlength=size)[ends]
     blames = np.bincount(ends[failures >= failures[:, ::-1]], minlength=size)
-    blames[survey.paths.robots * HYPOTHESES :] = 0
-    return blames.reshape(-1, HYPOTHESES) >= recipe.blames
+    blames[survey.paths.robots * count :] = 0
+    return blames.reshape(-1, count) >= recipe.blames

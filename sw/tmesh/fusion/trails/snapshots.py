@@ -5,9 +5,10 @@ import numpy as np
 from tmesh.core.isa.relax import HYPOTHESES
 from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.fusion.core import CountingCore
-from tmesh.fusion.trails.bodies import Bodies, HypothesisPoses
+from tmesh.fusion.trails.bodies import Bodies
 from tmesh.fusion.trails.hearsay import mute_hearsay
 from tmesh.fusion.trails.mixture import align_hypotheses
+from tmesh.fusion.trails.poses import HypothesisPoses
 from tmesh.fusion.trails.recipe import TrailRecipe
 from tmesh.fusion.trails.search import scatter_nodes
 from tmesh.fusion.trails.survey import TrailSurvey

@@ -7,6 +7,7 @@ import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.sheaf.graph import Graph
+from tmesh.fusion.trails.known import Known, fix_anchors
 from tmesh.fusion.trails.paths import Paths, find_median
 from tmesh.fusion.trails.recipe import TrailRecipe
 from tmesh.fusion.trails.report import MAX_TARGETS
@@ -25,6 +26,9 @@ from tmesh.fusion.trails.thinning import thin_rows
 #: The greatest coordinate of a row's point, and the greatest range, in the core's units.
 MAX_POINT_UNITS, MAX_RANGE_UNITS = 16_383, 32_767
 
+#: The greatest coordinate of a known node. It leaves half of the core's range to the others.
+MAX_PLACE_UNITS = 65_535
+
 #: The core's unit of length is at least the median deviation divided by this. A finer one would
 #: gain no accuracy, and hold less.
 UNITS_PER_DEVIATION = 64
@@ -40,7 +44,7 @@ class TrailSurvey:
     link_of_row: IntArray
     ends: IntArray  #: (links, 2): the nodes, the lower first. That one is a robot.
     shares: FloatArray  #: each link's share of a vote in the sheaf check
-    firm: BoolArray  #: whether each link leads to a robot, or to a landmark with over 2f witnesses
+    firm: BoolArray  #: whether each link leads to a robot, an anchor, or has over 2f witnesses
     linked: BoolArray  #: whether each robot has a link to a robot or a landmark, in any group
     group: BoolArray  #: whether each node is a robot or a landmark of the largest group
     unit: float  #: the core's unit of length, in metres
@@ -48,6 +52,8 @@ class TrailSurvey:
     length: float  #: their median length of a link
     short: float  #: the length below which a third of the robots have their median link
     origin: IntArray  #: (3,): the origin of the shared frame's node, in millimetres
+    level: int  #: the height of the floor's node, likewise
+    known: Known
 
     @property
     def votes(self) -> BoolArray:
@@ -59,17 +65,25 @@ class TrailSurvey:
         return np.bincount(self.ends[chosen].ravel(), minlength=self.paths.nodes)
 
 
-def survey_trails(paths: Paths, faults: int, recipe: TrailRecipe) -> TrailSurvey:
-    """Collect the rows of all reports, choose the unit of length, and keep the largest group."""
-    index = {key: node for node, key in enumerate(paths.keys)}
+def survey_trails(
+    paths: Paths, faults: int, recipe: TrailRecipe, known: Known | None = None
+) -> TrailSurvey:
+    """Collect the rows of all reports, choose the unit of length, and keep the largest group.
+
+    By default, only the surveyed anchors are `known`.
+    """
+    index, known = paths.index, known or fix_anchors(paths, faults)
     targets = np.full((paths.robots, MAX_TARGETS), -1)  # −1 for an agent without a trail
     for author, report in enumerate(paths.reports):
         targets[author, : len(report.targets)] = [index.get(key, -1) for key in report.targets]
     ranges, sightings = list_ranges(paths, targets, recipe), read_sightings(paths, targets)
-    fixes, origin, _ = read_fixes(paths)
+    fixes, origin, level = read_fixes(paths, known.origin, known.level)
     sorts = [merge_ranges(paths, ranges, recipe), *sightings, *fixes]
     rows = Rows.join(*sorts)
     parts = np.repeat(np.arange(len(sorts)), [len(part.lengths) for part in sorts])
+    usable = rows.times >= np.maximum(*known.since[rows.ends])
+    usable &= ~(np.logical_and(*known.nodes[rows.ends]) & known.frozen)
+    rows, parts = rows.select(usable), parts[usable]
 
     # Each scale comes from the authors' own measurements, so that no f of them can stretch it.
     authors = np.concatenate([ranges.authors, *(part.ends[0] for part in sightings)])
@@ -85,10 +99,12 @@ def survey_trails(paths: Paths, faults: int, recipe: TrailRecipe) -> TrailSurvey
     reach = recipe.max_reach * min(_find_supported(reaches, faults), ceiling)
     extents, own = np.abs(rows.points).max(axis=0, initial=0), np.zeros(paths.robots)
     owners = np.where(rows.ends < paths.robots, rows.ends, rows.ends[::-1])
-    np.maximum.at(own, owners.ravel(), extents.ravel())
+    remoteness = np.abs(known.poses.places[..., 0]).max(axis=1) * known.nodes / MAX_PLACE_UNITS
+    needs = np.maximum(2 * extents / MAX_POINT_UNITS, remoteness[rows.ends])
+    np.maximum.at(own, owners.ravel(), needs.ravel())
     unit = max(
         reach / MAX_RANGE_UNITS,
-        2 * _find_supported(own[own > 0], faults) / MAX_POINT_UNITS,
+        _find_supported(own[own > 0], faults),
         deviation / UNITS_PER_DEVIATION,
     )
 
@@ -99,24 +115,44 @@ def survey_trails(paths: Paths, faults: int, recipe: TrailRecipe) -> TrailSurvey
     counted = np.bincount(links, fits) > 0
     to_others = ends[counted & (ends[:, 1] < paths.floor)]
     linked = np.bincount(to_others.ravel(), minlength=paths.nodes) > 0
-    group = mark_largest_group(paths, ends[counted], faults)
+    group = mark_largest_group(paths, ends[counted], faults, known.nodes)
     counted &= group[ends[:, 0]]
     fits &= counted[links]
     rows, links, ends = rows.select(fits), (np.cumsum(counted) - 1)[links[fits]], ends[counted]
     stays = thin_rows(rows, links, parts[fits], group[: paths.robots], faults, recipe)
-    evidence = rows.select(stays), links[stays], ends, *_share_votes(ends, paths.robots, faults)
+    evidence = (
+        rows.select(stays),
+        links[stays],
+        ends,
+        *_share_votes(ends, paths.robots, faults, known.anchors),
+    )
     return TrailSurvey(
-        paths, faults, *evidence, linked, group, unit, deviation, length, short, origin
+        paths,
+        faults,
+        *evidence,
+        linked,
+        group,
+        unit,
+        deviation,
+        length,
+        short,
+        origin,
+        level,
+        known,
     )
 
 
-def mark_largest_group(paths: Paths, ends: IntArray, faults: int) -> BoolArray:
+def mark_largest_group(paths: Paths, ends: IntArray, faults: int, known: BoolArray) -> BoolArray:
     """Mark the robots and landmarks of the group with most robots that the links `ends` connect.
 
     The shared frame joins the groups in which more than f robots have a link to it. The floor joins
-    none, and a lone node is no group.
+    none, and a lone node is no group. The `known` nodes form one group, which wins if it has a robot.
     """
-    graph = Graph(paths.floor, ends[ends[:, 1] < paths.floor])
+    inner, tied = ends[ends[:, 1] < paths.floor], np.flatnonzero(known[: paths.floor])
+    is_tracked = known[: paths.robots].any()
+    if is_tracked and known[ends].all():
+        return known & (np.arange(paths.nodes) < paths.floor)
+    graph = Graph(paths.floor, np.vstack([inner, np.column_stack([tied[:-1], tied[1:]])]))
     labels = np.full(paths.nodes, -1)
     for start in range(paths.robots):
         if labels[start] < 0:
@@ -125,17 +161,22 @@ def mark_largest_group(paths: Paths, ends: IntArray, faults: int) -> BoolArray:
     anchored = np.flatnonzero(anchors > faults)
     for label in anchored[1:]:
         labels[labels == label] = anchored[0]
+    if is_tracked:
+        return np.asarray(labels == labels[tied[0]])
     robots = np.bincount(labels[: paths.robots]) * (np.bincount(labels[labels >= 0]) > 1)
     return np.asarray((labels == np.argmax(robots)) & robots.any())
 
 
-def _share_votes(ends: IntArray, robots: int, faults: int) -> tuple[FloatArray, BoolArray]:
+def _share_votes(
+    ends: IntArray, robots: int, faults: int, anchors: BoolArray
+) -> tuple[FloatArray, BoolArray]:
     """Return each link's share of a vote, and whether it is firm.
 
     A landmark with at most f witnesses has no vote. Up to 2f witnesses may be mostly liars, who can
     restate any number of landmarks. So landmarks with the same few witnesses share one vote.
     """
     firm = (ends[:, 1] < robots) | (np.bincount(ends[:, 1])[ends[:, 1]] > 2 * faults)
+    firm |= anchors[ends[:, 1]]
     witnesses: dict[int, tuple[int, ...]] = {}
     for robot, landmark in ends[~firm].tolist():
         witnesses[landmark] = (*witnesses.get(landmark, ()), robot)

@@ -1,0 +1,157 @@
+"""One step of the ensemble filter: predict, correct, check and collapse."""
+
+import numpy as np
+
+from tmesh.core.isa.relax import HEADING
+from tmesh.core.numeric import BoolArray
+from tmesh.fusion.core import CountingCore
+from tmesh.fusion.trails import mixture
+from tmesh.fusion.trails.backing import back_grants
+from tmesh.fusion.trails.chart import Reason
+from tmesh.fusion.trails.checkpoint import SCALE, Status
+from tmesh.fusion.trails.correction import X, correct_poses
+from tmesh.fusion.trails.ensemble import Ensemble, find_newest
+from tmesh.fusion.trails.granting import Grants, estimate_rounding, judge_spread
+from tmesh.fusion.trails.known import find_anchors
+from tmesh.fusion.trails.locating import Solution
+from tmesh.fusion.trails.paths import find_median
+from tmesh.fusion.trails.poses import HypothesisPoses, to_angles
+from tmesh.fusion.trails.prediction import predict_poses
+from tmesh.fusion.trails.report import MILLI
+from tmesh.fusion.trails.search import SheafCheck, blame_robots, judge_edges
+from tmesh.fusion.trails.survey import TrailSurvey, survey_trails
+
+
+def filter_ensemble(ensemble: Ensemble, faults: int, core: CountingCore) -> Solution:
+    """Bring `ensemble` from its checkpoint to the newest reports, and decide what to publish."""
+    paths, recipe = ensemble.paths, ensemble.recipe
+    motion = predict_poses(ensemble)
+    paths.apply_scales(ensemble.states[: paths.robots, SCALE, 0])
+    ensemble.move_origin()
+    if ensemble.anchored:
+        _place_anchors(ensemble, faults)
+    survey = survey_tracks(ensemble, faults)
+
+    edges, links = ensemble.find_edges(survey.ends), survey.link_of_row
+    # A keyframe's measurement is a median, whose time still moves while samples arrive.
+    fresh = survey.rows.times > edges["time"][links] + paths.step // 4
+    outliers = edges["loss"] >= recipe.max_loss * MILLI
+    silenced = blame_robots(survey, ~outliers[:, None], recipe)[:, 0]
+    silenced |= ensemble.status == Status.UNCONFIRMED
+    losses = correct_poses(ensemble, motion, survey, fresh, outliers, silenced, core)
+    ensemble.move_into_frame(slice(1))
+
+    counts = np.bincount(links[fresh], minlength=len(edges))
+    shares = counts / (counts + recipe.loss_memory)
+    edges["loss"] = np.rint(edges["loss"] * (1 - shares) + losses * MILLI * shares)
+    edges["time"], edges["age"] = find_newest(survey), 0
+    ensemble.store_edges(edges[counts > 0])
+
+    fitting, failing = (
+        survey.count_links((counts > 0) & marked)
+        for marked in (losses < recipe.max_loss, losses >= recipe.max_loss)
+    )
+    is_confirmed = (ensemble.status == Status.UNCONFIRMED) & (fitting > recipe.majority * failing)
+    ensemble.status[is_confirmed] = Status.POSE
+    return collapse_ensemble(ensemble, survey, core)
+
+
+def survey_tracks(ensemble: Ensemble, faults: int) -> TrailSurvey:
+    """Build the factor graph among the tracked nodes, from shortly before the checkpoint on."""
+    paths, tracked = ensemble.paths, ensemble.status > Status.LOST
+    receivers = sum(len(report.positions) > 0 for report in paths.reports)
+    tracked[paths.frame] = ensemble.anchored and receivers > faults
+    new = paths.count_keyframes(ensemble.nodes["time"][: paths.robots])
+    recent = paths.keep_keyframes(np.maximum(new + 2, ensemble.recipe.block))
+    known = ensemble.to_known(tracked, tracked, frozen=False)
+    return survey_trails(recent, faults, ensemble.recipe, known)
+
+
+def collapse_ensemble(ensemble: Ensemble, survey: TrailSurvey, core: CountingCore) -> Solution:
+    """Judge the edges by their smoothed losses, align the hypotheses, and grant the sharp poses."""
+    paths, recipe, status = ensemble.paths, ensemble.recipe, ensemble.status
+    losses = ensemble.find_edges(survey.ends)["loss"] / MILLI
+    check = judge_edges(survey, losses, recipe)
+    if (counted := check.kept & survey.firm).any():
+        ensemble.misfit = float(np.clip(find_median(losses[counted]), *recipe.misfits))
+
+    tracked = (status > Status.LOST) & (np.arange(paths.nodes) < paths.floor)
+    trusted = tracked & ~check.contradicted & (status != Status.UNCONFIRMED)
+    _fix_gauge(ensemble, survey, trusted, check, core)
+    poses = ensemble.poses
+    sharp, steady, entropy = judge_spread(
+        survey, mixture.compare_hypotheses(poses), tracked, core, recipe
+    )
+    if ensemble.anchored:  # the covariances then include the error of the anchoring
+        poses = poses.move_into(poses.places[paths.frame], poses.angles[paths.frame])
+    samples = mixture.compare_hypotheses(poses).to_samples() * np.sqrt(ensemble.misfit)
+
+    located = sharp & trusted
+    located &= ensemble.anchored or np.count_nonzero(located) > 1  # a lone position says nothing
+    placed = located & steady & (status == Status.POSE)
+    reasons = _explain_robots(ensemble, survey, check, placed)
+    covariances = mixture.estimate_covariances(samples) + estimate_rounding(survey)
+    grants = Grants(located, placed, covariances, samples, reasons, entropy)
+    revoked, backed = back_grants(survey, check, grants)
+    # Odometry carries a backed map across a lack of edges, as long as none of them is an outlier.
+    is_carried = not check.fails.any() and np.count_nonzero(placed) > 2 * survey.faults
+    ensemble.backed = backed or (ensemble.backed and bool(is_carried))
+    grants = revoked if X.get("revoke", 1) else grants
+    return Solution(
+        survey,
+        check,
+        poses,
+        grants,
+        grants.reasons,
+        ensemble.anchored,
+        ensemble.backed,
+        tracked=True,
+    )
+
+
+def _place_anchors(ensemble: Ensemble, faults: int) -> None:
+    """Fix the surveyed anchors in all hypotheses, if more than f robots measure any."""
+    paths = ensemble.paths
+    anchors, points = find_anchors(paths, faults)
+    names = {paths.keys[node] for node in np.flatnonzero(anchors)}
+    if sum(not names.isdisjoint(report.targets) for report in paths.reports) > faults:
+        ensemble.move_into_frame(slice(None))
+        nodes, new = np.flatnonzero(anchors), np.flatnonzero(anchors & (ensemble.status == 0))
+        ensemble.states[new] = 0
+        ensemble.states[nodes, :HEADING] = (points[nodes] - ensemble.origin)[..., None] / MILLI
+        ensemble.anchors, ensemble.status[nodes] = anchors, Status.POSITION
+        anchors[paths.frame] = True
+
+
+def _fix_gauge(
+    ensemble: Ensemble,
+    survey: TrailSurvey,
+    trusted: BoolArray,
+    check: SheafCheck,
+    core: CountingCore,
+) -> None:
+    """Remove each hypothesis' common shift and rotation, unless anchors hold the swarm."""
+    members = trusted & check.members
+    if ensemble.anchors.any() or np.count_nonzero(members) < 2:
+        return
+    poses = HypothesisPoses.from_states(ensemble.states)
+    aligned = mixture.align_hypotheses(poses, members, survey.deviation, core)
+    ensemble.states[:, :HEADING, 1:] = poses.places[..., :1] + aligned.shifts[..., 1:]
+    ensemble.states[:, HEADING, 1:] = (
+        poses.angles[:, :1] + to_angles(aligned.cos, aligned.sin)[:, 1:]
+    )
+
+
+def _explain_robots(
+    ensemble: Ensemble, survey: TrailSurvey, check: SheafCheck, placed: BoolArray
+) -> dict[int, Reason]:
+    """Give each robot without a pose its reason. That of an untracked one is its last search's."""
+    reasons = {}
+    for robot in np.flatnonzero(~placed[: ensemble.paths.robots]).tolist():
+        if check.contradicted[robot]:
+            reasons[robot] = Reason.CONTRADICTED
+        elif ensemble.status[robot] <= Status.POSITION:
+            reasons[robot] = list(Reason)[ensemble.nodes["reason"][robot]]
+        else:
+            reasons[robot] = Reason.TOO_LITTLE_MOTION if survey.linked[robot] else Reason.NO_LINK
+    return reasons

@@ -1,0 +1,57 @@
+"""The nodes whose poses are known before a factor graph is solved: anchors and tracked nodes."""
+
+import dataclasses
+from collections import defaultdict
+
+import numpy as np
+
+from tmesh.core.isa.relax import HYPOTHESES
+from tmesh.core.numeric import BoolArray, IntArray
+from tmesh.fusion.trails.paths import NEVER, Paths
+from tmesh.fusion.trails.poses import HypothesisPoses
+from tmesh.fusion.trails.report import MILLI
+
+
+@dataclasses.dataclass(frozen=True)
+class Known:
+    """Poses that already lie in one frame. Each array has an entry for each node."""
+
+    nodes: BoolArray
+    anchors: BoolArray  #: the surveyed ones among `nodes`
+    poses: HypothesisPoses
+    since: IntArray  #: the time in milliseconds from which a node's measurements count
+    #: The frame's origin and the floor's height, in millimetres; None leaves them to the evidence.
+    origin: IntArray | None = None
+    level: int | None = None
+    frozen: bool = True  #: whether `nodes` stay in place, so that edges among them do not count
+
+
+def find_anchors(paths: Paths, faults: int) -> tuple[BoolArray, IntArray]:
+    """Mark the anchors on which more than f robots agree, and give their positions in millimetres.
+
+    Among several such positions, the one with most robots counts.
+    """
+    marked, points = np.zeros(paths.nodes, np.bool_), np.zeros((paths.nodes, 3), np.int64)
+    votes = defaultdict[tuple[str, tuple[int, int, int]], int](int)
+    for report in paths.reports:
+        for statement in report.anchors.items():
+            votes[statement] += 1
+    for (name, point), count in sorted(votes.items(), key=lambda vote: (vote[1], vote[0])):
+        if count > faults and (node := paths.index.get(name)) is not None:
+            marked[node], points[node] = True, point
+    points[:, 2] *= not paths.flat
+    return marked, points
+
+
+def fix_anchors(paths: Paths, faults: int) -> Known:
+    """Return the knowledge of a swarm without a track: its anchors, and with them its frame."""
+    anchors, points = find_anchors(paths, faults)
+    poses = HypothesisPoses.from_states(np.zeros((paths.nodes, 5, HYPOTHESES)))
+    nodes, origin = anchors.copy(), None
+    if anchors.any():
+        measured = [paths.index.get(key, -1) for own in paths.reports for key in own.targets]
+        named = points[[node for node in measured if anchors[node]]]
+        origin = np.sort(named, axis=0)[len(named) // 2]
+        poses.places[anchors] = (points[anchors] - origin)[..., None] / MILLI
+        nodes[paths.frame] = True
+    return Known(nodes, anchors, poses, np.full(paths.nodes, -NEVER), origin)

@@ -1,0 +1,139 @@
+"""The collapse of the kind *trail*: acquire once, then track. docs/trails.md explains the method.
+
+A tick is a pure function of the reports and one checkpoint. The core does all that is iterated.
+The host uses only integers and the float64 operations that IEEE 754 rounds exactly, in a fixed
+order, so every machine gets the same bits.
+"""
+
+import dataclasses
+import itertools
+
+import numpy as np
+
+from tmesh.core.numeric import BoolArray
+from tmesh.fusion.core import CountingCore
+from tmesh.fusion.kind import Diagnostics, Testimony
+from tmesh.fusion.trails import audit
+from tmesh.fusion.trails.chart import Chart
+from tmesh.fusion.trails.checkpoint import SCALE, Status, decode_checkpoint
+from tmesh.fusion.trails.drawing import draw_chart, explain_chart
+from tmesh.fusion.trails.ensemble import Ensemble
+from tmesh.fusion.trails.filtering import collapse_ensemble, filter_ensemble, survey_tracks
+from tmesh.fusion.trails.locating import Solution, acquire_poses
+from tmesh.fusion.trails.paths import NEVER, Paths
+from tmesh.fusion.trails.recipe import RECIPE, TrailRecipe
+from tmesh.fusion.trails.report import TrailReport
+from tmesh.fusion.trails.search import blame_robots
+from tmesh.fusion.trails.survey import survey_trails
+
+#: Only so many witnesses count, the lowest. Their bodies then fit the numbers of RELAX.
+MAX_WITNESSES = 2048
+
+
+def locate_trails(
+    testimony: Testimony[TrailReport], core: CountingCore, recipe: TrailRecipe = RECIPE
+) -> tuple[Chart, Diagnostics]:
+    """Fuse the witnesses' trails into a chart, from the testimony's checkpoint if it has one."""
+    readings = dict(itertools.islice(testimony.readings.items(), MAX_WITNESSES))
+    if testimony.checkpoint:
+        checkpoint = decode_checkpoint(testimony.checkpoint)
+        paths = Paths(readings, recipe, checkpoint.flat)
+        solution, state = _track_swarm(Ensemble(paths, checkpoint, recipe), testimony, core)
+    else:
+        survey = survey_trails(Paths(readings, recipe), testimony.faults, recipe)
+        solution = acquire_poses(survey, core, recipe, traced=testimony.traced)
+        state = _start_track(solution, None, recipe)
+    advanced = state.to_checkpoint().encode() if state else b""
+    chart = draw_chart(solution, testimony.readings)
+    if testimony.checkpoint is not None:  # a slot's value stands alone
+        chart = dataclasses.replace(chart, checkpoint=advanced)
+    return chart, explain_chart(solution, advanced)
+
+
+def _track_swarm(
+    ensemble: Ensemble, testimony: Testimony[TrailReport], core: CountingCore
+) -> tuple[Solution, Ensemble | None]:
+    """Run one tick. Return its solution, and the new state if the tick advances the checkpoint."""
+    paths, recipe, faults = ensemble.paths, ensemble.recipe, testimony.faults
+    times = ensemble.nodes["time"][: paths.robots]
+    is_ready = (paths.count_keyframes(times) >= recipe.block) | (paths.newest_times < times)
+    is_urgent = bool(testimony.audit) or (times == -NEVER).any()  # a newcomer is tried at once
+    solution = filter_ensemble(ensemble, faults, core)
+    if np.count_nonzero(is_ready | is_urgent) <= faults:
+        return solution, None
+
+    absent = np.count_nonzero(ensemble.nodes["status"][paths.nodes :] == Status.POSE)
+    is_weak = 2 * np.count_nonzero(solution.grants.placed) + absent <= paths.robots
+    is_due = recipe.is_audit_due(ensemble.count - 1) if testimony.audit is None else testimony.audit
+    if is_weak or is_due:
+        acquired = acquire_poses(survey_trails(paths, faults, recipe), core, recipe)
+        if audit.is_better(acquired, solution, core, recipe) and (
+            state := _start_track(acquired, ensemble, recipe)
+        ):
+            return acquired, state
+    if not is_weak:  # the old track stays until an acquisition succeeds
+        lost = solution.check.contradicted & ~ensemble.anchors
+        lost[paths.frame] = False
+        ensemble.nodes["since"][: paths.nodes][lost] = ensemble.nodes["time"][: paths.nodes][lost]
+        ensemble.drop_tracks(lost)
+    if _join_nodes(ensemble, solution, core):
+        solution = collapse_ensemble(ensemble, survey_tracks(ensemble, faults), core)
+    return solution, ensemble
+
+
+def _start_track(solution: Solution, old: Ensemble | None, recipe: TrailRecipe) -> Ensemble | None:
+    """Make the hypotheses of an acquisition the filter's ensemble, if over f robots have poses."""
+    survey, paths = solution.survey, solution.survey.paths
+    if np.count_nonzero(solution.grants.placed) <= survey.faults:
+        return None
+    ensemble, chosen = Ensemble(paths, None, recipe), _mark_found(solution)
+    ensemble.anchored, ensemble.backed = solution.anchored, solution.backed
+    if old:  # the odometry's scales stay valid
+        ensemble.count, ensemble.status[: paths.robots] = (
+            old.count,
+            (old.status * chosen)[: paths.robots],
+        )
+        ensemble.states[: paths.robots, SCALE] = old.states[: paths.robots, SCALE]
+    chosen[paths.frame] = solution.anchored
+    ensemble.adopt_solution(solution, chosen)
+    ensemble.note_reasons(solution, np.ones_like(chosen))
+    ensemble.nodes["point"][paths.frame] = survey.origin * solution.anchored
+    return ensemble
+
+
+def _join_nodes(ensemble: Ensemble, track: Solution, core: CountingCore) -> bool:
+    """Search for the nodes that are not published, against those that are. Tell if any is found."""
+    paths, recipe, faults = ensemble.paths, ensemble.recipe, track.survey.faults
+    published = np.where(
+        np.arange(paths.nodes) < paths.robots, track.grants.placed, track.grants.located
+    )
+    published[paths.floor :] = track.survey.known.nodes[paths.floor :]
+    published &= ensemble.status > Status.LOST
+    wanted = ~published & ~ensemble.anchors
+    wanted[paths.floor] &= any(len(report.heights) for report in paths.reports)
+    wanted[paths.frame] = False
+    frozen = (published | ensemble.anchors) & ~blame_robots(
+        track.survey, track.check.holds[:, None], recipe
+    )[:, 0]
+    if not (wanted.any() and frozen[: paths.robots].any()):
+        return False
+    survey = survey_trails(
+        paths, faults, recipe, ensemble.to_known(frozen, frozen | wanted, frozen=True)
+    )
+    solution = acquire_poses(survey, core, recipe)
+    ensemble.note_reasons(solution, wanted)
+    found = (
+        wanted
+        & _mark_found(solution)
+        & (solution.grants.placed | ~track.grants.located & (ensemble.status < Status.UNCONFIRMED))
+    )
+    ensemble.adopt_solution(solution, found)
+    return bool(found.any())
+
+
+def _mark_found(solution: Solution) -> BoolArray:
+    """Mark the located nodes, and the floor if the heights of more than f of them agree."""
+    survey, found = solution.survey, solution.grants.located.copy()
+    edges = solution.check.kept & found[survey.ends[:, 0]]
+    found[survey.paths.floor] = survey.count_links(edges)[survey.paths.floor] > survey.faults
+    return found
