@@ -135,11 +135,7 @@ def _fix_gauge(
     if ensemble.anchors.any() or np.count_nonzero(members) < 2:
         return
     poses = HypothesisPoses.from_states(ensemble.states)
-    aligned = mixture.align_hypotheses(poses, members, survey.deviation, core)
-    ensemble.states[:, :HEADING, 1:] = poses.places[..., :1] + aligned.shifts[..., 1:]
-    ensemble.states[:, HEADING, 1:] = (
-        poses.angles[:, :1] + to_angles(aligned.cos, aligned.sin)[:, 1:]
-    )
+    ensemble.states[:, :SCALE] = mixture.remove_gauge(poses, members, survey.deviation, core).to_states()
 
 
 def _explain_robots(

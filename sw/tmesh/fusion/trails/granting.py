@@ -38,23 +38,16 @@ def grant_poses(
     candidates: Candidates,
     check: SheafCheck,
     refined: Refined,
-    pinned: bool,
     core: CountingCore,
     recipe: TrailRecipe,
 ) -> Grants:
     """Grant what the `refined` hypotheses agree on, and what no rival among `candidates` doubts.
 
-    The hypotheses are `pinned` if known nodes hold them in one frame.
+    The hypotheses of each must lie in one frame.
     """
     paths, group = survey.paths, check.group
     metres, radians = _get_limits(survey, recipe)
-    least = survey.deviation if recipe.weigh_members else 1e9
-    shaken, rivals = (
-        mixture.compare_hypotheses(poses)
-        if pinned
-        else mixture.align_hypotheses(poses, check.members, least, core)
-        for poses in (refined.poses, candidates.poses)
-    )
+    shaken, rivals = map(mixture.compare_hypotheses, (refined.poses, candidates.poses))
     sharp, steady, entropy = judge_spread(survey, shaken, group, core, recipe)
     samples = shaken.to_samples() * np.sqrt(refined.misfit)
     covariances = mixture.estimate_covariances(samples)

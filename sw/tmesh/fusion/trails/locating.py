@@ -7,7 +7,7 @@ import numpy as np
 from tmesh.core.isa.relax import HYPOTHESES
 from tmesh.core.numeric import FloatArray
 from tmesh.fusion.core import CountingCore
-from tmesh.fusion.trails import anchoring, snapshots
+from tmesh.fusion.trails import anchoring, mixture, snapshots
 from tmesh.fusion.trails.backing import back_grants
 from tmesh.fusion.trails.bodies import Bodies
 from tmesh.fusion.trails.chart import Reason
@@ -49,13 +49,16 @@ def acquire_poses(
 
     refined = refine_hypotheses(survey, candidates.poses, check, core, recipe)
     if survey.known.nodes[: survey.paths.robots].any():  # the track has chosen the frame
-        grants = grant_poses(survey, rigid, candidates, check, refined, True, core, recipe)
+        grants = grant_poses(survey, rigid, candidates, check, refined, core, recipe)
         return Solution(survey, check, refined.poses, grants, _list_reasons(survey, check, grants))
     anchored = anchoring.is_anchored(survey, check, refined.poses, recipe)
     poses = anchoring.change_frame(survey, check.members, refined.poses, anchored)
+    if not (anchored and (survey.known.anchors & check.group).any()):
+        least = survey.deviation if recipe.weigh_members else 1e9
+        poses, rivals = (mixture.remove_gauge(each, check.members, least, core) for each in (poses, candidates.poses))
+        candidates = dataclasses.replace(candidates, poses=rivals)
     refined = dataclasses.replace(refined, poses=poses)
-    pinned = anchored and bool((survey.known.anchors & check.group).any())
-    grants = grant_poses(survey, rigid, candidates, check, refined, pinned, core, recipe)
+    grants = grant_poses(survey, rigid, candidates, check, refined, core, recipe)
     grants, backed = back_grants(survey, check, grants)
 
     stages = []

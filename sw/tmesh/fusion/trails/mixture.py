@@ -10,7 +10,8 @@ from tmesh.fusion import states
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.fusion.trails.paths import find_median
-from tmesh.fusion.trails.poses import HypothesisPoses, to_headings
+from tmesh.fusion.trails.poses import HypothesisPoses, to_angles, to_headings
+from tmesh.core.isa.relax import HEADING
 
 #: A place is the pure state (1, x, y, z), whose lengths count so many limits of its spread.
 LIMITS_PER_STATE = 4
@@ -69,6 +70,16 @@ def align_hypotheses(
     along, across = to_headings(poses.angles - poses.angles[:, :1])
     cos, sin = cos.T * along - sin.T * across, sin.T * along + cos.T * across
     return Deviations(shifts.transpose(2, 0, 1), cos, sin)
+
+
+def remove_gauge(
+    poses: HypothesisPoses, members: BoolArray, least: float, core: CountingCore
+) -> HypothesisPoses:
+    """Return the poses after `align_hypotheses`. The first hypothesis stays exactly as it is."""
+    aligned, states = align_hypotheses(poses, members, least, core), poses.to_states()
+    states[:, :HEADING, 1:] = poses.places[..., :1] + aligned.shifts[..., 1:]
+    states[:, HEADING, 1:] = poses.angles[:, :1] + to_angles(aligned.cos, aligned.sin)[:, 1:]
+    return HypothesisPoses.from_states(states)
 
 
 def mark_certain(
