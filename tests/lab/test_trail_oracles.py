@@ -100,17 +100,19 @@ def test_robots_without_links_or_with_few_have_those_reasons():
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("cut", "offset", "tolerance"),
+    ("read", "offset", "tolerance"),
     [
-        (recordings.cut_tracks, 0, 0.05),
-        (recordings.cut_raw_tracks, 0.37, 0.1),
-        (recordings.cut_seven, 0.49, 0.1),
+        (recordings.read_tracks, 0, 0.05),
+        (recordings.read_raw_tracks, 0.37, 0.1),
+        (recordings.read_seven, 0.49, 0.1),
     ],
 )
-def test_a_recordings_newest_ranges_fit_its_truth_with_the_published_offset(cut, offset, tolerance):
+def test_a_recordings_newest_ranges_fit_its_truth_with_the_published_offset(
+    read, offset, tolerance
+):
     find_data("turku-ranges")
     errors = []
-    for trails, truth in cut(find_data("turku-tracks").parent):
+    for trails, truth in read(find_data("turku-tracks").parent).cut(30, stride=3):
         for author, report in enumerate(trail.to_report() for trail in trails):
             newest = np.where(report.ranges[:, -1] >= 0, report.ranges[:, -1], report.ranges[:, -2])
             for target, millimetres in zip(report.targets, newest, strict=True):

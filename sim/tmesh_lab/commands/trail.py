@@ -14,6 +14,7 @@ _TABLES = {
     **dict.fromkeys(
         ("real", "honest", "lies", "backed", "hard", "motions", "covariances"), "accuracy"
     ),
+    **dict.fromkeys(("tracking", "recorded"), "tracking"),
     **{name: name for name in ("ablations", "speed", "floods", "stream")},
 }
 
@@ -21,7 +22,7 @@ _TABLES = {
 def trail(
     table: Annotated[str, typer.Argument(help=f"The table: {', '.join(_TABLES)}.")],
     seeds: Annotated[
-        int, typer.Option(min=1, help="Runs for each simulated row. From 64 drones on, a third.")
+        int, typer.Option(min=1, help="Runs for each simulated row. From 64 drones on, fewer.")
     ] = 30,
     first_seed: Annotated[int, typer.Option(min=0, help="The seed of a row's first run.")] = 0,
     only: Annotated[
@@ -29,14 +30,12 @@ def trail(
     ] = "",
     data: Annotated[
         Path | None,
-        typer.Option(help="The folder with turku-tracks and turku-ranges, for real and ablations."),
+        typer.Option(help="The folder with turku-tracks, turku-ranges and uwb-robots."),
     ] = None,
-    mrclam: Annotated[
-        Path | None, typer.Option(help="The folder of run 6 of MRCLAM, for the same tables.")
-    ] = None,
+    mrclam: Annotated[Path | None, typer.Option(help="The folder of run 6 of MRCLAM.")] = None,
     json_path: JsonPath = None,
 ) -> None:
-    """Measure the accuracy and speed of trails, beside a smoother, GTSAM and C."""
+    """Measure the accuracy and speed of trails, beside an EKF, a smoother, GTSAM and C."""
     from tmesh.support import checks
     from tmesh_lab.experiments.trails.cases import Plan
 

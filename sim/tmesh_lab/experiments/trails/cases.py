@@ -40,7 +40,7 @@ class Plan:
 
     seeds: range = range(30)
     only: str = ""  #: a regular expression that selects rows by their names
-    data: Path | None = None  #: holds `turku-tracks` and `turku-ranges`
+    data: Path | None = None  #: holds `turku-tracks`, `turku-ranges` and `uwb-robots`
     mrclam: Path | None = None  #: holds run 6 of MRCLAM
 
     def select(self, names: Iterable[str]) -> list[str]:
@@ -49,15 +49,18 @@ class Plan:
 
     def list_recordings(self) -> dict[str, Callable[[], Iterator["Case"]]]:
         """Return the recordings whose folders are known, by name."""
-        cuts: dict[str, Callable[[], Iterator[recordings.Window]]] = {}
-        if self.data:
-            cuts["Turku, 30 s"] = functools.partial(recordings.cut_tracks, self.data)
-            cuts["Turku, 5 s"] = functools.partial(recordings.cut_tracks, self.data, 5)
-            cuts["Turku, raw errors"] = functools.partial(recordings.cut_raw_tracks, self.data)
-            cuts["Turku, seven robots"] = functools.partial(recordings.cut_seven, self.data)
-        if self.mrclam:
-            cuts["MRCLAM, 60 s"] = functools.partial(recordings.cut_mrclam, self.mrclam)
-        return {name: functools.partial(_to_cases, cut) for name, cut in cuts.items()}
+        cuts = {
+            "Turku, 30 s": (recordings.read_tracks, self.data, 30, 4),
+            "Turku, 5 s": (recordings.read_tracks, self.data, 5, 4),
+            "Turku, raw errors": (recordings.read_raw_tracks, self.data, 30, 4),
+            "Turku, seven robots": (recordings.read_seven, self.data, 30, 3),
+            "MRCLAM, 60 s": (recordings.read_mrclam, self.mrclam, 60, 16),
+        }
+        return {
+            name: functools.partial(_cut_cases, read, folder, seconds, stride)
+            for name, (read, folder, seconds, stride) in cuts.items()
+            if folder
+        }
 
 
 @dataclasses.dataclass(frozen=True)
@@ -225,15 +228,18 @@ def to_graph(flight: Flight) -> MeasurementGraph:
     return MeasurementGraph(flight.odometry, deviations, pairs, ranges, flight.sensor.metres)
 
 
-def _to_cases(cut: Callable[[], Iterator[recordings.Window]]) -> Iterator[Case]:
-    return (Case(trails, truth, (len(trails) - 1) // 3) for trails, truth in cut())
+def _cut_cases(
+    read: Callable[[Path], recordings.Dataset], folder: Path, seconds: float, stride: float
+) -> Iterator[Case]:
+    windows = read(folder).cut(seconds, stride)
+    return (Case(trails, truth, (len(trails) - 1) // 3) for trails, truth in windows)
 
 
 def _tell_lie(flight: Flight, liars: list[int], lie: str, seed: int) -> Flight:
     if lie == SIGHTING:
         return flight
     if lie == CLIMBING:
-        return falsify(_let_climb(flight, liars), liars, "upside-down", seed)
+        return falsify(let_climb(flight, liars), liars, "upside-down", seed)
     lying = np.isin(range(len(flight.truth)), liars)[:, None, None]
     if lie == DISTANT:
         detours = 1000 * (lying | lying.swapaxes(0, 1))
@@ -259,7 +265,7 @@ def _add_false_sightings(flight: Flight, liars: list[int], trails: list[Trail]) 
             trails[liar].add_sighting(time, drone, point)
 
 
-def _let_climb(flight: Flight, drones: list[int]) -> Flight:
+def let_climb(flight: Flight, drones: list[int]) -> Flight:
     """Let `drones` climb and sink by two metres, and keep the errors of all measurements."""
     truth, odometry = flight.truth.copy(), flight.odometry.copy()
     for poses in truth, odometry:

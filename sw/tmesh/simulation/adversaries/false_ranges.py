@@ -27,6 +27,10 @@ SHIFT_METRES, SCATTER_METRES, BEND_METRES, SPOOF_METRES = 2.5, 2.0, 0.3, 30.0
 #: The share of its true length that a shrunk range keeps.
 SHRUNK = 0.85
 
+#: The lies against a track shift drones by so many metres, pull them by at most this share of
+#: their distance, or rotate the swarm by so many radians a second.
+FAR_SHIFT_METRES, MAX_PULL, SPIN_RATE = 6.0, 0.8, math.radians(0.4)
+
 #: With what colluders fill the free targets of their reports.
 FLOODS = "private landmarks", "shared landmarks", "each other", "any robots"
 
@@ -34,12 +38,27 @@ FLOODS = "private landmarks", "shared landmarks", "each other", "any robots"
 TrailLie = Callable[["Flight", BoolArray, np.random.Generator], "Flight"]
 
 
-def falsify(flight: "Flight", colluders: Collection[int], lie: str, seed: int) -> "Flight":
-    """Return `flight` with the measurements that result if `colluders` tell one of `TRAIL_LIES`."""
+def falsify(
+    flight: "Flight", colluders: Collection[int], lie: str, seed: int, start: int = 0
+) -> "Flight":
+    """Return `flight` as it is reported if `colluders` tell one of `TRAIL_LIES`.
+
+    The lie begins at the keyframe `start`. False odometry continues the true one without a jump.
+    """
     tell = TRAIL_LIES[checks.choice("lie", lie, list(TRAIL_LIES))]
     lying = np.zeros(len(flight.truth), np.bool_)
     lying[[checks.integer("a colluder", agent, 0, len(lying) - 1) for agent in colluders]] = True
-    return tell(flight, lying, np.random.default_rng([checks.seed("seed", seed), len(lying)]))
+    rng = np.random.default_rng([checks.seed("seed", seed), len(lying)])
+    if checks.integer("start", start, 0) >= len(flight.times):
+        return flight
+    before, false = flight.cut(0, start), tell(flight.cut(start, len(flight.times)), lying, rng)
+    jumps = false.odometry[:, :1] - flight.odometry[:, start, None] if start else 0
+    return dataclasses.replace(
+        flight,
+        odometry=np.hstack([before.odometry, false.odometry - jumps]),
+        ranges=np.dstack([before.ranges, false.ranges]),
+        positions=np.hstack([before.positions, false.positions]),
+    )
 
 
 def shift_third(flight: "Flight", lying: BoolArray, rng: np.random.Generator) -> "Flight":
@@ -102,6 +121,41 @@ def spoof_positions(flight: "Flight", lying: BoolArray, rng: np.random.Generator
     return dataclasses.replace(flight, positions=positions)
 
 
+def shift_drones(
+    flight: "Flight",
+    lying: BoolArray,
+    rng: np.random.Generator,
+    speed: float | None = None,
+    victims: Sequence[int] = (),
+) -> "Flight":
+    """Move `victims`, or half of the honest drones, sideways by 6 m: at once, or at `speed`."""
+    paths, honest = flight.truth[..., :3].copy(), np.flatnonzero(~lying)
+    moved = list(victims) or rng.permutation(honest)[: len(honest) // 2]
+    metres = math.inf if speed is None else speed * (flight.times - flight.times[0])[:, None]
+    paths[moved] += np.minimum(metres, FAR_SHIFT_METRES) * _draw_step(1, rng)
+    return _fit_ranges(flight, lying, compute_distances(paths))
+
+
+def pull_all(
+    flight: "Flight", lying: BoolArray, rng: np.random.Generator, speed: float
+) -> "Flight":
+    """Move each honest drone towards the colluders' centre, at `speed` in metres a second."""
+    paths = flight.truth[..., :3].copy()
+    rays = paths[lying].sum(axis=0) / max(lying.sum(), 1) - paths[~lying]
+    shares = speed * (flight.times - flight.times[0]) / np.linalg.norm(rays, axis=-1)
+    paths[~lying] += np.minimum(shares, MAX_PULL)[..., None] * rays
+    return _fit_ranges(flight, lying, compute_distances(paths))
+
+
+def spin_swarm(flight: "Flight", lying: BoolArray, rng: np.random.Generator) -> "Flight":
+    """Report odometry as if the swarm rotated about its centre. All ranges stay true."""
+    arms = (flight.truth - flight.truth.mean(axis=0))[lying, :, :3]
+    detours = turn_about_z(arms, SPIN_RATE * (flight.times - flight.times[0])) - arms
+    odometry, frames = flight.odometry.copy(), (flight.odometry - flight.truth)[lying, 1:, 3]
+    odometry[lying, 1:, :3] += turn_about_z(np.diff(detours, axis=1), frames).cumsum(axis=1)
+    return dataclasses.replace(flight, odometry=odometry)
+
+
 #: The lies by name.
 TRAIL_LIES: dict[str, TrailLie] = {
     "shift": shift_third,
@@ -113,6 +167,11 @@ TRAIL_LIES: dict[str, TrailLie] = {
     "invented": invent_links,
     "upside-down": turn_upside_down,
     "spoof": spoof_positions,
+    "sudden-shift": shift_drones,
+    "slow-shift": partial(shift_drones, speed=0.02),
+    "slow-shrink": partial(pull_all, speed=0.02),
+    "fast-shrink": partial(pull_all, speed=0.1),
+    "spin": spin_swarm,
 }
 
 

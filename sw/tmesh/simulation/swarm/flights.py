@@ -2,7 +2,7 @@
 
 import dataclasses
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 
 import numpy as np
 
@@ -12,6 +12,7 @@ from tmesh.fusion.trails.drift import Drift
 from tmesh.fusion.trails.report import MAX_TARGETS
 from tmesh.fusion.trails.trail import Trail
 from tmesh.simulation.geometry import compute_distances, turn_about_z
+from tmesh.simulation.swarm.missions import FREE_SECONDS, MISSIONS
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 
@@ -51,6 +52,7 @@ class Flight:
     positions: FloatArray  #: (n, k, 3), in the frame of `truth`
     sensor: Sensor
     drift: Drift
+    reboots: frozenset[tuple[int, float]] = frozenset()  #: which drone loses its trail, and when
 
     @property
     def links(self) -> BoolArray:
@@ -72,9 +74,26 @@ class Flight:
 
     def to_trail(self, agent: int) -> Trail:
         """Record the measurements of one drone."""
-        trail, peers = Trail(self.sensor, drift=self.drift), np.flatnonzero(self.links[agent])
+        *_, trail = self._record(agent)
+        return trail
+
+    def to_trails(self) -> list[Trail]:
+        """Record the measurements of all drones, as `tmesh.fuse` takes them."""
+        return [self.to_trail(agent) for agent in range(len(self.truth))]
+
+    def replay(self) -> Iterator[list[Trail | None]]:
+        """Yield all trails after each instant. They record on at the next yield."""
+        for trails in zip(*map(self._record, range(len(self.truth))), strict=True):
+            yield [trail if trail.has_odometry else None for trail in trails]
+
+    def _record(self, agent: int) -> Iterator[Trail]:
+        trail = Trail(self.sensor, drift=self.drift)
+        peers = np.flatnonzero(np.isfinite(self.ranges[agent]).any(axis=1))
         for instant, time in enumerate(self.times.tolist()):
-            trail.add_odometry(time, self.odometry[agent, instant].tolist())
+            if (agent, time) in self.reboots:
+                trail = Trail(self.sensor, drift=self.drift)
+            if not math.isnan((pose := self.odometry[agent, instant].tolist())[0]):
+                trail.add_odometry(time, pose)
             ranges = self.ranges[agent, peers, instant]
             for peer, metres in zip(peers.tolist(), ranges.tolist(), strict=True):
                 if not math.isnan(metres):
@@ -83,11 +102,7 @@ class Flight:
                 trail.add_height(time, height)
             if not math.isnan((position := self.positions[agent, instant].tolist())[0]):
                 trail.add_position(time, position)
-        return trail
-
-    def to_trails(self) -> list[Trail]:
-        """Record the measurements of all drones, as `tmesh.fuse` takes them."""
-        return [self.to_trail(agent) for agent in range(len(self.truth))]
+            yield trail
 
 
 def draw_flight(
@@ -95,6 +110,8 @@ def draw_flight(
     seed: int,
     *,
     motion: str = "wander",
+    mission: str | None = None,
+    speed: float = 2.0,
     seconds: int = 30,
     neighbours: int = 10,
     spacing: float = 5.0,
@@ -111,6 +128,9 @@ def draw_flight(
     ----------
     motion
         One of `MOTIONS`.
+    mission, speed
+        One of `MISSIONS`, which follows 30 s of `motion`. A formation or a file flies at `speed`,
+        in metres a second.
     seconds, hover_seconds
         How long the drones move, and how long they hover afterwards.
     neighbours
@@ -148,6 +168,9 @@ def draw_flight(
         homes[apart, :, 0] += 3 * side
     flown = np.minimum(times, seconds - 1)
     truth = move(homes, flown, paths)
+    if mission is not None:
+        fly = MISSIONS[checks.choice("mission", mission, list(MISSIONS))]
+        truth = fly(truth, homes, flown - FREE_SECONDS, checks.positive("speed", speed))
     sway = _wander(0 * homes, times - flown, paths)
     truth = truth + _HOVER_SHARE * (sway - sway[:, :1])
 

@@ -96,7 +96,7 @@ def test_a_lie_spares_the_honest_links_and_keeps_both_ends_equal(lie: str) -> No
     np.testing.assert_array_equal(false.odometry[2:], true.odometry[2:])
     np.testing.assert_allclose(false.ranges, false.ranges.swapaxes(0, 1))
     changed = np.nanmax(np.abs(false.ranges - true.ranges)) > 0.1
-    assert changed == (lie not in ("upside-down", "spoof"))
+    assert changed == (lie not in ("upside-down", "spoof", "spin"))
 
 
 @pytest.mark.parametrize(

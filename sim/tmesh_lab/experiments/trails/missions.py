@@ -1,0 +1,135 @@
+"""A mission, simulated or recorded, and the score of a tracker that follows it.
+
+Arrays have a row for each tick and a column for each robot. NaN stands for no pose.
+"""
+
+import dataclasses
+import math
+from collections.abc import Callable, Iterable, Sequence
+from typing import Any
+
+import numpy as np
+
+from tmesh.core.devices import open_device
+from tmesh.core.numeric import BoolArray, FloatArray
+from tmesh.fusion import fuse
+from tmesh.fusion.trails.chart import Chart
+from tmesh.fusion.trails.kind import TrailKind
+from tmesh.simulation.geometry import relate_poses
+from tmesh.simulation.swarm.scores import OFF_METRES
+from tmesh.simulation.swarm.tracks import measure_aligned, read_poses, subtract_poses
+
+
+@dataclasses.dataclass(frozen=True, eq=False)
+class Mission:
+    """The evidence and the truth at each tick."""
+
+    times: FloatArray
+    replay: Callable[[], Iterable[Sequence[Any]]]  #: yields each tick's evidence for `tmesh.fuse`
+    faults: int
+    truth: FloatArray  #: NaN for a robot that does not count: a liar, or an absent one
+    neighbours: BoolArray  #: (robots, robots): the pairs whose relative error counts
+    filtered: FloatArray | None = None  #: the EKF's poses
+    anchored: bool = False  #: whether errors count as they are, without alignment
+    flat: bool = False
+
+    def run(self, *, tracking: bool = True) -> "MissionScore":
+        """Fuse each tick as a user does. Without `tracking`, each tick acquires from nothing."""
+        charts, fused = [], None
+        with open_device("model", TrailKind.config) as device:
+            for evidence in self.replay():
+                if not any(evidence):  # without any radio, no tick takes place
+                    charts.append(Chart())
+                    continue
+                fused = fuse(
+                    evidence, self.faults, device, **({"previous": fused} if tracking else {})
+                )
+                charts.append(fused.verdict.answer)
+        return self.score(charts)
+
+    def score(self, charts: Sequence[Chart]) -> "MissionScore":
+        """Compare each tick's map with the truth. The robots take turns as the observer."""
+        robots, wanted = len(self.neighbours), np.isfinite(self.truth[..., 0])
+        poses, deviations = np.stack([read_poses(chart, robots) for chart in charts], axis=1)
+        poses[~wanted] = np.nan
+        poses[[self.anchored and not chart.anchored for chart in charts]] = np.nan
+        published = np.isfinite(poses[..., 0])
+
+        observers, relative_deviations = np.zeros(len(charts), int), np.full_like(poses, np.nan)
+        for tick in np.flatnonzero(published.sum(axis=1) > 1):
+            placed = np.flatnonzero(published[tick])
+            observers[tick] = observer = int(placed[tick % len(placed)])
+            for other, covariance in getattr(
+                charts[tick], "compute_relative_covariances", lambda _: {}
+            )(observer).items():
+                relative_deviations[tick, other] = np.sqrt(covariance.diagonal())
+
+        def compare(poses: FloatArray) -> tuple[FloatArray, FloatArray]:
+            own = np.arange(len(charts)), observers, None
+            relative = subtract_poses(*(relate_poses(p[own], p) for p in (poses, self.truth)))
+            relative[~self.neighbours[observers]] = np.nan
+            measure = subtract_poses if self.anchored else measure_aligned
+            return measure(poses, self.truth), relative
+
+        errors, relative = compare(poses)
+        filtered = np.nan if self.filtered is None else self.filtered
+        baseline = compare(np.where(np.isnan(poses), np.nan, filtered))
+        axes = [0, 1, 3] if self.flat else [0, 1, 2, 3]
+        first_full = np.argmax((published == wanted).all(axis=1) & wanted.any(axis=1))
+        return MissionScore(
+            self.times,
+            wanted,
+            wanted & (self.times >= self.times[first_full])[:, None],
+            published,
+            *(np.linalg.norm(e[..., :3], axis=-1) for e in (errors, relative, *baseline)),
+            sigmas=(abs(errors) / deviations.clip(1e-12))[..., axes],
+            relative_sigmas=(abs(relative) / relative_deviations.clip(1e-12))[..., axes],
+        )
+
+
+@dataclasses.dataclass(frozen=True, eq=False)
+class MissionScore:
+    """The errors of the honest robots' published poses, and those of the EKF for the same poses."""
+
+    times: FloatArray
+    wanted: BoolArray  #: whether the robot is honest and reports
+    counted: BoolArray  #: the same from the first full map on, or throughout if there is none
+    published: BoolArray
+    errors: FloatArray  #: of the position, in metres
+    relative_errors: FloatArray  #: of a neighbour's position in the observer's body frame
+    ekf_errors: FloatArray
+    ekf_relative_errors: FloatArray
+    sigmas: FloatArray  #: the error along each axis, in its stated σ
+    relative_sigmas: FloatArray
+
+    @classmethod
+    def join(cls, scores: Iterable["MissionScore"]) -> "MissionScore":
+        """Pool the ticks of several missions."""
+        return cls(*map(np.concatenate, zip(*(vars(s).values() for s in scores), strict=True)))
+
+    @property
+    def share(self) -> float:
+        """The share of the poses that are published, from the first full map on."""
+        return float(self.published[self.counted].mean())
+
+    @property
+    def overall_share(self) -> float:
+        """The same share from the first tick on."""
+        return float(self.published[self.wanted].mean())
+
+    def measure_recovery(self, robots: Sequence[int], since: float) -> float:
+        """Return the seconds until all `robots` are published and not off; infinite for never."""
+        right = (self.errors[:, robots] <= OFF_METRES).all(axis=1) & (self.times >= since)
+        return float(self.times[right].min(initial=math.inf) - since)
+
+
+def compute_rms(numbers: FloatArray) -> float:
+    """Return the root mean square of the `numbers` that are not NaN; NaN if there is none."""
+    known = numbers[~np.isnan(numbers)]
+    return math.sqrt(np.mean(known**2)) if known.size else math.nan
+
+
+def compute_excess(numbers: FloatArray, limit: float) -> float:
+    """Return the share above `limit` of the `numbers` that are not NaN; NaN if there is none."""
+    known = numbers[~np.isnan(numbers)]
+    return float(np.mean(known > limit)) if known.size else math.nan

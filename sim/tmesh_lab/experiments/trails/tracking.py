@@ -1,0 +1,128 @@
+"""The tables of whole missions: accuracy beside an EKF, lies, events, and covariances."""
+
+import math
+from collections.abc import Iterator, Sequence
+
+import numpy as np
+
+from tmesh.simulation.swarm.scores import OFF_METRES
+from tmesh.support.errors import InvalidInput
+from tmesh_lab.experiments.fusion import Row
+from tmesh_lab.experiments.trails.cases import Plan, compute_median, format_figure, format_share
+from tmesh_lab.experiments.trails.missions import MissionScore, compute_excess, compute_rms
+from tmesh_lab.experiments.trails.recorded_missions import list_recordings, to_mission
+from tmesh_lab.experiments.trails.simulated_missions import EVENTS, FILES, LYING, SETUPS
+
+
+def measure_tracking(plan: Plan) -> Iterator[Row]:
+    """Track each simulated mission, and then judge the covariances of those without liars."""
+    covariances = list[Row]()
+    for name in plan.select(SETUPS):
+        setup = SETUPS[name]
+        seeds = setup.select_seeds(plan.seeds)
+        missions = [setup.draw(seed) for seed in seeds]
+        scores = [mission.run() for mission in missions]
+        yield summarise(name, seeds, scores)
+        if name in FILES:
+            acquired = MissionScore.join(mission.run(tracking=False) for mission in missions)
+            yield _summarise_file(f"{name}, acquisition alone", acquired)
+        if not setup.lie:
+            covariances.append(judge_covariances(name, MissionScore.join(scores)))
+    yield from covariances
+
+
+def measure_recorded(plan: Plan) -> Iterator[Row]:
+    """Track each public recording, beside acquisition alone at the same ticks."""
+    if not (readers := list_recordings(plan)):
+        raise InvalidInput("the table recorded needs the folder --data, or --mrclam, or both")
+    covariances = list[Row]()
+    for name in plan.select(readers):
+        mission = to_mission(readers[name]())
+        yield summarise_recording(name, score := mission.run())
+        yield summarise_recording(f"{name}, acquisition alone", mission.run(tracking=False))
+        covariances.append(judge_covariances(name, score))
+    yield from covariances
+
+
+def summarise_recording(name: str, score: MissionScore) -> Row:
+    """Return the row of a recording. The errors of an anchored one are not aligned."""
+    return {
+        "recording": name,
+        "published, %": format_share(score.share),
+        "of all ticks, %": format_share(score.overall_share),
+        "median error, m": format_figure(compute_median(score.errors.flat)),
+        "EKF's error, m": format_figure(compute_median(score.ekf_errors.flat)),
+        "relative error, m": format_figure(compute_median(score.relative_errors.flat)),
+        "EKF's, m": format_figure(compute_median(score.ekf_relative_errors.flat)),
+    }
+
+
+def summarise(name: str, seeds: Sequence[int], scores: Sequence[MissionScore]) -> Row:
+    """Return the row of the simulated mission `name`, from the score of each seed."""
+    if name in EVENTS:
+        return _summarise_event(name, seeds, scores)
+    build = _summarise_lie if name in LYING else _summarise_file if name in FILES else _compare
+    return build(name, MissionScore.join(scores))
+
+
+def judge_covariances(name: str, score: MissionScore) -> Row:
+    """Return how well the stated σ fit. Each figure is the lowest among x, y, z and yaw."""
+    row: Row = {"covariances": name}
+    for prefix, sigmas in ("", score.sigmas), ("relative: ", score.relative_sigmas):
+        beyond = max(compute_excess(axis, 3) for axis in sigmas.T)
+        median = min(compute_median(axis.flat) for axis in sigmas.T)
+        row[f"{prefix}within 3σ, %"] = format_share(1 - beyond)
+        row[f"{prefix}median, σ"] = format_figure(median, 2)
+    return row
+
+
+def _compare(name: str, score: MissionScore) -> Row:
+    own, best = compute_rms(score.errors), compute_rms(score.ekf_errors)
+    return {
+        "mission": name,
+        "published, %": format_share(score.share),
+        "RMSE, m": format_figure(own),
+        "EKF's RMSE, m": format_figure(best),
+        "ratio": format_figure(own / best, 2),
+        "relative error, m": format_figure(compute_median(score.relative_errors.flat)),
+        "EKF's, m": format_figure(compute_median(score.ekf_relative_errors.flat)),
+    }
+
+
+def _summarise_lie(name: str, score: MissionScore) -> Row:
+    return {
+        "colluders": name,
+        "published, %": format_share(score.share),
+        "over 1 m off, %": format_share(compute_excess(score.errors, OFF_METRES)),
+        "beyond 4σ, %": format_share(compute_excess(score.sigmas.max(axis=2), 4)),
+        "RMSE, m": format_figure(compute_rms(score.errors)),
+        "relative error, m": format_figure(compute_median(score.relative_errors.flat)),
+    }
+
+
+def _summarise_event(name: str, seeds: Sequence[int], scores: Sequence[MissionScore]) -> Row:
+    setup, pooled = EVENTS[name], MissionScore.join(scores)
+    assert setup.event
+    drones = range(setup.drones if setup.event.hits_all else 1)
+    delays = [
+        score.measure_recovery(drones, setup.find_onset(seed) + setup.event.seconds)
+        for seed, score in zip(seeds, scores, strict=True)
+    ]
+    return {
+        "event": name,
+        "right again, median s": format_figure(float(np.median(delays)), 0),
+        "at worst, s": format_figure(max(delays), 0),
+        "runs without recovery": delays.count(math.inf),
+        "published, %": format_share(pooled.share),
+        "over 1 m off, %": format_share(compute_excess(pooled.errors, OFF_METRES)),
+    }
+
+
+def _summarise_file(name: str, score: MissionScore) -> Row:
+    return {
+        "mission": name,
+        "published of all ticks, %": format_share(score.overall_share),
+        "beyond 4σ, %": format_share(compute_excess(score.sigmas.max(axis=2), 4)),
+        "RMSE, m": format_figure(compute_rms(score.errors)),
+        "EKF's RMSE, m": format_figure(compute_rms(score.ekf_errors)),
+    }
