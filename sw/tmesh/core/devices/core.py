@@ -111,7 +111,8 @@ class CoreDevice(Device):
     ) -> RelaxReply:
         """Run RELAX, and return the results that the caller wants. An engine sends no others."""
         reply = self._run_relax(operands)
-        return RelaxReply(reply.coordinates[bodies], reply.losses[:, :judged], reply.saturated)
+        coordinates, losses = reply.coordinates[bodies], reply.losses[:, :judged]
+        return RelaxReply(coordinates.astype(np.int64), losses.astype(np.int64), reply.saturated)
 
     def _solve_horn(
         self, a: FloatArray, b: FloatArray, weights: FloatArray

@@ -1,5 +1,6 @@
 """Checks of the operands of RELAX. The compiled kernel and the gateware rely on them."""
 
+import functools
 import math
 
 import numpy as np
@@ -16,6 +17,13 @@ from tmesh.support.errors import InvalidInput
 #: A framework, coordinates, who is silenced, a schedule, the links with random errors, and a seed.
 Operands = tuple[Framework, IntArray, BoolArray, Table, BoolArray, int]
 
+_FIELDS = {
+    relax.BODY: relax.BODY_FIELDS,
+    relax.LINK: relax.LINK_FIELDS,
+    relax.ROW: relax.ROW_FIELDS,
+    relax.SWEEP: relax.SWEEP_FIELDS,
+}
+
 
 def check_operands(
     framework: Framework, coordinates: IntArray, silenced: BoolArray, schedule: Table
@@ -23,10 +31,10 @@ def check_operands(
     """Return the arguments of `tmesh.Device.run_relax` as contiguous arrays, if they are valid."""
     if not isinstance(framework, Framework):
         raise InvalidInput(f"framework must be a Framework, not {type(framework).__name__}")
-    bodies = _check_table("bodies", framework.bodies, relax.BODY, relax.BODY_FIELDS)
-    links = _check_table("links", framework.links, relax.LINK, relax.LINK_FIELDS)
-    rows = _check_table("rows", framework.rows, relax.ROW, relax.ROW_FIELDS)
-    schedule = _check_table("schedule", schedule, relax.SWEEP, relax.SWEEP_FIELDS)
+    bodies = _check_table("bodies", framework.bodies, relax.BODY)
+    links = _check_table("links", framework.links, relax.LINK)
+    rows = _check_table("rows", framework.rows, relax.ROW)
+    schedule = _check_table("schedule", schedule, relax.SWEEP)
     for name in ("ends", "radios"):
         if links[name].max() >= len(bodies) or (links[name][:, 0] == links[name][:, 1]).any():
             raise InvalidInput(f"links: {name} must be two different ones of {len(bodies)} bodies")
@@ -63,18 +71,13 @@ def check_exempt(exempt: BoolArray | None, count: int) -> BoolArray:
     return exempt
 
 
-def _check_table(
-    name: str, table: Table, dtype: np.dtype[np.void], fields: dict[str, Field]
-) -> Table:
+def _check_table(name: str, table: Table, dtype: np.dtype[np.void]) -> Table:
     if not (isinstance(table, np.ndarray) and table.dtype == dtype and table.ndim == 1):
-        raise InvalidInput(f"{name} must be a table with the columns {', '.join(fields)}")
+        raise InvalidInput(f"{name} must be a table with the columns {', '.join(_FIELDS[dtype])}")
     if not len(table):
         raise InvalidInput(f"{name} must not be empty")
     table = to_plain(table)
-    columns = [
-        (column, field) for column, field in fields.items() for _ in range(math.prod(field.shape))
-    ]
-    bounds = np.array([(field.least, field.most) for _, field in columns], np.int32)
+    columns, bounds = _list_bounds(dtype)
     numbers = table.view(np.int32)
     if (place := _find_outlier(numbers.reshape(len(table), -1), bounds)) >= 0:
         column, field = columns[place % len(columns)]
@@ -82,6 +85,14 @@ def _check_table(
             f"{name}: {column} must be from {field.least} to {field.most}, not {numbers[place]}"
         )
     return table
+
+
+@functools.cache
+def _list_bounds(dtype: np.dtype[np.void]) -> tuple[list[tuple[str, Field]], npt.NDArray[np.int32]]:
+    """Return the named field of each integer of a table's entry, and its least and most."""
+    fields = _FIELDS[dtype].items()
+    columns = [(name, field) for name, field in fields for _ in range(math.prod(field.shape))]
+    return columns, np.array([(field.least, field.most) for _, field in columns], np.int32)
 
 
 @compiled

@@ -10,6 +10,7 @@ A processor may fuse a product of floats with a sum. A kernel must therefore kee
 exact, or its bits would depend on the processor.
 """
 
+import math
 import operator
 from collections.abc import Callable
 from functools import partial
@@ -27,10 +28,15 @@ Lanes = npt.NDArray[Any]
 INTEGERS, FLOATS = 32, 4
 
 
+def allocate_aligned(shape: tuple[int, ...], dtype: npt.DTypeLike) -> npt.NDArray[Any]:
+    """Return an empty array in which no vector straddles two lines of the processor's cache."""
+    memory = np.empty(math.prod(shape) * np.dtype(dtype).itemsize + 64, dtype=np.uint8)
+    return np.ndarray(shape, dtype, memory, -memory.ctypes.data % 64)
+
+
 def copy_aligned(rows: npt.NDArray[Any]) -> npt.NDArray[Any]:
-    """Copy `rows` to an address at which no vector straddles two lines of the processor's cache."""
-    memory = np.empty(rows.nbytes + 64, dtype=np.uint8)
-    copy = np.ndarray(rows.shape, rows.dtype, memory, -memory.ctypes.data % 64)
+    """Copy `rows` into an array from `allocate_aligned`."""
+    copy = allocate_aligned(rows.shape, rows.dtype)
     copy[...] = rows
     return copy
 

@@ -41,14 +41,15 @@ from tmesh.core.isa.relax import (
     Z,
 )
 from tmesh.core.numeric import BoolArray, IntArray
-from tmesh.core.tuned.lanes import Lanes, copy_aligned, load, maximum, minimum, store
+from tmesh.core.tuned.lanes import Lanes, allocate_aligned, load, maximum, minimum, store
 from tmesh.core.tuned.short_lanes import (
     dot,
+    exp,
     gather,
     multiply_high,
     narrow,
     pair,
-    shift_down,
+    shift_up,
     to_float_bits,
 )
 from tmesh.support.compiled import compiled, compiled_without_gil, inlined
@@ -77,6 +78,8 @@ _CHUNK = 8
 #: The logarithm in the upper bits of the float32 number 1.
 _FLOAT_ONE = 127 * OCTAVE
 
+_LANE_NUMBERS = np.arange(HYPOTHESES, dtype=np.int32)[None]
+
 _COARSE = HEADING_BITS - ANGLE_BITS
 
 
@@ -88,20 +91,23 @@ def relax(
     noisy: bool | BoolArray,
     seed: int = 0,
 ) -> RelaxReply:
-    """Run a sweep for each entry of `schedule`, as `tmesh.core.golden.relax.relax` does."""
+    """Run a sweep for each entry of `schedule`, as `tmesh.core.golden.relax.relax` does.
+
+    The results are int32, so that a device converts only those that its caller wants.
+    """
     bodies, links, rows = framework.bodies, framework.links, framework.rows
-    state = copy_aligned(np.zeros((len(bodies), _STRIDE, HYPOTHESES), np.int32))
+    state = allocate_aligned((len(bodies), _STRIDE, HYPOTHESES), np.int32)
+    state[:, _MOMENTA:_WAVE] = 0
     state[:, :COORDINATES], state[:, _MASK] = coordinates, silenced.astype(np.int32) - 1
     steps, noisy = np.empty(len(rows), _STEP), np.full(len(links), noisy)
-    errors = copy_aligned(np.zeros((len(rows) if noisy.any() else 1, HYPOTHESES), np.int32))
+    errors = allocate_aligned((len(rows) if noisy.any() else 1, HYPOTHESES), np.int32)
     _prepare_steps(bodies, links, rows, noisy, seed_generators(mix_seed(seed)), steps, errors)
-    losses = copy_aligned(np.empty((len(links), HYPOTHESES), np.int32))
+    losses = allocate_aligned((len(links), HYPOTHESES), np.int32)
     flags = np.zeros((1, HYPOTHESES), np.int32)
-    work = copy_aligned(np.zeros((_SLOTS * links["rows"].max(), HYPOTHESES), np.int16))
+    work = allocate_aligned((_SLOTS * links["rows"].max(), HYPOTHESES), np.int16)
     tables = bodies, links, steps, errors, schedule, _tabulate_waves(), work
     _relax(state.reshape(-1, HYPOTHESES), *tables, losses, flags)
-    moved = state[:, :COORDINATES].astype(np.int64)
-    return RelaxReply(moved, losses.astype(np.int64), flags[0] != 0)
+    return RelaxReply(state[:, :COORDINATES], losses, flags[0] != 0)
 
 
 @functools.cache
@@ -122,6 +128,7 @@ def _prepare_steps(
 ) -> None:
     """Do all that is the same in each sweep: fill `steps`, and the `errors` of `noisy` links."""
     first, (white, constant) = 0, generators
+    lanes = load(_LANE_NUMBERS, 0)
     for n, link in enumerate(links):
         shift, bound = bodies[link.ends[0]].lever_shift, 1 << LEVER_BITS - 1
         if link.renew:
@@ -136,11 +143,11 @@ def _prepare_steps(
             step.lever, step.deviation = -y & 0xFFFF | x << 16, row.deviation
             step.level = PULL_SCALE - max(row.deviation - link.deviation, 0)
             white = _step_generator(white)
-            if noisy[n]:
-                size = (32 + (row.deviation & 31)) << (row.deviation >> 5) >> 5
-                for h in range(1, HYPOTHESES):
-                    own, shared = 1 - 2 * (white >> h & 1), 1 - 2 * (constant >> h & 1)
-                    errors[k, h] = own * size + shared * (size >> 1)
+            size = ((32 + (row.deviation & 31)) << (row.deviation >> 5) >> 5) * noisy[n]
+            own, shared = 1 - (white >> lanes << 1 & 2), 1 - (constant >> lanes << 1 & 2)
+            error = own * size + shared * (size >> 1)
+            # Hypothesis 0 has no errors. If no link is noisy, all share one row of zeros.
+            store(errors, min(k, len(errors) - 1), error * minimum(lanes, 1))
         first += link.rows
 
 
@@ -187,7 +194,7 @@ def _relax(
             wrench = _trace_link(sums, load(state, i + _WAVE), motion, link, bodies)
             clipped = clipped | _push_bodies(state, link, wrench, pull, gain)
         for n, body in enumerate(bodies):
-            clipped = clipped | _move_body(state, _STRIDE * n, body, sweep, zero)
+            clipped = clipped | _move_body(state, _STRIDE * n, body, sweep)
     store(flags, 0, clipped)
 
 
@@ -298,14 +305,14 @@ def _compare_ranges(rows: Any, errors: Words, noisy: int, bias: Lanes, work: Sho
         store(work, at + _STATED, stated)
     for at in range(0, _SLOTS * len(rows), _SLOTS):
         distance = load(work, at + _FRACTION) + (2 * OCTAVE - _FLOAT_ONE) >> 1
-        divisor = _log(pair(_exp(distance), 0) + pair(load(work, at + _STATED), 0))
+        divisor = _log(pair(exp(distance), 0) + pair(load(work, at + _STATED), 0))
         store(work, at + _RESIDUAL, load(work, at + _RESIDUAL) - divisor + 2 * OCTAVE)
         store(work, at + _FRACTION, distance & 31)
         # Both shifts together leave 9 bits. Only the greatest exponent needs a longer second one.
         up = 14 - (distance >> 5)
         up, down = maximum(up, 0), 256 + (up >> 15 & -128)
         for axis in (X, Y, Z):
-            direction = multiply_high(load(work, at + axis) << up, down)
+            direction = multiply_high(shift_up(load(work, at + axis), up), down)
             store(work, at + axis, minimum(direction, 255) << 4)
 
 
@@ -320,9 +327,9 @@ def _weigh_rows(rows: Any, width: int, zero: Lanes, work: Shorts) -> tuple[Lanes
             residual = load(work, at + _RESIDUAL) - (row.deviation + width)
             damped = residual - _log_one_plus(residual + residual)
             fraction, sign = load(work, at + _FRACTION), load(work, at + _SIZE) >> 15
-            size = (_exp(damped + row.level - fraction) << 4 ^ sign) - sign
+            size = (exp(damped + row.level - fraction) << 4 ^ sign) - sign
             store(work, at + _SIZE, size)
-            losses = losses + _exp(damped + residual + LOSS_SCALE)
+            losses = losses + exp(damped + residual + LOSS_SCALE)
             pulls = pulls + multiply_high(size, fraction + 32 << 6)
         loss, pull = loss + pair(losses, 0), pull + _widen(pulls)
     return loss, pull
@@ -348,22 +355,22 @@ def _sum_forces(rows: Any, zero: Lanes, work: Shorts) -> tuple[Lanes, ...]:
 
 
 @inlined
-def _move_body(state: Words, first: int, body: Any, sweep: Any, zero: Lanes) -> Lanes:
+def _move_body(state: Words, first: int, body: Any, sweep: Any) -> Lanes:
     """Move the body at row `first`, and return lanes that are not zero where it overflowed."""
-    spring = zero + (body.spring - sweep.row_width)
-    clipped = _push(state, first + BIAS, -_scale(load(state, first + BIAS), spring))
+    spring = body.spring - sweep.row_width
+    clipped = _push(state, first + BIAS, -_scale_all(load(state, first + BIAS), spring))
     for axis in range(COORDINATES):
         old, momentum = load(state, first + axis), load(state, first + _MOMENTA + axis)
-        step = _scale(momentum, zero + (body.mobility[axis] + sweep.step))
+        step = _scale_all(momentum, body.mobility[axis] + sweep.step)
         if axis == HEADING:
             new = old + _limit(step, TURN_BITS) & (1 << HEADING_BITS) - 1
         else:
             new = _limit(old + step, PLACE_BITS)
             clipped = clipped | new ^ old + step
         if axis == Z:
-            new = new - _scale(new, zero + sweep.flattening)
+            new = new - _scale_all(new, sweep.flattening)
         store(state, first + axis, new)
-        store(state, first + _MOMENTA + axis, momentum - _scale(momentum, zero + sweep.damping))
+        store(state, first + _MOMENTA + axis, momentum - _scale_all(momentum, sweep.damping))
     return clipped
 
 
@@ -383,19 +390,22 @@ def _log(x: Lanes) -> Lanes:
 
 
 @inlined
-def _exp(logarithm: Lanes) -> Lanes:
-    """Return the powers of int16 as unsigned int16."""
-    return shift_down(logarithm << 10 | -0x8000, 15 - (logarithm >> 5))
-
-
-@inlined
 def _log_one_plus(logarithm: Lanes) -> Lanes:
-    return maximum(logarithm, 0) + _exp(5 * OCTAVE - abs(logarithm))
+    return maximum(logarithm, 0) + exp(5 * OCTAVE - abs(logarithm))
 
 
 @inlined
 def _scale(x: Lanes, logarithm: Lanes) -> Lanes:
     logarithm = minimum(maximum(logarithm, MIN_SCALE), MAX_SCALE)
+    return (x * ((logarithm & 31) + 32) >> 4 - (logarithm >> 5)) + 1 >> 1
+
+
+@inlined
+def _scale_all(x: Lanes, logarithm: int) -> Lanes:
+    """Scale all lanes by one factor, which is 0 for a frozen body."""
+    if logarithm <= MIN_SCALE:
+        return x & 0
+    logarithm = min(logarithm, MAX_SCALE)
     return (x * ((logarithm & 31) + 32) >> 4 - (logarithm >> 5)) + 1 >> 1
 
 

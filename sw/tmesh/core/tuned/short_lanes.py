@@ -39,9 +39,15 @@ def multiply_high(a: Lanes, b: Lanes | int) -> Lanes:
     return np.asarray(a.astype(np.int32) * b + (1 << 14) >> 15).astype(np.int16)
 
 
-def shift_down(lanes: Lanes, bits: Lanes) -> Lanes:
-    """Shift int16 right as if they had no sign, by any number of `bits` that is not negative."""
-    return (lanes.view(np.uint16) >> bits).astype(np.int16)
+def exp(logarithm: Lanes) -> Lanes:
+    """Return `tmesh.core.golden.logarithms.exp` of int16 below 512, as unsigned int16."""
+    mantissa = (logarithm << 10 | -0x8000).view(np.uint16)
+    return (mantissa >> 15 - (logarithm >> 5)).astype(np.int16)
+
+
+def shift_up(lanes: Lanes, bits: Lanes) -> Lanes:
+    """Shift each int16 left by its own number of `bits`, from 0 to 15."""
+    return lanes << bits
 
 
 def to_float_bits(lanes: Lanes) -> Lanes:
@@ -135,10 +141,38 @@ def _emit_multiply_high(context: Any, builder: Any, signature: Any, arguments: A
     return builder.trunc(builder.ashr(product, _WIDE.llvm([15] * INTEGERS)), _SHORT.llvm)
 
 
-def _emit_shift_down(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
+def _fill(number: int) -> Any:
+    return _SHORT.llvm([number] * INTEGERS)
+
+
+def _look_up_powers(builder: Any, octave: Any) -> Any:
+    """Emit 2^octave, or 0 for −1, byte by byte. AVX2 cannot shift each int16 by its own count."""
+    index = builder.xor(builder.mul(octave, _fill(0x0101)), _fill(0x0800))
+    octets = ir.VectorType(ir.IntType(8), 2 * INTEGERS)
+    table = octets([1 << n % 16 & 0xFF for n in range(octets.count)])
+    a, b = (_cut(builder, x, 32) for x in (table, builder.bitcast(index, octets)))
+    return builder.bitcast(_call_x86(builder, "pshuf.b", 16, 8, a, b), _SHORT.llvm)
+
+
+def _emit_exp(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
+    (lanes,) = arguments
+    octave = builder.ashr(lanes, _fill(5))
+    if _find_register(context) != 16:
+        mantissa = builder.or_(builder.shl(lanes, _fill(10)), _fill(-0x8000))
+        bits = builder.sub(_fill(15), octave)
+        is_short = builder.icmp_unsigned("<", bits, _fill(16))
+        return builder.select(is_short, builder.lshr(mantissa, bits), _fill(0))
+    octave = _call(builder, f"llvm.smax.v{INTEGERS}i16", _SHORT.llvm, octave, _fill(-1))
+    power = _look_up_powers(builder, octave)
+    a, b = (_cut(builder, x, 16) for x in (power, builder.shl(lanes, _fill(11))))
+    return builder.add(power, _call_x86(builder, "pmulhu.w", 16, 16, a, b))
+
+
+def _emit_shift_up(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
     lanes, bits = arguments
-    is_short = builder.icmp_unsigned("<", bits, bits.type([16] * INTEGERS))
-    return builder.select(is_short, builder.lshr(lanes, bits), lanes.type(None))
+    if _find_register(context) != 16:
+        return builder.shl(lanes, bits)
+    return builder.mul(lanes, _look_up_powers(builder, bits))
 
 
 def _emit_float_bits(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
@@ -181,8 +215,10 @@ extending.type_callable(narrow)(lambda _: lambda lanes: _SHORT if lanes == _WIDE
 extending.lower_builtin(narrow, Vector)(_emit_narrow)
 extending.type_callable(to_float_bits)(lambda _: lambda lanes: _WIDE if lanes == _WIDE else None)
 extending.lower_builtin(to_float_bits, Vector)(_emit_float_bits)
+extending.type_callable(exp)(lambda _: lambda lanes: _SHORT if lanes == _SHORT else None)
+extending.lower_builtin(exp, Vector)(_emit_exp)
 _teach(pair, _emit_pair, _WIDE, _SHORT)
 _teach(dot, _emit_dot, _WIDE, _WIDE)
 _teach(multiply_high, _emit_multiply_high, _SHORT, _SHORT)
-_teach(shift_down, _emit_shift_down, _SHORT, _SHORT)
+_teach(shift_up, _emit_shift_up, _SHORT, _SHORT)
 _teach(gather, _emit_gather, _WIDE, types.Array(types.int32, 1, "C"))
