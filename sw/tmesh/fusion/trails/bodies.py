@@ -60,7 +60,7 @@ class Bodies:
         rows = add_drift(paths, rows, anchors[ends])
         if len(older):
             joints = _join_bodies(survey, nodes[older], anchors[older], anchors[older + 1], recipe)
-            rows, older = Rows.join(rows, *joints), np.tile(older, len(joints))
+            rows, older = Rows.join(rows, joints), np.resize(older, len(joints.lengths))
             ends, links = np.hstack([ends, [older, older + 1]]), np.append(links, len(kept) + older)
 
         # A pair's offset is the sum of two biases. A fixed radio is as good as the best robot's.
@@ -171,22 +171,34 @@ def _sum_drift(
 
 def _join_bodies(
     survey: TrailSurvey, nodes: IntArray, older: IntArray, newer: IntArray, recipe: TrailRecipe
-) -> list[Rows]:
-    """Return the plane rows that tie each of `nodes`' poses at the instant `older` to `newer`.
-
-    Two rows hold y at the ends of a lever, which also holds the heading. The others hold x and z.
-    """
-    paths, bound = survey.paths, MAX_POINT_UNITS * survey.unit
+) -> Rows:
+    """Return the residuals that tie each of `nodes`' poses at the keyframe `older` to `newer`."""
+    paths = survey.paths
     slip, swerve = (sums[nodes, newer] - sums[nodes, older] for sums in (paths.slip, paths.swerve))
     slip = np.maximum(slip, np.square(recipe.min_joint * survey.deviation))
-    longest = min(max(survey.length, survey.deviation), bound / 2)
-    levers = np.sqrt(slip / np.maximum(swerve, slip / (longest * longest)))
     middles = paths.points[:, nodes, (older + newer + 1) // 2]
-    ends, instants, joints = np.array([nodes, nodes]), np.array([older, newer]), []
-    for axis, side in [(0, 0), (1, 1), (1, -1), (2, 0)][: 4 - paths.flat]:
-        points, normals = np.stack([middles, middles], axis=1), np.zeros_like(middles)
-        points[0], normals[axis] = points[0] + side * levers, 1
-        points = points.clip(-bound, bound)
-        variances, times = slip * (1 + abs(side)), paths.times[nodes, newer]
-        joints.append(Rows(ends, instants, points, normals, 0 * slip, variances, times))
-    return joints
+    return tie_bodies(survey, np.array([nodes, nodes]), middles, slip, slip, swerve)
+
+
+def tie_bodies(
+    survey: TrailSurvey,
+    ends: IntArray,
+    pivots: FloatArray,
+    level: FloatArray,
+    vertical: FloatArray,
+    swerve: FloatArray,
+) -> Rows:
+    """Return the residuals that make both `ends` (2, m) agree on a pose, axis after axis.
+
+    The pose has the variance `level` along x and y, and `vertical` along z. Its heading turns about
+    `pivots` (3, m) with the variance `swerve`. Two residuals hold y at the ends of a lever, which
+    also holds the heading. The others hold x and z.
+    """
+    bound, count, axes = MAX_POINT_UNITS * survey.unit, len(level), 4 - survey.paths.flat
+    longest = min(max(survey.length, survey.deviation), bound / 2)
+    levers = np.sqrt(level / np.maximum(swerve, level / (longest * longest)))
+    points, ends = np.tile(pivots[:, None], (2, axes)), np.tile(ends, axes)
+    points[0, :, count : 3 * count] += np.append(levers, -levers)
+    normals = np.eye(3)[:, [0, 1, 1, 2][:axes]].repeat(count, axis=1)
+    variances = np.concatenate([level, 2 * level, 2 * level, vertical][:axes])
+    return Rows(ends, 0 * ends, points.clip(-bound, bound), normals, 0 * variances, variances, 0 * ends[0])

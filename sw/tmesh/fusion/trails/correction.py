@@ -15,7 +15,7 @@ from tmesh.core.isa.relax import BIAS, HEADING, HYPOTHESES, OFF, Framework
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.sheaf.motions import sum_all
-from tmesh.fusion.trails.bodies import add_drift
+from tmesh.fusion.trails.bodies import add_drift, tie_bodies
 from tmesh.fusion.trails.checkpoint import SCALE
 from tmesh.fusion.trails.ensemble import Ensemble
 from tmesh.fusion.trails.framework import build_framework, to_logarithm
@@ -79,9 +79,7 @@ def _relax_nodes(
     is_measured = np.bincount(rows.ends.ravel(), minlength=paths.nodes) > 0
     nodes, ends = np.flatnonzero(is_measured), (np.cumsum(is_measured) - 1)[rows.ends]
     size, states = len(nodes), ensemble.states[nodes]
-    priors, variances = _build_priors(
-        survey, states, paths.points[:, nodes, middles[nodes]], recipe
-    )
+    priors, variances = build_priors(ensemble, survey, nodes, middles[nodes])
     biases = np.sqrt(_average(np.square(states[:, BIAS] - states[:, BIAS, :1])))
     rounded = build_framework(
         survey,
@@ -131,55 +129,33 @@ def _relax_nodes(
     return rounded.average_losses(reply.losses[: len(edge_of_link)], count, phase)[:, 0]
 
 
-def _build_priors(
-    survey: TrailSurvey, states: FloatArray, points: FloatArray, recipe
+def build_priors(
+    ensemble: Ensemble, survey: TrailSurvey, nodes: IntArray, middles: IntArray
 ) -> tuple[Rows, FloatArray]:
-    """Return the residuals that tie n free bodies to the n frozen ones after them."""
-    size, bound = len(states), MAX_POINT_UNITS * survey.unit / 2
-    poses = HypothesisPoses.from_states(states)
-    places = poses.places + turn_points(points.T[..., None], poses.angles)
-    x, y, z = turn_points(places - places[..., :1], -poses.angles[:, :1]).transpose(1, 0, 2)
-    turn = subtract_states(states, states[..., :1])[:, HEADING] / RADIAN
+    paths, recipe, states = ensemble.paths, ensemble.recipe, ensemble.states[nodes]
+    size, bound = len(nodes), MAX_POINT_UNITS * survey.unit / 2
+    points, angles = paths.points[:, nodes, middles], HypothesisPoses.from_states(states).angles
+    states[:, :HEADING] += turn_points(points.T[..., None], angles)
+    errors = subtract_states(states, states[..., :1])[:, :BIAS]
+    has_heading = (nodes < paths.robots) | (nodes == paths.frame)
+    errors[:, HEADING] *= has_heading[:, None] / RADIAN
     least = np.square(recipe.min_prior * survey.deviation)
-    tt = _average(turn * turn) + 1e-8
-    kx, ky = (X.get("pivot", 1) * _average(axis * turn) / tt for axis in (x, y))
-    spreads = _average(x * x + y * y) / 2
-    x, y = x - kx[:, None] * turn, y - ky[:, None] * turn
-    points = (points + [-ky, kx, 0 * kx]).clip(-bound, bound)
-    xx, yy, zz, xy = _average(np.array([x * x, y * y, z * z, x * y])) * X.get("pv", 1) + [
-        [least]
-    ] * np.array([[1], [1], [1], [0]])
-    if not X.get("aniso", 1):
-        xx = yy = (xx + yy) / 2
-        xy = 0 * xy
-    slope = xy / yy
-    norm = np.sqrt(1 + slope * slope)
-    levers = np.minimum(
-        np.sqrt(yy / tt / X.get("tv", 1)),
-        min(bound, X.get("lev", 4) * max(survey.length, survey.deviation)),
-    )
-    zero, one = np.zeros(size), np.ones(size)
-    axes = [
-        ([1 / norm, -slope / norm, zero], 0, (xx - slope * xy) / (norm * norm)),
-        ([zero, one, zero], 1, 2 * yy),
-        ([zero, one, zero], -1, 2 * yy),
-        ([zero, zero, one], 0, zz),
-    ]
-    ends, parts = np.arange(size) + np.array([[size], [0]]), []
-    for normals, side, variances in axes[: 4 - survey.paths.flat]:
-        at = points + [side * levers, zero, zero]
-        parts.append(
-            Rows(
-                ends,
-                0 * ends,
-                np.stack([at, at], 1),
-                np.array(normals),
-                zero,
-                variances,
-                0 * ends[0],
-            )
-        )
-    return Rows.join(*parts), spreads
+    if X.get("common",1):
+        weights = (nodes < paths.floor) / (_average(errors[:,0]**2+errors[:,1]**2)+least)
+        weights *= (nodes >= paths.robots) | (ensemble.status[nodes] == 3)
+        if np.count_nonzero(weights) > 1:
+            weights /= sum_all(weights)
+            errors -= sum_all(errors.transpose(1,2,0) * weights)
+            if X.get("unb",1): errors /= np.sqrt(1 - weights)[:, None, None]
+    x, y, z = turn_points(errors, -angles[:, :1]).transpose(1, 0, 2)
+    turn = errors[:, HEADING] * has_heading[:, None]
+    spreads, vertical, swing, xt, yt = _average(np.array([(x*x+y*y)/2, z*z, turn*turn, x*turn, y*turn]))
+    swing += 1e-8
+    level = np.maximum(spreads - (xt * xt + yt * yt) / (2 * swing), 0)
+    pivots = (points + np.array([-yt, xt, 0 * xt]) / swing).clip(-bound, bound)
+    ends = np.arange(size) + np.array([[size], [0]])
+    pv=X.get("pv",1)
+    return tie_bodies(survey, ends, pivots, level*pv + least, vertical*pv + least, swing*X.get("tv",1)), spreads
 
 
 def _tie_biases(framework: Framework, deviations: FloatArray) -> Framework:

@@ -80,7 +80,7 @@ def collapse_ensemble(ensemble: Ensemble, survey: TrailSurvey, core: CountingCor
     _fix_gauge(ensemble, survey, trusted, check, core)
     poses = ensemble.poses
     sharp, steady, entropy = judge_spread(
-        survey, mixture.compare_hypotheses(poses), tracked, core, recipe
+        survey, mixture.compare_hypotheses(poses), tracked, recipe.track_spread, core, recipe
     )
     if ensemble.anchored:  # the covariances then include the error of the anchoring
         poses = poses.move_into(poses.places[paths.frame], poses.angles[paths.frame])

@@ -48,7 +48,7 @@ def grant_poses(
     paths, group = survey.paths, check.group
     metres, radians = _get_limits(survey, recipe)
     shaken, rivals = map(mixture.compare_hypotheses, (refined.poses, candidates.poses))
-    sharp, steady, entropy = judge_spread(survey, shaken, group, core, recipe)
+    sharp, steady, entropy = judge_spread(survey, shaken, group, recipe.max_spread, core, recipe)
     samples = shaken.to_samples() * np.sqrt(refined.misfit)
     covariances = mixture.estimate_covariances(samples)
     covariances += refined.misfit * _estimate_unseen(survey, recipe)
@@ -101,15 +101,16 @@ def judge_spread(
     survey: TrailSurvey,
     deviations: mixture.Deviations,
     chosen: BoolArray,
+    slack: float,
     core: CountingCore,
     recipe: TrailRecipe,
 ) -> tuple[BoolArray, BoolArray, float]:
     """Mark the `chosen` nodes whose position has a low entropy, and those whose heading has.
 
-    Also returns the positions' mean entropy, in nat.
+    The entropy allows `slack` times the recipe's limits. Also returns the positions' mean entropy, in nat.
     """
     sharp, steady = np.zeros((2, survey.paths.nodes), np.bool_)
-    metres, radians = (recipe.max_spread * limit for limit in _get_limits(survey, recipe))
+    metres, radians = (slack * limit for limit in _get_limits(survey, recipe))
     sampled = deviations.select(chosen, slice(1, None))
     sharp[chosen], steady[chosen], entropy = mixture.mark_certain(sampled, metres, radians, core)
     return sharp, steady, entropy

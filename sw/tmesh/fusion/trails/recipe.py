@@ -95,6 +95,8 @@ class TrailRecipe:
     min_prior: float = 0.1  #: the least deviation of a prior, as a share of the residuals' median
     creep: float = 0.02  #: of a bias or a scale after one second, as a share of its deviation
     loss_memory: float = 12.0  #: an edge's smoothed loss weighs as much as so many new residuals
+    #: As `max_spread`. A tracked pose has no rivals, so its covariance can state a greater error.
+    track_spread: float = 2.0
     max_edge_age: int = 6  #: the checkpoints after which an edge without measurements is forgotten
     max_absence: int = 120  #: likewise for the track of a robot without reports
 
