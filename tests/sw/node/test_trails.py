@@ -257,11 +257,11 @@ def test_a_board_for_maps_lacks_relax_and_says_so(tmp_path, caplog):
 
 @simulated
 async def test_a_node_refuses_bad_trails_and_runs_on(tmp_path):
-    trail = draw_flight(3, 0).to_trail(0)
+    trail = draw_flight(3, 0).to_trail(1)
     async with running(make_swarm(tmp_path / "sections", 1)) as (node,):
         with pytest.raises(InvalidInput, match="no odometry yet"):
             await node.decide("where", tmesh.Trail())
-        with pytest.raises(InvalidInput, match="an agent among the targets"):
+        with pytest.raises(InvalidInput, match="its own target"):
             node.stream("where", 2).update(trail)
         assert (await node.decide("where", "east")).value == "east"
     async with running(make_swarm(tmp_path / "rounds", 1, RULES)) as (node,):

@@ -51,12 +51,12 @@ def format_odometry(log: TrailLog, ticks: Sequence[FusedTick], frame: int | None
 
 
 def _find_jumps(times: FloatArray, poses: RigidTransform, step: float) -> IntArray:
-    """Return the indices of the poses at which a `Trail` starts anew."""
+    """Return the indices of the poses at which a `Trail` finds a jump."""
     rows = np.hstack([poses.translation, poses.rotation.as_quat(scalar_first=True)])
     odometry, steps, starts = Odometry(step, KEPT_INSTANTS), times / step, set()
     for time, pose in zip(steps.tolist(), rows.tolist(), strict=True):
         odometry.add(time, tuple(pose))
-        start = odometry.list_instants()[1]
+        start = odometry.find_last_jump()
         if start < time - 1 / SAMPLES_PER_STEP:  # later poses could revoke a newer jump
             starts.add(start)
     # The recorder thins its poses, so the jump is the longest stride just before the start.

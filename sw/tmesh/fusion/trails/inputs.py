@@ -9,7 +9,7 @@ import numpy as np
 from tmesh.fusion.encoding import MAX_AGENTS, normalise_label
 from tmesh.fusion.maps.sightings import Key
 from tmesh.fusion.rays import LENGTH_SLACK
-from tmesh.fusion.trails.odometry import Pose
+from tmesh.fusion.trails.jumps import Pose
 from tmesh.fusion.trails.report import MAX_POINT, MAX_TIME, MILLI
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput

@@ -11,7 +11,6 @@ from tmesh.fusion.trails.chart_bytes import encode_chart, read_chart
 from tmesh.fusion.trails.report import TrailReport
 from tmesh.fusion.trails.report_bytes import encode_trail, read_trail
 from tmesh.fusion.trails.trail import Trail, take_snapshot
-from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 
 
@@ -43,10 +42,9 @@ class TrailKind(Kind[Trail | TrailReport, TrailReport, Chart]):
         return Report(read_trail(reader))
 
     def check_reading(self, reading: TrailReport, author: int, agents: int) -> None:
+        # A target that is no member may have left. It counts as an agent without a trail.
         if author in reading.targets:
             raise InvalidInput(f"agent {author} cannot be its own target")
-        highest = max([key for key in reading.targets if isinstance(key, int)], default=0)
-        checks.integer("an agent among the targets", highest, 0, agents - 1)
 
     def collapse(
         self, testimony: Testimony[TrailReport], core: CountingCore

@@ -5,61 +5,76 @@ Times count in steps of the trail. The code works on plain floats, which beat ar
 
 import bisect
 import math
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
-from tmesh.fusion.trails.report import MILLI
-
-#: x, y and z, and a unit quaternion w, x, y, z.
-Pose: TypeAlias = tuple[float, ...]
+from tmesh.fusion.trails import jumps
+from tmesh.fusion.trails.jumps import Frame, Pose, Roughness, Segment
+from tmesh.fusion.trails.report import MAX_POINT, MILLI
 
 #: The instants on the grid that a trail keeps, and how many of them may rest.
 KEPT_INSTANTS, RESTING_INSTANTS = 30, 8
 
-#: An instant rests if both of its neighbours are this near, in millimetres.
-RESTING_WAY = 200
+#: A keyframe rests if both of its kept neighbours are this near.
+RESTING_METRES = 0.2
 
 #: Odometry is thinned to this many samples a step.
 SAMPLES_PER_STEP = 20
 
-#: Poses and ranges are interpolated across at most this many steps.
+#: Poses are interpolated across at most this many steps.
 MAX_GAP = 2.5
 
 #: A sample without such a neighbour stands for the times within this many steps.
 MAX_OFFSET = 0.1
 
-#: Motion that no robot makes: see `_is_surprise`.
-_JUMP_METRES, _ACCELERATION, _JUMP_RADIANS, _TURN_RATE = 0.5, 5.0, 0.5, 3.0
+#: A jump may be spread over this many seconds, and a longer silence may hide one.
+_JUMP_SECONDS = 0.5
+
+#: This many poses in a row outvote a few whose stamps lie far ahead of them.
+_OUTVOTING_POSES = 4
 
 
 class Sample(NamedTuple):
     """A pose with its time."""
 
     time: float
-    pose: Pose
+    raw: Pose
+    pose: Pose  #: in the continuous frame, once the sample is read
 
 
 class Instant(NamedTuple):
-    """A pose with its time, and the millimetres and milliradians covered until then."""
+    """A keyframe in the continuous frame, and the millimetres and milliradians covered until it."""
 
     time: float
     pose: Pose
     way: int
     turn: int
+    bridged: tuple[float, float]  #: the variances of all bridges until then, in m² and rad²
     started: float  #: the time of the trail's very first keyframe
     resumed: float  #: that of the first keyframe after the latest gap
+
+
+class _Breaks(NamedTuple):
+    """The jumps and gaps so far. Each time is that of the first sample after one."""
+
+    start: float  #: of the trail
+    jump: float
+    gap: float = -math.inf
+    frame: Frame | None = None  #: from the raw frame into the continuous one
+    bridged: tuple[float, float] = (0.0, 0.0)
 
 
 class _Course(NamedTuple):
     """The state of the trail once the odometry up to `time` is read."""
 
     time: float
-    start: float  #: the time of the first sample after the last jump
-    instants: tuple[Instant, ...]
-    resting: tuple[bool, ...]  #: for each instant; the newest one never rests
-    has_paused: bool  #: whether the newest instant is near the one before
+    breaks: _Breaks
+    instants: tuple[Instant, ...] = ()
+    resting: tuple[bool, ...] = ()  #: for each instant; the newest one never rests
+    last: Segment | None = None  #: the latest that was no jump
+    roughness: Roughness = Roughness()
 
 
-_UNREAD = _Course(-math.inf, -math.inf, (), (), False)
+_UNREAD = _Course(-math.inf, _Breaks(-math.inf, -math.inf))
 
 
 class Odometry:
@@ -73,6 +88,9 @@ class Odometry:
         self._samples: list[Sample] = []  # ascending
         self._courses = [_UNREAD]  # ascending; a late sample undoes those that it affects
         self._floor = -math.inf
+        self._lookahead = _JUMP_SECONDS / max(step, 1)
+        self._surprise = -math.inf  # the end of the latest segment that later ones had to judge
+        self._late = -math.inf, 0  # the last late pose's time, and how many led up to it in a row
         self._limit = history * SAMPLES_PER_STEP // 4
 
     @property
@@ -80,16 +98,29 @@ class Odometry:
         """The time of the newest pose; −∞ without any."""
         return self._samples[-1].time if self._samples else -math.inf
 
+    @property
+    def newest_sample(self) -> Sample:
+        """The newest pose, as of the last call of `list_instants`."""
+        return self._samples[-1]
+
+    def find_last_jump(self) -> float:
+        """Return the time of the first sample after the last jump, whether bridged or not."""
+        return self._read().breaks.jump
+
     def add(self, time: float, pose: Pose) -> float:
         """Record a pose. Return the time after which `find_pose` may answer otherwise now."""
         if time <= self._floor:
             return math.inf
-        samples, sample = self._samples, Sample(time, pose)
+        samples, sample = self._samples, Sample(time, pose, pose)
         index = len(samples)
         if index and time <= samples[-1].time:
+            if time < samples[0].time - self._history and not self._are_few(0):
+                return math.inf
             index = bisect.bisect_left(samples, (time,))
             if samples[index].time == time:
                 del samples[index]
+            else:
+                self._drop_future(index, time)
         samples.insert(index, sample)
         count = len(samples)
         for later in (index + 1, index, index - 1):
@@ -97,7 +128,9 @@ class Odometry:
                 self._thin(later)
         index -= 2 * (len(samples) < count)
         changed = samples[index - 1].time if index >= 1 else -math.inf
-        # Whether a segment is a jump depends on the next one too.
+        if changed - self._lookahead <= self._surprise:
+            index = bisect.bisect_left(samples, (changed - self._lookahead,))
+            changed = samples[index - 1].time if index else -math.inf
         while len(self._courses) > 1 and self._courses[-1].time >= changed:
             self._courses.pop()
         if len(samples) > self._limit:
@@ -109,8 +142,8 @@ class Odometry:
         course, newest = self._read(), self._samples[-1]
         instants = list(course.instants)
         if instants and (newest.time - instants[-1].time) * self._step < 0.001:
-            return instants, course.start  # a report's times are whole milliseconds
-        return [*instants, _follow(course.instants, *newest)], course.start
+            return instants, course.breaks.start  # a report's times are whole milliseconds
+        return [*instants, _follow(course, newest.time, newest.pose)], course.breaks.start
 
     def find_pose(self, time: float, start: float) -> Pose | None:
         """Interpolate the pose at `time`; None in a gap, and outside the trail from `start` on."""
@@ -121,6 +154,19 @@ class Odometry:
             if sample.time >= start
         ]
         return _interpolate(around[0], around[-1], time) if around and time > start - 1e-6 else None
+
+    def _drop_future(self, index: int, time: float) -> None:
+        """Drop a few samples from `index` on, if the odometry goes on at `time`, long before them."""
+        last, count = self._late
+        is_next = 0 < time - last <= MAX_GAP < self._samples[index].time - time
+        self._late = time, count + 1 if is_next else 1
+        if self._late[1] >= _OUTVOTING_POSES and self._are_few(index):
+            del self._samples[index:]
+
+    def _are_few(self, index: int) -> bool:
+        """Tell whether the samples from `index` on could stem from one glitch of the clock."""
+        samples = self._samples
+        return len(samples) - index < _OUTVOTING_POSES or self.newest - samples[index].time <= 1
 
     def _thin(self, index: int) -> None:
         """Drop the sample at `index` or the one before, if they share a tick of the fine grid."""
@@ -134,33 +180,66 @@ class Odometry:
         """Follow the samples that are new, and return the state after the last one."""
         samples, course = self._samples, self._courses[-1]
         for index in range(bisect.bisect_left(samples, (course.time,)), len(samples)):
-            before, after = samples[max(index - 1, 0)], samples[index]
-            if after.time <= course.time:
+            time, raw, pose = samples[index]
+            if time <= course.time:
                 continue
-            if index == 0 or self._is_jump(index):
-                before, course = after, _UNREAD._replace(time=after.time, start=after.time)
-                self._courses.append(course)
-                ticks = {math.ceil(after.time - 1e-6)}
-            elif (first := math.floor(before.time + 1e-6) + 1) > after.time + 1e-6:
+            course = (index and self._continue(course, index)) or _Course(time, _Breaks(time, time))
+            if (frame := course.breaks.frame) or pose is not raw:
+                pose = jumps.move_pose(frame, raw) if frame else raw
+                if max(map(abs, pose)) > MAX_POINT / MILLI:
+                    course, pose = _Course(time, _Breaks(time, time)), raw
+                samples[index] = Sample(time, raw, pose)
+            before, after = samples[index - 1], samples[index]
+            if course.breaks.start == time:
+                before, first = after, math.ceil(time - 1e-6)
+            elif (first := math.floor(before.time + 1e-6) + 1) > time + 1e-6:
                 continue
-            else:
-                ticks = {first, first + 1, first + 2, math.floor(after.time + 1e-6)}
-            for tick in sorted(ticks):
-                if tick <= after.time + 1e-6 and (pose := _interpolate(before, after, tick)):
-                    course = _extend(course, after.time, _follow(course.instants, tick, pose))
+            ticks = range(first, math.floor(time + 1e-6) + 1)
+            for tick in ticks if len(ticks) <= MAX_GAP + 1 else (first, ticks[-1]):
+                if between := _interpolate(before, after, tick):
+                    course = _extend(course, _follow(course, tick, between))
             self._courses.append(course)
         return course
 
-    def _is_jump(self, index: int) -> bool:
-        """Tell whether the segment that ends at `index` continues neither of its neighbours."""
-        samples = self._samples
-        a, b = samples[index - 1], samples[index]
-        if math.dist(a.pose, b.pose) < _JUMP_RADIANS / 2.1:  # the usual case, in one call
-            return False
-        ends = [end for end in (index - 1, index + 1) if 0 < end < len(samples)]
-        return bool(ends) and all(
-            _is_surprise(a, b, samples[end - 1], samples[end], self._step) for end in ends
+    def _continue(self, course: _Course, index: int) -> _Course | None:
+        """Follow the segment that ends at `index`. Return None for a jump without a bridge."""
+        _, breaks, instants, resting, last, roughness = course
+        segment, time = self._measure(index), self._samples[index].time
+        seconds, is_jump = segment.seconds, True
+        usual = max(MAX_GAP * roughness.seconds, _JUMP_SECONDS)
+        is_gap = seconds > min(usual, MAX_GAP * self._step)
+        if is_gap and segment.ends_at_zero:
+            return None
+        if last:
+            is_jump, metres, radians = jumps.compare_segments(segment, last, roughness)
+            if seconds <= MAX_GAP * self._step:
+                roughness = roughness.add(seconds, metres, radians)
+        if is_jump and self._stays_jump(course, segment, index):
+            if is_gap or not last:
+                return None
+            slip, swerve = jumps.estimate_variances(segment, last, course.roughness)
+            bridged = breaks.bridged[0] + slip, breaks.bridged[1] + swerve
+            a, b = self._samples[index - 1].raw, self._samples[index].raw
+            frame, segment = jumps.bridge_jump(breaks.frame or (0, 0, 0, 0), a, b, seconds, last)
+            breaks = breaks._replace(jump=time, frame=frame, bridged=bridged)
+        elif is_gap:
+            breaks = breaks._replace(gap=time)
+        return _Course(time, breaks, instants, resting, segment, roughness)
+
+    def _stays_jump(self, course: _Course, segment: Segment, index: int) -> bool:
+        """Tell whether the segments after a surprising one fail to confirm its velocity."""
+        time = self._samples[index].time
+        self._surprise = max(self._surprise, time)
+        end = min(
+            bisect.bisect_left(self._samples, (time + self._lookahead,)) + 1, len(self._samples)
         )
+        if not (later := [*map(self._measure, range(index + 1, end))]):
+            return course.last is not None
+        return any(jumps.compare_segments(segment, other, course.roughness)[0] for other in later)
+
+    def _measure(self, index: int) -> Segment:
+        (start, a, _), (end, b, _) = self._samples[index - 1], self._samples[index]
+        return jumps.measure_segment(start * self._step, a, end * self._step, b)
 
     def _forget(self) -> None:
         """Drop the samples beyond the history, except those around its kept instants."""
@@ -203,47 +282,36 @@ def _interpolate(before: Sample, after: Sample, time: float) -> Pose | None:
     )
 
 
-def _follow(instants: tuple[Instant, ...], time: float, pose: Pose) -> Instant:
-    """Make the instant after `instants`. Its way is the chord, so that jitter does not add up."""
-    if not instants:
-        return Instant(time, pose, 0, 0, time, time)
-    last, (x, y, z, w, i, j, k), way, turn, started, resumed = instants[-1]
-    # The turn about z, of the rotation from the last pose to this one.
-    cosine = pose[3] * w + pose[4] * i + pose[5] * j + pose[6] * k
-    sine = pose[6] * w - pose[3] * k + pose[5] * i - pose[4] * j
-    way += round(MILLI * math.hypot(pose[0] - x, pose[1] - y, pose[2] - z))
-    turn += round(MILLI * 2 * math.atan2(abs(sine), abs(cosine)))
-    return Instant(time, pose, way, turn, started, time if time - last > MAX_GAP else resumed)
+def _follow(course: _Course, time: float, pose: Pose) -> Instant:
+    """Make the next keyframe. Its way is the chord, so that jitter does not add up."""
+    if not course.instants:
+        return Instant(time, pose, 0, 0, (0.0, 0.0), time, time)
+    last, breaks = course.instants[-1], course.breaks
+    way = last.way + round(MILLI * math.dist(last.pose[:3], pose[:3]))
+    turn = last.turn + round(MILLI * abs(jumps.measure_yaw(last.pose, pose)))
+    resumed = time if last.time < breaks.gap - 1e-6 else last.resumed
+    return Instant(time, pose, way, turn, breaks.bridged, last.started, resumed)
 
 
-def _extend(course: _Course, time: float, instant: Instant) -> _Course:
+def _extend(course: _Course, instant: Instant) -> _Course:
     """Append `instant`. A full trail drops a resting instant if it has many, else its oldest."""
-    _, start, instants, resting, had_paused = course
-    has_paused = bool(instants) and instant.way - instants[-1].way <= RESTING_WAY
-    if had_paused and has_paused:
-        resting = (*resting[:-1], True)
-    if len(instants) == KEPT_INSTANTS:
+    instants, resting = [*course.instants, instant], [*course.resting, False]
+    if course.instants:
+        resting[-2] = _is_resting(instants, len(instants) - 2)
+    if len(instants) > KEPT_INSTANTS:
         index = resting.index(True) if sum(resting) > RESTING_INSTANTS else 0
-        instants = instants[:index] + instants[index + 1 :]
-        resting = resting[:index] + resting[index + 1 :]
-    return _Course(time, start, (*instants, instant), (*resting, False), has_paused or not instants)
+        del instants[index], resting[index]
+        if index:
+            resting[index - 1 : index + 1] = [_is_resting(instants, i) for i in (index - 1, index)]
+    return _Course(*course[:2], tuple(instants), tuple(resting), course.last, course.roughness)
 
 
-def _is_surprise(a: Sample, b: Sample, c: Sample, d: Sample, step: float) -> bool:
-    """Tell whether no robot moves from `a` to `b` next to a motion from `c` to `d`.
-
-    A robot may accelerate by half a g, and also swing its velocity round by a radian a second.
-    """
-    seconds, other = (b.time - a.time) * step, (d.time - c.time) * step
-    (x, y, z, *_), (u, v, w, *_), ratio = c.pose, d.pose, seconds / other
-    expected = a.pose[0] + (u - x) * ratio, a.pose[1] + (v - y) * ratio, a.pose[2] + (w - z) * ratio
-    acceleration = _ACCELERATION + math.hypot(u - x, v - y, w - z) / other
-    slack = _JUMP_METRES + acceleration * seconds * (seconds + other) / 2
-    if math.dist(expected, b.pose[:3]) > slack:
-        return True
-    angle = _measure_angle(a.pose, b.pose) - _JUMP_RADIANS - _TURN_RATE * seconds
-    return angle > 0 and angle > 2 * ratio * _measure_angle(c.pose, d.pose)
-
-
-def _measure_angle(a: Pose, b: Pose) -> float:
-    return 2 * math.acos(min(abs(a[3] * b[3] + a[4] * b[4] + a[5] * b[5] + a[6] * b[6]), 1.0))
+def _is_resting(instants: list[Instant], index: int) -> bool:
+    point, before, after = (
+        instants[index].pose[:3],
+        instants[max(index - 1, 0)],
+        instants[index + 1],
+    )
+    return (
+        max(math.dist(point, before.pose[:3]), math.dist(point, after.pose[:3])) <= RESTING_METRES
+    )

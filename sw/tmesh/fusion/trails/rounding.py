@@ -18,7 +18,8 @@ from tmesh.fusion.trails import report
 from tmesh.fusion.trails.anchor_table import AnchorTable
 from tmesh.fusion.trails.cells import Measured
 from tmesh.fusion.trails.drift import Drift
-from tmesh.fusion.trails.odometry import Instant, rotate
+from tmesh.fusion.trails.jumps import measure_yaw
+from tmesh.fusion.trails.odometry import Instant, Sample, rotate
 from tmesh.fusion.trails.report import MAX_LENGTH, MAX_TARGETS, MILLI, NO_RANGE, TrailReport
 
 
@@ -41,44 +42,55 @@ class PackedInstant(NamedTuple):
     motion: bytes  #: time, point, antenna, way and turn
     ranged: tuple[Key, ...]  #: in the order of a report's targets
     ranges: bytes  #: of those
+    delays: bytes  #: likewise
 
 
 def round_instant(setup: Setup, instant: Instant, measured: Measured) -> PackedInstant:
     """Round an instant's odometry and ranges."""
     time, pose, way, turn = instant[:4]
+    if any(instant.bridged):
+        way += _to_cause(instant.bridged[0], setup.drift.metres)
+        turn += _to_cause(instant.bridged[1], math.radians(setup.drift.degrees))
     x, y, z = rotate(pose, *setup.antenna) if any(setup.antenna) else setup.antenna
     lengths = [round(metres * MILLI) for metres in (*pose[:3], x, y, 0 if setup.flat else z)]
     motion = array("q", [round(time * setup.step), *lengths, way, turn])
     ranged = _sort_targets(frozenset(measured.ranges))
     return PackedInstant(
-        instant, measured, motion.tobytes(), ranged, _pack_ranges(measured, ranged)
+        instant, measured, motion.tobytes(), ranged, *_pack_ranges(setup, time, measured, ranged)
     )
 
 
 def round_trail(
-    setup: Setup, columns: list[PackedInstant], peers: Mapping[Key, bool], anchors: AnchorTable
+    setup: Setup,
+    columns: list[PackedInstant],
+    newest: Sample,
+    peers: Mapping[Key, bool],
+    anchors: AnchorTable,
 ) -> TrailReport:
     """Join the `columns` of a trail's instants into its report.
 
     `peers` has the named peers, the last one first, and whether each was named recently.
     """
-    instants, measured, motions, ranged_lists, packed = zip(*columns, strict=True)
+    instants, measured, motions, ranged_lists, _, _ = zip(*columns, strict=True)
     table = np.frombuffer(b"".join(motions), np.int64).reshape(len(columns), -1)
     covered = np.zeros((2, len(columns)), np.int64)
     np.subtract(table[1:, 7:], table[:-1, 7:], out=covered[:, 1:].T)
     np.minimum(covered, report.MAX_WAY, out=covered)
     is_long = instants[-1].way - instants[0].way > MAX_LENGTH // 2
     if is_long and np.abs(table[:, 1:4] - table[-1, 1:4]).max() > MAX_LENGTH:
-        return round_trail(setup, columns[1:], peers, anchors)
+        return round_trail(setup, columns[1:], newest, peers, anchors)
 
     ranged = frozenset[Key]().union(*set(ranged_lists))
     targets = _choose_targets(ranged, measured, peers)
-    ranges = b"".join(
-        [
-            row if keys == targets else _pack_ranges(column, targets)
-            for column, keys, row in zip(measured, ranged_lists, packed, strict=True)
-        ]
-    )
+    packed = [
+        column[-2:]
+        if column.ranged == targets
+        else _pack_ranges(setup, column.instant.time, column.measured, targets)
+        for column in columns
+    ]
+    joined = np.frombuffer(b"".join(itertools.chain.from_iterable(packed)), np.int64)
+    ranges, delays = joined.reshape(len(columns), 2, len(targets)).transpose(1, 2, 0).copy()
+    is_bridged = newest.pose is not newest.raw
     sightings = _round_sightings(setup, targets, measured)
     heights = [(i, column.height) for i, column in enumerate(measured) if column.height is not None]
     positions = _round_rows(_carry_positions(instants, measured), 4, report.MAX_POSITION)
@@ -93,23 +105,46 @@ def round_trail(
         antennas=table[:, 4:7].copy(),
         ways=covered[0],
         turns=covered[1],
-        orientation=rays.quantise_vector(instants[-1].pose[3:]),
+        orientation=rays.quantise_vector((newest.raw if is_bridged else instants[-1].pose)[3:]),
         targets=targets,
         peers=ranged.union(peers).intersection(targets),
-        ranges=np.frombuffer(ranges, np.int64).reshape(len(columns), len(targets)).T.copy(),
+        ranges=ranges,
+        delays=delays,
         sightings=sightings,
         heights=_round_rows(heights, 2, MAX_LENGTH),
         positions=positions,
         started=round(instants[-1].started * setup.step),
-        odometer=(instants[0].way, instants[0].turn),
+        odometer=(
+            min(table.item(0, 7), report.MAX_ODOMETER),
+            min(table.item(0, 8), report.MAX_ODOMETER),
+        ),
         resumed=round(instants[-1].resumed * setup.step),
+        jump=_round_jump(newest, table[-1, 1:4]) if is_bridged else (0, 0, 0, 0),
         anchors=anchors.choose(targets),
     )
 
 
-def _pack_ranges(measured: Measured, targets: tuple[Key, ...]) -> bytes:
+def _to_cause(variance: float, drift: float) -> int:
+    """Return the way or turn, in thousandths, over which `drift` gathers `variance`."""
+    return round(min(MILLI * variance / max(drift, 1 / MILLI) ** 2, report.MAX_ODOMETER))
+
+
+def _round_jump(newest: Sample, point: IntArray) -> tuple[int, int, int, int]:
+    x, y, z = (round(newest.raw[axis] * MILLI) - point.item(axis) for axis in range(3))
+    turns = measure_yaw(newest.raw, newest.pose) / math.tau
+    return x, y, z, round(turns * report.JUMP_TURN) % report.JUMP_TURN
+
+
+def _pack_ranges(
+    setup: Setup, time: float, measured: Measured, targets: tuple[Key, ...]
+) -> tuple[bytes, bytes]:
     find, missing = measured.ranges.get, NO_RANGE / MILLI
-    return array("q", [round(find(target, missing) * MILLI) for target in targets]).tobytes()
+    ranges = array("q", [round(find(target, missing) * MILLI) for target in targets]).tobytes()
+    if not measured.stamps:
+        return ranges, bytes(len(ranges))
+    find, step, base = measured.stamps.get, setup.step, round(time * setup.step)
+    delays = [round(find(target, time) * step) - base for target in targets]
+    return ranges, array("q", delays).tobytes()
 
 
 def _choose_targets(

@@ -6,15 +6,22 @@ from typing import NamedTuple, Self
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
+from tmesh.fusion.trails.interpolation import interpolate
 from tmesh.fusion.trails.paths import Paths
 from tmesh.fusion.trails.recipe import TrailRecipe
 from tmesh.fusion.trails.report import MAX_INSTANTS, MILLI, NO_RANGE
+from tmesh.support.compiled import compiled
 
 #: The least deviation of a measurement in metres, which is the resolution of a report.
 MIN_DEVIATION = 1 / MILLI
 
 #: All nodes lie below this.
 PAIR_BASE = 1 << 16
+
+#: The robots' clocks may differ by this many milliseconds.
+CLOCK_ERROR = 100
+
+_SLOT_BITS = 34
 
 
 @dataclasses.dataclass(frozen=True)
@@ -62,56 +69,58 @@ class Ranges(NamedTuple):
     instants: IntArray
     lengths: FloatArray
     variances: FloatArray
+    times: IntArray  #: in milliseconds
+    rates: FloatArray  #: how fast each range changes, in metres a second
 
 
 def list_ranges(paths: Paths, targets: IntArray, recipe: TrailRecipe) -> Ranges:
     """List the ranges that the other end confirms. `targets` has each robot's, as nodes or −1."""
-    metres = np.full((*targets.shape, MAX_INSTANTS), NO_RANGE)
-    heard = np.zeros_like(targets, np.bool_)
-    for author, report in enumerate(paths.reports):
-        count, instants = report.ranges.shape
-        metres[author, :count, :instants] = report.ranges
-        heard[author, :count] = [key in report.peers for key in report.targets]
-    robots = np.arange(paths.robots)[:, None]
-    answers = np.minimum(targets, paths.robots - 1)
-    named = ((targets[answers] == robots[..., None]) & heard[answers]).any(axis=2)
-    counted = (targets >= 0) & (named | (targets >= paths.robots) | (not recipe.confirmed_only))
-    is_new = np.arange(MAX_INSTANTS) >= paths.firsts[: paths.robots, None, None]
-    index = np.flatnonzero((metres != NO_RANGE) & counted[..., None] & is_new)
-    slots, lengths = index // MAX_INSTANTS, metres.take(index) / MILLI
-    authors = slots // targets.shape[1]
-    deviations = paths.noise.metres[authors] + paths.noise.range_share[authors] * lengths
-    instants = index - slots * MAX_INSTANTS
-    return Ranges(authors, targets.take(slots), instants, lengths, _to_variances(deviations))
+    reports, heard = paths.reports, np.ones_like(targets, np.bool_)
+    for author, report in enumerate(reports):
+        if len(report.peers) < len(report.targets):
+            heard[author, : len(report.targets)] = [key in report.peers for key in report.targets]
+    tables = (
+        np.array([report.ranges.shape for report in reports]),
+        np.concatenate([report.ranges.ravel() for report in reports]),
+        np.concatenate([report.delays.ravel() for report in reports]),
+    )
+    peers = np.where(heard, targets, -1)
+    listed, rates = _gather_ranges(tables, peers, paths.times, paths.firsts, recipe.confirmed_only)
+    authors, others, instants, millimetres, times = listed
+    lengths, noise = millimetres / MILLI, paths.noise
+    deviations = noise.metres.take(authors) + noise.range_share.take(authors) * lengths
+    return Ranges(authors, others, instants, lengths, _to_variances(deviations), times, rates)
 
 
 def merge_ranges(paths: Paths, ranges: Ranges, recipe: TrailRecipe) -> Rows:
-    """Average the ranges that both ends report for one time, and drop a link where these differ."""
-    authors, others, instants, lengths, variances = ranges
-    times, pairs = paths.times.take(authors * MAX_INSTANTS + instants), pair_nodes(authors, others)
-    moments = paths.moments.take(authors * MAX_INSTANTS + instants)
-    order = np.argsort(pairs * paths.moments.size + moments, kind="stable")
-    moments, is_first = moments[order], np.diff(pairs[order], prepend=-1) != 0
-    links = np.cumsum(is_first) - 1
-    twins = np.flatnonzero((moments[1:] == moments[:-1]) & ~is_first[1:])
-    first, second = order[twins], order[twins + 1]
-    limits = np.square(recipe.max_disagreement) * np.minimum(variances[first], variances[second])
-    differ = np.square(lengths[first] - lengths[second]) > limits
-    agreed = np.ones(len(order), np.bool_)
-    agreed[links[twins][mark_majority(links[twins], differ)]] = False
+    """Average the ranges that both ends report for one keyframe. Drop an edge where most differ.
 
-    lengths, variances, kept = lengths.copy(), variances.copy(), agreed[links]
+    The tolerance grows with the range's rate. Both ends' lower rate counts, so no liar widens it.
+    """
+    authors, others, _, lengths, variances, times, rates = ranges
+    order, slots = _sort_into_slots(paths, authors, others, times)
+    pairs = slots >> _SLOT_BITS
+    links = np.cumsum(np.diff(pairs, prepend=-1) != 0) - 1
+    twins = np.flatnonzero(slots[1:] == slots[:-1])
+    first, second = order[twins], order[twins + 1]
+    apart, changes = times[second] - times[first], lengths[second] - lengths[first]
+    limits = recipe.max_disagreement * np.sqrt(np.minimum(variances[first], variances[second]))
+    limits += np.minimum(rates[first], rates[second]) * (np.abs(apart) + CLOCK_ERROR) / MILLI
+    agreed = np.ones(len(order), np.bool_)
+    agreed[links[twins][mark_majority(links[twins], np.abs(changes) > limits)]] = False
+
+    lengths, variances, times, kept = lengths.copy(), variances.copy(), times.copy(), agreed[links]
     lengths[first] = (lengths[first] + lengths[second]) / 2
     variances[first] = (variances[first] + variances[second]) / 2
+    times[first] += apart // 2
     kept[twins + 1] = False
     order = order[kept]
     # A range has no direction, so the lower node is always the first.
-    ends = np.array(np.divmod(pairs[order], PAIR_BASE))
-    points, instants, bends, inside = paths.interpolate(paths.antennas, ends, times[order])
-    variances = variances[order] + bends[0] + bends[1]
-    normals = np.zeros((3, len(order)))
-    rows = Rows(ends, instants, points, normals, lengths[order], variances, times[order])
-    return rows.select(inside[0] & inside[1])
+    ends, times = np.array(np.divmod(pairs[kept], PAIR_BASE)), times[order]
+    points, instants, bends, inside = interpolate(paths, paths.antennas, ends, times)
+    normals, variances = np.zeros((3, len(order))), variances[order] + bends
+    rows = Rows(ends, instants, points, normals, lengths[order], variances, times)
+    return rows.select(inside)
 
 
 def read_sightings(paths: Paths, targets: IntArray) -> list[Rows]:
@@ -122,8 +131,8 @@ def read_sightings(paths: Paths, targets: IntArray) -> list[Rows]:
     ends, instants = np.array([authors, targets[authors, table[:, 0]]]), table[:, 1]
     x, y, z = vectors = (table[:, 3:] * [1, 1, not paths.flat]).T / MILLI
     times = paths.times[authors, instants] + table[:, 2]
-    b, nearest, bends, inside = paths.interpolate(paths.points, np.maximum(ends[1], 0), times)
-    points = np.stack([paths.points[:, authors, instants] + vectors, b], axis=1)
+    b, nearest, bends, inside = interpolate(paths, paths.points, np.maximum(ends[1:], 0), times)
+    points = np.stack([paths.points[:, authors, instants] + vectors, b[:, 0]], axis=1)
 
     level, lengths = np.sqrt(x * x + y * y), np.sqrt(x * x + y * y + z * z)
     cos, sin = _divide(x, level, 1), _divide(y, level, 0)
@@ -136,14 +145,18 @@ def read_sightings(paths: Paths, targets: IntArray) -> list[Rows]:
         ([-sin, cos, 0 * z], across),
         ([-rise * cos, -rise * sin, run], across),
     ]
-    common, counted = (ends, np.array([instants, nearest]), points), inside & (ends[1] >= 0)
+    common, counted = (ends, np.array([instants, nearest[0]]), points), np.zeros_like(inside)
+    known = np.flatnonzero(inside & (ends[1] >= 0))
+    counted[known[_sort_into_slots(paths, authors[known], ends[1, known], times[known])[0]]] = True
     return [
         Rows(*common, np.array(normals), lengths, variances, times).select(counted)
         for normals, variances in axes[: 3 - paths.flat]
     ]
 
 
-def read_fixes(paths: Paths, origin: IntArray | None = None, level: int | None = None) -> tuple[list[Rows], IntArray, int]:
+def read_fixes(
+    paths: Paths, origin: IntArray | None = None, level: int | None = None
+) -> tuple[list[Rows], IntArray, int]:
     """Return the plane rows of heights and positions, with the origin and the level in millimetres.
 
     Positions count from the origin, and heights from the level. Each is the authors' median,
@@ -173,6 +186,62 @@ def pair_nodes(first: IntArray, second: IntArray) -> IntArray:
 def mark_majority(groups: IntArray, marked: BoolArray) -> BoolArray:
     """Mark all entries of the groups in which most entries are `marked`."""
     return np.asarray((2 * np.bincount(groups, marked) > np.bincount(groups))[groups])
+
+
+@compiled
+def _gather_ranges(
+    tables: tuple[IntArray, IntArray, IntArray],
+    peers: IntArray,
+    times: IntArray,
+    firsts: IntArray,
+    confirmed_only: bool,
+) -> tuple[IntArray, FloatArray]:
+    """Return author, other end, keyframe, length and time (5, m) of the ranges, and their rates.
+
+    A rate is the steeper of the slopes to the range before and to the range after.
+    """
+    shapes, ranges, delays = tables
+    most = count = end = 0
+    for author in range(len(shapes)):
+        most += shapes[author, 0] * max(shapes[author, 1] - firsts[author], 0)
+    listed, rates = np.empty((5, most), np.int64), np.empty(most, np.float64)
+    for author in range(len(shapes)):
+        for other in peers[author, : shapes[author, 0]]:
+            start, end = end, end + shapes[author, 1]
+            if other < 0 or (confirmed_only and other < len(peers) and author not in peers[other]):
+                continue
+            later, later_time = NO_RANGE, 0
+            for k in range(end - start - 1, -1, -1):
+                length, time, rate = ranges[start + k], times[author, k] + delays[start + k], 0.0
+                if length == NO_RANGE:
+                    continue
+                if later != NO_RANGE:
+                    rate = abs(later - length) / max(later_time - time, 1)
+                    rates[count - 1] = max(rates[count - 1], rate)
+                if k < firsts[author]:
+                    break
+                listed[0, count], listed[1, count], listed[2, count] = author, other, k
+                listed[3, count], listed[4, count], rates[count] = length, time, rate
+                later, later_time, count = length, time, count + 1
+    return listed[:, :count], rates[:count]
+
+
+def _sort_into_slots(
+    paths: Paths, authors: IntArray, others: IntArray, times: IntArray
+) -> tuple[IntArray, IntArray]:
+    """Keep one measurement of each author in each slot. Return their indices and ascending slots.
+
+    A *slot* is one step of an edge. The longer of both ends' steps counts, so a short step or a
+    false delay gains no weight. A slot's high bits hold the pair of nodes.
+    """
+    spans = np.diff(paths.times)
+    on_grid = np.arange(MAX_INSTANTS - 1) < np.maximum(paths.lengths[:, None] - 2, 1)
+    steps = np.where(paths.lengths > 1, np.where(on_grid, spans, spans[:, :1]).min(axis=1), 1)
+    steps = np.maximum(steps.take(authors), steps.take(others))
+    ticks = ((times + steps // 2) // steps + (1 << _SLOT_BITS - 1)) & ((1 << _SLOT_BITS) - 1)
+    keys = 2 * ((pair_nodes(authors, others) << _SLOT_BITS) + ticks) + (authors > others)
+    keys, order = np.unique(keys, return_index=True)
+    return order, keys >> 1
 
 
 def _fix_axis(

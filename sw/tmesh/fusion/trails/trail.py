@@ -31,8 +31,9 @@ class Trail:
     """One robot's recent odometry, with the ranges and sightings that it measured on the way.
 
     A trail takes measurements at any rate and in any order, in bounded memory. It reports 30
-    instants, its newest pose, and the 16 targets that were nearest most often. While the robot
-    rests, older instants stay. A jump of the odometry starts a new trail.
+    keyframes, its newest pose, and 16 targets, mostly the nearest. While the robot rests, older
+    keyframes stay. The last velocity bridges a jump of the odometry, but a jump across a gap starts
+    a new trail.
 
     Times are in seconds, and the robots' clocks must agree within about 0.1 s. Lengths are in
     metres. Fusing a trail, or handing it to a node, takes a snapshot. Only one thread may use it
@@ -50,7 +51,7 @@ class Trail:
         Where the ranges start, in the body's frame.
     step
         The seconds between two instants, in whole milliseconds, and equal for all robots. Odometry
-        and ranges must come at least every second step.
+        must come at least every second step.
 
     Raises
     ------
@@ -108,6 +109,14 @@ class Trail:
         """Whether the trail has a pose. Until then it is no evidence, and fusing it is an error."""
         return self._odometry.newest > -math.inf
 
+    @property
+    def reset_time(self) -> float:
+        """The time of the first pose after the odometry's last jump; −∞ without odometry.
+
+        A correction from before that time does not fit the present odometry.
+        """
+        return self._odometry.find_last_jump() * self._step
+
     def add_odometry(self, time: float, pose: "RigidTransform | npt.ArrayLike") -> None:
         """Record the body's pose in the odometry's frame, whose z points up.
 
@@ -120,6 +129,8 @@ class Trail:
         self._stale, self._report = min(self._stale, changed - 0.5), None
         if newest < time // 1:
             self._update_columns(time - 1)
+        elif self._odometry.newest < newest:  # that stamp was false
+            self._floor = -math.inf
 
     def add_range(self, time: float, target: Key, metres: float) -> None:
         """Record the distance to an agent, by its number, or to a fixed radio, by its name."""
@@ -181,8 +192,8 @@ class Trail:
             self._update_columns(math.inf)
             recent = self._odometry.newest - KEPT_INSTANTS
             peers = {peer: time >= recent for peer, time in reversed(self._peers.items())}
-            columns = [*self._columns.values()]
-            self._report = rounding.round_trail(self._setup, columns, peers, self._anchors)
+            columns, newest = [*self._columns.values()], self._odometry.newest_sample
+            self._report = rounding.round_trail(self._setup, columns, newest, peers, self._anchors)
         return self._report
 
     def _add(self, sort: int, seconds: float, target: Key, *numbers: float) -> None:
@@ -193,14 +204,12 @@ class Trail:
             if middle < self._floor and middle not in self._needed:
                 return
             is_next = middle - 1 == next(reversed(self._cells), None)
-            if len(self._cells) >= HISTORY + _SPARE_CELLS + KEPT_INSTANTS * (2 * cells.REACH + 1):
+            if len(self._cells) >= HISTORY + _SPARE_CELLS + KEPT_INSTANTS:
                 self._forget()
             cell = self._cells[middle] = cells.Cell(middle)
-            if is_next:  # reducing the complete cell now leaves little to `to_report`
-                _ = self._cells.get(middle - 1, cell).medians
             if is_next and middle <= self._odometry.newest - 1:  # the odometry came first
                 self._update_columns(middle - 1)
-        cell.add(sort, target, (time, *numbers))
+        cell.add(sort, target, time, numbers)
         if type(target) is str:
             self._anchors.note_measurement(time, target)
         self._report = None
@@ -218,7 +227,7 @@ class Trail:
             if (
                 column is None
                 or column.instant != instant
-                or column.measured.last_cell >= self._stale
+                or math.ceil(instant.time) >= self._stale
             ):
                 measured = cells.reduce_cells(self._cells, self._odometry, instant, start)
                 column = rounding.round_instant(self._setup, instant, measured)
@@ -228,8 +237,7 @@ class Trail:
     def _forget(self) -> None:
         """Drop the oldest cells, except those that the kept instants need."""
         instants = self._odometry.list_instants()[0] if self.has_odometry else []
-        shifts = range(-cells.REACH, cells.REACH + 1)
-        self._needed = {math.ceil(instant.time) + shift for instant in instants for shift in shifts}
+        self._needed = {math.ceil(instant.time) for instant in instants}
         self._floor = self._odometry.newest - HISTORY
         for middle in sorted(self._cells.keys() - self._needed)[:-HISTORY]:
             del self._cells[middle]

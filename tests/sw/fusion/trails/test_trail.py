@@ -130,15 +130,19 @@ def test_a_growing_range_has_no_bias_wherever_its_samples_lie(offsets):
     trail = fly([(t, 0, 0) for t in range(5, 25)], range(5, 25))
     for t in np.add.outer(range(30), offsets).flat:
         trail.add_range(t, 1, 10 + 2 * t)
-    assert trail.to_report().ranges[0] == pytest.approx(10_000 + 2000 * np.arange(5, 25), abs=1)
+    report = trail.to_report()
+    times = report.times + report.delays[0]
+    assert report.ranges[0] == pytest.approx(10_000 + 2 * times, abs=1)
+    assert set(times % 1000) <= {round(1000 * offset) % 1000 for offset in offsets}
 
 
-def test_a_range_is_a_median_and_is_never_carried_far():
+def test_a_range_is_a_median_and_keeps_its_time():
     trail = fly([(t, 0, 0) for t in range(12)], range(12))
     for t, metres in [(0.95, 7.0), (1, 30), (1.05, 7.1), (4.4, 9), (8.05, 5)]:
         trail.add_range(t, "mast", metres)
     (ranges,) = trail.to_report().ranges.tolist()
-    assert {i: mm for i, mm in enumerate(ranges) if mm != NO_RANGE} == {1: 7100, 8: 5000}
+    assert {i: mm for i, mm in enumerate(ranges) if mm != NO_RANGE} == {1: 7100, 4: 9000, 8: 5000}
+    assert trail.to_report().delays[0, [1, 4, 8]].tolist() == [0, 400, 50]
 
 
 @pytest.mark.parametrize("offsets", [[0.4], [0.25, 0.3, 0.35, 0.4, 0.45]])
@@ -203,45 +207,6 @@ def test_memory_is_bounded(sort):
             trail.add_range(t, number if sort == "new targets" else 1, 5.0)
             trail.add_peer(number % 9000)
     assert count_bytes(trail) < 3e6
-
-
-@pytest.mark.parametrize("hertz", [1, 10, 100])
-def test_a_reset_of_the_odometry_starts_a_new_trail(hertz):
-    times = np.arange(0, 20 * hertz + 1) / hertz
-    trail = fly([(t if t < 15 else t - 15, 0, 0) for t in times], times)
-    trail.add_range(14, 1, 5)
-    trail.add_sighting(14.99, "pad", [1, 0, 0])
-    report = trail.to_report()
-    assert (report.times.tolist(), report.targets) == (list(range(15_000, 20_001, 1000)), ())
-
-
-@pytest.mark.parametrize("jump", [(0, 1, 0, 0), (0, 0, 0, 1.5)])
-def test_a_relocalisation_starts_a_new_trail(jump):
-    poses = {t: np.multiply(jump, t > 6.5) + np.r_[t, 0, 0, 0] for t in np.arange(0, 10, 0.05)}
-    report = record([("add_odometry", *entry) for entry in poses.items()]).to_report()
-    assert report.times[0] == 7000
-
-
-@pytest.mark.parametrize("hertz", [1, 5, 50])
-@pytest.mark.parametrize(
-    "path",
-    [
-        lambda t: (40 * t, 0, 0, 0),
-        lambda t: (50 * math.cos(t / 2), 50 * math.sin(t / 2), 0, t / 2),
-        lambda t: (2 * max(t - 5, 0) ** 2, 0, 0, 0),
-        lambda t: (0, 0, 0, 6 * t),
-    ],
-    ids=["fast", "tight circle", "sprint", "spin"],
-)
-def test_fast_motion_is_no_jump(path, hertz):
-    trail = record([("add_odometry", n / hertz, path(n / hertz)) for n in range(15 * hertz)])
-    assert trail.to_report().times[0] == 0
-
-
-def test_a_gap_is_no_jump_and_gets_no_instants():
-    times = [t for t in np.arange(0, 200) / 10 if not 4 < t < 15]
-    report = fly([(3 * min(t, 9), 5 * max(t - 9, 0), 0) for t in times], times).to_report()
-    assert report.times.tolist() == [*range(0, 4001, 1000), *range(15_000, 19_001, 1000), 19_900]
 
 
 def test_instants_too_far_from_the_newest_are_left_out():
@@ -348,7 +313,6 @@ def test_a_bad_measurement_gets_one_line_and_changes_nothing(method, arguments, 
         (lambda: Drift(degrees=math.nan), "the drift's degrees"),
         (lambda: Sensor(bias_metres=-1), "bias_metres"),
         (lambda: fuse([None, Trail()]), "agent 1: the trail has no odometry"),
-        (lambda: fuse([record(list_calls(2, 1))]), "agent 0: an agent among the targets"),
         (lambda: fuse([None] * 3 + [record(list_calls(2, 1))]), "3 cannot be its own target"),
     ],
 )
