@@ -4,6 +4,7 @@ import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.trails.paths import Paths
+from tmesh.fusion.trails.report import CLOCK_ERROR
 from tmesh.support.compiled import compiled
 
 #: A neighbouring span tells a span's curvature, unless it is this many times as short.
@@ -20,7 +21,7 @@ def interpolate(
 
     The curve is the mean of two parabolas, through the keyframe before a span and the one after it.
     Returns the points (3, n, m) and their nearest keyframes. For each time, it also returns the
-    variance that this adds, and whether it lies within all trails. A landmark's trail never ends.
+    variance that this adds, and whether it lies within all trails, up to the clocks' error.
     """
     points, nearest = np.zeros((3, *nodes.shape)), np.zeros(nodes.shape, np.int64)
     results = points, nearest, np.zeros(len(times)), np.ones(len(times), np.bool_)
@@ -47,18 +48,20 @@ def _interpolate(
         nearest[side, row], start = k, stamps[node, k]
         if time == start or node >= len(lengths):
             continue
-        if time < start or k == last:
-            inside[row] = False
+        inside[row] &= last > 0 and start - CLOCK_ERROR <= time <= stamps[node, last] + CLOCK_ERROR
+        if not inside[row]:
             continue
-        span = stamps[node, k + 1] - start
+        k = min(k, last - 1)
+        start, span = stamps[node, k], stamps[node, k + 1] - stamps[node, k]
         share = (time - start) / span
+        inside[row] = -1 <= share <= 2
         has_before = k > 0 and _MAX_RATIO * (start - stamps[node, k - 1]) > span
         has_after = k + 1 < last and _MAX_RATIO * (stamps[node, k + 2] - start - span) > span
         thirds = k - 1 if has_before else k + 2, k + 2 if has_after else k - 1
         bulge, chord = share * (1 - share), 0.0
         for axis in range(3):
             move = tracks[axis, node, k + 1] - tracks[axis, node, k]
-            points[axis, side, row] += share * move
+            points[axis, side, row] = tracks[axis, node, k] + share * move
             if has_before or has_after:
                 chord += move * move
                 for third in thirds:
@@ -70,4 +73,4 @@ def _interpolate(
         # Any distance that the curve does not explain may have been a detour.
         detour = bulge * max(ways[node, k + 1] - np.sqrt(chord), 0.0) / 2
         variances[row] += detour * detour
-        nearest[side, row] += share > 0.5
+        nearest[side, row] = k + (share > 0.5)

@@ -23,8 +23,8 @@ _MIN_ACCELERATION, _MAX_ACCELERATION = 5.0, 30.0
 #: How fast a robot may swing its velocity round, and by how much its yaw rate may change at once.
 _SWING_RATE, _YAW_RATE = 2.0, 3.0
 
-#: Between those bounds, the tolerance is this many times the RMS miss of this many segments.
-_SIGMAS, _MEMORY = 5.0, 50
+#: Between those bounds, the tolerance is this many times the RMS miss of the last 2 to 50 segments.
+_SIGMAS, _MIN_MEMORY, _MEMORY = 5.0, 2, 50
 
 
 class Segment(NamedTuple):
@@ -75,14 +75,21 @@ def compare_segments(
         return False, metres, radians
     lever = seconds * abs(middle - other.middle)
     acceleration = math.hypot(_MIN_ACCELERATION, _SWING_RATE * math.hypot(*other.velocity))
+    usual = math.sqrt(roughness.square_metres) if roughness.segments >= _MIN_MEMORY else math.inf
     max_metres = max(
         _MAX_NOISE if ends_at_zero else _MIN_NOISE + acceleration * lever,
-        min(_SIGMAS * math.sqrt(roughness.square_metres), _MAX_NOISE + _MAX_ACCELERATION * lever),
+        min(_SIGMAS * usual, _MAX_NOISE + _MAX_ACCELERATION * lever),
     )
     noise = min(max(_SIGMAS * math.sqrt(roughness.square_radians), _MIN_NOISE), _MAX_NOISE)
     max_radians = noise + _YAW_RATE * seconds
     is_surprise = metres > max_metres or radians > max_radians
     return is_surprise, min(metres, max_metres), min(radians, max_radians)
+
+
+def is_corner(before: Segment, segment: Segment, after: Segment) -> bool:
+    """Tell whether the velocity of `segment` lies between two that differ clearly."""
+    a, b, c = before.velocity, segment.velocity, after.velocity
+    return math.dist(a, c) > max(math.dist(a, b), math.dist(b, c), _MIN_NOISE / segment.seconds)
 
 
 def bridge_jump(

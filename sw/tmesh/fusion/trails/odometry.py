@@ -91,7 +91,7 @@ class Odometry:
         self._lookahead = _JUMP_SECONDS / max(step, 1)
         self._surprise = -math.inf  # the end of the latest segment that later ones had to judge
         self._late = -math.inf, 0  # the last late pose's time, and how many led up to it in a row
-        self._limit = history * SAMPLES_PER_STEP // 4
+        self._limit = history * SAMPLES_PER_STEP // 8
 
     @property
     def newest(self) -> float:
@@ -235,7 +235,12 @@ class Odometry:
         )
         if not (later := [*map(self._measure, range(index + 1, end))]):
             return course.last is not None
-        return any(jumps.compare_segments(segment, other, course.roughness)[0] for other in later)
+        last, roughness = course.last, course.roughness
+        return any(
+            jumps.compare_segments(segment, other, roughness)[0]
+            and not (last and jumps.is_corner(last, segment, other))
+            for other in later
+        )
 
     def _measure(self, index: int) -> Segment:
         (start, a, _), (end, b, _) = self._samples[index - 1], self._samples[index]
@@ -256,7 +261,7 @@ class Odometry:
             old, recent = self._samples[: max(index - 2, 0)], self._samples[max(index - 2, 0) :]
             self._samples = [sample for sample in old if math.floor(sample.time) in spared] + recent
             self._floor = oldest.time
-        self._limit = len(self._samples) + self._history * SAMPLES_PER_STEP // 4
+        self._limit = len(self._samples) + self._history * SAMPLES_PER_STEP // 8
 
 
 def rotate(pose: Pose, x: float, y: float, z: float) -> tuple[float, float, float]:

@@ -23,6 +23,9 @@ MAX_ANCHORS = 32
 #: A whole turn, in the unit of a jump's rotation.
 JUMP_TURN = 1 << 16
 
+#: The robots' clocks may differ by this many milliseconds.
+CLOCK_ERROR = 100
+
 #: Stands for a range that was not measured.
 NO_RANGE = -1
 

@@ -9,7 +9,7 @@ from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.trails.interpolation import interpolate
 from tmesh.fusion.trails.paths import Paths
 from tmesh.fusion.trails.recipe import TrailRecipe
-from tmesh.fusion.trails.report import MAX_INSTANTS, MILLI, NO_RANGE
+from tmesh.fusion.trails.report import CLOCK_ERROR, MAX_INSTANTS, MILLI, NO_RANGE
 from tmesh.support.compiled import compiled
 
 #: The least deviation of a measurement in metres, which is the resolution of a report.
@@ -17,9 +17,6 @@ MIN_DEVIATION = 1 / MILLI
 
 #: All nodes lie below this.
 PAIR_BASE = 1 << 16
-
-#: The robots' clocks may differ by this many milliseconds.
-CLOCK_ERROR = 100
 
 _SLOT_BITS = 34
 
