@@ -11,7 +11,15 @@ import typer
 from tmesh.cli.options import JsonPath, console, print_file_notes, write_json
 from tmesh.cli.outputs import check_files
 from tmesh.cli.report.host_work import note_host
-from tmesh.cli.sighting_options import SensorFields, Up, parse_drift, parse_sensor, parse_vector
+from tmesh.cli.sighting_options import (
+    AnchorsPath,
+    DriftFields,
+    SensorFields,
+    Up,
+    parse_drift,
+    parse_sensor,
+    parse_vector,
+)
 from tmesh.support.errors import InvalidInput
 from tmesh.support.extras import require_package
 from tmesh.support.files import write_text
@@ -52,7 +60,7 @@ def fuse(
         typer.Option(
             metavar="SECONDS",
             help="Replay a log: fuse instants that lie so far apart. By default, that is 1 for a "
-            "bag, and trails are fused once, at their end.",
+            "bag, and trails are tracked to one result at their end.",
         ),
     ] = None,
     topics: Annotated[
@@ -115,14 +123,8 @@ def fuse(
             "nothing are agents or landmarks. Default: agents if named like the observers.",
         ),
     ] = None,
-    drift: Annotated[
-        Repeated,
-        typer.Option(
-            metavar="NAME=NUMBER",
-            help="For trails: the odometry's error, by the fields of tmesh.Drift, such as "
-            "metres=0.05,degrees=3.",
-        ),
-    ] = None,
+    drift: DriftFields = None,
+    anchors: AnchorsPath = None,
     flat: Annotated[
         bool | None,
         typer.Option(
@@ -137,7 +139,7 @@ def fuse(
     step: Annotated[
         float | None,
         typer.Option(
-            metavar="SECONDS", help="For trails: the time between two of 30 instants. Default: 1."
+            metavar="SECONDS", help="For trails: the time between two keyframes. Default: 1."
         ),
     ] = None,
     odometry: Annotated[
@@ -279,6 +281,7 @@ def fuse(
         flat=flat,
         antenna=parse_vector("--antenna", antenna),
         step=step,
+        anchors=anchors,
         odometry=_split_commas(odometry),
         ranges=_split_commas(ranges),
         heights=_split_commas(heights),
@@ -297,7 +300,7 @@ def fuse(
         from tmesh.cli.fuse_trails import Job, fuse_trails
 
         _check_picture(picture, [], is_log)
-        inputs = [file for path in files for file in list_files(path)]
+        inputs = [file for path in [*files, anchors] if path for file in list_files(path)]
         job = Job(
             inputs, every, faults, frame, device, config, arithmetic, outputs | {"--tum": tum}
         )
@@ -374,7 +377,8 @@ def _read_files(
     from tmesh.formats.trails.files import find_trails, read_trails
 
     has_bags = bool(topics) or any(map(is_bag, files))
-    if (given := list_bag_options(options)) and options.kind not in (None, "trail"):
+    given = list_bag_options(options) + ["--anchors"] * (options.anchors is not None)
+    if given and options.kind not in (None, "trail"):
         raise InvalidInput(f"{given[0]} is for trails; leave out that option, or --kind")
     if options.kind == "trail" or given:
         return read_trails(files, options, _split_commas(topics))

@@ -1,7 +1,7 @@
-"""The work of `tmesh fuse` for the kind *trail*: replay a log, and fuse its ticks."""
+"""The work of `tmesh fuse` for the kind *trail*: replay a log, and track its robots."""
 
 import statistics
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence, Set
 from pathlib import Path
 from typing import NamedTuple
 
@@ -17,8 +17,12 @@ from tmesh.core.devices import Device, open_device
 from tmesh.formats import TrailLog
 from tmesh.formats.messages import list_names, quote_cell
 from tmesh.fusion.offline import choose_config, fuse
+from tmesh.fusion.trails.odometry import KEPT_INSTANTS
 from tmesh.support.errors import InvalidInput
 from tmesh.support.files import write_text
+
+#: The most keyframes between two ticks of the tracker, whatever the rate of the output.
+_KEYFRAMES_PER_TICK = 5
 
 
 class Job(NamedTuple):
@@ -35,7 +39,7 @@ class Job(NamedTuple):
 
 
 def fuse_trails(log: TrailLog, job: Job, notes: Sequence[str]) -> None:
-    """Fuse the end of a log, or all its ticks, and print and write the results."""
+    """Track through a log, and print and write the result at its end, or those of all ticks."""
     names, outputs, notes = log.names, job.outputs, [*log.notes, *notes]
     if job.frame is not None and job.frame not in names:
         cause = f"--frame {quote_cell(job.frame)} names no robot"
@@ -51,7 +55,7 @@ def fuse_trails(log: TrailLog, job: Job, notes: Sequence[str]) -> None:
 
     core = choose_config("trail", job.config, job.arithmetic, job.device)
     with open_device(job.device, core) as device:
-        ticks = list(_fuse_ticks(log, log.list_ticks(every), device, job.faults))
+        ticks = list(_fuse_ticks(log, {*log.list_ticks(every)}, device, job.faults))
     frame = names.index(job.frame) if job.frame else _choose_frame(ticks)
     records = [build_record(names, tick, frame) for tick in ticks]
     texts, remarks = format_odometry(log, ticks, frame) if tum else ({}, [])
@@ -74,17 +78,31 @@ def fuse_trails(log: TrailLog, job: Job, notes: Sequence[str]) -> None:
 
 
 def _fuse_ticks(
-    log: TrailLog, times: Sequence[float], device: Device, faults: int | None
+    log: TrailLog, wanted: Set[float], device: Device, faults: int | None
 ) -> Iterator[FusedTick]:
+    """Track through the log, and yield the ticks at the `wanted` times."""
     faults = (len(log.names) - 1) // 3 if faults is None else faults
+    times, fused = list(_plan_ticks(log, wanted)), None
     with watched("ticks", len(times)) as show:
         for done, (time, trails) in enumerate(zip(times, log.replay(times), strict=True), 1):
-            fused = fuse(trails, faults, device)
-            starts = {
-                n: trail.to_report().times[0] / 1000 for n, trail in enumerate(trails) if trail
-            }
-            yield FusedTick(time, fused, faults, starts)
+            fused = fuse(trails, faults, device, previous=fused)
+            if time in wanted:
+                starts = {n: t.to_report().times[0] / 1000 for n, t in enumerate(trails) if t}
+                yield FusedTick(time, fused, faults, starts)
             show(done, f"{done:,} of {len(times):,}")
+
+
+def _plan_ticks(log: TrailLog, wanted: Set[float]) -> Iterator[float]:
+    """Yield the `wanted` times, and those between them that the tracker needs.
+
+    The first extra tick waits for a full window. A pause of all odometry gets none.
+    """
+    stamps = {entry.time for entry in log.entries if entry.sort == "odometry"}
+    due = min(stamps) + KEPT_INSTANTS * log.step
+    for time in sorted(stamps | wanted):
+        if time in wanted or time >= due:
+            yield time
+            due = time + _KEYFRAMES_PER_TICK * log.step
 
 
 def _note_old_poses(log: TrailLog, tick: FusedTick) -> list[str]:

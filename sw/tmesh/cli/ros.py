@@ -5,7 +5,15 @@ from typing import Annotated
 
 import typer
 
-from tmesh.cli.sighting_options import SensorFields, parse_drift, parse_sensor, parse_vector
+from tmesh.cli.options import print_file_notes
+from tmesh.cli.sighting_options import (
+    AnchorsPath,
+    DriftFields,
+    SensorFields,
+    parse_drift,
+    parse_sensor,
+    parse_vector,
+)
 from tmesh.support.errors import InvalidInput
 from tmesh.support.text import start_logging
 
@@ -116,14 +124,8 @@ def ros(
             help="For trails: an agent that ranges to this robot and alone gets the ranges.",
         ),
     ] = None,
-    drift: Annotated[
-        list[str] | None,
-        typer.Option(
-            metavar="NAME=NUMBER",
-            help="For trails: the odometry's error, by the fields of tmesh.Drift, such as "
-            "metres=0.05,degrees=3.",
-        ),
-    ] = None,
+    drift: DriftFields = None,
+    anchors: AnchorsPath = None,
     flat: Annotated[
         bool, typer.Option("--flat", help="For trails: all robots and radios lie in one plane.")
     ] = False,
@@ -133,7 +135,7 @@ def ros(
     ] = None,
     step: Annotated[
         float,
-        typer.Option(metavar="SECONDS", help="For trails: the time between two of 30 instants."),
+        typer.Option(metavar="SECONDS", help="For trails: the time between two keyframes."),
     ] = 1.0,
 ) -> None:
     """Feed a running node from ROS 2 topics, and publish its results and TF, until Ctrl-C."""
@@ -143,6 +145,7 @@ def ros(
     import signal
 
     from tmesh.formats.ros.ranges import RangeRules, parse_pairs
+    from tmesh.formats.trails.anchors import read_anchors
     from tmesh.fusion import Sensor
     from tmesh.node.client import Client
     from tmesh.node.ros.settings import BridgeSettings, parse_domain, parse_kinds, parse_remaps
@@ -154,6 +157,9 @@ def ros(
         hertz = 2.0 if "trail" in kinds.values() else 10.0
     if domain is None:
         domain = parse_domain(os.environ.get("ROS_DOMAIN_ID", ""))
+    surveyed, notes = read_anchors(anchors) if anchors else ({}, [])
+    if flat and any(z for _, _, z in surveyed.values()):
+        notes.append("--flat ignores the anchors' heights")
     settings = BridgeSettings(
         kinds,
         namespace,
@@ -176,7 +182,9 @@ def ros(
         flat=flat,
         antenna=parse_vector("--antenna", antenna) or (0, 0, 0),
         step=step,
+        anchors=surveyed,
     )
+    print_file_notes(notes)
     require_package("cyclonedds", "ros", "the bridge to ROS 2")
     from tmesh.node.ros.bridge import Bridge
     from tmesh.node.ros.dds import Participant

@@ -1,6 +1,7 @@
-"""The options that accompany sightings, in `tmesh fuse` and `tmesh node`."""
+"""The options that several commands take for sightings and trails."""
 
 import dataclasses
+from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any, TypeVar
 
 import typer
@@ -18,6 +19,21 @@ SensorFields = Annotated[
         metavar="NAME=NUMBER",
         help="For a map or trails: the noise, by the fields of tmesh.Sensor, such as "
         "metres=0.1,bearing_degrees=2.",
+    ),
+]
+DriftFields = Annotated[
+    list[str] | None,
+    typer.Option(
+        metavar="NAME=NUMBER",
+        help="For trails: the odometry's error, by the fields of tmesh.Drift, such as "
+        "metres=0.05,degrees=3,scale=0.1.",
+    ),
+]
+AnchorsPath = Annotated[
+    Path | None,
+    typer.Option(
+        help="For trails: a table of surveyed radios or tags, with the columns id,x,y,z in the "
+        "shared frame."
     ),
 ]
 Up = Annotated[

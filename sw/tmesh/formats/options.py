@@ -49,6 +49,8 @@ class ReadOptions:
     flat: bool | None = None
     antenna: Sequence[float] | None = None
     step: float | None = None
+    #: For trails: a table of surveyed anchors, with the columns ``id,x,y,z``.
+    anchors: Path | str | None = None
     #: For trails from a bag: templates of the topics of odometry, ranges and heights.
     odometry: Sequence[str] = ()
     ranges: Sequence[str] = ()

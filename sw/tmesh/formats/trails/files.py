@@ -8,12 +8,14 @@ from tmesh.formats.bags.trails import read_bag_trails
 from tmesh.formats.delimited import parse_delimited
 from tmesh.formats.evidence import ReadOptions, list_paths
 from tmesh.formats.g2o import is_g2o, is_pyfg
+from tmesh.formats.ids import sort_ids
 from tmesh.formats.layouts import KNOWN_KEYS
 from tmesh.formats.logs import are_bags
-from tmesh.formats.messages import blame_file
+from tmesh.formats.messages import blame_file, list_names
 from tmesh.formats.parsed_files import is_one_file
 from tmesh.formats.sources import open_tables
 from tmesh.formats.table import Table
+from tmesh.formats.trails.anchors import read_anchors
 from tmesh.formats.trails.log import TrailLog
 from tmesh.formats.trails.pyfg import parse_pyfg
 from tmesh.formats.trails.tables import has_measurements, holds_trails, read_tables
@@ -41,7 +43,9 @@ def read_trails(
     Examples
     --------
     >>> log = read_trails("examples/trails.csv")  # doctest: +SKIP
-    >>> maps = [tmesh.fuse(trails) for trails in log.replay(log.list_ticks(5))]  # doctest: +SKIP
+    >>> fused = None
+    >>> for trails in log.replay(log.list_ticks(5)):  # doctest: +SKIP
+    ...     fused = tmesh.fuse(trails, previous=fused)
     """
     options, topics = options or ReadOptions(), [topics] if isinstance(topics, str) else topics
     if are_bags(paths := list_paths(path), options, topics):
@@ -105,8 +109,31 @@ def _interpret(files: tuple[Path, str] | list[Table], options: ReadOptions) -> T
     return _apply_options(log, options)
 
 
+def _add_anchors(log: TrailLog, path: Path) -> TrailLog:
+    anchors, notes = read_anchors(path)
+    if robots := sort_ids(anchors.keys() & log.names):
+        raise blame_file(path, f"anchors have the ids of robots: {list_names(robots)}; rename them")
+    targets = {entry.target for entry in log.entries} - {"", *log.names}
+    if targets.isdisjoint(anchors):
+        fix = f"use the ids {list_names(sort_ids(targets))}" if targets else "leave out --anchors"
+        raise blame_file(path, f"no robot measures any of these anchors; {fix}")
+    # The table may lie in the log's folder, whose reader skips it.
+    earlier = [note for note in log.notes if not note.startswith(f"not read: {path}:")]
+    return replace(log, anchors={**log.anchors, **anchors}, notes=earlier + notes)
+
+
 def _apply_options(log: TrailLog, options: ReadOptions) -> TrailLog:
+    if options.anchors is not None:
+        log = _add_anchors(log, Path(options.anchors))
     notes = list(log.notes)
+    if log.anchors:
+        notes.append(f"surveyed anchors: {list_names(sort_ids(log.anchors))}")
+    if any(z for _, _, z in log.anchors.values()):
+        if options.flat:
+            notes.append("--flat ignores the anchors' heights")
+        elif log.flat and options.flat is None:
+            notes.append("only the anchors have heights; if all radios are level, use --flat")
+        log = replace(log, flat=False)
     if log.sensor and not options.sensor:
         fields = f"metres={log.sensor.metres:g},range_share=0,bearing_degrees=0"
         notes.append(f"the file's covariances give --sensor {fields}")

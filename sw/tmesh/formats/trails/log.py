@@ -3,7 +3,7 @@
 import itertools
 import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Literal, NamedTuple
 
@@ -46,7 +46,7 @@ class Entry(NamedTuple):
 
 @dataclass(frozen=True)
 class TrailLog:
-    """All that a swarm's robots measured. The last five fields are the arguments of `Trail`."""
+    """All that a swarm's robots measured. The fields from `sensor` on go to each `Trail`."""
 
     #: The ids of the robots, which are those with odometry. An agent's number is its place here.
     names: Sequence[str]
@@ -59,6 +59,8 @@ class TrailLog:
     flat: bool = False
     antenna: Sequence[float] = (0, 0, 0)
     step: float = 1.0
+    #: The surveyed positions of fixed radios and tags, in the shared frame.
+    anchors: Mapping[str, Sequence[float]] = field(default_factory=dict)
 
     def replay(
         self, times: Iterable[float], start: float = -math.inf
@@ -77,6 +79,8 @@ class TrailLog:
             )
             for _ in self.names
         ]
+        for trail, anchor in itertools.product(trails, self.anchors.items()):
+            trail.add_anchor(*anchor)
         evidence: list[Trail | None] = [None] * len(trails)
         entries: Iterator[Entry] = (entry for entry in self.entries if entry.time >= start)
         if len({entry.target for entry in self.entries} - {""} | numbers.keys()) > MAX_TARGETS + 1:
@@ -182,7 +186,9 @@ def build_log(path: Path, entries: Sequence[Entry], notes: Sequence[str]) -> Tra
     if len(ends) > MAX_AGENTS:
         raise blame_file(path, f"the limit is {MAX_AGENTS:,} agents; split the log")
     _check_odometry(odometry)
+    anchors = _collect_anchors(e for e in entries if e.sort == "position" and e.robot not in ends)
     measured = [entry for entry in entries if entry.sort != "odometry"]
+    measured = [e for e in measured if e.sort != "position" or e.robot in ends]
     if (idle := [e for e in measured if _is_idle(e, ends)]) and len(idle) < len(measured):
         radios = list_names(sort_ids(end for e in idle for end in (e.robot, e.target)))
         notes.append(f"ranges between two fixed radios, or to oneself, are skipped: {radios}")
@@ -206,7 +212,22 @@ def build_log(path: Path, entries: Sequence[Entry], notes: Sequence[str]) -> Tra
     if landmarks := sort_ids({entry.target for entry in kept} - ends.keys() - {""}):
         notes.append(f"targets without odometry are fixed landmarks: {list_names(landmarks)}")
     flat = not any(map(_leaves_plane, entries))
-    return TrailLog(sort_ids(ends), sorted([*odometry, *kept]), notes, flat=flat)
+    return TrailLog(sort_ids(ends), sorted([*odometry, *kept]), notes, flat=flat, anchors=anchors)
+
+
+def _collect_anchors(positions: Iterable[Entry]) -> dict[str, Sequence[float]]:
+    """Take the positions of ids without odometry as surveyed, and refuse one that moves."""
+    anchors = dict[str, Sequence[float]]()
+    for entry in positions:
+        if anchors.setdefault(entry.robot, entry.numbers) != entry.numbers:
+            cause = f"{quote_cell(entry.robot)} has no odometry, but its position changes"
+            raise entry.blame(cause, "add its odometry, or give an anchor one position")
+        try:
+            check_entry(entry)
+            inputs.check_target(entry.robot)
+        except InvalidInput as error:
+            raise entry.blame(str(error), "correct or remove the line") from None
+    return anchors
 
 
 def _check_odometry(odometry: Sequence[Entry]) -> None:

@@ -127,6 +127,8 @@ class TrailRecorder:
 
     def _find_agent(self, name: str) -> int | None:
         """Return the robot that an end of a range belongs to, as in 3, robot3 or robot3/uwb."""
+        if name in self._settings.anchors:
+            return None
         if is_agent_number(name):  # `--radios` leaves only the numbers of fixed radios
             return None if self.rules.radios else int(name)
         for template in ("robot{}", self._settings.body_frame):
@@ -140,7 +142,8 @@ class TrailRecorder:
     def _parse_peer(self, name: str) -> Key:
         if (agent := self._find_agent(name)) is None:
             name = normalise_label(name)
-            if name not in self._fixed_radios and len(self._fixed_radios) < MAX_NAMED:
+            is_known = name in self._fixed_radios or name in self._settings.anchors
+            if not is_known and len(self._fixed_radios) < MAX_NAMED:
                 self._fixed_radios.add(name)
                 log.info("the peer %r counts as a fixed radio; --radios gives it to a robot", name)
             return name

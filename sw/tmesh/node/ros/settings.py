@@ -81,6 +81,8 @@ class BridgeSettings:
     flat: bool = False
     antenna: Sequence[float] = (0, 0, 0)
     step: float = 1.0
+    #: For trails: the positions of surveyed radios and tags in the world frame.
+    anchors: Mapping[str, Sequence[float]] = dataclasses.field(default_factory=dict)
 
     def __post_init__(self) -> None:
         _check_name("namespace", self.namespace, _TOPIC, "/robot0/tmesh")
@@ -124,9 +126,12 @@ class BridgeSettings:
 
     def build_trail(self) -> Trail:
         """Return an empty trail with these settings."""
-        return Trail(
+        trail = Trail(
             self.sensor, drift=self.drift, flat=self.flat, antenna=self.antenna, step=self.step
         )
+        for name, point in self.anchors.items():
+            trail.add_anchor(name, point)
+        return trail
 
     def parse_target(self, name: str, agent: int, agents: int) -> Key:
         """Return the member or landmark that a frame stands for, as seen by `agent` of `agents`.
@@ -164,7 +169,7 @@ class BridgeSettings:
     def _check_trails(self) -> None:
         if "trail" not in self.kinds.values():
             given = self.odometry, self.ranges != RangeRules(), self.peers, self.drift, self.flat
-            if any(given) or any(self.antenna) or self.step != 1:
+            if any(given) or any(self.antenna) or self.step != 1 or self.anchors:
                 raise InvalidInput("the options for trails need a resource of the kind trail")
             return
         self.build_trail()
