@@ -13,7 +13,6 @@ from tmesh.consensus.seam import Send
 from tmesh.consensus.sections import Collapse
 from tmesh.consensus.streams import (
     Estimate,
-    OtherRate,
     Settled,
     StoreBound,
     StreamAgent,
@@ -123,10 +122,10 @@ class StreamSimulation:
                     self.call_at(self.now + delay, arrival)
             elif isinstance(effect, Collapse):
                 finish = partial(self._finish_collapse, computer, agent, effect)
-                self.call_at(self.now + computer.collapse_seconds, finish)
+                self.call_at(self.now + self._time_collapse(computer, effect), finish)
             elif isinstance(effect, StoreBound):
                 computer.bounds[effect.stream.id] = effect.bound
-            elif not isinstance(effect, OtherRate):
+            elif isinstance(effect, Estimate | Settled):
                 self._report(agent.me, effect)
         if (deadline := agent.deadline) < computer.alarm:
             computer.alarm = deadline
@@ -137,10 +136,22 @@ class StreamSimulation:
             computer.alarm, now = math.inf, max(deadline, self.now * computer.clock_rate)
             self._act(computer, computer.agent.expire(now))
 
+    def _time_collapse(self, computer: Computer, job: Collapse) -> float:
+        return computer.collapse_seconds
+
     def _finish_collapse(self, computer: Computer, agent: StreamAgent, job: Collapse) -> None:
         if computer.agent is agent:
-            verdict = self._fuse(frozenset(job.reports.items()), job.faults)
+            verdict = self._fuse(
+                frozenset(job.reports.items()), job.faults, job.checkpoint, job.audit
+            )
             self._act(computer, agent.computed(job.token, verdict, self.now * computer.clock_rate))
 
-    def _collapse(self, reports: frozenset[tuple[int, bytes]], faults: int) -> Value:
-        return collapse(dict(reports), len(self.computers), faults, self._device).verdict
+    def _collapse(
+        self,
+        reports: frozenset[tuple[int, bytes]],
+        faults: int,
+        checkpoint: bytes | None,
+        audit: bool,
+    ) -> Value:
+        section = dict(reports), len(self.computers), faults
+        return collapse(*section, self._device, checkpoint=checkpoint, audit=audit).verdict

@@ -27,6 +27,9 @@ class Collapse:
     reports: Mapping[int, bytes]
     agents: int
     faults: int
+    #: The options of `collapse` by which a stream tracks. A slot stands alone.
+    checkpoint: bytes | None = None
+    audit: bool = False
 
 
 @dataclasses.dataclass(frozen=True)

@@ -9,8 +9,14 @@ from tmesh.consensus.sections.items import DIGEST_BYTES, Form
 from tmesh.consensus.shares import Shares
 from tmesh.consensus.streams.claims import MAX_STREAMS, Claims
 from tmesh.consensus.streams.effects import StoreBound, StreamEffect
+from tmesh.consensus.streams.fetcher import Fetcher
 from tmesh.consensus.streams.items import MAX_DECIDERS, REPORT_BYTES, StreamName, encode_time
-from tmesh.consensus.streams.message import TickMessage, find_max_bytes
+from tmesh.consensus.streams.message import (
+    CheckpointMessage,
+    TickMessage,
+    decode_message,
+    find_max_bytes,
+)
 from tmesh.consensus.streams.relay import StreamRelay
 from tmesh.consensus.streams.scope import StreamScope
 from tmesh.consensus.streams.tracker import Tracker
@@ -64,6 +70,7 @@ class StreamAgent:
         self.trackers: dict[bytes, Tracker] = {}
         self.paused: set[bytes] = set()
         self._scope = StreamScope(genesis, generation, signer, genesis.neighbours[self.me])
+        self._fetcher = Fetcher(self._scope, self.relays)
         self._bounds = dict(bounds or {})
         #: The highest tick that the agent may have signed in each stream that is not running.
         self._last_ticks = dict(self._bounds)
@@ -137,10 +144,13 @@ class StreamAgent:
         if not self._refusals.allows(source, now):
             return []
         try:
-            self._hear(TickMessage.decode(message, self._max_bytes), source)
+            decoded = decode_message(message, self._max_bytes)
+            if isinstance(decoded, TickMessage):
+                self._hear(decoded, source)
+            else:
+                self._hear_checkpoint(decoded, source)
         except InvalidInput:
-            self.refused += 1
-            self._refusals.charge(source, 1, now)
+            self._refuse(source)
         return self._take_effects()
 
     def expire(self, now: float) -> list[StreamEffect]:
@@ -163,6 +173,7 @@ class StreamAgent:
         members = self.genesis.find_deciders(stream.resource).members
         if source == self.me or not all(members >> agent & 1 for agent in (source, self.me)):
             raise InvalidInput("message: it is not between two deciders of its stream")
+        message = self._fetcher.screen(message, source)
         if stream.id not in self.relays and not self._charge_stream(message, source, members):
             return
         relay = self._find_relay(stream)
@@ -172,6 +183,26 @@ class StreamAgent:
             self._drop_if_unclaimed(stream)
             if relay.has_news:
                 self._advance(stream.id)
+
+    def _hear_checkpoint(self, message: CheckpointMessage, source: int) -> None:
+        if not message.certificate:
+            self._fetcher.serve(message, source)
+        elif certificate := self._fetcher.verify(message, source):
+            self._find_relay(certificate.stream).checkpoints.add(certificate)
+            self._advance(message.stream_id)
+            self._drop_if_unclaimed(certificate.stream)
+
+    def _hear_deferred(self, relay: StreamRelay) -> None:
+        relay.checkpoints.has_news = False
+        for message, source in self._fetcher.release(relay.stream):
+            try:
+                relay.hear(message, source)
+            except InvalidInput:
+                self._refuse(source)
+
+    def _refuse(self, source: int) -> None:
+        self.refused += 1
+        self._refusals.charge(source, 1, self._scope.now)
 
     def _charge_stream(self, message: TickMessage, source: int, members: int) -> bool:
         """Charge a new stream to the authors of its openings. Tell whether each share allows it."""
@@ -222,6 +253,9 @@ class StreamAgent:
             relay.advance()
             own = math.inf if tracker is None else tracker.deadline
             self._deadlines[stream_id] = min(relay.deadline, own)
+            if relay.checkpoints.has_news:
+                self._hear_deferred(relay)
+                self._advance(stream_id)
 
     def _take_effects(self) -> list[StreamEffect]:
         effects, self._scope.effects = self._scope.effects, []

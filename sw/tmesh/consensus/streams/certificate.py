@@ -94,8 +94,11 @@ class TickCertificate:
         """
         if self.generation >= len(geneses):
             raise InvalidCertificate(f"the swarm has no generation {self.generation}")
-        genesis, count = geneses[self.generation], self.signers.bit_count()
-        deciders = genesis.find_deciders(self.stream.resource)
+        self.verify_under(geneses[self.generation])
+
+    def verify_under(self, genesis: Genesis) -> None:
+        """Do the work of `verify`, given the genesis of the certificate's generation."""
+        deciders, count = genesis.find_deciders(self.stream.resource), self.signers.bit_count()
         if self.signers & ~deciders.members:
             raise InvalidCertificate("a signer is none of the stream's deciders")
         if count < deciders.quorum:

@@ -75,4 +75,16 @@ class OtherRate:
     theirs: StreamName
 
 
-StreamEffect = Send | Collapse | StoreBound | Estimate | Settled | OtherRate
+@dataclasses.dataclass(frozen=True)
+class Acquired:
+    """Notice that a certified tick has started a new track, whose frame may differ."""
+
+    stream: StreamName
+    number: int
+
+
+class Rehearsal(Collapse):
+    """A collapse for the background, which must delay no other. Its value is never attested."""
+
+
+StreamEffect = Send | Collapse | StoreBound | Estimate | Settled | OtherRate | Acquired

@@ -25,6 +25,9 @@ MIN_HERTZ, MAX_HERTZ = 0.1, 200
 #: The periods after which a tick's items are stale.
 LIFE = 8
 
+#: The periods for which a tick of trails can wait for a slow acquisition.
+LONG_LIFE = 256
+
 #: Numbers of ticks, counts and times are below this.
 LIMIT = 1 << 63
 
@@ -34,8 +37,15 @@ REPORT_BYTES = 8192
 #: The most members that decide a stream. A proposal can name an opening of each.
 MAX_DECIDERS = 1024
 
-#: The start of an opening's body: its count, and the time of its evidence. The report follows.
+#: The start of an opening's body: its count, and the time of its evidence.
 OPENING_HEAD = struct.Struct(">QQ")
+
+#: Follows that head if the author holds a checkpoint: a zero byte, with which no report starts,
+#: the checkpoint's number, and whether the author asks for an audit.
+STATEMENT = struct.Struct(">xQ?")
+
+#: The bytes of the checkpoint's number that can end a proposal.
+NUMBER_BYTES = 8
 
 #: A reference to an opening: its author, and the hash of its body. A proposal's body joins them.
 REFERENCE = struct.Struct(f">I{DIGEST_BYTES}s")
@@ -98,6 +108,46 @@ class TickItem(NamedTuple):
     signature: bytes
 
 
+class Opening(NamedTuple):
+    """The body of an opening. `checkpoint` names its author's newest, or is 0 without any."""
+
+    repeats: int  # the opening's count
+    time: int
+    report: bytes
+    checkpoint: int = 0
+    wants_audit: bool = False
+
+    def encode(self) -> bytes:
+        """Return the canonical bytes."""
+        statement = STATEMENT.pack(self.checkpoint, self.wants_audit) if self.checkpoint else b""
+        return OPENING_HEAD.pack(self.repeats, self.time) + statement + self.report
+
+    @staticmethod
+    def decode(body: bytes) -> "Opening":
+        """Split a body of a legal length into its fields, without checking them."""
+        (count, time), rest = OPENING_HEAD.unpack_from(body), body[OPENING_HEAD.size :]
+        if len(rest) < STATEMENT.size or rest[0]:
+            return Opening(count, time, rest)
+        return Opening(count, time, rest[STATEMENT.size :], *STATEMENT.unpack_from(rest))
+
+
+class Proposal(NamedTuple):
+    """The body of a proposal: the openings to fuse, and the checkpoint to start from, or 0."""
+
+    references: bytes
+    checkpoint: int = 0
+
+    def encode(self) -> bytes:
+        """Return the canonical bytes."""
+        return self.references + self.checkpoint.to_bytes(NUMBER_BYTES if self.checkpoint else 0)
+
+    @staticmethod
+    def decode(body: bytes) -> "Proposal":
+        """Split a body of a legal length into its fields, without checking them."""
+        end = len(body) - len(body) % REFERENCE.size
+        return Proposal(body[:end], int.from_bytes(body[end:]))
+
+
 def encode_time(seconds: float) -> int:
     """Round the time of evidence to microseconds. Raises `InvalidInput` if it is out of range."""
     seconds = checks.real("time", seconds, 0)
@@ -112,12 +162,12 @@ def refer_to(opening: TickItem) -> bytes:
 
 
 def split_references(joined: bytes) -> list[bytes]:
-    """Split a proposal's body, or a request for openings, into its references."""
+    """Split the references of a proposal, or of a request for openings."""
     return [joined[at : at + REFERENCE.size] for at in range(0, len(joined), REFERENCE.size)]
 
 
 def join_references(openings: Iterable[TickItem]) -> bytes:
-    """Return the body of a proposal of these openings, which must have different authors."""
+    """Return the references for a proposal of these openings, which must have different authors."""
     return b"".join(sorted(map(refer_to, openings)))
 
 

@@ -1,6 +1,7 @@
-"""`TickMessage`, the only message of streams."""
+"""The two messages of streams: `TickMessage` and `CheckpointMessage`."""
 
 import functools
+import struct
 from typing import Any, NamedTuple
 
 import cbor2
@@ -10,9 +11,11 @@ from tmesh.consensus.sections.items import DIGEST_BYTES, Form
 from tmesh.consensus.streams.items import (
     LIMIT,
     MAX_DECIDERS,
+    NUMBER_BYTES,
     OPENING_HEAD,
     REFERENCE,
     REPORT_BYTES,
+    STATEMENT,
     StreamName,
     TickItem,
 )
@@ -23,7 +26,7 @@ from tmesh.support.errors import InvalidInput
 
 VERSION = 1
 
-#: The most bytes of a message in any swarm, and the most items.
+#: The most bytes of a `TickMessage` in any swarm, and the most items.
 MAX_BYTES, MAX_ITEMS = 1 << 18, 16
 
 #: The most bytes of a message's numbers and CBOR heads, with those of one item and its signature.
@@ -31,10 +34,18 @@ _HEAD_BYTES = 256
 
 _REFERENCES_BYTES = range(0, MAX_DECIDERS * REFERENCE.size + 1, REFERENCE.size)
 
+_MAX_OPENING_BYTES = OPENING_HEAD.size + STATEMENT.size + REPORT_BYTES
+
+#: The most bytes of a `CheckpointMessage`. It fits the longest message between nodes.
+MAX_CHECKPOINT_BYTES = 1_000_000
+
+#: A `CheckpointMessage` starts with this byte, the stream's id and the checkpoint's number.
+_CHECKPOINT_TAG, _CHECKPOINT_HEAD = b"\2", struct.Struct(f">c{DIGEST_BYTES}sQ")
+
 #: The forms in the order of `TickMessage.held`, each with the legal lengths of its body.
 _BODY_BYTES = {
-    Form.OPENING: range(OPENING_HEAD.size, OPENING_HEAD.size + REPORT_BYTES + 1),
-    Form.PROPOSAL: _REFERENCES_BYTES[1:],
+    Form.OPENING: range(OPENING_HEAD.size, _MAX_OPENING_BYTES + 1),
+    Form.PROPOSAL: {size + end for size in _REFERENCES_BYTES[1:] for end in (0, NUMBER_BYTES)},
     Form.ATTEST: (8 + DIGEST_BYTES,),
 }
 _FORMS = {int(form): form for form in _BODY_BYTES}
@@ -92,12 +103,37 @@ class TickMessage(NamedTuple):
         )
 
 
+class CheckpointMessage(NamedTuple):
+    """A request for a checkpoint, or with the encoded `certificate` of its tick, the reply."""
+
+    stream_id: bytes
+    number: int
+    certificate: bytes = b""
+
+    def encode(self) -> bytes:
+        """Encode the message with a fixed head, so that its receiver can drop it unread."""
+        head = _CHECKPOINT_HEAD.pack(_CHECKPOINT_TAG, self.stream_id, self.number)
+        return head + self.certificate
+
+
+def decode_message(data: bytes, max_bytes: int = MAX_BYTES) -> TickMessage | CheckpointMessage:
+    """Decode either message; `max_bytes` bounds a tick's. Raises `InvalidInput` if malformed."""
+    if not data.startswith(_CHECKPOINT_TAG):
+        return TickMessage.decode(data, max_bytes)
+    if not _CHECKPOINT_HEAD.size <= len(data) <= MAX_CHECKPOINT_BYTES:
+        raise InvalidInput("checkpoint: a message of a wrong length")
+    _, stream_id, number = _CHECKPOINT_HEAD.unpack_from(data)
+    if not number:
+        raise InvalidInput("checkpoint: no such tick")
+    return CheckpointMessage(stream_id, number, data[_CHECKPOINT_HEAD.size :])
+
+
 def find_max_bytes(agents: int) -> int:
-    """Return the length that no honest message exceeds in a swarm of `agents` members.
+    """Return the length that no honest `TickMessage` exceeds in a swarm of `agents` members.
 
     The longest has one item, or asks for the openings of one proposal, and has four bitmasks.
     """
-    body = max(OPENING_HEAD.size + REPORT_BYTES, min(agents, MAX_DECIDERS) * REFERENCE.size)
+    body = max(_MAX_OPENING_BYTES, min(agents, MAX_DECIDERS) * REFERENCE.size + NUMBER_BYTES)
     return _HEAD_BYTES + RESOURCE_BYTES + body + agents // 2
 
 

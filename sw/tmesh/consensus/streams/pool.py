@@ -4,8 +4,17 @@ from collections.abc import Iterator, Sequence
 
 from tmesh.consensus.finality.slot import Deciders
 from tmesh.consensus.sections.items import Form
-from tmesh.consensus.streams.items import TickItem, refer_to, split_references
+from tmesh.consensus.streams.items import (
+    LIFE,
+    LONG_LIFE,
+    Opening,
+    Proposal,
+    TickItem,
+    refer_to,
+    split_references,
+)
 from tmesh.consensus.wire.bitmasks import bitmap, bits
+from tmesh.fusion.reports import is_trail
 
 
 def find_first_proposer(tick: int, size: int) -> int:
@@ -20,14 +29,17 @@ def find_first_proposer(tick: int, size: int) -> int:
 class TickPool:
     """Holds the first item of each form and author, and the openings that proposals name.
 
-    The pool is stale from `expiry` on.
+    The tick is stale from `expiry` on, and the pool takes and serves items until `end`. That is
+    later only in a tick of trails, whose acquisition may take many periods.
     """
 
-    def __init__(self, tick: int, deciders: Deciders, expiry: float) -> None:
-        self.tick, self.expiry, self._deciders = tick, expiry, deciders
+    def __init__(self, tick: int, deciders: Deciders, now: float, period: float) -> None:
+        self.tick, self._deciders = tick, deciders
+        self.expiry = self.end = now + LIFE * period
+        self._late_end, self._trails = now + LONG_LIFE * period, 0
         self._quorum = deciders.quorum
         self.openings: dict[int, TickItem] = {}
-        #: Only those proposals whose openings are all here.
+        #: Only those proposals whose openings are all here, and state no newer checkpoint.
         self.proposals: dict[int, TickItem] = {}
         self.attestations: dict[int, TickItem] = {}
         #: The body that a quorum attested, or nothing.
@@ -42,6 +54,11 @@ class TickPool:
     def is_complete(self) -> bool:
         """Whether the pool has a quorum of attestations, and the proposal for their value."""
         return bool(self.certified) and not self.proposals.keys().isdisjoint(self.list_proposers())
+
+    @property
+    def is_long_lived(self) -> bool:
+        """Whether the pool outlasts its expiry."""
+        return self.end > self.expiry
 
     def list_proposers(self) -> list[int]:
         """List the deciders in this tick's order, up to the first whose opening is here."""
@@ -72,13 +89,18 @@ class TickPool:
                 self.certified = item.body
             return [item]
         if item.form == Form.PROPOSAL:
-            lacking = set(split_references(item.body)) - self._referenced.keys()
+            named = split_references(Proposal.decode(item.body).references)
+            lacking = set(named) - self._referenced.keys()
             self._incomplete[item.author] = item, lacking
             return self._complete_proposals()
         self._referenced[reference := refer_to(item)] = item
         for _, lacking in self._incomplete.values():
             lacking.discard(reference)
         is_first = self.openings.setdefault(item.author, item) is item
+        if is_first and is_trail(Opening.decode(item.body).report):
+            self._trails += 1
+            if self._trails == self._deciders.faults + 1:
+                self.end = self._late_end
         return [item] * is_first + self._complete_proposals()
 
     def find_attestations(self, body: bytes) -> list[TickItem]:
@@ -107,8 +129,18 @@ class TickPool:
             yield from (item for author, item in items.items() if not authors >> author & 1)
 
     def _complete_proposals(self) -> list[TickItem]:
-        completed = [item for item, lacking in self._incomplete.values() if not lacking]
+        completed = [
+            item
+            for item, lacking in self._incomplete.values()
+            if not lacking and not self._rolls_back(item)
+        ]
         for item in completed:
             del self._incomplete[item.author]
             self.proposals[item.author] = item
         return completed
+
+    def _rolls_back(self, proposal: TickItem) -> bool:
+        """Tell whether a proposal starts from an older checkpoint than a named opening states."""
+        references, checkpoint = Proposal.decode(proposal.body)
+        named = self.find_openings(references)
+        return any(Opening.decode(opening.body).checkpoint > checkpoint for opening in named)

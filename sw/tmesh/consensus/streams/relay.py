@@ -18,18 +18,22 @@ from typing import NamedTuple
 from tmesh.consensus.seam import Send
 from tmesh.consensus.sections.items import Form
 from tmesh.consensus.shares import Shares
+from tmesh.consensus.streams.checkpoints import Checkpoints
 from tmesh.consensus.streams.items import (
     LIFE,
     LIMIT,
     OPENING_HEAD,
     REFERENCE,
+    REPORT_BYTES,
+    Opening,
+    Proposal,
     StreamName,
     TickItem,
 )
 from tmesh.consensus.streams.message import TickMessage
 from tmesh.consensus.streams.pool import TickPool
 from tmesh.consensus.streams.receipts import Receipts
-from tmesh.consensus.streams.scope import StreamScope
+from tmesh.consensus.streams.scope import HANDLING_BYTES, StreamScope
 from tmesh.consensus.wire.bitmasks import bits
 from tmesh.fusion import check_report
 from tmesh.support.errors import InvalidInput
@@ -49,9 +53,6 @@ MOVES = 2
 
 #: In a stream that the user has not started: the bytes a second of those moves that fit no pool.
 LOOSE_RATE = 3e4
-
-#: The bytes that a share is charged for an item or a request, beyond its length.
-HANDLING_BYTES = 500
 
 #: A message's items fit one datagram together, unless one alone is longer.
 _DATAGRAM_BYTES, _ITEM_HEAD_BYTES = 1100, 76
@@ -80,6 +81,7 @@ class StreamRelay:
         self.deciders = scope.genesis.find_deciders(stream.resource)
         self._me = scope.signer.author
         self.receipts = Receipts(self._me, self.deciders.quorum, stream.period)
+        self.checkpoints = Checkpoints()
         #: The highest tick that f + 1 authors have reached, and the highest that n − f have.
         self.front = self.rear = 0
         #: Whether the user has started this stream.
@@ -136,9 +138,8 @@ class StreamRelay:
     def open_pool(self, tick: int) -> TickPool:
         """Return the pool of a tick. A new one starts with the openings that came early."""
         if tick not in self.pools:
-            expiry = self._scope.now + LIFE * self.stream.period
-            self.pools = {t: pool for t, pool in self.pools.items() if t > self.front - LIFE}
-            self.pools[tick] = TickPool(tick, self.deciders, expiry)
+            self._drop_old_pools()
+            self.pools[tick] = TickPool(tick, self.deciders, self._scope.now, self.stream.period)
             for newest in self._list_present():
                 if (newest.tick, newest.repeats) == (tick, 0):
                     self.pools[tick].add(newest.opening)
@@ -215,7 +216,7 @@ class StreamRelay:
             self._add(pool, item, source, is_trusted=is_trusted)
         # An honest neighbour sends a proposal only when it holds all its openings.
         if item.form == Form.PROPOSAL and (wanted := pool.list_wanted(item.author)):
-            self._reply(source, [self._encode(tick, wanted=wanted)])
+            self._scope.reply(source, [self._encode(tick, wanted=wanted)])
 
     def _take_opening(self, tick: int, item: TickItem, source: int) -> None:
         count, time = OPENING_HEAD.unpack_from(item.body)
@@ -272,11 +273,17 @@ class StreamRelay:
         if not (is_trusted or self._is_signed(tick, item)):
             raise InvalidInput(f"{form.name.lower()}: agent {author} did not sign it")
         if form == Form.OPENING:
-            if max(OPENING_HEAD.unpack_from(body)) >= LIMIT:
+            opening = Opening.decode(body)
+            if max(opening.repeats, opening.time) >= LIMIT:
                 raise InvalidInput("opening: its count or time is too large")
-            check_report(body[OPENING_HEAD.size :], author, len(self._scope.genesis.keys))
+            if len(opening.report) > REPORT_BYTES or opening.encode() != body:
+                raise InvalidInput("opening: it is too long, or not canonical")
+            check_report(opening.report, author, len(self._scope.genesis.keys))
         elif form == Form.PROPOSAL:
-            authors = [author for author, _ in REFERENCE.iter_unpack(body)]
+            proposal = Proposal.decode(body)
+            if proposal.checkpoint >= tick or proposal.encode() != body:
+                raise InvalidInput("proposal: its checkpoint is of no earlier tick")
+            authors = [author for author, _ in REFERENCE.iter_unpack(proposal.references)]
             if len(authors) < self.deciders.size - self.deciders.faults:
                 raise InvalidInput("proposal: it names too few openings")
             if authors != sorted(set(authors)):
@@ -302,7 +309,16 @@ class StreamRelay:
         pool = self.pools.get(tick)
         if pool is None and may_open and self._is_recent(tick):
             pool = self.open_pool(tick)
-        return pool if pool is not None and self._scope.now < pool.expiry else None
+        return pool if pool is not None and self._scope.now < pool.end else None
+
+    def _drop_old_pools(self) -> None:
+        """Keep the recent pools, and the long-lived ones that no certified tick has replaced."""
+        certified = max((tick for tick, pool in self.pools.items() if pool.certified), default=0)
+        for tick, pool in list(self.pools.items()):
+            if tick < certified or self._scope.now >= pool.end:
+                pool.end = pool.expiry
+            if tick <= self.front - LIFE and not pool.is_long_lived:
+                del self.pools[tick]
 
     # Sending
 
@@ -352,12 +368,7 @@ class StreamRelay:
             if request.held:
                 items += pool.select_beyond(request.held)
             parts = self._split(self.select_signed(pool, items))
-            self._reply(source, [self._encode(request.tick, items=part) for part in parts])
-
-    def _reply(self, neighbour: int, messages: Sequence[bytes]) -> None:
-        scope = self._scope
-        if scope.replies.take(neighbour, HANDLING_BYTES + sum(map(len, messages)), scope.now):
-            scope.effects += [Send(neighbour, message) for message in messages]
+            self._scope.reply(source, [self._encode(request.tick, items=part) for part in parts])
 
     def _list_neighbours(self) -> Iterator[int]:
         return bits(self._scope.neighbours & self.deciders.members & ~(1 << self._me))

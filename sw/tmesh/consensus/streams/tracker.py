@@ -9,12 +9,16 @@ from typing import NamedTuple
 
 from tmesh.consensus.sections.effects import Collapse
 from tmesh.consensus.sections.items import Form
+from tmesh.consensus.streams.auditor import Auditor
 from tmesh.consensus.streams.certificate import TickCertificate
-from tmesh.consensus.streams.effects import Estimate, OtherRate, Settled
+from tmesh.consensus.streams.checkpoints import is_acquisition
+from tmesh.consensus.streams.effects import Acquired, Estimate, OtherRate, Settled
 from tmesh.consensus.streams.items import (
     LIFE,
     MICROSECONDS,
     OPENING_HEAD,
+    Opening,
+    Proposal,
     StreamName,
     TickItem,
     build_attested,
@@ -38,6 +42,10 @@ PULL, MAX_LEAD = 1 / 32, WINDOW / 2
 #: The slowest device takes one in so many ticks. Without a limit, two long hangs would idle it.
 MAX_STRIDE = 8
 
+#: Of the ticks of trails that wait for it, a device takes the one that shares the largest divisor
+#: with this number. Slow devices thus meet in one tick, whenever each of them becomes free.
+RENDEZVOUS = 64
+
 #: The repeats of a stored bound are counted in these bits, and the agent's starts above them.
 _COUNT_BITS = 32
 
@@ -55,6 +63,8 @@ class _Turn:
     awaited: set[int]
     #: Names the turn's collapses. No turn of an earlier tracker had the same.
     token: bytes
+    #: When the user stops waiting for the certificate; infinity once it has the tick's end.
+    expiry: float
     #: The openings to estimate from, once the section has closed.
     section: Sequence[TickItem] | None = None
     #: Whether the section has n − f openings of this very tick.
@@ -62,17 +72,20 @@ class _Turn:
     #: The authors whose proposal the agent accepts, the best first. The last is its proposer.
     proposers: Sequence[int] = ()
     estimate: Estimate | None = None
-    #: The references of the proposal to attest, and then the body of the agent's attestation.
-    chosen: bytes = b""
+    #: Whether receipts have proved that the tick is no replay.
+    is_proved: bool = False
+    #: The proposal to attest, and then the body of the agent's attestation.
+    chosen: Proposal | None = None
     attested: bytes = b""
-    #: The median time and the value of each collapse, by the references of its openings.
-    results: dict[bytes, tuple[int, Value]] = dataclasses.field(default_factory=dict)
+    #: The median time and the value of each collapse, unless its checkpoint was private.
+    results: dict[Proposal, tuple[int, Value]] = dataclasses.field(default_factory=dict)
 
 
 class _Job(NamedTuple):
     turn: _Turn
-    references: bytes
-    reports: dict[int, bytes]
+    #: None if the collapse starts from a private checkpoint.
+    proposal: Proposal | None
+    collapse: Collapse
     times: list[int]
     started: float
 
@@ -113,6 +126,13 @@ class Tracker:
         self._astray_since: dict[int, float] = {}
         #: The device's seconds in the last two ticks.
         self._loads = deque([0.0, 0.0], maxlen=2)
+        #: The device starts no new tick before this time, unless a checkpoint is certified.
+        self._rests_until = -math.inf
+        #: The number of the newest certified checkpoint, and that number at the last job's start.
+        self._checkpoint = self._job_checkpoint = relay.checkpoints.newest
+        #: The checkpoint to which estimates without a quorum have advanced the certified one.
+        self._private = b""
+        self._auditor = Auditor()
 
     @property
     def deadline(self) -> float:
@@ -122,7 +142,7 @@ class Tracker:
             if turn.section is None:
                 deadline = min(deadline, turn.opened + WINDOW * self._period)
             elif turn.pool is not None:
-                deadline = min(deadline, turn.pool.expiry)
+                deadline = min(deadline, turn.pool.end, turn.expiry if turn.estimate else math.inf)
         return deadline
 
     def update(self, report: bytes, time: int, max_age: float) -> None:
@@ -131,10 +151,11 @@ class Tracker:
 
     def advance(self) -> None:
         """Take each step that is possible now."""
+        self._follow_checkpoint()
         self._keep_pace()
         now = self._scope.now
         for turn in self._turns:
-            if turn.pool is not None and now >= turn.pool.expiry:
+            if turn.pool is not None and now >= turn.pool.end:
                 turn.pool = None
             if turn.section is None:
                 self._try_closing(turn)
@@ -157,11 +178,18 @@ class Tracker:
 
     def take_value(self, token: bytes, verdict: Value) -> None:
         """Take the result of this tracker's `Collapse`; ignore that of an earlier tracker."""
+        if token == self._auditor.token:
+            self._auditor.take_value(verdict)
         if self._job is None or self._job.turn.token != token:
             return
-        (turn, references, reports, times, started), self._job = self._job, None
+        (turn, proposal, job, times, started), self._job = self._job, None
         time, seconds = statistics.median_low(times or [0]), self._scope.now - started
-        turn.results[references] = time, verdict
+        if proposal is not None:
+            turn.results[proposal] = time, verdict
+        if verdict.checkpoint and self._job_checkpoint == self._checkpoint:
+            self._note_advance(turn, verdict, seconds)
+        if rehearsal := self._auditor.plan(job):
+            self._scope.effects.append(rehearsal)
         if turn.pool is not None:
             self._relay.start_repairs(turn.tick)
         if turn.estimate is not None:
@@ -169,11 +197,34 @@ class Tracker:
             return
         self._loads.append(seconds)
         tick = self._relay.stream, turn.tick, turn.count, turn.opened
-        is_fresh = turn.is_whole and self._is_current(turn)
-        agents, faults = len(self._scope.genesis.keys), self._relay.deciders.faults
-        spread = measure_spread(verdict, reports, agents, faults)
+        is_recent = turn.pool is not None and self._scope.now < turn.pool.expiry
+        is_fresh = turn.is_whole and is_recent and self._is_proved(turn)
+        spread = measure_spread(verdict, job.reports, job.agents, job.faults)
         turn.estimate = Estimate(*tick, verdict, len(times), time / MICROSECONDS, is_fresh, spread)
         self._scope.effects.append(turn.estimate)
+
+    # Checkpoints
+
+    def _follow_checkpoint(self) -> None:
+        """Switch to a newer certified checkpoint, if the relay has one."""
+        held = self._relay.checkpoints
+        if held.newest > self._checkpoint:
+            self._checkpoint, self._private, self._rests_until = held.newest, b"", -math.inf
+            verdict = held.certificates[held.newest].verdict
+            self._auditor.note_checkpoint(verdict)
+            if is_acquisition(verdict):
+                self._scope.effects.append(Acquired(self._relay.stream, held.newest))
+
+    def _note_advance(self, turn: _Turn, verdict: Value, seconds: float) -> None:
+        """Handle an uncertified value that carries a checkpoint, and took `seconds` to compute."""
+        if not turn.is_whole and turn.estimate is None:
+            self._private = verdict.checkpoint
+            self._auditor.note_checkpoint(verdict)
+        elif seconds > self._period and turn.pool is not None:
+            # The next tick would repeat this work, so the other devices get as long again.
+            self._rests_until = self._scope.now + seconds
+            if is_acquisition(verdict):
+                turn.expiry += self._rests_until - turn.opened
 
     # Ticks
 
@@ -217,15 +268,19 @@ class Tracker:
         for turn in self._turns:
             if turn.section is None:
                 self._close(turn)
+            if now < turn.opened + LIFE * self._period:
+                self._is_proved(turn)  # a long-lived tick outlasts its receipts
         before = self._relay.pools.get(self.tick - 1)
         awaited = set(bits(self._relay.deciders.members) if before is None else before.openings)
         is_on_time = 0 <= now - self._due < MAX_LEAD * self._period  # late timers must not add up
         self._due, self._may_advance = (self._due if is_on_time else now) + self._period, False
         count = self._count_offset + self._count
         token = self._relay.stream.id + OPENING_HEAD.pack(self.reached, count)
-        self._turns.append(_Turn(self.tick, self._count, now, pool, awaited, token))
+        expiry = now if pool is None else pool.expiry
+        self._turns.append(_Turn(self.tick, self._count, now, pool, awaited, token, expiry))
         report = self._report if now <= self._stale_at else b""
-        return self._sign(self.reached, Form.OPENING, OPENING_HEAD.pack(count, self._time) + report)
+        opening = Opening(count, self._time, report, self._checkpoint, self._auditor.wants_audit)
+        return self._sign(self.reached, Form.OPENING, opening.encode())
 
     def _try_closing(self, turn: _Turn) -> None:
         held = {} if turn.pool is None else turn.pool.openings
@@ -254,17 +309,24 @@ class Tracker:
         is_proposer = turn.proposers[-1] == self._scope.signer.author
         if not (is_proposer or receipts.owes(pool.openings.keys(), turn.opened)):
             return False
-        section = self._relay.select_signed(pool, pool.openings.values())
+        checkpoint = self._relay.checkpoints.find_before(turn.tick)
+        section = [
+            opening
+            for opening in self._relay.select_signed(pool, pool.openings.values())
+            if Opening.decode(opening.body).checkpoint <= checkpoint
+        ]
         if len(section) < self._enough:
             return False
         receipts.note_proposal({opening.author for opening in section}, turn.opened)
-        self._sign(turn.tick, Form.PROPOSAL, join_references(section))
+        self._sign(
+            turn.tick, Form.PROPOSAL, Proposal(join_references(section), checkpoint).encode()
+        )
         return True
 
-    def _is_current(self, turn: _Turn) -> bool:
-        """Tell whether a turn's tick is alive, and proved to be no replay."""
-        is_alive = turn.pool is not None and self._scope.now < turn.pool.expiry
-        return is_alive and self._relay.receipts.proves(turn.tick, turn.opened)
+    def _is_proved(self, turn: _Turn) -> bool:
+        """Tell whether a turn's tick is proved to be no replay, and remember that."""
+        turn.is_proved = turn.is_proved or self._relay.receipts.proves(turn.tick, turn.opened)
+        return turn.is_proved
 
     def _is_overdue(self, turn: _Turn) -> bool:
         """Tell whether a turn has waited too long for the device."""
@@ -274,32 +336,46 @@ class Tracker:
     def _vote(self, turn: _Turn, pool: TickPool) -> None:
         if not turn.chosen and pool.proposals:
             offered = (pool.proposals[a].body for a in turn.proposers if a in pool.proposals)
-            turn.chosen = next(offered, b"")
+            turn.chosen = next(map(Proposal.decode, offered), None)
         if not turn.attested and turn.chosen in turn.results:
             turn.attested = build_attested(*turn.results[turn.chosen])
             self._sign(turn.tick, Form.ATTEST, turn.attested)
             self._relay.start_repairs(turn.tick)
-        if turn.attested and pool.certified and self._is_current(turn):
+        if self._scope.now >= turn.expiry:
+            self._report_end(turn)
+        if turn.attested and pool.certified:
             self._settle(turn, pool)
 
     def _settle(self, turn: _Turn, pool: TickPool) -> None:
-        """End a tick that a quorum attested. It replaces the earlier ticks, which are dropped."""
-        for earlier in self._turns[: self._turns.index(turn)]:
-            self._end(earlier)
-        if turn.attested != pool.certified:
-            self._end(turn)
-            return
+        """Keep the checkpoint of a tick that a quorum attested. A fresh one ends earlier ticks."""
+        certificate, held = self._build_certificate(turn, pool), self._relay.checkpoints
+        if certificate and certificate.verdict.checkpoint and turn.tick > held.newest:
+            held.add(certificate)
+            self._follow_checkpoint()
+        if self._is_proved(turn):
+            for earlier in self._turns[: self._turns.index(turn)]:
+                self._end(earlier)
+            self._end(turn, certificate)
+
+    def _build_certificate(self, turn: _Turn, pool: TickPool) -> TickCertificate | None:
+        """Return the certificate of a tick, unless the quorum attested another value."""
+        if turn.chosen is None or turn.attested != pool.certified:
+            return None
         votes = sorted(pool.find_attestations(pool.certified))
         tick = self._relay.stream, self._scope.generation, turn.tick
         proof = bitmap(vote.author for vote in votes), b"".join(vote.signature for vote in votes)
-        self._end(turn, TickCertificate(*tick, *turn.results[turn.chosen], *proof))
+        return TickCertificate(*tick, *turn.results[turn.chosen], *proof)
 
     def _end(self, turn: _Turn, certificate: TickCertificate | None = None) -> None:
         self._turns.remove(turn)
         if turn.pool is not None:
             self._relay.stop_repairs(turn.tick)
         turn.pool = None
-        if turn.estimate is not None:
+        self._report_end(turn, certificate)
+
+    def _report_end(self, turn: _Turn, certificate: TickCertificate | None = None) -> None:
+        if turn.estimate is not None and turn.expiry < math.inf:
+            turn.expiry = math.inf
             self._scope.effects.append(Settled(turn.estimate, certificate))
 
     def _sign(self, tick: int, form: Form, body: bytes) -> TickItem:
@@ -310,30 +386,57 @@ class Tracker:
     # The device
 
     def _start_job(self) -> None:
-        """Collapse a proposal, or else the newest section that is in stride. Nothing queues."""
+        """Collapse a proposal, or else one of the sections that wait. Nothing queues."""
+        held = self._relay.checkpoints
         for turn in self._turns:
             if turn.estimate and turn.pool and turn.chosen and turn.chosen not in turn.results:
-                self._collapse(turn, turn.pool.find_openings(turn.chosen))
-                return
+                references, checkpoint = turn.chosen
+                if checkpoint in held:
+                    self._collapse(turn, turn.pool.find_openings(references), checkpoint)
+                    return
         waiting = [t for t in self._turns if t.section is not None and t.estimate is None]
-        if not waiting:
+        if not waiting or self._scope.now < self._rests_until:
             return
-        # One slow tick, as after a hiccup of the host, changes no stride.
-        stride = min(1 << int(min(self._loads) / self._period).bit_length(), MAX_STRIDE)
-        taken = next((t for t in reversed(waiting) if (t.tick + t.count) % stride == 0), None)
+        taken = self._choose_turn(waiting)
         for turn in waiting:
             if turn is not taken:
                 self._end(turn)
-        if taken is not None:
-            self._collapse(taken, taken.section or ())
+        if taken is not None and taken.is_whole:
+            self._collapse(taken, taken.section or (), held.find_before(taken.tick))
+        elif taken is not None:
+            self._collapse(taken, taken.section or (), None if self._private else held.newest)
 
-    def _collapse(self, turn: _Turn, openings: Sequence[TickItem]) -> None:
-        relay, head = self._relay, OPENING_HEAD
-        witnesses = [opening for opening in openings if len(opening.body) > head.size]
-        reports = {opening.author: opening.body[head.size :] for opening in witnesses}
-        times = [head.unpack_from(opening.body)[1] for opening in witnesses]
-        self._job = _Job(turn, join_references(openings), reports, times, self._scope.now)
+    def _choose_turn(self, waiting: Sequence[_Turn]) -> _Turn | None:
+        """Choose the turn that other devices take too: the newest in stride, or a rendezvous."""
+        if len(waiting) > 1 and self._job_checkpoint < self._checkpoint:
+            # A proposal from before the new checkpoint would repeat the slow work that made it.
+            newest = waiting[-1]
+            is_outdated = newest.chosen and newest.chosen.checkpoint < self._checkpoint
+            return None if is_outdated else newest
+
+        def rank(turn: _Turn) -> int:
+            return math.gcd(turn.tick, RENDEZVOUS) if turn.pool and turn.pool.is_long_lived else 1
+
+        # One slow tick, as after a hiccup of the host, changes no stride.
+        stride = min(1 << int(min(self._loads) / self._period).bit_length(), MAX_STRIDE)
+        in_stride = (turn for turn in reversed(waiting) if (turn.tick + turn.count) % stride == 0)
+        return max(in_stride, key=rank, default=None)
+
+    def _collapse(self, turn: _Turn, items: Sequence[TickItem], number: int | None) -> None:
+        """Fuse openings from the checkpoint with this `number`; None stands for the private one."""
+        relay, faults = self._relay, self._relay.deciders.faults
+        openings = {item.author: Opening.decode(item.body) for item in items}
+        reports = {author: opening.report for author, opening in openings.items() if opening.report}
+        times = [openings[author].time for author in reports]
+        if number is None:
+            proposal, start, audit = None, self._private, self._auditor.wants_audit
+        else:
+            proposal, start = Proposal(join_references(items), number), relay.checkpoints[number]
+            requests = [opening.checkpoint for opening in openings.values() if opening.wants_audit]
+            audit = requests.count(number) > faults
+        job = Collapse(turn.token, reports, len(self._scope.genesis.keys), faults, start, audit)
+        self._job = _Job(turn, proposal, job, times, self._scope.now)
+        self._job_checkpoint = self._checkpoint
         if turn.pool is not None:  # the neighbours are computing too
             relay.stop_repairs(turn.tick)
-        agents = len(self._scope.genesis.keys)
-        self._scope.effects.append(Collapse(turn.token, reports, agents, relay.deciders.faults))
+        self._scope.effects.append(job)

@@ -13,8 +13,10 @@ from tmesh.consensus.seam import Send
 from tmesh.consensus.sections import Collapse
 from tmesh.consensus.sections.items import DIGEST_BYTES
 from tmesh.consensus.streams import (
+    Acquired,
     Estimate,
     OtherRate,
+    Rehearsal,
     Settled,
     StoreBound,
     StreamEffect,
@@ -65,6 +67,7 @@ class StreamHost:
         self._lane = CollapseQueue(
             self._take_value, lambda job: [_find_stream_id(job)], DEVICE_PATIENCE
         )
+        self._background = CollapseQueue(self._take_value, self._lane.list_payers, patience=0)
         self._bounds = TickBounds(stack.enter_context(Journal(home.folder / TICKS)), genesis.id)
         identity = genesis, home.signer, self.generation, self._bounds.read()
         self.agent = build_stream_agent(home.settings.byzantine, *identity)
@@ -133,13 +136,17 @@ class StreamHost:
                     for reference in list(self._listeners.get(stream, ())):
                         if listener := reference():
                             listener(effect)
+                case Acquired(stream, number):
+                    text = "stream %r: tick %d acquired a new map, from which the swarm tracks"
+                    log.info(text, stream.text, number)
                 case OtherRate(stream, member, theirs):
                     text = "stream %r: agent %d runs it at %g Hz, but this node at %g Hz"
                     log.warning(text, stream.text, member, 1 / theirs.period, 1 / stream.period)
         for job in jobs:  # last, since a light one causes further effects at once
             if self._collapser.awaits_kernels(job.reports):
                 self._await_kernels(_find_stream_id(job))
-            self._collapser.submit(self._lane, _find_stream_id(job), job)
+            lane = self._background if isinstance(job, Rehearsal) else self._lane
+            self._collapser.submit(lane, _find_stream_id(job), job)
         self._set_alarm()
 
     def _take_value(self, token: bytes, value: Value) -> None:

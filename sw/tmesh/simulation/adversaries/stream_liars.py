@@ -6,7 +6,7 @@ from tmesh.consensus.seam import Send
 from tmesh.consensus.sections.items import Form
 from tmesh.consensus.streams import StreamAgent, StreamEffect
 from tmesh.consensus.streams.items import OPENING_HEAD, TickItem
-from tmesh.consensus.streams.message import TickMessage
+from tmesh.consensus.streams.message import CheckpointMessage, TickMessage, decode_message
 
 
 class StreamLiar(StreamAgent):
@@ -30,6 +30,10 @@ class StreamLiar(StreamAgent):
         """Return the body that neighbour `to` gets for an item of this agent; None withholds it."""
         return item.body
 
+    def tamper_checkpoint(self, to: int, message: CheckpointMessage) -> Iterable[bytes]:
+        """Return the messages that replace a request for a checkpoint, or a reply."""
+        return [message.encode()]
+
     def sign_item(self, message: TickMessage, form: Form, body: bytes) -> TickItem:
         """Sign any item in the stream and the tick of `message`."""
         return message.stream.sign_item(self._scope.signer, message.tick, form, body)
@@ -38,7 +42,11 @@ class StreamLiar(StreamAgent):
         effects = list[StreamEffect]()
         for effect in super()._take_effects():
             if isinstance(effect, Send):
-                messages = self.tamper(effect.to, TickMessage.decode(effect.message))
+                honest = decode_message(effect.message)
+                if isinstance(honest, TickMessage):
+                    messages = self.tamper(effect.to, honest)
+                else:
+                    messages = self.tamper_checkpoint(effect.to, honest)
                 effects += [Send(effect.to, message) for message in messages]
             else:
                 effects.append(effect)
@@ -49,6 +57,9 @@ class MuteStreamLiar(StreamLiar):
     """Sends nothing."""
 
     def tamper(self, to: int, message: TickMessage) -> Iterable[bytes]:
+        return []
+
+    def tamper_checkpoint(self, to: int, message: CheckpointMessage) -> Iterable[bytes]:
         return []
 
 

@@ -9,7 +9,7 @@ from tmesh.consensus.genesis import Genesis, SectionRules
 from tmesh.consensus.sections.items import Form
 from tmesh.consensus.streams import Estimate, OtherRate, StreamName
 from tmesh.consensus.streams.items import OPENING_HEAD, join_references
-from tmesh.consensus.streams.message import TickMessage
+from tmesh.consensus.streams.message import TickMessage, decode_message
 from tmesh.consensus.wire import KeySet, Signer
 from tmesh.consensus.wire.bitmasks import bitmap
 from tmesh.core.devices import open_device
@@ -127,8 +127,8 @@ class Swarm(StreamSimulation):
         self._frozen_until[agent] = self.now + seconds
 
     def deliver(self, source, target, message):
-        if self.tape is not None:
-            self.tape.append((source, target, TickMessage.decode(message)))
+        if self.tape is not None and isinstance(decoded := decode_message(message), TickMessage):
+            self.tape.append((source, target, decoded))
         self._call_awake(target, super().deliver, source, target, message)
 
     def _wake(self, computer, deadline):

@@ -26,6 +26,24 @@ def read_point(data):
     return [struct.unpack(">d", (rank - (1 << 63)).to_bytes(8))[0] for rank in ranks]
 
 
+def split_opening(body):
+    """Return an opening's checkpoint, whether it asks for an audit, and its report."""
+    if body[16:17] == b"\0":
+        return int.from_bytes(body[17:25]), body[25], body[26:]
+    return 0, 0, body[16:]
+
+
+def split_proposal(body):
+    """Return the references of a proposal, and the checkpoint that it names."""
+    parts = [body[at : at + 36] for at in range(0, len(body), 36)]
+    return (parts[:-1], int.from_bytes(parts[-1])) if len(body) % 36 else (parts, 0)
+
+
+def split_value(value):
+    """Return the four fields of a value of the toy filter, which a plain value leaves empty."""
+    return cbor2.loads(value[1:]) if value[:1] == b"T" else (b"", b"", False, value)
+
+
 def take_lower_median(numbers):
     return sorted(numbers)[(len(numbers) - 1) // 2]
 
@@ -50,9 +68,26 @@ class TickOracle:
         #: By honest author: (tick, time) of its openings.
         self._opened = defaultdict(list)
         self._proposals, self._attesters = defaultdict(set), defaultdict(lambda: defaultdict(set))
+        #: The checkpoint of each computed value, by the value's digest.
+        self._carried = {}
+        #: By honest agent: its user's newest checkpoint. By tick: the same, when each opened it.
+        self._held, self._held_at = {}, defaultdict(dict)
+
+    def note_value(self, value):
+        self._carried[digest(b"tmesh value\0" + value)] = split_value(value)[1]
+
+    def note_start(self, agent):
+        self._held[agent] = 0
+
+    def note_delivery(self, agent, tick, value):
+        """Note a certified value that an honest agent gave to its user."""
+        if split_value(value)[1]:
+            self._held[agent] = max(tick, self._held[agent])
 
     def note_message(self, sender, message, now):
         """Record the items that `sender` signed in a well-formed message."""
+        if message[0] == 2:  # of a checkpoint
+            return
         _, *name, tick, _, items, _, _ = cbor2.loads(message)
         for form, author, body, _ in items if name == self._name else ():
             if author != sender:
@@ -65,6 +100,7 @@ class TickOracle:
                 self._note_honest(tick, form, author, body)
                 if form == OPENING and body[:8] == bytes(8):
                     self._opened[author].append((tick, now))
+                    self._held_at[tick].setdefault(author, self._held[author])
 
     def note_fresh(self, agent, tick, opened):
         """Check a result that passes as fresh: no quorum was in its tick long before `opened`."""
@@ -99,18 +135,43 @@ class TickOracle:
         valid = [self._verify(a, signed, signatures[64 * i :][:64]) for i, a in enumerate(authors)]
         if name != self._name or len(valid) < self.quorum or not all(valid):
             self.breaches.append(f"tick {tick}: no quorum signed its certificate")
+        start, _, audit, value = split_value(value)
         result = time, read_point(value[2:]) if value[0] else None
-        if not any(self._explains(tick, proposal, result) for proposal in self._proposals[tick]):
+        proposals = map(split_proposal, self._proposals[tick])
+        named = [number for section, number in proposals if self._explains(tick, section, result)]
+        if not named:
             self.breaches.append(f"tick {tick}: {result} is the median of no proposal")
+        else:
+            self._check_start(tick, start, named)
+        if audit and not any(
+            split_opening(body)[1]
+            for (number, form, _, _), body in self._said.items()
+            if (number, form) == (tick, OPENING)
+        ):
+            self.breaches.append(f"tick {tick}: no honest agent asked for its audit")
 
-    def _explains(self, tick, proposal, result):
-        references = [proposal[at : at + 36] for at in range(0, len(proposal), 36)]
+    def _check_start(self, tick, start, named):
+        """Check that a tick starts from a named checkpoint, which f + 1 honest have not passed."""
+        numbers = [number for number in named if self._find_checkpoint(number) == start]
+        if not numbers:
+            self.breaches.append(f"tick {tick} starts from no certified checkpoint")
+        elif sum(held > max(numbers) for held in self._held_at[tick].values()) > self.faults:
+            self.breaches.append(f"tick {tick} rolls the track back")
+
+    def _find_checkpoint(self, tick):
+        for body, honest in self._attesters[tick].items():
+            if len(honest) >= self.quorum - len(self.liars):
+                return self._carried[body[8:]] or None
+        return None if tick else b""
+
+    def _explains(self, tick, references, result):
         bodies = [self._openings.get((tick, reference)) for reference in references]
         if None in bodies or len({r[:4] for r in references}) < self.size - self.faults:
             return False
         if any(body[:8] != bytes(8) for body in bodies):  # a repeat is for estimates alone
             return False
-        reports = [(int.from_bytes(b[8:16]), read_point(b[17:])) for b in bodies if len(b) > 16]
+        reports = [(int.from_bytes(body[8:16]), split_opening(body)[2]) for body in bodies]
+        reports = [(time, read_point(report[1:])) for time, report in reports if report]
         if not reports:
             return result == (0, None)
         times, points = zip(*reports, strict=True)

@@ -1,9 +1,11 @@
 """Seeded adversarial schedules of streams. Each has a spell of trouble, and then a timely network.
 
 `python -m tests.sw.consensus.streams.schedules RUNS [FIRST_SEED]` prints the seeds that break a
-promise, and what happened in all runs.
+promise, and what happened in all runs. Its odd seeds track with the toy filter.
 """
 
+import contextlib
+import dataclasses
 import itertools
 import random
 import sys
@@ -21,8 +23,16 @@ from tmesh.consensus.streams.items import OPENING_HEAD, REFERENCE, TickItem
 from tmesh.fusion import Point, encode_evidence
 from tmesh.simulation.adversaries.stream_liars import STREAM_LIARS, StreamLiar
 
-from .harness import Swarm, make_genesis
-from .oracle import MAX_AGE, MAX_BYTES, TickOracle, find_first_proposer
+from .harness import make_genesis
+from .oracle import (
+    MAX_AGE,
+    MAX_BYTES,
+    TickOracle,
+    find_first_proposer,
+    split_opening,
+    split_proposal,
+)
+from .toy_filter import TrackingSwarm, treat_points_as_trails
 
 #: Periods of trouble, and those after it within which all honest agents must share a certificate.
 #: All restarts together may add a second, as their agents skip the ticks up to a stored bound.
@@ -89,14 +99,44 @@ class Trickster(StreamLiar):
             yield message._replace(items=(self.sign_item(message, Form.OPENING, body),)).encode()
 
 
-class WatchedSwarm(Swarm):
+class TrackTrickster(Trickster):
+    """Also states and names old or invented checkpoints, asks for audits, and serves false ones."""
+
+    def forge(self, to, item):
+        rng = random.Random(item.body)  # a lie can be certified only if all get the same
+        if item.form == Form.ATTEST or rng.random() < 0.4:
+            return super().forge(to, item)
+        held = [n for relay in self.relays.values() for n in relay.checkpoints.certificates]
+        newest = max(held, default=0)
+        number = rng.choice([0, *held[-3:], newest + 1])
+        if item.form == Form.PROPOSAL:
+            return b"".join(split_proposal(item.body)[0]) + number.to_bytes(8) * bool(number)
+        if rng.random() < 0.5:
+            return item.body
+        statement = b"\0" + number.to_bytes(8) + b"\1"
+        return item.body[:16] + statement * bool(number) + split_opening(item.body)[2]
+
+    def tamper(self, to, message):
+        yield from super().tamper(to, message)
+        relay = self.relays.get(message.stream.id)
+        if relay and (newest := relay.checkpoints.newest) and self.rng.random() < self.vigour:
+            false = dataclasses.replace(relay.checkpoints.certificates[newest], number=newest + 1)
+            yield b"\2" + message.stream.id + false.number.to_bytes(8) + false.encoded
+
+    def tamper_checkpoint(self, to, message):
+        data = message.encode()
+        return self.rng.choice([[data], [], [data[:-1]]]) if message.certificate else [data]
+
+
+class WatchedSwarm(TrackingSwarm):
     """One generation of a schedule, under the eyes of an oracle."""
 
-    def __init__(self, rng, stream, heard, happened, previous):
+    def __init__(self, rng, stream, heard, happened, previous, tracks):
         size = rng.choice([4, 4, 4, 4, 4, 4, 4, 5, 5, 7])
         odd = rng.sample(range(size), (size - 1) // 3)
         role = rng.choice(ROLES)
-        kind = partial(Trickster, rng, heard) if role == "trickster" else LIARS.get(role)
+        trickster = TrackTrickster if tracks else Trickster
+        kind = partial(trickster, rng, heard) if role == "trickster" else LIARS.get(role)
         mesh = draw_mesh(rng, size, odd if kind or role == "dead" else [])
         if role == "relay" and rng.random() < 0.5:  # each message passes an idle agent
             mesh = nx.star_graph([odd[0], *(a for a in range(size) if a != odd[0])])
@@ -115,10 +155,18 @@ class WatchedSwarm(Swarm):
         happened.update([role, f"{size} agents", *["relayed"] * (self.hops > 1)])
         for computer in self.computers:
             computer.clock_rate = rng.uniform(0.98, 1.02)
+        self.interval = rng.choice([0.5, 1.5, 2.5]) * stream.period if tracks else None
+        self.starts_mirrored = tracks and rng.random() < 0.5
+
+    def _collapse(self, reports, faults, start, audit):
+        verdict = super()._collapse(reports, faults, start, audit)
+        self.oracle.note_value(verdict.encoded)
+        return verdict
 
     def _act(self, computer, effects):
         for message in {getattr(effect, "message", None) for effect in effects} - {None}:
             self.oracle.note_message(computer.signer.author, message, self.now)
+            self.happened["fetch"] += message[0] == 2
         super()._act(computer, effects)
 
     def deliver(self, source, target, message):
@@ -134,6 +182,7 @@ class WatchedSwarm(Swarm):
     def start(self, number, stream):
         if stream == self.stream and stream.id not in self.computers[number].agent.trackers:
             self._last[number] = 0, 0
+            self.oracle.note_start(number)
         super().start(number, stream)
 
     def note(self, agent, event):
@@ -152,6 +201,9 @@ class WatchedSwarm(Swarm):
         elif certificate := event.certificate:
             self.certified[certificate.number].add(agent)
             self.happened["certificate"] += 1
+            self.oracle.note_delivery(agent, certificate.number, certificate.verdict.encoded)
+            if (verdict := certificate.verdict).checkpoint and verdict.start:
+                self.happened["checkpoint" if verdict.answer.tracked else "audit"] += 1
             if certificate.encoded not in self._judged:
                 self._judged.add(certificate.encoded)
                 self.oracle.note_certificate(certificate.encoded)
@@ -302,6 +354,11 @@ class WatchedSwarm(Swarm):
             seconds = (late.opened - early.opened) / self.computers[agent].clock_rate
             if not -0.4 < seconds / period - 0.96 * (late.number - early.number) < 0.3 * size:
                 breaches.append(f"agent {agent}: its ticks are hurried or stalled")
+            values = [c.verdict for c in self.list_certificates(agent, self.stream)]
+            if self.interval and not any(
+                value.checkpoint or value.start != values[0].start for value in values
+            ):
+                breaches.append(f"agent {agent}: its track stalls")
             for now, _, certificate in self.settled[agent]:
                 if certificate and not self.is_plausible(certificate, now):
                     breaches.append(f"agent {agent}: {certificate} is stale or false")
@@ -335,14 +392,19 @@ def draw_mesh(rng, size, faulty):
     return mesh
 
 
-def play(seed):
+def play(seed, tracks=False):
     """Play one schedule. Return its broken promises, and the counts of its events."""
+    with treat_points_as_trails() if tracks else contextlib.nullcontext():
+        return play_generations(seed, tracks)
+
+
+def play_generations(seed, tracks):
     rng, heard, happened, breaches, previous = random.Random(seed), [], Counter(), [], b""
     stream = StreamName.of("where", rng.choice([1, 2, 2, 3, 3, 10]))
     generations = rng.choice([1, 1, 1, 1, 2])
     happened["change of members"] += generations - 1
     for generation in range(generations):  # the liars can replay all that they heard in the first
-        swarm = WatchedSwarm(rng, stream, heard, happened, previous)
+        swarm = WatchedSwarm(rng, stream, heard, happened, previous, tracks)
         swarm.suffer()
         if generation == generations - 1:
             breaches += swarm.recover()
@@ -355,7 +417,7 @@ def main():
     runs, first = int(sys.argv[1]), int(sys.argv[2]) if len(sys.argv) > 2 else 0
     bad, happened, began = [], Counter(), time.process_time()
     for seed in range(first, first + runs):
-        breaches, events = play(seed)
+        breaches, events = play(seed, tracks=bool(seed % 2))
         happened += events
         if breaches:
             bad.append(seed)

@@ -4,8 +4,9 @@ from collections import Counter
 
 import pytest
 
-from tmesh.consensus.streams import StreamAgent, agent, tracker
+from tmesh.consensus.streams import StreamAgent, TickCertificate, agent, tracker
 from tmesh.consensus.streams.claims import Claims
+from tmesh.consensus.streams.fetcher import Fetcher
 from tmesh.consensus.streams.message import MAX_BYTES
 from tmesh.consensus.streams.pool import TickPool
 from tmesh.consensus.streams.receipts import Receipts
@@ -17,11 +18,12 @@ from .schedules import play
 def test_schedules_keep_all_promises(seeds):
     happened = Counter()
     for seed in seeds:
-        breaches, events = play(seed)
+        breaches, events = play(seed, tracks=bool(seed % 2))
         assert not breaches, f"seed {seed}"
         happened += events
     assert {"restart", "late start", "trickster", "relayed", "repeat"} <= happened.keys()
     assert {"replayer", "long message", "many streams", "starts alone"} <= happened.keys()
+    assert {"checkpoint", "fetch", "audit"} <= happened.keys()
 
 
 def trust_one_receipt(self, tick, opened):
@@ -69,12 +71,19 @@ FAULTS = {
         "no certificates",
     ),
 }
+TRACKING_FAULTS = {
+    "any start": ([(TickPool, "_rolls_back", lambda *_: False)], "rolls the track back"),
+    "any checkpoint": ([(TickCertificate, "verify_under", lambda *_: None)], "no certified"),
+    "no checkpoint served": ([(Fetcher, "serve", lambda *_: None)], "no certificates"),
+}
 
 
 @pytest.mark.slow_cases(name=["claims by time", "one receipt", "no receipts"])
-@pytest.mark.parametrize("name", FAULTS)
+@pytest.mark.parametrize("name", FAULTS | TRACKING_FAULTS)
 def test_a_planted_fault_breaks_a_promise(name, monkeypatch):
-    patches, breach = FAULTS[name]
+    patches, breach = (FAULTS | TRACKING_FAULTS)[name]
     for patch in patches:
         monkeypatch.setattr(*patch)
-    assert any(breach in text for seed in range(100) for text in play(seed)[0])
+    assert any(
+        breach in text for seed in range(100) for text in play(seed, name in TRACKING_FAULTS)[0]
+    )
