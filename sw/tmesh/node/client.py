@@ -140,9 +140,9 @@ class Client:
         """Start a stream, as `tmesh.Node.stream` does. It goes on across a change of members."""
         name = StreamName.of(resource, hertz)
         arguments = {"resource": resource, "hertz": float(hertz)}
-        arguments["max_age"] = check_max_age(name, max_age)
+        arguments["max_age"] = max_age = check_max_age(name, max_age)
         recorder = None if record is None else Recorder(record, record_bytes)
-        return ClientStream(name, partial(self._stream, "track", **arguments), recorder)
+        return ClientStream(name, partial(self._stream, "track", **arguments), recorder, max_age)
 
     def questions(self) -> Iterator[Inquiry]:
         """Yield each slot that another member opens while the node has no evidence for it."""

@@ -40,9 +40,12 @@ class ClientStream:
     It mirrors `tmesh.node.streams.stream.Stream`, and any thread may call it.
     """
 
-    def __init__(self, name: StreamName, replies: Replies, recorder: Recorder | None) -> None:
+    def __init__(
+        self, name: StreamName, replies: Replies, recorder: Recorder | None, max_age: float = 0
+    ) -> None:
         self.name, self._channel = name, _Channel(name, replies, recorder)
-        weakref.finalize(self, self._channel.close)
+        self._max_age = max_age
+        weakref.finalize(self, self._channel.abandon)
 
     @property
     def is_closed(self) -> bool:
@@ -58,6 +61,7 @@ class ClientStream:
         measured = clock.time() if time is None else encode_time(time) / 1e6
         fields = {"time": measured, **describe_evidence(evidence)}
         self._channel.put_line(json.dumps(fields).encode() + b"\n")
+        self._channel.expiry = clock.monotonic() + (0 if evidence is None else self._max_age)
 
     def close(self) -> None:
         """End this handle. Without another one, the node then only relays the stream."""
@@ -91,6 +95,8 @@ class _Channel:
         self._has_tick, self._has_line = (threading.Condition(self._lock) for _ in range(2))
         self._newest: ClientTick | None = None
         self._line = b""
+        #: The monotonic time until which the last evidence counts.
+        self.expiry, self._is_abandoned = 0.0, False
         self._error: Exception | None = None
         self._connection: socket.socket | None = None
         lines = replies(self._use_connection)
@@ -113,6 +119,12 @@ class _Channel:
         if tick is None:
             raise self._error or StopIteration
         return tick
+
+    def abandon(self) -> None:
+        """Close now, or else with the first tick after the evidence has expired."""
+        self._is_abandoned = True
+        if clock.monotonic() >= self.expiry:
+            self.close()
 
     def close(self, error: Exception | None = None) -> None:
         with self._lock:
@@ -140,6 +152,8 @@ class _Channel:
     def _read(self, lines: _Lines) -> None:
         try:
             for fields in lines:
+                if self._is_abandoned:
+                    self.abandon()
                 if not fields:  # of a node that has restarted
                     self._note_acceptance()
                     continue

@@ -85,6 +85,15 @@ async def test_a_task_that_only_its_stream_refers_to_keeps_reading(tmp_path):
         assert len(numbers) >= 18
 
 
+def test_a_client_s_stream_without_a_handle_runs_until_its_evidence_expires(tmp_path):
+    with serving(make_swarm(tmp_path, 1)) as [client]:
+        client.stream("long", 20, max_age=600).update("east")
+        client.stream("short", 20, max_age=0.2).update("west")
+        wait_until(lambda: list_streams(client) == ["long"])
+        with client.stream("long", 20) as stream:
+            assert next(stream).certificate().value == "east"
+
+
 def test_a_client_s_dropped_handle_ends_its_stream_once_its_tick_has_ended(tmp_path):
     [folder] = make_swarm(tmp_path, 1)
     with serving([folder]) as [client]:
