@@ -79,6 +79,15 @@ def test_the_ground_robots_find_each_other_and_the_false_odometry(run_example):
     assert "robot 5 has no pose: contradicted" in example.printed
 
 
+def test_tracking_keeps_the_poses_of_a_formation(run_example):
+    example = run_example("17_track_a_formation.py")
+    truth = example.positions[:, -1] - example.positions[0, -1]  # robot 0 heads east
+    for robot in range(1, 5):
+        x, y, deviation = read_numbers(example.printed, f"robot {robot} is at")
+        assert abs(complex(x, y) - truth[robot]) < 3 * deviation < 1.5
+    assert "without a pose in a fresh fusion: 5" in example.printed
+
+
 def test_the_simulated_drones_find_each_other_and_the_liars(run_example):
     example = run_example("02_simulate_a_swarm.py")
     result, truth, me = example.result, example.answer.truth.truth[:, -1], example.me
