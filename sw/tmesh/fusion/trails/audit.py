@@ -16,6 +16,7 @@ from tmesh.fusion.trails.paths import find_median
 from tmesh.fusion.trails.poses import HypothesisPoses
 from tmesh.fusion.trails.recipe import TrailRecipe
 from tmesh.fusion.trails.rivals import find_doubted
+from tmesh.fusion.trails.rows import MIN_DEVIATION
 
 
 def is_better(acquired: Solution, track: Solution, core: CountingCore, recipe: TrailRecipe) -> bool:
@@ -30,15 +31,13 @@ def is_better(acquired: Solution, track: Solution, core: CountingCore, recipe: T
     if 2 * np.count_nonzero(common := new & old) <= np.count_nonzero(old):
         return False
     states = np.stack([side.poses.to_states()[..., 0] for side in (acquired, track)], axis=2)
-    if acquired.anchored and track.anchored:
-        states[: survey.paths.frame, :3, 1] += (track.survey.origin - survey.origin) / 1000
     both = HypothesisPoses.from_states(states)
     located = acquired.grants.located & track.grants.located
     apart = mixture.align_hypotheses(both, located, survey.deviation, core).to_samples()[..., 0]
     fresh, tracked = _get_variances(acquired), _get_variances(track)
-    differs = common & (np.square(apart) > recipe.audit_sigmas**2 * (fresh + tracked) + 1e-6).any(
-        axis=1
-    )
+    differs = common & (
+        np.square(apart) > recipe.audit_sigmas**2 * (fresh + tracked) + MIN_DEVIATION**2
+    ).any(axis=1)
     if differs.any():
         return _refutes_track(acquired, track, both, differs, core, recipe)
     if acquired.anchored != track.anchored:

@@ -201,4 +201,6 @@ def tie_bodies(
     points[0, :, count : 3 * count] += np.append(levers, -levers)
     normals = np.eye(3)[:, [0, 1, 1, 2][:axes]].repeat(count, axis=1)
     variances = np.concatenate([level, 2 * level, 2 * level, vertical][:axes])
-    return Rows(ends, 0 * ends, points.clip(-bound, bound), normals, 0 * variances, variances, 0 * ends[0])
+    return Rows(
+        ends, 0 * ends, points.clip(-bound, bound), normals, 0 * variances, variances, 0 * ends[0]
+    )

@@ -10,24 +10,30 @@ import math
 
 import numpy as np
 
-from tmesh.core.isa import relax
-from tmesh.core.isa.relax import BIAS, HEADING, HYPOTHESES, OFF, Framework
+from tmesh.core.isa.relax import BIAS, HEADING, HYPOTHESES, OFF
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.sheaf.motions import sum_all
-from tmesh.fusion.trails.bodies import add_drift, tie_bodies
+from tmesh.fusion.trails.bodies import add_drift
 from tmesh.fusion.trails.checkpoint import SCALE
 from tmesh.fusion.trails.ensemble import Ensemble
-from tmesh.fusion.trails.framework import build_framework, to_logarithm
-from tmesh.fusion.trails.paths import find_median
-from tmesh.fusion.trails.poses import RADIAN, HypothesisPoses, subtract_states, turn_points
+from tmesh.fusion.trails.framework import build_framework
+from tmesh.fusion.trails.paths import Paths, find_median
+from tmesh.fusion.trails.poses import (
+    HypothesisPoses,
+    round_angles,
+    subtract_states,
+    turn_points,
+)
 from tmesh.fusion.trails.prediction import Motion, add_drift_after, add_drift_before
+from tmesh.fusion.trails.priors import average, tie_biases, tie_poses
+from tmesh.fusion.trails.recipe import Phase, TrailRecipe
 from tmesh.fusion.trails.rows import Rows
 from tmesh.fusion.trails.schedule import plan_sweeps
-from tmesh.fusion.trails.survey import MAX_POINT_UNITS, TrailSurvey
+from tmesh.fusion.trails.survey import TrailSurvey
 
-X = {}
-_SEEDS = 1 << 16
+#: RELAX has so many seeds beside 0, which an acquisition uses.
+_SEEDS = (1 << 16) - 1
 
 
 def correct_poses(
@@ -45,13 +51,7 @@ def correct_poses(
     """
     paths, rows = survey.paths, survey.rows.select(fresh)
     rows = add_drift(paths, rows, paths.lengths[rows.ends] - 1)
-    # A rigid trail fits best at the weighted middle of its measurements.
-    ends, weights = rows.ends.ravel(), np.tile(1 / rows.variances, 2)
-    masses = np.maximum(np.bincount(ends, weights, paths.nodes), 1e-30)
-    ages = np.bincount(
-        ends, weights * (paths.lengths[ends] - 1 - rows.instants.ravel()), paths.nodes
-    )
-    middles = paths.lengths - 1 - np.rint(ages / masses).astype(np.int64)
+    middles = _find_middles(paths, rows)
     add_drift_before(ensemble, motion, middles[: paths.robots])
     losses = np.zeros(len(survey.ends))
     if fresh.any():
@@ -59,7 +59,7 @@ def correct_poses(
         edges = survey.link_of_row[fresh]
         losses = _relax_nodes(ensemble, survey, rows, edges, middles, outliers, silenced, core)
         if paths.noise.scale.any():
-            _correct_scales(ensemble.states[: paths.robots], before, motion)
+            _correct_scales(ensemble.states[: paths.robots], before, motion, ensemble.recipe)
     add_drift_after(ensemble, motion, middles[: paths.robots])
     return losses
 
@@ -79,8 +79,8 @@ def _relax_nodes(
     is_measured = np.bincount(rows.ends.ravel(), minlength=paths.nodes) > 0
     nodes, ends = np.flatnonzero(is_measured), (np.cumsum(is_measured) - 1)[rows.ends]
     size, states = len(nodes), ensemble.states[nodes]
-    priors, variances = build_priors(ensemble, survey, nodes, middles[nodes])
-    biases = np.sqrt(_average(np.square(states[:, BIAS] - states[:, BIAS, :1])))
+    priors, variances = tie_poses(ensemble, survey, nodes, middles[nodes])
+    biases = np.sqrt(average(np.square(states[:, BIAS] - states[:, BIAS, :1])))
     rounded = build_framework(
         survey,
         Rows.join(rows, priors),
@@ -94,28 +94,22 @@ def _relax_nodes(
     framework.bodies["mobility"][np.flatnonzero(ensemble.anchors[nodes]), :BIAS] = OFF
     edge_of_link = rounded.links[np.cumsum(framework.links["renew"]) - 1]
     measured = np.flatnonzero(edge_of_link < count)
-    if X.get("off", 1):
-        framework.links["gain"][measured[outliers[edge_of_link[measured]]]] = OFF
+    framework.links["gain"][measured[outliers[edge_of_link[measured]]]] = OFF
     start = rounded.to_coordinates(HypothesisPoses.from_states(np.tile(states, (2, 1, 1))))
     start[size:, BIAS] *= -1
-    framework = _tie_biases(framework, biases / survey.unit)
+    framework = tie_biases(framework, biases / survey.unit)
     coordinates = np.concatenate([start, 0 * start[:2]])
     mute = np.zeros((len(coordinates), HYPOTHESES), np.bool_)
     mute[:size] = silenced[nodes, None]
 
-    # The loss starts wide enough for the prediction's error, as after an outage.
-    spread = math.sqrt(find_median((variances[ends[0]] + variances[ends[1]]) / rows.variances))
-    phase = recipe.correct
-    if (width := min(round(recipe.start_spreads * spread), 1000)) > phase.row_widths[0]:
-        widths = width, phase.row_widths[1]
-        phase = dataclasses.replace(phase, length=2, row_widths=widths, link_widths=widths)
+    phase = _widen_losses((variances[ends[0]] + variances[ends[1]]) / rows.variances, recipe)
     reply = core.relax(
         framework,
         coordinates,
         mute,
         plan_sweeps(phase, recipe.tick_sweeps, paths.flat),
         noisy=True,
-        seed=1 + ensemble.count % (_SEEDS - 1),
+        seed=1 + ensemble.count % _SEEDS,
         exempt=np.arange(len(framework.links)) >= len(measured),
         judged=1,
         bodies=np.arange(size),
@@ -129,75 +123,39 @@ def _relax_nodes(
     return rounded.average_losses(reply.losses[: len(edge_of_link)], count, phase)[:, 0]
 
 
-def build_priors(
-    ensemble: Ensemble, survey: TrailSurvey, nodes: IntArray, middles: IntArray
-) -> tuple[Rows, FloatArray]:
-    paths, recipe, states = ensemble.paths, ensemble.recipe, ensemble.states[nodes]
-    size, bound = len(nodes), MAX_POINT_UNITS * survey.unit / 2
-    points, angles = paths.points[:, nodes, middles], HypothesisPoses.from_states(states).angles
-    states[:, :HEADING] += turn_points(points.T[..., None], angles)
-    errors = subtract_states(states, states[..., :1])[:, :BIAS]
-    has_heading = (nodes < paths.robots) | (nodes == paths.frame)
-    errors[:, HEADING] *= has_heading[:, None] / RADIAN
-    least = np.square(recipe.min_prior * survey.deviation)
-    if X.get("common",1):
-        weights = (nodes < paths.floor) / (_average(errors[:,0]**2+errors[:,1]**2)+least)
-        weights *= (nodes >= paths.robots) | (ensemble.status[nodes] == 3)
-        if np.count_nonzero(weights) > 1:
-            weights /= sum_all(weights)
-            errors -= sum_all(errors.transpose(1,2,0) * weights)
-            if X.get("unb",1): errors /= np.sqrt(1 - weights)[:, None, None]
-    x, y, z = turn_points(errors, -angles[:, :1]).transpose(1, 0, 2)
-    turn = errors[:, HEADING] * has_heading[:, None]
-    spreads, vertical, swing, xt, yt = _average(np.array([(x*x+y*y)/2, z*z, turn*turn, x*turn, y*turn]))
-    swing += 1e-8
-    level = np.maximum(spreads - (xt * xt + yt * yt) / (2 * swing), 0)
-    pivots = (points + np.array([-yt, xt, 0 * xt]) / swing).clip(-bound, bound)
-    ends = np.arange(size) + np.array([[size], [0]])
-    pv=X.get("pv",1)
-    return tie_bodies(survey, ends, pivots, level*pv + least, vertical*pv + least, swing*X.get("tv",1)), spreads
+def _find_middles(paths: Paths, rows: Rows) -> IntArray:
+    """Return each node's keyframe at which its rigid trail fits best; without `rows`, its newest."""
+    ends, weights, newest = rows.ends.ravel(), np.tile(1 / rows.variances, 2), paths.lengths - 1
+    ages = np.bincount(ends, weights * (newest[ends] - rows.instants.ravel()), paths.nodes)
+    masses = np.maximum(np.bincount(ends, weights, paths.nodes), 1e-30)
+    return np.asarray(newest - np.rint(ages / masses).astype(np.int64))
 
 
-def _tie_biases(framework: Framework, deviations: FloatArray) -> Framework:
-    """Add the priors of the free bodies' biases, whose `deviations` are in the core's units.
+def _widen_losses(ratios: FloatArray, recipe: TrailRecipe) -> Phase:
+    """Return a phase whose losses start wide enough for the prediction, as after an outage.
 
-    Each is an exact range between two further frozen bodies. One of its radios is the free body,
-    and the other is its prediction, which holds the negated bias.
+    `ratios` has each residual's predicted variance, divided by that of its measurement.
     """
-    size, first = len(deviations), framework.links[0]
-    free = np.flatnonzero(framework.bodies["mobility"][:size, BIAS] != OFF)
-    links, rows = np.zeros(len(free), relax.LINK), np.zeros(len(free), relax.ROW)
-    rows["range"] = rows["b"][:, 0] = MAX_POINT_UNITS
-    rows["deviation"] = to_logarithm(deviations[free].clip(1, MAX_POINT_UNITS))
-    links["ends"], links["radios"] = (2 * size, 2 * size + 1), free[:, None] + [0, size]
-    links["rows"], links["deviation"] = 1, rows["deviation"]
-    last = framework.links[-1]
-    links["gain"] = last["gain"] + last["deviation"] - links["deviation"]
-    return Framework(
-        np.concatenate([framework.bodies, framework.bodies[-2:]]),
-        np.concatenate([framework.links, links]),
-        np.concatenate([framework.rows, rows]),
-    )
+    start, end = recipe.correct.row_widths
+    width = round(recipe.start_spreads * math.sqrt(find_median(ratios)))
+    if width <= start:
+        return recipe.correct
+    widths = min(width, recipe.search[0].row_widths[0]), end
+    return dataclasses.replace(recipe.correct, length=2, row_widths=widths, link_widths=widths)
 
 
-def _correct_scales(states: FloatArray, before: FloatArray, motion: Motion) -> None:
-    """Regress each odometry's scale on the correction of its position along its chord."""
-    ahead = turn_points(motion.chords[..., None], HypothesisPoses.from_states(before).angles[:, :1])
+def _correct_scales(
+    states: FloatArray, before: FloatArray, motion: Motion, recipe: TrailRecipe
+) -> None:
+    """Give each odometry's scale its share of the correction along the robot's chord."""
+    ahead = turn_points(motion.chords[..., None], round_angles(before)[:, :1])
     errors = before - before[..., :1]
     predicted, corrected = (
         sum_all((shifts[:, :HEADING] * ahead).swapaxes(1, 2))
         for shifts in (errors, states - before)
     )
-    gains = _average(errors[:, SCALE] * predicted) / (_average(predicted * predicted) + 1e-9)
-    if X.get("sc", 0):
-        gains = (
-            _average(errors[:, SCALE] ** 2)
-            * (motion.chords**2).sum(1)
-            / (_average(predicted * predicted) + 1e-9)
-        )
-    states[:, SCALE] = (states[:, SCALE] + gains[:, None] * corrected).clip(-0.75, 3)
-
-
-def _average(products: FloatArray) -> FloatArray:
-    """Average products of deviations from hypothesis 0 over the other hypotheses."""
-    return np.asarray(sum_all(products) / (HYPOTHESES - 1))
+    squares = sum_all(np.square(motion.chords))
+    explained = average(np.square(errors[:, SCALE])) * squares
+    gains = explained / (np.maximum(average(np.square(predicted)), explained * squares) + 1e-9)
+    states[:, SCALE] += gains[:, None] * corrected
+    states[:, SCALE] = states[:, SCALE].clip(1 / recipe.max_scale - 1, recipe.max_scale - 1)

@@ -19,7 +19,13 @@ from tmesh.fusion.trails.checkpoint import (
 from tmesh.fusion.trails.known import Known
 from tmesh.fusion.trails.locating import Solution
 from tmesh.fusion.trails.paths import NEVER, Paths, find_median
-from tmesh.fusion.trails.poses import FULL_TURN, HypothesisPoses, subtract_states, turn_points
+from tmesh.fusion.trails.poses import (
+    FULL_TURN,
+    HypothesisPoses,
+    round_angles,
+    subtract_states,
+    turn_points,
+)
 from tmesh.fusion.trails.recipe import TrailRecipe
 from tmesh.fusion.trails.report import MILLI
 from tmesh.fusion.trails.rows import pair_nodes
@@ -133,7 +139,7 @@ class Ensemble:
                 self.nodes["reason"][robot] = list(Reason).index(reason)
 
     def move_into_frame(self, hypotheses: slice) -> None:
-        """Express the hypotheses in the frame's node as `hypotheses` have it: the first, or each."""
+        """Express all poses in the frame's node, as the first of `hypotheses` has it, or each."""
         poses, frame = HypothesisPoses.from_states(self.states), self.paths.frame
         moved = poses.move_into(poses.places[frame, :, hypotheses], poses.angles[frame, hypotheses])
         self.states[:, :SCALE] = moved.to_states()
@@ -144,7 +150,7 @@ class Ensemble:
         robots = np.flatnonzero(self.nodes["status"] >= Status.UNCONFIRMED)
         if len(robots):
             shift = np.rint(find_median(places[robots, :, 0]) * MILLI).astype(np.int64)
-            angles = HypothesisPoses.from_states(self.states[[paths.frame]]).angles
+            angles = round_angles(self.states[[paths.frame]])
             places[paths.frame] += turn_points(shift[None, :, None] / MILLI, angles)[0]
             places -= shift[:, None] / MILLI
             self.nodes["point"][paths.frame] += shift

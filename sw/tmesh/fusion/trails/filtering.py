@@ -2,20 +2,20 @@
 
 import numpy as np
 
-from tmesh.core.isa.relax import HEADING
+from tmesh.core.isa.relax import BIAS, HEADING, Z
 from tmesh.core.numeric import BoolArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.trails import mixture
 from tmesh.fusion.trails.backing import back_grants
 from tmesh.fusion.trails.chart import Reason
 from tmesh.fusion.trails.checkpoint import SCALE, Status
-from tmesh.fusion.trails.correction import X, correct_poses
-from tmesh.fusion.trails.ensemble import Ensemble, find_newest
+from tmesh.fusion.trails.correction import correct_poses
+from tmesh.fusion.trails.ensemble import START, Ensemble, find_newest
 from tmesh.fusion.trails.granting import Grants, estimate_rounding, judge_spread
 from tmesh.fusion.trails.known import find_anchors
 from tmesh.fusion.trails.locating import Solution
 from tmesh.fusion.trails.paths import find_median
-from tmesh.fusion.trails.poses import HypothesisPoses, to_angles
+from tmesh.fusion.trails.poses import HypothesisPoses
 from tmesh.fusion.trails.prediction import predict_poses
 from tmesh.fusion.trails.report import MILLI
 from tmesh.fusion.trails.search import SheafCheck, blame_robots, judge_edges
@@ -37,6 +37,8 @@ def filter_ensemble(ensemble: Ensemble, faults: int, core: CountingCore) -> Solu
     fresh = survey.rows.times > edges["time"][links] + paths.step // 4
     outliers = edges["loss"] >= recipe.max_loss * MILLI
     silenced = blame_robots(survey, ~outliers[:, None], recipe)[:, 0]
+    # Any other outlier still pulls weakly, so that an honest robot can return to its edges.
+    outliers &= np.logical_or(*silenced[survey.ends.T])
     silenced |= ensemble.status == Status.UNCONFIRMED
     losses = correct_poses(ensemble, motion, survey, fresh, outliers, silenced, core)
     ensemble.move_into_frame(slice(1))
@@ -92,11 +94,10 @@ def collapse_ensemble(ensemble: Ensemble, survey: TrailSurvey, core: CountingCor
     reasons = _explain_robots(ensemble, survey, check, placed)
     covariances = mixture.estimate_covariances(samples) + estimate_rounding(survey)
     grants = Grants(located, placed, covariances, samples, reasons, entropy)
-    revoked, backed = back_grants(survey, check, grants)
+    grants, backed = back_grants(survey, check, grants)
     # Odometry carries a backed map across a lack of edges, as long as none of them is an outlier.
     is_carried = not check.fails.any() and np.count_nonzero(placed) > 2 * survey.faults
     ensemble.backed = backed or (ensemble.backed and bool(is_carried))
-    grants = revoked if X.get("revoke", 1) else grants
     return Solution(
         survey,
         check,
@@ -116,11 +117,13 @@ def _place_anchors(ensemble: Ensemble, faults: int) -> None:
     names = {paths.keys[node] for node in np.flatnonzero(anchors)}
     if sum(not names.isdisjoint(report.targets) for report in paths.reports) > faults:
         ensemble.move_into_frame(slice(None))
-        nodes, new = np.flatnonzero(anchors), np.flatnonzero(anchors & (ensemble.status == 0))
-        ensemble.states[new] = 0
+        anchors[paths.floor :], points[paths.floor :] = True, ensemble.origin
+        ensemble.nodes["point"][paths.floor, Z] = ensemble.origin[Z]
+        nodes = np.flatnonzero(anchors)
+        new = nodes[ensemble.status[nodes] == Status.LOST]
+        ensemble.states[new, BIAS] = ensemble.draw_signs(START)[new, BIAS] * paths.noise.bias.min()
         ensemble.states[nodes, :HEADING] = (points[nodes] - ensemble.origin)[..., None] / MILLI
         ensemble.anchors, ensemble.status[nodes] = anchors, Status.POSITION
-        anchors[paths.frame] = True
 
 
 def _fix_gauge(
@@ -135,7 +138,9 @@ def _fix_gauge(
     if ensemble.anchors.any() or np.count_nonzero(members) < 2:
         return
     poses = HypothesisPoses.from_states(ensemble.states)
-    ensemble.states[:, :SCALE] = mixture.remove_gauge(poses, members, survey.deviation, core).to_states()
+    ensemble.states[:, :SCALE] = mixture.remove_gauge(
+        poses, members, survey.deviation, core
+    ).to_states()
 
 
 def _explain_robots(

@@ -67,7 +67,7 @@ class Rounded:
         return HypothesisPoses(places, angles, coordinates[:, BIAS] * self.unit)
 
     def average_losses(self, sums: IntArray, count: int, phase: Phase) -> FloatArray:
-        """Turn the `sums` of a phase's last sweep into the mean losses of a survey's `count` edges."""
+        """Turn the `sums` of a phase's last sweep into the mean losses of `count` edges."""
         parts, losses = self.framework.links, np.zeros((count, sums.shape[1]))
         firsts, rows = np.flatnonzero(parts["renew"]), parts["rows"]
         if len(firsts) < len(parts):

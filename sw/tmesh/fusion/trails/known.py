@@ -44,14 +44,17 @@ def find_anchors(paths: Paths, faults: int) -> tuple[BoolArray, IntArray]:
 
 
 def fix_anchors(paths: Paths, faults: int) -> Known:
-    """Return the knowledge of a swarm without a track: its anchors, and with them its frame."""
+    """Return the knowledge of a swarm without a track: its anchors, and with them its frame.
+
+    Heights then count from that frame's z = 0, since anchors often lie in one plane and fix no z.
+    """
     anchors, points = find_anchors(paths, faults)
     poses = HypothesisPoses.from_states(np.zeros((paths.nodes, 5, HYPOTHESES)))
-    nodes, origin = anchors.copy(), None
+    nodes, origin, level = anchors.copy(), None, None
     if anchors.any():
         measured = [paths.index.get(key, -1) for own in paths.reports for key in own.targets]
         named = points[[node for node in measured if anchors[node]]]
         origin = np.sort(named, axis=0)[len(named) // 2]
         poses.places[anchors] = (points[anchors] - origin)[..., None] / MILLI
-        nodes[paths.frame] = True
-    return Known(nodes, anchors, poses, np.full(paths.nodes, -NEVER), origin)
+        nodes[paths.floor :], level = True, int(origin[2])
+    return Known(nodes, anchors, poses, np.full(paths.nodes, -NEVER), origin, level)

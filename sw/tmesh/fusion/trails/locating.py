@@ -55,7 +55,10 @@ def acquire_poses(
     poses = anchoring.change_frame(survey, check.members, refined.poses, anchored)
     if not (anchored and (survey.known.anchors & check.group).any()):
         least = survey.deviation if recipe.weigh_members else 1e9
-        poses, rivals = (mixture.remove_gauge(each, check.members, least, core) for each in (poses, candidates.poses))
+        poses, rivals = (
+            mixture.remove_gauge(each, check.members, least, core)
+            for each in (poses, candidates.poses)
+        )
         candidates = dataclasses.replace(candidates, poses=rivals)
     refined = dataclasses.replace(refined, poses=poses)
     grants = grant_poses(survey, rigid, candidates, check, refined, core, recipe)

@@ -5,13 +5,13 @@ import dataclasses
 import numpy as np
 
 from tmesh.core.isa.packets import MAX_PAIRS
+from tmesh.core.isa.relax import HEADING
 from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.fusion import states
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.fusion.trails.paths import find_median
 from tmesh.fusion.trails.poses import HypothesisPoses, to_angles, to_headings
-from tmesh.core.isa.relax import HEADING
 
 #: A place is the pure state (1, x, y, z), whose lengths count so many limits of its spread.
 LIMITS_PER_STATE = 4

@@ -31,8 +31,7 @@ class HypothesisPoses:
     @classmethod
     def from_states(cls, states: FloatArray) -> "HypothesisPoses":
         """Split an array (nodes, coordinates, h) that has the coordinates in RELAX's order."""
-        angles = np.rint(states[:, HEADING]).astype(np.int64) & (FULL_TURN - 1)
-        return cls(states[:, :HEADING].copy(), angles, states[:, BIAS].copy())
+        return cls(states[:, :HEADING].copy(), round_angles(states), states[:, BIAS].copy())
 
     def to_states(self) -> FloatArray:
         """Return the array that `from_states` takes."""
@@ -67,6 +66,11 @@ def to_angles(cos: FloatArray, sin: FloatArray) -> IntArray:
     """Invert `to_headings`. Unlike arctan2, this gives the same bits on every machine."""
     acute = np.searchsorted(_BORDERS, np.abs(sin) / np.maximum(np.abs(sin) + np.abs(cos), 1e-9))
     return np.where(cos < 0, FULL_TURN // 2 - acute, acute) * np.where(sin < 0, -1, 1)
+
+
+def round_angles(states: FloatArray) -> IntArray:
+    """Return the headings of `states` (nodes, coordinates, h) in whole steps."""
+    return np.asarray(np.rint(states[:, HEADING]).astype(np.int64) & (FULL_TURN - 1))
 
 
 def subtract_states(a: FloatArray, b: FloatArray) -> FloatArray:

@@ -8,7 +8,7 @@ from tmesh.core.isa.relax import BIAS, HEADING, HYPOTHESES
 from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.fusion.trails.checkpoint import SCALE, Status
 from tmesh.fusion.trails.ensemble import DRIFT_AFTER, DRIFT_BEFORE, Ensemble
-from tmesh.fusion.trails.poses import FULL_TURN, RADIAN, turn_points
+from tmesh.fusion.trails.poses import FULL_TURN, RADIAN, round_angles, turn_points
 from tmesh.fusion.trails.report import MILLI
 
 
@@ -40,17 +40,15 @@ def predict_poses(ensemble: Ensemble) -> Motion:
     seconds = (paths.newest_times - before["time"]) * tracked
     ways, turns = np.abs(paths.odometers - before["odometer"]).T * tracked
     # Without a heading, a robot may have moved in any direction.
-    states[before["status"] == Status.POSITION, HEADING] = np.arange(
-        0, FULL_TURN, FULL_TURN // HYPOTHESES
-    )
-    states[:, :HEADING] += turn_points(chords[..., None], _round_angles(states)) * (
-        1 + states[:, None, SCALE]
-    )
+    is_unoriented = before["status"] == Status.POSITION
+    states[is_unoriented, HEADING] = np.arange(0, FULL_TURN, FULL_TURN // HYPOTHESES)
+    moves = turn_points(chords[..., None], round_angles(states))
+    states[:, :HEADING] += moves * (1 + states[:, None, SCALE])
     return Motion(chords, seconds, *paths.noise.compute_drift(ways, turns, seconds))
 
 
 def add_drift_before(ensemble: Ensemble, motion: Motion, middles: IntArray) -> None:
-    """Add the drift until each robot's keyframe in `middles`, which the measurements can correct."""
+    """Add the drift until each robot's keyframe in `middles`, which measurements can correct."""
     paths, signs = ensemble.paths, ensemble.draw_signs(DRIFT_BEFORE)[: ensemble.paths.robots]
     points, slip, swerve = _measure_rest(ensemble, motion, middles)
     _add_drift(ensemble, -motion.chords, points, motion.slip - slip, motion.swerve - swerve, signs)
@@ -95,10 +93,6 @@ def _add_drift(
     x, y, _ = (end - start).T
     level = slip + swerve * (x * x + y * y) / 24
     deviations = np.sqrt([level, level, slip, swerve * (RADIAN * RADIAN)]).T
-    states[:, :HEADING] += turn_points(pivots, _round_angles(states))
+    states[:, :HEADING] += turn_points(pivots, round_angles(states))
     states[:, :BIAS] += signs[:, :BIAS] * deviations[..., None]
-    states[:, :HEADING] -= turn_points(pivots, _round_angles(states))
-
-
-def _round_angles(states: FloatArray) -> IntArray:
-    return np.rint(states[:, HEADING]).astype(np.int64)
+    states[:, :HEADING] -= turn_points(pivots, round_angles(states))

@@ -146,7 +146,7 @@ def mark_largest_group(paths: Paths, ends: IntArray, faults: int, known: BoolArr
     """Mark the robots and landmarks of the group with most robots that the links `ends` connect.
 
     The shared frame joins the groups in which more than f robots have a link to it. The floor joins
-    none, and a lone node is no group. The `known` nodes form one group, which wins if it has a robot.
+    none, and a lone node is no group. The `known` nodes form one, which wins if any is a robot.
     """
     inner, tied = ends[ends[:, 1] < paths.floor], np.flatnonzero(known[: paths.floor])
     is_tracked = known[: paths.robots].any()

@@ -42,7 +42,7 @@ def locate_trails(
     else:
         survey = survey_trails(Paths(readings, recipe), testimony.faults, recipe)
         solution = acquire_poses(survey, core, recipe, traced=testimony.traced)
-        state = _start_track(solution, None, recipe)
+        state = _start_track(solution, None, recipe) if _can_track(solution) else None
     advanced = state.to_checkpoint().encode() if state else b""
     chart = draw_chart(solution, testimony.readings)
     if testimony.checkpoint is not None:  # a slot's value stands alone
@@ -55,78 +55,75 @@ def _track_swarm(
 ) -> tuple[Solution, Ensemble | None]:
     """Run one tick. Return its solution, and the new state if the tick advances the checkpoint."""
     paths, recipe, faults = ensemble.paths, ensemble.recipe, testimony.faults
+    track = filter_ensemble(ensemble, faults, core)
     times = ensemble.nodes["time"][: paths.robots]
     is_ready = (paths.count_keyframes(times) >= recipe.block) | (paths.newest_times < times)
     is_urgent = bool(testimony.audit) or (times == -NEVER).any()  # a newcomer is tried at once
-    solution = filter_ensemble(ensemble, faults, core)
-    if np.count_nonzero(is_ready | is_urgent) <= faults:
-        return solution, None
+    advances = np.count_nonzero(is_ready | is_urgent) > faults
 
+    # Absent robots count, so that a proposer cannot end the track by leaving reports out.
     absent = np.count_nonzero(ensemble.nodes["status"][paths.nodes :] == Status.POSE)
-    is_weak = 2 * np.count_nonzero(solution.grants.placed) + absent <= paths.robots
+    is_weak = 2 * np.count_nonzero(track.grants.located[: paths.robots]) + absent <= paths.robots
+    is_gone = not _can_track(track) and absent < paths.robots
     is_due = recipe.is_audit_due(ensemble.count - 1) if testimony.audit is None else testimony.audit
-    if is_weak or is_due:
+    if is_gone or (advances and (is_weak or is_due)):
         acquired = acquire_poses(survey_trails(paths, faults, recipe), core, recipe)
-        if audit.is_better(acquired, solution, core, recipe) and (
-            state := _start_track(acquired, ensemble, recipe)
-        ):
-            return acquired, state
-    if not is_weak:  # the old track stays until an acquisition succeeds
-        lost = solution.check.contradicted & ~ensemble.anchors
+        if _can_track(acquired) and (is_gone or audit.is_better(acquired, track, core, recipe)):
+            return acquired, _start_track(acquired, ensemble, recipe)
+    if not advances:
+        return track, None
+    if _can_track(track):  # otherwise the old track stays until an acquisition succeeds
+        lost = track.check.contradicted & ~ensemble.anchors & (not is_weak)
         lost[paths.frame] = False
         ensemble.nodes["since"][: paths.nodes][lost] = ensemble.nodes["time"][: paths.nodes][lost]
         ensemble.drop_tracks(lost)
-    if _join_nodes(ensemble, solution, core):
-        solution = collapse_ensemble(ensemble, survey_tracks(ensemble, faults), core)
-    return solution, ensemble
+        if _join_nodes(ensemble, track, core):
+            track = collapse_ensemble(ensemble, survey_tracks(ensemble, faults), core)
+    return track, ensemble
 
 
-def _start_track(solution: Solution, old: Ensemble | None, recipe: TrailRecipe) -> Ensemble | None:
-    """Make the hypotheses of an acquisition the filter's ensemble, if over f robots have poses."""
-    survey, paths = solution.survey, solution.survey.paths
-    if np.count_nonzero(solution.grants.placed) <= survey.faults:
-        return None
-    ensemble, chosen = Ensemble(paths, None, recipe), _mark_found(solution)
+def _can_track(solution: Solution) -> bool:
+    """Tell whether over f robots have poses. In a team, a single pose needs an anchored frame."""
+    needs_partner = solution.survey.paths.robots > 1 and not solution.anchored
+    return bool(
+        np.count_nonzero(solution.grants.placed) > max(solution.survey.faults, needs_partner)
+    )
+
+
+def _start_track(solution: Solution, old: Ensemble | None, recipe: TrailRecipe) -> Ensemble:
+    """Make the hypotheses of an acquisition the filter's ensemble, in place of an `old` one."""
+    paths, found = solution.survey.paths, _mark_found(solution)
+    ensemble = Ensemble(paths, None, recipe)
     ensemble.anchored, ensemble.backed = solution.anchored, solution.backed
+    ensemble.nodes["point"][paths.frame] = solution.survey.origin * solution.anchored
+    found[paths.frame] = solution.anchored
+    ensemble.adopt_solution(solution, found)
+    ensemble.note_reasons(solution, np.ones_like(found))
     if old:  # the odometry's scales stay valid
-        ensemble.count, ensemble.status[: paths.robots] = (
-            old.count,
-            (old.status * chosen)[: paths.robots],
-        )
-        ensemble.states[: paths.robots, SCALE] = old.states[: paths.robots, SCALE]
-    chosen[paths.frame] = solution.anchored
-    ensemble.adopt_solution(solution, chosen)
-    ensemble.note_reasons(solution, np.ones_like(chosen))
-    ensemble.nodes["point"][paths.frame] = survey.origin * solution.anchored
+        robots = np.flatnonzero(old.status[: paths.robots])
+        ensemble.count, ensemble.states[robots, SCALE] = old.count, old.states[robots, SCALE]
     return ensemble
 
 
 def _join_nodes(ensemble: Ensemble, track: Solution, core: CountingCore) -> bool:
     """Search for the nodes that are not published, against those that are. Tell if any is found."""
-    paths, recipe, faults = ensemble.paths, ensemble.recipe, track.survey.faults
-    published = np.where(
-        np.arange(paths.nodes) < paths.robots, track.grants.placed, track.grants.located
-    )
+    paths, recipe, grants = ensemble.paths, ensemble.recipe, track.grants
+    published = np.where(np.arange(paths.nodes) < paths.robots, grants.placed, grants.located)
     published[paths.floor :] = track.survey.known.nodes[paths.floor :]
-    published &= ensemble.status > Status.LOST
-    wanted = ~published & ~ensemble.anchors
-    wanted[paths.floor] &= any(len(report.heights) for report in paths.reports)
-    wanted[paths.frame] = False
-    frozen = (published | ensemble.anchors) & ~blame_robots(
-        track.survey, track.check.holds[:, None], recipe
-    )[:, 0]
-    if not (wanted.any() and frozen[: paths.robots].any()):
+    published = (published & (ensemble.status > Status.LOST)) | ensemble.anchors
+    wanted = ~published
+    wanted[paths.floor :] &= [any(len(report.heights) for report in paths.reports), False]
+    if not wanted.any():
         return False
-    survey = survey_trails(
-        paths, faults, recipe, ensemble.to_known(frozen, frozen | wanted, frozen=True)
-    )
-    solution = acquire_poses(survey, core, recipe)
+    frozen = published & ~blame_robots(track.survey, track.check.holds[:, None], recipe)[:, 0]
+    if not frozen[: paths.robots].any():
+        return False
+    known = ensemble.to_known(frozen, frozen | wanted, frozen=True)
+    solution = acquire_poses(survey_trails(paths, track.survey.faults, recipe, known), core, recipe)
     ensemble.note_reasons(solution, wanted)
-    found = (
-        wanted
-        & _mark_found(solution)
-        & (solution.grants.placed | ~track.grants.located & (ensemble.status < Status.UNCONFIRMED))
-    )
+    # A position alone replaces neither a tracked pose nor a published position.
+    is_vacant = (ensemble.status <= Status.POSITION) & ~grants.located
+    found = wanted & _mark_found(solution) & (solution.grants.placed | is_vacant)
     ensemble.adopt_solution(solution, found)
     return bool(found.any())
 
