@@ -22,7 +22,7 @@ SCALE, STATE_SIZE = 5, 6
 FLOOR, FRAME = -2, -1
 
 
-class Status(enum.IntEnum):
+class Track(enum.IntEnum):
     """How much the filter knows about a node."""
 
     LOST = 0  #: nothing
@@ -102,7 +102,7 @@ def decode_checkpoint(encoded: bytes) -> Checkpoint:
     nodes = np.frombuffer(reader.read_bytes("the nodes", len(keys) * NODE.itemsize), NODE)
     edges = np.frombuffer(reader.read_bytes("the edges", sizes[2] * EDGE.itemsize), EDGE)
     reader.check_end()
-    if nodes["status"].max() > Status.POSE or nodes["reason"].max() >= len(Reason):
+    if nodes["status"].max() > Track.POSE or nodes["reason"].max() >= len(Reason):
         raise InvalidInput("a node of a checkpoint has an unknown status or reason")
     if edges["ends"].max(initial=0) >= len(keys):
         raise InvalidInput("an edge of a checkpoint leads to no node")

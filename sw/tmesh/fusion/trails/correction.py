@@ -10,6 +10,7 @@ import math
 
 import numpy as np
 
+from tmesh.core.isa import relax
 from tmesh.core.isa.relax import BIAS, HEADING, HYPOTHESES, OFF
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.core import CountingCore
@@ -33,7 +34,7 @@ from tmesh.fusion.trails.schedule import plan_sweeps
 from tmesh.fusion.trails.survey import TrailSurvey
 
 #: RELAX has so many seeds beside 0, which an acquisition uses.
-_SEEDS = (1 << 16) - 1
+_SEEDS = (1 << relax.SEED_BITS) - 1
 
 
 def correct_poses(
@@ -124,7 +125,7 @@ def _relax_nodes(
 
 
 def _find_middles(paths: Paths, rows: Rows) -> IntArray:
-    """Return each node's keyframe at which its rigid trail fits best; without `rows`, its newest."""
+    """Return each node's keyframe at which its rigid trail fits `rows` best, or else its newest."""
     ends, weights, newest = rows.ends.ravel(), np.tile(1 / rows.variances, 2), paths.lengths - 1
     ages = np.bincount(ends, weights * (newest[ends] - rows.instants.ravel()), paths.nodes)
     masses = np.maximum(np.bincount(ends, weights, paths.nodes), 1e-30)

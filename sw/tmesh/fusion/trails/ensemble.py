@@ -14,7 +14,7 @@ from tmesh.fusion.trails.checkpoint import (
     SCALE,
     STATE_SIZE,
     Checkpoint,
-    Status,
+    Track,
 )
 from tmesh.fusion.trails.known import Known
 from tmesh.fusion.trails.locating import Solution
@@ -113,23 +113,23 @@ class Ensemble:
 
     def drop_tracks(self, lost: BoolArray) -> None:
         """Forget the marked nodes of `paths`, with their edges."""
-        self.status[lost] = Status.LOST
+        self.status[lost] = Track.LOST
         self.edges = self.edges[~np.isin(self.edges["ends"], np.flatnonzero(lost)).any(axis=1)]
 
     def adopt_solution(self, solution: Solution, chosen: BoolArray) -> None:
         """Track the `chosen` nodes from their poses in `solution`, which has the same frame."""
         paths, survey, nodes = self.paths, solution.survey, np.flatnonzero(chosen)
-        new = np.flatnonzero((chosen & (self.status == Status.LOST))[: paths.robots])
+        new = np.flatnonzero((chosen & (self.status == Track.LOST))[: paths.robots])
         self.states[new, SCALE] = self.draw_signs(START)[new, SCALE] * paths.noise.scale[new, None]
         self.states[nodes, :SCALE] = solution.poses.to_states()[nodes]
         self.drop_tracks(chosen)
-        self.status[nodes] = np.where(solution.grants.placed[nodes], Status.POSE, Status.POSITION)
+        self.status[nodes] = np.where(solution.grants.placed[nodes], Track.POSE, Track.POSITION)
         if chosen[paths.floor]:
             self.nodes["point"][paths.floor, Z] = survey.level
         edges = np.zeros(len(survey.ends), EDGE)
         edges["ends"], edges["time"] = survey.ends, find_newest(survey)
         edges["loss"] = np.rint(solution.check.losses * MILLI)
-        is_tracked = (self.status[survey.ends] > Status.LOST).all(axis=1)
+        is_tracked = (self.status[survey.ends] > Track.LOST).all(axis=1)
         self.store_edges(edges[is_tracked & chosen[survey.ends].any(axis=1)])
 
     def note_reasons(self, solution: Solution, searched: BoolArray) -> None:
@@ -147,7 +147,7 @@ class Ensemble:
     def move_origin(self) -> None:
         """Count positions and heights from the robots' median, so that they fit the core's bits."""
         paths, places = self.paths, self.states[:, :HEADING]
-        robots = np.flatnonzero(self.nodes["status"] >= Status.UNCONFIRMED)
+        robots = np.flatnonzero(self.nodes["status"] >= Track.UNCONFIRMED)
         if len(robots):
             shift = np.rint(find_median(places[robots, :, 0]) * MILLI).astype(np.int64)
             angles = round_angles(self.states[[paths.frame]])
@@ -166,9 +166,9 @@ class Ensemble:
         robots["time"], robots["point"] = paths.newest_times, paths.newest_points
         robots["odometer"], robots["age"] = paths.odometers, 0
         nodes["age"][paths.nodes :] = np.minimum(nodes["age"][paths.nodes :], 254) + 1
-        nodes["status"][nodes["age"] > self.recipe.max_absence] = Status.LOST
+        nodes["status"][nodes["age"] > self.recipe.max_absence] = Track.LOST
 
-        states = self.states * _RESOLUTION * (nodes["status"] > Status.LOST)[:, None, None]
+        states = self.states * _RESOLUTION * (nodes["status"] > Track.LOST)[:, None, None]
         offsets = subtract_states(states[..., 1:], states[..., :1])
         steps = np.ceil(np.abs(offsets).max(axis=2) / _MAX_OFFSET).clip(1, _MAX_STEP)
         nodes["estimate"] = np.rint(states[..., 0]).clip(-_MAX_ESTIMATE, _MAX_ESTIMATE)

@@ -8,7 +8,7 @@ from tmesh.fusion.core import CountingCore
 from tmesh.fusion.trails import mixture
 from tmesh.fusion.trails.backing import back_grants
 from tmesh.fusion.trails.chart import Reason
-from tmesh.fusion.trails.checkpoint import SCALE, Status
+from tmesh.fusion.trails.checkpoint import SCALE, Track
 from tmesh.fusion.trails.correction import correct_poses
 from tmesh.fusion.trails.ensemble import START, Ensemble, find_newest
 from tmesh.fusion.trails.granting import Grants, estimate_rounding, judge_spread
@@ -39,7 +39,7 @@ def filter_ensemble(ensemble: Ensemble, faults: int, core: CountingCore) -> Solu
     silenced = blame_robots(survey, ~outliers[:, None], recipe)[:, 0]
     # Any other outlier still pulls weakly, so that an honest robot can return to its edges.
     outliers &= np.logical_or(*silenced[survey.ends.T])
-    silenced |= ensemble.status == Status.UNCONFIRMED
+    silenced |= ensemble.status == Track.UNCONFIRMED
     losses = correct_poses(ensemble, motion, survey, fresh, outliers, silenced, core)
     ensemble.move_into_frame(slice(1))
 
@@ -53,14 +53,14 @@ def filter_ensemble(ensemble: Ensemble, faults: int, core: CountingCore) -> Solu
         survey.count_links((counts > 0) & marked)
         for marked in (losses < recipe.max_loss, losses >= recipe.max_loss)
     )
-    is_confirmed = (ensemble.status == Status.UNCONFIRMED) & (fitting > recipe.majority * failing)
-    ensemble.status[is_confirmed] = Status.POSE
+    is_confirmed = (ensemble.status == Track.UNCONFIRMED) & (fitting > recipe.majority * failing)
+    ensemble.status[is_confirmed] = Track.POSE
     return collapse_ensemble(ensemble, survey, core)
 
 
 def survey_tracks(ensemble: Ensemble, faults: int) -> TrailSurvey:
     """Build the factor graph among the tracked nodes, from shortly before the checkpoint on."""
-    paths, tracked = ensemble.paths, ensemble.status > Status.LOST
+    paths, tracked = ensemble.paths, ensemble.status > Track.LOST
     receivers = sum(len(report.positions) > 0 for report in paths.reports)
     tracked[paths.frame] = ensemble.anchored and receivers > faults
     new = paths.count_keyframes(ensemble.nodes["time"][: paths.robots])
@@ -77,8 +77,8 @@ def collapse_ensemble(ensemble: Ensemble, survey: TrailSurvey, core: CountingCor
     if (counted := check.kept & survey.firm).any():
         ensemble.misfit = float(np.clip(find_median(losses[counted]), *recipe.misfits))
 
-    tracked = (status > Status.LOST) & (np.arange(paths.nodes) < paths.floor)
-    trusted = tracked & ~check.contradicted & (status != Status.UNCONFIRMED)
+    tracked = (status > Track.LOST) & (np.arange(paths.nodes) < paths.floor)
+    trusted = tracked & ~check.contradicted & (status != Track.UNCONFIRMED)
     _fix_gauge(ensemble, survey, trusted, check, core)
     poses = ensemble.poses
     sharp, steady, entropy = judge_spread(
@@ -90,7 +90,7 @@ def collapse_ensemble(ensemble: Ensemble, survey: TrailSurvey, core: CountingCor
 
     located = sharp & trusted
     located &= ensemble.anchored or np.count_nonzero(located) > 1  # a lone position says nothing
-    placed = located & steady & (status == Status.POSE)
+    placed = located & steady & (status == Track.POSE)
     reasons = _explain_robots(ensemble, survey, check, placed)
     covariances = mixture.estimate_covariances(samples) + estimate_rounding(survey)
     grants = Grants(located, placed, covariances, samples, reasons, entropy)
@@ -120,10 +120,10 @@ def _place_anchors(ensemble: Ensemble, faults: int) -> None:
         anchors[paths.floor :], points[paths.floor :] = True, ensemble.origin
         ensemble.nodes["point"][paths.floor, Z] = ensemble.origin[Z]
         nodes = np.flatnonzero(anchors)
-        new = nodes[ensemble.status[nodes] == Status.LOST]
+        new = nodes[ensemble.status[nodes] == Track.LOST]
         ensemble.states[new, BIAS] = ensemble.draw_signs(START)[new, BIAS] * paths.noise.bias.min()
         ensemble.states[nodes, :HEADING] = (points[nodes] - ensemble.origin)[..., None] / MILLI
-        ensemble.anchors, ensemble.status[nodes] = anchors, Status.POSITION
+        ensemble.anchors, ensemble.status[nodes] = anchors, Track.POSITION
 
 
 def _fix_gauge(
@@ -151,7 +151,7 @@ def _explain_robots(
     for robot in np.flatnonzero(~placed[: ensemble.paths.robots]).tolist():
         if check.contradicted[robot]:
             reasons[robot] = Reason.CONTRADICTED
-        elif ensemble.status[robot] <= Status.POSITION:
+        elif ensemble.status[robot] <= Track.POSITION:
             reasons[robot] = list(Reason)[ensemble.nodes["reason"][robot]]
         else:
             reasons[robot] = Reason.TOO_LITTLE_MOTION if survey.linked[robot] else Reason.NO_LINK

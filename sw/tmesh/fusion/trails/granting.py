@@ -107,7 +107,7 @@ def judge_spread(
 ) -> tuple[BoolArray, BoolArray, float]:
     """Mark the `chosen` nodes whose position has a low entropy, and those whose heading has.
 
-    The entropy allows `slack` times the recipe's limits. Also returns the positions' mean entropy, in nat.
+    `slack` scales the recipe's limits. Also returns the positions' mean entropy, in nat.
     """
     sharp, steady = np.zeros((2, survey.paths.nodes), np.bool_)
     metres, radians = (slack * limit for limit in _get_limits(survey, recipe))

@@ -23,7 +23,7 @@ DEGREE = math.pi / 180
 METRES_PER_RADIAN = 10
 
 #: A time in a report, with a sighting's delay, stays below `NEVER`.
-_TIME_BITS, NEVER = 50, 1 << 48
+NEVER = 1 << 48
 
 
 @dataclasses.dataclass(frozen=True)
@@ -75,8 +75,6 @@ class Paths:
         self.firsts: IntArray = np.zeros(self.nodes, np.int64)
         self._present = np.arange(MAX_INSTANTS) < self.lengths[: self.robots, None]
         self.times = self._pad([report.times for report in reports], NEVER)
-        #: The rank of each robot's times among those of all robots.
-        self.moments = np.unique(self.times[: self.robots], return_inverse=True)[1]
         points = self._pad([report.points for report in reports])
         robots, newest = (
             slice(self.robots),
@@ -130,30 +128,6 @@ class Paths:
     def name_robots(self, marked: BoolArray) -> list[int]:
         """List the agents whose nodes are `marked`."""
         return [self.agents[robot] for robot in np.flatnonzero(marked[: self.robots])]
-
-    def interpolate(
-        self, tracks: FloatArray, nodes: IntArray, times: IntArray
-    ) -> tuple[FloatArray, IntArray, FloatArray, BoolArray]:
-        """Read `tracks`, which are `points` or `antennas`, at one time for each of `nodes`.
-
-        Returns the points (3, ...), their nearest instants, the variances that a straight line
-        between two instants adds, and whether each time lies within its trail. A landmark's does.
-        """
-        # One search serves all trails, since each robot's times get a range of their own.
-        robots, firsts = np.minimum(nodes, self.robots - 1), nodes * MAX_INSTANTS
-        table = self.times[: self.robots] + (np.arange(self.robots)[:, None] << _TIME_BITS)
-        passed = np.searchsorted(table.ravel(), times + (robots << _TIME_BITS), side="right")
-        last = firsts + self.lengths.take(nodes) - 1
-        before = np.minimum(np.maximum(passed - 1, firsts), last)
-        after = np.minimum(before + 1, last)
-        start, end = self.times.take(before), self.times.take(after)
-        inside = (start <= times) & (times <= end)
-        share = (times - start) * inside / np.maximum(end - start, 1)
-        points = tracks.reshape(3, -1).take(before, axis=1)
-        if share.any():
-            points += share * (tracks.reshape(3, -1).take(after, axis=1) - points)
-        bends = np.square(share * (1 - share) * self.ways.take(after) / 2)
-        return points, before - firsts + (share > 0.5), bends, inside | (nodes >= self.robots)
 
     def _pad(self, columns: list[IntArray], filling: int = 0) -> IntArray:
         padded = np.full((self.nodes, MAX_INSTANTS, *columns[0].shape[1:]), filling)

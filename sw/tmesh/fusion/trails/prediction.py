@@ -6,7 +6,7 @@ import numpy as np
 
 from tmesh.core.isa.relax import BIAS, HEADING, HYPOTHESES
 from tmesh.core.numeric import FloatArray, IntArray
-from tmesh.fusion.trails.checkpoint import SCALE, Status
+from tmesh.fusion.trails.checkpoint import SCALE, Track
 from tmesh.fusion.trails.ensemble import DRIFT_AFTER, DRIFT_BEFORE, Ensemble
 from tmesh.fusion.trails.poses import FULL_TURN, RADIAN, round_angles, turn_points
 from tmesh.fusion.trails.report import MILLI
@@ -33,14 +33,14 @@ def predict_poses(ensemble: Ensemble) -> Motion:
         ensemble.drop_tracks(restarted)
     has_gap = (resumed > before["time"]) | restarted[: paths.robots]
     before["since"][has_gap] = resumed[has_gap]
-    before["status"][has_gap & (before["status"] == Status.POSE)] = Status.UNCONFIRMED
+    before["status"][has_gap & (before["status"] == Track.POSE)] = Track.UNCONFIRMED
 
-    tracked = (before["status"] > Status.LOST) / MILLI
+    tracked = (before["status"] > Track.LOST) / MILLI
     chords = (paths.newest_points - before["point"]) * tracked[:, None] * [1, 1, not paths.flat]
     seconds = (paths.newest_times - before["time"]) * tracked
     ways, turns = np.abs(paths.odometers - before["odometer"]).T * tracked
     # Without a heading, a robot may have moved in any direction.
-    is_unoriented = before["status"] == Status.POSITION
+    is_unoriented = before["status"] == Track.POSITION
     states[is_unoriented, HEADING] = np.arange(0, FULL_TURN, FULL_TURN // HYPOTHESES)
     moves = turn_points(chords[..., None], round_angles(states))
     states[:, :HEADING] += moves * (1 + states[:, None, SCALE])

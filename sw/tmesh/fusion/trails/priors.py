@@ -10,7 +10,7 @@ from tmesh.core.isa.relax import BIAS, HEADING, HYPOTHESES, OFF, Framework, X, Y
 from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.fusion.trails.bodies import tie_bodies
-from tmesh.fusion.trails.checkpoint import Status
+from tmesh.fusion.trails.checkpoint import Track
 from tmesh.fusion.trails.ensemble import Ensemble
 from tmesh.fusion.trails.framework import to_logarithm
 from tmesh.fusion.trails.poses import RADIAN, round_angles, subtract_states, turn_points
@@ -35,7 +35,7 @@ def tie_poses(
 
     # No edge observes an error that all nodes share, so it would only weaken each prior.
     sharing = np.where(
-        nodes < paths.robots, ensemble.status[nodes] == Status.POSE, nodes < paths.floor
+        nodes < paths.robots, ensemble.status[nodes] == Track.POSE, nodes < paths.floor
     )
     if recipe.relative_priors and np.count_nonzero(sharing) > 1:
         weights = sharing / (average(np.square(errors[:, X]) + np.square(errors[:, Y])) + least)

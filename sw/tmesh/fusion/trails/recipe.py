@@ -94,7 +94,7 @@ class TrailRecipe:
     start_spreads: float = 3.0
     min_prior: float = 0.1  #: the least deviation of a prior, as a share of the residuals' median
     relative_priors: bool = True  #: whether the priors leave out the error that all nodes share
-    #: A prior has this share of the ensemble's variance, which also covers each edge's lasting error.
+    #: A prior has this share of the ensemble's variance, which includes edges' lasting errors.
     prior_share: float = 0.8
     max_scale: float = 4.0  #: an odometry is at most so many times too long or too short
     creep: float = 0.02  #: of a bias or a scale after one second, as a share of its deviation

@@ -15,7 +15,7 @@ from tmesh.fusion.core import CountingCore
 from tmesh.fusion.kind import Diagnostics, Testimony
 from tmesh.fusion.trails import audit
 from tmesh.fusion.trails.chart import Chart
-from tmesh.fusion.trails.checkpoint import SCALE, Status, decode_checkpoint
+from tmesh.fusion.trails.checkpoint import SCALE, Track, decode_checkpoint
 from tmesh.fusion.trails.drawing import draw_chart, explain_chart
 from tmesh.fusion.trails.ensemble import Ensemble
 from tmesh.fusion.trails.filtering import collapse_ensemble, filter_ensemble, survey_tracks
@@ -62,7 +62,7 @@ def _track_swarm(
     advances = np.count_nonzero(is_ready | is_urgent) > faults
 
     # Absent robots count, so that a proposer cannot end the track by leaving reports out.
-    absent = np.count_nonzero(ensemble.nodes["status"][paths.nodes :] == Status.POSE)
+    absent = np.count_nonzero(ensemble.nodes["status"][paths.nodes :] == Track.POSE)
     is_weak = 2 * np.count_nonzero(track.grants.located[: paths.robots]) + absent <= paths.robots
     is_gone = not _can_track(track) and absent < paths.robots
     is_due = recipe.is_audit_due(ensemble.count - 1) if testimony.audit is None else testimony.audit
@@ -110,7 +110,7 @@ def _join_nodes(ensemble: Ensemble, track: Solution, core: CountingCore) -> bool
     paths, recipe, grants = ensemble.paths, ensemble.recipe, track.grants
     published = np.where(np.arange(paths.nodes) < paths.robots, grants.placed, grants.located)
     published[paths.floor :] = track.survey.known.nodes[paths.floor :]
-    published = (published & (ensemble.status > Status.LOST)) | ensemble.anchors
+    published = (published & (ensemble.status > Track.LOST)) | ensemble.anchors
     wanted = ~published
     wanted[paths.floor :] &= [any(len(report.heights) for report in paths.reports), False]
     if not wanted.any():
@@ -122,7 +122,7 @@ def _join_nodes(ensemble: Ensemble, track: Solution, core: CountingCore) -> bool
     solution = acquire_poses(survey_trails(paths, track.survey.faults, recipe, known), core, recipe)
     ensemble.note_reasons(solution, wanted)
     # A position alone replaces neither a tracked pose nor a published position.
-    is_vacant = (ensemble.status <= Status.POSITION) & ~grants.located
+    is_vacant = (ensemble.status <= Track.POSITION) & ~grants.located
     found = wanted & _mark_found(solution) & (solution.grants.placed | is_vacant)
     ensemble.adopt_solution(solution, found)
     return bool(found.any())
