@@ -21,6 +21,10 @@ from tmesh.support.errors import InvalidInput
 #: Where x, y, z and the heading lie in a covariance of ROS, which also has roll and pitch.
 _AXES = np.ix_([0, 1, 2, 5], [0, 1, 2, 5])
 
+#: A neighbour's odometry has jumped if it misses the map's motion by so many metres or radians,
+#: beyond three standard deviations.
+_JUMP = 0.5
+
 
 class _Track(NamedTuple):
     """A neighbour at its newest odometry."""
@@ -31,6 +35,8 @@ class _Track(NamedTuple):
     odometry: RigidTransform
     #: Its motion in a second, as exponential coordinates in its body's frame.
     twist: FloatArray
+    #: Of its pose relative to this robot's body, along the axes of this robot's odometry.
+    covariance: FloatArray
 
 
 class Neighbourhood:
@@ -78,11 +84,7 @@ class Neighbourhood:
             for name, point in view.landmarks.items()
             if view.support[name] > self._faults and "\0" not in name
         }
-        estimates = {}
-        for agent, track in self._tracks.items():
-            lever = view.positions[agent] - view.positions[me]
-            covariance = view.covariances[agent] + _carry(view.covariances[me], lever)
-            estimates[agent] = odom, track.pose, covariance
+        estimates = {a: (odom, track.pose, track.covariance) for a, track in self._tracks.items()}
         if anchoring := self._anchor(atlas):
             self._correction = anchoring.motion @ atlas.corrections[me].as_matrix()
             estimates[me] = self._settings.world_frame, *_place(atlas, me, anchoring)
@@ -110,14 +112,21 @@ class Neighbourhood:
         """Take the speed from the neighbour's own odometry, which is free of the map's noise."""
         time, pose, last = view.times[agent], view.poses[agent], self._tracks.get(agent)
         odometry, twist = view.corrections[agent].inv() * pose, np.zeros(6)
+        relative = view.relative_covariance(self._agent, agent)
+        covariance = _rotate(relative, view.poses[self._agent].as_matrix())
         if last and 0 < time - last.time <= self._settings.max_age + 1 / self._settings.hertz:
-            twist = (last.odometry.inv() * odometry).as_exp_coords() / (time - last.time)
-        return _Track(time, pose, odometry, twist)
+            move = last.odometry.inv() * odometry
+            miss = np.linalg.norm((pose.inv() * last.pose * move).as_exp_coords())
+            has_jumped = miss > _JUMP + 3 * np.sqrt(covariance.trace())
+            twist = last.twist if has_jumped else move.as_exp_coords() / (time - last.time)
+        return _Track(time, pose, odometry, twist, covariance)
 
     def _anchor(self, atlas: TrailMap) -> Anchoring | None:
         if atlas.anchored:
             points = np.array([*atlas.positions.values()])
-            return Anchoring(np.eye(4), points, self._settings.sensor.position_metres)
+            # Among surveyed anchors, the map's covariances already hold the whole error.
+            error = 0 if self._settings.anchors else self._settings.sensor.position_metres
+            return Anchoring(np.eye(4), points, error)
         if not self._settings.landmarks:
             return None
         try:
@@ -143,13 +152,21 @@ class Neighbourhood:
 
 def _place(atlas: TrailMap, agent: int, anchoring: Anchoring) -> tuple[RigidTransform, FloatArray]:
     """Return a robot's pose in the world, and a covariance that includes the anchoring's error."""
-    pose, turn = RigidTransform.from_matrix(anchoring.motion) * atlas.poses[agent], np.eye(4)
-    turn[:3, :3] = anchoring.motion[:3, :3]
+    pose = RigidTransform.from_matrix(anchoring.motion) * atlas.poses[agent]
+    own = _rotate(atlas.covariances[agent], anchoring.motion)
+    if not anchoring.error:
+        return pose, own
     centre, variance = anchoring.points.mean(axis=0), anchoring.error**2
     inertia = max(float(np.sum((anchoring.points - centre)[:, :2] ** 2)), variance)
     of_fit = np.diag([variance / len(anchoring.points)] * 3 + [variance / inertia])
-    own = turn @ atlas.covariances[agent] @ turn.T
     return pose, own + _carry(of_fit, pose.translation - centre)
+
+
+def _rotate(covariance: FloatArray, motion: FloatArray) -> FloatArray:
+    """Express a covariance of x, y, z and heading in the frame into which `motion` leads."""
+    jacobian = np.eye(4)
+    jacobian[:3, :3] = motion[:3, :3]
+    return jacobian @ covariance @ jacobian.T
 
 
 def _carry(covariance: FloatArray, lever: FloatArray) -> FloatArray:

@@ -111,7 +111,10 @@ class TrailTracker(BridgeTracker):
 
     def _update_evidence(self) -> None:
         self._find_range_topics()
+        reset_time = self._recorder.trail.reset_time
         self._recorder.catch_up(self._now)
+        if self._recorder.trail.reset_time > reset_time:  # the tree hangs from the former frame
+            self._neighbourhood.clear()
         if self._recorder.newest > self._stated:
             self._stated = self._recorder.newest
             self._stream.update(self._recorder.trail, self._stated)
@@ -126,7 +129,9 @@ class TrailTracker(BridgeTracker):
         check_verdict(verdict, "trail", settings)
         if self._agent not in certificate.value.poses:
             raise InvalidInput("its trail is not among those that the swarm fused")
-        settings.check_stamp(certificate.value.times[self._agent], self._now)
+        settings.check_stamp(time := certificate.value.times[self._agent], self._now)
+        if time < round(self._recorder.trail.reset_time, 3):  # a map has whole milliseconds
+            raise InvalidInput("its odometry has jumped since this map")
         poses = self._neighbourhood.adopt(certificate.value, self._recorder.odom, self._now)
         for agent, pose in poses.items():
             topic = self._topics + ("/pose" if agent == self._agent else f"/robot{agent}/pose")

@@ -20,10 +20,16 @@ ME, SPREADS = 1, np.array([0.02, 0.03, 0.01, 0.02])
 FRAME = build_pose([3, -7, 2], [0, 0, 1])
 
 
+class KnownMap(tmesh.TrailMap):
+    def relative_covariance(self, observer: int, other: int) -> np.ndarray:
+        """Make a neighbour vague along the observer's x, by an amount that tells the two apart."""
+        return np.diag([0.01 * other / observer, 0, 0, 0.0004])
+
+
 def build_map(time: float, silent: int = -1, hidden: str = "") -> tmesh.TrailMap:
     times = {agent: time - 10 * (agent == silent) for agent in range(4)}
     poses = {agent: FRAME * find_body(agent, times[agent]) for agent in times}
-    return tmesh.TrailMap(
+    return KnownMap(
         poses=poses,
         positions={agent: pose.translation for agent, pose in poses.items()},
         landmarks={name: FRAME.apply(point) for name, point in LANDMARKS.items()},
@@ -56,16 +62,22 @@ def test_a_neighbour_goes_on_along_its_curve_and_a_silent_one_is_left_out() -> N
     assert not neighbourhood.adopt(build_map(20.5, silent=3), "odom", 21), "a pose came twice"
 
 
-def test_a_neighbours_covariance_is_that_of_both_robots_random_errors() -> None:
-    atlas, rng = build_map(20), np.random.default_rng(0)
-    [own, other] = [
-        [*atlas.positions[a], 0] + SPREADS * rng.normal(size=(40_000, 4)) for a in (ME, 2)
-    ]
-    shift, heading = other - own, own[:, 3] + atlas.corrections[ME].rotation.as_rotvec()[2]
-    flat = (shift[:, 0] + 1j * shift[:, 1]) * np.exp(-1j * heading)
-    sampled = np.cov([flat.real, flat.imag, shift[:, 2], shift[:, 3]])
-    stated = np.reshape(make_neighbourhood().adopt(atlas, "odom", 20)[2].pose.covariance, (6, 6))
-    assert stated[np.ix_([0, 1, 2, 5], [0, 1, 2, 5])] == pytest.approx(sampled, rel=0.05, abs=6e-5)
+def test_a_neighbours_covariance_is_the_relative_one_along_the_odometrys_axes() -> None:
+    message = make_neighbourhood().adopt(build_map(20), "odom", 20)[2]
+    stated = np.reshape(message.pose.covariance, (6, 6))
+    ahead = (find_odom(ME).inv() * find_body(ME, 20)).rotation.apply([1, 0, 0])
+    assert stated[:3, :3] == pytest.approx(0.02 * np.outer(ahead, ahead))
+    assert stated[5, 5] == pytest.approx(0.0004)
+
+
+@pytest.mark.parametrize(("shift", "yaw"), [(20, 0), (0, 2)])
+def test_a_reset_of_a_neighbours_odometry_is_no_motion(shift: float, yaw: float) -> None:
+    neighbourhood, maps = make_neighbourhood(), {time: build_map(time) for time in (20, 20.5, 21)}
+    maps[21].corrections[2] *= build_pose([shift, 0, 0], [0, 0, yaw])
+    for time, atlas in maps.items():
+        neighbourhood.adopt(atlas, "odom", time)
+    truth = (find_odom(ME).inv() * find_body(2, 22)).as_matrix()
+    assert neighbourhood.build_tree(22)["swarm/robot2"][1] == pytest.approx(truth, abs=1e-6)
 
 
 def test_surveyed_landmarks_anchor_the_odometry_and_the_last_fit_lasts() -> None:

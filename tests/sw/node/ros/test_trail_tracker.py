@@ -6,6 +6,7 @@ radios with their own numbers in topics. Robots 2 and 3 use `tmesh.Client`.
 
 import collections
 import contextlib
+import itertools
 import math
 from collections.abc import Iterator
 from pathlib import Path
@@ -17,7 +18,7 @@ import pytest
 import tmesh
 from tmesh.node.testnet import folders, running
 
-from .world import CAMERA, find_body, find_odom, measure_gap, read_pose
+from .world import CAMERA, LANDMARKS, build_pose, find_body, find_odom, measure_gap, read_pose
 
 pytest.importorskip("cyclonedds", reason="`make robots` installs cyclonedds")
 pytest.importorskip("rosbags", reason="`make robots` installs rosbags")
@@ -66,11 +67,12 @@ class Simulator:
         mount = stamp_pose("camera", "robot0/base_link", 0, CAMERA.inv())
         self.peer.publish_message("/r0/tf_static", build_message("TFMessage", [mount]), LATCHED)
         self.heard = collections.defaultdict(list)
+        self.odoms = [find_odom(agent) for agent in range(4)]
 
     def step(self) -> None:
         self.time = time = self.time + STEP
         publish, bodies = self.peer.publish_message, [find_body(a, time) for a in range(4)]
-        odometry = [find_odom(agent).inv() * body for agent, body in enumerate(bodies)]
+        odometry = [self.odoms[agent].inv() * body for agent, body in enumerate(bodies)]
         publish("/clock", build_message("Clock", build_time(time)))
         camera = stamp_pose("robot0/odom", "camera", time, odometry[0] * CAMERA)
         publish("/r0/tf", build_message("TFMessage", [camera]))
@@ -179,3 +181,39 @@ def test_the_log_says_once_why_the_robot_has_no_pose(simulator: Simulator) -> No
     before, after = simulator.read_log(0).split("this robot has a pose", 1)
     assert before.count("no pose: TF has no present transform from 'robot0/odom'") == 1
     assert "mixed" not in before + after
+
+
+def test_the_tree_follows_resets_of_both_odometries(simulator: Simulator) -> None:
+    for agent in (1, 3):
+        simulator.odoms[agent] = build_pose([20, 9 * agent, 0], [0, 0, agent + 1])
+    reset_time = simulator.time
+    await_truthy(lambda: read_time(simulator.await_pose("/r1/where/robot3/pose")) > reset_time)
+    simulator.step()  # this takes the transforms from before the reset
+    heard = simulator.collect("/tf", "r1/where/robot3", 40)
+    poses = {read_time(each): simulator.odoms[1] * read_pose(each) for each in heard}
+    assert np.median([measure_gap(pose, find_body(3, t)) for t, pose in poses.items()]) < 0.2
+
+
+def test_one_robot_gets_its_pose_among_surveyed_anchors(lone_node: Path, tmp_path: Path) -> None:
+    anchors, table = dict(enumerate(LANDMARKS.values())), tmp_path / "anchors.csv"
+    table.write_text(
+        "id,x,y,z\n" + "".join(f"{n},{x},{y},{z}\n" for n, (x, y, z) in anchors.items())
+    )
+    peer, times = Peer(domain := find_free_domain()), itertools.count(100, 2 * STEP)
+
+    def step() -> list[Any]:
+        publish, body = peer.publish_message, find_body(0, time := next(times))
+        publish("/clock", build_message("Clock", build_time(time)))
+        publish("/odom", build_odometry("odom", "base", time, find_odom(0).inv() * body))
+        for name, point in anchors.items():  # the anchor 0 is not the agent 0
+            metres = math.dist(body.translation, point)
+            publish("/tmesh/where/ranges", build_range(str(name), time, metres))
+        return peer.take_new("/tmesh/where/pose", "PoseWithCovarianceStamped")
+
+    words = ["where=trail", "--use-sim-time", "--max-age=10", "--odometry=/odom"]
+    words += [f"--anchors={table}", "--sensor=metres=0.03,range_share=0", "--drift=scale=0.02"]
+    with run_bridge(lone_node, domain, tmp_path / "ros.log", *words):
+        message = [await_truthy(step) for _ in range(4)][-1][-1]
+    assert message.header.frame_id == "map"
+    assert measure_gap(read_estimate(message), find_body(0, read_time(message))) < 0.2
+    assert 0 < message.pose.covariance[0] < 0.2**2
