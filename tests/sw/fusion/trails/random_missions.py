@@ -1,0 +1,95 @@
+"""Random whole missions: a published pose is right, whatever the swarm and its faulty members do.
+
+python -m tests.sw.fusion.trails.random_missions FIRST_SEED MISSIONS [hostile]
+"""
+
+import dataclasses
+import sys
+from collections import Counter
+
+import numpy as np
+
+import tmesh
+from tests.sw.fusion.trails.test_hostile import draw_report
+from tests.sw.fusion.trails.worlds import MISHAPS, MOTIONS, World, mark_wrong
+
+
+def draw_mission(seed):
+    """Draw a world, and the steps of its ticks."""
+    rng = np.random.default_rng([seed, 0])
+
+    def pick(*choices):
+        return choices[rng.integers(len(choices))]
+
+    def spread(least, most):
+        return least * (most / least) ** rng.random()
+
+    chances = {"heights": 0.5, "tags": 0.1, "gps": 0.1, "anchors": 0.1}
+    between = pick(*5 * [("ranges",)], ("sightings",), ("ranges", "sightings"))
+    onset, rate = int(rng.integers(20, 45)), pick(1, 1, 2, 3)
+    world = World(
+        seed,
+        robots=int(spread(2, 11)),
+        spacing=spread(2, 100),
+        speed=spread(0.3, 4),
+        motion=pick(*MOTIONS),
+        sensors=(*between, *(name for name, chance in chances.items() if rng.random() < chance)),
+        flat=rng.random() < 0.3,
+        step=pick(0.5, 1.0, 1.0, 2.0),
+        rate=rate,
+        share=pick(1, 1 / rate, 0.4 / rate),
+        noise=spread(0.03, 0.2),
+        bias=pick(0, 0, 0.2),
+        drift=tmesh.Drift(spread(0.01, 0.05), spread(0.3, 2), scale=pick(0, 0, 0, 0.05)),
+        free=pick(0, 20, 30, 30),
+        steps=70,
+        mishap=pick(*MISHAPS),
+        span=(onset, onset + pick(3, 6, 20)),
+    )
+    return world, range(pick(4, 12, 29), 71, pick(4, 7, 9))
+
+
+def count_poses(seed, members=""):
+    """Count the honest robots' poses. The f further `members` are "silent" or "hostile".
+
+    The honest robots' radios really hear those members, but measure nothing to them.
+    """
+    (world, ticks), rng = draw_mission(seed), np.random.default_rng([seed, 3])
+    faults = min((world.robots - 1) // 2, 2) if members else (world.robots - 1) // 3
+    further = range(world.robots, world.robots + faults * bool(members))
+    counts, fused = Counter(), None
+    for _, trails, truth in world.replay(ticks):
+        for member in further:
+            for trail in filter(None, trails):
+                trail.add_peer(member)
+        lies = [
+            _draw_lie(rng, trails[1].to_report(), member, further.stop)
+            if members == "hostile"
+            else None
+            for member in further
+        ]
+        fused = tmesh.fuse(trails + lies, faults, previous=fused)
+        wrong = mark_wrong(*world.measure_errors(fused, truth))
+        counts.update(wanted=sum(map(bool, trails)), published=len(wrong), wrong=int(wrong.sum()))
+    return counts
+
+
+def _draw_lie(rng, honest, author, agents):
+    """Draw any legal report, mostly with the honest robots' times."""
+    report = draw_report(rng, author, agents)
+    if rng.random() < 0.8:
+        step = rng.choice([10, 500, 1000, 1000])
+        times = honest.times[-1] - step * np.arange(len(report.times))[::-1]
+        report = dataclasses.replace(report, times=times, started=0, resumed=0)
+    return report
+
+
+if __name__ == "__main__":
+    first, missions = map(int, sys.argv[1:3])
+    for members in ("silent", "hostile") if sys.argv[3:] else ("",):
+        total = Counter()
+        for seed in range(first, first + missions):
+            total.update(counts := count_poses(seed, members))
+            if counts["wrong"]:
+                print(dict(counts), *draw_mission(seed), flush=True)
+        print(members or "honest", dict(total))
