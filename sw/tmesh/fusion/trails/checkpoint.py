@@ -27,7 +27,7 @@ class Track(enum.IntEnum):
 
     LOST = 0  #: nothing
     POSITION = 1  #: its position only, as for every landmark
-    UNCONFIRMED = 2  #: its pose, unless the odometry jumped during a gap
+    UNCONFIRMED = 2  #: its pose, unless the odometry has failed, or jumped during a gap
     POSE = 3
 
 

@@ -18,9 +18,11 @@ from tmesh.fusion.trails.checkpoint import (
 )
 from tmesh.fusion.trails.known import Known
 from tmesh.fusion.trails.locating import Solution
+from tmesh.fusion.trails.mixture import estimate_covariances
 from tmesh.fusion.trails.paths import NEVER, Paths, find_median
 from tmesh.fusion.trails.poses import (
     FULL_TURN,
+    RADIAN,
     HypothesisPoses,
     round_angles,
     subtract_states,
@@ -120,8 +122,13 @@ class Ensemble:
         """Track the `chosen` nodes from their poses in `solution`, which has the same frame."""
         paths, survey, nodes = self.paths, solution.survey, np.flatnonzero(chosen)
         new = np.flatnonzero((chosen & (self.status == Track.LOST))[: paths.robots])
-        self.states[new, SCALE] = self.draw_signs(START)[new, SCALE] * paths.noise.scale[new, None]
+        signs = self.draw_signs(START)
+        self.states[new, SCALE] = signs[new, SCALE] * paths.noise.scale[new, None]
         self.states[nodes, :SCALE] = solution.poses.to_states()[nodes]
+        # A heading has drifted since the middle of its newest body, which no hypothesis shows yet.
+        grants = solution.grants
+        unseen = (grants.covariances - estimate_covariances(grants.samples))[nodes, HEADING, HEADING]
+        self.states[nodes, HEADING] += signs[nodes, HEADING] * np.sqrt(unseen)[:, None] * RADIAN
         self.drop_tracks(chosen)
         self.status[nodes] = np.where(solution.grants.placed[nodes], Track.POSE, Track.POSITION)
         if chosen[paths.floor]:

@@ -53,8 +53,10 @@ def filter_ensemble(ensemble: Ensemble, faults: int, core: CountingCore) -> Solu
         survey.count_links((counts > 0) & marked)
         for marked in (losses < recipe.max_loss, losses >= recipe.max_loss)
     )
-    is_confirmed = (ensemble.status == Track.UNCONFIRMED) & (fitting > recipe.majority * failing)
-    ensemble.status[is_confirmed] = Track.POSE
+    # The smoothed losses take seconds to show broken odometry, so the new measurements judge too.
+    status = ensemble.status
+    status[(status == Track.UNCONFIRMED) & (fitting > recipe.majority * failing)] = Track.POSE
+    status[(status == Track.POSE) & (failing > np.maximum(fitting, max(faults, 1)))] = Track.UNCONFIRMED
     return collapse_ensemble(ensemble, survey, core)
 
 
@@ -138,6 +140,10 @@ def _fix_gauge(
     if ensemble.anchors.any() or np.count_nonzero(members) < 2:
         return
     poses = HypothesisPoses.from_states(ensemble.states)
+    # ALIGN has 16 bits, so liars that fly far away must not set its scale.
+    places = poses.places[np.flatnonzero(members)]
+    extents = np.abs(places - find_median(places)).max(axis=(1, 2))
+    members[members] = extents <= ensemble.recipe.reach_ratio * max(np.sort(extents)[len(extents) // 2], survey.length)
     ensemble.states[:, :SCALE] = mixture.remove_gauge(
         poses, members, survey.deviation, core
     ).to_states()
@@ -150,6 +156,8 @@ def _explain_robots(
     reasons = {}
     for robot in np.flatnonzero(~placed[: ensemble.paths.robots]).tolist():
         if check.contradicted[robot]:
+            reasons[robot] = Reason.CONTRADICTED
+        elif ensemble.status[robot] == Track.UNCONFIRMED and survey.linked[robot]:
             reasons[robot] = Reason.CONTRADICTED
         elif ensemble.status[robot] <= Track.POSITION:
             reasons[robot] = list(Reason)[ensemble.nodes["reason"][robot]]
