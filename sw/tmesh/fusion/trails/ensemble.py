@@ -127,7 +127,9 @@ class Ensemble:
         self.states[nodes, :SCALE] = solution.poses.to_states()[nodes]
         # A heading has drifted since the middle of its newest body, which no hypothesis shows yet.
         grants = solution.grants
-        unseen = (grants.covariances - estimate_covariances(grants.samples))[nodes, HEADING, HEADING]
+        unseen = (grants.covariances - estimate_covariances(grants.samples))[
+            nodes, HEADING, HEADING
+        ]
         self.states[nodes, HEADING] += signs[nodes, HEADING] * np.sqrt(unseen)[:, None] * RADIAN
         self.drop_tracks(chosen)
         self.status[nodes] = np.where(solution.grants.placed[nodes], Track.POSE, Track.POSITION)

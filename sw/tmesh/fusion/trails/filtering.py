@@ -3,7 +3,7 @@
 import numpy as np
 
 from tmesh.core.isa.relax import BIAS, HEADING, Z
-from tmesh.core.numeric import BoolArray
+from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.trails import mixture
 from tmesh.fusion.trails.backing import back_grants
@@ -49,14 +49,7 @@ def filter_ensemble(ensemble: Ensemble, faults: int, core: CountingCore) -> Solu
     edges["time"], edges["age"] = find_newest(survey), 0
     ensemble.store_edges(edges[counts > 0])
 
-    fitting, failing = (
-        survey.count_links((counts > 0) & marked)
-        for marked in (losses < recipe.max_loss, losses >= recipe.max_loss)
-    )
-    # The smoothed losses take seconds to show broken odometry, so the new measurements judge too.
-    status = ensemble.status
-    status[(status == Track.UNCONFIRMED) & (fitting > recipe.majority * failing)] = Track.POSE
-    status[(status == Track.POSE) & (failing > np.maximum(fitting, max(faults, 1)))] = Track.UNCONFIRMED
+    _confirm_poses(ensemble, survey, losses, counts)
     return collapse_ensemble(ensemble, survey, core)
 
 
@@ -112,6 +105,22 @@ def collapse_ensemble(ensemble: Ensemble, survey: TrailSurvey, core: CountingCor
     )
 
 
+def _confirm_poses(
+    ensemble: Ensemble, survey: TrailSurvey, losses: FloatArray, counts: IntArray
+) -> None:
+    """Judge each robot by its edges' mean `losses` over `counts` new residuals.
+
+    The smoothed losses would take seconds to show broken odometry.
+    """
+    status, recipe = ensemble.status, ensemble.recipe
+    # A mean of fewer residuals than a block scatters more about 1.
+    fails = (losses - 1) * np.sqrt(np.minimum(counts / recipe.block, 1)) >= recipe.max_loss - 1
+    fitting, failing = survey.count_links((counts > 0) & ~fails), survey.count_links(fails)
+    status[(status == Track.UNCONFIRMED) & (fitting > recipe.majority * failing)] = Track.POSE
+    is_broken = failing > np.maximum(fitting, max(survey.faults, 1))
+    status[(status == Track.POSE) & is_broken] = Track.UNCONFIRMED
+
+
 def _place_anchors(ensemble: Ensemble, faults: int) -> None:
     """Fix the surveyed anchors in all hypotheses, if more than f robots measure any."""
     paths = ensemble.paths
@@ -143,7 +152,9 @@ def _fix_gauge(
     # ALIGN has 16 bits, so liars that fly far away must not set its scale.
     places = poses.places[np.flatnonzero(members)]
     extents = np.abs(places - find_median(places)).max(axis=(1, 2))
-    members[members] = extents <= ensemble.recipe.reach_ratio * max(np.sort(extents)[len(extents) // 2], survey.length)
+    members[members] = extents <= ensemble.recipe.reach_ratio * max(
+        np.sort(extents)[len(extents) // 2], survey.length
+    )
     ensemble.states[:, :SCALE] = mixture.remove_gauge(
         poses, members, survey.deviation, core
     ).to_states()

@@ -120,11 +120,12 @@ def survey_trails(
     fits &= counted[links]
     rows, links, ends = rows.select(fits), (np.cumsum(counted) - 1)[links[fits]], ends[counted]
     stays = thin_rows(rows, links, parts[fits], group[: paths.robots], faults, recipe)
+    sure = known.nodes if known.frozen else known.anchors
     evidence = (
         rows.select(stays),
         links[stays],
         ends,
-        *_share_votes(ends, paths.robots, faults, known.anchors),
+        *_share_votes(ends, paths.robots, faults, sure),
     )
     return TrailSurvey(
         paths,
@@ -168,15 +169,16 @@ def mark_largest_group(paths: Paths, ends: IntArray, faults: int, known: BoolArr
 
 
 def _share_votes(
-    ends: IntArray, robots: int, faults: int, anchors: BoolArray
+    ends: IntArray, robots: int, faults: int, sure: BoolArray
 ) -> tuple[FloatArray, BoolArray]:
     """Return each link's share of a vote, and whether it is firm.
 
     A landmark with at most f witnesses has no vote. Up to 2f witnesses may be mostly liars, who can
     restate any number of landmarks. So landmarks with the same few witnesses share one vote.
+    An edge to a node that is `sure`, such as an anchor, is always firm.
     """
     firm = (ends[:, 1] < robots) | (np.bincount(ends[:, 1])[ends[:, 1]] > 2 * faults)
-    firm |= anchors[ends[:, 1]]
+    firm |= sure[ends[:, 1]]
     witnesses: dict[int, tuple[int, ...]] = {}
     for robot, landmark in ends[~firm].tolist():
         witnesses[landmark] = (*witnesses.get(landmark, ()), robot)

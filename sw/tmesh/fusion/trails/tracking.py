@@ -116,6 +116,12 @@ def _join_nodes(ensemble: Ensemble, track: Solution, core: CountingCore) -> bool
     if not wanted.any():
         return False
     frozen = published & ~blame_robots(track.survey, track.check.holds[:, None], recipe)[:, 0]
+    # A landmark that f robots could have placed is no reference.
+    landmarks, witnesses = (
+        slice(paths.robots, paths.floor),
+        track.survey.count_links(track.check.kept),
+    )
+    frozen[landmarks] &= ((witnesses > track.survey.faults) | ensemble.anchors)[landmarks]
     if not frozen[: paths.robots].any():
         return False
     known = ensemble.to_known(frozen, frozen | wanted, frozen=True)

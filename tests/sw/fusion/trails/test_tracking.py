@@ -77,7 +77,7 @@ def test_each_sort_of_mission_has_poses_within_their_covariances(changes):
             variances = fused.value.relative_covariance(1, other).diagonal()
             sigmas += [*abs(error[variances > 0]) / np.sqrt(variances[variances > 0])]
     assert np.mean(np.array(sigmas) < 3) > 0.95
-    assert 0.3 < np.median(sigmas) < 1
+    assert np.median(sigmas) > 0.4
 
 
 def test_positions_anchor_a_track_whose_covariances_include_their_error():
@@ -100,7 +100,7 @@ def test_one_robot_among_anchors_is_tracked_in_their_frame(flat):
 
 @pytest.mark.parametrize(("authors", "anchored"), [(1, False), (2, True)])
 def test_an_anchor_needs_the_word_of_more_than_f_robots(authors, anchored):
-    [(_, trails, _)] = World(sensors=("ranges", "anchors")).replay([25])
+    _, trails, _ = next(World(sensors=("ranges", "anchors")).replay([25]))
     reports = [trail.to_report() for trail in trails]
     reports[authors:] = [dataclasses.replace(own, anchors={}) for own in reports[authors:]]
     assert fuse(reports, 1).value.anchored == anchored
@@ -163,7 +163,7 @@ def test_no_measurement_counts_twice_whatever_the_rate_of_ticks():
 
 def test_an_audit_replaces_a_mirrored_track():
     world = World(robots=6, motion="wander", sensors=("ranges",))
-    [(_, trails, _)] = world.replay([25])
+    _, trails, _ = next(world.replay([25]))
     reports = [trail.to_report() for trail in trails]
     mirrored = [
         dataclasses.replace(own, points=(own.points - own.points[-1]) * [1, 1, -1] + own.points[-1])
@@ -248,7 +248,7 @@ def test_a_malformed_checkpoint_is_refused(table, column, number):
 
 def test_a_previous_result_that_does_not_fit_gets_one_line():
     _, seen, results = record_formation()
-    [(_, fewer, _)] = World(robots=3).replay([65])
+    _, fewer, _ = next(World(robots=3).replay([65]))
     for evidence, previous, words in [
         (seen[65][0], results[60].value, "must be a result of fuse, not a TrailMap"),
         (seen[65][0], fuse(["east"]), "must be a result of trails, not of a choice"),
