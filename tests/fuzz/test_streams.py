@@ -8,6 +8,7 @@ import pytest
 from tests.sw.consensus.streams.harness import WHERE, Swarm
 from tmesh.consensus.sections.items import Form
 from tmesh.consensus.streams import TickCertificate
+from tmesh.consensus.streams.items import Opening
 from tmesh.consensus.streams.message import TickMessage
 from tmesh.node.streams.recording import read_certificates
 from tmesh.simulation.adversaries.stream_liars import STREAM_LIARS
@@ -29,6 +30,7 @@ class Tapped(Swarm):
 MESSAGES: set[bytes] = set()
 RUN = Tapped(4, liars={LIAR: STREAM_LIARS["equivocate"]}).launch().run(0.35)
 CERTIFICATE = RUN.list_certificates(VICTIM)[0].encoded
+REQUEST = b"\2" + WHERE.id + (1).to_bytes(8)
 ITEMS = sorted({item for message in MESSAGES for item in TickMessage.decode(message).items})
 
 
@@ -41,6 +43,15 @@ def deliver_message(message: bytes) -> None:
         swarm.deliver(LIAR, VICTIM, message)
         swarm.deliver(VICTIM, LIAR, message)
     swarm.run_until(0.26)
+
+
+def deliver_checkpoint(message: bytes) -> None:
+    """Give a message to an agent that has just asked its sender for a checkpoint."""
+    swarm, body = Swarm(4), Opening(0, 0, b"", checkpoint=1).encode()
+    swarm.boot(VICTIM)
+    item = WHERE.sign_item(swarm.computers[LIAR].signer, TICK, Form.OPENING, body)
+    swarm.send_items(LIAR, VICTIM, TICK, [item])
+    swarm.deliver(LIAR, VICTIM, message)
 
 
 def make_signed_delivery(form: Form) -> tuple[list[bytes], Callable[[bytes], None]]:
@@ -61,6 +72,7 @@ PARSERS = {
 }
 DELIVERIES = {
     "agent": (sorted(MESSAGES), deliver_message),
+    "checkpoint": ([REQUEST, REQUEST + CERTIFICATE], deliver_checkpoint),
     "signed opening": make_signed_delivery(Form.OPENING),
     "signed proposal": make_signed_delivery(Form.PROPOSAL),
     "signed attestation": make_signed_delivery(Form.ATTEST),

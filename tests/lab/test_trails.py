@@ -121,4 +121,4 @@ def test_real_nodes_certify_a_stream_of_trails(monkeypatch):
     monkeypatch.setattr(live, "PORTS", [find_free_ports(7)])
     (row,) = measure(stream.measure_stream, "nodes$")
     assert float(row["certified, %"]) > 0
-    assert float(row["error, m"]) < 0.3
+    assert float(row["RMSE, m"]) < 0.3

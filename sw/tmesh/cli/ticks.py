@@ -143,6 +143,7 @@ def _print_tick(fields: Mapping[str, Any], as_json: bool) -> None:
     state = f"{fields['signers']} signers" if fields["final"] else "not certified"
     state += "" if fields.get("fresh", True) else ", may be old"
     state += "" if fields["backed"] else ", not backed"
+    state += ", acquired" if fields.get("acquired") else ""
     if any(spread := fields.get("spread", ())):
         state += f", spread {format_spread(fields['kind'], spread)}"
     name = f"{fields['resource']}, tick {fields['number']}{generation}"

@@ -18,10 +18,13 @@ from tests.waiting import PATIENCE, wait_until
 from tmesh.cli import main
 from tmesh.consensus.sections.scope import SlotScope
 from tmesh.consensus.streams import StreamName, TickCertificate
+from tmesh.consensus.streams.message import MAX_CHECKPOINT_BYTES
 from tmesh.core.config import CONFIGS
-from tmesh.fusion import Value
+from tmesh.fusion import Value, collapse, encode_evidence
 from tmesh.fusion.plain import describe_value
 from tmesh.fusion.trails.chart import Chart, Fix
+from tmesh.fusion.trails.checkpoint import EDGE, NODE
+from tmesh.fusion.trails.report import MAX_TARGETS
 from tmesh.legacy.rounds.rules import RULES
 from tmesh.node import warm_up
 from tmesh.node.client import open_socket_address
@@ -53,6 +56,12 @@ def check_map(value, flight, agents):
     for agent in agents:
         offset = turn_about_z(truth[agent, :3] - truth[agents[0], :3], -truth[agents[0], 3])
         assert seen.poses[agent].translation == pytest.approx(offset, abs=0.8), agent
+
+
+def fuse_tick(trails, checkpoint):
+    reports = {agent: encode_evidence(trail, agent) for agent, trail in enumerate(trails) if trail}
+    section = reports, len(trails), (len(trails) - 1) // 3
+    return collapse(*section, tmesh.open_device("model"), checkpoint=checkpoint, audit=False)
 
 
 @pytest.fixture
@@ -162,11 +171,12 @@ async def test_a_stream_waits_for_its_kernels_and_follows_a_flight(tmp_path, com
         streams = [
             n.stream("where", 0.25, max_age=600, **o) for n, o in zip(nodes, options, strict=True)
         ]
-        start = now()
+        start, fused = now(), None
         for seconds in (30, 33):
             part = flight.cut(0, seconds)
             trails = [*part.to_trails(), None, None]  # agent 7 only computes
-            expected = tmesh.fuse(trails).verdict
+            fused = fuse_tick(trails, b"" if fused is None else fused.checkpoint)
+            expected = fused.verdict
             for stream, trail in zip(streams, trails[:7], strict=False):
                 stream.update(trail)
                 trail.add_odometry(seconds, (500, 0, 0, 0))
@@ -189,17 +199,19 @@ async def test_sixteen_nodes_certify_ticks_of_full_trails(tmp_path):
         for stream, trail in zip(streams, flight.to_trails(), strict=True):
             stream.update(trail)
         certificate = await await_certificate(streams[0])
-    assert certificate.verdict == tmesh.fuse(flight.to_trails()).verdict
+    assert certificate.verdict == fuse_tick(flight.to_trails(), b"").verdict
     assert len(certificate.value.poses) == 16
 
 
 def test_the_largest_value_of_160_robots_fits_a_message_and_a_recording(tmp_path):
     keys = [*range(160), *(f"{number:064}" for number in range(1024))]
-    fixes = dict.fromkeys(range(160), Fix(1, (1, 2, 3), TILT, TRIANGLE, 29_000))
+    fixes = dict.fromkeys(range(160), Fix(1, (1, 2, 3), TILT, TRIANGLE, 29_000, bytes(4 * 31)))
     value = to_value(Chart(dict.fromkeys(keys, ((1, 2, 3), 159)), fixes))
     signers = (1 << 160) - 1, bytes(64 * 160)
     certificate = TickCertificate(StreamName.of("where", 2), 0, 1, 0, value, *signers)
-    assert len(certificate.encoded) < LARGEST // 8
+    assert len(certificate.encoded) < LARGEST // 4  # a slot's value has no checkpoint
+    checkpoint_bytes = len(keys) * (65 + NODE.itemsize) + 160 * 2 * MAX_TARGETS * EDGE.itemsize
+    assert len(certificate.encoded) + checkpoint_bytes < MAX_CHECKPOINT_BYTES < LARGEST
     Recorder(tmp_path / "ticks").add(certificate)
     with (tmp_path / "ticks").open("rb") as file:
         assert [each.verdict for each in read_certificates(file)] == [value]
@@ -279,7 +291,7 @@ def list_rows(flight, agent, instants=slice(None)):
     }
 
 
-def test_clients_commands_and_raw_json_on_the_socket_give_the_same_value(
+def test_clients_commands_and_raw_json_on_the_socket_give_the_same_map(
     tmp_path, monkeypatch, capsys
 ):
     flight, folders = draw_flight(4, 2), make_swarm(tmp_path)
@@ -324,18 +336,21 @@ def test_clients_commands_and_raw_json_on_the_socket_give_the_same_value(
             """On a busy machine, some evidence may miss all ticks of a run."""
             monkeypatch.setattr(sys, "stdin", stack.enter_context(file.open()))
             *_, line = run("node", "track", folders[0], "where", *options).out.splitlines()
-            return expected.verdict.encoded.hex() in line and json.loads(line)
+            tick = json.loads(line)
+            times = tick["value"]["times"] if tick["value"] else {}
+            return all(times.get(str(agent)) == 29 for agent in expected.value.poses) and tick
 
         tick = wait_until(fetch_whole_tick)
         replies = map(json.loads, stack.enter_context(raw.makefile()))
         reply = next(each for each in replies if each.get("number", 0) >= tick["number"])
     verified = json.loads(run("verify", proof, "--swarm", folders[0] / SWARM, "--json").out)
-    for fields in (tick, reply, verified):
-        assert Value.decode(bytes.fromhex(fields["verdict"])) == expected.verdict
-        assert (fields["kind"], fields["reasons"]) == ("trail", reasons)
-        assert fields["value"]["agents"]["2"][:3] == pytest.approx(expected.value.positions[2])
+    assert Value.decode(bytes.fromhex(verified["verdict"])) == expected.verdict
+    assert (verified["kind"], verified["reasons"]) == ("trail", reasons)
+    for fields in (tick, reply, verified):  # a tick's bits depend on the checkpoint
+        value = Value.decode(bytes.fromhex(fields["verdict"])).result
+        assert fields["value"]["agents"]["2"][:3] == pytest.approx(value.positions[2])
+        check_map(value, flight, list(expected.value.poses))
     assert len(reasons) <= 1  # three links each leave little to spare for a liar
-    check_map(expected.value, flight, list(expected.value.poses))
 
 
 def test_the_commands_say_why_a_robot_has_no_pose(tmp_path, capsys):
@@ -355,7 +370,7 @@ def test_the_commands_say_why_a_robot_has_no_pose(tmp_path, capsys):
 
 #: Prints the number of loaded functions before and after a node's first trail, and after fusions.
 PROGRAM = """
-import asyncio, gc, sys, tmesh
+import asyncio, gc, itertools, sys, tmesh
 from numba.core.dispatcher import Dispatcher
 from tmesh.simulation.adversaries.false_ranges import falsify
 from tmesh.simulation.swarm.flights import draw_flight
@@ -374,6 +389,9 @@ async def main(folder):
         for flight in (*flights, falsify(flights[0], [1, 2], "fold", 0)):
             reports = [tmesh.fusion.encode_evidence(t, i) for i, t in enumerate(flight.to_trails())]
             tmesh.fusion.collapse(dict(enumerate(reports)), 7, 2, tmesh.open_device("model"))
+        fused = None
+        for trails in itertools.islice(draw_flight(7, 0, seconds=45).replay(), 29, None, 3):
+            fused = tmesh.fuse([*trails[:6], fused and trails[6]], previous=fused)
         count_compiled()
 
 asyncio.run(main(sys.argv[1]))

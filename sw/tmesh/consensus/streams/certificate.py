@@ -19,6 +19,9 @@ from tmesh.support.errors import InvalidCertificate, InvalidInput
 
 TICK_CERTIFICATE = "tmesh tick certificate 1"
 
+#: The most CBOR values that are parsed. A later version may have more than these nine fields.
+_MAX_VALUES = 64
+
 
 @dataclasses.dataclass(frozen=True)
 class TickCertificate:
@@ -61,13 +64,14 @@ class TickCertificate:
         return cbor2.dumps([TICK_CERTIFICATE, *tick, self.microseconds, *proof])
 
     @classmethod
-    def decode(cls, data: bytes) -> Self:
-        """Parse a certificate's bytes, without checking its signatures; `verify` does that.
+    def decode(cls, data: bytes, genesis: Genesis | None = None) -> Self:
+        """Parse a certificate's bytes. Raises `InvalidCertificate` unless they are canonical.
 
-        Raises `InvalidCertificate` for malformed or non-canonical bytes.
+        Only with its `genesis` are the signatures checked, and then before the value is parsed,
+        which can be slow. Otherwise `verify` checks them.
         """
         try:
-            check_version(fields := loaded(data, BYTES), TICK_CERTIFICATE)
+            check_version(fields := loaded(data, BYTES, _MAX_VALUES), TICK_CERTIFICATE)
             tag, resource, period, generation, tick, time, *proof = array("fields", fields, 9)
             if tag != TICK_CERTIFICATE:
                 raise InvalidInput(f"it is of {shown(tag)}, not of {TICK_CERTIFICATE!r}")
@@ -77,10 +81,13 @@ class TickCertificate:
                 number("generation", generation),
                 number("tick", tick, 1, LIMIT),
                 number("time", time, below=LIMIT),
-                Value.decode(octets("value", proof[0])),
+                Value(octets("value", proof[0]), "", backed=False, contested=False, answer=None),
                 signers,
                 octets("signatures", proof[2], SIGNATURE_BYTES * signers.bit_count()),
             )
+            if genesis is not None:
+                certificate._verify_under(genesis)
+            certificate = dataclasses.replace(certificate, verdict=Value.decode(proof[0]))
             if certificate.encoded != data:
                 raise InvalidInput("the encoding is not canonical")
         except InvalidInput as error:
@@ -94,10 +101,9 @@ class TickCertificate:
         """
         if self.generation >= len(geneses):
             raise InvalidCertificate(f"the swarm has no generation {self.generation}")
-        self.verify_under(geneses[self.generation])
+        self._verify_under(geneses[self.generation])
 
-    def verify_under(self, genesis: Genesis) -> None:
-        """Do the work of `verify`, given the genesis of the certificate's generation."""
+    def _verify_under(self, genesis: Genesis) -> None:
         deciders, count = genesis.find_deciders(self.stream.resource), self.signers.bit_count()
         if self.signers & ~deciders.members:
             raise InvalidCertificate("a signer is none of the stream's deciders")

@@ -92,13 +92,12 @@ class Fetcher:
             or all(message.stream.id != reply.stream_id for message, _ in self._deferred[source])
         ):
             return None
-        certificate = TickCertificate.decode(reply.certificate)
+        certificate = TickCertificate.decode(reply.certificate, scope.genesis)
         tick = certificate.stream.id, certificate.generation, certificate.number
         if tick != (reply.stream_id, scope.generation, reply.number):
             raise InvalidInput("checkpoint: its certificate is of another tick")
         if not certificate.verdict.checkpoint:
             raise InvalidInput("checkpoint: the certified value carries none")
-        certificate.verify_under(scope.genesis)
         return certificate
 
     def _request(self, stream: StreamName, number: int, source: int) -> None:

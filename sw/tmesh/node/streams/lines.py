@@ -5,6 +5,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from tmesh.consensus.streams import Estimate, StreamName, TickCertificate
+from tmesh.consensus.streams.checkpoints import is_acquisition
 from tmesh.fusion import Value
 from tmesh.fusion.plain import describe_value
 
@@ -48,4 +49,5 @@ def _name_tick(
 
 @functools.lru_cache(maxsize=8)  # a map takes milliseconds, and is usually certified as estimated
 def _describe_verdict(verdict: Value, time: float) -> dict[str, Any]:
-    return {"time": time, **describe_value(verdict), "verdict": verdict.encoded.hex()}
+    fields = {"time": time, **describe_value(verdict), "verdict": verdict.encoded.hex()}
+    return fields | {"acquired": is_acquisition(verdict)} if verdict.kind == "trail" else fields

@@ -17,7 +17,7 @@ from tmesh.simulation.adversaries.stream_liars import STREAM_LIARS, StreamLiar
 from .harness import WHERE, CheapKeys, make_genesis
 from .oracle import split_opening, split_proposal
 from .test_ticks import measure_bytes
-from .toy_filter import TrackingSwarm, read_state, treat_points_as_trails
+from .toy_filter import ToyValue, TrackingSwarm, read_state, treat_points_as_trails
 
 
 @pytest.fixture(autouse=True)
@@ -185,6 +185,14 @@ def test_only_a_genuine_checkpoint_of_this_stream_and_these_members_is_taken():
     assert not offer(swarm, bytes(1_000_000))
     assert agent.refused == len(false) + 1
     assert offer(swarm, real.encoded)
+
+
+def test_a_value_without_its_signatures_is_not_parsed(monkeypatch):
+    swarm = Swarm(4).launch().run(0.15)
+    false = dataclasses.replace(swarm.list_certificates(0)[0], microseconds=7)
+    agent = swarm.boot(0)
+    monkeypatch.setattr(ToyValue, "decode", None)
+    assert (offer(swarm, false.encoded), agent.refused) == (False, 1)
 
 
 def test_a_neighbour_pays_for_the_certificates_that_it_sends_and_asks_for():

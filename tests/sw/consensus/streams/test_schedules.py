@@ -73,7 +73,7 @@ FAULTS = {
 }
 TRACKING_FAULTS = {
     "any start": ([(TickPool, "_rolls_back", lambda *_: False)], "rolls the track back"),
-    "any checkpoint": ([(TickCertificate, "verify_under", lambda *_: None)], "no certified"),
+    "any checkpoint": ([(TickCertificate, "_verify_under", lambda *_: None)], "no certified"),
     "no checkpoint served": ([(Fetcher, "serve", lambda *_: None)], "no certificates"),
 }
 
