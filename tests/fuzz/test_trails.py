@@ -8,7 +8,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from tests.fuzz.test_fusion import damage_bytes
-from tests.sw.fusion.trails.test_formats import CHART, ROWS, parse, to_value
+from tests.sw.fusion.trails.test_formats import CHART, TAILS, ROWS, encode_tail, parse, to_value
 from tmesh import InvalidInput, Trail, open_device
 from tmesh.fusion import Value, collapse, encode_evidence
 from tmesh.fusion.plain import describe_value
@@ -20,6 +20,7 @@ FUZZ = settings(max_examples=int(os.environ.get("TMESH_FUZZ", "150")))
 
 SWARM = [encode_evidence(trail, author) for author, trail in enumerate(record_sample())]
 REPORTS = [SWARM[0], encode_evidence(parse({"antenna": [1, 0, 0], **ROWS}), 0)]
+REPORTS += [encode_tail(fields) for fields, _ in TAILS]
 
 TIMES = st.floats(-3, 40) | st.integers(0, 5) | st.floats(-1.4e11, 1.4e11)
 METRES = st.floats(-9, 9) | st.floats(-1e5, 1e5)
@@ -30,6 +31,7 @@ CALLS = st.one_of(
     st.tuples(st.just("add_sighting"), TIMES, TARGETS, POINTS),
     st.tuples(st.just("add_height"), TIMES, METRES),
     st.tuples(st.just("add_position"), TIMES, POINTS),
+    st.tuples(st.just("add_anchor"), st.just("pad"), POINTS),
     st.tuples(st.just("add_peer"), TARGETS),
 )
 JSON = st.recursive(

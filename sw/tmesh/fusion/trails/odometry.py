@@ -87,6 +87,7 @@ class Odometry:
         self._step, self._history = step, history
         self._samples: list[Sample] = []  # ascending
         self._courses = [_UNREAD]  # ascending; a late sample undoes those that it affects
+        self._latest = _UNREAD  # the last of them, or one between two keyframes
         self._floor = -math.inf
         self._lookahead = _JUMP_SECONDS / max(step, 1)
         self._surprise = -math.inf  # the end of the latest segment that later ones had to judge
@@ -131,8 +132,10 @@ class Odometry:
         if changed - self._lookahead <= self._surprise:
             index = bisect.bisect_left(samples, (changed - self._lookahead,))
             changed = samples[index - 1].time if index else -math.inf
-        while len(self._courses) > 1 and self._courses[-1].time >= changed:
+        while len(self._courses) > 1 and self._courses[-1].time > changed:
             self._courses.pop()
+        if self._latest.time > changed:
+            self._latest = self._courses[-1]
         if len(samples) > self._limit:
             self._forget()
         return changed
@@ -178,7 +181,7 @@ class Odometry:
 
     def _read(self) -> _Course:
         """Follow the samples that are new, and return the state after the last one."""
-        samples, course = self._samples, self._courses[-1]
+        samples, course = self._samples, self._latest
         for index in range(bisect.bisect_left(samples, (course.time,)), len(samples)):
             time, raw, pose = samples[index]
             if time <= course.time:
@@ -199,6 +202,7 @@ class Odometry:
                 if between := _interpolate(before, after, tick):
                     course = _extend(course, _follow(course, tick, between))
             self._courses.append(course)
+        self._latest = course
         return course
 
     def _continue(self, course: _Course, index: int) -> _Course | None:

@@ -32,7 +32,7 @@ _HISTORY_BYTES, _JUMP_FIELDS = 6, struct.Struct(">3iH")
 
 #: Seven bytes hold the difference of any two times.
 _VARINT_BYTES = 7
-_SHIFTS = 7 * np.arange(_VARINT_BYTES)
+_SIZE_LIMITS = 1 << 7 * np.arange(1, _VARINT_BYTES)
 _MAX_NUMBERS = MAX_INSTANTS * (13 + 5 * MAX_TARGETS)
 
 
@@ -53,7 +53,7 @@ def encode_trail(trail: TrailReport) -> bytes:
     is_used = present.any(axis=1)
     has_antenna = bool(trail.antennas.any())
     series = [
-        np.column_stack([trail.times, trail.points, trail.ways, trail.turns]),
+        np.array([trail.times, *trail.points.T, trail.ways, trail.turns]).T,
         trail.antennas[: count * has_antenna],
         trail.ranges[present[: len(targets)], None],
         trail.sightings[:, 2:],
@@ -68,7 +68,7 @@ def encode_trail(trail: TrailReport) -> bytes:
             rays.encode_ray(trail.orientation),
             bytes([len(agents), len(targets) - len(agents)]),
             *[encode_label(key) if isinstance(key, str) else key.to_bytes(2) for key in targets],
-            np.packbits([*(target in trail.peers for target in targets), *is_used.flat]).tobytes(),
+            np.packbits([*(target in trail.peers for target in targets), *is_used.tolist()]).tobytes(),
             np.packbits(present[is_used]).tobytes(),
             _encode_series(series),
             _encode_tail(trail, noise[-len(_NO_SCALE) :], trail.delays[present[: len(targets)]]),
@@ -93,15 +93,15 @@ def read_trail(reader: Reader) -> TrailReport:
     if (is_used[:size] & ~is_peer).any() or not (is_peer | is_used[size:-2]).all():
         raise InvalidInput("a target with ranges must be a peer, and any other a peer or seen")
 
-    indices = [np.argwhere(rows) for rows in (present[size:-2], present[-2], present[-1])]
-    lengths = count, count * has_antenna, int(present[:size].sum()), *map(len, indices)
+    indices = [rows.nonzero() for rows in (present[size:-2], present[-2], present[-1])]
+    lengths = count, count * has_antenna, int(np.count_nonzero(present[:size])), *[len(i[0]) for i in indices]
     motion, antennas, measured, *tables = _read_series(reader, lengths, (6, 3, 1, 4, 1, 3))
     ranges = np.full((size, count), NO_RANGE)
     ranges[present[:size]] = _check_bounds("a range", measured[:, 0], 0, limits.MAX_LENGTH)
-    sightings, heights, positions = map(np.hstack, zip(indices, tables, strict=True))
+    sightings, heights, positions = (np.concatenate([index, table.T]).T for index, table in zip(indices, tables, strict=True))
     if has_antenna and not antennas.any():
         raise InvalidInput("the antenna of a trail is stated, but zero")
-    _check_bounds("the time between instants", np.diff(motion[:, 0]), 1, 2 * limits.MAX_TIME)
+    _check_bounds("the time between instants", motion[1:, 0] - motion[:-1, 0], 1, 2 * limits.MAX_TIME)
     scale, tail = _read_tail(reader, motion[:, 0], present[:size])
     trail = TrailReport(
         *_decode_noise(noise + scale),
@@ -113,7 +113,7 @@ def read_trail(reader: Reader) -> TrailReport:
         turns=motion[:, 5].copy(),
         orientation=orientation,
         targets=targets,
-        peers=frozenset(key for key, flag in zip(targets, is_peer, strict=True) if flag),
+        peers=frozenset(key for key, flag in zip(targets, is_peer.tolist(), strict=True) if flag),
         ranges=ranges,
         sightings=sightings,
         heights=heights,
@@ -191,7 +191,8 @@ def _check_trail(trail: TrailReport) -> None:
         ("a height", trail.heights[:, 1], limits.MAX_LENGTH),
         ("a position", trail.positions[:, 1:], limits.MAX_POSITION),
     ):
-        _check_bounds(name, numbers, -most, most)
+        if numbers.size and np.count_nonzero(np.abs(numbers) > most):  # quicker than both extremes
+            _check_bounds(name, numbers, -most, most)
     _check_bounds("a way or turn", np.array([trail.ways, trail.turns]), 0, limits.MAX_WAY)
     if trail.ways[0] or trail.turns[0]:
         raise InvalidInput("the first instant of a trail has no way and no turn")
@@ -256,22 +257,25 @@ def _encode_numbers(numbers: IntArray) -> bytes:
     """Encode signed integers as LEB128 of 2n, or of −2n − 1 if n is negative."""
     if not -(2**48) <= numbers.min() <= numbers.max() < 2**48:
         raise InvalidInput("a number of the trail is out of range")
-    rests = (numbers << 1 ^ numbers >> 63)[:, None] >> _SHIFTS
-    is_sent = rests > 0
-    is_sent[:, 0] = True
-    return (rests & 0x7F | (rests > 0x7F) << 7)[is_sent].astype(np.uint8).tobytes()
+    folded = numbers << 1 ^ numbers >> 63
+    sizes = _SIZE_LIMITS.searchsorted(folded, "right") + 1
+    ends = sizes.cumsum()
+    shifts = 7 * (np.arange(ends[-1]) - (ends - sizes).repeat(sizes))
+    data = (folded.repeat(sizes) >> shifts).astype(np.uint8) | 0x80
+    data[ends - 1] &= 0x7F
+    return bytes(data.data)
 
 
 def _decode_numbers(encoded: bytes) -> IntArray:
     data = np.frombuffer(encoded, np.uint8).astype(np.int64)
     if data[-1] > 0x7F:
         raise InvalidInput("the last number of a trail is cut short")
-    ends = np.flatnonzero(data <= 0x7F)
-    sizes = np.diff(ends, prepend=-1)
-    if sizes.max() > _VARINT_BYTES or not data[ends[sizes > 1]].all():
+    ends = (data <= 0x7F).nonzero()[0] + 1
+    starts = np.concatenate([[0], ends[:-1]])
+    sizes = ends - starts
+    if sizes.max() > _VARINT_BYTES or np.count_nonzero((data[:-1] > 0x7F) & (data[1:] == 0)):
         raise InvalidInput("a number of a trail is too long, or padded with a zero byte")
-    starts = ends + 1 - sizes
-    shifts = 7 * (np.arange(len(data)) - np.repeat(starts, sizes))
+    shifts = 7 * (np.arange(len(data)) - starts.repeat(sizes))
     folded = np.add.reduceat((data & 0x7F) << shifts, starts)
     return folded >> 1 ^ -(folded & 1)
 

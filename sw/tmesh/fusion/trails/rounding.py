@@ -1,10 +1,8 @@
-"""Chooses a trail's targets, and rounds its instants to the integers of a report."""
+"""Rounds a trail's keyframes to the integers of a report."""
 
 import dataclasses
-import functools
 import itertools
 import math
-import statistics
 from array import array
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
@@ -20,7 +18,8 @@ from tmesh.fusion.trails.cells import Measured
 from tmesh.fusion.trails.drift import Drift
 from tmesh.fusion.trails.jumps import measure_yaw
 from tmesh.fusion.trails.odometry import Instant, Sample, rotate
-from tmesh.fusion.trails.report import MAX_LENGTH, MAX_TARGETS, MILLI, NO_RANGE, TrailReport
+from tmesh.fusion.trails.report import MAX_LENGTH, MILLI, NO_RANGE, TrailReport
+from tmesh.fusion.trails.targets import choose_targets, sort_targets
 
 
 @dataclasses.dataclass(frozen=True)
@@ -54,7 +53,7 @@ def round_instant(setup: Setup, instant: Instant, measured: Measured) -> PackedI
     x, y, z = rotate(pose, *setup.antenna) if any(setup.antenna) else setup.antenna
     lengths = [round(metres * MILLI) for metres in (*pose[:3], x, y, 0 if setup.flat else z)]
     motion = array("q", [round(time * setup.step), *lengths, way, turn])
-    ranged = _sort_targets(frozenset(measured.ranges))
+    ranged = sort_targets(frozenset(measured.ranges))
     return PackedInstant(
         instant, measured, motion.tobytes(), ranged, *_pack_ranges(setup, time, measured, ranged)
     )
@@ -81,7 +80,7 @@ def round_trail(
         return round_trail(setup, columns[1:], newest, peers, anchors)
 
     ranged = frozenset[Key]().union(*set(ranged_lists))
-    targets = _choose_targets(ranged, measured, peers)
+    targets = choose_targets(ranged, measured, peers)
     packed = [
         column[-2:]
         if column.ranged == targets
@@ -145,33 +144,6 @@ def _pack_ranges(
     find, step, base = measured.stamps.get, setup.step, round(time * setup.step)
     delays = [round(find(target, time) * step) - base for target in targets]
     return ranges, array("q", delays).tobytes()
-
-
-def _choose_targets(
-    ranged: frozenset[Key], columns: Sequence[Measured], peers: Mapping[Key, bool]
-) -> tuple[Key, ...]:
-    """Choose the targets that were nearest most often, since both ends of a link agree on that.
-
-    Later instants count more, so that a robot that has left soon yields its place.
-    """
-    chosen = ranged.union(peers, *[column.sightings for column in columns if column.sightings])
-    if len(chosen) > MAX_TARGETS:
-        scores: dict[Key, float] = {}
-        for weight, column in enumerate(columns, 1):
-            seen = {key: math.hypot(*row[1:]) for key, row in column.sightings.items()}
-            for target, metres in (seen | column.ranges).items():
-                scores[target] = scores.get(target, 0.0) + weight / (1 + metres)
-        best = sorted(scores.values())[-MAX_TARGETS:]
-        typical = statistics.median(best) if best else 1.0  # a named peer has no known distance
-        named = {peer: typical * recent for peer, recent in peers.items() if peer not in scores}
-        scores = {key: scores[key] for key in _sort_targets(frozenset(scores))} | named
-        chosen = frozenset(sorted(scores, key=lambda target: -scores[target])[:MAX_TARGETS])
-    return _sort_targets(chosen)
-
-
-@functools.lru_cache(maxsize=256)  # most instants have the same targets
-def _sort_targets(targets: frozenset[Key]) -> tuple[Key, ...]:
-    return tuple(sorted(targets, key=lambda target: (isinstance(target, str), target)))
 
 
 def _round_sightings(

@@ -76,6 +76,66 @@ def test_the_bytes_follow_the_documented_layout():
     assert encode_evidence(trail, 0) == bytes.fromhex(layout)
 
 
+#: Fields of a report with two keyframes and one range, and the tail that states them.
+TAILS = [
+    ({"drift": Drift(scale=0.5)}, "01 3f000000"),
+    (
+        {"started": -16, "resumed": 1, "odometer": (2, 3)},
+        "02 000000000010 000000000011 000000000002 000000000003",
+    ),
+    ({"jump": (1, -1, 2, 258)}, "04 00000001 ffffffff 00000002 0102"),
+    ({"delays": np.array([[0, -3]])}, "08 01 05"),
+    ({"anchors": {"b": (2, 2, 2), "a": (1, 2, 3)}}, "10 02 0161 0162 06 0202 0400 0601"),
+    ({"drift": Drift(scale=1), "delays": np.array([[0, 1]])}, "09 3f800000 01 02"),
+]
+
+
+def encode_tail(fields):
+    trail = record([*(("add_odometry", t, (t, 0, 0, 0)) for t in (0, 1)), ("add_range", 1, 1, 5)])
+    return encode_evidence(dataclasses.replace(trail.to_report(), **fields), 0)
+
+
+@pytest.mark.parametrize(("fields", "tail"), TAILS)
+def test_the_tail_follows_the_documented_layout(fields, tail):
+    encoded = encode_tail({}) + bytes.fromhex(tail)
+    assert encode_tail(fields) == encoded
+    assert encode_evidence(decode_report(encoded, 0, 2)[1].reading, 0) == encoded
+
+
+@pytest.mark.parametrize(
+    ("tail", "message"),
+    [
+        ("00", "tail"),
+        ("20", "tail"),
+        ("01 00000000", "stated, but zero"),
+        ("01 80000000", "negative"),
+        ("01 7fc00000", "scale"),
+        ("01 40000000", "scale"),
+        ("02" + "00" * 24, "stated, but zero"),
+        ("02 80" + "00" * 23, "age"),
+        ("02 000000000000 0000000003e9" + "00" * 12, "last gap"),
+        ("04" + "00" * 14, "stated, but zero"),
+        ("04 3b9aca00" + "00" * 10, "raw newest point"),
+        ("08 01 00", "stated, but zero"),
+        ("08 03 e2d403", "delay"),
+        ("08 02 8200", "padded"),
+        ("10 00", "number of anchors"),
+        ("10 21", "number of anchors"),
+        ("10 02 0161 0161", "ascend"),
+        ("10 01 0161 08 808080808004 00 00", "an anchor"),
+    ],
+)
+def test_a_tail_that_is_redundant_or_out_of_bounds_is_refused(tail, message):
+    with pytest.raises(InvalidInput, match=message):
+        decode_report(encode_tail({}) + bytes.fromhex(tail), 0, 2)
+
+
+@pytest.mark.parametrize("fields", [{"jump": (0, 0, 1, 0)}, {"anchors": {"a": (0, 0, 1)}}])
+def test_a_flat_report_with_a_z_in_its_tail_is_refused(fields):
+    with pytest.raises(InvalidInput, match="each z is zero"):
+        encode_tail({"flat": True, **fields})
+
+
 def test_a_report_of_ten_peers_takes_about_a_kilobyte():
     assert 800 < len(encode_evidence(draw_flight(11, 0).to_trail(0), 0)) < 1150
 
@@ -221,6 +281,7 @@ ROWS = {
     "sightings": [[1, 2, 3, 0, 0]],
     "heights": [[0, 1.5]],
     "positions": [[1, 10, 20, 30]],
+    "anchors": [["mast", 5e5, 5e6, 2.5]],
     "peers": [4],
 }
 
@@ -237,6 +298,7 @@ def test_raw_rows_in_json_give_a_trail_and_its_snapshot_gives_the_same_bytes():
     assert report.ranges[[0, 3]].tolist() == [[5000, -1, -1], [-1, -1, 6500]]
     assert report.sightings.tolist() == [[1, 2, 0, 3000, 0, 0]]
     assert (report.heights.tolist(), report.positions[:, 0].tolist()) == ([[0, 1500]], [2])
+    assert report.anchors == {"mast": (500_000_000, 5_000_000_000, 2500)}
     again = parse_evidence(json.loads(json.dumps(describe_evidence(trail))))
     assert encode_evidence(again, 0) == encode_evidence(trail, 0)
 

@@ -238,6 +238,30 @@ def test_a_named_peer_lasts_but_yields_to_sixteen_others():
     assert trail.to_report().targets == (*range(1, 16), 40)
 
 
+def test_a_report_states_the_anchors_nearest_to_those_measured_last():
+    trail = fly([(t, 0, 0) for t in range(3)], range(3))
+    for n in range(100):
+        trail.add_anchor(f"{n:02}", (5e5 + n, 5e6, 2))
+    assert len(trail.to_report().anchors) == 32
+    trail.add_range(1, "00", 5)
+    trail.add_sighting(2, "99", (1, 0, 0))
+    assert [*map(int, trail.to_report().anchors)] == [*range(16), *range(84, 100)]
+    for t in range(3, 50):
+        trail.add_odometry(t, (t, 0, 0, 0))
+    earlier = trail.to_report()
+    assert [*map(int, earlier.anchors)] == [*range(68, 100)]
+    trail.add_anchor("99", (5e5 + 99, 5e6, 3))
+    assert (earlier.anchors["99"][2], trail.to_report().anchors["99"][2]) == (2000, 3000)
+
+
+def test_a_full_table_of_anchors_takes_only_corrections():
+    trail = Trail()
+    for n in [*range(10_000), 0]:
+        trail.add_anchor(str(n), (n, 0, 0))
+    with pytest.raises(InvalidInput, match="at most 10,000 anchors"):
+        trail.add_anchor("another", (0, 0, 0))
+
+
 def test_a_flat_trail_takes_two_coordinates_and_has_no_z():
     trail = Trail(flat=True, antenna=[0.1, 0, 0.4])
     trail.add_odometry(0, (1, 2, math.pi / 2))
@@ -288,6 +312,8 @@ def test_recording_on_leaves_a_report_as_it_was():
         ("add_sighting", (1, 1, [1, 2, math.nan]), "the sighting"),
         ("add_height", (1, math.inf), "the height"),
         ("add_position", (1, [1e9, 0, 0]), "the position must lie"),
+        ("add_anchor", (3, [0, 0, 0]), "must be text"),
+        ("add_anchor", ("a", [0, math.nan, 0]), "the anchor must lie"),
         ("add_peer", (None,), "the target"),
     ],
 )
