@@ -97,7 +97,7 @@ def bridge_jump(
 ) -> tuple[Frame, Segment]:
     """Bridge the jump from the raw pose `a`, which `frame` makes continuous, to `b`.
 
-    Returns the frame in which `b` continues the `last` segment, and that segment in the axes of `b`.
+    Returns the frame in which `b` continues the `last` segment, and that segment in the new axes.
     """
     angle = last.yaw_rate * seconds - measure_yaw(a, b)
     ahead = [a[axis] + last.velocity[axis] * seconds for axis in range(3)]

@@ -159,7 +159,7 @@ class Odometry:
         return _interpolate(around[0], around[-1], time) if around and time > start - 1e-6 else None
 
     def _drop_future(self, index: int, time: float) -> None:
-        """Drop a few samples from `index` on, if the odometry goes on at `time`, long before them."""
+        """Drop a few samples from `index` on, if the odometry continues long before them."""
         last, count = self._late
         is_next = 0 < time - last <= MAX_GAP < self._samples[index].time - time
         self._late = time, count + 1 if is_next else 1

@@ -84,13 +84,14 @@ def parse_trail(data: object) -> Trail | TrailReport:
 
 
 def describe_trail_map(fused: TrailMap) -> dict[str, Any]:
-    """Convert a map of trails to a JSON object: that of any map, with three further keys."""
+    """Convert a map of trails to a JSON object: that of any map, with four further keys."""
     return describe_map(fused) | {
         "corrections": {
             str(i): describe_place(correction) for i, correction in fused.corrections.items()
         },
         "covariances": {str(i): covariance.tolist() for i, covariance in fused.covariances.items()},
         "times": {str(i): time for i, time in fused.times.items()},
+        "tracked": fused.tracked,
     }
 
 
@@ -110,6 +111,7 @@ def describe_chart(chart: Chart) -> dict[str, Any] | None:
         "corrections": dict(zip(names, corrections.tolist(), strict=True)),
         "covariances": dict(zip(names, triangles[:, TRIANGLE].tolist(), strict=True)),
         "times": {str(i): fix.time / MILLI for i, fix in chart.fixes.items()},
+        "tracked": chart.tracked,
     }
 
 

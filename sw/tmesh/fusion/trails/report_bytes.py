@@ -68,7 +68,9 @@ def encode_trail(trail: TrailReport) -> bytes:
             rays.encode_ray(trail.orientation),
             bytes([len(agents), len(targets) - len(agents)]),
             *[encode_label(key) if isinstance(key, str) else key.to_bytes(2) for key in targets],
-            np.packbits([*(target in trail.peers for target in targets), *is_used.tolist()]).tobytes(),
+            np.packbits(
+                [*(target in trail.peers for target in targets), *is_used.tolist()]
+            ).tobytes(),
             np.packbits(present[is_used]).tobytes(),
             _encode_series(series),
             _encode_tail(trail, noise[-len(_NO_SCALE) :], trail.delays[present[: len(targets)]]),
@@ -94,14 +96,23 @@ def read_trail(reader: Reader) -> TrailReport:
         raise InvalidInput("a target with ranges must be a peer, and any other a peer or seen")
 
     indices = [rows.nonzero() for rows in (present[size:-2], present[-2], present[-1])]
-    lengths = count, count * has_antenna, int(np.count_nonzero(present[:size])), *[len(i[0]) for i in indices]
+    lengths = (
+        count,
+        count * has_antenna,
+        int(np.count_nonzero(present[:size])),
+        *[len(i[0]) for i in indices],
+    )
     motion, antennas, measured, *tables = _read_series(reader, lengths, (6, 3, 1, 4, 1, 3))
     ranges = np.full((size, count), NO_RANGE)
     ranges[present[:size]] = _check_bounds("a range", measured[:, 0], 0, limits.MAX_LENGTH)
-    sightings, heights, positions = (np.concatenate([index, table.T]).T for index, table in zip(indices, tables, strict=True))
+    sightings, heights, positions = (
+        np.concatenate([index, table.T]).T for index, table in zip(indices, tables, strict=True)
+    )
     if has_antenna and not antennas.any():
         raise InvalidInput("the antenna of a trail is stated, but zero")
-    _check_bounds("the time between instants", motion[1:, 0] - motion[:-1, 0], 1, 2 * limits.MAX_TIME)
+    _check_bounds(
+        "the time between instants", motion[1:, 0] - motion[:-1, 0], 1, 2 * limits.MAX_TIME
+    )
     scale, tail = _read_tail(reader, motion[:, 0], present[:size])
     trail = TrailReport(
         *_decode_noise(noise + scale),

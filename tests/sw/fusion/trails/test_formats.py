@@ -258,10 +258,11 @@ def test_a_bad_chart_is_refused(changes, message):
 
 @pytest.mark.parametrize("fixes", [CHART.fixes, {}])
 def test_a_chart_and_its_map_have_the_same_json(fixes):
-    value = to_value(dataclasses.replace(CHART, fixes=fixes))
+    value = to_value(dataclasses.replace(CHART, fixes=fixes, tracked=bool(fixes)))
     fields, slow = json.loads(json.dumps(describe_value(value))), to_plain(value.result)
     assert fields["reasons"] == {"1": "no link", "300": "too little motion"}
     assert fields["value"].keys() == slow.keys()
+    assert fields["value"]["tracked"] is slow["tracked"] is bool(fixes)
     for name in ("support", "suspects", "anchored", "landmarks", "covariances", "times"):
         assert fields["value"][name] == slow[name]
     for name in ("agents", "corrections"):

@@ -136,5 +136,7 @@ def test_distant_squads_keep_edges_that_both_ends_name(squads, size):
         for peer in {*range(len(places))} - {robot}:
             trail.add_range(0, peer, math.dist(place, places[peer]))
         targets.append(trail.to_report().targets)
-    edges = [(i // size, j // size) for i, own in enumerate(targets) for j in own if i in targets[j]]
+    edges = [
+        (i // size, j // size) for i, own in enumerate(targets) for j in own if i in targets[j]
+    ]
     assert np.bincount([a for a, b in edges if a != b], minlength=squads).min() >= 6
