@@ -4,11 +4,12 @@ Times count in steps. A sample has the numbers of one measurement, in metres.
 """
 
 import bisect
+import itertools
 import math
 import statistics
 from typing import NamedTuple, TypeAlias
 
-from tmesh.fusion.maps.sightings import Key
+from tmesh.fusion.maps.sightings import MAX_METRES, Key
 from tmesh.fusion.trails.odometry import Instant, Odometry, rotate
 
 Sample: TypeAlias = tuple[float, ...]
@@ -21,6 +22,9 @@ _MAX_STAMPS, _MAX_REPEATS, _MAX_TARGETS = 9, 64, 256
 
 #: A median takes the samples that are at most this many steps farther away than the nearest one.
 _WINDOW = 0.21
+
+#: A robust line needs this many stamps to withstand one outlier.
+_MIN_LINE = 5
 
 #: Times that differ by less than this many steps count as equal.
 _EPSILON = 1e-4
@@ -123,18 +127,24 @@ def _reduce(samples: list[Sample]) -> Sample:
 def _choose_range(stamps: dict[float, Sample], time: float) -> tuple[float, float]:
     """Return the last stamp up to `time`, or else the first, and the median range around it.
 
-    Later ranges thus never change the stamp. The median takes equally many stamps from both sides,
-    so a rising or falling range has no bias.
+    Later ranges thus never change the stamp. A rising or falling range must have no bias. So the
+    median follows a Theil-Sen line, or, of few stamps, takes equally many from both sides.
     """
     if len(stamps) == 1:
         ((moment, repeats),) = stamps.items()
         return moment, _merge_repeats(repeats, 1)[0]
     times = sorted(stamps)
     index = max(bisect.bisect(times, time + _EPSILON) - 1, 0)
-    first, end = (bisect.bisect(times, times[index] + side) for side in (-_WINDOW, _WINDOW))
-    half = min(index - first, end - index - 1)
-    near = [_merge_repeats(stamps[moment], 1) for moment in times[index - half : index + half + 1]]
-    return times[index], sorted(near)[half][0]
+    moment, reach = times[index], abs(times[index] - time) + _WINDOW
+    near = [(t - moment, *_merge_repeats(stamps[t], 1)) for t in times if abs(t - time) <= reach]
+    if len(near) < _MIN_LINE:
+        index = sum(offset < 0 for offset, _ in near)
+        half = min(index, len(near) - index - 1)
+        return moment, statistics.median(r for _, r in near[index - half : index + half + 1])
+    pairs = itertools.combinations(near, 2)
+    slope = statistics.median([(b - a) / max(u - t, _EPSILON) for (t, a), (u, b) in pairs])
+    metres = statistics.median([r - slope * offset for offset, r in near])
+    return moment, min(max(metres, 0.0), MAX_METRES)
 
 
 def _merge_repeats(repeats: Sample, width: int) -> Sample:

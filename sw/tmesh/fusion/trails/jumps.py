@@ -70,7 +70,7 @@ def compare_segments(
 ) -> tuple[bool, float, float]:
     """Tell whether `segment` cannot continue `other`. Also return its misses, up to the limits."""
     middle, seconds, _, _, ends_at_zero = segment
-    metres, radians = _measure_misses(segment, other)
+    metres, radians = measure_misses(segment, other)
     if metres < _MIN_NOISE and radians < _MIN_NOISE:
         return False, metres, radians
     lever = seconds * abs(middle - other.middle)
@@ -112,7 +112,7 @@ def estimate_variances(jump: Segment, last: Segment, roughness: Roughness) -> tu
 
     A heading that jumps alone may have corrected itself or really turned, so all of it is in doubt.
     """
-    metres, radians = _measure_misses(jump, last)
+    metres, radians = measure_misses(jump, last)
     doubt = radians if metres < _MAX_NOISE else 0.0
     return roughness.square_metres, roughness.square_radians + doubt * doubt
 
@@ -132,7 +132,8 @@ def measure_yaw(a: Pose, b: Pose) -> float:
     return 2 * math.atan2(sine if cosine >= 0 else -sine, abs(cosine))
 
 
-def _measure_misses(segment: Segment, other: Segment) -> tuple[float, float]:
+def measure_misses(segment: Segment, other: Segment) -> tuple[float, float]:
+    """Return the metres and radians by which the velocity of `other` misses `segment`."""
     radians = math.remainder((segment.yaw_rate - other.yaw_rate) * segment.seconds, math.tau)
     return math.dist(segment.velocity, other.velocity) * segment.seconds, abs(radians)
 

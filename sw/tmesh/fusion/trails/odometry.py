@@ -48,7 +48,7 @@ class Instant(NamedTuple):
     pose: Pose
     way: int
     turn: int
-    bridged: tuple[float, float]  #: the variances of all bridges until then, in m² and rad²
+    bridged: tuple[float, float]  #: the variances of all jumps and gaps so far, in m² and rad²
     started: float  #: the time of the trail's very first keyframe
     resumed: float  #: that of the first keyframe after the latest gap
 
@@ -61,6 +61,9 @@ class _Breaks(NamedTuple):
     gap: float = -math.inf
     frame: Frame | None = None  #: from the raw frame into the continuous one
     bridged: tuple[float, float] = (0.0, 0.0)
+
+    def add_doubt(self, slip: float, swerve: float) -> "_Breaks":
+        return self._replace(bridged=(self.bridged[0] + slip, self.bridged[1] + swerve))
 
 
 class _Course(NamedTuple):
@@ -221,13 +224,14 @@ class Odometry:
         if is_jump and self._stays_jump(course, segment, index):
             if is_gap or not last:
                 return None
-            slip, swerve = jumps.estimate_variances(segment, last, course.roughness)
-            bridged = breaks.bridged[0] + slip, breaks.bridged[1] + swerve
+            breaks = breaks.add_doubt(*jumps.estimate_variances(segment, last, course.roughness))
             a, b = self._samples[index - 1].raw, self._samples[index].raw
             frame, segment = jumps.bridge_jump(breaks.frame or (0, 0, 0, 0), a, b, seconds, last)
-            breaks = breaks._replace(jump=time, frame=frame, bridged=bridged)
+            breaks = breaks._replace(jump=time, frame=frame)
         elif is_gap:
-            breaks = breaks._replace(gap=time)
+            # All that the last velocity does not explain may be a jump.
+            metres, radians = jumps.measure_misses(segment, last or segment)
+            breaks = breaks.add_doubt(metres * metres / 3, radians * radians)._replace(gap=time)
         return _Course(time, breaks, instants, resting, segment, roughness)
 
     def _stays_jump(self, course: _Course, segment: Segment, index: int) -> bool:

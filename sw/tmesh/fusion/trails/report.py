@@ -61,7 +61,8 @@ class TrailReport:
     #: (k, 3): where the odometry puts the robot; within ±`MAX_POINT`, and ±`MAX_LENGTH` of the last
     points: IntArray
     antennas: IntArray  #: (k, 3): from the robot to its antenna; within ±`MAX_ANTENNA`
-    #: (k,): how far the robot has moved since the instant before, up to `MAX_WAY`; 0 for the first
+    #: (k,): how far the robot has moved since the instant before, up to `MAX_WAY`; 0 at first.
+    #: A jump or a gap adds the way over which the drift gathers its variance.
     ways: IntArray
     turns: IntArray  #: (k,): how far it has turned, to either side, likewise
     orientation: Ray  #: of the newest odometry

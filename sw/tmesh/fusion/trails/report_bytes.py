@@ -50,7 +50,7 @@ def encode_trail(trail: TrailReport) -> bytes:
     present[: len(targets)] = trail.ranges != NO_RANGE
     present[len(targets) + trail.sightings[:, 0], trail.sightings[:, 1]] = True
     present[-2, trail.heights[:, 0]] = present[-1, trail.positions[:, 0]] = True
-    is_used = present.any(axis=1)
+    is_used = np.asarray(present.any(axis=1))
     has_antenna = bool(trail.antennas.any())
     series = [
         np.array([trail.times, *trail.points.T, trail.ways, trail.turns]).T,

@@ -123,6 +123,13 @@ def test_a_gap_that_could_hide_a_jump_is_remembered(back, resumed):
     assert (report.started, report.resumed) == (0, resumed)
 
 
+@pytest.mark.parametrize("hidden", [0, 1, 4])
+def test_the_variance_of_a_gap_covers_a_hidden_jump(hidden):
+    report = follow(lambda t: (t, hidden * (t > 10), 0, 0), [*range(10), 13])
+    sigma = report.drift.metres * math.sqrt(report.ways[-1] / 1000)
+    assert hidden / 2 < sigma < hidden + 0.1
+
+
 @pytest.mark.parametrize("back", [11.5, 13.5])
 @pytest.mark.parametrize("restart", [0, 200])
 def test_an_evident_jump_across_a_gap_starts_a_new_trail(back, restart):

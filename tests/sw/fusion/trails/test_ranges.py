@@ -56,6 +56,14 @@ def test_measurements_with_one_stamp_give_their_median(stamp):
     assert report.sightings[0, 3:].tolist() == [18_000, -18_000, 1000]
 
 
+@pytest.mark.parametrize("echo", range(5))
+def test_an_echo_does_not_move_a_range_that_changes_fast(echo):
+    trail = fly([(0, 0, 0)] * 3, range(3))
+    for n, t in enumerate([0.8, 0.83, 0.9, 0.95, 1.2]):
+        trail.add_range(t, 1, 10 * t + 7 * (n == echo))
+    assert trail.to_report().ranges[0, 1] == 9500
+
+
 @pytest.mark.parametrize("share", [0.02, 0.2, 1])
 def test_a_keyframe_s_range_has_one_time_in_all_reports(share):
     trail, rng, seen, stamps = Trail(), np.random.default_rng(0), {}, set()
