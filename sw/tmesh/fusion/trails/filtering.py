@@ -166,9 +166,8 @@ def _explain_robots(
     """Give each robot without a pose its reason. That of an untracked one is its last search's."""
     reasons = {}
     for robot in np.flatnonzero(~placed[: ensemble.paths.robots]).tolist():
-        if check.contradicted[robot]:
-            reasons[robot] = Reason.CONTRADICTED
-        elif ensemble.status[robot] == Track.UNCONFIRMED and survey.linked[robot]:
+        is_unconfirmed = ensemble.status[robot] == Track.UNCONFIRMED and survey.linked[robot]
+        if check.contradicted[robot] or is_unconfirmed:
             reasons[robot] = Reason.CONTRADICTED
         elif ensemble.status[robot] <= Track.POSITION:
             reasons[robot] = list(Reason)[ensemble.nodes["reason"][robot]]

@@ -73,7 +73,8 @@ def _measure_rest(
     paths, robots = ensemble.paths, np.arange(ensemble.paths.robots)
     slip, swerve = (sums[robots, -1] - sums[robots, middles] for sums in (paths.slip, paths.swerve))
     points = paths.points[:, robots, middles].T
-    return points, np.minimum(slip, motion.slip), np.minimum(swerve, motion.swerve)
+    # The end of a random walk differs from its mean by a third of its variance, not by half.
+    return points, np.minimum(2 / 3 * slip, motion.slip), np.minimum(swerve, motion.swerve)
 
 
 def _add_drift(

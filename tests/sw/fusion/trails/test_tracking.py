@@ -77,7 +77,7 @@ def test_each_sort_of_mission_has_poses_within_their_covariances(changes):
             variances = fused.value.relative_covariance(1, other).diagonal()
             sigmas += [*abs(error[variances > 0]) / np.sqrt(variances[variances > 0])]
     assert np.mean(np.array(sigmas) < 3) > 0.95
-    assert np.median(sigmas) > 0.4
+    assert np.median(sigmas) > 0.3  # Gaussian errors have 0.67, and one mission is a small sample
 
 
 def test_positions_anchor_a_track_whose_covariances_include_their_error():
