@@ -6,7 +6,7 @@ A mirrored swarm fits each short step, so the filter alone never notices it.
 import numpy as np
 
 from tmesh.core.isa.relax import HYPOTHESES
-from tmesh.core.numeric import BoolArray, FloatArray
+from tmesh.core.numeric import FloatArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.fusion.trails import mixture
@@ -22,35 +22,39 @@ from tmesh.fusion.trails.rows import MIN_DEVIATION
 def is_better(acquired: Solution, track: Solution, core: CountingCore, recipe: TrailRecipe) -> bool:
     """Tell whether the map `acquired` should replace the `track`.
 
-    If both agree, it must be clearly sharper, or newly anchored. If they differ, it must fit the
-    window better even without the edges of any f robots.
+    If both differ, it must fit the window better even without the edges of any f robots. If they
+    agree, it must have far more poses, be newly anchored, or be clearly sharper. With far more
+    poses and no outlier, it always wins.
     """
     survey, new, old = acquired.survey, acquired.grants.placed, track.grants.placed
-    if np.count_nonzero(new) > 2 * np.count_nonzero(old):
-        return True
-    if 2 * np.count_nonzero(common := new & old) <= np.count_nonzero(old):
-        return False
-    states = np.stack([side.poses.to_states()[..., 0] for side in (acquired, track)], axis=2)
-    both = HypothesisPoses.from_states(states)
-    located = acquired.grants.located & track.grants.located
-    apart = mixture.align_hypotheses(both, located, survey.deviation, core).to_samples()[..., 0]
-    fresh, tracked = _get_variances(acquired), _get_variances(track)
-    differs = common & (
-        np.square(apart) > recipe.audit_sigmas**2 * (fresh + tracked) + MIN_DEVIATION**2
-    ).any(axis=1)
-    if differs.any():
-        return _refutes_track(acquired, track, both, differs, core, recipe)
-    if acquired.anchored != track.anchored:
-        return acquired.anchored
-    gains = sum_all(tracked[common, :3]) / sum_all(fresh[common, :3])
-    return bool((new >= old).all() and find_median(gains) > recipe.audit_gain**2)
+    has_more = np.count_nonzero(new) >= 2 * np.count_nonzero(old)
+    # Withheld poses are compared too, since liars may have caused that.
+    common, located = new & track.check.group, acquired.grants.located & track.check.group
+    if 2 * np.count_nonzero(common) <= np.count_nonzero(old) or np.count_nonzero(located) < 2:
+        return bool(has_more)
+    estimates = [side.poses.to_states()[..., 0] for side in (acquired, track)]
+    both = HypothesisPoses.from_states(np.stack(estimates, axis=2))
+
+    def measure_squares(poses: HypothesisPoses) -> FloatArray:
+        """Return each common robot's mean squared deviation (3, m): level, vertical and turning."""
+        samples = mixture.align_hypotheses(poses, located, survey.deviation, core).to_samples()
+        x, y, z, turn = sum_all(np.square(samples[common])).T / samples.shape[2]
+        return np.array([x + y, z, turn]) + MIN_DEVIATION * MIN_DEVIATION
+
+    apart, fresh, tracked = map(measure_squares, (both, acquired.poses, track.poses))
+    if (apart > np.square(recipe.audit_sigmas) * (fresh + tracked)).any():
+        is_undisputed = has_more and not acquired.check.fails.any()
+        return bool(is_undisputed) or _refutes_track(acquired, track, both, core, recipe)
+    if has_more or acquired.anchored != track.anchored:
+        return bool(has_more) or acquired.anchored
+    gains = (tracked[0] + tracked[1]) / (fresh[0] + fresh[1])
+    return bool((new >= old).all() and find_median(gains) > np.square(recipe.audit_gain))
 
 
 def _refutes_track(
     acquired: Solution,
     track: Solution,
     both: HypothesisPoses,
-    differs: BoolArray,
     core: CountingCore,
     recipe: TrailRecipe,
 ) -> bool:
@@ -62,13 +66,8 @@ def _refutes_track(
     poses = both.select(np.arange(HYPOTHESES) % 2)
     losses = Bodies(survey, edges, 1, recipe).measure_losses(poses, 2, recipe.settle, core)
     costs = np.minimum(losses, recipe.max_loss) * survey.shares[:, None]
-    excess, anybody = costs[:, 1:] - costs[:, :1], np.zeros_like(differs)
-    anybody[survey.paths.frame] = True  # no robot is spared
-    suspects = track.check.suspects
-    return not find_doubted(
-        excess, survey.ends, anybody[:, None], suspects, survey.faults, recipe.margin
-    ).any()
-
-
-def _get_variances(solution: Solution) -> FloatArray:
-    return np.diagonal(solution.grants.covariances, axis1=1, axis2=2)
+    # The question is asked for the frame's node, so that the edges of any robot may be left out.
+    asked = np.arange(survey.paths.nodes)[:, None] == survey.paths.frame
+    excess, suspects = costs[:, 1:] - costs[:, :1], track.check.suspects
+    doubted = find_doubted(excess, survey.ends, asked, suspects, survey.faults, recipe.margin)
+    return not doubted.any()

@@ -137,12 +137,12 @@ def _widen_losses(ratios: FloatArray, recipe: TrailRecipe) -> Phase:
 
     `ratios` has each residual's predicted variance, divided by that of its measurement.
     """
-    start, end = recipe.correct.row_widths
-    width = round(recipe.start_spreads * math.sqrt(find_median(ratios)))
-    if width <= start:
-        return recipe.correct
-    widths = min(width, recipe.search[0].row_widths[0]), end
-    return dataclasses.replace(recipe.correct, length=2, row_widths=widths, link_widths=widths)
+    phase, widest = recipe.correct, recipe.search[0].row_widths[0]
+    width = min(round(recipe.start_spreads * math.sqrt(find_median(ratios))), widest)
+    if width <= phase.row_widths[0]:
+        return phase
+    rows, links = (width, phase.row_widths[1]), (width, phase.link_widths[1])
+    return dataclasses.replace(phase, length=2 * phase.length, row_widths=rows, link_widths=links)
 
 
 def _correct_scales(

@@ -74,7 +74,7 @@ def collapse_ensemble(ensemble: Ensemble, survey: TrailSurvey, core: CountingCor
 
     tracked = (status > Track.LOST) & (np.arange(paths.nodes) < paths.floor)
     trusted = tracked & ~check.contradicted & (status != Track.UNCONFIRMED)
-    _fix_gauge(ensemble, survey, trusted, check, core)
+    _fix_gauge(ensemble, survey, trusted & check.members, core)
     poses = ensemble.poses
     sharp, steady, entropy = judge_spread(
         survey, mixture.compare_hypotheses(poses), tracked, recipe.track_spread, core, recipe
@@ -93,16 +93,8 @@ def collapse_ensemble(ensemble: Ensemble, survey: TrailSurvey, core: CountingCor
     # Odometry carries a backed map across a lack of edges, as long as none of them is an outlier.
     is_carried = not check.fails.any() and np.count_nonzero(placed) > 2 * survey.faults
     ensemble.backed = backed or (ensemble.backed and bool(is_carried))
-    return Solution(
-        survey,
-        check,
-        poses,
-        grants,
-        grants.reasons,
-        ensemble.anchored,
-        ensemble.backed,
-        tracked=True,
-    )
+    flags = ensemble.anchored, ensemble.backed
+    return Solution(survey, check, poses, grants, grants.reasons, *flags, tracked=True)
 
 
 def _confirm_poses(
@@ -115,10 +107,12 @@ def _confirm_poses(
     status, recipe = ensemble.status, ensemble.recipe
     # A mean of fewer residuals than a block scatters more about 1.
     fails = (losses - 1) * np.sqrt(np.minimum(counts / recipe.block, 1)) >= recipe.max_loss - 1
-    fitting, failing = survey.count_links((counts > 0) & ~fails), survey.count_links(fails)
+    fits = (counts > 0) & ~fails & (survey.ends[:, 1] != survey.paths.floor)
+    fitting, failing = survey.count_links(fits), survey.count_links(fails)
     status[(status == Track.UNCONFIRMED) & (fitting > recipe.majority * failing)] = Track.POSE
-    is_broken = failing > np.maximum(fitting, max(survey.faults, 1))
-    status[(status == Track.POSE) & is_broken] = Track.UNCONFIRMED
+    if (is_broken := (status == Track.POSE) & (failing > np.maximum(fitting, 1))).any():
+        check = judge_edges(survey, fails * losses, recipe)  # it excuses the word of f others
+        status[is_broken & check.contradicted] = Track.UNCONFIRMED
 
 
 def _place_anchors(ensemble: Ensemble, faults: int) -> None:
@@ -138,26 +132,19 @@ def _place_anchors(ensemble: Ensemble, faults: int) -> None:
 
 
 def _fix_gauge(
-    ensemble: Ensemble,
-    survey: TrailSurvey,
-    trusted: BoolArray,
-    check: SheafCheck,
-    core: CountingCore,
+    ensemble: Ensemble, survey: TrailSurvey, members: BoolArray, core: CountingCore
 ) -> None:
     """Remove each hypothesis' common shift and rotation, unless anchors hold the swarm."""
-    members = trusted & check.members
     if ensemble.anchors.any() or np.count_nonzero(members) < 2:
         return
     poses = HypothesisPoses.from_states(ensemble.states)
     # ALIGN has 16 bits, so liars that fly far away must not set its scale.
     places = poses.places[np.flatnonzero(members)]
     extents = np.abs(places - find_median(places)).max(axis=(1, 2))
-    members[members] = extents <= ensemble.recipe.reach_ratio * max(
-        np.sort(extents)[len(extents) // 2], survey.length
-    )
-    ensemble.states[:, :SCALE] = mixture.remove_gauge(
-        poses, members, survey.deviation, core
-    ).to_states()
+    typical = max(np.sort(extents)[len(extents) // 2], survey.length)
+    members[members] = extents <= ensemble.recipe.reach_ratio * typical
+    aligned = mixture.remove_gauge(poses, members, survey.deviation, core)
+    ensemble.states[:, :SCALE] = aligned.to_states()
 
 
 def _explain_robots(

@@ -68,7 +68,7 @@ def _track_swarm(
     is_due = recipe.is_audit_due(ensemble.count - 1) if testimony.audit is None else testimony.audit
     if is_gone or (advances and (is_weak or is_due)):
         acquired = acquire_poses(survey_trails(paths, faults, recipe), core, recipe)
-        if _can_track(acquired) and (is_gone or audit.is_better(acquired, track, core, recipe)):
+        if _can_track(acquired) and audit.is_better(acquired, track, core, recipe):
             return acquired, _start_track(acquired, ensemble, recipe)
     if not advances:
         return track, None
@@ -117,10 +117,8 @@ def _join_nodes(ensemble: Ensemble, track: Solution, core: CountingCore) -> bool
         return False
     frozen = published & ~blame_robots(track.survey, track.check.holds[:, None], recipe)[:, 0]
     # A landmark that f robots could have placed is no reference.
-    landmarks, witnesses = (
-        slice(paths.robots, paths.floor),
-        track.survey.count_links(track.check.kept),
-    )
+    landmarks = slice(paths.robots, paths.floor)
+    witnesses = track.survey.count_links(track.check.kept)
     frozen[landmarks] &= ((witnesses > track.survey.faults) | ensemble.anchors)[landmarks]
     if not frozen[: paths.robots].any():
         return False
