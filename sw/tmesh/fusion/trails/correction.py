@@ -141,7 +141,7 @@ def _widen_losses(ratios: FloatArray, recipe: TrailRecipe) -> Phase:
     width = min(round(recipe.start_spreads * math.sqrt(find_median(ratios))), widest)
     if width <= phase.row_widths[0]:
         return phase
-    rows, links = (width, phase.row_widths[1]), (width, phase.link_widths[1])
+    rows, links = ((max(width, start), end) for start, end in (phase.row_widths, phase.link_widths))
     return dataclasses.replace(phase, length=2 * phase.length, row_widths=rows, link_widths=links)
 
 

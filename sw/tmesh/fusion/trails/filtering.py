@@ -81,7 +81,9 @@ def collapse_ensemble(ensemble: Ensemble, survey: TrailSurvey, core: CountingCor
     )
     if ensemble.anchored:  # the covariances then include the error of the anchoring
         poses = poses.move_into(poses.places[paths.frame], poses.angles[paths.frame])
-    samples = mixture.compare_hypotheses(poses).to_samples() * np.sqrt(ensemble.misfit)
+    # A heading's error comes from the drift, so precise measurements do not narrow it.
+    misfits = np.maximum(ensemble.misfit, [[0], [0], [0], [1]])
+    samples = mixture.compare_hypotheses(poses).to_samples() * np.sqrt(misfits)
 
     located = sharp & trusted
     located &= ensemble.anchored or np.count_nonzero(located) > 1  # a lone position says nothing

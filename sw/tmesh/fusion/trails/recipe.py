@@ -89,8 +89,8 @@ class TrailRecipe:
     # Tracking
     block: int = 5  #: the checkpoint advances after so many keyframes
     tick_sweeps: int = 30  #: S for the correction
-    #: RELAX halves the width of an edge that is too long. A narrower one would favour short lies.
-    correct: Phase = Phase(1, (10.5, 10.5), (9, 3), (9, 6))
+    #: RELAX halves the width of an edge that is too long. A narrow one would favour short lies.
+    correct: Phase = Phase(1, (10.5, 10.5), (9, 3), (30, 30))
     #: The correction's losses start at least so many predicted spreads of the median edge wide.
     start_spreads: float = 3.0
     min_prior: float = 0.1  #: the least deviation of a prior, as a share of the residuals' median
