@@ -20,8 +20,8 @@ help:
 
 ##@ Try it
 
-run: $(VENV)/.run ## eight drones find each other from ranges, on the simulated core
-	$(TMESH) run trail --picture build/run.svg --json build/run.json
+run: $(VENV)/.run ## eight drones fly a mission by their ranges, on the simulated core
+	$(TMESH) run mission --picture build/run.svg --json build/run.json
 
 test: setup ## the tests of every module
 	$(PYTEST) -m "not slow"

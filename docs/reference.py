@@ -18,6 +18,7 @@ from tmesh.node.home import NodeSettings
 from tmesh.simulation.network import Partition, Topology
 from tmesh.simulation.network.channel import GilbertElliott
 from tmesh.simulation.studies.study import METRICS, Study
+from tmesh.simulation.swarm.mishaps import Reboot
 from tmesh.simulation.swarm.question import Question
 from tmesh.simulation.swarm.scenario import Scenario
 from tmesh.simulation.swarm.sections import QUESTION_METRICS
@@ -33,6 +34,7 @@ TABLES = {
     "Table [topology]": Topology,
     "Table [channel]": GilbertElliott,
     "Tables [[partitions]]": Partition,
+    "Tables [[reboots]]": Reboot,
     "Table [rules] of *rounds*": SwarmRules,
     "Tables [[subsets]] of *rounds*": Subset,
 }

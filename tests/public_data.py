@@ -21,6 +21,7 @@ SOURCES = {
     "turku-bags": "TIERS/uwb-relative-localization-dataset and uwb-cooperative-mrs-localization",
     "turku-ranges": "TIERS/uwb-relative-localization-dataset and uwb-cooperative-mrs-localization",
     "turku-tracks": "adthoms/dcora",
+    "uwb-robots": "y2d2/UPF_RPE, TUC-ProAut/libRSF and decargroup/miluv",
 }
 
 

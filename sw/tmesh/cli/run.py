@@ -36,8 +36,8 @@ def run(
     scenario: Annotated[
         Path | None,
         typer.Argument(
-            help="Scenario file, or a shipped one: trail, map, stream, frames or thousand. If "
-            "omitted, the scenario default runs the older protocol rounds."
+            help="Scenario file, or a shipped one: mission, trail, map, stream, frames or "
+            "thousand. If omitted, the scenario default runs the older protocol rounds."
         ),
     ] = None,
     device: Annotated[
@@ -94,14 +94,18 @@ def run(
         return
     chosen = _choose_scenario(scenario, device, config)
     check_files(outputs, [scenario, *list_inputs(chosen)])
-    if chosen.hertz is not None and (picture_path or report):
-        raise InvalidInput("--picture and --report cannot draw a stream; --json has its figures")
+    has_flight = chosen.question is not None and chosen.question.has_flight
+    if chosen.hertz is not None and (report or (picture_path and not has_flight)):
+        raise InvalidInput(
+            "--report cannot draw a stream, and --picture only one of generated trails; "
+            "--json has its figures"
+        )
     view: RunReport = chosen.protocol.report or SectionReport()
     _check_drawing(chosen, view, picture_path, report)
     print_file_notes(chosen.list_file_notes())
     warn_of_unused_settings(chosen)
     if chosen.hertz is not None:
-        _run_stream(chosen, seed, json_path)
+        _run_stream(chosen, seed, json_path, picture_path)
         return
     if scenario is not None and chosen.question is None:
         notes.print("tmesh: a scenario without [question] runs the older protocol rounds")
@@ -127,7 +131,9 @@ def run(
         )
 
 
-def _run_stream(scenario: "Scenario", seed: int, json_path: Path | None) -> None:
+def _run_stream(
+    scenario: "Scenario", seed: int, json_path: Path | None, picture: Path | None
+) -> None:
     from tmesh.cli.report.stream_summary import format_stream
 
     def describe(row: dict[str, float]) -> tuple[float, str]:
@@ -136,8 +142,14 @@ def _run_stream(scenario: "Scenario", seed: int, json_path: Path | None) -> None
     result, interruption = _simulate(scenario, seed, "stream", describe)
     try:
         write_json(json_path, result.to_dict())
+        if picture is not None:
+            from tmesh.cli.report.run_mission import save_mission
+
+            save_mission(result.logbook, scenario, result.seconds, picture)
     finally:
         print(format_stream(result))
+    if picture is not None:
+        console.print(escape_controls(f"picture: {picture}"))
     if interruption:
         raise interruption
 

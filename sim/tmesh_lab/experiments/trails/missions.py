@@ -41,9 +41,7 @@ class Mission:
                 if not any(evidence):  # without any radio, no tick takes place
                     charts.append(Chart())
                     continue
-                fused = fuse(
-                    evidence, self.faults, device, **({"previous": fused} if tracking else {})
-                )
+                fused = fuse(evidence, self.faults, device, previous=fused if tracking else None)
                 charts.append(fused.verdict.answer)
         return self.score(charts)
 
@@ -56,12 +54,10 @@ class Mission:
         published = np.isfinite(poses[..., 0])
 
         observers, relative_deviations = np.zeros(len(charts), int), np.full_like(poses, np.nan)
-        for tick in np.flatnonzero(published.sum(axis=1) > 1):
+        for tick in np.flatnonzero(published.sum(axis=1) > 1).tolist():
             placed = np.flatnonzero(published[tick])
             observers[tick] = observer = int(placed[tick % len(placed)])
-            for other, covariance in getattr(
-                charts[tick], "compute_relative_covariances", lambda _: {}
-            )(observer).items():
+            for other, covariance in charts[tick].compute_relative_covariances(observer).items():
                 relative_deviations[tick, other] = np.sqrt(covariance.diagonal())
 
         def compare(poses: FloatArray) -> tuple[FloatArray, FloatArray]:
@@ -82,8 +78,8 @@ class Mission:
             wanted & (self.times >= self.times[first_full])[:, None],
             published,
             *(np.linalg.norm(e[..., :3], axis=-1) for e in (errors, relative, *baseline)),
-            sigmas=(abs(errors) / deviations.clip(1e-12))[..., axes],
-            relative_sigmas=(abs(relative) / relative_deviations.clip(1e-12))[..., axes],
+            (abs(errors) / deviations.clip(1e-12))[..., axes],
+            (abs(relative) / relative_deviations.clip(1e-12))[..., axes],
         )
 
 
@@ -121,12 +117,6 @@ class MissionScore:
         """Return the seconds until all `robots` are published and not off; infinite for never."""
         right = (self.errors[:, robots] <= OFF_METRES).all(axis=1) & (self.times >= since)
         return float(self.times[right].min(initial=math.inf) - since)
-
-
-def compute_rms(numbers: FloatArray) -> float:
-    """Return the root mean square of the `numbers` that are not NaN; NaN if there is none."""
-    known = numbers[~np.isnan(numbers)]
-    return math.sqrt(np.mean(known**2)) if known.size else math.nan
 
 
 def compute_excess(numbers: FloatArray, limit: float) -> float:

@@ -24,7 +24,7 @@ START_METRES = 3.0
 HUBER_WIDTH = 1.345
 
 #: The noise of roll and pitch in a move, in radians. Gravity gives both, so they hardly drift.
-_TILT_RADIANS = 1e-3
+TILT_RADIANS = 1e-3
 
 
 class RigidTrails:
@@ -175,7 +175,7 @@ class FactorGraph:
         def to_pose(pose: FloatArray) -> Any:
             return gtsam.Pose3(gtsam.Rot3.Yaw(pose[3]), pose[:3])
 
-        upright = noise.Diagonal.Sigmas([_TILT_RADIANS] * 2 + [1e3] * 4)
+        upright = noise.Diagonal.Sigmas([TILT_RADIANS] * 2 + [1e3] * 4)
         for key, pose in enumerate(start.reshape(-1, 4)):
             values.insert(key, to_pose(pose))
             if key % instants == 0:
@@ -184,7 +184,7 @@ class FactorGraph:
         for robot, instant in np.ndindex(moves.shape[:2]):
             *metres, radians = graph.move_deviations[robot, instant]
             key, move = robot * instants + instant, to_pose(moves[robot, instant])
-            drift = noise.Diagonal.Sigmas([_TILT_RADIANS, _TILT_RADIANS, radians, *metres])
+            drift = noise.Diagonal.Sigmas([TILT_RADIANS, TILT_RADIANS, radians, *metres])
             factors.add(gtsam.BetweenFactorPose3(key, key + 1, move, drift))
         radio = noise.Robust.Create(
             noise.mEstimator.Huber.Create(HUBER_WIDTH),

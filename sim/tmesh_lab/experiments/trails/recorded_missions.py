@@ -8,7 +8,7 @@ import numpy as np
 from scipy.ndimage import maximum_filter1d, median_filter
 
 from tmesh.core.numeric import FloatArray
-from tmesh.fusion import Drift, Sensor, Trail
+from tmesh.fusion import Drift, Sensor
 from tmesh.simulation.geometry import relate_poses
 from tmesh.simulation.swarm.kalman import Epoch, KalmanFilter
 from tmesh_lab.experiments.trails import recordings
@@ -62,28 +62,20 @@ def to_mission(recording: Dataset) -> Mission:
         log.sensor or Sensor(),
         log.drift or Drift(),
         recording.landmarks.values(),
-        surveyed=recording.anchored,
+        surveyed=bool(log.anchors),
         flat=log.flat,
     )
     filtered = np.array([kalman.advance(epoch) for epoch in _list_epochs(recording, samples)])
     return Mission(
         samples[ticks],
-        partial(_replay, recording, samples[ticks].tolist()),
+        partial(log.replay, samples[ticks].tolist()),
         (robots - 1) // 3,
         recording.find_truth(samples[ticks]),
         ~np.eye(robots, dtype=np.bool_),
         filtered[ticks],
-        recording.anchored,
+        bool(log.anchors),
         log.flat,
     )
-
-
-def _replay(recording: Dataset, times: list[float]) -> Iterator[list[Trail | None]]:
-    for trails in recording.log.replay(times):
-        for trail in filter(None, trails):
-            for name, point in recording.landmarks.items() if recording.anchored else ():
-                trail.add_anchor(name, point)
-        yield trails
 
 
 def _list_epochs(recording: Dataset, times: FloatArray) -> Iterator[Epoch]:

@@ -44,7 +44,6 @@ class Dataset:
     log: TrailLog
     truth: Mapping[str, FloatArray]  #: rows of time, x, y, z and a heading that does not wrap
     landmarks: Mapping[str, FloatArray]
-    anchored: bool = False  #: whether the robots know the positions of the landmarks
 
     @functools.cached_property
     def odometry(self) -> list[tuple[FloatArray, RigidTransform]]:
@@ -171,11 +170,13 @@ def read_uwb_robots(
     entries = [entry for entry in log.entries if anchored or entry.target in ("", *log.names)]
     truth = _read_groups(folder / "truth.csv", column=1)
     anchors = _read_groups(folder / "anchors.csv", column=0) if anchored else {}
+    log = dataclasses.replace(log, entries=entries, sensor=sensor, drift=drift, flat=flat)
     return Dataset(
-        dataclasses.replace(log, entries=entries, sensor=sensor, drift=drift, flat=flat),
+        dataclasses.replace(
+            log, anchors={anchor: tuple(rows[0]) for anchor, rows in anchors.items()}
+        ),
         {robot: rows * [1, 1, 1, not flat, 1] for robot, rows in truth.items()},
         {anchor: rows[0] for anchor, rows in anchors.items()},
-        anchored,
     )
 
 

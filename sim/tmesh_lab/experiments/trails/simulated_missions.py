@@ -12,7 +12,7 @@ from tmesh.simulation.adversaries.false_ranges import falsify, shift_drones
 from tmesh.simulation.swarm.flights import Flight, draw_flight
 from tmesh.simulation.swarm.kalman import filter_flight
 from tmesh.simulation.swarm.mishaps import cut_radio, reboot, reset_odometry
-from tmesh.simulation.swarm.missions import FREE_SECONDS
+from tmesh.simulation.swarm.missions import FIRST_KEYFRAME, FREE_SECONDS
 from tmesh_lab.experiments.trails.cases import CLIMBING, LARGE, let_climb
 from tmesh_lab.experiments.trails.missions import Mission
 
@@ -78,9 +78,9 @@ class MissionSetup:
         return flight
 
     def draw(self, seed: int) -> Mission:
-        """Return a seed's mission. Only those without a lie or an event get the EKF's poses."""
+        """Return a seed's mission. Only those without an event get the EKF's poses."""
         flight = self.draw_flight(seed)
-        ticks = range(FREE_SECONDS - 1, len(flight.times), self.every)
+        ticks = range(FIRST_KEYFRAME, len(flight.times), self.every)
         counts = np.isfinite(flight.ranges).any(axis=1) & np.isfinite(flight.odometry[..., 0])
         counts[self._list_liars()] = False
         return Mission(
@@ -89,7 +89,7 @@ class MissionSetup:
             self.faults,
             np.where(counts[..., None], flight.truth, np.nan).swapaxes(0, 1)[ticks],
             flight.links,
-            None if self.lie or self.event else filter_flight(flight)[ticks],
+            None if self.event else filter_flight(flight)[ticks],
         )
 
     def _list_liars(self) -> list[int]:
@@ -100,7 +100,7 @@ def _replay(flight: Flight, ticks: Sequence[int]) -> Iterator[list[Trail | None]
     """Yield the trails at `ticks`. A drone without any range has no radio, and cannot report."""
     for now, trails in enumerate(flight.replay()):
         if now in ticks:
-            heard = np.isfinite(flight.ranges[:, :, now]).any(axis=1)
+            heard = np.isfinite(flight.ranges[:, :, now]).sum(axis=1)
             yield [trail if heard[drone] else None for drone, trail in enumerate(trails)]
 
 
@@ -155,7 +155,7 @@ EVENTS = {
     "60 s without radio, one drone": _in_formation(Event(partial(cut_radio, drones=[0]), 60)),
     "60 s without radio, all": _in_formation(Event(_cut_all_radios, 60, hits_all=True)),
     "mirrored first map": MissionSetup(
-        8, 2, "wander", 120, event=Event(_mirror_first_map, hits_all=True, onset=FREE_SECONDS - 1)
+        8, 2, "wander", 120, event=Event(_mirror_first_map, hits_all=True, onset=FIRST_KEYFRAME)
     ),
 }
 

@@ -1,26 +1,20 @@
 """The table of speed: `model` beside C and GTSAM in one run, and the cost of large swarms."""
 
-import contextlib
 import functools
-import time
 import tracemalloc
 from collections.abc import Callable, Iterator
-from typing import Any, TypeVar
 
 import numpy as np
 
-from tmesh.core.devices import open_device
-from tmesh.core.isa.relax import HYPOTHESES
 from tmesh.core.numeric import FloatArray
 from tmesh.fusion import encode_evidence, fuse
-from tmesh.fusion.trails.kind import TrailKind
 from tmesh.simulation.swarm.scores import OFF_METRES, score_places
 from tmesh.support.errors import SimulationError
 from tmesh_lab.experiments.fusion import Row
 from tmesh_lab.experiments.trails.cases import Case, Plan, SwarmSetup, format_share, to_graph
 from tmesh_lab.experiments.trails.peers import FactorGraph, FloatRelaxation, scatter_odometry
-
-T = TypeVar("T")
+from tmesh_lab.experiments.trails.stopwatch import time_call, time_commands
+from tmesh_lab.experiments.trails.tracking_speed import list_tracking_rows
 
 #: Honest swarms by their size.
 SWARMS = {
@@ -46,7 +40,7 @@ def measure_speed(plan: Plan) -> Iterator[Row]:
         name.format(drones): functools.partial(measure_row, SWARMS[drones], plan.seeds)
         for name, measure_row, sizes in works
         for drones in sizes
-    }
+    } | list_tracking_rows(plan.seeds[0])
     names = plan.select(rows)
     SWARMS[7].run(range(1))  # compiles
     for name in names:
@@ -64,10 +58,10 @@ def _time_step(swarm: SwarmSetup, seeds: range) -> Row:
         raise SimulationError("the C peer of RELAX misplaces a drone")
     turns = []
     for _ in range(TURNS):
-        with _time_commands() as (device, calls):
+        with time_commands() as (device, calls):
             fuse(case.trails, case.faults, device)
         seconds, steps = np.array([call for call in calls if call[1]]).T
-        peer_seconds, _ = _time_call(peer.run)
+        peer_seconds, _ = time_call(peer.run)
         turns.append([peer_seconds / peer.steps, seconds[0] / steps[0], sum(seconds) / sum(steps)])
     in_c, first, all_commands = 1e9 * np.min(turns, axis=0)
     return {
@@ -84,8 +78,8 @@ def _race(swarm: SwarmSetup, seeds: range, *, at_truth: bool) -> Row:
     for flight, case in swarm.draw_flights(seeds):
         graph = to_graph(flight)
         start = flight.truth if at_truth else scatter_odometry(graph, rng)
-        ours, _ = _time_call(functools.partial(_fuse, case))
-        peer, places = _time_call(FactorGraph.from_graph(graph, start).solve)
+        ours, _ = time_call(functools.partial(_fuse, case))
+        peer, places = time_call(FactorGraph.from_graph(graph, start).solve)
         runs.append([ours, peer, _is_off(places, case)])
     ours, peer, _ = np.median(runs, axis=0)
     return {
@@ -100,8 +94,8 @@ def _race(swarm: SwarmSetup, seeds: range, *, at_truth: bool) -> Row:
 def _measure_cost(swarm: SwarmSetup, seeds: range) -> Row:
     times, inside, sizes = [], 0.0, list[int]()
     for case in swarm.draw_cases(seeds):
-        with _time_commands() as (device, calls):
-            times.append(_time_call(functools.partial(fuse, case.trails, case.faults, device))[0])
+        with time_commands() as (device, calls):
+            times.append(time_call(functools.partial(fuse, case.trails, case.faults, device))[0])
         inside += sum(seconds for seconds, _ in calls)
         sizes += (len(encode_evidence(trail, author)) for author, trail in enumerate(case.trails))
     tracemalloc.start()
@@ -118,34 +112,9 @@ def _measure_cost(swarm: SwarmSetup, seeds: range) -> Row:
     }
 
 
-@contextlib.contextmanager
-def _time_commands() -> Iterator[tuple[Any, list[tuple[float, int]]]]:
-    """Open a `model` that lists its calls of `run_*`, with their seconds and steps of RELAX."""
-    calls = list[tuple[float, int]]()
-
-    def run_timed(name: str, command: Callable[..., T], *operands: Any, **options: Any) -> T:
-        known = len(calls)
-        seconds, reply = _time_call(functools.partial(command, *operands, **options))
-        steps = HYPOTHESES * len(operands[0].rows) * len(operands[3]) if name == "run_relax" else 0
-        calls[known:] = [(seconds, steps)]  # replaces the commands that this one has called
-        return reply
-
-    with open_device("model", TrailKind.config) as device:
-        for name in dir(device):
-            if name.startswith("run_"):
-                setattr(device, name, functools.partial(run_timed, name, getattr(device, name)))
-        yield device, calls
-
-
 def _fuse(case: Case) -> object:
     return fuse(case.trails, case.faults).value
 
 
 def _is_off(places: FloatArray, case: Case) -> bool:
     return not score_places(dict(enumerate(places)), case.truth)[1] <= OFF_METRES
-
-
-def _time_call(call: Callable[[], T]) -> tuple[float, T]:
-    start = time.perf_counter()
-    result = call()
-    return time.perf_counter() - start, result

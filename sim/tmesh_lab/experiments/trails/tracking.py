@@ -6,10 +6,11 @@ from collections.abc import Iterator, Sequence
 import numpy as np
 
 from tmesh.simulation.swarm.scores import OFF_METRES
+from tmesh.simulation.swarm.tracks import compute_rms
 from tmesh.support.errors import InvalidInput
 from tmesh_lab.experiments.fusion import Row
 from tmesh_lab.experiments.trails.cases import Plan, compute_median, format_figure, format_share
-from tmesh_lab.experiments.trails.missions import MissionScore, compute_excess, compute_rms
+from tmesh_lab.experiments.trails.missions import MissionScore, compute_excess
 from tmesh_lab.experiments.trails.recorded_missions import list_recordings, to_mission
 from tmesh_lab.experiments.trails.simulated_missions import EVENTS, FILES, LYING, SETUPS
 
@@ -96,6 +97,7 @@ def _summarise_lie(name: str, score: MissionScore) -> Row:
         "over 1 m off, %": format_share(compute_excess(score.errors, OFF_METRES)),
         "beyond 4σ, %": format_share(compute_excess(score.sigmas.max(axis=2), 4)),
         "RMSE, m": format_figure(compute_rms(score.errors)),
+        "EKF's RMSE, m": format_figure(compute_rms(score.ekf_errors)),
         "relative error, m": format_figure(compute_median(score.relative_errors.flat)),
     }
 

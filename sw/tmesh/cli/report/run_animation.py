@@ -26,7 +26,7 @@ _LEGEND = ("honest agent", "Byzantine agent", "true place", "pruned link", "susp
 
 
 def save_animation(scene: TrailScene, path: Path) -> None:
-    """Write a GIF of a generated flight. It starts with its last frame, for viewers of stills."""
+    """Write a GIF of a generated flight."""
     frames, durations = list[Image.Image](), list[int]()
     with apply_style():
         figure = Figure(_INCHES, _DPI)
@@ -40,10 +40,20 @@ def save_animation(scene: TrailScene, path: Path) -> None:
                     axes.clear()
                     draw(axes)
                 axes.set_axis_off()
-            figure.savefig(pixels := io.BytesIO(), format="rgba", dpi=_DPI)
-            size = figure.canvas.get_width_height()
-            frames.append(Image.frombytes("RGBA", size, pixels.getvalue()).convert("RGB"))
+            frames.append(capture_frame(figure))
             durations.append(milliseconds)
+    write_gif(frames, durations, path)
+
+
+def capture_frame(figure: Figure) -> Image.Image:
+    """Render a figure as it is now."""
+    figure.savefig(pixels := io.BytesIO(), format="rgba", dpi=figure.dpi)
+    size = figure.canvas.get_width_height()
+    return Image.frombytes("RGBA", size, pixels.getvalue()).convert("RGB")
+
+
+def write_gif(frames: list[Image.Image], durations: list[int], path: Path) -> None:
+    """Write frames, with their milliseconds. The last also comes first, for viewers of stills."""
     # One palette lets each frame store only the pixels that change.
     palette = frames[-1].quantize(_COLOURS, Image.Quantize.FASTOCTREE)
     *others, last = (frame.quantize(palette=palette, dither=Image.Dither.NONE) for frame in frames)

@@ -9,8 +9,7 @@ from tmesh.simulation.swarm import Question, Scenario, SectionResult
 
 def is_animated(question: Question | None, path: Path) -> bool:
     """Tell whether a picture is an animation: a GIF, if the first question has a flight."""
-    has_flight = question is not None and question.kind == "trail" and not question.file
-    return has_flight and path.suffix.lower() == ".gif"
+    return question is not None and question.has_flight and path.suffix.lower() == ".gif"
 
 
 class SectionReport:

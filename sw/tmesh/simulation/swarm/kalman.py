@@ -21,7 +21,7 @@ from tmesh.simulation.swarm.flights import Flight
 _HALF_WEIGHT_SIGMAS = 3.0
 
 #: An update takes so many measurements at once. Larger batches cost more to factorise.
-_BATCH = 256
+_BATCH = 128
 
 #: The σ of a robot's first position and yaw, and of a landmark that is not surveyed.
 _START_METRES, _START_RADIANS, _LANDMARK_METRES = 0.05, 0.02, 1.0
@@ -51,7 +51,7 @@ class KalmanFilter:
     """Estimates x, y, z and yaw, and each radio's bias and odometry's scale if the noise has them.
 
     `start` (robots, 4) and `landmarks` (m, 3) are true. `surveyed` landmarks stay fixed, and with
-    `flat` so does each z.
+    `flat` so does each z. Unless the filter is `robust`, it believes every measurement.
     """
 
     def __init__(
@@ -63,8 +63,10 @@ class KalmanFilter:
         *,
         surveyed: bool = False,
         flat: bool = False,
+        robust: bool = True,
     ) -> None:
         self._sensor, self._drift, self._robots = sensor, drift, len(start)
+        self._width = _HALF_WEIGHT_SIGMAS if robust else math.inf
         self._axes = np.array([[1], [1], [not flat], [1]], float)
         poses = np.vstack([start, *(np.append(point, 0) for point in landmarks)]).T
         deviations = np.full(poses.shape, 0.0 if surveyed else _LANDMARK_METRES)
@@ -154,7 +156,7 @@ class KalmanFilter:
         cross = jacobian @ self._covariance
         predicted = jacobian @ cross.T
         variances = predicted.diagonal() + deviations**2
-        excess = (innovations**2 / (variances * _HALF_WEIGHT_SIGMAS**2)) ** 3
+        excess = (innovations**2 / (variances * self._width**2)) ** 3
         np.fill_diagonal(predicted, variances * (1 + excess))
         # The transposes hand C's layout to BLAS without a copy.
         root, _ = lapack.dpotrf(predicted.T, overwrite_a=True)
@@ -183,8 +185,8 @@ def list_epochs(flight: Flight) -> Iterator[Epoch]:
         )
 
 
-def filter_flight(flight: Flight, *, blind: bool = False) -> FloatArray:
+def filter_flight(flight: Flight, *, robust: bool = True, blind: bool = False) -> FloatArray:
     """Return the filter's poses (k, n, 4) at all keyframes. If `blind`, it has odometry alone."""
-    kalman = KalmanFilter(flight.truth[:, 0], flight.sensor, flight.drift)
+    kalman = KalmanFilter(flight.truth[:, 0], flight.sensor, flight.drift, robust=robust)
     epochs = (Epoch(e.seconds, e.moves) if blind else e for e in list_epochs(flight))
     return np.array([kalman.advance(epoch) for epoch in epochs])

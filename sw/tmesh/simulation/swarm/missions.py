@@ -15,17 +15,25 @@ from tmesh.core.numeric import FloatArray
 #: A mission begins after so many seconds of free flight, which fill a trail.
 FREE_SECONDS = 30
 
+#: The keyframe at which a simulated swarm starts to fuse, with full trails.
+FIRST_KEYFRAME = FREE_SECONDS - 1
+
 #: The time that the drones take to reach their pattern and their speed.
 TRANSITION_SECONDS = 15
 
 #: A lawnmower pattern alternates straight legs and half turns.
 _LEG_SECONDS, _TURN_SECONDS = 30, 15
 
-#: The distance between two drones in single file, and the length of a left and a right bend.
+#: The distance between two drones in a file or a ring, and the length of a left and a right bend.
 _GAP_METRES, _BENDS_METRES = 5.0, 120.0
 
 #: A route is integrated in steps of this length.
 _STEP_METRES = 0.1
+
+
+def find_keyframe(time: float | None) -> int:
+    """Return the first keyframe from a swarm's simulated `time` on. None is the flight's start."""
+    return 0 if time is None else FIRST_KEYFRAME + math.ceil(time)
 
 
 def _keep_wandering(
@@ -48,6 +56,17 @@ def _mow_lawn(free: FloatArray, homes: FloatArray, times: FloatArray, speed: flo
     return _blend(free, homes * [1, 1, 1, 0], times) + _follow(steer, _travel(times, speed))
 
 
+def _fly_in_ring(
+    free: FloatArray, homes: FloatArray, times: FloatArray, speed: float
+) -> FloatArray:
+    """Fly a rigid formation on a circle. Each drone keeps the height of its home."""
+    centre = homes.mean(axis=0) * [1, 1, 0, 0]
+    ranks = np.angle((homes - centre) @ [1, 1j, 0, 0]).argsort(axis=0).argsort(axis=0)
+    angles, radius = math.tau * (ranks + 0.5) / len(homes), _GAP_METRES * len(homes) / math.tau
+    slots = np.dstack([-radius * np.cos(angles), -radius * np.sin(angles), homes[..., 2:]])
+    return _mow_lawn(free, centre + slots, times, speed)
+
+
 def _fly_in_file(
     free: FloatArray, homes: FloatArray, times: FloatArray, speed: float, bend: float
 ) -> FloatArray:
@@ -68,6 +87,7 @@ MISSIONS: dict[str, Callable[[FloatArray, FloatArray, FloatArray, float], FloatA
     "wander": _keep_wandering,
     "level": _level_off,
     "formation": _mow_lawn,
+    "ring": _fly_in_ring,
     "file": partial(_fly_in_file, bend=0),
     "winding-file": partial(_fly_in_file, bend=math.pi / 4),
 }

@@ -8,6 +8,7 @@ from pydantic import AfterValidator, Field, model_validator
 from tmesh.fusion import KINDS
 from tmesh.simulation.network.channel import Seconds
 from tmesh.simulation.swarm.flights import MOTIONS
+from tmesh.simulation.swarm.missions import MISSIONS
 from tmesh.simulation.swarm.site import SENSORS, Extra
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
@@ -16,6 +17,7 @@ from tmesh.support.settings import Settings
 Magnitude = Annotated[float, Field(ge=0, le=1e6, allow_inf_nan=False)]
 SensorName = Annotated[str, AfterValidator(partial(checks.choice, "it", options=list(SENSORS)))]
 MotionName = Annotated[str, AfterValidator(partial(checks.choice, "it", options=list(MOTIONS)))]
+MissionName = Annotated[str, AfterValidator(partial(checks.choice, "it", options=list(MISSIONS)))]
 Share = Annotated[float, Field(ge=0, le=1, allow_inf_nan=False)]
 
 #: The entries of `measures` that each kind accepts.
@@ -38,6 +40,13 @@ class Question(Settings):
     motion: MotionName = "wander"
     """For `trail`: how the drones fly. It is `wander`, `parked`, `take-off`, `formation`, `lines`,
     `level` or `two-groups`."""
+    mission: MissionName | None = None
+    """For a stream of trails: the pattern that follows `motion` from the first tick on. It is
+    `wander`, `level`, `formation`, `ring`, `file` or `winding-file`. In a mission, a partition also
+    cuts the ranges."""
+    lie_start: Seconds | None = None
+    """For a stream of trails: the simulated time at which the Byzantine agents start to falsify
+    evidence. By default, they lie throughout the flight."""
     bias: Annotated[float, Field(ge=0, le=10, allow_inf_nan=False)] = 0.0
     """For `trail`: the standard deviation of the offset that a link's ranges share, in metres."""
     blocked: Share = 0.0
@@ -103,6 +112,11 @@ class Question(Settings):
                         f"then: frames from a file have no truth, so the {later.kind} needs a file"
                     )
         return self
+
+    @property
+    def has_flight(self) -> bool:
+        """Whether the evidence comes from a simulated flight."""
+        return self.kind == "trail" and not self.file
 
     @property
     def chain(self) -> list["Question"]:

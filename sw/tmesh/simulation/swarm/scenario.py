@@ -21,6 +21,7 @@ from tmesh.simulation.network import PROFILES, Channel, Partition, RadioChannel,
 from tmesh.simulation.network.network import Agents
 from tmesh.simulation.swarm import tables
 from tmesh.simulation.swarm.limits import check_limits, check_question_count
+from tmesh.simulation.swarm.mishaps import Reboot
 from tmesh.simulation.swarm.paths import resolve_paths
 from tmesh.simulation.swarm.protocols import SimulatedProtocol, choose_protocol
 from tmesh.simulation.swarm.question import Question, Share
@@ -40,7 +41,7 @@ BEAT = 4
 BEATS_PER_HOP = 2
 
 #: Names of the scenarios that come with the package.
-SHIPPED = ("default", "frames", "map", "stream", "thousand", "trail")
+SHIPPED = ("default", "frames", "map", "mission", "stream", "thousand", "trail")
 
 
 def is_shipped(name: str | Path, folder: Path = Path()) -> bool:
@@ -102,6 +103,8 @@ class Scenario(Settings, ReleasedMembers):
     (`802.11` or `802.15.4`), or the table `[channel]`. By default it is `ideal`."""
     partitions: Annotated[tuple[Partition, ...], Field(strict=False)] = ()
     """Periods during which the mesh is split, as tables `[[partitions]]`."""
+    reboots: Annotated[tuple[Reboot, ...], Field(strict=False)] = ()
+    """Only for a stream: periods during which an agent is off, as tables `[[reboots]]`."""
     kills: Count = 0
     """Number of crashes in the first three simulated seconds. Each crash hits a random honest
     agent, which restarts from its journal."""
@@ -143,6 +146,8 @@ class Scenario(Settings, ReleasedMembers):
         quorum(self.agents, self.declared)
         if self.hertz is not None and self.question is None:
             raise InvalidInput("hertz: a stream needs a table [question]")
+        if self.reboots and self.hertz is None:
+            raise InvalidInput("reboots: only a stream has them; set `hertz`, or use `kills`")
         self.protocol.check()
         if self.stand_in and not self.rules.get("aggregate"):
             raise InvalidInput("stand_in: it needs aggregate = true in the table [rules]")

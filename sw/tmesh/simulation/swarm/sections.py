@@ -93,7 +93,11 @@ class SimulatedSections:
         if question.file or kind != "map":
             keys = f"{table}.sensor {table}.wrong_identities"
             yield keys, "it belongs to maps with generated evidence"
-        if question.file or kind != "trail":
+        if not (question.has_flight and self.scenario.hertz):
+            yield f"{table}.mission {table}.lie_start", "it belongs to streams of generated trails"
+        elif not self.scenario.faulty:
+            yield f"{table}.lie_start", "no agent is Byzantine"
+        if not question.has_flight:
             keys = f"{table}.motion {table}.bias {table}.blocked"
             yield keys, "it belongs to trails with generated evidence"
         if question.file or kind not in ("trail", "map"):

@@ -42,6 +42,13 @@ class SimulatedStream:
             raise InvalidInput("question: then: a stream has only one question")
         if isinstance(self.slots.scenario.channel, RadioChannel):
             raise InvalidInput("channel: a stream does not run on a shared radio")
+        ends = dict.fromkeys(range(self.slots.scenario.agents), -1.0)
+        for reboot in sorted(self.slots.scenario.reboots, key=lambda reboot: reboot.start):
+            if reboot.agent not in ends:
+                raise InvalidInput(f"reboots: there is no agent {reboot.agent}")
+            if reboot.start < ends[reboot.agent] + 1:
+                raise InvalidInput(f"reboots: agent {reboot.agent} must run for 1 s between two")
+            ends[reboot.agent] = reboot.end
 
     def find_adversary(self, name: str) -> type:
         if name not in LIARS:

@@ -19,7 +19,8 @@ from tmesh.simulation.network import Network
 from tmesh.simulation.network.topology import links_of
 from tmesh.simulation.streams import Computer, StreamSimulation
 from tmesh.simulation.swarm.event_loop import KILLING
-from tmesh.simulation.swarm.trials import draw_trial
+from tmesh.simulation.swarm.logbook import Logbook
+from tmesh.simulation.swarm.trials import TrailTrial, draw_trial
 from tmesh.simulation.swarm.world import check_core, draw_scene
 
 if TYPE_CHECKING:
@@ -57,10 +58,14 @@ class StreamResult:
     error: float | None
     worst_error: float | None
     unit: str
+    #: The clock cycles of a simulated core. Agents with the same section share one collapse.
+    cycles: int | None = None
+    #: For a simulated flight, the errors over time.
+    logbook: Logbook | None = dataclasses.field(default=None, compare=False)
 
     def to_dict(self) -> dict[str, Any]:
         """Return the fields as JSON values."""
-        return dataclasses.asdict(self)
+        return vars(self) | {"logbook": self.logbook and self.logbook.to_dict()}
 
 
 class StreamWorld:
@@ -89,6 +94,12 @@ class StreamWorld:
         self._simulation = StreamSimulation(genesis, computers, self, device, self._note)
         for agent in rng.choice(scene.honest, scenario.kills).tolist():
             self._simulation.call_at(KILLING * rng.random(), partial(self._boot, agent))
+        for reboot in scenario.reboots:
+            self._simulation.call_at(reboot.start, partial(self._simulation.kill, reboot.agent))
+            self._simulation.call_at(reboot.end, partial(self._boot, reboot.agent))
+        self._first_cycle, self._logbook = device.cycles or 0, None
+        if isinstance(trial, TrailTrial) and trial.question.has_flight:
+            self._logbook = Logbook(trial.flight, scene.honest)
         self._near = [bitmap(near.tolist()) for near in scene.mesh.neighbours]
         self._ticks = self._backed = 0
         self._estimate_delays, self._certificate_delays = list[float](), list[float]()
@@ -134,7 +145,8 @@ class StreamWorld:
 
     def _state_evidence(self) -> None:
         for agent, computer in enumerate(self._simulation.computers):
-            assert computer.agent is not None
+            if computer.agent is None:
+                continue
             computer.agent.connect(self._near[agent])
             lies = agent in self._scene.colluders and self._scene.colluders[agent].lies
             evidence = self._trial.state_evidence(agent, None, false=lies)
@@ -152,6 +164,8 @@ class StreamWorld:
             self._certificate_delays.append(now - event.estimate.opened)
             self._longest_gap = max(self._longest_gap, now - self._certified_at[agent])
             self._certified_at[agent] = now
+            if self._logbook and certificate.number not in self._digests:
+                self._logbook.add(certificate.verdict, min(certificate.time, now))
             self._digests.setdefault(certificate.number, set()).add(certificate.verdict.digest)
             if certificate.backed and certificate.value is not None:
                 self._backed += 1
@@ -187,6 +201,8 @@ class StreamWorld:
             error=math.sqrt(squares.mean()) if self._errors else None,
             worst_error=float(maxima.max()) if self._errors else None,
             unit=self._trial.unit,
+            cycles=self._device.cycles and self._device.cycles - self._first_cycle,
+            logbook=self._logbook,
         )
 
 

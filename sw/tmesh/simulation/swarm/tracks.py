@@ -51,3 +51,9 @@ def subtract_poses(poses: FloatArray, truth: FloatArray) -> FloatArray:
 def measure_aligned(poses: FloatArray, truth: FloatArray) -> FloatArray:
     """Return the errors after alignment. They have the axes of `poses`, as their covariances do."""
     return subtract_poses(poses, align_poses(truth, poses))
+
+
+def compute_rms(numbers: FloatArray) -> float:
+    """Return the root mean square of the `numbers` that are not NaN; NaN if there is none."""
+    known = numbers[~np.isnan(numbers)]
+    return math.sqrt(np.mean(known**2)) if known.size else math.nan

@@ -23,6 +23,8 @@ from tmesh.simulation.adversaries.false_worlds import MAP_LIES
 from tmesh.simulation.network import Mesh
 from tmesh.simulation.swarm.flights import Flight, draw_flight
 from tmesh.simulation.swarm.limits import MAX_RANGES, check_size
+from tmesh.simulation.swarm.mishaps import cut_radio, reboot
+from tmesh.simulation.swarm.missions import FIRST_KEYFRAME, FREE_SECONDS, find_keyframe
 from tmesh.simulation.swarm.question import Question
 from tmesh.simulation.swarm.scores import OFF_METRES, measure_misses
 from tmesh.simulation.swarm.sensors import draw_noise, frame_errors, measure_links
@@ -363,18 +365,18 @@ class MapTrial(Trial):
 class TrailTrial(Trial):
     """Simulated evidence for trails: drones fly, and range to each other once a second.
 
-    The ground truth is a `Flight` of the last 30 seconds.
+    The ground truth is a `Flight` of the last 30 seconds, and `flight` is the whole one.
     """
 
     unit = "m"
-
-    WINDOW_SECONDS = 30
 
     def measure_errors(self, value: Value, frames: Value | None) -> FloatArray:
         """Compare each drone's present odometry, after its correction, with its present place."""
         flight: Flight = self.truth
         corrections, odometry = value.result.corrections, flight.odometry[:, -1, :3].copy()
-        placed = [agent for agent in self._scene.honest if agent in corrections]
+        times, now = value.result.times, flight.times[-1]
+        reset = {agent for agent, time in flight.reboots if times.get(agent, now) < time <= now}
+        placed = [agent for agent in self._scene.honest if agent in corrections.keys() - reset]
         places = {agent: corrections[agent].apply(odometry[agent]) for agent in placed}
         # A lone place would fit any truth.
         return measure_misses(places if len(places) > 1 else {}, flight.truth[:, -1])
@@ -388,13 +390,14 @@ class TrailTrial(Trial):
 
     def _generate(self) -> list[Any]:
         scene, scenario, question = self._scene, self._scene.scenario, self.question
-        seconds = self.WINDOW_SECONDS + (math.ceil(scenario.seconds) if scenario.hertz else 0)
+        seconds = FREE_SECONDS + (math.ceil(scenario.seconds) if scenario.hertz else 0)
         check_size("trail: agents² × seconds of flight", scenario.agents**2 * seconds, MAX_RANGES)
         seed = int(self._rng.integers(1 << 63))
-        self._flight = draw_flight(
+        flight = draw_flight(
             scenario.agents,
             seed,
             motion=question.motion,
+            mission=question.mission,
             seconds=seconds,
             blocked=question.blocked,
             bias=question.bias,
@@ -402,9 +405,16 @@ class TrailTrial(Trial):
             gps=float("position" in question.measures),
             places=scene.mesh.positions,
         )
+        self._lie_start = find_keyframe(question.lie_start if scenario.hertz else None)
         for lie in TRAIL_LIES:
             if liars := [agent for agent, kind in scene.colluders.items() if kind.trail_lie == lie]:
-                self._flight = falsify(self._flight, liars, lie, seed)
+                flight = falsify(flight, liars, lie, seed, self._lie_start)
+        for cut in scenario.partitions if question.mission and scenario.hertz else ():
+            for group in cut.groups:
+                flight = cut_radio(flight, group, find_keyframe(cut.start), find_keyframe(cut.end))
+        for off in scenario.reboots:
+            flight = reboot(flight, off.agent, find_keyframe(off.start), find_keyframe(off.end))
+        self.flight, self._replay = flight, enumerate(flight.replay())
         return self._record(0)
 
     def _parse_file(self, path: Path, options: ReadOptions) -> EvidenceTable:
@@ -414,10 +424,12 @@ class TrailTrial(Trial):
         return EvidenceTable("trail", log.names, trails, (), group={}, line=0, notes=log.notes)
 
     def _record(self, start: int) -> list[Any]:
-        self.truth = flight = self._flight.cut(start, start + self.WINDOW_SECONDS)
-        return flight.to_trails()
+        self.truth = self.flight.cut(start, start + FREE_SECONDS)
+        return next(trails for now, trails in self._replay if now == FIRST_KEYFRAME + start)
 
     def _falsify(self, evidence: Trail, agent: int) -> Evidence:
+        if self.truth is not None and self.truth.times[-1] < self._lie_start:
+            return evidence
         if self.truth is not None and self._scene.colluders[agent].trail_lie:
             return evidence  # it holds the colluders' joint lie already
         return halve_odometry(evidence.to_report())

@@ -1,4 +1,4 @@
-"""The poses of `make run` are the same on every device, and depend on every block of the core."""
+"""Acquired and tracked poses are equal on every device, and depend on every block of the core."""
 
 import dataclasses
 from collections.abc import Callable
@@ -13,6 +13,7 @@ from tests.sw.simulation.swarm.faulty_cores import open_faulty_core
 from tmesh.core.devices.model import GoldenDevice
 from tmesh.core.golden import entropy, real_jacobi, relax
 from tmesh.fusion import collapse
+from tmesh.simulation import streams
 from tmesh.simulation.swarm import Scenario, SectionResult
 from tmesh_hw.eigen.entropy import Entropy
 from tmesh_hw.geometry.horn_solver import HornSolver
@@ -22,6 +23,7 @@ from tmesh_hw.relax.partial_trace import LinkTrace
 from tmesh_sim.small_swarms import fuse_beside_model, record_trails
 
 DRONES = Scenario.shipped("trail")
+MISSION = Scenario.shipped("mission")
 
 
 @pytest.fixture(scope="module")
@@ -29,6 +31,25 @@ def expected() -> SectionResult:
     result = tmesh.run(DRONES.varied(device="model"))
     assert result.answers[0].right
     return result
+
+
+@pytest.fixture(scope="module")
+def changes_tick() -> Callable[[Any], bool]:
+    """Tells whether a device changes the first checkpoint that `make run` tracks."""
+    ticks = []
+
+    def record(reports: Any, agents: int, faults: int, device: Any, **options: Any) -> tmesh.Fused:
+        repeat = partial(collapse, reports, agents, faults, **options)
+        fused = repeat(device)
+        if fused.verdict.checkpoint and fused.value.tracked and not options["audit"]:
+            ticks.append((repeat, fused.verdict.digest))
+        return fused
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(streams, "collapse", record)
+        result = tmesh.run(MISSION.varied(device="model"), progress=lambda _: len(ticks) > 2)
+    repeat, digest = next(tick for tick in ticks if tick[1] in result.logbook.digests)
+    return lambda device: repeat(device).verdict.digest != digest
 
 
 def collapse_again(result: SectionResult, device: GoldenDevice) -> bytes:
@@ -46,6 +67,14 @@ def test_verilator_gives_the_certificate_of_the_model(expected: SectionResult) -
 
 
 @pytest.mark.long
+def test_verilator_gives_the_digests_of_the_model_throughout_the_mission() -> None:
+    with tmesh.open_device("verilator", MISSION.config) as device:
+        digests = tmesh.run(MISSION, device).logbook.digests
+        assert not device.fallbacks
+    assert digests == tmesh.run(MISSION.varied(device="model")).logbook.digests != []
+
+
+@pytest.mark.long
 def test_the_netlist_gives_a_small_trail_of_the_model() -> None:
     """The whole engine runs as Yosys's cells of the ECP5. Its simulator builds for minutes."""
     with tmesh.open_device("netlist", "ulx3s-25f-trail") as device:
@@ -55,7 +84,10 @@ def test_the_netlist_gives_a_small_trail_of_the_model() -> None:
 
 
 @pytest.mark.slow
-def test_the_golden_models_give_the_poses_of_the_tuned_ones(expected: SectionResult) -> None:
+def test_the_golden_models_give_the_poses_of_the_tuned_ones(
+    expected: SectionResult, changes_tick: Callable[[Any], bool]
+) -> None:
+    assert not changes_tick(GoldenDevice(MISSION.config))
     digest = collapse_again(expected, GoldenDevice(DRONES.config))
     assert digest == expected.certificates[0].verdict.digest
 
@@ -74,7 +106,11 @@ MODEL_FAULTS = {
 @pytest.mark.slow
 @pytest.mark.parametrize(("module", "name", "damage"), MODEL_FAULTS.values(), ids=MODEL_FAULTS)
 def test_a_fault_in_the_model_of_any_block_changes_the_poses(
-    module: ModuleType, name: str, damage: Callable[[Any], Any], expected: SectionResult
+    module: ModuleType,
+    name: str,
+    damage: Callable[[Any], Any],
+    expected: SectionResult,
+    changes_tick: Callable[[Any], bool],
 ) -> None:
     block, device = getattr(module, name), GoldenDevice(DRONES.config)
 
@@ -88,6 +124,7 @@ def test_a_fault_in_the_model_of_any_block_changes_the_poses(
         setattr(device, method, partial(run_with_fault, getattr(device, method)))
     if module is not relax:  # the golden RELAX takes seconds
         device.run_relax = tmesh.open_device("model", DRONES.config).run_relax
+    assert changes_tick(device)
     assert collapse_again(expected, device) != expected.certificates[0].verdict.digest
 
 
@@ -104,8 +141,13 @@ GATEWARE_FAULTS = {
 @pytest.mark.long
 @pytest.mark.parametrize(("block", "port", "damage"), GATEWARE_FAULTS.values(), ids=GATEWARE_FAULTS)
 def test_a_fault_in_the_gateware_of_any_block_changes_the_poses(
-    block: Any, port: str, damage: Callable[[Any], Any], expected: SectionResult
+    block: Any,
+    port: str,
+    damage: Callable[[Any], Any],
+    expected: SectionResult,
+    changes_tick: Callable[[Any], bool],
 ) -> None:
     with open_faulty_core(DRONES.config, block, port, damage) as broken:
         result = tmesh.run(DRONES, broken)
+        assert changes_tick(broken)
     assert result.certificates[0].verdict != expected.certificates[0].verdict

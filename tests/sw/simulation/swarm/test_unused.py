@@ -33,6 +33,8 @@ OTHER_VALUES = {
     "question.one_sided": True,
     "question.lie": 1.0,
     "question.motion": "parked",
+    "question.mission": "ring",
+    "question.lie_start": 1.0,
     "question.bias": 1.0,
     "question.blocked": 0.5,
     "question.sensor": "radio",

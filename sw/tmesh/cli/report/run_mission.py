@@ -1,0 +1,166 @@
+"""Draws or animates a simulated stream of trails: the paths, the swarm, and the error over time."""
+
+import dataclasses
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+from matplotlib.axes import Axes
+from matplotlib.figure import Figure
+from matplotlib.lines import Line2D
+from matplotlib.patches import Patch
+
+from tmesh.cli.report.run_animation import capture_frame, write_gif
+from tmesh.cli.report.run_picture import apply_style, save_figure
+from tmesh.cli.report.symbols import BLUE, GREY, ORANGE, RED, SYMBOLS, draw_links, draw_symbols
+from tmesh.core.numeric import FloatArray
+from tmesh.simulation.swarm import Scenario
+from tmesh.simulation.swarm.logbook import Logbook
+from tmesh.simulation.swarm.missions import FIRST_KEYFRAME, find_keyframe
+from tmesh.simulation.swarm.tracks import compute_rms
+
+_INCHES, _DPI = (9.6, 6.2), 100
+
+#: The most frames of an animation, and the milliseconds of each one and of the last.
+_FRAMES, _FRAME_MS, _LAST_MS = 90, 160, 5000
+
+_TRACKER: dict[str, Any] = {"color": BLUE, "marker": "o", "markersize": 4.5, "zorder": 4}
+_EKF: dict[str, Any] = {"color": RED, "marker": "x", "markersize": 5, "linewidth": 1.2}
+_ODOMETRY: dict[str, Any] = {"color": GREY, "marker": "+", "markersize": 6, "linewidth": 0.9}
+_TRUTH: dict[str, Any] = SYMBOLS["true place"] | {"ms": 10, "color": "black"}
+_BAND: dict[str, Any] = {"color": "#b9d9ec", "linewidth": 0}
+
+
+def save_mission(logbook: Logbook, scenario: Scenario, seconds: float, path: Path) -> None:
+    """Write the picture of a stream that ran for `seconds`. A .gif is an animation."""
+    scene = _Scene(logbook, scenario, FIRST_KEYFRAME + int(seconds))
+    with apply_style():
+        figure = Figure(_INCHES, _DPI)
+        grid = {"left": 0.065, "right": 0.98, "top": 0.95, "bottom": 0.135, "hspace": 0.3}
+        panels = figure.subplot_mosaic("ab;cc", height_ratios=(3, 2), gridspec_kw=grid).values()
+        figure.legend(handles=scene.list_legend(), loc="lower center", ncols=7, columnspacing=1)
+
+        def draw(now: int) -> Figure:
+            drawings = scene.draw_paths, scene.draw_swarm, scene.draw_errors
+            for axes, drawing in zip(panels, drawings, strict=True):
+                axes.clear()
+                drawing(axes, now)
+            return figure
+
+        if path.suffix.lower() != ".gif":
+            save_figure(draw(scene.last), path)
+            return
+        keyframes = range(scene.last, -1, -(scene.last // _FRAMES + 1))[::-1]
+        frames = [capture_frame(draw(now)) for now in keyframes]
+        write_gif(frames, [_FRAME_MS] * (len(frames) - 1) + [_LAST_MS], path)
+
+
+@dataclasses.dataclass(frozen=True)
+class _Scene:
+    """Each `draw_*` method shows the flight at the keyframe `now`, in axes that fit all of it."""
+
+    logbook: Logbook
+    scenario: Scenario
+    last: int
+
+    def list_legend(self) -> list[Line2D | Patch]:
+        has_liars = not self.logbook.honest.all()
+        liars = {"liar": SYMBOLS["Byzantine agent"], "suspect": SYMBOLS["suspect"]}
+        return [
+            Line2D([], [], label="truth", **_TRUTH),
+            Line2D([], [], label="T-MESH, certified", **_TRACKER),
+            Patch(label="its stated 3σ", **_BAND),
+            Line2D([], [], label="EKF that believes every range", **_EKF),
+            Line2D([], [], label="odometry alone", **_ODOMETRY),
+            *(Line2D([], [], label=name, **style) for name, style in liars.items() if has_liars),
+        ]
+
+    def draw_paths(self, axes: Axes, now: int) -> None:
+        truth, honest = self.logbook.truth[: self.last + 1, :, :2], self.logbook.honest
+        lying = truth[self._lie_start : now + 1, ~honest]
+        axes.plot(*truth[: now + 1].transpose(2, 0, 1), color="#aab2b9", linewidth=0.8)
+        axes.plot(*lying.transpose(2, 0, 1), color=ORANGE, linewidth=1.1)
+        self._draw_drones(axes, truth[now], now, _TRUTH | {"ms": 4.5, "mfc": "white"})
+        _frame(axes, truth, f"True paths of {len(honest)} drones from above, in metres")
+
+    def draw_swarm(self, axes: Axes, now: int) -> None:
+        logbook, truth = self.logbook, self.logbook.truth[: self.last + 1, :, :2]
+        centred = truth - truth.mean(axis=1, keepdims=True)
+        points = centred[now]
+        draw_links(axes, points, np.argwhere(np.isfinite(logbook.flight.ranges[..., now])), "link")
+        self._draw_drones(axes, points, now, _TRUTH)
+        for errors, style in (logbook.odometry_errors, _ODOMETRY), (logbook.ekf_errors, _EKF):
+            ends = np.array([points, points + errors[now, :, :2]])
+            axes.plot(*ends.transpose(2, 0, 1), markevery=[1], **style | {"linewidth": 0.6})
+        state = "recording the first trails" if now < FIRST_KEYFRAME else "no certified tick"
+        if (row := self._find_tick(now)) is not None:
+            axes.plot(*(points + logbook.errors[row, :, :2]).T, linestyle="", **_TRACKER)
+            draw_symbols(axes, points[list(logbook.suspects[row])], "suspect")
+            state = f"{logbook.published[row].sum()} of {logbook.honest.sum()} honest poses"
+        _frame(axes, centred, f"Close-up at {logbook.times[now]:.0f} s: {state}")
+
+    def draw_errors(self, axes: Axes, now: int) -> None:
+        logbook, times = self.logbook, self.logbook.times
+        odometry, ekf, own = (
+            _reduce(np.linalg.norm(errors[: self.last + 1], axis=2))
+            for errors in (logbook.odometry_errors, logbook.ekf_errors, logbook.errors)
+        )
+        for curve, style in (odometry, _ODOMETRY), (ekf, _EKF):
+            axes.plot(times[: now + 1], curve[: now + 1], **style | {"marker": ""})
+        # The keyframes of an outage are NaN, and so break the curve.
+        rows = [row for row in range(now + 1) if self._find_tick(row) in (row, None)]
+        axes.fill_between(times[rows], 3 * _reduce(logbook.deviations[rows]), **_BAND)
+        axes.plot(times[rows], own[rows], **_TRACKER | {"markersize": 2})
+        for start, end, label, colour in self._list_events():
+            if start <= times[now]:
+                axes.axvspan(start, min(end, times[now]), color=colour, linewidth=0, zorder=0)
+                axes.text(start, 0.91, label, transform=axes.get_xaxis_transform())
+        axes.set(
+            title="RMSE of the honest drones' positions after alignment, in metres",
+            xlabel="seconds since the first tick",
+            xlim=times[[0, self.last]],
+            ylim=(0, 1.2 * np.nanmax([*odometry, *ekf, *own, 0.5])),
+        )
+
+    @property
+    def _lie_start(self) -> int:
+        assert self.scenario.question is not None
+        return find_keyframe(self.scenario.question.lie_start)
+
+    def _draw_drones(self, axes: Axes, points: FloatArray, now: int, style: dict[str, Any]) -> None:
+        honest, fill = self.logbook.honest, ORANGE if now >= self._lie_start else "white"
+        axes.plot(*points[honest].T, **style)
+        axes.plot(*points[~honest].T, mfc=fill, **SYMBOLS["Byzantine agent"])
+
+    def _find_tick(self, now: int) -> int | None:
+        """Return the keyframe of the newest certified tick; None in a gap of over two periods."""
+        ticks = self.logbook.suspects
+        newest = max((row for row in ticks if row <= now), default=None)
+        coming = min((row for row in ticks if row >= now), default=self.last)
+        is_gap = newest is None or (coming - newest) * (self.scenario.hertz or 1) > 2
+        return None if is_gap else newest
+
+    def _list_events(self) -> list[tuple[float, float, str, str]]:
+        scenario, events = self.scenario, []
+        if scenario.question and scenario.question.mission:
+            events.append((-float(FIRST_KEYFRAME), 0.0, " free flight", "none"))
+            events.append((0, 0, f" {scenario.question.mission}", "none"))
+        if scenario.faulty:
+            label = f" {scenario.faulty} of {scenario.agents} lie"
+            events.append((self._lie_start - FIRST_KEYFRAME, np.inf, label, "#fdf0d5"))
+        for cut in scenario.partitions:
+            label = " no radio" if len(cut.groups) >= scenario.agents else " partition"
+            events.append((cut.start, cut.end, label, "#e6e8ea"))
+        return events + [(off.start, off.end, " reboot", "#e6e8ea") for off in scenario.reboots]
+
+
+def _reduce(lengths: FloatArray) -> FloatArray:
+    return np.array([compute_rms(row) for row in lengths])
+
+
+def _frame(axes: Axes, points: FloatArray, title: str) -> None:
+    """Fit the axes round all `points`, with one scale for x and y."""
+    low, high = points.min(axis=(0, 1)), points.max(axis=(0, 1))
+    half = axes.bbox.size * 0.55 * np.max((high - low + 1) / axes.bbox.size)
+    xlim, ylim = ((low + high) / 2 + [-half, half]).T
+    axes.set(xlim=xlim, ylim=ylim, title=title)
