@@ -62,7 +62,7 @@ _HEAD = struct.Struct("<IH")
 class Checkpoint:
     """All that a tick knows about earlier ticks."""
 
-    count: int  #: of the checkpoints before this one
+    count: int  #: it grows by one with each checkpoint
     misfit: int  #: in thousandths: the factor by which variances seem to exceed the stated ones
     flat: bool
     anchored: bool

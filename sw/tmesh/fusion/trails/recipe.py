@@ -112,7 +112,7 @@ class TrailRecipe:
 
     def is_audit_due(self, count: int) -> bool:
         """Tell whether an audit follows checkpoint `count`. Early maps rest on short trails."""
-        return count < self.audit_period - 1 or (count + 1) % self.audit_period == 0
+        return count < self.audit_period or (count + 1) % self.audit_period == 0
 
 
 RECIPE = TrailRecipe()

@@ -99,6 +99,8 @@ def _start_track(solution: Solution, old: Ensemble | None, recipe: TrailRecipe) 
     found[paths.frame] = solution.anchored
     ensemble.adopt_solution(solution, found)
     ensemble.note_reasons(solution, np.ones_like(found))
+    # Only a map from short trails needs the early audits.
+    ensemble.count = int(np.sort(paths.lengths[: paths.robots])[paths.robots // 2]) // recipe.block
     if old:  # the odometry's scales stay valid
         robots = np.flatnonzero(old.status[: paths.robots])
         ensemble.count, ensemble.states[robots, SCALE] = old.count, old.states[robots, SCALE]

@@ -176,11 +176,11 @@ def test_an_audit_replaces_a_mirrored_track():
     assert not audited.value.tracked
 
 
-def test_audits_come_at_first_with_each_checkpoint_and_then_with_every_sixth():
+def test_audits_come_until_the_trails_are_full_and_then_with_every_sixth_checkpoint():
     _, _, results = record_formation()
     due = [now for now, fused in results.items() if is_audit_due(fused.checkpoint)]
-    assert due == [25, 30, 35, 40, 45, 50, 80]
-    assert results[85].operations["mac"] > 5 * results[80].operations["mac"]
+    assert due == [25, 55, 85]
+    assert results[90].operations["mac"] > 5 * results[85].operations["mac"]
 
 
 def test_a_robot_whose_radio_starts_to_lie_is_dropped_and_drags_nobody():
