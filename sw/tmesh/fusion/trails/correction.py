@@ -18,7 +18,7 @@ from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.fusion.trails.bodies import add_drift
 from tmesh.fusion.trails.checkpoint import SCALE
 from tmesh.fusion.trails.ensemble import Ensemble
-from tmesh.fusion.trails.framework import build_framework
+from tmesh.fusion.trails.framework import build_framework, to_logarithm
 from tmesh.fusion.trails.paths import Paths, find_median
 from tmesh.fusion.trails.poses import (
     HypothesisPoses,
@@ -42,13 +42,13 @@ def correct_poses(
     motion: Motion,
     survey: TrailSurvey,
     fresh: BoolArray,
-    outliers: BoolArray,
+    weights: FloatArray,
     silenced: BoolArray,
     core: CountingCore,
 ) -> FloatArray:
     """Add the drift of `motion`, fit the `fresh` residuals, and return each edge's mean loss.
 
-    The edges `outliers` are only judged. The `silenced` nodes follow the others, but move nobody.
+    `weights` scales each edge. The `silenced` nodes follow the others, but move nobody.
     """
     paths, rows = survey.paths, survey.rows.select(fresh)
     rows = add_drift(paths, rows, paths.lengths[rows.ends] - 1)
@@ -58,7 +58,7 @@ def correct_poses(
     if fresh.any():
         before = ensemble.states[: paths.robots].copy()
         edges = survey.link_of_row[fresh]
-        losses = _relax_nodes(ensemble, survey, rows, edges, middles, outliers, silenced, core)
+        losses = _relax_nodes(ensemble, survey, rows, edges, middles, weights, silenced, core)
         if paths.noise.scale.any():
             _correct_scales(ensemble.states[: paths.robots], before, motion, ensemble.recipe)
     add_drift_after(ensemble, motion, middles[: paths.robots])
@@ -71,7 +71,7 @@ def _relax_nodes(
     rows: Rows,
     edges: IntArray,
     middles: IntArray,
-    outliers: BoolArray,
+    weights: FloatArray,
     silenced: BoolArray,
     core: CountingCore,
 ) -> FloatArray:
@@ -95,7 +95,7 @@ def _relax_nodes(
     framework.bodies["mobility"][np.flatnonzero(ensemble.anchors[nodes]), :BIAS] = OFF
     edge_of_link = rounded.links[np.cumsum(framework.links["renew"]) - 1]
     measured = np.flatnonzero(edge_of_link < count)
-    framework.links["gain"][measured[outliers[edge_of_link[measured]]]] = OFF
+    framework.links["gain"][measured] += to_logarithm(weights[edge_of_link[measured]])
     start = rounded.to_coordinates(HypothesisPoses.from_states(np.tile(states, (2, 1, 1))))
     start[size:, BIAS] *= -1
     framework = tie_biases(framework, biases / survey.unit)

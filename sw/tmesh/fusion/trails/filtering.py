@@ -17,6 +17,7 @@ from tmesh.fusion.trails.locating import Solution
 from tmesh.fusion.trails.paths import find_median
 from tmesh.fusion.trails.poses import HypothesisPoses
 from tmesh.fusion.trails.prediction import predict_poses
+from tmesh.fusion.trails.recipe import TrailRecipe
 from tmesh.fusion.trails.report import MILLI
 from tmesh.fusion.trails.search import SheafCheck, blame_robots, judge_edges
 from tmesh.fusion.trails.survey import TrailSurvey, survey_trails
@@ -35,12 +36,11 @@ def filter_ensemble(ensemble: Ensemble, faults: int, core: CountingCore) -> Solu
     edges, links = ensemble.find_edges(survey.ends), survey.link_of_row
     # A keyframe's measurement is a median, whose time still moves while samples arrive.
     fresh = survey.rows.times > edges["time"][links] + paths.step // 4
-    outliers = edges["loss"] >= recipe.max_loss * MILLI
-    silenced = blame_robots(survey, ~outliers[:, None], recipe)[:, 0]
-    # Any other outlier still pulls weakly, so that an honest robot can return to its edges.
-    outliers &= np.logical_or(*silenced[survey.ends.T])
-    silenced |= ensemble.status == Track.UNCONFIRMED
-    losses = correct_poses(ensemble, motion, survey, fresh, outliers, silenced, core)
+    excess = edges["loss"] / (recipe.max_loss * MILLI)
+    silenced = mark_silenced(survey, excess < 1, recipe) | (ensemble.status == Track.UNCONFIRMED)
+    # An outlier still pulls weakly, so that a robot that liars have dragged can return.
+    weights = 1 / np.square(np.maximum(excess * recipe.weaken_outliers, 1))
+    losses = correct_poses(ensemble, motion, survey, fresh, weights, silenced, core)
     ensemble.move_into_frame(slice(1))
 
     counts = np.bincount(links[fresh], minlength=len(edges))
@@ -49,8 +49,17 @@ def filter_ensemble(ensemble: Ensemble, faults: int, core: CountingCore) -> Solu
     edges["time"], edges["age"] = find_newest(survey), 0
     ensemble.store_edges(edges[counts > 0])
 
-    _confirm_poses(ensemble, survey, losses, counts)
+    _confirm_poses(ensemble, survey, losses, counts * (excess < 1))
     return collapse_ensemble(ensemble, survey, core)
+
+
+def mark_silenced(survey: TrailSurvey, inliers: BoolArray, recipe: TrailRecipe) -> BoolArray:
+    """Mark the blamed robots. It takes one outlier more than in a search, since silence lasts.
+
+    Two liars and two of their victims would otherwise all fall silent.
+    """
+    blamed = blame_robots(survey, inliers[:, None], recipe)[:, 0]
+    return np.asarray(blamed & (survey.count_links(~inliers) > recipe.blames))
 
 
 def survey_tracks(ensemble: Ensemble, faults: int) -> TrailSurvey:

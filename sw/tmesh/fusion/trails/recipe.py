@@ -102,6 +102,7 @@ class TrailRecipe:
     loss_memory: float = 12.0  #: an edge's smoothed loss weighs as much as so many new residuals
     #: As `max_spread`. A tracked pose has no rivals, so its covariance can state a greater error.
     track_spread: float = 2.0
+    weaken_outliers: bool = True  #: whether their pull falls with the square of the smoothed loss
     max_edge_age: int = 6  #: the checkpoints after which an edge without measurements is forgotten
     max_absence: int = 120  #: likewise for the track of a robot without reports
 

@@ -18,12 +18,16 @@ from tmesh.fusion.trails.chart import Chart
 from tmesh.fusion.trails.checkpoint import SCALE, Track, decode_checkpoint
 from tmesh.fusion.trails.drawing import draw_chart, explain_chart
 from tmesh.fusion.trails.ensemble import Ensemble
-from tmesh.fusion.trails.filtering import collapse_ensemble, filter_ensemble, survey_tracks
+from tmesh.fusion.trails.filtering import (
+    collapse_ensemble,
+    filter_ensemble,
+    mark_silenced,
+    survey_tracks,
+)
 from tmesh.fusion.trails.locating import Solution, acquire_poses
 from tmesh.fusion.trails.paths import NEVER, Paths
 from tmesh.fusion.trails.recipe import RECIPE, TrailRecipe
 from tmesh.fusion.trails.report import TrailReport
-from tmesh.fusion.trails.search import blame_robots
 from tmesh.fusion.trails.survey import survey_trails
 
 #: Only so many witnesses count, the lowest. Their bodies then fit the numbers of RELAX.
@@ -117,7 +121,7 @@ def _join_nodes(ensemble: Ensemble, track: Solution, core: CountingCore) -> bool
     wanted[paths.floor :] &= [any(len(report.heights) for report in paths.reports), False]
     if not wanted.any():
         return False
-    frozen = published & ~blame_robots(track.survey, track.check.holds[:, None], recipe)[:, 0]
+    frozen = published & ~mark_silenced(track.survey, track.check.holds, recipe)
     # A landmark that f robots could have placed is no reference.
     landmarks = slice(paths.robots, paths.floor)
     witnesses = track.survey.count_links(track.check.kept)
