@@ -11,8 +11,8 @@ from tmesh.fusion import Sensor
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.kind import Testimony
 from tmesh.fusion.trails.kind import TrailKind
-from tmesh.fusion.trails.tracking import locate_trails
 from tmesh.fusion.trails.recipe import RECIPE, TrailRecipe
+from tmesh.fusion.trails.tracking import locate_trails
 from tmesh.simulation.geometry import compute_distances, turn_about_z
 from tmesh.simulation.swarm.flights import Flight
 from tmesh_lab.experiments.fusion import Row
@@ -57,7 +57,7 @@ ABLATIONS: dict[str, tuple[dict[str, Any], str]] = {
     "confirmation of links": ({"confirmed_only": False}, "5 of 16 invented"),
     "comparing both ends' ranges": ({"max_disagreement": _NEVER}, "5 of 16 one-sided"),
     "the limit of reach": ({"max_reach": 300}, "2 of 7 distant"),
-    "the median's bound on noise": ({"median_noise": False}, "2 of 7 boasting"),
+    "the lower bound on noise": ({"bound_noise": False}, "2 of 7 boasting"),
     "muting hearsay": ({"mute_hearsay": False}, "2 of 7 sighting"),
     "momentum": (_change_phases(frictions=(_NEVER, _NEVER)), "16 honest"),
     "the wide phase": ({"search": RECIPE.search[1:]}, "16, four neighbours"),
@@ -99,9 +99,9 @@ def _slip(flight: Flight) -> Flight:
 
 def _ground(flight: Flight) -> Flight:
     """Put level drones on the floor, and keep the errors of their ranges."""
-    truth = flight.truth * [1, 1, 0, 1]
+    truth, odometry = flight.truth * [1, 1, 0, 1], flight.odometry * [1, 1, 0, 1]
     ranges = abs(flight.ranges + compute_distances(truth) - compute_distances(flight.truth))
-    return dataclasses.replace(flight, truth=truth, ranges=ranges)
+    return dataclasses.replace(flight, truth=truth, odometry=odometry, ranges=ranges)
 
 
 SWARMS = {

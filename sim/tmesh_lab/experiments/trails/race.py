@@ -205,7 +205,8 @@ def _fuse(case: Case, device: Device) -> bytes:
 
 def _search(case: Case, model: Device) -> FloatArray:
     """Return the newest places (hypotheses, robots, 3) after the product's search."""
-    paths = Paths({robot: trail.to_report() for robot, trail in enumerate(case.trails)}, RECIPE)
+    reports = {robot: trail.to_report() for robot, trail in enumerate(case.trails)}
+    paths = Paths(reports, case.faults, RECIPE)
     survey = survey_trails(paths, case.faults, RECIPE)
     rigid = Bodies(survey, np.ones_like(survey.votes), 1, RECIPE)
     relaxed = rigid.relax(scatter_nodes(survey, RECIPE), RECIPE.search, CountingCore(model))

@@ -12,6 +12,7 @@ docs/maps.md has the promises, the limits and the bound of work.
 """
 
 import dataclasses
+from collections import deque
 
 import numpy as np
 
@@ -21,7 +22,7 @@ from tmesh.fusion.averaging import Trace, average_rotations, measure_entropies
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.kind import Diagnostics, Testimony
 from tmesh.fusion.maps.anchoring import fit_positions, level_frame
-from tmesh.fusion.maps.atlas import Atlas
+from tmesh.fusion.maps.atlas import MAX_LANDMARKS, Atlas
 from tmesh.fusion.maps.backing import confirm_poses, mark_firm
 from tmesh.fusion.maps.gluing import Layout
 from tmesh.fusion.maps.placing import revise_placing
@@ -82,6 +83,8 @@ def build_map(testimony: Testimony[View], core: CountingCore) -> tuple[Atlas, Di
     ambiguous &= not (faults and firm.any())
     backed = bool(firm.any()) and not ambiguous
     support = layout.count_support(firm if backed and faults else None)
+    surplus = _mark_surplus(layout, located, support)
+    located, pruned = located & ~surplus, pruned | surplus[survey.ends[1]]
     keys = np.array(survey.keys, dtype=object)
     atlas = dataclasses.replace(
         _round_layout(layout, motion, located, granted, support),
@@ -159,6 +162,26 @@ def _mark_located(layout: Layout, pruned: BoolArray, faults: int) -> BoolArray:
     against = pruned & layout.active & ~layout.suspects[authors]
     kept, against = motions.sum_groups(targets, (layout.kept, against), len(survey.keys))
     return (kept > np.minimum(against, faults)) & (np.arange(len(kept)) < survey.named)
+
+
+def _mark_surplus(layout: Layout, located: BoolArray, support: IntArray) -> BoolArray:
+    """Mark the `located` landmarks for which the map has no room.
+
+    The authors take turns to add one, each in the order of `support`.
+    """
+    surplus = located & np.array([isinstance(key, str) for key in layout.survey.keys])
+    if np.count_nonzero(surplus) <= MAX_LANDMARKS:
+        return np.zeros_like(surplus)
+    ends = layout.survey.ends[:, layout.kept]
+    authors, targets = ends[:, np.argsort(-support[ends[1]], kind="stable")]
+    turns = deque(iter(targets[authors == author]) for author in np.unique(authors))
+    room = MAX_LANDMARKS
+    while room:
+        wishes = turns.popleft()
+        if (node := next((node for node in wishes if surplus[node]), None)) is not None:
+            surplus[node], room = False, room - 1
+            turns.append(wishes)
+    return np.asarray(surplus)
 
 
 def _compute_entropy_limits(links: Links, f: int) -> IntArray:

@@ -4,14 +4,12 @@ import dataclasses
 import functools
 import itertools
 import math
-from collections import Counter
 from collections.abc import Mapping
 from typing import Any, Self
 
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
-from tmesh.fusion.maps.atlas import MAX_LANDMARKS
 from tmesh.fusion.maps.reach import mark_near, mark_shared
 from tmesh.fusion.maps.sightings import SENSOR_LIMITS, Key
 from tmesh.fusion.maps.view import UNITS_PER_METRE, View
@@ -59,15 +57,16 @@ class MapSurvey:
 
     @classmethod
     def from_views(cls, views: Mapping[int, View], faults: int) -> Self:
-        """Tabulate `views`, but for sightings beyond the range or the bound of landmarks."""
+        """Tabulate `views`, but for sightings beyond the range."""
         seen = {agent for view in views.values() for agent in view.agents}
-        keys: list[Key] = [*views, *sorted(seen - views.keys()), *_choose_landmarks(views)]
+        landmarks = {name for view in views.values() for name in view.landmarks}
+        keys: list[Key] = [*views, *sorted(seen - views.keys()), *sorted(landmarks)]
         nodes = {key: node for node, key in enumerate(keys)}
         rows = [view.agents + view.landmarks for view in views.values()]
         counts = [len(row) for row in rows]
         authors = np.repeat(np.arange(len(views)), counts)
         stated = [key for row in rows for key in row]
-        targets = np.array([nodes.get(key, -1) for key in stated], np.int64)
+        targets = np.array([nodes[key] for key in stated], np.int64)
         points = np.frombuffer(b"".join([view.points for view in views.values()]), ">i4")
         points = np.ascontiguousarray(points.reshape(-1, 3).T) / UNITS_PER_METRE
 
@@ -87,7 +86,7 @@ class MapSurvey:
         angles = np.maximum(sensors[5:], RECIPE.least_noise * median[5:])
         ranges = np.sqrt(motions.dot(points, points))
         reach = coarse[4] + math.sqrt(RECIPE.sighting_limit) * (coarse[0] + coarse[1] * coarse[4])
-        usable = (targets >= 0) & (ranges <= reach)
+        usable = ranges <= reach
         used = np.flatnonzero(usable)
         ups = np.array([view.up or (0, 0, 0) for view in views.values()], np.float64).T
         located = np.array([view.position is not None for view in views.values()])
@@ -187,13 +186,3 @@ class MapSurvey:
         _, starts, counts = np.unique(np.sort(authors), return_index=True, return_counts=True)
         medians = values[np.lexsort((values, authors))][starts + counts // 2]
         return float(np.sort(medians)[len(medians) // 2]) if len(medians) else 0.0
-
-
-def _choose_landmarks(views: Mapping[int, View]) -> list[str]:
-    """List the landmarks. If they are too many, the authors take turns to name their most seen."""
-    counts = Counter(name for view in views.values() for name in view.landmarks)
-    if len(counts) <= MAX_LANDMARKS:
-        return sorted(counts)
-    wishes = (sorted(view.landmarks, key=lambda name: -counts[name]) for view in views.values())
-    in_turn = filter(None, itertools.chain.from_iterable(itertools.zip_longest(*wishes)))
-    return sorted(list(dict.fromkeys(in_turn))[:MAX_LANDMARKS])

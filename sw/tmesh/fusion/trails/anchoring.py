@@ -2,13 +2,14 @@
 
 import numpy as np
 
-from tmesh.core.numeric import BoolArray
+from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.fusion.trails.paths import DEGREE, NEVER, find_median
 from tmesh.fusion.trails.poses import HypothesisPoses, turn_points
 from tmesh.fusion.trails.recipe import TrailRecipe
+from tmesh.fusion.trails.report import MILLI
 from tmesh.fusion.trails.search import SheafCheck
-from tmesh.fusion.trails.survey import TrailSurvey
+from tmesh.fusion.trails.survey import MAX_POINT_UNITS, TrailSurvey
 
 #: A receiver's errors last, so all its positions together count as this many. RELAX assumes the
 #: same when it gives a link a constant error of half a deviation.
@@ -27,14 +28,27 @@ def is_anchored(
     weights = INDEPENDENT_POSITIONS / (rows.variances * np.bincount(links)[links])
     points = turn_points(rows.points[:, 1].T[..., None], poses.angles[nodes, :1])[..., 0]
     x, y, _ = (points + poses.places[nodes, :, 0]).T
-    for _ in range(survey.faults + 1):
-        if not weights.any():  # the positions had no levers
-            return False
-        dx, dy = (axis - sum_all(weights * axis) / sum_all(weights) for axis in (x, y))
-        moments = np.bincount(robots, weights * (dx * dx + dy * dy)).astype(np.float64)
-        weights = weights * (robots != np.argmax(moments))
+    authors = np.unique(robots)
+    has_z = survey.paths.grounded[survey.paths.frame] or survey.known.anchors.any()
+    if np.count_nonzero(has_z | ~survey.paths.rovers[authors]) <= survey.faults:
+        return False
+    sums = np.array([np.bincount(robots, weights * z)[authors] for z in (1, x, y, x * x + y * y)])
     radians = recipe.limit_degrees * DEGREE
-    return bool(sum_all(moments) * radians * radians >= 1)
+    return _find_least_moment(sums, survey.faults) * radians * radians >= 1
+
+
+def _find_least_moment(sums: FloatArray, faults: int) -> float:
+    """Return the least moment of inertia that the robots' points have without those of f robots.
+
+    `sums` (4, robots) has the weighted sums of 1, x, y and x² + y². Liars could turn the map about
+    any robot, so each one's centre serves as a pivot, and the f greatest moments about it go.
+    """
+    mass, x, y, squares = sums
+    u, v = (sums[1:3] / mass)[..., None]
+    moments = squares - 2 * (u * x + v * y) + mass * (u * u + v * v)
+    staying = np.argsort(moments, kind="stable")[:, : len(mass) - faults]
+    mass, x, y, squares = sum_all(sums[:, staying])
+    return float((squares - (x * x + y * y) / mass).min())
 
 
 def change_frame(
@@ -47,15 +61,19 @@ def change_frame(
     return poses.move_into(origin[:, None], np.array([angle]))
 
 
-def list_spoofed(survey: TrailSurvey, check: SheafCheck) -> tuple[int, ...]:
-    """List the agents of the group whose positions are outliers, or lay too far off to count."""
-    paths = survey.paths
+def list_spoofed(
+    survey: TrailSurvey, check: SheafCheck, poses: HypothesisPoses, located: BoolArray
+) -> tuple[int, ...]:
+    """List the agents of the group whose positions contradict the map."""
+    paths, edges = survey.paths, survey.ends[:, 1] == survey.paths.frame
     if survey.known.since[paths.frame] == NEVER:  # no position was judged
         return ()
-    holding = survey.count_links(check.holds & (survey.ends[:, 1] == paths.frame))
-    return tuple(
-        agent
-        for robot, (agent, report) in enumerate(zip(paths.agents, paths.reports, strict=True))
-        if check.group[robot] and not holding[robot]
-        if (report.positions[:, 0] >= paths.firsts[robot]).any()
-    )
+    spoofed = survey.count_links(edges & ~check.holds) > 0
+    # Positions beyond the core's range have no edge. They are true if the robot is there too.
+    for robot in np.flatnonzero((located & (survey.count_links(edges) == 0))[: paths.robots]):
+        for keyframe, *position in paths.reports[robot].positions[-1:]:
+            miss = np.abs((position - survey.origin) / MILLI - poses.places[robot, :, 0])
+            miss[2] *= not (paths.rovers[robot] or paths.grounded[paths.frame])
+            slack = paths.ways[robot, keyframe:].sum() + 3 * paths.noise.position[robot]
+            spoofed[robot] = miss.max() > slack + MAX_POINT_UNITS * survey.unit / 4
+    return tuple(paths.name_robots(spoofed & check.group))

@@ -70,6 +70,7 @@ class Bodies:
         self._rounded = build_framework(survey, rows, ends, links, newest, biases)
         mobility = self._rounded.framework.bodies["mobility"]
         mobility[known.nodes[nodes], :BIAS] = mobility[(known.nodes & ~known.anchors)[nodes]] = OFF
+        mobility[known.mark_pinned(paths)[nodes], Z] = OFF
         #: Each body's root mean square lever about z, in deviations of its rows.
         self.levers = self._rounded.levers
 
@@ -133,6 +134,7 @@ class Bodies:
         return np.where(self._survey.known.nodes[:, None], places, mirrored)
 
     def _to_coordinates(self, poses: HypothesisPoses) -> IntArray:
+        poses = self._survey.known.put_on_ground(self._survey.paths, poses)
         of_bodies = (array[self.node_of_body] for array in vars(poses).values())
         return self._rounded.to_coordinates(HypothesisPoses(*of_bodies))
 

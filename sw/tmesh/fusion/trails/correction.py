@@ -93,6 +93,7 @@ def _relax_nodes(
     framework = rounded.framework
     framework.bodies["spring"] = framework.bodies["mobility"][size:] = OFF
     framework.bodies["mobility"][np.flatnonzero(ensemble.anchors[nodes]), :BIAS] = OFF
+    framework.bodies["mobility"][np.flatnonzero(paths.grounded[nodes]), relax.Z] = OFF
     edge_of_link = rounded.links[np.cumsum(framework.links["renew"]) - 1]
     measured = np.flatnonzero(edge_of_link < count)
     framework.links["gain"][measured] += to_logarithm(weights[edge_of_link[measured]])

@@ -54,12 +54,15 @@ def draw_chart(solution: Solution, witnesses: Iterable[int]) -> Chart:
 def explain_chart(solution: Solution, checkpoint: bytes) -> Diagnostics:
     """Return the details that agents do not vote on, with the new `checkpoint`."""
     survey, check = solution.survey, solution.check
-    is_anchored = solution.anchored and solution.grants.located[: survey.paths.robots].any()
+    located = solution.grants.located
+    is_anchored = solution.anchored and located[: survey.paths.robots].any()
     return Diagnostics(
         pruned=_name_edges(survey, check.fails),
         links=tuple((i, j) for i, j in _name_edges(survey, check.kept) if isinstance(j, int)),
         entropy=solution.grants.entropy,
-        spoofed=anchoring.list_spoofed(survey, check) if is_anchored else (),
+        spoofed=anchoring.list_spoofed(survey, check, solution.poses, located)
+        if is_anchored
+        else (),
         hypotheses=solution.stages,
         checkpoint=checkpoint,
     )

@@ -93,7 +93,7 @@ class Ensemble:
         words = np.random.PCG64([self.count, purpose]).random_raw((self.paths.nodes, STATE_SIZE, 1))
         signs = 1.0 - 2.0 * np.unpackbits(words.astype("<u4").view(np.uint8), axis=2)
         signs[..., 0] = 0
-        signs[:, Z] *= not self.paths.flat
+        signs[self.paths.grounded, Z] = 0
         return signs
 
     def find_edges(self, ends: IntArray) -> Table:

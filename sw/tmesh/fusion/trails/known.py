@@ -5,9 +5,9 @@ from collections import defaultdict
 
 import numpy as np
 
-from tmesh.core.isa.relax import HYPOTHESES
+from tmesh.core.isa.relax import HYPOTHESES, Z
 from tmesh.core.numeric import BoolArray, IntArray
-from tmesh.fusion.trails.paths import NEVER, Paths
+from tmesh.fusion.trails.paths import NEVER, Paths, find_median
 from tmesh.fusion.trails.poses import HypothesisPoses
 from tmesh.fusion.trails.report import MILLI
 
@@ -25,21 +25,41 @@ class Known:
     level: int | None = None
     frozen: bool = True  #: whether `nodes` stay in place, so that edges among them do not count
 
+    def mark_pinned(self, paths: Paths) -> BoolArray:
+        """Mark the free nodes of a mixed team that keep the ground's z during a search."""
+        return paths.grounded & ~self.nodes & (not paths.flat and self._mark_ground(paths).any())
+
+    def put_on_ground(self, paths: Paths, poses: HypothesisPoses) -> HypothesisPoses:
+        """Give the pinned nodes the z that the ground has in each hypothesis."""
+        if not (pinned := self.mark_pinned(paths)).any():
+            return poses
+        places = poses.places.copy()
+        places[pinned, Z] = find_median(places[self._mark_ground(paths), Z])
+        return dataclasses.replace(poses, places=places)
+
+    def _mark_ground(self, paths: Paths) -> BoolArray:
+        """Mark the nodes that tell the ground's z. In a known frame, only known ones can."""
+        is_free, index = not self.nodes.any(), np.arange(paths.nodes)
+        return paths.grounded & (
+            index < paths.robots if is_free else self.nodes & (index < paths.floor)
+        )
+
 
 def find_anchors(paths: Paths, faults: int) -> tuple[BoolArray, IntArray]:
     """Mark the anchors on which more than f robots agree, and give their positions in millimetres.
 
-    Among several such positions, the one with most robots counts.
+    Among several such positions, the one with most robots counts. Flat robots state no z, so a
+    position that has one comes first.
     """
     marked, points = np.zeros(paths.nodes, np.bool_), np.zeros((paths.nodes, 3), np.int64)
     votes = defaultdict[tuple[str, tuple[int, int, int]], int](int)
     for report in paths.reports:
         for statement in report.anchors.items():
             votes[statement] += 1
-    for (name, point), count in sorted(votes.items(), key=lambda vote: (vote[1], vote[0])):
+    ranked = sorted((point[2] != 0, count, name, point) for (name, point), count in votes.items())
+    for _, count, name, point in ranked:
         if count > faults and (node := paths.index.get(name)) is not None:
             marked[node], points[node] = True, point
-    points[:, 2] *= not paths.flat
     return marked, points
 
 

@@ -54,7 +54,11 @@ class Paths:
     """Holds an entry for each node and instant. Those beyond a node's `lengths` mean nothing."""
 
     def __init__(
-        self, readings: Mapping[int, TrailReport], recipe: TrailRecipe, flat: bool | None = None
+        self,
+        readings: Mapping[int, TrailReport],
+        faults: int,
+        recipe: TrailRecipe,
+        flat: bool = True,
     ) -> None:
         self.reports = reports = list(readings.values())
         names = {key for report in reports for key in report.targets if isinstance(key, str)}
@@ -63,16 +67,24 @@ class Paths:
         self.index = {key: node for node, key in enumerate(self.keys)}
         self.robots, self.floor = len(reports), len(self.keys)
         self.frame, self.nodes = self.floor + 1, self.floor + 2
-        self.flat = (
-            2 * sum(report.flat for report in reports) > len(reports) if flat is None else flat
-        )
-        self.noise = _read_noise(reports, recipe)
+        #: Whether each robot says that it is flat, and so measures no z.
+        self.rovers: BoolArray = np.array([report.flat for report in reports])
+        #: Whether all nodes have z = 0. A track that began in space passes `flat` = False.
+        self.flat = flat and bool(self.rovers.all())
+        #: Whether each node lies on the *ground*, the plane that the flat robots share.
+        self.grounded = self._mark_grounded(faults)
+        self.noise = _read_noise(reports, faults * recipe.bound_noise)
 
         #: How many instants each node has.
         self.lengths: IntArray = np.ones(self.nodes, np.int64)
         self.lengths[: self.robots] = [len(report.times) for report in reports]
         #: Each node's first keyframe whose measurements count.
         self.firsts: IntArray = np.zeros(self.nodes, np.int64)
+        #: When each odometry resumed after a gap within its trail, or −`NEVER`.
+        self.resumed: IntArray = np.full(self.nodes, -NEVER)
+        self.resumed[: self.robots] = [
+            own.resumed if own.resumed > own.times[0] else -NEVER for own in reports
+        ]
         self._present = np.arange(MAX_INSTANTS) < self.lengths[: self.robots, None]
         self.times = self._pad([report.times for report in reports], NEVER)
         points = self._pad([report.points for report in reports])
@@ -84,10 +96,9 @@ class Paths:
         self.newest_times, self.newest_points = self.times[newest], points[newest]
         points[robots] -= self.newest_points[:, None] * self._present[..., None]
         antennas = points + self._pad([report.antennas for report in reports])
-        scale = np.array([1, 1, not self.flat]) / MILLI
         #: (3, nodes, instants), in metres
         self.points, self.antennas = (
-            np.ascontiguousarray((track * scale).transpose(2, 0, 1)) for track in (points, antennas)
+            np.ascontiguousarray((track / MILLI).transpose(2, 0, 1)) for track in (points, antennas)
         )
         ways = self._pad([report.ways for report in reports])
         turns = self._pad([report.turns for report in reports])[robots]
@@ -129,6 +140,20 @@ class Paths:
         """List the agents whose nodes are `marked`."""
         return [self.agents[robot] for robot in np.flatnonzero(marked[: self.robots])]
 
+    def _mark_grounded(self, faults: int) -> BoolArray:
+        """Mark the flat robots, if over f, and the nodes that they and at most f others name."""
+        if self.flat or np.count_nonzero(self.rovers) <= faults:
+            return np.full(self.nodes, self.flat)
+        drones, rovers = np.zeros((2, self.nodes), np.int64)
+        for report in self.reports:
+            named = [
+                self.index[key] for key in self.index.keys() & {*report.targets, *report.anchors}
+            ]
+            if report.anchors or len(report.positions):
+                named.append(self.frame)
+            (rovers if report.flat else drones)[named] += 1
+        return np.append(self.rovers, ((rovers > 0) & (drones <= faults))[self.robots :])
+
     def _pad(self, columns: list[IntArray], filling: int = 0) -> IntArray:
         padded = np.full((self.nodes, MAX_INSTANTS, *columns[0].shape[1:]), filling)
         padded[: self.robots][self._present] = np.concatenate(columns)
@@ -140,7 +165,18 @@ def find_median(values: FloatArray) -> FloatArray:
     return np.sort(values, axis=0)[(len(values) - 1) // 2]
 
 
-def _read_noise(reports: list[TrailReport], recipe: TrailRecipe) -> Noise:
+def drop_stale(
+    readings: Mapping[int, TrailReport], faults: int, recipe: TrailRecipe
+) -> dict[int, TrailReport]:
+    """Leave out the reports that ended long before those of over f robots, and of at least two."""
+    newest = sorted(report.times.item(-1) for report in readings.values())
+    now = newest[max(len(newest) - max(faults, 1) - 1, 0)]
+    oldest = now - recipe.max_lag * MILLI
+    return {agent: report for agent, report in readings.items() if report.times[-1] >= oldest}
+
+
+def _read_noise(reports: list[TrailReport], faults: int) -> Noise:
+    """Raise each stated σ to the (f + 1)th least, so that no liar outweighs all honest robots."""
     stated = np.array(
         [
             (
@@ -159,4 +195,5 @@ def _read_noise(reports: list[TrailReport], recipe: TrailRecipe) -> Noise:
             for sensor, drift in ((report.sensor, report.drift) for report in reports)
         ]
     )
-    return Noise(*np.maximum(stated, find_median(stated) * recipe.median_noise).T)
+    least = np.sort(stated, axis=0)[min(faults, (len(reports) - 1) // 2)]
+    return Noise(*np.maximum(stated, least).T)

@@ -36,7 +36,7 @@ def predict_poses(ensemble: Ensemble) -> Motion:
     before["status"][has_gap & (before["status"] == Track.POSE)] = Track.UNCONFIRMED
 
     tracked = (before["status"] > Track.LOST) / MILLI
-    chords = (paths.newest_points - before["point"]) * tracked[:, None] * [1, 1, not paths.flat]
+    chords = (paths.newest_points - before["point"]) * tracked[:, None]
     seconds = (paths.newest_times - before["time"]) * tracked
     ways, turns = np.abs(paths.odometers - before["odometer"]).T * tracked
     # Without a heading, a robot may have moved in any direction.

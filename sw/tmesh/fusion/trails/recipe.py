@@ -36,7 +36,10 @@ class TrailRecipe:
     #: The robots' mean number of rows is at most this times that of all but the f busiest.
     row_slack: float = 1.3
     min_rows: int = 96  #: a robot with at most so many rows keeps them all
-    median_noise: bool = True  #: whether the witnesses' median bounds each author's precision
+    bound_noise: bool = True  #: whether each stated σ is at least the robots' (f + 1)th least
+    vague_noise: float = 10.0  #: a residual with so many times the team's σ does not count
+    gap_lever: float = 3.0  #: as `min_lever`, for the residuals that confirm a pose after a gap
+    max_lag: float = 15.0  #: a report that ends so many seconds before the others does not count
 
     # Superposition, gossip and interference
     scatter_metres: float = 3.0  #: the spread of the first places

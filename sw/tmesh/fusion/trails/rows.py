@@ -126,7 +126,9 @@ def read_sightings(paths: Paths, targets: IntArray) -> list[Rows]:
     if not len(table):
         return []
     ends, instants = np.array([authors, targets[authors, table[:, 0]]]), table[:, 1]
-    x, y, z = vectors = (table[:, 3:] * [1, 1, not paths.flat]).T / MILLI
+    has_z = ~paths.rovers[authors] & ~(paths.grounded[ends[1]] & (ends[1] >= paths.robots))
+    x, y, z = vectors = table[:, 3:].T / MILLI
+    z *= has_z
     times = paths.times[authors, instants] + table[:, 2]
     b, nearest, bends, inside = interpolate(paths, paths.points, np.maximum(ends[1:], 0), times)
     points = np.stack([paths.points[:, authors, instants] + vectors, b[:, 0]], axis=1)
@@ -146,8 +148,10 @@ def read_sightings(paths: Paths, targets: IntArray) -> list[Rows]:
     known = np.flatnonzero(inside & (ends[1] >= 0))
     counted[known[_sort_into_slots(paths, authors[known], ends[1, known], times[known])[0]]] = True
     return [
-        Rows(*common, np.array(normals), lengths, variances, times).select(counted)
-        for normals, variances in axes[: 3 - paths.flat]
+        Rows(*common, np.array(normals), lengths, variances, times).select(chosen)
+        for (normals, variances), chosen in zip(
+            axes, [counted, counted, counted & has_z], strict=True
+        )
     ]
 
 
@@ -161,17 +165,23 @@ def read_fixes(
     """
     parts = []
     authors, table = _stack(paths, [report.heights for report in paths.reports], 0)
-    if len(table) and not paths.flat:
+    if len(table):
         level = int(_find_centre(authors, table[:, 1])) if level is None else level
         fixes = authors, table[:, 0], np.outer(table[:, 1] - level, [0, 0, 1])
         parts.append(_fix_axis(paths, paths.floor, 2, paths.noise.height, *fixes))
     authors, table = _stack(paths, [report.positions for report in paths.reports], 0)
     if len(table):
-        places = table[:, 1:] * np.array([1, 1, not paths.flat], np.int64)
-        origin = _find_centre(authors, places) if origin is None else origin
-        fixes = authors, table[:, 0], places - origin
-        for axis in range(3 - paths.flat):
-            parts.append(_fix_axis(paths, paths.frame, axis, paths.noise.position, *fixes))
+        has_z = ~paths.rovers[authors] & ~paths.grounded[paths.frame]
+        if origin is None:
+            origin = _find_centre(authors, table[:, 1:])
+            origin[2] = _find_centre(authors[has_z], table[has_z, 3]) if has_z.any() else 0
+        places = table[:, 1:] - origin
+        places[:, 2] *= has_z
+        for axis in range(3):
+            rows = _fix_axis(
+                paths, paths.frame, axis, paths.noise.position, authors, table[:, 0], places
+            )
+            parts.append(rows.select(has_z | (axis < 2)))
     return parts, np.zeros(3, np.int64) if origin is None else origin, level or 0
 
 

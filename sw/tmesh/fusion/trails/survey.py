@@ -8,7 +8,7 @@ import numpy as np
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.sheaf.graph import Graph
 from tmesh.fusion.trails.known import Known, fix_anchors
-from tmesh.fusion.trails.paths import Paths, find_median
+from tmesh.fusion.trails.paths import NEVER, Paths, find_median
 from tmesh.fusion.trails.recipe import TrailRecipe
 from tmesh.fusion.trails.report import MAX_TARGETS
 from tmesh.fusion.trails.rows import (
@@ -22,6 +22,7 @@ from tmesh.fusion.trails.rows import (
     read_sightings,
 )
 from tmesh.fusion.trails.thinning import thin_rows
+from tmesh.fusion.trails.vagueness import mark_vague
 
 #: The greatest coordinate of a row's point, and the greatest range, in the core's units.
 MAX_POINT_UNITS, MAX_RANGE_UNITS = 16_383, 32_767
@@ -83,20 +84,19 @@ def survey_trails(
     parts = np.repeat(np.arange(len(sorts)), [len(part.lengths) for part in sorts])
     usable = rows.times >= np.maximum(*known.since[rows.ends])
     usable &= ~(np.logical_and(*known.nodes[rows.ends]) & known.frozen)
-    rows, parts = rows.select(usable), parts[usable]
 
     # Each scale comes from the authors' own measurements, so that no f of them can stretch it.
-    authors = np.concatenate([ranges.authors, *(part.ends[0] for part in sightings)])
-    lengths = np.concatenate([ranges.lengths, *(part.lengths for part in sightings)])
-    variances = np.concatenate([ranges.variances, *(part.variances for part in sightings)])
-    reaches, deviations = (
-        _find_medians(authors, lengths),
-        _find_medians(authors, np.sqrt(variances)),
-    )
-    length, deviation = (float(find_median(x)) if len(x) else 1.0 for x in (reaches, deviations))
-    short = float(np.sort(reaches)[len(reaches) // 3]) if len(reaches) else length
-    ceiling = recipe.reach_ratio * length if faults else np.inf
-    reach = recipe.max_reach * min(_find_supported(reaches, faults), ceiling)
+    stated = [(ranges.authors, ranges.others, ranges.lengths, ranges.variances)]
+    stated += [(*part.ends, part.lengths, part.variances) for part in sightings]
+    columns = [np.concatenate(column) for column in zip(*stated, strict=True)]
+    is_used = (columns[1] < paths.robots) | (known.since[columns[1]] < NEVER)
+    authors, others, lengths, variances = (column[is_used] for column in columns)
+    typical, deviations = (_find_medians(authors, x) for x in (lengths, np.sqrt(variances)))
+    length, deviation = (float(find_median(x)) if len(x) else 1.0 for x in (typical, deviations))
+    short = float(np.sort(typical)[len(typical) // 3]) if len(typical) else length
+    reach = _find_reach(paths, authors, others, lengths, faults, recipe)
+    usable &= ~mark_vague(paths, rows, deviations, faults, recipe)
+    rows, parts = rows.select(usable), parts[usable]
     extents, own = np.abs(rows.points).max(axis=0, initial=0), np.zeros(paths.robots)
     owners = np.where(rows.ends < paths.robots, rows.ends, rows.ends[::-1])
     remoteness = np.abs(known.poses.places[..., 0]).max(axis=1) * known.nodes / MAX_PLACE_UNITS
@@ -188,11 +188,39 @@ def _share_votes(
     return shares, firm
 
 
+def _find_reach(
+    paths: Paths,
+    authors: IntArray,
+    others: IntArray,
+    lengths: FloatArray,
+    faults: int,
+    recipe: TrailRecipe,
+) -> float:
+    """Return the length of the longest edge that counts.
+
+    A robot's *reach* is its longest edge but for f, which liars may have faked. It does without
+    at most half of its edges to robots, and never counts an edge that it rarely measures.
+    """
+    if not len(authors):
+        return 0.0
+    counts, to_robots = np.bincount(authors), np.bincount(authors, others < paths.robots)
+    keyframes = (paths.lengths - paths.firsts)[: len(counts)]
+    skipped = np.maximum(np.minimum(faults * keyframes, to_robots // 2), keyframes // 2)
+    reaches = _find_ranked(authors, lengths, np.minimum(skipped.astype(np.int64), counts // 2))
+    ceiling = recipe.reach_ratio * float(find_median(reaches)) if faults else np.inf
+    return recipe.max_reach * min(_find_supported(reaches, faults), ceiling)
+
+
 def _find_medians(authors: IntArray, metres: FloatArray) -> FloatArray:
-    """Return the lower median of each author's `metres`, to 10 µm."""
+    """Return the lower median of each author's `metres`."""
+    return _find_ranked(authors, metres, np.bincount(authors) // 2)
+
+
+def _find_ranked(authors: IntArray, metres: FloatArray, skipped: IntArray) -> FloatArray:
+    """Return the greatest of each author's `metres` but for so many `skipped` ones, to 10 µm."""
     counts, steps = np.bincount(authors), 100_000
     ranked = np.sort(authors << 48 | np.rint(metres * steps).astype(np.int64))
-    return (ranked[(np.cumsum(counts) - counts // 2 - 1)[counts > 0]] & (1 << 48) - 1) / steps
+    return (ranked[(np.cumsum(counts) - skipped - 1)[counts > 0]] & (1 << 48) - 1) / steps
 
 
 def _find_supported(values: FloatArray, faults: int) -> float:

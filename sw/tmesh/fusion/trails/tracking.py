@@ -25,10 +25,10 @@ from tmesh.fusion.trails.filtering import (
     survey_tracks,
 )
 from tmesh.fusion.trails.locating import Solution, acquire_poses
-from tmesh.fusion.trails.paths import NEVER, Paths
+from tmesh.fusion.trails.paths import NEVER, Paths, drop_stale
 from tmesh.fusion.trails.recipe import RECIPE, TrailRecipe
 from tmesh.fusion.trails.report import TrailReport
-from tmesh.fusion.trails.survey import survey_trails
+from tmesh.fusion.trails.staging import acquire_swarm, survey_team
 
 #: Only so many witnesses count, the lowest. Their bodies then fit the numbers of RELAX.
 MAX_WITNESSES = 2048
@@ -39,13 +39,14 @@ def locate_trails(
 ) -> tuple[Chart, Diagnostics]:
     """Fuse the witnesses' trails into a chart, from the testimony's checkpoint if it has one."""
     readings = dict(itertools.islice(testimony.readings.items(), MAX_WITNESSES))
+    readings = drop_stale(readings, testimony.faults, recipe)
     if testimony.checkpoint:
         checkpoint = decode_checkpoint(testimony.checkpoint)
-        paths = Paths(readings, recipe, checkpoint.flat)
+        paths = Paths(readings, testimony.faults, recipe, checkpoint.flat)
         solution, state = _track_swarm(Ensemble(paths, checkpoint, recipe), testimony, core)
     else:
-        survey = survey_trails(Paths(readings, recipe), testimony.faults, recipe)
-        solution = acquire_poses(survey, core, recipe, traced=testimony.traced)
+        paths = Paths(readings, testimony.faults, recipe)
+        solution = acquire_swarm(paths, testimony.faults, core, recipe, traced=testimony.traced)
         state = _start_track(solution, None, recipe) if _can_track(solution) else None
     advanced = state.to_checkpoint().encode() if state else b""
     chart = draw_chart(solution, testimony.readings)
@@ -71,7 +72,7 @@ def _track_swarm(
     is_gone = not _can_track(track) and absent < paths.robots
     is_due = recipe.is_audit_due(ensemble.count - 1) if testimony.audit is None else testimony.audit
     if is_gone or (advances and (is_weak or is_due)):
-        acquired = acquire_poses(survey_trails(paths, faults, recipe), core, recipe)
+        acquired = acquire_swarm(paths, faults, core, recipe)
         if _can_track(acquired) and audit.is_better(acquired, track, core, recipe):
             return acquired, _start_track(acquired, ensemble, recipe)
     if not advances:
@@ -100,6 +101,7 @@ def _start_track(solution: Solution, old: Ensemble | None, recipe: TrailRecipe) 
     ensemble = Ensemble(paths, None, recipe)
     ensemble.anchored, ensemble.backed = solution.anchored, solution.backed
     ensemble.nodes["point"][paths.frame] = solution.survey.origin * solution.anchored
+    ensemble.nodes["since"] = paths.resumed
     found[paths.frame] = solution.anchored
     ensemble.adopt_solution(solution, found)
     ensemble.note_reasons(solution, np.ones_like(found))
@@ -129,7 +131,7 @@ def _join_nodes(ensemble: Ensemble, track: Solution, core: CountingCore) -> bool
     if not frozen[: paths.robots].any():
         return False
     known = ensemble.to_known(frozen, frozen | wanted, frozen=True)
-    solution = acquire_poses(survey_trails(paths, track.survey.faults, recipe, known), core, recipe)
+    solution = acquire_poses(survey_team(paths, track.survey.faults, recipe, known), core, recipe)
     ensemble.note_reasons(solution, wanted)
     # A position alone replaces neither a tracked pose nor a published position.
     is_vacant = (ensemble.status <= Track.POSITION) & ~grants.located

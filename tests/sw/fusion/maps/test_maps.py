@@ -223,6 +223,14 @@ def test_a_map_is_backed_by_2f_plus_1_placed_authors():
     assert [fuse(evidence[:k] + [None] * (7 - k)).backed for k in (4, 5)] == [False, True]
 
 
+def test_landmarks_of_authors_outside_the_map_take_no_room_in_it():
+    truth, rng = draw_poses(14), np.random.default_rng(0)
+    tags = [{f"{author} {k}": rng.normal(0, 3, 3) for k in range(60)} for author in range(20)]
+    honest = [sight(truth, i, [(i + 1) % 14, "mast", "gate", "pad"]) | tags[i] for i in range(14)]
+    landmarks = fuse([*map(Sightings, honest + tags[14:])]).value.landmarks
+    assert set(landmarks) == {"mast", "gate", "pad"}.union(*tags[:14])
+
+
 def test_a_flood_of_landmarks_leaves_each_author_its_share():
     truth, rng = draw_poses(24), np.random.default_rng(0)
     evidence = sight_all(truth)

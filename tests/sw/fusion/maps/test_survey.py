@@ -97,14 +97,3 @@ def test_up_becomes_a_unit_vector_and_a_position_stays_in_metres():
     assert list_marked(survey.upright) == list_marked(survey.located) == [1]
     assert np.allclose(survey.ups.T, [(0, 0, 0), (0, -0.6, 0.8)], atol=1e-4)
     assert survey.positions.T.tolist() == [[0, 0, 0], [4e6, -1, 0.5]]
-
-
-def test_beyond_1024_landmarks_the_authors_take_turns_to_name_their_most_seen():
-    """The first turn names the pad, 51 more name 1,020 landmarks, and three places remain."""
-    views = [{f"{i:02} {k:02}": POINT for k in range(60)} | {"pad": POINT} for i in range(20)]
-    survey = make_survey(views)
-    chosen = [f"{i:02} {k:02}" for i in range(20) for k in range(51 + (i < 3))]
-    assert survey.keys[20:] == [*chosen, "pad"]
-    kept = {*chosen, "pad"}
-    assert survey.dropped == [(i, key) for i in range(20) for key in views[i] if key not in kept]
-    assert len(survey.ranges) == len(chosen) + 20

@@ -37,7 +37,7 @@ def record_swarm(stamps, size=3, clock_error=0):
 
 
 def to_paths(trails):
-    return Paths({robot: trail.to_report() for robot, trail in enumerate(trails)}, RECIPE)
+    return Paths({robot: trail.to_report() for robot, trail in enumerate(trails)}, 0, RECIPE)
 
 
 def merge(paths):
