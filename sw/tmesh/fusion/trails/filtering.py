@@ -5,6 +5,7 @@ import numpy as np
 from tmesh.core.isa.relax import BIAS, HEADING, Z
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.core import CountingCore
+from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.fusion.trails import mixture
 from tmesh.fusion.trails.backing import back_grants
 from tmesh.fusion.trails.chart import Reason
@@ -14,7 +15,7 @@ from tmesh.fusion.trails.ensemble import START, Ensemble, find_newest
 from tmesh.fusion.trails.granting import Grants, estimate_rounding, judge_spread
 from tmesh.fusion.trails.known import find_anchors
 from tmesh.fusion.trails.locating import Solution
-from tmesh.fusion.trails.paths import find_median
+from tmesh.fusion.trails.paths import NEVER, find_median
 from tmesh.fusion.trails.poses import HypothesisPoses
 from tmesh.fusion.trails.prediction import predict_poses
 from tmesh.fusion.trails.recipe import TrailRecipe
@@ -120,7 +121,13 @@ def _confirm_poses(
     fails = (losses - 1) * np.sqrt(np.minimum(counts / recipe.block, 1)) >= recipe.max_loss - 1
     fits = (counts > 0) & ~fails & (survey.ends[:, 1] != survey.paths.floor)
     fitting, failing = survey.count_links(fits), survey.count_links(fails)
-    status[(status == Track.UNCONFIRMED) & (fitting > recipe.majority * failing)] = Track.POSE
+    # A gap may hide a rotation, which shows only once the robot has moved on.
+    paths = ensemble.paths
+    later = (paths.times > paths.resumed[:, None]) & (paths.times < NEVER)
+    is_early = (paths.resumed > -NEVER) & (later.sum(axis=1) < recipe.block)
+    is_early &= sum_all(paths.ways * later) < np.sqrt(12) * recipe.gap_lever * survey.deviation
+    is_confirmed = (fitting > recipe.majority * failing) & ~is_early
+    status[(status == Track.UNCONFIRMED) & is_confirmed] = Track.POSE
     if (is_broken := (status == Track.POSE) & (failing > np.maximum(fitting, 1))).any():
         check = judge_edges(survey, fails * losses, recipe)  # it excuses the word of f others
         status[is_broken & check.contradicted] = Track.UNCONFIRMED
