@@ -4,7 +4,9 @@ It needs Debian's apt, and the package qemu-user. It unpacks an
 arm64 Python and its wheels in build/aarch64, without root.
 """
 
+import dataclasses
 import json
+import math
 import os
 import platform
 import shutil
@@ -13,7 +15,7 @@ import sys
 from importlib.metadata import version
 from pathlib import Path
 
-from tmesh import open_device
+from tmesh import Drift, open_device
 from tmesh.core.config import ARITHMETICS, CoreConfig
 from tmesh.fusion import collapse, encode_evidence
 
@@ -90,6 +92,45 @@ def encode_cases() -> dict[str, list[str]]:
     }
 
 
+def encode_mission(*, anchored: bool) -> list[list[str]]:
+    """Encode each tick's reports of a mission with a newcomer, a liar, scales and an audit."""
+    from tmesh.simulation.adversaries.false_ranges import falsify
+    from tmesh.simulation.swarm.flights import draw_flight
+    from tmesh.simulation.swarm.mishaps import reboot
+
+    flight = draw_flight(7, 2, mission="formation", seconds=80, bias=0.1, heights=True)
+    flight = reboot(falsify(flight, [6], "sudden-shift", 2, start=60), 0, 0, 35)
+    odometry, drift = flight.odometry * [1.05, 1.05, 1.05, 1], Drift(scale=0.1)
+    anchors = {"A": (0, -10, 0), "B": (40, 30, 1), "C": (70, -5, 9)} if anchored else {}
+    ticks = []
+    for now, trails in enumerate(
+        dataclasses.replace(flight, odometry=odometry, drift=drift).replay()
+    ):
+        for trail, pose in zip(trails, flight.truth[:, now], strict=True):
+            for name, point in anchors.items() if trail else ():
+                trail.add_anchor(name, point)
+                trail.add_range(now, name, math.dist(pose[:3], point))
+        if now >= 30 and now % 3 == 0:
+            ticks.append([encode_evidence(own, author).hex() for author, own in enumerate(trails)])
+    return ticks
+
+
+def track_missions(missions: dict[str, list[list[str]]]) -> dict[str, str]:
+    """Track each mission, and return the digest of each tick."""
+    digests, device = {}, open_device("model", "ecpix5-trail")
+    for name, ticks in missions.items():
+        checkpoint = b""
+        for tick, encoded in enumerate(ticks):
+            reports = dict(enumerate(map(bytes.fromhex, encoded)))
+            fused = collapse(reports, len(reports), 1, device, checkpoint=checkpoint)
+            checkpoint = fused.checkpoint
+            digests[f"{name}, tick {tick}"] = fused.verdict.digest.hex()
+        assert fused.value.tracked
+        assert 0 in fused.value.poses, f"{name} lacks its newcomer"
+        assert fused.value.anchored == ("anchored" in name)
+    return digests
+
+
 def compute_digests(cases: dict[str, list[str]]) -> dict[str, str]:
     """Collapse each case in each version of the arithmetic, and return the values' digests."""
     digests = {}
@@ -111,11 +152,15 @@ def compare_processors() -> int:
         install_python()
     install_wheels()
     cases = encode_cases()
-    ours = compute_digests(cases)
+    missions = {
+        "mission": encode_mission(anchored=False),
+        "anchored mission": encode_mission(anchored=True),
+    }
+    ours = compute_digests(cases) | track_missions(missions)
     paths = {"PYTHONPATH": f"{ROOT / 'sw'}:{BUILD / 'wheels'}", "TMESH_CACHE": str(BUILD / "cache")}
     answer = subprocess.check_output(
         emulate_python("-S", __file__, "--emulated"),
-        input=json.dumps(cases).encode(),
+        input=json.dumps([cases, missions]).encode(),
         env={"PATH": os.environ["PATH"], **paths},
     )
     machine, theirs = json.loads(answer)
@@ -129,4 +174,5 @@ def compare_processors() -> int:
 if __name__ == "__main__":
     if sys.argv[1:] != ["--emulated"]:
         sys.exit(compare_processors())
-    json.dump([platform.machine(), compute_digests(json.load(sys.stdin))], sys.stdout)
+    cases, missions = json.load(sys.stdin)
+    json.dump([platform.machine(), compute_digests(cases) | track_missions(missions)], sys.stdout)

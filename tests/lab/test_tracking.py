@@ -9,13 +9,15 @@ import pytest
 from tests.public_data import find_data
 from tmesh import Drift, Sensor, fuse
 from tmesh.fusion.trails.chart import Chart
+from tmesh.fusion.trails.recipe import RECIPE
 from tmesh.simulation.swarm.flights import draw_flight
 from tmesh.simulation.swarm.kalman import Epoch, KalmanFilter, filter_flight
 from tmesh.simulation.swarm.scores import score_map, score_places
-from tmesh_lab.experiments.trails import simulated_missions, speed, tracking
+from tmesh_lab.experiments.trails import ablations, simulated_missions, speed, tracking
 from tmesh_lab.experiments.trails.cases import Plan, to_graph
 from tmesh_lab.experiments.trails.missions import Mission
 from tmesh_lab.experiments.trails.smoother import smooth
+from tmesh_lab.experiments.trails.tracking_ablations import TRACKING_ABLATIONS
 
 
 def test_the_ekf_is_as_accurate_as_the_smoother():
@@ -74,10 +76,12 @@ def test_the_mirrored_first_map_is_upside_down():
 def test_each_sort_of_row_is_measured(monkeypatch):
     short = {k: dataclasses.replace(setup, seconds=55) for k, setup in tracking.SETUPS.items()}
     monkeypatch.setattr(tracking, "SETUPS", short)
-    plan = Plan(range(1), "^8 formation$|2 of 7.*sudden|newcomer$|straight")
-    honest, lie, event, tracked, acquired, *covariances = tracking.measure_tracking(plan)
+    plan = Plan(range(1), "^8 formation$|2 of 7.*-sh|newcomer$|straight")
+    rows = list(tracking.measure_tracking(plan))
+    (honest, *lies, pooled, event, tracked, acquired), covariances = rows[:-3], rows[-3:]
     assert 0.8 < float(honest["ratio"]) < 1.5
-    assert float(lie["RMSE, m"]) < 0.5
+    errors = sorted(float(lie["RMSE, m"]) for lie in lies)
+    assert errors[0] <= float(pooled["RMSE, m"]) <= errors[3] < 1
     assert event["runs without recovery"] == 0
     assert acquired["mission"] == f"{tracked['mission']}, acquisition alone"
     assert [float(row["relative: within 3σ, %"]) > 80 for row in covariances] == [True] * 3
@@ -98,3 +102,11 @@ def test_a_timed_peer_follows_the_flight(peer):
         pytest.importorskip("gtsam", reason="the extra gtsam is in no lock")
     [row] = speed.measure_speed(Plan(only=f"tracking 16 drones, beside {peer}"))
     assert max(float(row["last RMSE, m"]), float(row["peer's, m"])) < 0.2
+
+
+@pytest.mark.slow
+def test_each_ablation_changes_a_parameter_and_reaches_the_tracker():
+    for changes, _ in TRACKING_ABLATIONS.values():
+        assert dataclasses.replace(RECIPE, **changes) != RECIPE
+    [row] = ablations.measure_ablations(Plan(range(1), "tracking: silencing"))
+    assert row["relative error, m"] != row["relative error, m, without"]

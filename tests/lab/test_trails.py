@@ -93,7 +93,8 @@ def test_the_covariances_have_a_row_for_each_coordinate():
 def test_each_ablation_runs_and_rigid_trails_are_less_accurate(monkeypatch):
     monkeypatch.setattr(ablations, "SWARMS", {part: SwarmSetup(7, 2) for part in ablations.SWARMS})
     rows = {
-        row["without"].partition(";")[0]: row for row in measure(ablations.measure_ablations, "")
+        row["without"].partition(";")[0]: row
+        for row in measure(ablations.measure_ablations, "^(?!tracking)")
     }
     assert [*rows] == [
         name for name, (_, part) in ablations.ABLATIONS.items() if "Turku" not in part

@@ -30,6 +30,7 @@ from tmesh_lab.experiments.trails.cases import (
     format_figure,
     format_share,
 )
+from tmesh_lab.experiments.trails.tracking_ablations import TRACKING_ABLATIONS, ablate_tracking
 
 
 def _change_search(**changes: Any) -> dict[str, Any]:
@@ -129,8 +130,9 @@ def measure_ablations(plan: Plan) -> Iterator[Row]:
     Ablations on recordings are left out unless their folder is known.
     """
     recordings, whole = plan.list_recordings(), dict[str, CaseRuns]()
+    names = plan.select([*ABLATIONS, *TRACKING_ABLATIONS])
     with open_device("model", TrailKind.config) as device:
-        for name in plan.select(ABLATIONS):
+        for name in filter(ABLATIONS.get, names):
             changes, part = ABLATIONS[name]
             if part not in whole and (part in SWARMS or part in recordings):
                 cases = (
@@ -145,6 +147,7 @@ def measure_ablations(plan: Plan) -> Iterator[Row]:
                 for title, figure in summarise(whole[part]).items():
                     row |= {title: figure, f"{title}, without": summarise(without)[title]}
                 yield row
+    yield from ablate_tracking(filter(TRACKING_ABLATIONS.get, names), plan)
 
 
 def _run(case: Case, recipe: TrailRecipe, device: TensorCore) -> CaseRun:

@@ -130,11 +130,13 @@ HONEST = {
     "8 formation, a tick each second": MissionSetup(8, 2, "formation", 100, every=1),
 }
 
+FOUR_LIES = "sudden-shift", "slow-shift", "slow-shrink", "fast-shrink"
+
 LYING = {
     **{
         f"{liars} of {drones}, {pattern}, {lie}": MissionSetup(drones, liars, pattern, lie=lie)
         for liars, drones, pattern in ((2, 7, "formation"), (3, 16, "formation"), (5, 16, "wander"))
-        for lie in ("sudden-shift", "slow-shift", "slow-shrink", "fast-shrink")
+        for lie in FOUR_LIES
     },
     "2 of 7, formation, spin": MissionSetup(7, 2, "formation", lie="spin"),
     "2 of 7, wander, mirror against audits": MissionSetup(7, 2, "wander", 150, lie="mirror"),

@@ -1,6 +1,7 @@
 """The tables of whole missions: accuracy beside an EKF, lies, events, and covariances."""
 
 import math
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
 import numpy as np
@@ -12,18 +13,24 @@ from tmesh_lab.experiments.fusion import Row
 from tmesh_lab.experiments.trails.cases import Plan, compute_median, format_figure, format_share
 from tmesh_lab.experiments.trails.missions import MissionScore, compute_excess
 from tmesh_lab.experiments.trails.recorded_missions import list_recordings, to_mission
-from tmesh_lab.experiments.trails.simulated_missions import EVENTS, FILES, LYING, SETUPS
+from tmesh_lab.experiments.trails.simulated_missions import EVENTS, FILES, FOUR_LIES, LYING, SETUPS
 
 
 def measure_tracking(plan: Plan) -> Iterator[Row]:
     """Track each simulated mission, and then judge the covariances of those without liars."""
-    covariances = list[Row]()
+    covariances, pools = list[Row](), defaultdict[str, list[MissionScore]](list)
     for name in plan.select(SETUPS):
         setup = SETUPS[name]
         seeds = setup.select_seeds(plan.seeds)
         missions = [setup.draw(seed) for seed in seeds]
         scores = [mission.run() for mission in missions]
         yield summarise(name, seeds, scores)
+        if setup.lie in FOUR_LIES:
+            pools[pool := name.replace(setup.lie, "all four lies")].append(
+                MissionScore.join(scores)
+            )
+            if len(pools[pool]) == len(FOUR_LIES):
+                yield _summarise_lie(pool, MissionScore.join(pools[pool]))
         if name in FILES:
             acquired = MissionScore.join(mission.run(tracking=False) for mission in missions)
             yield _summarise_file(f"{name}, acquisition alone", acquired)
