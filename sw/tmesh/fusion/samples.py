@@ -94,5 +94,5 @@ SAMPLES = {
     "anchored map": SampleSwarm(
         partial(_state_sightings, anchored=True), 3 * ("4eed4bf42c98a495",)
     ),
-    "trail": SampleSwarm(record_sample, 3 * ("a7f3247057608d05",)),
+    "trail": SampleSwarm(record_sample, 3 * ("9e8f87ca369b5f67",)),
 }

@@ -24,7 +24,7 @@ from tmesh.fusion.trails.bodies import Bodies
 from tmesh.fusion.trails.kind import TrailKind
 from tmesh.fusion.trails.paths import Paths
 from tmesh.fusion.trails.recipe import RECIPE
-from tmesh.fusion.trails.search import scatter_nodes
+from tmesh.fusion.trails.starts import scatter_nodes
 from tmesh.fusion.trails.survey import survey_trails
 from tmesh.simulation.swarm.scores import OFF_METRES, score_places
 from tmesh.support.errors import SimulationError

@@ -7,17 +7,18 @@ from collections.abc import Sequence
 import numpy as np
 
 from tmesh.core.isa import relax
-from tmesh.core.isa.relax import BIAS, HYPOTHESES, OFF, Z
+from tmesh.core.isa.relax import BIAS, HEADING, HYPOTHESES, OCTAVE, OFF, Framework, RelaxReply, Z
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.core.tuned.helpers import to_plain
 from tmesh.fusion.core import CountingCore
-from tmesh.fusion.trails.framework import build_framework
-from tmesh.fusion.trails.paths import Paths
+from tmesh.fusion.sheaf.motions import sum_all
+from tmesh.fusion.trails.framework import build_framework, sample_ranges, to_logarithm
+from tmesh.fusion.trails.paths import Paths, find_median
 from tmesh.fusion.trails.poses import HypothesisPoses
 from tmesh.fusion.trails.recipe import Phase, TrailRecipe
 from tmesh.fusion.trails.report import MAX_INSTANTS
 from tmesh.fusion.trails.rows import Rows
-from tmesh.fusion.trails.schedule import count_sweeps, plan_sweeps
+from tmesh.fusion.trails.schedule import count_sweeps, plan_rounds, plan_sweeps
 from tmesh.fusion.trails.survey import MAX_POINT_UNITS, TrailSurvey
 from tmesh.support.compiled import compiled
 
@@ -28,7 +29,6 @@ class Relaxed:
 
     poses: HypothesisPoses  #: of the nodes' newest bodies
     losses: FloatArray  #: (links, judged hypotheses): the mean of each of the survey's links
-    parts: FloatArray  #: the first hypothesis' mean loss in each of the framework's links
 
 
 class Bodies:
@@ -43,7 +43,7 @@ class Bodies:
         paths, is_kept = survey.paths, kept[survey.link_of_row]
         rows, links = survey.rows.select(is_kept), survey.link_of_row[is_kept]
         self._survey, self._sweeps = survey, count_sweeps(survey, recipe)
-        known = survey.known
+        self._recipe, known = recipe, survey.known
         counts = np.where(known.nodes, 1, np.minimum(paths.lengths, pieces)) * (
             survey.count_links(kept) > 0
         )
@@ -51,13 +51,14 @@ class Bodies:
         self.node_of_body = nodes = np.repeat(np.arange(paths.nodes), counts)
         firsts, bodies = np.cumsum(counts) - counts, np.arange(len(nodes))
         newest = (firsts + counts - 1)[nodes]
-        self._is_newest = newest == bodies
-        self._newest, older = bodies[self._is_newest], bodies[~self._is_newest]
+        self._newest, older = bodies[newest == bodies], bodies[newest != bodies]
         # A body has the pose of the odometry at its last instant.
         anchors = ((bodies - firsts[nodes] + 1) * paths.lengths[nodes] - 1) // counts[nodes]
         body_at = firsts[:, None] + np.outer(counts, range(MAX_INSTANTS)) // paths.lengths[:, None]
         ends = body_at.take(rows.ends * MAX_INSTANTS + rows.instants)
         rows = add_drift(paths, rows, anchors[ends])
+        if paths.noise.scale.any():
+            rows = allow_for_scales(survey, rows, anchors[ends])
         if len(older):
             joints = _join_bodies(survey, nodes[older], anchors[older], anchors[older + 1], recipe)
             rows, older = Rows.join(rows, joints), np.resize(older, len(joints.lengths))
@@ -68,6 +69,7 @@ class Bodies:
         offsets[: paths.robots] = paths.noise.bias
         biases = offsets[nodes] / math.sqrt(2 * recipe.bias_prior)
         self._rounded = build_framework(survey, rows, ends, links, newest, biases)
+        self._rows, self._ends = rows, ends
         mobility = self._rounded.framework.bodies["mobility"]
         mobility[known.nodes[nodes], :BIAS] = mobility[(known.nodes & ~known.anchors)[nodes]] = OFF
         mobility[known.mark_pinned(paths)[nodes], Z] = OFF
@@ -81,34 +83,51 @@ class Bodies:
         core: CountingCore,
         silenced: BoolArray | None = None,
         *,
-        noisy: bool = False,
-        judged: int = HYPOTHESES,
         share: float = 1.0,
     ) -> Relaxed:
-        """Run `phases`, or the first `share` of each. `silenced` marks nodes (nodes, h).
-
-        Only the first `judged` hypotheses get losses.
-        """
-        nodes, coordinates = self.node_of_body, self._to_coordinates(poses)
-        marked = (
-            np.zeros((len(nodes), HYPOTHESES), np.bool_) if silenced is None else silenced[nodes]
-        )
-        for count, phase in enumerate(phases, 1):
+        """Run `phases`, or the first `share` of each. `silenced` marks nodes (nodes, h)."""
+        coordinates = self._to_coordinates(poses)
+        for phase in phases:
             schedule = plan_sweeps(phase, self._sweeps, self._survey.paths.flat)
             schedule = schedule[: math.ceil(share * len(schedule))]
-            operands = self._rounded.framework, coordinates, marked & phase.silencing, schedule
-            if count < len(phases):
-                reply = core.relax(*operands, noisy=noisy, judged=0)
-            else:
-                reply = core.relax(*operands, noisy=noisy, judged=judged, bodies=self._newest)
+            framework = (
+                self._balance_masses(coordinates) if phase.balanced else self._rounded.framework
+            )
+            framework = sample_ranges(framework, phase.rows) if phase.rows else framework
+            marked = self._mark_bodies(silenced) & phase.silencing
+            coordinates = core.relax(framework, coordinates, marked, schedule, judged=0).coordinates
+        # One more sweep judges the edges by all their residuals.
+        reply = core.relax(self._rounded.framework, coordinates, marked, schedule[-1:])
+        return self._read_reply(poses, reply, phase)
+
+    def converge(
+        self,
+        poses: HypothesisPoses,
+        phase: Phase,
+        core: CountingCore,
+        silenced: BoolArray | None = None,
+        *,
+        noisy: bool = False,
+    ) -> Relaxed:
+        """Repeat `phase` with ever more sweeps, until the hypotheses that fit well have settled.
+
+        If the residuals are `noisy`, all hypotheses count, and only the first gets losses.
+        """
+        survey, recipe, coordinates = self._survey, self._recipe, self._to_coordinates(poses)
+        free = self._newest[~survey.known.nodes[self.node_of_body[self._newest]]]
+        tolerance = recipe.tolerance * survey.deviation / self._rounded.unit
+        for sweeps in plan_rounds(survey, poses.places, recipe):
+            schedule = plan_sweeps(phase, sweeps, survey.paths.flat)
+            operands = self._balance_masses(coordinates), coordinates, self._mark_bodies(silenced)
+            reply = core.relax(*operands, schedule, noisy=noisy, judged=1 if noisy else HYPOTHESES)
+            relaxed = self._read_reply(poses, reply, phase)
+            costs = sum_all(np.minimum(relaxed.losses, recipe.max_loss).T * survey.shares)
+            squares = np.square(reply.coordinates - coordinates)[free, :HEADING].sum(axis=1)
+            fitting = squares if noisy else squares[:, costs <= costs.min() + recipe.margin]
+            if 2 * np.count_nonzero(fitting > tolerance * tolerance) <= fitting.size:
+                break
             coordinates = reply.coordinates
-        full = phase.full_loss / relax.FULL_LOSS
-        parts = reply.losses[:, 0] * full / self._rounded.framework.links["rows"]
-        losses = self._rounded.average_losses(reply.losses, len(self._survey.ends), phase)
-        # A node without a body stays where it was.
-        states = poses.to_states()
-        states[nodes[self._newest]] = self._rounded.to_poses(coordinates, self._newest).to_states()
-        return Relaxed(HypothesisPoses.from_states(states), losses, parts)
+        return relaxed
 
     def measure_losses(
         self, poses: HypothesisPoses, judged: int, phase: Phase, core: CountingCore
@@ -119,24 +138,67 @@ class Bodies:
         reply = core.relax(self._rounded.framework, *operands, judged=judged)
         return self._rounded.average_losses(reply.losses, len(self._survey.ends), phase)
 
-    def count_newest_links(self, chosen: BoolArray, others: BoolArray) -> IntArray:
-        """Count for each node the `others` that a `chosen` part links with its newest body."""
-        ends, nodes = self._rounded.framework.links["ends"][chosen], self._survey.paths.nodes
-        own = self.node_of_body[ends]
-        counted = self._is_newest[ends] & (own != own[:, ::-1]) & others[own[:, ::-1]]
-        pairs = (own * nodes + own[:, ::-1])[counted]
-        return np.bincount(np.array([*{*pairs.tolist()}], np.int64) // nodes, minlength=nodes)
-
     def mirror_places(self, places: FloatArray) -> FloatArray:
         """Return the places (nodes, 3) that put each rigid body's centre at its negated height."""
         mirrored, nodes = places.copy(), self.node_of_body
         mirrored[nodes, Z] = -places[nodes, Z] - 2 * self._rounded.centres[:, Z]
         return np.where(self._survey.known.nodes[:, None], places, mirrored)
 
+    def _balance_masses(self, coordinates: IntArray) -> Framework:
+        """Return the framework with masses along z that suit the `coordinates`.
+
+        A nearly level range hardly resists a vertical shift, so heights would settle very slowly.
+        """
+        rounded, rows, ends = self._rounded, self._rows, self._ends
+        if self._survey.paths.flat:
+            return rounded.framework
+        # All hypotheses share the masses. A sample gives the typical slope, with room to climb.
+        heights = coordinates[:, Z, ::3] * rounded.unit - rounded.centres[:, Z, None]
+        a, b = rows.points[Z, ..., None] + heights[ends]
+        rises = find_median(np.square(a - b).T) + np.square(self._recipe.scatter_metres)
+        slopes = self._recipe.vertical_mass * rises / (np.square(rows.lengths) + rows.variances)
+        shares = np.where(rows.planar, np.abs(rows.normals[Z]), slopes)
+        masses, vertical = (
+            np.bincount(ends.ravel(), np.tile(x / rows.variances, 2)) for x in (1, shares)
+        )
+        bodies = rounded.framework.bodies.copy()
+        mobility = bodies["mobility"]
+        gains = masses / np.clip(vertical, masses / relax.UNIT_NORMAL**2, masses)
+        mobility[:, Z] += to_logarithm(gains) * (mobility[:, Z] > OFF)
+        # A range moves z and the bias at once. If both were light, they would overshoot.
+        mobility[:, BIAS] = np.maximum(mobility[:, BIAS] - OCTAVE, OFF)
+        return dataclasses.replace(rounded.framework, bodies=bodies)
+
+    def _mark_bodies(self, nodes: BoolArray | None) -> BoolArray:
+        shape = len(self.node_of_body), HYPOTHESES
+        return np.zeros(shape, np.bool_) if nodes is None else nodes[self.node_of_body]
+
+    def _read_reply(self, start: HypothesisPoses, reply: RelaxReply, phase: Phase) -> Relaxed:
+        losses = self._rounded.average_losses(reply.losses, len(self._survey.ends), phase)
+        states, newest = start.to_states(), self._newest  # a node without a body stays where it was
+        moved = self._rounded.to_poses(reply.coordinates[newest], newest)
+        states[self.node_of_body[newest]] = moved.to_states()
+        return Relaxed(HypothesisPoses.from_states(states), losses)
+
     def _to_coordinates(self, poses: HypothesisPoses) -> IntArray:
         poses = self._survey.known.put_on_ground(self._survey.paths, poses)
         of_bodies = (array[self.node_of_body] for array in vars(poses).values())
         return self._rounded.to_coordinates(HypothesisPoses(*of_bodies))
+
+
+def _get_scales(survey: TrailSurvey) -> FloatArray:
+    """Return the deviation of each node's scale. The filter has corrected those of known nodes."""
+    scales = np.zeros(survey.paths.nodes)
+    scales[: survey.paths.robots] = survey.paths.noise.scale
+    return scales * ~survey.known.nodes
+
+
+def allow_for_scales(survey: TrailSurvey, rows: Rows, anchors: IntArray) -> Rows:
+    """Raise each row's variance to at least that which both scales cause until their `anchors`."""
+    points = survey.paths.points
+    chords = points[:, rows.ends, anchors] - points[:, rows.ends, rows.instants]
+    squares = sum_all(np.square(_get_scales(survey)[rows.ends] * chords).T)
+    return dataclasses.replace(rows, variances=np.maximum(rows.variances, sum_all(squares) / 3))
 
 
 def add_drift(paths: Paths, rows: Rows, anchors: IntArray) -> Rows:
@@ -177,9 +239,11 @@ def _join_bodies(
     """Return the residuals that tie each of `nodes`' poses at the keyframe `older` to `newer`."""
     paths = survey.paths
     slip, swerve = (sums[nodes, newer] - sums[nodes, older] for sums in (paths.slip, paths.swerve))
+    chords = paths.points[:, nodes, newer] - paths.points[:, nodes, older]
+    x, y, z = np.square(_get_scales(survey)[nodes] * chords)
     slip = np.maximum(slip, np.square(recipe.min_joint * survey.deviation))
     middles = paths.points[:, nodes, (older + newer + 1) // 2]
-    return tie_bodies(survey, np.array([nodes, nodes]), middles, slip, slip, swerve)
+    return tie_bodies(survey, np.array([nodes, nodes]), middles, slip + x + y, slip + z, swerve)
 
 
 def tie_bodies(

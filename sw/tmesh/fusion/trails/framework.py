@@ -132,6 +132,21 @@ def build_framework(
     return Rounded(framework, centres * unit, levers, links[firsts[is_new]], unit / _FRACTION)
 
 
+def sample_ranges(framework: Framework, least: int) -> Framework:
+    """Keep evenly spaced range rows, `least` or more for each body. They pull as hard as all."""
+    links, sizes = framework.links.copy(), framework.links["rows"].astype(np.int64)
+    ranges = np.bincount(links["ends"].ravel(), (sizes * (1 - links["planar"])).repeat(2))
+    shares = least / np.maximum(ranges[links["ends"]].min(axis=1), least)
+    kept = np.where(links["planar"], sizes, np.ceil(sizes * shares)).astype(np.int64)
+    owners = np.repeat(np.arange(len(links)), kept)
+    ranks = np.arange(len(owners)) - (np.cumsum(kept) - kept)[owners]
+    # Each link starts at another row, so that a body's links cover all its keyframes.
+    offsets = (ranks * sizes[owners] + owners * kept[owners] % sizes[owners]) // kept[owners]
+    links["rows"], links["gain"] = kept, links["gain"] + to_logarithm(sizes / kept)
+    rows = framework.rows[(np.cumsum(sizes) - sizes)[owners] + offsets]
+    return Framework(framework.bodies, links, rows)
+
+
 @compiled
 def _round_rows(
     measured: tuple[FloatArray, FloatArray, FloatArray],

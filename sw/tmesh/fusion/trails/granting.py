@@ -7,8 +7,9 @@ import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.fusion.core import CountingCore
+from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.fusion.trails import mixture
-from tmesh.fusion.trails.bodies import Bodies
+from tmesh.fusion.trails.bodies import Bodies, add_drift
 from tmesh.fusion.trails.chart import Reason
 from tmesh.fusion.trails.hearsay import mark_hearsay
 from tmesh.fusion.trails.paths import DEGREE
@@ -66,7 +67,8 @@ def grant_poses(
     told_place, told_heading = mark_hearsay(survey, check.kept, survey.faults, recipe)
     moved, swung = moved | told_place, swung | told_heading
     contradicted = check.contradicted | refined.slipped
-    located = sharp & ~moved & ~contradicted
+    unfounded = _mark_sparse(survey, check.kept, recipe) | _is_rigid(survey, check.kept, recipe)
+    located = sharp & ~moved & ~contradicted & ~unfounded
     # The drift of a robot that stays in one place looks like motion, and fits some heading best.
     still = np.ones(paths.nodes, np.bool_)
     still[rigid.node_of_body] = rigid.levers < recipe.min_lever
@@ -84,7 +86,7 @@ def grant_poses(
             (still | _mark_formation(survey, recipe), Reason.TOO_LITTLE_MOTION),
             (told_heading, Reason.TOO_FEW_LINKS),
             ((shifted | turned)[:, plausible].any(axis=1), Reason.TWO_PLACES_FIT),
-            (~(sharp & steady), Reason.TOO_LITTLE_MOTION),
+            (~(sharp & steady) | unfounded, Reason.TOO_LITTLE_MOTION),
             (moved | swung, Reason.TOO_FEW_LINKS),
         ]
         reasons = {
@@ -142,11 +144,42 @@ def _estimate_unseen(survey: TrailSurvey, recipe: TrailRecipe) -> FloatArray:
     return covariances
 
 
+def _mark_sparse(survey: TrailSurvey, kept: BoolArray, recipe: TrailRecipe) -> BoolArray:
+    """Mark the robots with so few residuals that a wrong pose could fit them all."""
+    paths = survey.paths
+    counted = (kept & (survey.ends[:, 1] != paths.floor))[survey.link_of_row]
+    residuals = np.bincount(survey.rows.ends[:, counted].ravel(), minlength=paths.nodes)
+    return (residuals < recipe.min_residuals) & (np.arange(paths.nodes) < paths.robots)
+
+
+def _is_rigid(survey: TrailSurvey, kept: BoolArray, recipe: TrailRecipe) -> bool:
+    """Tell whether only ranges orient the swarm, and change no more than its odometry drifts.
+
+    The search then mistakes the drift for relative motion, and rotates the formation to fit it.
+    """
+    paths, rows, links = survey.paths, survey.rows, survey.link_of_row
+    counted = (kept & (survey.ends[:, 1] != paths.floor))[links]
+    sighting = np.unique(rows.find_authors(paths.robots)[counted & rows.planar])
+    if len(sighting) > survey.faults or survey.known.nodes[survey.ends[kept]].any():
+        return False
+    variances = add_drift(paths, rows, paths.lengths[rows.ends] - 1).variances
+    ratios = np.bincount(links, _square_changes(survey)) / np.bincount(links, variances)
+    edges = np.bincount(links, counted & ~rows.planar) > 0
+    return bool(sum_all(ratios * edges) < recipe.min_excitation * np.count_nonzero(edges))
+
+
+def _square_changes(survey: TrailSurvey) -> FloatArray:
+    """Return the squared difference between each row's length and the mean of its edge."""
+    lengths, links = survey.rows.lengths, survey.link_of_row
+    return np.square(lengths - (np.bincount(links, lengths) / np.bincount(links))[links])
+
+
 def _mark_formation(survey: TrailSurvey, recipe: TrailRecipe) -> BoolArray:
     """Mark the nodes most of whose links to others are ranges that hardly change."""
     rows, links = survey.rows, survey.link_of_row
-    changes = rows.lengths - (np.bincount(links, rows.lengths) / np.bincount(links))[links]
-    changed = rows.planar | (np.square(changes) > np.square(recipe.min_change) * rows.variances)
+    changed = rows.planar | (
+        _square_changes(survey) > np.square(recipe.min_change) * rows.variances
+    )
     fixed = 2 * np.bincount(links, changed) < np.bincount(links)
     to_others = survey.ends[:, 1] < survey.paths.floor
     return np.asarray(2 * survey.count_links(fixed) > survey.count_links(to_others))

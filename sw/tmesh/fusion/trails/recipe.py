@@ -16,6 +16,8 @@ class Phase:
     link_widths: tuple[float, float]  #: of the links' robust loss, likewise
     flattening: tuple[float, float] = (1, 1)  #: the share of z that a sweep takes from a flat swarm
     silencing: bool = True  #: whether it leaves out the forces of silenced robots
+    rows: int | None = None  #: it samples the ranges, so that each body keeps at least so many
+    balanced: bool = True  #: whether each body's mass along z follows its stiffness along z
 
     @property
     def full_loss(self) -> float:
@@ -43,17 +45,30 @@ class TrailRecipe:
 
     # Superposition, gossip and interference
     scatter_metres: float = 3.0  #: the spread of the first places
-    sweeps: float = 50.0  #: S is this times 1 + √nodes, for links up to the next length
-    short_link: float = 100.0  #: in deviations. S grows with the root of a greater median length,
-    max_stretch: float = 4.0  #: by at most this factor.
-    #: That length counts up to this times the lower third's, since faked ranges can raise a median.
-    length_ratio: float = 1.5
+    lay_out: bool = True  #: whether they scatter about a level layout, and not about one point
+    #: A body's mass along z is so many times its ranges' stiffness, since their slopes change.
+    vertical_mass: float = 3.0
+    sweeps: float = 50.0  #: S is this times 1 + √nodes
+    #: A phase that must converge has an S of at least this times the swarm's radius or short edges.
+    sweeps_per_metre: float = 10.0
+    max_metres: float = 100.0  #: a greater length adds no sweeps
+    tolerance: float = 2.0  #: such a phase repeats if it moved most nodes by so many deviations
+    max_rounds: int = 3  #: it runs at most so often, and S doubles each time
     #: The weight of a bias' prior. A link's errors last, so its rows count too often without it.
     bias_prior: float = 6.0
     search: tuple[Phase, ...] = (
         # In a flat swarm, a z that is free at first lets robots pass over each other.
-        Phase(0.6, (6, 14), (1000, 30), (30_000, 30_000), flattening=(0.001, 0.1), silencing=False),
-        Phase(0.5, (14, 24), (30, 2.5), (30, 2), flattening=(0.1, 1)),
+        Phase(
+            0.6,
+            (6, 14),
+            (1000, 30),
+            (30_000, 30_000),
+            (0.001, 0.1),
+            silencing=False,
+            rows=64,
+            balanced=False,
+        ),
+        Phase(0.5, (14, 24), (30, 2.5), (30, 2), (0.1, 1), rows=128),
     )
 
     # Sheaf check
@@ -61,20 +76,21 @@ class TrailRecipe:
     blames: int = 2  #: a robot is silenced if so many failed links blame it
     mute_hearsay: bool = True  #: whether some hypotheses do without a part of the hearsay
     retries: int = 2  #: how often the hypotheses relax again without those robots, at most
-    retry: Phase = Phase(0.6, (8, 30), (100, 2.5), (100, 2))
+    retry: Phase = Phase(0.6, (8, 30), (100, 2.5), (100, 2), rows=128)
     mirror: bool = True  #: whether the best hypothesis' mirror image joins the others
     settle: Phase = Phase(0.25, (10, 30), (5, 2.5), (5, 2))
     margin: float = 1.2  #: how much more loss than the best hypothesis a rival has, at most
     #: Where a hypothesis fits a link better than the best one does, that counts so many times.
     #: Noise alone thus rules out no rival, although it adds up with the number of links.
     benefit: float = 2.0
+    full_rows: int = 12  #: an edge with fewer residuals counts less against a rival
     doubt_robots: bool = True  #: whether a rival may do without the links of f robots
 
     # Refinement
     pieces: int = 6  #: the bodies of a trail
     min_joint: float = 0.3  #: the least deviation of a joint, as a share of the rows' median
-    refine: Phase = Phase(0.5, (14, 28), (3, 3), (4, 4))
-    max_newest_loss: float = 2.2  #: as `max_loss`, for the links of a trail's newest body
+    refine: Phase = Phase(0.4, (14, 28), (3, 3), (4, 4))
+    newest_keyframes: int = 5  #: the measurements of so many keyframes can contradict a pose
 
     # Collapse
     weigh_members: bool = True  #: whether a node that moves against the others counts less in ALIGN
@@ -84,6 +100,9 @@ class TrailRecipe:
     max_spread: float = 1.0  #: how many of these limits the entropy allows
     rival_limits: float = 1.25  #: by how many of these limits a rival may move or turn a robot
     majority: float = 1.5  #: a robot needs so many links that hold for each that fails
+    min_residuals: int = 10  #: a robot needs so many in its inlier edges, besides heights
+    #: Ranges alone must vary by so many times the variance of their noise and the odometry's drift.
+    min_excitation: float = 2.0
     min_lever: float = 1.0  #: a heading needs levers of so many deviations (root mean square)
     #: The links' median loss scales the covariances, within these bounds.
     misfits: tuple[float, float] = (0.6, 4)

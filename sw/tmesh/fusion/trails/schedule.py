@@ -7,7 +7,9 @@ import numpy as np
 
 from tmesh.core.isa import relax
 from tmesh.core.isa.relax import OCTAVE, OFF, Table
+from tmesh.core.numeric import FloatArray
 from tmesh.fusion.trails.framework import to_logarithm
+from tmesh.fusion.trails.paths import find_median
 from tmesh.fusion.trails.recipe import Phase, TrailRecipe
 from tmesh.fusion.trails.survey import TrailSurvey
 
@@ -15,13 +17,22 @@ _LN_2 = 0.693
 
 
 def count_sweeps(survey: TrailSurvey, recipe: TrailRecipe) -> int:
-    """Return S. News must cross the swarm, and long links hold their ends only weakly sideways."""
+    """Return S. It grows with the free nodes, since each correction must cross the swarm."""
     is_robot = np.arange(survey.paths.nodes) < survey.paths.robots
     edges = np.where(is_robot, survey.count_links(survey.votes), survey.count_links(survey.firm))
     nodes = np.count_nonzero(edges[~survey.known.nodes])
-    length = min(survey.length, recipe.length_ratio * survey.short)
-    stretch = math.sqrt(max(length / survey.deviation / recipe.short_link, 1))
-    return round(recipe.sweeps * min(stretch, recipe.max_stretch) * (1 + math.sqrt(max(nodes, 2))))
+    return round(recipe.sweeps * (1 + math.sqrt(max(nodes, 2))))
+
+
+def plan_rounds(survey: TrailSurvey, places: FloatArray, recipe: TrailRecipe) -> list[int]:
+    """Return S for each round of a phase that must converge from `places` (nodes, 3, h).
+
+    A wide swarm tilts and bends so slowly that a short round would seem to have converged.
+    """
+    robots = places[np.flatnonzero(survey.group[: survey.paths.robots]), :, 0]
+    radius = float(find_median(np.abs(robots - find_median(robots)).max(axis=1)))
+    least = round(recipe.sweeps_per_metre * min(max(survey.short, radius), recipe.max_metres))
+    return [max(count_sweeps(survey, recipe), least) << k for k in range(recipe.max_rounds)]
 
 
 @functools.lru_cache(maxsize=32)  # the ticks of a stream mostly have one schedule

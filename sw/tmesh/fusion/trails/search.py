@@ -4,17 +4,16 @@ import dataclasses
 
 import numpy as np
 
-from tmesh.core.golden.logarithms import ANGLE_BITS
 from tmesh.core.isa.relax import HYPOTHESES
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.fusion.trails.bodies import Bodies
 from tmesh.fusion.trails.hearsay import mute_hearsay
-from tmesh.fusion.trails.paths import find_median
 from tmesh.fusion.trails.poses import HypothesisPoses
 from tmesh.fusion.trails.recipe import TrailRecipe
-from tmesh.fusion.trails.survey import MAX_POINT_UNITS, TrailSurvey, mark_largest_group
+from tmesh.fusion.trails.starts import scatter_nodes
+from tmesh.fusion.trails.survey import TrailSurvey, mark_largest_group
 
 
 @dataclasses.dataclass(frozen=True)
@@ -65,23 +64,6 @@ class SheafCheck:
     close: IntArray
 
 
-def scatter_nodes(survey: TrailSurvey, recipe: TrailRecipe) -> HypothesisPoses:
-    """Draw a place and a heading for each free node and hypothesis, near its known neighbours."""
-    nodes = survey.paths.nodes
-    draws = np.random.PCG64(0).random_raw((nodes, 4, HYPOTHESES)) >> np.uint64(64 - ANGLE_BITS)
-    spread = min(recipe.scatter_metres, MAX_POINT_UNITS * survey.unit / 4)
-    places = (draws[:, :3] / 2**ANGLE_BITS - 0.5) * (spread * np.sqrt(12))
-    states = np.concatenate([places, draws[:, 3:], np.zeros_like(places[:, :1])], axis=1)
-    known = survey.known
-    if known.nodes.any():
-        states[known.nodes] = known.poses.to_states()[known.nodes, :, :1]
-        inner = survey.ends[survey.ends[:, 1] < survey.paths.floor]
-        own, other = np.hstack([inner.T, inner.T[::-1]])
-        for node in np.unique(own[known.nodes[other]]).tolist():
-            states[node, :3] += find_median(states[other[known.nodes[other] & (own == node)], :3])
-    return HypothesisPoses.from_states(states)
-
-
 def search_hypotheses(
     survey: TrailSurvey, rigid: Bodies, core: CountingCore, recipe: TrailRecipe
 ) -> Candidates:
@@ -110,7 +92,7 @@ def search_hypotheses(
     if recipe.mirror:
         poses.places[..., -1] = rigid.mirror_places(poses.places[..., -1])
         muted[:, -1] = planned[:, 1]  # f authors' sightings must not settle the vertical
-    relaxed = rigid.relax(poses, [recipe.settle], core, silenced[:, order] | muted)
+    relaxed = rigid.converge(poses, recipe.settle, core, silenced[:, order] | muted)
     return Candidates.rank(survey, relaxed.poses, relaxed.losses, muted, recipe)
 
 
@@ -129,6 +111,8 @@ def check_sheaf(survey: TrailSurvey, candidates: Candidates, recipe: TrailRecipe
     excused = np.minimum(_count_sighted(survey, fails), survey.faults)
     counted = np.logical_or(*group[survey.ends.T]) & (holds | blaming[:, 0])
     excess = (candidates.costs - candidates.costs[:, :1]) * counted[:, None]
+    # A mean of few residuals is weak evidence against a rival.
+    excess *= np.minimum(np.bincount(survey.link_of_row) / recipe.full_rows, 1)[:, None]
     excess[excess < 0] *= recipe.benefit
     is_alike = (candidates.muted <= candidates.muted[:, :1]).all(axis=0)
     return SheafCheck(

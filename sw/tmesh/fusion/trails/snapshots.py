@@ -10,7 +10,7 @@ from tmesh.fusion.trails.hearsay import mute_hearsay
 from tmesh.fusion.trails.mixture import align_hypotheses
 from tmesh.fusion.trails.poses import HypothesisPoses
 from tmesh.fusion.trails.recipe import TrailRecipe
-from tmesh.fusion.trails.search import scatter_nodes
+from tmesh.fusion.trails.starts import scatter_nodes
 from tmesh.fusion.trails.survey import TrailSurvey
 
 #: The shares of each phase of the search after which the hypotheses are shown.
