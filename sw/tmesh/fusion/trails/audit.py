@@ -19,8 +19,10 @@ from tmesh.fusion.trails.rivals import find_doubted
 from tmesh.fusion.trails.rows import MIN_DEVIATION
 
 
-def is_better(acquired: Solution, track: Solution, core: CountingCore, recipe: TrailRecipe) -> bool:
-    """Tell whether the map `acquired` should replace the `track`.
+def is_better(
+    acquired: Solution, track: Solution, absent: int, core: CountingCore, recipe: TrailRecipe
+) -> bool:
+    """Tell whether the map `acquired` should replace the `track`, which has `absent` robots.
 
     If both differ, it must fit the window better even without the edges of any f robots. If they
     agree, it must have far more poses, be newly anchored, or be clearly sharper. With far more
@@ -47,8 +49,9 @@ def is_better(acquired: Solution, track: Solution, core: CountingCore, recipe: T
         return bool(is_undisputed) or _refutes_track(acquired, track, both, core, recipe)
     if has_more or acquired.anchored != track.anchored:
         return bool(has_more) or acquired.anchored
+    loses_none = (new >= old).all() and not absent
     gains = (tracked[0] + tracked[1]) / (fresh[0] + fresh[1])
-    return bool((new >= old).all() and find_median(gains) > np.square(recipe.audit_gain))
+    return bool(loses_none and find_median(gains) > np.square(recipe.audit_gain))
 
 
 def _refutes_track(

@@ -102,7 +102,10 @@ def _relax_nodes(
     framework = tie_biases(framework, biases / survey.unit)
     coordinates = np.concatenate([start, 0 * start[:2]])
     mute = np.zeros((len(coordinates), HYPOTHESES), np.bool_)
-    mute[:size] = silenced[nodes, None]
+    # A far vaguer prediction tells the others nothing, and its hypotheses may end in false minima.
+    typical = max(float(find_median(variances)), survey.deviation * survey.deviation)
+    is_vague = variances > np.square(recipe.max_vagueness) * typical
+    mute[:size] = (silenced[nodes] | (is_vague & (nodes < paths.robots)))[:, None]
 
     phase = _widen_losses((variances[ends[0]] + variances[ends[1]]) / rows.variances, recipe)
     reply = core.relax(

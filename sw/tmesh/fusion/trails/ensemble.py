@@ -118,12 +118,17 @@ class Ensemble:
         self.status[lost] = Track.LOST
         self.edges = self.edges[~np.isin(self.edges["ends"], np.flatnonzero(lost)).any(axis=1)]
 
+    def reset_scales(self, marked: BoolArray) -> None:
+        """Forget what the filter has learned about the scales of the `marked` robots."""
+        robots = np.flatnonzero(marked[: self.paths.robots])
+        signs = self.draw_signs(START)[robots, SCALE]
+        self.states[robots, SCALE] = signs * self.paths.noise.scale[robots, None]
+
     def adopt_solution(self, solution: Solution, chosen: BoolArray) -> None:
         """Track the `chosen` nodes from their poses in `solution`, which has the same frame."""
         paths, survey, nodes = self.paths, solution.survey, np.flatnonzero(chosen)
-        new = np.flatnonzero((chosen & (self.status == Track.LOST))[: paths.robots])
+        self.reset_scales(chosen & (self.status == Track.LOST))
         signs = self.draw_signs(START)
-        self.states[new, SCALE] = signs[new, SCALE] * paths.noise.scale[new, None]
         self.states[nodes, :SCALE] = solution.poses.to_states()[nodes]
         # A heading has drifted since the middle of its newest body, which no hypothesis shows yet.
         grants = solution.grants

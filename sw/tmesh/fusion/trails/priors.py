@@ -6,7 +6,7 @@ Of 2n bodies, the first n are free, and the others are their predictions in the 
 import numpy as np
 
 from tmesh.core.isa import relax
-from tmesh.core.isa.relax import BIAS, HEADING, HYPOTHESES, OFF, Framework, X, Y
+from tmesh.core.isa.relax import BIAS, HEADING, HYPOTHESES, OFF, Framework, X
 from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.fusion.trails.bodies import tie_bodies
@@ -38,7 +38,8 @@ def tie_poses(
         nodes < paths.robots, ensemble.status[nodes] == Track.POSE, nodes < paths.floor
     )
     if recipe.relative_priors and np.count_nonzero(sharing) > 1:
-        weights = sharing / (average(np.square(errors[:, X]) + np.square(errors[:, Y])) + least)
+        squares = average(np.square(errors)) * [1, 1, 1, survey.length * survey.length]
+        weights = sharing / (sum_all(squares) + least)
         weights /= sum_all(weights)
         errors -= sum_all(errors.transpose(1, 2, 0) * weights)
         errors /= np.sqrt(np.maximum(1 - weights, 1e-9))[:, None, None]  # its own share of the mean

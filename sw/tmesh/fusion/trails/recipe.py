@@ -125,6 +125,8 @@ class TrailRecipe:
     #: As `max_spread`. A tracked pose has no rivals, so its covariance can state a greater error.
     track_spread: float = 2.0
     weaken_outliers: bool = True  #: whether their pull falls with the square of the smoothed loss
+    file_width: float = 0.06  #: a swarm is in single file if its width is this share of its length
+    max_vagueness: float = 3.0  #: a robot with so many median spreads moves nobody
     max_edge_age: int = 6  #: the checkpoints after which an edge without measurements is forgotten
     max_absence: int = 120  #: likewise for the track of a robot without reports
 

@@ -18,14 +18,10 @@ from tmesh.fusion.trails.chart import Chart
 from tmesh.fusion.trails.checkpoint import SCALE, Track, decode_checkpoint
 from tmesh.fusion.trails.drawing import draw_chart, explain_chart
 from tmesh.fusion.trails.ensemble import Ensemble
-from tmesh.fusion.trails.filtering import (
-    collapse_ensemble,
-    filter_ensemble,
-    mark_silenced,
-    survey_tracks,
-)
+from tmesh.fusion.trails.filtering import filter_ensemble, mark_silenced, survey_tracks
 from tmesh.fusion.trails.locating import Solution, acquire_poses
 from tmesh.fusion.trails.paths import NEVER, Paths, drop_stale
+from tmesh.fusion.trails.publishing import collapse_ensemble
 from tmesh.fusion.trails.recipe import RECIPE, TrailRecipe
 from tmesh.fusion.trails.report import TrailReport
 from tmesh.fusion.trails.staging import acquire_swarm, survey_team
@@ -73,7 +69,7 @@ def _track_swarm(
     is_due = recipe.is_audit_due(ensemble.count - 1) if testimony.audit is None else testimony.audit
     if is_gone or (advances and (is_weak or is_due)):
         acquired = acquire_swarm(paths, faults, core, recipe)
-        if _can_track(acquired) and audit.is_better(acquired, track, core, recipe):
+        if _can_track(acquired) and audit.is_better(acquired, track, absent, core, recipe):
             return acquired, _start_track(acquired, ensemble, recipe)
     if not advances:
         return track, None
@@ -84,6 +80,8 @@ def _track_swarm(
         ensemble.drop_tracks(lost)
         if _join_nodes(ensemble, track, core):
             track = collapse_ensemble(ensemble, survey_tracks(ensemble, faults), core)
+    elif recipe.is_audit_due(ensemble.count):  # wrong scales would fail each acquisition too
+        ensemble.reset_scales(ensemble.status > Track.LOST)
     return track, ensemble
 
 

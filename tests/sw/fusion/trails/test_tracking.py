@@ -12,7 +12,7 @@ from tests.sw.fusion.trails.test_hostile import draw_report
 from tests.sw.fusion.trails.worlds import World, mark_wrong, read_pose, relate, subtract
 from tmesh import Drift, InvalidInput, fuse, open_device
 from tmesh.fusion import Value, collapse, encode_evidence
-from tmesh.fusion.trails.checkpoint import decode_checkpoint, is_audit_due
+from tmesh.fusion.trails.checkpoint import SCALE, decode_checkpoint, is_audit_due
 
 TICKS = range(25, 91, 5)
 
@@ -196,6 +196,29 @@ def test_a_robot_whose_radio_starts_to_lie_is_dropped_and_drags_nobody():
         suspects |= set(fused.value.suspects)
         assert_right(world, fused, seen[now][1][:4], metres=0.3)
     assert (suspects, fused.reasons) == ({4}, {4: "contradicted"})
+
+
+def test_a_liar_that_claims_to_spin_does_not_widen_the_headings_of_others():
+    _, seen, results = record_formation()
+    fused = results[55]
+    for now in range(60, 91, 5):
+        *honest, own = seen[now][0]
+        lie = dataclasses.replace(own, odometer=(own.odometer[0], 2_000_000 * now))
+        fused = fuse([*honest, lie], 1, previous=fused)
+    assert fused.value.covariances[0][3, 3] < 3 * results[90].value.covariances[0][3, 3]
+
+
+def test_wrongly_learned_scales_do_not_block_the_track_for_good():
+    world = World(robots=3, motion="wander", flat=True, drift=Drift(scale=0.02), steps=120)
+    ticks = world.replay(range(25, 121, 5))
+    fused = fuse(next(ticks)[1])
+    state = decode_checkpoint(fused.checkpoint)
+    nodes = state.nodes.copy()
+    nodes["estimate"][:3, SCALE] = 20_000  # three times too long
+    fused = dataclasses.replace(fused, checkpoint=dataclasses.replace(state, nodes=nodes).encode())
+    for _, trails, _ in ticks:
+        fused = fuse(trails, previous=fused)
+    assert_right(world, fused, world.truth[-1])
 
 
 def test_f_robots_alone_neither_advance_nor_end_a_track():
