@@ -36,6 +36,7 @@ NODE = np.dtype(
     [
         ("status", "u1"),
         ("reason", "u1"),  # the index of the `Reason` of its last failed search
+        ("suspect", "u1"),  # whether over f of its edges have failed since it last got a track
         ("age", "u1"),  # the checkpoints since its last report
         ("since", "<i8"),  # no earlier measurement counts, since its odometry failed then
         ("time", "<i8"),  # of the odometry that the state belongs to

@@ -27,7 +27,7 @@ def draw_chart(solution: Solution, witnesses: Iterable[int]) -> Chart:
     chart = Chart(
         reasons={i: reasons.get(i, Reason.NO_LINK) for i in witnesses if i not in fixes},
         suspects=tuple(paths.name_robots(check.suspects)),
-        contested=bool(check.fails.any()),
+        contested=bool(check.fails.any() or check.suspects.any()),
         ambiguous=Reason.TWO_PLACES_FIT in reasons.values(),
         backed=solution.backed,
         tracked=solution.tracked,

@@ -137,6 +137,7 @@ class Ensemble:
         ]
         self.states[nodes, HEADING] += signs[nodes, HEADING] * np.sqrt(unseen)[:, None] * RADIAN
         self.drop_tracks(chosen)
+        self.nodes["suspect"][nodes] = False
         self.status[nodes] = np.where(solution.grants.placed[nodes], Track.POSE, Track.POSITION)
         if chosen[paths.floor]:
             self.nodes["point"][paths.floor, Z] = survey.level
@@ -151,6 +152,7 @@ class Ensemble:
         for robot, reason in solution.reasons.items():
             if searched[robot]:
                 self.nodes["reason"][robot] = list(Reason).index(reason)
+                self.nodes["suspect"][robot] |= solution.check.suspects[robot]
 
     def move_into_frame(self, hypotheses: slice) -> None:
         """Express all poses in the frame's node, as the first of `hypotheses` has it, or each."""

@@ -1,5 +1,7 @@
 """Collapse of a tracked ensemble: grants the sharp poses, and gives them their covariances."""
 
+import dataclasses
+
 import numpy as np
 
 from tmesh.core.isa.relax import HEADING, Z
@@ -26,6 +28,11 @@ def collapse_ensemble(ensemble: Ensemble, survey: TrailSurvey, core: CountingCor
     paths, recipe, status = ensemble.paths, ensemble.recipe, ensemble.status
     losses = ensemble.find_edges(survey.ends)["loss"] / MILLI
     check = judge_edges(survey, losses, recipe)
+    # A lost robot has no edges any more, but stays a suspect until it joins again.
+    remembered = (ensemble.nodes["suspect"][: paths.robots] > 0) & (
+        status[: paths.robots] == Track.LOST
+    )
+    check = dataclasses.replace(check, suspects=check.suspects | remembered)
     if (counted := check.kept & survey.firm).any():
         ensemble.misfit = float(np.clip(find_median(losses[counted]), *recipe.misfits))
 

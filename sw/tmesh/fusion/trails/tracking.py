@@ -77,6 +77,7 @@ def _track_swarm(
         lost = track.check.contradicted & ~ensemble.anchors & (not is_weak)
         lost[paths.frame] = False
         ensemble.nodes["since"][: paths.nodes][lost] = ensemble.nodes["time"][: paths.nodes][lost]
+        ensemble.note_reasons(track, lost)
         ensemble.drop_tracks(lost)
         if _join_nodes(ensemble, track, core):
             track = collapse_ensemble(ensemble, survey_tracks(ensemble, faults), core)

@@ -185,7 +185,7 @@ def test_audits_come_until_the_trails_are_full_and_then_with_every_sixth_checkpo
 
 def test_a_robot_whose_radio_starts_to_lie_is_dropped_and_drags_nobody():
     world, seen, results = record_formation()
-    fused, suspects = results[55], set()
+    fused = results[55]
     for now in range(60, 91, 5):
         reports = []
         for author, own in enumerate(seen[now][0]):
@@ -193,9 +193,8 @@ def test_a_robot_whose_radio_starts_to_lie_is_dropped_and_drags_nobody():
             false = own.ranges + lying * (2000 + own.times % 3000)
             reports.append(dataclasses.replace(own, ranges=false))
         fused = fuse(reports, 1, previous=fused)
-        suspects |= set(fused.value.suspects)
         assert_right(world, fused, seen[now][1][:4], metres=0.3)
-    assert (suspects, fused.reasons) == ({4}, {4: "contradicted"})
+    assert (fused.value.suspects, fused.contested, [*fused.reasons]) == ((4,), True, [4])
 
 
 def test_a_liar_that_claims_to_spin_does_not_widen_the_headings_of_others():
