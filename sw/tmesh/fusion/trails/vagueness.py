@@ -25,7 +25,7 @@ def mark_vague(
     )
     ways = np.minimum(ways, _find_usual(ways, faults))  # speed alone makes no robot vague
     drifts, biases = np.zeros((2, paths.nodes))
-    drifts[robots] = slip + (swerve + np.square(noise.scale) / recipe.block) * ways * ways / 4
+    drifts[robots] = slip + (swerve + np.square(noise.scale)) * ways * ways / 4
     biases[robots] = np.square(noise.bias)
     usual = sum(_find_usual(x, faults) for x in (np.square(deviations), (drifts + biases)[robots]))
     variances = (
