@@ -58,7 +58,7 @@ class Bodies:
         ends = body_at.take(rows.ends * MAX_INSTANTS + rows.instants)
         rows = add_drift(paths, rows, anchors[ends])
         if paths.noise.scale.any():
-            rows = allow_for_scales(survey, rows, anchors[ends])
+            rows = allow_for_scales(survey, rows, anchors[ends], recipe)
         if len(older):
             joints = _join_bodies(survey, nodes[older], anchors[older], anchors[older + 1], recipe)
             rows, older = Rows.join(rows, joints), np.resize(older, len(joints.lengths))
@@ -163,10 +163,10 @@ class Bodies:
         )
         bodies = rounded.framework.bodies.copy()
         mobility = bodies["mobility"]
-        gains = masses / np.clip(vertical, masses / relax.UNIT_NORMAL**2, masses)
-        mobility[:, Z] += to_logarithm(gains) * (mobility[:, Z] > OFF)
+        gains = to_logarithm(masses / np.clip(vertical, masses / relax.UNIT_NORMAL**2, masses))
+        mobility[:, Z] += gains * (mobility[:, Z] > OFF)
         # A range moves z and the bias at once. If both were light, they would overshoot.
-        mobility[:, BIAS] = np.maximum(mobility[:, BIAS] - OCTAVE, OFF)
+        mobility[:, BIAS] = np.maximum(mobility[:, BIAS] - np.minimum(gains, OCTAVE), OFF)
         return dataclasses.replace(rounded.framework, bodies=bodies)
 
     def _mark_bodies(self, nodes: BoolArray | None) -> BoolArray:
@@ -186,18 +186,20 @@ class Bodies:
         return self._rounded.to_coordinates(HypothesisPoses(*of_bodies))
 
 
-def _get_scales(survey: TrailSurvey) -> FloatArray:
+def _get_scales(survey: TrailSurvey, recipe: TrailRecipe) -> FloatArray:
     """Return the deviation of each node's scale. The filter has corrected those of known nodes."""
     scales = np.zeros(survey.paths.nodes)
-    scales[: survey.paths.robots] = survey.paths.noise.scale
+    scales[: survey.paths.robots] = np.minimum(survey.paths.noise.scale, recipe.max_scale_error)
     return scales * ~survey.known.nodes
 
 
-def allow_for_scales(survey: TrailSurvey, rows: Rows, anchors: IntArray) -> Rows:
+def allow_for_scales(
+    survey: TrailSurvey, rows: Rows, anchors: IntArray, recipe: TrailRecipe
+) -> Rows:
     """Raise each row's variance to at least that which both scales cause until their `anchors`."""
     points = survey.paths.points
     chords = points[:, rows.ends, anchors] - points[:, rows.ends, rows.instants]
-    squares = sum_all(np.square(_get_scales(survey)[rows.ends] * chords).T)
+    squares = sum_all(np.square(_get_scales(survey, recipe)[rows.ends] * chords).T)
     return dataclasses.replace(rows, variances=np.maximum(rows.variances, sum_all(squares) / 3))
 
 
@@ -240,7 +242,7 @@ def _join_bodies(
     paths = survey.paths
     slip, swerve = (sums[nodes, newer] - sums[nodes, older] for sums in (paths.slip, paths.swerve))
     chords = paths.points[:, nodes, newer] - paths.points[:, nodes, older]
-    x, y, z = np.square(_get_scales(survey)[nodes] * chords)
+    x, y, z = np.square(_get_scales(survey, recipe)[nodes] * chords)
     slip = np.maximum(slip, np.square(recipe.min_joint * survey.deviation))
     middles = paths.points[:, nodes, (older + newer + 1) // 2]
     return tie_bodies(survey, np.array([nodes, nodes]), middles, slip + x + y, slip + z, swerve)

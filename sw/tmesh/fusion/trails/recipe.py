@@ -56,6 +56,7 @@ class TrailRecipe:
     max_rounds: int = 3  #: it runs at most so often, and S doubles each time
     #: The weight of a bias' prior. A link's errors last, so its rows count too often without it.
     bias_prior: float = 6.0
+    max_scale_error: float = 0.2  #: a greater `Drift.scale` would let its robot wander
     search: tuple[Phase, ...] = (
         # In a flat swarm, a z that is free at first lets robots pass over each other.
         Phase(
@@ -95,7 +96,7 @@ class TrailRecipe:
     # Collapse
     weigh_members: bool = True  #: whether a node that moves against the others counts less in ALIGN
     limit_metres: float = 0.5  #: the greatest spread of a place, unless the next is more
-    limit_share: float = 0.02  #: of the median length of a link
+    limit_share: float = 0.025  #: of the median length of a link
     limit_degrees: float = 15.0  #: the greatest spread of a heading
     max_spread: float = 1.0  #: how many of these limits the entropy allows
     rival_limits: float = 1.25  #: by how many of these limits a rival may move or turn a robot

@@ -64,7 +64,7 @@ def _mark_slipped(
     chosen = kept[survey.link_of_row] & is_recent.any(axis=0)
     rows, edges = survey.rows.select(chosen), survey.link_of_row[chosen]
     newest = paths.lengths[rows.ends] - 1
-    rows = allow_for_scales(survey, add_drift(paths, rows, newest), newest)
+    rows = allow_for_scales(survey, add_drift(paths, rows, newest), newest, recipe)
     squares = np.square(_compute_residuals(rows, poses))
     variances = np.maximum(rows.variances, np.square(MIN_UNITS * survey.unit))
     excess = squares / (variances + squares / full) - recipe.max_loss
