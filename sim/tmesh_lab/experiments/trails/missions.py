@@ -69,7 +69,7 @@ class Mission:
 
         errors, relative = compare(poses)
         filtered = np.nan if self.filtered is None else self.filtered
-        baseline = compare(np.where(np.isnan(poses), np.nan, filtered))
+        ekf_errors, ekf_relative = compare(np.where(np.isnan(poses), np.nan, filtered))
         axes = [0, 1, 3] if self.flat else [0, 1, 2, 3]
         first_full = np.argmax((published == wanted).all(axis=1) & wanted.any(axis=1))
         return MissionScore(
@@ -77,7 +77,10 @@ class Mission:
             wanted,
             wanted & (self.times >= self.times[first_full])[:, None],
             published,
-            *(np.linalg.norm(e[..., :3], axis=-1) for e in (errors, relative, *baseline)),
+            np.linalg.norm(errors[..., :3], axis=-1),
+            np.linalg.norm(relative[..., :3], axis=-1),
+            np.linalg.norm(ekf_errors[..., :3], axis=-1),
+            np.linalg.norm(ekf_relative[..., :3], axis=-1),
             (abs(errors) / deviations.clip(1e-12))[..., axes],
             (abs(relative) / relative_deviations.clip(1e-12))[..., axes],
         )

@@ -88,7 +88,9 @@ def test_the_shipped_mission_keeps_track_through_all_its_events() -> None:
         assert published[(times >= end) & (times <= end + 15), off.agent].any()
     figures = result.to_dict()["logbook"]
     assert (result.disagreements, figures["published"] > 0.9) == (0, True)
-    assert figures["rmse"] < 0.2 < 0.5 < min(figures["ekf_rmse"], figures["odometry_rmse"])
+    assert figures["rmse"] < 0.2
+    for errors in result.logbook.ekf_errors, result.logbook.odometry_errors:
+        assert np.nanmean(np.linalg.norm(errors[-1], axis=1)) > 0.5
 
 
 @pytest.mark.parametrize(
