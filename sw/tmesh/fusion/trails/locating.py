@@ -18,6 +18,7 @@ from tmesh.fusion.trails.refinement import refine_hypotheses
 from tmesh.fusion.trails.report import MILLI
 from tmesh.fusion.trails.search import SheafCheck, check_sheaf, judge_edges, search_hypotheses
 from tmesh.fusion.trails.survey import TrailSurvey
+from tmesh.fusion.trails.widening import widen_heights
 
 
 @dataclasses.dataclass(frozen=True)
@@ -63,6 +64,8 @@ def acquire_poses(
     refined = dataclasses.replace(refined, poses=poses)
     grants = grant_poses(survey, rigid, candidates, check, refined, core, recipe)
     grants, backed = back_grants(survey, check, grants)
+    if not anchored:
+        poses, grants = widen_heights(survey, check.kept, poses, grants, recipe)
 
     stages = []
     if traced:

@@ -95,6 +95,7 @@ class TrailRecipe:
 
     # Collapse
     weigh_members: bool = True  #: whether a node that moves against the others counts less in ALIGN
+    max_tilt: float = 0.03  #: the σ of a z that no climbing fixes, as a share of the median edge
     limit_metres: float = 0.5  #: the greatest spread of a place, unless the next is more
     limit_share: float = 0.025  #: of the median length of a link
     limit_degrees: float = 15.0  #: the greatest spread of a heading

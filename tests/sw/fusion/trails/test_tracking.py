@@ -284,6 +284,12 @@ def test_a_previous_result_that_does_not_fit_gets_one_line():
         results[60].value.relative_covariance(0, 9)
 
 
+@pytest.mark.parametrize("seed", [5083, 5180, 5202])
+def test_far_and_slow_drones_without_heights_state_their_tilt(seed):
+    counts = count_poses(seed)
+    assert counts["wrong"] == 0 < counts["published"]
+
+
 def test_random_missions_publish_no_wrong_pose():
     counts = sum(map(count_poses, range(25)), Counter())
     assert counts["wrong"] <= counts["published"] / 1000
