@@ -175,6 +175,9 @@ class Bodies:
 
     def _read_reply(self, start: HypothesisPoses, reply: RelaxReply, phase: Phase) -> Relaxed:
         losses = self._rounded.average_losses(reply.losses, len(self._survey.ends), phase)
+        # Noise alone often gives a lone residual a high loss, so typical ones fill up its edge.
+        missing = np.maximum(1 - np.bincount(self._survey.link_of_row) / self._recipe.edge_rows, 0)
+        losses += missing[:, None] * (1 - losses)
         states, newest = start.to_states(), self._newest  # a node without a body stays where it was
         moved = self._rounded.to_poses(reply.coordinates[newest], newest)
         states[self.node_of_body[newest]] = moved.to_states()

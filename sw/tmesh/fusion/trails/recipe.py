@@ -74,6 +74,7 @@ class TrailRecipe:
 
     # Sheaf check
     max_loss: float = 2.2  #: a link holds below this mean loss, in squared deviations
+    edge_rows: int = 3  #: in an acquisition, that mean is over at least so many residuals
     blames: int = 2  #: a robot is silenced if so many failed links blame it
     mute_hearsay: bool = True  #: whether some hypotheses do without a part of the hearsay
     retries: int = 2  #: how often the hypotheses relax again without those robots, at most

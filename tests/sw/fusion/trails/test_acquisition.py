@@ -113,3 +113,12 @@ def test_a_stated_error_of_scale_is_allowed_for(scales):
         fused = fuse(record(truth, truth * np.c_[scales], drift=Drift(scale=0.15)))
         placed += count_right_poses(fused, truth)
     assert placed >= 17
+
+
+@pytest.mark.parametrize(("error", "pruned"), [(0.3, ()), (3, ((0, 7),))])
+def test_an_edge_of_one_range_is_an_outlier_only_beyond_its_noise(error, pruned):
+    truth = curve(8, 0, 10, columns=2, climb=0)
+    trails = record(truth, reach=20)
+    for own, other in (0, 7), (7, 0):
+        trails[own].add_range(30, other, np.linalg.norm(truth[30, 0] - truth[30, 7]) + error)
+    assert fuse(trails, 0).pruned == pruned
