@@ -184,7 +184,9 @@ class Chart:
         x, y = (poses[:, :2] - poses[own, :2]).T
         levers = np.tile(np.eye(4), (len(poses), 1, 1))  # how the observer's error moves the others
         levers[:, 0, 3], levers[:, 1, 3] = -y, x
-        errors = np.dstack([samples - levers @ samples[own], unseen, levers @ unseen[own]])
+        # A heading's error θ moves a neighbour along an arc, which bends inwards by θ²/2.
+        bends = np.column_stack([x, y, 0 * x, 0 * x]) * (math.sqrt(3) / 2 * variances[own, 3])
+        errors = np.dstack([samples - levers @ samples[own], unseen, levers @ unseen[own], bends])
         axes = np.array([rotate(tuple(poses[own]), *axis) for axis in np.eye(3)])
         errors[:, :3], errors[own] = axes @ errors[:, :3], 0
         return dict(zip(self.fixes, errors @ errors.swapaxes(1, 2), strict=True))

@@ -12,6 +12,7 @@ from tests.sw.fusion.trails.test_hostile import draw_report
 from tests.sw.fusion.trails.worlds import World, mark_wrong, read_pose, relate, subtract
 from tmesh import Drift, InvalidInput, fuse, open_device
 from tmesh.fusion import Value, collapse, encode_evidence
+from tmesh.fusion.trails.chart import Chart, Fix
 from tmesh.fusion.trails.checkpoint import SCALE, decode_checkpoint, is_audit_due
 
 TICKS = range(25, 91, 5)
@@ -78,6 +79,14 @@ def test_each_sort_of_mission_has_poses_within_their_covariances(changes):
             sigmas += [*abs(error[variances > 0]) / np.sqrt(variances[variances > 0])]
     assert np.mean(np.array(sigmas) < 3) > 0.95
     assert np.median(sigmas) > 0.3  # Gaussian errors have 0.67, and one mission is a small sample
+
+
+def test_a_relative_covariance_covers_the_arc_of_a_vague_heading():
+    fix = Fix(0, (0, 0, 0), (32767, 0, 0, 0), (*9 * [0.0], 0.1), 0)
+    chart = Chart({0: ((0, 0, 0), 1), 1: ((10_000, 0, 0), 1)}, {0: fix, 1: fix})
+    arc = 10 * np.exp(1j * np.random.default_rng(0).normal(0, np.sqrt(0.1), 20_000)) - 10
+    expected = [np.mean(arc.real**2), np.mean(arc.imag**2), 0, 0.2]
+    np.testing.assert_allclose(chart.to_map().relative_covariance(0, 1).diagonal(), expected, 0.15)
 
 
 def test_positions_anchor_a_track_whose_covariances_include_their_error():
