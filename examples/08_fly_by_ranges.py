@@ -1,4 +1,4 @@
-"""Five drones in MuJoCo find each other by radio ranges, and then fly in formation.
+"""Seven drones in MuJoCo find each other by radio ranges, and then fly in a rigid formation.
 
 They start at unknown places and headings, and each has a node process. One drone lies, and one
 node is killed in mid-air. `make robots` installs MuJoCo.
@@ -35,7 +35,7 @@ def show_flight(seed: int, port: int, animation: Path) -> None:
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--seed", type=int, default=0, help="of the starts, the noise and the lie")
-    parser.add_argument("--port", type=int, default=7300, help="the first of five UDP ports")
+    parser.add_argument("--port", type=int, default=7300, help="the first of seven UDP ports")
     parser.add_argument("--animation", type=Path, default="build/flight.gif", help="a GIF file")
     options = parser.parse_args()
     if options.seed < 0:

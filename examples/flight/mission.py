@@ -19,7 +19,7 @@ FIELD, CLEARANCE = 12.0, 3.0
 LIE_METRES = 2.0
 
 #: The second from which the formation must hold, that of the kill, and that of the end.
-HOLD_TIME, KILL_TIME, END_TIME = 30.0, 50.0, 90.0
+HOLD_TIME, KILL_TIME, END_TIME = 40.0, 50.0, 90.0
 
 #: The time of each step of the flight.
 TIMES = np.round(TIME_STEP * np.arange(round(END_TIME / TIME_STEP) + 1), 6)

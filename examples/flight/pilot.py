@@ -22,9 +22,10 @@ ROTORS = [(0.12, 0.12, 0.02), (-0.12, 0.12, -0.02), (-0.12, -0.12, 0.02), (0.12,
 #: Turns the total thrust and three torques into the thrust of each rotor.
 MIXER = np.linalg.inv([[1, y, -x, drag] for x, y, drag in ROTORS])
 
-#: What a drone states about its radio, its altimeter and its odometry.
+#: What a drone states about its radio, its altimeter and its odometry. A track lasts, so the
+#: drift must cover what the sensors' biases add up to in a minute: 0.6 m and 3.5°.
 SENSOR = tmesh.Sensor(metres=0.15, range_share=0, bias_metres=0.5, height_metres=0.05)
-DRIFT = tmesh.Drift(metres=0.03, degrees=1, idle_metres=0.03)
+DRIFT = tmesh.Drift(metres=0.03, degrees=1.5, idle_metres=0.08)
 
 #: Gains of the cascaded loops, in 1/s, and their limits.
 POSITION_GAIN, VELOCITY_GAIN, ATTITUDE_GAIN, RATE_GAIN = 1.0, 3.0, 9.0, 30.0
@@ -33,18 +34,30 @@ MAX_SPEED, MAX_ACCELERATION, SINK_SPEED = 3.0, 3.0, 0.6
 #: Gains with which flow and altimeter correct the odometry: in 1/s, and for the tilt in rad/m.
 FILTER_GAIN, TILT_GAIN = 3.0, 0.25
 
-#: The formation is a ring with a radius of 2.5 m, in which each drone has its own height.
-DRONES, FAULTS = 5, 1
-RING = 2.5 * np.exp(2j * np.pi * np.arange(DRONES) / DRONES)
-HEIGHTS = [3.4, 2.7, 2.0, 4.1, 4.8]
+#: The formation is a ring with a radius of 3.5 m, in which each drone has its own height.
+DRONES, FAULTS = 7, 2
+RING = 3.5 * np.exp(2j * np.pi * np.arange(DRONES) / DRONES)
+HEIGHTS = [4.8, 3.4, 2.0, 2.7, 4.1, 5.5, 6.2]
 
-#: Until it is placed, each drone swings along x and y: by these metres, at its own rates in rad/s.
+#: In its search, each drone swings along x and y: by these metres, at its own rates in rad/s.
 SEARCH_METRES = 2.0
-SEARCH_RATES = np.array([(0.3, 0.6), (-0.55, 0.35), (0.45, -0.25), (-0.25, -0.5), (0.6, 0.4)])
+SEARCH_RATES = np.array(
+    [
+        (0.3, 0.6),
+        (-0.55, 0.35),
+        (0.45, -0.25),
+        (-0.25, -0.5),
+        (0.6, 0.4),
+        (-0.4, 0.55),
+        (0.35, -0.45),
+    ]
+)
 
-#: The ring flies a figure of eight of this size and rate, and spins at the last rate, in rad/s.
-#: Ranges fix no poses of drones that hover, or that all move alike.
-EIGHT_METRES, EIGHT_RATE, SPIN_RATE = 2.5, 0.25, 0.3
+#: The least seconds of that search. It reveals the radios' offsets, which a rigid formation hides.
+SEARCH_TIME = 30.0
+
+#: The ring flies a figure of eight of this size, at this rate in rad/s. All drones move alike.
+EIGHT_METRES, EIGHT_RATE = 2.5, 0.25
 
 #: The seconds of the climb, and those without a certificate after which a drone lands.
 CLIMB, PATIENCE = 3.0, 5.0
@@ -66,7 +79,7 @@ def limit_length(vector: np.ndarray | complex, limit: float) -> np.ndarray | com
 def plan_spot(drone: int, time: float) -> complex:
     """Return where a drone belongs at a time, in the frame of the flight plan."""
     centre = EIGHT_METRES * complex(math.sin(EIGHT_RATE * time), math.sin(2 * EIGHT_RATE * time))
-    return centre + np.exp(1j * SPIN_RATE * time) * RING[drone]
+    return centre + RING[drone]
 
 
 def fit_motion(spots: np.ndarray, places: np.ndarray) -> tuple[complex, complex]:
@@ -107,7 +120,7 @@ class Odometry:
 
 
 class Pilot:
-    """Climbs, moves until a map places it, and then flies the plan. Odometry bridges the maps."""
+    """Climbs, searches for its pose, and then flies the plan. Odometry bridges the maps."""
 
     def __init__(self, me: int) -> None:
         self.me, self.trail = me, tmesh.Trail(SENSOR, drift=DRIFT)
@@ -137,7 +150,7 @@ class Pilot:
         self._is_landing |= now > self._certified_at + PATIENCE
         if self._is_landing:
             self._goal[2] -= SINK_SPEED * TIME_STEP
-        elif self._plan_frame is None:
+        elif self._plan_frame is None or now < SEARCH_TIME:
             self._goal[:2] = SEARCH_METRES * np.sin(SEARCH_RATES[self.me] * max(0, now - CLIMB))
         else:
             shift, turn = self._plan_frame

@@ -19,8 +19,8 @@ from tests.sw.node.ros.ports import find_free_ports
 EXAMPLES = Path(__file__).parents[2] / "examples"
 
 #: The formation, and the steps in a second.
-ANGLES = np.radians(range(0, 360, 72))
-PENTAGON = np.column_stack([2.5 * np.cos(ANGLES), 2.5 * np.sin(ANGLES), [3.4, 2.7, 2, 4.1, 4.8]])
+ANGLES, HEIGHTS = np.linspace(0, 2 * np.pi, 8)[:7], [4.8, 3.4, 2.0, 2.7, 4.1, 5.5, 6.2]
+HEPTAGON = np.column_stack([3.5 * np.cos(ANGLES), 3.5 * np.sin(ANGLES), HEIGHTS])
 RATE = 50
 
 
@@ -35,12 +35,13 @@ class LocalFusion:
     """Stands in for the nodes. From the second `blind_from` on, no map is backed."""
 
     def __init__(self, blind_from: float = np.inf) -> None:
-        self.results, self._living, self._blind_from = [], set(range(5)), blind_from
+        self.results, self._living, self._blind_from = [], set(range(7)), blind_from
 
     def submit(self, trails: list[tmesh.Trail]) -> None:
         if len(self.results) < self._blind_from:
-            evidence = [trails[drone] if drone in self._living else None for drone in range(5)]
-            self.results.append(tmesh.fuse(evidence, faults=1))
+            evidence = [trails[drone] if drone in self._living else None for drone in range(7)]
+            previous = self.results[-1] if self.results else None
+            self.results.append(tmesh.fuse(evidence, faults=2, previous=previous))
 
     def collect(self) -> dict[int, tmesh.TrailMap | None]:
         is_usable = len(self.results) < self._blind_from and self.results[-1].backed
@@ -51,14 +52,14 @@ class LocalFusion:
 
 
 def measure_miss(track: np.ndarray) -> float:
-    """Return the greatest distance of an honest drone with a node from its corner, after 30 s.
+    """Return the greatest distance of an honest drone with a node from its corner, after 40 s.
 
-    Kabsch's method lays the pentagon on the drones, without a reflection.
+    Kabsch's method lays the heptagon on the drones, without a reflection.
     """
     misses = []
-    for step in range(30 * RATE, len(track)):
-        members = [0, 1, 2, 3] if step <= 50 * RATE else [0, 1, 3]
-        places, corners = track[step, members], PENTAGON[members]
+    for step in range(40 * RATE, len(track)):
+        members = [0, 1, 2, 3, 5, 6] if step <= 50 * RATE else [0, 1, 3, 5, 6]
+        places, corners = track[step, members], HEPTAGON[members]
         a, b = (points[:, :2] - points[:, :2].mean(axis=0) for points in (places, corners))
         u, _, v = np.linalg.svd(b.T @ a)
         flat = a - b @ u @ np.diag([1, np.linalg.det(u @ v)]) @ v
@@ -80,16 +81,18 @@ def test_real_nodes_hold_the_formation_despite_the_liar_and_the_kill(
         return track
 
     monkeypatch.setattr(mission, "fly", watch_flight)
-    options = ["--seed=1", f"--port={find_free_ports(5)}", f"--animation={path}"]
+    options = ["--seed=1", f"--port={find_free_ports(7)}", f"--animation={path}"]
     monkeypatch.setattr(sys, "argv", ["flight", *options])
     runpy.run_path(str(EXAMPLES / "08_fly_by_ranges.py"), run_name="__main__")
     [(track, statuses)] = flights
-    assert statuses == [None, None, -signal.SIGKILL, None, None]
+    assert statuses == [None, None, -signal.SIGKILL, None, None, None, None]
     assert measure_miss(track) < 0.5
     assert f"at most {measure_miss(track):.2f} m from its spot" in capsys.readouterr().out
     with Image.open(path) as animation:
         assert animation.n_frames > 50
     assert min(pdist(places).min() for places in track) > 0.52, "two drones could touch"
+    diagonals = (track[40 * RATE :, 0, :2] - track[40 * RATE :, 3, :2]) @ [1, 1j]
+    assert np.ptp(np.unwrap(np.angle(diagonals))) < 0.5, "the formation spins"
     heights, climbs = track[:, 2, 2], RATE * np.diff(track[:, 2, 2])
     assert heights[50 * RATE] > 1.5
     assert heights[-1] < 0.06, "the drone without a node has not landed"
@@ -101,15 +104,15 @@ def test_the_maps_prune_only_links_of_the_liar(mission) -> None:
     fusion = LocalFusion()
     track = mission.fly(fusion, seed=2)
     pruned = [link for fused in fusion.results[30:50] for link in fused.pruned]
-    assert len(pruned) >= 20
+    assert all(fused.pruned or 4 in fused.reasons for fused in fusion.results[30:50])
     assert all(4 in link for link in pruned)
     assert measure_miss(track) < 0.5
 
 
 @pytest.mark.slow
 def test_odometry_alone_loses_the_formation(mission) -> None:
-    track = mission.fly(LocalFusion(blind_from=30), seed=2)
-    assert measure_miss(track[: 31 * RATE]) < 0.5 < measure_miss(track)
+    track = mission.fly(LocalFusion(blind_from=40), seed=2)
+    assert measure_miss(track[: 41 * RATE]) < 0.5 < measure_miss(track)
 
 
 def describe_errors(pairs: list[np.ndarray]) -> np.ndarray:
