@@ -99,7 +99,7 @@ def _list_facts(record: Record) -> list[tuple[str, str]]:
         ("witnesses", f"{record['witnesses']:,} of {format_count(record['agents'], 'agent')}"),
         ("backed", "yes" if record["backed"] else "no"),
         ("without a pose", list_briefly([*record["reasons"]])),
-        ("kept links", f"{len(record['links']):,}"),
+        ("kept links", f"{len(record['links']):,}" if record["links"] else "0 between robots"),
         ("pruned links", list_briefly([*map("–".join, record["pruned"])])),
     ]
     if value:

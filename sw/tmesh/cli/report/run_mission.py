@@ -161,6 +161,6 @@ def _reduce(lengths: FloatArray) -> FloatArray:
 def _frame(axes: Axes, points: FloatArray, title: str) -> None:
     """Fit the axes round all `points`, with one scale for x and y."""
     low, high = points.min(axis=(0, 1)), points.max(axis=(0, 1))
-    half = axes.bbox.size * 0.55 * np.max((high - low + 1) / axes.bbox.size)
+    half = np.array(axes.bbox.size) * 0.55 * np.max((high - low + 1) / axes.bbox.size)
     xlim, ylim = ((low + high) / 2 + [-half, half]).T
     axes.set(xlim=xlim, ylim=ylim, title=title)

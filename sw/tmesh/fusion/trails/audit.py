@@ -63,7 +63,7 @@ def _refutes_track(
 ) -> bool:
     """Tell whether the track, which is the second of `both`, is no rival of the acquisition."""
     survey = acquired.survey
-    edges = (acquired.check.group & track.check.group)[survey.ends].all(axis=1)
+    edges = np.logical_and(*(acquired.check.group & track.check.group)[survey.ends.T])
     if not edges.any():
         return False
     poses = both.select(np.arange(HYPOTHESES) % 2)

@@ -94,7 +94,7 @@ class Ensemble:
         signs = 1.0 - 2.0 * np.unpackbits(words.astype("<u4").view(np.uint8), axis=2)
         signs[..., 0] = 0
         signs[self.paths.grounded, Z] = 0
-        return signs
+        return np.asarray(signs, np.float64)
 
     def find_edges(self, ends: IntArray) -> Table:
         """Return the record of each edge between `ends` (m, 2). A new edge has the typical loss."""

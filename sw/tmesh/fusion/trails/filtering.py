@@ -15,8 +15,9 @@ from tmesh.fusion.trails.paths import NEVER
 from tmesh.fusion.trails.prediction import predict_poses
 from tmesh.fusion.trails.publishing import collapse_ensemble
 from tmesh.fusion.trails.recipe import TrailRecipe
+from tmesh.fusion.trails.refinement import mark_slipped
 from tmesh.fusion.trails.report import MILLI
-from tmesh.fusion.trails.search import blame_robots, judge_edges
+from tmesh.fusion.trails.search import blame_robots
 from tmesh.fusion.trails.survey import TrailSurvey, survey_trails
 
 
@@ -38,7 +39,6 @@ def filter_ensemble(ensemble: Ensemble, faults: int, core: CountingCore) -> Solu
     # An outlier still pulls weakly, so that a robot that liars have dragged can return.
     weights = 1 / np.square(np.maximum(excess * recipe.weaken_outliers, 1))
     losses = correct_poses(ensemble, motion, survey, fresh, weights, silenced, core)
-    ensemble.move_into_frame(slice(1))
 
     counts = np.bincount(links[fresh], minlength=len(edges))
     shares = counts / (counts + recipe.loss_memory)
@@ -47,6 +47,7 @@ def filter_ensemble(ensemble: Ensemble, faults: int, core: CountingCore) -> Solu
     ensemble.store_edges(edges[counts > 0])
 
     _confirm_poses(ensemble, survey, losses, counts * (excess < 1))
+    ensemble.move_into_frame(slice(1))
     return collapse_ensemble(ensemble, survey, core)
 
 
@@ -89,9 +90,8 @@ def _confirm_poses(
     is_early &= sum_all(paths.ways * later) < np.sqrt(12) * recipe.gap_lever * survey.deviation
     needed = np.maximum(recipe.majority * failing, min(survey.faults, recipe.blames))
     status[(status == Track.UNCONFIRMED) & (fitting > needed) & ~is_early] = Track.POSE
-    if (is_broken := (status == Track.POSE) & (failing > np.maximum(fitting, 1))).any():
-        check = judge_edges(survey, fails * losses, recipe)  # it excuses the word of f others
-        status[is_broken & check.contradicted] = Track.UNCONFIRMED
+    slipped = mark_slipped(survey, counts > 0, ensemble.poses, recipe)
+    status[(status == Track.POSE) & slipped] = Track.UNCONFIRMED
 
 
 def _place_anchors(ensemble: Ensemble, faults: int) -> None:

@@ -64,7 +64,7 @@ class Rounded:
         angles = coordinates[:, HEADING] >> _HEADING_SHIFT
         arms = turn_points(self.centres[bodies, :, None], angles)
         places = coordinates[:, :HEADING] * self.unit - arms
-        return HypothesisPoses(places, angles, coordinates[:, BIAS] * self.unit)
+        return HypothesisPoses(places, angles, np.asarray(coordinates[:, BIAS] * self.unit))
 
     def average_losses(self, sums: IntArray, count: int, phase: Phase) -> FloatArray:
         """Turn the `sums` of a phase's last sweep into the mean losses of `count` edges."""

@@ -45,11 +45,11 @@ def refine_hypotheses(
     relaxed = bodies.converge(HypothesisPoses.from_states(states), recipe.refine, core, noisy=True)
     counted = check.kept & survey.firm  # liars can add any number of other links
     misfit = find_median(relaxed.losses[counted, 0]) if counted.any() else 1.0
-    slipped = _mark_slipped(survey, check.kept, relaxed.poses, recipe)
+    slipped = mark_slipped(survey, check.kept, relaxed.poses, recipe)
     return Refined(relaxed.poses, float(np.clip(misfit, *recipe.misfits)), slipped)
 
 
-def _mark_slipped(
+def mark_slipped(
     survey: TrailSurvey, kept: BoolArray, poses: HypothesisPoses, recipe: TrailRecipe
 ) -> BoolArray:
     """Mark the nodes whose odometry slipped or froze so recently that their edges are inliers.

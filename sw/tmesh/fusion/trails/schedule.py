@@ -21,7 +21,7 @@ def count_sweeps(survey: TrailSurvey, recipe: TrailRecipe) -> int:
     is_robot = np.arange(survey.paths.nodes) < survey.paths.robots
     edges = np.where(is_robot, survey.count_links(survey.votes), survey.count_links(survey.firm))
     nodes = np.count_nonzero(edges[~survey.known.nodes])
-    return round(recipe.sweeps * (1 + math.sqrt(max(nodes, 2))))
+    return round(recipe.sweeps * (1 + math.sqrt(max(int(nodes), 2))))
 
 
 def plan_rounds(survey: TrailSurvey, places: FloatArray, recipe: TrailRecipe) -> list[int]:

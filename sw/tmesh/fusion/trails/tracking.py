@@ -63,7 +63,7 @@ def _track_swarm(
     advances = np.count_nonzero(is_ready | is_urgent) > faults
 
     # Absent robots count, so that a proposer cannot end the track by leaving reports out.
-    absent = np.count_nonzero(ensemble.nodes["status"][paths.nodes :] == Track.POSE)
+    absent = int(np.count_nonzero(ensemble.nodes["status"][paths.nodes :] == Track.POSE))
     is_weak = 2 * np.count_nonzero(track.grants.located[: paths.robots]) + absent <= paths.robots
     is_gone = not _can_track(track) and absent < paths.robots
     is_due = recipe.is_audit_due(ensemble.count - 1) if testimony.audit is None else testimony.audit

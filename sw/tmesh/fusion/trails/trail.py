@@ -166,6 +166,8 @@ class Trail:
         it, so give all anchors to all robots. A trail holds 10,000, and reports the 32 nearest to
         those that it measured last.
         """
+        if not isinstance(name, str):
+            raise InvalidInput(f"an anchor's name must be text, not {name!r}: numbers are robots")
         name = normalise_label(name)
         metres = inputs.check_vector("the anchor", point, MAX_POSITION_METRES, self._flat)
         x, y, z = (round(length * MILLI) for length in metres)
