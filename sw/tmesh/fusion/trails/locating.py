@@ -56,10 +56,10 @@ def acquire_poses(
     poses = anchoring.change_frame(survey, check.members, refined.poses, anchored)
     if not (anchored and (survey.known.anchors & check.group).any()):
         least = survey.deviation if recipe.weigh_members else 1e9
-        poses, rivals = (
-            mixture.remove_gauge(each, check.members, least, core)
-            for each in (poses, candidates.poses)
-        )
+        poses = mixture.remove_gauge(poses, check.members, least, core)
+        # A node without any inlier may lie anywhere in a rival, and must not seem to move the rest.
+        astray = np.column_stack([survey.count_links(holds) == 0 for holds in candidates.holds.T])
+        rivals = mixture.remove_gauge(candidates.poses, check.members, least, core, astray)
         candidates = dataclasses.replace(candidates, poses=rivals)
     refined = dataclasses.replace(refined, poses=poses)
     grants = grant_poses(survey, rigid, candidates, check, refined, core, recipe)

@@ -50,17 +50,24 @@ def compare_hypotheses(poses: HypothesisPoses) -> Deviations:
 
 
 def align_hypotheses(
-    poses: HypothesisPoses, members: BoolArray, least: float, core: CountingCore
+    poses: HypothesisPoses,
+    members: BoolArray,
+    least: float,
+    core: CountingCore,
+    astray: BoolArray | None = None,
 ) -> Deviations:
     """Turn and shift each hypothesis, so that the marked nodes lie nearest to the first one's.
 
     Members that differ by more than the median one, and by more than `least` metres, lose weight.
-    A few misplaced nodes thus do not drag the others.
+    A few misplaced nodes thus do not drag the others. Neither do those marked `astray` (nodes, h).
     """
     places = poses.places.transpose(1, 2, 0)
-    points = places.take(np.flatnonzero(members)[: MAX_PAIRS - 2], axis=2)
+    chosen = np.flatnonzero(members)[: MAX_PAIRS - 2]
+    points = places.take(chosen, axis=2)
     strains = _measure_strains(points)
     weights = 1 / np.maximum(strains, np.maximum(find_median(strains.T), least * least)[:, None])
+    if astray is not None:
+        weights[astray[chosen].T] *= 1e-6
     weights /= sum_all(weights)[:, None]
     first, own = (sum_all(side * weights)[..., None] for side in (points[:, :1], points))
     cos, sin = _find_turns(points[:, :1] - first, points - own, weights, core)
@@ -73,10 +80,14 @@ def align_hypotheses(
 
 
 def remove_gauge(
-    poses: HypothesisPoses, members: BoolArray, least: float, core: CountingCore
+    poses: HypothesisPoses,
+    members: BoolArray,
+    least: float,
+    core: CountingCore,
+    astray: BoolArray | None = None,
 ) -> HypothesisPoses:
     """Return the poses after `align_hypotheses`. The first hypothesis stays exactly as it is."""
-    aligned, states = align_hypotheses(poses, members, least, core), poses.to_states()
+    aligned, states = align_hypotheses(poses, members, least, core, astray), poses.to_states()
     states[:, :HEADING, 1:] = poses.places[..., :1] + aligned.shifts[..., 1:]
     states[:, HEADING, 1:] = poses.angles[:, :1] + to_angles(aligned.cos, aligned.sin)[:, 1:]
     return HypothesisPoses.from_states(states)
