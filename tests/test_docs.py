@@ -170,7 +170,7 @@ def test_a_measurement_stores_its_rows_and_commit_and_spares_other_tables(
 @pytest.mark.slow
 def test_the_readme_shows_the_result_of_the_shipped_scenario() -> None:
     """All devices give the same bits, and so the same result."""
-    printed = CliRunner().invoke(app, ["run", "trail", "--device", "model"]).stdout.splitlines()
+    printed = CliRunner().invoke(app, ["run", "mission", "--device", "model"]).stdout.splitlines()
     sample = TEXTS["README.md"].partition("The result includes these rows:\n\n")[2]
     shown = {tuple(line.split()) for line in sample.partition("\n\n")[0].splitlines()}
     assert len(shown) >= 4

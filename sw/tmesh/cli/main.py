@@ -26,7 +26,7 @@ from tmesh.support.errors import InvalidInput
 
 #: The commands for users, each with its line in `tmesh --help`.
 COMMANDS: dict[Callable[..., object], str] = {
-    run: "Simulate a swarm. Try: tmesh run trail",
+    run: "Simulate a swarm. Try: tmesh run mission",
     fuse: "Fuse the measurements in a file, without a swarm.",
     campaign: "Simulate many variants of a scenario.",
     protocols: "Compare T-MESH with other protocols.",
