@@ -222,7 +222,9 @@ def test_in_a_crowd_both_ends_keep_a_near_link_that_only_one_logs() -> None:
     rows = [f"{t},{a},0,0,0,," for t in (0, 1) for a in range(40)]
     rows += [f"1,{a},,,,{b},{a - b}" for a in range(40) for b in range(a)]  # they stand in a line
     [trails] = read_trails(write("\n".join(["time,robot,x,y,yaw,target,range", *rows]))).replay([1])
-    assert trails[20].to_report().targets == (*range(12, 20), *range(21, 29))
+    targets = set(trails[20].to_report().targets)
+    assert len(targets) == 16
+    assert targets > {*range(14, 20), *range(21, 27)}  # the other four may be far
 
 
 def test_a_matrix_of_ranges_may_have_a_diagonal_and_fixed_radios() -> None:

@@ -116,9 +116,9 @@ async def test_a_board_fuses_what_its_version_can_and_the_model_the_rest(
     settings.write_text(settings.read_text().replace('device = "model"', 'device = "serial:b"'))
     device, cores = tmesh.open_device("model", board), []
 
-    def note_core(reports, agents, faults, core):
+    def note_core(reports, agents, faults, core, **tracking):
         cores.append(core)
-        return collapse(reports, agents, faults, core)
+        return collapse(reports, agents, faults, core, **tracking)
 
     monkeypatch.setattr("tmesh.node.accelerator.open_device", lambda *_, timeout: device)
     monkeypatch.setattr("tmesh.node.collapser.collapse", note_core)
