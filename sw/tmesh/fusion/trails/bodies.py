@@ -12,7 +12,7 @@ from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.core.tuned.helpers import to_plain
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.sheaf.motions import sum_all
-from tmesh.fusion.trails.framework import build_framework, sample_ranges, to_logarithm
+from tmesh.fusion.trails.framework import build_framework, sample_rows, to_logarithm
 from tmesh.fusion.trails.paths import Paths, find_median
 from tmesh.fusion.trails.poses import HypothesisPoses
 from tmesh.fusion.trails.recipe import Phase, TrailRecipe
@@ -93,7 +93,7 @@ class Bodies:
             framework = (
                 self._balance_masses(coordinates) if phase.balanced else self._rounded.framework
             )
-            framework = sample_ranges(framework, phase.rows) if phase.rows else framework
+            framework = sample_rows(framework, phase.rows) if phase.rows else framework
             marked = self._mark_bodies(silenced) & phase.silencing
             coordinates = core.relax(framework, coordinates, marked, schedule, judged=0).coordinates
         # One more sweep judges the edges by all their residuals.
@@ -108,15 +108,19 @@ class Bodies:
         silenced: BoolArray | None = None,
         *,
         noisy: bool = False,
+        spent: int = 0,
     ) -> Relaxed:
         """Repeat `phase` with ever more sweeps, until the hypotheses that fit well have settled.
 
-        If the residuals are `noisy`, all hypotheses count, and only the first gets losses.
+        If the residuals are `noisy`, all hypotheses count, and only the first gets losses. Each
+        retry that the search has `spent` costs a round, so that liars cannot cause both.
         """
         survey, recipe, coordinates = self._survey, self._recipe, self._to_coordinates(poses)
         free = self._newest[~survey.known.nodes[self.node_of_body[self._newest]]]
         tolerance = recipe.tolerance * survey.deviation / self._rounded.unit
-        for sweeps in plan_rounds(survey, poses.places, recipe):
+        for sweeps in plan_rounds(survey, poses.places, recipe)[
+            : max(recipe.max_rounds - spent, 1)
+        ]:
             schedule = plan_sweeps(phase, sweeps, survey.paths.flat)
             operands = self._balance_masses(coordinates), coordinates, self._mark_bodies(silenced)
             reply = core.relax(*operands, schedule, noisy=noisy, judged=1 if noisy else HYPOTHESES)

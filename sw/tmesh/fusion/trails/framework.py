@@ -132,12 +132,14 @@ def build_framework(
     return Rounded(framework, centres * unit, levers, links[firsts[is_new]], unit / _FRACTION)
 
 
-def sample_ranges(framework: Framework, least: int) -> Framework:
-    """Keep evenly spaced range rows, `least` or more for each body. They pull as hard as all."""
+def sample_rows(framework: Framework, least: int) -> Framework:
+    """Keep evenly spaced rows, `least` or more of a sort for each body. They pull as all do."""
     links, sizes = framework.links.copy(), framework.links["rows"].astype(np.int64)
-    ranges = np.bincount(links["ends"].ravel(), (sizes * (1 - links["planar"])).repeat(2))
-    shares = least / np.maximum(ranges[links["ends"]].min(axis=1), least)
-    kept = np.where(links["planar"], sizes, np.ceil(sizes * shares)).astype(np.int64)
+    sorts = 2 * links["ends"] + links["planar"][:, None]
+    totals = np.bincount(sorts.ravel(), sizes.repeat(2))
+    shares = least / np.maximum(totals[sorts].min(axis=1), least)
+    axes = np.minimum(sizes, 3 * links["planar"])  # a sighting needs a row for each
+    kept = np.maximum(np.ceil(sizes * shares), axes).astype(np.int64)
     owners = np.repeat(np.arange(len(links)), kept)
     ranks = np.arange(len(owners)) - (np.cumsum(kept) - kept)[owners]
     # Each link starts at another row, so that a body's links cover all its keyframes.

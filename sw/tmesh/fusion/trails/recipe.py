@@ -16,7 +16,7 @@ class Phase:
     link_widths: tuple[float, float]  #: of the links' robust loss, likewise
     flattening: tuple[float, float] = (1, 1)  #: the share of z that a sweep takes from a flat swarm
     silencing: bool = True  #: whether it leaves out the forces of silenced robots
-    rows: int | None = None  #: it samples the ranges, so that each body keeps at least so many
+    rows: int | None = None  #: it samples the residuals, so that each body keeps at least so many
     balanced: bool = True  #: whether each body's mass along z follows its stiffness along z
 
     @property

@@ -76,11 +76,9 @@ def search_hypotheses(
     relaxed = rigid.relax(scatter_nodes(survey, recipe), recipe.search, core, planned)
     candidates = Candidates.rank(survey, relaxed.poses, relaxed.losses, planned, recipe)
     silenced = blame_robots(survey, candidates.holds, recipe)
-    tried = np.zeros_like(silenced[:, 0])
-    for _ in range(recipe.retries):
-        if np.array_equal(silenced[:, 0], tried):
-            break
-        tried = silenced[:, 0]
+    tried, retries = np.zeros_like(silenced[:, 0]), 0
+    while retries < recipe.retries and not np.array_equal(silenced[:, 0], tried):
+        tried, retries = silenced[:, 0], retries + 1
         relaxed = rigid.relax(candidates.poses, [recipe.retry], core, silenced | candidates.muted)
         candidates = Candidates.rank(
             survey, relaxed.poses, relaxed.losses, candidates.muted, recipe
@@ -92,7 +90,7 @@ def search_hypotheses(
     if recipe.mirror:
         poses.places[..., -1] = rigid.mirror_places(poses.places[..., -1])
         muted[:, -1] = planned[:, 1]  # f authors' sightings must not settle the vertical
-    relaxed = rigid.converge(poses, recipe.settle, core, silenced[:, order] | muted)
+    relaxed = rigid.converge(poses, recipe.settle, core, silenced[:, order] | muted, spent=retries)
     return Candidates.rank(survey, relaxed.poses, relaxed.losses, muted, recipe)
 
 
