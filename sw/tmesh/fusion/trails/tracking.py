@@ -96,14 +96,14 @@ def _can_track(solution: Solution) -> bool:
 
 def _start_track(solution: Solution, old: Ensemble | None, recipe: TrailRecipe) -> Ensemble:
     """Make the hypotheses of an acquisition the filter's ensemble, in place of an `old` one."""
-    paths, found = solution.survey.paths, _mark_found(solution)
+    paths, solved = solution.survey.paths, _mark_solved(solution)
     ensemble = Ensemble(paths, None, recipe)
     ensemble.anchored, ensemble.backed = solution.anchored, solution.backed
     ensemble.nodes["point"][paths.frame] = solution.survey.origin * solution.anchored
     ensemble.nodes["since"] = paths.resumed
-    found[paths.frame] = solution.anchored
-    ensemble.adopt_solution(solution, found)
-    ensemble.note_reasons(solution, np.ones_like(found))
+    solved[paths.frame] = solution.anchored
+    ensemble.adopt_solution(solution, solved)
+    ensemble.note_reasons(solution, np.ones_like(solved))
     # Only a map from short trails needs the early audits.
     ensemble.count = int(np.sort(paths.lengths[: paths.robots])[paths.robots // 2]) // recipe.block
     if old:  # the odometry's scales stay valid
@@ -134,14 +134,14 @@ def _join_nodes(ensemble: Ensemble, track: Solution, core: CountingCore) -> bool
     ensemble.note_reasons(solution, wanted)
     # A position alone replaces neither a tracked pose nor a published position.
     is_vacant = (ensemble.status <= Track.POSITION) & ~grants.located
-    found = wanted & _mark_found(solution) & (solution.grants.placed | is_vacant)
-    ensemble.adopt_solution(solution, found)
-    return bool(found.any())
+    solved = wanted & _mark_solved(solution) & (solution.grants.placed | is_vacant)
+    ensemble.adopt_solution(solution, solved)
+    return bool(solved.any())
 
 
-def _mark_found(solution: Solution) -> BoolArray:
+def _mark_solved(solution: Solution) -> BoolArray:
     """Mark the located nodes, and the floor if the heights of more than f of them agree."""
-    survey, found = solution.survey, solution.grants.located.copy()
-    edges = solution.check.kept & found[survey.ends[:, 0]]
-    found[survey.paths.floor] = survey.count_links(edges)[survey.paths.floor] > survey.faults
-    return found
+    survey, solved = solution.survey, solution.grants.located.copy()
+    edges = solution.check.kept & solved[survey.ends[:, 0]]
+    solved[survey.paths.floor] = survey.count_links(edges)[survey.paths.floor] > survey.faults
+    return solved
