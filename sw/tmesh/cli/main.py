@@ -14,6 +14,7 @@ from tmesh.cli.genesis import genesis
 from tmesh.cli.journal import journal
 from tmesh.cli.lab import LabGroup, RootGroup
 from tmesh.cli.node import node
+from tmesh.cli.option_groups import GroupedCommand
 from tmesh.cli.options import print_warning
 from tmesh.cli.protocols import protocols
 from tmesh.cli.ros import ros
@@ -61,7 +62,7 @@ def _add_group(name: str, summary: str, group: typer.Typer) -> None:
 
 
 for command, summary in COMMANDS.items():
-    app.command(short_help=summary)(command)
+    app.command(cls=GroupedCommand, short_help=summary)(command)
 _add_group("node", "Set up, start and ask a robot's node.", node)
 _add_group("journal", "Read the records of a node.", journal)
 for name, summary in {
