@@ -88,6 +88,13 @@ class Diagnostics:
     )
     #: For trails, the state from which the next fusion tracks; empty if there is no track.
     checkpoint: bytes = dataclasses.field(default=b"", repr=False)
+    #: For trails, the edges' median loss in squared σ. It is below 1 if the stated noise is right.
+    misfit: float = dataclasses.field(default=0.0, compare=False, repr=False)
+    #: If a search for trails has just found that two places fit: the keyframes (2, k, 3) of each
+    #: agent and landmark in the best hypothesis and in its rival, in metres in the search's frame.
+    rivals: Mapping[int | str, FloatArray] = dataclasses.field(
+        default_factory=dict, compare=False, repr=False
+    )
 
 
 class Kind(abc.ABC, Generic[EvidenceT, ReadingT, AnswerT]):

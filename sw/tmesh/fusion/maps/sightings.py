@@ -39,8 +39,11 @@ SENSOR_LIMITS = {
     "position_metres": (0, MAX_METRES),
 }
 
-#: The same for all fields.
-ALL_SENSOR_LIMITS = SENSOR_LIMITS | dict.fromkeys(("bias_metres", "height_metres"), (0, MAX_METRES))
+#: The same for the fields in a trail's report.
+TRAIL_LIMITS = SENSOR_LIMITS | dict.fromkeys(("bias_metres", "height_metres"), (0, MAX_METRES))
+
+#: The same for all fields. A trail corrects its ranges before it reports them.
+ALL_SENSOR_LIMITS = TRAIL_LIMITS | {"range_scale": (0.5, 2), "range_offset": (-1000, 1000)}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -61,11 +64,14 @@ class Sensor:
         The noise of a seen orientation, of `Sightings.up`, and of a position.
     bias_metres, height_metres
         Only for trails: the unknown, constant offset of a pair's ranges, and the noise of a height.
+    range_scale, range_offset
+        Only for trails: a known error, which `Trail.add_range` removes. At the distance d, the
+        radio reads ``range_scale * d + range_offset`` metres.
 
     Raises
     ------
     InvalidInput
-        For a number that is negative, not finite, or too large.
+        For a negative noise, or a number that is not finite or out of range.
     """
 
     metres: float = 0.05
@@ -78,6 +84,8 @@ class Sensor:
     position_metres: float = 2.0
     bias_metres: float = 0.0
     height_metres: float = 0.1
+    range_scale: float = 1.0
+    range_offset: float = 0.0
 
     def __post_init__(self) -> None:
         if self.across_metres is None:

@@ -12,6 +12,7 @@ from tmesh.fusion.maps.sightings import Key
 from tmesh.fusion.trails import anchoring
 from tmesh.fusion.trails.chart import MAX_COORDINATE, SAMPLE_STEPS, TURN, Chart, Fix, Reason
 from tmesh.fusion.trails.locating import Solution
+from tmesh.fusion.trails.paths import find_median
 from tmesh.fusion.trails.poses import FULL_TURN
 from tmesh.fusion.trails.report import MILLI
 from tmesh.fusion.trails.survey import TrailSurvey
@@ -65,6 +66,8 @@ def explain_chart(solution: Solution, checkpoint: bytes) -> Diagnostics:
         else (),
         hypotheses=solution.stages,
         checkpoint=checkpoint,
+        misfit=float(find_median(check.losses)) if len(check.losses) else 0.0,
+        rivals=solution.grants.rivals,
     )
 
 

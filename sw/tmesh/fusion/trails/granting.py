@@ -13,7 +13,7 @@ from tmesh.fusion.trails.bodies import Bodies, add_drift
 from tmesh.fusion.trails.chart import Reason
 from tmesh.fusion.trails.hearsay import mark_hearsay
 from tmesh.fusion.trails.paths import DEGREE
-from tmesh.fusion.trails.poses import RADIAN
+from tmesh.fusion.trails.poses import RADIAN, HypothesisPoses, turn_points
 from tmesh.fusion.trails.recipe import TrailRecipe
 from tmesh.fusion.trails.refinement import Refined
 from tmesh.fusion.trails.rivals import find_doubted
@@ -31,6 +31,8 @@ class Grants:
     samples: FloatArray  #: (nodes, 4, h − 1): of the errors. They show how the nodes correlate.
     reasons: dict[int, Reason]  #: by node, for the robots of the group that are not placed
     entropy: float  #: the mean of the places, in nat
+    #: As `Diagnostics.rivals`.
+    rivals: dict[int | str, FloatArray] = dataclasses.field(default_factory=dict)
 
 
 def grant_poses(
@@ -75,6 +77,7 @@ def grant_poses(
     placed = located & steady & ~swung & ~still & robots
 
     reasons: dict[int, Reason] = {}
+    both = {}
     if withheld := np.flatnonzero(robots & ~placed).tolist():
         fitting = candidates.holds[check.kept].all(axis=0) & ~candidates.muted.any(axis=0)
         plausible = np.union1d(check.close, np.flatnonzero(fitting))
@@ -92,11 +95,15 @@ def grant_poses(
         reasons = {
             robot: next(reason for marks, reason in causes if marks[robot]) for robot in withheld
         }
+        if torn := [robot for robot in withheld if reasons[robot] == Reason.TWO_PLACES_FIT]:
+            gaps = rivals.squares / metres**2 + (2 - 2 * rivals.cos) / radians**2
+            rival = plausible[gaps[torn][:, plausible].sum(axis=0).argmax()]
+            both = _place_trails(survey, candidates.poses.select(np.array([0, rival])), group)
     if np.count_nonzero(located) == 1:  # a lone place says nothing, and shares the others' fate
         common = Counter(reasons.values()).most_common(1) or [(Reason.TOO_LITTLE_MOTION, 0)]
         reasons = dict.fromkeys(np.flatnonzero(placed).tolist(), common[0][0]) | reasons
         located[:] = placed[:] = False
-    return Grants(located, placed, covariances, samples, reasons, entropy)
+    return Grants(located, placed, covariances, samples, reasons, entropy, both)
 
 
 def judge_spread(
@@ -123,6 +130,18 @@ def estimate_rounding(survey: TrailSurvey) -> FloatArray:
     return np.diag(
         np.square([survey.unit, survey.unit, survey.unit * (not survey.paths.flat), 1 / RADIAN])
     )
+
+
+def _place_trails(
+    survey: TrailSurvey, poses: HypothesisPoses, chosen: BoolArray
+) -> dict[int | str, FloatArray]:
+    """Return the keyframes (h, k, 3) of the `chosen` robots and landmarks, by their keys."""
+    paths, trails = survey.paths, {}
+    for node in np.flatnonzero(chosen[: paths.floor]).tolist():
+        points = paths.points[None, :, node, : paths.lengths[node]]
+        turned = turn_points(points, poses.angles[node, :, None]).swapaxes(1, 2)
+        trails[paths.keys[node]] = turned + poses.places[node].T[:, None]
+    return trails
 
 
 def _get_limits(survey: TrailSurvey, recipe: TrailRecipe) -> tuple[float, float]:

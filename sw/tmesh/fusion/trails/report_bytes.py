@@ -13,14 +13,14 @@ import numpy as np
 from tmesh.core.numeric import BoolArray, IntArray
 from tmesh.fusion import rays
 from tmesh.fusion.encoding import Reader, encode_label, encode_varint, read_label
-from tmesh.fusion.maps.sightings import Key, Sensor
+from tmesh.fusion.maps.sightings import TRAIL_LIMITS, Key, Sensor
 from tmesh.fusion.maps.view import check_ascending
 from tmesh.fusion.trails import report as limits
 from tmesh.fusion.trails.drift import Drift
 from tmesh.fusion.trails.report import MAX_INSTANTS, MAX_TARGETS, NO_RANGE, TrailReport
 from tmesh.support.errors import InvalidInput
 
-_SENSOR_FIELDS = [field.name for field in dataclasses.fields(Sensor)]
+_SENSOR_FIELDS = list(TRAIL_LIMITS)
 
 #: The last number is the drift's scale. It travels in the tail, and is zero otherwise.
 _NOISE = struct.Struct(f">{len(_SENSOR_FIELDS) + len(dataclasses.fields(Drift))}f")
@@ -293,7 +293,7 @@ def _decode_numbers(encoded: bytes) -> IntArray:
 
 @functools.lru_cache(maxsize=16)  # most robots of a swarm have the same sensor
 def _encode_noise(sensor: Sensor, drift: Drift) -> bytes:
-    numbers = *dataclasses.astuple(sensor), *dataclasses.astuple(drift)
+    numbers = *(getattr(sensor, name) for name in _SENSOR_FIELDS), *dataclasses.astuple(drift)
     return _NOISE.pack(*[abs(number or 0) for number in numbers])  # 0 is no limit of range
 
 

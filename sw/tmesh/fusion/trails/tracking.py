@@ -79,8 +79,7 @@ def _track_swarm(
         ensemble.nodes["since"][: paths.nodes][lost] = ensemble.nodes["time"][: paths.nodes][lost]
         ensemble.note_reasons(track, lost)
         ensemble.drop_tracks(lost)
-        if _join_nodes(ensemble, track, core):
-            track = collapse_ensemble(ensemble, survey_tracks(ensemble, faults), core)
+        track = _join_nodes(ensemble, track, core)
     elif recipe.is_audit_due(ensemble.count):  # wrong scales would fail each acquisition too
         ensemble.reset_scales(ensemble.status > Track.LOST)
     return track, ensemble
@@ -112,8 +111,8 @@ def _start_track(solution: Solution, old: Ensemble | None, recipe: TrailRecipe) 
     return ensemble
 
 
-def _join_nodes(ensemble: Ensemble, track: Solution, core: CountingCore) -> bool:
-    """Search for the nodes that are not published, against those that are. Tell if any is found."""
+def _join_nodes(ensemble: Ensemble, track: Solution, core: CountingCore) -> Solution:
+    """Search for the nodes that are not published, against those that are. Return the new track."""
     paths, recipe, grants = ensemble.paths, ensemble.recipe, track.grants
     published = np.where(np.arange(paths.nodes) < paths.robots, grants.placed, grants.located)
     published[paths.floor :] = track.survey.known.nodes[paths.floor :]
@@ -121,14 +120,14 @@ def _join_nodes(ensemble: Ensemble, track: Solution, core: CountingCore) -> bool
     wanted = ~published
     wanted[paths.floor :] &= [any(len(report.heights) for report in paths.reports), False]
     if not wanted.any():
-        return False
+        return track
     frozen = published & ~mark_silenced(track.survey, track.check.holds, recipe)
     # A landmark that f robots could have placed is no reference.
     landmarks = slice(paths.robots, paths.floor)
     witnesses = track.survey.count_links(track.check.kept)
     frozen[landmarks] &= ((witnesses > track.survey.faults) | ensemble.anchors)[landmarks]
     if not frozen[: paths.robots].any():
-        return False
+        return track
     known = ensemble.to_known(frozen, frozen | wanted, frozen=True)
     solution = acquire_poses(survey_team(paths, track.survey.faults, recipe, known), core, recipe)
     ensemble.note_reasons(solution, wanted)
@@ -136,7 +135,10 @@ def _join_nodes(ensemble: Ensemble, track: Solution, core: CountingCore) -> bool
     is_vacant = (ensemble.status <= Track.POSITION) & ~grants.located
     solved = wanted & _mark_solved(solution) & (solution.grants.placed | is_vacant)
     ensemble.adopt_solution(solution, solved)
-    return bool(solved.any())
+    if solved.any():
+        track = collapse_ensemble(ensemble, survey_tracks(ensemble, track.survey.faults), core)
+    grants = dataclasses.replace(track.grants, rivals=solution.grants.rivals)
+    return dataclasses.replace(track, grants=grants)
 
 
 def _mark_solved(solution: Solution) -> BoolArray:

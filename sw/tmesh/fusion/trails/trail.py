@@ -94,6 +94,7 @@ class Trail:
             *round_noise(sensor, drift), flat, (x, y, z), round(milliseconds)
         )
         self._flat, self._step = flat, round(milliseconds) / MILLI
+        self._range_scale, self._range_offset = sensor.range_scale, sensor.range_offset
         self._odometry = Odometry(self._step, HISTORY)
         self._cells: dict[int, cells.Cell] = {}
         self._floor, self._needed = -math.inf, set[int]()  # below the floor, only these cells count
@@ -135,6 +136,8 @@ class Trail:
     def add_range(self, time: float, target: Key, metres: float) -> None:
         """Record the distance to an agent, by its number, or to a fixed radio, by its name."""
         metres = inputs.check_metres("the range", metres, 0, MAX_METRES)
+        if self._range_offset or self._range_scale != 1:
+            metres = min(max(metres - self._range_offset, 0.0) / self._range_scale, MAX_METRES)
         self._add(cells.RANGES, time, inputs.check_target(target), metres)
 
     def add_sighting(
