@@ -13,8 +13,8 @@ from pathlib import Path
 
 from tmesh.core.config import CoreConfig, core_config
 from tmesh.core.isa import datagrams
+from tmesh.core.isa.datagrams import count_engine_cycles
 from tmesh.support.errors import InvalidInput
-from tmesh_hw.blocks.crossing import count_engine_cycles
 from tmesh_hw.digest import build_digest
 from tmesh_hw.ethernet import DatagramEngine
 from tmesh_hw.export import pins_verilog

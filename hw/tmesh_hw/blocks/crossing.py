@@ -1,7 +1,6 @@
 """An engine, or one of its units, that runs on a faster clock than its link."""
 
 import functools
-import math
 from typing import Any
 
 from amaranth import ClockDomain, ClockSignal, DomainRenamer, Module, Shape, Signal
@@ -13,17 +12,9 @@ from amaranth.lib.wiring import In, Out
 from tmesh_hw.blocks.stream_register import StreamRegister
 from tmesh_hw.vendor import vendor_of
 
-#: The highest clock rate of the link, in Hz. LiteEth reaches little more on an ECP5.
-FASTEST_LINK = 60e6
-
 #: The link's cycles for which a restart resets the engine and both FIFOs. It blocks the streams
 #: for twice as long, so that the FIFOs' pointers settle in both domains.
 RESETTING = 8
-
-
-def count_engine_cycles(hertz: float) -> int:
-    """Return how many cycles an engine that runs at `hertz` has in each cycle of its link."""
-    return math.ceil(hertz / FASTEST_LINK)
 
 
 class Mailbox(wiring.Component):

@@ -10,8 +10,8 @@ from amaranth.lib.cdc import FFSynchronizer
 
 from tmesh.core.config import CONFIGS, CoreConfig
 from tmesh.core.isa import frames
+from tmesh.core.isa.datagrams import count_engine_cycles
 from tmesh.support import checks
-from tmesh_hw.blocks.crossing import count_engine_cycles
 from tmesh_hw.boards.clock import add_clock
 from tmesh_hw.boards.leds import StatusLights, add_leds
 from tmesh_hw.ethernet import DatagramEngine, UdpCore, udp_core

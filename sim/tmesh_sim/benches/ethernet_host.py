@@ -20,7 +20,7 @@ from cocotbext.eth import GmiiFrame, RgmiiSink, RgmiiSource
 
 from tmesh.core.config import CoreConfig
 from tmesh.core.isa import datagrams
-from tmesh_hw.blocks.crossing import count_engine_cycles
+from tmesh.core.isa.datagrams import count_engine_cycles
 from tmesh_hw.ethernet.udp_core import TX_DELAY
 from tmesh_sim.benches.ethernet_top import CONFIG
 from tmesh_sim.benches.lan_traffic import BOARD_IP, BOARD_MAC, LanStation, other_traffic

@@ -13,7 +13,6 @@ import numpy as np
 from tmesh.core.devices import Device
 from tmesh.core.isa.relax import COORDINATES, HYPOTHESES, Framework, RelaxReply, Table
 from tmesh.core.isa.relax_records import MIN_LINK_CYCLES, PUSH_CYCLES
-from tmesh_hw.blocks.crossing import count_engine_cycles
 
 ROWS, SHORT, BODIES, DRAIN = "rows", "short links", "bodies' update", "fill and drain"
 LOSSES, TRANSFERS = "reading losses", "transfers"
@@ -45,16 +44,14 @@ class Call:
 def list_calls(device: Device) -> Iterator[list[Call]]:
     """List the calls of RELAX that `device` gets in a ``with`` block.
 
-    The cycles are those of the engine's counter, from a call's first word to its last reply. On an
-    Ethernet board, that counter has the slower clock of the link.
+    The cycles are those of the engine's counter, from a call's first word to its last reply.
     """
     calls, run_relax = list[Call](), device.run_relax
-    ratio = count_engine_cycles(device.config.clock_hz)
 
     def run_timed(*operands: Any, **options: Any) -> RelaxReply:
         before, start = device.cycles or 0, time.thread_time()
         reply = run_relax(*operands, **options)
-        spent = time.thread_time() - start, ratio * ((device.cycles or 0) - before)
+        spent = time.thread_time() - start, (device.cycles or 0) - before
         calls.append(Call(operands[0], operands[3], reply.losses.shape[1], *spent))
         return reply
 

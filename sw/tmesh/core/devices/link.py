@@ -16,6 +16,7 @@ from tmesh.core.devices.interface import DeviceInfo
 from tmesh.core.devices.requests import Words
 from tmesh.core.isa import packets
 from tmesh.core.isa.commands import Command
+from tmesh.core.isa.datagrams import count_engine_cycles
 from tmesh.core.isa.packets import Counter
 from tmesh.core.link import DatagramLink, Link, SerialTransport, Transport, UdpTransport
 from tmesh.support import checks
@@ -143,8 +144,12 @@ class LinkDevice(EngineDevice):
             int.from_bytes(reply.tobytes()[8:16], "little")
             for reply in (replies[:size], replies[-size:])
         )
-        self._cycles += after - before
+        self._cycles += (after - before) * self._find_clock_ratio()
         return replies[size:-size]
+
+    def _find_clock_ratio(self) -> int:
+        """Return the cycles at `config.clock_hz` for each step of the engine's counter."""
+        return 1
 
     def close(self) -> None:
         self.link.close()
@@ -169,6 +174,10 @@ class DatagramDevice(LinkDevice):
     """A device that computes on an FPGA board, and reaches it by datagrams such as UDP."""
 
     _link_type = DatagramLink
+
+    def _find_clock_ratio(self) -> int:
+        # Beside RELAX, the rest of the engine has the link's slower clock.
+        return count_engine_cycles(self.config.clock_hz) if self.config.relax_lanes else 1
 
 
 class UdpDevice(DatagramDevice):

@@ -11,6 +11,8 @@ changes:
 A datagram is a header, data words, and the CRC-32 of both. Fields are little-endian.
 """
 
+import math
+
 import numpy as np
 
 #: The UDP port of a board.
@@ -45,6 +47,14 @@ WINDOW = 32 * 1024
 #: Bytes per second of Gigabit Ethernet, and bytes on the wire around a datagram: preamble,
 #: Ethernet, IP and UDP headers, frame check and gap.
 WIRE_RATE, WIRE_OVERHEAD = 125e6, 8 + 14 + 20 + 8 + 4 + 12
+
+#: The highest clock rate of the link, in Hz. LiteEth reaches little more on an ECP5.
+FASTEST_LINK = 60e6
+
+
+def count_engine_cycles(hertz: float) -> int:
+    """Return how many cycles an engine that runs at `hertz` has in each cycle of its link."""
+    return math.ceil(hertz / FASTEST_LINK)
 
 
 def words_per_datagram(link: int) -> int:
