@@ -59,6 +59,7 @@ COMMANDED = (
     "folded_geometry",
     "mailbox",
     "relax_unit",
+    "soc_relax_unit",
     "relax_geometry",
 )
 
@@ -111,7 +112,7 @@ def check(
         compare(inputs[i[first] : i[last]], expected[o[first] : o[last]], *BLOCKED)
     if name.endswith("align"):  # a quarter has more sets than the unit holds
         compare(inputs[: len(inputs) // 4], expected[: len(expected) // 4], *BLOCKED)
-    if name == "relax_unit":  # each sweep of READ_LOSSES must wait for room
+    if name.endswith("relax_unit"):  # each sweep of READ_LOSSES must wait for room
         compare(inputs[: len(inputs) // 4], expected[: len(expected) // 4], 0, 0.97)
         _interrupt_sweeps(core, dut, patience)
     for clocks in RESETS:
@@ -182,7 +183,7 @@ def check_clocks(core: VerilatedCore, name: str, dut: Any, patience: int = PATIE
         _check_sweep_clocks(core, dut, patience)
     if name.endswith("pauli_sweeps"):
         _check_pauli_sweep_clocks(core, dut, patience)
-    if name == "relax_unit":
+    if name.endswith("relax_unit"):
         _check_relax_clocks(core, dut, patience)
     if name == "gossip":
         inputs, _ = vectors(name, dut, 400, seed=0)
@@ -245,7 +246,6 @@ def _check_relax_clocks(core: VerilatedCore, dut: Any, patience: int) -> None:
     """Assert that each link and each body adds its documented cycles to a sweep of RELAX."""
     batches = dict(itertools.islice(draw_batches(dut.config, np.random.default_rng(0), scene=2), 5))
     sweep, links = batches.pop(Command.RELAX), batches[Command.WRITE_BODY_LINKS]
-    links["last_row"][0] = PUSH_CYCLES  # the first link may clash with the sweep before
     for batch in batches.items():
         core.run(to_unit_rows(*batch), 0, patience)
 
@@ -260,7 +260,8 @@ def _check_relax_clocks(core: VerilatedCore, dut: Any, patience: int) -> None:
     wanted = np.maximum(links["last_row"][1:] + 1, np.where(clashes, PUSH_CYCLES, MIN_LINK_CYCLES))
     np.testing.assert_array_equal(np.diff([count_clocks(n, 0) for n in range(len(ends))]), wanted)
     clocks = count_clocks(0, 1) - count_clocks(0, 0)
-    assert clocks == lanes * (COORDINATES if lanes < 4 else 1), f"{clocks} clocks for a body"
+    slots = lanes // dut.config.relax_movers
+    assert clocks == slots * (COORDINATES if lanes < 4 else 1), f"{clocks} clocks for a body"
 
 
 def counted(core: VerilatedCore, dut: Any, counter: Counter, patience: int) -> tuple[int, int]:
@@ -287,7 +288,7 @@ def alone(name: str, dut: Any, row: IntArray) -> tuple[IntArray, int, float]:
         case "operator_mac":
             row[0, -2] = 1
             return row, dut.latency(hermitian=True), dut.interval(hermitian=True)
-        case "align" | "folded_align":
+        case "align" | "folded_align" | "soc_align":
             row[0, -1] = ~(1 << dut.f)  # a set of one pair
         case "gossip":
             row[0, 0] = Opcode.EVOLVE

@@ -38,7 +38,7 @@ USUAL = {
 }
 
 
-def relax_config(f: int, lanes: int) -> CoreConfig:
+def relax_config(f: int, lanes: int, movers: int = 1) -> CoreConfig:
     """Return a small engine, in which links often share a body, and long links exceed the rows."""
     return dataclasses.replace(
         geometry_config(f),
@@ -48,6 +48,7 @@ def relax_config(f: int, lanes: int) -> CoreConfig:
         relax_bodies=10,
         relax_links=40,
         relax_rows=130,
+        relax_movers=movers,
     )
 
 

@@ -111,6 +111,7 @@ def build(name: str, f: int, lanes: int) -> Any:
         "spectra_port": lambda: EchoedSpectra(f=f),
         "align": lambda: Align(f=f),
         "folded_align": lambda: Align(f=f, folded=True),
+        "soc_align": lambda: Align(f=f, folded=True, iterative=False),
         "compose": lambda: Compose(f=f),
         "pauli_sweeps": lambda: PauliSweeps(f=f, **sizes),
         "folded_pauli_sweeps": lambda: PauliSweeps(f=f, **sizes, folded=True),
@@ -119,6 +120,7 @@ def build(name: str, f: int, lanes: int) -> Any:
             config=dataclasses.replace(geometry, lanes=0), digest=DIGEST
         ),
         "relax_unit": lambda: RelaxUnit(config=relax_packets.relax_config(f, min(lanes, 8))),
+        "soc_relax_unit": lambda: RelaxUnit(config=relax_packets.relax_config(f, 8, movers=2)),
         "relax_geometry": lambda: Engine(config=relax_packets.relax_config(f, 2), digest=DIGEST),
         "engine": lambda: Engine(config=engine_config(f, lanes), digest=DIGEST),
         "microcoded_engine": lambda: MicrocodedEngine(
@@ -172,16 +174,24 @@ BLOCKS = {
     "mailbox": False,
     "relax_unit": True,
     "relax_geometry": False,
+    "soc_align": False,
+    "soc_relax_unit": False,
     "engine": True,
     "microcoded_engine": False,
 }
 
 
 #: Blocks that take long to build and to simulate.
-LARGE = ("jacobi_2", "jacobi_4", "real_jacobi", "core", "relax_unit")
+LARGE = ("jacobi_2", "jacobi_4", "real_jacobi", "core", "relax_unit", "soc_relax_unit")
 
 #: Blocks that are tested for Q(2,14) alone. The formats of RELAX do not depend on f.
-NARROW = ("microcoded_engine", *relax_vectors.PIPELINES, "mailbox", "relax_geometry")
+NARROW = (
+    "microcoded_engine",
+    *relax_vectors.PIPELINES,
+    "mailbox",
+    "relax_geometry",
+    "soc_relax_unit",
+)
 
 
 def cases(few: Collection[str] = LARGE) -> list[tuple[str, int, int]]:
@@ -397,8 +407,8 @@ def vectors(name: str, dut: Any, n: int, seed: int) -> Vectors:
     inputs.
     """
     rng = np.random.default_rng(seed)
-    kind = name.rstrip("0123456789").rstrip("_")
-    return _VECTORS[kind.removeprefix("folded_")](dut, rng, max(2, n // share(name, dut)))
+    kind = name.rstrip("0123456789").rstrip("_").removeprefix("folded_").removeprefix("soc_")
+    return _VECTORS[kind](dut, rng, max(2, n // share(name, dut)))
 
 
 def _complex_multiply(dut: ComplexMultiply, rng: np.random.Generator, n: int) -> Vectors:

@@ -59,7 +59,7 @@ OTHERS = (
 PRESET = "(commands|replies|waited|blocked)"
 #: RELAX's unit without the pipelines that have their own vectors. Most of the rest only carries
 #: numbers, so `relax_control` draws from the parts that decide.
-OUTSIDE_PIPELINES = r"(?!.*\b(mac|kronecker|motions|forces|mover)\.)"
+OUTSIDE_PIPELINES = r"(?!.*\b(mac|kronecker|motions|forces|mover\d)\.)"
 PARTS = {
     **dict.fromkeys(("relax_unit", "relax_clusters"), ("relax_unit", OUTSIDE_PIPELINES)),
     "relax_control": ("relax_unit", r"(?!.*\bentry\.).*\b(sequencer|scheduler|losses)\."),

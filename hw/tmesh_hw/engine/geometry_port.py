@@ -114,7 +114,9 @@ class GeometryPort(wiring.Component):
         # Each unit, with a bit that chooses it, and the bits that precede a record in its operand.
         parts: list[tuple[wiring.Component, Value, Value]] = []
         if Unit.ALIGN.available(config):
-            m.submodules.align = align = Align(f=config.f, folded=config.folded)
+            m.submodules.align = align = Align(
+                f=config.f, folded=config.folded, iterative=config.iterative
+            )
             parts.append((align, kind.ALIGN, Cat()))
         if config.links:
             m.submodules.compose = compose = Compose(f=config.f)
@@ -146,7 +148,8 @@ class GeometryPort(wiring.Component):
         """Add the unit for RELAX, behind a crossing if it has its own clock."""
         unit: wiring.Component = RelaxUnit(config=self.config)
         if self._relax_clock is not None:
-            unit = ClockCrossing(unit, one_by_one=True)
+            # A unit with several movers would spend half of a tracking tick waiting for a mailbox.
+            unit = ClockCrossing(unit, one_by_one=self.config.relax_movers == 1)
             m.d.comb += unit.clock.eq(self._relax_clock)
         m.submodules.relax = unit
         return unit

@@ -20,7 +20,8 @@ class Align(wiring.Component):
     set in `interval` cycles. An idle unit answers `latency` cycles after a set's last pair. It has
     25 multipliers and two pipelined CORDICs.
 
-    A `folded` unit takes a pair in nine cycles, and has five multipliers and one iterative CORDIC.
+    A `folded` unit takes a pair in nine cycles, and has five multipliers and one CORDIC, which is
+    `iterative` or pipelined.
 
     Members
     -------
@@ -30,10 +31,10 @@ class Align(wiring.Component):
        saturated.
     """
 
-    def __init__(self, *, f: int, folded: bool = False) -> None:
+    def __init__(self, *, f: int, folded: bool = False, iterative: bool = True) -> None:
         self.f = f
         self._moments, self._covariance = Moments(f=f, fold=3 if folded else 1), Covariance(f=f)
-        self._solver = HornSolver(f=f, folded=folded)
+        self._solver = HornSolver(f=f, folded=folded, iterative=iterative)
         self.interval = self._solver.interval
         # A result spends two more cycles in its FIFO, and one in the output register.
         self.latency = self._moments.latency + Covariance.latency + self._solver.latency + 3

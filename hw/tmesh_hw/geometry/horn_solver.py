@@ -40,7 +40,8 @@ class HornSolver(wiring.Component):
     Parameters
     ----------
     f: fraction bits of Q(2, f).
-    folded: one datapath with an iterative CORDIC, instead of two in lockstep with pipelined ones.
+    folded: one datapath, instead of two in lockstep with pipelined CORDICs.
+    iterative: whether the CORDIC of a folded solver is iterative.
 
     Members
     -------
@@ -48,8 +49,9 @@ class HornSolver(wiring.Component):
     o: ``{rotation, values, saturated: 1}`` in Q(2, f), for one cycle; the values ascend
     """
 
-    def __init__(self, *, f: int, folded: bool) -> None:
-        self._cordics = [Cordic(f=f, iterative=folded) for _ in range(1 if folded else 2)]
+    def __init__(self, *, f: int, folded: bool, iterative: bool = True) -> None:
+        iterative &= folded
+        self._cordics = [Cordic(f=f, iterative=iterative) for _ in range(1 if folded else 2)]
         cordic = self._cordics[0]
         # The microcode advances in ticks, one for each operation of the CORDIC.
         self._program = Program(_HornRecording(), cordic.latency // cordic.interval)

@@ -3,7 +3,7 @@
 `RelaxUnit` joins the parts. Each `Lane` computes one hypothesis, with the stages `RowMac` and
 `RowKronecker`. Four lanes form a `Cluster`, and share the serial parts, which serve one lane in
 each cycle: `MotionPipeline` before the lanes, and `LinkForces` with the stage `LinkTrace` behind
-them. One `Mover` updates the bodies of all clusters after a sweep.
+them. After a sweep, a `Mover` updates the bodies of one cluster or of several.
 """
 
 from .unit import RelaxUnit

@@ -29,9 +29,9 @@ _PREFETCHED = 6
 class LinkScheduler(wiring.Component):
     """Issues the links of a sweep one after another, and orders their rows.
 
-    A link takes a cycle for each row, but at least `MIN_LINK_CYCLES`, or `PUSH_CYCLES` if it
-    clashes with the link before. Its rows fill its last cycles, so the ends of two links are that
-    far apart too.
+    A link takes a cycle for each row, but at least `MIN_LINK_CYCLES`, or `PUSH_CYCLES` if it is
+    the first or clashes with the link before. Its rows fill its last cycles, so the ends of two
+    links are that far apart too.
 
     Members
     -------
@@ -95,6 +95,7 @@ class LinkScheduler(wiring.Component):
         pairs = link.ends, link.radios
         checks = Cat(Cat(a != b, a <= last_body, b <= last_body) for a, b in pairs)
         clashes = Cat(
+            is_first,  # the comparisons are unknown after power-up
             *(end == earlier for end in link.ends for earlier in ends),
             *(link.radios[side] == radios[1 - side] for side in (0, 1)),
         )

@@ -5,6 +5,7 @@ from typing import Any
 from amaranth import Cat, Module, Mux, Signal, Value
 from amaranth.lib import stream, wiring
 from amaranth.lib.wiring import In, Out
+from amaranth.utils import exact_log2
 
 from tmesh.core.config import CoreConfig
 from tmesh.core.isa import relax_records
@@ -17,7 +18,7 @@ _HOPS = 2
 
 
 class Sequencer(wiring.Component):
-    """Starts one record after another, and passes the slots of a sweep through the mover.
+    """Starts one record after another, and passes the slots of a sweep through the movers.
 
     A sweep has two phases. First all links add their forces to the momenta. Once the last force has
     arrived, all slots are read, moved and written. The next record waits until the last slot is
@@ -37,7 +38,8 @@ class Sequencer(wiring.Component):
     sweep, measures: the running sweep, and whether it is READ_LOSSES
     starts, finishes: pulses to and from its first phase
     is_paid: high once all its losses have left
-    read, write: ``{slot, valid: 1}``, for the mover; `read` also serves READ_SLOTS
+    read, write: ``{slot, valid: 1}``, for the first mover, while the others take the following
+       slots; `read` also serves READ_SLOTS
     turn: one-hot, the cycle of a slot's `interval`
     peeks: high if `read` serves READ_SLOTS
     has_moved: a pulse in the cycle after a sweep's last `write`
@@ -100,9 +102,11 @@ class Sequencer(wiring.Component):
     def _count_slots(self, m: Module, moves: Value) -> None:
         """Drive `read` and `write` with all slots of the sweep, after the pulse `moves`."""
         read, write, is_moving = self.read, Signal.like(self.write), Signal()
-        lane_bits = (self._config.relax_lanes - 1).bit_length()
+        movers = self._config.relax_movers
+        mover_bits, lane_bits = exact_log2(movers), exact_log2(self._config.relax_lanes)
         body, peeks = read.slot[lane_bits:], self.takes & self.order.kind.READ_SLOTS
-        is_last = read.slot[:lane_bits].all() & (body == self.sweep.last_body[: len(body)])
+        ends_body = read.slot[mover_bits:lane_bits].all()
+        is_last = ends_body & (body == self.sweep.last_body[: len(body)])
         advances = is_moving & self.turn[-1]
         writes, ends = (delay_pulse(m, x, self._latency) for x in (advances, advances & is_last))
         m.d.comb += [read.valid.eq(is_moving | self.peeks), write.valid.eq(writes[-1 - _HOPS])]
@@ -111,9 +115,9 @@ class Sequencer(wiring.Component):
         with m.If(is_moving):
             m.d.sync += self.turn.eq(Cat(self.turn[-1], self.turn))
         with m.If(advances):
-            m.d.sync += [read.slot.eq(read.slot + 1), is_moving.eq(~is_last)]
+            m.d.sync += [read.slot.eq(read.slot + movers), is_moving.eq(~is_last)]
         with m.If(write.valid):
-            m.d.sync += write.slot.eq(write.slot + 1)
+            m.d.sync += write.slot.eq(write.slot + movers)
         with m.If(peeks):
             m.d.sync += read.slot.eq(view_record(relax_records.SLOT, self.order.record).slot)
         with m.If(self.starts):

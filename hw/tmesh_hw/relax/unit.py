@@ -5,6 +5,7 @@ from typing import Any
 from amaranth import Array, Cat, Module, Mux, Signal, Value
 from amaranth.lib import stream, wiring
 from amaranth.lib.wiring import In, Out
+from amaranth.utils import exact_log2
 
 from tmesh.core.config import CoreConfig
 from tmesh.core.isa import relax_records
@@ -40,8 +41,9 @@ _READING = BodyTable.latency + 1
 class RelaxUnit(wiring.Component):
     """Executes records of `isa.commands.RELAXATION` in order, like `golden.relax_unit.RelaxModel`.
 
-    Lane n lies in cluster n modulo the number of clusters. A unit of one or two lanes is *compact*:
-    its narrow products lie in LUTs, and its mover is folded.
+    Lane n lies in cluster n modulo the number of clusters, and has the mover n modulo the number of
+    movers. A unit of one or two lanes is *compact*: its narrow products lie in LUTs, and its mover
+    is folded.
 
     Parameters
     ----------
@@ -54,15 +56,16 @@ class RelaxUnit(wiring.Component):
 
     Timing
     ------
-    A sweep takes the cycles of its links, which `LinkScheduler` states, one for each slot or five
-    if compact, and about 140 more. Any other record takes four cycles.
+    A sweep takes the cycles of its links, which `LinkScheduler` states, one for each slot of a
+    mover or five if compact, and about 140 more. Any other record takes four cycles.
     """
 
     def __init__(self, *, config: CoreConfig) -> None:
         if not config.relax_lanes:
             raise InvalidInput("config must have relax_lanes, not 0")
         self.config = config
-        self._mover = mover = FoldedMover() if is_compact(config) else Mover()
+        mover = FoldedMover if is_compact(config) else Mover
+        self._movers = [mover() for _ in range(config.relax_movers)]
         self._sequencer = Sequencer(
             config=config, interval=mover.interval, latency=_READING + mover.latency
         )
@@ -74,16 +77,19 @@ class RelaxUnit(wiring.Component):
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()
-        for name in ("sequencer", "bodies", "scheduler", "feed", "mover", "losses"):
+        for name in ("sequencer", "bodies", "scheduler", "feed", "losses"):
             m.submodules[name] = getattr(self, f"_{name}")
+        for number, mover in enumerate(self._movers):
+            m.submodules[f"mover{number}"] = mover
         for number, cluster in enumerate(self._clusters):
             m.submodules[f"cluster{number}"] = cluster
         wiring.connect(m, wiring.flipped(self.i), self._sequencer.i)
         self._write_tables(m)
         self._feed_clusters(m, platform)
-        state = self._read_slots(m)
-        self._write_slots(m, state)
-        self._answer(m, state)
+        states = self._read_slots(m)
+        for index, state in enumerate(states):
+            self._write_slots(m, index, state)
+        self._answer(m, states)
         return m
 
     def _write_tables(self, m: Module) -> None:
@@ -141,30 +147,34 @@ class RelaxUnit(wiring.Component):
         bits = (len(self._clusters) - 1).bit_length()
         return slot[:bits], slot[bits:]
 
-    def _read_slots(self, m: Module) -> Any:
-        """Give the mover the slot that the sequencer reads, and return its `STATE`."""
-        sequencer, mover, clusters = self._sequencer, self._mover, self._clusters
+    def _read_slots(self, m: Module) -> list[Any]:
+        """Give the movers the slots that the sequencer reads, and return the `STATE` of each."""
+        sequencer, movers, clusters = self._sequencer, self._movers, self._clusters
         # The clusters of a compact unit answer sooner than the table of bodies.
         lag = _READING - 1 - clusters[0].read_latency
         read = add_delays(m, sequencer.read, lag)[-1]
         number, slot = self._split_slot(read.slot)
         number = add_delays(m, number, clusters[0].read_latency, reset_less=True)[-1]
-        state = Signal(STATE, reset_less=True)
-        m.d.sync += state.eq(Array(cluster.o.state for cluster in clusters)[number])
         m.d.comb += [
             *(cluster.i.read.eq(Cat(slot, read.valid)) for cluster in clusters),
             self._bodies.address.eq(sequencer.read.slot // self.config.relax_lanes),
-            *assign(mover.i, state),
-            mover.i.body.eq(add_delays(m, self._bodies.body, 1, reset_less=True)[-1]),
-            mover.i.sweep.eq(add_delays(m, sequencer.sweep, 1, reset_less=True)[-1]),
         ]
-        if isinstance(mover, FoldedMover):
-            m.d.comb += mover.i.turn.eq(add_delays(m, sequencer.turn, _READING)[-1])
-        return state
+        states = [Signal(STATE, name="state", reset_less=True) for _ in movers]
+        for index, (mover, state) in enumerate(zip(movers, states, strict=True)):
+            served = Array(cluster.o.state for cluster in clusters[index :: len(movers)])
+            m.d.sync += state.eq(served[number[exact_log2(len(movers)) :]])
+            m.d.comb += [
+                *assign(mover.i, state),
+                mover.i.body.eq(add_delays(m, self._bodies.body, 1, reset_less=True)[-1]),
+                mover.i.sweep.eq(add_delays(m, sequencer.sweep, 1, reset_less=True)[-1]),
+            ]
+            if isinstance(mover, FoldedMover):
+                m.d.comb += mover.i.turn.eq(add_delays(m, sequencer.turn, _READING)[-1])
+        return states
 
-    def _write_slots(self, m: Module, state: Any) -> None:
-        """Write the mover's results, and the records of WRITE_SLOTS. `state` is its operand."""
-        sequencer, mover = self._sequencer, self._mover
+    def _write_slots(self, m: Module, index: int, state: Any) -> None:
+        """Write one mover's results, and the records of WRITE_SLOTS. `state` is its operand."""
+        sequencer, mover = self._sequencer, self._movers[index]
         given = view_record(relax_records.START, sequencer.order.record)
         start = add_delays(m, given, 1, reset_less=True)[-1]
         write = Signal(struct(slot=len(sequencer.write.slot), state=STATE), reset_less=True)
@@ -178,27 +188,31 @@ class RelaxUnit(wiring.Component):
         ]
         is_silenced = add_delays(m, state.silenced, mover.latency, reset_less=True)[-1]
         with m.If(sequencer.write.valid):
-            m.d.sync += [writes.eq(1), write.slot.eq(sequencer.write.slot)]
+            m.d.sync += [writes.eq(1), write.slot.eq(sequencer.write.slot | index)]
             m.d.sync += [*assign(write.state, mover.o), write.state.silenced.eq(is_silenced)]
         chosen, slot = self._split_slot(write.slot)
-        for number, cluster in enumerate(self._clusters):
+        for number, cluster in list(enumerate(self._clusters))[index :: len(self._movers)]:
             m.d.comb += cluster.i.write.eq(Cat(slot, write.state, writes & (chosen == number)))
 
-    def _answer(self, m: Module, state: Any) -> None:
-        """Queue each result: a pose from `state`, a loss, or the bitmask of saturated lanes."""
+    def _answer(self, m: Module, states: list[Any]) -> None:
+        """Queue each result: a pose from `states`, a loss, or the bitmask of saturated lanes."""
         sequencer, losses, clusters = self._sequencer, self._losses, self._clusters
         m.submodules.results = results = Queue(POSE.size)
         wiring.connect(m, results.o, wiring.flipped(self.o))
         saturated, has_room = Signal(self.config.relax_lanes), Signal()
         pushed = Cat(zip(*(cluster.o.overflows for cluster in clusters), strict=True))
         lane = sequencer.write.slot[: (len(saturated) - 1).bit_length()]
-        flags = pushed | (sequencer.write.valid & self._mover.o.saturated) << lane
+        moved = Cat(sequencer.write.valid & mover.o.saturated for mover in self._movers)
+        flags = pushed | moved << lane
+        peeked = sequencer.read.slot[: exact_log2(len(states))]
+        peeked = add_delays(m, peeked, _READING, reset_less=True)[-1]
+        pose = Cat(state.pose for state in states).word_select(peeked, POSE.size)
         # Each result has a register on its way here.
         has_pose = delay_pulse(m, sequencer.peeks, _READING + 1)[-1]
         has_moved = delay_pulse(m, sequencer.has_moved, 1)[-1]
         given = Cat(*(each.o.loss.value for each in clusters))
         pose, flags, given = (
-            add_delays(m, value, 1, reset_less=True)[-1] for value in (state.pose, flags, given)
+            add_delays(m, value, 1, reset_less=True)[-1] for value in (pose, flags, given)
         )
         kinds = Cat(has_pose, losses.o.valid, has_moved)
         result = onehot_mux(kinds, [pose, losses.o.value, saturated])

@@ -46,11 +46,13 @@ class CoreConfig:
     along all links, with three qubits for each agent.
     arithmetic: version of the arithmetic, 1, 2 or 3; from version 2 on the eigensolver takes half
     the cycles, and version 3 gives a core with links the commands for maps.
-    relax_lanes: hypotheses that RELAX, the command for trails, computes at once, 1, 2, 4, 8 or 16,
-    or 0 for a core without it; it needs arithmetic 3. With an eigensolver, it brings ALIGN.
+    relax_lanes: hypotheses that RELAX, the command for trails, computes at once, 1, 2, 4, 8, 16 or
+    32, or 0 for a core without it; it needs arithmetic 3. With an eigensolver, it brings ALIGN.
     relax_bodies: how many bodies the core stores for RELAX, an even number.
     relax_links: how many links between bodies the core stores for RELAX.
     relax_rows: how many rows of those links it stores.
+    relax_movers: hypotheses in which RELAX updates a body at once, 1, 2, 4 or 8, but at most one
+    for every four lanes.
     """
 
     f: int = 16
@@ -71,6 +73,7 @@ class CoreConfig:
     relax_bodies: int = 0
     relax_links: int = 0
     relax_rows: int = 0
+    relax_movers: int = 1
 
     def __post_init__(self) -> None:
         # Equal configurations are one circuit. The digest of a build is made of their text, so each
@@ -94,9 +97,12 @@ class CoreConfig:
             self._check_sweep_unit()
 
     def __repr__(self) -> str:
-        # Exported modules are named by a digest of this text, so it omits an absent RELAX.
-        fields = dataclasses.asdict(self).items()
-        shown = (f"{k}={v!r}" for k, v in fields if v or not k.startswith("relax_"))
+        # Exported modules are named by a digest of this text, so it omits the defaults of RELAX.
+        shown = (
+            f"{name}={value!r}"
+            for name, value in dataclasses.asdict(self).items()
+            if not name.startswith("relax_") or value != getattr(CoreConfig, name)
+        )
         return f"{type(self).__qualname__}({', '.join(shown)})"
 
     def _check_together(self) -> None:
@@ -141,8 +147,11 @@ class CoreConfig:
             )
 
     def _check_relax_unit(self) -> None:
-        checks.choice("relax_lanes", self.relax_lanes, (0, 1, 2, 4, 8, 16))
-        for name, most in (("bodies", 4096), ("links", 65535), ("rows", 65535)):
+        checks.choice("relax_lanes", self.relax_lanes, (0, 1, 2, 4, 8, 16, 32))
+        movers = [n for n in (1, 2, 4, 8) if n == 1 or 4 * n <= self.relax_lanes]
+        checks.choice(f"relax_movers of {self.relax_lanes} lanes", self.relax_movers, movers)
+        bodies = 2048 if self.relax_lanes == 32 else 4096  # a slot's address has 16 bits
+        for name, most in (("bodies", bodies), ("links", 65535), ("rows", 65535)):
             size = getattr(self, f"relax_{name}")
             if self.relax_lanes:
                 checks.integer(f"relax_{name}", size, 2, most)
@@ -215,6 +224,22 @@ class CoreConfig:
         return Q(2, self.f)
 
 
+def _size_soc_engine(*, lanes: int, movers: int, bodies: int, rows: int) -> CoreConfig:
+    """Return an engine for trails on a Xilinx part. No tool has timed its default clock."""
+    return CoreConfig(
+        lanes=0,
+        rounds=0,
+        iterative=False,
+        eigenvectors=False,
+        arithmetic=3,
+        relax_lanes=lanes,
+        relax_bodies=bodies,
+        relax_links=4096,
+        relax_rows=rows,
+        relax_movers=movers,
+    )
+
+
 #: Configurations by name.
 CONFIGS = {
     "default": CoreConfig(gossip_lanes=1),
@@ -237,6 +262,9 @@ CONFIGS = {
     "ecpix5-map": CoreConfig(
         lanes=1, agents=1024, links=8192, rounds=0, iterative=False, clock_hz=100e6, arithmetic=3
     ),
+    "zynq7020-trail": _size_soc_engine(lanes=8, movers=2, bodies=512, rows=16384),
+    "k26-trail": _size_soc_engine(lanes=16, movers=4, bodies=1024, rows=20480),
+    "artix200t-trail": _size_soc_engine(lanes=32, movers=4, bodies=768, rows=20480),
     "ecpix5-trail": CoreConfig(
         lanes=0,
         rounds=0,

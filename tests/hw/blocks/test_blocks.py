@@ -25,6 +25,7 @@ CASES = [
     name=["core", "engine", "gossip", "jacobi_4", "microcoded_engine", "real_jacobi", "sweep_unit"],
 )
 @pytest.mark.slow_cases(name=["folded_align", "folded_pauli_sweeps", "relax_unit", *PIPELINES])
+@pytest.mark.slow_cases(name=["auditor", "pauli_lane", "quotient", "soc_align", "soc_relax_unit"])
 @pytest.mark.long_cases(name=["relax_geometry"])
 @pytest.mark.long_cases(lanes=[16], name=["align", "folded_geometry", "geometry", "pauli_sweeps"])
 @pytest.mark.parametrize(("name", "f", "lanes"), CASES)

@@ -125,7 +125,8 @@ class EngineClient:
             matches = stated == np.ravel(identity(config.with_arithmetic(arithmetic), 0)[:-1])
             if config.has_engine and matches[: len(FIELDS)].all():
                 has_relax, is_equal = config.relax_lanes > 0, bool(matches.all())
-                fitting[has_relax, is_equal, config.arithmetic == arithmetic] = config
+                has_sizes = sizes.items() <= vars(config).items()
+                fitting[has_relax, is_equal, has_sizes, config.arithmetic == arithmetic] = config
         if not fitting:
             raise EngineError("the engine has none of the named configurations")
         config, (agents, links) = fitting[max(fitting)], stated[len(FIELDS) :].tolist()
@@ -240,6 +241,8 @@ def _needs_arithmetic_3(config: CoreConfig) -> bool:
 
 def _resize(config: CoreConfig, sizes: dict[str, Any]) -> CoreConfig:
     """Return `config` with the `sizes` that an engine reports."""
+    if sizes.get("relax_lanes", config.relax_lanes) != config.relax_lanes:
+        sizes = sizes | {"relax_movers": 1}  # no engine reports them, since they change no bit
     try:
         return dataclasses.replace(config, **sizes)
     except InvalidInput as error:

@@ -16,7 +16,7 @@ import numpy.typing as npt
 
 from tmesh.core.config import CoreConfig
 from tmesh.core.isa.packets import INTEGER
-from tmesh.core.isa.relax import COORDINATES, HEADING_BITS, PLACE_BITS, SEED_BITS
+from tmesh.core.isa.relax import COORDINATES, HEADING_BITS, HYPOTHESES, PLACE_BITS, SEED_BITS
 from tmesh.core.numeric import IntArray
 
 #: A link takes at least these cycles, in which the parts that four lanes share serve each of them.
@@ -88,7 +88,7 @@ SWEEP: Record = {
     "minus_damping": Bits(11),
     "minus_flattening": Bits(11),
 }
-SATURATED: Record = {"saturated": Bits(16)}  # a bit for each lane
+SATURATED: Record = {"saturated": Bits(HYPOTHESES)}  # a bit for each lane
 LOSS: Record = {"loss": Bits(18)}
 
 

@@ -207,7 +207,9 @@ def test_a_core_without_relax_keeps_the_exported_name_of_release_0_3() -> None:
 @pytest.mark.parametrize(
     ("changes", "message"),
     [
-        ({"relax_lanes": 3}, "relax_lanes must be 0, 1, 2, 4, 8 or 16"),
+        ({"relax_lanes": 3}, "relax_lanes must be 0, 1, 2, 4, 8, 16 or 32"),
+        ({"relax_movers": 4}, "relax_movers of 8 lanes must be 1 or 2, not 4"),
+        ({"relax_lanes": 32, "relax_bodies": 2050}, "relax_bodies must be .* not 2050"),
         ({"relax_lanes": 0}, "relax_bodies must be 0 without relax_lanes, not 512"),
         ({"relax_bodies": 7}, "relax_bodies must be even, not 7"),
         ({"relax_rows": 1 << 16}, "relax_rows must be .* not 65536"),
