@@ -8,7 +8,8 @@ import pytest
 from tests.public_data import find_data
 from tests.sw.node.ros.ports import find_free_ports
 from tmesh.support.errors import InvalidInput
-from tmesh_lab.experiments import live, streams, tracks
+from tmesh_lab.experiments import live, streams
+from tmesh_lab.legacy.experiments import tracks
 
 
 def test_the_error_of_a_driving_robot_is_its_speed_times_the_age_of_the_map(monkeypatch):

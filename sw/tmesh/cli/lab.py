@@ -11,16 +11,18 @@ from typer.core import TyperGroup
 #: The commands of each group. `tmesh_lab.commands` has a module and a function of each name.
 GROUPS = {
     "measure": (
-        *("trail", "map", "fusion", "streams", "tracks", "groups", "radio", "votes", "traces"),
-        *("live", "overload", "hops", "outage", "kernels", "bench", "speedup", "start"),
+        *("trail", "map", "fusion", "streams", "live", "radio", "votes", "speedup"),
         *("accuracy", "convergence", "area", "timing", "boards", "asic"),
     ),
     "check": ("board", "sim", "exports", "link", "oracles"),
 }
 
-#: Further commands, which help omits because they examine only `tmesh.legacy` and its gateware.
+#: Further commands, in `tmesh_lab.legacy.commands`. Help omits them, as no page has their figures.
 HIDDEN = {
-    "measure": ("arena", "swarms", "exclusions", "ties", "scale", "reality", "growth"),
+    "measure": (
+        *("arena", "swarms", "exclusions", "ties", "scale", "reality", "growth", "bench"),
+        *("kernels", "start", "groups", "traces", "tracks", "overload", "hops", "outage"),
+    ),
     "check": ("claims", "vectors"),
 }
 
@@ -55,7 +57,9 @@ class _Commands(UserDict[str, Any]):
 
     def __getitem__(self, name: str) -> Any:
         if self.data[name] is None:
-            function = pkgutil.resolve_name(f"tmesh_lab.commands.{name}:{name}")
+            is_legacy = any(name in names for names in HIDDEN.values())
+            package = "tmesh_lab.legacy" if is_legacy else "tmesh_lab"
+            function = pkgutil.resolve_name(f"{package}.commands.{name}:{name}")
             single = typer.Typer(add_completion=False, rich_markup_mode=None)
             single.command(short_help=(function.__doc__ or "").partition("\n\n")[0])(function)
             self.data[name] = typer.main.get_command(single)

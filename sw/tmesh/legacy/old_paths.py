@@ -14,6 +14,11 @@ def _move_names(names: str, old: str, new: str) -> dict[str, str]:
     return {f"{old}:{name}": f"{new}:{name}" for name in names.split()}
 
 
+#: The modules of `tmesh_lab.legacy`: those that were in `tmesh.report`, in `tmesh.cli`, and all.
+_OLD_REPORTS = "arena bench claims exclusions growth outage reality scale start swarms ties vectors"
+_OLD_COMMANDS = f"{_OLD_REPORTS} hops overload traces"
+_OLD_LAB = f"{_OLD_COMMANDS} groups kernels tracks"
+
 #: The classes that took another name within their module.
 _RENAMED = {
     "tmesh.cli.findings:Finding": "ToolFinding",
@@ -46,18 +51,18 @@ _RENAMED = {
     "tmesh_hw.link.link:Link": "BoardLink",
     "tmesh_hw.synthesis.timing:Design": "TimedDesign",
     "tmesh_lab.experiments.accuracy:Row": "AccuracyRow",
-    "tmesh_lab.experiments.arena:Row": "ArenaRow",
-    "tmesh_lab.experiments.bench:Row": "BenchRow",
-    "tmesh_lab.experiments.claims:Table": "ClaimTable",
+    "tmesh_lab.legacy.experiments.arena:Row": "ArenaRow",
+    "tmesh_lab.legacy.experiments.bench:Row": "BenchRow",
+    "tmesh_lab.legacy.experiments.claims:Table": "ClaimTable",
     "tmesh_lab.experiments.etcd:Client": "EtcdClient",
     "tmesh_lab.experiments.etcd:Member": "EtcdMember",
-    "tmesh_lab.experiments.growth:Point": "GrowthPoint",
-    "tmesh_lab.experiments.kernels:Row": "KernelRow",
+    "tmesh_lab.legacy.experiments.growth:Point": "GrowthPoint",
+    "tmesh_lab.legacy.experiments.kernels:Row": "KernelRow",
     "tmesh_lab.experiments.live:Case": "LiveCase",
     "tmesh_lab.experiments.meshes:Mesh": "FramesCase",
     "tmesh_lab.experiments.oracles:Measured": "SimulatedMean",
     "tmesh_lab.experiments.protocols:Row": "ProtocolRow",
-    "tmesh_lab.experiments.scale:Point": "ScalePoint",
+    "tmesh_lab.legacy.experiments.scale:Point": "ScalePoint",
     "tmesh_lab.experiments.speedup:Comparison": "WorkloadTimes",
     "tmesh_lab.experiments.streams:Setup": "StreamSetup",
     "tmesh_lab.experiments.workloads:Peer": "PeerSoftware",
@@ -214,11 +219,13 @@ MOVED = {
     **_move("experiments protocols", "tmesh", "tmesh_lab"),
     "tmesh.network.ether": "tmesh_lab.experiments.ether",
     **_move("accuracy convergence", "tmesh_sim", "tmesh_lab.experiments"),
-    **_move("accuracy area arena asic bench boards claims", "tmesh.cli", "tmesh_lab.commands"),
-    **_move("convergence exclusions exports fusion growth hops", "tmesh.cli", "tmesh_lab.commands"),
-    **_move("link live oracles outage overload radio", "tmesh.cli", "tmesh_lab.commands"),
-    **_move("reality scale sim speedup start swarms ties", "tmesh.cli", "tmesh_lab.commands"),
-    **_move("timing traces vectors votes", "tmesh.cli", "tmesh_lab.commands"),
+    **_move("accuracy area asic boards convergence exports", "tmesh.cli", "tmesh_lab.commands"),
+    **_move("fusion link live oracles radio sim", "tmesh.cli", "tmesh_lab.commands"),
+    **_move("speedup timing votes", "tmesh.cli", "tmesh_lab.commands"),
+    **_move(_OLD_COMMANDS, "tmesh.cli", "tmesh_lab.legacy.commands"),
+    **_move(_OLD_LAB, "tmesh_lab.commands", "tmesh_lab.legacy.commands"),
+    **_move(_OLD_LAB, "tmesh.experiments", "tmesh_lab.legacy.experiments"),
+    **_move(_OLD_LAB, "tmesh_lab.experiments", "tmesh_lab.legacy.experiments"),
     # Numbers, commands and models
     "tmesh.blocks": "tmesh_hw.catalogue",
     "tmesh.devices.checks": "tmesh.core.devices.operands",
@@ -273,14 +280,8 @@ MOVED = {
     "tmesh.report.study": "tmesh.simulation.studies.study",
     "tmesh.report.study:Steps": "tmesh.simulation.studies.variation:Steps",
     "tmesh.report.study:check_picture": "tmesh.cli.report.bands:check_picture",
-    **{
-        f"tmesh.report.{name}": f"tmesh_lab.experiments.{name}"
-        for name in (
-            *("arena", "bench", "claims", "etcd", "exclusions", "growth", "live", "oracles"),
-            *("outage", "protocols", "raft", "reality", "relays", "scale", "start", "swarms"),
-            *("ties", "vectors"),
-        )
-    },
+    **_move("etcd live oracles protocols raft relays", "tmesh.report", "tmesh_lab.experiments"),
+    **_move(_OLD_REPORTS, "tmesh.report", "tmesh_lab.legacy.experiments"),
     # The swarm
     "tmesh.finality.coin": "tmesh.legacy.first_release.coin",
     "tmesh.finality:Coin": "tmesh.legacy.first_release.coin:Coin",

@@ -14,7 +14,7 @@ import pytest
 from tmesh.cli import main
 from tmesh.cli.entry import BAD_INPUT, BUG, CLOSED, INTERRUPTED, Interrupted, guarded
 from tmesh.support.errors import InvalidInput
-from tmesh_lab.experiments.arena import Arena
+from tmesh_lab.legacy.experiments.arena import Arena
 
 TMESH = str(Path(sys.executable).with_name("tmesh"))
 

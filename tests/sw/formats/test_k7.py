@@ -6,7 +6,7 @@ import pytest
 from tests.public_data import find_data
 from tmesh.formats.k7 import read_delivery
 from tmesh.support.errors import InvalidInput
-from tmesh_lab.experiments.hops import find_good_links, read_well_connected
+from tmesh_lab.legacy.experiments.hops import find_good_links, read_well_connected
 
 TRACE = """\
 {"node_count": 3, "channels": [11, 26]}

@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from tmesh_lab.experiments.reality import report
+from tmesh_lab.legacy.experiments.reality import report
 
 
 @pytest.mark.long

@@ -8,9 +8,9 @@ import cbor2
 import pytest
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey, Ed25519PublicKey
 
-from tmesh_lab.experiments import vectors
+from tmesh_lab.legacy.experiments import vectors
 
-VECTORS = json.loads((Path(__file__).parents[2] / "docs/vectors.json").read_text())
+VECTORS = json.loads((Path(__file__).parents[3] / "docs/vectors.json").read_text())
 
 
 @pytest.fixture(scope="module")

@@ -12,7 +12,7 @@ def groups(
     json_path: JsonPath = None,
 ) -> None:
     """Measure the time and memory that `tmesh fuse` takes for rows in groups of ten."""
-    from tmesh_lab.experiments.groups import report
+    from tmesh_lab.legacy.experiments.groups import report
 
     check_outputs(json_path)
     write_json(json_path, report(rows))

@@ -15,7 +15,7 @@ def reality(
     json_path: JsonPath = Path("build/reality.json"),
 ) -> None:
     """Time the same decisions of the protocol rounds in simulation and on real nodes."""
-    from tmesh_lab.experiments.reality import report
+    from tmesh_lab.legacy.experiments.reality import report
 
     check_outputs(json_path)
     write_json(json_path, report(decisions))

@@ -2,7 +2,7 @@
 
 from types import SimpleNamespace
 
-from tmesh_lab.experiments import scale
+from tmesh_lab.legacy.experiments import scale
 
 
 def test_the_table_divides_the_time_by_agents_and_rounds(monkeypatch, capsys):

@@ -17,7 +17,7 @@ def traces(
     seed: Seed = 0,
 ) -> None:
     """Measure the time and memory to load and replay a recording of changing links."""
-    from tmesh_lab.experiments.traces import measure_trace
+    from tmesh_lab.legacy.experiments.traces import measure_trace
 
     print("| trace | load, processor s | play all moments, processor s | peak, MB |")
     print("|---|--:|--:|--:|")

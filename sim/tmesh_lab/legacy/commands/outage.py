@@ -10,7 +10,7 @@ def outage(json_path: JsonPath = Path("build/outage.json")) -> None:
 
     The machines are network namespaces on this computer, so it needs Linux and root.
     """
-    from tmesh_lab.experiments.outage import report
+    from tmesh_lab.legacy.experiments.outage import report
 
     check_outputs(json_path)
     write_json(json_path, report())

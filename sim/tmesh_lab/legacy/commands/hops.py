@@ -30,7 +30,7 @@ def hops(
 
     import networkx as nx
 
-    from tmesh_lab.experiments import hops as experiment
+    from tmesh_lab.legacy.experiments import hops as experiment
 
     check_files({"--json": json_path}, [trace])
     meshes = {"line": experiment.link_perfectly(nx.path_graph(line))}

@@ -7,7 +7,7 @@ from tmesh.cli.options import JsonPath, check_outputs, write_json
 
 def ties(json_path: JsonPath = Path("build/ties.json")) -> None:
     """Count the epochs that the protocol rounds needs to certify an evenly split choice."""
-    from tmesh_lab.experiments.ties import report
+    from tmesh_lab.legacy.experiments.ties import report
 
     check_outputs(json_path)
     write_json(json_path, report())

@@ -6,7 +6,8 @@ import numpy as np
 import pytest
 
 from tmesh.cli.main import main
-from tmesh_lab.experiments import kernels, peers
+from tmesh_lab.experiments import peers
+from tmesh_lab.legacy.experiments import kernels
 
 
 @pytest.fixture(autouse=True)

@@ -9,7 +9,7 @@ from tmesh.cli.options import JsonPath, Seed, check_outputs, write_json
 
 def bench(seed: Seed = 0, json_path: JsonPath = None) -> None:
     """Measure the core's speed beside NumPy, QuTiP and other software."""
-    from tmesh_lab.experiments import bench as benchmark
+    from tmesh_lab.legacy.experiments import bench as benchmark
 
     check_outputs(json_path)
     measured: list[Any] = []

@@ -17,7 +17,7 @@ def overload(
     json_path: JsonPath = None,
 ) -> None:
     """Measure the throughput of seven nodes that make many decisions at once on a busy machine."""
-    from tmesh_lab.experiments.overload import measure_overload
+    from tmesh_lab.legacy.experiments.overload import measure_overload
 
     check_outputs(json_path)
     print("| decisions | final and right, % | decisions/s | kB sent | CPU, ms | memory, MB |")

@@ -10,7 +10,7 @@ def claims(seeds: Seeds = 10, seed: Seed = 0, json_path: JsonPath = None) -> Non
     opinions are certain. The third is that a zero first cohomology (H¹ = 0) proves agreement.
     docs/claims.md explains why each is false.
     """
-    from tmesh_lab.experiments.claims import cohomology, collapse, superposition
+    from tmesh_lab.legacy.experiments.claims import cohomology, collapse, superposition
 
     check_outputs(json_path)
     tables = superposition(), collapse(range(seed, seed + seeds)), cohomology()

@@ -14,7 +14,7 @@ def growth(
     json_path: JsonPath = None,
 ) -> None:
     """Measure how the core's gossip scales with the numbers of agents, operations and lanes."""
-    from tmesh_lab.experiments.growth import report
+    from tmesh_lab.legacy.experiments.growth import report
 
     check_outputs(picture, json_path)
     write_json(json_path, report(seed, picture))

@@ -4,7 +4,7 @@ import math
 
 import pytest
 
-from tmesh_lab.experiments import claims
+from tmesh_lab.legacy.experiments import claims
 
 
 def test_purification_decides_only_an_opinion_without_coherence() -> None:

@@ -25,7 +25,7 @@ def swarms(
 
     build/swarms.jsonl keeps finished runs, so repeating the command resumes it.
     """
-    from tmesh_lab.experiments.swarms import RUNS, report
+    from tmesh_lab.legacy.experiments.swarms import RUNS, report
 
     check_outputs(json_path)
     with resumable(RUNS):

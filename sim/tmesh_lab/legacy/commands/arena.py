@@ -80,7 +80,7 @@ def arena(
     from tmesh.simulation.campaigns import Store
     from tmesh.simulation.studies.cells import list_inputs
     from tmesh.simulation.swarm import Scenario
-    from tmesh_lab.experiments import arena as measure
+    from tmesh_lab.legacy.experiments import arena as measure
 
     base = Scenario.default() if scenario is None else Scenario.find(scenario)
     if base.question is not None:

@@ -16,7 +16,7 @@ def scale(
     json_path: JsonPath = None,
 ) -> None:
     """Measure time and memory of the protocol rounds, in its round model, as swarms grow."""
-    from tmesh_lab.experiments.scale import AGENTS, report
+    from tmesh_lab.legacy.experiments.scale import AGENTS, report
 
     check_outputs(json_path)
     write_json(json_path, report(agents or AGENTS, rounds, seed))

@@ -14,7 +14,7 @@ from tmesh.cli.report.watch import counted
 from tmesh.simulation.campaigns import Store
 from tmesh.simulation.network import PROFILES, Topology
 from tmesh.simulation.swarm import Scenario
-from tmesh_lab.experiments.arena import Arena, ArenaRow, scenarios, table
+from tmesh_lab.legacy.experiments.arena import Arena, ArenaRow, scenarios, table
 
 #: The agents of each mesh have about 14, 8, 12 and 63 neighbours, and draw about 8 of them.
 MESHES = (

@@ -14,7 +14,7 @@ def kernels(
     json_path: JsonPath = None,
 ) -> None:
     """Time gossip, eigensolver and ALIGN on the software model, beside C and NumPy."""
-    from tmesh_lab.experiments.kernels import measure_kernels
+    from tmesh_lab.legacy.experiments.kernels import measure_kernels
 
     check_outputs(json_path)
     rows = list(measure_kernels(seed, repeats))

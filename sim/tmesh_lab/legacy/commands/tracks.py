@@ -14,7 +14,7 @@ def tracks(
     json_path: JsonPath = None,
 ) -> None:
     """Measure a stream's error against motion capture, with simulated sightings and radio."""
-    from tmesh_lab.experiments.tracks import report
+    from tmesh_lab.legacy.experiments.tracks import report
 
     check_outputs(json_path)
     write_json(json_path, report(file, seed))

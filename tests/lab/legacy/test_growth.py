@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from tmesh_lab.experiments import growth
+from tmesh_lab.legacy.experiments import growth
 
 
 @pytest.mark.slow
