@@ -27,16 +27,16 @@ from tmesh.support.errors import InvalidInput
 
 #: The commands for users, each with its line in `tmesh --help`.
 COMMANDS: dict[Callable[..., object], str] = {
-    run: "Simulate a swarm. Try: tmesh run mission",
-    fuse: "Fuse the measurements in a file, without a swarm.",
-    campaign: "Simulate many variants of a scenario.",
-    protocols: "Compare T-MESH with other protocols.",
+    run: "Simulate robots that track their poses. Try: tmesh run mission",
+    fuse: "Estimate poses from a log or bag, or fuse other measurements.",
+    ros: "Read a robot's ROS 2 topics, and publish the certified poses.",
     testnet: "Run real nodes on this machine. Try: tmesh testnet 5",
-    genesis: "Make the swarm file from the members' cards.",
+    genesis: "Make the swarm file, which lists the robots' keys and addresses.",
     verify: "Check a certificate.",
-    ros: "Connect a node to ROS 2.",
+    campaign: "Simulate many variants of a scenario.",
+    protocols: "Compare T-MESH with other consensus protocols.",
     bitstream: "Build the bitstream of an FPGA board.",
-    board: "Simulate a whole board.",
+    board: "Simulate an FPGA board.",
     verilog: "Export the core, or one block, as Verilog.",
     doctor: "List the installed and the missing tools.",
 }
@@ -63,11 +63,11 @@ def _add_group(name: str, summary: str, group: typer.Typer) -> None:
 
 for command, summary in COMMANDS.items():
     app.command(cls=GroupedCommand, short_help=summary)(command)
-_add_group("node", "Set up, start and ask a robot's node.", node)
+_add_group("node", "Set up, start and query a robot's node.", node)
 _add_group("journal", "Read the records of a node.", journal)
 for name, summary in {
     "measure": "Repeat the measurements of the manual.",
-    "check": "Check T-MESH against its oracles.",
+    "check": "Check a board or the gateware against its model.",
 }.items():
     _add_group(name, summary, typer.Typer(cls=LabGroup, no_args_is_help=True))
 
@@ -77,7 +77,7 @@ UsageError: type[Exception] = typer.BadParameter.__bases__[0]
 
 @app.callback()
 def _describe(context: typer.Context) -> None:
-    """Let a swarm of robots agree without a leader, although some of them lie."""
+    """Let robots without GPS agree on their poses, although some of them lie."""
     context.with_resource(report_deprecations(print_warning))
 
 
