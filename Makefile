@@ -23,7 +23,7 @@ help:
 run: $(VENV)/.run ## eight drones fly a mission by their ranges, on the simulated core
 	$(TMESH) run mission --picture build/run.svg --json build/run.json
 
-test: setup ## the tests of every module
+test: setup ## the tests of the main job; `make slow` has those of older code and the lab
 	$(PYTEST) -m "not slow"
 
 sim: setup ## the cocotb benches of all blocks; ONLY=relax for those with that word
@@ -90,8 +90,11 @@ docs: $(VENV)/.docs ## the manual as a site in build/site
 	$(RUN) $(BIN)/python docs/reference.py
 	$(RUN) $(BIN)/sphinx-build --quiet --fail-on-warning --keep-going docs build/site
 
-slow: setup ## the tests that take too long for `make test`
+slow: setup ## the slower tests, and all those of older code and the lab
 	$(PYTEST) -m "slow and not long"
+
+synthesis: setup fpga ## synthesise ulx3s-25f-trail without routing it, and check that it fits
+	$(RUN) $(BIN)/python -m pytest -q -rP tests/hw/synthesis/test_trail_board.py
 
 check: lint test docs slow ## lint, test, docs and slow
 
@@ -105,7 +108,7 @@ lock: $(VENV)/.uv ## pin the versions in requirements/ after a change of pyproje
 
 ##@ Check further, outside CI
 
-long: setup ## further formats, vendors and large boards
+long: setup ## further formats, vendors, large boards, and stress tests of older code
 	$(PYTEST) -m long
 
 # SEED draws the changes. ONLY="consensus queue" names rooms and blocks. Fails if under FLOOR % are noticed.
@@ -136,7 +139,7 @@ arm: setup ## the digests of all kinds on an emulated Raspberry Pi 4 (needs Debi
 LOWEST := build/lowest
 TESTS ?= $(addprefix tests/sw/,cli/test_help.py cli/test_genesis.py cli/test_campaign_files.py \
   cli/test_fuse.py cli/report/test_bands.py simulation/campaigns/test_failures.py simulation/swarm/test_unused.py \
-  legacy/rounds/report/test_page.py fusion/test_same_bits.py consensus/wire/test_keys.py node/test_health.py node/test_warm_up.py \
+  fusion/test_same_bits.py consensus/wire/test_keys.py node/test_health.py node/test_warm_up.py \
   node/network/test_zenoh.py core/link/test_link.py)
 lowest: $(VENV)/.uv ## some tests on the oldest dependencies that pyproject.toml allows; TESTS=tests for all
 	$(BIN)/uv venv --quiet --clear --python $(PYTHON) $(LOWEST)

@@ -19,6 +19,9 @@ settings.register_profile(
 )
 settings.load_profile("tests")
 
+#: All tests below a folder of these names are slow, so `make test` spends its time on the product.
+SLOW_FOLDERS = {"compat", "lab", "legacy"}
+
 
 @pytest.fixture(autouse=True, scope="session")
 def _no_progress_lines() -> Iterator[None]:
@@ -37,12 +40,13 @@ def pdk() -> None:
 
 @pytest.hookimpl(tryfirst=True)  # before `-m` selects
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Turn `slow_cases` and `long_cases` into markers of single cases. A long test is slow, too."""
+    """Mark the cases of `slow_cases`, `long_cases` and `SLOW_FOLDERS`. A long test is slow, too."""
     for item in items:
         arguments = item.callspec.params if hasattr(item, "callspec") else {}
         for speed in ("slow", "long"):
             for marker in item.iter_markers(f"{speed}_cases"):
                 if any(arguments.get(name) in values for name, values in marker.kwargs.items()):
                     item.add_marker(speed)
-        if item.get_closest_marker("long"):
+        folders = item.nodeid.partition("::")[0].split("/")
+        if item.get_closest_marker("long") or SLOW_FOLDERS.intersection(folders):
             item.add_marker("slow")

@@ -19,7 +19,6 @@ from tests.test_released import (
     ask_socket,
     enter_release,
     move_to_free_ports,
-    read_columns,
     run_nodes,
     run_tmesh,
 )
@@ -34,6 +33,7 @@ from tests.test_released_b462a5ac import (
 )
 from tests.test_released_c4705b8 import (
     check_arguments_and_flags,
+    check_campaign,
     check_keys,
     read_outputs,
     run_fuse,
@@ -44,7 +44,6 @@ from tmesh.core.isa import relax as operands
 from tmesh.fusion.plain import describe_value, parse_evidence, to_plain
 from tmesh.fusion.section import collapse
 from tmesh.fusion.value import Value
-from tmesh.simulation.campaigns import Store
 
 pytestmark = pytest.mark.filterwarnings("ignore::tmesh.support.deprecation.Deprecated")
 
@@ -265,12 +264,7 @@ def test_released_certificates_and_recordings_verify_whole(file: str) -> None:
 
 @pytest.mark.slow
 def test_the_released_campaign_opens_its_store_and_runs_again() -> None:
-    with Store("campaign.jsonl") as store:
-        assert {key: store[key] for key in EXPECTED["store"]} == EXPECTED["store"]
-    run_tmesh("campaign campaign.toml --output again.csv --json again.json --workers 1")
-    check_keys("campaign", read_outputs("again.json", "again.csv"), SURFACE)
-    columns = EXPECTED["campaign"]
-    assert read_columns("again.csv", columns) == read_columns("campaign.csv", columns)
+    check_campaign(EXPECTED, SURFACE)
 
 
 def test_each_released_node_has_its_map_and_bounds_without_help_from_others(

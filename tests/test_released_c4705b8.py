@@ -322,14 +322,19 @@ def test_the_released_proposal_changes_the_rules_and_keeps_every_value(folders: 
     run_patiently(work())
 
 
+def check_campaign(expected: Any, surface: Any) -> None:
+    """Check that the store has the released runs, and that the campaign repeats their columns."""
+    with Store("campaign.jsonl") as store:
+        assert {key: store[key] for key in expected["store"]} == expected["store"]
+    run_tmesh("campaign campaign.toml --output again.csv --json again.json --workers 1")
+    check_keys("campaign", read_outputs("again.json", "again.csv"), surface)
+    columns = expected["campaign"]
+    assert read_columns("again.csv", columns) == read_columns("campaign.csv", columns)
+
+
 def test_the_released_campaign_opens_whole_and_continues() -> None:
     stored = Path("campaign.jsonl").read_bytes()
-    with Store("campaign.jsonl") as store:
-        assert {key: store[key] for key in EXPECTED["store"]} == EXPECTED["store"]
     released = load_runs(Path("campaign.csv"))
     assert sorted(released["bytes"]) == sorted(run["bytes"] for run in EXPECTED["store"].values())
-    run_tmesh("campaign campaign.toml --output again.csv --json again.json --workers 1")
+    check_campaign(EXPECTED, SURFACE)
     assert Path("campaign.jsonl").read_bytes().startswith(stored)
-    check_keys("campaign", read_outputs("again.json", "again.csv"))
-    columns = EXPECTED["campaign"]
-    assert read_columns("again.csv", columns) == read_columns("campaign.csv", columns)

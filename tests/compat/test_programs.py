@@ -15,7 +15,6 @@ pytestmark = pytest.mark.filterwarnings("ignore::tmesh.support.deprecation.Depre
 
 TEXT = (Path(__file__).with_name("e2e02b9") / "blocks.txt").read_text(encoding="utf-8")
 BLOCKS = re.findall(r"## (\S+)\n\n```python\n(.*?)```", TEXT, re.DOTALL)
-SLOW = re.compile(r'open_device\("verilator"|SimulatedBoard|verilog\(|tmesh\.run\(|cKDTree')
 
 
 @pytest.fixture
@@ -37,16 +36,12 @@ def test_the_record_has_all_blocks():
 
 @pytest.mark.parametrize(
     "block",
-    [
-        pytest.param(block, id=Path(page).stem, marks=[pytest.mark.slow] * bool(SLOW.search(block)))
-        for page, block in BLOCKS
-    ],
+    [pytest.param(block, id=Path(page).stem) for page, block in BLOCKS],
 )
 def test_an_old_block_runs(block):
     exec(compile(block, "block", "exec"), {"__name__": "__main__"})
 
 
-@pytest.mark.slow
 def test_the_old_default_scenario_decides_for_its_majority(run_tmesh):
     output = run_tmesh("run default.toml --device model --json new.json")
     result = read_json("new.json")
@@ -74,7 +69,6 @@ def test_the_old_flag_genesis_gives_the_old_numbers(run_tmesh):
     assert read_json("new.json") == pytest.approx(read_json("linear.json"))
 
 
-@pytest.mark.slow
 def test_the_arena_takes_its_old_flags_and_writes_its_old_keys(run_tmesh):
     flags = "--k 3 --kappa 2 --kappa 8 --rounds 60 --timeout 16 --coin none --no-finality"
     swarm = "--agents 8 --topology complete --faulty 1 --adversary minority --seeds 1"

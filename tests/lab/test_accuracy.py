@@ -25,7 +25,7 @@ BARS = {
     ("f", "samples"),
     [
         (14, 200),
-        pytest.param(16, 20_000, marks=pytest.mark.slow),
+        (16, 20_000),
         pytest.param(14, 20_000, marks=pytest.mark.long),
         pytest.param(12, 20_000, marks=pytest.mark.long),
     ],

@@ -52,7 +52,6 @@ def test_agents_that_agree_stay_with_it(name: str) -> None:
     assert wins(play(name, 1, agents=50, share=1.0, channel="uav-mesh")) == 1
 
 
-@pytest.mark.slow_cases(adversary=["stubborn", "mute"])
 @pytest.mark.parametrize("name", ["flooded sum", "W-MSR", "Ben-Or", "PBFT", "HotStuff-2"])
 @pytest.mark.parametrize("adversary", ["stubborn", "equivocate", "mute"])
 def test_honest_agents_never_split_over_a_bad_channel(name: str, adversary: str) -> None:
@@ -60,7 +59,6 @@ def test_honest_agents_never_split_over_a_bad_channel(name: str, adversary: str)
         assert len(set(ended.outcomes.tolist()) - {-1}) <= 1
 
 
-@pytest.mark.slow
 def test_liars_that_lead_first_do_not_split_the_others() -> None:
     """They cannot forge a certificate, also where messages are lost."""
 
@@ -83,7 +81,6 @@ def test_lockstep_takes_the_same_steps_over_a_channel(name: str) -> None:
     assert ideal.outcomes.tolist() == wifi.outcomes.tolist()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("liars", "adversary", "least", "most"),
     [(0, "mute", 22, 27), (100, "stubborn", 60, 100), (200, "hold", 300, 300)],

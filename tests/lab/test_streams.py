@@ -26,7 +26,6 @@ def test_the_error_of_a_driving_robot_is_its_speed_times_the_age_of_the_map(monk
     assert row["certificate_cm"] == pytest.approx(row["age_ms"] / 10, rel=0.3)  # at 1 m/s
 
 
-@pytest.mark.slow
 def test_a_liar_spoils_its_own_ticks_but_no_place_on_real_tracks():
     whole = tracks.read_tracks(find_data("turku-tracks/tiers.pyfg.gz"))
     assert whole.places.shape == (2442, 4, 3)
@@ -42,7 +41,6 @@ def test_a_file_without_tracks_is_refused(tmp_path):
         tracks.read_tracks(tmp_path / "tracks.gz")
 
 
-@pytest.mark.slow
 def test_real_nodes_certify_a_stream_only_with_a_quorum():
     setup = streams.StreamSetup(live.LiveCase(nodes=2, kind="point"))
     with live.run_case(setup.swarm, find_free_ports(2)) as (swarm, _):

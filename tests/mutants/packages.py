@@ -119,7 +119,7 @@ PACKAGES = {
     "resident": Package(
         "tmesh/legacy/resident/*",
         ("tests/sw/legacy/resident",),
-        skipped=("verilated_core_gives_the_bits_of_the_model",),
+        skipped=("verilat", "netlist", "model_and_core"),
     ),
     "ledger": Package("tmesh/legacy/ledger/*", ("tests/sw/legacy/ledger",)),
     "sheaf": Package("tmesh/legacy/sheaf/*", ("tests/sw/legacy/test_sheaf.py",)),
@@ -205,7 +205,8 @@ def _stage(name: str) -> Path:
     without = shutil.ignore_patterns("__pycache__", "test_source.py")
     for source, target in (("sw/tmesh", "tmesh"), ("tests", "tests"), ("docs", "docs")):
         shutil.copytree(ROOT / source, stage / target, ignore=without)
-    selection = [*package.tests, "-m", "not slow"]
+    too_slow = "long" if "/legacy/" in package.files else "slow"  # all tests of legacy are slow
+    selection = [*package.tests, "-m", f"not {too_slow}"]
     if package.skipped:
         selection += ["-k", f"not ({' or '.join(package.skipped)})"]
     settings = {

@@ -10,7 +10,7 @@ DOCS, PAGES = HERE.parents[1] / "docs", ("verification.md", "older-units.md")
 def test_the_manual_lists_every_proof() -> None:
     pages = "".join((DOCS / name).read_text("utf-8") for name in PAGES)
     found = set()
-    for file in HERE.glob("test_*.py"):
+    for file in HERE.rglob("test_*.py"):
         for name, body in re.findall(
             r"^def (test_\w+)(.*?)(?=^(?:def|class|@)|\Z)", file.read_text("utf-8"), re.M | re.S
         ):

@@ -16,6 +16,8 @@ from tmesh_sim.engine_packets import packet
 from tmesh_sim.spectra_packets import draw_bodies
 from tmesh_sim.vectors import spectra
 
+pytestmark = pytest.mark.slow  # it builds the simulator of an older engine
+
 BOARD = CONFIGS["ecpix5"]
 
 

@@ -91,7 +91,7 @@ def test_only_one_register_behind_a_multiplier_is_taken_for_that(before: int, be
     assert (found == ONE_REGISTER) == ((before, behind) == (0, 1))
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_an_up5k_has_one_multiplier_with_one_register() -> None:
     """After synthesis, as cells of iCE40. test_resident.py compares the netlist's
     bits."""
@@ -217,7 +217,7 @@ def test_the_program_is_of_one_format(monkeypatch: pytest.MonkeyPatch) -> None:
         Program(config)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_microcoded_engine_keeps_its_states_in_a_reset() -> None:
     """It clears its memory at power-up only."""
     dut = build("microcoded_engine", 14, 1)

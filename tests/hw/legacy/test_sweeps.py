@@ -81,7 +81,7 @@ def test_the_engine_gives_the_models_reply_to_good_and_bad_packets() -> None:
     np.testing.assert_array_equal(replies, expected)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_full_unit_takes_four_cycles_a_step(core: Device) -> None:
     states, links, couplings = draw_mesh(1024, BOARD.links, 2)
     cycles = []

@@ -69,7 +69,7 @@ def lives(folder: Path, count: int, manner: str) -> tuple[int, int]:
     return len(sent(air)), torn_tails
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_hundred_kills(tmp_path: Path) -> None:
     events, torn = lives(tmp_path, 100, "careful")
     assert events > 200

@@ -118,7 +118,7 @@ def test_proofs_of_equivocation_travel() -> None:
             Equivocation.decode(data)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @settings(max_examples=20)
 @given(st.integers(0, 1000))
 def test_nobody_can_accuse_who_signs_each_number_once(seed: int) -> None:

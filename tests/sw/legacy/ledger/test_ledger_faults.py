@@ -48,7 +48,7 @@ def grown() -> list[Event]:
     return events
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize("me", [0, 3])
 def test_nothing_is_lost_or_half_done_whichever_write_fails(me: int) -> None:
     """Of `next`, `append`, `merge`, `prune`, and events that were waiting for others."""
@@ -87,7 +87,7 @@ def test_nothing_is_lost_or_half_done_whichever_write_fails(me: int) -> None:
     assert sum(1 for _ in each_failure(scenario)) > 80
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_cascade_of_many_records_goes_on_where_it_was() -> None:
     """Events that wait are more than a record of the journal holds; the same call, or a start
     after a kill and the same events, admit the rest."""

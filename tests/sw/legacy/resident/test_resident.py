@@ -26,10 +26,9 @@ from tmesh_hw.synthesis.netlist import netlist
 from tmesh_hw.vendor import Ice40
 
 pytestmark = [
-    pytest.mark.slow_cases(device=["verilator", "netlist:ice40"], name=["verilator"]),
     pytest.mark.long_cases(
         device=["netlist", "netlist:sg13g2"],
-        name=["netlist", "netlist:sg13g2", "ulx3s-85f-gossip", "ulx3s-25f"],
+        name=["netlist", "netlist:sg13g2", "ulx3s-85f-gossip", "ulx3s-25f", "three-lanes"],
     ),
 ]
 
@@ -272,7 +271,6 @@ def test_observations_are_those_of_density_matrices(device: Device) -> None:
     )
 
 
-@pytest.mark.slow_cases(name=["icebreaker", "three-lanes"])
 @pytest.mark.parametrize("name", RESIDENT)
 def test_model_and_core_give_the_same_bits(name: str) -> None:
     with tmesh.open_device("verilator", name) as core, tmesh.open_device("model", name) as model:
@@ -304,7 +302,6 @@ def test_a_changed_constant_is_caught() -> None:
 FEW = ((3, 60), (50, 100))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", ["netlist", "netlist:ice40", "netlist:sg13g2"])
 def test_model_and_netlist_give_the_same_bits(name: str, request: pytest.FixtureRequest) -> None:
     """An illegal change by synthesis would show."""
@@ -417,7 +414,6 @@ def test_another_build_is_refused() -> None:
             stranger.identify(int(core.info.digest, 16))
 
 
-@pytest.mark.slow_cases(name=["three-lanes"])
 @pytest.mark.parametrize("name", [name for name in RESIDENT if not CONFIGS[name].microcoded])
 @pytest.mark.parametrize("write", ["first", "both"])
 def test_lanes_are_busy(name: str, write: str) -> None:

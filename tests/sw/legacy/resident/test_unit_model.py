@@ -63,7 +63,6 @@ def calls(device: tmesh.Device, agents: int) -> list[Any]:
     return found
 
 
-@pytest.mark.slow_cases(lanes=[1])
 @pytest.mark.parametrize("lanes", [1, 3])
 def test_vectors_and_packets_give_the_same_bits(lanes: int) -> None:
     link = 64 if lanes == 1 else 128

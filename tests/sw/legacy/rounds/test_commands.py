@@ -43,7 +43,6 @@ def test_a_run_shows_its_phase(settled: float, phase: str) -> None:
     assert SMALL.protocol.report.describe_stage(row) == f"{phase}, 3 excluded"
 
 
-@pytest.mark.slow_cases(given=["new", "old.1"])
 @pytest.mark.parametrize(
     ("given", "written"),
     [("run.html", "run.html"), ("new", "new/index.html"), ("old.1", "old.1/index.html")],
@@ -56,7 +55,6 @@ def test_a_report_goes_to_a_file_or_a_folder(tmp_path: Path, given: str, written
     assert 'id="play"' in (tmp_path / written).read_text(encoding="utf-8")
 
 
-@pytest.mark.slow
 def test_run_writes_table_json_and_picture(tmp_path: Path) -> None:
     result, picture = tmp_path / "out" / "run.json", tmp_path / "out" / "run.svg"
     scenario = tmp_path / "swarm.toml"
@@ -90,7 +88,6 @@ def test_run_writes_table_json_and_picture(tmp_path: Path) -> None:
     assert picture.read_text().lstrip().startswith("<?xml")
 
 
-@pytest.mark.slow
 def test_arena_prints_shares_and_writes_rows(tmp_path: Path) -> None:
     """The keys are those that others build on."""
     path = tmp_path / "arena.json"
@@ -119,7 +116,6 @@ def test_arena_prints_shares_and_writes_rows(tmp_path: Path) -> None:
     assert rows[1]["bytes"] > 100 * rows[1]["frames"]
 
 
-@pytest.mark.slow
 def test_a_share_that_is_named_twice_makes_one_row(tmp_path: Path) -> None:
     path = tmp_path / "arena.json"
     arguments = "arena --agents 4 --topology complete --seeds 2 --majority 0.8 --majority 0.8"

@@ -37,7 +37,6 @@ def shipped() -> Result:
         return tmesh.run(Scenario.default(), device)
 
 
-@pytest.mark.slow
 def test_the_shipped_swarm_decides_for_its_honest_majority(shipped: Result) -> None:
     """Every honest agent ends with the final certificate of one outcome."""
     assert (shipped.decided, shipped.disagreements) == (1, 0)
@@ -51,14 +50,12 @@ def test_the_shipped_swarm_decides_for_its_honest_majority(shipped: Result) -> N
     assert certificate.final
 
 
-@pytest.mark.slow
 def test_the_last_links_join_all_honest_agents_of_the_shipped_swarm(shipped: Result) -> None:
     graph = nx.Graph(shipped.links)
     assert set(graph) == set(np.flatnonzero(~shipped.byzantine))
     assert nx.is_connected(graph)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("kills", [0, 20])
 def test_links_and_consistency_radius_include_agents_that_finished_early(kills: int) -> None:
     """Seven agents draw all pairs. Agent 6 is cut off until the others have long finished."""
@@ -71,7 +68,6 @@ def test_links_and_consistency_radius_include_agents_that_finished_early(kills: 
     assert result.history[-1]["consistency_radius"] == pytest.approx(spread)
 
 
-@pytest.mark.slow
 def test_the_shipped_swarm_proves_what_can_be_proven(shipped: Result) -> None:
     assert shipped.wrongly_excluded == ()
     honest = int(np.sum(~shipped.byzantine))
@@ -83,14 +79,12 @@ def test_the_shipped_swarm_proves_what_can_be_proven(shipped: Result) -> None:
     assert shipped.spent.audits > 0
 
 
-@pytest.mark.slow
 def test_the_shipped_swarm_heals_its_partition(shipped: Result) -> None:
     assert len(shipped.glued) == 1
     [partition] = Scenario.default().partitions
     assert shipped.seconds > partition.end
 
 
-@pytest.mark.slow
 def test_the_sheaf_of_opinions_ends_as_a_global_section(shipped: Result) -> None:
     first, last = shipped.history[0], shipped.history[-1]
     assert first["consistency_radius"] > 0.5
@@ -121,7 +115,6 @@ def test_model_and_core_give_the_same_states_proofs_and_certificates() -> None:
     assert on_model.cycles is None
 
 
-@pytest.mark.slow
 def test_a_proof_reaches_all_honest_agents_over_the_fewest_links() -> None:
     """Every message takes a millisecond, so times count links."""
     channel = GilbertElliott(delay="fixed", minimum=1e-6, spread=1e-3)
@@ -138,7 +131,6 @@ def test_a_proof_reaches_all_honest_agents_over_the_fewest_links() -> None:
         assert one.last - one.first <= (diameter + 0.1) * channel.mean
 
 
-@pytest.mark.slow
 def test_the_seed_decides_everything() -> None:
     first, again, other = (run(seed, channel="wifi") for seed in (1, 1, 2))
     assert first.to_json() == again.to_json()
@@ -180,7 +172,6 @@ def test_agents_of_one_process_hear_what_the_bytes_say() -> None:
     assert all(decode(data) == message for data, message in left.items())
 
 
-@pytest.mark.slow
 def test_a_partition_decides_nothing_without_a_quorum_and_the_healed_swarm_decides() -> None:
     half = Partition(start=0.0, end=0.2, groups=(tuple(range(8)),))
     result = run(1, partitions=(half,), majority=0.9, channel="lan", rules={"patience": 4})
@@ -216,7 +207,6 @@ def test_each_subset_signs_its_own_certificates() -> None:
     assert np.all(np.isnan(result.opinions) == ~result.members)
 
 
-@pytest.mark.slow
 def test_a_subset_decides_while_it_is_cut_off() -> None:
     """Seven of 24 agents are no quorum for a decision of all, and five of seven are one for their
     own."""
@@ -245,7 +235,6 @@ def test_many_decisions_with_many_outcomes_run_together() -> None:
     assert np.all(result.outcomes == 0)
 
 
-@pytest.mark.slow
 def test_decisions_one_after_another_cost_the_same_and_leave_nothing_behind() -> None:
     """Certificates stand for all before them, and agents that were excluded stay excluded. There
     are more decisions than an agent may have open."""

@@ -269,7 +269,7 @@ def test_a_certificate_of_a_far_epoch_counts() -> None:
     assert one.certificate is not None
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_no_message_takes_long() -> None:
     """A summary of 50,000 votes, against many own votes; and authors of the highest numbers."""
     one = of_seven(0)
@@ -476,7 +476,7 @@ def assert_consistent(sent: set[tuple[int, ...]]) -> None:
     assert all(len(some) == 1 for some in outcomes.values()), "it contradicts itself"
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_hundred_kills(tmp_path: Path) -> None:
     votes, ended = lives(tmp_path, 100, "careful")
     assert votes > 5
@@ -509,7 +509,7 @@ def twins(seed: int, pairs: int) -> set[int]:
     return {one.certificate.outcome for one in voters if one.certificate is not None}
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_key_that_is_used_twice_splits_nothing() -> None:
     found = [twins(seed, 1) for seed in range(200)]
     assert all(len(finals) <= 1 for finals in found)
@@ -521,7 +521,7 @@ def test_more_twins_than_declared_faults_do() -> None:
     assert any(len(twins(seed, 3)) > 1 for seed in range(200))
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_half_of_a_record_is_for_a_proof(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     vote = Vote(Act.COMMIT, 1, 1)
     proof = Certificate.of(DECISION, vote, signed((1, 2, 3), vote)[vote])

@@ -78,7 +78,7 @@ def outcomes(votes: set[Vote]) -> Counter[tuple[int, int]]:
     return Counter((vote.act, vote.epoch) for vote in votes)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize("me", range(4))
 def test_an_agent_ends_its_decision_whichever_write_fails(me: int) -> None:
     """Nothing final is lost, nothing contradicted, and a call that fails changes nothing."""
@@ -142,7 +142,7 @@ voter.certificate.verify(keys)
 """
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize("room", [0, 1, 40])
 def test_a_disk_that_is_full_at_the_commit_and_then_has_room(tmp_path: Path, room: int) -> None:
     path = tmp_path / "votes"

@@ -106,7 +106,7 @@ def test_every_provable_lie_is_proven_to_every_honest_agent(
             proof.verify(run.genesis)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_two_votes_of_one_epoch_are_proven_where_they_meet() -> None:
     """Votes of both kinds may never reach one agent before the decision is final."""
     met = 0
@@ -121,7 +121,7 @@ def test_two_votes_of_one_epoch_are_proven_where_they_meet() -> None:
     assert met > 0
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_agents_wait_for_all_that_enter_an_epoch_late() -> None:
     """The clocks of an epoch differ by far more than an agent's patience."""
     for seed in range(12):
@@ -218,7 +218,7 @@ def test_an_array_of_another_length_is_no_error_of_the_agent() -> None:
     assert refused >= 2 * len(kinds)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize("first", range(0, 40, 10))
 def test_no_schedule_excludes_an_honest_agent_or_splits_the_swarm(first: int) -> None:
     kinds = sorted(Byzantine.kinds)
@@ -236,7 +236,7 @@ def test_no_schedule_excludes_an_honest_agent_or_splits_the_swarm(first: int) ->
         assert not run.faults()
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_the_frontier_lemma_holds_while_lists_shrink() -> None:
     """Timers expire at random, so agents drop each other all the time."""
     passed = 0

@@ -103,7 +103,7 @@ def test_a_tie_has_the_bits_of_the_round_model(ended: Tied) -> None:
             assert one.opinions.z[0] == model.z[one.round, one.author]
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_an_epoch_whose_leader_withholds_the_coin_ends_without_an_outcome() -> None:
     """The leader of epoch 2 is made the Byzantine agent; an honest leader ends the tie later."""
     for seed in range(20):

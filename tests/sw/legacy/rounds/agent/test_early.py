@@ -20,7 +20,7 @@ def test_openings_are_enough_for_a_certificate() -> None:
     assert {one.round for one in ended.statements.values()} == {0}
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize("labels", [("no", "yes"), ("a", "b", "c", "d", "e")])
 def test_it_gives_the_outcome_of_the_rounds(labels: tuple[str, ...]) -> None:
     """With evidence that is drawn, so that many outcomes are close."""
@@ -40,7 +40,7 @@ def test_it_gives_the_outcome_of_the_rounds(labels: tuple[str, ...]) -> None:
     assert len(found) > 1
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_lost_opening_delays_nobody_for_long() -> None:
     """An agent without one asks for it, and the others continue with rounds."""
     for seed in range(20):
@@ -49,7 +49,7 @@ def test_a_lost_opening_delays_nobody_for_long() -> None:
         assert not ended.faults()
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_two_openings_of_one_agent_divide_an_epoch_and_not_the_swarm() -> None:
     """Without the second epoch, some of these runs would have no outcome."""
     divided = 0

@@ -10,7 +10,7 @@ from .exploration import SCENARIOS, Exploration, Scenario
 LATE_AGENT = "a late agent"
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize("name", SCENARIOS)
 def test_no_schedule_with_one_late_message_breaks_a_promise(name: str) -> None:
     late = int(name != LATE_AGENT)  # its opening is late

@@ -15,7 +15,7 @@ from tmesh.support.errors import InvalidInput
 from .schedules import RULES, Run, at, frontier, sign
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_the_frontier_test_is_that_of_its_definition() -> None:
     """Of each statement of whole runs, in which agents drop each other and settle."""
     settled = 0

@@ -202,7 +202,7 @@ class Machine(RuleBasedStateMachine):
             self.reached["tests passed"] += self.run.lemma()[0]
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_no_choice_of_events_breaks_a_promise() -> None:
     options = settings(
         max_examples=60,

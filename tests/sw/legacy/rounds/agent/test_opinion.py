@@ -56,8 +56,7 @@ def test_an_opening_is_capped_and_checked() -> None:
             Tree(2).opening(bad, RULES)
 
 
-@pytest.mark.slow_cases(f=[14])
-@pytest.mark.long_cases(f=[16])
+@pytest.mark.long_cases(f=[14, 16])
 @pytest.mark.parametrize("order", [0, 1, 2, 4, 8])
 @pytest.mark.parametrize("f", [8, 14, 16])
 def test_no_opinion_of_one_lsb_or_more_falls_below_one(order: int, f: int) -> None:

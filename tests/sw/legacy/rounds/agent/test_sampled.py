@@ -65,7 +65,7 @@ def test_a_run_without_silence_has_the_bits_of_the_round_model(k: int, agents: i
     assert settled.count(0) >= run.decision.quorum
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_whole_run_over_a_channel_has_the_rounds_of_the_model() -> None:
     scenario = Scenario(
         agents=24,
@@ -115,7 +115,7 @@ def test_without_walks_an_agent_receives_only_what_it_or_its_neighbours_cite() -
     assert any(len(some) < 15 for some in received.values())
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_agents_that_launder_exclude_no_honest_agent_and_turn_nothing() -> None:
     scenario = Scenario(
         agents=24,
@@ -132,7 +132,7 @@ def test_agents_that_launder_exclude_no_honest_agent_and_turn_nothing() -> None:
     assert not result.wrongly_excluded
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_walks_find_a_lie_two_citations_behind_a_neighbours_true_step() -> None:
     """0 hears `near`, which cites `middle`, which cites a lie of `far`. No other agent cites it."""
     run = Run(20, 3, loss=0.0, copies=0.0, haste=0.0, rules=CALM.model_copy(update={"k": 2}))

@@ -42,7 +42,7 @@ def dropped(world: World) -> set[int]:
     return found
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize("seed", [0, 1])
 def test_honest_agents_keep_each_other_while_six_fall_silent(seed: int) -> None:
     world, result = dwindle(seed)

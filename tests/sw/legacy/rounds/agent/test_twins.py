@@ -58,7 +58,7 @@ def test_twins_of_one_group_are_proven_to_all_others() -> None:
             assert kind in (Kind.EQUIVOCATION, Kind.SECOND_OPENING)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_twins_on_two_sides_split_no_swarm_and_exclude_nobody_else() -> None:
     decided = proven = 0
     for seed in range(20):

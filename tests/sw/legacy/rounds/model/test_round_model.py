@@ -16,7 +16,7 @@ from tmesh.simulation.swarm import Scenario
 COMPLETE = Topology(kind="complete")
 
 
-@pytest.mark.slow_cases(k=[2, 5])
+@pytest.mark.long_cases(k=[2, 5])
 @pytest.mark.parametrize("k", [2, 3, 5])
 @pytest.mark.parametrize("amplify", ["purify", "interfere"])
 def test_a_run_without_silence_has_the_same_bits_whatever_the_order(k: int, amplify: str) -> None:

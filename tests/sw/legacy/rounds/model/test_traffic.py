@@ -7,7 +7,7 @@ from tmesh.legacy.rounds.model.course import decide
 from tmesh.legacy.rounds.model.traffic import Traffic
 
 
-@pytest.mark.slow_cases(level=["sampled"])
+@pytest.mark.long_cases(level=["sampled"])
 @pytest.mark.long_cases(byzantine=[{"stubborn": 6}, {"mute": 6}])
 @pytest.mark.parametrize("level", ["closure", "sampled"])
 @pytest.mark.parametrize("byzantine", [{}, {"stubborn": 6}, {"mute": 6}], ids=str)

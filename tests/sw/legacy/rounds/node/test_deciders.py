@@ -47,7 +47,6 @@ async def send_until_handled(sender: Node, receiver: Node, message: bytes) -> No
         await asyncio.sleep(0.02)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("faults", "decision"),
     [(1, PAIR), (1, Decision(b"pad", 0b1111, 0, LABELS)), (0, Decision(b"pad", 0b1111, 1, LABELS))],
@@ -88,7 +87,6 @@ def test_a_node_announces_no_certificate_of_a_single_member(tmp_path: Path) -> N
     run_patiently(work())
 
 
-@pytest.mark.slow
 def test_a_node_ignores_stored_decisions_of_other_deciders(tmp_path: Path) -> None:
     """It neither resumes them, nor shows them, nor offers them to a node that catches up."""
     folders = swarm(tmp_path)

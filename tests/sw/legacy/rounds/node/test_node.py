@@ -36,7 +36,6 @@ def test_five_nodes_certify_the_undisputed_favourite_of_three_outcomes(tmp_path:
     run_patiently(work())
 
 
-@pytest.mark.slow
 def test_members_change_while_decisions_run(tmp_path: Path) -> None:
     """A broken machine is replaced. Each user approves the same file, one after another."""
 
@@ -112,7 +111,6 @@ def test_bad_evidence_is_refused_and_the_node_stays_usable(tmp_path: Path) -> No
     run_patiently(work())
 
 
-@pytest.mark.slow
 def test_a_node_that_was_away_learns_of_decisions_that_it_never_heard_of(tmp_path: Path) -> None:
     async def work() -> None:
         folders = swarm(tmp_path)
@@ -126,7 +124,6 @@ def test_a_node_that_was_away_learns_of_decisions_that_it_never_heard_of(tmp_pat
     run_patiently(work())
 
 
-@pytest.mark.slow
 def test_final_decisions_leave_memory_and_journal_but_not_the_disk(tmp_path: Path) -> None:
     async def work() -> None:
         folders = swarm(tmp_path)

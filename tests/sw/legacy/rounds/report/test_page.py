@@ -25,7 +25,6 @@ LINKS = (
 )
 
 expect.set_options(timeout=1000 * PATIENCE)  # in milliseconds
-pytestmark = pytest.mark.slow
 
 
 @pytest.fixture(scope="module")

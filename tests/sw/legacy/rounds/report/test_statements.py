@@ -15,7 +15,6 @@ SCENARIO = tmesh.Scenario(
 )
 
 
-@pytest.mark.slow_cases(kind=set(names()) - {"arithmetic", "equivocate", "garbage", "stubborn"})
 @pytest.mark.parametrize("kind", names())
 def test_honest_statements_hold_and_proven_ones_are_lies(kind: str) -> None:
     result = tmesh.run(SCENARIO.varied(byzantine={kind: 2}))

@@ -232,13 +232,13 @@ class Splitting(Elaboratable):
         return own | (slot.other == row) & (slot.bank == bank)
 
 
-@pytest.mark.slow_cases(lanes=[2])
+@pytest.mark.long_cases(lanes=[2])
 @pytest.mark.parametrize("lanes", [1, 2])
 def test_bundles_leave_in_order_and_none_passes_the_second_write_of_a_double(lanes: int) -> None:
     assert proven(Splitting(lanes))
 
 
-@pytest.mark.slow_cases(number=range(1, 8))
+@pytest.mark.long_cases(number=range(1, 8))
 @pytest.mark.parametrize("number", range(8))
 def test_the_proof_of_order_notices_each_comparison_that_is_left_out(
     number: int, monkeypatch: pytest.MonkeyPatch
@@ -254,7 +254,7 @@ def test_the_proof_of_order_notices_each_comparison_that_is_left_out(
     assert next(made) == 8  # there are no others
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize(("lanes", "span"), [(1, 7), (2, 3)])
 def test_no_conflict_is_overlooked(lanes: int, span: int) -> None:
     assert proven(Looking(lanes, span))
@@ -263,7 +263,6 @@ def test_no_conflict_is_overlooked(lanes: int, span: int) -> None:
 
 
 @pytest.mark.long_cases(lanes=[1, 3])
-@pytest.mark.slow_cases(lanes=[2])
 @pytest.mark.parametrize(("lanes", "distance"), [(1, 8), (2, 4), (3, 6)])
 def test_no_read_passes_a_write(lanes: int, distance: int) -> None:
     assert proven(Issuing(lanes, distance, distance))
@@ -273,7 +272,7 @@ def test_no_read_passes_a_write(lanes: int, distance: int) -> None:
     assert not proven(Issuing(lanes, distance, distance + 1))
 
 
-@pytest.mark.slow_cases(lanes=[3])
+@pytest.mark.long_cases(lanes=[3])
 @pytest.mark.parametrize("lanes", [1, 2, 3])
 def test_nothing_waits_for_nothing(lanes: int) -> None:
     """`LastWriterTable` agrees with a list of the last writers, for random bundles with gaps and

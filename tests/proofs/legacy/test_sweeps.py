@@ -7,7 +7,6 @@ the times of the launches, for any commands and links, with the delays of the re
 import math
 from typing import Any
 
-import pytest
 from amaranth import Cat, ClockDomain, Module, Mux, Signal
 from amaranth.asserts import AnySeq
 from amaranth.hdl import Assert, Elaboratable
@@ -71,7 +70,6 @@ class Launches(Elaboratable):
         return m
 
 
-@pytest.mark.slow
 def test_no_link_starts_before_its_agents_are_written() -> None:
     assert proven(Launches(build_sequencer(AGENTS, links=2)))
     # The proof would notice results that come a slot later, and a slot that is not compared.

@@ -69,7 +69,6 @@ def expected() -> SectionResult:
     return result
 
 
-@pytest.mark.slow_cases(config=["default"])
 @pytest.mark.parametrize(("config", "arithmetic"), [("default", 1), ("ecpix5", 2)])
 def test_verilator_gives_the_certificates_of_the_model(config: str, arithmetic: int) -> None:
     swarm = SWARM.varied(config=config, rules={"arithmetic": arithmetic})
@@ -78,7 +77,6 @@ def test_verilator_gives_the_certificates_of_the_model(config: str, arithmetic: 
     assert result.cycles > result.operations["mac"] > 0
 
 
-@pytest.mark.slow
 def test_the_simulated_board_gives_the_certificates_of_the_model() -> None:
     swarm = SWARM.varied(config="board", rules={"arithmetic": 1})
     expected = tmesh.run(swarm.varied(device="model"))
@@ -87,7 +85,6 @@ def test_the_simulated_board_gives_the_certificates_of_the_model() -> None:
     assert list_certificates(result) == list_certificates(expected)
 
 
-@pytest.mark.slow
 def test_the_ethernet_board_gives_the_certificates_of_the_model(expected: SectionResult) -> None:
     with SimulatedEthernetBoard() as board, tmesh.open_device(board.device) as device:
         assert list_certificates(tmesh.run(SWARM, device)) == list_certificates(expected)
