@@ -22,6 +22,9 @@ settings.load_profile("tests")
 #: All tests below a folder of these names are slow, so `make test` spends its time on the product.
 SLOW_FOLDERS = {"compat", "lab", "legacy"}
 
+# The workers already fill the cores.
+os.environ.setdefault("TMESH_THREADS", "1")
+
 
 @pytest.fixture(autouse=True, scope="session")
 def _no_progress_lines() -> Iterator[None]:

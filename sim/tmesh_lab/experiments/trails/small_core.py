@@ -9,11 +9,17 @@ import re
 import shutil
 import subprocess
 import sys
-from typing import Any, NamedTuple
+from typing import Any
+from unittest import mock
 
+import numba
 import numpy as np
+from llvmlite import binding, ir
+from numba.core import cgutils
 
-from tmesh.core.isa.relax import HYPOTHESES
+from tmesh.core.tuned import relax, relax_rows, short_lanes
+from tmesh.core.tuned.short_lanes import NeonEmitter
+from tmesh.support.compiled import compiled
 from tmesh.support.errors import ToolError
 
 TRIPLE, CPU = "aarch64-unknown-linux-gnu", "cortex-a55"
@@ -26,12 +32,10 @@ LOOPS = 5
 
 _ITERATIONS = 100
 
+_DISGUISE = "disguised."
+
 #: An innermost loop without a branch: a label, and instructions up to a jump back to it.
 _LOOP = re.compile(r"^(\.LBB\w+):\n((?:\t.*\n)*?\t(?:b\.\w+|[ct]bn?z)\t.*\1\n)", re.MULTILINE)
-
-
-class _Body(NamedTuple):
-    lever_shift: Any
 
 
 def estimate_step() -> float:
@@ -50,7 +54,7 @@ def estimate_step() -> float:
     command = [tool, f"-mtriple={TRIPLE}", f"-mcpu={CPU}", f"-iterations={_ITERATIONS}"]
     reports = "".join(_run(command, input=loop) for loop in loops)
     cycles = sum(map(int, re.findall(r"^Total Cycles: +(\d+)", reports, re.MULTILINE)))
-    return cycles / _ITERATIONS / HYPOTHESES / CLOCK_HZ
+    return cycles / _ITERATIONS / NeonEmitter.widths[0] / CLOCK_HZ
 
 
 def _run(command: list[str], **options: Any) -> str:
@@ -60,35 +64,43 @@ def _run(command: list[str], **options: Any) -> str:
     return str(done.stdout)
 
 
-def _compile_stages() -> str:
-    """Return the ARM assembly of the model's own stages for the rows of one link."""
-    import numba
-    from llvmlite import binding
+class _DisguisedEmitter(NeonEmitter):
+    """Hides NEON's intrinsics as external functions, for which any processor can compile calls."""
 
-    from tmesh.core.tuned import relax
-    from tmesh.core.tuned.lanes import load, store
-    from tmesh.support.compiled import compiled
+    def call(self, name: str, result: Any, *arguments: Any) -> Any:
+        if not name.startswith("aarch64"):
+            return super().call(name, result, *arguments)
+        binding.add_symbol(_DISGUISE + name, 1)  # the code never runs
+        kind = ir.FunctionType(result, [argument.type for argument in arguments])
+        function = cgutils.get_or_insert_function(self.builder.module, kind, _DISGUISE + name)
+        return self.builder.call(function, arguments)
 
-    def run_stages(state: Any, rows: Any, errors: Any, work: Any, shift: int, width: int) -> None:
-        motion = load(state, 0), load(state, 1), load(state, 2), load(state, 3), load(state, 4)
-        zero = load(state, 5) & 0
-        # Only a trail of some hundred metres has a greater shift, and a second version of a loop.
-        relax._move_points(motion, _Body(shift & 7), rows, work)
-        relax._compare_ranges(rows, errors, int(len(errors) == len(rows)), load(state, 5), work)
-        sums = relax._weigh_rows(rows, width, zero, work) + relax._sum_forces(rows, zero, work)
-        for n, total in enumerate(sums):
-            store(state, n, total)
 
+def _run_stages(links: Any, steps: Any, errors: Any, slots: Any, shift: int, width: int) -> None:
+    first, end = relax_rows.Index(0), relax_rows.Index(len(steps))
+    # Only a trail of some hundred metres has a greater shift, and a second version of a loop.
+    relax_rows.move_points(links[0], shift & 7, first, end, steps, errors, slots)
+    relax_rows.compare_ranges(slots)
+    relax_rows.normalise_ranges(slots)
+    relax_rows.weigh_rows(steps, width, slots)
+    relax_rows.sum_forces(first, end, steps, slots, links[0])
+
+
+def _compile_stages(width: int) -> str:
+    """Return the ARM assembly of the model's own loops over range rows, for `width` lanes."""
     compiled(lambda: None)()  # tells Numba of the helpers
-    words = np.zeros((7, HYPOTHESES), np.int32)
+    _, link_slot, row_slot, vector = relax.define_records(width)
+    tables = [np.zeros(1, record) for record in (link_slot, relax_rows.STEP, vector, row_slot)]
     # Numba's stubs omit `_nrt`.
-    kernel = numba.njit(error_model="numpy", _nrt=False)(run_stages)  # type: ignore[call-overload]
-    kernel(words, np.zeros(0, relax._STEP), words, words.astype(np.int16), 0, 0)
+    kernel = numba.njit(error_model="numpy", _nrt=False)(_run_stages)  # type: ignore[call-overload]
+    with mock.patch.object(short_lanes, "choose_emitter", return_value=_DisguisedEmitter):
+        kernel.compile(tuple(map(numba.typeof, [*tables, 0, 0])))
+    code = kernel.inspect_llvm(kernel.signatures[0]).replace(_DISGUISE, "llvm.")
 
     binding.initialize_all_targets()
     binding.initialize_all_asmprinters()
     machine = binding.Target.from_triple(TRIPLE).create_target_machine(cpu=CPU, opt=3)
-    module = binding.parse_assembly(kernel.inspect_llvm(kernel.signatures[0]))
+    module = binding.parse_assembly(code)
     module.triple, module.data_layout = TRIPLE, str(machine.target_data)
     for function in module.functions:
         if not function.is_declaration and not function.name.startswith("_ZN8__main__"):
@@ -101,4 +113,4 @@ def _compile_stages() -> str:
 
 
 if __name__ == "__main__":
-    print(_compile_stages())
+    print(_compile_stages(int(sys.argv[1]) if sys.argv[1:] else NeonEmitter.widths[0]))

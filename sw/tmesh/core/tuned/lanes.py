@@ -24,7 +24,7 @@ from numba.core import cgutils
 
 Lanes = npt.NDArray[Any]
 
-#: The lanes in a vector of integers, and in one of float64.
+#: The lanes in a vector of integers, and in one of float64. A record's field states its own.
 INTEGERS, FLOATS = 32, 4
 
 
@@ -42,13 +42,26 @@ def copy_aligned(rows: npt.NDArray[Any]) -> npt.NDArray[Any]:
 
 
 def load(rows: npt.NDArray[Any], row: int) -> Lanes:
-    """Read a row of a C-contiguous array: (n, `INTEGERS`) integers, or (n, `FLOATS`) float64."""
+    """Read a row of a C-contiguous array: (n, `INTEGERS`) integers, or (n, `FLOATS`) float64.
+
+    A field of a record may have any number of lanes, since its shape is part of its type.
+    """
     return rows[row].copy()
 
 
 def store(rows: npt.NDArray[Any], row: int, lanes: Lanes) -> None:
     """Write a row of an array that `load` can read."""
     rows[row] = lanes
+
+
+def read(field: npt.NDArray[Any]) -> Lanes:
+    """Read a record's field that is one vector."""
+    return field.copy()
+
+
+def write(field: npt.NDArray[Any], lanes: Lanes) -> None:
+    """Write a record's field that is one vector."""
+    field[:] = lanes
 
 
 def rint(lanes: Lanes) -> Lanes:
@@ -82,62 +95,81 @@ _ELEMENTS = (types.int16, types.int32, types.float64)
 class Vector(types.Type):
     """The type that Numba gives to `Lanes`."""
 
-    def __init__(self, dtype: Any) -> None:
-        super().__init__(f"Lanes({dtype})")
-        self.dtype = dtype
+    def __init__(self, dtype: Any, width: int) -> None:
+        super().__init__(f"Lanes({dtype}, {width})")
+        self.dtype, self.width = dtype, width
 
     @property
     def llvm(self) -> Any:
         if self.dtype == types.float64:
-            return ir.VectorType(ir.DoubleType(), FLOATS)
-        return ir.VectorType(ir.IntType(self.dtype.bitwidth), INTEGERS)
+            return ir.VectorType(ir.DoubleType(), self.width)
+        return ir.VectorType(ir.IntType(self.dtype.bitwidth), self.width)
+
+
+def _type_row(rows: Any) -> Vector:
+    """Return the type of the vectors in an array of the type `rows`."""
+    if rows.dtype in _ELEMENTS:
+        if isinstance(rows, types.NestedArray):
+            return Vector(rows.dtype, rows.shape[-1])
+        if (rows.ndim, rows.layout) == (2, "C"):
+            return Vector(rows.dtype, FLOATS if rows.dtype == types.float64 else INTEGERS)
+    raise TypeError(f"rows of lanes must be a C-contiguous table of {_ELEMENTS}, not {rows}")
 
 
 extending.register_model(Vector)(
     lambda manager, vector: extending.models.PrimitiveModel(manager, vector, vector.llvm)
 )
-extending.type_callable(load)(lambda _: lambda rows, row: Vector(rows.dtype))
+extending.type_callable(load)(lambda _: lambda rows, row: _type_row(rows))
+extending.type_callable(read)(lambda _: _type_row)
+extending.type_callable(write)(lambda _: lambda field, lanes: types.none)
 extending.type_callable(store)(lambda _: lambda rows, row, lanes: types.none)
 extending.type_callable(exceeds)(lambda _: lambda lanes, limit: types.boolean)
 
 
+@extending.lower_builtin(read, types.NestedArray)
 @extending.lower_builtin(load, types.Array, types.Integer)
 def _emit_load(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
     return builder.load(_emit_address(context, builder, signature, arguments), align=4)
 
 
+@extending.lower_builtin(write, types.NestedArray, Vector)
 @extending.lower_builtin(store, types.Array, types.Integer, Vector)
 def _emit_store(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
-    builder.store(arguments[2], _emit_address(context, builder, signature, arguments), align=4)
+    builder.store(arguments[-1], _emit_address(context, builder, signature, arguments), align=4)
     return context.get_dummy_value()
 
 
 @extending.lower_builtin(exceeds, Vector, types.Number)
 def _emit_exceeds(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
-    above = builder.fcmp_ordered(">", *emit_vectors(context, builder, signature, arguments))
+    above = builder.fcmp_ordered(">", *_emit_vectors(context, builder, signature, arguments))
     bits = builder.bitcast(above, ir.IntType(FLOATS))
     return builder.icmp_unsigned("!=", bits, bits.type(0))
 
 
 def _emit_address(context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
-    """Emit the address of the row that `load` or `store` names."""
-    rows, row = signature.args[:2]
-    if (rows.ndim, rows.layout) != (2, "C") or rows.dtype not in _ELEMENTS:
-        raise TypeError(f"rows of lanes must be a C-contiguous table of {_ELEMENTS}, not {rows}")
+    """Emit the address of a field, or of the row that `load` or `store` names."""
+    rows = signature.args[0]
     data = context.make_array(rows)(context, builder, arguments[0]).data
-    first = builder.bitcast(data, Vector(rows.dtype).llvm.as_pointer())
-    return builder.gep(first, [context.cast(builder, arguments[1], row, types.intp)])
+    first = builder.bitcast(data, _type_row(rows).llvm.as_pointer())
+    if rows.ndim == 1:
+        return first
+    return builder.gep(first, [context.cast(builder, arguments[1], signature.args[1], types.intp)])
 
 
-def emit_vectors(context: Any, builder: Any, signature: Any, arguments: Any) -> list[Any]:
+def emit_broadcast(builder: Any, number: Any, width: int) -> Any:
+    """Emit a vector with `number` in each of its `width` lanes."""
+    index = ir.IntType(32)
+    first = builder.insert_element(ir.VectorType(number.type, width)(None), number, index(0))
+    return builder.shuffle_vector(first, first, ir.VectorType(index, width)(None))
+
+
+def _emit_vectors(context: Any, builder: Any, signature: Any, arguments: Any) -> list[Any]:
     """Return both arguments as vectors. A number is copied into all lanes."""
     vector, operands = _find_vector(*signature.args), []
     for value, kind in zip(arguments, signature.args, strict=True):
         if kind != vector:
             number = context.cast(builder, value, kind, vector.dtype)
-            first = builder.insert_element(vector.llvm(None), number, ir.IntType(32)(0))
-            zeros = ir.VectorType(ir.IntType(32), vector.llvm.count)(None)
-            value = builder.shuffle_vector(first, first, zeros)
+            value = emit_broadcast(builder, number, vector.width)
         operands.append(value)
     return operands
 
@@ -155,7 +187,7 @@ def _emit_rounding(name: str, context: Any, builder: Any, signature: Any, argume
 
 
 def _emit_choice(order: str, context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
-    a, b = emit_vectors(context, builder, signature, arguments)
+    a, b = _emit_vectors(context, builder, signature, arguments)
     is_integer = isinstance(signature.return_type.dtype, types.Integer)
     compare = builder.icmp_signed if is_integer else builder.fcmp_ordered
     return builder.select(compare(order, a, b), a, b)
@@ -173,7 +205,7 @@ def _emit_integer(function: Any, context: Any, builder: Any, signature: Any, arg
 
 def _emit_operator(name: str, context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
     """Emit the instruction `name` of LLVM. For floats, its name starts with an f."""
-    operands = emit_vectors(context, builder, signature, arguments)
+    operands = _emit_vectors(context, builder, signature, arguments)
     if isinstance(signature.return_type.dtype, types.Integer):
         return getattr(builder, name)(*operands)
     return getattr(builder, f"f{name}")(*operands, flags=["contract"])

@@ -12,6 +12,7 @@ from tmesh import InvalidInput, NotSupported, open_device
 from tmesh.core.golden import logarithms, relax
 from tmesh.core.isa.relax import BODY, LINK, OFF, ROW, SWEEP, Framework
 from tmesh.core.tuned import lanes, short_lanes
+from tmesh.core.tuned.relax import relax as tuned_relax
 from tmesh.support.compiled import compiled
 from tmesh_sim.relax_operands import draw_operands
 
@@ -136,15 +137,17 @@ def test_an_exempt_link_gets_no_errors_and_the_others_keep_theirs():
     assert not np.array_equal(noisy, device.run_relax(*operands, noisy=True, seed=8).losses)
 
 
-def test_the_tuned_power_has_the_golden_bits_for_every_logarithm():
-    def raise_rows(rows):
-        for n in range(len(rows)):
-            lanes.store(rows, n, short_lanes.exp(lanes.load(rows, n)))
+def raise_records(records):
+    for record in records:
+        lanes.write(record.lanes, short_lanes.exp(lanes.read(record.lanes)))
 
-    steps = np.arange(-32768, 512).reshape(-1, 32)
-    for kernel in raise_rows, compiled(raise_rows):
-        kernel(rows := steps.astype(np.int16))
-        assert np.array_equal(rows.view(np.uint16), logarithms.exp(steps))
+
+def test_the_tuned_power_has_the_golden_bits_for_every_logarithm():
+    steps = np.arange(short_lanes.MIN_LOGARITHM, 512)
+    for width in set(short_lanes.choose_emitter().widths):
+        powers = steps.astype(np.int16)
+        compiled(raise_records)(powers.view([("lanes", np.int16, width)]))
+        assert np.array_equal(powers.view(np.uint16), logarithms.exp(steps))
 
 
 def compare_models(seeds):
@@ -156,6 +159,8 @@ def compare_models(seeds):
         tuned = device.run_relax(*operands, noisy=noisy, seed=seed, exempt=exempt)
         golden = relax.relax(*operands, noisy & ~exempt, seed)
         np.testing.assert_equal(vars(tuned), vars(golden), f"seed {seed}")
+        shared = tuned_relax(*operands, noisy & ~exempt, seed, threads=2 + seed % 3)
+        np.testing.assert_equal(vars(shared), vars(golden), f"seed {seed} on threads")
         assert tuned.coordinates.dtype == tuned.losses.dtype == np.int64
     assert device.saturations
 

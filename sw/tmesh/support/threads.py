@@ -1,0 +1,49 @@
+"""Spreading independent jobs over threads."""
+
+import os
+import threading
+from collections.abc import Callable, Sequence
+from typing import TypeVar
+
+from tmesh.support.errors import InvalidInput
+
+T = TypeVar("T")
+
+
+def count_threads() -> int:
+    """Return ``TMESH_THREADS``, or else the number of cores on which this process may run."""
+    setting = os.environ.get("TMESH_THREADS", "").strip()
+    if not setting:
+        has_affinity = hasattr(os, "sched_getaffinity")
+        return len(os.sched_getaffinity(0)) if has_affinity else os.cpu_count() or 1
+    if not (setting.isdecimal() and int(setting) > 0):
+        raise InvalidInput(f"TMESH_THREADS must be a whole number above 0, not {setting!r}")
+    return int(setting)
+
+
+def spread_jobs(run: Callable[[T], None], jobs: Sequence[T], threads: int) -> None:
+    """Call `run` on each job, on at most `threads` threads, of which the caller's is one.
+
+    The threads end with the call. So callers share nothing, and a forked process inherits no pool.
+    """
+    waiting, errors, helpers = iter(jobs), list[Exception](), []
+
+    def run_waiting() -> None:
+        try:
+            for job in waiting:
+                run(job)
+        except Exception as error:
+            errors.append(error)
+
+    for _ in range(min(threads, len(jobs)) - 1):
+        helper = threading.Thread(target=run_waiting, name="tmesh-kernel")
+        try:
+            helper.start()
+        except RuntimeError:  # the system has no thread left, so the others take its jobs
+            break
+        helpers.append(helper)
+    run_waiting()
+    for helper in helpers:
+        helper.join()
+    if errors:
+        raise errors[0]
