@@ -100,7 +100,7 @@ def _relax_nodes(
     start = rounded.to_coordinates(HypothesisPoses.from_states(np.tile(states, (2, 1, 1))))
     start[size:, BIAS] *= -1
     framework = tie_biases(framework, biases / survey.unit)
-    coordinates = np.concatenate([start, 0 * start[:2]])
+    coordinates = np.concatenate([start, 0 * start[:4]])
     mute = np.zeros((len(coordinates), HYPOTHESES), np.bool_)
     # A far vaguer prediction tells the others nothing, and its hypotheses may end in false minima.
     typical = max(float(find_median(variances)), survey.deviation * survey.deviation)

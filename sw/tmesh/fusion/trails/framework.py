@@ -89,11 +89,14 @@ def build_framework(
 
     For each body, `radios` has the body that holds its bias, and `biases` that bias' deviation.
     """
-    count, unit, planar = len(radios), survey.unit, rows.planar
+    count, nodes, unit, planar = len(radios), survey.paths.nodes, survey.unit, rows.planar
     variances = np.maximum(rows.variances / (unit * unit), MIN_UNITS**2)
     # A link of the core has one motion, and one sort of row.
     keys = ((links * count + ends[0]) * count + ends[1]) * 2 + planar
-    order = np.argsort(keys, kind="stable")
+    # A short link stalls the engine if it shares a body with the one before. Edges whose ends have
+    # one sum share none, and alternate joints share none. Joints and priors come last.
+    colours = np.where(links < len(survey.ends), sum(rows.ends) % nodes, nodes + links % 2)
+    order = np.lexsort((keys, colours))
     starts = np.flatnonzero(np.diff(keys[order], prepend=-1))
     table, centres, sums = (
         np.empty(len(order), relax.ROW),

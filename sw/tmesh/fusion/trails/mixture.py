@@ -105,19 +105,14 @@ def mark_certain(
     shifts = deviations.shifts / (LIMITS_PER_STATE * metres)
     kets = np.concatenate([np.ones((count, 1, hypotheses)), shifts], axis=1)
     kets /= np.sqrt(sum_all(np.square(kets).swapaxes(1, 2)))[:, None]
-    mixtures = np.zeros((2, count + 1, 4, 4))
-    mixtures[0, :-1] = estimate_covariances(kets)
-    # A heading is the qubit (cos θ/2, sin θ/2).
-    z, x = sum_all(np.array([deviations.cos, deviations.sin])) / (2 * hypotheses)
-    mixtures[1, :-1, :2, :2] = np.array([[0.5 + z, x], [x, 0.5 - z]]).transpose(2, 0, 1)
-    for side, outside in enumerate(
-        [1 / (1 + LIMITS_PER_STATE**2), min(radians * radians / 4, 0.5)]
-    ):
-        mixtures[side, -1] = np.diag([1 - outside, outside, 0, 0])
-    rounded = np.rint(mixtures * 2**core.f).astype(np.int64).reshape(-1, 4, 4)
-    entropies = core.measure_entropies(states.to_complex(rounded)).reshape(2, -1)
-    located, oriented = entropies[:, :-1] <= entropies[:, -1:]
-    return located, oriented, int(entropies[0, :-1].sum()) / 2**core.f / max(count, 1)
+    outside = 1 / (1 + LIMITS_PER_STATE**2)
+    mixtures = np.append(estimate_covariances(kets), [np.diag([1 - outside, outside, 0, 0])], 0)
+    rounded = np.rint(mixtures * 2**core.f).astype(np.int64)
+    entropies, limit = np.split(core.measure_entropies(states.to_complex(rounded)), [count])
+    # A heading is the qubit (cos θ/2, sin θ/2), whose entropy falls as its Bloch vector grows.
+    z, x = sum_all(np.array([deviations.cos, deviations.sin])) / hypotheses
+    oriented = np.sqrt(z * z + x * x) >= 1 - radians * radians / 2
+    return entropies <= limit, oriented, int(entropies.sum()) / 2**core.f / max(count, 1)
 
 
 def estimate_covariances(samples: FloatArray) -> FloatArray:

@@ -60,19 +60,21 @@ def tie_poses(
 def tie_biases(framework: Framework, deviations: FloatArray) -> Framework:
     """Add the priors of the free bodies' biases, whose `deviations` are in the core's units.
 
-    Each is an exact range between two further frozen bodies, which must have the same pose. One of
-    its radios is the free body. The other is its prediction, which must hold the negated bias.
+    Each is an exact range between two of four further frozen bodies, which must have the same pose.
+    Both pairs take turns, so that the engine does not stall. One of a range's radios is the free
+    body. The other is its prediction, which must hold the negated bias.
     """
     size, last = len(deviations), framework.links[-1]
     free = np.flatnonzero(framework.bodies["mobility"][:size, BIAS] != OFF)
     links, rows = np.zeros(len(free), relax.LINK), np.zeros(len(free), relax.ROW)
     rows["range"] = rows["b"][:, X] = MAX_POINT_UNITS
     rows["deviation"] = to_logarithm(deviations[free].clip(1, MAX_POINT_UNITS))
-    links["ends"], links["radios"] = (2 * size, 2 * size + 1), np.column_stack([free, free + size])
+    links["ends"] = 2 * size + np.resize(range(4), (len(free), 2))
+    links["radios"] = np.column_stack([free, free + size])
     links["rows"], links["deviation"] = 1, rows["deviation"]
     links["gain"] = last["gain"] + last["deviation"] - links["deviation"]  # all links have this sum
     return Framework(
-        np.concatenate([framework.bodies, framework.bodies[-2:]]),
+        np.concatenate([framework.bodies, framework.bodies[[-1] * 4]]),
         np.concatenate([framework.links, links]),
         np.concatenate([framework.rows, rows]),
     )
