@@ -133,8 +133,6 @@ def _check_previous(previous: object, reports: Decoded, agents: int) -> bytes | 
     leads = [times[i] - trail.times.item(-1) for i, trail in trails.items() if i in times]
     if leads and min(leads) > 0:
         raise InvalidInput(f"previous is {min(leads) / MILLI:g} s newer than the trails")
-    if trails and all(trail.flat != state.flat for trail in trails.values()):
-        raise InvalidInput(f"previous has flat={state.flat}, unlike the trails")
     return previous.checkpoint
 
 

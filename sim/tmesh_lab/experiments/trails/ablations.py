@@ -62,7 +62,7 @@ ABLATIONS: dict[str, tuple[dict[str, Any], str]] = {
     "muting hearsay": ({"mute_hearsay": False}, "2 of 7 sighting"),
     "momentum": (_change_phases(frictions=(_NEVER, _NEVER)), "16 honest"),
     "the wide phase": ({"search": RECIPE.search[1:]}, "16, four neighbours"),
-    "more sweeps for long links": ({"sweeps_per_metre": 0, "max_rounds": 1}, "7, 50 m apart"),
+    "the test of convergence": ({"max_rounds": 1}, "7, 50 m apart"),
     "level layouts": ({"lay_out": False}, "7, 50 m apart"),
     "lighter masses along z": ({"vertical_mass": _NEVER}, "7, 50 m apart"),
     "a heavier prior of biases": ({"bias_prior": 1}, "Turku, seven robots"),

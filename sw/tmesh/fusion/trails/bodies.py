@@ -118,9 +118,8 @@ class Bodies:
         survey, recipe, coordinates = self._survey, self._recipe, self._to_coordinates(poses)
         free = self._newest[~survey.known.nodes[self.node_of_body[self._newest]]]
         tolerance = recipe.tolerance * survey.deviation / self._rounded.unit
-        for sweeps in plan_rounds(survey, poses.places, recipe)[
-            : max(recipe.max_rounds - spent, 1)
-        ]:
+        rounds = plan_rounds(survey, poses.places, recipe)
+        for sweeps in rounds[: max(len(rounds) - spent, 1)]:
             schedule = plan_sweeps(phase, sweeps, survey.paths.flat)
             operands = self._balance_masses(coordinates), coordinates, self._mark_bodies(silenced)
             reply = core.relax(*operands, schedule, noisy=noisy, judged=1 if noisy else HYPOTHESES)

@@ -61,7 +61,7 @@ def measure_segment(start: float, a: Pose, end: float, b: Pose) -> Segment:
     """Measure the motion from the pose `a` at the time `start` to `b` at `end`."""
     seconds = max(end - start, 1e-6)
     velocity = (b[0] - a[0]) / seconds, (b[1] - a[1]) / seconds, (b[2] - a[2]) / seconds
-    is_zero = math.hypot(b[0], b[1], b[2], b[6]) < _MIN_NOISE and math.hypot(*a[:3]) > _MAX_NOISE
+    is_zero = math.hypot(*b[:3], b[6]) < _MIN_NOISE and math.hypot(*a[:3], 2 * a[6]) > _MAX_NOISE
     return Segment((start + end) / 2, seconds, velocity, measure_yaw(a, b) / seconds, is_zero)
 
 
@@ -80,8 +80,10 @@ def compare_segments(
         _MAX_NOISE if ends_at_zero else _MIN_NOISE + acceleration * lever,
         min(_SIGMAS * usual, _MAX_NOISE + _MAX_ACCELERATION * lever),
     )
-    noise = min(max(_SIGMAS * math.sqrt(roughness.square_radians), _MIN_NOISE), _MAX_NOISE)
-    max_radians = noise + _YAW_RATE * seconds
+    noise = _SIGMAS * math.sqrt(roughness.square_radians)
+    max_radians = min(max(noise, _MIN_NOISE), _MAX_NOISE) + _YAW_RATE * seconds
+    if ends_at_zero and roughness.segments >= _MIN_MEMORY:
+        max_radians = min(max_radians, max(noise, _MAX_NOISE))
     is_surprise = metres > max_metres or radians > max_radians
     return is_surprise, min(metres, max_metres), min(radians, max_radians)
 

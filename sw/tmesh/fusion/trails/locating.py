@@ -18,7 +18,7 @@ from tmesh.fusion.trails.refinement import refine_hypotheses
 from tmesh.fusion.trails.report import MILLI
 from tmesh.fusion.trails.search import SheafCheck, check_sheaf, judge_edges, search_hypotheses
 from tmesh.fusion.trails.survey import TrailSurvey
-from tmesh.fusion.trails.widening import widen_heights
+from tmesh.fusion.trails.widening import widen_hypotheses
 
 
 @dataclasses.dataclass(frozen=True)
@@ -49,23 +49,24 @@ def acquire_poses(
         return _grant_nothing(survey, check)
 
     refined = refine_hypotheses(survey, candidates.poses, check, core, recipe)
-    if survey.known.nodes[: survey.paths.robots].any():  # the track has chosen the frame
-        grants = grant_poses(survey, rigid, candidates, check, refined, core, recipe)
-        return Solution(survey, check, refined.poses, grants, _list_reasons(survey, check, grants))
-    anchored = anchoring.is_anchored(survey, check, refined.poses, recipe)
-    poses = anchoring.change_frame(survey, check.members, refined.poses, anchored)
-    if not (anchored and (survey.known.anchors & check.group).any()):
+    poses, anchored, backed = refined.poses, False, False
+    is_joining = survey.known.nodes[: survey.paths.robots].any()  # the track has chosen the frame
+    if not is_joining:
+        anchored = anchoring.is_anchored(survey, check, poses, recipe)
+        poses = anchoring.change_frame(survey, check.members, poses, anchored)
+    if not (is_joining or (anchored and (survey.known.anchors & check.group).any())):
         least = survey.deviation if recipe.weigh_members else 1e9
         poses = mixture.remove_gauge(poses, check.members, least, core)
         # A node without any inlier may lie anywhere in a rival, and must not seem to move the rest.
         astray = np.column_stack([survey.count_links(holds) == 0 for holds in candidates.holds.T])
         rivals = mixture.remove_gauge(candidates.poses, check.members, least, core, astray)
         candidates = dataclasses.replace(candidates, poses=rivals)
+    if recipe.widening:
+        poses = widen_hypotheses(survey, check.kept, poses, recipe)
     refined = dataclasses.replace(refined, poses=poses)
     grants = grant_poses(survey, rigid, candidates, check, refined, core, recipe)
-    grants, backed = back_grants(survey, check, grants)
-    if not anchored:
-        poses, grants = widen_heights(survey, check.kept, poses, grants, recipe)
+    if not is_joining:
+        grants, backed = back_grants(survey, check, grants)
 
     stages = []
     if traced:

@@ -18,6 +18,8 @@ class Phase:
     silencing: bool = True  #: whether it leaves out the forces of silenced robots
     rows: int | None = None  #: it samples the residuals, so that each body keeps at least so many
     balanced: bool = True  #: whether each body's mass along z follows its stiffness along z
+    #: The least share of its speed that a body loses. With less, rounding errors heat it up.
+    min_damping: tuple[float, float] = (0.0125, 0.04)
 
     @property
     def full_loss(self) -> float:
@@ -49,9 +51,9 @@ class TrailRecipe:
     #: A body's mass along z is so many times its ranges' stiffness, since their slopes change.
     vertical_mass: float = 3.0
     sweeps: float = 50.0  #: S is this times 1 + √nodes
-    #: A phase that must converge has an S of at least this times the swarm's radius or short edges.
-    sweeps_per_metre: float = 10.0
-    max_metres: float = 100.0  #: a greater length adds no sweeps
+    #: A phase that must converge has an S of at least this times the swarm's radius, in edges.
+    sweeps_per_hop: float = 200.0
+    max_hops: float = 5.0  #: a greater radius adds no sweeps
     tolerance: float = 2.0  #: such a phase repeats if it moved most nodes by so many deviations
     max_rounds: int = 3  #: it runs at most so often, and S doubles each time
     #: The weight of a bias' prior. A link's errors last, so its rows count too often without it.
@@ -80,7 +82,7 @@ class TrailRecipe:
     retries: int = 2  #: how often the hypotheses relax again without those robots, at most
     retry: Phase = Phase(0.6, (8, 30), (100, 2.5), (100, 2), rows=128)
     mirror: bool = True  #: whether the best hypothesis' mirror image joins the others
-    settle: Phase = Phase(0.25, (10, 30), (5, 2.5), (5, 2))
+    settle: Phase = Phase(0.25, (10, 30), (5, 2.5), (5, 2), min_damping=(0.005, 0.04))
     margin: float = 1.2  #: how much more loss than the best hypothesis a rival has, at most
     #: Where a hypothesis fits a link better than the best one does, that counts so many times.
     #: Noise alone thus rules out no rival, although it adds up with the number of links.
@@ -96,6 +98,8 @@ class TrailRecipe:
 
     # Collapse
     weigh_members: bool = True  #: whether a node that moves against the others counts less in ALIGN
+    #: A variance is at least so many Cramér–Rao bounds, since these take the neighbours for known.
+    widening: float = 3.0
     max_tilt: float = 0.03  #: the σ of a z that no climbing fixes, as a share of the median edge
     limit_metres: float = 0.5  #: the greatest spread of a place, unless the next is more
     limit_share: float = 0.025  #: of the median length of a link

@@ -27,12 +27,13 @@ def count_sweeps(survey: TrailSurvey, recipe: TrailRecipe) -> int:
 def plan_rounds(survey: TrailSurvey, places: FloatArray, recipe: TrailRecipe) -> list[int]:
     """Return S for each round of a phase that must converge from `places` (nodes, 3, h).
 
-    A wide swarm tilts and bends so slowly that a short round would seem to have converged.
+    A long swarm bends so slowly that a short round would seem to have converged.
     """
     robots = places[np.flatnonzero(survey.group[: survey.paths.robots]), :, 0]
     radius = float(find_median(np.abs(robots - find_median(robots)).max(axis=1)))
-    least = round(recipe.sweeps_per_metre * min(max(survey.short, radius), recipe.max_metres))
-    return [max(count_sweeps(survey, recipe), least) << k for k in range(recipe.max_rounds)]
+    hops = min(radius / (survey.length + survey.deviation), recipe.max_hops)
+    first = max(count_sweeps(survey, recipe), round(recipe.sweeps_per_hop * hops))
+    return [first << doublings for doublings in range(recipe.max_rounds)]
 
 
 @functools.lru_cache(maxsize=32)  # the ticks of a stream mostly have one schedule
@@ -42,7 +43,7 @@ def plan_sweeps(phase: Phase, scale: int, flat: bool) -> Table:
     last, widths = len(sweeps) - 1, to_logarithm(phase.row_widths)
     # Momenta count widths, so a narrower width has a friction of its own.
     narrowing = int(widths[0] - widths[1]) * _LN_2 / OCTAVE / last
-    damping = [min(max(f / scale - narrowing, 2**-10), 1) for f in phase.frictions]
+    damping = np.clip(np.divide(phase.frictions, scale) - narrowing, phase.min_damping, 1)
     start, end = to_logarithm([phase.row_widths, phase.link_widths, damping, phase.flattening]).T
     ramps = (start + np.outer(range(last + 1), end - start) // last).T
     sweeps["row_width"], sweeps["link_width"], sweeps["damping"], _ = ramps

@@ -103,7 +103,7 @@ def _add_landmarks(
                 since[paths.index[key]] = report.times[keyframe] - recipe.block * paths.step
     known = Known(placed, np.zeros_like(placed), team.poses, since)
     second = survey_trails(paths, first.faults, recipe, known)
-    found = acquire_poses(second, core, recipe)
+    landmarks = acquire_poses(second, core, recipe)
     survey = dataclasses.replace(
         first,
         rows=Rows.join(first.rows, second.rows),
@@ -112,9 +112,9 @@ def _add_landmarks(
         shares=np.append(first.shares, second.shares),
         firm=np.append(first.firm, second.firm),
     )
-    check = judge_edges(survey, np.append(team.check.losses, found.check.losses), recipe)
-    states = np.where(private[:, None, None], found.poses.to_states(), team.poses.to_states())
-    located = np.where(private, found.grants.located, team.grants.located)
+    check = judge_edges(survey, np.append(team.check.losses, landmarks.check.losses), recipe)
+    states = np.where(private[:, None, None], landmarks.poses.to_states(), team.poses.to_states())
+    located = np.where(private, landmarks.grants.located, team.grants.located)
     return dataclasses.replace(
         team,
         survey=survey,

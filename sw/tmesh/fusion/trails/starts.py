@@ -6,7 +6,7 @@ from tmesh.core.golden.logarithms import ANGLE_BITS
 from tmesh.core.isa.relax import HYPOTHESES
 from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.fusion.trails.paths import find_median
-from tmesh.fusion.trails.poses import HypothesisPoses
+from tmesh.fusion.trails.poses import FULL_TURN, HypothesisPoses, to_headings
 from tmesh.fusion.trails.recipe import TrailRecipe
 from tmesh.fusion.trails.survey import MAX_POINT_UNITS, TrailSurvey
 
@@ -24,15 +24,23 @@ def scatter_nodes(survey: TrailSurvey, recipe: TrailRecipe) -> HypothesisPoses:
     states = np.concatenate([places, draws[:, 3:], np.zeros_like(places[:, :1])], axis=1)
     known, is_inner = survey.known, survey.ends[:, 1] < survey.paths.floor
     own, other = arcs = np.hstack([survey.ends[is_inner].T, survey.ends[is_inner].T[::-1]])
-    if recipe.lay_out and len(own) and not known.nodes[: survey.paths.robots].any():
-        edges = survey.link_of_row
-        lengths = (np.bincount(edges, survey.rows.lengths) / np.bincount(edges))[is_inner]
+    edges = survey.link_of_row
+    lengths = np.tile((np.bincount(edges, survey.rows.lengths) / np.bincount(edges))[is_inner], 2)
+    is_joining = known.nodes[: survey.paths.robots].any()
+    if recipe.lay_out and len(own) and not is_joining:
         linked = np.unique(own)
-        layouts = _lay_out(np.searchsorted(linked, arcs), np.tile(lengths, 2), HYPOTHESES // 2)
+        layouts = _lay_out(np.searchsorted(linked, arcs), lengths, HYPOTHESES // 2)
         states[linked, :2] += np.dstack([layouts, layouts[:, ::-1]])
     states[known.nodes] = known.poses.to_states()[known.nodes, :, :1]
     for node in np.unique(own[known.nodes[other]]).tolist():
-        states[node, :3] += find_median(states[other[known.nodes[other] & (own == node)], :3])
+        leading = np.flatnonzero(known.nodes[other] & (own == node))
+        if is_joining:  # starts on one side of the neighbours would miss the mirror image
+            nearest = leading[lengths[leading].argmin()]
+            circle = to_headings(np.arange(0, FULL_TURN, FULL_TURN // HYPOTHESES))
+            states[node, :2] += lengths[nearest] * np.array(circle)
+            states[node, :3] += states[other[nearest], :3]
+        else:
+            states[node, :3] += find_median(states[other[leading], :3])
     return HypothesisPoses.from_states(states)
 
 

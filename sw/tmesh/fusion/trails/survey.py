@@ -51,7 +51,6 @@ class TrailSurvey:
     unit: float  #: the core's unit of length, in metres
     deviation: float  #: the robots' median deviation of a row, in metres
     length: float  #: their median length of a link
-    short: float  #: the length below which a third of the robots have their median link
     origin: IntArray  #: (3,): the origin of the shared frame's node, in millimetres
     level: int  #: the height of the floor's node, likewise
     known: Known
@@ -93,7 +92,6 @@ def survey_trails(
     authors, others, lengths, variances = (column[is_used] for column in columns)
     typical, deviations = (_find_medians(authors, x) for x in (lengths, np.sqrt(variances)))
     length, deviation = (float(find_median(x)) if len(x) else 1.0 for x in (typical, deviations))
-    short = float(np.sort(typical)[len(typical) // 3]) if len(typical) else length
     reach = _find_reach(paths, authors, others, lengths, faults, recipe)
     usable &= ~mark_vague(paths, rows, deviations, faults, recipe)
     rows, parts = rows.select(usable), parts[usable]
@@ -128,18 +126,7 @@ def survey_trails(
         *_share_votes(ends, paths.robots, faults, sure),
     )
     return TrailSurvey(
-        paths,
-        faults,
-        *evidence,
-        linked,
-        group,
-        unit,
-        deviation,
-        length,
-        short,
-        origin,
-        level,
-        known,
+        paths, faults, *evidence, linked, group, unit, deviation, length, origin, level, known
     )
 
 

@@ -1,48 +1,85 @@
-"""Widens an acquisition's hypotheses along z, where the motion is too small for their spread.
+"""Widens an acquisition's hypotheses to the Cramér–Rao bound of each z and heading.
 
-Without heights, only the robots' relative motion fixes how a swarm is tilted. Across long edges
-that force falls below the core's resolution, so all hypotheses stay where they began, and agree.
+Long level ranges hardly resist a vertical shift, and a short trail hardly resists a rotation. Such
+weak forces take more sweeps than any bound of work allows. The hypotheses then stay where they
+began, and agree although the measurements say little.
 """
-
-import dataclasses
 
 import numpy as np
 
-from tmesh.core.isa.relax import Z
-from tmesh.core.numeric import BoolArray
-from tmesh.fusion.trails.granting import Grants
-from tmesh.fusion.trails.poses import HypothesisPoses
+from tmesh.core.isa.relax import BIAS, HEADING, HYPOTHESES, Z
+from tmesh.core.numeric import BoolArray, FloatArray
+from tmesh.fusion.sheaf.motions import sum_all
+from tmesh.fusion.trails.bodies import add_drift, allow_for_scales
+from tmesh.fusion.trails.paths import find_median
+from tmesh.fusion.trails.poses import RADIAN, HypothesisPoses, subtract_states
 from tmesh.fusion.trails.recipe import TrailRecipe
+from tmesh.fusion.trails.refinement import place_rows
+from tmesh.fusion.trails.rows import Rows
 from tmesh.fusion.trails.survey import TrailSurvey
 
 
-def widen_heights(
-    survey: TrailSurvey,
-    kept: BoolArray,
-    poses: HypothesisPoses,
-    grants: Grants,
-    recipe: TrailRecipe,
-) -> tuple[HypothesisPoses, Grants]:
-    """Give each z at least the variance that the Fisher information of the `kept` edges allows.
+def widen_hypotheses(
+    survey: TrailSurvey, kept: BoolArray, poses: HypothesisPoses, recipe: TrailRecipe
+) -> HypothesisPoses:
+    """Give each free robot's z and heading at least the variance that the `kept` edges allow."""
+    paths, states = survey.paths, poses.to_states()
+    length = survey.length + survey.deviation
+    priors = np.diag(1 / np.square([length, length, recipe.max_tilt * length, 1]))
+    information = _measure_information(survey, kept, poses, recipe) / recipe.widening
+    least = _invert_diagonals(information + priors) * [0, 0, 1, RADIAN * RADIAN]
+    least[paths.grounded, Z] = least[survey.known.nodes] = least[paths.robots :] = 0
+    errors = subtract_states(states, states[..., :1])[:, :BIAS]
+    variances = sum_all(np.square(errors)) / (HYPOTHESES - 1)
+    factors = np.sqrt(np.maximum(least / np.maximum(variances, 1e-12), 1))
+    states[:, :BIAS] += errors * (factors[..., None] - 1)
+    return HypothesisPoses.from_states(states)
 
-    Only the changes of an edge's slope count, since a tilt and the biases absorb its mean.
-    """
+
+def _measure_information(
+    survey: TrailSurvey, kept: BoolArray, poses: HypothesisPoses, recipe: TrailRecipe
+) -> FloatArray:
+    """Return the Fisher information (nodes, 4, 4) about each pose, if all others were known."""
     paths, chosen = survey.paths, kept[survey.link_of_row]
-    rows, edges = survey.rows.select(chosen), survey.link_of_row[chosen]
-    if paths.grounded.any() or rows.planar.any():
-        return poses, grants
-    a, b = poses.places[rows.ends, Z, 0] + rows.points[Z]
-    slopes = (b - a) / np.maximum(rows.lengths, survey.deviation)
-    slopes -= np.bincount(edges, slopes)[edges] / np.bincount(edges)[edges]
-    weights = np.tile(slopes * slopes / rows.variances, 2)
-    information = np.bincount(rows.ends.ravel(), weights, paths.nodes)
-    least = 1 / (information + 1 / np.square(recipe.max_tilt * survey.length + survey.unit))
-    factors = np.ones((paths.nodes, 4, 1))
-    factors[:, Z, 0] = np.sqrt(np.maximum(least * grants.located / grants.covariances[:, Z, Z], 1))
-    places = poses.places + (poses.places - poses.places[..., :1]) * (factors[:, :3] - 1)
-    samples, covariances = (
-        grants.samples * factors,
-        grants.covariances * (factors * factors.swapaxes(1, 2)),
-    )
-    grants = dataclasses.replace(grants, samples=samples, covariances=covariances)
-    return dataclasses.replace(poses, places=places), grants
+    rows, newest = survey.rows.select(chosen), paths.lengths[survey.rows.ends[:, chosen]] - 1
+    rows = allow_for_scales(survey, add_drift(paths, rows, newest), newest, recipe)
+    weights, gradients = 1 / rows.variances, _compute_gradients(rows, poses)
+
+    # An edge's bias absorbs a part of the mean of its ranges. A tilt of the swarm absorbs all of
+    # that mean along z, unless something else holds the other end's z.
+    sides = 2 * survey.link_of_row[chosen] + (rows.ends > rows.ends[::-1])
+    ranging = np.tile(weights * ~rows.planar, 2)
+    masses = np.bincount(sides.ravel(), ranging)[sides] + 1e-30
+    absorbed = 1 - 1 / np.sqrt(1 + masses * np.square(find_median(paths.noise.bias)))
+    is_held = survey.known.nodes | paths.grounded
+    is_held[rows.ends[:, rows.normals[Z] != 0]] = True
+    for axis, gradient in enumerate(gradients):
+        means = np.bincount(sides.ravel(), gradient.ravel() * ranging)[sides] / masses
+        shares = np.where(is_held[rows.ends[::-1]], absorbed, 1) if axis == Z else absorbed
+        gradient -= means * shares * ~rows.planar
+
+    products = (gradients[:, None] * (gradients * weights)).reshape(16, -1)
+    sums = [np.bincount(rows.ends.ravel(), product, paths.nodes) for product in products]
+    return np.transpose(sums).reshape(-1, 4, 4)
+
+
+def _compute_gradients(rows: Rows, poses: HypothesisPoses) -> FloatArray:
+    """Return how each residual changes (4, 2, m) with x, y, z and the heading of both its ends."""
+    a, b, normals = place_rows(rows, poses)
+    distances = np.sqrt(sum_all(np.square(b - a)))[:, None] + 1e-9
+    directions = np.where(rows.planar[:, None], normals, (b - a) / distances).T
+    x, y, _ = np.moveaxis(b - poses.places[rows.ends, :, 0], 2, 0)
+    gradients = np.empty((4, *rows.ends.shape))
+    gradients[:HEADING] = directions[:, None]
+    gradients[HEADING] = x * directions[1] - y * directions[0]
+    return gradients * [[-1], [1]]
+
+
+def _invert_diagonals(matrices: FloatArray) -> FloatArray:
+    """Return the diagonals of the inverses (m, 4), by Gauss–Jordan steps in a fixed order."""
+    both = np.concatenate([matrices * (1 + 1e-9 * np.eye(4)), 0 * matrices + np.eye(4)], axis=2)
+    for k in range(4):
+        pivots = both[:, k] / both[:, k, k, None]
+        both -= both[..., k, None] * pivots[:, None]
+        both[:, k] = pivots
+    return both[..., 4:].diagonal(axis1=1, axis2=2).copy()

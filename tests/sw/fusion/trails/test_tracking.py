@@ -229,6 +229,15 @@ def test_wrongly_learned_scales_do_not_block_the_track_for_good():
     assert_right(world, fused, world.truth[-1])
 
 
+def test_a_track_of_rovers_outlasts_its_only_drone():
+    world = World(flat=True, motion="wander")
+    ticks = world.replay([25, 30])
+    *rovers, last = next(ticks)[1]
+    mixed = fuse([*rovers, dataclasses.replace(last.to_report(), flat=False)], 1)
+    _, trails, truth = next(ticks)
+    assert_right(world, fuse([*trails[:4], None], 1, previous=mixed), truth[:4])
+
+
 def test_f_robots_alone_neither_advance_nor_end_a_track():
     world, seen, results = record_formation()
     fused = fuse([seen[80][0][0], *4 * [None]], 1, previous=results[60])
@@ -293,8 +302,20 @@ def test_a_previous_result_that_does_not_fit_gets_one_line():
         results[60].value.relative_covariance(0, 9)
 
 
-@pytest.mark.parametrize("seed", [5083, 5180, 5202])
-def test_far_and_slow_drones_without_heights_state_their_tilt(seed):
+HARD_MISSIONS = {
+    "far and slow drones tilt": 5083,
+    "far drones whose biases exceed their noise": 5181,
+    "two keyframes after a reboot": 5151,
+    "a pair that moves along its line of sight": 7131,
+    "a third drone can swing about a far pair": 8292,
+    "a newcomer fits on both sides of a pair": 6303,
+    "a newcomer far from nearly level anchors": 6336,
+    "a restart changes little but the yaw": 8299,
+}
+
+
+@pytest.mark.parametrize("seed", HARD_MISSIONS.values(), ids=HARD_MISSIONS)
+def test_weak_evidence_gives_no_wrong_pose(seed):
     counts = count_poses(seed)
     assert counts["wrong"] == 0 < counts["published"]
 
