@@ -10,6 +10,7 @@ from tmesh.core.numeric import FloatArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.fusion.trails import mixture
+from tmesh.fusion.trails.anchoring import list_spoofed
 from tmesh.fusion.trails.bodies import Bodies
 from tmesh.fusion.trails.locating import Solution
 from tmesh.fusion.trails.paths import find_median
@@ -49,9 +50,16 @@ def is_better(
         return bool(is_undisputed) or _refutes_track(acquired, track, both, core, recipe)
     if has_more or acquired.anchored != track.anchored:
         return bool(has_more) or acquired.anchored
+    if track.anchored and _count_spoofed(track) > _count_spoofed(acquired) + survey.faults:
+        return True  # the track's frame is wrong, as when drones bring the first altitudes
     loses_none = (new >= old).all() and not absent
     gains = (tracked[0] + tracked[1]) / (fresh[0] + fresh[1])
     return bool(loses_none and find_median(gains) > np.square(recipe.audit_gain))
+
+
+def _count_spoofed(solution: Solution) -> int:
+    located = solution.grants.located
+    return len(list_spoofed(solution.survey, solution.check, solution.poses, located))
 
 
 def _refutes_track(

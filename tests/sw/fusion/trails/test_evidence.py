@@ -107,6 +107,17 @@ def test_only_more_than_f_drones_give_the_ground_and_a_tag_their_altitude(rovers
         assert fused.spoofed == ()
 
 
+def test_drones_that_join_rovers_lift_the_anchored_map_to_its_altitude():
+    team = Team(8, 6)
+    team.trails, team.active = [Trail(RTK, flat=robot < 6) for robot in range(8)], range(6)
+    team.measure = lambda trail, robot, place: trail.add_position(team.time, UTM + place)
+    fused = fuse([*team.record(31)[:6], None, None], 1)
+    team.active = range(8)
+    *_, fused = team.follow(1, 12, fused)  # the drones join, and an audit follows
+    assert fused.spoofed == ()
+    np.testing.assert_allclose([*fused.value.positions.values()] - UTM, team.places, atol=0.3)
+
+
 def test_robots_without_a_receiver_leave_rtk_its_precision():
     team = Team(7, 7)
     team.trails[:3] = [Trail(RTK, flat=True) for _ in range(3)]
@@ -172,7 +183,7 @@ def test_a_vague_member_takes_no_more_poses_than_a_silent_one(sensor, drift):
         silent = fuse([None, *team.trails[1:]], 1, previous=silent)
         assert fused.value.poses.keys() >= silent.value.poses.keys()
         assert team.measure_error(fused, silent.value.poses) < 0.5
-        assert drift.scale or fused.reasons[0] == "no link"
+        assert fused.reasons[0] == "no link"
 
 
 def test_tags_that_one_robot_sees_are_mapped_and_take_no_pose():
