@@ -5,15 +5,14 @@ import dataclasses
 import numpy as np
 
 from tmesh.core.isa.relax import HYPOTHESES
-from tmesh.core.numeric import BoolArray, FloatArray
+from tmesh.core.numeric import BoolArray
 from tmesh.fusion.core import CountingCore
-from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.fusion.trails.bodies import Bodies, add_drift, allow_for_scales
 from tmesh.fusion.trails.framework import MIN_UNITS
 from tmesh.fusion.trails.paths import find_median
-from tmesh.fusion.trails.poses import HypothesisPoses, turn_points
+from tmesh.fusion.trails.poses import HypothesisPoses
 from tmesh.fusion.trails.recipe import TrailRecipe
-from tmesh.fusion.trails.rows import Rows
+from tmesh.fusion.trails.residuals import compute_residuals
 from tmesh.fusion.trails.search import SheafCheck
 from tmesh.fusion.trails.survey import TrailSurvey
 
@@ -65,7 +64,7 @@ def mark_slipped(
     rows, edges = survey.rows.select(chosen), survey.link_of_row[chosen]
     newest = paths.lengths[rows.ends] - 1
     rows = allow_for_scales(survey, add_drift(paths, rows, newest), newest, recipe)
-    squares = np.square(_compute_residuals(rows, poses))
+    squares = np.square(compute_residuals(rows, poses))
     variances = np.maximum(rows.variances, np.square(MIN_UNITS * survey.unit))
     excess = squares / (variances + squares / full) - recipe.max_loss
     # Each end of an edge has a sum of its own, since the keyframes are each robot's.
@@ -77,17 +76,3 @@ def mark_slipped(
         high, low, total = (np.bincount(nodes, x, paths.nodes) for x in (sums > 0, sums < 0, sums))
         slipped |= (high > np.maximum(low, survey.faults)) & (total > full)
     return slipped
-
-
-def place_rows(rows: Rows, poses: HypothesisPoses) -> tuple[FloatArray, FloatArray, FloatArray]:
-    """Return both points and the normal (m, 3) of each row, in the first hypothesis' frame."""
-    angles, places = poses.angles[rows.ends, :1], poses.places[rows.ends, :, :1]
-    a, b = (places[k] + turn_points(rows.points[:, k].T[..., None], angles[k]) for k in range(2))
-    return a[..., 0], b[..., 0], turn_points(rows.normals.T[..., None], angles[0])[..., 0]
-
-
-def _compute_residuals(rows: Rows, poses: HypothesisPoses) -> FloatArray:
-    """Return each row's residual in the first hypothesis, in metres."""
-    a, b, normals = place_rows(rows, poses)
-    ranges = np.sqrt(sum_all(np.square(b - a))) + sum_all(poses.biases[rows.ends.T, 0])
-    return np.where(rows.planar, sum_all(normals * (b - a)), ranges - rows.lengths)

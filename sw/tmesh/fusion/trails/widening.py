@@ -14,7 +14,7 @@ from tmesh.fusion.trails.bodies import add_drift, allow_for_scales
 from tmesh.fusion.trails.paths import find_median
 from tmesh.fusion.trails.poses import RADIAN, HypothesisPoses, subtract_states
 from tmesh.fusion.trails.recipe import TrailRecipe
-from tmesh.fusion.trails.refinement import place_rows
+from tmesh.fusion.trails.residuals import place_rows
 from tmesh.fusion.trails.rows import Rows
 from tmesh.fusion.trails.survey import TrailSurvey
 
