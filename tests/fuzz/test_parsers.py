@@ -524,6 +524,7 @@ NAMES = list(PARSERS)
 
 
 @pytest.mark.parametrize("name", NAMES)
+@pytest.mark.slow_cases(name=["voter", "journal of a voter", "journal of a ledger"])  # legacy
 def test_a_parser_raises_only_what_it_declares(name: str) -> None:
     valid, parse, declared = PARSERS[name]
     for data in valid:
