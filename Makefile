@@ -45,6 +45,8 @@ fpga: $(VENV)/.fpga ## place and route
 
 robots: $(VENV)/.robots ## DDS for `tmesh ros`, and MuJoCo for the example that flies
 
+pynq: $(VENV)/.pynq ## PYNQ, for the tests of the engine in a SoC
+
 clean: ## remove all that the targets made
 	rm -rf build $(VENV) .pytest_cache .mypy_cache .ruff_cache .hypothesis
 
@@ -69,7 +71,7 @@ $(VENV)/.run: requirements/run.lock pyproject.toml $(VENV)/.uv
 	$(call step,installing tmesh,$(call install,--no-deps --no-build-isolation --editable .))
 	@touch $@
 
-EXTRAS := dev fpga robots docs mutants
+EXTRAS := dev fpga robots pynq docs mutants
 $(EXTRAS:%=$(VENV)/.%): $(VENV)/.%: requirements/%.lock $(VENV)/.run
 	$(call step,installing $<,$(call install,--require-hashes -r $<))
 	@touch $@
