@@ -1,4 +1,4 @@
-"""Acquisition: finds poses from a window of keyframes alone. docs/trails.md explains the method."""
+"""Acquisition: finds poses from a window of keyframes alone. docs/method.md explains the method."""
 
 import dataclasses
 

@@ -1,4 +1,4 @@
-"""All constants of the method that fuses trails. Changing one changes the bits of the value."""
+"""The parameters of search and filter. Changing one changes the bits of the value."""
 
 import dataclasses
 

@@ -1,4 +1,4 @@
-"""The collapse of the kind *trail*: acquire once, then track. docs/trails.md explains the method.
+"""The collapse of the kind *trail*: acquire once, then track. docs/method.md explains the method.
 
 A tick is a pure function of the reports and one checkpoint. The core does all that is iterated.
 The host uses only integers and the float64 operations that IEEE 754 rounds exactly, in a fixed
