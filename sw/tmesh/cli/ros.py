@@ -159,7 +159,7 @@ def ros(
         domain = parse_domain(os.environ.get("ROS_DOMAIN_ID", ""))
     surveyed, notes = read_anchors(anchors) if anchors else ({}, [])
     if flat and any(z for _, _, z in surveyed.values()):
-        notes.append("--flat ignores the anchors' heights")
+        notes.append("with --flat, the robots drive at z = 0; --antenna raises their radios")
     settings = BridgeSettings(
         kinds,
         namespace,

@@ -130,9 +130,9 @@ def _apply_options(log: TrailLog, options: ReadOptions) -> TrailLog:
         notes.append(f"surveyed anchors: {list_names(sort_ids(log.anchors))}")
     if any(z for _, _, z in log.anchors.values()):
         if options.flat:
-            notes.append("--flat ignores the anchors' heights")
+            notes.append("with --flat, the robots drive at z = 0; --antenna raises their radios")
         elif log.flat and options.flat is None:
-            notes.append("only the anchors have heights; if all radios are level, use --flat")
+            notes.append("only the anchors have heights; for robots at z = 0, use --flat")
         log = replace(log, flat=False)
     if log.sensor and not options.sensor:
         fields = f"metres={log.sensor.metres:g},range_share=0,bearing_degrees=0"

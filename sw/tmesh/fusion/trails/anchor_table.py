@@ -16,6 +16,7 @@ class AnchorTable:
 
     def __init__(self) -> None:
         self._points: dict[str, Point] = {}
+        self.raised: set[str] = set()  #: the anchors whose z is not 0
         self._last_measured = -math.inf, ""  # the time, and the name
         self._choice: tuple[list[str], dict[str, Point]] | None = None  # after its centres
 
@@ -24,6 +25,7 @@ class AnchorTable:
         if len(self._points) == MAX_KNOWN_ANCHORS and name not in self._points:
             raise InvalidInput(f"a trail holds at most {MAX_KNOWN_ANCHORS:,} anchors")
         self._points[name], self._choice = point, None
+        (self.raised.add if point[2] else self.raised.discard)(name)
 
     def note_measurement(self, time: float, name: str) -> None:
         """Remember the anchor that was measured last. Ignore any other landmark."""

@@ -2,7 +2,7 @@
 
 import numpy as np
 
-from tmesh.core.numeric import BoolArray, FloatArray
+from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.fusion.trails.paths import DEGREE, NEVER, find_median
 from tmesh.fusion.trails.poses import HypothesisPoses, turn_points
@@ -20,21 +20,38 @@ def is_anchored(
     survey: TrailSurvey, check: SheafCheck, poses: HypothesisPoses, recipe: TrailRecipe
 ) -> bool:
     """Tell whether the positions and anchors would fix the map's heading without any f robots."""
+    authors, sums = _sum_moments(survey, check.kept, poses)
+    has_z = survey.paths.grounded[survey.paths.frame] or survey.known.anchors.any()
+    if np.count_nonzero(has_z | ~survey.paths.rovers[authors]) <= survey.faults:
+        return False
+    radians = recipe.limit_degrees * DEGREE
+    return _find_least_moment(sums, survey.faults) * radians * radians >= 1
+
+
+def is_steerable(survey: TrailSurvey, poses: HypothesisPoses, recipe: TrailRecipe) -> bool:
+    """Tell whether f robots could turn a tracked map, since the others' positions hardly resist."""
+    authors, sums = _sum_moments(survey, np.ones_like(survey.firm), poses)
+    if len(authors) <= survey.faults:
+        return False  # slow receivers take turns, and `survey_tracks` has counted them all
+    least, whole = (_find_least_moment(sums, faults) for faults in (survey.faults, 0))
+    radians = recipe.limit_degrees * DEGREE
+    return least < recipe.min_leverage * whole and least * radians * radians < 1
+
+
+def _sum_moments(
+    survey: TrailSurvey, kept: BoolArray, poses: HypothesisPoses
+) -> tuple[IntArray, FloatArray]:
+    """Return the robots that measure the frame, and their sums for `_find_least_moment`."""
     rows, links = survey.rows, survey.link_of_row
     eastings = (rows.ends[0] == survey.paths.frame) & (rows.normals[0] != 0)
-    counted = check.kept[links] & (eastings | survey.known.anchors[rows.ends[1]])
+    counted = kept[links] & (eastings | survey.known.anchors[rows.ends[1]])
     rows, links = rows.select(counted), links[counted]
     robots, nodes = survey.ends[links, 0], rows.ends[1]  # a receiver or an anchor is the lever
     weights = INDEPENDENT_POSITIONS / (rows.variances * np.bincount(links)[links])
     points = turn_points(rows.points[:, 1].T[..., None], poses.angles[nodes, :1])[..., 0]
     x, y, _ = (points + poses.places[nodes, :, 0]).T
-    authors = np.unique(robots)
-    has_z = survey.paths.grounded[survey.paths.frame] or survey.known.anchors.any()
-    if np.count_nonzero(has_z | ~survey.paths.rovers[authors]) <= survey.faults:
-        return False
-    sums = np.array([np.bincount(robots, weights * z)[authors] for z in (1, x, y, x * x + y * y)])
-    radians = recipe.limit_degrees * DEGREE
-    return _find_least_moment(sums, survey.faults) * radians * radians >= 1
+    authors, terms = np.unique(robots), (1, x, y, x * x + y * y)
+    return authors, np.array([np.bincount(robots, weights * z)[authors] for z in terms])
 
 
 def _find_least_moment(sums: FloatArray, faults: int) -> float:

@@ -6,6 +6,7 @@ from tmesh.core.isa.relax import BIAS, HEADING, Z
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.sheaf.motions import sum_all
+from tmesh.fusion.trails.anchoring import is_steerable
 from tmesh.fusion.trails.checkpoint import SCALE, Track
 from tmesh.fusion.trails.correction import correct_poses
 from tmesh.fusion.trails.ensemble import START, Ensemble, find_newest
@@ -34,6 +35,8 @@ def filter_ensemble(ensemble: Ensemble, faults: int, core: CountingCore) -> Solu
     edges, links = ensemble.find_edges(survey.ends), survey.link_of_row
     # A keyframe's measurement is a median, whose time still moves while samples arrive.
     fresh = survey.rows.times > edges["time"][links] + paths.step // 4
+    if ensemble.anchored and is_steerable(survey, survey.known.poses, recipe):
+        fresh &= survey.rows.ends[0] != paths.frame
     excess = edges["loss"] / (recipe.max_loss * MILLI)
     silenced = mark_silenced(survey, excess < 1, recipe) | (ensemble.status == Track.UNCONFIRMED)
     # An outlier still pulls weakly, so that a robot that liars have dragged can return.

@@ -15,7 +15,7 @@ Pose: TypeAlias = tuple[float, ...]
 Frame: TypeAlias = tuple[float, float, float, float]
 
 #: The least and the greatest tolerance for noise, in metres or radians.
-_MIN_NOISE, _MAX_NOISE = 0.15, 0.5
+_MIN_NOISE, MAX_NOISE = 0.15, 0.5
 
 #: Any robot may accelerate by half a g, and one with rough motion by 3 g.
 _MIN_ACCELERATION, _MAX_ACCELERATION = 5.0, 30.0
@@ -42,8 +42,8 @@ class Roughness(NamedTuple):
 
     segments: int = 0
     seconds: float = math.inf
-    square_metres: float = (_MAX_NOISE / _SIGMAS) ** 2
-    square_radians: float = (_MAX_NOISE / _SIGMAS) ** 2
+    square_metres: float = (MAX_NOISE / _SIGMAS) ** 2
+    square_radians: float = (MAX_NOISE / _SIGMAS) ** 2
 
     def add(self, seconds: float, metres: float, radians: float) -> "Roughness":
         """Return the means with one more segment's duration and misses."""
@@ -61,7 +61,7 @@ def measure_segment(start: float, a: Pose, end: float, b: Pose) -> Segment:
     """Measure the motion from the pose `a` at the time `start` to `b` at `end`."""
     seconds = max(end - start, 1e-6)
     velocity = (b[0] - a[0]) / seconds, (b[1] - a[1]) / seconds, (b[2] - a[2]) / seconds
-    is_zero = math.hypot(*b[:3], b[6]) < _MIN_NOISE and math.hypot(*a[:3], 2 * a[6]) > _MAX_NOISE
+    is_zero = math.hypot(*b[:3], b[6]) < _MIN_NOISE and math.hypot(*a[:3], 2 * a[6]) > MAX_NOISE
     return Segment((start + end) / 2, seconds, velocity, measure_yaw(a, b) / seconds, is_zero)
 
 
@@ -77,13 +77,13 @@ def compare_segments(
     acceleration = math.hypot(_MIN_ACCELERATION, _SWING_RATE * math.hypot(*other.velocity))
     usual = math.sqrt(roughness.square_metres) if roughness.segments >= _MIN_MEMORY else math.inf
     max_metres = max(
-        _MAX_NOISE if ends_at_zero else _MIN_NOISE + acceleration * lever,
-        min(_SIGMAS * usual, _MAX_NOISE + _MAX_ACCELERATION * lever),
+        MAX_NOISE if ends_at_zero else _MIN_NOISE + acceleration * lever,
+        min(_SIGMAS * usual, MAX_NOISE + _MAX_ACCELERATION * lever),
     )
     noise = _SIGMAS * math.sqrt(roughness.square_radians)
-    max_radians = min(max(noise, _MIN_NOISE), _MAX_NOISE) + _YAW_RATE * seconds
+    max_radians = min(max(noise, _MIN_NOISE), MAX_NOISE) + _YAW_RATE * seconds
     if ends_at_zero and roughness.segments >= _MIN_MEMORY:
-        max_radians = min(max_radians, max(noise, _MAX_NOISE))
+        max_radians = min(max_radians, max(noise, MAX_NOISE))
     is_surprise = metres > max_metres or radians > max_radians
     return is_surprise, min(metres, max_metres), min(radians, max_radians)
 
@@ -115,7 +115,7 @@ def estimate_variances(jump: Segment, last: Segment, roughness: Roughness) -> tu
     A heading that jumps alone may have corrected itself or really turned, so all of it is in doubt.
     """
     metres, radians = measure_misses(jump, last)
-    doubt = radians if metres < _MAX_NOISE else 0.0
+    doubt = radians if metres < MAX_NOISE else 0.0
     return roughness.square_metres, roughness.square_radians + doubt * doubt
 
 

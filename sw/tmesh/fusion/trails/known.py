@@ -48,16 +48,15 @@ class Known:
 def find_anchors(paths: Paths, faults: int) -> tuple[BoolArray, IntArray]:
     """Mark the anchors on which more than f robots agree, and give their positions in millimetres.
 
-    Among several such positions, the one with most robots counts. Flat robots state no z, so a
-    position that has one comes first.
+    Among several such positions, the one with most robots counts.
     """
     marked, points = np.zeros(paths.nodes, np.bool_), np.zeros((paths.nodes, 3), np.int64)
     votes = defaultdict[tuple[str, tuple[int, int, int]], int](int)
     for report in paths.reports:
         for statement in report.anchors.items():
             votes[statement] += 1
-    ranked = sorted((point[2] != 0, count, name, point) for (name, point), count in votes.items())
-    for _, count, name, point in ranked:
+    ranked = sorted((count, name, point) for (name, point), count in votes.items())
+    for count, name, point in ranked:
         if count > faults and (node := paths.index.get(name)) is not None:
             marked[node], points[node] = True, point
     return marked, points

@@ -231,7 +231,9 @@ class Odometry:
         elif is_gap:
             # All that the last velocity does not explain may be a jump.
             metres, radians = jumps.measure_misses(segment, last or segment)
-            breaks = breaks.add_doubt(metres * metres / 3, radians * radians)._replace(gap=time)
+            breaks = breaks.add_doubt(metres * metres / 3, radians * radians)
+            if seconds > self._step or max(metres, radians) > jumps.MAX_NOISE:
+                breaks = breaks._replace(gap=time)
         return _Course(time, breaks, instants, resting, segment, roughness)
 
     def _stays_jump(self, course: _Course, segment: Segment, index: int) -> bool:

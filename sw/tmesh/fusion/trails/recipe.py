@@ -134,6 +134,8 @@ class TrailRecipe:
     weaken_outliers: bool = True  #: whether their pull falls with the square of the smoothed loss
     file_width: float = 0.06  #: a swarm is in single file if its width is this share of its length
     max_vagueness: float = 3.0  #: a robot with so many median spreads moves nobody
+    #: Positions count while those of all but f robots give this share of their hold on the heading.
+    min_leverage: float = 0.05
     max_edge_age: int = 6  #: the checkpoints after which an edge without measurements is forgotten
     max_absence: int = 120  #: likewise for the track of a robot without reports
 

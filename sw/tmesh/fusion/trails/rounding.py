@@ -51,7 +51,7 @@ def round_instant(setup: Setup, instant: Instant, measured: Measured) -> PackedI
         way += _to_cause(instant.bridged[0], setup.drift.metres)
         turn += _to_cause(instant.bridged[1], math.radians(setup.drift.degrees))
     x, y, z = rotate(pose, *setup.antenna) if any(setup.antenna) else setup.antenna
-    lengths = [round(metres * MILLI) for metres in (*pose[:3], x, y, 0 if setup.flat else z)]
+    lengths = [round(metres * MILLI) for metres in (*pose[:3], x, y, z)]
     motion = array("q", [round(time * setup.step), *lengths, way, turn])
     ranged = sort_targets(frozenset(measured.ranges))
     return PackedInstant(
@@ -93,15 +93,18 @@ def round_trail(
     sightings = _round_sightings(setup, targets, measured)
     heights = [(i, column.height) for i, column in enumerate(measured) if column.height is not None]
     positions = _round_rows(_carry_positions(instants, measured), 4, report.MAX_POSITION)
-    if setup.flat:
+    is_flat = setup.flat and not anchors.raised
+    if is_flat:
         sightings[:, 5], positions[:, 3], heights = 0, 0, []
+    elif setup.flat:  # below raised anchors, a rover's ranges slant, and heights hold it down
+        heights = heights or [(i, 0.0) for i in range(len(columns))]
     return TrailReport(
         setup.sensor,
         setup.drift,
-        flat=setup.flat,
+        flat=is_flat,
         times=table[:, 0].copy(),
         points=table[:, 1:4].copy(),
-        antennas=table[:, 4:7].copy(),
+        antennas=table[:, 4:7] * [1, 1, not is_flat],
         ways=covered[0],
         turns=covered[1],
         orientation=rays.quantise_vector((newest.raw if is_bridged else instants[-1].pose)[3:]),

@@ -12,6 +12,9 @@ from tmesh.fusion.trails.report import MAX_TARGETS
 #: Up to this many targets are far agents, at over this many times the near ones' median distance.
 _FAR_TARGETS, _FAR_RATIO = 4, 3.0
 
+#: So many agents come before all landmarks, which may be of no use to any other robot.
+_NEAR_AGENTS = 6
+
 #: A far agent must have a range that is at most this many keyframes old.
 _RECENT_KEYFRAMES = 5
 
@@ -37,7 +40,9 @@ def choose_targets(
     typical = statistics.median(best) if best else 1.0  # a named peer has no known distance
     named = {peer: typical * recent for peer, recent in peers.items() if peer not in scores}
     scores = {key: scores[key] for key in sort_targets(frozenset(scores))} | named
-    ranked = [*_choose_far(columns), *sorted(scores, key=lambda target: -scores[target])]
+    ranked = sorted(scores, key=lambda target: -scores[target])
+    agents = [target for target in ranked if isinstance(target, int)]
+    ranked = [*_choose_far(columns), *agents[:_NEAR_AGENTS], *ranked]
     return sort_targets(frozenset([*dict.fromkeys(ranked)][:MAX_TARGETS]))
 
 

@@ -46,7 +46,7 @@ class Trail:
     drift
         The error of the odometry; ``Drift()`` by default.
     flat
-        Whether all robots and landmarks lie in one plane. Each z is then zero, and may be omitted.
+        Whether this robot stays on the ground. Each z is then zero, and may be omitted.
     antenna
         Where the ranges start, in the body's frame.
     step
@@ -153,7 +153,7 @@ class Trail:
         self._add(cells.SIGHTINGS, time, inputs.check_target(target), x, y, z)
 
     def add_height(self, time: float, metres: float) -> None:
-        """Record the body's height above a level that all robots share. `flat` ignores it."""
+        """Record the body's height above a level that all robots share. Rovers need none."""
         metres = inputs.check_metres("the height", metres, -MAX_METRES, MAX_METRES)
         self._add(cells.HEIGHTS, time, 0, metres)
 
@@ -167,14 +167,15 @@ class Trail:
 
         One call lasts, and a later one replaces it. An anchor counts if more than f robots state
         it, so give all anchors to all robots. A trail holds 10,000, and reports the 32 nearest to
-        those that it measured last.
+        those that it measured last. If any anchor has a height, a flat robot drives at z = 0 below
+        it, and the height of its `antenna` counts.
         """
         if not isinstance(name, str):
             raise InvalidInput(f"an anchor's name must be text, not {name!r}: numbers are robots")
         name = normalise_label(name)
         metres = inputs.check_vector("the anchor", point, MAX_POSITION_METRES, self._flat)
         x, y, z = (round(length * MILLI) for length in metres)
-        self._anchors.add(name, (x, y, 0 if self._flat else z))
+        self._anchors.add(name, (x, y, z))
         self._report = None
 
     def add_peer(self, target: Key) -> None:

@@ -118,6 +118,44 @@ def test_drones_that_join_rovers_lift_the_anchored_map_to_its_altitude():
     np.testing.assert_allclose([*fused.value.positions.values()] - UTM, team.places, atol=0.3)
 
 
+@pytest.mark.parametrize("rovers", [4, 5])
+def test_rovers_below_anchors_on_a_ceiling_get_their_true_positions(rovers):
+    def measure(trail, robot, place):
+        for name, point in zip("ABCD", itertools.product([-2, 9], [-2, 9], [9]), strict=True):
+            trail.add_anchor(name, point)
+            trail.add_range(team.time, name, np.linalg.norm(place - point))
+
+    team = Team(5, rovers)
+    team.measure = measure
+    for fused in team.follow(1):
+        np.testing.assert_allclose([*fused.value.positions.values()], team.places, atol=0.3)
+
+
+def test_two_liars_cannot_slowly_turn_a_tracked_map_once_the_others_lose_gps():
+    def measure(trail, robot, place):
+        if team.time < 31 or robot in (0, 1, 6):
+            angle = 0.005 * max(team.time - 40, 0)
+            trail.add_position(team.time, pivot + turn_about_z(place - pivot, angle))
+
+    team = Team(7, 7, spacing=10)
+    team.trails = [
+        Trail(dataclasses.replace(RTK, position_metres=0.5), flat=True) for _ in range(7)
+    ]
+    team.sizes[6], team.measure, pivot = 0, measure, team.homes[6]
+    *_, fused = team.follow(2, 16)
+    np.testing.assert_allclose(fused.value.positions[2], team.places[2], atol=1)
+
+
+def test_many_near_tags_leave_a_report_room_for_the_other_robots():
+    def measure(trail, robot, place):
+        for k in range(20):
+            trail.add_sighting(team.time, f"{robot}/{k}", team.homes[robot] + [k / 9, 0, 0] - place)
+
+    team = Team(4, 4, spacing=15)
+    team.measure = measure
+    assert team.measure_error(fuse(team.record(31), 1), range(4)) < 0.5
+
+
 def test_robots_without_a_receiver_leave_rtk_its_precision():
     team = Team(7, 7)
     team.trails[:3] = [Trail(RTK, flat=True) for _ in range(3)]

@@ -156,3 +156,11 @@ def test_a_slow_robot_keeps_keyframes_all_along_its_path(speed):
     report = follow(lambda t: (0.3 * min(t, 30) + speed * max(t - 30, 0), 0, 0, 0), range(200))
     assert np.diff(report.points[:, 0]).max() <= 400
     assert report.times[-8:].tolist() == list(range(192_000, 200_000, 1000))
+
+
+@pytest.mark.parametrize(("shift", "resumed"), [(0, 0), (1, 6000)])
+def test_a_short_dropout_is_a_gap_only_if_the_last_velocity_misses_its_end(shift, resumed):
+    trail = Trail(flat=True)
+    for tenth in [*range(51), *range(58, 90)]:
+        trail.add_odometry(tenth / 10, (tenth / 10, shift * (tenth > 50), 0))
+    assert trail.to_report().resumed == resumed
