@@ -53,6 +53,9 @@ def assign(target: Any, source: Any) -> list[Any]:
 #: The bits of a sine, of a logarithm, of a row's force, and of the number of a link's rows.
 SINE_WIDTH, LOGARITHM_WIDTH, FORCE_WIDTH, ROW_BITS = SINE_BITS + 2, 12, 13, 7
 
+#: The bits of a point's coordinate after a rotation, of a range, and of a row's loss.
+TURNED_WIDTH, RANGE_WIDTH, ROW_LOSS_WIDTH = 17, 15, 11
+
 #: The bits of a link's force, torque or pull after its gain.
 WRENCH_WIDTH = MOMENTUM_BITS
 
@@ -100,7 +103,7 @@ ROW = struct(
     b=vector(16, 2),
     b_sum=signed(17),
     rise=signed(17),
-    range=15,
+    range=RANGE_WIDTH,
     normal=vector(8, 3),
     planar=1,
     tolerance=10,
@@ -113,7 +116,10 @@ NOISE = struct(white=1, constant=1, noisy=1)
 
 #: The results of `RowMac`, as in `golden.relax.Pulls`.
 PULLS = struct(
-    force=vector(FORCE_WIDTH, 3), turned=vector(17, 2), pull=signed(FORCE_WIDTH), loss=11
+    force=vector(FORCE_WIDTH, 3),
+    turned=vector(TURNED_WIDTH, 2),
+    pull=signed(FORCE_WIDTH),
+    loss=ROW_LOSS_WIDTH,
 )
 
 #: What `RowKronecker` needs of a row: the lever of a, and the shift that makes one of b. If

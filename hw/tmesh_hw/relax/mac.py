@@ -10,13 +10,58 @@ from amaranth.lib.wiring import In, Out
 from tmesh.core.golden.logarithms import SINE_BITS
 from tmesh.core.golden.relax import LOSS_SCALE, OFFSET_BITS, PULL_SCALE
 from tmesh.core.isa.relax import OCTAVE
+from tmesh.core.numeric import MULTIPLIER_WIDTH
 from tmesh_hw.numbers.dataflow import Dataflow, Tap
 from tmesh_hw.relax.arithmetic import exp, halve, limit, log, log_one_plus, round_shift, shift_by
-from tmesh_hw.relax.formats import FORCE_WIDTH, MOTION, NOISE, PULLS, ROW, struct
+from tmesh_hw.relax.formats import (
+    FORCE_WIDTH,
+    LOGARITHM_WIDTH,
+    MOTION,
+    NOISE,
+    PULLS,
+    RANGE_WIDTH,
+    ROW,
+    ROW_LOSS_WIDTH,
+    TURNED_WIDTH,
+    struct,
+)
+
+#: The signed bits of an offset or a range before it is clipped, and of a quartered square.
+_UNCLIPPED_WIDTH, _SQUARE_WIDTH = 19, 2 * OFFSET_BITS - 1
+
+#: The bits of the distance's logarithm, and the fraction bits of any logarithm.
+_DISTANCE_WIDTH, _LOG_FRACTION = 9, 5
+
+#: The signed bits of a component of the force's direction, and its fraction bits.
+_DIRECTION_WIDTH, _DIRECTION_FRACTION = 9, 7
+
+#: The fraction bits of a plane row's normal. Two more than it states make up for the quartering.
+_NORMAL_FRACTION = _DIRECTION_FRACTION + 2
 
 
 class RowMac(wiring.Component):
     """Computes one row's force and loss in each cycle, like `tmesh.core.golden.relax.mac`.
+
+    Each line shows the numbers that are ready in that cycle, with their bits in brackets. The
+    residual z counts the sweep's row width, so the force has the size z / (1 + z²)::
+
+         0   point b [16], cos and sin [16]              range [15], random error, bias
+                │ rotate                                    │ add and clip
+         5   turned b [17] ──► RowKronecker                 │
+                │ + shift − a, and clip                     │
+         7   offset d [16] ─────────────────────┐        stated range r [18]
+                │ square and sum                │           │ square
+        11   d²/4 [30] ─────────────────────────│────────┐  │
+        12      │ take half the logarithm       │        excess (d² − r²)/4 [31]
+        16   log |d| [9] ───────────────────────┤           │ take the logarithm, − tolerance
+        18   span |d| + r [17]                  │        ratio
+                │ subtract its logarithm from ◄─│───────────┘
+        23   log |z| [12]                       │ shift d by the exponent of |d|
+        26   damping log(1 + z²) [13]           │
+                │ subtract, and exponentiate    │
+        29   size [12], loss [11]            direction [9]
+                │ multiply ◄────────────────────┘
+        33   force [13], pull [13], loss [11] ──► RowKronecker
 
     Three multipliers turn the point b, and four square the offset and the range. A plane row uses
     those four for its normal and its error. Two more give x and y of the force, and the other
@@ -50,7 +95,7 @@ class RowMac(wiring.Component):
         )
         turned, offset = self._move_point(flow)
         stated = self._state_range(flow, planar)
-        # The direction of the force, which a plane row states in 512ths.
+        # The direction of the force, which for a plane row is its normal.
         along = [
             flow.wire(lambda d, n, planar: Mux(planar, n.shift_left(2), d), d, n, planar)
             for d, n in zip(offset, normal, strict=True)
@@ -58,27 +103,36 @@ class RowMac(wiring.Component):
         square, excess = _compare(flow, offset, along, stated, planar)
 
         # |d| − r = (d² − r²) / (|d| + r), and the divisor need not be precise.
-        distance = flow.stage(lambda x: x.shift_right(1) + OCTAVE, log(flow, square), shape=9)
-        span = flow.stage(lambda d, r: d + r[:15], exp(flow, distance, 16), stated)
+        distance = flow.stage(
+            lambda x: x.shift_right(1) + OCTAVE, log(flow, square), shape=_DISTANCE_WIDTH
+        )
+        span = flow.stage(
+            lambda d, r: d + r[:RANGE_WIDTH], exp(flow, distance, OFFSET_BITS), stated
+        )
         negative = flow.wire(lambda x: x[-1], excess)
-        magnitude = flow.wire(lambda x: x[:-1], flow.add_subtract(0, excess, negative, 31))
+        magnitude = flow.wire(
+            lambda x: x[:-1], flow.add_subtract(0, excess, negative, _SQUARE_WIDTH)
+        )
         ratio = flow.stage(lambda x, y: x - y + 2 * OCTAVE, log(flow, magnitude), tolerance)
         residual = flow.stage(
-            lambda ratio, span, planar: ratio - Mux(planar, 9 * OCTAVE, span),
+            lambda ratio, span, planar: ratio - Mux(planar, _NORMAL_FRACTION * OCTAVE, span),
             *(ratio, log(flow, span), planar),
-            shape=signed(12),
+            shape=signed(LOGARITHM_WIDTH),
         )
 
-        fraction = flow.stage(lambda x, planar: Mux(planar, 0, x[:5]), distance, planar)
+        fraction = flow.stage(lambda x, planar: Mux(planar, 0, x[:_LOG_FRACTION]), distance, planar)
         size, loss = _weigh(flow, residual, flow.stage(operator.add, vagueness, fraction))
         size = flow.add_subtract(0, size, negative, FORCE_WIDTH - 1)
-        exponent = flow.stage(lambda x, planar: Mux(planar, 9, x[5:]), distance, planar)
-        exponent = flow.delay(exponent, size.time - 4)
+        exponent = flow.stage(
+            lambda x, planar: Mux(planar, _NORMAL_FRACTION, x[_LOG_FRACTION:]), distance, planar
+        )
+        exponent = flow.delay(exponent, size.time - 4)  # `_direct` takes three cycles
         x, y, z = (_direct(flow, flow.register(each), exponent) for each in along)
         multiply = flow.multiply_in_luts if self._compact else flow.multiply
-        force = [multiply(x, size, 7), multiply(y, size, 7), flow.multiply_in_luts(z, size, 7)]
+        force = [multiply(each, size, _DIRECTION_FRACTION) for each in (x, y)]
+        force.append(flow.multiply_in_luts(z, size, _DIRECTION_FRACTION))
         length = flow.wire(lambda x, planar: Cat(x, ~planar), fraction, planar)
-        pull = flow.multiply_in_luts(size, length, 5)
+        pull = flow.multiply_in_luts(size, length, _LOG_FRACTION)
         outputs = [*self.o.force, self.o.pull, self.o.loss]
         flow.drive(self.latency, zip(outputs, [*force, pull, loss], strict=True))
         flow.drive(self.turned_time, zip(self.o.turned, turned, strict=True))
@@ -97,10 +151,10 @@ class RowMac(wiring.Component):
             flow.stage(operator.sub, common, flow.multiply(plus, y)),
             flow.stage(operator.add, common, flow.multiply(minus, x)),
         )
-        turned = [round_shift(flow, each, SINE_BITS, 17) for each in products]
+        turned = [round_shift(flow, each, SINE_BITS, TURNED_WIDTH) for each in products]
         gaps = [flow.stage(operator.sub, *pair) for pair in zip(shift, a, strict=True)]
         terms = zip([*turned, rise], [*gaps, lift], strict=True)
-        sums = [flow.stage(operator.add, *pair, shape=signed(19)) for pair in terms]
+        sums = [flow.stage(operator.add, *pair, shape=signed(_UNCLIPPED_WIDTH)) for pair in terms]
         *level, height = (limit(flow, each, OFFSET_BITS) for each in sums)
         # The square of z is added last.
         return turned, [*level, flow.delay(height, level[0].time + 1)]
@@ -116,12 +170,14 @@ class RowMac(wiring.Component):
             lambda differ, noisy, same, opposite: Mux(noisy, Mux(differ, opposite, same), 0),
             *(flow.wire(operator.xor, white, constant), noisy, same, opposite),
         )
-        total = flow.add_subtract(flow.stage(operator.sub, measured, bias), error, white, 19)
+        unbiased = flow.stage(operator.sub, measured, bias)
+        total = flow.add_subtract(unbiased, error, white, _UNCLIPPED_WIDTH)
 
         def clip(x: Value, planar: Value) -> Value:
-            return Mux(planar, x, Mux(x[-1], 0, Mux(x[15:].any(), 32767, x[:15])))
+            limited = Mux(x[RANGE_WIDTH:].any(), (1 << RANGE_WIDTH) - 1, x[:RANGE_WIDTH])
+            return Mux(planar, x, Mux(x[-1], 0, limited))
 
-        return flow.stage(clip, total, planar, shape=signed(18))
+        return flow.stage(clip, total, planar, shape=signed(MULTIPLIER_WIDTH))
 
 
 def _compare(
@@ -133,11 +189,13 @@ def _compare(
         return flow.wire(lambda product: product.shift_right(2), flow.multiply(x, other))
 
     x, y, z = map(multiply, offset, along)
-    total = flow.stage(operator.add, flow.stage(operator.add, x, y), z, shape=signed(31))
+    total = flow.stage(operator.add, flow.stage(operator.add, x, y), z, shape=signed(_SQUARE_WIDTH))
     stated = flow.delay(stated, stated.time + 1)
-    wanted = multiply(stated, flow.wire(lambda r, planar: Mux(planar, 512, r[:15]), stated, planar))
-    excess = flow.stage(operator.sub, total, wanted, shape=signed(31))
-    return flow.wire(lambda x: x[:30], total), excess
+    unit = 1 << _NORMAL_FRACTION
+    factor = flow.wire(lambda r, planar: Mux(planar, unit, r[:RANGE_WIDTH]), stated, planar)
+    wanted = multiply(stated, factor)
+    excess = flow.stage(operator.sub, total, wanted, shape=signed(_SQUARE_WIDTH))
+    return flow.wire(lambda x: x[:-1], total), excess
 
 
 def _weigh(flow: Dataflow, residual: Tap, weakness: Tap) -> tuple[Tap, Tap]:
@@ -146,16 +204,18 @@ def _weigh(flow: Dataflow, residual: Tap, weakness: Tap) -> tuple[Tap, Tap]:
     late = flow.delay(residual, damping.time - 1)
     size = flow.stage(operator.add, late, flow.stage(lambda x: PULL_SCALE - x, weakness))
     loss = flow.stage(lambda x: x.shift_left(1) + LOSS_SCALE, late)
+    logarithm = signed(LOGARITHM_WIDTH + 1)
     size, loss = (
-        exp(flow, flow.stage(operator.sub, each, damping, shape=signed(13)), 11)
+        exp(flow, flow.stage(operator.sub, each, damping, shape=logarithm), ROW_LOSS_WIDTH)
         for each in (size, loss)
     )
     return size, loss
 
 
 def _direct(flow: Dataflow, offset: Tap, exponent: Tap) -> Tap:
-    """Return one component of the force's direction, of nine bits."""
+    """Return one component of the force's direction."""
     # The shift follows the delay, which thus holds no constant bits.
-    scaled = flow.wire(lambda x: x.shift_left(8), flow.delay(offset, exponent.time))
+    late = flow.delay(offset, exponent.time)
+    scaled = flow.wire(lambda x: x.shift_left(_DIRECTION_FRACTION + 1), late)
     doubled = shift_by(flow, operator.rshift, scaled, exponent)
-    return flow.stage(lambda x: halve(x[:10].as_signed()), doubled)
+    return flow.stage(lambda x: halve(x[: _DIRECTION_WIDTH + 1].as_signed()), doubled)

@@ -57,7 +57,7 @@ class RelaxUnit(wiring.Component):
     Timing
     ------
     A sweep takes the cycles of its links, which `LinkScheduler` states, one for each slot of a
-    mover or five if compact, and about 140 more. Any other record takes four cycles.
+    mover or five if compact, and about 130 more. Any other record takes four cycles.
     """
 
     def __init__(self, *, config: CoreConfig) -> None:
