@@ -1,7 +1,7 @@
 """The cycles that an engine for trails needs, counted from the host's packets at `model`'s speed.
 
-Verilator takes minutes for one large fusion. The sweeps here have its cycles exactly, and a whole
-call to a few per cent. The link is ideal: it moves a word in each cycle of the slow clock.
+Verilator takes minutes for one large fusion. The latencies here are measured with it, and a test
+compares whole ticks. The link is ideal: it moves a word in each cycle of the slow clock.
 """
 
 from collections import Counter
@@ -27,7 +27,7 @@ from tmesh.core.isa.relax import COORDINATES, RelaxReply, Table
 from tmesh.core.isa.relax_records import MIN_LINK_CYCLES, PUSH_CYCLES
 from tmesh.core.numeric import IntArray
 from tmesh.support.errors import InvalidInput
-from tmesh_hw.relax.formats import count_cluster_lanes, is_compact
+from tmesh_hw.relax.formats import is_compact
 
 ROWS, SHORT, BODIES, DRAIN = "rows", "short links", "bodies", "fill and drain"
 LOSSES, TRANSFERS, ALIGN, EIGENVALUES = "losses", "transfers", "ALIGN", "eigenvalues"
@@ -36,11 +36,11 @@ LOSSES, TRANSFERS, ALIGN, EIGENVALUES = "losses", "transfers", "ALIGN", "eigenva
 SWEEPS = ROWS, SHORT, BODIES, DRAIN
 RELAX = *SWEEPS, LOSSES, TRANSFERS
 
-#: The cycles in which a sweep fills and drains, by the lanes of a cluster.
-_DRAIN = {1: 127, 2: 129, 4: 128}
+#: The cycles in which a sweep fills and drains, give or take two.
+_DRAIN = 126
 
 #: The cycles of RELAX for a record, and the slow ones between two packets.
-_RECORD, _PACKET = 4, 10
+_RECORD, _PACKET = 4, 7
 
 #: The slow cycles for a pair of ALIGN, and the pause between two sets.
 _PAIR, _SET = 9, 18
@@ -48,9 +48,9 @@ _PAIR, _SET = 9, 18
 #: A solver's interval and latency in slow cycles, by its command and whether it is iterative.
 _SOLVERS = {
     (Command.ALIGN, True): (1824, 7000),
-    (Command.ALIGN, False): (76, 900),
+    (Command.ALIGN, False): (76, 1500),
     (Command.SPECTRA, True): (1392, 8715),
-    (Command.SPECTRA, False): (58, 915),
+    (Command.SPECTRA, False): (61, 964),
 }
 
 
@@ -172,5 +172,5 @@ def count_sweep_cycles(config: CoreConfig, links: Table, bodies: int) -> dict[st
         ROWS: int(links["rows"].sum()),
         SHORT: int(idle.clip(0).sum()),
         BODIES: slots * (COORDINATES if is_compact(config) else 1),
-        DRAIN: _DRAIN[count_cluster_lanes(config)],
+        DRAIN: _DRAIN,
     }

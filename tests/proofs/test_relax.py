@@ -39,9 +39,9 @@ pytestmark = pytest.mark.slow
 BODIES = 4
 
 
-def make_config(lanes: int, bodies: int = BODIES) -> CoreConfig:
+def make_config(lanes: int, bodies: int = BODIES, movers: int = 1) -> CoreConfig:
     sizes = {"relax_bodies": bodies, "relax_links": 2, "relax_rows": 2}
-    return dataclasses.replace(relax_config(14, lanes), **sizes)
+    return dataclasses.replace(relax_config(14, lanes, movers), **sizes)
 
 
 def begin(dut: Any, *inputs: Any) -> Module:
@@ -278,7 +278,7 @@ class Phases(Elaboratable):
     before any link reads a pose again.
     """
 
-    def __init__(self, lanes: int, fault: tuple[Any, ...] = ()) -> None:
+    def __init__(self, lanes: int, movers: int, fault: tuple[Any, ...] = ()) -> None:
         self.schedulers, self.pipelines, self.memories, self.others = [], [], [], []
         self.lanes = lanes
         with pytest.MonkeyPatch.context() as patch:
@@ -291,7 +291,7 @@ class Phases(Elaboratable):
             unit.Mover.latency = unit.FoldedMover.latency = 1
             if fault:
                 patch.setattr(unit, fault[0].__name__, plant_fault(*fault))
-            self.dut = unit.RelaxUnit(config=make_config(lanes, bodies=2))
+            self.dut = unit.RelaxUnit(config=make_config(lanes, bodies=2, movers=movers))
             self.circuit = Fragment.get(self.dut, None)
 
     def elaborate(self, platform: object) -> Module:
@@ -332,10 +332,10 @@ PHASE_FAULTS = [
 ]
 
 
-@pytest.mark.parametrize("lanes", [1, 8])
-def test_every_body_is_moved_between_the_links_of_two_sweeps(lanes: int) -> None:
-    assert proven(Phases(lanes))
+@pytest.mark.parametrize(("lanes", "movers"), [(1, 1), (8, 1), (8, 2)])
+def test_every_body_is_moved_between_the_links_of_two_sweeps(lanes: int, movers: int) -> None:
+    assert proven(Phases(lanes, movers))
     # With clusters, the mover reads in the first cycle that has the last force.
     early = [(cluster.Cluster, "PUSH_CYCLES - 2", "PUSH_CYCLES - 3")] * (lanes > 1)
     for fault in PHASE_FAULTS + early:
-        assert not proven(Phases(lanes, fault))
+        assert not proven(Phases(lanes, movers, fault))

@@ -9,7 +9,6 @@ from tmesh_hw.matrix import EntrywisePartialTrace, Kronecker, OperatorMac, Parti
 from tmesh_sim.amaranth_bench import run
 from tmesh_sim.batches import check, check_clocks, transactions, verilated
 from tmesh_sim.payload_rows import rows
-from tmesh_sim.relax_vectors import PIPELINES
 from tmesh_sim.vectors import BLOCKS, build, cases, vectors
 
 #: Blocks with lanes: wide at 16 bits and narrow at 14; `make sim` has more. The engine of 16 lanes
@@ -24,7 +23,7 @@ CASES = [
     f=[16],
     name=["core", "engine", "gossip", "jacobi_4", "microcoded_engine", "real_jacobi", "sweep_unit"],
 )
-@pytest.mark.slow_cases(name=["folded_align", "folded_pauli_sweeps", "relax_unit", *PIPELINES])
+@pytest.mark.slow_cases(name=["folded_align", "folded_pauli_sweeps", "relax_unit"])
 @pytest.mark.slow_cases(name=["auditor", "pauli_lane", "quotient", "soc_align", "soc_relax_unit"])
 @pytest.mark.long_cases(name=["relax_geometry"])
 @pytest.mark.long_cases(lanes=[16], name=["align", "folded_geometry", "geometry", "pauli_sweeps"])

@@ -103,9 +103,9 @@ class TestTheBoardsCore:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("lanes", [1, 2, 4, 16])
-def test_other_numbers_of_lanes_have_the_same_bits(lanes: int) -> None:
-    config = dataclasses.replace(relax_config(16, lanes), relax_rows=2600)
+@pytest.mark.parametrize(("lanes", "movers"), [(1, 1), (2, 1), (4, 1), (16, 2)])
+def test_other_numbers_of_lanes_have_the_same_bits(lanes: int, movers: int) -> None:
+    config = dataclasses.replace(relax_config(16, lanes, movers), relax_rows=2600)
     with open_device("verilator", config) as device:
         for seed in range(8):
             compare(device, draw(seed, extreme=seed % 2 == 1, bodies=2 + seed, links=20))

@@ -60,7 +60,7 @@ def draw(seed: int = 0, *, extreme: bool = False, **sizes: int) -> tuple:
 
 @pytest.mark.parametrize("extreme", [False, True])
 @pytest.mark.parametrize(
-    ("lanes", "bodies", "link"), [(1, 3, 32), (4, 8, 128), (16, 4, 64), (16, 5, 32)]
+    ("lanes", "bodies", "link"), [(1, 3, 32), (4, 8, 128), (16, 4, 64), (32, 5, 32)]
 )
 def test_lanes_passes_and_words_change_no_bit(lanes, bodies, link, extreme) -> None:
     device = ModelledEngine(dataclasses.replace(SMALL, relax_lanes=lanes, link=link))
@@ -69,6 +69,11 @@ def test_lanes_passes_and_words_change_no_bit(lanes, bodies, link, extreme) -> N
     )
     assert device.count_records(Command.READ_LOSSES) == [1] * (32 // lanes)
     assert (device.has_relax, dict(device.fallbacks)) == (True, {})
+
+
+@pytest.mark.parametrize("name", [name for name in CONFIGS if name.endswith("-trail")])
+def test_the_host_tells_the_engines_for_trails_apart(name) -> None:
+    assert ModelledEngine(CONFIGS[name])._client.recognise() == CONFIGS[name]
 
 
 def test_only_changed_records_travel_again() -> None:
