@@ -13,7 +13,10 @@ from tmesh.cli.outputs import check_files
 from tmesh.cli.report.host_work import note_host
 from tmesh.cli.sighting_options import (
     AnchorsPath,
+    Antenna,
     DriftFields,
+    MessagePaths,
+    RangeFields,
     SensorFields,
     Up,
     parse_drift,
@@ -83,7 +86,11 @@ def fuse(
         Repeated, typer.Option(metavar="COLUMNS", help="Leave these columns out.")
     ] = None,
     rename: Annotated[
-        Repeated, typer.Option(metavar="OLD=NEW", help="Read a column under another name.")
+        Repeated,
+        typer.Option(
+            metavar="OLD=NEW",
+            help="Read a column under another name. FILE:OLD=NEW applies to one file.",
+        ),
     ] = None,
     titles: Annotated[
         Repeated,
@@ -132,10 +139,7 @@ def fuse(
             show_default=False,
         ),
     ] = None,
-    antenna: Annotated[
-        str | None,
-        typer.Option(metavar="X,Y,Z", help="For trails: where ranges start, in the body's frame."),
-    ] = None,
+    antenna: Antenna = None,
     step: Annotated[
         float | None,
         typer.Option(
@@ -146,8 +150,8 @@ def fuse(
         Repeated,
         typer.Option(
             metavar="TOPIC",
-            help="For trails from a bag: the topics of Odometry, with {} for the robot's name. "
-            "Default: all, or else TF.",
+            help="For trails from a bag: the topics of Odometry or stamped poses, with {} for the "
+            "robot's name. Default: all of Odometry, or else TF.",
         ),
     ] = None,
     ranges: Annotated[
@@ -162,21 +166,11 @@ def fuse(
         Repeated,
         typer.Option(
             metavar="RADIO=ROBOT",
-            help="For trails from a bag: the robot that carries each radio. Others are fixed.",
+            help="For trails: the robot that carries each radio. Others are fixed.",
         ),
     ] = None,
-    range_fields: Annotated[
-        Repeated,
-        typer.Option(
-            metavar="ROLE=FIELD",
-            help="Where a custom message has its peer, range and own radio, and their unit, such "
-            "as peer=nodes.id,range=nodes.dis,unit=mm.",
-        ),
-    ] = None,
-    msg: Annotated[
-        list[Path] | None,
-        typer.Option(help="A .msg file or a folder of them, if a bag lacks a custom definition."),
-    ] = None,
+    range_fields: RangeFields = None,
+    msg: MessagePaths = None,
     heights: Annotated[
         Repeated,
         typer.Option(
@@ -378,6 +372,7 @@ def _read_files(
 
     has_bags = bool(topics) or any(map(is_bag, files))
     given = list_bag_options(options) + ["--anchors"] * (options.anchors is not None)
+    given += ["--radios"] * bool(options.radios)
     if given and options.kind not in (None, "trail"):
         raise InvalidInput(f"{given[0]} is for trails; leave out that option, or --kind")
     if options.kind == "trail" or given:

@@ -8,7 +8,10 @@ import typer
 from tmesh.cli.options import print_file_notes
 from tmesh.cli.sighting_options import (
     AnchorsPath,
+    Antenna,
     DriftFields,
+    MessagePaths,
+    RangeFields,
     SensorFields,
     parse_drift,
     parse_sensor,
@@ -96,7 +99,7 @@ def ros(
         str | None,
         typer.Option(
             metavar="TOPIC",
-            help="For trails: a topic of nav_msgs/Odometry, with {} for the agent number. "
+            help="For trails: a topic of Odometry or stamped poses, with {} for the agent number. "
             "Default: the odometry is in TF.",
         ),
     ] = None,
@@ -104,8 +107,8 @@ def ros(
         list[str] | None,
         typer.Option(
             metavar="TOPIC",
-            help="For trails: topics of sensor_msgs/Range. One {} stands for the peer, and two for "
-            "both ends. Without any, the frame_id is the peer.",
+            help="For trails: topics of Range or of a custom message. One {} stands for the peer, "
+            "and two for both ends. Without any, a field or the frame_id is the peer.",
         ),
     ] = None,
     radios: Annotated[
@@ -116,6 +119,8 @@ def ros(
             "fixed.",
         ),
     ] = None,
+    range_fields: RangeFields = None,
+    msg: MessagePaths = None,
     peer: Annotated[
         list[int] | None,
         typer.Option(
@@ -129,10 +134,7 @@ def ros(
     flat: Annotated[
         bool, typer.Option("--flat", help="For trails: all robots and radios lie in one plane.")
     ] = False,
-    antenna: Annotated[
-        str | None,
-        typer.Option(metavar="X,Y,Z", help="For trails: where ranges start, in the body's frame."),
-    ] = None,
+    antenna: Antenna = None,
     step: Annotated[
         float,
         typer.Option(metavar="SECONDS", help="For trails: the time between two keyframes."),
@@ -176,13 +178,18 @@ def ros(
         lead=lead,
         remaps=parse_remaps(remap or []),
         odometry=odometry,
-        ranges=RangeRules(tuple(ranges or ()), radios=parse_pairs("--radios", radios)),
+        ranges=RangeRules(
+            tuple(topic for word in ranges or () for topic in word.split(",")),
+            parse_pairs("--range-fields", range_fields),
+            parse_pairs("--radios", radios),
+        ),
         peers=peer or (),
         drift=parse_drift(drift),
         flat=flat,
-        antenna=parse_vector("--antenna", antenna) or (0, 0, 0),
+        antenna=parse_vector("--antenna", antenna),
         step=step,
         anchors=surveyed,
+        msg=msg or (),
     )
     print_file_notes(notes)
     require_package("cyclonedds", "ros", "the bridge to ROS 2")

@@ -36,6 +36,26 @@ AnchorsPath = Annotated[
         "shared frame."
     ),
 ]
+Antenna = Annotated[
+    str | None,
+    typer.Option(
+        metavar="X,Y,Z",
+        help="For trails: where ranges start, in the body's frame. Default: where TF puts the "
+        "ranges' frame, or else 0,0,0.",
+    ),
+]
+RangeFields = Annotated[
+    list[str] | None,
+    typer.Option(
+        metavar="ROLE=FIELD",
+        help="Where a custom message has its peer, range and own radio, and their unit, such as "
+        "peer=nodes.id,range=nodes.dis,radio=id,unit=mm. Default: the usual names of fields.",
+    ),
+]
+MessagePaths = Annotated[
+    list[Path] | None,
+    typer.Option(help="A .msg file, or a folder of them, that defines a custom message."),
+]
 Up = Annotated[
     str | None,
     typer.Option(

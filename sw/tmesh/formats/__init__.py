@@ -15,7 +15,7 @@ Three modules interpret a parsed table:
 
 `npz` reads meshes and probabilities from NumPy archives instead. `logs` replays stamped tables
 and the recordings in `bags`, which `instants` cuts by time. `trails` reads logs of odometry and
-ranges.
+ranges. `clocks` chooses between stamps and times of receipt.
 
 A bad or ambiguous file raises `InvalidInput` with its line, the cause and the fix. Whenever a
 reader has to guess, it records a note for the user.

@@ -37,6 +37,8 @@ def apply_conventions(table: Table, angles: str | None) -> Table:
     units, keys = dict(_CLOCKS), {"%time": "time"}
     if _is_from_px4(table):
         units["timestamp"] = "us"
+    if "%time" in fields:
+        units["stamp"] = "ns"
     if any("_RS_" in field for field in fields):
         units["#timestamp"] = "ns"
     if "nanosec" in fields and "__time" not in fields:

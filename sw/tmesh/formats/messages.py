@@ -1,5 +1,6 @@
 """Builds error messages about a table, with line numbers and quoted cells."""
 
+from collections import Counter
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -37,6 +38,27 @@ def blame_file(path: Path, message: str) -> InvalidInput:
 def blame_line(path: Path, line: int, cause: str, fix: str) -> InvalidInput:
     """Build the error for a line of a file. Lines count from 1, as in an editor."""
     return blame_file(path, f"line {line}: {cause}; {fix}")
+
+
+class SkipCounter:
+    """Counts the rows or messages that a reader skips. Each subject gets one note."""
+
+    def __init__(self) -> None:
+        self._counts, self._firsts = Counter[str](), dict[str, str]()
+
+    def add(self, subject: str, place: str, cause: object = "") -> None:
+        """Count one. The note names the `place` and the `cause` of the first."""
+        self._counts[subject] += 1
+        self._firsts.setdefault(subject, f"{place}: {cause}" if cause else place)
+
+    def describe(self, subject: str) -> str:
+        """Return a subject's note, or "" if nothing was skipped."""
+        first = escape_controls(self._firsts.get(subject, ""))
+        return first and f"{subject}: {self._counts[subject]:,}; the first is {first}"
+
+    def list_notes(self) -> list[str]:
+        """Return the notes of all subjects."""
+        return [*map(self.describe, self._counts)]
 
 
 class EmptyTable(InvalidInput):

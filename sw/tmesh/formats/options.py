@@ -25,7 +25,7 @@ class ReadOptions:
     angles: str | None = None
     #: A title for each column of a file without a header. A last title ``...`` skips the rest.
     titles: Sequence[str] = ()
-    #: New titles by old title. The options below use the new ones.
+    #: New titles by old title, or by ``FILE:TITLE``. The options below use the new ones.
     rename: Mapping[str, str] = field(default_factory=dict)
     #: Only rows with these cells are read.
     where: Mapping[str, str] = field(default_factory=dict)

@@ -17,7 +17,7 @@ ANGLE_UNITS = ("degrees", "radians")
 _AXES = {"roll": 0, "pitch": 1, "yaw": 2, "theta": 2}
 
 #: A full turn in radians, with room for rounding.
-_FULL_TURN = 6.3
+FULL_TURN = 6.3
 
 
 def settle_angle_unit(table: Table, layout: TableLayout, given: str | None) -> TableLayout:
@@ -54,7 +54,7 @@ def _infer_angle_unit(table: Table, layout: TableLayout) -> str:
         if magnitudes := [abs(angle) for angle in angles if angle is not None]:
             rows.append(row)
             sizes.append(max(magnitudes))
-    large_rows = [row for row, size in zip(rows, sizes, strict=True) if size > _FULL_TURN]
+    large_rows = [row for row, size in zip(rows, sizes, strict=True) if size > FULL_TURN]
     if large_rows and not _is_majority(layout, large_rows, rows):
         cause = "the unit is unclear: this row has an angle over 2π, but no majority does"
         fix = "give --angles radians or --angles degrees (in a scenario, question.angles)"

@@ -22,7 +22,7 @@ _NOTATIONS = {
 
 _SYNONYMS = {"distance": "range", "azimuth": "bearing", "theta": "yaw"}
 _KEYS = {key for forms in _NOTATIONS.values() for form in forms for key in " ".join(form).split()}
-_ANGLE_KEYS = {"bearing", "elevation", "roll", "pitch", "yaw"}
+ANGLE_KEYS = {"bearing", "elevation", "roll", "pitch", "yaw"}
 _LENGTH_KEYS = {"x", "y", "z", "range", "extra", "height", "positionx", "positiony", "positionz"}
 
 _USE_TRAILS = "give the robots' odometry too, with --kind trail"
@@ -164,7 +164,7 @@ def settle_quantities(
     """Check the units of lengths, and give angles theirs. They share one unless each states one."""
     numbers = [column for columns in quantities.values() for column in columns]
     _check_lengths(table, numbers)
-    angles: Sequence[Column] = [column for column in numbers if column.key in _ANGLE_KEYS]
+    angles: Sequence[Column] = [column for column in numbers if column.key in ANGLE_KEYS]
     if angles:
         layout = TableLayout("map", Notation.ANGLES, angles, observer)
         angles = settle_angle_unit(table, layout, angle_unit).values

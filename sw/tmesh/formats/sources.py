@@ -4,6 +4,7 @@ import contextlib
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import replace
+from fnmatch import fnmatchcase
 from pathlib import Path
 
 from tmesh.formats.exports import apply_conventions
@@ -92,19 +93,22 @@ def _list_files(paths: Sequence[Path]) -> tuple[list[Path], list[str]]:
 def _apply_options(
     table: Table, options: ReadOptions, unmatched: dict[str, None], is_alone: bool
 ) -> tuple[Table, dict[Column, str]]:
-    def select(names: Iterable[str]) -> Iterator[str]:
+    def select(names: Iterable[str]) -> Iterator[tuple[str, str]]:
+        """Yield each name that fits this table, and its title. FILE:TITLE fits only that file."""
         for name in names:
+            file, _, title = name.partition(":")
+            title = title if title and fnmatchcase(table.path.name, Path(file).name) else name
             with contextlib.suppress(*[InvalidInput] * (not is_alone)):
-                table.match_columns(name)
+                table.match_columns(title)
                 unmatched.pop(name, None)
-                yield name
+                yield name, title
 
-    table = table.rename_columns({old: options.rename[old] for old in select(options.rename)})
+    table = table.rename_columns({old: options.rename[n] for n, old in select(options.rename)})
     table = apply_conventions(table, options.angles)
     table = replace(table, is_log=table.is_log or has_times(table.columns))
-    filters = {table.require_column(name): options.where[name] for name in select(options.where)}
+    filters = {table.require_column(title): options.where[n] for n, title in select(options.where)}
     selecting = {*filters, *map(table.require_column, options.by)}
-    ignored = {column for name in select(options.ignore) for column in table.match_columns(name)}
+    ignored = {each for _, title in select(options.ignore) for each in table.match_columns(title)}
     # Another heading or altitude would take the place of an ignored one.
     if any(column.key == "yaw" for column in ignored):
         ignored |= {column for column in table.columns if column.key in ("heading", "hdg", "psi")}

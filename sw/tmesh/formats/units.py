@@ -1,6 +1,7 @@
 """The units that a column's title may state."""
 
 import math
+import re
 
 #: The metres of each unit of length. A length without a unit is in metres.
 METRES = {
@@ -18,3 +19,9 @@ RADIANS = {
 
 #: The words that end a title as its unit. Those without a factor above are refused.
 UNIT_WORDS = {*METRES, *RADIANS, "gon", "grad", "mil", "turns", "rev", "arcmin", "arcsec"} - {""}
+
+
+def split_length_unit(name: str) -> tuple[str, str]:
+    """Split a name such as ``range_mm`` or ``range (mm)`` into its stem and its unit, if any."""
+    match = re.fullmatch(r"(.*[^ _])[ _]*[ _(\[]([A-Za-z]+)[)\]]?", name)
+    return (match[1], match[2].lower()) if match and match[2].lower() in METRES else (name, "")

@@ -16,6 +16,7 @@ START = 1_700_000_000
 
 #: The fields of a radio's own messages.
 CUSTOM = {"Node": "uint8 id\nuint32 mm", "Nodes": "std_msgs/Header header\nuint8 id\nNode[] nodes"}
+CUSTOM["Tag"] = "uint8 id\nfloat64[3] dis_arr"
 
 
 class Message(NamedTuple):

@@ -209,7 +209,7 @@ def test_a_fixed_radio_may_have_the_number_of_a_robot() -> None:
     radios = {f"1{n}": str(n) for n in ROBOTS} | {"13": "2"}
     log = read(bag, odometry=["/uav{}/odom"], ranges=["/uwb/n{}/n{}"], radios=radios)
     assert [e[1:5] for e in log.entries if "radio" in e.target] == [("0", "range", "radio 1", (5,))]
-    assert any("among the fixed radios '9', 'radio 1' are skipped" in note for note in log.notes)
+    assert any("among fixed radios: 1; the first is of radio 1" in note for note in log.notes)
     assert "--radios names radios that no range has: '13'" in log.notes
 
 
@@ -225,7 +225,7 @@ def test_invalid_messages_and_sonars_are_left_out_with_notes() -> None:
     stranger = ODOMETRY[5].fields | {"header": make_header(1.5, "uav7/odom")}
     bad.append(ODOMETRY[0]._replace(seconds=1.5, fields=stranger))
     notes = check_log(read(write_bag(Path("run"), LAYOUTS["the peer in the frame"][0] + bad)))
-    assert "messages without a valid range: 5" in notes
+    assert "failed ranges: 5" in notes
     assert "invalid measurements: 4; the first is on /uav0/odom" in notes
     assert "ranges that are not read: /uav0/sonar, /uav1/sonar" in notes
 
@@ -308,7 +308,7 @@ def test_a_definition_may_be_idl_and_a_types_name_is_never_run() -> None:
             {"range_fields": FIELDS},
             "--range-fields needs the topics in --ranges; choose among /uwb",
         ),
-        ({"ranges": ["/uwb"]}, "no field 'range', but header, id, nodes; .* --range-fields"),
+        ({"ranges": ["/uwb"]}, "no field 'range', but .* nodes.id, nodes.mm; .* --range-fields"),
         (NODES | {"radios": {"10": "uav7"}}, "'uav7', which is no robot; choose among 'uav0'"),
         (
             NODES | {"range_fields": {"peer": "nodes.id", "range": "nodes.mm"}},

@@ -230,7 +230,7 @@ def test_in_a_crowd_both_ends_keep_a_near_link_that_only_one_logs() -> None:
 def test_a_matrix_of_ranges_may_have_a_diagonal_and_fixed_radios() -> None:
     log = read_trails(write(ODOMETRY, RANGES + "1,a,a,0\n1,mast,pad,3\n"))
     assert list_entries(log) == ENTRIES
-    assert any(note.endswith("are skipped: 'a', 'mast', 'pad'") for note in log.notes)
+    assert any(note.startswith("ranges among fixed radios: 1;") for note in log.notes)
 
 
 REFUSALS = {
@@ -240,14 +240,15 @@ REFUSALS = {
     "line 2: this odometry has no heading": ("time,robot,x,y\n0,a,1,2\n",),
     "line 2: 'a' is its own target": (ODOMETRY, "time,robot,target,range\n1,a,a,1\n"),
     "line 2: 'c' has no odometry": (ODOMETRY, "time,robot,target,range\n1,c,d,1\n"),
-    "line 2: 'a' measures nothing here during": (ODOMETRY, RANGES.replace("\n1,", "\n1000,")),
+    "line 2: 'a' has odometry only from 0 to 1 s": (ODOMETRY, RANGES.replace("\n1,", "\n1000,")),
     "line 4: 'one' has another pose at this time in line 2": (ODOMETRY.replace("robot", "who"),),
     "line 2: the range must be from 0 to 100,000": (ODOMETRY, RANGES.replace("7.25", "1e9")),
     "line 4: EDGE_RANGE takes 5 fields": (PYFG.replace(" 0.04", ""),),
     "line 4: '7' names no pose or landmark": (PYFG.replace("A1 B1", "A1 7"),),
     "line 4: a variance is negative": (PYFG.replace("0.04", "-1"),),
-    "no odometry leads from 'A2' to 'A3'": (PYFG.replace("A1 B1", "A3 B1"),),
-    "line 2: 'A2' is earlier than 'A1'": (PYFG.replace("2 A1", "0 A1"),),
+    "no odometry leads from 'A1' to 'A5'": (PYFG.replace("A1 A2", "A5 A6"),),
+    "line 4: no odometry leads to its pose": (PYFG.replace("A1 B1", "A3 B1"),),
+    "the times of the poses from 'A0' on do not rise": (PYFG.replace("2 A1", "0 A1"),),
     "give no other file": (PYFG, RANGES),
 }
 

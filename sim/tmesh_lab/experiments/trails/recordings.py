@@ -13,8 +13,10 @@ from scipy.spatial.transform import RigidTransform
 
 from tmesh.core.numeric import FloatArray
 from tmesh.formats.text import read_text
+from tmesh.formats.trails.assembly import build_log
+from tmesh.formats.trails.entries import Entry
 from tmesh.formats.trails.files import read_trails
-from tmesh.formats.trails.log import Entry, TrailLog, build_log
+from tmesh.formats.trails.log import TrailLog
 from tmesh.fusion import Drift, Sensor, Trail
 from tmesh.support.errors import InvalidInput
 

@@ -54,10 +54,8 @@ def build_decoder(name: str, encoding: str, definition: str) -> Callable[[bytes]
     """Return the function that decodes a type. Both raise `InvalidInput` if they cannot."""
     if encoding not in ("ros1", "cdr"):
         raise InvalidInput(f"the encoding {quote_cell(encoding)} is none of ROS")
-    types = _load_standard_types(encoding == "ros1")
     try:
-        if name not in types.types:
-            types = _load_custom_types(name, definition, types)
+        types = load_types(name, encoding, definition)
         layout = types.get_msgdef(name)
     except KeyError as error:
         raise InvalidInput(
@@ -91,9 +89,12 @@ def _load_standard_types(is_ros1: bool) -> Any:
     return types
 
 
-def _load_custom_types(name: str, definition: str, standard: Any) -> Any:
+def load_types(name: str, encoding: str, definition: str) -> Any:
+    """Return a store of `rosbags` that has a type. `build_decoder` explains its errors."""
     from rosbags.typesys import Stores, get_types_from_idl, get_types_from_msg, get_typestore
 
+    if name in (standard := _load_standard_types(encoding == "ros1")).types:
+        return standard
     if not definition.strip():
         raise KeyError(name)
     # `rosbags` runs the code that it writes for a type, so the name must be no more than a name.

@@ -17,6 +17,9 @@ TRANSFORMS, FIX, IMU = "tf2_msgs/msg/TFMessage", "sensor_msgs/msg/NavSatFix", "s
 ODOMETRY, RANGE = "nav_msgs/msg/Odometry", "sensor_msgs/msg/Range"
 POINT = "geometry_msgs/msg/PointStamped"
 
+#: The types that can be odometry.
+POSES = (ODOMETRY, "geometry_msgs/msg/PoseStamped", "geometry_msgs/msg/PoseWithCovarianceStamped")
+
 #: The words of the note that counts invalid messages.
 INVALID = "samples without valid evidence"
 

@@ -1,9 +1,9 @@
-"""Chooses a recording's topics of ranges, and finds the robot or fixed radio at each end."""
+"""Chooses a recording's topics of ranges, and tells which robot has each."""
 
 import functools
 import re
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -11,18 +11,18 @@ from tmesh.formats.bags.decoding import compose_definition, is_standard
 from tmesh.formats.bags.messages import RANGE
 from tmesh.formats.bags.recordings import ChannelMessages, Recordings
 from tmesh.formats.bags.robots import RecordedRobots
-from tmesh.formats.bags.topics import list_streams, matches
+from tmesh.formats.bags.topics import choose_streams, list_streams, matches
 from tmesh.formats.evidence import ReadOptions
-from tmesh.formats.ids import sort_ids
-from tmesh.formats.messages import list_names, quote_cell
-from tmesh.formats.ros.ranges import RangeRules, Ranging, match_template
-from tmesh.formats.trails.log import Entry
+from tmesh.formats.ros.ranges import RangeRules, Ranging
+from tmesh.formats.ros.transforms import read_frame
+from tmesh.formats.trails.entries import FAILED, Entry
+from tmesh.formats.trails.roster import Roster
 from tmesh.support.errors import InvalidInput
-
-FAILED, OUT_OF_BOUNDS = "messages without a valid range", "it failed, or is out of bounds"
 
 #: The topics of `tmesh ros` hold ranges, even if these reach only fixed radios.
 _BRIDGE = "*tmesh/*/ranges*"
+
+_NAME_THE_ROBOT = "list the topics without {}, give each end a {}, or --range-fields a radio"
 
 
 class RangeReader:
@@ -45,86 +45,61 @@ class RangeReader:
         fields = {} if has_custom else options.range_fields
         self._standard = RangeRules(options.ranges or usual, fields)
         self._rangings = defaultdict[ChannelMessages, list[tuple[float, Ranging]]](list)
+        self._frames = defaultdict[ChannelMessages, set[str]](set)
+        #: The frames of the ranges that each robot measures, once `list_entries` has run.
+        self.frames = defaultdict[str, set[str]](set)
         for stream in self.streams if options.ranges else ():
             self._check_stream(stream)
 
     def add(self, stream: ChannelMessages, time: float, message: Any) -> None:
         """Take a message of one of the `streams`. Raises `InvalidInput` for a bad one."""
-        rules, topic = self._standard, stream.channel.topic
-        if not (self._options.ranges or rules.matches(topic) or message.header.frame_id):
-            return
-        if not (rangings := self._read(stream, message)):
-            self._bags.add_failure(FAILED, f"on {topic} at {time} s", OUT_OF_BOUNDS)
-        self._rangings[stream] += [(time, ranging) for ranging in rangings]
+        topic, frame = stream.channel.topic, read_frame(message)
+        if self._options.ranges or self._standard.match(topic) or frame:
+            if not (rangings := self._read(stream, message)):
+                self._bags.skips.add(FAILED, f"on {topic} at {time} s", "no reading is valid")
+            self._rangings[stream] += [(time, ranging) for ranging in rangings]
+            self._frames[stream].add(frame)
 
-    def list_entries(self, swarm: RecordedRobots) -> Iterator[Entry]:
-        """Yield each range that has a robot at an end, with that robot first."""
-        bags, radios, used = self._bags, self._options.radios, []
-        if unknown := sort_ids(name for name in radios.values() if not swarm.find_named(name)):
-            fix = f"choose among {list_names(sort_ids(swarm.robots))}"
-            raise bags.blame(f"--radios names {quote_cell(unknown[0])}, which is no robot; {fix}")
-        heard, fixed, peers = set[str | None](), set[str](), set[str]()
-        for stream, rangings in self._rangings.items():
-            name_ends = functools.cache(functools.partial(self._name_ends, swarm, stream))
-            ends = {name_ends(*ranging[:2]) for _, ranging in rangings}
-            heard.update(end for _, ranging in rangings for end in ranging[:2])
-            is_chosen = self._options.ranges or matches(stream.channel.topic, _BRIDGE)
-            if not is_chosen and all(b not in swarm.robots or a in ("", b) for a, b in ends):
-                continue
+    def list_entries(self, swarm: RecordedRobots, anchors: Collection[str]) -> Iterator[Entry]:
+        """Yield each range, with robots and fixed radios as its ends."""
+        bags, used = self._bags, []
+        find_robot = functools.cache(lambda end: swarm.find_named(end) or swarm.find_owner(end))
+        build_roster = functools.partial(
+            Roster, swarm.robots, self._options.radios, anchors, find_robot
+        )
+        roster, known = build_roster(), {*swarm.robots, *anchors}
+        for stream in self._rangings:
+            if not (self._options.ranges or matches(stream.channel.topic, _BRIDGE)):
+                trial = self._name_ends(swarm, build_roster(), stream)
+                if not any(e.target in known and e.robot not in ("", e.target) for e in trial):
+                    continue
             used.append(stream)
-            peers.update(peer for _, peer in ends)
-            for time, ranging in rangings:
-                own, peer = name_ends(*ranging[:2])
-                if not own:
+            for entry in self._name_ends(swarm, roster, stream):
+                if not entry.robot:
                     cause = f"nothing in {stream.channel.topic} names the robot that measures"
-                    fix = (
-                        "list the topics without {}, give each end a {}, or --range-fields a radio"
-                    )
-                    raise bags.blame(f"{cause}, as a single {{}} is the peer; {fix}")
-                if own not in swarm.robots:
-                    own, peer = peer, own
-                if own in swarm.robots:
-                    yield Entry(time, own, "range", peer, (ranging.metres,), bags.path, 0)
-                else:
-                    fixed |= {own, peer}
-        if peers and not (radios or fixed or peers & swarm.robots.keys()):
-            fix = "if they ride on robots, give --radios RADIO=ROBOT,..."
-            bags.add_note(f"ranges reach only the radios {list_names(sort_ids(peers))}; {fix}")
-        self._add_notes(used, sort_ids(fixed), sort_ids(radios.keys() - heard))
-
-    def _add_notes(
-        self, used: Sequence[ChannelMessages], fixed: Sequence[str], silent: Sequence[str]
-    ) -> None:
-        bags = self._bags
+                    raise bags.blame(f"{cause}, as a single {{}} is the peer; {_NAME_THE_ROBOT}")
+                self.frames[entry.robot] |= self._frames[stream]
+                yield entry
         if used:
             bags.add_note(f"ranges are read from {list_streams(used)}")
-        elif self._options.ranges:
-            bags.add_note(f"no range is valid on {list_streams(self.streams)}")
         if others := [stream for stream in self._present if stream not in used]:
             fix = "see --ranges, which takes a {} for each radio in the topic, and --heights"
             bags.add_note(f"ranges that are not read: {list_streams(others)}; {fix}")
-        if fixed:
-            fix = "--radios puts radios on robots"
-            bags.add_note(f"ranges among the fixed radios {list_names(fixed)} are skipped; {fix}")
-        if silent:
-            bags.add_note(f"--radios names radios that no range has: {list_names(silent)}")
+        for note in roster.list_notes():
+            bags.add_note(note)
 
     def _choose_streams(self, streams: Sequence[ChannelMessages]) -> list[ChannelMessages]:
-        options, standard = self._options, self._present
-        custom = [stream for stream in streams if not is_standard(stream.channel)]
-        choice = f"choose among {list_streams([*standard, *custom] or streams)}"
-        if options.range_fields and not options.ranges:
-            raise self._bags.blame(f"--range-fields needs the topics in --ranges; {choice}")
-        chosen = [] if options.ranges else standard
-        for template in options.ranges:
-            rules = RangeRules([template])
-            fitting = [stream for stream in streams if rules.matches(stream.channel.topic)]
-            if not fitting:
-                raise self._bags.blame(f"no topic fits --ranges {quote_cell(template)}; {choice}")
-            # A template such as /{}/{} also fits topics that hold no ranges.
-            likely = [s for s in fitting if s in (custom if options.range_fields else standard)]
-            chosen += likely or fitting
-        return [*dict.fromkeys(chosen)]
+        bags, templates, fields = self._bags, self._options.ranges, self._options.range_fields
+        present = {stream.channel.type for stream in streams}
+        custom = {stream.channel.type for stream in streams if not is_standard(stream.channel)}
+        if fields.keys() - {"unit"} and not templates:
+            likely = [stream for stream in streams if stream.channel.type in {RANGE, *custom}]
+            fix = f"choose among {list_streams(likely or streams)}"
+            raise bags.blame(f"--range-fields needs the topics in --ranges; {fix}")
+        # A template such as /{}/{} also fits topics that hold no ranges.
+        types = [custom, {RANGE}] if fields else [{RANGE}, custom]
+        types.append({name for name in present if "range" in fields or name.startswith("std_msgs")})
+        return choose_streams(bags, streams, "--ranges", templates, types) or self._present
 
     def _check_stream(self, stream: ChannelMessages) -> None:
         """Give a custom type the user's definition, and refuse options that fit no message."""
@@ -141,33 +116,28 @@ class RangeReader:
         try:
             self._read(stream, message)
         except InvalidInput as error:
-            fix = "; name the fields as in --range-fields peer=id,range=distance"
-            raise self._bags.blame(
-                f"{channel.topic}: {error}{fix * (channel.type != RANGE)}"
-            ) from None
+            raise self._bags.blame(f"{channel.topic}: {error}") from None
 
     def _read(self, stream: ChannelMessages, message: Any) -> list[Ranging]:
         rules = self._standard if stream.channel.type == RANGE else self._custom
         return rules.read(stream.channel.topic, message)
 
     def _name_ends(
-        self, swarm: RecordedRobots, stream: ChannelMessages, own: str | None, peer: str
-    ) -> tuple[str, str]:
-        """Return both ends as robots or fixed radios. The first is "" if nothing names it."""
-        radios, topic = self._options.radios, stream.channel.topic
+        self, swarm: RecordedRobots, roster: Roster, stream: ChannelMessages
+    ) -> Iterator[Entry]:
+        find_owner = functools.cache(functools.partial(self._find_owner, swarm, stream))
+        for time, (radio, peer, metres) in self._rangings[stream]:
+            own = find_owner(radio, peer)
+            yield roster.name_ends(Entry(time, own, "range", peer, (metres,)), "" if own else radio)
 
-        def name_end(end: str) -> str:
-            if end in radios:
-                return swarm.find_named(radios[end]) or end
-            if radios and end.isdigit():  # radios have their own numbers, so this one is fixed
-                return f"radio {end}" if end in swarm.robots else end
-            return swarm.find_named(end) or swarm.find_owner(end) or end
-
-        # The peer's part of the topic must not pass for the owner's.
-        holes = (match_template(each, topic) or () for each in self._standard.topics)
-        if "peer" not in self._options.range_fields and any(peer in each for each in holes):
-            topic = "".join(topic.rsplit(peer, 1))
-        owner = swarm.find_owner(topic, stream.recording)
-        if own is None or (own not in radios and owner and swarm.find_named(own) == owner):
-            return owner or "", name_end(peer)
-        return name_end(own), name_end(peer)
+    def _find_owner(
+        self, swarm: RecordedRobots, stream: ChannelMessages, radio: str, peer: str
+    ) -> str:
+        """Return the robot that has a topic, or "" if the id `radio` tells the measuring end."""
+        topic = stream.channel.topic
+        holes = self._standard.match(topic) or ()
+        if peer in holes[-1:] and holes != (radio,):
+            topic = "".join(topic.rsplit(peer, 1))  # the peer must not pass for the owner
+        owner = swarm.find_owner(topic, stream.recording) or ""
+        is_owner = not radio or holes == (radio,) or swarm.find_named(radio) == owner
+        return owner if is_owner and radio not in self._options.radios else ""

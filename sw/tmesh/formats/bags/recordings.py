@@ -2,7 +2,6 @@
 
 import contextlib
 import itertools
-import math
 import re
 import tempfile
 from collections import Counter, defaultdict
@@ -16,15 +15,16 @@ from tmesh.formats.bags.containers import BagChannel, Container
 from tmesh.formats.bags.decoding import MAX_MESSAGE_BYTES, build_decoder, name_type
 from tmesh.formats.bags.files import find_bags, open_container, strip_endings
 from tmesh.formats.bags.messages import TRANSFORMS
-from tmesh.formats.messages import blame_file
+from tmesh.formats.clocks import LogClock
+from tmesh.formats.messages import SkipCounter, blame_file
+from tmesh.formats.ros.transforms import read_stamp
 from tmesh.support.errors import InvalidInput
 from tmesh.support.extras import require_package
 from tmesh.support.files import named
 from tmesh.support.text import escape_controls
 
-#: Nanoseconds by which the delays from stamp to recording may differ, if the stamps share a clock.
-#: The parts of a split recording overlap by less.
-_CLOCK_SLACK = 10**9
+#: The parts of a split recording overlap by fewer nanoseconds.
+_MAX_OVERLAP = 10**9
 
 #: A message of this size has no stamp, like the transforms of a detector that sees nothing.
 _MAX_EMPTY_BYTES = 16
@@ -53,6 +53,10 @@ class ChannelMessages:
         """Whether it has transforms that hold at all times."""
         return self.channel.type == TRANSFORMS and self.channel.topic.endswith("tf_static")
 
+    def split(self, message: Any) -> Sequence[Any]:
+        """Return the parts of a message that each have a stamp."""
+        return message.transforms if self.channel.type == TRANSFORMS else [message]
+
     def decode(self, data: bytes) -> Any:
         """Return a message, or raise `InvalidInput`."""
         channel = self.channel
@@ -68,10 +72,9 @@ class Recordings:
         self.streams: list[ChannelMessages] = []
         self._notes: list[str] = []
         self._losses: list[str] = []
-        self._failures = Counter[str]()
-        self._first_failures: dict[str, str] = {}
+        self.skips = SkipCounter()
         self._containers: dict[Path, Container] = {}
-        self._lag: int | None = None
+        self._clock = LogClock({})
         self._named = set(paths)
         scratch = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="tmesh-")))
         files = [file for path in paths for file in find_bags(path, self._notes)]
@@ -80,23 +83,31 @@ class Recordings:
         if not self.streams and self._losses:
             raise InvalidInput(escape_controls(f"{self._losses[0]}; copy or record it again"))
 
-    def choose(self, streams: Sequence[ChannelMessages]) -> None:
-        """Find the clock of the streams that are to be read, and set their `recording`."""
+    def choose(self, streams: Sequence[ChannelMessages], finds_steps: bool = False) -> None:
+        """Find the clock of the streams that are to be read, and set their `recording`.
+
+        A stream's first and last stamps tell its clock. `finds_steps` reads all of them.
+        """
         moving = [stream for stream in streams if not stream.is_static] or streams
-        lags = _measure_lags(moving)
-        spread = max(lags) - min(lags) if lags else math.inf
-        self._lag = min(lags) if spread <= _CLOCK_SLACK else None
-        if self._lag is None:
-            self.add_note("times are the recorder's, as the messages' stamps share no clock")
-        elif spread > _CLOCK_SLACK / 4:
-            cause = f"some stamps lag their recording by {spread / 1e9:.1f} s more than others"
-            self.add_note(f"{cause}; unless that is a delay, the robots' clocks differ")
         names = _name_recordings(self.streams, moving, self._named)
         origins = {(s.channel.topic, _list_groups(s.path)[1]) for s in moving}
         if not names and len(origins) > len({topic for topic, _ in origins}):
             self.add_note("bags with the same topics follow each other, so they are one recording")
         for stream in streams:
             stream.recording = names.get(stream.path, "")
+        sources = defaultdict[str, list[tuple[int, int]]](list)
+        messages = self.read(moving, counts_failures=False) if finds_steps else _read_ends(moving)
+        for stream, recorded, message in messages:
+            for part in stream.split(message):
+                # A localiser dates its transform to the odometry ahead.
+                if not (
+                    finds_steps
+                    and stream.channel.type == TRANSFORMS
+                    and part.child_frame_id.endswith("odom")
+                ):
+                    sources[_name_source(stream, part)].append((recorded, read_stamp(part)))
+        self._clock = LogClock(sources)
+        self._notes += self._clock.notes
 
     def read(
         self, streams: Iterable[ChannelMessages], counts_failures: bool = True
@@ -114,39 +125,27 @@ class Recordings:
                         except InvalidInput as error:
                             if counts_failures:
                                 place = f"on {own.channel.topic}"
-                                self.add_failure("unreadable messages", place, error)
+                                self.skips.add("unreadable messages", place, error)
                         else:
                             yield own, time, message
 
-    def find_time(self, recorded: int, message: Any) -> int:
+    def find_time(self, stream: ChannelMessages, recorded: int, message: Any) -> int:
         """Return the microseconds of a message or a transform, on the clock of the log."""
-        time = recorded if self._lag is None else _read_stamp(message) or recorded - self._lag
-        return (time + 500) // 1000
+        return self._clock.choose_time(_name_source(stream, message), recorded, read_stamp(message))
 
     def add_note(self, note: str) -> None:
         """Tell the user of an assumption."""
         self._notes.append(note)
 
-    def add_failure(self, sort: str, place: str, cause: object) -> None:
-        """Count something that is left out. Each `sort` gets one note, with its first failure."""
-        self._failures[sort] += 1
-        self._first_failures.setdefault(sort, f"{place}: {cause}")
-
     def list_notes(self) -> list[str]:
-        """Return all notes so far."""
-        notes = [*self._losses, *self._notes, *self._describe_failures()]
+        """Return all notes so far, except those of `skips`."""
+        notes = [*self._losses, *self._notes]
         return [*map(escape_controls, dict.fromkeys(notes))]
 
     def blame(self, message: str) -> InvalidInput:
         """Build the error for a lack of data, with the loss that may be its cause."""
-        losses = [*self._losses, *self._describe_failures()]
+        losses = [*self._losses, *self.skips.list_notes()]
         return blame_file(self.path, f"{message} ({losses[0]})" if losses else message)
-
-    def _describe_failures(self) -> list[str]:
-        return [
-            f"{sort}: {count:,}; the first is {self._first_failures[sort]}"
-            for sort, count in self._failures.items()
-        ]
 
     def _survey(self, path: Path, copy: Path) -> None:
         """Open a file, and walk it once for its streams."""
@@ -201,7 +200,7 @@ def _name_recordings(
     def are_rivals(a: Path, b: Path) -> bool:
         (a_start, a_end), (b_start, b_end) = spans[a], spans[b]
         overlap = min(a_end, b_end) - max(a_start, b_start)
-        slack = min(_CLOCK_SLACK, (a_end - a_start) / 2, (b_end - b_start) / 2)
+        slack = min(_MAX_OVERLAP, (a_end - a_start) / 2, (b_end - b_start) / 2)
         return overlap > slack and not topics[a].isdisjoint(topics[b])
 
     rivals = [pair for pair in itertools.combinations(topics, 2) if are_rivals(*pair)]
@@ -222,25 +221,14 @@ def _list_groups(path: Path) -> tuple[Path, Path]:
     return path.parent, path.parent / f"{_PART.sub('', strip_endings(path), count=1)}_*"
 
 
-def _measure_lags(streams: Sequence[ChannelMessages]) -> list[int]:
-    """Return the nanoseconds from each first stamp to its recording; none if a stamp is unset."""
-    lags = []
+def _read_ends(streams: Iterable[ChannelMessages]) -> Iterator[tuple[ChannelMessages, int, Any]]:
     for stream in streams:
-        stamps: list[list[int]] = []
         for recorded, data in stream.ends:
             with contextlib.suppress(InvalidInput):
-                message = stream.decode(data)
-                stamps.append([*map(_read_stamp, getattr(message, "transforms", [message]))])
-                # The last message counts only if its driver never renews the stamp.
-                if stamps[-1] == stamps[0]:
-                    if not all(stamps[0]):
-                        return []
-                    lags += [recorded - stamp for stamp in stamps[0]]
-    return lags
+                yield stream, recorded, stream.decode(data)
 
 
-def _read_stamp(message: Any) -> int:
-    try:
-        return int(message.header.stamp.sec * 10**9 + message.header.stamp.nanosec)
-    except AttributeError:
-        return 0
+def _name_source(stream: ChannelMessages, part: Any) -> str:
+    """Name the messages that have one clock. On TF, each frame may have its own."""
+    child = part.child_frame_id if stream.channel.type == TRANSFORMS else ""
+    return " ".join(filter(None, [stream.channel.topic, child, stream.recording]))

@@ -46,7 +46,7 @@ def read_bags(
                 time: _convert_fields(bags, samples, time, kind, titles, options)
                 for time, samples in instants.items()
             }
-    notes = bags.list_notes()
+    notes = bags.list_notes() + bags.skips.list_notes()
     return [
         EvidenceTable(kind, list(each), list(each.values()), titles, {TIME: time}, 0, notes)
         for time, each in reports.items()
@@ -89,7 +89,7 @@ def _read_fields(
         if hasattr(message, "header") and stream.channel.type not in (messages.FIX, messages.IMU):
             frames.add(message.header.frame_id.lstrip("/"))
         field = messages.extract_field(message, stream.channel.type, kind)
-        yield bags.find_time(recorded, message), agents[stream], field
+        yield bags.find_time(stream, recorded, message), agents[stream], field
     if len(frames) > 1:
         bags.add_note(f"the frames {list_names(sorted(frames))} are taken to be the same")
 
@@ -150,7 +150,7 @@ def _convert_fields(
         try:
             reports[agent] = messages.convert_field(field, kind, options.tolerance_degrees)
         except InvalidInput as error:
-            bags.add_failure(messages.INVALID, f"{agent} at {time} s", error)
+            bags.skips.add(messages.INVALID, f"{agent} at {time} s", error)
     if titles[0] == "latitude":
         fixes = {name: p.coordinates for name, p in reports.items() if isinstance(p, Point)}
         longitudes = unwrap_longitudes([fix[1] for fix in fixes.values()])

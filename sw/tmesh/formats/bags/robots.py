@@ -4,7 +4,7 @@ import contextlib
 import itertools
 import statistics
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -13,6 +13,7 @@ from tmesh.formats.bags.recordings import ChannelMessages, Recordings
 from tmesh.formats.bags.topics import list_streams
 from tmesh.formats.bags.transforms import name_tree
 from tmesh.formats.ros.ranges import match_template
+from tmesh.formats.ros.transforms import read_frame
 from tmesh.support.errors import InvalidInput
 
 #: The frames of odometry in REP 105, alone or after a robot's name.
@@ -64,8 +65,12 @@ def find_by_topics(
     streams: Sequence[ChannelMessages],
     templates: Sequence[str],
     body_frame: str | None,
+    frames: Container[str],
 ) -> RecordedRobots:
-    """Take each topic of odometry for a robot. Its name is a template's {}, or its namespace."""
+    """Take each topic of odometry for a robot. Its name is a template's {}, or its namespace.
+
+    If the odometry names no body, that is the robot's ``base_link`` among the `frames` of TF.
+    """
     topics = sorted({stream.channel.topic for stream in streams})
     labels = _find_differences(topics)
     names = dict(labels)
@@ -85,15 +90,18 @@ def find_by_topics(
         )
     if is_ambiguous:
         listed = list_streams(streams)
-        fix = f"choose one for each robot, as in --odometry '{_suggest_template(topics)}'"
+        fix = f"choose one for each robot, as in --odometry '{suggest_template(topics)}'"
         raise bags.blame(f"a robot may have several topics of odometry among {listed}; {fix}")
     robots = []
     for stream in streams:
         topic, odom, body = stream.channel.topic, "", ""
         with contextlib.suppress(InvalidInput):
             first = stream.decode(stream.ends[0][1])
-            odom, body = first.header.frame_id, first.child_frame_id
-        body = body_frame.replace("{}", names[topic]) if body_frame else body.removeprefix("/")
+            odom, body = read_frame(first), getattr(first, "child_frame_id", "").removeprefix("/")
+        if body_frame:
+            body = body_frame.replace("{}", names[topic])
+        elif body in ("", odom):
+            body = own if (own := f"{labels[topic]}/base_link") in frames else "base_link"
         robots.append(Robot(names[topic], labels[topic], odom, body, [stream], {stream.recording}))
     return _merge(bags, robots)
 
@@ -158,7 +166,7 @@ def _count_common(rows: Sequence[Sequence[str]]) -> int:
     return len([*itertools.takewhile(lambda column: len(set(column)) == 1, columns)])
 
 
-def _suggest_template(topics: Sequence[str]) -> str:
+def suggest_template(topics: Sequence[str]) -> str:
     """Return the template that most topics fit. Its {} replaces a namespace, if one is needed."""
     templates = []
     for topic in topics:

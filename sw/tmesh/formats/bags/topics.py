@@ -1,11 +1,12 @@
 """Chooses the topics of a recording that hold the evidence, and the kind of that evidence."""
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from fnmatch import fnmatchcase
 
 from tmesh.formats.bags.messages import FIELDS, FIX, ODOMETRY, RANGE, TRANSFORMS
-from tmesh.formats.bags.recordings import ChannelMessages
+from tmesh.formats.bags.recordings import ChannelMessages, Recordings
 from tmesh.formats.messages import list_names, quote_cell
+from tmesh.formats.ros.ranges import match_template
 from tmesh.support.errors import InvalidInput
 
 #: A topic's name and the type of its messages.
@@ -35,6 +36,29 @@ def choose_topics(
     if len({message_type == FIX for _, message_type in topics}) > 1:
         raise InvalidInput("some topics hold latitudes, and others metres; narrow --topics")
     return kind, topics
+
+
+def choose_streams(
+    bags: Recordings,
+    streams: Sequence[ChannelMessages],
+    option: str,
+    templates: Sequence[str],
+    types: Sequence[Collection[str]],
+) -> list[ChannelMessages]:
+    """Return the streams that fit an option's `templates`, preferring the earlier `types`."""
+    chosen, groups = [], [[s for s in streams if s.channel.type in group] for group in types]
+    for template in templates:
+        fitting = [s for s in streams if match_template(template, s.channel.topic) is not None]
+        if not (group := next((g for g in groups if {*g} & {*fitting}), None)):
+            usable = list_streams(stream for each in groups for stream in each)
+            cause = f"no topic fits {option} {quote_cell(template)}"
+            if fitting:
+                cause = f"{option} cannot read {fitting[0].channel.type} on {list_streams(fitting)}"
+            raise bags.blame(
+                f"{cause}; {f'choose among {usable}' if usable else 'the bag has no topic for it'}"
+            )
+        chosen += [stream for stream in group if stream in fitting]
+    return [*dict.fromkeys(chosen)]
 
 
 def note_other_topics(

@@ -63,11 +63,13 @@ class TransformReader:
                 )
                 motion = each.transform
                 numbers = list_components(motion.translation), list_components(motion.rotation)
-                if stream.is_static and has_moving:
+                if not (edge.parent and edge.child):
+                    self._bags.skips.add(INVALID, f"on {channel.topic}", "a frame has no name")
+                elif stream.is_static and has_moving:
                     self._static[edge] = numbers
                 else:
                     self._sources[edge[:2]].add((channel.topic, channel.publisher))
-                    yield self._bags.find_time(recorded, each), edge, numbers
+                    yield self._bags.find_time(stream, recorded, each), edge, numbers
 
     def convert(
         self, instants: Mapping[str, Mapping[TransformEnds, _Numbers]]
@@ -119,14 +121,14 @@ class TransformReader:
             try:
                 steps[child] = parent, _build_motion(numbers)
             except InvalidInput as error:
-                self._bags.add_failure(INVALID, f"the static {parent} → {child}", error)
+                self._bags.skips.add(INVALID, f"the static {parent} → {child}", error)
         for child, (top, motion) in steps.items():
             passed = {child}
             while top in steps and top not in passed:
                 passed.add(top)
                 top, motion = steps[top][0], steps[top][1] * motion
             if top in passed:
-                self._bags.add_failure(INVALID, f"the static frame {child}", "it lies in a loop")
+                self._bags.skips.add(INVALID, f"the static frame {child}", "it lies in a loop")
             else:
                 self._mounts[child] = top, motion
         sighted = {(self._find_body(parent), child) for parent, child in [*moving, *leaves]}
@@ -181,7 +183,7 @@ class TransformReader:
                     place = mount * place if has_pose else mount.apply(place)
                 seen[agent][numbers.get(target, target)] = place
             except InvalidInput as error:
-                self._bags.add_failure(INVALID, f"{parent} → {child} at {time} s", error)
+                self._bags.skips.add(INVALID, f"{parent} → {child} at {time} s", error)
         return dict.fromkeys(names) | {a: self._report(a, p, time) for a, p in seen.items() if p}
 
     def _report(self, agent: str, places: Mapping[Any, Any], time: str) -> Evidence:
@@ -194,7 +196,7 @@ class TransformReader:
             if len(kept) > MAX_SIGHTINGS:
                 kept.sort(key=lambda pair: math.hypot(*getattr(pair[1], "translation", pair[1])))
                 cause = f"only the nearest {MAX_SIGHTINGS} of {len(kept):,} count"
-                self._bags.add_failure(
+                self._bags.skips.add(
                     "samples with too many sightings", f"{agent} at {time} s", cause
                 )
             return Sightings(dict(kept[:MAX_SIGHTINGS]), options.sensor, options.up)

@@ -1,23 +1,31 @@
 """Reading radio ranges from messages: who measured how far to whom."""
 
 import dataclasses
+import functools
 import math
 import numbers
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from tmesh.formats.units import METRES
+import numpy as np
+
+from tmesh.formats.ros.transforms import read_frame
+from tmesh.formats.trails.roster import PEER_KEYS, RADIO_KEYS, RANGE_KEYS
+from tmesh.formats.units import METRES, split_length_unit
 from tmesh.support.errors import InvalidInput
 
 _ROLES = ("peer", "range", "radio", "unit")
 
+#: A message's values by their dotted paths, and then by their indices in the arrays on the way.
+_Leaves = dict[str, dict[tuple[int, ...], Any]]
+
 
 class Ranging(NamedTuple):
-    """A range between two ends. Each is a robot, or else a radio that belongs to none."""
+    """A range between the ids of two radios."""
 
-    #: The end that measured; None if the message does not name it.
-    owner: str | None
+    #: The end that measured; empty if that is the robot which has the topic.
+    radio: str
     peer: str
     metres: float
 
@@ -26,8 +34,7 @@ class Ranging(NamedTuple):
 class RangeRules:
     """Where messages have a range and its ends. Raises `InvalidInput` for a bad rule.
 
-    A field names an end if one is given, or else the topic does. The last resort for the peer is
-    the message's frame.
+    The peer is in a field, or else an array's index, the topic's last {}, or the message's frame.
     """
 
     #: Templates of topics. One {} stands for the peer; two for the measuring end and the peer.
@@ -46,51 +53,71 @@ class RangeRules:
         if (unit := self.fields.get("unit", "m")) not in METRES:
             raise InvalidInput(f"--range-fields takes a unit such as m, cm or mm, not {unit!r}")
 
-    def matches(self, topic: str) -> bool:
-        """Tell whether a topic fits one of the templates."""
-        return any(match_template(template, topic) is not None for template in self.topics)
+    def match(self, topic: str) -> tuple[str, ...] | None:
+        """Return the text at each {} of the template that a topic fits, or None if it fits none."""
+        matches = (match_template(template, topic) for template in self.topics)
+        return max((holes for holes in matches if holes is not None), key=bool, default=None)
 
     def read(self, topic: str, message: Any) -> list[Ranging]:
         """Return a message's ranges, without those that failed or lie beyond its own bounds.
 
         Raises `InvalidInput` if the message lacks a field, or names no peer.
         """
-        path = self.fields.get("range", "range")
-        values = _follow_path(message, path)
-        if not all(isinstance(value, numbers.Real) for value in values):
-            raise InvalidInput(f"the field {path!r} holds no numbers")
-        holes = next(filter(None, (match_template(each, topic) for each in self.topics)), ())
-        frame = getattr(getattr(message, "header", None), "frame_id", "").removeprefix("/")
-        owners = self._list_ends(message, "radio", holes[0] if holes[1:] else "", len(values))
-        peers = self._list_ends(message, "peer", holes[-1] if holes else frame, len(values))
-        unit, rangings = METRES[self.fields.get("unit", "m")], []
-        for owner, peer, value in zip(owners, peers, values, strict=True):
-            if (distance := read_distance(message, value)) is not None:
-                if not peer:
-                    raise InvalidInput(
-                        "the range names no peer: put it in the frame_id, or give --ranges a {}"
-                    )
-                rangings.append(Ranging(owner or None, peer, unit * distance))
+        leaves: _Leaves = {}
+        _flatten(message, "", (), leaves)
+        if not (paths := self._choose_paths(leaves)):
+            return []
+        unit = METRES[self.fields.get("unit") or split_length_unit(paths["range"])[1]]
+        holes, rangings = self.match(topic) or (), []
+        for index, value in leaves[paths["range"]].items():
+            if not isinstance(value, numbers.Real):
+                raise InvalidInput(f"the field {paths['range']!r} holds no numbers")
+            if not (
+                is_valid_range(message, float(value))
+                and leaves.get(paths["valid"], {}).get(index, True)
+            ):
+                continue
+            radio, peer = (_read_id(leaves, paths[role], index) for role in ("radio", "peer"))
+            ends = [*holes]
+            if not peer:
+                peer = str(index[-1]) if index else ends.pop() if ends else read_frame(message)
+            if not peer:
+                fix = "put it in the frame_id, or give --ranges a {} or --range-fields a peer"
+                raise InvalidInput(f"the range names no peer: {fix}")
+            if not radio and ends and (index or ends[0] != peer):
+                radio = ends[0]
+            rangings.append(Ranging(radio, peer, unit * float(value)))
         return rangings
 
-    def _list_ends(self, message: Any, role: str, default: str, count: int) -> list[str]:
-        if role not in self.fields:
-            return [self.radios.get(default, default)] * count
-        ids = _follow_path(message, path := self.fields[role])
-        if not all(isinstance(each, str | numbers.Integral) for each in ids):
-            raise InvalidInput(f"the field {path!r} holds neither text nor whole numbers")
-        if len(ids) not in (1, count):
-            raise InvalidInput(f"the field {path!r} has {len(ids)} ids for {count} ranges")
-        names = [self.radios.get(name, name) for name in map(str, ids)]
-        return names if len(names) == count else names * count
+    def _choose_paths(self, leaves: _Leaves) -> dict[str, str]:
+        """Return the user's path of each role, or else a usual one. An empty array gives none."""
+        paths = {
+            role: path.replace("[]", "") for role, path in self.fields.items() if role != "unit"
+        }
+        filled = tuple(path for path in leaves if leaves[path])
+        path = paths.setdefault("range", _find_path(filled, (*RANGE_KEYS, "data")) or "range")
+        for stated in paths.values():
+            if stated not in filled:
+                empty = leaves.keys() - filled
+                if any("range" not in self.fields or f"{path}.".startswith(f"{e}.") for e in empty):
+                    return {}
+                fix = "name the fields as in --range-fields peer=id,range=distance"
+                raise InvalidInput(
+                    f"the message has no field {stated!r}, but {', '.join(filled)}; {fix}"
+                )
+        alike = tuple(other for other in filled if leaves[other].keys() == leaves[path].keys())
+        if "peer" not in paths:  # outside an array, a bare id is the radio's own
+            of_element = () if () in leaves[path] else ("id", "ids", "address", "frameid")
+            paths["peer"] = _find_path(alike, (*PEER_KEYS, *of_element))
+            paths.setdefault("radio", paths["peer"] and _find_path(filled, RADIO_KEYS))
+        return {"radio": "", "valid": _find_path(alike, ("valid", "isvalid"))} | paths
 
 
-def read_distance(message: Any, value: float) -> float | None:
-    """Return one of a message's readings, or None if it failed or lies beyond the bounds."""
+def is_valid_range(message: Any, value: float) -> bool:
+    """Tell whether one of a message's readings succeeded, and lies within its bounds."""
     # REP 117 discards readings beyond the bounds, but many drivers leave both at zero.
     low, high = getattr(message, "min_range", 0), getattr(message, "max_range", 0)
-    is_within = low <= value <= high or not high > low
-    return float(value) if 0 < value < math.inf and is_within else None
+    return 0 < value < math.inf and (low <= value <= high or not high > low)
 
 
 def match_template(template: str, name: str) -> tuple[str, ...] | None:
@@ -114,17 +141,34 @@ def parse_pairs(option: str, words: Iterable[str] | None) -> dict[str, str]:
     return pairs
 
 
-def _follow_path(message: Any, path: str) -> list[Any]:
-    """Return the values at a dotted path, with one for each element of the arrays on the way."""
-    values = [message]
-    for name in path.replace("[]", "").split("."):
-        parents, values = values, []
-        for parent in parents:
-            known = [key for key in getattr(parent, "__dataclass_fields__", ()) if key[0] != "_"]
-            if name.startswith("_") or not hasattr(parent, name):
-                choice = f", but {', '.join(known)}" if known else ""
-                raise InvalidInput(f"the message has no field {name!r}{choice}")
-            value = getattr(parent, name)
-            is_array = isinstance(value, Iterable) and not isinstance(value, str)
-            values += list(value) if is_array else [value]
-    return values
+def _flatten(value: Any, path: str, index: tuple[int, ...], leaves: _Leaves) -> None:
+    if dataclasses.is_dataclass(value):
+        for name in (field.name for field in dataclasses.fields(value)):
+            if not name.startswith("_") and not name.isupper():  # those are constants
+                _flatten(getattr(value, name), f"{path}.{name}".lstrip("."), index, leaves)
+    elif not isinstance(value, list | np.ndarray):
+        leaves.setdefault(path, {})[index] = value
+    elif len(value):
+        for position, element in enumerate(value):
+            _flatten(element, path, (*index, position), leaves)
+    else:
+        leaves.setdefault(path, {})
+
+
+@functools.lru_cache(maxsize=256)
+def _find_path(paths: tuple[str, ...], keys: tuple[str, ...]) -> str:
+    """Return the path that ends in the first of the `keys`, or "" if none does."""
+    names = (split_length_unit(path.rpartition(".")[2])[0] for path in paths)
+    own = [name.replace("_", "").lower() for name in names]
+    return next((paths[own.index(key)] for key in keys if key in own), "")
+
+
+def _read_id(leaves: _Leaves, path: str, index: tuple[int, ...]) -> str:
+    """Return the id at `path` that belongs to the range at `index`, or "" without a path."""
+    ids = leaves.get(path, {(): ""})
+    name = next(
+        (ids[index[:depth]] for depth in range(len(index) + 1) if index[:depth] in ids), None
+    )
+    if not isinstance(name, str | numbers.Integral):
+        raise InvalidInput(f"the field {path!r} needs text or a whole number for each range")
+    return str(name)

@@ -5,8 +5,9 @@ A *motion* is a 4×4 matrix. That of a transform takes the child's coordinates t
 
 import bisect
 import math
+from collections.abc import Callable
 from operator import attrgetter
-from typing import Any, NamedTuple
+from typing import Any, Generic, NamedTuple, TypeVar
 
 import numpy as np
 from scipy.spatial.transform import Rotation
@@ -23,7 +24,15 @@ MAX_SAMPLES = 10_000
 #: The most transforms between two frames. It ends the walk round a loop.
 MAX_DEPTH = 100
 
+#: The most measurements that wait for TF.
+MAX_PENDING = 512
+
+#: No sensor lies farther from its robot's body.
+MAX_MOUNT_METRES = 10
+
 _BY_TIME = attrgetter("time")
+
+ResultT = TypeVar("ResultT")
 
 
 class _Sample(NamedTuple):
@@ -44,13 +53,15 @@ class TransformBuffer:
 
         Only a lookup checks the numbers, as most are never needed.
         """
-        time = read_time(stamped.header.stamp) if time is None else time
-        parent, child = stamped.header.frame_id.removeprefix("/"), stamped.child_frame_id
+        time = read_stamp(stamped) / 10**9 if time is None else time
+        parent, child = read_frame(stamped), stamped.child_frame_id.removeprefix("/")
+        if not parent or child in ("", parent):  # tf2 ignores these too
+            return
         sample = _Sample(time, parent, stamped.transform)
         if is_static:
-            self._static[child.removeprefix("/")] = sample
+            self._static[child] = sample
         else:
-            samples = self._moving.setdefault(child.removeprefix("/"), [])
+            samples = self._moving.setdefault(child, [])
             bisect.insort(samples, sample, key=_BY_TIME)
             del samples[:-MAX_SAMPLES]
 
@@ -86,6 +97,17 @@ class TransformBuffer:
         for child in reversed(down):
             motion = np.linalg.inv(self._interpolate(child, time)) @ motion
         return motion
+
+    def find_mount(self, body: str, frame: str) -> FloatArray | None:
+        """Return the newest position on the `body` of a sensor's frame, or None if it is none."""
+        try:
+            down, up = self._find_path(body, frame, math.inf)
+            times = [self._moving[child][-1].time for child in up if child not in self._static]
+            mount = self.look_up(body, frame, min(times, default=math.inf))[:3, 3]
+        except InvalidInput:
+            return None
+        is_rigid = up and self._static.keys() >= {*down}
+        return mount if is_rigid and math.hypot(*mount) <= MAX_MOUNT_METRES else None
 
     def list_times(self, target: str, source: str, after: float) -> list[float]:
         """List the later stamps of the transforms between two frames, as far as all of them reach.
@@ -132,6 +154,45 @@ class TransformBuffer:
         if first[3:] @ second[3:] < 0:  # q and -q are one rotation
             second[3:] *= -1
         return _build_motion(first + share * (second - first))
+
+
+class TransformQueue(Generic[ResultT]):
+    """Holds measurements until their TF arrives. `warn` gets the reason for each that expires."""
+
+    def __init__(self, warn: Callable[[str], None]) -> None:
+        self._warn = warn
+        self._pending: list[tuple[float, Callable[[], ResultT]]] = []
+
+    def add(self, time: float, resolve: Callable[[], ResultT]) -> None:
+        """Queue a measurement, whose `resolve` raises `InvalidInput` while TF lacks a transform."""
+        self._pending.append((time, resolve))
+
+    def take(self, expired: float) -> list[ResultT]:
+        """Remove and return the resolved measurements. Drop the others up to the time `expired`."""
+        results, pending, self._pending = [], self._pending, []
+        for index, (time, resolve) in enumerate(pending):
+            try:
+                results.append(resolve())
+            except InvalidInput as error:
+                if time > expired and len(pending) - index <= MAX_PENDING:
+                    self._pending.append((time, resolve))
+                else:
+                    self._warn(str(error))
+        return results
+
+
+def read_frame(message: Any) -> str:
+    """Return the frame in a message's header, or "" without one."""
+    return str(getattr(getattr(message, "header", None), "frame_id", "")).removeprefix("/")
+
+
+def read_stamp(message: Any) -> int:
+    """Return the nanoseconds of a message's stamp, or 0 without one."""
+    try:
+        stamp = getattr(message, "header", message).stamp
+        return int(stamp.sec) * 10**9 + int(stamp.nanosec)
+    except (AttributeError, TypeError, ValueError):
+        return 0
 
 
 def read_time(stamp: Any) -> float:

@@ -1,4 +1,6 @@
-"""Logs of odometry, ranges and sightings, for the kind *trail*.
+"""The path from a row, a record or a message to a measurement of the kind *trail*.
 
-`files` opens them, and `pyfg` or `tables` turns them into entries. `log` replays those into trails.
+1. A source yields `entries`: `tables`, `pyfg`, or `formats.ros` for bags and the live bridge.
+2. The `roster` names both ends of each entry, gives it to a robot, and checks it.
+3. The bridge adds the entry to its trail. For `files`, `assembly` collects all entries in a `log`.
 """

@@ -1,7 +1,9 @@
 """Opens the files of a log of trails, and applies the user's options."""
 
-from collections.abc import Sequence
+import contextlib
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 from tmesh.formats.bags.trails import read_bag_trails
@@ -18,11 +20,12 @@ from tmesh.formats.table import Table
 from tmesh.formats.trails.anchors import read_anchors
 from tmesh.formats.trails.log import TrailLog
 from tmesh.formats.trails.pyfg import parse_pyfg
+from tmesh.formats.trails.roster import name_fixed_radio
 from tmesh.formats.trails.tables import has_measurements, holds_trails, read_tables
 from tmesh.support.errors import InvalidInput
 from tmesh.support.garbage import collect_seldom
 
-_TABLE_OPTIONS = ("where", "ignore", "rename", "titles", "angles")
+_TABLE_OPTIONS = ("where", "ignore", "rename", "titles", "angles", "radios")
 _TRAIL_OPTIONS = ("sensor", "drift", "flat", "antenna", "step")
 
 
@@ -49,15 +52,15 @@ def read_trails(
     """
     options, topics = options or ReadOptions(), [topics] if isinstance(topics, str) else topics
     if are_bags(paths := list_paths(path), options, topics):
-        return _apply_options(read_bag_trails(paths, options, topics), options)
-    return _interpret(_open_files(list_paths(path), options), options)
+        return _read_log(partial(read_bag_trails, paths, topics), options)
+    return _interpret(_open_files(paths, options), options)
 
 
 def find_trails(paths: Sequence[Path], options: ReadOptions) -> TrailLog | None:
     """Read files as `read_trails` does, but return None unless they clearly hold trails."""
     try:
         files = _open_files(paths, options)
-        if isinstance(files, list) and not holds_trails(files):
+        if isinstance(files, list) and not holds_trails(files, options):
             return None
     except InvalidInput:
         return None
@@ -77,6 +80,12 @@ def _open_files(paths: Sequence[Path], options: ReadOptions) -> tuple[Path, str]
             return None
         if is_g2o(path, text):
             raise blame_file(path, "a pose graph has no times; give --kind map")
+        if options.titles and not is_one_file(paths):  # a table with a usable header keeps it
+            with contextlib.suppress(InvalidInput):
+                if (table := parse_delimited(path, text, KNOWN_KEYS)).is_log and has_measurements(
+                    table
+                ):
+                    return table
         return parse_delimited(path, text, KNOWN_KEYS, options.titles)
 
     tables = []
@@ -101,30 +110,34 @@ def _interpret(files: tuple[Path, str] | list[Table], options: ReadOptions) -> T
     if options.by or options.columns:
         raise InvalidInput("a log of trails takes --where and --ignore, not --by or --columns")
     if isinstance(files, list):
-        log = read_tables(files, options.angles)
-    elif given := [name for name in _TABLE_OPTIONS if getattr(options, name)]:
+        return _read_log(partial(read_tables, files), options)
+    if given := [name for name in _TABLE_OPTIONS if getattr(options, name)]:
         raise blame_file(files[0], f"--{given[0]} is for tables, and this is a PyFG file")
-    else:
-        log = parse_pyfg(*files)
-    return _apply_options(log, options)
+    return _read_log(lambda *_: parse_pyfg(*files), options)
 
 
-def _add_anchors(log: TrailLog, path: Path) -> TrailLog:
-    anchors, notes = read_anchors(path)
-    if robots := sort_ids(anchors.keys() & log.names):
+def _read_log(
+    read: Callable[[ReadOptions, Collection[str]], TrailLog], options: ReadOptions
+) -> TrailLog:
+    """Call a source's reader with the ids of the anchors, and apply the options to its log."""
+    if options.anchors is None:
+        return _apply_options(read(options, ()), options)
+    anchors, notes = read_anchors(path := Path(options.anchors))
+    log = read(options, anchors)
+    if robots := sort_ids(name for name in anchors.keys() & log.names if not name.isdigit()):
         raise blame_file(path, f"anchors have the ids of robots: {list_names(robots)}; rename them")
+    anchors = {name_fixed_radio(name, log.names): point for name, point in anchors.items()}
     targets = {entry.target for entry in log.entries} - {"", *log.names}
     if targets.isdisjoint(anchors):
         fix = f"use the ids {list_names(sort_ids(targets))}" if targets else "leave out --anchors"
         raise blame_file(path, f"no robot measures any of these anchors; {fix}")
     # The table may lie in the log's folder, whose reader skips it.
     earlier = [note for note in log.notes if not note.startswith(f"not read: {path}:")]
-    return replace(log, anchors={**log.anchors, **anchors}, notes=earlier + notes)
+    log = replace(log, anchors={**log.anchors, **anchors}, notes=earlier + notes)
+    return _apply_options(log, options)
 
 
 def _apply_options(log: TrailLog, options: ReadOptions) -> TrailLog:
-    if options.anchors is not None:
-        log = _add_anchors(log, Path(options.anchors))
     notes = list(log.notes)
     if log.anchors:
         notes.append(f"surveyed anchors: {list_names(sort_ids(log.anchors))}")

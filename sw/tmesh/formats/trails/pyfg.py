@@ -1,13 +1,14 @@
 """Reads a PyFG file, the text format of PyFactorGraph, as a log of trails.
 
 A pose's name is a robot's letter and a step, such as ``A17``. Edges between a robot's successive
-poses are its odometry. Vertices are ground truth or guesses, and are not read.
+poses are its odometry. Vertices are ground truth or guesses, so only their times are read.
 """
 
 import itertools
 import math
 import re
 import statistics
+import string
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
@@ -18,12 +19,15 @@ import numpy as np
 from scipy.spatial.transform import Rotation
 
 from tmesh.formats.g2o_records import Shape, list_diagonal, read_records
-from tmesh.formats.messages import blame_file, blame_line, list_names, quote_cell
+from tmesh.formats.messages import SkipCounter, blame_file, blame_line, list_names, quote_cell
 from tmesh.formats.numbers import is_unit_length, parse_number
 from tmesh.formats.text import list_notes
-from tmesh.formats.trails.log import Entry, Sort, TrailLog, build_log, to_quaternion
+from tmesh.formats.trails.assembly import build_log
+from tmesh.formats.trails.entries import INVALID, Entry, Sort, to_quaternion
+from tmesh.formats.trails.log import TrailLog
 from tmesh.fusion.maps.sightings import MAX_METRES, Sensor
 from tmesh.fusion.trails.drift import Drift
+from tmesh.support.errors import InvalidInput
 
 _EDGES = {
     "EDGE_SE2": Shape(2, 1),
@@ -55,9 +59,10 @@ class _Edge(NamedTuple):
 def parse_pyfg(path: Path, text: str) -> TrailLog:
     """Parse the text of a PyFG file. The log's noise follows the file's covariances.
 
-    Raises `InvalidInput` for a malformed record, or a gap in a robot's odometry.
+    Raises `InvalidInput` if a robot's poses lack times, or its odometry has a long gap.
     """
-    edges, notes = _read_records(path, text)
+    skips = SkipCounter()
+    edges, times, notes = _read_records(path, text, skips)
     chains = _list_poses(edges)
     successors = {a: b for chain in chains.values() for a, b in itertools.pairwise(chain)}
     steps: dict[str, _Edge] = {}  # by the pose to which they lead
@@ -68,13 +73,17 @@ def parse_pyfg(path: Path, text: str) -> TrailLog:
         else:
             others.append(edge)
     if not steps:
-        raise blame_file(path, "no robot has odometry; add edges such as EDGE_SE2 time A0 A1")
+        fix = skips.describe(INVALID) or "add edges such as EDGE_SE2 time A0 A1"
+        raise blame_file(path, f"no robot has odometry; {fix}")
     poses: dict[str, Entry] = {}
     for robot, chain in chains.items():
-        poses |= _integrate(path, robot, chain, steps)
-    entries, kept = [*poses.values()], []
+        if chain[1:]:  # a robot with a single pose has no odometry, and so becomes a landmark
+            poses |= _integrate(path, robot, chain, _list_steps(path, chain, steps, skips), times)
+    entries, kept, robots = [*poses.values()], [], {pose.robot for pose in poses.values()}
     for edge in others:
-        if entry := _to_entry(path, edge, poses):
+        if any(name not in poses and name.rstrip(string.digits) in robots for name in edge[2:4]):
+            skips.add(INVALID, f"in {path}: line {edge.line}", "no odometry leads to its pose")
+        elif entry := _to_entry(path, edge, poses):
             entries.append(entry)
             kept.append(edge)
     if skipped := len(others) - len(kept):
@@ -82,24 +91,33 @@ def parse_pyfg(path: Path, text: str) -> TrailLog:
     is_flat = all(len(edge.turn) == 1 for edge in steps.values())
     if not is_flat:
         notes.append("each robot's first pose is taken as level")
-    log = build_log(path, entries, notes)
+    log = build_log(path, entries, notes, skips)
     return replace(log, sensor=_fit_sensor(kept), drift=_fit_drift([*steps.values()]), flat=is_flat)
 
 
-def _read_records(path: Path, text: str) -> tuple[list[_Edge], list[str]]:
-    """Return a file's edges, and the notes on it."""
-    notes, skipped = list_notes(text), set[str]()
+def _read_records(
+    path: Path, text: str, skips: SkipCounter
+) -> tuple[list[_Edge], dict[str, float], list[str]]:
+    """Return a file's edges, the times of its poses' vertices, and the notes on it."""
+    notes, skipped, times, last_line = list_notes(text), set[str](), {}, text.count("\n") + 1
 
     def read(line: int, tag: str, fields: list[str]) -> _Edge | None:
-        if tag in _EDGES:
-            return _read_edge(path, line, tag, fields)
-        if tag not in _VERTICES:
-            skipped.add(tag)
+        try:
+            if tag in _EDGES:
+                return _read_edge(path, line, tag, fields)
+            if tag not in _VERTICES:
+                skipped.add(tag)
+            elif tag.startswith("VERTEX_SE") and fields[1:]:
+                [times[fields[1]]] = _read_numbers(path, line, fields[:1])
+        except InvalidInput as error:
+            if line == last_line:  # `read_records` notes the cut
+                raise
+            skips.add(INVALID, f"in {error}")
         return None
 
     edges = list(read_records(text, read, notes))
     note = f"records of other types are skipped: {list_names(sorted(skipped))}"
-    return edges, notes + [note] * bool(skipped)
+    return edges, times, notes + [note] * bool(skipped)
 
 
 def _read_edge(path: Path, line: int, tag: str, fields: Sequence[str]) -> _Edge:
@@ -139,28 +157,54 @@ def _read_numbers(path: Path, line: int, cells: Sequence[str]) -> list[float]:
 def _list_poses(edges: Sequence[_Edge]) -> dict[str, list[str]]:
     """List each robot's poses in the order of their steps."""
     steps = defaultdict[str, list[tuple[int, str]]](list)
-    for name in sorted({name for edge in edges for name in (edge.source, edge.target)}):
+    for name in sorted(
+        {name for edge in edges if edge.turn for name in (edge.source, edge.target)}
+    ):
         if match := _POSE.fullmatch(name):
             steps[match[1]].append((int(match[2]), name))
     return {robot: [name for _, name in sorted(poses)] for robot, poses in steps.items()}
 
 
-def _integrate(
-    path: Path, robot: str, chain: Sequence[str], steps: Mapping[str, _Edge]
-) -> dict[str, Entry]:
-    """Compose a robot's odometry from the origin. A pose has the time of the edge that leads to it.
+def _list_steps(
+    path: Path, chain: Sequence[str], steps: Mapping[str, _Edge], skips: SkipCounter
+) -> list[_Edge]:
+    """List the edges between a robot's poses. The step before a single missing one bridges it."""
+    edges = []
+    for before, pose, after in zip(chain, chain[1:], [*chain[2:], ""], strict=False):
+        if not (edge := steps.get(pose)):
+            gap = f"from {quote_cell(before)} to {quote_cell(pose)}"
+            first, second = (int(name.lstrip(string.ascii_letters)) for name in (before, pose))
+            if before not in steps or after not in steps or second > first + 1:
+                fix = "add or correct that edge, or split the file there"
+                raise blame_file(path, f"no odometry leads {gap}; {fix}")
+            skips.add("gaps in the odometry that the step before bridges", gap)
+            edge = steps[before]._replace(time=(steps[before].time + steps[after].time) / 2)
+        edges.append(edge)
+    return edges
 
-    A robot with a single pose has no odometry, and so becomes a landmark.
-    """
-    for before, pose in itertools.pairwise(chain):
-        if pose not in steps:
-            cause = f"no odometry leads from {quote_cell(before)} to {quote_cell(pose)}"
-            raise blame_file(path, f"{cause}; add that edge, or split the file there")
-        if before in steps and steps[pose].time < steps[before].time:
-            cause = f"{quote_cell(pose)} is earlier than {quote_cell(before)}"
-            raise blame_line(path, steps[pose].line, cause, "give each edge its time in seconds")
-    if not (edges := [steps[pose] for pose in chain[1:]]):
-        return {}
+
+def _choose_times(
+    path: Path, chain: Sequence[str], edges: Sequence[_Edge], vertices: Mapping[str, float]
+) -> list[float]:
+    """Return the times of a robot's poses: those of their vertices, or else of their edges."""
+    period = edges[1].time - edges[0].time if edges[1:] else 1.0
+    of_edges = [edges[0].time - period, *(edge.time for edge in edges)]
+    of_vertices = [vertices.get(*pair) for pair in zip(chain, of_edges, strict=True)]
+    for times in (of_vertices, of_edges):
+        if np.mean(np.diff(times) > 0) > 0.8:  # the log drops a few wild ones
+            return times
+    cause = f"the times of the poses from {quote_cell(chain[0])} on do not rise"
+    raise blame_file(path, f"{cause}; give each vertex, or each edge, its time in seconds")
+
+
+def _integrate(
+    path: Path,
+    robot: str,
+    chain: Sequence[str],
+    edges: Sequence[_Edge],
+    vertices: Mapping[str, float],
+) -> dict[str, Entry]:
+    """Compose a robot's odometry from the origin, and return it by the names of its poses."""
     matrices = np.tile(np.eye(4), (len(chain), 1, 1))
     matrices[1:, :3, :3] = Rotation.from_quat([to_quaternion(e.turn) for e in edges]).as_matrix()
     matrices[1:, :3, 3] = [edge.point for edge in edges]
@@ -169,12 +213,11 @@ def _integrate(
         turns = np.arctan2(matrices[:, 1, :1], matrices[:, 0, :1])
     else:
         turns = Rotation.from_matrix(matrices[:, :3, :3]).as_quat()
-    period = edges[1].time - edges[0].time if edges[1:] else 1.0
-    edges.insert(0, edges[0]._replace(time=edges[0].time - period))
+    times = _choose_times(path, chain, edges, vertices)
     rows = np.hstack([matrices[:, :3, 3], turns]).tolist()
     return {
-        pose: Entry(edge.time, robot, "odometry", "", tuple(numbers), path, edge.line)
-        for pose, edge, numbers in zip(chain, edges, rows, strict=True)
+        pose: Entry(time, robot, "odometry", "", tuple(numbers), path, edge.line)
+        for pose, time, edge, numbers in zip(chain, times, [edges[0], *edges], rows, strict=True)
     }
 
 

@@ -6,18 +6,19 @@ The cells that a row fills tell what it holds, so one table may mix all five.
 import itertools
 import math
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
 from tmesh.formats.ids import note_hidden_agents, note_similar_names, read_name
-from tmesh.formats.instants import CLOCK_KEYS, drop_timeless_rows, read_seconds
-from tmesh.formats.layouts import Notation, TableLayout
-from tmesh.formats.messages import blame_file, quote_cell
+from tmesh.formats.layouts import AGENT_KEYS, Notation, TableLayout
+from tmesh.formats.messages import SkipCounter, blame_file, quote_cell
 from tmesh.formats.numbers import MISSING, NO_NUMBER, check_decimal_marks, remove_digit_groups
+from tmesh.formats.options import ReadOptions
 from tmesh.formats.quantities import Quantity, find_quantity, list_altitudes
 from tmesh.formats.rotations import read_rotation
 from tmesh.formats.sighting_columns import (
+    ANGLE_KEYS,
     find_ends,
     find_orientation,
     match_notation,
@@ -27,7 +28,14 @@ from tmesh.formats.sighting_columns import (
 from tmesh.formats.sightings import convert_polar, read_quantity
 from tmesh.formats.sources import merge_notes, name_robots
 from tmesh.formats.table import Column, Row, Table, list_titles
-from tmesh.formats.trails.log import Entry, Sort, TrailLog, build_log
+from tmesh.formats.trails.assembly import build_log
+from tmesh.formats.trails.entries import INVALID, Entry, Sort
+from tmesh.formats.trails.log import TrailLog
+from tmesh.formats.trails.range_columns import RangeColumn, find_range_columns
+from tmesh.formats.trails.roster import Roster
+from tmesh.formats.trails.table_times import find_time_columns, read_row_times
+from tmesh.formats.trails.yaw_unit import infer_yaw_unit
+from tmesh.support.errors import InvalidInput
 
 #: The required and the optional keys of each quantity but the orientation.
 _NOTATIONS = {
@@ -39,7 +47,7 @@ _NOTATIONS = {
 }
 _KEYS = {key for notation in _NOTATIONS.values() for key in " ".join(notation).split()}
 
-_NEEDED = "time with x,y,yaw, or with target,range (see --rename)"
+_NEEDED = "x,y,yaw, or target,range, or a column range_NAME for each peer"
 
 #: Lengths that are rounded to centimetres agree within this.
 _ROUNDING_METRES = 0.02
@@ -53,8 +61,14 @@ class _Sheet:
     robot: Column | None
     target: Column | None
     quantities: dict[str, Sequence[Column]]
+    #: The ranges of a table that has a column for each peer.
+    ranges: Sequence[RangeColumn]
     #: Whether the table writes its robots' own poses beside their ranges.
     is_beside: bool = False
+
+    @property
+    def numbers(self) -> list[Column]:
+        return [*itertools.chain(*self.quantities.values()), *(each.column for each in self.ranges)]
 
     def has(self, row: Row, quantity: str) -> bool:
         return any(row.cells[c.position] not in NO_NUMBER for c in self.quantities[quantity])
@@ -71,10 +85,12 @@ class _Sheet:
         return [row for row in self.table.rows if self.has(row, "range") and self.has(row, "point")]
 
 
-def holds_trails(tables: Sequence[Table]) -> bool:
-    """Tell whether some tables have targets, and rows that can only be odometry."""
-    sheets = [_find_columns(table) for table in tables]
-    has_ranges = any(sheet.quantities["range"] and not sheet.quantities["ray"] for sheet in sheets)
+def holds_trails(tables: Sequence[Table], options: ReadOptions) -> bool:
+    """Tell whether tables have rows that can only be odometry, and something besides."""
+    sheets = _find_sheets(tables, options)
+    has_ranges = any(
+        s.ranges or (s.quantities["range"] and not s.quantities["ray"]) for s in sheets
+    )
     poses = sum(
         sheet.is_odometry(row)
         and (
@@ -85,26 +101,54 @@ def holds_trails(tables: Sequence[Table]) -> bool:
         for sheet in sheets
         for row in sheet.table.rows
     )
-    return poses > 1 and any(sheet.target for sheet in sheets)
+    return poses > 1 and (has_ranges or any(sheet.target or not sheet.numbers for sheet in sheets))
 
 
 def has_measurements(table: Table) -> bool:
     """Tell whether a table has a column that a trail can use."""
-    return any(_find_columns(table).quantities.values())
+    return bool(_find_columns(table).numbers)
 
 
-def read_tables(tables: Sequence[Table], angles: str | None) -> TrailLog:
-    """Read the rows of all `tables` together. `angles` is the unit that the user gave, if any."""
-    entries = [entry for table in tables for entry in _read_rows(_find_columns(table), angles)]
-    ids = {name for entry in entries for name in (entry.robot, entry.target)} - {""}
+def read_tables(
+    tables: Sequence[Table], options: ReadOptions, anchors: Collection[str]
+) -> TrailLog:
+    """Read the rows of all `tables` together. `anchors` are the ids of the surveyed anchors."""
+    sheets, skips, entries = _find_sheets(tables, options), SkipCounter(), list[Entry]()
+    for sheet, times in zip(
+        sheets, read_row_times([(s.table, s.robot) for s in sheets]), strict=True
+    ):
+        _check_columns(sheet)
+        entries += _read_rows(_settle_units(sheet, times, options.angles), times, skips)
+    entries = _assign_robots(entries, tables, options.radios)
+    robots = {entry.robot for entry in entries if entry.sort == "odometry"}
+    roster = Roster(robots, options.radios if robots else {}, anchors)
+    # A robot and a radio may have one number. The title tells which of them a column means.
+    of_robots = {s.table.path for s in sheets if not s.robot or s.robot.key in AGENT_KEYS}
+    for index, entry in enumerate(entries):
+        if entry.sort == "range":
+            has_robot = entry.path in of_robots and entry.robot in robots
+            entries[index] = roster.name_ends(entry, "" if has_robot else entry.robot)
+    note_similar_names(tables[0], "ids", {*robots, *(e.target for e in entries if e.target)})
+    notes = [*merge_notes({table.path: table.notes for table in tables}), *roster.list_notes()]
+    return build_log(tables[0].path, entries, notes, skips)
+
+
+def _assign_robots(
+    entries: Sequence[Entry], tables: Sequence[Table], radios: Mapping[str, str]
+) -> list[Entry]:
+    """Name the robot of each table that has no column of robots."""
+    targets = {entry.target for entry in entries}
+    ids = ({entry.robot for entry in entries} | targets) - {"", *radios} | {*radios.values()}
     owners = name_robots([*dict.fromkeys(e.path for e in entries if not e.robot)], ids)
     _check_owners(entries, owners)
-    entries = [e if e.robot else e._replace(robot=owners[e.path]) for e in entries]
-    note_similar_names(tables[0], "ids", {*ids, *owners.values()})
+    robots = {entry.robot or owners[entry.path] for entry in entries if entry.sort == "odometry"}
+    named = {e.robot for e in entries if e.robot and e.sort != "position"} - {*radios}
+    if len(robots) == 1 and len(named) <= 1 and robots.isdisjoint(targets):
+        owners = dict.fromkeys(owners, min(named or robots))  # all tables are the lone robot's
     for table in tables:
         if table.path in owners:
             table.add_note(f"no column names the robot, so it is {quote_cell(owners[table.path])}")
-    return build_log(tables[0].path, entries, merge_notes({t.path: t.notes for t in tables}))
+    return [entry if entry.robot else entry._replace(robot=owners[entry.path]) for entry in entries]
 
 
 def _check_owners(entries: Sequence[Entry], owners: Mapping[Path, str]) -> None:
@@ -120,86 +164,139 @@ def _check_owners(entries: Sequence[Entry], owners: Mapping[Path, str]) -> None:
             raise blame_file(second, f"{cause}; leave one out, or name each after its robot alone")
 
 
+def _find_sheets(tables: Sequence[Table], options: ReadOptions) -> list[_Sheet]:
+    sheets = [*map(_find_columns, tables)]
+    if "target" not in options.rename.values() or any(
+        s.is_odometry(row) for s in sheets for row in s.table.rows
+    ):
+        return sheets
+    # The option was meant for the ranges, and has hit the odometry's frame or id too.
+    was_id = any(
+        new == "target" and Column.from_title(0, old).key in AGENT_KEYS
+        for old, new in options.rename.items()
+    )
+    return [
+        replace(s, robot=s.robot or (s.target if was_id else None), target=None)
+        if s.quantities["orientation"]
+        else s
+        for s in sheets
+    ]
+
+
 def _find_columns(table: Table) -> _Sheet:
-    named = name_columns(table, _KEYS)
+    orientation = find_orientation(table) or find_quantity(table, Quantity.HEADING)
+    (robot, ranges), target = find_range_columns(table, bool(orientation)), find_ends(table)[1]
+    # A title like distance_2d or range_std is no range in an unknown unit.
+    named = name_columns(
+        table, _KEYS - {"range"} if ranges or (orientation and not target) else _KEYS
+    )
     columns = {name: match_notation(named, [notation]) for name, notation in _NOTATIONS.items()}
-    columns["orientation"] = find_orientation(table) or find_quantity(table, Quantity.HEADING)
-    if columns["orientation"] and not columns["point"]:  # as in the pose of ROS
+    if ranges and not (target or orientation):  # a radio also logs its own fix, or its anchor's
+        columns["point"] = []
+    if len(ranges) == 1 and isinstance(peer := ranges[0].peer, Column):
+        columns["range"], target = [ranges.pop().column], peer
+    columns["orientation"] = orientation
+    if orientation and not columns["point"]:  # as in the pose of ROS
         columns["point"], columns["position"] = find_quantity(table, Quantity.POSITION), []
-    robot, target = find_ends(table)
     # A table may give its tags a quaternion, and its odometry a yaw.
-    has_quaternion = len(columns["orientation"]) == 4
-    columns["yaw"] = find_quantity(table, Quantity.HEADING) if has_quaternion else []
-    sheet = _Sheet(table, robot, target, {**columns})
+    columns["yaw"] = find_quantity(table, Quantity.HEADING) if len(orientation) == 4 else []
+    sheet = _Sheet(table, robot, target, {**columns}, ranges)
     return replace(sheet, is_beside=bool(sheet.list_ranged_points()))
 
 
-def _read_rows(sheet: _Sheet, angles: str | None) -> Iterator[Entry]:
-    """Yield a table's entries. Without a column of robots, their robot is empty."""
-    table, robot, target = sheet.table, sheet.robot, sheet.target
-    clock, nanoseconds = table.find_column(CLOCK_KEYS), table.find_column(["nanosec"])
-    numbers = [column for columns in sheet.quantities.values() for column in columns]
-    if not clock or not numbers:
-        cause = f"no {'measurement' if clock else 'time'} in {list_titles(table.columns)}"
-        raise table.blame_header(cause, f"a trail needs {_NEEDED}")
-    if not target and (aimed := [*sheet.quantities["range"], *sheet.quantities["ray"]]):
+def _check_columns(sheet: _Sheet) -> None:
+    """Refuse a table that lacks a column, and note the columns that it has to spare."""
+    table, quantities = sheet.table, sheet.quantities
+    if not sheet.numbers:
+        fix = f"a trail needs {_NEEDED}; see --rename '{table.path.name}:OLD=NEW'"
+        raise table.blame_header(f"no measurement in {list_titles(table.columns)}", fix)
+    if not sheet.target and (aimed := [*quantities["range"], *quantities["ray"]]):
         cause = f"no column names the target of {list_titles(aimed)}"
-        raise table.blame_header(cause, "name it with --rename OLD=target")
-    if [column.title.casefold()[:7] for column in sheet.quantities["orientation"]] == ["heading"]:
+        raise table.blame_header(cause, f"name it with --rename '{table.path.name}:OLD=target'")
+    if [column.title.casefold()[:7] for column in quantities["orientation"]] == ["heading"]:
         table.add_note("the heading is read as a yaw, from x towards y")
-    used = [column for column in (clock, nanoseconds, robot, target, *numbers) if column]
+    peers = [peer for _, peer in sheet.ranges if isinstance(peer, Column)]
+    used = [*find_time_columns(table), sheet.robot, sheet.target, *peers, *sheet.numbers]
     table.note_unused(used)
-    if not robot:
-        note_hidden_agents(table, table.drop_columns(used).columns)
-    if not sheet.quantities["height"] and (
-        heights := list_altitudes(table.drop_columns(used).columns)
-    ):
+    unused = table.drop_columns(filter(None, used)).columns
+    if not sheet.robot:
+        note_hidden_agents(table, unused)
+    if not quantities["height"] and (heights := list_altitudes(unused)):
         table.add_note(f"to use {list_titles(heights[:1])}, --rename it to height or z")
-    table = drop_timeless_rows(table, clock, lambda row: any(sheet.has(row, q) for q in _NOTATIONS))
-    table = remove_digit_groups(table, numbers)
-    check_decimal_marks(table, numbers)
-    settled = settle_quantities(table, sheet.quantities, robot, angles)
-    sheet = replace(sheet, table=table, quantities=settled)
+
+
+def _settle_units(sheet: _Sheet, times: Sequence[float], angles: str | None) -> _Sheet:
+    """Give each column its unit. The user's unit `angles` serves the titles that state none."""
+    table = remove_digit_groups(sheet.table, sheet.numbers)
+    check_decimal_marks(table, sheet.numbers)
+    sheet, point = replace(sheet, table=table), sheet.quantities["point"]
+    units = [column.unit for column in sheet.numbers if column.key in ANGLE_KEYS]
+    yaws = [column for column in sheet.numbers if column.key == "yaw"]
+    if point and yaws and not (angles or any(units)):
+        rows = [pair for pair in zip(times, table.rows, strict=True) if sheet.is_odometry(pair[1])]
+        angles = infer_yaw_unit(table, rows, sheet.robot, [*point[:2], yaws[0]])
+    settled = settle_quantities(
+        table, sheet.quantities, sheet.robot, None if all(units) else angles
+    )
+    sheet = replace(sheet, quantities=settled)
     if sheet.is_beside and all(_is_distance(sheet, row) for row in sheet.list_ranged_points()):
-        sheet = replace(sheet, is_beside=False)
-    for row, time in zip(table.rows, read_seconds(table, clock, nanoseconds), strict=True):
-        for sort, values in _read_row(sheet, row):
-            name = read_name(table, row, robot) if robot else ""
-            other = (
-                read_name(table, row, target) if target and sort in ("range", "sighting") else ""
-            )
-            yield Entry(time, name, sort, other, tuple(values), table.path, row.line)
+        return replace(sheet, is_beside=False)
+    return sheet
+
+
+def _read_rows(sheet: _Sheet, times: Sequence[float], skips: SkipCounter) -> Iterator[Entry]:
+    """Yield a table's entries. Without a column of robots, their robot is empty."""
+    table = sheet.table
+    for row, time in zip(table.rows, times, strict=True):
+        try:
+            for sort, peer, numbers in _read_row(sheet, row):
+                if math.isnan(time):
+                    fix = "write seconds from 0 on, or state the unit as in time_ns"
+                    raise table.blame_row(row, "the time is missing or out of range", fix)
+                robot = read_name(table, row, sheet.robot) if sheet.robot else ""
+                target = read_name(table, row, peer) if isinstance(peer, Column) else peer or ""
+                yield Entry(time, robot, sort, target, tuple(numbers), table.path, row.line)
+        except InvalidInput as error:
+            skips.add(INVALID, f"in {error}")
 
 
 def _is_distance(sheet: _Sheet, row: Row) -> bool:
     """Tell whether a row's range only repeats the length of its point, as logs of tags have it."""
-    point, distance = (
-        read_quantity(sheet.table, row, sheet.quantities[name]) or [] for name in ("point", "range")
-    )
+    try:
+        point = read_quantity(sheet.table, row, sheet.quantities["point"]) or []
+        distance = read_quantity(sheet.table, row, sheet.quantities["range"]) or []
+    except InvalidInput:  # the row is skipped later
+        return True
     return math.isclose(math.hypot(*point), sum(distance), abs_tol=_ROUNDING_METRES)
 
 
-def _read_row(sheet: _Sheet, row: Row) -> Iterator[tuple[Sort, Sequence[float]]]:
+def _read_row(
+    sheet: _Sheet, row: Row
+) -> Iterator[tuple[Sort, Column | str | None, Sequence[float]]]:
+    """Yield the sort, the target and the numbers of each measurement in a row."""
     table = sheet.table
     point, distance, ray, height, position = (
         read_quantity(table, row, sheet.quantities[name]) for name in _NOTATIONS
     )
     if point and sheet.is_odometry(row):
         if turn := _read_turn(sheet, row):
-            yield "odometry", [*[*point, 0.0][:3], *turn]
+            yield "odometry", None, [*[*point, 0.0][:3], *turn]
     elif point:
-        yield "sighting", [*point, 0.0][:3]
+        yield "sighting", sheet.target, [*point, 0.0][:3]
         distance = ray = None  # they repeat the point
     if distance and ray:
-        yield "sighting", convert_polar(table, row, *[*distance, *ray, 0.0][:3])
+        yield "sighting", sheet.target, convert_polar(table, row, *[*distance, *ray, 0.0][:3])
     elif distance:
-        yield "range", distance
+        yield "range", sheet.target, distance
     elif ray:
         table.add_note("bearings without a range are skipped")
     if height:
-        yield "height", height
+        yield "height", None, height
     if position:
-        yield "position", [*position, 0.0][:3]
+        yield "position", None, [*position, 0.0][:3]
+    for column, peer in sheet.ranges:
+        if distance := read_quantity(table, row, [column]):
+            yield "range", peer, distance
 
 
 def _read_turn(sheet: _Sheet, row: Row) -> Sequence[float]:

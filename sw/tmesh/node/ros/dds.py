@@ -172,7 +172,7 @@ class Participant:
 def take_messages(reader: DataReader, warn: Callable[[str], None] | None = None) -> list[Any]:
     """Remove and return a reader's messages.
 
-    A message whose text is not UTF-8 is reported to `warn`, or else raises `InvalidInput`.
+    A message that cannot be decoded is reported to `warn`, or else raises `InvalidInput`.
     """
     taken = []
     for _ in range(SHARED_DEPTH):
@@ -181,8 +181,9 @@ def take_messages(reader: DataReader, warn: Callable[[str], None] | None = None)
                 break
             # A sample without data announces that a writer has left.
             taken += [sample for sample in samples if sample.sample_info.valid_data]
-        except UnicodeDecodeError:
-            reason = "a string in the message is not UTF-8"
+        except (UnicodeDecodeError, InvalidInput) as error:
+            is_text = isinstance(error, UnicodeDecodeError)
+            reason = "a string in the message is not UTF-8" if is_text else str(error)
             if warn is None:
                 raise InvalidInput(reason) from None
             warn(reason)
@@ -203,11 +204,12 @@ def _name_type(dds_name: str) -> str:
     return dds_name.replace("::dds_", "").replace("::", "/").removesuffix("_")
 
 
-def _build_qos(message_type: type, reliability: object, depth: int, latched: bool) -> Qos:
+def _build_qos(message_type: Any, reliability: object, depth: int, latched: bool) -> Qos:
+    type_hash = TYPE_HASHES.get(message_type) or message_type.type_hash  # of a custom type
     return Qos(
         reliability,
         Policy.History.KeepLast(depth),
         Policy.Durability.TransientLocal if latched else Policy.Durability.Volatile,
         Policy.DataRepresentation(use_cdrv0_representation=True),  # ROS 2 uses plain CDR
-        Policy.Userdata(f"typehash={TYPE_HASHES[message_type]};".encode()),
+        Policy.Userdata(f"typehash={type_hash};".encode()),
     )

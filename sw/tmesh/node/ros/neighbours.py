@@ -118,7 +118,9 @@ class Neighbourhood:
             move = last.odometry.inv() * odometry
             miss = np.linalg.norm((pose.inv() * last.pose * move).as_exp_coords())
             has_jumped = miss > _JUMP + 3 * np.sqrt(covariance.trace())
-            twist = last.twist if has_jumped else move.as_exp_coords() / (time - last.time)
+            # Within a short time, even a jump that the map's noise hides would be a great speed.
+            is_brief = (seconds := time - last.time) < 0.25 / self._settings.hertz
+            twist = last.twist if has_jumped or is_brief else move.as_exp_coords() / seconds
         return _Track(time, pose, odometry, twist, covariance)
 
     def _anchor(self, atlas: TrailMap) -> Anchoring | None:

@@ -4,6 +4,7 @@ import contextlib
 import logging
 import re
 import time
+from collections import Counter
 from collections.abc import Iterator
 
 from tmesh.support.errors import FileError, InvalidInput
@@ -18,19 +19,22 @@ MAX_SOURCES = 4096
 
 
 class ProblemLog:
-    """Logs one warning about a subject in each `WARNING_INTERVAL`."""
+    """Counts the warnings about a subject, and logs one in each `WARNING_INTERVAL`."""
 
     def __init__(self) -> None:
         self._quiet_until: dict[str, float] = {}
+        self._counts = Counter[str]()
         self._states: dict[str, str] = {}
         #: The last two different publishers of each frame or topic.
         self._publishers: dict[str, list[int]] = {}
 
     def warn(self, subject: str, reason: str) -> None:
         """Log a warning. `subject` must not vary with the input, as the log remembers each."""
+        self._counts[subject] += 1
         if (now := time.monotonic()) >= self._quiet_until.get(subject, now):
             self._quiet_until[subject] = now + WARNING_INTERVAL
-            log.warning("%s: %s", subject, reason)
+            total = self._counts[subject]
+            log.warning("%s: %s%s", subject, reason, f" ({total:,} so far)" * (total > 1))
 
     def report(self, subject: str, reason: str) -> None:
         """Log the reason for a lasting problem if more than its figures changed. "" ends it."""

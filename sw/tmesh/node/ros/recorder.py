@@ -3,12 +3,16 @@
 import dataclasses
 import math
 from collections.abc import Callable
+from typing import Any
 
-from tmesh.formats.ros.ranges import match_template, read_distance
+from scipy.spatial.transform import RigidTransform
+
+from tmesh.formats.ros.ranges import match_template
 from tmesh.formats.ros.trails import TrailReader
-from tmesh.formats.ros.transforms import TransformBuffer, read_point
-from tmesh.fusion.encoding import normalise_label
-from tmesh.fusion.maps.sightings import Key
+from tmesh.formats.ros.transforms import TransformBuffer, read_frame
+from tmesh.formats.trails.entries import MAX_ODOMETRY_METRES, Entry, choose_origin
+from tmesh.formats.trails.roster import Roster, admit_entry
+from tmesh.fusion import TrailMap
 from tmesh.node.ros import messages
 from tmesh.node.ros.problems import log
 from tmesh.node.ros.settings import BridgeSettings, is_agent_number
@@ -39,14 +43,12 @@ class TrailRecorder:
         #: The time of the trail's newest odometry.
         self.newest = -math.inf
         self.odometry_topic = (settings.odometry or "").replace("{}", str(agent))
-        self.rules = dataclasses.replace(
-            settings.ranges,
-            topics=settings.ranges.topics or [f"{topics}/ranges", f"{topics}/ranges/{{}}"],
-            radios={
-                r: "robot" + a.removeprefix("robot") for r, a in settings.ranges.radios.items()
-            },
-        )
+        templates = settings.ranges.topics or [f"{topics}/ranges", f"{topics}/ranges/{{}}"]
+        self.rules = dataclasses.replace(settings.ranges, topics=templates)
+        self._name, robots = f"robot{agent}", [f"robot{each}" for each in range(agents)]
+        self._roster = Roster(robots, self.rules.radios, settings.anchors, self._find_robot)
         self._reader = TrailReader(
+            self._name,
             *settings.name_frames(agent),
             transforms,
             warn,
@@ -54,6 +56,8 @@ class TrailRecorder:
             patience=settings.max_age,
         )
         self._fixed_radios = set[str]()
+        #: The trail's body frame, its antenna from TF, and the origin of its odometry.
+        self._body, self._mount, self._origin = self._reader.body, tuple[float, ...](), [0.0] * 3
 
     @property
     def odom(self) -> str:
@@ -62,59 +66,58 @@ class TrailRecorder:
 
     def wants(self, topic: str) -> bool:
         """Tell whether a topic fits the templates of ranges, and may have this robot at one end."""
-        for template in self.rules.topics:
-            if (holes := match_template(template, topic)) is not None:
-                ends = [self._find_agent(self.rules.radios.get(hole, hole)) for hole in holes]
-                return len(ends) < 2 or self._agent in ends
-        return False
+        if (holes := self.rules.match(topic)) is None:
+            return False
+        return len(holes) < 2 or any(self._roster.name_end(h, False) == self._name for h in holes)
 
-    def add_odometry(self, message: messages.Odometry, now: float) -> None:
+    def add_odometry(self, message: Any, now: float) -> None:
         """Take the robot's pose in its odometry."""
-        self._reader.add_odometry(self._settings.read_stamp(message.header.stamp, now), message)
+        self._reader.add_odometry(self._settings.choose_time(message, now), message)
 
     def add_sighting(self, name: str, stamped: messages.TransformStamped, now: float) -> None:
         """Take a sighting of the target `name`."""
-        time = self._settings.read_stamp(stamped.header.stamp, now)
-        self._reader.add_sighting(time, name, stamped)
+        self._reader.add_sighting(self._settings.choose_time(stamped, now), name, stamped)
 
-    def add_range(self, topic: str, message: messages.Range, now: float) -> None:
-        """Take a range, whichever of its ends this robot is."""
-        time = self._settings.read_stamp(message.header.stamp, now)
-        for owner, peer, metres in self.rules.read(topic, message):
-            if owner is None or self._find_agent(owner) == self._agent:
-                self.trail.add_range(time, self._parse_peer(peer), metres)
-            elif self._find_agent(peer) == self._agent:
-                self.trail.add_range(time, self._parse_peer(owner), metres)
+    def add_range(self, topic: str, message: Any, now: float) -> None:
+        """Take a message's ranges that have this robot at either end."""
+        time = self._settings.choose_time(message, now)
+        for radio, peer, metres in self.rules.read(topic, message):
+            entry = self._roster.name_ends(Entry(time, self._name, "range", peer, (metres,)), radio)
+            for end in (entry.robot, entry.target):
+                self._announce_radio(end)
+            if self._record(entry, now):
+                self._reader.add_antenna(read_frame(message))
 
     def add_height(self, message: messages.Range, now: float) -> None:
-        """Take the body's height above the level that all robots share."""
-        time = self._settings.read_stamp(message.header.stamp, now)
-        if (metres := read_distance(message, message.range)) is not None:
-            self.trail.add_height(time, metres)
+        """Take a sensor's height above the level that all robots share."""
+        self._reader.add_height(self._settings.choose_time(message, now), message)
 
     def add_position(self, message: messages.PointStamped, now: float) -> None:
-        """Take the body's place in the world's frame."""
-        time = self._settings.read_stamp(message.header.stamp, now)
-        if (frame := message.header.frame_id) != (world := self._settings.world_frame):
+        """Take the body's position in the world's frame."""
+        if (frame := read_frame(message)) != (world := self._settings.world_frame):
             raise InvalidInput(f"frame_id must be {world!r}, not {frame!r}")
-        self.trail.add_position(time, read_point(message.point))
+        self._reader.add_position(self._settings.choose_time(message, now), message)
 
     def catch_up(self, now: float) -> None:
-        """Move the odometry, and the sightings that TF covers by now, into the trail."""
-        for time, sort, name, numbers in self._reader.take(now):
-            try:
-                if sort == "sighting":
-                    target = self._settings.parse_target(name, self._agent, self._agents)
-                    self.trail.add_sighting(time, target, numbers)
-                else:
-                    self._settings.check_stamp(time, now)
-                    self.trail.add_odometry(time, (*numbers[:3], numbers[6], *numbers[3:6]))
-                    self.newest = max(self.newest, time)
-            except InvalidInput as error:
-                self._warn(str(error))
+        """Move the measurements that TF covers by now into the trail."""
+        for entry in self._reader.take(now):
+            self._record(entry, now)
+        body, given = self._reader.body, self._settings.name_frames(self._agent)[1]
+        mount = () if self._settings.antenna else self._reader.locate_antenna()
+        if mount != self._mount or self._body != body == given:  # TF came after the first poses
+            log.info(
+                "the trail of %r starts again, with the antenna at %s", body, mount or "its default"
+            )
+            self.trail, self.newest = self._settings.build_trail(mount), -math.inf
+        self._body, self._mount = body, mount
         for peer in self._settings.peers:
             if peer != self._agent and peer < self._agents:
                 self.trail.add_peer(peer)
+
+    def restore_origin(self, atlas: TrailMap) -> TrailMap:
+        """Return a map whose correction of this robot fits the odometry as it is published."""
+        own = atlas.corrections[self._agent] * RigidTransform.from_translation(self._origin).inv()
+        return dataclasses.replace(atlas, corrections={**atlas.corrections, self._agent: own})
 
     def explain_silence(self) -> str:
         """Say where the robot's odometry should have come from."""
@@ -125,29 +128,41 @@ class TrailRecorder:
             "see --agent-frame, --body-frame, --odometry, --remap and --use-sim-time"
         )
 
-    def _find_agent(self, name: str) -> int | None:
+    def _record(self, entry: Entry, now: float) -> bool:
+        """Add an entry to the trail, and tell whether it is valid and concerns this robot."""
+        try:
+            if entry.sort == "odometry":
+                self._settings.check_stamp(entry.time, now)
+                if math.dist(entry.numbers[:3], self._origin) > MAX_ODOMETRY_METRES:
+                    self._origin = choose_origin(entry.numbers[:3])
+                entry = entry.subtract_origin(self._origin)
+            if not (own := admit_entry(entry, [self._name])):
+                return False
+            target = own.target and self._settings.parse_target(
+                own.target, self._agent, self._agents
+            )
+            own.add_to(self.trail, target)
+        except InvalidInput as error:
+            self._warn(str(error))
+            return False
+        if entry.sort == "odometry":
+            self.newest = max(self.newest, entry.time)
+        return True
+
+    def _find_robot(self, name: str) -> str | None:
         """Return the robot that an end of a range belongs to, as in 3, robot3 or robot3/uwb."""
-        if name in self._settings.anchors:
-            return None
-        if is_agent_number(name):  # `--radios` leaves only the numbers of fixed radios
-            return None if self.rules.radios else int(name)
+        if is_agent_number(name):
+            return f"robot{int(name)}"
         for template in ("robot{}", self._settings.body_frame):
             head, slash, _ = template.partition("{}/")
             for form in (template, head + slash[:2]):
                 holes = match_template(form, "/".join(name.split("/")[: form.count("/") + 1]))
                 if holes and is_agent_number(holes[0]):
-                    return int(holes[0])
-        return self._agent if name == self._reader.body else None
+                    return f"robot{int(holes[0])}"
+        return self._name if name == self._reader.body else None
 
-    def _parse_peer(self, name: str) -> Key:
-        if (agent := self._find_agent(name)) is None:
-            name = normalise_label(name)
-            is_known = name in self._fixed_radios or name in self._settings.anchors
-            if not is_known and len(self._fixed_radios) < MAX_NAMED:
-                self._fixed_radios.add(name)
-                log.info("the peer %r counts as a fixed radio; --radios gives it to a robot", name)
-            return name
-        if agent == self._agent or agent >= self._agents:
-            fix = "see --ranges and --radios"
-            raise InvalidInput(f"the peer {name!r} is none of the other members; {fix}")
-        return agent
+    def _announce_radio(self, name: str) -> None:
+        is_known = name in self._fixed_radios or name in self._settings.anchors
+        if not (is_known or name.startswith("robot")) and len(self._fixed_radios) < MAX_NAMED:
+            self._fixed_radios.add(name)
+            log.info("%r counts as a fixed radio; --radios gives it to a robot", name)

@@ -3,6 +3,7 @@
 import dataclasses
 import re
 from collections.abc import Iterable, Mapping, Sequence
+from pathlib import Path
 from typing import Any
 
 import numpy as np
@@ -10,7 +11,7 @@ import numpy as np
 from tmesh.consensus.streams import StreamName
 from tmesh.core.numeric import FloatArray
 from tmesh.formats.ros.ranges import RangeRules, match_template
-from tmesh.formats.ros.transforms import read_time
+from tmesh.formats.ros.transforms import read_stamp
 from tmesh.fusion import KINDS, Drift, Sensor, Trail
 from tmesh.fusion.encoding import normalise_label
 from tmesh.fusion.maps.sightings import MAX_POSITION_METRES, Key
@@ -79,10 +80,12 @@ class BridgeSettings:
     #: For trails: the arguments of `Trail`.
     drift: Drift | None = None
     flat: bool = False
-    antenna: Sequence[float] = (0, 0, 0)
+    antenna: Sequence[float] | None = None
     step: float = 1.0
     #: For trails: the positions of surveyed radios and tags in the world frame.
     anchors: Mapping[str, Sequence[float]] = dataclasses.field(default_factory=dict)
+    #: For trails: the files or folders that define custom messages.
+    msg: Sequence[Path] = ()
 
     def __post_init__(self) -> None:
         _check_name("namespace", self.namespace, _TOPIC, "/robot0/tmesh")
@@ -124,10 +127,11 @@ class BridgeSettings:
         """Return the TF frames of an agent's odometry and of its body."""
         return self.agent_frame.replace("{}", str(agent)), self.body_frame.replace("{}", str(agent))
 
-    def build_trail(self) -> Trail:
-        """Return an empty trail with these settings."""
+    def build_trail(self, mount: Sequence[float] | None = None) -> Trail:
+        """Return an empty trail with these settings. `mount` is its antenna, unless one is set."""
+        antenna = self.antenna or mount or (0, 0, 0)
         trail = Trail(
-            self.sensor, drift=self.drift, flat=self.flat, antenna=self.antenna, step=self.step
+            self.sensor, drift=self.drift, flat=self.flat, antenna=antenna, step=self.step
         )
         for name, point in self.anchors.items():
             trail.add_anchor(name, point)
@@ -147,9 +151,9 @@ class BridgeSettings:
                 return target
         return normalise_label(name.removeprefix("/"))
 
-    def read_stamp(self, stamp: Any, now: float) -> float:
-        """Return the time of evidence; a stamp of 0 means `now`. Raises as `check_stamp` does."""
-        self.check_stamp(time := read_time(stamp) or now, now)
+    def choose_time(self, message: Any, now: float) -> float:
+        """Return a message's stamp, or `now` if it has none. Raises as `check_stamp` does."""
+        self.check_stamp(time := read_stamp(message) / 10**9 or now, now)
         return time
 
     def check_stamp(self, time: float, now: float) -> None:
@@ -169,10 +173,12 @@ class BridgeSettings:
     def _check_trails(self) -> None:
         if "trail" not in self.kinds.values():
             given = self.odometry, self.ranges != RangeRules(), self.peers, self.drift, self.flat
-            if any(given) or any(self.antenna) or self.step != 1 or self.anchors:
+            if any(given) or any(self.antenna or ()) or self.msg or self.step != 1 or self.anchors:
                 raise InvalidInput("the options for trails need a resource of the kind trail")
             return
         self.build_trail()
+        if missing := [path for path in self.msg if not path.exists()]:
+            raise InvalidInput(f"--msg: {missing[0]} does not exist")
         if self.odometry is None and self.agent_frame == self.body_frame:
             raise InvalidInput("a trail needs odometry, so --agent-frame cannot be --body-frame")
         for topic in filter(None, [self.odometry, *self.ranges.topics]):

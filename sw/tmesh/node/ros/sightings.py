@@ -1,6 +1,5 @@
 """Gathering stamped transforms into a robot's sightings for one instant, without any I/O."""
 
-import collections
 import functools
 import math
 import statistics
@@ -11,18 +10,19 @@ import numpy as np
 from scipy.spatial.transform import RigidTransform
 
 from tmesh.core.numeric import FloatArray
-from tmesh.formats.ros.transforms import NORM_TOLERANCE, TransformBuffer, read_motion
+from tmesh.formats.ros.transforms import (
+    NORM_TOLERANCE,
+    TransformBuffer,
+    TransformQueue,
+    read_motion,
+)
 from tmesh.fusion import Map, Sightings
 from tmesh.fusion.maps.sightings import MAX_METRES, MAX_SIGHTINGS, Key
 from tmesh.node.ros import messages
 from tmesh.node.ros.settings import BridgeSettings
-from tmesh.support.errors import InvalidInput
 
 #: The noise that a sighting gains with its age, as targets move and odometry drifts.
 METRES_PER_SECOND = 1.0
-
-#: The most sightings that wait for TF.
-MAX_PENDING = 1024
 
 _NO_TURN = messages.Quaternion(0, 0, 0, 1)
 
@@ -38,8 +38,7 @@ class Snapshot(NamedTuple):
 class _Target(NamedTuple):
     key: Key
     time: float
-    frame: str
-    #: From the target into `frame`.
+    #: From the target into the odometry's frame.
     motion: FloatArray
     has_pose: bool
 
@@ -60,15 +59,15 @@ class SightingBuffer:
         warn: Callable[[str], None],
     ) -> None:
         self._settings, self._agent, self._agents = settings, agent, agents
-        self._transforms, self._warn = transforms, warn
         self._odom, self._body = settings.name_frames(agent)
-        self._pending = collections.deque[_Target](maxlen=MAX_PENDING)
+        self._warn, self._queue = warn, TransformQueue[tuple[_Target, FloatArray]](warn)
+        self._look_up = functools.cache(functools.partial(transforms.look_up, self._odom))
         #: The newest targets first, each with the motion of the body at its time.
         self._located: dict[Key, tuple[_Target, FloatArray]] = {}
 
     def add(self, name: str, stamped: messages.TransformStamped, now: float) -> None:
         """Take a sighting of the target `name`. Raises `InvalidInput` for a bad one."""
-        time, transform = self._settings.read_stamp(stamped.header.stamp, now), stamped.transform
+        time, transform = self._settings.choose_time(stamped, now), stamped.transform
         key = self._settings.parse_target(name, self._agent, self._agents)
         # A transform must state a rotation, so a detector of points fills in the identity.
         has_pose = transform.rotation != _NO_TURN
@@ -76,12 +75,19 @@ class SightingBuffer:
             has_pose &= abs(math.hypot(*vars(transform.rotation).values()) - 1) <= NORM_TOLERANCE
         if not has_pose:
             transform = messages.Transform(transform.translation, _NO_TURN)
-        frame = stamped.header.frame_id
-        self._pending.append(_Target(key, time, frame, read_motion(transform), has_pose))
+        motion = read_motion(transform)
+
+        def resolve() -> tuple[_Target, FloatArray]:
+            body, sensor = (self._look_up(f, time) for f in (self._body, stamped.header.frame_id))
+            return _Target(key, time, sensor @ motion, has_pose), body
+
+        self._queue.add(time, resolve)
 
     def take_snapshot(self, now: float) -> Snapshot | None:
         """Return all sightings, carried to the time of the newest. Return None without news."""
-        if not self._locate_pending(now):
+        self._look_up.cache_clear()
+        are_new = [self._keep(*pair) for pair in self._queue.take(now - self._settings.max_age)]
+        if not any(are_new):
             return None
         located = sorted(self._located.values(), key=lambda pair: _rank(*pair))
         newest, body = located[0]
@@ -98,27 +104,6 @@ class SightingBuffer:
                 extra[target.key] = METRES_PER_SECOND * (newest.time - target.time)
         up = into_body[:3, 2] if has_odometry else None
         return Snapshot(newest.time, Sightings(seen, self._settings.sensor, up, None, extra), body)
-
-    def _locate_pending(self, now: float) -> bool:
-        """Move the sightings that TF covers into the odometry's frame. Tell whether any is new."""
-        look_up = functools.cache(functools.partial(self._transforms.look_up, self._odom))
-        faults, has_news = dict[tuple[str, float], str](), False
-        for _ in range(len(self._pending)):
-            target = self._pending.popleft()
-            if (source := (target.frame, target.time)) not in faults:
-                try:
-                    body, sensor = look_up(self._body, target.time), look_up(*source)
-                except InvalidInput as error:
-                    faults[source] = str(error)
-                else:
-                    has_news |= self._keep(target._replace(motion=sensor @ target.motion), body)
-                    continue
-            # Odometry often arrives after the sighting that needs it.
-            if now - target.time < self._settings.max_age and len(self._pending) < MAX_PENDING / 2:
-                self._pending.append(target)
-            else:
-                self._warn(faults[source])
-        return has_news
 
     def _keep(self, target: _Target, body: FloatArray) -> bool:
         if not _measure_range(target, body) < MAX_METRES / 2:

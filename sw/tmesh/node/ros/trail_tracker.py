@@ -6,9 +6,11 @@ from functools import partial
 from typing import Any
 
 from tmesh.consensus.streams import TickCertificate
+from tmesh.formats.bags.messages import POSES, RANGE
 from tmesh.fusion.trails.chart import Reason
 from tmesh.node.client import Client
 from tmesh.node.ros import messages
+from tmesh.node.ros.custom_types import build_type
 from tmesh.node.ros.dds import Participant, take_messages
 from tmesh.node.ros.neighbours import Neighbourhood
 from tmesh.node.ros.problems import log
@@ -17,7 +19,7 @@ from tmesh.node.ros.settings import BridgeSettings
 from tmesh.node.ros.tracker import BridgeTracker
 from tmesh.node.ros.transforms import Tree
 from tmesh.node.ros.translator import check_verdict
-from tmesh.support.errors import InvalidInput
+from tmesh.support.errors import InvalidInput, TMeshError
 
 #: The most topics of ranges.
 MAX_TOPICS = 256
@@ -49,14 +51,8 @@ class TrailTracker(BridgeTracker):
         self._height_reader = self._subscribe(f"{self._topics}/height", messages.Range)
         self._position_reader = self._subscribe(f"{self._topics}/position", messages.PointStamped)
         #: The readers and writers that appear as they are needed, by topic.
-        self._odometry_readers: dict[str, Any] = {}
-        self._range_readers: dict[str, Any] = {}
+        self._readers: dict[str, Any] = {}
         self._pose_writers: dict[str, Any] = {}
-        #: The published topics that have been compared with the templates.
-        self._known_topics = set[str]()
-        for topic in self._recorder.rules.topics:
-            if "{}" not in topic:
-                self._range_readers[topic] = self._subscribe(topic, messages.Range)
         self._has_pose = False
 
     def _start_afresh(self, agents: int, faults: int) -> None:
@@ -66,19 +62,16 @@ class TrailTracker(BridgeTracker):
         topics = self._topics
         self._recorder = TrailRecorder(settings, topics, agent, agents, self._transforms, dropped)
         self._neighbourhood = Neighbourhood(settings, agent, self._prefix, faults, unfixed)
-        self._known_topics, self._stated = set(), -math.inf
+        #: The published topics that have been compared with the options.
+        self._known_topics, self._stated = set[str](), -math.inf
 
     # From ROS 2 to the node
 
     def _read_topics(self) -> None:
         super()._read_topics()
         recorder = self._recorder
-        if (topic := recorder.odometry_topic) and topic not in self._odometry_readers:
-            self._odometry_readers[topic] = self._subscribe(topic, messages.Odometry)
-        for topic, reader in self._odometry_readers.items():
-            self._read(reader, topic, partial(self._add_odometry, topic))
-        for topic, reader in self._range_readers.items():
-            self._read(reader, topic, partial(recorder.add_range, topic))
+        for topic, reader in self._readers.items():
+            self._read(reader, topic, partial(self._add_message, topic))
         self._read(self._height_reader, f"{self._topics}/height", recorder.add_height)
         self._read(self._position_reader, f"{self._topics}/position", recorder.add_position)
 
@@ -88,29 +81,45 @@ class TrailTracker(BridgeTracker):
             with self._problems.catch(subject):
                 record(message, self._now)
 
-    def _add_odometry(self, topic: str, message: Any, now: float) -> None:
-        if topic == self._recorder.odometry_topic:  # the robot's number may have changed
+    def _add_message(self, topic: str, message: Any, now: float) -> None:
+        if topic == self._recorder.odometry_topic:
             self._problems.check_publisher(topic, message.sample_info.publication_handle)
             self._recorder.add_odometry(message, now)
+        elif self._recorder.wants(topic):  # the robot's number may have changed
+            self._recorder.add_range(topic, message, now)
 
-    def _find_range_topics(self) -> None:
-        for topic in self._dds.published.keys() - self._known_topics - self._range_readers.keys():
+    def _find_topics(self) -> None:
+        """Subscribe to new topics of odometry and ranges, each with the type of its publisher."""
+        published = dict(self._dds.published)
+        for topic, other in self._settings.remaps.items():
+            if other in self._dds.published:
+                published[topic] = self._dds.published[other]
+        for topic in published.keys() - self._known_topics - self._readers.keys():
             self._known_topics.add(topic)
-            if not self._recorder.wants(topic):
-                continue
-            if (type_name := self._dds.published[topic]) != "sensor_msgs/msg/Range":
-                log.warning("%s: left out, as its type is %s, not a Range", topic, type_name)
-            elif len(self._range_readers) >= MAX_TOPICS:
-                log.warning("%s: left out, as %d topics have ranges already", topic, MAX_TOPICS)
-            else:
-                log.info("%s: reading ranges", topic)
-                self._range_readers[topic] = self._subscribe(topic, messages.Range)
+            is_odometry, type_name = topic == self._recorder.odometry_topic, published[topic]
+            if is_odometry or self._recorder.wants(topic):
+                try:
+                    self._readers[topic] = self._subscribe(
+                        topic, self._find_type(type_name, is_odometry)
+                    )
+                    log.info("%s: reading %s", topic, "odometry" if is_odometry else "ranges")
+                except TMeshError as error:
+                    log.warning("%s: left out: %s", topic, error)
+
+    def _find_type(self, name: str, is_odometry: bool) -> Any:
+        if is_odometry and name not in POSES:
+            raise InvalidInput(f"its type is {name}, and --odometry takes {', '.join(POSES)}")
+        if not is_odometry and len(self._readers) > MAX_TOPICS:
+            raise InvalidInput(f"{MAX_TOPICS} topics have ranges already")
+        if is_odometry or name == RANGE:
+            return getattr(messages, name.rpartition("/")[2])
+        return build_type(name, self._settings.msg)
 
     def _add_sighting(self, name: str, stamped: messages.TransformStamped) -> None:
         self._recorder.add_sighting(name, stamped, self._now)
 
     def _update_evidence(self) -> None:
-        self._find_range_topics()
+        self._find_topics()
         reset_time = self._recorder.trail.reset_time
         self._recorder.catch_up(self._now)
         if self._recorder.trail.reset_time > reset_time:  # the tree hangs from the former frame
@@ -132,7 +141,8 @@ class TrailTracker(BridgeTracker):
         settings.check_stamp(time := certificate.value.times[self._agent], self._now)
         if time < round(self._recorder.trail.reset_time, 3):  # a map has whole milliseconds
             raise InvalidInput("its odometry has jumped since this map")
-        poses = self._neighbourhood.adopt(certificate.value, self._recorder.odom, self._now)
+        atlas = self._recorder.restore_origin(certificate.value)
+        poses = self._neighbourhood.adopt(atlas, self._recorder.odom, self._now)
         for agent, pose in poses.items():
             topic = self._topics + ("/pose" if agent == self._agent else f"/robot{agent}/pose")
             if topic not in self._pose_writers:

@@ -17,14 +17,20 @@ from cyclonedds.qos import Policy, Qos
 from cyclonedds.sub import DataReader
 from cyclonedds.topic import Topic
 from rosbags.interfaces import Nodetype
-from rosbags.typesys import Stores, get_typestore
+from rosbags.typesys import Stores, get_types_from_msg, get_typestore
 
 from tests.waiting import wait_until
 from tmesh.node.ros.dds import LOOPBACK_CONFIG
 
 STORE = get_typestore(Stores.ROS2_JAZZY)
 _PACKAGES = ("builtin_interfaces", "std_msgs", "geometry_msgs", "tf2_msgs", "rosgraph_msgs")
-_PACKAGES += ("nav_msgs", "sensor_msgs")
+_PACKAGES += ("nav_msgs", "sensor_msgs", "uwb_msgs")
+
+#: The definitions of a radio's own message, which has no header.
+CUSTOM = {"Echo": "uint16 id\nfloat32 dis", "Echoes": "uint8 TAG=2\nfloat32[3] eop\nEcho[] nodes"}
+for _name, _text in CUSTOM.items():
+    STORE.register(get_types_from_msg(_text, f"uwb_msgs/msg/{_name}"))
+
 FULL_NAMES = {name.split("/")[-1]: name for name in STORE.types if name.startswith(_PACKAGES)}
 
 _DEFAULT_QOS = (Policy.Reliability.Reliable(10**9), Policy.History.KeepLast(10))

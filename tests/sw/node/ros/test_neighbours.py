@@ -80,6 +80,15 @@ def test_a_reset_of_a_neighbours_odometry_is_no_motion(shift: float, yaw: float)
     assert neighbourhood.build_tree(22)["swarm/robot2"][1] == pytest.approx(truth, abs=1e-6)
 
 
+def test_a_small_jump_between_two_close_poses_is_no_speed() -> None:
+    neighbourhood, maps = make_neighbourhood(), {time: build_map(time) for time in (20, 21, 21.01)}
+    maps[21.01].corrections[2] *= build_pose([0.4, 0, 0], [0, 0, 0])
+    for time, atlas in maps.items():
+        neighbourhood.adopt(atlas, "odom", time)
+    truth = (find_odom(ME).inv() * find_body(2, 22)).as_matrix()
+    assert neighbourhood.build_tree(22)["swarm/robot2"][1] == pytest.approx(truth, abs=1e-6)
+
+
 def test_surveyed_landmarks_anchor_the_odometry_and_the_last_fit_lasts() -> None:
     reports, surveyed = [], {name: LANDMARKS[name] for name in ("mast", "gate", "tree")}
     neighbourhood = make_neighbourhood(reports, landmarks=surveyed)

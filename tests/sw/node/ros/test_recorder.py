@@ -34,9 +34,13 @@ from .peer import (
 RADIOS = {"7": "1", "2": "robot3"}
 
 
+def refuse(reason: str) -> None:
+    raise tmesh.InvalidInput(reason)
+
+
 def make_recorder(transforms: Any = None, **options: Any) -> TrailRecorder:
     settings = BridgeSettings({"where": "trail"}, **options)
-    return TrailRecorder(settings, "/t", 1, 4, transforms or TransformBuffer(), pytest.fail)
+    return TrailRecorder(settings, "/t", 1, 4, transforms or TransformBuffer(), refuse)
 
 
 def record_range(topic: str, frame: str, metres: float = 2.5, **options: Any) -> Any:
@@ -67,6 +71,7 @@ def expect_range(target: Any, is_measured: bool = True) -> Any:
         ("/t/ranges", "/robot3/uwb_link", {}, 3),
         ("/t/ranges", "3", {}, 3),
         ("/t/ranges", "lab/uav3/uwb", {"body_frame": "lab/uav{}/base"}, 3),
+        ("/t/ranges", "0x02", {"ranges": RangeRules(radios=RADIOS)}, 3),
         ("/t/ranges", "mast", {}, "mast"),
         ("/t/ranges/robot2", "robot1/uwb", {}, 2),
         ("/uwb/n_2", "", {"ranges": RangeRules(["/uwb/n_{}"])}, 2),
@@ -90,7 +95,7 @@ def test_a_failed_range_abstains_and_a_named_peer_stays(metres: float) -> None:
 
 @pytest.mark.parametrize(
     ("frame", "reason"),
-    [("", "names no peer"), ("robot1/uwb", "none of the other"), ("4", "none of the other")],
+    [("", "names no peer"), ("robot1/uwb", "its own target"), ("4", "none of the other")],
 )
 def test_a_range_without_a_possible_peer_is_refused(frame: str, reason: str) -> None:
     with pytest.raises(tmesh.InvalidInput, match=reason):
@@ -123,6 +128,31 @@ def test_a_cameras_odometry_and_sightings_count_for_the_body(topic: str | None) 
         expected.add_sighting(time, "pad", [4, time, 1])
         expected.add_height(time, 1.5)
     assert encode_evidence(recorder.trail, 1) == encode_evidence(expected, 1)
+
+
+@pytest.mark.parametrize(("antenna", "millimetres"), [(None, 300), ([0, 0, 0], 0)])
+def test_a_late_transform_gives_the_antenna_unless_one_is_stated(
+    antenna: Any, millimetres: int
+) -> None:
+    recorder = make_recorder(transforms := TransformBuffer(), odometry="/odom", antenna=antenna)
+    for time in (1, 2, 3):
+        recorder.add_odometry(build_odometry("", "", time, build_pose([time, 0, 0], [0] * 3)), time)
+        recorder.add_range("/t/ranges/robot2", build_range("uwb", time, 2.5), time)
+        recorder.catch_up(time)
+        transforms.add(build_transform("robot1/base_link", "uwb", 0, [0.3, 0, 0]), is_static=True)
+    assert recorder.trail.to_report().antennas[-1].tolist() == [millimetres, 0, 0]
+
+
+def test_odometry_that_precedes_its_transform_counts_for_the_body() -> None:
+    recorder = make_recorder(transforms := TransformBuffer(), odometry="/odom")
+    for time in range(1, 6):
+        recorder.add_odometry(
+            build_odometry("odom", "eye", time, find_body(1, time) * CAMERA), time
+        )
+        recorder.catch_up(time)
+        transforms.add(stamp_pose("eye", "robot1/base_link", time, CAMERA.inv()))
+    true = [pytest.approx(1000 * find_body(1, time).translation, abs=1) for time in (2, 3, 4)]
+    assert recorder.trail.to_report().points.tolist() == true
 
 
 def test_a_lasting_problem_is_logged_once_for_each_change(caplog: pytest.LogCaptureFixture) -> None:

@@ -24,6 +24,7 @@ pytest.importorskip("cyclonedds", reason="`make robots` installs cyclonedds")
 pytest.importorskip("rosbags", reason="`make robots` installs rosbags")
 
 from .peer import (
+    CUSTOM,
     LATCHED,
     Peer,
     await_truthy,
@@ -217,3 +218,34 @@ def test_one_robot_gets_its_pose_among_surveyed_anchors(lone_node: Path, tmp_pat
     assert message.header.frame_id == "map"
     assert measure_gap(read_estimate(message), find_body(0, read_time(message))) < 0.2
     assert 0 < message.pose.covariance[0] < 0.2**2
+
+
+def test_a_custom_message_and_poses_in_utm_place_a_robot_with_its_antenna(
+    lone_node: Path, tmp_path: Path
+) -> None:
+    anchors, table = dict(enumerate(LANDMARKS.values(), 0x6E50)), tmp_path / "anchors.csv"
+    table.write_text(
+        "id,x,y,z\n" + "".join(f"{n:#x},{x},{y},{z}\n" for n, (x, y, z) in anchors.items())
+    )
+    for name, text in CUSTOM.items():
+        (tmp_path / f"{name}.msg").write_text(text)
+    peer, times = Peer(domain := find_free_domain()), itertools.count(100, 2 * STEP)
+    into_utm = build_pose([465_000, 5_247_000, 0], [0, 0, 1])
+
+    def step() -> list[Any]:
+        publish, body = peer.publish_message, find_body(0, time := next(times))
+        publish("/clock", build_message("Clock", build_time(time)))
+        odometry = build_odometry("utm", "", time, into_utm * body)
+        publish("/pose", build_message("PoseStamped", odometry.header, odometry.pose.pose))
+        antenna = body.apply([0.4, 0, 0])
+        nodes = [build_message("Echo", n, math.dist(antenna, p)) for n, p in anchors.items()]
+        publish("/uwb", build_message("Echoes", np.zeros(3, np.float32), nodes))
+        trees = peer.take_new("/tf", "TFMessage")
+        return [each for tree in trees for each in tree.transforms if each.child_frame_id == "utm"]
+
+    words = ["site=trail", "--use-sim-time", "--max-age=10", "--odometry=/pose", "--ranges=/uwb"]
+    words += [f"--anchors={table}", f"--msg={tmp_path}", "--antenna=0.4,0,0"]
+    with run_bridge(lone_node, domain, tmp_path / "ros.log", *words):
+        fix = [await_truthy(step) for _ in range(60)][-1][-1]
+    body = find_body(0, read_time(fix))
+    assert measure_gap(read_pose(fix) * into_utm * body, body) < 0.3

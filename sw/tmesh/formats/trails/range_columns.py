@@ -1,0 +1,69 @@
+"""Finds a table's ranges and their ends, under the titles that radios' drivers write."""
+
+import re
+from collections import defaultdict
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from tmesh.formats.sighting_columns import find_ends
+from tmesh.formats.table import Column, Table
+from tmesh.formats.trails.roster import PEER_KEYS, RADIO_KEYS, RANGE_KEYS
+from tmesh.formats.units import split_length_unit
+
+#: Titles that name their peer, such as ``range_r2``, ``dis_arr[3]``, ``d0`` and ``A1_dist``.
+_PEER_TITLE = re.compile(
+    r"(?i)(?:.*[./])?(?:"
+    r"(?:ranges?|distances?|dist|dis_arr|dis|d(?=_?a?\d))(?:[ _]to)?(?:[ _.\[]|(?=a?\d))([\w-]+)\]?"
+    r"|(\w*\d)[ _](?:range|distance|dist))"
+)
+
+#: A title with one of these words describes a range or a wheel, and names no peer.
+_NO_PEER = re.compile(
+    r"(?i)(?<![a-z])(min|max|std|stddev|sigma|var|variance|cov|err|error|bias|rate|raw|gt|true"
+    r"|truth|filtered|total|travell?ed|valid|status|quality|rssi|left|right)(?![a-z])"
+)
+
+
+class RangeColumn(NamedTuple):
+    """A column of ranges, with the column that names their peers, or with their one peer."""
+
+    column: Column
+    peer: Column | str
+
+
+def find_range_columns(table: Table, has_pose: bool) -> tuple[Column | None, list[RangeColumn]]:
+    """Return the column of the measuring end, and the columns of ranges whose peers are named."""
+    own, target = find_ends(table)
+    ranges = [*_pair_columns(table, target, has_pose)]
+    if not (ranges or target or table.find_column(["anglemin"])):  # that marks a laser scan
+        ranges = [*_list_titled_columns(table)]
+        if has_pose and len(ranges) == 1:  # such as the distance_2d that a robot drove
+            ranges = []
+    if ranges and (not own or own.key in ("id", "name")):
+        own = table.find_column(RADIO_KEYS) or own
+    return own, ranges[:1] if target else ranges
+
+
+def _pair_columns(table: Table, target: Column | None, has_pose: bool) -> Iterator[RangeColumn]:
+    """Pair each range with the `target`, or else with a peer's id in the same part of a message."""
+    parts = defaultdict[str, dict[str, Column]](dict)
+    for column in table.columns:
+        title, unit = split_length_unit(column.title)
+        part, _, name = title.replace("/", ".").replace("header.", "").rpartition(".")
+        if not column.unit.isdecimal():  # that is an array's index
+            parts[part][Column.from_title(0, name).key] = column._replace(unit=unit or column.unit)
+    for part, fields in parts.items():
+        # An element of an array, such as nodes0, has its peer's id. A pose's frame is no peer.
+        is_element = part.rstrip("]")[-1:].isdigit()
+        keys = [*PEER_KEYS, *["id"] * is_element, *["frameid"] * (not has_pose)]
+        peer = target or next((fields[key] for key in keys if key in fields), None)
+        if peer and (ranges := [fields[key] for key in RANGE_KEYS if key in fields]):
+            yield RangeColumn(ranges[0]._replace(key="range"), peer)
+
+
+def _list_titled_columns(table: Table) -> Iterator[RangeColumn]:
+    for column in table.columns:
+        title, unit = split_length_unit(column.title)
+        match = _PEER_TITLE.fullmatch(title)
+        if match and not _NO_PEER.search(peer := match[1] or match[2]):
+            yield RangeColumn(column._replace(key="range", unit=unit), peer)

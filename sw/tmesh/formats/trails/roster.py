@@ -1,0 +1,122 @@
+"""Names the robot or the fixed radio at each end of a measurement."""
+
+import re
+from collections.abc import Callable, Collection, Container, Iterator, Mapping
+
+from tmesh.formats.ids import sort_ids
+from tmesh.formats.messages import list_names, quote_cell
+from tmesh.formats.trails.entries import Entry
+from tmesh.support.errors import InvalidInput
+
+
+def _list_keys(nouns: str) -> tuple[str, ...]:
+    return tuple(
+        noun + end for noun in nouns.split() for end in ("id", "ids", "", "addr", "address")
+    )
+
+
+#: The usual names of a range and its ends, as keys of columns and of fields, in order of priority.
+RANGE_KEYS = ("range", "distance", "dist", "dis", "ranges", "distances", "disarr")
+PEER_KEYS = _list_keys("target to peer anchor beacon responder remote neighbour neighbor dst dest")
+RADIO_KEYS = _list_keys("from tag initiator requester source src")
+
+#: The most ids that a roster remembers, since a live topic may name any number.
+_MAX_IDS = 4096
+
+
+class Roster:
+    """The `robots` of a swarm, the robot that carries each of the `radios`, and the `anchors`.
+
+    The callback `find_robot` returns the robot that another name stands for, such as its frame.
+    Raises `InvalidInput` if a radio's carrier is no robot.
+    """
+
+    def __init__(
+        self,
+        robots: Collection[str],
+        radios: Mapping[str, str],
+        anchors: Collection[str],
+        find_robot: Callable[[str], str | None] = lambda name: None,
+    ) -> None:
+        self.robots, self._anchors, self._find_robot = robots, anchors, find_robot
+        self._radios = {radio: self._name_carrier(robot) for radio, robot in radios.items()}
+        self._ids = dict.fromkeys([*robots, *radios, *anchors])
+        self._spellings = {_simplify_id(name): name for name in self._ids}
+        #: Each id of a range so far, with the spelling under which it counts.
+        self._heard: dict[str, str] = {}
+
+    def name_ends(self, entry: Entry, radio: str = "") -> Entry:
+        """Replace the ids of a range by robots and fixed radios.
+
+        `radio` is the id of the measuring end, unless the entry has its robot already.
+        """
+        peer = self._respell(entry.target)
+        # Some systems count both their tags and their anchors from 0.
+        own = self.name_end(radio, peer not in self._anchors) if radio else entry.robot
+        return entry._replace(robot=own, target=self.name_end(peer))
+
+    def name_end(self, radio: str, may_be_anchor: bool = True) -> str:
+        """Return the robot that carries a radio, or else the radio's name as a landmark."""
+        radio = self._respell(radio)
+        is_anchor = may_be_anchor and radio in self._anchors
+        if radio in self._radios and not is_anchor:
+            return self._radios[radio]
+        if is_anchor or (self._radios and radio.isdigit()):  # radios have their own numbers
+            return name_fixed_radio(radio, self.robots)
+        return self._find_robot(radio) or radio
+
+    def list_notes(self) -> Iterator[str]:
+        """Tell which ids were merged, and which of the user's radios never occurred."""
+        if merged := sort_ids(f"{a}={b}" for a, b in self._heard.items() if a != b):
+            yield f"ids that differ only in spelling count as one: {list_names(merged)}"
+        if silent := sort_ids(self._radios.keys() - self._heard.values()):
+            yield f"--radios names radios that no range has: {list_names(silent)}"
+        fixed = {*map(self.name_end, [*self._heard.values()])} - {*self.robots}
+        if fixed and len(self.robots) > 1 and not (self._radios or self._anchors):
+            fix = "if they ride on robots, give --radios RADIO=ROBOT,..."
+            yield f"no robot carries the radios {list_names(sort_ids(fixed))}; {fix}"
+
+    def _name_carrier(self, name: str) -> str:
+        if robot := name if name in self.robots else self._find_robot(name):
+            return robot
+        fix = f"choose among {list_names(sort_ids(self.robots))}"
+        raise InvalidInput(f"--radios names {quote_cell(name)}, which is no robot; {fix}")
+
+    def _respell(self, name: str) -> str:
+        if name not in self._heard and len(self._heard) < _MAX_IDS:
+            first = self._spellings.setdefault(_simplify_id(name), name)
+            self._heard[name] = name if name in self._ids else first
+        return self._heard.get(name, name)
+
+
+def name_fixed_radio(radio: str, robots: Container[str]) -> str:
+    """Return a fixed radio's name as a landmark, which differs from any robot's."""
+    return f"radio {radio}" if radio in robots else radio
+
+
+def admit_entry(entry: Entry, robots: Container[str]) -> Entry | None:
+    """Return a measurement with one of the `robots` first, or None for a range between others.
+
+    Raises `InvalidInput` for a measurement that no trail takes.
+    """
+    if entry.sort == "range" and entry.robot not in robots:
+        if entry.target not in robots:
+            return None
+        entry = entry._replace(robot=entry.target, target=entry.robot)
+    if entry.robot not in robots:
+        raise InvalidInput(f"{quote_cell(entry.robot)} has no odometry; add it, or correct the id")
+    if entry.robot == entry.target:
+        fix = "; name the peer instead, or give an anchor with that id in --anchors" * (
+            entry.sort == "range"
+        )
+        raise InvalidInput(f"{quote_cell(entry.robot)} is its own target{fix}")
+    entry.check()
+    return entry
+
+
+def _simplify_id(name: str) -> str:
+    """Reduce the spellings of an id to one: ``UAV_01`` is ``uav1``, and ``0x1A`` is ``26``."""
+    name = name.casefold()
+    if re.fullmatch(r"0x[0-9a-f]{1,16}|(?=.*[a-f])[0-9a-f]{4}", name):
+        return str(int(name, 16))
+    return re.sub(r"(?<=[a-z])[ _-](?=\d)|(?<!\d)0+(?=\d)", "", name)
