@@ -92,7 +92,7 @@ def test_a_table_of_anchors_has_many_forms_and_its_heights_count(text: str) -> N
         ("id,x,y\na,1,nan\n", "", "line 2: the anchor 'a' lacks a coordinate"),
         ("id,x,y\na,1,1e12\n", "", "line 2: "),
         ("id,x,y\nr1,1,2\n", "", "anchors have the ids of robots: 'r1'"),
-        ("id,x,y\nA,1,2\n", "", "no robot measures any of these anchors; use the ids '7', 'a'"),
+        ("id,x,y\nZ,1,2\n", "", "no robot measures any of these anchors; use the ids '7', 'a'"),
         ("id,x,y\na,1,2\n", "--kind map", "--anchors is for trails"),
         ("id,x,y\na,1,2\n", "--output anchors.csv", "--output"),
     ],
