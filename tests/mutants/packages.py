@@ -132,6 +132,11 @@ NAMED = PACKAGES | {
     )
     for name in ("wire", "genesis", "finality", "sections", "streams")
 }
+NAMED["trails"] = Package(
+    "tmesh/fusion/trails/*",
+    ("tests/sw/fusion/trails",),
+    skipped=("verilated_core", "random_missions"),
+)
 NAMED["node-streams"] = Package(
     "tmesh/node/streams/*",
     tuple(

@@ -45,8 +45,9 @@ def _change_phases(**changes: Any) -> dict[str, Any]:
 
 _NEVER = 1e9
 
-#: These two ablations are judged by their covariances.
+#: These three ablations are judged by their covariances.
 JOINT, MISFIT = "the least deviation of a joint", "the misfit's share in covariances"
+WIDENING = "the Cramér–Rao bound"
 
 FLAT = "24 on a floor"
 
@@ -63,6 +64,7 @@ ABLATIONS: dict[str, tuple[dict[str, Any], str]] = {
     "momentum": (_change_phases(frictions=(_NEVER, _NEVER)), "16 honest"),
     "the wide phase": ({"search": RECIPE.search[1:]}, "16, four neighbours"),
     "the test of convergence": ({"max_rounds": 1}, "7, 50 m apart"),
+    "a least friction": (_change_phases(min_damping=(0.001, 0.001)), "7, 50 m apart"),
     "level layouts": ({"lay_out": False}, "7, 50 m apart"),
     "lighter masses along z": ({"vertical_mass": _NEVER}, "7, 50 m apart"),
     "a heavier prior of biases": ({"bias_prior": 1}, "Turku, seven robots"),
@@ -76,11 +78,13 @@ ABLATIONS: dict[str, tuple[dict[str, Any], str]] = {
     "rivals without f robots": ({"doubt_robots": False}, "7 level, one upside down"),
     "six bodies for a trail": ({"pieces": 1}, "16 honest"),
     "judging the newest keyframes": ({"newest_keyframes": 0}, "7, one slips"),
+    WIDENING: ({"widening": 0}, "7, 50 m apart"),
     "weights in ALIGN": ({"weigh_members": False}, "16, four neighbours"),
     "the entropy's limit": ({"max_spread": _NEVER}, "7, ranges of ±1 m"),
     "a majority of links that hold": ({"majority": 0}, "16, four neighbours"),
     "less weight for few residuals": ({"full_rows": 1}, "5, three keyframes"),
     "a least number of residuals": ({"min_residuals": 0}, "2, eight keyframes"),
+    "ranges that must vary": ({"min_excitation": 0}, "4 in a fast formation"),
     "a least lever": ({"min_lever": 0}, "Turku, seven robots"),
     JOINT: ({"min_joint": 0.01}, "Turku, seven robots"),
     MISFIT: ({"misfits": (1, 1)}, "Turku, 30 s"),
@@ -113,6 +117,9 @@ SWARMS = {
     "16 honest": SwarmSetup(16, 5),
     "7 blocked": SwarmSetup(7, 2, {"blocked": 0.2}),
     "7, 50 m apart": SwarmSetup(7, 0, {"spacing": 50}),
+    "4 in a fast formation": SwarmSetup(
+        4, 0, {"mission": "formation", "speed": 5, "seconds": 70, "spacing": 30, "heights": True}
+    ),
     "16, four neighbours": SwarmSetup(16, 1, {"neighbours": 4, "blocked": 0.2}),
     "7, ranges of ±1 m": SwarmSetup(7, 0, alter=_roughen),
     "7, one slips": SwarmSetup(7, 2, alter=_slip),
@@ -148,7 +155,7 @@ def measure_ablations(plan: Plan) -> Iterator[Row]:
             if part in whole:
                 recipe = dataclasses.replace(RECIPE, **changes)
                 without = CaseRuns(_run(run.case, recipe, device) for run in whole[part])
-                summarise = _summarise_ratios if name in (JOINT, MISFIT) else _summarise
+                summarise = _summarise_ratios if name in (JOINT, MISFIT, WIDENING) else _summarise
                 row: Row = {"without": f"{name}; {part}"}
                 for title, figure in summarise(whole[part]).items():
                     row |= {title: figure, f"{title}, without": summarise(without)[title]}
@@ -179,7 +186,8 @@ def _summarise(runs: CaseRuns) -> Row:
 
 
 def _summarise_ratios(runs: CaseRuns) -> Row:
-    ratios = runs.compute_ratios()[:, [0, 1, 3]]  # the recordings are flat
+    """Judge the heights of drones, or x, y and yaw of robots on a floor."""
+    ratios = runs.compute_ratios()[:, [2] if runs[0].case.truth[:, 2].any() else [0, 1, 3]]
     return {
         "within three deviations, %": format_share(float(np.mean(ratios <= 3))),
         "median, deviations": format_figure(np.median(ratios), 2),

@@ -54,6 +54,7 @@ HARD = {
     **_name_swarms("blocked links", [(7, 2), (16, 5), (16, 3)], blocked=0.2),
     **_name_swarms("four neighbours", [(16, 5), (16, 1)], neighbours=4),
     **_name_swarms("four neighbours, blocked", [(16, 1)], neighbours=4, blocked=0.2),
+    **_name_swarms("30 m apart", [(7, 2), (7, 0), (16, 3)], spacing=30),
     **_name_swarms("50 m apart", [(7, 2), (16, 5), (16, 3)], spacing=50),
     **_name_swarms("biased ranges", _DEFAULTS, bias=0.5),
     **_name_swarms("five minutes of hovering", _DEFAULTS, hover_seconds=300),

@@ -38,7 +38,7 @@ def ablate_tracking(names: Iterable[str], plan: Plan) -> Iterator[Row]:
     for name in names:
         changes, part = TRACKING_ABLATIONS[name]
         if part in SETUPS:
-            missions = [*map(SETUPS[part].draw, plan.seeds)]
+            missions = [*map(SETUPS[part].draw, plan.seeds[::6])]  # a mission takes long
         elif part in readers:
             missions = [to_mission(readers[part]())]
         else:
