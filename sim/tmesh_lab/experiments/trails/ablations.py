@@ -84,7 +84,6 @@ ABLATIONS: dict[str, tuple[dict[str, Any], str]] = {
     "a majority of links that hold": ({"majority": 0}, "16, four neighbours"),
     "less weight for few residuals": ({"full_rows": 1}, "5, three keyframes"),
     "a least number of residuals": ({"min_residuals": 0}, "2, eight keyframes"),
-    "ranges that must vary": ({"min_excitation": 0}, "4 in a fast formation"),
     "a least lever": ({"min_lever": 0}, "Turku, seven robots"),
     JOINT: ({"min_joint": 0.01}, "Turku, seven robots"),
     MISFIT: ({"misfits": (1, 1)}, "Turku, 30 s"),
@@ -117,9 +116,6 @@ SWARMS = {
     "16 honest": SwarmSetup(16, 5),
     "7 blocked": SwarmSetup(7, 2, {"blocked": 0.2}),
     "7, 50 m apart": SwarmSetup(7, 0, {"spacing": 50}),
-    "4 in a fast formation": SwarmSetup(
-        4, 0, {"mission": "formation", "speed": 5, "seconds": 70, "spacing": 30, "heights": True}
-    ),
     "16, four neighbours": SwarmSetup(16, 1, {"neighbours": 4, "blocked": 0.2}),
     "7, ranges of ±1 m": SwarmSetup(7, 0, alter=_roughen),
     "7, one slips": SwarmSetup(7, 2, alter=_slip),

@@ -23,7 +23,7 @@ TRACKING_ABLATIONS: dict[str, tuple[dict[str, Any], str]] = {
     "tracking: tighter priors": ({"prior_share": 1}, _PULLED),
     "tracking: silencing": ({"blames": 99}, _PULLED),
     "tracking: smoothed losses": ({"loss_memory": 1e-9}, _PULLED),
-    "tracking: weakened outliers": ({"weaken_outliers": False}, _PULLED),
+    "tracking: weakened outliers": ({"weaken_outliers": False}, "2 of 7, formation, sudden-shift"),
     "tracking: a wide first loss": ({"start_spreads": 0}, "60 s without radio, all"),
     "tracking: a wider limit of spread": ({"track_spread": 1}, "8 formation at 10 m/s"),
     "tracking: audits that differ": ({"audit_sigmas": 1e9}, "mirrored first map"),

@@ -5,10 +5,11 @@ from collections import Counter
 
 import numpy as np
 
-from tmesh.core.numeric import BoolArray, FloatArray
+from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.fusion.trails import mixture
+from tmesh.fusion.trails.anchoring import is_anchored
 from tmesh.fusion.trails.bodies import Bodies, add_drift
 from tmesh.fusion.trails.chart import Reason
 from tmesh.fusion.trails.hearsay import mark_hearsay
@@ -16,6 +17,7 @@ from tmesh.fusion.trails.paths import DEGREE
 from tmesh.fusion.trails.poses import RADIAN, HypothesisPoses, turn_points
 from tmesh.fusion.trails.recipe import TrailRecipe
 from tmesh.fusion.trails.refinement import Refined
+from tmesh.fusion.trails.residuals import compute_residuals
 from tmesh.fusion.trails.rivals import find_doubted
 from tmesh.fusion.trails.search import Candidates, SheafCheck
 from tmesh.fusion.trails.survey import TrailSurvey
@@ -69,7 +71,8 @@ def grant_poses(
     told_place, told_heading = mark_hearsay(survey, check.kept, survey.faults, recipe)
     moved, swung = moved | told_place, swung | told_heading
     contradicted = check.contradicted | refined.slipped
-    unfounded = _mark_sparse(survey, check.kept, recipe) | _is_rigid(survey, check.kept, recipe)
+    unfounded = _mark_sparse(survey, check.kept, recipe)
+    unfounded |= _is_rigid(survey, check, refined.poses, recipe)
     located = sharp & ~moved & ~contradicted & ~unfounded
     # The drift of a robot that stays in one place looks like motion, and fits some heading best.
     still = np.ones(paths.nodes, np.bool_)
@@ -171,33 +174,39 @@ def _mark_sparse(survey: TrailSurvey, kept: BoolArray, recipe: TrailRecipe) -> B
     return (residuals < recipe.min_residuals) & (np.arange(paths.nodes) < paths.robots)
 
 
-def _is_rigid(survey: TrailSurvey, kept: BoolArray, recipe: TrailRecipe) -> bool:
+def _is_rigid(
+    survey: TrailSurvey, check: SheafCheck, poses: HypothesisPoses, recipe: TrailRecipe
+) -> bool:
     """Tell whether only ranges orient the swarm, and change no more than its odometry drifts.
 
     The search then mistakes the drift for relative motion, and rotates the formation to fit it.
     """
     paths, rows, links = survey.paths, survey.rows, survey.link_of_row
-    counted = (kept & (survey.ends[:, 1] != paths.floor))[links]
-    sighting = np.unique(rows.find_authors(paths.robots)[counted & rows.planar])
-    if len(sighting) > survey.faults or survey.known.nodes[survey.ends[kept]].any():
+    counted = (check.kept & (survey.ends[:, 1] < paths.floor))[links]
+    has_bearings = len(np.unique(rows.ends[0, counted & rows.planar])) > survey.faults
+    if has_bearings or survey.known.nodes[: paths.robots].any():
         return False
     variances = add_drift(paths, rows, paths.lengths[rows.ends] - 1).variances
-    ratios = np.bincount(links, _square_changes(survey)) / np.bincount(links, variances)
-    edges = np.bincount(links, counted & ~rows.planar) > 0
-    return bool(sum_all(ratios * edges) < recipe.min_excitation * np.count_nonzero(edges))
+    # One long range would pass for motion.
+    counted &= np.square(compute_residuals(rows, poses)) < recipe.refine.full_loss * variances
+    counted &= ~rows.planar
+    edges = np.unique(links[counted], return_inverse=True)[1]
+    changes = np.bincount(edges, _square_changes(rows.lengths[counted], edges))
+    excess = changes / np.bincount(edges, variances[counted]) - recipe.min_excitation
+    is_steady = bool(counted.any() and sum_all(excess) < 0)
+    return is_steady and not is_anchored(survey, check, poses, recipe)
 
 
-def _square_changes(survey: TrailSurvey) -> FloatArray:
-    """Return the squared difference between each row's length and the mean of its edge."""
-    lengths, links = survey.rows.lengths, survey.link_of_row
-    return np.square(lengths - (np.bincount(links, lengths) / np.bincount(links))[links])
+def _square_changes(lengths: FloatArray, edges: IntArray) -> FloatArray:
+    """Return the squared difference between each of `lengths` and the mean of its edge."""
+    return np.square(lengths - (np.bincount(edges, lengths) / np.bincount(edges))[edges])
 
 
 def _mark_formation(survey: TrailSurvey, recipe: TrailRecipe) -> BoolArray:
     """Mark the nodes most of whose links to others are ranges that hardly change."""
     rows, links = survey.rows, survey.link_of_row
     changed = rows.planar | (
-        _square_changes(survey) > np.square(recipe.min_change) * rows.variances
+        _square_changes(rows.lengths, links) > np.square(recipe.min_change) * rows.variances
     )
     fixed = 2 * np.bincount(links, changed) < np.bincount(links)
     to_others = survey.ends[:, 1] < survey.paths.floor

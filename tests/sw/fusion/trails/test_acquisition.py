@@ -89,6 +89,14 @@ def test_the_drift_of_a_fast_formation_does_not_pass_for_relative_motion():
         assert fused.reasons == dict.fromkeys(range(4), "too little motion")
 
 
+@pytest.mark.parametrize("echo", [None, 12])
+def test_relative_motion_within_the_drift_of_a_fast_survey_gives_no_pose(echo):
+    survey = np.repeat([[[5, 0, 0]], [[0, 5, 0]]], [20, 11], axis=0).cumsum(axis=0)
+    truth = survey + 0.15 * curve(6, 0, 200, climb=0)
+    fused = fuse(record(truth, echo=echo, drift=Drift(0.03, 0.6)), 0)
+    assert len(fused.reasons) == 6
+
+
 @pytest.mark.parametrize("keyframes", [2, 4])
 def test_frozen_odometry_takes_only_its_own_pose(keyframes):
     truth = curve(6, 0, 6, climb=0)
