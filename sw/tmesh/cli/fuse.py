@@ -120,6 +120,14 @@ def fuse(
             "--one-sided", help="For frames: accept a link that only one of its two agents reports."
         ),
     ] = False,
+    calibrate: Annotated[
+        bool,
+        typer.Option(
+            "--calibrate",
+            help="For trails: estimate the noise, the scales and the step from the log, print them "
+            "as options, and fuse with them.",
+        ),
+    ] = False,
     sensor: SensorFields = None,
     up: Up = None,
     posed_targets: Annotated[
@@ -212,8 +220,8 @@ def fuse(
     device: Annotated[
         str,
         typer.Option(
-            help="Device that computes: model, verilator, netlist, netlist:ice40, serial:PATH or "
-            "udp:HOST."
+            help="Device that computes: model, verilator, netlist, netlist:ice40, serial:PATH, "
+            "udp:HOST or pynq:BITSTREAM."
         ),
     ] = "model",
     config: Annotated[
@@ -240,7 +248,8 @@ def fuse(
         ),
     ] = None,
     picture: Annotated[
-        Path | None, typer.Option(help="Draw the map or the trails to this file (.svg, .png).")
+        Path | None,
+        typer.Option(help="Draw the map, or the paths and a timeline, to this file (.svg, .png)."),
     ] = None,
 ) -> None:
     """Fuse the trails, sightings, links, attitudes, directions, points or labels in files."""
@@ -256,8 +265,10 @@ def fuse(
     from tmesh.formats.ros.ranges import parse_pairs
     from tmesh.fusion.offline import choose_config
 
+    if calibrate and kind not in (None, "trail"):
+        raise InvalidInput("--calibrate is for trails; leave out that option, or --kind")
     options = ReadOptions(
-        kind=kind,
+        kind="trail" if calibrate else kind,
         tolerance_degrees=ReadOptions.tolerance_degrees if tolerance is None else tolerance,
         one_sided=one_sided,
         angles=angles,
@@ -295,8 +306,9 @@ def fuse(
 
         _check_picture(picture, [], is_log)
         inputs = [file for path in [*files, anchors] if path for file in list_files(path)]
+        outputs["--tum"] = tum
         job = Job(
-            inputs, every, faults, frame, device, config, arithmetic, outputs | {"--tum": tum}
+            inputs, every, faults, frame, device, config, arithmetic, outputs, calibrate, step
         )
         return fuse_trails(questions, job, _note_idle_options("trail", tolerance, frame, options))
     kind, components = questions[0].kind, name_components(questions[0])

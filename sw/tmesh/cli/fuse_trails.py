@@ -1,28 +1,31 @@
 """The work of `tmesh fuse` for the kind *trail*: replay a log, and track its robots."""
 
 import statistics
-from collections.abc import Iterator, Mapping, Sequence, Set
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
+from tmesh.cli.fuse_calibration import apply_settings, calibrate_log
+from tmesh.cli.fuse_replay import track_log
 from tmesh.cli.options import console, print_file_notes, write_json
 from tmesh.cli.outputs import check_files
 from tmesh.cli.report.corrected_odometry import format_odometry
+from tmesh.cli.report.fused_calibration import describe_calibration, format_calibration
+from tmesh.cli.report.fused_records import Record
 from tmesh.cli.report.fused_trails import COMPONENTS, FusedTick, build_record, format_csv
 from tmesh.cli.report.fused_trails_summary import format_summary, state_result
 from tmesh.cli.report.host_work import note_host
 from tmesh.cli.report.trajectories import plan_folder
-from tmesh.cli.report.watch import watched
-from tmesh.core.devices import Device, open_device
+from tmesh.core.devices import open_device
 from tmesh.formats import TrailLog
 from tmesh.formats.messages import list_names, quote_cell
-from tmesh.fusion.offline import choose_config, fuse
-from tmesh.fusion.trails.odometry import KEPT_INSTANTS
+from tmesh.fusion.offline import choose_config
+from tmesh.fusion.section import check_swarm
 from tmesh.support.errors import InvalidInput
 from tmesh.support.files import write_text
 
-#: The most keyframes between two ticks of the tracker, whatever the rate of the output.
-_KEYFRAMES_PER_TICK = 5
+#: Above this median loss of the edges, in squared σ, the residuals contradict the stated noise.
+_MAX_MISFIT = 1.2
 
 
 class Job(NamedTuple):
@@ -36,6 +39,8 @@ class Job(NamedTuple):
     config: str | None
     arithmetic: int | None
     outputs: Mapping[str, Path | None]  #: by their options
+    calibrate: bool
+    step: float | None  #: if the user states it
 
 
 def fuse_trails(log: TrailLog, job: Job, notes: Sequence[str]) -> None:
@@ -45,27 +50,42 @@ def fuse_trails(log: TrailLog, job: Job, notes: Sequence[str]) -> None:
         cause = f"--frame {quote_cell(job.frame)} names no robot"
         raise InvalidInput(f"{cause}; choose among {list_names(names)}")
     tum, picture, every = outputs["--tum"], outputs["--picture"], job.every
-    if tum and every is None:
-        every = log.step
-        notes.append(f"--tum replays the log with a tick each {every:g} s; --every changes that")
     trajectories = plan_folder(tum, names) if tum else {}
     wanted = {f"--tum {name}": path for name, path in trajectories.items()}
     check_files({**outputs, "--tum": None, **wanted}, job.files)
     print_file_notes(notes)
 
+    faults = (len(names) - 1) // 3 if job.faults is None else job.faults
+    check_swarm(len(names), faults)
+    document: Record = {"kind": "trail", "components": COMPONENTS}
     core = choose_config("trail", job.config, job.arithmetic, job.device)
     with open_device(job.device, core) as device:
-        ticks = list(_fuse_ticks(log, {*log.list_ticks(every)}, device, job.faults))
+        if job.calibrate:
+            log, document["calibration"] = _apply_calibration(log, faults, job.step)
+        times = {*log.list_ticks(log.step if tum and every is None else every)}
+        replay, misfits = [], []
+        for time, _, fused in track_log(log, times, device, faults, "ticks"):
+            misfits.append(fused.misfit)
+            if picture or time in times:
+                replay.append(FusedTick(time, fused, faults))
+    ticks = [tick for tick in replay if tick.time in times]
     frame = names.index(job.frame) if job.frame else _choose_frame(ticks)
     records = [build_record(names, tick, frame) for tick in ticks]
     texts, remarks = format_odometry(log, ticks, frame) if tum else ({}, [])
+    if tum and every is None:
+        remarks.append(
+            f"--tum replays the log with a tick each {log.step:g} s; --every changes that"
+        )
+    if not job.calibrate:
+        remarks += _note_misfit(misfits)
+    elif not document["calibration"]:
+        remarks.append("--calibrate found too few poses to fit, so the noise stays as stated")
     if strays := sum(tick.fused.value is not None and not tick.has_frame(frame) for tick in ticks):
         remarks.append(f"results in another frame, as their key 'frame' tells: {strays:,}")
     remarks += _note_old_poses(log, ticks[-1])
     remarks += note_host([tick.fused for tick in ticks], job.device, device.fallbacks)
     print_file_notes(remarks)
-    document = {"kind": "trail", "components": COMPONENTS, "notes": notes + remarks}
-    write_json(outputs["--json"], document | {"results": records})
+    write_json(outputs["--json"], document | {"notes": notes + remarks, "results": records})
     if table := outputs["--output"]:
         write_text(table, format_csv(records))
     for name, path in trajectories.items():
@@ -73,36 +93,25 @@ def fuse_trails(log: TrailLog, job: Job, notes: Sequence[str]) -> None:
     if picture:
         from tmesh.cli.report.fused_trails_picture import save_trails
 
-        save_trails(log, ticks[-1], frame, state_result(records[-1]), picture)
-    console.out(format_summary(records, log))
+        save_trails(log, replay, frame, state_result(records[-1]), picture)
+    if calibration := document.get("calibration"):
+        console.out(format_calibration(calibration))
+    console.out(format_summary(records, log, job.calibrate))
 
 
-def _fuse_ticks(
-    log: TrailLog, wanted: Set[float], device: Device, faults: int | None
-) -> Iterator[FusedTick]:
-    """Track through the log, and yield the ticks at the `wanted` times."""
-    faults = (len(log.names) - 1) // 3 if faults is None else faults
-    times, fused = list(_plan_ticks(log, wanted)), None
-    with watched("ticks", len(times)) as show:
-        for done, (time, trails) in enumerate(zip(times, log.replay(times), strict=True), 1):
-            fused = fuse(trails, faults, device, previous=fused)
-            if time in wanted:
-                starts = {n: t.to_report().times[0] / 1000 for n, t in enumerate(trails) if t}
-                yield FusedTick(time, fused, faults, starts)
-            show(done, f"{done:,} of {len(times):,}")
+def _apply_calibration(
+    log: TrailLog, faults: int, step: float | None
+) -> tuple[TrailLog, Record | None]:
+    if not (calibration := calibrate_log(log, faults, step)):
+        return log, None
+    return apply_settings(log, calibration), describe_calibration(calibration, log)
 
 
-def _plan_ticks(log: TrailLog, wanted: Set[float]) -> Iterator[float]:
-    """Yield the `wanted` times, and those between them that the tracker needs.
-
-    The first extra tick waits for a full window. A pause of all odometry gets none.
-    """
-    stamps = {entry.time for entry in log.entries if entry.sort == "odometry"}
-    due = min(stamps) + KEPT_INSTANTS * log.step
-    for time in sorted(stamps | wanted):
-        if time in wanted or time >= due:
-            yield time
-            due = time + _KEYFRAMES_PER_TICK * log.step
+def _note_misfit(misfits: Sequence[float]) -> list[str]:
+    if statistics.median([misfit for misfit in misfits if misfit] or [0]) <= _MAX_MISFIT:
+        return []
+    cause = "the residuals exceed the stated noise, so the deviations may be too small"
+    return [f"{cause}; --calibrate estimates the noise from the log"]
 
 
 def _note_old_poses(log: TrailLog, tick: FusedTick) -> list[str]:

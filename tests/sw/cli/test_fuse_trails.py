@@ -12,9 +12,11 @@ import numpy as np
 import pytest
 from scipy.spatial.transform import RigidTransform, Rotation
 
+import tmesh
 from tests.public_data import find_data
 from tests.sw.formats.journeys import DOCK, Journey, format_rows, make_example, make_journey
 from tmesh.cli import main
+from tmesh.formats import ReadOptions, read_trails
 
 EXAMPLE = Path(__file__).parents[3] / "examples" / "trails.csv"
 
@@ -271,6 +273,8 @@ def test_a_table_that_fits_a_map_stays_one(capsys) -> None:
         ("--frame r9", "--frame 'r9' names no robot; choose among 'r1'"),
         ("--drift feet=1", "--drift takes each of metres, degrees, idle_metres"),
         ("--step 0", "step must be"),
+        ("--calibrate --step -1", "step must be"),
+        ("--calibrate --kind map", "--calibrate is for trails"),
         ("--every 0", "every must be"),
         ("--by robot", "takes --where and --ignore"),
         ("--faults 6", "faults"),
@@ -306,3 +310,15 @@ def test_the_pose_of_a_robot_that_stopped_logging_is_called_old(capsys) -> None:
     assert "the pose of 'r3' is 10.0 s old" in capsys.readouterr().err
     table = csv.DictReader(Path("out.csv").read_text().splitlines())
     assert {row["name"]: row["pose_time"] for row in table}["r3"] == "35.0"
+
+
+def test_the_picture_shows_the_mirror_image_of_level_flight_from_the_side() -> None:
+    journey = make_journey(5)
+    lifts = RigidTransform.from_translation(np.outer([1, 5, 3, 7, 2], [0, 0, 1]))
+    journey.truth = [lifts[n] * poses for n, poses in enumerate(journey.truth)]
+    fuse(list_rows(journey), "--no-flat --picture out.svg")
+    picture = Path("out.svg").read_text()
+    assert all(f"<!-- {text} -->" in picture for text in ("two places fit", "rival", "z, m"))
+    [trails] = read_trails("log.csv", ReadOptions(flat=False)).replay([30])
+    rivals = tmesh.fuse(trails).rivals
+    assert sorted((rivals[3] - rivals[0])[:, -1, 2]) == pytest.approx([-6, 6], abs=0.5)

@@ -27,6 +27,14 @@ _BRUSSELS = Sensor(0.1, range_share=0, bias_metres=0.1), Drift(0.12, 2, scale=0.
 _MILUV = Sensor(0.3, range_share=0, bias_metres=0.1), Drift(0.03, 1)
 _LABYRINTH = Sensor(0.1, range_share=0, bias_metres=0.12), Drift(0.045, 3)
 
+#: The noise of each recording of `uwb-robots`, as measured against its truth.
+UWB_NOISE = {
+    **dict.fromkeys(("brussels-1", "brussels-2", "brussels-3"), _BRUSSELS),
+    **dict.fromkeys(("miluv-1", "miluv-3"), _MILUV),
+    "labyrinth": _LABYRINTH,
+    "plaza-2": (Sensor(0.5, range_share=0, bias_metres=0.3, range_scale=1.07), Drift(0.05, 1.1)),
+}
+
 
 def list_recordings(plan: Plan) -> dict[str, Callable[[], Dataset]]:
     """Return the readers of the recordings whose folders are known, by name."""

@@ -10,6 +10,7 @@ from tmesh.simulation.swarm.scores import OFF_METRES
 from tmesh.simulation.swarm.tracks import compute_rms
 from tmesh.support.errors import InvalidInput
 from tmesh_lab.experiments.fusion import Row
+from tmesh_lab.experiments.trails.calibrated import CALIBRATED, measure_calibrated
 from tmesh_lab.experiments.trails.cases import Plan, compute_median, format_figure, format_share
 from tmesh_lab.experiments.trails.missions import MissionScore, compute_excess
 from tmesh_lab.experiments.trails.recorded_missions import list_recordings, to_mission
@@ -44,12 +45,15 @@ def measure_recorded(plan: Plan) -> Iterator[Row]:
     if not (readers := list_recordings(plan)):
         raise InvalidInput("the table recorded needs the folder --data, or --mrclam, or both")
     covariances = list[Row]()
-    for name in plan.select(readers):
+    names = plan.select([*readers, *(CALIBRATED if plan.data else ())])
+    for name in filter(readers.__contains__, names):
         mission = to_mission(readers[name]())
         yield summarise_recording(name, score := mission.run())
         yield summarise_recording(f"{name}, acquisition alone", mission.run(tracking=False))
         covariances.append(judge_covariances(name, score))
     yield from covariances
+    if plan.data:
+        yield from measure_calibrated(plan.data, filter(CALIBRATED.__contains__, names))
 
 
 def summarise_recording(name: str, score: MissionScore) -> Row:

@@ -1,6 +1,6 @@
 """Whole trajectories from trails: each pose of the odometry, corrected by the nearest ticks."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
 import numpy as np
 from scipy.spatial.transform import RigidTransform, Rotation
@@ -15,10 +15,7 @@ from tmesh.fusion.trails.odometry import KEPT_INSTANTS, SAMPLES_PER_STEP, Odomet
 
 
 def format_odometry(log: TrailLog, ticks: Sequence[FusedTick], frame: int | None) -> Trajectories:
-    """Format each robot's trajectory in agent `frame`'s odometry frame, or in the shared frame.
-
-    A correction holds only between two jumps of the robot's odometry.
-    """
+    """Format each robot's trajectory in agent `frame`'s odometry frame, or in the shared frame."""
     maps = [(tick.time, tick.move(frame)[0]) for tick in ticks if tick.has_frame(frame)]
     owner = "" if frame is None else quote_cell(log.names[frame])
     where = f"odometry frame of {owner}" if owner else "shared frame"
@@ -28,16 +25,14 @@ def format_odometry(log: TrailLog, ticks: Sequence[FusedTick], frame: int | None
         fixes = {
             t: value.corrections[agent] for t, value in maps if value and agent in value.corrections
         }
-        cuts = _find_jumps(times, poses, log.step)
+        cuts = find_jumps(times, poses, log.step)
         if agent == frame and len(cuts):
             notes.append(f"that frame jumps at {times[cuts[0]]:.15g} s; --frame picks another")
-        for start, end in zip([0, *cuts], [*cuts, len(times)], strict=True):
-            limit = times[end] if end < len(times) else np.inf
-            if known := [time for time in fixes if times[start] <= time < limit]:
-                span, corrections = times[start:end], [fixes[time] for time in known]
-                lines += _format_lines(span, _correct(span, poses[start:end], known, corrections))
-                if np.diff([span[0], *known, span[-1]]).max() > 2 * KEPT_INSTANTS * log.step:
-                    stale.append(name)
+        for span, corrected in correct_odometry(log, times, poses, cuts, fixes):
+            lines += _format_lines(span, corrected)
+            known = [time for time in fixes if span[0] <= time <= span[-1]]
+            if np.diff([span[0], *known, span[-1]]).max() > 2 * KEPT_INSTANTS * log.step:
+                stale.append(name)
         lacking += [name] * (len(lines) < len(times))
         texts[name] = "".join(lines)
     if lacking:
@@ -50,7 +45,29 @@ def format_odometry(log: TrailLog, ticks: Sequence[FusedTick], frame: int | None
     return texts, notes
 
 
-def _find_jumps(times: FloatArray, poses: RigidTransform, step: float) -> IntArray:
+def correct_odometry(
+    log: TrailLog,
+    times: FloatArray,
+    poses: RigidTransform,
+    cuts: IntArray,
+    fixes: Mapping[float, RigidTransform],
+) -> Iterator[tuple[FloatArray, RigidTransform]]:
+    """Yield the times and corrected poses between each two jumps, if `fixes` has a tick there."""
+    points = poses.translation / (log.drift.known_scale if log.drift else 1)
+    scaled, excess = (
+        RigidTransform.from_components(points, poses.rotation),
+        poses.translation - points,
+    )
+    for start, end in zip([0, *cuts], [*cuts, len(times)], strict=True):
+        span, limit = times[start:end], times[end] if end < len(times) else np.inf
+        if ticks := [time for time in fixes if times[start] <= time < limit]:
+            # A correction fits the raw pose at its tick.
+            to_raw = RigidTransform.from_translation(excess[times.searchsorted(ticks, "right") - 1])
+            corrections = RigidTransform.concatenate([fixes[time] for time in ticks]) * to_raw
+            yield span, _correct(span, scaled[start:end], ticks, corrections)
+
+
+def find_jumps(times: FloatArray, poses: RigidTransform, step: float) -> IntArray:
     """Return the indices of the poses at which a `Trail` finds a jump."""
     rows = np.hstack([poses.translation, poses.rotation.as_quat(scalar_first=True)])
     odometry, steps, starts = Odometry(step, KEPT_INSTANTS), times / step, set()
@@ -70,17 +87,11 @@ def _find_jumps(times: FloatArray, poses: RigidTransform, step: float) -> IntArr
 
 
 def _correct(
-    times: FloatArray,
-    poses: RigidTransform,
-    ticks: Sequence[float],
-    corrections: Sequence[RigidTransform],
+    times: FloatArray, poses: RigidTransform, ticks: Sequence[float], corrections: RigidTransform
 ) -> RigidTransform:
     """Correct each pose by the ticks before and after it, and blend the two by their nearness."""
-    index, stack = (
-        np.interp(times, ticks, range(len(ticks))),
-        RigidTransform.concatenate(corrections),
-    )
-    before, after = (stack[rounded(index).astype(int)] * poses for rounded in (np.floor, np.ceil))
+    index = np.interp(times, ticks, range(len(ticks)))
+    before, after = (corrections[snap(index).astype(int)] * poses for snap in (np.floor, np.ceil))
     share = (index % 1)[:, None]
     turns = Rotation.from_rotvec(share * (after.rotation * before.rotation.inv()).as_rotvec())
     points = (1 - share) * before.translation + share * after.translation

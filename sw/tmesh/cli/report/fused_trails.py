@@ -1,7 +1,7 @@
 """The results of `tmesh fuse` for trails, for programs: records for JSON, and rows for CSV."""
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from typing import Any, NamedTuple
 
 from tmesh.cli.report.fused_records import Record, convert_map, format_rows
@@ -24,7 +24,6 @@ class FusedTick(NamedTuple):
     time: float
     fused: Fused
     faults: int
-    starts: Mapping[int, float]  #: the time of each witness's oldest instant
 
     def has_frame(self, frame: int | None) -> bool:
         """Tell whether the map can be stated in `frame`."""

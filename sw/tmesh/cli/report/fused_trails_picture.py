@@ -1,92 +1,219 @@
-"""The picture of `tmesh fuse` for trails: the map from above, and the robots without a pose."""
+"""The picture of a replayed log: the paths from above, and when each robot had a pose."""
 
-from collections.abc import Mapping, Sequence
+import itertools
+from collections.abc import Sequence
 from pathlib import Path
 
 import numpy as np
+from matplotlib import colormaps
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
+from matplotlib.patches import Patch
+from matplotlib.typing import ColorType
+from scipy.spatial.transform import RigidTransform
 
+from tmesh.cli.report.corrected_odometry import correct_odometry, find_jumps
 from tmesh.cli.report.fused_trails import FusedTick
-from tmesh.cli.report.map_picture import draw_map
 from tmesh.cli.report.run_picture import apply_style, save_figure
-from tmesh.cli.report.symbols import BLUE, GREY, ORANGE
+from tmesh.cli.report.symbols import GREY, ORANGE, RED, draw_links, draw_symbols
 from tmesh.core.numeric import FloatArray
 from tmesh.formats import TrailLog
-from tmesh.fusion.trails.chart import TrailMap
+from tmesh.fusion.trails.chart import Reason, TrailMap
 from tmesh.support.text import escape_controls
 
-#: So many robots without a pose get a panel each.
-_MAX_PANELS = 8
+#: The colour and the hatching of each state in the timeline.
+_STATES: dict[str, tuple[str, str]] = {
+    "pose": ("#b9dfc4", ""),
+    Reason.TOO_LITTLE_MOTION: ("#56b4e9", ".."),
+    Reason.TWO_PLACES_FIT: (ORANGE, "//"),
+    Reason.CONTRADICTED: (RED, "xx"),
+    Reason.TOO_FEW_LINKS: ("#cc79a7", "\\\\"),
+    Reason.APART: ("#8c6d31", "||"),
+    Reason.NO_LINK: (GREY, ""),
+    "no result yet": ("#ececec", ""),
+}
+
+#: More names than these would hide the picture.
+_MAX_NAMES = 32
 
 #: The ellipses are enlarged until the largest has this share of the map's width.
 _VISIBLE = 0.01
 
 
-def save_trails(log: TrailLog, tick: FusedTick, frame: int | None, title: str, path: Path) -> None:
-    """Write the picture of one tick of a log. `frame` is as for `FusedTick.move`."""
-    value, frame = tick.move(frame)
-    ways = {
-        agent: poses.translation[(times >= tick.starts[agent] - log.step) & (times <= tick.time)]
-        for agent, (times, poses) in enumerate(log.collect_odometry())
-        if agent in tick.starts
-    }
-    names, reasons = [*map(escape_controls, log.names)], tick.fused.reasons
-    shown = list(reasons)[:_MAX_PANELS]
+def save_trails(
+    log: TrailLog, ticks: Sequence[FusedTick], frame: int | None, title: str, path: Path
+) -> None:
+    """Write the picture of all `ticks` of a log. `frame` is as for `FusedTick.move`."""
+    ambiguous = [tick for tick in ticks if tick.fused.rivals]
+    widths, heights = [8, 5][: 1 + bool(ambiguous)], [6, 0.2 + min(0.2 * len(log.names), 4.5)]
     with apply_style():
-        columns = -(-len(shown) // 4)
-        figure = Figure((8 + 2.3 * columns, 7), layout="constrained")
-        grid = figure.add_gridspec(4, 1 + columns, width_ratios=[8, *[2] * columns])
-        axes = figure.add_subplot(grid[:, 0])
-        if value is not None:
-            labels = [
-                f"{name}: {reasons[n]}" if n in reasons else name for n, name in enumerate(names)
-            ]
-            _draw_trails(axes, value, ways)
-            draw_map(axes, value, tick.fused, labels, ("pruned link", "agent without a pose"))
-            figure.legend(loc="outside lower center", ncols=4)
-        where = "" if frame is None else f" in the odometry frame of {names[frame]}"
-        axes.set(title=title, xlabel=f"x{where}, m", ylabel="y, m")
-        axes.set_aspect("equal", adjustable="datalim")
-        for index, agent in enumerate(shown):
-            panel = figure.add_subplot(grid[index % 4, 1 + index // 4])
-            _draw_odometry(panel, ways[agent], f"{names[agent]}: {reasons[agent]}")
-        if len(reasons) > len(shown):
-            panel.set_xlabel(f"and {len(reasons) - len(shown):,} more without a pose", fontsize=8)
+        figure = Figure((sum(widths), sum(heights) + 1.8), layout="constrained")
+        grid = figure.add_gridspec(2, len(widths), width_ratios=widths, height_ratios=heights)
+        above = figure.add_subplot(grid[0, 0], title=title, ylabel="y, m")
+        _draw_paths(above, log, ticks, frame)
+        if ambiguous:
+            _draw_rivals(figure.add_subplot(grid[0, 1]), log, ambiguous[-1])
+        for axes in figure.axes:
+            axes.set_aspect("equal", adjustable="datalim")
+            axes.margins(0.08)
+            axes.legend(loc="upper center", bbox_to_anchor=(0.5, -0.09), ncols=4, frameon=False)
+        states = _draw_timeline(figure.add_subplot(grid[1, :]), log, ticks)
+        figure.legend(handles=states, loc="outside lower center", ncols=5, frameon=False)
         figure.draw_without_rendering()  # the equal aspect changes the ticks, and so the margins
         save_figure(figure, path)
 
 
-def _draw_trails(axes: Axes, value: TrailMap, ways: Mapping[int, FloatArray]) -> None:
-    """Draw each placed robot's recent odometry as the tick corrects it, and its ellipse."""
-    if not value.poses:
+def _draw_paths(axes: Axes, log: TrailLog, ticks: Sequence[FusedTick], frame: int | None) -> None:
+    """Draw the corrected odometry and the last map. Without any pose, draw the raw odometry."""
+    mapped = [tick for tick in ticks if tick.fused.value and tick.fused.value.poses]
+    axes.plot([], [], ":", color=GREY, linewidth=0.9, label="odometry alone")
+    if not mapped:
+        axes.set_xlabel("x in each robot's own odometry frame, m")
+        for agent, (_, poses) in enumerate(log.collect_odometry()):
+            axes.plot(
+                *poses.translation.T[:2], ":o", color=_pick_colour(log, agent), markevery=[-1]
+            )
+            _write_name(axes, log, agent, poses.translation[-1], ticks[-1])
         return
-    trails = [correction.apply(ways[agent]) for agent, correction in value.corrections.items()]
-    _draw_curves(axes, trails, color=BLUE, linewidth=0.9, alpha=0.6, label="trail")
-    angles, rings = np.linspace(0, 2 * np.pi, 49), []
-    for covariance in value.covariances.values():
-        variances, directions = np.linalg.eigh(covariance[:2, :2])
-        half_axes = 3 * np.sqrt(variances.clip(0)) * directions
-        rings.append((half_axes @ [np.cos(angles), np.sin(angles)]).T)
-    width = np.ptp(np.concatenate(trails), axis=0).max()
-    scale = next((s for s in (1, 3, 10, 30) if s * np.abs(rings).max() >= _VISIBLE * width), 100)
-    centres = [value.positions[agent][:2] for agent in value.covariances]
-    rings = [centre + scale * ring for centre, ring in zip(centres, rings, strict=True)]
-    label = "three deviations" + (f", enlarged {scale} times" if scale > 1 else "")
-    _draw_curves(axes, rings, color=ORANGE, linewidth=1.2, label=label)
+    last = ([tick for tick in mapped if tick.has_frame(frame)] or mapped)[-1]
+    value, frame = last.move(frame)
+    assert value is not None
+    where = "shared frame" if frame is None else f"last odometry frame of {log.names[frame]}"
+    axes.set_xlabel(f"x in the {escape_controls(where)}, m")
+    axes.plot([], [], color=GREY, linewidth=1.1, label="trail")
+    corrections = _chain_corrections([tick for tick in mapped if tick.time <= last.time], value)
+    for agent, (times, poses) in enumerate(log.collect_odometry()):
+        fixes = {time: known[agent] for time, known in corrections.items() if agent in known}
+        has_pose = np.array([False, *(tick.time in fixes for tick in ticks)])
+        colour, cuts = _pick_colour(log, agent), find_jumps(times, poses, log.step)
+        for span, corrected in correct_odometry(log, times, poses, cuts, fixes):
+            points = corrected.translation.T[:2]
+            solid = has_pose[np.searchsorted([tick.time for tick in ticks], span, "right")]
+            axes.plot(*np.where(solid, points, np.nan), color=colour, linewidth=1.1)
+            axes.plot(*points, ":", color=colour, linewidth=0.9)
+    _draw_last_map(axes, log, last, value)
 
 
-def _draw_curves(axes: Axes, curves: Sequence[FloatArray], **style: str | float) -> None:
-    points = np.vstack([part for curve in curves for part in (curve[:, :2], [np.nan] * 2)])
-    axes.plot(*points.T, **style)  # type: ignore[arg-type]
+def _chain_corrections(
+    ticks: Sequence[FusedTick], last: TrailMap
+) -> dict[float, dict[int, RigidTransform]]:
+    """Return each tick's corrections in the frame of `last`, which is the moved map of the last.
+
+    A track keeps its frame even if an odometry jumps, but each acquisition starts another frame.
+    """
+    chained, later, is_same_frame = {}, dict(last.corrections), False
+    for tick in reversed(ticks):
+        value: TrailMap = tick.fused.value
+        if value.anchored and last.anchored:
+            into = RigidTransform.identity()
+        elif not is_same_frame:
+            if (agent := min(later.keys() & value.corrections, default=None)) is None:
+                continue
+            into = later[agent] * value.corrections[agent].inv()
+        chained[tick.time] = {agent: into * own for agent, own in value.corrections.items()}
+        later, is_same_frame = later | chained[tick.time], value.tracked
+    return dict(reversed(chained.items()))
 
 
-def _draw_odometry(axes: Axes, way: FloatArray, title: str) -> None:
-    """Draw a robot's own odometry, which shows whether it stood still or went straight."""
-    middle = (way.max(axis=0) + way.min(axis=0)) / 2
-    reach = max(0.6 * np.ptp(way[:, :2], axis=0).max(), 1)
-    axes.plot(*(way - middle)[:, :2].T, "-o", color=GREY, markevery=[-1], ms=4, mfc="white", lw=0.9)
-    axes.set(xlim=(-reach, reach), ylim=(-reach, reach), aspect="equal")
-    axes.set_title(title, fontsize=9)
-    axes.set_xlabel("its odometry, m", fontsize=8)
-    axes.tick_params(labelsize=7)
+def _draw_last_map(axes: Axes, log: TrailLog, tick: FusedTick, value: TrailMap) -> None:
+    """Draw the robots with their headings and ellipses, the fixed points, and the outliers."""
+    anchors = {name: np.array(point) for name, point in log.anchors.items() if value.anchored}
+    places = dict([*value.positions.items(), *value.landmarks.items(), *anchors.items()])
+    for agent, (x, y, _) in value.positions.items():
+        colour, pose = _pick_colour(log, agent), value.poses.get(agent)
+        axes.plot(x, y, "o", mec="black", mfc="white" if pose is None else colour, zorder=4)
+        if pose is not None:
+            axes.quiver(
+                x, y, *pose.as_matrix()[:2, 0], units="inches", scale=4, width=0.015, zorder=3
+            )
+    fixed = {*value.landmarks, *anchors}
+    draw_symbols(axes, [places[k] for k in sorted(fixed & log.anchors.keys())], "anchor")
+    draw_symbols(axes, [places[k] for k in sorted(fixed - log.anchors.keys())], "landmark")
+    draw_symbols(axes, [places[agent] for agent in value.suspects if agent in places], "suspect")
+    pruned = [ends for ends in tick.fused.pruned if places.keys() >= set(ends)]
+    draw_links(axes, places, pruned, "pruned link")
+    for key, point in places.items():
+        if len(fixed if key in fixed else value.positions) <= _MAX_NAMES:
+            _write_name(axes, log, key, point, tick)
+
+    angles = np.append(np.linspace(0, 2 * np.pi, 49), np.nan)  # NaN parts the ellipses
+    variances, directions = np.linalg.eigh([c[:2, :2] for c in value.covariances.values()])
+    rings = 3 * np.sqrt(variances.clip(0))[:, None] * directions @ [np.cos(angles), np.sin(angles)]
+    least = _VISIBLE * axes.dataLim.size.max()
+    scale = next((s for s in (1, 3, 10, 30) if s * np.nanmax(rings) >= least), 100)
+    rings = scale * rings + [value.positions[agent][:2, None] for agent in value.covariances]
+    label = "three deviations" + f", enlarged {scale} times" * (scale > 1)
+    axes.plot(*np.hstack(rings), color="black", linewidth=0.8, label=label)
+
+
+def _draw_rivals(axes: Axes, log: TrailLog, tick: FusedTick) -> None:
+    """Draw the trails in two hypotheses: from above, or from the side if they differ most in z."""
+    gaps = np.square(np.vstack([best - rival for best, rival in tick.fused.rivals.values()]))
+    upright = 2 if gaps.sum(axis=0).argmax() == 2 else 1
+    for key, both in tick.fused.rivals.items():
+        best, rival = both[..., [0, upright]]
+        colour, marker = (GREY, "^") if isinstance(key, str) else (_pick_colour(log, key), "o")
+        axes.plot(*rival.T, f"--{marker}", color=colour, lw=1, markevery=[-1], mfc="white")
+        axes.plot(*best.T, f"-{marker}", color=colour, lw=1.3, markevery=[-1])
+        if len(tick.fused.rivals) <= _MAX_NAMES:
+            _write_name(axes, log, key, best[-1])
+    axes.plot([], [], "-o", color=GREY, lw=1.3, label="best fit")
+    axes.plot([], [], "--o", color=GREY, lw=1, mfc="white", label="rival")
+    title = f"Two places fit after {tick.time - _find_zero(log):,.0f} s."
+    axes.set(title=title, xlabel="x in the search's frame, m", ylabel=f"{'xyz'[upright]}, m")
+
+
+def _draw_timeline(axes: Axes, log: TrailLog, ticks: Sequence[FusedTick]) -> list[Patch]:
+    """Draw a bar for each robot, whose state lasts until the next tick. Return the legend."""
+    zero, shown = _find_zero(log), set()
+    times = np.array([log.entries[0].time, *(tick.time for tick in ticks)]) - zero
+    times = np.append(times, times[-1] + (np.ptp(times) or 1) / 50)
+    for agent in range(len(log.names)):
+        states = ["no result yet", *(_name_state(tick, agent) for tick in ticks)]
+        changes = [k for k in range(1, len(states)) if states[k] != states[k - 1]]
+        for start, end in itertools.pairwise([0, *changes, len(states)]):
+            (colour, hatch), width = _STATES[states[start]], times[end] - times[start]
+            axes.barh(agent, width, 0.8, times[start], fc=colour, hatch=hatch, ec="white", lw=0)
+        shown.update(states)
+    named = range(0, len(log.names), -(-len(log.names) // _MAX_NAMES))
+    axes.set_yticks(named, [escape_controls(log.names[agent]) for agent in named], weight="bold")
+    for agent, label in zip(named, axes.get_yticklabels(), strict=True):
+        label.set_color(_pick_colour(log, agent))
+    axes.set(xlim=times[[0, -1]], ylim=(len(log.names) - 0.5, -0.5))
+    axes.set_xlabel(f"time since {zero:.15g}, s" if zero else "time, s")
+    return [
+        Patch(facecolor=colour, hatch=hatch, edgecolor="white", label=state)
+        for state, (colour, hatch) in _STATES.items()
+        if state in shown
+    ]
+
+
+def _name_state(tick: FusedTick, agent: int) -> str:
+    if tick.fused.value and agent in tick.fused.value.poses:
+        return "pose"
+    return tick.fused.reasons.get(agent, "no result yet")
+
+
+def _find_zero(log: TrailLog) -> float:
+    """Return the time from which the picture counts: 0, or the start of a log with wall time."""
+    start, end = log.entries[0].time, log.entries[-1].time
+    return start // 1 if abs(start) > end - start else 0
+
+
+def _pick_colour(log: TrailLog, agent: int) -> ColorType:
+    if len(log.names) <= 10:
+        return colormaps["tab10"](agent)
+    red, green, blue, _ = colormaps["hsv"](agent * 0.618 % 1)  # neighbours get distant hues
+    return 0.8 * red, 0.7 * green, 0.9 * blue
+
+
+def _write_name(
+    axes: Axes, log: TrailLog, key: int | str, point: FloatArray, tick: FusedTick | None = None
+) -> None:
+    """Name a landmark or a robot, with the reason if the robot has no pose at `tick`."""
+    name = key if isinstance(key, str) else log.names[key]
+    if tick and isinstance(key, int) and key in tick.fused.reasons:
+        name += f": {tick.fused.reasons[key]}"
+    box = {"facecolor": "white", "alpha": 0.7, "linewidth": 0, "pad": 1}
+    text, (x, y) = escape_controls(name), point[:2]
+    axes.annotate(text, (x, y), (7, 7), textcoords="offset points", fontsize=8, bbox=box)

@@ -54,13 +54,15 @@ def state_result(record: Record) -> str:
     return f"The trails place {placed}{rest} at {record['group'][TIME]} s."
 
 
-def format_summary(records: Sequence[Record], log: TrailLog) -> str:
+def format_summary(records: Sequence[Record], log: TrailLog, calibrated: bool) -> str:
     """Describe the last of the `records` in full. If there are several, tabulate each robot's."""
     last = records[-1]
     lines = [state_result(last), "", *align_rows(_list_facts(last)), *_list_places(last, log.names)]
     if len(records) > 1:
         lines += _summarise_ticks(records, log.names)
     advice = _list_advice(last, log)
+    if not calibrated and {Reason.CONTRADICTED, Reason.NO_LINK} & {*last["reasons"].values()}:
+        advice.append("--calibrate estimates the noise and the step from the log.")
     return "\n".join(map(escape_controls, lines + [""] * bool(advice) + advice))
 
 

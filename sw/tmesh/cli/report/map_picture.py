@@ -25,25 +25,19 @@ def save_map(fused: Fused, names: Sequence[str], robot: str | None, title: str, 
         axes = figure.subplots()
         if fused.value is not None:
             value, _ = view_map(fused.value, names, robot)
-            draw_map(axes, value, fused, names, ("pruned sighting", "agent, only seen"))
+            _draw_map(axes, value, fused, names)
             figure.legend(loc="outside lower center", ncols=6)
         axes.set(title=title, xlabel="x, m", ylabel="y, m")
         axes.set_aspect("equal", adjustable="datalim")
         save_figure(figure, path)
 
 
-def draw_map(
-    axes: Axes, value: Map, fused: Fused, names: Sequence[str], labels: tuple[str, str]
-) -> None:
-    """Draw a map with the links of `fused`.
-
-    `labels` are the legend's words for a pruned link, and for an agent that has only a position.
-    """
+def _draw_map(axes: Axes, value: Map, fused: Fused, names: Sequence[str]) -> None:
     places: dict[Any, Any] = dict([*value.positions.items(), *value.landmarks.items()])
-    _draw_agents(axes, value, labels[1])
+    _draw_agents(axes, value)
     draw_symbols(axes, list(value.landmarks.values()), "landmark")
     draw_symbols(axes, [places[agent] for agent in value.suspects if agent in places], "suspect")
-    for pairs, symbol in ((fused.links, "link"), (fused.pruned, labels[0])):
+    for pairs, symbol in ((fused.links, "link"), (fused.pruned, "pruned sighting")):
         draw_links(axes, places, [pair for pair in pairs if places.keys() >= set(pair)], symbol)
     if len(places) <= _MAX_NAMES:
         for key, (x, y, _) in places.items():
@@ -51,7 +45,7 @@ def draw_map(
             axes.annotate(name, (x, y), (6, 6), textcoords="offset points", fontsize=8)
 
 
-def _draw_agents(axes: Axes, value: Map, label: str) -> None:
+def _draw_agents(axes: Axes, value: Map) -> None:
     """Draw each agent, with an arrow along its x axis if it has a pose."""
     matrices = np.array([pose.as_matrix() for pose in value.poses.values()]).reshape(-1, 4, 4)
     points, headings = matrices[:, :2, 3].T, matrices[:, :2, 0].T
@@ -59,4 +53,4 @@ def _draw_agents(axes: Axes, value: Map, label: str) -> None:
     if 0 < len(matrices) <= _MAX_ARROWS:
         axes.quiver(*points, *headings, color=BLUE, units="inches", scale=6, width=0.012, zorder=2)
     if seen := [point[:2] for agent, point in value.positions.items() if agent not in value.poses]:
-        axes.plot(*np.array(seen).T, "o", color=BLUE, mfc="white", label=label)
+        axes.plot(*np.array(seen).T, "o", color=BLUE, mfc="white", label="agent, only seen")

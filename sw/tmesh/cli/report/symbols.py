@@ -31,6 +31,7 @@ SYMBOLS: dict[str, dict[str, Any]] = {
     "hypothesis": {"color": BLUE, "marker": "o", "ms": 3, "mew": 0, "alpha": 0.6, "ls": ""},
     "error": {"color": GREY, "linewidth": 0.9, "zorder": 1.5},
     "landmark": {"color": GREEN, "marker": "^", "markersize": 4, "linestyle": ""},
+    "anchor": {"color": "black", "marker": "^", "markersize": 8, "linestyle": ""},
     "landing pad": {"color": GREEN, "marker": "*", "markersize": 14, "mec": "white", "ls": ""},
     "suspect": {"color": RED, "marker": "o", "markersize": 12, "mew": 1.3, "mfc": "none", "ls": ""},
 }

@@ -3,7 +3,6 @@
 Most numbers are differences to the instant before, as varints, so a range takes about two bytes.
 """
 
-import dataclasses
 import functools
 import struct
 from typing import Any
@@ -21,9 +20,10 @@ from tmesh.fusion.trails.report import MAX_INSTANTS, MAX_TARGETS, NO_RANGE, Trai
 from tmesh.support.errors import InvalidInput
 
 _SENSOR_FIELDS = list(TRAIL_LIMITS)
+_DRIFT_FIELDS = ("metres", "degrees", "idle_metres", "scale")
 
 #: The last number is the drift's scale. It travels in the tail, and is zero otherwise.
-_NOISE = struct.Struct(f">{len(_SENSOR_FIELDS) + len(dataclasses.fields(Drift))}f")
+_NOISE = struct.Struct(f">{len(_SENSOR_FIELDS) + len(_DRIFT_FIELDS)}f")
 _NO_SCALE = bytes(4)
 
 #: The parts of the tail, as the bits of its first byte.
@@ -293,7 +293,8 @@ def _decode_numbers(encoded: bytes) -> IntArray:
 
 @functools.lru_cache(maxsize=16)  # most robots of a swarm have the same sensor
 def _encode_noise(sensor: Sensor, drift: Drift) -> bytes:
-    numbers = *(getattr(sensor, name) for name in _SENSOR_FIELDS), *dataclasses.astuple(drift)
+    numbers = [getattr(sensor, name) for name in _SENSOR_FIELDS]
+    numbers += [getattr(drift, name) for name in _DRIFT_FIELDS]
     return _NOISE.pack(*[abs(number or 0) for number in numbers])  # 0 is no limit of range
 
 

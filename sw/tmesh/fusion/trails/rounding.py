@@ -31,6 +31,7 @@ class Setup:
     flat: bool
     antenna: tuple[float, float, float]
     step: int  #: in milliseconds
+    known_scale: float  #: by which the trail has divided the odometry
 
 
 class PackedInstant(NamedTuple):
@@ -89,7 +90,7 @@ def round_trail(
     ]
     joined = np.frombuffer(b"".join(itertools.chain.from_iterable(packed)), np.int64)
     ranges, delays = joined.reshape(len(columns), 2, len(targets)).transpose(1, 2, 0).copy()
-    is_bridged = newest.pose is not newest.raw
+    is_altered = newest.pose is not newest.raw or setup.known_scale != 1
     sightings = _round_sightings(setup, targets, measured)
     heights = [(i, column.height) for i, column in enumerate(measured) if column.height is not None]
     positions = _round_rows(_carry_positions(instants, measured), 4, report.MAX_POSITION)
@@ -107,7 +108,7 @@ def round_trail(
         antennas=table[:, 4:7] * [1, 1, not is_flat],
         ways=covered[0],
         turns=covered[1],
-        orientation=rays.quantise_vector((newest.raw if is_bridged else instants[-1].pose)[3:]),
+        orientation=rays.quantise_vector((newest.raw if is_altered else instants[-1].pose)[3:]),
         targets=targets,
         peers=ranged.union(peers).intersection(targets),
         ranges=ranges,
@@ -121,7 +122,7 @@ def round_trail(
             min(table.item(0, 8), report.MAX_ODOMETER),
         ),
         resumed=round(instants[-1].resumed * setup.step),
-        jump=_round_jump(newest, table[-1, 1:4]) if is_bridged else (0, 0, 0, 0),
+        jump=_round_jump(setup, newest, table[-1, 1:4]) if is_altered else (0, 0, 0, 0),
         anchors=anchors.choose(targets),
     )
 
@@ -131,8 +132,8 @@ def _to_cause(variance: float, drift: float) -> int:
     return round(min(MILLI * variance / max(drift, 1 / MILLI) ** 2, report.MAX_ODOMETER))
 
 
-def _round_jump(newest: Sample, point: IntArray) -> tuple[int, int, int, int]:
-    x, y, z = (round(newest.raw[axis] * MILLI) - point.item(axis) for axis in range(3))
+def _round_jump(setup: Setup, newest: Sample, point: IntArray) -> tuple[int, int, int, int]:
+    x, y, z = (round(newest.raw[k] * setup.known_scale * MILLI) - point.item(k) for k in range(3))
     turns = measure_yaw(newest.raw, newest.pose) / math.tau
     return x, y, z, round(turns * report.JUMP_TURN) % report.JUMP_TURN
 

@@ -91,7 +91,7 @@ class Trail:
             )
         x, y, z = inputs.check_vector("antenna", antenna, MAX_ANTENNA // MILLI // 2, flat)
         self._setup = rounding.Setup(
-            *round_noise(sensor, drift), flat, (x, y, z), round(milliseconds)
+            *round_noise(sensor, drift), flat, (x, y, z), round(milliseconds), drift.known_scale
         )
         self._flat, self._step = flat, round(milliseconds) / MILLI
         self._range_scale, self._range_offset = sensor.range_scale, sensor.range_offset
@@ -125,8 +125,12 @@ class Trail:
         qz). A flat trail also takes (x, y, heading).
         """
         time = inputs.check_time(time) / self._step
-        newest = self._odometry.newest
-        changed = self._odometry.add(time, inputs.check_pose(pose, self._flat))
+        newest, numbers = self._odometry.newest, inputs.check_pose(pose, self._flat)
+        if (scale := self._setup.known_scale) != 1:
+            numbers = inputs.check_pose(
+                [*(x / scale for x in numbers[:3]), *numbers[3:]], self._flat
+            )
+        changed = self._odometry.add(time, numbers)
         self._stale, self._report = min(self._stale, changed - 0.5), None
         if newest < time // 1:
             self._update_columns(time - 1)

@@ -1,0 +1,208 @@
+"""A factor graph over windows of a log, with a pose for each keyframe.
+
+The windows share no poses, so a reset or a wrong map spoils only one of them. They do share the
+ranges' scale and offset, each pair's bias, and each odometry's scale.
+"""
+
+import dataclasses
+import enum
+import math
+from collections.abc import Sequence
+from typing import Any
+
+import numpy as np
+import numpy.typing as npt
+from scipy import sparse
+
+from tmesh.core.numeric import FloatArray, IntArray
+from tmesh.fusion.calibration.windows import TrackedWindow
+from tmesh.fusion.maps.sightings import Sensor
+from tmesh.fusion.trails.chart import TrailMap
+from tmesh.fusion.trails.paths import Paths
+from tmesh.fusion.trails.recipe import RECIPE
+from tmesh.fusion.trails.report import JUMP_TURN, MAX_TARGETS, MILLI
+from tmesh.fusion.trails.rows import Rows, list_ranges, merge_ranges, read_fixes, read_sightings
+
+
+class Source(enum.IntEnum):
+    """The cause of a residual's error. The last two are the priors of unknown constants."""
+
+    RANGE = 0
+    ALONG = enum.auto()  #: a sighting, along its ray
+    ACROSS = enum.auto()
+    HEIGHT = enum.auto()
+    POSITION = enum.auto()
+    SHIFT = enum.auto()  #: the odometry between two keyframes, along an axis
+    TURN = enum.auto()
+    BIAS = enum.auto()  #: the offset of a pair's ranges throughout the log
+    SCALE = enum.auto()  #: of a robot's odometry
+
+
+#: The indices of three unknowns. The first stays zero, and stands for a term that a factor lacks.
+ZERO, RANGE_SCALE, RANGE_OFFSET = range(3)
+
+#: A residual is the distance between two points, or its part along a normal, plus two unknowns.
+_FACTOR = np.dtype(
+    [
+        ("source", int),
+        ("poses", int, 2),  # the index of each end's x; y, z and yaw follow
+        ("levers", float, (2, 3)),  # from each pose to its point, with the odometry's axes
+        ("scales", int, 2),  # the unknowns that stretch the levers
+        ("normal", float, 3),
+        ("terms", int, 2),
+        ("signs", float, 2),  # of the terms
+        ("metres", float),  # the measured distance, or the distance travelled
+        ("radians", float),
+        ("seconds", float),
+        ("variance", float),  # of rounding and interpolation
+    ]
+)
+
+#: With this sensor, a row's variance is that of rounding and interpolation alone.
+_EXACT = Sensor(0, 0, bearing_degrees=0, position_metres=0, height_metres=0)
+
+
+class FactorGraph:
+    """The residuals of `windows`, as functions of one vector of unknowns."""
+
+    def __init__(self, windows: Sequence[TrackedWindow]) -> None:
+        self._constants: dict[tuple[Any, ...], int] = {}  # indices, by source and agents or radios
+        self._start, self._free = [0.0] * 3, [False] * 3
+        parts = [part for window in windows for part in self._link_window(window)]
+        priors = np.zeros(len(self._constants), _FACTOR)
+        priors["source"] = [source for source, *_ in self._constants]
+        priors["terms"][:, 0], priors["signs"] = [*self._constants.values()], 1
+        self.factors = np.concatenate([*parts, priors])
+        #: For each agent, the index of s, where 1 + s times its odometry is the true distance.
+        self.scales = {key[1]: n for key, n in self._constants.items() if key[0] == Source.SCALE}
+        #: For each pair of radios, the index of its offset.
+        self.biases = {key[1:]: n for key, n in self._constants.items() if key[0] == Source.BIAS}
+        #: Whether each factor is a measurement.
+        self.measured = self.factors["source"] < Source.SHIFT
+        #: The tracker's estimate of the unknowns, and which of them may change.
+        self.start, self.free = np.array(self._start), np.array(self._free)
+
+    def linearise(self, unknowns: FloatArray) -> tuple[FloatArray, sparse.csr_array]:
+        """Return the residuals in metres or radians, and their Jacobian."""
+        factors, sides = self.factors, np.array([1, -1])
+        indices = factors["poses"][..., None] + range(4)
+        is_range = factors["source"] == Source.RANGE
+        poses, stretches = unknowns[indices], 1 + unknowns[factors["scales"]]
+        levers = _rotate(factors["levers"], poses[..., 3])
+        normals = _rotate(factors["normal"], poses[:, 0, 3])
+        gaps = sides @ (poses[..., :3] + stretches[..., None] * levers)
+        distances = np.linalg.norm(gaps, axis=1).clip(1e-9)
+        gradients = normals + gaps * (is_range * (1 + unknowns[RANGE_SCALE]) / distances)[:, None]
+        # Drift counts in the odometry's own metres. Otherwise a smaller scale would shrink it.
+        is_shift = factors["source"] == Source.SHIFT
+        gradients[is_shift] /= stretches[is_shift, :1]
+        residuals = np.vecdot(gradients, gaps) - is_range * factors["metres"]
+        residuals += np.vecdot(factors["signs"], unknowns[factors["terms"]])
+
+        by_point = gradients[:, None] * sides[:, None]
+        by_yaw = stretches * np.cross(levers, by_point)[..., 2]
+        by_yaw[:, 0] += np.cross(gradients, gaps)[:, 2]
+        blocks = [
+            (indices.reshape(-1, 8), np.dstack([by_point, by_yaw]).reshape(-1, 8)),
+            (factors["scales"], np.vecdot(by_point, levers)),
+            (factors["scales"][:, 0], is_shift * -residuals / stretches[:, 0]),
+            (factors["terms"], factors["signs"]),
+            (is_range * RANGE_SCALE, is_range * distances),
+        ]
+        columns, slopes = map(np.column_stack, zip(*blocks, strict=True))
+        used = np.nonzero(slopes)
+        shape = len(factors), len(unknowns)
+        return residuals, sparse.csr_array((slopes[used], (used[0], columns[used])), shape)
+
+    def _link_window(self, window: TrackedWindow) -> list[npt.NDArray[np.void]]:
+        reports = {i: dataclasses.replace(own, sensor=_EXACT) for i, own in window.reports.items()}
+        paths = Paths(reports, 0, RECIPE)
+        measured, origin = _read_measurements(paths)
+        firsts = self._add_poses(paths, window.value, origin)
+        scales = np.full(paths.nodes, ZERO)
+        scales[: paths.robots] = [self._find_constant(Source.SCALE, agent) for agent in reports]
+        parts = [_link_keyframes(paths, n, firsts[n], scales[n]) for n in range(paths.robots)]
+        for source, rows in measured:
+            rows = rows.select(firsts[rows.ends].all(axis=0) & (rows.times > window.since * MILLI))
+            part = np.zeros(len(rows.times), _FACTOR)
+            part["source"], part["metres"], part["variance"] = source, rows.lengths, rows.variances
+            part["poses"] = (firsts[rows.ends] + 4 * rows.instants).T
+            part["levers"] = (rows.points - paths.points[:, rows.ends, rows.instants]).T
+            part["normal"], part["scales"] = rows.normals.T, scales[rows.ends].T
+            part["scales"][rows.planar, 0] = ZERO  # that lever is measured, and no odometry
+            if source == Source.RANGE:
+                pairs = [(paths.keys[i], paths.keys[j]) for i, j in rows.ends.T]
+                part["terms"][:, 0], part["signs"] = RANGE_OFFSET, 1
+                part["terms"][:, 1] = [self._find_constant(Source.BIAS, *pair) for pair in pairs]
+            parts.append(part)
+        return parts
+
+    def _add_poses(self, paths: Paths, value: TrailMap, origin: FloatArray) -> IntArray:
+        """Return the index of each node's first unknown; `ZERO` for a node that the map lacks."""
+        firsts, has_z, floors = np.full(paths.nodes, ZERO), not paths.flat, []
+        for node, (agent, report) in enumerate(zip(paths.agents, paths.reports, strict=True)):
+            yaw = value.corrections[agent].rotation.as_rotvec()[2] if agent in value.poses else 0
+            yaws = np.full(len(report.times), yaw - math.tau * report.jump[3] / JUMP_TURN)
+            points = value.positions[agent] + _rotate(paths.points[:, node, : len(yaws)].T, yaws)
+            firsts[node] = self._add_unknowns(np.column_stack([points, yaws]), [1, 1, has_z, 1])
+            floors += [points[k, 2] - height / MILLI for k, height in report.heights]
+        stated = (report.anchors.items() for report in paths.reports if value.anchored)
+        anchors = {name: np.divide(point, MILLI) for items in stated for name, point in items}
+        for name, point in {**value.landmarks, **anchors}.items():
+            if name in paths.index:
+                free = name not in anchors and [1, 1, has_z, 0]
+                firsts[paths.index[name]] = self._add_unknowns([*point, 0], free)
+        if floors:  # with anchors, heights count from z = 0
+            level = 0 if anchors else np.median(floors)
+            firsts[paths.floor] = self._add_unknowns([0, 0, level, 0], [0, 0, not anchors, 0])
+        if value.anchored:
+            firsts[paths.frame] = self._add_unknowns([*origin, 0], free=False)
+        return firsts
+
+    def _find_constant(self, *key: object) -> int:
+        if key not in self._constants:
+            self._constants[key] = self._add_unknowns([0.0], free=True)
+        return self._constants[key]
+
+    def _add_unknowns(self, start: npt.ArrayLike, free: npt.ArrayLike) -> int:
+        first = len(self._start)
+        self._start += np.ravel(start).tolist()
+        self._free += np.full(np.shape(start), free, bool).ravel().tolist()
+        return first
+
+
+def _read_measurements(paths: Paths) -> tuple[list[tuple[Source, Rows]], FloatArray]:
+    """Return the rows of each source, and the point from which the positions count."""
+    targets = np.full((paths.robots, MAX_TARGETS), -1)
+    for nodes, report in zip(targets, paths.reports, strict=True):
+        nodes[: len(report.targets)] = [paths.index.get(key, -1) for key in report.targets]
+    trusting = dataclasses.replace(RECIPE, max_disagreement=math.inf)
+    measured = [(Source.RANGE, merge_ranges(paths, list_ranges(paths, targets, RECIPE), trusting))]
+    for axis, rows in enumerate(read_sightings(paths, targets)):
+        measured.append((Source.ACROSS if axis else Source.ALONG, rows))
+    fixes, origin, _ = read_fixes(paths, level=0)
+    measured += [(Source.HEIGHT if paths.floor in r.ends else Source.POSITION, r) for r in fixes]
+    return measured, origin / MILLI
+
+
+def _link_keyframes(paths: Paths, robot: int, first: int, scale: int) -> npt.NDArray[np.void]:
+    """Return the factors of a robot's odometry. Two keyframes must agree on their midpoint."""
+    report, axes = paths.reports[robot], 2 if paths.flat else 3
+    halves = np.diff(report.points, axis=0) / (2 * MILLI)
+    factors = np.zeros((axes + 1, len(halves)), _FACTOR)
+    factors["poses"] = first + 4 * (np.arange(len(halves))[:, None] + [0, 1])
+    factors["metres"], factors["radians"] = report.ways[1:] / MILLI, report.turns[1:] / MILLI
+    factors["seconds"], factors["variance"] = np.diff(report.times) / MILLI, 1 / (6 * MILLI**2)
+    shifts, turns = factors[:axes], factors[axes]
+    shifts["source"], shifts["normal"] = Source.SHIFT, np.eye(3)[:axes, None]
+    shifts["levers"], shifts["scales"] = np.stack([halves, -halves], axis=1), scale
+    turns["source"], turns["signs"] = Source.TURN, (1, -1)
+    turns["terms"] = turns["poses"] + 3
+    if not halves[:, 2].any():  # planar odometry has no drift along z
+        shifts["metres"][2:] = shifts["seconds"][2:] = 0
+    return factors.ravel()
+
+
+def _rotate(vectors: FloatArray, yaws: FloatArray) -> FloatArray:
+    turned = (vectors[..., 0] + 1j * vectors[..., 1]) * np.exp(1j * yaws)
+    return np.stack([turned.real, turned.imag, vectors[..., 2]], axis=-1)
