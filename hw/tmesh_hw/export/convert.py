@@ -17,7 +17,7 @@ from tmesh_hw.export.packets import Packets
 from tmesh_hw.export.portable_verilog import portable_verilog
 from tmesh_hw.export.simplify_verilog import simplify_verilog
 from tmesh_hw.export.tops import AxiStreamTop, StreamTop
-from tmesh_hw.vendor import Simulation
+from tmesh_hw.vendor import Portable, Simulation
 
 #: Name of the top module in this project's own simulations and syntheses.
 TOP = "tmesh"
@@ -75,12 +75,13 @@ def verilog(component: wiring.Component, name: str | None = None, platform: Any 
         warn_deprecated("verilog(component, platform)", "write platform=")
         name, platform = TOP, name
     top = AxiStreamTop(component)
-    text = convert(top, platform, ports=top.ports)
     if name is None:
+        # Users instantiate this name, so it does not depend on where `Portable` puts registers.
+        text = convert(top, platform, ports=top.ports)
         kind = type(component.component if isinstance(component, Packets) else component)
         words = re.sub(r"(?<!^)(?=[A-Z])", "_", kind.__name__).lower()
         name = f"{TOP}_{words}_{hashlib.sha256(text.encode()).hexdigest()[:8]}"
-    return portable_verilog(text, TOP, name)
+    return portable_verilog(convert(top, platform or Portable(), ports=top.ports), TOP, name)
 
 
 def simulation_verilog(component: wiring.Component, platform: Any = _SIMULATION) -> str:

@@ -7,7 +7,20 @@ from tmesh.support.errors import InvalidInput
 from tmesh_hw import yosys
 
 #: Flat, so that no module of it can share a name with another one's, and without unread signals.
-_PASSES = ("proc", "flatten", "opt_expr", "opt_clean -purge", "splitnets -driver", "memory_collect")
+#: `opt_mem` removes the idle write port of a table.
+_PASSES = (
+    "proc",
+    "flatten",
+    "opt_expr",
+    "opt_clean -purge",
+    "opt_mem",
+    "opt_clean -purge",
+    "splitnets -driver",
+    "memory_collect",
+)
+
+#: An attribute on a line of its own, unless it is one that guides synthesis.
+_OTHER_ATTRIBUTE = re.compile(r"^ *\(\* (?!keep |ram_style |parallel_case ).* \*\)\n", re.MULTILINE)
 
 #: Warnings of `verilator -Wall` that the Verilog waives, each with the reason.
 WAIVED = {
@@ -53,14 +66,11 @@ _KEYWORDS = frozenset(
     )
 )
 
-#: The initial words of a memory, a line for each.
-_WORDS = re.compile(
-    r"  initial begin\n((?:    (?P<memory>\\\S+ |\w+)\[\d+\] = \d+'\w+;\n)"
-    r"(?:    (?P=memory)\[\d+\] = \d+'\w+;\n)*)  end\n"
+#: The declaration of a memory, and its initial words in order, a line for each.
+_MEMORY = re.compile(
+    r"(?P<declaration>  reg (?P<bits>\[\d+:0\] )?(?P<name>\\\S+ |\w+) \[\d+:0\];\n)"
+    r"  initial begin\n(?P<words>(?:    (?P=name)\[\d+\] = \d+'\w+;\n)+)  end\n"
 )
-
-#: Words per `initial` block: Yosys reads a block in quadratic time.
-_TOGETHER = 256
 
 
 def portable_verilog(rtlil: str, top: str, name: str) -> str:
@@ -71,34 +81,50 @@ def portable_verilog(rtlil: str, top: str, name: str) -> str:
     if not _IDENTIFIER.fullmatch(name) or name in _KEYWORDS:
         raise InvalidInput(f"name must be a Verilog identifier, not {name!r}")
     passes = (f"hierarchy -top {top}", *_PASSES, f"rename {top} {name}")
-    text = yosys.run(rtlil, *passes, "write_verilog -noattr {out}")
-    return _add_waivers(_shorten_initialisers(text))
+    text = yosys.run(rtlil, *passes, "write_verilog {out}")
+    text = _OTHER_ATTRIBUTE.sub("", text).replace("(* keep = 32'd1 *)", '(* keep = "true" *)')
+    return _add_waivers(_rewrite_memories(text))
 
 
-def _shorten_initialisers(verilog: str) -> str:
-    """Rewrite the ``initial`` blocks of memories in `verilog`, so that tools read them faster.
+def _rewrite_memories(verilog: str) -> str:
+    """Rewrite the memories in `verilog`, so that synthesis needs no ``initial`` block.
 
-    Some synthesis tools take minutes to read one assignment per word. An all-zero memory therefore
-    gets a loop instead. The loop is hidden from synthesis, since an FPGA's block RAM starts with
-    zeros anyway. For any other memory, the assignments are split into several short blocks.
+    ASIC tools ignore such blocks, so a ROM becomes a function with a case for each word. A RAM of
+    zeros is cleared by a loop that only simulators see. Any other RAM keeps its block.
     """
-    loops = itertools.count(1)
+    written = set(re.findall(r"^ +(\\\S+ |\w+)\[.*\] <= ", verilog, re.MULTILINE))
+    roms, loops = [], itertools.count(1)
 
-    def content(match: re.Match[str]) -> str:
-        words = match[1].splitlines(keepends=True)
-        values = {word.rpartition(" = ")[2].strip() for word in words}
-        places = [int(word[word.index("[") + 1 : word.index("]")]) for word in words]
-        whole = places == list(range(len(words)))
-        if whole and len(values) == 1 and re.fullmatch(r"\d+'h0+;", value := values.pop()):
-            return (
-                f"`ifndef SYNTHESIS\n  initial begin : zeros_{next(loops)}\n    integer n;\n"
-                f"    for (n = 0; n < {len(words)}; n = n + 1) {match['memory']}[n] = {value}\n"
-                "  end\n`endif\n"
-            )
-        parts = [words[n : n + _TOGETHER] for n in range(0, len(words), _TOGETHER)]
-        return "".join(f"  initial begin\n{''.join(part)}  end\n" for part in parts)
+    def rewrite(memory: re.Match[str]) -> str:
+        name, words = memory["name"], re.findall(r" = (\S+);", memory["words"])
+        if name not in written:
+            roms.append(name)
+            return _write_rom(name, memory["bits"] or "", words)
+        if not all(re.fullmatch(r"\d+'[hd]0+", word) for word in set(words)):
+            return memory[0]
+        return (
+            f"{memory['declaration']}`ifndef SYNTHESIS\n"
+            f"  initial begin : zeros_{next(loops)}\n    integer n;\n"
+            f"    for (n = 0; n < {len(words)}; n = n + 1) {name}[n] = {words[0]};\n"
+            "  end\n`endif\n"
+        )
 
-    return _WORDS.sub(content, verilog)
+    verilog = _MEMORY.sub(rewrite, verilog)
+    for name in roms:
+        verilog = re.sub(rf"(= {re.escape(name)})\[(.*)\];", r"\1(\2);", verilog)
+    return verilog
+
+
+def _write_rom(name: str, bits: str, words: list[str]) -> str:
+    """Return a Verilog function `name` of the range `bits`, which gives the word at an address."""
+    width = max(1, (len(words) - 1).bit_length())
+    labels = [*(f"{width}'d{address}" for address in range(len(words) - 1)), "default"]
+    cases = (f"      {label}: word_ = {word};\n" for label, word in zip(labels, words, strict=True))
+    return (
+        f"  function {bits}{name};\n    input [{width - 1}:0] address_;\n    reg {bits}word_;\n"
+        f"    begin\n      case (address_)\n{''.join(cases)}      endcase\n"
+        f"      {name} = word_;\n    end\n  endfunction\n"
+    )
 
 
 def _add_waivers(verilog: str) -> str:

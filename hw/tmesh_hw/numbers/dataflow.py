@@ -9,7 +9,6 @@ from typing import Any
 from amaranth import C, Cat, Module, Shape, Signal, Value, signed
 from amaranth.hdl import ShapeLike, ValueLike
 
-from tmesh.core.numeric import MULTIPLIER_WIDTH
 from tmesh_hw.vendor import MULTIPLY_LATENCY, vendor_of
 
 
@@ -112,7 +111,7 @@ class Dataflow:
 
         The product comes from a hardware multiplier, or from LUTs if `a` is too wide for one.
         """
-        if len(a.value) > MULTIPLIER_WIDTH:
+        if len(a.value) > self._vendor.first_factor_width:
             return self.multiply_in_luts(a, b, shift)
         multiply = functools.partial(self._vendor.multiply, self._m)
         product = self.wire(operator.mul if self._vendor.retimes else multiply, a, b)

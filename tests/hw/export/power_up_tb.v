@@ -1,6 +1,6 @@
-// Resets the module `block` for one clock, sends it sent.hex, and prints each reply.
+// Resets the module `block` for RESETS clocks, sends it sent.hex, and prints each reply.
 module power_up_tb;
-  parameter IN = 8, OUT = 8, SENT = 1, REPLIES = 1;
+  parameter IN = 8, OUT = 8, SENT = 1, REPLIES = 1, RESETS = 1;
   localparam PATIENCE = 20000;
 
   reg aclk = 0, aresetn = 1;
@@ -23,7 +23,7 @@ module power_up_tb;
   end
 
   always @(posedge aclk) begin
-    aresetn <= 1;
+    aresetn <= aresetn || idle + 1 == RESETS;
     sent <= sent + (offered && taken);
     replies <= replies + answered;
     idle <= answered ? 0 : idle + 1;

@@ -64,12 +64,14 @@ def answers_rightly(name: str, dut: Any, text: str, folder: Path) -> bool:
     return replies == [f"{pack(row, out_of):x}" for row in expected]
 
 
-def collect_replies(dut: Any, text: str, sent: Any, count: int, folder: Path) -> list[str]:
-    """Return up to `count` replies of a block's Verilog, in hexadecimal."""
+def collect_replies(
+    dut: Any, text: str, sent: Any, count: int, folder: Path, resets: int = 1
+) -> list[str]:
+    """Return up to `count` replies of a block's Verilog in hexadecimal, after `resets` clocks."""
     into, out_of = (fields(layout) for layout in ports(dut))
     (folder / "sent.hex").write_text("".join(f"{pack(row, into):x}\n" for row in sent))
     (folder / "block.v").write_text(text)
-    sizes = {"SENT": len(sent), "REPLIES": count}
+    sizes = {"SENT": len(sent), "REPLIES": count, "RESETS": resets}
     for side, layout in (("IN", into), ("OUT", out_of)):
         sizes[side] = -(-sum(field.width for field in layout) // 8) * 8
     options = [f"-P{BENCH.stem}.{key}={size}" for key, size in sizes.items()]
