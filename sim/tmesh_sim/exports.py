@@ -18,12 +18,12 @@ from tmesh_hw.catalogue import block
 from tmesh_hw.eigen import HermitianJacobi
 from tmesh_hw.engine import component
 from tmesh_hw.export import verilog
-from tmesh_hw.ip import block_design, package
+from tmesh_hw.ip import block_design, package, soc
 from tmesh_sim.toolchain import verilator_environment, verilator_program
 from tmesh_sim.vectors import build, cases
 
-#: Seconds in which Yosys has to have read an export.
-SECONDS = 60
+#: Seconds in which Yosys has to have read an export, for each `LINES` lines or part of them.
+SECONDS, LINES = 60, 50_000
 
 #: Blocks as `tmesh verilog` writes them, behind packets.
 PACKED = (
@@ -53,22 +53,24 @@ class Findings:
 
     `icarus` and `verilator` hold each tool's messages; `icarus` is None if it is not installed.
     `paths` names the inputs with a combinational path to an output. `seconds` is the time that
-    Yosys took to read the file.
+    Yosys took to read the file, which has `lines` lines.
     """
 
     icarus: str | None
     verilator: str
     paths: set[str]
     seconds: float
+    lines: int = 0
 
     @property
     def clean(self) -> bool:
         """Whether the exported Verilog passed all checks.
 
         It must cause no lint message, and have no combinational path from an input to an output.
-        Yosys must also read it in under `SECONDS` seconds.
+        Yosys must also read it in time; see `SECONDS`.
         """
-        return not (self.icarus or self.verilator or self.paths) and self.seconds < SECONDS
+        limit = SECONDS * (1 + self.lines // LINES)
+        return not (self.icarus or self.verilator or self.paths) and self.seconds < limit
 
 
 def icarus(source: Path) -> str | None:
@@ -113,11 +115,13 @@ def findings(text: str) -> Findings:
         source = Path(folder, "export.v")
         source.write_text(text, encoding="utf-8")
         reached, seconds = paths(source)
-        return Findings(icarus(source), lint(source), reached, seconds)
+        return Findings(icarus(source), lint(source), reached, seconds, text.count("\n"))
 
 
 def _export_config(name: str) -> str:
     config = CONFIGS[name]
+    if part := soc.find_part(config):
+        return soc.write_verilog(config, package.module_name(name), part, digest=0)
     if config.has_engine:
         return package.verilog(component(config), package.module_name(name))
     return verilog(component(config))
@@ -164,7 +168,7 @@ def report(wanted: Sequence[str]) -> int:
         text = make()
         result = findings(text)
         failed += not result.clean
-        slow = f"Yosys took over {SECONDS} s"
+        slow = "Yosys took too long"
         reason = result.verilator or result.icarus or ", ".join(sorted(result.paths)) or slow
         verdict = "ok" if result.clean else f"FAILED: {reason[:300]}"
         absent = "" if result.icarus is not None else "  (no iverilog)"

@@ -21,7 +21,7 @@ QUICK = ("soc_relax_unit", "jacobi_2")
 #: The benches that `make slow` adds: the standalone blocks, and the engine's other units.
 CHECKED = ("kronecker", "operator_mac", "partial_trace_0", "partial_trace_1", "jacobi_4")
 CHECKED += ("real_jacobi", "geometry", "ip", "spectra_port", "soc_align")
-CHECKED += ("registration_ip", "gossip_ip", "relax_ip", "relax_unit")
+CHECKED += ("registration_ip", "gossip_ip", "relax_ip", "relax_unit", "soc_ip")
 
 #: Each block once, but the whole core. `tmesh check sim` runs all benches.
 SOME = [case for case in BENCHES if case[1:] == (14, 1) and case[0] != "core"]

@@ -12,6 +12,9 @@ from tmesh_hw.ip.data_sheet import describe_block
 from tmesh_hw.ip.names import flatten_description, name_python_class, spell_in_vhdl
 from tmesh_hw.ip.registers import Register
 
+#: The port of the second clock, which an engine for a SoC has.
+RELAX_CLOCK = "relax_clk"
+
 
 @dataclasses.dataclass(frozen=True)
 class Port:
@@ -30,6 +33,7 @@ class Design:
     `made_of` names the block or engine configuration in the module. `hertz` is the clock rate for
     its timing constraints. `packets` describes the packet format of a single block, and is None for
     an engine. `caveat` is a warning about the constraints, for their file and for the data sheet.
+    An engine for a SoC also has the rate of its second clock, and a script for Vivado.
     """
 
     name: str
@@ -40,6 +44,8 @@ class Design:
     registers: Sequence[Register] = ()
     packets: Packets | None = None
     caveat: str = ""
+    relax_hertz: float = 0
+    script: str = ""
 
     @property
     def digest(self) -> str:
@@ -97,9 +103,13 @@ targets:
 
 def _constraints(design: Design) -> str:
     caveat = f"# {design.caveat}\n" if design.caveat else ""
+    clocks = "".join(
+        f"create_clock -name {port} -period {1e9 / hertz:.3f} [get_ports {port}]\n"
+        for port, hertz in (("aclk", design.hertz), (RELAX_CLOCK, design.relax_hertz))
+        if hertz
+    )
     return f"""# {design.name}. Vivado reads this file as XDC.
-{caveat}create_clock -name aclk -period {1e9 / design.hertz:.3f} [get_ports aclk]
-# Its fall is taken at once, its rise by the clock.
+{caveat}{clocks}# Its fall is taken at once, its rise by the clock.
 set_false_path -fall_from [get_ports aresetn]
 """
 
@@ -130,13 +140,15 @@ def _litex(design: Design) -> str:
     lines += [f'    """{design.made_of}. sink, source: packets; bus: registers, if any."""', ""]
     lines += ["    def __init__(self, platform):"]
     connected = ["i_aclk=ClockSignal()", "i_aresetn=~ResetSignal()"]
+    if design.relax_hertz:
+        connected.append(f'i_{RELAX_CLOCK}=ClockSignal("relax")')
     for side, name in (("s_axis", "sink"), ("m_axis", "source")):
         members = {
             port.name.removeprefix(f"{side}_t"): port.width
             for port in design.ports
             if port.name.startswith(side)
         }
-        layout = [(key, members[key]) for key in ("data", "user") if key in members]
+        layout = [(key, members[key]) for key in ("data", "user", "keep") if key in members]
         lines.append(f"        self.{name} = stream.Endpoint({layout})")
         for key in members:
             way = "i" if (key == "ready") != (name == "sink") else "o"
@@ -243,7 +255,8 @@ def _system_rdl(design: Design) -> str:
 
 def _page(design: Design) -> str:
     """Return the Markdown data sheet of a design: ports, packet words and timing."""
-    lines = [f"# {design.name}", "", f"{design.made_of}. AXI4-Stream ports, one clock.", ""]
+    clocks = "two clocks" if design.relax_hertz else "one clock"
+    lines = [f"# {design.name}", "", f"{design.made_of}. AXI4-Stream ports, {clocks}.", ""]
     lines += ["| port | bits | direction | meaning |", "|---|--:|---|---|"]
     for port in design.ports:
         way = "out" if port.output else "in"
@@ -271,4 +284,5 @@ FILES: dict[str, Callable[[Design], str]] = {
     "h": _c_header,
     "rdl": _system_rdl,
     "md": _page,
+    "tcl": lambda design: design.script,
 }

@@ -15,9 +15,10 @@ from tmesh_hw.digest import build_digest
 from tmesh_hw.engine import Engine, component
 from tmesh_hw.export import TOP, convert
 from tmesh_hw.export.portable_verilog import portable_verilog
-from tmesh_hw.ip import design
+from tmesh_hw.ip import design, soc
 from tmesh_hw.ip.registers import REGISTERS
 from tmesh_hw.ip.top import IpTop, ports
+from tmesh_hw.vendor import Portable
 
 if TYPE_CHECKING:
     from tmesh_hw.legacy.microcode import MicrocodedEngine
@@ -43,7 +44,7 @@ def module_name(config: str | CoreConfig) -> str:
 def to_rtlil(engine: "Engine | MicrocodedEngine") -> str:
     """Wrap `engine` in its AXI ports, and return the design as RTLIL, Yosys's netlist format."""
     top = IpTop(engine)
-    return convert(top, ports=list(top.signals.values()))
+    return convert(top, Portable(), ports=list(top.signals.values()))
 
 
 def verilog(engine: "Engine | MicrocodedEngine", name: str) -> str:
@@ -54,7 +55,9 @@ def verilog(engine: "Engine | MicrocodedEngine", name: str) -> str:
     return portable_verilog(to_rtlil(engine), TOP, name)
 
 
-def write(config: str | CoreConfig, folder: str | Path, name: str = "") -> list[Path]:
+def write(
+    config: str | CoreConfig, folder: str | Path, name: str = "", part: str = ""
+) -> list[Path]:
     """Export the engine of `config` to `folder` as Verilog, with files that help to integrate it.
 
     The engine is the core with an interface for command packets. Raises `InvalidInput` if `config`
@@ -62,11 +65,16 @@ def write(config: str | CoreConfig, folder: str | Path, name: str = "") -> list[
 
     `name` names the Verilog module, and is derived from `config` by default. Returns the paths of
     the written files, the Verilog file first.
+
+    With `part`, a key of `tmesh_hw.ip.soc.PARTS`, the export is that for a SoC. A configuration
+    that is named after a part implies it.
     """
     chosen = core_config(config)
     if not chosen.has_engine:
         raise InvalidInput(f"config must have an engine (links or gossip_lanes), not {config!r}")
     name = name or module_name(config)
+    if part := part or soc.find_part(chosen):
+        return design.write(soc.design_engine(chosen, name, part), folder)
     text = verilog(component(chosen, build_digest(chosen)), name)
     made_of = f"T-MESH engine, {chosen}"
     engine = design.Design(name, made_of, text, ports(chosen), chosen.clock_hz, REGISTERS)

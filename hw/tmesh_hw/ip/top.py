@@ -9,21 +9,22 @@ from tmesh.core.config import CoreConfig
 from tmesh.core.isa import packets
 from tmesh_hw.axi import add_axi_reset
 from tmesh_hw.engine import Engine
-from tmesh_hw.ip.design import Port
+from tmesh_hw.ip.design import RELAX_CLOCK, Port
+from tmesh_hw.ip.dma_framing import DmaFraming, ends_packet
 from tmesh_hw.ip.registers import ADDRESS_BITS, MAGIC, AxiLiteRegisters
 
 if TYPE_CHECKING:
     from tmesh_hw.legacy.microcode import MicrocodedEngine
 
 
-def ports(config: CoreConfig) -> list[Port]:
+def ports(config: CoreConfig, for_soc: bool = False) -> list[Port]:
     """Return all ports of a configuration's `IpTop`."""
     streams = [
         Port(f"{prefix}_t{name}", width, output != (name == "ready"), meaning)
         for prefix, output, what in (("s_axis", False, "command"), ("m_axis", True, "reply"))
         for name, width, meaning in (
             ("data", config.link, f"a word of a {what}, little-endian"),
-            ("last", 1, f"the word ends its {what}"),
+            ("last", 1, f"the word ends its {'transfer' if for_soc else what}"),
             ("valid", 1, "a word is offered"),
             ("ready", 1, "the word is taken"),
         )
@@ -47,8 +48,15 @@ def ports(config: CoreConfig) -> list[Port]:
         "rvalid": (1, True, "the read has ended"),
         "rready": (1, False, "the data are taken"),
     }
+    clocks = [Port("aclk", 1, False, "clock of everything, rising edge")]
+    if for_soc:
+        streams.append(Port("m_axis_tkeep", config.link // 8, True, "all ones"))
+        clocks = [
+            Port("aclk", 1, False, "clock of all ports, and of all units but RELAX"),
+            Port(RELAX_CLOCK, 1, False, "clock of RELAX: a multiple of `aclk`, from the same PLL"),
+        ]
     return [
-        Port("aclk", 1, False, "clock of everything, rising edge"),
+        *clocks,
         Port("aresetn", 1, False, "reset, low: falls at any time, rises with the clock"),
         *streams,
         *(Port(f"s_axil_{name}", *rest) for name, rest in channels.items()),
@@ -66,13 +74,21 @@ class IpTop(Elaboratable):
     there. If a reset interrupts a reply before its last word, a zero word with TLAST set ends that
     reply. The engine stays in reset until the receiver has taken these words. The status registers
     do not count a reply that ends during the reset.
+
+    With `relax_clock`, the signal that clocks the engine's RELAX, this is the top for a SoC. That
+    signal becomes a port, and the streams carry the transfers of `DmaFraming`.
     """
 
-    def __init__(self, engine: "Engine | MicrocodedEngine") -> None:
-        self.engine = engine
+    def __init__(
+        self, engine: "Engine | MicrocodedEngine", relax_clock: Signal | None = None
+    ) -> None:
+        self.engine, self._for_dma = engine, relax_clock is not None
         self.signals = {
-            port.name: Signal(port.width, name=port.name) for port in ports(engine.config)
+            port.name: Signal(port.width, name=port.name)
+            for port in ports(engine.config, self._for_dma)
         }
+        if relax_clock is not None:
+            self.signals[RELAX_CLOCK] = relax_clock
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()
@@ -90,8 +106,9 @@ class IpTop(Elaboratable):
 
         asked, held = registers.control[0], Signal()
         engine = self.engine
-        m.submodules.engine = ResetInserter(held)(engine)
-        i, o = engine.i, engine.o
+        framed = DmaFraming(engine) if self._for_dma else engine
+        m.submodules.engine = ResetInserter(held)(framed)
+        i, o = framed.i, framed.o
         # The output register is not reset with the engine, because AXI forbids withdrawing a word.
         # `begun`: a reply has started, but its last word has not come.
         word, full, begun = Signal(o.payload.shape(), reset_less=True), Signal(), Signal()
@@ -114,9 +131,13 @@ class IpTop(Elaboratable):
             o.ready.eq(moves),
         ]
 
+        replied = full & port["m_axis_tready"] & word.last
+        if self._for_dma:
+            replied = ends_packet(engine.o)
+            m.d.comb += port["m_axis_tkeep"].eq(-1)
         steps = {
-            "commands": (i.valid & i.ready & i.payload.last, held),
-            "replies": (full & port["m_axis_tready"] & word.last, held),
+            "commands": (ends_packet(engine.i), held),
+            "replies": (replied, held),
             "waited": (port["s_axis_tvalid"] & ~port["s_axis_tready"], asked),
             "blocked": (full & ~port["m_axis_tready"], asked),
         }

@@ -10,7 +10,7 @@ from amaranth.lib import wiring
 from tmesh_hw import yosys
 from tmesh_hw.export import to_rtlil
 from tmesh_hw.synthesis.area import counted
-from tmesh_hw.vendor import Ice40
+from tmesh_hw.vendor import Ice40, Portable
 
 #: Yosys commands by family, for blocks without vendor macros.
 FAMILIES = {
@@ -21,10 +21,15 @@ FAMILIES = {
 
 #: Resources of an FPGA. Each has patterns for types of cells, with the amount that a cell takes.
 _WORTH: dict[str, Sequence[tuple[str, int]]] = {
-    "lut": ((r"SB_LUT4|LUT\d|SRL\w+|MISTRAL_ALUT\w+", 1), ("RAM32M|MISTRAL_MLAB", 4)),
+    "lut": (
+        (r"SB_LUT4|LUT\d|INV|SRL\w+|RAM(32|64)X1S|MISTRAL_ALUT\w+", 1),
+        ("RAM(32|64)X1D|RAM128X1S", 2),
+        ("RAM(32|64)M|RAM128X1D|RAM256X1S|MISTRAL_MLAB", 4),
+        ("RAM32M16|RAM64M8|RAM256X1D|RAM512X1S|RAM32X16DR8|RAM64X8SW", 8),
+    ),
     "ff": ((r"SB_DFF\w*|FD[RSCP]E|MISTRAL_FF", 1),),
-    "dsp": ((r"SB_MAC16|DSP48E1|MISTRAL_MUL\w+", 1),),
-    "bram": ((r"SB_RAM40_4K|RAMB18E1|MISTRAL_M10K", 1), ("RAMB36E1", 2)),
+    "dsp": ((r"SB_MAC16|DSP48E[12]|MISTRAL_MUL\w+", 1),),
+    "bram": ((r"SB_RAM40_4K|RAMB18E[12]|MISTRAL_M10K", 1), ("RAMB36E[12]", 2)),
 }
 
 
@@ -33,8 +38,14 @@ def cells(component: wiring.Component, passes: str) -> dict[str, int]:
 
     The keys are lut (lookup tables), ff (flip-flops), dsp (multipliers) and bram (block memories).
     """
-    text = yosys.run(to_rtlil(component), f"{passes} -top tmesh", "tee -q -o {out} stat -json")
-    cells_by_type = json.loads(text)["design"]["num_cells_by_type"]
+    text = yosys.run(
+        to_rtlil(component, Portable()), f"{passes} -top tmesh", "tee -q -o {out} stat -json"
+    )
+    return count_resources(json.loads(text)["design"]["num_cells_by_type"])
+
+
+def count_resources(cells_by_type: Mapping[str, int]) -> dict[str, int]:
+    """Add up the resources lut, ff, dsp and bram that the cells of a netlist take."""
     return {
         name: sum(
             worth * count

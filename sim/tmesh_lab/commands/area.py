@@ -26,14 +26,19 @@ def area(
         ),
     ] = False,
     json_path: JsonPath = None,
+    soc: Annotated[
+        bool,
+        typer.Option("--soc", help="Count the cells of the engines for Zynq and Kria instead."),
+    ] = False,
 ) -> None:
     """Count the ECP5 cells of each named core configuration, before place and route."""
     from tmesh_hw.catalogue import block
-    from tmesh_hw.synthesis import area
+    from tmesh_hw.synthesis import area, xilinx
     from tmesh_hw.synthesis import families as others
 
     check_outputs(json_path)
-    cell_counts = (
-        others.report({name: block(name) for name in BLOCKS}) if families else area.report()
-    )
+    if families:
+        cell_counts = others.report({name: block(name) for name in BLOCKS})
+    else:
+        cell_counts = (xilinx if soc else area).report()
     write_json(json_path, cell_counts)

@@ -1,5 +1,6 @@
 """Builds and runs cocotb benches; `tmesh check sim` runs all of them."""
 
+import dataclasses
 import json
 import os
 import time
@@ -14,8 +15,9 @@ from cocotb_tools.runner import Runner, get_runner
 from tmesh.core.config import CoreConfig
 from tmesh.core.numeric import IntArray
 from tmesh.support.errors import InvalidInput
+from tmesh_hw.engine import Engine
 from tmesh_hw.export import TOP, verilog
-from tmesh_hw.ip import package, ports
+from tmesh_hw.ip import package, ports, soc
 from tmesh_sim.benches import ethernet_top
 from tmesh_sim.benches.axi_rules import WAITS
 from tmesh_sim.benches.coverage import covered
@@ -44,6 +46,7 @@ BENCHES = [
     *(case for case in cases() if not (case[0] in IP.values() and case[1] == 14)),
     *((name, *case[1:]) for name in IP for case in cases() if case[:2] == (IP[name], 14)),
     *((name, f, 1) for name in PACKED for f in (16, 14)),
+    ("soc_ip", 14, 1),
 ]
 
 #: The bench of the Ethernet board's pins, which takes no vectors.
@@ -56,11 +59,16 @@ def run(name: str, f: int, lanes: int, folder: Path, *, transactions: int, seed:
     The block has `f` fraction bits and `lanes` lanes. It gets about `transactions` inputs, or fewer
     if it simulates slowly. Raises ``AssertionError`` if a test fails.
     """
-    block = IP.get(name, name)
+    block = "relax_geometry" if name == "soc_ip" else IP.get(name, name)
     dut = build_packets(PACKED[name], f) if name in PACKED else build(block, f, lanes)
     if name in IP:
         text, module = package.verilog(dut, TOP), "ip_bench"
         touched = ip_signals(dut.config)
+    elif name == "soc_ip":
+        # ALIGN would take nearly all cycles of this bench, and never meets the second clock.
+        dut = Engine(config=dataclasses.replace(dut.config, cordics=0), digest=dut.digest)
+        text, module = soc.write_verilog(dut.config, TOP, "k26", dut.digest), "soc_bench"
+        touched = [port.name for port in ports(dut.config, for_soc=True)]
     else:
         text = verilog(dut, TOP)
         module, touched = "stream_bench", PORTS

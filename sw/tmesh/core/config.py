@@ -13,6 +13,9 @@ from tmesh.support.errors import InvalidInput, NotSupported
 #: Version 3 keeps those, gossips in the Pauli basis, and adds the commands ALIGN and COMPOSE.
 ARITHMETICS = (1, 2, 3)
 
+#: In an engine for a SoC, the cycles of RELAX for each cycle of the other units and the DMA.
+SOC_CLOCK_RATIO = 2
+
 #: The check and conversion of a field of each type.
 _CHECKS: dict[Any, Callable[[str, object], object]] = {
     int: checks.integer,
@@ -264,7 +267,7 @@ CONFIGS = {
     ),
     "zynq7020-trail": _size_soc_engine(lanes=8, movers=2, bodies=512, rows=16384),
     "k26-trail": _size_soc_engine(lanes=16, movers=4, bodies=1024, rows=20480),
-    "artix200t-trail": _size_soc_engine(lanes=32, movers=4, bodies=768, rows=20480),
+    "zu7ev-trail": _size_soc_engine(lanes=32, movers=8, bodies=1024, rows=20480),
     "ecpix5-trail": CoreConfig(
         lanes=0,
         rounds=0,
