@@ -100,7 +100,7 @@ def test_a_missing_board_gets_one_line_of_advice(tmp_path, capsys, monkeypatch):
     silent, unplugged, no_board = capsys.readouterr().err.splitlines()
     assert "no answer within 0.1 s; check the bitstream and its address" in silent
     assert unplugged.endswith("no other program has the port open")
-    assert no_board == "tmesh: device must be serial:PATH or udp:HOST, not 'model'"
+    assert no_board == "tmesh: device must be serial:PATH, udp:HOST or pynq:BITSTREAM, not 'model'"
 
 
 @pytest.mark.slow

@@ -19,11 +19,15 @@ _ADVICE = {
     "program has the port open",
     "udp": "check the bitstream and its address, the 1 Gb/s link, and that this machine is in the "
     "board's subnet; the board should answer a ping",
+    "pynq": "check that you are root, that XILINX_XRT is set, and that the .hwh file lies beside "
+    "the bitstream",
 }
 
 
 def board(
-    device: Annotated[str, typer.Argument(help="The board: serial:PATH or udp:HOST.")],
+    device: Annotated[
+        str, typer.Argument(help="The board: serial:PATH, udp:HOST or pynq:BITSTREAM.")
+    ],
     config: Annotated[
         str | None, typer.Option(help="Name of the core's configuration; a board tells its own.")
     ] = None,
@@ -35,7 +39,9 @@ def board(
     from tmesh.core.devices import is_board, open_device
 
     if not is_board(device):
-        raise InvalidInput(f"device must be serial:PATH or udp:HOST, not {device!r}")
+        raise InvalidInput(
+            f"device must be serial:PATH, udp:HOST or pynq:BITSTREAM, not {device!r}"
+        )
     try:
         with open_device(device, config, timeout=TIMEOUT) as opened:
             if opened.has_relax != bool(opened.config.relax_lanes):  # they share their identity

@@ -43,8 +43,8 @@ def run(
     device: Annotated[
         str | None,
         typer.Option(
-            help="Device that computes: model, verilator, netlist, netlist:ice40, serial:PATH or "
-            "udp:HOST."
+            help="Device that computes: model, verilator, netlist, netlist:ice40, serial:PATH, "
+            "udp:HOST or pynq:BITSTREAM."
         ),
     ] = None,
     config: Annotated[

@@ -38,7 +38,8 @@ TEMPLATE = """\
 # The address that this machine listens at. The other members know the one in member.json.
 listen = "{listen}"
 
-# The device that fuses the evidence: "model", "verilator", "serial:PATH" or "udp:HOST".
+# The device that fuses the evidence: "model", "verilator", "serial:PATH", "udp:HOST" or
+# "pynq:BITSTREAM".
 device = "model"
 
 # Members that have moved since the swarm file was made: their old addresses, and the new ones.
@@ -54,7 +55,7 @@ class NodeSettings(Settings):
     """`HOST:PORT` at which the node listens. The host 0.0.0.0 means all network interfaces of the
     machine."""
     device: Annotated[str, AfterValidator(device_name)] = "model"
-    """Device that does the arithmetic: `model`, `verilator`, `serial:PATH` or `udp:HOST`."""
+    """Device that computes: `model`, `verilator`, `serial:PATH`, `udp:HOST` or `pynq:BITSTREAM`."""
     config: Annotated[str, AfterValidator(lambda name: core_config(name) and name)] = "default"
     """Configuration of the device. With `default`, a board tells its own."""
     zenoh: dict[str, Any] | None = None

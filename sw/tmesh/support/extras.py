@@ -24,6 +24,7 @@ EXTRAS = {
     "prometheus_client": "metrics",
     "py_arkworks_bls12381": "bls",
     "pyarrow": "parquet",
+    "pynq": "pynq",
     "rosbags": "bags",
     "zenoh": "zenoh",
 }

@@ -33,8 +33,8 @@ class _Constructors(UserDict[str, Any]):
         return pkgutil.resolve_name(f"{__name__}.{entry}") if isinstance(entry, str) else entry
 
 
-#: The devices' classes by name. `open_device` also takes ``netlist:VENDOR``, ``serial:PATH`` and
-#: ``udp:HOST``.
+#: The devices' classes by name. `open_device` also takes ``netlist:VENDOR``, ``serial:PATH``,
+#: ``udp:HOST`` and ``pynq:BITSTREAM``.
 DEVICES = _Constructors(
     reference="reference:ReferenceDevice",
     model="model:ModelDevice",
@@ -48,17 +48,18 @@ def device_name(name: str) -> str:
     if not isinstance(name, str):
         raise InvalidInput(f"device must be a name, not {type(name).__name__}")
     kind, _, path = name.partition(":")
-    if name not in DEVICES and not (kind in ("serial", "udp", "netlist") and path):
+    if name not in DEVICES and not ((is_board(name) or kind == "netlist") and path):
         known = ", ".join(DEVICES)
         raise InvalidInput(
-            f"device must be one of {known}, netlist:VENDOR, serial:PATH, udp:HOST, not {name!r}"
+            f"device must be one of {known}, netlist:VENDOR, serial:PATH, udp:HOST, "
+            f"pynq:BITSTREAM, not {name!r}"
         )
     return name
 
 
 def is_board(name: str) -> bool:
     """Tell whether the device `name` is a board, whose bitstream fixes its configuration."""
-    return isinstance(name, str) and name.startswith(("serial:", "udp:"))
+    return isinstance(name, str) and name.startswith(("serial:", "udp:", "pynq:"))
 
 
 def choose_config(name: str, config: str, arithmetic: int) -> str | CoreConfig | None:
@@ -85,6 +86,7 @@ def open_device(
     ``reference`` computes in floating point, and ``model`` in the core's exact integers.
     ``verilator`` simulates the gateware. ``netlist`` simulates it after synthesis for an ECP5 FPGA,
     and ``netlist:ice40`` for an iCE40. ``serial:PATH`` and ``udp:HOST[:PORT]`` connect to a board.
+    ``pynq:BITSTREAM`` loads that file into the FPGA of the Zynq or Kria that runs this program.
 
     `config` is the core's configuration, or its name. If omitted, a board tells its own, and the
     other devices take ``default``. `trace` is the path of a waveform file to write, .vcd or .fst;
@@ -99,9 +101,11 @@ def open_device(
         raise InvalidInput(f"trace: device {name} has no waveform")
     kind, _, path = name.partition(":")
     if is_board(name):
-        from tmesh.core.devices.link import SerialDevice, UdpDevice
+        from tmesh.core.devices.link import PynqDevice, SerialDevice, UdpDevice
 
-        return (UdpDevice if kind == "udp" else SerialDevice)(path, config, timeout)
+        boards: dict[str, Callable[..., Device]]
+        boards = {"serial": SerialDevice, "udp": UdpDevice, "pynq": PynqDevice}
+        return boards[kind](path, config, timeout)
     if config is None:
         config = "default"
     try:

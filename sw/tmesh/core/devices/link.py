@@ -1,14 +1,15 @@
-"""Devices that compute on a real or simulated FPGA board, over a serial port or Ethernet."""
+"""Devices that compute on a real or simulated FPGA, over a serial port, Ethernet or a DMA."""
 
 import dataclasses
 import secrets
 import time
 from collections.abc import Callable
+from typing import Generic, TypeVar
 
 import numpy as np
 import numpy.typing as npt
 
-from tmesh.core.config import CoreConfig, core_config
+from tmesh.core.config import SOC_CLOCK_RATIO, CoreConfig, core_config
 from tmesh.core.devices.client import EngineClient
 from tmesh.core.devices.core import device_info
 from tmesh.core.devices.engine import EngineDevice
@@ -19,6 +20,7 @@ from tmesh.core.isa.commands import Command
 from tmesh.core.isa.datagrams import count_engine_cycles
 from tmesh.core.isa.packets import Counter
 from tmesh.core.link import DatagramLink, Link, SerialTransport, Transport, UdpTransport
+from tmesh.core.link.dma import DmaLink
 from tmesh.support import checks
 from tmesh.support.errors import EngineError, NotSupported, WrongWordSize
 
@@ -33,43 +35,22 @@ TIMEOUT, PATIENCE = 5.0, 0.25
 #: usual frames would take a tenth of it.
 LONG_FRAME = 96
 
+AnyLink = TypeVar("AnyLink", Link, DmaLink)
 
-class LinkDevice(EngineDevice):
-    """A device that computes on an FPGA board, over a connection that resends lost data.
 
-    - path: a label for the board in error messages and in `info`.
-    - transport: a function that opens the serial port or socket.
-    - config: the core's configuration, which must be that of the board; None asks the board.
-    - timeout: seconds without progress before the device gives up.
-    - patience: seconds of silence before it asks the board to resend. The default suits `timeout`.
-    - clock: a function that returns the time in seconds.
-    - draw: a function that returns a random integer below its argument, for session numbers.
+class BoardDevice(EngineDevice, Generic[AnyLink]):
+    """A device whose engine lies in an FPGA, and tells its own configuration if `config` is None.
 
-    Raises `LinkError` if the board is gone or does not answer, and so does every later call until
-    `reconnect`. Raises `EngineError` if the board has another configuration.
+    `path` is its label. `make_link` takes the bits of a word, and returns an unconnected link.
     """
 
-    name = "link"
-    _link_type = Link
+    link: AnyLink
 
     def __init__(
-        self,
-        path: str,
-        transport: Callable[[], Transport],
-        config: str | CoreConfig | None = None,
-        timeout: float = TIMEOUT,
-        patience: float | None = None,
-        clock: Callable[[], float] = time.monotonic,
-        draw: Callable[[int], int] = secrets.randbelow,
+        self, path: str, make_link: Callable[[int], AnyLink], config: str | CoreConfig | None
     ) -> None:
-        timeout = checks.positive("timeout", timeout)
-        if patience is None:
-            patience = min(PATIENCE, timeout / 10)
-        patience = checks.positive("patience", patience)
         self._path = path
-        self._make_link: Callable[[int], Link] = lambda bits: self._link_type(
-            path, transport, bits, timeout, patience, clock, draw
-        )
+        self._make_link: Callable[[int], AnyLink] = make_link
         self._configure(core_config("default" if config is None else config))
         # The board that answers first supplies a missing configuration, or a name's arithmetic.
         self._takes_config = config is None
@@ -115,8 +96,6 @@ class LinkDevice(EngineDevice):
             raise
         self.config, self._q = self._client.config, self._client.config.q
         self._takes_config = self._takes_arithmetic = False
-        if self.config.relax_lanes:
-            self.link.frame_words = LONG_FRAME
 
     def _counter_packet(self, counter: Counter) -> Words:
         header = np.zeros(1, dtype=packets.HEADER)
@@ -155,6 +134,50 @@ class LinkDevice(EngineDevice):
         self.link.close()
 
 
+class LinkDevice(BoardDevice[Link]):
+    """A device that computes on an FPGA board, over a connection that resends lost data.
+
+    - path: a label for the board in error messages and in `info`.
+    - transport: a function that opens the serial port or socket.
+    - config: the core's configuration, which must be that of the board; None asks the board.
+    - timeout: seconds without progress before the device gives up.
+    - patience: seconds of silence before it asks the board to resend. The default suits `timeout`.
+    - clock: a function that returns the time in seconds.
+    - draw: a function that returns a random integer below its argument, for session numbers.
+
+    Raises `LinkError` if the board is gone or does not answer, and so does every later call until
+    `reconnect`. Raises `EngineError` if the board has another configuration.
+    """
+
+    name = "link"
+    _link_type = Link
+
+    def __init__(
+        self,
+        path: str,
+        transport: Callable[[], Transport],
+        config: str | CoreConfig | None = None,
+        timeout: float = TIMEOUT,
+        patience: float | None = None,
+        clock: Callable[[], float] = time.monotonic,
+        draw: Callable[[int], int] = secrets.randbelow,
+    ) -> None:
+        timeout = checks.positive("timeout", timeout)
+        if patience is None:
+            patience = min(PATIENCE, timeout / 10)
+        patience = checks.positive("patience", patience)
+        super().__init__(
+            path,
+            lambda bits: self._link_type(path, transport, bits, timeout, patience, clock, draw),
+            config,
+        )
+
+    def reconnect(self) -> None:
+        super().reconnect()
+        if self.config.relax_lanes:
+            self.link.frame_words = LONG_FRAME
+
+
 class SerialDevice(LinkDevice):
     """A device that computes on an FPGA board at a serial port.
 
@@ -189,3 +212,23 @@ class UdpDevice(DatagramDevice):
         self, address: str, config: str | CoreConfig | None = None, timeout: float = TIMEOUT
     ) -> None:
         super().__init__(f"udp:{address}", lambda: UdpTransport(address), config, timeout)
+
+
+class PynqDevice(BoardDevice[DmaLink]):
+    """The engine in this computer's own FPGA, into which PYNQ loads the file `bitstream`.
+
+    A failed transfer raises `LinkError` and resets the engine, so the next call may succeed.
+    """
+
+    name = "pynq"
+
+    def __init__(
+        self, bitstream: str, config: str | CoreConfig | None = None, timeout: float = TIMEOUT
+    ) -> None:
+        timeout = checks.positive("timeout", timeout)
+        super().__init__(
+            f"pynq:{bitstream}", lambda bits: DmaLink(bitstream, bits, timeout), config
+        )
+
+    def _find_clock_ratio(self) -> int:
+        return SOC_CLOCK_RATIO

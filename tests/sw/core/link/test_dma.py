@@ -1,0 +1,205 @@
+"""PYNQ's own driver reaches the exported engine, through a model of the DMA."""
+
+import contextlib
+import dataclasses
+import sys
+import warnings
+from concurrent.futures import ThreadPoolExecutor
+from importlib.resources import files
+
+import numpy as np
+import pytest
+
+import tmesh
+from tmesh.cli import main
+from tmesh.core.config import CONFIGS
+from tmesh.core.devices import self_test
+from tmesh.core.link import dma
+from tmesh.simulation.swarm import Scenario
+from tmesh.simulation.swarm.stream_world import StreamWorld
+from tmesh.support.errors import LinkError, NotSupported
+
+SMALL = dataclasses.replace(
+    CONFIGS["zynq7020-trail"], relax_lanes=2, relax_movers=1, iterative=True
+)
+
+RELAX = next(check for check in self_test.list_checks(SMALL) if check.name == "RELAX")
+
+#: Simulated seconds: far more than one reply takes, but less than some exchanges.
+TIMEOUT = 0.001
+
+
+@pytest.fixture
+def pynq():
+    with warnings.catch_warnings(action="ignore"):  # of this processor, and of its dependencies
+        pytest.importorskip("pynq", reason="PYNQ is missing: make pynq")
+        import pynq.lib
+    return pynq
+
+
+@pytest.fixture
+def config():
+    return SMALL
+
+
+@pytest.fixture
+def soc(pynq, config, monkeypatch):
+    from tests.sw.core.link.simulated_soc import SimulatedSoc
+
+    with contextlib.closing(SimulatedSoc(config)) as soc:
+        monkeypatch.setattr(pynq.Device, "_active_device", soc, raising=False)
+        monkeypatch.setattr(dma, "time", soc)
+        yield soc
+
+
+@pytest.fixture
+def name(tmp_path):
+    (tmp_path / "engine.bit").touch()
+    return f"pynq:{tmp_path / 'engine.bit'}"
+
+
+def test_a_word_with_its_length_precedes_each_packet():
+    words = np.array([[10, 11], [12, 13], [20, 21]], np.uint32)
+    framed = dma.prefix_lengths(words, np.array([False, True, True]))
+    assert framed.tolist() == [[2, 0], [10, 11], [12, 13], [1, 0], [20, 21]]
+
+
+def test_the_error_for_a_missing_pynq_names_the_extra(name, monkeypatch):
+    monkeypatch.setitem(sys.modules, "pynq", None)
+    with pytest.raises(NotSupported, match=r"needs pynq: .*\[pynq\]"):
+        tmesh.open_device(name)
+
+
+@pytest.mark.slow
+def test_a_short_mission_gets_the_certificates_of_the_model(soc, name, monkeypatch):
+    def note(world, agent, event, note=StreamWorld._note):
+        if certificate := getattr(event, "certificate", None):
+            certificates.append(
+                (certificate, bool(certificate.value and certificate.value.tracked))
+            )
+        note(world, agent, event)
+
+    monkeypatch.setattr(StreamWorld, "_note", note)
+    question = {"kind": "trail", "measures": ["height"], "mission": "ring"}
+    mission = Scenario(
+        agents=4,
+        hertz=0.2,
+        seconds=16,
+        device="model",
+        topology={"kind": "complete"},
+        question=question,
+    )
+    certificates = []
+    tmesh.run(mission)
+    expected, certificates = certificates, []
+    assert {is_tracked for _, is_tracked in expected} == {False, True}
+    with tmesh.open_device(name) as device:
+        tmesh.run(mission, device)
+        assert not device.fallbacks
+    assert certificates == expected
+
+
+@pytest.mark.slow
+@pytest.mark.long_cases(config=[CONFIGS["zynq7020-trail"]])
+@pytest.mark.parametrize("config", [SMALL, CONFIGS["zynq7020-trail"]], ids=["small", "zynq7020"])
+def test_check_board_passes_every_command(soc, name, capsys):
+    assert main(["check", "board", name]) == 0
+    rows = [line.split()[0] for line in capsys.readouterr().out.splitlines() if " ok " in line]
+    assert {"RELAX", "ALIGN", "SPECTRA"} <= set(rows)
+
+
+@pytest.mark.slow
+def test_a_call_is_one_transfer_that_may_outlast_the_timeout(soc, name):
+    with tmesh.open_device(name, timeout=TIMEOUT) as device:
+        transfers, start, cycles = soc.transfers, soc.monotonic(), soc.cycles
+        reported = device.cycles
+        assert RELAX.run(device, 64).is_right
+        assert soc.transfers == transfers + 1
+        assert soc.monotonic() - start > TIMEOUT
+        # The device counts the cycles of RELAX's clock, which is twice as fast.
+        assert device.cycles - reported == pytest.approx(2 * (soc.cycles - cycles), rel=0.05)
+
+
+@pytest.mark.slow
+def test_a_long_exchange_is_split_between_packets(soc, name, monkeypatch):
+    monkeypatch.setattr(dma, "TRANSFER_WORDS", 50)
+    with tmesh.open_device(name) as device:
+        assert RELAX.run(device).is_right
+    assert soc.transfers > 10
+
+
+def stall_the_receiver(sender, receiver):
+    receiver.burst.size = 0
+
+
+def cut_the_commands(sender, receiver):
+    sender.burst.size = sender.burst.size // 32 * 16
+
+
+def overrun_the_buffer(sender, receiver):
+    receiver.burst.size = receiver.burst.size // 32 * 16
+
+
+def miss_the_memory(sender, receiver):
+    sender.burst.size, sender.errors = 0, 0x40  # DMADecErr
+
+
+def press_control_c(sender, receiver):
+    raise KeyboardInterrupt
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("fault", "error", "message"),
+    [
+        (stall_the_receiver, LinkError, "the transfer hung for 0.001 s"),
+        (cut_the_commands, LinkError, r"the replies ended after \d+ of \d+ words"),
+        (overrun_the_buffer, LinkError, "overran"),
+        (miss_the_memory, LinkError, "cannot reach its buffers"),
+        (press_control_c, KeyboardInterrupt, None),
+    ],
+)
+def test_the_device_works_after_a_failed_transfer(soc, name, fault, error, message):
+    with tmesh.open_device(name, timeout=TIMEOUT) as device:
+        assert RELAX.run(device).is_right
+        for following in (16, 32):  # the earlier call's tables, then those of the failed call
+            soc.faults.append(fault)
+            with pytest.raises(error, match=message):
+                RELAX.run(device, 32)
+            assert RELAX.run(device, following).is_right
+
+
+@pytest.mark.slow
+def test_reconnecting_mends_a_dma_whose_reset_hangs(soc, name):
+    with tmesh.open_device(name, timeout=TIMEOUT) as device:
+        soc.faults, soc.reset_cycles = [stall_the_receiver], 10**12
+        for message in ("hung", "not connected"):
+            with pytest.raises(LinkError, match=message):
+                RELAX.run(device)
+        device.reconnect()
+        assert RELAX.run(device).is_right
+
+
+@pytest.mark.slow
+def test_one_device_at_a_time_opens_the_engine_from_any_thread(soc, name):
+    with ThreadPoolExecutor(1) as thread, thread.submit(tmesh.open_device, name).result() as device:
+        with pytest.raises(LinkError, match="already in use"):
+            tmesh.open_device(name)
+        assert RELAX.run(device).is_right
+    tmesh.open_device(name).close()
+
+
+@pytest.mark.slow
+def test_a_wrong_file_or_configuration_gets_one_line(soc, name, monkeypatch):
+    from pynq.metadata.runtime_metadata_parser import RuntimeMetadataParser
+    from pynqmetadata.frontends import Metadata
+
+    with pytest.raises(LinkError, match=r"\.bit2: No such file or directory$"):
+        tmesh.open_device(f"{name}2")
+    with pytest.raises(LinkError, match="bits, not 32; config must be that of the board"):
+        tmesh.open_device(name, "ulx3s-25f-trail")
+    # A file that Vivado wrote also shows that the extra's versions can read one together.
+    foreign = Metadata(input=str(files("pynqmetadata") / "tests/hwhs/resizer.hwh"))
+    monkeypatch.setattr(soc, "get_bitfile_metadata", lambda _: RuntimeMetadataParser(foreign))
+    with pytest.raises(LinkError, match="lacks the cells `dma` and `engine`"):
+        tmesh.open_device(name)
