@@ -11,6 +11,7 @@ from tmesh.core.config import CONFIGS, CoreConfig
 from tmesh_hw import yosys
 from tmesh_hw.engine import component
 from tmesh_hw.export import to_rtlil
+from tmesh_hw.ip.soc import find_part
 from tmesh_hw.matrix import TwoBodyDatapath
 from tmesh_hw.vendor import Ecp5
 
@@ -57,13 +58,15 @@ def components() -> Iterator[tuple[str, wiring.Component]]:
     The designs are, in order:
 
     - four sizes of `TwoBodyDatapath`, which applies an operator to two qubits;
-    - every named core configuration;
+    - every named core configuration, except those for a SoC;
     - the configuration "sim-gossip" again, without its pipeline for the protocol *rounds*.
     """
     for f, lanes in ((16, 1), (16, 4), (16, 16), (14, 1)):
         core = TwoBodyDatapath(config=CoreConfig(f=f, lanes=lanes))
         yield f"two-body datapath, Q(2,{f}), {lanes} lane{'s' if lanes > 1 else ''}", core
     for name, config in CONFIGS.items():
+        if find_part(config):
+            continue
         room = f", {config.capacity:,} states" if config.capacity else ""
         rounds = "" if config.rounds or not config.capacity else ", no rounds"
         yield f"configuration {name}{room}{rounds}", component(config)
