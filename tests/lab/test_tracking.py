@@ -89,7 +89,7 @@ def test_each_sort_of_row_is_measured(monkeypatch):
 
 @pytest.mark.slow
 def test_a_recording_is_tracked_beside_the_ekf():
-    plan = Plan(only="miluv-3", data=find_data("uwb-robots").parent)
+    plan = Plan(only="miluv-3$", data=find_data("uwb-robots").parent)
     tracked, acquired, _ = tracking.measure_recorded(plan)
     assert float(tracked["of all ticks, %"]) >= float(acquired["of all ticks, %"])
     assert float(tracked["EKF's, m"]) < 0.35

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 import numpy as np
 
 from tmesh.core.numeric import FloatArray
-from tmesh.fusion.calibration.graph import RANGE_OFFSET, RANGE_SCALE, FactorGraph, Source
+from tmesh.fusion.calibration.graph import RANGE_OFFSET, RANGE_SCALE, NoiseSource, WindowGraph
 from tmesh.fusion.calibration.likelihood import NORMAL_MEDIAN, fit_noise
 from tmesh.fusion.calibration.windows import TrackedWindow
 from tmesh.fusion.maps.sightings import ALL_SENSOR_LIMITS, Sensor
@@ -60,7 +60,7 @@ def estimate_noise(
     windows: Sequence[TrackedWindow], sensor: Sensor, drift: Drift, step: float
 ) -> Calibration | None:
     """Refine the stated `sensor` and `drift`. Return None for too few measurements."""
-    graph = FactorGraph(windows)
+    graph = WindowGraph(windows)
     if (residuals := int(graph.measured.sum())) < _MIN_MEASUREMENTS:
         return None
     stated = dict(_name_fields(sensor, drift).items() - _name_fields(Sensor(), Drift()).items())
@@ -77,7 +77,9 @@ def estimate_noise(
         unexplained = _measure_pair_errors(graph, fit.unknowns)
         sigmas["sensor.metres"] = math.hypot(sigmas["sensor.metres"], unexplained)
     sources = graph.factors["source"]
-    unchecked = not has_pairs and Source.ALONG not in sources and Source.POSITION not in sources
+    unchecked = (
+        not has_pairs and NoiseSource.ALONG not in sources and NoiseSource.POSITION not in sources
+    )
     if unchecked and graph.biases:
         sigmas["sensor.metres"] = max(sigmas["sensor.metres"], guesses["sensor.metres"])
     scales = 1 / (1 + fit.unknowns[list(graph.scales.values())])
@@ -110,7 +112,7 @@ def estimate_noise(
     )
 
 
-def _measure_pair_errors(graph: FactorGraph, unknowns: FloatArray) -> float:
+def _measure_pair_errors(graph: WindowGraph, unknowns: FloatArray) -> float:
     """Return the σ of the pairs' offsets beyond a bias for each radio, which the tracker fits."""
     radios = dict.fromkeys(radio for pair in graph.biases for radio in pair)
     design = np.array([[radio in pair for radio in radios] for pair in graph.biases], float)

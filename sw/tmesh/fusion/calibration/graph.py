@@ -24,7 +24,7 @@ from tmesh.fusion.trails.report import JUMP_TURN, MAX_TARGETS, MILLI
 from tmesh.fusion.trails.rows import Rows, list_ranges, merge_ranges, read_fixes, read_sightings
 
 
-class Source(enum.IntEnum):
+class NoiseSource(enum.IntEnum):
     """The cause of a residual's error. The last two are the priors of unknown constants."""
 
     RANGE = 0
@@ -62,7 +62,7 @@ _FACTOR = np.dtype(
 _EXACT = Sensor(0, 0, bearing_degrees=0, position_metres=0, height_metres=0)
 
 
-class FactorGraph:
+class WindowGraph:
     """The residuals of `windows`, as functions of one vector of unknowns."""
 
     def __init__(self, windows: Sequence[TrackedWindow]) -> None:
@@ -74,11 +74,15 @@ class FactorGraph:
         priors["terms"][:, 0], priors["signs"] = [*self._constants.values()], 1
         self.factors = np.concatenate([*parts, priors])
         #: For each agent, the index of s, where 1 + s times its odometry is the true distance.
-        self.scales = {key[1]: n for key, n in self._constants.items() if key[0] == Source.SCALE}
+        self.scales = {
+            key[1]: n for key, n in self._constants.items() if key[0] == NoiseSource.SCALE
+        }
         #: For each pair of radios, the index of its offset.
-        self.biases = {key[1:]: n for key, n in self._constants.items() if key[0] == Source.BIAS}
+        self.biases = {
+            key[1:]: n for key, n in self._constants.items() if key[0] == NoiseSource.BIAS
+        }
         #: Whether each factor is a measurement.
-        self.measured = self.factors["source"] < Source.SHIFT
+        self.measured = self.factors["source"] < NoiseSource.SHIFT
         #: The tracker's estimate of the unknowns, and which of them may change.
         self.start, self.free = np.array(self._start), np.array(self._free)
 
@@ -86,7 +90,7 @@ class FactorGraph:
         """Return the residuals in metres or radians, and their Jacobian."""
         factors, sides = self.factors, np.array([1, -1])
         indices = factors["poses"][..., None] + range(4)
-        is_range = factors["source"] == Source.RANGE
+        is_range = factors["source"] == NoiseSource.RANGE
         poses, stretches = unknowns[indices], 1 + unknowns[factors["scales"]]
         levers = _rotate(factors["levers"], poses[..., 3])
         normals = _rotate(factors["normal"], poses[:, 0, 3])
@@ -94,7 +98,7 @@ class FactorGraph:
         distances = np.linalg.norm(gaps, axis=1).clip(1e-9)
         gradients = normals + gaps * (is_range * (1 + unknowns[RANGE_SCALE]) / distances)[:, None]
         # Drift counts in the odometry's own metres. Otherwise a smaller scale would shrink it.
-        is_shift = factors["source"] == Source.SHIFT
+        is_shift = factors["source"] == NoiseSource.SHIFT
         gradients[is_shift] /= stretches[is_shift, :1]
         residuals = np.vecdot(gradients, gaps) - is_range * factors["metres"]
         residuals += np.vecdot(factors["signs"], unknowns[factors["terms"]])
@@ -120,7 +124,9 @@ class FactorGraph:
         measured, origin = _read_measurements(paths)
         firsts = self._add_poses(paths, window.value, origin)
         scales = np.full(paths.nodes, ZERO)
-        scales[: paths.robots] = [self._find_constant(Source.SCALE, agent) for agent in reports]
+        scales[: paths.robots] = [
+            self._find_constant(NoiseSource.SCALE, agent) for agent in reports
+        ]
         parts = [_link_keyframes(paths, n, firsts[n], scales[n]) for n in range(paths.robots)]
         for source, rows in measured:
             rows = rows.select(firsts[rows.ends].all(axis=0) & (rows.times > window.since * MILLI))
@@ -130,10 +136,12 @@ class FactorGraph:
             part["levers"] = (rows.points - paths.points[:, rows.ends, rows.instants]).T
             part["normal"], part["scales"] = rows.normals.T, scales[rows.ends].T
             part["scales"][rows.planar, 0] = ZERO  # that lever is measured, and no odometry
-            if source == Source.RANGE:
+            if source == NoiseSource.RANGE:
                 pairs = [(paths.keys[i], paths.keys[j]) for i, j in rows.ends.T]
                 part["terms"][:, 0], part["signs"] = RANGE_OFFSET, 1
-                part["terms"][:, 1] = [self._find_constant(Source.BIAS, *pair) for pair in pairs]
+                part["terms"][:, 1] = [
+                    self._find_constant(NoiseSource.BIAS, *pair) for pair in pairs
+                ]
             parts.append(part)
         return parts
 
@@ -171,17 +179,21 @@ class FactorGraph:
         return first
 
 
-def _read_measurements(paths: Paths) -> tuple[list[tuple[Source, Rows]], FloatArray]:
+def _read_measurements(paths: Paths) -> tuple[list[tuple[NoiseSource, Rows]], FloatArray]:
     """Return the rows of each source, and the point from which the positions count."""
     targets = np.full((paths.robots, MAX_TARGETS), -1)
     for nodes, report in zip(targets, paths.reports, strict=True):
         nodes[: len(report.targets)] = [paths.index.get(key, -1) for key in report.targets]
     trusting = dataclasses.replace(RECIPE, max_disagreement=math.inf)
-    measured = [(Source.RANGE, merge_ranges(paths, list_ranges(paths, targets, RECIPE), trusting))]
+    measured = [
+        (NoiseSource.RANGE, merge_ranges(paths, list_ranges(paths, targets, RECIPE), trusting))
+    ]
     for axis, rows in enumerate(read_sightings(paths, targets)):
-        measured.append((Source.ACROSS if axis else Source.ALONG, rows))
+        measured.append((NoiseSource.ACROSS if axis else NoiseSource.ALONG, rows))
     fixes, origin, _ = read_fixes(paths, level=0)
-    measured += [(Source.HEIGHT if paths.floor in r.ends else Source.POSITION, r) for r in fixes]
+    measured += [
+        (NoiseSource.HEIGHT if paths.floor in r.ends else NoiseSource.POSITION, r) for r in fixes
+    ]
     return measured, origin / MILLI
 
 
@@ -194,9 +206,9 @@ def _link_keyframes(paths: Paths, robot: int, first: int, scale: int) -> npt.NDA
     factors["metres"], factors["radians"] = report.ways[1:] / MILLI, report.turns[1:] / MILLI
     factors["seconds"], factors["variance"] = np.diff(report.times) / MILLI, 1 / (6 * MILLI**2)
     shifts, turns = factors[:axes], factors[axes]
-    shifts["source"], shifts["normal"] = Source.SHIFT, np.eye(3)[:axes, None]
+    shifts["source"], shifts["normal"] = NoiseSource.SHIFT, np.eye(3)[:axes, None]
     shifts["levers"], shifts["scales"] = np.stack([halves, -halves], axis=1), scale
-    turns["source"], turns["signs"] = Source.TURN, (1, -1)
+    turns["source"], turns["signs"] = NoiseSource.TURN, (1, -1)
     turns["terms"] = turns["poses"] + 3
     if not halves[:, 2].any():  # planar odometry has no drift along z
         shifts["metres"][2:] = shifts["seconds"][2:] = 0

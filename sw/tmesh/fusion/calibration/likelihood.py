@@ -15,7 +15,7 @@ from scipy import sparse
 from scipy.sparse.linalg import splu
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
-from tmesh.fusion.calibration.graph import FactorGraph, Source
+from tmesh.fusion.calibration.graph import NoiseSource, WindowGraph
 from tmesh.fusion.trails.paths import DEGREE, METRES_PER_RADIAN
 
 #: Before the log is seen, each σ may differ from its guess by a factor of about e to this power.
@@ -45,11 +45,11 @@ class NoiseFit(NamedTuple):
     sigmas: dict[str, float]  #: by name; only those on which any residual depends
     spreads: dict[str, float]  #: the standard deviation of the logarithm of each
     unknowns: FloatArray
-    scale_sigmas: list[float]  #: of each unknown in `FactorGraph.scales`
+    scale_sigmas: list[float]  #: of each unknown in `WindowGraph.scales`
     outliers: float  #: their share of the measurements
 
 
-def fit_noise(graph: FactorGraph, guess: Mapping[str, float], optional: Sequence[int]) -> NoiseFit:
+def fit_noise(graph: WindowGraph, guess: Mapping[str, float], optional: Sequence[int]) -> NoiseFit:
     """Estimate each σ that `guess` names, and the unknowns.
 
     `optional` lists `RANGE_SCALE`, `RANGE_OFFSET`, or both. Each stays zero unless significant.
@@ -88,7 +88,7 @@ class _NormalEquations:
 
 
 def _maximise_likelihood(
-    graph: FactorGraph, guess: Mapping[str, float], start: NoiseFit, free: BoolArray
+    graph: WindowGraph, guess: Mapping[str, float], start: NoiseFit, free: BoolArray
 ) -> tuple[NoiseFit, _NormalEquations]:
     sources, unknowns, sigmas = graph.factors["source"], start.unknowns, {**guess, **start.sigmas}
     probes = np.random.default_rng(0).choice([-1.0, 1.0], (len(sources), _PROBES))
@@ -96,7 +96,7 @@ def _maximise_likelihood(
     residuals, jacobian = graph.linearise(unknowns)
     for _ in range(_MAX_ITERATIONS):
         # With the measured distance, a range that is too long would excuse itself.
-        metres = abs(graph.factors["metres"] + residuals * (sources == Source.RANGE))
+        metres = abs(graph.factors["metres"] + residuals * (sources == NoiseSource.RANGE))
         variances = _compute_variances(graph, metres, sigmas)
         expected = np.sqrt(variances * np.where(graph.measured, redundancies, 1))
         weights = _weigh_residuals(abs(residuals) / expected, sources, weights)
@@ -133,7 +133,7 @@ def _maximise_likelihood(
 
 
 def _compute_variances(
-    graph: FactorGraph, metres: FloatArray, sigmas: Mapping[str, float]
+    graph: WindowGraph, metres: FloatArray, sigmas: Mapping[str, float]
 ) -> FloatArray:
     """Return each residual's variance, as `Sensor` and `Drift` define it."""
     factors = graph.factors
@@ -143,17 +143,17 @@ def _compute_variances(
     shift = sigmas["drift.metres"] ** 2 * metres + sigmas["drift.idle_metres"] ** 2 * seconds
     turn = (sigmas["drift.degrees"] * DEGREE) ** 2 * (radians + metres / METRES_PER_RADIAN)
     variances = {
-        Source.RANGE: along**2,
-        Source.ALONG: along**2,
-        Source.ACROSS: across**2,
-        Source.HEIGHT: sigmas["sensor.height_metres"] ** 2,
-        Source.POSITION: sigmas["sensor.position_metres"] ** 2,
-        Source.SHIFT: shift,
-        Source.TURN: turn,
-        Source.BIAS: sigmas["sensor.bias_metres"] ** 2,
-        Source.SCALE: sigmas["drift.scale"] ** 2,
+        NoiseSource.RANGE: along**2,
+        NoiseSource.ALONG: along**2,
+        NoiseSource.ACROSS: across**2,
+        NoiseSource.HEIGHT: sigmas["sensor.height_metres"] ** 2,
+        NoiseSource.POSITION: sigmas["sensor.position_metres"] ** 2,
+        NoiseSource.SHIFT: shift,
+        NoiseSource.TURN: turn,
+        NoiseSource.BIAS: sigmas["sensor.bias_metres"] ** 2,
+        NoiseSource.SCALE: sigmas["drift.scale"] ** 2,
     }
-    chosen = np.choose(factors["source"], [variances[source] for source in Source])
+    chosen = np.choose(factors["source"], [variances[source] for source in NoiseSource])
     return np.asarray(factors["variance"] + chosen)
 
 
@@ -162,8 +162,8 @@ def _weigh_residuals(sizes: FloatArray, sources: IntArray, weights: FloatArray) 
 
     The median of a sensor's inliers sets its limit, since outliers inflate the first estimates.
     """
-    limits = np.where(sources == Source.SCALE, np.inf, _OUTLIER_SIGMAS)
-    for source in np.unique(sources[sources < Source.SHIFT]):
+    limits = np.where(sources == NoiseSource.SCALE, np.inf, _OUTLIER_SIGMAS)
+    for source in np.unique(sources[sources < NoiseSource.SHIFT]):
         own = sources == source
         median = np.quantile(sizes[own], 0.5, weights=weights[own], method="inverted_cdf")
         limits[own] *= max(median / NORMAL_MEDIAN, 0.5)
