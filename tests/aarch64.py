@@ -1,10 +1,12 @@
 """`make arm`: checks that an emulated ARM processor computes the same digests as this one.
 
 It needs Debian's apt, and the package qemu-user. It unpacks an
-arm64 Python and its wheels in build/aarch64, without root.
+arm64 Python and its wheels in build/aarch64, without root. With `--kernel`, it checks only RELAX.
 """
 
 import dataclasses
+import functools
+import hashlib
 import json
 import math
 import os
@@ -15,9 +17,14 @@ import sys
 from importlib.metadata import version
 from pathlib import Path
 
+import numpy as np
+
 from tmesh import Drift, open_device
 from tmesh.core.config import ARITHMETICS, CoreConfig
+from tmesh.core.golden.relax import relax as golden_relax
+from tmesh.core.tuned.relax import relax as tuned_relax
 from tmesh.fusion import collapse, encode_evidence
+from tmesh_sim.relax_operands import draw_operands
 
 ROOT = Path(__file__).resolve().parents[1]
 BUILD = ROOT / "build" / "aarch64"
@@ -144,20 +151,35 @@ def compute_digests(cases: dict[str, list[str]]) -> dict[str, str]:
     return digests
 
 
-def compare_processors() -> int:
+def hash_relaxations(*, tuned: bool) -> dict[str, str]:
+    """Return digests of RELAX on usual and extreme operands, in each width of NEON's blocks."""
+    digests = {}
+    for threads in (1, 4):
+        relax = functools.partial(tuned_relax, threads=threads) if tuned else golden_relax
+        digest = hashlib.sha256()
+        for seed in range(200):
+            operands = draw_operands(np.random.default_rng(seed), extreme=seed % 2 == 1)
+            for result in vars(relax(*operands, seed % 4 > 1, seed)).values():
+                digest.update(result.astype(np.int64).tobytes())
+        digests[f"RELAX, threads: {threads}"] = digest.hexdigest()
+    return digests
+
+
+def compare_processors(*, kernel_only: bool) -> int:
     """Print each digest with its verdict, and return the exit status."""
     if missing := [tool for tool in (EMULATOR[0], "apt-get") if not shutil.which(tool)]:
         sys.exit(f"tmesh: {missing[0]} not found; it takes Debian with the package qemu-user")
     if not (BUILD / "system").exists():
         install_python()
     install_wheels()
-    cases = encode_cases()
-    missions = {
-        "mission": encode_mission(anchored=False),
-        "anchored mission": encode_mission(anchored=True),
-    }
-    ours = compute_digests(cases) | track_missions(missions)
-    paths = {"PYTHONPATH": f"{ROOT / 'sw'}:{BUILD / 'wheels'}", "TMESH_CACHE": str(BUILD / "cache")}
+    cases, missions = {}, {}
+    if not kernel_only:
+        cases = encode_cases()
+        missions["mission"] = encode_mission(anchored=False)
+        missions["anchored mission"] = encode_mission(anchored=True)
+    ours = hash_relaxations(tuned=False) | compute_digests(cases) | track_missions(missions)
+    folders = f"{ROOT / 'sw'}:{ROOT / 'sim'}:{BUILD / 'wheels'}"
+    paths = {"PYTHONPATH": folders, "TMESH_CACHE": str(BUILD / "cache")}
     answer = subprocess.check_output(
         emulate_python("-S", __file__, "--emulated"),
         input=json.dumps([cases, missions]).encode(),
@@ -173,6 +195,7 @@ def compare_processors() -> int:
 
 if __name__ == "__main__":
     if sys.argv[1:] != ["--emulated"]:
-        sys.exit(compare_processors())
+        sys.exit(compare_processors(kernel_only=sys.argv[1:] == ["--kernel"]))
     cases, missions = json.load(sys.stdin)
-    json.dump([platform.machine(), compute_digests(cases) | track_missions(missions)], sys.stdout)
+    digests = hash_relaxations(tuned=True) | compute_digests(cases) | track_missions(missions)
+    json.dump([platform.machine(), digests], sys.stdout)

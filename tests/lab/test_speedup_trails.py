@@ -122,7 +122,7 @@ def test_the_estimate_for_a_small_core_names_its_missing_tool(monkeypatch):
 @pytest.mark.skipif(not shutil.which("llvm-mca"), reason="needs llvm-mca")
 def test_the_estimate_for_a_small_core_covers_at_least_the_precise_products():
     # A step has seven of them, and a Cortex-A55 makes at most eight in a cycle.
-    assert small_core.estimate_step() * small_core.CLOCK_HZ > 7 / 8
+    assert small_core.estimate_step() * small_core.A55.clock_hz > 7 / 8
 
 
 @pytest.mark.long

@@ -59,7 +59,7 @@ def _measure_trails(sizes: Sequence[int], seed: int) -> dict[str, Any]:
 
     try:
         step = small_core.estimate_step()
-        note = f"is by llvm-mca, for the loops over rows at {small_core.CLOCK_HZ / 1e9:g} GHz"
+        note = f"is by llvm-mca, for the loops over rows at {small_core.A55.clock_hz / 1e9:g} GHz"
     except ToolError as error:
         step, note = math.nan, f"is absent: {error}"
     races = [race.race_swarm(robots, seed) for robots in sizes]

@@ -20,6 +20,7 @@ from tmesh.core.devices import Device, open_device
 from tmesh.fusion import KINDS
 from tmesh.support.errors import FileError, ToolError
 from tmesh.support.files import cache_folder
+from tmesh.support.threads import count_threads
 
 log = logging.getLogger("tmesh.node")
 
@@ -37,8 +38,19 @@ async def compile_fusion(rules: SectionRules) -> None:
 
     That happens once in a process. Raises `ToolError` if the compiled code gives wrong bits.
     """
+    count_threads()  # a bad setting stops the node now, and not at its first trail
     config = open_model(rules).config
     await asyncio.get_running_loop().run_in_executor(None, _compile, config)
+
+
+def fill_cache() -> None:
+    """Compile and check the fusion of all kinds. Raises `FileError` unless the cache now has it."""
+    from tmesh.support.kernel_cache import failures
+
+    _compile(CoreConfig())
+    _compile_trails()
+    if failures:
+        raise FileError(f"the kernels were not stored: {failures[0]}")
 
 
 class TrailKernels:
@@ -93,12 +105,13 @@ def _check_kernels(kind: str) -> None:
 
     A value is rounded, so its digest alone would miss most errors in a kernel's last bit.
     """
-    from tmesh.core.devices.model import GoldenDevice
+    from tmesh.core.devices.model import GoldenDevice, ThreadedDevice
     from tmesh.core.devices.self_test import list_checks
 
     golden = GoldenDevice(KINDS[kind].config or "default")
     for check in list_checks(golden.config):
-        if not check.run(golden).is_right:
+        devices = [golden, ThreadedDevice(golden.config)] if check.name == "RELAX" else [golden]
+        if not all(check.run(device).is_right for device in devices):
             raise _blame_compiler(check.name)
 
 

@@ -14,14 +14,14 @@ from typing import Protocol
 from tmesh.support.errors import FileError, InvalidInput, TMeshError
 
 
-def cache_folder() -> Path:
-    """Return the absolute path of the folder that caches builds, and create it if needed.
+def locate_cache() -> Path:
+    """Return the absolute path of the folder that caches builds. It may not exist.
 
     ``TMESH_CACHE`` names it, else it is ``tmesh`` in ``XDG_CACHE_HOME``, else in ``.cache`` of the
     home folder. An empty variable counts as unset, and so does a relative ``XDG_CACHE_HOME`` (XDG
     Base Directory Specification 0.8).
 
-    Raises `FileError` if the folder cannot be made or written.
+    Raises `FileError` if the path needs a home folder that is unknown.
     """
     chosen, shared = os.environ.get("TMESH_CACHE"), Path(os.environ.get("XDG_CACHE_HOME") or ".")
     try:
@@ -36,7 +36,12 @@ def cache_folder() -> Path:
     except (RuntimeError, KeyError):
         what = f"{chosen}: no such user" if chosen else "this user has no home folder"
         raise FileError(f"cache folder: {what}: set TMESH_CACHE to a folder") from None
-    folder = folder.absolute()
+    return folder.absolute()
+
+
+def cache_folder() -> Path:
+    """Create and return the folder of `locate_cache`. Raises `FileError` unless it is writable."""
+    folder = locate_cache()
     try:
         folder.mkdir(parents=True, exist_ok=True)
         reason = "" if os.access(folder, os.W_OK | os.X_OK) else "it cannot be written"

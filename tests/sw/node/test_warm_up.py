@@ -2,6 +2,7 @@
 
 import fcntl
 import functools
+import os
 import pkgutil
 import subprocess
 import sys
@@ -169,3 +170,16 @@ def test_a_node_with_a_wrong_kernel_for_trails_stops_before_it_signs_one(tmp_pat
     run_patiently(work())
     with Journal(Home(folder).journal) as journal:
         assert not journal.records
+
+
+@pytest.mark.long
+def test_a_filled_cache_has_all_kernels_of_a_mission_on_threads(tmp_path):
+    def list_kernels_after(threads, *arguments):
+        settings = {"TMESH_CACHE": str(tmp_path), "NUMBA_CACHE_DIR": "", "TMESH_THREADS": threads}
+        command = [sys.executable, "-m", "tmesh", *arguments]
+        subprocess.run(command, env=os.environ | settings, cwd=tmp_path, check=True)
+        return set(tmp_path.rglob("*.nbc"))
+
+    filled = list_kernels_after("1", "doctor", "--compile")
+    assert filled
+    assert list_kernels_after("4", "run", "mission") == filled

@@ -1,7 +1,10 @@
 """A compiled function may call helpers, and its cache notices when they change."""
 
+import errno
 import importlib
+import os
 import sys
+from unittest import mock
 
 import pytest
 
@@ -69,3 +72,22 @@ def test_a_damaged_file_of_the_cache_is_replaced(run, tmp_path, pattern, share):
     path.write_bytes(damaged)
     assert run(2, 1) == (21, 1)
     assert path.stat().st_size > len(damaged)
+
+
+def test_a_read_only_cache_serves_its_kernels_and_a_miss_is_reported_once(
+    run, tmp_path, monkeypatch, caplog
+):
+    run(2, 1)
+    os.utime(tmp_path / "kernels" / "main.py", (0, 0))  # as in a reproducible image
+    # Permissions would not stop root.
+    refuse = mock.Mock(side_effect=OSError(errno.EROFS, "Read-only file system"))
+    for name in ("os.mkdir", "os.replace", "tempfile.TemporaryFile"):
+        monkeypatch.setattr(name, refuse)
+    monkeypatch.setattr("tmesh.support.kernel_cache.failures", [])
+    with mock.patch("numba.core.compiler.compile_extra", side_effect=AssertionError):
+        assert run(2, 1) == (21, 1)
+    assert not caplog.messages
+    assert [run(3, 1), run(4, 1)] == [(31, 1), (41, 1)]
+    [message] = caplog.messages
+    assert "without a cache" in message
+    assert "Read-only file system" in message

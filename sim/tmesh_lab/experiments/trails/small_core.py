@@ -1,15 +1,16 @@
-"""An estimate of `model` on a robot's own processor, from llvm-mca's model of a Cortex-A55.
+"""An estimate of `model` on a robot's own processor, from llvm-mca's models of ARM cores.
 
 Numba chooses its instructions by the processor on which it starts. So this module also runs as a
 program for a generic processor, and prints the stages of a range row as LLVM compiles them for ARM.
 """
 
+import functools
 import os
 import re
 import shutil
 import subprocess
 import sys
-from typing import Any
+from typing import Any, NamedTuple
 from unittest import mock
 
 import numba
@@ -22,12 +23,21 @@ from tmesh.core.tuned.short_lanes import NeonEmitter
 from tmesh.support.compiled import compiled
 from tmesh.support.errors import ToolError
 
-TRIPLE, CPU = "aarch64-unknown-linux-gnu", "cortex-a55"
+TRIPLE = "aarch64-unknown-linux-gnu"
 
-#: The assumed clock, which is that of the small cores of an RK3588.
-CLOCK_HZ = 1.8e9
 
-#: The loops of `tmesh.core.tuned.relax` through which a range row passes.
+class ArmCore(NamedTuple):
+    """A processor core, by its name in LLVM."""
+
+    name: str
+    clock_hz: float
+
+
+#: The cores of a Raspberry Pi 5 and a Kria K26, and the small ones of an RK3588.
+A76, A53 = ArmCore("cortex-a76", 2.4e9), ArmCore("cortex-a53", 1.333e9)
+A55 = ArmCore("cortex-a55", 1.8e9)
+
+#: The loops of `tmesh.core.tuned.relax_rows` through which a range row passes.
 LOOPS = 5
 
 _ITERATIONS = 100
@@ -38,23 +48,28 @@ _DISGUISE = "disguised."
 _LOOP = re.compile(r"^(\.LBB\w+):\n((?:\t.*\n)*?\t(?:b\.\w+|[ct]bn?z)\t.*\1\n)", re.MULTILINE)
 
 
-def estimate_step() -> float:
+def estimate_step(core: ArmCore = A55, width: int = NeonEmitter.widths[0]) -> float:
     """Return the seconds of a step in the loops over range rows, if all data lie in the cache.
 
-    Raises `ToolError` if llvm-mca is missing, or fails.
+    A block has `width` hypotheses. Raises `ToolError` if llvm-mca is missing, or fails.
     """
     tool = shutil.which("llvm-mca") or shutil.which("llvm-mca-14")
     if tool is None:
         raise ToolError("llvm-mca is missing (Debian: apt-get install llvm)")
-    generic = {"NUMBA_CPU_NAME": "generic", "NUMBA_CPU_FEATURES": "", "NUMBA_OPT": "0"}
-    assembly = _run([sys.executable, "-m", __name__], env=os.environ | generic)
-    loops = [body for _, body in _LOOP.findall(assembly)]
+    loops = _list_loops(width)
     if len(loops) != LOOPS:
         raise ToolError(f"LLVM made {len(loops)} loops of the {LOOPS} of a range row")
-    command = [tool, f"-mtriple={TRIPLE}", f"-mcpu={CPU}", f"-iterations={_ITERATIONS}"]
+    command = [tool, f"-mtriple={TRIPLE}", f"-mcpu={core.name}", f"-iterations={_ITERATIONS}"]
     reports = "".join(_run(command, input=loop) for loop in loops)
     cycles = sum(map(int, re.findall(r"^Total Cycles: +(\d+)", reports, re.MULTILINE)))
-    return cycles / _ITERATIONS / NeonEmitter.widths[0] / CLOCK_HZ
+    return cycles / _ITERATIONS / width / core.clock_hz
+
+
+@functools.cache
+def _list_loops(width: int) -> list[str]:
+    generic = {"NUMBA_CPU_NAME": "generic", "NUMBA_CPU_FEATURES": "", "NUMBA_OPT": "0"}
+    assembly = _run([sys.executable, "-m", __name__, str(width)], env=os.environ | generic)
+    return [body for _, body in _LOOP.findall(assembly)]
 
 
 def _run(command: list[str], **options: Any) -> str:
@@ -99,7 +114,7 @@ def _compile_stages(width: int) -> str:
 
     binding.initialize_all_targets()
     binding.initialize_all_asmprinters()
-    machine = binding.Target.from_triple(TRIPLE).create_target_machine(cpu=CPU, opt=3)
+    machine = binding.Target.from_triple(TRIPLE).create_target_machine(cpu=A55.name, opt=3)
     module = binding.parse_assembly(code)
     module.triple, module.data_layout = TRIPLE, str(machine.target_data)
     for function in module.functions:

@@ -10,7 +10,7 @@ from tmesh.core.golden import fixed
 from tmesh.core.golden.align import AlignReply
 from tmesh.core.golden.sweeps import ColouredLinks
 from tmesh.core.isa.opcodes import SPECTRAL, Opcode
-from tmesh.core.isa.relax import RelaxReply
+from tmesh.core.isa.relax import HYPOTHESES, RelaxReply
 from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray, IntArray
 
 #: So few 2×2 matrices, as for a direction, stay with the golden model, which compiles faster.
@@ -108,3 +108,12 @@ class ModelDevice(GoldenDevice):
             and self._q.min <= x.min(initial=0)
             and x.max(initial=0) <= self._q.max
         )
+
+
+class ThreadedDevice(ModelDevice):
+    """A `model` that spreads even a small RELAX over threads, to check their kernel."""
+
+    def _run_relax(self, operands: Operands) -> RelaxReply:
+        from tmesh.core.tuned.relax import relax
+
+        return relax(*operands, threads=HYPOTHESES)

@@ -28,8 +28,8 @@ from tmesh.core.tuned.short_lanes import choose_emitter
 from tmesh.support.compiled import compiled, compiled_without_gil, inlined
 from tmesh.support.threads import count_threads, spread_jobs
 
-#: The rows times sweeps for which another thread is worth its start.
-_WORK_PER_THREAD = 10_000
+#: A call with fewer steps is over before another thread is worth its start.
+MIN_SHARED_STEPS = 400_000
 
 #: A batch ends once it has so many rows, so that its slots stay in the processor's first cache.
 _BATCH_ROWS = 24
@@ -52,11 +52,12 @@ def relax(
 ) -> RelaxReply:
     """Run a sweep for each entry of `schedule`, as `tmesh.core.golden.relax.relax` does.
 
-    By default, the number of `threads` follows the size of the call, up to ``TMESH_THREADS``.
+    By default, a large call has the `threads` that ``TMESH_THREADS`` allows, and a small one has 1.
     The results are int32, so that a device converts only those that its caller wants.
     """
     bodies, links, rows = framework.bodies, framework.links, framework.rows
-    threads = threads or min(count_threads(), 1 + len(rows) * len(schedule) // _WORK_PER_THREAD)
+    is_large = HYPOTHESES * len(rows) * len(schedule) >= MIN_SHARED_STEPS
+    threads = threads or min(count_threads(), HYPOTHESES if is_large else 1)
     wide, narrow = choose_emitter().widths
     width = narrow if threads * narrow >= HYPOTHESES else wide
     steps, noisy = np.empty(len(rows), STEP), np.full(len(links), noisy)

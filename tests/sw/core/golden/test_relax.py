@@ -4,6 +4,7 @@ import dataclasses
 import os
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 
 import numpy as np
 import pytest
@@ -148,6 +149,31 @@ def test_the_tuned_power_has_the_golden_bits_for_every_logarithm():
         powers = steps.astype(np.int16)
         compiled(raise_records)(powers.view([("lanes", np.int16, width)]))
         assert np.array_equal(powers.view(np.uint16), logarithms.exp(steps))
+
+
+def log_records(records):
+    for record in records:
+        lanes.write(record.lanes, short_lanes.widen(short_lanes.log(lanes.read(record.lanes))))
+
+
+def test_the_tuned_logarithm_has_the_golden_bits_on_both_sides_of_every_step():
+    numbers = (logarithms.exp(np.arange(31 * 32))[:, None] - [0, 1]).ravel()
+    for width in set(short_lanes.choose_emitter().widths):
+        results = numbers.astype(np.int32)
+        compiled(log_records)(results.view([("lanes", np.int32, width)]))
+        assert np.array_equal(results, logarithms.log(numbers))
+
+
+@pytest.mark.parametrize("planar", [0, 1])
+def test_the_fullest_batches_have_the_golden_bits_for_several_callers_at_once(planar):
+    framework, *rest = draw_operands(np.random.default_rng(1), extreme=False, links=60)
+    links = framework.links
+    links["planar"], links["rows"] = planar, np.where(np.arange(60) == 23, 127, 1)
+    operands = Framework(framework.bodies, links, framework.rows[: 59 + 127]), *rest
+    with ThreadPoolExecutor(4) as pool:
+        replies = pool.map(lambda seed: tuned_relax(*operands, seed > 0, seed, threads=4), range(4))
+    for seed, reply in enumerate(replies):
+        np.testing.assert_equal(vars(reply), vars(relax.relax(*operands, seed > 0, seed)))
 
 
 def compare_models(seeds):

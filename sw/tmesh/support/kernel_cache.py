@@ -1,0 +1,119 @@
+"""The cache of compiled kernels on disk. Unlike Numba's own, it also serves a read-only folder."""
+
+import contextlib
+import hashlib
+import inspect
+import logging
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from types import CodeType
+from typing import Any
+
+import numba
+import numpy as np
+from numba.core import caching
+
+from tmesh.support.errors import FileError
+from tmesh.support.files import locate_cache
+
+log = logging.getLogger("tmesh")
+
+#: Why this process has compiled kernels that it could not store.
+failures: list[str] = []
+
+
+def attach_cache(kernel: Any, function: Callable[..., Any]) -> None:
+    """Let Numba's `kernel` of `function` load and store its machine code."""
+    try:
+        kernel._cache = _KernelCache(function)
+    except (FileError, OSError) as error:
+        _report_failure(str(error))
+
+
+def _locate_kernels() -> Path:
+    settings: Any = numba.config
+    return Path(settings.CACHE_DIR or locate_cache() / "numba")
+
+
+def _report_failure(reason: str) -> None:
+    if not failures:
+        log.warning(
+            "compiling kernels without a cache, so each start is slow (%s): set TMESH_CACHE to a "
+            "folder that is writable, or that `tmesh doctor --compile` filled for this processor",
+            reason,
+        )
+    failures.append(reason)
+
+
+class _KernelLocator(caching.UserProvidedCacheLocator):
+    """Names a kernel's folder, without testing whether it can be written."""
+
+    @classmethod
+    def from_function(cls, function: Callable[..., Any], file: str) -> "_KernelLocator":
+        locator, folder = cls(function, file), _locate_kernels() / _hash_dependencies(function)
+        locator._cache_path = str(folder / cls.get_suitable_cache_subpath(file))
+        return locator
+
+    def get_source_stamp(self) -> bytes:
+        """Hash the source. Older versions of Numba take its time, which an image may change."""
+        return hashlib.sha256(Path(self._py_file).read_bytes()).digest()
+
+
+class _KernelFiles(caching.CompileResultCacheImpl):
+    _locator_classes = [_KernelLocator]  # noqa: RUF012
+
+
+class _KernelCache(caching.FunctionCache):
+    """Turns each trouble with a file into a miss. A damaged pickle can raise any exception."""
+
+    _impl_class = _KernelFiles
+
+    def load_overload(self, signature: Any, context: Any) -> Any:
+        try:
+            return super().load_overload(signature, context)
+        except Exception:
+            with contextlib.suppress(OSError):
+                self.flush()
+            return None
+
+    def save_overload(self, signature: Any, code: Any) -> None:
+        try:
+            super().save_overload(signature, code)
+        except Exception as error:
+            _report_failure(f"{_locate_kernels()}: {getattr(error, 'strerror', error)}")
+
+
+def _hash_dependencies(function: Callable[..., Any]) -> str:
+    """Hash the constants that `function` and its helpers read, and the helpers' source files.
+
+    Numba builds all of these into the machine code, but notices a change only in the file of
+    `function` itself. After an update, it would run stale code and might give other bits.
+    """
+    digest, functions = hashlib.sha256(), [function]
+    for caller in functions:
+        for value in _list_globals(caller):
+            if isinstance(value, np.ndarray | np.generic):
+                digest.update(value.tobytes())
+            elif isinstance(value, int | float | tuple):
+                digest.update(f"{value!r},".encode())
+            elif inspect.isfunction(value) and value not in functions:
+                functions.append(value)
+    files = dict.fromkeys(helper.__code__.co_filename for helper in functions)
+    for file in list(files)[1:]:
+        digest.update(Path(file).read_bytes())
+    return digest.hexdigest()[:16]
+
+
+def _list_globals(function: Callable[..., Any]) -> Iterator[object]:
+    """Yield the globals that `function` names, and those of its own package's modules."""
+    names, package = list(_list_names(function.__code__)), function.__module__.partition(".")[0]
+    for value in map(function.__globals__.get, names):
+        if inspect.ismodule(value) and value.__name__.partition(".")[0] == package:
+            yield from map(vars(value).get, names)
+        yield value
+
+
+def _list_names(code: CodeType) -> Iterator[str]:
+    yield from code.co_names
+    for inner in filter(inspect.iscode, code.co_consts):
+        yield from _list_names(inner)
