@@ -13,12 +13,11 @@ from scipy.optimize import least_squares
 
 from tmesh import open_device
 from tmesh.cli.main import main
-from tmesh.core.isa import relax
 from tmesh.simulation.geometry import compute_distances
 from tmesh.simulation.swarm.flights import draw_flight
 from tmesh.simulation.swarm.scores import score_places
 from tmesh.support.errors import SimulationError, ToolError
-from tmesh_lab.experiments.trails import chip_cycles, race, small_core
+from tmesh_lab.experiments.trails import race, small_core
 from tmesh_lab.experiments.trails.cases import to_graph
 from tmesh_lab.experiments.trails.peers import HUBER_WIDTH, Marquardt, RigidTrails
 from tmesh_sim.serial_time import FRAME, BridgedLine
@@ -64,19 +63,11 @@ def test_a_start_of_marquardt_does_not_depend_on_how_many_follow():
     assert np.array_equal(peer.run(19)[0], peer.run(50)[0][:19])
 
 
-def test_a_link_takes_its_rows_but_at_least_four_cycles_or_eight_after_a_clash():
-    links = np.zeros(5, relax.LINK)
-    links["ends"] = [0, 1], [2, 3], [3, 4], [5, 6], [7, 8]
-    links["radios"] = [0, 1], [2, 3], [2, 4], [4, 6], [4, 6]
-    links["rows"] = 30, 1, 5, 5, 5
-    assert chip_cycles.count_link_cycles(links) == 30 + 4 + 8 + 8 + 5
-
-
 def test_the_headline_refers_to_the_fastest_peer():
     step = {race.C: 1.0, race.MODEL: 3.0, race.BOARD: 2.0}
     search = {race.C: 4.0, race.MARQUARDT: 2.0, race.MODEL: 6.0, race.BOARD: 8.0}
     right, fusion = dict.fromkeys(search, 32), {race.MODEL: 20.0, race.BOARD: 10.0}
-    cycles = dict(zip(chip_cycles.SWEEPS, (60, 5, 5, 5), strict=True)) | {"transfers": 25}
+    cycles = dict(zip(race.SWEEPS, (60, 5, 5, 5), strict=True)) | {"transfers": 25}
     rows = race.Race(8, step, step, search, right, 32, fusion, 5.0, cycles).tabulate(math.nan, 3.0)
     assert [x for title, x in rows.items() if "**" in title] == [0.5, 0.25, 2, 0.25, 3, 80, 60]
 

@@ -13,7 +13,7 @@ from tmesh.fusion.trails.recipe import RECIPE
 from tmesh.simulation.swarm.flights import draw_flight
 from tmesh.simulation.swarm.kalman import Epoch, KalmanFilter, filter_flight
 from tmesh.simulation.swarm.scores import score_map, score_places
-from tmesh_lab.experiments.trails import ablations, simulated_missions, speed, tracking
+from tmesh_lab.experiments.trails import ablations, simulated_missions, tracking
 from tmesh_lab.experiments.trails.cases import Plan, to_graph
 from tmesh_lab.experiments.trails.missions import Mission
 from tmesh_lab.experiments.trails.smoother import smooth
@@ -93,15 +93,6 @@ def test_a_recording_is_tracked_beside_the_ekf():
     tracked, acquired, _ = tracking.measure_recorded(plan)
     assert float(tracked["of all ticks, %"]) >= float(acquired["of all ticks, %"])
     assert float(tracked["EKF's, m"]) < 0.35
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("peer", ["the EKF", "GTSAM"])
-def test_a_timed_peer_follows_the_flight(peer):
-    if peer == "GTSAM":
-        pytest.importorskip("gtsam", reason="the extra gtsam is in no lock")
-    [row] = speed.measure_speed(Plan(only=f"tracking 16 drones, beside {peer}"))
-    assert max(float(row["last RMSE, m"]), float(row["peer's, m"])) < 0.2
 
 
 @pytest.mark.slow

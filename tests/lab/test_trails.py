@@ -13,7 +13,7 @@ from tests.sw.node.ros.ports import find_free_ports
 from tmesh.cli.main import app
 from tmesh.support.errors import InvalidInput
 from tmesh_lab.experiments import live
-from tmesh_lab.experiments.trails import ablations, accuracy, floods, speed, stream
+from tmesh_lab.experiments.trails import ablations, accuracy, floods, stream
 from tmesh_lab.experiments.trails.cases import CaseRun, CaseRuns, Plan, SwarmSetup
 
 
@@ -101,20 +101,6 @@ def test_each_ablation_runs_and_rigid_trails_are_less_accurate(monkeypatch):
     ]
     rigid = rows["six bodies for a trail"]
     assert float(rigid["error, m"]) < float(rigid["error, m, without"]) < 0.3
-
-
-@pytest.mark.slow
-def test_the_time_inside_the_core_is_a_part_of_the_whole():
-    step, cost = measure(speed.measure_speed, "step, 7|cost of 7")
-    assert float(step["speed, C = 1"]) > 0
-    assert 0 < float(cost["in the core's commands, %"]) < 100
-
-
-@pytest.mark.slow
-def test_gtsam_started_at_the_truth_stays_there():
-    pytest.importorskip("gtsam", reason="the extra gtsam is in no lock")
-    (row,) = measure(speed.measure_speed, "^7 drones, started")
-    assert row["GTSAM: runs off"] == 0
 
 
 @pytest.mark.long

@@ -182,4 +182,4 @@ def test_a_filled_cache_has_all_kernels_of_a_mission_on_threads(tmp_path):
 
     filled = list_kernels_after("1", "doctor", "--compile")
     assert filled
-    assert list_kernels_after("4", "run", "mission") == filled
+    assert list_kernels_after("4", "run", "mission", "--device", "model") == filled

@@ -28,15 +28,18 @@ TILT_RADIANS = 1e-3
 
 
 class RigidTrails:
-    """A flight's range rows between rigid trails, in the form of lanes.h."""
+    """A flight's range rows between rigid trails, in the form of lanes.h, at each `stride`."""
 
-    def __init__(self, graph: MeasurementGraph) -> None:
-        self.robots, instants, _ = graph.odometry.shape
+    def __init__(self, graph: MeasurementGraph, stride: int = 1) -> None:
+        self.robots = len(graph.odometry)
         self._points = graph.odometry[..., :3] - graph.odometry[..., :3].mean(1, keepdims=True)
         since = np.cumsum(np.pad(graph.move_deviations[..., 0], [(0, 0), (0, 1)])[:, ::-1] ** 2, 1)
         weights = 1 / (graph.range_deviation**2 + since[:, ::-1][graph.pairs].sum(axis=1))
         ends = self._points[graph.pairs.T]
-        self.rows = np.dstack([*ends, graph.ranges, weights]).astype(np.float32, "C")
+        kept = slice((graph.ranges.shape[1] - 1) % stride, None, stride)
+        ends, weights = ends[:, :, kept], weights[:, kept]
+        self.rows = np.dstack([*ends, graph.ranges[:, kept], weights]).astype(np.float32, "C")
+        instants = self.rows.shape[1]
         begins = instants * np.arange(len(graph.pairs))
         self.links = np.column_stack([graph.pairs, begins, begins + instants]).astype(np.int32, "C")
         levers = np.sum(ends[..., :2] ** 2, axis=-1)
@@ -106,7 +109,7 @@ class Marquardt:
     #: stage, and its most iterations. They were tuned for right starts a second, on other flights.
     SETTINGS = 30, HUBER_WIDTH, 1.0, 1e-3, 100
 
-    def __init__(self, graph: MeasurementGraph, rng: np.random.Generator) -> None:
+    def __init__(self, graph: MeasurementGraph, rng: np.random.Generator, stride: int = 1) -> None:
         self._library, robots = _compile("marquardt.c"), len(graph.odometry)
         linked = sparse.csr_array((np.ones(len(graph.pairs)), graph.pairs.T), (robots, robots))
         order = reverse_cuthill_mckee(linked)
@@ -114,7 +117,7 @@ class Marquardt:
         pairs = np.sort(self._ranks[graph.pairs], axis=1)
         ordered = graph.odometry[order], graph.move_deviations[order], pairs
         self._trails = trails = RigidTrails(
-            MeasurementGraph(*ordered, graph.ranges, graph.range_deviation)
+            MeasurementGraph(*ordered, graph.ranges, graph.range_deviation), stride
         )
         self._firsts = np.arange(robots, dtype=np.int32)
         np.minimum.at(self._firsts, pairs[:, 1], pairs[:, 0])
@@ -199,13 +202,3 @@ class FactorGraph:
         """Run Levenberg–Marquardt with GTSAM's defaults, and return the newest places."""
         result = import_gtsam().LevenbergMarquardtOptimizer(self.factors, self.start).optimize()
         return np.array([result.atPose3(key).translation() for key in self.newest])
-
-
-def scatter_odometry(graph: MeasurementGraph, rng: np.random.Generator) -> FloatArray:
-    """Return a random start (n, k, 4): each robot's odometry at a random place and heading."""
-    poses = graph.odometry - graph.odometry.mean(axis=1, keepdims=True) * [1, 1, 1, 0]
-    turns = rng.uniform(-np.pi, np.pi, (len(poses), 1))
-    level = (poses[..., 0] + 1j * poses[..., 1]) * np.exp(1j * turns)
-    turned = np.stack([level.real, level.imag, poses[..., 2], poses[..., 3] + turns], axis=-1)
-    turned[..., :3] += rng.normal(0, START_METRES, (len(poses), 1, 3))
-    return turned

@@ -1,16 +1,18 @@
 """The first part of `tmesh measure speedup`: simulated boards for trails beside software.
 
 Each fusion is simulated once, since 64 robots take minutes. The host's time for a datagram must be
-known before, and comes from the short calls that probe the cycles of a sweep.
+known before, and comes from calls of a single sweep.
 """
 
 import dataclasses
 import functools
 import itertools
 import math
+import os
 import time
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from unittest import mock
 
 import numpy as np
 
@@ -29,16 +31,10 @@ from tmesh.fusion.trails.survey import survey_trails
 from tmesh.simulation.swarm.scores import OFF_METRES, score_places
 from tmesh.support.errors import SimulationError
 from tmesh_lab.experiments.trails.cases import Case, SwarmSetup, to_graph
-from tmesh_lab.experiments.trails.chip_cycles import (
-    ROWS,
-    SWEEPS,
-    TRANSFERS,
-    Call,
-    list_calls,
-    split_cycles,
-)
+from tmesh_lab.experiments.trails.chip_cycles import Call, list_calls, split_cycles
 from tmesh_lab.experiments.trails.peers import FloatRelaxation, Marquardt
 from tmesh_sim.board_time import HostTime, Recording, measure_host, record_call
+from tmesh_sim.engine_cycles import ROWS, SWEEPS, TRANSFERS
 from tmesh_sim.serial_time import time_serial_call
 
 CONFIG, SERIAL = CONFIGS[TrailKind.config], "ulx3s-25f-trail"
@@ -99,6 +95,7 @@ class Race:
         }
 
 
+@mock.patch.dict(os.environ, TMESH_THREADS="1")  # the times are those of the calling thread
 def race_swarm(robots: int, seed: int) -> Race:
     """Time the fusion of an honest flight on the simulated ECPIX-5, and its peers.
 
@@ -175,8 +172,12 @@ def _simulate_board(
     """Simulate the fusion `run` once. Return its calls of RELAX, their shares, and a recording."""
     if not all(count_room(CONFIG, call.framework) for call in planned):
         raise SimulationError(f"the swarm exceeds {TrailKind.config}, which leaves it to the host")
-    probe = functools.partial(split_cycles, calls=planned)
-    shares, probing = record_call(CONFIG, probe)
+
+    def probe(board: Device) -> None:
+        for call in planned:
+            call.repeat(board, 1)
+
+    _, probing = record_call(CONFIG, probe)
     pace = min((measure_host(probing, probe) for _ in range(TURNS)), key=lambda host: host.total)
 
     def run_checked(board: Device) -> list[Call]:
@@ -185,7 +186,7 @@ def _simulate_board(
         return calls
 
     calls, recording = record_call(CONFIG, run_checked, pace)
-    return calls, shares, recording
+    return calls, split_cycles(CONFIG, planned), recording
 
 
 def _check_board(board: Device, value: bytes, expected: bytes, allowed: Iterable[str] = ()) -> None:

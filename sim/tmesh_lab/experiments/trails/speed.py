@@ -1,120 +1,184 @@
-"""The table of speed: `model` beside C and GTSAM in one run, and the cost of large swarms."""
+"""The table of speed: an acquisition and a tracking tick on each computer, beside the peers."""
 
-import functools
-import tracemalloc
-from collections.abc import Callable, Iterator
+import math
+import sys
+from collections.abc import Callable, Iterator, Sequence
+from functools import cached_property, partial
 
-import numpy as np
-
-from tmesh.core.numeric import FloatArray
-from tmesh.fusion import encode_evidence, fuse
-from tmesh.simulation.swarm.scores import OFF_METRES, score_places
-from tmesh.support.errors import SimulationError
+from tmesh.core.config import CoreConfig
+from tmesh.fusion.trails.recipe import RECIPE
+from tmesh.simulation.swarm.flights import draw_flight
+from tmesh.simulation.swarm.missions import FIRST_KEYFRAME, FREE_SECONDS
+from tmesh.support.errors import NotSupported, ToolError
 from tmesh_lab.experiments.fusion import Row
-from tmesh_lab.experiments.trails.cases import Case, Plan, SwarmSetup, format_share, to_graph
-from tmesh_lab.experiments.trails.peers import FactorGraph, FloatRelaxation, scatter_odometry
-from tmesh_lab.experiments.trails.stopwatch import time_call, time_commands
-from tmesh_lab.experiments.trails.tracking_speed import list_tracking_rows
+from tmesh_lab.experiments.trails import peer_times
+from tmesh_lab.experiments.trails.cases import Plan, format_figure
+from tmesh_lab.experiments.trails.computers import (
+    ECPIX_5,
+    K26,
+    KRIA,
+    PI_5,
+    ULX3S,
+    ZU7EV,
+    ZYNQ,
+    ArmHost,
+)
+from tmesh_lab.experiments.trails.tracking_speed import (
+    choose_faults,
+    draw_mission,
+    list_tracking_rows,
+)
+from tmesh_lab.experiments.trails.workload import (
+    FusionSeries,
+    KernelCall,
+    record_acquisition,
+    record_ticks,
+)
 
-#: Honest swarms by their size.
-SWARMS = {
-    7: SwarmSetup(7, 2),
-    16: SwarmSetup(16, 5),
-    64: SwarmSetup(64, 9),
-    160: SwarmSetup(160, 9),
-}
+SIZES = 16, 64, 256
 
-#: Turns of a kernel and its peer, of which the fastest counts.
-TURNS = 7
+#: So many ticks span two checkpoints, before the first audit.
+TICKS = 10
+
+#: The search is an acquisition's first calls of RELAX. Like the peers, it has only range rows.
+_SEARCH = len(RECIPE.search)
+
+
+class TimedSwarm:
+    """The flights of honest robots of one number. Each part is measured when a row needs it."""
+
+    def __init__(self, robots: int, seed: int) -> None:
+        self.robots, self.flight = robots, draw_flight(robots, seed)
+        self._mission = draw_mission(robots, seed, TICKS)
+        self.tracked_flight = self._mission.cut(FIRST_KEYFRAME, FREE_SECONDS + TICKS)
+
+    @cached_property
+    def acquisition(self) -> FusionSeries:
+        return record_acquisition(self.flight, choose_faults(self.robots))
+
+    @cached_property
+    def ticks(self) -> FusionSeries:
+        return record_ticks(self._mission, choose_faults(self.robots))
+
+    @property
+    def search(self) -> Sequence[KernelCall]:
+        return self.acquisition.time_model(1).calls[:_SEARCH]
+
+    @cached_property
+    def float_seconds(self) -> float:
+        """The time of float32 C for the steps of the search."""
+        return peer_times.time_float_step(self.flight) * sum(call.steps for call in self.search)
+
+    @cached_property
+    def marquardt_seconds(self) -> float:
+        return peer_times.time_marquardt(self.flight)
+
+
+#: The titles of a row's two halves, and the function that gives a swarm's figure in each.
+_Titles = tuple[str, str]
+_Measure = Callable[[TimedSwarm], tuple[float, float]]
 
 
 def measure_speed(plan: Plan) -> Iterator[Row]:
-    """Time a step, and whole fusions. Each time is a median over the seeds, unless it says more."""
-    works: list[tuple[str, Callable[[SwarmSetup, range], Row], tuple[int, ...]]] = [
-        ("a step, {} drones", _time_step, (7, 16, 64)),
-        ("{} drones, a random start", functools.partial(_race, at_truth=False), (7, 16)),
-        ("{} drones, started at the truth", functools.partial(_race, at_truth=True), (7, 16, 64)),
-        ("cost of {} drones", _measure_cost, (7, 16, 64, 160)),
-    ]
+    """Time the flights of the first seed. A row whose tool is missing has dashes."""
+    swarms = [TimedSwarm(robots, plan.seeds[0]) for robots in SIZES]
     rows = {
-        name.format(drones): functools.partial(measure_row, SWARMS[drones], plan.seeds)
-        for name, measure_row, sizes in works
-        for drones in sizes
+        name: partial(_measure_row, titles, measure, swarms)
+        for name, titles, measure in _list_rows()
     } | list_tracking_rows(plan.seeds[0])
-    names = plan.select(rows)
-    SWARMS[7].run(range(1))  # compiles
-    for name in names:
+    for name in plan.select(rows):
         yield {"work": name, **rows[name]()}
 
 
-def _time_step(swarm: SwarmSetup, seeds: range) -> Row:
-    """Time a fusion's commands RELAX, beside the C on the same flight.
+def _list_rows() -> Iterator[tuple[str, _Titles, _Measure]]:
+    times = "acquire {}, ms", "track {}, ms"
+    for name, time_series in _list_computers().items():
+        yield name, times, partial(_to_milliseconds, partial(_time_fusions, time_series))
+    for name, time_peer in _PEERS.items():
+        yield f"{name} (measured)", times, partial(_to_milliseconds, time_peer)
+    configs = {engine.name: engine.config for engine in (ULX3S, ECPIX_5, ZYNQ, K26, ZU7EV)}
+    for name, config in configs.items():
+        yield f"`{name}` ties", ("C, {}, MHz", "LM, {}, MHz"), partial(_find_ties, config)
+    for name, config in configs.items():
+        yield f"`{name}` holds", ("acquire {}, %", "track {}, %"), partial(_find_shares, config)
 
-    The first command has only range rows between rigid trails, as the C has.
-    """
-    flight, case = next(swarm.draw_flights(seeds))
-    peer = FloatRelaxation(to_graph(flight), np.random.default_rng(seeds[0]))
-    if _is_off(peer.run(), case):
-        raise SimulationError("the C peer of RELAX misplaces a drone")
-    turns = []
-    for _ in range(TURNS):
-        with time_commands() as (device, calls):
-            fuse(case.trails, case.faults, device)
-        seconds, steps = np.array([call for call in calls if call[1]]).T
-        peer_seconds, _ = time_call(peer.run)
-        turns.append([peer_seconds / peer.steps, seconds[0] / steps[0], sum(seconds) / sum(steps)])
-    in_c, first, all_commands = 1e9 * np.min(turns, axis=0)
+
+def _list_computers() -> dict[str, Callable[[FusionSeries], float]]:
+    """Return the function that gives each computer's seconds, by the name of its row."""
     return {
-        "C, ns": f"{in_c:.2f}",
-        "`model`, ns": f"{first:.2f}",
-        "speed, C = 1": f"{in_c / first:.2f}",
-        "`model` in all phases, ns": f"{all_commands:.2f}",
+        "server, 1 thread (measured)": lambda series: series.time_model(1).seconds,
+        "server, 2 threads (measured)": lambda series: series.time_model(2).seconds,
+        "server + ULX3S 25F (simulated)": ULX3S.estimate_seconds,
+        "server + ECPIX-5 (simulated)": ECPIX_5.estimate_seconds,
+        "server + Zynq-7020 (simulated, assumed clock)": ZYNQ.estimate_seconds,
+        "server + K26 (simulated, assumed clock)": K26.estimate_seconds,
+        "server + ZU7EV (simulated, assumed clock)": ZU7EV.estimate_seconds,
+        "Pi 5, 1 thread (estimated)": partial(_estimate_model, PI_5, threaded=False),
+        "Pi 5, 4 threads (estimated)": partial(_estimate_model, PI_5, threaded=True),
+        "Pi 5 + ECPIX-5 (estimated)": partial(ECPIX_5.estimate_seconds, host=PI_5),
+        "Kria's A53, 1 thread (estimated)": partial(_estimate_model, KRIA, threaded=False),
+        "Kria's A53, 4 threads (estimated)": partial(_estimate_model, KRIA, threaded=True),
+        "Kria's A53 + K26 (estimated, assumed clock)": partial(K26.estimate_seconds, host=KRIA),
     }
 
 
-def _race(swarm: SwarmSetup, seeds: range, *, at_truth: bool) -> Row:
-    """Time the whole of `fuse`, beside GTSAM's optimiser on a finished graph."""
-    runs, rng = [], np.random.default_rng(seeds[0])
-    for flight, case in swarm.draw_flights(seeds):
-        graph = to_graph(flight)
-        start = flight.truth if at_truth else scatter_odometry(graph, rng)
-        ours, _ = time_call(functools.partial(_fuse, case))
-        peer, places = time_call(FactorGraph.from_graph(graph, start).solve)
-        runs.append([ours, peer, _is_off(places, case)])
-    ours, peer, _ = np.median(runs, axis=0)
+_PEERS: dict[str, _Measure] = {
+    "search alone: `model`": lambda swarm: (sum(call.seconds for call in swarm.search), math.nan),
+    "search alone: float32 C": lambda swarm: (swarm.float_seconds, math.nan),
+    "search alone: Levenberg–Marquardt": lambda swarm: (swarm.marquardt_seconds, math.nan),
+    "from the truth: EKF": lambda swarm: (
+        math.nan,
+        peer_times.time_ekf_update(swarm.tracked_flight),
+    ),
+    "from the truth: GTSAM": lambda swarm: (
+        peer_times.time_gtsam_batch(swarm.flight),
+        peer_times.time_gtsam_update(swarm.tracked_flight),
+    ),
+}
+
+
+def _measure_row(titles: _Titles, measure: _Measure, swarms: Sequence[TimedSwarm]) -> Row:
+    try:
+        figures = [measure(swarm) for swarm in swarms]
+    except (NotSupported, ToolError) as error:
+        print(f"tmesh: {error}", file=sys.stderr)
+        figures = [(math.nan, math.nan)] * len(swarms)
     return {
-        "runs": len(runs),
-        "T-MESH, ms": round(1e3 * ours),
-        "GTSAM, ms": round(1e3 * peer),
-        "speed, GTSAM = 1": f"{peer / ours:.1f}",
-        "GTSAM: runs off": sum(bool(is_off) for *_, is_off in runs),
+        title.format(swarm.robots): format_figure(figure, 1 if 0 < figure < 10 else 0)
+        for title, half in zip(titles, zip(*figures, strict=True), strict=True)
+        for swarm, figure in zip(swarms, half, strict=True)
     }
 
 
-def _measure_cost(swarm: SwarmSetup, seeds: range) -> Row:
-    times, inside, sizes = [], 0.0, list[int]()
-    for case in swarm.draw_cases(seeds):
-        with time_commands() as (device, calls):
-            times.append(time_call(functools.partial(fuse, case.trails, case.faults, device))[0])
-        inside += sum(seconds for seconds, _ in calls)
-        sizes += (len(encode_evidence(trail, author)) for author, trail in enumerate(case.trails))
-    tracemalloc.start()
-    fused = fuse(case.trails, case.faults)
-    _, peak_bytes = tracemalloc.get_traced_memory()
-    tracemalloc.stop()
-    return {
-        "time, ms": round(1e3 * np.median(times)),
-        "longest, ms": round(1e3 * max(times)),
-        "in the core's commands, %": format_share(inside / sum(times)),
-        "peak allocation, MB": f"{peak_bytes / 1e6:.1f}",
-        "report, bytes": round(np.median(sizes)),
-        "value, bytes": len(fused.verdict.encoded),
-    }
+def _to_milliseconds(measure: _Measure, swarm: TimedSwarm) -> tuple[float, float]:
+    acquisition, tick = measure(swarm)
+    return 1e3 * acquisition, 1e3 * tick
 
 
-def _fuse(case: Case) -> object:
-    return fuse(case.trails, case.faults).value
+def _time_fusions(
+    time_series: Callable[[FusionSeries], float], swarm: TimedSwarm
+) -> tuple[float, float]:
+    return time_series(swarm.acquisition), time_series(swarm.ticks) / len(swarm.ticks.fusions)
 
 
-def _is_off(places: FloatArray, case: Case) -> bool:
-    return not score_places(dict(enumerate(places)), case.truth)[1] <= OFF_METRES
+def _estimate_model(host: ArmHost, series: FusionSeries, *, threaded: bool) -> float:
+    return host.estimate_seconds(series.time_model(1), threaded=threaded)
+
+
+def _find_ties(config: CoreConfig, swarm: TimedSwarm) -> tuple[float, float]:
+    """Return the MHz at which an engine searches as fast as each peer, if the search fits it."""
+    _, engine = swarm.acquisition.count_engine(config)
+    if any(call is left for call in swarm.search for left in engine.left_over):
+        return math.nan, math.nan
+    megacycles = engine.cycles_after[_SEARCH - 1] / 1e6
+    return megacycles / swarm.float_seconds, megacycles / swarm.marquardt_seconds
+
+
+def _find_shares(config: CoreConfig, swarm: TimedSwarm) -> tuple[float, float]:
+    """Return the per cent of the steps that run on the chip, in an acquisition and in ticks."""
+
+    def find_share(series: FusionSeries) -> float:
+        left_over = sum(call.steps for call in series.count_engine(config)[1].left_over)
+        return 100 - 100 * left_over / sum(call.steps for call in series.time_model(1).calls)
+
+    return find_share(swarm.acquisition), find_share(swarm.ticks)

@@ -1,0 +1,85 @@
+"""The seconds of the peers of trails on an honest flight. One that misplaces a robot gets NaN."""
+
+import functools
+import math
+import multiprocessing
+import os
+from collections.abc import Sequence
+from concurrent.futures import ProcessPoolExecutor
+from unittest import mock
+
+import numpy as np
+
+from tmesh.core.isa.relax import HYPOTHESES
+from tmesh.core.numeric import FloatArray
+from tmesh.simulation.swarm.flights import Flight
+from tmesh.simulation.swarm.kalman import KalmanFilter, list_epochs
+from tmesh.simulation.swarm.scores import OFF_METRES, score_places
+from tmesh_lab.experiments.trails.cases import LARGE, to_graph
+from tmesh_lab.experiments.trails.fixed_lag import FixedLagSmoother
+from tmesh_lab.experiments.trails.peers import FactorGraph, FloatRelaxation, Marquardt
+from tmesh_lab.experiments.trails.stopwatch import time_call
+from tmesh_lab.experiments.trails.workload import TURNS
+
+#: The product's search ends on about every third range, so Levenberg–Marquardt needs no more.
+_STRIDE = 3
+
+#: These variables force OpenBLAS onto slow kernels.
+_BLAS_BRAKES = "OPENBLAS_CORETYPE", "OPENBLAS_L2_SIZE"
+
+
+def time_float_step(flight: Flight) -> float:
+    """Time a step of RELAX in float32 C."""
+    peer = FloatRelaxation(to_graph(flight), np.random.default_rng(0))
+    seconds, places = zip(*(time_call(peer.run) for _ in range(TURNS)), strict=True)
+    return _keep_if_right(min(seconds) / peer.steps, places[0], flight)
+
+
+def time_marquardt(flight: Flight) -> float:
+    """Time a search by Levenberg–Marquardt, from as many random starts as RELAX has."""
+    peer = Marquardt(to_graph(flight), np.random.default_rng(0), _STRIDE)
+    turns = [time_call(functools.partial(peer.run, HYPOTHESES)) for _ in range(TURNS)]
+    seconds, (places, losses) = min(turns, key=lambda turn: turn[0])
+    return _keep_if_right(seconds, places[losses.argmin()], flight)
+
+
+def time_gtsam_batch(flight: Flight) -> float:
+    """Time GTSAM's optimiser from the truth. Beyond `LARGE` robots, it is too slow to be run."""
+    if len(flight.truth) > LARGE:
+        return math.nan
+    graph = FactorGraph.from_graph(to_graph(flight), flight.truth)
+    return _keep_if_right(*time_call(graph.solve), flight)
+
+
+def time_gtsam_update(flight: Flight) -> float:
+    """Time an update of GTSAM's fixed-lag smoother."""
+    smoother = FixedLagSmoother(flight.truth[:, 0], flight.sensor, flight.drift)
+    _, *epochs = list_epochs(flight)
+    updates = (functools.partial(smoother.solve, smoother.prepare(epoch)) for epoch in epochs)
+    return _take_median([time_call(update) for update in updates], flight)
+
+
+def time_ekf_update(flight: Flight) -> float:
+    """Time an update of the EKF in a new process, with one thread and the best kernels of BLAS."""
+    free = {name: value for name, value in os.environ.items() if name not in _BLAS_BRAKES}
+    with (
+        mock.patch.dict(os.environ, free, clear=True, OPENBLAS_NUM_THREADS="1"),
+        ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as pool,
+    ):
+        return pool.submit(_time_ekf, flight).result()
+
+
+def _time_ekf(flight: Flight) -> float:
+    kalman = KalmanFilter(flight.truth[:, 0], flight.sensor, flight.drift)
+    updates = (functools.partial(kalman.advance, epoch) for epoch in list_epochs(flight))
+    return _take_median([time_call(update) for update in updates], flight)
+
+
+def _take_median(updates: Sequence[tuple[float, FloatArray]], flight: Flight) -> float:
+    seconds, poses = zip(*updates, strict=True)
+    return _keep_if_right(float(np.median(seconds)), poses[-1][:, :3], flight)
+
+
+def _keep_if_right(seconds: float, places: FloatArray, flight: Flight) -> float:
+    _, worst = score_places(dict(enumerate(places)), flight.truth[:, -1])
+    return seconds if worst <= OFF_METRES else math.nan
