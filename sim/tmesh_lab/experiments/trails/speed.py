@@ -40,6 +40,9 @@ SIZES = 16, 64, 256
 #: So many ticks span two checkpoints, before the first audit.
 TICKS = 10
 
+#: The ticks before them. Robots that the first map missed join there, by a further acquisition.
+_JOINING_TICKS = 5
+
 #: The search is an acquisition's first calls of RELAX. Like the peers, it has only range rows.
 _SEARCH = len(RECIPE.search)
 
@@ -49,7 +52,7 @@ class TimedSwarm:
 
     def __init__(self, robots: int, seed: int) -> None:
         self.robots, self.flight = robots, draw_flight(robots, seed)
-        self._mission = draw_mission(robots, seed, TICKS)
+        self._mission = draw_mission(robots, seed, _JOINING_TICKS + TICKS)
         self.tracked_flight = self._mission.cut(FIRST_KEYFRAME, FREE_SECONDS + TICKS)
 
     @cached_property
@@ -58,7 +61,7 @@ class TimedSwarm:
 
     @cached_property
     def ticks(self) -> FusionSeries:
-        return record_ticks(self._mission, choose_faults(self.robots))
+        return record_ticks(self._mission, choose_faults(self.robots), _JOINING_TICKS)
 
     @property
     def search(self) -> Sequence[KernelCall]:

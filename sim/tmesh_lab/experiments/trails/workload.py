@@ -118,12 +118,12 @@ def record_acquisition(flight: Flight, faults: int) -> FusionSeries:
     return FusionSeries([functools.partial(fuse, flight.to_trails(), faults)])
 
 
-def record_ticks(flight: Flight, faults: int) -> FusionSeries:
-    """Return the ticks that follow a flight's first map, one for each keyframe."""
+def record_ticks(flight: Flight, faults: int, skipped: int) -> FusionSeries:
+    """Return a tick for each keyframe after a flight's first map, but for the first `skipped`."""
     replay, ticks = itertools.islice(flight.replay(), FIRST_KEYFRAME, None), []
     fused = fuse(next(replay), faults)
     for trails in replay:
         previous, fused = fused, fuse(trails, faults, previous=fused)
         # Each trail now holds its report, which a shallow copy keeps while the trail records on.
         ticks.append(functools.partial(fuse, [*map(copy.copy, trails)], faults, previous=previous))
-    return FusionSeries(ticks)
+    return FusionSeries(ticks[skipped:])
