@@ -46,7 +46,7 @@ def test_an_estimate_adds_chip_link_python_and_the_calls_that_the_chip_left(monk
     work = HostWork(10, [KernelCall(100, 1, None), KernelCall(10**9, 40, None)])
     engine = SimpleNamespace(cycles=5e8, sent=3, received=1, exchanges=7)
     series = SimpleNamespace(count_engine=lambda _: (work, engine))
-    board = computers.LinkedEngine("k26-trail", 1e8, 0.5, 1)
+    board = computers.FpgaSetup("k26-trail", 1e8, 0.5, 1)
     host = computers.ArmHost(small_core.A76, 2)
     assert board.estimate_seconds(series) == 5 + 2 + 7 + 51
     assert board.estimate_seconds(series, host) == pytest.approx(5 + 2 + 7 + 20 + 3 + 40)

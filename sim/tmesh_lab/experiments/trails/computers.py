@@ -41,7 +41,7 @@ PI_5, KRIA = ArmHost(A76, 2.5), ArmHost(A53, 12)
 
 
 @dataclasses.dataclass(frozen=True)
-class LinkedEngine:
+class FpgaSetup:
     """An engine with its link. Host, link and chip are assumed never to work at the same time."""
 
     name: str  #: of its configuration
@@ -63,9 +63,9 @@ class LinkedEngine:
         return on_host + link + engine.cycles / self.clock_hz
 
 
-ULX3S = LinkedEngine("ulx3s-25f-trail", CONFIGS["ulx3s-25f-trail"].clock_hz, 10 / 3e6, 3e-3)
-ECPIX_5 = LinkedEngine("ecpix5-trail", CONFIGS["ecpix5-trail"].clock_hz, 8 / 1e9)
-ZYNQ, K26, ZU7EV = map(LinkedEngine, ("zynq7020-trail", "k26-trail", "zu7ev-trail"))
+ULX3S = FpgaSetup("ulx3s-25f-trail", CONFIGS["ulx3s-25f-trail"].clock_hz, 10 / 3e6, 3e-3)
+ECPIX_5 = FpgaSetup("ecpix5-trail", CONFIGS["ecpix5-trail"].clock_hz, 8 / 1e9)
+ZYNQ, K26, ZU7EV = map(FpgaSetup, ("zynq7020-trail", "k26-trail", "zu7ev-trail"))
 
 
 @functools.cache
