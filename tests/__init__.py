@@ -1,0 +1,1 @@
+"""The tests. Without this file, the package `tests` that PYNQ installs would hide them."""
