@@ -107,10 +107,16 @@ def test_understated_noise_points_to_calibration(metres: float, is_hinted: bool,
 
 
 def test_a_short_log_says_what_it_cannot_tell_and_keeps_a_stated_step() -> None:
-    calibration = fuse(Drive(seconds=15).to_rows(), "--calibrate --step 0.75")["calibration"]
-    assert calibration["step"] == 0.75
-    assert "drift.degrees" in calibration["limits"][0]
-    assert "the ranges' scale" in calibration["limits"][1]
+    short, long = (
+        fuse(Drive(seconds=seconds).to_rows(), "--calibrate --step 0.75")["calibration"]
+        for seconds in (10, 120)
+    )
+    assert short["step"] == long["step"] == 0.75
+    assert "drift.degrees" in short["limits"][0]
+    assert short["drift"]["degrees"] >= Drive.degrees / 1.5
+    assert short["drift"]["scale"] > 2 * long["drift"]["scale"]
+    assert "the ranges' scale" in short["limits"][1]
+    assert not any("drift." in limit or "sensor.metres" in limit for limit in long["limits"])
 
 
 @pytest.mark.parametrize("drive", [Drive(seconds=1, hertz=1), Drive(1, 5), Drive(2, 9, parked=2)])

@@ -103,7 +103,8 @@ def estimate_noise(
         Sensor(**_select_fields(fields, "sensor", ALL_SENSOR_LIMITS)),
         Drift(**_select_fields(fields, "drift", DRIFT_LIMITS)),
         step,
-        {name: math.exp(fit.spreads[name]) for name in fit.sigmas},
+        # The printed `drift.scale` is no estimate of a σ, but the uncertainty of the scales.
+        {name: math.exp(fit.spreads[name]) for name in fit.sigmas if name != "drift.scale"},
         dict(sorted(zip(graph.scales, drift.known_scale * scales, strict=True))),
         anchored,
         unchecked,

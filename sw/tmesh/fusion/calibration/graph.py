@@ -58,6 +58,9 @@ _FACTOR = np.dtype(
     ]
 )
 
+#: The least prior σ of an odometry's scale. A few scales that agree by chance prove nothing.
+_MIN_SCALE_PRIOR = 0.03
+
 #: With this sensor, a row's variance is that of rounding and interpolation alone.
 _EXACT = Sensor(0, 0, bearing_degrees=0, position_metres=0, height_metres=0)
 
@@ -72,6 +75,7 @@ class WindowGraph:
         priors = np.zeros(len(self._constants), _FACTOR)
         priors["source"] = [source for source, *_ in self._constants]
         priors["terms"][:, 0], priors["signs"] = [*self._constants.values()], 1
+        priors["variance"][priors["source"] == NoiseSource.SCALE] = _MIN_SCALE_PRIOR**2
         self.factors = np.concatenate([*parts, priors])
         #: For each agent, the index of s, where 1 + s times its odometry is the true distance.
         self.scales = {
