@@ -283,12 +283,12 @@ class Avx2Emitter(X86Emitter):
 
     def _look_up_powers(self, octave: Any) -> Any:
         """Emit 2^octave byte by byte, or 0 for a negative octave."""
-        in_both_bytes = self.builder.mul(octave, self.short(0x0101))
-        index = self.builder.xor(in_both_bytes, self.short(8 << 8))  # the upper byte starts at 2⁸
         octets = ir.VectorType(_I8, 32)
+        lower = self.builder.bitcast(octave, octets)
+        in_both_bytes = self._shuffle(lower, lower, [n & ~1 for n in range(32)])
+        index = self.builder.xor(in_both_bytes, octets(16 * [0, 8]))  # the upper byte starts at 2⁸
         table = octets(2 * [1, 2, 4, 8, 16, 32, 64, 128, *bytes(8)])
-        powers = self._apply("pshuf.b", octets, table, self.builder.bitcast(index, octets))
-        return self.builder.bitcast(powers, self.short)
+        return self.builder.bitcast(self._apply("pshuf.b", octets, table, index), self.short)
 
 
 class Avx512Emitter(X86Emitter):
