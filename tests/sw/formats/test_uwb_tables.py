@@ -74,15 +74,32 @@ def check_log(log: TrailLog, start: float = 0, pose=locate) -> str:
         "initiator,responder,Range (m)",
         "robot,peer,dis",
         "agent,header.frame_id,range",
+        "source,destination,uwb_range",
+        "tag_mac,anchor_mac,range_raw",
     ],
 )
 def test_the_usual_titles_name_both_ends(titles: str) -> None:
     check_log(read(write_odometry(), write_ranges(f"time,{titles}")))
 
 
+@pytest.mark.parametrize("titles", ["sender,receiver", "uav_id,target", "agent,module", "id1,id2"])
+def test_known_ids_name_the_ends_under_any_title(titles: str) -> None:
+    notes = check_log(read(write_odometry(), write_ranges(f"time,{titles},range")))
+    assert "as its ids are known" in notes
+
+
+def test_a_flag_is_no_end_although_its_numbers_are_radios() -> None:
+    ranges = write("r1_uwb.csv", "time,nlos,target,range", [(t, 0, 2, 5) for t in TIMES])
+    log = read(write_odometry(), ranges, radios={f"{r}": f"r{r}" for r in ROBOTS})
+    assert {(entry.robot, entry.target) for entry in log.entries if entry.target} == {("r1", "r2")}
+
+
 @pytest.mark.parametrize(
     "title",
     [
+        "r{}",
+        "r{}.range",
+        "uwb_range_{}",
         "range_r{}",
         "dist_to_r{}_mm",
         "r{}_range (mm)",
@@ -111,8 +128,37 @@ def test_an_exported_array_has_the_id_beside_each_range() -> None:
 
 
 @pytest.mark.parametrize(
+    ("titles", "cells"),
+    [
+        ("id1,range1,id2,range2", "{0},{2},{1},{3}"),
+        ("anchor1_id,anchor2_id,anchor1_dist,anchor2_dist", "{},{},{},{}"),
+        ("field.ids0,field.ids1,field.ranges0,field.ranges1", "{},{},{},{}"),
+        ("anchor_ids,distances", """"['{}', '{}']","({}, {})\""""),
+    ],
+)
+def test_a_list_of_ids_beats_the_index_of_the_ranges(titles: str, cells: str) -> None:
+    rows = []
+    for t, r in SAMPLES:
+        metres = {f"r{p}": measure(t, r, p) for p in ROBOTS if p != r}
+        rows.append((t, f"r{r}", cells.format(*metres, *metres.values())))
+    check_log(read(write_odometry(), write("uwb.csv", f"time,agent,{titles}", rows)))
+
+
+@pytest.mark.parametrize("frame", ["/r{}", "r{}/uwb"])
+def test_a_frame_in_a_table_stands_for_its_robot(frame: str) -> None:
+    check_log(read(write_odometry(), write_ranges(name=frame.format)))
+
+
+@pytest.mark.parametrize(
     ("logged", "stated"),
-    [("1{}", "1{}"), ("0x6E5{}", "2824{}"), ("6e5{}", "0x6E5{}"), ("00{}", "{}"), ("R_0{}", "")],
+    [
+        ("1{}", "1{}"),
+        ("0x6E5{}", "2824{}"),
+        ("6e5{}", "0x6E5{}"),
+        ("00{}", "{}"),
+        ("R_0{}", ""),
+        ("de:ca:00:0{}", "0xDECA000{}"),
+    ],
 )
 def test_a_radio_finds_its_robot_in_any_spelling(logged: str, stated: str) -> None:
     radios = {stated.format(r): f"r{r}" for r in ROBOTS if stated}
@@ -286,11 +332,13 @@ def test_odometry_in_utm_gets_a_nearer_origin() -> None:
 
 
 def test_the_command_blames_the_table_of_ranges_and_its_advice_spares_the_odometry(capsys) -> None:
-    paths = write_odometry(header="time,id,x,y,yaw"), write_ranges("time,agent,id,range")
+    radios = {f"1{r}": f"r{r}" for r in ROBOTS}
+    ranges = write_ranges("time,agent,id,range", name="1{}".format)
+    paths = write_odometry(header="time,id,x,y,yaw"), ranges
     assert main(["fuse", *map(str, paths)]) != 0
     [old] = re.findall(r"uwb.csv: line 1: .* --rename '(.*)=target'", capsys.readouterr().err)
     for name in (old.replace("OLD", "id"), "id"):
-        check_log(read(*paths, rename={name: "target"}))
+        check_log(read(*paths, rename={name: "target"}, radios=radios))
 
 
 def test_a_renamed_frame_does_not_turn_odometry_into_sightings() -> None:

@@ -2,19 +2,21 @@
 
 import re
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from dataclasses import replace
 from typing import NamedTuple
 
+from tmesh.formats.ids import normalise_id
 from tmesh.formats.sighting_columns import find_ends
-from tmesh.formats.table import Column, Table
+from tmesh.formats.table import Column, Row, Table
 from tmesh.formats.trails.roster import PEER_KEYS, RADIO_KEYS, RANGE_KEYS
 from tmesh.formats.units import split_length_unit
 
 #: Titles that name their peer, such as ``range_r2``, ``dis_arr[3]``, ``d0`` and ``A1_dist``.
 _PEER_TITLE = re.compile(
-    r"(?i)(?:.*[./])?(?:"
+    r"(?i)(?:.*[./])?(?:uwb[ _])?(?:"
     r"(?:ranges?|distances?|dist|dis_arr|dis|d(?=_?a?\d))(?:[ _]to)?(?:[ _.\[]|(?=a?\d))([\w-]+)\]?"
-    r"|(\w*\d)[ _](?:range|distance|dist))"
+    r"|(\w*\d)[ _./](?:range|distance|dist))"
 )
 
 #: A title with one of these words describes a range or a wheel, and names no peer.
@@ -22,6 +24,11 @@ _NO_PEER = re.compile(
     r"(?i)(?<![a-z])(min|max|std|stddev|sigma|var|variance|cov|err|error|bias|rate|raw|gt|true"
     r"|truth|filtered|total|travell?ed|valid|status|quality|rssi|left|right)(?![a-z])"
 )
+
+#: Small numbers may be ids by chance, unless their title has one of these words.
+_ID_TITLE = re.compile(r"(?i)id\b|id[_\d]|mac|addr|node|robot|uav|drone|radio")
+
+_ARRAY = re.compile(r"[(\[](.*)[)\]]")
 
 
 class RangeColumn(NamedTuple):
@@ -44,6 +51,37 @@ def find_range_columns(table: Table, has_pose: bool) -> tuple[Column | None, lis
     return own, ranges[:1] if target else ranges
 
 
+def list_id_columns(table: Table, is_known: Callable[[str], bool]) -> Iterator[Column]:
+    """Yield the columns in which most cells are known ids."""
+    rows = table.rows[:: 1 + len(table.rows) // 200]
+    for column in table.columns:
+        ids = [normalise_id(row.cells[column.position]) for row in rows]
+        ids = [name for name in ids if not name.isdecimal() or _ID_TITLE.search(column.title)]
+        if 2 * sum(map(is_known, ids)) > len(rows):
+            yield column
+
+
+def spread_arrays(table: Table) -> Table:
+    """Give each element a column, where cells of ranges or peers are lists like ``[4.1, 0]``."""
+    for column in table.columns:
+        if _name_field(column) not in (*RANGE_KEYS, *PEER_KEYS, "ids"):
+            continue
+        matches = [_ARRAY.fullmatch(row.cells[column.position]) for row in table.rows]
+        if 2 * sum(map(bool, matches)) > len(matches):
+            arrays = [re.findall(r"[^\s,;'\"]+", match[1]) if match else [] for match in matches]
+            start, size = max(len(row.cells) for row in table.rows), max(map(len, arrays))
+            rows = [
+                Row(line, [*cells, *[""] * (start - len(cells)), *own, *[""] * (size - len(own))])
+                for (line, cells), own in zip(table.rows, arrays, strict=True)
+            ]
+            name, unit = split_length_unit(column.title)
+            titles = (f"{name}[{k}]{'_' * bool(unit)}{unit}" for k in range(size))
+            added = [Column.from_title(*pair) for pair in enumerate(titles, start)]
+            table = replace(table, columns=[*table.columns, *added], rows=rows)
+            table = table.drop_columns([column])
+    return table
+
+
 def _pair_columns(table: Table, target: Column | None, has_pose: bool) -> Iterator[RangeColumn]:
     """Pair each range with the `target`, or else with a peer's id in the same part of a message."""
     parts = defaultdict[str, dict[str, Column]](dict)
@@ -62,8 +100,19 @@ def _pair_columns(table: Table, target: Column | None, has_pose: bool) -> Iterat
 
 
 def _list_titled_columns(table: Table) -> Iterator[RangeColumn]:
+    """Yield the ranges whose titles have a peer. A column such as ``id2`` replaces that peer."""
+    by_name = {_name_field(column): column for column in table.columns}
     for column in table.columns:
         title, unit = split_length_unit(column.title)
         match = _PEER_TITLE.fullmatch(title)
         if match and not _NO_PEER.search(peer := match[1] or match[2]):
-            yield RangeColumn(column._replace(key="range", unit=unit), peer)
+            index = peer.casefold().replace("_", "")
+            names = (n for key in (*PEER_KEYS, "id", "ids") for n in (key + index, index + key))
+            ids = next((by_name[name] for name in names if name in by_name), peer)
+            yield RangeColumn(column._replace(key="range", unit=unit), ids)
+
+
+def _name_field(column: Column) -> str:
+    """Return the letters and digits of a title's last part, without its unit."""
+    title = split_length_unit(column.title)[0].casefold()
+    return re.sub(r".*[./](?!\d+$)|[\W_]", "", title)

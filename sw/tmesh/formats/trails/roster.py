@@ -9,16 +9,22 @@ from tmesh.formats.trails.entries import Entry
 from tmesh.support.errors import InvalidInput
 
 
-def _list_keys(nouns: str) -> tuple[str, ...]:
-    return tuple(
-        noun + end for noun in nouns.split() for end in ("id", "ids", "", "addr", "address")
-    )
+def _join_words(firsts: str, lasts: str) -> tuple[str, ...]:
+    return tuple(first + last for first in firsts.split(",") for last in lasts.split(","))
 
+
+_ENDINGS = "id,ids,,addr,address,mac,name"
 
 #: The usual names of a range and its ends, as keys of columns and of fields, in order of priority.
-RANGE_KEYS = ("range", "distance", "dist", "dis", "ranges", "distances", "disarr")
-PEER_KEYS = _list_keys("target to peer anchor beacon responder remote neighbour neighbor dst dest")
-RADIO_KEYS = _list_keys("from tag initiator requester source src")
+RANGE_KEYS = (
+    *_join_words(",uwb,measured,raw", "range,distance,dist,dis,ranges,distances,disarr"),
+    *_join_words("range,distance,dist", "raw"),
+)
+PEER_KEYS = _join_words(
+    "target,to,peer,anchor,beacon,responder,remote,neighbour,neighbor,dst,dest,destination",
+    _ENDINGS,
+)
+RADIO_KEYS = _join_words("from,tag,initiator,requester,source,src", _ENDINGS)
 
 #: The most ids that a roster remembers, since a live topic may name any number.
 _MAX_IDS = 4096
@@ -36,7 +42,7 @@ class Roster:
         robots: Collection[str],
         radios: Mapping[str, str],
         anchors: Collection[str],
-        find_robot: Callable[[str], str | None] = lambda name: None,
+        find_robot: Callable[[str], str | None],
     ) -> None:
         self.robots, self._anchors, self._find_robot = robots, anchors, find_robot
         self._radios = {radio: self._name_carrier(robot) for radio, robot in radios.items()}
@@ -64,6 +70,10 @@ class Roster:
         if is_anchor or (self._radios and radio.isdigit()):  # radios have their own numbers
             return name_fixed_radio(radio, self.robots)
         return self._find_robot(radio) or radio
+
+    def knows(self, name: str) -> bool:
+        """Tell whether `name` stands for a robot, a stated radio or an anchor, in any spelling."""
+        return _simplify_id(name) in self._spellings or bool(self._find_robot(name))
 
     def list_notes(self) -> Iterator[str]:
         """Tell which ids were merged, and which of the user's radios never occurred."""
@@ -117,6 +127,6 @@ def admit_entry(entry: Entry, robots: Container[str]) -> Entry | None:
 def _simplify_id(name: str) -> str:
     """Reduce the spellings of an id to one: ``UAV_01`` is ``uav1``, and ``0x1A`` is ``26``."""
     name = name.casefold()
-    if re.fullmatch(r"0x[0-9a-f]{1,16}|(?=.*[a-f])[0-9a-f]{4}", name):
-        return str(int(name, 16))
+    if re.fullmatch(r"0x[0-9a-f]{1,16}|(?=.*[a-f])([0-9a-f]{2}:?[0-9a-f]{2}:?){1,4}", name):
+        return str(int(name.replace(":", ""), 16))
     return re.sub(r"(?<=[a-z])[ _-](?=\d)|(?<!\d)0+(?=\d)", "", name)

@@ -6,7 +6,7 @@ The cells that a row fills tell what it holds, so one table may mix all five.
 import itertools
 import math
 from collections import defaultdict
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, replace
 from pathlib import Path
 
@@ -31,10 +31,16 @@ from tmesh.formats.table import Column, Row, Table, list_titles
 from tmesh.formats.trails.assembly import build_log
 from tmesh.formats.trails.entries import INVALID, Entry, Sort
 from tmesh.formats.trails.log import TrailLog
-from tmesh.formats.trails.range_columns import RangeColumn, find_range_columns
+from tmesh.formats.trails.range_columns import (
+    RangeColumn,
+    find_range_columns,
+    list_id_columns,
+    spread_arrays,
+)
 from tmesh.formats.trails.roster import Roster
 from tmesh.formats.trails.table_times import find_time_columns, read_row_times
 from tmesh.formats.trails.yaw_unit import infer_yaw_unit
+from tmesh.formats.units import split_length_unit
 from tmesh.support.errors import InvalidInput
 
 #: The required and the optional keys of each quantity but the orientation.
@@ -106,7 +112,7 @@ def holds_trails(tables: Sequence[Table], options: ReadOptions) -> bool:
 
 def has_measurements(table: Table) -> bool:
     """Tell whether a table has a column that a trail can use."""
-    return bool(_find_columns(table).numbers)
+    return bool(_find_columns(spread_arrays(table)).numbers)
 
 
 def read_tables(
@@ -114,6 +120,7 @@ def read_tables(
 ) -> TrailLog:
     """Read the rows of all `tables` together. `anchors` are the ids of the surveyed anchors."""
     sheets, skips, entries = _find_sheets(tables, options), SkipCounter(), list[Entry]()
+    sheets = _find_ends_by_ids(sheets, options.radios, anchors)
     for sheet, times in zip(
         sheets, read_row_times([(s.table, s.robot) for s in sheets]), strict=True
     ):
@@ -121,7 +128,7 @@ def read_tables(
         entries += _read_rows(_settle_units(sheet, times, options.angles), times, skips)
     entries = _assign_robots(entries, tables, options.radios)
     robots = {entry.robot for entry in entries if entry.sort == "odometry"}
-    roster = Roster(robots, options.radios if robots else {}, anchors)
+    roster = _build_roster(robots, options.radios if robots else {}, anchors)
     # A robot and a radio may have one number. The title tells which of them a column means.
     of_robots = {s.table.path for s in sheets if not s.robot or s.robot.key in AGENT_KEYS}
     for index, entry in enumerate(entries):
@@ -131,6 +138,40 @@ def read_tables(
     note_similar_names(tables[0], "ids", {*robots, *(e.target for e in entries if e.target)})
     notes = [*merge_notes({table.path: table.notes for table in tables}), *roster.list_notes()]
     return build_log(tables[0].path, entries, notes, skips)
+
+
+def _build_roster(robots: Set[str], radios: Mapping[str, str], anchors: Collection[str]) -> Roster:
+    """Return a roster in which a frame, such as ``uav1/uwb``, stands for its robot."""
+    return Roster(
+        robots, radios, anchors, lambda frame: min(robots & {*frame.split("/")}, default=None)
+    )
+
+
+def _find_ends_by_ids(
+    sheets: Sequence[_Sheet], radios: Collection[str], anchors: Collection[str]
+) -> list[_Sheet]:
+    """Find the ends of ranges that no usual title names, by the ids that are known otherwise."""
+    posed = [(s.table, s.robot) for s in sheets if s.robot and s.quantities["orientation"]]
+    robots = {row.cells[column.position] for table, column in posed for row in table.rows}
+    roster, completed = _build_roster(robots - {""}, {}, {*radios, *anchors}), []
+    for sheet in sheets:
+        titles = {} if sheet.ranges or sheet.quantities["point"] else _suggest_titles(sheet, roster)
+        for old, new in titles.items():
+            sheet.table.add_note(f"column {quote_cell(old)} is read as {new}, as its ids are known")
+        completed.append(_find_columns(sheet.table.rename_columns(titles)) if titles else sheet)
+    return completed
+
+
+def _suggest_titles(sheet: _Sheet, roster: Roster) -> dict[str, str]:
+    """Map the titles of unused columns to usual ones, if they are ids or their cells are."""
+    unused = sheet.table.drop_columns(filter(None, [sheet.robot, sheet.target, *sheet.numbers]))
+    peers = [c.title for c in unused.columns if roster.knows(split_length_unit(c.title)[0])]
+    if peers and not sheet.target:
+        return {title: f"range_{title}" for title in peers}
+    roles = ["target"] * (not sheet.target) + ["tag"] * (not sheet.robot)  # the peer comes last
+    ends = [column.title for column in list_id_columns(unused, roster.knows)]
+    fits = sheet.quantities["range"] and len(ends) <= len(roles)
+    return dict(zip(ends[::-1], roles, strict=False)) if fits else {}
 
 
 def _assign_robots(
@@ -165,7 +206,7 @@ def _check_owners(entries: Sequence[Entry], owners: Mapping[Path, str]) -> None:
 
 
 def _find_sheets(tables: Sequence[Table], options: ReadOptions) -> list[_Sheet]:
-    sheets = [*map(_find_columns, tables)]
+    sheets = [_find_columns(spread_arrays(table)) for table in tables]
     if "target" not in options.rename.values() or any(
         s.is_odometry(row) for s in sheets for row in s.table.rows
     ):
