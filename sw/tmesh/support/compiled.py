@@ -48,15 +48,20 @@ def compiled(function: Callable[P, R], *, nogil: bool = False) -> Callable[P, R]
 
         from tmesh.support.kernel_cache import attach_cache
 
-        with _lock:
-            while _new_helpers:
-                numba.extending.register_jitable(**_HELPER_OPTIONS)(_new_helpers.pop())
+        while _new_helpers:
+            numba.extending.register_jitable(**_HELPER_OPTIONS)(_new_helpers.pop())
         kernel = numba.njit(nogil=nogil, **_OPTIONS)(function)
         attach_cache(kernel, function)
         return kernel
 
+    @functools.cache
+    def share_kernel() -> Callable[..., R]:
+        # Threads miss a `functools.cache` together, and each would compile a kernel of its own.
+        with _lock:
+            return build_kernel()
+
     @functools.wraps(function)
     def call(*arguments: P.args, **named: P.kwargs) -> R:
-        return build_kernel()(*arguments, **named)
+        return share_kernel()(*arguments, **named)
 
     return call

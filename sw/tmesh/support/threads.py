@@ -26,13 +26,14 @@ def spread_jobs(run: Callable[[T], None], jobs: Sequence[T], threads: int) -> No
 
     The threads end with the call. So callers share nothing, and a forked process inherits no pool.
     """
-    waiting, errors, helpers = iter(jobs), list[Exception](), []
+    waiting, errors, helpers = iter(jobs), list[BaseException](), []
 
     def run_waiting() -> None:
         try:
             for job in waiting:
-                run(job)
-        except Exception as error:
+                if not errors:
+                    run(job)
+        except BaseException as error:  # Ctrl-C too must wait for the other threads
             errors.append(error)
 
     for _ in range(min(threads, len(jobs)) - 1):

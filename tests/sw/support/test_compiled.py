@@ -4,9 +4,13 @@ import errno
 import importlib
 import os
 import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
 import pytest
+
+from tmesh.support.compiled import compiled
 
 KERNEL = """
 from . import helpers
@@ -91,3 +95,11 @@ def test_a_read_only_cache_serves_its_kernels_and_a_miss_is_reported_once(
     [message] = caplog.messages
     assert "without a cache" in message
     assert "Read-only file system" in message
+
+
+def test_threads_that_make_the_first_call_together_compile_one_kernel(monkeypatch):
+    attached = mock.Mock(side_effect=lambda *_: time.sleep(0.05))  # no cache, and a slow disk
+    monkeypatch.setattr("tmesh.support.kernel_cache.attach_cache", attached)
+    with ThreadPoolExecutor(4) as pool:
+        assert list(pool.map(compiled(lambda x: 2 * x), range(4))) == [0, 2, 4, 6]
+    attached.assert_called_once()

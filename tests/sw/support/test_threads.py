@@ -2,6 +2,7 @@
 
 import os
 import threading
+import time
 from unittest import mock
 
 import pytest
@@ -33,6 +34,23 @@ def test_the_error_of_another_thread_reaches_the_caller():
 
     with pytest.raises(MemoryError):
         spread_jobs(fail_elsewhere, range(2), 2)
+
+
+def test_control_c_starts_no_further_job_and_leaves_no_thread():
+    barrier, caller, done = threading.Barrier(2, timeout=60), threading.current_thread(), []
+
+    def interrupt_caller(job):
+        if job < 2:
+            barrier.wait()
+        if threading.current_thread() is caller:
+            raise KeyboardInterrupt
+        time.sleep(0.05)
+        done.append(threading.current_thread())
+
+    with pytest.raises(KeyboardInterrupt):
+        spread_jobs(interrupt_caller, range(100), 2)
+    assert 0 < len(done) < 99
+    assert not done[0].is_alive()
 
 
 def test_the_caller_runs_all_jobs_if_no_thread_starts():
