@@ -1,11 +1,13 @@
 """The link to an engine in the host's own SoC, through Xilinx's AXI DMA and PYNQ's driver."""
 
 import asyncio
+import contextlib
+import os
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import IO, Any
+from typing import Any
 
 import numpy as np
 
@@ -44,7 +46,7 @@ class DmaLink:
         require_package("pynq", "pynq", "the engine in a SoC")
         self.name, self._path = f"pynq:{bitstream}", Path(bitstream).absolute()
         self.bits, self._timeout = bits, timeout
-        self._lock: IO[bytes] | None = None
+        self._lock = contextlib.ExitStack()
         self._dma: Any = None
         self._buffers: dict[str, Any] = {}
 
@@ -52,7 +54,7 @@ class DmaLink:
         """Load the bitstream. Raises `LinkError` if that fails, or if it holds no engine."""
         self.close()
         try:
-            self._lock_bitstream()
+            self._lock.enter_context(self._lock_bitstream())
             # PYNQ asks for its thread's event loop, which a node's worker thread lacks.
             with ThreadPoolExecutor(1) as thread:
                 thread.submit(asyncio.run, self._load_bitstream()).result()
@@ -78,20 +80,25 @@ class DmaLink:
 
     def close(self) -> None:
         """Free the buffers, and let other programs load the bitstream."""
-        if self._lock is not None:
-            self._lock.close()
-        self._lock = self._dma = None
+        self._lock.close()
+        self._dma = None
         self._buffers.clear()
 
-    def _lock_bitstream(self) -> None:
+    @contextlib.contextmanager
+    def _lock_bitstream(self) -> Iterator[None]:
         """Keep a second program from reloading the FPGA in the middle of a transfer."""
         import fcntl  # Windows lacks it, but has the other links
 
-        self._lock = self._path.open("rb")
-        try:
-            fcntl.flock(self._lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except BlockingIOError:
-            raise LinkError(f"{self.name}: the engine is already in use") from None
+        with self._path.open("rb") as file:
+            try:
+                fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            except BlockingIOError:
+                raise LinkError(f"{self.name}: the engine is already in use") from None
+            owner = os.getpid()
+            yield
+            # A forked child shares the lock, so closing the file would not release it.
+            if os.getpid() == owner:
+                fcntl.flock(file, fcntl.LOCK_UN)
 
     async def _load_bitstream(self) -> None:
         import pynq

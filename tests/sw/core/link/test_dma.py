@@ -2,10 +2,13 @@
 
 import contextlib
 import dataclasses
+import fcntl
+import subprocess
 import sys
 import warnings
 from concurrent.futures import ThreadPoolExecutor
 from importlib.resources import files
+from unittest import mock
 
 import numpy as np
 import pytest
@@ -18,6 +21,7 @@ from tmesh.core.link import dma
 from tmesh.simulation.swarm import Scenario
 from tmesh.simulation.swarm.stream_world import StreamWorld
 from tmesh.support.errors import LinkError, NotSupported
+from tmesh_sim.relax_operands import draw_operands
 
 SMALL = dataclasses.replace(
     CONFIGS["zynq7020-trail"], relax_lanes=2, relax_movers=1, iterative=True
@@ -187,6 +191,29 @@ def test_one_device_at_a_time_opens_the_engine_from_any_thread(soc, name):
             tmesh.open_device(name)
         assert RELAX.run(device).is_right
     tmesh.open_device(name).close()
+
+
+@pytest.mark.slow
+def test_a_child_process_that_inherits_the_lock_does_not_block_reconnecting(soc, name):
+    with mock.patch("fcntl.flock", wraps=fcntl.flock) as flock, tmesh.open_device(name) as device:
+        inherited = [flock.call_args.args[0].fileno()]  # as after a fork
+        with subprocess.Popen(["cat"], stdin=subprocess.PIPE, pass_fds=inherited):
+            device.reconnect()
+        assert RELAX.run(device).is_right
+
+
+@pytest.mark.slow
+def test_the_tables_of_relax_outlast_the_failure_of_another_command(soc, name):
+    operands = draw_operands(np.random.default_rng(0), extreme=False, sweeps=2)
+    expected = tmesh.open_device("model", SMALL).run_relax(*operands, noisy=True, seed=7)
+    with tmesh.open_device(name, timeout=TIMEOUT) as device:
+        device.run_relax(*operands, noisy=True, seed=7)
+        soc.faults.append(stall_the_receiver)
+        with pytest.raises(LinkError, match="hung"):
+            device.counters()
+        reply = device.run_relax(*operands, noisy=True, seed=7)
+        assert not device.fallbacks
+    np.testing.assert_equal(vars(reply), vars(expected))
 
 
 @pytest.mark.slow
