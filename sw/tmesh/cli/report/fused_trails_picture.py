@@ -55,7 +55,9 @@ def save_trails(
             _draw_rivals(figure.add_subplot(grid[0, 1]), log, ambiguous[-1])
         for axes in figure.axes:
             axes.set_aspect("equal", adjustable="datalim")
-            axes.margins(0.08)
+            # The equal aspect may use up `margins`, and names would then cover the title.
+            axes.update_datalim(axes.dataLim.padded(0.05 * axes.dataLim.size.max()).get_points())
+            axes.autoscale_view()
             axes.legend(loc="upper center", bbox_to_anchor=(0.5, -0.09), ncols=4, frameon=False)
         states = _draw_timeline(figure.add_subplot(grid[1, :]), log, ticks)
         figure.legend(handles=states, loc="outside lower center", ncols=5, frameon=False)
@@ -143,7 +145,8 @@ def _draw_last_map(axes: Axes, log: TrailLog, tick: FusedTick, value: TrailMap) 
     scale = next((s for s in (1, 3, 10, 30) if s * np.nanmax(rings) >= least), 100)
     rings = scale * rings + [value.positions[agent][:2, None] for agent in value.covariances]
     label = "three deviations" + f", enlarged {scale} times" * (scale > 1)
-    axes.plot(*np.hstack(rings), color="black", linewidth=0.8, label=label)
+    axes.plot(*np.hstack(rings), color="black", linewidth=0.8)
+    axes.plot([], [], "o", mec="black", mfc="none", ms=10, mew=0.8, label=label)
 
 
 def _draw_rivals(axes: Axes, log: TrailLog, tick: FusedTick) -> None:
