@@ -56,7 +56,7 @@ def save_trails(
         for axes in figure.axes:
             axes.set_aspect("equal", adjustable="datalim")
             # The equal aspect may use up `margins`, and names would then cover the title.
-            axes.update_datalim(axes.dataLim.padded(0.05 * axes.dataLim.size.max()).get_points())
+            axes.update_datalim(axes.dataLim.padded(0.05 * max(axes.dataLim.size)).get_points())
             axes.autoscale_view()
             axes.legend(loc="upper center", bbox_to_anchor=(0.5, -0.09), ncols=4, frameon=False)
         states = _draw_timeline(figure.add_subplot(grid[1, :]), log, ticks)
@@ -120,7 +120,9 @@ def _chain_corrections(
 def _draw_last_map(axes: Axes, log: TrailLog, tick: FusedTick, value: TrailMap) -> None:
     """Draw the robots with their headings and ellipses, the fixed points, and the outliers."""
     anchors = {name: np.array(point) for name, point in log.anchors.items() if value.anchored}
-    places = dict([*value.positions.items(), *value.landmarks.items(), *anchors.items()])
+    places = dict[int | str, FloatArray](
+        [*value.positions.items(), *value.landmarks.items(), *anchors.items()]
+    )
     for agent, (x, y, _) in value.positions.items():
         colour, pose = _pick_colour(log, agent), value.poses.get(agent)
         axes.plot(x, y, "o", mec="black", mfc="white" if pose is None else colour, zorder=4)
@@ -141,7 +143,7 @@ def _draw_last_map(axes: Axes, log: TrailLog, tick: FusedTick, value: TrailMap) 
     angles = np.append(np.linspace(0, 2 * np.pi, 49), np.nan)  # NaN parts the ellipses
     variances, directions = np.linalg.eigh([c[:2, :2] for c in value.covariances.values()])
     rings = 3 * np.sqrt(variances.clip(0))[:, None] * directions @ [np.cos(angles), np.sin(angles)]
-    least = _VISIBLE * axes.dataLim.size.max()
+    least = _VISIBLE * max(axes.dataLim.size)
     scale = next((s for s in (1, 3, 10, 30) if s * np.nanmax(rings) >= least), 100)
     rings = scale * rings + [value.positions[agent][:2, None] for agent in value.covariances]
     label = "three deviations" + f", enlarged {scale} times" * (scale > 1)
