@@ -19,6 +19,7 @@ from tmesh.cli.report.trajectories import plan_folder
 from tmesh.core.devices import open_device
 from tmesh.formats import TrailLog
 from tmesh.formats.messages import list_names, quote_cell
+from tmesh.fusion.calibration.estimate import MIN_PAIRS
 from tmesh.fusion.offline import choose_config
 from tmesh.fusion.section import check_swarm
 from tmesh.support.errors import InvalidInput
@@ -77,7 +78,7 @@ def fuse_trails(log: TrailLog, job: Job, notes: Sequence[str]) -> None:
             f"--tum replays the log with a tick each {log.step:g} s; --every changes that"
         )
     if not job.calibrate:
-        remarks += _note_misfit(misfits)
+        remarks += _note_misfit(log, misfits)
     elif not document["calibration"]:
         remarks.append("--calibrate found too few poses to fit, so the noise stays as stated")
     if strays := sum(tick.fused.value is not None and not tick.has_frame(frame) for tick in ticks):
@@ -107,11 +108,16 @@ def _apply_calibration(
     return apply_settings(log, calibration), describe_calibration(calibration, log)
 
 
-def _note_misfit(misfits: Sequence[float]) -> list[str]:
-    if statistics.median([misfit for misfit in misfits if misfit] or [0]) <= _MAX_MISFIT:
+def _note_misfit(log: TrailLog, misfits: Sequence[float]) -> list[str]:
+    pairs = {frozenset((e.robot, e.target)) for e in log.entries if e.sort == "range"}
+    if statistics.median([misfit for misfit in misfits if misfit] or [0]) > _MAX_MISFIT:
+        cause = "the residuals exceed the stated noise"
+    elif 0 < len(pairs) < MIN_PAIRS and not (log.sensor or log.drift):  # the fit absorbs all errors
+        cause = "so few radios cannot check the default noise"
+    else:
         return []
-    cause = "the residuals exceed the stated noise, so the deviations may be too small"
-    return [f"{cause}; --calibrate estimates the noise from the log"]
+    doubt = f"{cause}, so the deviations may be too small"
+    return [f"{doubt}; --calibrate estimates the noise from the log"]
 
 
 def _note_old_poses(log: TrailLog, tick: FusedTick) -> list[str]:

@@ -106,6 +106,12 @@ def test_understated_noise_points_to_calibration(metres: float, is_hinted: bool,
     assert ("--calibrate" in capsys.readouterr().err) == is_hinted
 
 
+@pytest.mark.parametrize(("options", "is_hinted"), [("", True), ("--sensor metres=0.1", False)])
+def test_two_robots_with_the_default_noise_get_the_same_hint(options, is_hinted, capsys) -> None:
+    fuse(Drive(robots=2, seconds=40, metres=0.03, drift=0.02, degrees=1).to_rows(), options)
+    assert ("--calibrate" in capsys.readouterr().err) == is_hinted
+
+
 def test_a_short_log_says_what_it_cannot_tell_and_keeps_a_stated_step() -> None:
     short, long = (
         fuse(Drive(seconds=seconds).to_rows(), "--calibrate --step 0.75")["calibration"]

@@ -35,7 +35,7 @@ MINOR_TERMS = ("sensor.range_share", "sensor.across_metres", "drift.idle_metres"
 _MAX_MARGIN = 2
 
 #: With fewer pairs of radios, nothing tells a common offset from their biases.
-_MIN_PAIRS = 3
+MIN_PAIRS = 3
 
 _MIN_MEASUREMENTS = 20
 
@@ -66,7 +66,7 @@ def estimate_noise(
     stated = dict(_name_fields(sensor, drift).items() - _name_fields(Sensor(), Drift()).items())
     guesses = {name: stated.get(name) or usual for name, usual in _GUESSES.items()}
     anchored = any(window.value.anchored for window in windows)
-    has_pairs = len(graph.biases) >= _MIN_PAIRS
+    has_pairs = len(graph.biases) >= MIN_PAIRS
     fit = fit_noise(graph, guesses, [RANGE_OFFSET] * has_pairs + [RANGE_SCALE] * anchored)
 
     sigmas = dict(fit.sigmas)
