@@ -46,6 +46,7 @@ class MissionSetup:
     lie: str = ""  #: the last f drones tell it
     event: Event | None = None
     every: int = 5  #: the seconds between two ticks
+    spacing: float = 5.0
 
     def select_seeds(self, seeds: range) -> range:
         """Return the seeds that the row runs: a quarter for a large swarm."""
@@ -63,6 +64,7 @@ class MissionSetup:
             seconds=FREE_SECONDS + self.seconds,
             mission=self.pattern,
             speed=self.speed,
+            spacing=self.spacing,
             heights=self.pattern != "level" and (self.pattern != "wander" or self.drones >= LARGE),
         )
         onset, liars = self.find_onset(seed), self._list_liars()
@@ -126,6 +128,7 @@ HONEST = {
         for drones, faults, seconds in ((8, 2, 300), (16, 3, 300), (64, 9, 100))
         for pattern in ("wander", "level", "formation")
     },
+    "8 level, 50 m apart": MissionSetup(8, 2, "level", 100, spacing=50),
     "8 formation at 10 m/s": MissionSetup(8, 2, "formation", speed=10),
     "8 formation, a tick each second": MissionSetup(8, 2, "formation", 100, every=1),
 }

@@ -8,7 +8,6 @@ from unittest import mock
 
 from tmesh.fusion.trails import tracking
 from tmesh.fusion.trails.recipe import RECIPE
-from tmesh.simulation.swarm.scores import OFF_METRES
 from tmesh_lab.experiments.fusion import Row
 from tmesh_lab.experiments.trails.cases import Plan, compute_median, format_figure, format_share
 from tmesh_lab.experiments.trails.missions import Mission, MissionScore, compute_excess
@@ -26,6 +25,7 @@ TRACKING_ABLATIONS: dict[str, tuple[dict[str, Any], str]] = {
     "tracking: weakened outliers": ({"weaken_outliers": False}, "2 of 7, formation, sudden-shift"),
     "tracking: a wide first loss": ({"start_spreads": 0}, "60 s without radio, all"),
     "tracking: a wider limit of spread": ({"track_spread": 1}, "8 formation at 10 m/s"),
+    "tracking: widened heights": ({"widen_heights": False}, "8 level, 50 m apart"),
     "tracking: audits that differ": ({"audit_sigmas": 1e9}, "mirrored first map"),
     "tracking: sharper audits": ({"audit_gain": 1e9}, "brussels-3"),
     "tracking: the odometry's scale": ({"max_scale": 1}, "brussels-3"),
@@ -56,6 +56,6 @@ def _track(missions: Iterable[Mission], **changes: Any) -> Row:
         score = MissionScore.join(mission.run() for mission in missions)
     return {
         "published, %": format_share(score.overall_share),
-        "over 1 m off, %": format_share(compute_excess(score.errors, OFF_METRES)),
+        "beyond 4σ, %": format_share(compute_excess(score.sigmas.max(axis=2), 4)),
         "relative error, m": format_figure(compute_median(score.relative_errors.flat)),
     }

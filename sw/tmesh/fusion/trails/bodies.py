@@ -199,14 +199,21 @@ def _get_scales(survey: TrailSurvey, recipe: TrailRecipe) -> FloatArray:
     return scales * ~survey.known.nodes
 
 
+def estimate_stretches(
+    survey: TrailSurvey, rows: Rows, anchors: IntArray, recipe: TrailRecipe
+) -> FloatArray:
+    """Return the mean square by which unknown scales move each row's ends from their `anchors`."""
+    points = survey.paths.points
+    chords = points[:, rows.ends, anchors] - points[:, rows.ends, rows.instants]
+    return sum_all(sum_all(np.square(_get_scales(survey, recipe)[rows.ends] * chords).T))
+
+
 def allow_for_scales(
     survey: TrailSurvey, rows: Rows, anchors: IntArray, recipe: TrailRecipe
 ) -> Rows:
-    """Raise each row's variance to at least that which both scales cause until their `anchors`."""
-    points = survey.paths.points
-    chords = points[:, rows.ends, anchors] - points[:, rows.ends, rows.instants]
-    squares = sum_all(np.square(_get_scales(survey, recipe)[rows.ends] * chords).T)
-    return dataclasses.replace(rows, variances=np.maximum(rows.variances, sum_all(squares) / 3))
+    """Raise each row's variance to at least that which both scales cause along one axis."""
+    least = estimate_stretches(survey, rows, anchors, recipe) / 3
+    return dataclasses.replace(rows, variances=np.maximum(rows.variances, least))
 
 
 def add_drift(paths: Paths, rows: Rows, anchors: IntArray) -> Rows:

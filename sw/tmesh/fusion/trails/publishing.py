@@ -21,6 +21,7 @@ from tmesh.fusion.trails.recipe import TrailRecipe
 from tmesh.fusion.trails.report import MILLI
 from tmesh.fusion.trails.search import SheafCheck, judge_edges
 from tmesh.fusion.trails.survey import TrailSurvey
+from tmesh.fusion.trails.widening import widen_heights
 
 
 def collapse_ensemble(ensemble: Ensemble, survey: TrailSurvey, core: CountingCore) -> Solution:
@@ -55,6 +56,8 @@ def collapse_ensemble(ensemble: Ensemble, survey: TrailSurvey, core: CountingCor
     if not ensemble.anchored and _is_single_file(poses.places[placed, :Z, 0], recipe):
         # Odometry then fixes only the square of the file's rotation, which halves the spread.
         samples[:, HEADING] += find_median(samples[placed, HEADING])
+    if recipe.widen_heights:
+        samples[:, Z] = widen_heights(survey, located, samples)
     reasons = _explain_robots(ensemble, survey, check, placed)
     covariances = mixture.estimate_covariances(samples) + estimate_rounding(survey)
     grants = Grants(located, placed, covariances, samples, reasons, entropy)

@@ -131,6 +131,7 @@ class TrailRecipe:
     loss_memory: float = 12.0  #: an edge's smoothed loss weighs as much as so many new residuals
     #: As `max_spread`. A tracked pose has no rivals, so its covariance can state a greater error.
     track_spread: float = 2.0
+    widen_heights: bool = True  #: whether a z from ranges alone gets at least the median variance
     weaken_outliers: bool = True  #: whether their pull falls with the square of the smoothed loss
     file_width: float = 0.06  #: a swarm is in single file if its width is this share of its length
     max_vagueness: float = 3.0  #: a robot with so many median spreads moves nobody

@@ -1,4 +1,4 @@
-"""Widens an acquisition's hypotheses to the Cramér–Rao bound of each z and heading.
+"""Widens the spread of each z and heading that the measurements fix only weakly.
 
 Long level ranges hardly resist a vertical shift, and a short trail hardly resists a rotation. Such
 weak forces take more sweeps than any bound of work allows. The hypotheses then stay where they
@@ -10,8 +10,8 @@ import numpy as np
 from tmesh.core.isa.relax import BIAS, HEADING, HYPOTHESES, Z
 from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.fusion.sheaf.motions import sum_all
-from tmesh.fusion.trails.bodies import add_drift, allow_for_scales
-from tmesh.fusion.trails.paths import find_median
+from tmesh.fusion.trails.bodies import add_drift, estimate_stretches
+from tmesh.fusion.trails.paths import Paths, find_median
 from tmesh.fusion.trails.poses import RADIAN, HypothesisPoses, subtract_states
 from tmesh.fusion.trails.recipe import TrailRecipe
 from tmesh.fusion.trails.residuals import place_rows
@@ -36,14 +36,38 @@ def widen_hypotheses(
     return HypothesisPoses.from_states(states)
 
 
+def widen_heights(survey: TrailSurvey, located: BoolArray, samples: FloatArray) -> FloatArray:
+    """Return the errors (nodes, h) of z in `samples`, where none from ranges alone is sharp.
+
+    The ensemble samples only a few tilts of the swarm, and a robot near their axes seems certain.
+    So does a newcomer, whose z hardly follows those of its neighbours. Each such robot therefore
+    gets at least their median variance.
+    """
+    paths, errors = survey.paths, samples[:, Z].copy()
+    is_robot = np.arange(paths.nodes) < paths.robots
+    if (ranged := located & is_robot & ~_mark_measured_heights(paths, survey.rows)).any():
+        squares = np.maximum(sum_all(np.square(errors[ranged])), 1e-12)
+        errors[ranged] *= np.sqrt(np.maximum(find_median(squares) / squares, 1))[:, None]
+    return errors
+
+
+def _mark_measured_heights(paths: Paths, rows: Rows) -> BoolArray:
+    """Mark the nodes whose z follows from the ground, a height, a position or a sighting."""
+    marked = paths.grounded.copy()
+    marked[rows.ends[:, rows.normals[Z] != 0]] = True
+    return marked
+
+
 def _measure_information(
     survey: TrailSurvey, kept: BoolArray, poses: HypothesisPoses, recipe: TrailRecipe
 ) -> FloatArray:
     """Return the Fisher information (nodes, 4, 4) about each pose, if all others were known."""
     paths, chosen = survey.paths, kept[survey.link_of_row]
     rows, newest = survey.rows.select(chosen), paths.lengths[survey.rows.ends[:, chosen]] - 1
-    rows = allow_for_scales(survey, add_drift(paths, rows, newest), newest, recipe)
-    weights, gradients = 1 / rows.variances, _compute_gradients(rows, poses)
+    # A wrong scale mimics the very motion that reveals a pose, so it does not average out.
+    stretches = estimate_stretches(survey, rows, newest, recipe)
+    weights = 1 / (add_drift(paths, rows, newest).variances + stretches)
+    gradients = _compute_gradients(rows, poses)
 
     # An edge's bias absorbs a part of the mean of its ranges. A tilt of the swarm absorbs all of
     # that mean along z, unless something else holds the other end's z.
@@ -51,8 +75,7 @@ def _measure_information(
     ranging = np.tile(weights * ~rows.planar, 2)
     masses = np.bincount(sides.ravel(), ranging)[sides] + 1e-30
     absorbed = 1 - 1 / np.sqrt(1 + masses * np.square(find_median(paths.noise.bias)))
-    is_held = survey.known.nodes | paths.grounded
-    is_held[rows.ends[:, rows.normals[Z] != 0]] = True
+    is_held = survey.known.nodes | _mark_measured_heights(paths, rows)
     for axis, gradient in enumerate(gradients):
         means = np.bincount(sides.ravel(), gradient.ravel() * ranging)[sides] / masses
         shares = np.where(is_held[rows.ends[::-1]], absorbed, 1) if axis == Z else absorbed

@@ -311,6 +311,8 @@ HARD_MISSIONS = {
     "a newcomer fits on both sides of a pair": 6303,
     "a newcomer far from nearly level anchors": 6336,
     "a restart changes little but the yaw": 8299,
+    "a drone lies near the axis of the ensemble's tilt": 5050,
+    "a far newcomer joins drones of uncertain height": 6281,
 }
 
 
@@ -318,6 +320,11 @@ HARD_MISSIONS = {
 def test_weak_evidence_gives_no_wrong_pose(seed):
     counts = count_poses(seed)
     assert counts["wrong"] == 0 < counts["published"]
+
+
+def test_a_wrong_scale_does_not_pass_for_a_difference_in_height():
+    """Three drones fly 74 m apart. Their scales can hide 20 m of height, so none needs a pose."""
+    assert count_poses(8224)["wrong"] == 0
 
 
 def test_random_missions_publish_no_wrong_pose():
