@@ -99,7 +99,7 @@ def test_each_ablation_runs_and_rigid_trails_are_less_accurate(monkeypatch):
     assert [*rows] == [
         name for name, (_, part) in ablations.ABLATIONS.items() if "Turku" not in part
     ]
-    rigid = rows["six bodies for a trail"]
+    rigid = rows["six pieces for a trail"]
     assert float(rigid["error, m"]) < float(rigid["error, m, without"]) < 0.3
 
 

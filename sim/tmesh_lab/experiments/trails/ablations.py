@@ -46,7 +46,7 @@ def _change_phases(**changes: Any) -> dict[str, Any]:
 _NEVER = 1e9
 
 #: These three ablations are judged by their covariances.
-JOINT, MISFIT = "the least deviation of a joint", "the misfit's share in covariances"
+JOINT, MISFIT = "a floor under the odometry's σ", "scaling by the median loss"
 WIDENING = "the Cramér–Rao bound"
 
 FLAT = "24 on a floor"
@@ -56,35 +56,35 @@ OFF_RADIANS = 0.5
 
 #: Each ablation's changes to the fields of `RECIPE`, and the swarm or recording that it concerns.
 ABLATIONS: dict[str, tuple[dict[str, Any], str]] = {
-    "confirmation of links": ({"confirmed_only": False}, "5 of 16 invented"),
-    "comparing both ends' ranges": ({"max_disagreement": _NEVER}, "5 of 16 one-sided"),
-    "the limit of reach": ({"max_reach": 300}, "2 of 7 distant"),
-    "the lower bound on noise": ({"bound_noise": False}, "2 of 7 boasting"),
-    "muting hearsay": ({"mute_hearsay": False}, "2 of 7 sighting"),
+    "both ends name each other": ({"confirmed_only": False}, "5 of 16 invented"),
+    "both ends agree on a range": ({"max_disagreement": _NEVER}, "5 of 16 one-sided"),
+    "a bound on an edge's length": ({"max_reach": 300}, "2 of 7 distant"),
+    "a floor under the stated noise": ({"bound_noise": False}, "2 of 7 boasting"),
+    "ignoring the sightings of f robots": ({"mute_hearsay": False}, "2 of 7 sighting"),
     "momentum": (_change_phases(frictions=(_NEVER, _NEVER)), "16 honest"),
-    "the wide phase": ({"search": RECIPE.search[1:]}, "16, four neighbours"),
+    "starting with least squares": ({"search": RECIPE.search[1:]}, "16, four neighbours"),
     "the test of convergence": ({"max_rounds": 1}, "7, 50 m apart"),
-    "a least friction": (_change_phases(min_damping=(0.001, 0.001)), "7, 50 m apart"),
-    "level layouts": ({"lay_out": False}, "7, 50 m apart"),
-    "lighter masses along z": ({"vertical_mass": _NEVER}, "7, 50 m apart"),
-    "a heavier prior of biases": ({"bias_prior": 1}, "Turku, seven robots"),
-    "a free z in a flat swarm": (_change_search(flattening=(1, 1)), FLAT),
-    "the links' loss": (_change_phases(link_widths=(3e4, 3e4)), "7 blocked"),
+    "a floor under the damping": (_change_phases(min_damping=(0.001, 0.001)), "7, 50 m apart"),
+    "starting near a level embedding": ({"lay_out": False}, "7, 50 m apart"),
+    "longer steps along z": ({"vertical_mass": _NEVER}, "7, 50 m apart"),
+    "a tighter prior of the biases": ({"bias_prior": 1}, "Turku, seven robots"),
+    "a free z while a flat swarm unfolds": (_change_search(flattening=(1, 1)), FLAT),
+    "the edges' weight g": (_change_phases(link_widths=(3e4, 3e4)), "7 blocked"),
     "silencing": ({"blames": 99}, "5 of 16 shrink"),
-    "the mirror image": ({"mirror": False}, "7 level, one upside down"),
-    "the margin": ({"margin": 0}, "16 level"),
-    "the benefit of the doubt": ({"benefit": 1}, "16 level"),
-    "rivals": ({"rival_limits": _NEVER}, "16 level"),
-    "rivals without f robots": ({"doubt_robots": False}, "7 level, one upside down"),
-    "six bodies for a trail": ({"pieces": 1}, "16 honest"),
-    "judging the newest keyframes": ({"newest_keyframes": 0}, "7, one slips"),
+    "trying the mirror image": ({"mirror": False}, "7 level, one upside down"),
+    "rivals that fit slightly worse": ({"margin": 0}, "16 level"),
+    "doubling a rival's gains": ({"benefit": 1}, "16 level"),
+    "the test of rivals": ({"rival_limits": _NEVER}, "16 level"),
+    "rivals that ignore f robots": ({"doubt_robots": False}, "7 level, one upside down"),
+    "six pieces for a trail": ({"pieces": 1}, "16 honest"),
+    "the test of the newest measurements": ({"newest_keyframes": 0}, "7, one slips"),
     WIDENING: ({"widening": 0}, "7, 50 m apart"),
-    "weights in ALIGN": ({"weigh_members": False}, "16, four neighbours"),
-    "the entropy's limit": ({"max_spread": _NEVER}, "7, ranges of ±1 m"),
-    "a majority of links that hold": ({"majority": 0}, "16, four neighbours"),
-    "less weight for few residuals": ({"full_rows": 1}, "5, three keyframes"),
-    "a least number of residuals": ({"min_residuals": 0}, "2, eight keyframes"),
-    "a least lever": ({"min_lever": 0}, "Turku, seven robots"),
+    "a robust alignment": ({"weigh_members": False}, "16, four neighbours"),
+    "the test of the spread": ({"max_spread": _NEVER}, "7, ranges of ±1 m"),
+    "three inliers for two outliers": ({"majority": 0}, "16, four neighbours"),
+    "discounting edges with few residuals": ({"full_rows": 1}, "5, three keyframes"),
+    "at least ten residuals": ({"min_residuals": 0}, "2, eight keyframes"),
+    "no yaw without motion": ({"min_lever": 0}, "Turku, seven robots"),
     JOINT: ({"min_joint": 0.01}, "Turku, seven robots"),
     MISFIT: ({"misfits": (1, 1)}, "Turku, 30 s"),
 }

@@ -18,16 +18,22 @@ _PULLED = "2 of 7, formation, fast-shrink"
 
 #: Each ablation's changes to the fields of `RECIPE`, and the mission or recording that it concerns.
 TRACKING_ABLATIONS: dict[str, tuple[dict[str, Any], str]] = {
-    "tracking: relative priors": ({"relative_priors": False}, "single file, straight"),
-    "tracking: tighter priors": ({"prior_share": 1}, _PULLED),
+    "tracking: priors without the shared error": (
+        {"relative_priors": False},
+        "single file, straight",
+    ),
+    "tracking: priors with 80 % of the variance": ({"prior_share": 1}, _PULLED),
     "tracking: silencing": ({"blames": 99}, _PULLED),
     "tracking: smoothed losses": ({"loss_memory": 1e-9}, _PULLED),
-    "tracking: weakened outliers": ({"weaken_outliers": False}, "2 of 7, formation, sudden-shift"),
-    "tracking: a wide first loss": ({"start_spreads": 0}, "60 s without radio, all"),
-    "tracking: a wider limit of spread": ({"track_spread": 1}, "8 formation at 10 m/s"),
-    "tracking: widened heights": ({"widen_heights": False}, "8 level, 50 m apart"),
-    "tracking: audits that differ": ({"audit_sigmas": 1e9}, "mirrored first map"),
-    "tracking: sharper audits": ({"audit_gain": 1e9}, "brussels-3"),
+    "tracking: a weaker pull of outliers": (
+        {"weaken_outliers": False},
+        "2 of 7, formation, sudden-shift",
+    ),
+    "tracking: a wide loss after an outage": ({"start_spreads": 0}, "60 s without radio, all"),
+    "tracking: twice the limit of the spread": ({"track_spread": 1}, "8 formation at 10 m/s"),
+    "tracking: the median variance for z": ({"widen_heights": False}, "8 level, 50 m apart"),
+    "tracking: audits that refute the track": ({"audit_sigmas": 1e9}, "mirrored first map"),
+    "tracking: audits that are more precise": ({"audit_gain": 1e9}, "brussels-3"),
     "tracking: the odometry's scale": ({"max_scale": 1}, "brussels-3"),
 }
 
