@@ -1,4 +1,4 @@
-"""The parameters of search and filter. Changing one changes the bits of the value."""
+"""The method's parameters. Changing one changes the bits of the value."""
 
 import dataclasses
 
@@ -29,7 +29,10 @@ class Phase:
 
 @dataclasses.dataclass(frozen=True)
 class TrailRecipe:
-    """The method's constants. `tmesh measure trail ablations` shows what its rules are good for."""
+    """The parameters of search and filter, whose rules `tmesh measure trail ablations` examines.
+
+    The recorder's thresholds lie beside its code, since they shape only the robot's own report.
+    """
 
     # Which links count
     confirmed_only: bool = True  #: whether a range counts only if both agents name each other
