@@ -16,7 +16,6 @@ from unittest import mock
 import numba
 import numpy as np
 from llvmlite import binding, ir
-from numba.core import cgutils
 
 from tmesh.core.tuned import relax, relax_rows, short_lanes
 from tmesh.core.tuned.short_lanes import NeonEmitter
@@ -87,7 +86,8 @@ class _DisguisedEmitter(NeonEmitter):
             return super().call(name, result, *arguments)
         binding.add_symbol(_DISGUISE + name, 1)  # the code never runs
         kind = ir.FunctionType(result, [argument.type for argument in arguments])
-        function = cgutils.get_or_insert_function(self.builder.module, kind, _DISGUISE + name)
+        module, symbol = self.builder.module, _DISGUISE + name
+        function = module.globals.get(symbol) or ir.Function(module, kind, symbol)
         return self.builder.call(function, arguments)
 
 

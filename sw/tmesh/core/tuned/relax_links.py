@@ -211,7 +211,7 @@ def _push(state: Any, axis: int, force: Lanes) -> Lanes:
 
 
 @inlined
-def _amplify(total: Lanes, gain: Lanes) -> Lanes:
+def _amplify(total: Lanes, gain: Lanes) -> Any:  # NumPy's stubs make `Lanes & Lanes` boolean
     return _scale(limit(total, SUM_BITS), gain)
 
 

@@ -263,7 +263,8 @@ class X86Emitter(PlainEmitter):
         # `narrow` took four lanes from each of two registers in turn.
         order = np.arange(self.width).reshape(-1, 2, 4).swapaxes(0, 1).ravel()
         both = np.stack([order, order + self.width], axis=1).ravel().tolist()
-        return self.builder.bitcast(self._shuffle(*map(self._fill, (low, high)), both), self.wide)
+        halves = self._shuffle(self._fill(low), self._fill(high), both)
+        return self.builder.bitcast(halves, self.wide)
 
     def _apply(self, name: str, result: Any, *registers: Any) -> Any:
         name = f"x86.avx512.{name}.512" if self.width == 32 else f"x86.avx2.{name}"
