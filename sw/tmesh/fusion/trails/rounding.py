@@ -105,7 +105,7 @@ def round_trail(
         flat=is_flat,
         times=table[:, 0].copy(),
         points=table[:, 1:4].copy(),
-        antennas=table[:, 4:7] * [1, 1, not is_flat],
+        antennas=table[:, 4:7] * np.array([1, 1, not is_flat], np.int64),
         ways=covered[0],
         turns=covered[1],
         orientation=rays.quantise_vector((newest.raw if is_altered else instants[-1].pose)[3:]),

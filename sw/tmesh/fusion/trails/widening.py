@@ -83,7 +83,7 @@ def _measure_information(
 
     products = (gradients[:, None] * (gradients * weights)).reshape(16, -1)
     sums = [np.bincount(rows.ends.ravel(), product, paths.nodes) for product in products]
-    return np.transpose(sums).reshape(-1, 4, 4)
+    return np.array(sums, np.float64).T.reshape(-1, 4, 4)
 
 
 def _compute_gradients(rows: Rows, poses: HypothesisPoses) -> FloatArray:
