@@ -68,7 +68,19 @@ def test_the_calibrated_noise_is_within_half_of_the_true_one(drive: Drive) -> No
     assert sensor["range_scale"] == pytest.approx(drive.range_scale, abs=0.01)
     assert sensor["range_offset"] == pytest.approx(drive.range_offset, abs=0.15)
     assert drift["known_scale"] == pytest.approx(drive.odometry_scale, abs=0.03)
-    assert len(document["results"][-1]["deviations"]) == drive.robots - drive.parked
+    if not drive.outliers:  # with outliers, even the true noise loses poses at some ticks
+        assert len(document["results"][-1]["deviations"]) == drive.robots - drive.parked
+
+
+@pytest.mark.slow
+def test_outliers_cost_calibration_hardly_more_poses_than_the_true_noise() -> None:
+    drive = DRIVES["outliers"]
+    true = "--sensor metres=0.2,range_share=0,bias_metres=0.02 --drift metres=0.06,degrees=4"
+    own, best = (
+        [len(tick["deviations"]) for tick in fuse(drive.to_rows(), f"{o} --every 5")["results"]]
+        for o in ("--calibrate", true)
+    )
+    assert np.mean(own) >= max(0.95 * np.mean(best), 0.8 * drive.robots)
 
 
 def test_the_printed_options_and_python_reproduce_the_calibration(capsys) -> None:
