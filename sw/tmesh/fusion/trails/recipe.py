@@ -103,7 +103,6 @@ class TrailRecipe:
     weigh_members: bool = True  #: whether a node that moves against the others counts less in ALIGN
     #: A variance is at least so many Cramér–Rao bounds, since these take the neighbours for known.
     widening: float = 3.0
-    max_tilt: float = 0.03  #: the σ of a z that no climbing fixes, as a share of the median edge
     limit_metres: float = 0.5  #: the greatest spread of a place, unless the next is more
     limit_share: float = 0.025  #: of the median length of a link
     limit_degrees: float = 15.0  #: the greatest spread of a heading

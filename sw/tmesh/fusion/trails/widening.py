@@ -25,7 +25,7 @@ def widen_hypotheses(
     """Give each free robot's z and heading at least the variance that the `kept` edges allow."""
     paths, states = survey.paths, poses.to_states()
     length = survey.length + survey.deviation
-    priors = np.diag(1 / np.square([length, length, recipe.max_tilt * length, 1]))
+    priors = np.diag(1 / np.square([length, length, length, 1]))  # they only keep the bound finite
     information = _measure_information(survey, kept, poses, recipe) / recipe.widening
     least = _invert_diagonals(information + priors) * [0, 0, 1, RADIAN * RADIAN]
     least[paths.grounded, Z] = least[survey.known.nodes] = least[paths.robots :] = 0

@@ -48,8 +48,16 @@ def test_drones_thirty_metres_apart_are_acquired_without_heights():
 
 @pytest.mark.parametrize("spacing", [50, 100])
 def test_three_distant_drones_get_right_heights_or_none(spacing):
-    flights = [curve(3, seed, spacing, columns=2) for seed in range(12)]
-    assert sum(count_right_poses(fuse(record(truth)), truth) for truth in flights)
+    """Climbs of 1.2 m leave the heights vaguer than a pose may be, and those of 4 m do not."""
+    flights = [curve(3, seed, spacing, 2, climb) for seed in range(12) for climb in (1.2, 4)]
+    assert sum(count_right_poses(fuse(record(truth)), truth) for truth in flights) >= 18
+
+
+def test_distant_drones_in_level_flight_get_no_height_from_the_noise():
+    for seed in range(12):
+        world = World(seed, 6, 40, 0.6, "level", ("ranges",), free=0, steps=30)
+        for _, fused, _ in world.track([20, 25, 30]):
+            assert not (fused.value and fused.value.poses)
 
 
 def test_a_vertical_wall_of_drones_is_acquired_from_level_starts():

@@ -307,7 +307,6 @@ HARD_MISSIONS = {
     "far drones whose biases exceed their noise": 5181,
     "two keyframes after a reboot": 5151,
     "a pair that moves along its line of sight": 7131,
-    "a third drone can swing about a far pair": 8292,
     "a newcomer fits on both sides of a pair": 6303,
     "a newcomer far from nearly level anchors": 6336,
     "a restart changes little but the yaw": 8299,
@@ -322,9 +321,16 @@ def test_weak_evidence_gives_no_wrong_pose(seed):
     assert counts["wrong"] == 0 < counts["published"]
 
 
-def test_a_wrong_scale_does_not_pass_for_a_difference_in_height():
-    """Three drones fly 74 m apart. Their scales can hide 20 m of height, so none needs a pose."""
-    assert count_poses(8224)["wrong"] == 0
+UNOBSERVABLE_MISSIONS = {
+    "a third drone can swing about a far pair": 8292,
+    "a wrong scale passes for a difference in height": 8224,
+}
+
+
+@pytest.mark.parametrize("seed", UNOBSERVABLE_MISSIONS.values(), ids=UNOBSERVABLE_MISSIONS)
+def test_drones_whose_heights_nothing_fixes_get_no_pose(seed):
+    counts = count_poses(seed)
+    assert counts["published"] == 0 < counts["wanted"]
 
 
 def test_random_missions_publish_no_wrong_pose():
