@@ -28,6 +28,10 @@ from tmesh.support.files import write_text
 #: Above this median loss of the edges, in squared σ, the residuals contradict the stated noise.
 _MAX_MISFIT = 1.2
 
+#: So they do if this share of the edges are outliers in any tick. A wrong scale spoils only the
+#: long edges, and those vanish once the tracker has given up their anchors.
+_MAX_OUTLIERS = 0.2
+
 
 class Job(NamedTuple):
     """The options of `tmesh fuse` that apply to trails once they are read."""
@@ -64,9 +68,10 @@ def fuse_trails(log: TrailLog, job: Job, notes: Sequence[str]) -> None:
         if job.calibrate:
             log, document["calibration"] = _apply_calibration(log, faults, job.step)
         times = {*log.list_ticks(log.step if tum and every is None else every)}
-        replay, misfits = [], []
+        replay, misfits, outliers = [], [], []
         for time, _, fused in track_log(log, times, device, faults, "ticks"):
             misfits.append(fused.misfit)
+            outliers.append(len(fused.pruned))
             if picture or time in times:
                 replay.append(FusedTick(time, fused, faults))
     ticks = [tick for tick in replay if tick.time in times]
@@ -78,7 +83,7 @@ def fuse_trails(log: TrailLog, job: Job, notes: Sequence[str]) -> None:
             f"--tum replays the log with a tick each {log.step:g} s; --every changes that"
         )
     if not job.calibrate:
-        remarks += _note_misfit(log, misfits)
+        remarks += _note_misfit(log, misfits, outliers)
     elif not document["calibration"]:
         remarks.append("--calibrate found too few poses to fit, so the noise stays as stated")
     if strays := sum(tick.fused.value is not None and not tick.has_frame(frame) for tick in ticks):
@@ -108,10 +113,12 @@ def _apply_calibration(
     return apply_settings(log, calibration), describe_calibration(calibration, log)
 
 
-def _note_misfit(log: TrailLog, misfits: Sequence[float]) -> list[str]:
+def _note_misfit(log: TrailLog, misfits: Sequence[float], outliers: Sequence[int]) -> list[str]:
     pairs = {frozenset((e.robot, e.target)) for e in log.entries if e.sort == "range"}
     if statistics.median([misfit for misfit in misfits if misfit] or [0]) > _MAX_MISFIT:
         cause = "the residuals exceed the stated noise"
+    elif pairs and max(outliers) > _MAX_OUTLIERS * len(pairs):
+        cause = "many edges were outliers"
     elif 0 < len(pairs) < MIN_PAIRS and not (log.sensor or log.drift):  # the fit absorbs all errors
         cause = "so few radios cannot check the default noise"
     else:

@@ -124,6 +124,12 @@ def test_two_robots_with_the_default_noise_get_the_same_hint(options, is_hinted,
     assert ("--calibrate" in capsys.readouterr().err) == is_hinted
 
 
+def test_a_wrong_scale_that_spoils_only_the_long_edges_points_to_calibration(capsys) -> None:
+    rows = Drive(seconds=60, anchored=True, drift=0.03, degrees=1, range_scale=1.06).to_rows()
+    fuse(rows, "--sensor metres=0.2,range_share=0")
+    assert "many edges were outliers" in capsys.readouterr().err
+
+
 def test_a_short_log_says_what_it_cannot_tell_and_keeps_a_stated_step() -> None:
     short, long = (
         fuse(Drive(seconds=seconds).to_rows(), "--calibrate --step 0.75")["calibration"]

@@ -118,7 +118,7 @@ def _check_clashes(odometry: Sequence[Entry]) -> None:
     if 10 * len(clashes) > len(odometry):  # a real clock repeats a time now and then
         first, second = clashes[0]
         cause = f"{quote_cell(first.robot)} has another pose at this time in line {first.line}"
-        fix = "name each pose's robot, and keep the times' decimals"
+        fix = "name each pose's robot, as by --rename TITLE=agent, and keep the times' decimals"
         if first.path != second.path:
             cause, fix = f"{cause} of {first.path}", "leave out the file that is not its odometry"
         raise blame_line(second.path, second.line, cause, fix)
