@@ -248,7 +248,7 @@ def _mutmut(stage: Path, *arguments: str) -> None:
     with (stage / "mutmut.log").open("w", encoding="utf-8") as log:
         subprocess.run(command, cwd=stage, stdout=log, stderr=log, check=False)
     output = (stage / "mutmut.log").read_text(encoding="utf-8")
-    if "failed to collect stats" in output or "Failed to run clean test" in output:
+    if "failed to collect stats" in output or "Failed to run" in output:
         raise ToolError(f"a test fails without a mutant; see {stage / 'mutmut.log'}")
 
 

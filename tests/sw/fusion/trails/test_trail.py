@@ -124,7 +124,7 @@ def test_a_report_after_each_late_measurement_changes_no_byte(seed):
 @pytest.mark.parametrize(
     "offsets",
     [[0], [0.3], [0.5], [-0.4], [0.1, 0.2, 0.3, 0.4], [-0.45, -0.35], np.arange(0.003, 1, 0.02)],
-    ids=str,
+    ids=lambda offsets: f"{len(offsets)} from {offsets[0]}",  # mutmut cannot select a line break
 )
 def test_a_growing_range_has_no_bias_wherever_its_samples_lie(offsets):
     trail = fly([(t, 0, 0) for t in range(5, 25)], range(5, 25))
