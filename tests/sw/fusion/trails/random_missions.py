@@ -50,14 +50,19 @@ def draw_mission(seed):
 
 
 def count_poses(seed, members=""):
-    """Count the honest robots' poses. The f further `members` are "silent" or "hostile".
+    """Count the honest robots' wanted, published and wrong poses."""
+    return track_mission(seed, members)[0]
+
+
+def track_mission(seed, members=""):
+    """Return the counts, and each tick's result. The f further `members` are "silent" or "hostile".
 
     The honest robots' radios really hear those members, but measure nothing to them.
     """
     (world, ticks), rng = draw_mission(seed), np.random.default_rng([seed, 3])
     faults = min((world.robots - 1) // 2, 2) if members else (world.robots - 1) // 3
     further = range(world.robots, world.robots + faults * bool(members))
-    counts, fused = Counter(), None
+    counts, results, fused = Counter(), [], None
     for _, trails, truth in world.replay(ticks):
         for member in further:
             for trail in filter(None, trails):
@@ -69,9 +74,10 @@ def count_poses(seed, members=""):
             for member in further
         ]
         fused = tmesh.fuse(trails + lies, faults, previous=fused)
+        results.append(fused)
         wrong = mark_wrong(*world.measure_errors(fused, truth))
         counts.update(wanted=sum(map(bool, trails)), published=len(wrong), wrong=int(wrong.sum()))
-    return counts
+    return counts, results
 
 
 def _draw_lie(rng, honest, author, agents):

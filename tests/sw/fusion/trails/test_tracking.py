@@ -185,6 +185,20 @@ def test_an_audit_replaces_a_mirrored_track():
     assert not audited.value.tracked
 
 
+@pytest.mark.parametrize(("factor", "is_kept"), [(1, True), (4, False)])
+def test_an_audit_that_agrees_replaces_only_a_much_vaguer_track(factor, is_kept):
+    world = World(robots=6, motion="wander")
+    _, trails, truth = next(world.replay([30]))
+    reports = [trail.to_report() for trail in trails]
+    checkpoint = decode_checkpoint(fuse(reports, 1).checkpoint)
+    nodes = checkpoint.nodes.copy()
+    nodes["steps"] *= factor  # the unit of each hypothesis' offset from the estimate
+    vague = dataclasses.replace(checkpoint, nodes=nodes).encode()
+    audited = collapse_tick(reports, vague, audit=True)
+    assert audited.value.tracked == is_kept
+    assert_right(world, audited, truth)
+
+
 def test_audits_come_until_the_trails_are_full_and_then_with_every_sixth_checkpoint():
     _, _, results = record_formation()
     due = [now for now, fused in results.items() if is_audit_due(fused.checkpoint)]
