@@ -271,10 +271,15 @@ def write_pyfg(vertex_time=float, edge_time=float) -> Path:
 
 @pytest.mark.parametrize(
     "clocks",
-    [(float, lambda t: 0), (float, lambda t: t - 1), (lambda t: 0, float)],
-    ids=["zero", "start", "edges"],
+    [
+        (float, lambda t: 0),
+        (float, lambda t: t - 1),
+        (lambda t: 0, float),
+        (lambda t: t + 0.4 * (t % 3 - 1), float),
+    ],
+    ids=["zero", "start", "edges", "jittery vertices"],
 )
-def test_pyfg_takes_its_times_from_the_vertices_or_else_the_edges(clocks: tuple) -> None:
+def test_pyfg_takes_its_times_from_the_edges_unless_the_vertices_disagree(clocks: tuple) -> None:
     entries = read(write_pyfg(*clocks)).entries
     assert [entry.time - entry.numbers[0] for entry in entries] == [0] * 39
 
@@ -285,7 +290,7 @@ def test_pyfg_takes_its_times_from_the_vertices_or_else_the_edges(clocks: tuple)
         ("L0 7 ", "L0 4294967 ", 1),
         ("L0 7 ", "L0 nan ", 1),
         ("A6 A7 1", "A6 A7 3e9", 0),
-        ("7.0 A7 0", "1e9 A7 0", 2),
+        ("7.0 A6 A7", "1e9 A6 A7", 2),
     ],
 )
 def test_a_bad_record_of_pyfg_is_skipped_and_counted(good: str, bad: str, lost: int) -> None:

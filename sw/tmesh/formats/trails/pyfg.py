@@ -186,11 +186,15 @@ def _list_steps(
 def _choose_times(
     path: Path, chain: Sequence[str], edges: Sequence[_Edge], vertices: Mapping[str, float]
 ) -> list[float]:
-    """Return the times of a robot's poses: those of their vertices, or else of their edges."""
+    """Return the times of a robot's poses: those of their edges, unless the vertices disagree.
+
+    Vertices may have the jittery stamps of a motion capture, which would make the odometry jump.
+    """
     period = edges[1].time - edges[0].time if edges[1:] else 1.0
     of_edges = [edges[0].time - period, *(edge.time for edge in edges)]
     of_vertices = [vertices.get(*pair) for pair in zip(chain, of_edges, strict=True)]
-    for times in (of_vertices, of_edges):
+    is_alike = abs(np.median(np.subtract(of_vertices, of_edges))) < period / 4
+    for times in (of_edges, of_vertices) if is_alike else (of_vertices, of_edges):
         if np.mean(np.diff(times) > 0) > 0.8:  # the log drops a few wild ones
             return times
     cause = f"the times of the poses from {quote_cell(chain[0])} on do not rise"
