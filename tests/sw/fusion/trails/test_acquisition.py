@@ -138,3 +138,11 @@ def test_an_edge_of_one_range_is_an_outlier_only_beyond_its_noise(error, pruned)
     for own, other in (0, 7), (7, 0):
         trails[own].add_range(30, other, np.linalg.norm(truth[30, 0] - truth[30, 7]) + error)
     assert fuse(trails, 0).pruned == pruned
+
+
+@pytest.mark.parametrize(("spacing", "is_anchored"), [(0.4, False), (10, True)])
+def test_positions_anchor_only_a_swarm_that_is_wide_enough_for_their_noise(spacing, is_anchored):
+    world = World(spacing=spacing, speed=0.05, sensors=("sightings", "gps"), steps=30)
+    [(_, fused, _)] = world.track([30])
+    assert fused.value.poses
+    assert fused.value.anchored == is_anchored
