@@ -49,7 +49,7 @@ def describe_commit(root: Path) -> str:
 
 def strip_figures(row: str) -> str:
     """Return the label of a row: the row without the figures at its end, but with their bars."""
-    return re.sub(r"(\| ([\d,.–−]+|inf) )+\|$", lambda figures: "|" * figures[0].count("|"), row)
+    return re.sub(r"(\| [\d,.–−]+ )+\|$", lambda figures: "|" * figures[0].count("|"), row)
 
 
 def list_pages(docs: Path) -> Iterator[Path]:

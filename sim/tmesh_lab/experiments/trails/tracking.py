@@ -135,7 +135,6 @@ def _summarise_file(name: str, score: MissionScore) -> Row:
     return {
         "mission": name,
         "published of all ticks, %": format_share(score.overall_share),
-        "over 1 m off, %": format_share(compute_excess(score.errors, OFF_METRES)),
         "beyond 4σ, %": format_share(compute_excess(score.sigmas.max(axis=2), 4)),
         "RMSE, m": format_figure(compute_rms(score.errors)),
         "EKF's RMSE, m": format_figure(compute_rms(score.ekf_errors)),
