@@ -80,9 +80,8 @@ def check_pose(pose: RigidTransform, truth: Any) -> None:
     assert np.degrees((pose.inv() * to_transform(truth)).rotation.magnitude()) <= DEGREES
 
 
-def check_map(value: Any, world: str, in_world: bool = False, absent: str = "") -> None:
+def check_map(value: Any, truth: Any, in_world: bool = False, absent: str = "") -> None:
     """Compare a map with the truth, after aligning its first robot if its frame is arbitrary."""
-    truth = EXPECTED["truth"][world]
     names = [name for name in truth["poses"] if name != absent]
     assert value["anchored"] == truth["anchored"]
     assert value["times"] == dict.fromkeys(names, truth["time"])
@@ -103,7 +102,7 @@ def check_map(value: Any, world: str, in_world: bool = False, absent: str = "") 
 def check_world(result: Any, world: str) -> None:
     released = EXPECTED["worlds"][world]
     assert {key: result[key] for key in released} == released
-    check_map(result["value"], world)
+    check_map(result["value"], EXPECTED["truth"][world])
 
 
 def fuse_plain(trails: list[Any]) -> Any:
@@ -126,14 +125,22 @@ def test_released_commands_take_their_arguments_and_flags_and_require_no_others(
 
 @pytest.mark.parametrize("name", EXPECTED["defaults"])
 def test_noise_models_keep_their_defaults(name: str) -> None:
-    model, released = getattr(tmesh, name)(), EXPECTED["defaults"][name]
+    check_defaults(name, EXPECTED["defaults"][name])
+
+
+def check_defaults(name: str, released: dict[str, Any]) -> None:
+    model = getattr(tmesh, name)()
     assert {key: getattr(model, key) for key in released} == released
 
 
 @pytest.mark.parametrize("name", EXPECTED["configs"])
 def test_released_configurations_keep_their_capacity(name: str) -> None:
-    with tmesh.open_device("model", name) as device:
-        for key, capacity in EXPECTED["configs"][name].items():
+    check_capacity(name, EXPECTED["configs"][name])
+
+
+def check_capacity(config: str, released: dict[str, int]) -> None:
+    with tmesh.open_device("model", config) as device:
+        for key, capacity in released.items():
             assert getattr(device.config, key) >= capacity
 
 
@@ -152,10 +159,10 @@ def test_released_logs_fuse_to_the_truth(arguments: str) -> None:
     results, released = run_fuse(arguments, SURFACE), EXPECTED["files"][arguments]
     assert [result["group"] for result in results] == released["groups"]
     assert {key: results[-1][key] for key in released["last"]} == released["last"]
-    check_map(results[-1]["value"], released["truth"], released["in world"])
+    truth = EXPECTED["truth"][released["truth"]]
+    check_map(results[-1]["value"], truth, released["in world"])
     if "--tum ways" in arguments:
         check_keys("fuse", read_outputs("fused.json", "fused.csv"), SURFACE)
-        truth = EXPECTED["truth"][released["truth"]]
         for name, pose in truth["poses"].items():
             (file,) = Path("ways").glob(f"{name}.*")
             time, x, y, z, *vector, scalar = np.loadtxt(file, ndmin=2)[-1]
@@ -165,19 +172,30 @@ def test_released_logs_fuse_to_the_truth(arguments: str) -> None:
 
 @pytest.mark.parametrize("file", EXPECTED["relax"])
 def test_relax_keeps_its_bits(file: str) -> None:
+    check_relax(file)
+
+
+def check_relax(file: str, config: tmesh.CoreConfig | None = None) -> None:
+    """Run stored operands on the golden model and on `model`, and compare the results' bits."""
     with np.load(file) as archive:
         stored = dict(archive)
     *tables, schedule = (stored[name] for name in ("BODY", "LINK", "ROW", "SWEEP"))
     arguments = operands.Framework(*tables), stored["start"], stored["silenced"], schedule
-    with tmesh.open_device("model") as device:
-        for run in (relax, device.run_relax):
-            reply = run(*arguments, noisy=bool(stored["noisy"]))
-            for name in ("coordinates", "losses", "saturated"):
-                np.testing.assert_array_equal(getattr(reply, name), stored[name])
+    noisy, seed = bool(stored["noisy"]), int(stored.get("seed", 0))
+    exempt = stored.get("exempt", np.zeros(len(stored["LINK"]), np.bool_))
+    with tmesh.open_device("model", config) as device:
+        fast = device.run_relax(*arguments, noisy=noisy, seed=seed, exempt=exempt)
+    for reply in (relax(*arguments, noisy & ~exempt, seed), fast):
+        for name in ("coordinates", "losses", "saturated"):
+            np.testing.assert_array_equal(getattr(reply, name), stored[name])
 
 
 @pytest.mark.parametrize("lines", SURFACE["scenario values"])
 def test_scenarios_take_each_released_value(lines: str) -> None:
+    check_scenario_lines(lines)
+
+
+def check_scenario_lines(lines: str) -> None:
     text = f'agents = 8\nquestion.kind = "trail"\n{lines}'
     assert tmesh.Scenario(**tomllib.loads(text)).question.kind == "trail"
 
@@ -248,16 +266,23 @@ def test_released_sightings_of_one_tags_pose_link_their_authors() -> None:
 
 @pytest.mark.parametrize("name", VALUES)
 def test_released_values_keep_their_meaning(name: str) -> None:
-    released = dict(VALUES[name])
+    check_encoded_value(VALUES[name])
+
+
+def check_encoded_value(released: dict[str, Any]) -> None:
     value = Value.decode(bytes.fromhex(released["encoded"]))
     result = describe_value(value) | {"encoded": value.encoded.hex(), "digest": value.digest.hex()}
-    check_stored_value(to_plain(value.result), released.pop("value"))
-    check_stored_value(result, released)
+    check_stored_value(to_plain(value.result), released["value"])
+    check_stored_value(result, {key: released[key] for key in released.keys() - {"value"}})
 
 
 @pytest.mark.parametrize("file", EXPECTED["certificates"])
 def test_released_certificates_and_recordings_verify_whole(file: str) -> None:
-    for result, released in zip(verify(file), EXPECTED["certificates"][file], strict=True):
+    check_certificates(file, EXPECTED["certificates"][file])
+
+
+def check_certificates(file: str, certificates: list[Any]) -> None:
+    for result, released in zip(verify(file), certificates, strict=True):
         assert select(result, released) == released
         check_stored_value(result["value"], released["value"])
 
@@ -283,7 +308,7 @@ def test_released_nodes_decide_with_their_stored_trails(folders: list[Path]) -> 
             check_keys("socket decide", yard, SURFACE)
             check_world(yard, "air")
             dock = await ask_socket(folders[0], "decide", resource="dock", evidence=None)
-            check_map(dock["value"], "anchored", absent="0")
+            check_map(dock["value"], EXPECTED["truth"]["anchored"], absent="0")
             assert [node.status()["excluded"] for node in nodes] == [[]] * len(nodes)
 
     run_patiently(work())
