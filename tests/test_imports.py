@@ -127,6 +127,20 @@ def test_no_module_imports_a_higher_room(downwards) -> None:
     assert upwards == set()
 
 
+#: The parts of `tmesh.fusion.trails`, from the bottom up. Its other modules lie above them.
+TRAIL_PARTS = "messages frontend graph solver integrity acquisition tracking"
+
+
+def test_no_part_of_trails_imports_a_higher_one(graph) -> None:
+    parts = [f"tmesh.fusion.trails.{part}" for part in TRAIL_PARTS.split()]
+    for level, part in enumerate(parts, 1):
+        imports = {other for name, other in graph.edges if is_within(name, part)}
+        imports = {other for other in imports if is_within(other, "tmesh.fusion.trails")}
+        imports -= {"tmesh.fusion.trails.recipe"}
+        assert imports
+        assert {other for other in imports if not is_within(other, *parts[:level])} == set(), part
+
+
 def test_only_interfaces_entry_points_and_released_attributes_reach_legacy(graph) -> None:
     importers = list_importers(graph, "tmesh.legacy", "tmesh_lab", *MODEL_USERS)
     assert importers == {"tmesh", *REACH_LEGACY}

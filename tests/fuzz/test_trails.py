@@ -8,7 +8,14 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from tests.fuzz.test_fusion import damage_bytes
-from tests.sw.fusion.trails.test_formats import CHART, ROWS, TAILS, encode_tail, parse, to_value
+from tests.sw.fusion.trails.messages.test_formats import (
+    CHART,
+    ROWS,
+    TAILS,
+    encode_tail,
+    parse,
+    to_value,
+)
 from tmesh import InvalidInput, Trail, open_device
 from tmesh.fusion import Value, collapse, encode_evidence
 from tmesh.fusion.plain import describe_value

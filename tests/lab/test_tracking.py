@@ -8,7 +8,7 @@ import pytest
 
 from tests.public_data import find_data
 from tmesh import Drift, Sensor, fuse
-from tmesh.fusion.trails.chart import Chart
+from tmesh.fusion.trails.messages.encoded_map import Chart
 from tmesh.fusion.trails.recipe import RECIPE
 from tmesh.simulation.swarm.flights import draw_flight
 from tmesh.simulation.swarm.kalman import Epoch, KalmanFilter, filter_flight

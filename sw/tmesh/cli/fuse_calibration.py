@@ -16,9 +16,9 @@ from tmesh.formats.trails.entries import Entry
 from tmesh.fusion import Drift, Sensor, Trail
 from tmesh.fusion.calibration.estimate import Calibration, estimate_noise
 from tmesh.fusion.calibration.windows import choose_ticks, cut_windows, is_parked
-from tmesh.fusion.trails.chart import TrailMap
+from tmesh.fusion.trails.frontend.odometry import KEPT_INSTANTS
 from tmesh.fusion.trails.kind import TrailKind
-from tmesh.fusion.trails.odometry import KEPT_INSTANTS
+from tmesh.fusion.trails.messages.encoded_map import TrailMap
 
 _STEPS = (0.1, 0.2, 0.5, 1.0, 2.0, 4.0, 8.0, 15.0, 30.0, 60.0)
 

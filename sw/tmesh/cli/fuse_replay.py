@@ -7,8 +7,8 @@ from tmesh.core.devices import Device
 from tmesh.formats import TrailLog
 from tmesh.fusion import Fused
 from tmesh.fusion.offline import fuse
-from tmesh.fusion.trails.odometry import KEPT_INSTANTS
-from tmesh.fusion.trails.report import TrailReport
+from tmesh.fusion.trails.frontend.odometry import KEPT_INSTANTS
+from tmesh.fusion.trails.messages.report import TrailReport
 
 #: The most keyframes between two ticks of the tracker, whatever the rate of the output.
 _KEYFRAMES_PER_TICK = 5

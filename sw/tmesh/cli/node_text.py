@@ -16,8 +16,8 @@ from tmesh.consensus.wire.bitmasks import BYTES
 from tmesh.fusion import Evidence, Sightings
 from tmesh.fusion.explanation import explain_unbacked
 from tmesh.fusion.plain import parse_evidence
+from tmesh.fusion.trails.frontend.trail import take_snapshot
 from tmesh.fusion.trails.plain import parse_trail
-from tmesh.fusion.trails.trail import take_snapshot
 from tmesh.node.client import Client
 from tmesh.node.members import Swarm
 from tmesh.node.own_frame import get_frames_digest

@@ -8,7 +8,7 @@ from tmesh.formats.layouts import KINDS
 from tmesh.formats.rotations import ANGLE_UNITS
 from tmesh.fusion import Sensor
 from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES, check_tolerance
-from tmesh.fusion.trails.drift import Drift
+from tmesh.fusion.trails.messages.drift import Drift
 from tmesh.support import checks
 
 

@@ -23,9 +23,9 @@ from tmesh.fusion.offline import fuse
 from tmesh.fusion.point import Point
 from tmesh.fusion.reports import MAX_REPORT_BYTES, check_report, encode_evidence
 from tmesh.fusion.section import ARITHMETIC, Fused, collapse, early_value
-from tmesh.fusion.trails.chart import Reason, TrailMap
-from tmesh.fusion.trails.drift import Drift
-from tmesh.fusion.trails.trail import Trail
+from tmesh.fusion.trails.frontend.trail import Trail
+from tmesh.fusion.trails.messages.drift import Drift
+from tmesh.fusion.trails.messages.encoded_map import Reason, TrailMap
 from tmesh.fusion.value import Value
 
 __all__ = [

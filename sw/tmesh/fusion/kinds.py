@@ -13,9 +13,9 @@ from tmesh.fusion.kind import Kind
 from tmesh.fusion.maps.kind import MapKind
 from tmesh.fusion.maps.sightings import Sightings
 from tmesh.fusion.point import Point, PointKind
+from tmesh.fusion.trails.frontend.trail import Trail
 from tmesh.fusion.trails.kind import TrailKind
-from tmesh.fusion.trails.report import TrailReport
-from tmesh.fusion.trails.trail import Trail
+from tmesh.fusion.trails.messages.report import TrailReport
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput, NotSupported
 

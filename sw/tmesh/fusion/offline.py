@@ -9,8 +9,8 @@ from tmesh.fusion.kinds import KINDS, Evidence, check_device
 from tmesh.fusion.maps.kind import MapKind
 from tmesh.fusion.reports import Decoded, round_evidence
 from tmesh.fusion.section import Fused, check_swarm, collapse_decoded
-from tmesh.fusion.trails.checkpoint import FLOOR, decode_checkpoint
-from tmesh.fusion.trails.report import MILLI
+from tmesh.fusion.trails.messages.checkpoint import FLOOR, decode_checkpoint
+from tmesh.fusion.trails.messages.report import MILLI
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput, NotSupported
 

@@ -20,7 +20,9 @@ from tmesh.fusion.maps.plain import (
 from tmesh.fusion.maps.sightings import Sightings
 from tmesh.fusion.point import Point
 from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES, describe_rotation, parse_rotation
-from tmesh.fusion.trails.chart import TrailMap
+from tmesh.fusion.trails.frontend.trail import Trail
+from tmesh.fusion.trails.messages.encoded_map import TrailMap
+from tmesh.fusion.trails.messages.report import TrailReport
 from tmesh.fusion.trails.plain import (
     TrailLines,
     describe_chart,
@@ -28,8 +30,6 @@ from tmesh.fusion.trails.plain import (
     describe_trail_map,
     parse_trail,
 )
-from tmesh.fusion.trails.report import TrailReport
-from tmesh.fusion.trails.trail import Trail
 from tmesh.fusion.value import Value
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput

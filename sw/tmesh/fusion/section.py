@@ -13,7 +13,7 @@ from tmesh.fusion.encoding import MAX_AGENTS
 from tmesh.fusion.kind import Diagnostics, Report, Testimony
 from tmesh.fusion.kinds import KINDS, check_device, has_arithmetic
 from tmesh.fusion.reports import Decoded, decode_report
-from tmesh.fusion.trails.chart import Reason
+from tmesh.fusion.trails.messages.encoded_map import Reason
 from tmesh.fusion.value import NO_WITNESSES, Value
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput

@@ -10,7 +10,7 @@ from tmesh.core.numeric import IntArray
 from tmesh.fusion.encoding import Reader
 from tmesh.fusion.interference import check_frames
 from tmesh.fusion.kinds import KINDS, AnyKind, read_kind
-from tmesh.fusion.trails.chart import Chart, Reason
+from tmesh.fusion.trails.messages.encoded_map import Chart, Reason
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 

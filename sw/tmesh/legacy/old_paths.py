@@ -19,6 +19,36 @@ _OLD_REPORTS = "arena bench claims exclusions growth outage reality scale start 
 _OLD_COMMANDS = f"{_OLD_REPORTS} hops overload traces"
 _OLD_LAB = f"{_OLD_COMMANDS} groups kernels tracks"
 
+_TRAILS = "tmesh.fusion.trails"
+
+#: The modules of `_TRAILS` that took another name.
+_TRAIL_MODULES = {
+    "chart": "messages.encoded_map",
+    "chart_bytes": "messages.map_bytes",
+    "drawing": "results",
+    "filtering": "tracking.tick",
+    "granting": "integrity.checks",
+    "hearsay": "integrity.one_sided",
+    "locating": "acquisition.acquire",
+    "mixture": "integrity.spread",
+    "paths": "graph.window",
+    "publishing": "tracking.assessment",
+    "rows": "graph.measurements",
+    "staging": "acquisition.stages",
+    "survey": "graph.factor_graph",
+}
+
+#: The names that left a module of `_TRAILS`, after that module and their present one.
+_TRAIL_NAMES = [
+    ("granting", "integrity.estimate", "Grants"),
+    ("locating", "integrity.estimate", "Solution"),
+    ("odometry", "messages.report", "rotate"),
+    ("refinement", "integrity.estimate", "Refined"),
+    ("refinement", "integrity.outliers", "mark_slipped"),
+    ("search", "integrity.outliers", "Candidates SheafCheck blame_robots check_sheaf judge_edges"),
+    ("tracking", "pipeline", "MAX_WITNESSES locate_trails"),
+]
+
 #: The classes that took another name within their module.
 _RENAMED = {
     "tmesh.cli.findings:Finding": "ToolFinding",
@@ -215,6 +245,24 @@ MOVED = {
         "FrameSearch MAX_PROPOSALS", "tmesh.fusion.sheaf.search", "tmesh.fusion.older_frames.search"
     ),
     "tmesh.fusion.sheaf.attempts": "tmesh.fusion.sheaf.search",
+    # Trails
+    **_move("checkpoint drift report report_bytes", _TRAILS, f"{_TRAILS}.messages"),
+    **_move(
+        "anchor_table cells inputs jumps odometry rounding targets trail",
+        _TRAILS,
+        f"{_TRAILS}.frontend",
+    ),
+    **_move("interpolation known poses residuals thinning vagueness", _TRAILS, f"{_TRAILS}.graph"),
+    **_move("bodies framework schedule", _TRAILS, f"{_TRAILS}.solver"),
+    **_move("anchoring backing rivals widening", _TRAILS, f"{_TRAILS}.integrity"),
+    **_move("refinement search snapshots starts", _TRAILS, f"{_TRAILS}.acquisition"),
+    **_move("audit correction ensemble prediction priors", _TRAILS, f"{_TRAILS}.tracking"),
+    **{f"{_TRAILS}.{old}": f"{_TRAILS}.{new}" for old, new in _TRAIL_MODULES.items()},
+    **{
+        f"{_TRAILS}.{old}:{name}": f"{_TRAILS}.{new}:{name}"
+        for old, new, names in _TRAIL_NAMES
+        for name in names.split()
+    },
     # The lab
     **_move("experiments protocols", "tmesh", "tmesh_lab"),
     "tmesh.network.ether": "tmesh_lab.experiments.ether",

@@ -44,7 +44,7 @@ from tmesh.fusion import (
 )
 from tmesh.fusion.reports import is_trail
 from tmesh.fusion.section import measure_spread
-from tmesh.fusion.trails.trail import take_snapshot
+from tmesh.fusion.trails.frontend.trail import take_snapshot
 from tmesh.node.collapser import CollapseQueue, Collapser
 from tmesh.node.faults import build_sections_adversary
 from tmesh.node.feeds import Feed

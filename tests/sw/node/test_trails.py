@@ -11,7 +11,7 @@ import numpy as np
 import pytest
 
 import tmesh
-from tests.sw.fusion.trails.test_formats import TILT, TRIANGLE, to_value
+from tests.sw.fusion.trails.messages.test_formats import TILT, TRIANGLE, to_value
 from tests.sw.modelled_board import ModelledBoard
 from tests.sw.node.handover.test_handover import change_members
 from tests.waiting import PATIENCE, wait_until
@@ -22,9 +22,9 @@ from tmesh.consensus.streams.message import MAX_CHECKPOINT_BYTES
 from tmesh.core.config import CONFIGS
 from tmesh.fusion import Value, collapse, encode_evidence
 from tmesh.fusion.plain import describe_value
-from tmesh.fusion.trails.chart import Chart, Fix
-from tmesh.fusion.trails.checkpoint import EDGE, NODE
-from tmesh.fusion.trails.report import MAX_TARGETS
+from tmesh.fusion.trails.messages.checkpoint import EDGE, NODE
+from tmesh.fusion.trails.messages.encoded_map import Chart, Fix
+from tmesh.fusion.trails.messages.report import MAX_TARGETS
 from tmesh.legacy.rounds.rules import RULES
 from tmesh.node import warm_up
 from tmesh.node.client import open_socket_address

@@ -11,8 +11,8 @@ from tmesh.fusion import Sensor
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.kind import Testimony
 from tmesh.fusion.trails.kind import TrailKind
+from tmesh.fusion.trails.pipeline import locate_trails
 from tmesh.fusion.trails.recipe import RECIPE, TrailRecipe
-from tmesh.fusion.trails.tracking import locate_trails
 from tmesh.simulation.geometry import compute_distances, turn_about_z
 from tmesh.simulation.swarm.flights import Flight
 from tmesh_lab.experiments.fusion import Row

@@ -22,12 +22,12 @@ from tmesh.core.devices.relax import count_room
 from tmesh.core.numeric import FloatArray
 from tmesh.fusion import fuse
 from tmesh.fusion.core import CountingCore
-from tmesh.fusion.trails.bodies import Bodies
+from tmesh.fusion.trails.acquisition.starts import scatter_nodes
+from tmesh.fusion.trails.graph.factor_graph import survey_trails
+from tmesh.fusion.trails.graph.window import Paths
 from tmesh.fusion.trails.kind import TrailKind
-from tmesh.fusion.trails.paths import Paths
 from tmesh.fusion.trails.recipe import RECIPE
-from tmesh.fusion.trails.starts import scatter_nodes
-from tmesh.fusion.trails.survey import survey_trails
+from tmesh.fusion.trails.solver.bodies import Bodies
 from tmesh.simulation.swarm.scores import OFF_METRES, score_places
 from tmesh.support.errors import SimulationError
 from tmesh_lab.experiments.trails.cases import Case, SwarmSetup, to_graph

@@ -6,7 +6,7 @@ from functools import partial
 from typing import Any
 from unittest import mock
 
-from tmesh.fusion.trails import tracking
+from tmesh.fusion.trails import pipeline
 from tmesh.fusion.trails.recipe import RECIPE
 from tmesh_lab.experiments.fusion import Row
 from tmesh_lab.experiments.trails.cases import Plan, compute_median, format_figure, format_share
@@ -57,8 +57,8 @@ def ablate_tracking(names: Iterable[str], plan: Plan) -> Iterator[Row]:
 
 
 def _track(missions: Iterable[Mission], **changes: Any) -> Row:
-    locate = partial(tracking.locate_trails, recipe=dataclasses.replace(RECIPE, **changes))
-    with mock.patch.object(tracking, "locate_trails", locate):  # `fuse` takes no parameters
+    locate = partial(pipeline.locate_trails, recipe=dataclasses.replace(RECIPE, **changes))
+    with mock.patch.object(pipeline, "locate_trails", locate):  # `fuse` takes no parameters
         score = MissionScore.join(mission.run() for mission in missions)
     return {
         "published, %": format_share(score.overall_share),

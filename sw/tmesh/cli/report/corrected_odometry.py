@@ -11,7 +11,7 @@ from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.formats import TrailLog
 from tmesh.formats.instants import format_instant
 from tmesh.formats.messages import list_names, quote_cell
-from tmesh.fusion.trails.odometry import KEPT_INSTANTS, SAMPLES_PER_STEP, Odometry
+from tmesh.fusion.trails.frontend.odometry import KEPT_INSTANTS, SAMPLES_PER_STEP, Odometry
 
 
 def format_odometry(log: TrailLog, ticks: Sequence[FusedTick], frame: int | None) -> Trajectories:

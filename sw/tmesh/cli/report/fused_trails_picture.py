@@ -18,7 +18,7 @@ from tmesh.cli.report.run_picture import apply_style, save_figure
 from tmesh.cli.report.symbols import GREY, ORANGE, RED, draw_links, draw_symbols
 from tmesh.core.numeric import FloatArray
 from tmesh.formats import TrailLog
-from tmesh.fusion.trails.chart import Reason, TrailMap
+from tmesh.fusion.trails.messages.encoded_map import Reason, TrailMap
 from tmesh.support.text import escape_controls
 
 #: The colour and the hatching of each state in the timeline.

@@ -13,9 +13,9 @@ from tmesh.cli.report.plurals import format_count
 from tmesh.formats import TrailLog
 from tmesh.formats.instants import TIME
 from tmesh.fusion.maps.sightings import ALL_SENSOR_LIMITS, Sensor
-from tmesh.fusion.trails.chart import Reason
-from tmesh.fusion.trails.odometry import KEPT_INSTANTS
-from tmesh.fusion.trails.report import MAX_STEP, MILLI
+from tmesh.fusion.trails.frontend.odometry import KEPT_INSTANTS
+from tmesh.fusion.trails.messages.encoded_map import Reason
+from tmesh.fusion.trails.messages.report import MAX_STEP, MILLI
 from tmesh.support.text import escape_controls
 
 _ADVICE: dict[str, str] = {

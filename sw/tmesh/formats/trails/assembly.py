@@ -15,7 +15,7 @@ from tmesh.formats.trails.entries import FAILED, INVALID, Entry, choose_origin
 from tmesh.formats.trails.log import TrailLog
 from tmesh.formats.trails.roster import admit_entry
 from tmesh.fusion.encoding import MAX_AGENTS
-from tmesh.fusion.trails.trail import Trail
+from tmesh.fusion.trails.frontend.trail import Trail
 from tmesh.support.errors import InvalidInput
 
 #: A stamp is wild if it lies so many seconds, and so many periods, from all other odometry.

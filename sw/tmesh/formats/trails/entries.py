@@ -6,9 +6,9 @@ from pathlib import Path
 from typing import Literal, NamedTuple, Self
 
 from tmesh.fusion.maps.sightings import MAX_METRES, MAX_POSITION_METRES, Key
-from tmesh.fusion.trails import inputs
-from tmesh.fusion.trails.report import MAX_POINT, MILLI
-from tmesh.fusion.trails.trail import Trail
+from tmesh.fusion.trails.frontend import inputs
+from tmesh.fusion.trails.frontend.trail import Trail
+from tmesh.fusion.trails.messages.report import MAX_POINT, MILLI
 
 Sort = Literal["odometry", "range", "sighting", "height", "position"]
 

@@ -12,9 +12,9 @@ from tmesh.core.numeric import FloatArray
 from tmesh.formats.instants import check_size, format_instant, to_period
 from tmesh.formats.trails.entries import Entry, to_quaternion
 from tmesh.fusion.maps.sightings import Sensor
-from tmesh.fusion.trails.drift import Drift
-from tmesh.fusion.trails.report import MAX_TARGETS
-from tmesh.fusion.trails.trail import Trail
+from tmesh.fusion.trails.frontend.trail import Trail
+from tmesh.fusion.trails.messages.drift import Drift
+from tmesh.fusion.trails.messages.report import MAX_TARGETS
 
 
 @dataclass(frozen=True)

@@ -26,7 +26,7 @@ from tmesh.formats.trails.assembly import build_log
 from tmesh.formats.trails.entries import INVALID, Entry, Sort, to_quaternion
 from tmesh.formats.trails.log import TrailLog
 from tmesh.fusion.maps.sightings import MAX_METRES, Sensor
-from tmesh.fusion.trails.drift import Drift
+from tmesh.fusion.trails.messages.drift import Drift
 from tmesh.support.errors import InvalidInput
 
 _EDGES = {

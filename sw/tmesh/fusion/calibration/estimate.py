@@ -11,7 +11,7 @@ from tmesh.fusion.calibration.graph import RANGE_OFFSET, RANGE_SCALE, NoiseSourc
 from tmesh.fusion.calibration.likelihood import NORMAL_MEDIAN, fit_noise
 from tmesh.fusion.calibration.windows import TrackedWindow
 from tmesh.fusion.maps.sightings import ALL_SENSOR_LIMITS, Sensor
-from tmesh.fusion.trails.drift import DRIFT_LIMITS, Drift
+from tmesh.fusion.trails.messages.drift import DRIFT_LIMITS, Drift
 
 #: The guess for each σ, unless the user states another.
 _GUESSES = {

@@ -17,11 +17,17 @@ from scipy import sparse
 from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.fusion.calibration.windows import TrackedWindow
 from tmesh.fusion.maps.sightings import Sensor
-from tmesh.fusion.trails.chart import TrailMap
-from tmesh.fusion.trails.paths import Paths
+from tmesh.fusion.trails.graph.measurements import (
+    Rows,
+    list_ranges,
+    merge_ranges,
+    read_fixes,
+    read_sightings,
+)
+from tmesh.fusion.trails.graph.window import Paths
+from tmesh.fusion.trails.messages.encoded_map import TrailMap
+from tmesh.fusion.trails.messages.report import JUMP_TURN, MAX_TARGETS, MILLI
 from tmesh.fusion.trails.recipe import RECIPE
-from tmesh.fusion.trails.report import JUMP_TURN, MAX_TARGETS, MILLI
-from tmesh.fusion.trails.rows import Rows, list_ranges, merge_ranges, read_fixes, read_sightings
 
 
 class NoiseSource(enum.IntEnum):

@@ -16,7 +16,7 @@ from scipy.sparse.linalg import splu
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.calibration.graph import NoiseSource, WindowGraph
-from tmesh.fusion.trails.paths import DEGREE, METRES_PER_RADIAN
+from tmesh.fusion.trails.graph.window import DEGREE, METRES_PER_RADIAN
 
 #: Before the log is seen, each σ may differ from its guess by a factor of about e to this power.
 _PRIOR_SPREAD = 1.5

@@ -6,10 +6,10 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tmesh.fusion.trails.chart import TrailMap
-from tmesh.fusion.trails.odometry import KEPT_INSTANTS, RESTING_METRES
-from tmesh.fusion.trails.report import MILLI, TrailReport
-from tmesh.fusion.trails.trail import Trail
+from tmesh.fusion.trails.frontend.odometry import KEPT_INSTANTS, RESTING_METRES
+from tmesh.fusion.trails.frontend.trail import Trail
+from tmesh.fusion.trails.messages.encoded_map import TrailMap
+from tmesh.fusion.trails.messages.report import MILLI, TrailReport
 
 #: The most robots in a window. The time of its fit grows with their cube.
 _MAX_ROBOTS = 10

@@ -1,5 +1,13 @@
-"""The kind *trail*: who is where, from odometry with ranges or sightings.
+"""The kind *trail*: each robot's pose, from odometry with ranges or sightings.
 
-`trail` records the evidence, `tracking` fuses it, and `chart` is the value. docs/method.md explains
-the method.
+Start reading at `pipeline`. docs/method.md explains the method. Each of these packages imports
+only those above it:
+
+- `messages`: reports, maps and checkpoints, with their bytes
+- `frontend`: the recorder `Trail`, which reduces samples to keyframes
+- `graph`: from reports to a factor graph
+- `solver`: RELAX, and the robust cost
+- `integrity`: outliers, covariances, and each reason to withhold a pose
+- `acquisition`: a map from nothing
+- `tracking`: the ensemble filter
 """

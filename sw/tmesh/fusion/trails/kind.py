@@ -6,11 +6,11 @@ from tmesh.core.isa.opcodes import Opcode
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.encoding import Reader
 from tmesh.fusion.kind import Diagnostics, Kind, Report, Testimony
-from tmesh.fusion.trails.chart import Chart, TrailMap
-from tmesh.fusion.trails.chart_bytes import encode_chart, read_chart
-from tmesh.fusion.trails.report import TrailReport
-from tmesh.fusion.trails.report_bytes import encode_trail, read_trail
-from tmesh.fusion.trails.trail import Trail, take_snapshot
+from tmesh.fusion.trails.frontend.trail import Trail, take_snapshot
+from tmesh.fusion.trails.messages.encoded_map import Chart, TrailMap
+from tmesh.fusion.trails.messages.map_bytes import encode_chart, read_chart
+from tmesh.fusion.trails.messages.report import TrailReport
+from tmesh.fusion.trails.messages.report_bytes import encode_trail, read_trail
 from tmesh.support.errors import InvalidInput
 
 
@@ -49,7 +49,7 @@ class TrailKind(Kind[Trail | TrailReport, TrailReport, Chart]):
     def collapse(
         self, testimony: Testimony[TrailReport], core: CountingCore
     ) -> tuple[Chart, Diagnostics]:
-        from tmesh.fusion.trails.tracking import locate_trails
+        from tmesh.fusion.trails.pipeline import locate_trails
 
         return locate_trails(testimony, core)
 

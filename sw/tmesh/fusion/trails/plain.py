@@ -16,11 +16,11 @@ from tmesh.fusion.maps.plain import (
     split_table,
 )
 from tmesh.fusion.maps.sightings import ALL_SENSOR_LIMITS, Sensor
-from tmesh.fusion.trails.chart import TRIANGLE, Chart, TrailMap
-from tmesh.fusion.trails.drift import Drift
-from tmesh.fusion.trails.report import MILLI, TrailReport
-from tmesh.fusion.trails.report_bytes import encode_trail, read_trail
-from tmesh.fusion.trails.trail import Trail, take_snapshot
+from tmesh.fusion.trails.frontend.trail import Trail, take_snapshot
+from tmesh.fusion.trails.messages.drift import Drift
+from tmesh.fusion.trails.messages.encoded_map import TRIANGLE, Chart, TrailMap
+from tmesh.fusion.trails.messages.report import MILLI, TrailReport
+from tmesh.fusion.trails.messages.report_bytes import encode_trail, read_trail
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 

@@ -3,7 +3,7 @@
 import math
 
 from tmesh.fusion.maps.sightings import Sensor
-from tmesh.fusion.trails.trail import Trail
+from tmesh.fusion.trails.frontend.trail import Trail
 
 _ROBOTS, _SECONDS = 5, 12
 

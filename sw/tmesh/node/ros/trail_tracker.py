@@ -7,7 +7,7 @@ from typing import Any
 
 from tmesh.consensus.streams import TickCertificate
 from tmesh.formats.bags.messages import POSES, RANGE
-from tmesh.fusion.trails.chart import Reason
+from tmesh.fusion.trails.messages.encoded_map import Reason
 from tmesh.node.client import Client
 from tmesh.node.ros import messages
 from tmesh.node.ros.custom_types import build_type

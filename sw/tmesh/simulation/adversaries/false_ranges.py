@@ -14,7 +14,7 @@ import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.maps.sightings import Key
-from tmesh.fusion.trails.report import MAX_INSTANTS, MAX_TARGETS, TrailReport
+from tmesh.fusion.trails.messages.report import MAX_INSTANTS, MAX_TARGETS, TrailReport
 from tmesh.simulation.geometry import compute_distances, turn_about_z
 from tmesh.support import checks
 

@@ -8,9 +8,9 @@ import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.fusion.maps.sightings import Sensor
-from tmesh.fusion.trails.drift import Drift
-from tmesh.fusion.trails.report import MAX_TARGETS
-from tmesh.fusion.trails.trail import Trail
+from tmesh.fusion.trails.frontend.trail import Trail
+from tmesh.fusion.trails.messages.drift import Drift
+from tmesh.fusion.trails.messages.report import MAX_TARGETS
 from tmesh.simulation.geometry import compute_distances, turn_about_z
 from tmesh.simulation.swarm.missions import FREE_SECONDS, MISSIONS
 from tmesh.support import checks

@@ -17,7 +17,7 @@ from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.formats import EvidenceTable
 from tmesh.fusion import KINDS, Evidence, Fused, Value, collapse, states
 from tmesh.fusion.plain import to_plain
-from tmesh.fusion.trails.trail import Trail
+from tmesh.fusion.trails.frontend.trail import Trail
 from tmesh.simulation.swarm.flights import Flight
 from tmesh.simulation.swarm.least_squares import fit_least_squares
 from tmesh.simulation.swarm.plain_ranges import fit_plainly

@@ -15,7 +15,7 @@ from tmesh.core.numeric import FloatArray
 from tmesh.formats import EvidenceTable, ReadOptions, read_questions
 from tmesh.formats.trails.files import read_trails
 from tmesh.fusion import Attitude, Choice, Direction, Evidence, Frames, Point, Sightings, Value
-from tmesh.fusion.trails.trail import Trail
+from tmesh.fusion.trails.frontend.trail import Trail
 from tmesh.simulation.adversaries.colluders import Colluder
 from tmesh.simulation.adversaries.false_links import LINK_LIES
 from tmesh.simulation.adversaries.false_ranges import TRAIL_LIES, falsify, halve_odometry

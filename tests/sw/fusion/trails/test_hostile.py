@@ -8,8 +8,8 @@ import pytest
 
 from tmesh import Drift, Sensor, fuse, open_device
 from tmesh.fusion import Value, check_report, collapse, encode_evidence
-from tmesh.fusion.trails import report
-from tmesh.fusion.trails.report_bytes import round_noise
+from tmesh.fusion.trails.messages import report
+from tmesh.fusion.trails.messages.report_bytes import round_noise
 from tmesh.simulation.adversaries.false_ranges import FLOODS, falsify, flood_reports
 from tmesh.simulation.geometry import turn_about_z
 from tmesh.simulation.swarm.flights import draw_flight

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tmesh.fusion.trails.chart import Reason
+from tmesh.fusion.trails.messages.encoded_map import Reason
 
 pytest.importorskip("cyclonedds", reason="`make robots` installs cyclonedds")
 

@@ -1,0 +1,1 @@
+"""Finds a map from a window of keyframes, without any earlier pose."""

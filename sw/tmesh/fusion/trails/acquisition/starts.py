@@ -1,0 +1,74 @@
+"""Superposition: draws the poses from which the hypotheses of a search start."""
+
+import numpy as np
+
+from tmesh.core.golden.logarithms import ANGLE_BITS
+from tmesh.core.isa.relax import HYPOTHESES
+from tmesh.core.numeric import FloatArray, IntArray
+from tmesh.fusion.trails.graph.factor_graph import MAX_POINT_UNITS, TrailSurvey
+from tmesh.fusion.trails.graph.poses import FULL_TURN, HypothesisPoses, to_headings
+from tmesh.fusion.trails.graph.window import find_median
+from tmesh.fusion.trails.recipe import TrailRecipe
+
+
+def scatter_nodes(survey: TrailSurvey, recipe: TrailRecipe) -> HypothesisPoses:
+    """Draw a pose for each free node and hypothesis, near its known neighbours if there are any.
+
+    A wide or long swarm would unfold from one point with a tilt or with kinks. So the hypotheses
+    scatter about level layouts of the graph, and about their mirror images.
+    """
+    nodes = survey.paths.nodes
+    draws = np.random.PCG64(0).random_raw((nodes, 4, HYPOTHESES)) >> np.uint64(64 - ANGLE_BITS)
+    spread = min(recipe.scatter_metres, MAX_POINT_UNITS * survey.unit / 4)
+    places = (draws[:, :3] / 2**ANGLE_BITS - 0.5) * (spread * np.sqrt(12))
+    states = np.concatenate([places, draws[:, 3:], np.zeros_like(places[:, :1])], axis=1)
+    known, is_inner = survey.known, survey.ends[:, 1] < survey.paths.floor
+    own, other = arcs = np.hstack([survey.ends[is_inner].T, survey.ends[is_inner].T[::-1]])
+    edges = survey.link_of_row
+    lengths = np.tile((np.bincount(edges, survey.rows.lengths) / np.bincount(edges))[is_inner], 2)
+    is_joining = known.nodes[: survey.paths.robots].any()
+    if recipe.lay_out and len(own) and not is_joining:
+        linked = np.unique(own)
+        layouts = _lay_out(np.searchsorted(linked, arcs), lengths, HYPOTHESES // 2)
+        states[linked, :2] += np.dstack([layouts, layouts[:, ::-1]])
+    states[known.nodes] = known.poses.to_states()[known.nodes, :, :1]
+    for node in np.unique(own[known.nodes[other]]).tolist():
+        leading = np.flatnonzero(known.nodes[other] & (own == node))
+        if is_joining:  # starts on one side of the neighbours would miss the mirror image
+            nearest = leading[lengths[leading].argmin()]
+            circle = to_headings(np.arange(0, FULL_TURN, FULL_TURN // HYPOTHESES))
+            states[node, :2] += lengths[nearest] * np.array(circle)
+            states[node, :3] += states[other[nearest], :3]
+        else:
+            states[node, :3] += find_median(states[other[leading], :3])
+    return HypothesisPoses.from_states(states)
+
+
+def _lay_out(arcs: IntArray, lengths: FloatArray, count: int) -> FloatArray:
+    """Embed a graph's shortest paths in the plane (nodes, 2, `count`), from `count` origins.
+
+    Each axis points at the node that is left farthest out, as in FastMap (Faloutsos and Lin 1995).
+    """
+    nodes, each = arcs.max() + 1, np.arange(count)
+    squares = np.square(_measure_paths(arcs, lengths, each * nodes // count))
+    points = np.zeros((nodes, 2, count))
+    for axis in range(2):
+        x = points[:, 0]
+        rest = np.sqrt(np.maximum(squares - x * x, 1e-9))
+        pivots = rest.argmax(axis=0)
+        opposite = np.square(_measure_paths(arcs, lengths, pivots))
+        products = (squares + squares[pivots, each] - opposite) / 2 - x * x[pivots, each]
+        points[:, axis] = np.clip(products / rest[pivots, each], -rest, rest)
+    return points - find_median(points)
+
+
+def _measure_paths(arcs: IntArray, lengths: FloatArray, sources: IntArray) -> FloatArray:
+    """Return the shortest paths' lengths (nodes, sources) by Bellman–Ford, or 0 without a path."""
+    order = np.argsort(arcs[0], kind="stable")
+    starts = np.flatnonzero(np.diff(arcs[0, order], prepend=-1))
+    distances = np.where(np.arange(len(starts))[:, None] == sources, 0, np.inf)
+    while True:
+        detours = np.minimum.reduceat(distances[arcs[1, order]] + lengths[order, None], starts)
+        if not (detours < distances).any():
+            return np.where(distances < np.inf, distances, 0)
+        distances = np.minimum(distances, detours)

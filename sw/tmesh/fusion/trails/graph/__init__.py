@@ -1,0 +1,1 @@
+"""Turns the robots' reports into a factor graph."""

@@ -1,0 +1,76 @@
+"""Finds a robot's point at the time of a measurement, between two keyframes."""
+
+import numpy as np
+
+from tmesh.core.numeric import BoolArray, FloatArray, IntArray
+from tmesh.fusion.trails.graph.window import Paths
+from tmesh.fusion.trails.messages.report import CLOCK_ERROR
+from tmesh.support.compiled import compiled
+
+#: A neighbouring span tells a span's curvature, unless it is this many times as short.
+_MAX_RATIO = 4
+
+#: The σ of an interpolated point, as a share of the curve's distance from the chord.
+_DOUBT = 0.4
+
+
+def interpolate(
+    paths: Paths, tracks: FloatArray, nodes: IntArray, times: IntArray
+) -> tuple[FloatArray, IntArray, FloatArray, BoolArray]:
+    """Read `tracks`, which are the `paths`' points or antennas, for `nodes` (n, m) at `times` (m,).
+
+    The curve is the mean of two parabolas, through the keyframe before a span and the one after it.
+    Returns the points (3, n, m) and their nearest keyframes. For each time, it also returns the
+    variance that this adds, and whether it lies within all trails, up to the clocks' error.
+    """
+    points, nearest = np.zeros((3, *nodes.shape)), np.zeros(nodes.shape, np.int64)
+    results = points, nearest, np.zeros(len(times)), np.ones(len(times), np.bool_)
+    trails = tracks, paths.times, paths.ways, paths.lengths[: paths.robots]
+    _interpolate(trails, np.ascontiguousarray(nodes), times, results)
+    return results
+
+
+@compiled
+def _interpolate(
+    trails: tuple[FloatArray, IntArray, FloatArray, IntArray],
+    nodes: IntArray,
+    times: IntArray,
+    results: tuple[FloatArray, IntArray, FloatArray, BoolArray],
+) -> None:
+    (tracks, stamps, ways, lengths), (points, nearest, variances, inside) = trails, results
+    for side, row in np.ndindex(nodes.shape):
+        node, time = nodes[side, row], times[row]
+        k = last = lengths[node] - 1 if node < len(lengths) else 0
+        while k and stamps[node, k] > time:
+            k -= 1
+        for axis in range(3):
+            points[axis, side, row] = tracks[axis, node, k]
+        nearest[side, row], start = k, stamps[node, k]
+        if time == start or node >= len(lengths):
+            continue
+        inside[row] &= last > 0 and start - CLOCK_ERROR <= time <= stamps[node, last] + CLOCK_ERROR
+        if not inside[row]:
+            continue
+        k = min(k, last - 1)
+        start, span = stamps[node, k], stamps[node, k + 1] - stamps[node, k]
+        share = (time - start) / span
+        inside[row] = -1 <= share <= 2
+        has_before = k > 0 and _MAX_RATIO * (start - stamps[node, k - 1]) > span
+        has_after = k + 1 < last and _MAX_RATIO * (stamps[node, k + 2] - start - span) > span
+        thirds = k - 1 if has_before else k + 2, k + 2 if has_after else k - 1
+        bulge, chord = share * (1 - share), 0.0
+        for axis in range(3):
+            move = tracks[axis, node, k + 1] - tracks[axis, node, k]
+            points[axis, side, row] = tracks[axis, node, k] + share * move
+            if has_before or has_after:
+                chord += move * move
+                for third in thirds:
+                    far = (stamps[node, third] - start) / span
+                    miss = tracks[axis, node, third] - tracks[axis, node, k] - far * move
+                    bend = miss * bulge / (far * (1 - far))
+                    points[axis, side, row] += bend / 2
+                    variances[row] += _DOUBT * _DOUBT * bend * bend / 2
+        # Any distance that the curve does not explain may have been a detour.
+        detour = bulge * max(ways[node, k + 1] - np.sqrt(chord), 0.0) / 2
+        variances[row] += detour * detour
+        nearest[side, row] = k + (share > 0.5)

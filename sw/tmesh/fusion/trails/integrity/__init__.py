@@ -1,0 +1,1 @@
+"""Judges a solution: its outliers, its covariances, and the poses to withhold."""

@@ -1,0 +1,1 @@
+"""The data that robots sign and store: reports, maps and checkpoints, with their bytes."""

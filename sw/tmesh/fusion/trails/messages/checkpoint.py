@@ -1,0 +1,115 @@
+"""The checkpoint: the filter's state in integers, and its bytes. docs/formats.md has the layout."""
+
+import dataclasses
+import enum
+import functools
+import struct
+
+import numpy as np
+
+from tmesh.core.isa.relax import HYPOTHESES, Table
+from tmesh.fusion.encoding import MAX_AGENTS, Reader, encode_label, encode_varint, read_label
+from tmesh.fusion.maps.sightings import Key
+from tmesh.fusion.maps.view import check_ascending
+from tmesh.fusion.trails.messages.encoded_map import Reason
+from tmesh.fusion.trails.recipe import RECIPE
+from tmesh.support.errors import InvalidInput
+
+#: A node's state is x, y, z, heading and range bias, as in RELAX, and its odometry's scale error.
+SCALE, STATE_SIZE = 5, 6
+
+#: The keys of the two nodes that every checkpoint has: the level of the heights, and the frame.
+FLOOR, FRAME = -2, -1
+
+
+class Track(enum.IntEnum):
+    """How much the filter knows about a node."""
+
+    LOST = 0  #: nothing
+    POSITION = 1  #: its position only, as for every landmark
+    UNCONFIRMED = 2  #: its pose, unless the odometry has failed, or jumped during a gap
+    POSE = 3
+
+
+#: Times are in milliseconds, lengths in millimetres, and turns in milliradians.
+NODE = np.dtype(
+    [
+        ("status", "u1"),
+        ("reason", "u1"),  # the index of the `Reason` of its last failed search
+        ("suspect", "u1"),  # whether over f of its edges have failed since it last got a track
+        ("age", "u1"),  # the checkpoints since its last report
+        ("since", "<i8"),  # no earlier measurement counts, since its odometry failed then
+        ("time", "<i8"),  # of the odometry that the state belongs to
+        ("point", "<i8", 3),  # that odometry
+        ("odometer", "<i8", 2),  # how far it had moved and turned
+        ("estimate", "<i4", STATE_SIZE),  # hypothesis 0
+        ("steps", "<u2", STATE_SIZE),  # the unit of the offsets
+        ("offsets", "i1", (STATE_SIZE, HYPOTHESES - 1)),  # of the other hypotheses
+    ]
+)
+EDGE = np.dtype(
+    [
+        ("ends", "<u2", 2),
+        ("age", "u1"),  # the checkpoints since its last measurement
+        ("loss", "<u2"),  # smoothed, in thousandths of a squared deviation
+        ("time", "<i8"),  # of its newest measurement that the state includes
+    ]
+)
+
+_HEAD = struct.Struct("<IH")
+
+
+@dataclasses.dataclass(frozen=True, eq=False)
+class Checkpoint:
+    """All that a tick knows about earlier ticks."""
+
+    count: int  #: it grows by one with each checkpoint
+    misfit: int  #: in thousandths: the factor by which variances seem to exceed the stated ones
+    flat: bool
+    anchored: bool
+    backed: bool
+    keys: list[Key]  #: the agents in ascending order, the landmarks likewise, `FLOOR` and `FRAME`
+    nodes: Table  #: of `NODE`, for each key
+    edges: Table  #: of `EDGE`
+
+    def encode(self) -> bytes:
+        """Return the bytes that a value carries."""
+        agents = [key for key in self.keys[:FLOOR] if isinstance(key, int)]
+        names = [key for key in self.keys if isinstance(key, str)]
+        return b"".join(
+            [
+                _HEAD.pack(self.count, self.misfit),
+                bytes([self.flat, self.anchored, self.backed]),
+                *map(encode_varint, [len(agents), len(names), len(self.edges), *agents]),
+                *map(encode_label, names),
+                self.nodes.tobytes(),
+                self.edges.tobytes(),
+            ]
+        )
+
+
+@functools.lru_cache(maxsize=8)  # several ticks start from one checkpoint
+def decode_checkpoint(encoded: bytes) -> Checkpoint:
+    """Read the output of `Checkpoint.encode`. Raise `InvalidInput` for malformed bytes."""
+    reader = Reader(encoded)
+    count, misfit = _HEAD.unpack(reader.read_bytes("a checkpoint", _HEAD.size))
+    flat, anchored, backed = map(reader.read_flag, ("flat", "anchored", "backed"))
+    sizes = [reader.read_varint("a checkpoint's size", 0, len(encoded)) for _ in range(3)]
+    agents = [reader.read_varint("an agent", 0, MAX_AGENTS - 1) for _ in range(sizes[0])]
+    names = [read_label(reader) for _ in range(sizes[1])]
+    check_ascending("agents", agents)
+    check_ascending("landmarks", names)
+    keys: list[Key] = [*agents, *names, FLOOR, FRAME]
+    nodes = np.frombuffer(reader.read_bytes("the nodes", len(keys) * NODE.itemsize), NODE)
+    edges = np.frombuffer(reader.read_bytes("the edges", sizes[2] * EDGE.itemsize), EDGE)
+    reader.check_end()
+    if nodes["status"].max() > Track.POSE or nodes["reason"].max() >= len(Reason):
+        raise InvalidInput("a node of a checkpoint has an unknown status or reason")
+    if edges["ends"].max(initial=0) >= len(keys):
+        raise InvalidInput("an edge of a checkpoint leads to no node")
+    return Checkpoint(count, misfit, flat, anchored, backed, keys, nodes, edges)
+
+
+def is_audit_due(checkpoint: bytes) -> bool:
+    """Tell whether an acquisition should challenge the track that has reached `checkpoint`."""
+    return RECIPE.is_audit_due(decode_checkpoint(checkpoint).count)

@@ -1,0 +1,222 @@
+"""The value of the kind *trail*: `TrailMap` for users, and `Chart`, its exact form, for votes."""
+
+import dataclasses
+import enum
+import math
+from collections.abc import Mapping
+from typing import TYPE_CHECKING
+
+import numpy as np
+
+from tmesh.core.isa.relax import HYPOTHESES
+from tmesh.core.numeric import FloatArray
+from tmesh.fusion.maps.atlas import Map
+from tmesh.fusion.maps.sightings import Key
+from tmesh.fusion.maps.view import Place
+from tmesh.fusion.rays import Ray
+from tmesh.fusion.trails.messages.report import MILLI, rotate
+from tmesh.support import checks
+from tmesh.support.errors import InvalidInput
+
+if TYPE_CHECKING:
+    from scipy.spatial.transform import RigidTransform
+
+#: The steps of a heading in a whole turn.
+TURN = 1 << 16
+
+#: The bound of a coordinate in a chart, in millimetres.
+MAX_COORDINATE = (1 << 39) - 1
+
+#: The steps of a sample in one standard deviation. No sample exceeds √31 of those.
+SAMPLE_STEPS = 22
+
+#: The samples of a fix: x, y, z and heading in each hypothesis but the first.
+SAMPLES = (4, HYPOTHESES - 1)
+
+#: Where each entry of a covariance lies in its upper triangle.
+TRIANGLE = ((0, 1, 2, 3), (1, 4, 5, 6), (2, 5, 7, 8), (3, 6, 8, 9))
+
+
+class Reason(enum.StrEnum):
+    """Why a robot has no pose."""
+
+    NO_LINK = "no link"  #: no measurement that counts joins it to another robot or a landmark
+    APART = "apart"  #: no chain of links that hold joins it to the largest group
+    TOO_LITTLE_MOTION = "too little motion"  #: its links leave its place or heading vague
+    TWO_PLACES_FIT = "two places fit"  #: a rival hypothesis has it elsewhere
+    CONTRADICTED = "contradicted"  #: too many of its links fail
+    TOO_FEW_LINKS = "too few links"  #: its pose rests on the word of at most f robots
+
+
+@dataclasses.dataclass(frozen=True, eq=False)
+class TrailMap(Map):
+    """A `Map` from trails, with each agent at its newest odometry. Its z points up.
+
+    Unless it is `anchored`, its frame means nothing beyond this result: use `in_odometry_of`.
+    `positions` also has the agents whose heading is unknown.
+    """
+
+    #: For each placed agent, the `RigidTransform` from its odometry frame into the map's.
+    #: ``corrections[agent] * odometry`` is its pose at any later time.
+    corrections: Mapping[int, "RigidTransform"]
+    #: For each placed agent, the covariance (4, 4) of x, y and z in metres and of the heading in
+    #: radians, against the swarm as a whole.
+    covariances: Mapping[int, FloatArray]
+    #: For each placed agent, the time of its pose in seconds. A silent robot's can be old.
+    times: Mapping[int, float]
+    #: Whether the map continues an earlier one. It is False for a fresh acquisition.
+    tracked: bool = False
+    _chart: "Chart | None" = dataclasses.field(default=None, repr=False)
+
+    def relative_covariance(self, observer: int, other: int) -> FloatArray:
+        """Return the covariance (4, 4) of `other`'s x, y, z and heading in `observer`'s body frame.
+
+        It includes the errors of both poses, with their correlation. The units are metres and
+        radians. Raises `InvalidInput` if either agent has no pose.
+        """
+        chart = self._chart or Chart()
+        for agent in observer, other:
+            if checks.integer("agent", agent) not in chart.fixes:
+                raise InvalidInput(f"agent {agent} has no pose in this map")
+        pair = {agent: chart.fixes[agent] for agent in (observer, other)}
+        return Chart(chart.places, pair).compute_relative_covariances(observer)[other]
+
+    def in_odometry_of(self, agent: int) -> "TrailMap":
+        """Return the same map in `agent`'s odometry frame. Raise `InvalidInput` if it has no pose.
+
+        The covariances are turned with the map. `relative_covariance` adds `agent`'s own error.
+        """
+        return self._move(self.corrections, agent)
+
+    def seen_from(self, agent: int) -> "TrailMap":
+        """Return the same map in `agent`'s body frame. Raise `InvalidInput` if it has no pose."""
+        return self._move(self.poses, agent)
+
+    def _move(self, frames: Mapping[int, "RigidTransform"], agent: int) -> "TrailMap":
+        if checks.integer("agent", agent) not in frames:
+            raise InvalidInput(f"agent {agent} has no pose in this map")
+        into, turn = frames[agent].inv(), np.eye(4)
+        turn[:3, :3] = into.as_matrix()[:3, :3]
+        return dataclasses.replace(
+            self,
+            poses={other: into * pose for other, pose in self.poses.items()},
+            positions={other: into.apply(point) for other, point in self.positions.items()},
+            landmarks={name: into.apply(point) for name, point in self.landmarks.items()},
+            anchored=False,
+            corrections={other: into * motion for other, motion in self.corrections.items()},
+            covariances={
+                other: turn @ covariance @ turn.T for other, covariance in self.covariances.items()
+            },
+        )
+
+
+@dataclasses.dataclass(frozen=True)
+class Fix:
+    """What turns a robot's place in a chart into its pose and its correction."""
+
+    heading: int  #: the turn about z from its odometry frame into the map's, from 0 to below `TURN`
+    point: Place  #: its newest odometry, in millimetres
+    orientation: Ray  #: of its newest odometry
+    #: The upper triangle, by rows, of the covariance of x, y, z and heading, in metres and radians.
+    #: Each number is a finite float32.
+    covariance: tuple[float, ...]
+    time: int  #: of its newest odometry, in milliseconds
+    #: `SAMPLES` of its error as signed bytes, in `SAMPLE_STEPS`; empty in values of release 0.4.0.
+    samples: bytes = b""
+
+
+@dataclasses.dataclass(frozen=True)
+class Chart:
+    """A map of trails in integers. It is inconclusive if it has no place of an agent."""
+
+    #: Place in millimetres, and support, of each located agent in ascending order, and then of each
+    #: landmark likewise.
+    places: Mapping[Key, tuple[Place, int]] = dataclasses.field(default_factory=dict)
+    #: In ascending order; all are in `places`.
+    fixes: Mapping[int, Fix] = dataclasses.field(default_factory=dict)
+    #: For each witness without a fix, in ascending order.
+    reasons: Mapping[int, Reason] = dataclasses.field(default_factory=dict)
+    suspects: tuple[int, ...] = ()
+    anchored: bool = False
+    contested: bool = False
+    ambiguous: bool = False
+    backed: bool = dataclasses.field(default=False, compare=False)  #: encoded by `Value`
+    tracked: bool = False
+    checkpoint: bytes = dataclasses.field(default=b"", repr=False)  #: if this tick advanced it
+
+    @property
+    def is_conclusive(self) -> bool:
+        """Whether any agent is located."""
+        return isinstance(next(iter(self.places), None), int)
+
+    def compute_poses(self) -> tuple[FloatArray, FloatArray]:
+        """Return the poses and the corrections of the fixes, as rows x, y, z, qw, qx, qy, qz."""
+        rows = [
+            (*self.places[agent][0], *fix.point, *fix.orientation, fix.heading)
+            for agent, fix in self.fixes.items()
+        ]
+        table = np.array(rows, np.float64).reshape(-1, 11).T
+        place, (x, y, z) = table[:3] / MILLI, table[3:6] / MILLI
+        w, i, j, k = table[6:10] / np.linalg.norm(table[6:10], axis=0)
+        half = table[10] * (np.pi / TURN)
+        c, s, cosine, sine = np.cos(half), np.sin(half), np.cos(2 * half), np.sin(2 * half)
+        shift = place - [cosine * x - sine * y, sine * x + cosine * y, z]
+        poses = np.array([*place, c * w - s * k, c * i - s * j, c * j + s * i, c * k + s * w])
+        corrections = np.array([*shift, c, 0 * c, 0 * c, s])
+        for motions in (poses, corrections):
+            motions[3:] *= np.where(motions[3] < 0, -1, 1)
+        return poses.T, corrections.T
+
+    def compute_relative_covariances(self, observer: int) -> dict[int, FloatArray]:
+        """Return `TrailMap.relative_covariance` for each fix, as `observer`'s fix sees it."""
+        fixes, own = self.fixes.values(), list(self.fixes).index(observer)
+        covariances = np.array([fix.covariance for fix in fixes])[:, TRIANGLE]
+        variances = np.diagonal(covariances, axis1=1, axis2=2)
+        steps = b"".join(fix.samples or bytes(math.prod(SAMPLES)) for fix in fixes)
+        samples = np.frombuffer(steps, np.int8).reshape(-1, *SAMPLES) / SAMPLE_STEPS
+        samples *= np.sqrt(variances / SAMPLES[1])[..., None]
+        # The errors that no sample shows are independent.
+        unseen = np.sqrt(np.maximum(variances - np.square(samples).sum(axis=2), 0))
+        unseen = unseen[..., None] * np.eye(4)
+
+        poses, _ = self.compute_poses()
+        x, y = (poses[:, :2] - poses[own, :2]).T
+        levers = np.tile(np.eye(4), (len(poses), 1, 1))  # how the observer's error moves the others
+        levers[:, 0, 3], levers[:, 1, 3] = -y, x
+        # A heading's error θ moves a neighbour along an arc, which bends inwards by θ²/2.
+        bends = np.column_stack([x, y, 0 * x, 0 * x]) * (math.sqrt(3) / 2 * variances[own, 3])
+        errors = np.dstack([samples - levers @ samples[own], unseen, levers @ unseen[own], bends])
+        axes = np.array([rotate(tuple(poses[own]), *axis) for axis in np.eye(3)])
+        errors[:, :3], errors[own] = axes @ errors[:, :3], 0
+        return dict(zip(self.fixes, errors @ errors.swapaxes(1, 2), strict=True))
+
+    def to_map(self) -> TrailMap | None:
+        """Convert to metres and SciPy's poses; None if no agent is located."""
+        if not self.is_conclusive:
+            return None
+        metres = np.array([place for place, _ in self.places.values()]) / MILLI
+        points = dict(zip(self.places, metres, strict=True))
+        motions = _to_transforms(np.concatenate(self.compute_poses()))
+        triangles = np.array([fix.covariance for fix in self.fixes.values()]).reshape(-1, 10)
+        return TrailMap(
+            poses=dict(zip(self.fixes, motions, strict=False)),
+            positions={key: point for key, point in points.items() if isinstance(key, int)},
+            landmarks={key: point for key, point in points.items() if isinstance(key, str)},
+            support={key: support for key, (_, support) in self.places.items()},
+            suspects=self.suspects,
+            anchored=self.anchored,
+            corrections=dict(zip(self.fixes, motions[len(self.fixes) :], strict=True)),
+            covariances=dict(zip(self.fixes, triangles[:, TRIANGLE], strict=True)),
+            times={agent: fix.time / MILLI for agent, fix in self.fixes.items()},
+            tracked=self.tracked,
+            _chart=self,
+        )
+
+
+def _to_transforms(rows: FloatArray) -> list["RigidTransform"]:
+    from scipy.spatial.transform import RigidTransform, Rotation
+
+    matrices = np.tile(np.eye(4), (len(rows), 1, 1))
+    matrices[:, :3, :3] = Rotation.from_quat(rows[:, 3:], scalar_first=True).as_matrix()
+    matrices[:, :3, 3] = rows[:, :3]
+    return [RigidTransform(matrix, normalize=False, copy=False) for matrix in matrices]

@@ -1,0 +1,120 @@
+"""The canonical bytes of a `Chart`. docs/formats.md has the layout."""
+
+import math
+import struct
+
+from tmesh.fusion import rays
+from tmesh.fusion.encoding import MAX_AGENTS, Reader, encode_label, encode_varint, read_label
+from tmesh.fusion.maps.atlas import MAX_LANDMARKS
+from tmesh.fusion.maps.sightings import Key
+from tmesh.fusion.maps.view import PLACE_BYTES, Place, check_ascending, encode_place
+from tmesh.fusion.trails.messages.checkpoint import decode_checkpoint
+from tmesh.fusion.trails.messages.encoded_map import MAX_COORDINATE, SAMPLES, Chart, Fix, Reason
+from tmesh.fusion.trails.messages.report import MAX_POINT
+from tmesh.support.errors import InvalidInput
+
+#: A reason's code is its index, so a new reason goes last.
+_REASONS = list(Reason)
+
+#: The heading and the point of a fix, and its covariance.
+_ODOMETRY, _COVARIANCE = struct.Struct(">H3i"), struct.Struct(">10f")
+
+_TIME_BYTES = 6
+
+#: The byte before a fix. It is 0 for an agent without one.
+_PLACED, _SAMPLED = 1, 2
+
+#: The bits of the first byte.
+_ANCHORED, _TRACKED, _ADVANCED = 1, 2, 4
+
+
+def encode_chart(chart: Chart) -> bytes:
+    """Encode `chart` as the body of a value."""
+    agents, landmarks = [], []
+    for key, (place, support) in chart.places.items():
+        row = encode_place(place) + encode_varint(support)
+        if isinstance(key, str):
+            landmarks.append(encode_label(key) + row)
+        else:
+            fix = chart.fixes.get(key)
+            agents.append(encode_varint(key) + row + (_encode_fix(fix) if fix else b"\0"))
+    reasons = [
+        encode_varint(agent) + bytes([_REASONS.index(reason)])
+        for agent, reason in chart.reasons.items()
+    ]
+    tables = agents, landmarks, reasons, [encode_varint(agent) for agent in chart.suspects]
+    first = (
+        _ANCHORED * chart.anchored | _TRACKED * chart.tracked | _ADVANCED * bool(chart.checkpoint)
+    )
+    parts = [encode_varint(len(rows)) + b"".join(rows) for rows in tables]
+    if chart.checkpoint:
+        parts += [encode_varint(len(chart.checkpoint)), chart.checkpoint]
+    return bytes([first, chart.contested, chart.ambiguous]) + b"".join(parts)
+
+
+def read_chart(reader: Reader) -> Chart:
+    """Read the output of `encode_chart`. Raise `InvalidInput` for any other bytes."""
+    first = reader.read_unsigned("the flags", 1, 0, _ANCHORED | _TRACKED | _ADVANCED)
+    flags = bool(first & _ANCHORED), reader.read_flag("contested"), reader.read_flag("ambiguous")
+    places: dict[Key, tuple[Place, int]] = {}
+    fixes, reasons, names, agent = {}, {}, [], -1
+
+    def read_count(name: str, most: int = MAX_AGENTS) -> int:
+        return reader.read_varint(name, 0, most)
+
+    for _ in range(read_count("the number of agents")):
+        agent = reader.read_varint("the next agent", agent + 1, MAX_AGENTS - 1)
+        places[agent] = _read_place(reader), read_count("the support")
+        if form := reader.read_unsigned("placed", 1, 0, _SAMPLED):
+            fixes[agent] = _read_fix(reader, form)
+    for _ in range(read_count("the number of landmarks", MAX_LANDMARKS)):
+        names.append(read_label(reader))
+        places[names[-1]] = _read_place(reader), read_count("the support")
+    agent = -1
+    for _ in range(read_count("the number of reasons")):
+        agent = reader.read_varint("the next agent with a reason", agent + 1, MAX_AGENTS - 1)
+        reasons[agent] = _REASONS[reader.read_unsigned("a reason", 1, 0, len(_REASONS) - 1)]
+        if agent in fixes:
+            raise InvalidInput(f"agent {agent} has both a pose and a reason for having none")
+    count = read_count("the number of suspects")
+    suspects = tuple(read_count("a suspect", MAX_AGENTS - 1) for _ in range(count))
+    check_ascending("landmarks", names)
+    check_ascending("suspects", suspects)
+    checkpoint = b""
+    if first & _ADVANCED:
+        checkpoint = reader.read_bytes("the checkpoint", read_count("its size", 1 << 28))
+        decode_checkpoint(checkpoint)
+    tracked = bool(first & _TRACKED)
+    return Chart(places, fixes, reasons, suspects, *flags, tracked=tracked, checkpoint=checkpoint)
+
+
+def _encode_fix(fix: Fix) -> bytes:
+    return (
+        bytes([_SAMPLED if fix.samples else _PLACED])
+        + _ODOMETRY.pack(fix.heading, *fix.point)
+        + rays.encode_ray(fix.orientation)
+        + _COVARIANCE.pack(*fix.covariance)
+        + fix.time.to_bytes(_TIME_BYTES, signed=True)
+        + fix.samples
+    )
+
+
+def _read_fix(reader: Reader, form: int) -> Fix:
+    heading, *point = _ODOMETRY.unpack(reader.read_bytes("a fix", _ODOMETRY.size))
+    if max(map(abs, point)) > MAX_POINT:
+        raise InvalidInput(f"the odometry must lie within ±{MAX_POINT} mm, not at {point}")
+    orientation = rays.read_ray(reader, 4)
+    covariance = _COVARIANCE.unpack(reader.read_bytes("a covariance", _COVARIANCE.size))
+    if not math.isfinite(sum(covariance)) or min(covariance[i] for i in (0, 4, 7, 9)) < 0:
+        raise InvalidInput("a covariance must be finite, and no variance negative")
+    time = int.from_bytes(reader.read_bytes("a time", _TIME_BYTES), signed=True)
+    samples = reader.read_bytes("the samples", math.prod(SAMPLES) * (form == _SAMPLED))
+    return Fix(heading, tuple(point), orientation, covariance, time, samples)
+
+
+def _read_place(reader: Reader) -> Place:
+    fields = [reader.read_bytes("a coordinate", PLACE_BYTES) for _ in range(3)]
+    place = tuple([int.from_bytes(field, signed=True) for field in fields])
+    if min(place) < -MAX_COORDINATE:
+        raise InvalidInput(f"a place must lie within ±{MAX_COORDINATE} mm")
+    return place

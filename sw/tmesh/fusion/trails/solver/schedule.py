@@ -1,0 +1,52 @@
+"""Plans the sweeps of RELAX: how many there are, and their widths and friction."""
+
+import functools
+import math
+
+import numpy as np
+
+from tmesh.core.isa import relax
+from tmesh.core.isa.relax import OCTAVE, OFF, Table
+from tmesh.core.numeric import FloatArray
+from tmesh.fusion.trails.graph.factor_graph import TrailSurvey
+from tmesh.fusion.trails.graph.window import find_median
+from tmesh.fusion.trails.recipe import Phase, TrailRecipe
+from tmesh.fusion.trails.solver.framework import to_logarithm
+
+_LN_2 = 0.693
+
+
+def count_sweeps(survey: TrailSurvey, recipe: TrailRecipe) -> int:
+    """Return S. It grows with the free nodes, since each correction must cross the swarm."""
+    is_robot = np.arange(survey.paths.nodes) < survey.paths.robots
+    edges = np.where(is_robot, survey.count_links(survey.votes), survey.count_links(survey.firm))
+    nodes = np.count_nonzero(edges[~survey.known.nodes])
+    return round(recipe.sweeps * (1 + math.sqrt(max(int(nodes), 2))))
+
+
+def plan_rounds(survey: TrailSurvey, places: FloatArray, recipe: TrailRecipe) -> list[int]:
+    """Return S for each round of a phase that must converge from `places` (nodes, 3, h).
+
+    A long swarm bends so slowly that a short round would seem to have converged.
+    """
+    robots = places[np.flatnonzero(survey.group[: survey.paths.robots]), :, 0]
+    radius = float(find_median(np.abs(robots - find_median(robots)).max(axis=1)))
+    hops = min(radius / (survey.length + survey.deviation), recipe.max_hops)
+    first = max(count_sweeps(survey, recipe), round(recipe.sweeps_per_hop * hops))
+    return [first << doublings for doublings in range(recipe.max_rounds)]
+
+
+@functools.lru_cache(maxsize=32)  # the ticks of a stream mostly have one schedule
+def plan_sweeps(phase: Phase, scale: int, flat: bool) -> Table:
+    """Return the schedule of a `phase`, where S is `scale`. Callers must not change it."""
+    sweeps = np.zeros(max(round(phase.length * scale), 2), relax.SWEEP)
+    last, widths = len(sweeps) - 1, to_logarithm(phase.row_widths)
+    # Momenta count widths, so a narrower width has a friction of its own.
+    narrowing = int(widths[0] - widths[1]) * _LN_2 / OCTAVE / last
+    damping = np.clip(np.divide(phase.frictions, scale) - narrowing, phase.min_damping, 1)
+    start, end = to_logarithm([phase.row_widths, phase.link_widths, damping, phase.flattening]).T
+    ramps = (start + np.outer(range(last + 1), end - start) // last).T
+    sweeps["row_width"], sweeps["link_width"], sweeps["damping"], _ = ramps
+    sweeps["step"] = ramps[0]  # a pull counts widths too
+    sweeps["flattening"] = ramps[3] if flat else OFF
+    return sweeps

@@ -1,0 +1,1 @@
+"""The ensemble filter, which carries a map from one checkpoint to the next."""

@@ -1,0 +1,101 @@
+"""The objects of trails that the release 0.5.0 pickled still load, and work.
+
+That release wrote the file with `write_pickle`.
+"""
+
+import dataclasses
+import gzip
+import math
+import pickle
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+import tmesh
+from tmesh.fusion import Reason
+from tmesh.fusion.trails.recipe import RECIPE
+
+pytestmark = pytest.mark.filterwarnings("ignore::tmesh.support.deprecation.Deprecated")
+
+PATH = Path(__file__).parent / "pickles" / "trails.pickle.gz"
+ROBOTS, PICKLED, LATER = 4, range(20), range(20, 26)
+
+
+def find_position(robot, time):
+    centre = [8 * (robot % 2) - 4, 8 * (robot // 2) - 4, 5]
+    return centre + 3 * np.sin(robot + time * np.roll([0.2, 0.31, 0.25], robot))
+
+
+def record(times, trails=None):
+    """Record drones with all sorts of measurement. The first one's odometry jumps once."""
+    trails = trails or [tmesh.Trail(drift=tmesh.Drift(0.02)) for _ in range(ROBOTS)]
+    for time in times:
+        for robot, trail in enumerate(trails):
+            position = find_position(robot, time)
+            jump = [40 * (robot == 0 and time > 6), 0, 0]
+            trail.add_odometry(time, (*position + jump, 0.0))
+            for name, anchor in ("pad", (0, 0, 0)), ("mast", (9, 1, 4)), ("gate", (-3, 8, 1)):
+                trail.add_anchor(name, anchor)
+                trail.add_sighting(time, name, anchor - position)
+            trail.add_height(time, position[2])
+            trail.add_position(time, position)
+            for peer in set(range(ROBOTS)) - {robot}:
+                trail.add_range(time, peer, math.dist(position, find_position(peer, time)))
+    return trails
+
+
+def write_pickle():
+    from tmesh.fusion.trails.checkpoint import decode_checkpoint
+
+    trails = record(PICKLED)
+    fused = tmesh.fuse([*trails, None], 1, trace=True)
+    objects = {
+        "trails": trails,
+        "reports": [trail.to_report() for trail in trails],
+        "fused": fused,
+        "map": fused.value,
+        "checkpoint": decode_checkpoint(fused.checkpoint),
+        "settings": (tmesh.Drift(0.02), Reason.APART, dataclasses.replace(RECIPE, pieces=3)),
+    }
+    PATH.write_bytes(gzip.compress(pickle.dumps(objects), mtime=0))
+
+
+@pytest.fixture
+def old():
+    return pickle.loads(gzip.decompress(PATH.read_bytes()))
+
+
+def check_positions(value, time):
+    for robot in range(ROBOTS):
+        assert value.poses[robot].translation == pytest.approx(find_position(robot, time), abs=0.2)
+
+
+def test_a_pickled_trail_records_on_as_a_new_one_does(old):
+    continued, whole = record(LATER, old["trails"]), record([*PICKLED, *LATER])
+    assert continued[0].reset_time == 7
+    assert tmesh.fuse(continued).verdict.encoded == tmesh.fuse(whole).verdict.encoded
+
+
+def test_pickled_reports_fuse(old):
+    check_positions(tmesh.fuse(old["reports"]).value, PICKLED[-1])
+
+
+def test_a_pickled_result_continues_its_track(old):
+    fused = tmesh.fuse([*record([*PICKLED, *LATER[:3]]), None], 1, previous=old["fused"])
+    assert fused.value.tracked
+    check_positions(fused.value, LATER[2])
+    assert old["checkpoint"].encode() == old["fused"].checkpoint
+
+
+def test_a_pickled_map_keeps_its_poses_and_their_correlations(old):
+    for value in old["map"], old["fused"].value:
+        assert isinstance(value, tmesh.TrailMap)
+        check_positions(value, PICKLED[-1])
+        assert value.seen_from(1).positions[1] == pytest.approx([0, 0, 0], abs=1e-9)
+        assert 0 < np.trace(value.relative_covariance(1, 2)) < 0.1
+
+
+def test_pickled_settings_equal_new_ones(old):
+    changed = dataclasses.replace(RECIPE, pieces=3)
+    assert old["settings"] == (tmesh.Drift(0.02), Reason.APART, changed)
