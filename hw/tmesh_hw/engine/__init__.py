@@ -13,9 +13,8 @@ __all__ = ["Engine", "component"]
 def component(config: CoreConfig, digest: int = 0) -> Any:
     """Build the top-level hardware component for the configuration `config`.
 
-    If the configuration stores states or mesh links on the chip, this is an `Engine` or a
-    `MicrocodedEngine`, which receive commands as packets. Otherwise it is a `Core`, which receives
-    each command as one wide word.
+    If `config.has_engine`, this is an `Engine` or a `MicrocodedEngine`, which receive commands as
+    packets. Otherwise it is a `Core`, which receives each command as one wide word.
 
     `digest` is a 128-bit number by which an engine identifies its build to the host.
     """

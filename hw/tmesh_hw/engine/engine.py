@@ -33,6 +33,7 @@ from tmesh_hw.engine.spectra_port import SpectraPort
 from tmesh_hw.geometry.folded_datapath import FoldedDatapath
 from tmesh_hw.geometry.link_datapath import LinkDatapath
 from tmesh_hw.layouts import word_layout
+from tmesh_hw.matrix import EntrywiseMac
 from tmesh_hw.numbers import onehot_mux
 
 if TYPE_CHECKING:
@@ -115,12 +116,15 @@ class Engine(wiring.Component):
 
         If the engine has gossip lanes, an update is one new state computed by a GOSSIP command.
         Otherwise it is the processing of one mesh link by a sweep, or of one row in one lane.
+        In an engine of matrix commands alone, it is one EVOLVE.
         """
         lanes = self.config.gossip_lanes
         if lanes:
             return 1 / lanes
-        if not self.config.links:
+        if self.config.relax_lanes and not self.config.links:
             return 1 / self.config.relax_lanes
+        if not self.config.links:
+            return EntrywiseMac.cycles(self.config.lanes, hermitian=True)
         if Unit.GEOMETRY.available(self.config):
             return (FoldedDatapath if self.config.folded else LinkDatapath).interval
         from tmesh_hw.legacy.sweeps import SweepUnit

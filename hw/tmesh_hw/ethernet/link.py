@@ -258,7 +258,7 @@ class DatagramEngine(wiring.Component):
 
     def __init__(self, *, config: CoreConfig, digest: int = 0, two_clocks: bool = False) -> None:
         if not config.has_engine:
-            raise InvalidInput("config has no engine (gossip_lanes = 0)")
+            raise InvalidInput("config has no engine (matrix_engine = False)")
         clock = {"engine_clock": In(1)} if two_clocks else {}
         super().__init__({"socket": Out(SOCKET), "busy": Out(1), "reset": In(1), **clock})
         self._crosses = two_clocks and not config.relax_lanes

@@ -61,7 +61,7 @@ def write(
     """Export the engine of `config` to `folder` as Verilog, with files that help to integrate it.
 
     The engine is the core with an interface for command packets. Raises `InvalidInput` if `config`
-    has no engine, which is the case if its `gossip_lanes` and `links` are both 0.
+    has no engine.
 
     `name` names the Verilog module, and is derived from `config` by default. Returns the paths of
     the written files, the Verilog file first.
@@ -71,7 +71,7 @@ def write(
     """
     chosen = core_config(config)
     if not chosen.has_engine:
-        raise InvalidInput(f"config must have an engine (links or gossip_lanes), not {config!r}")
+        raise InvalidInput(f"config must have an engine (see matrix_engine), not {config!r}")
     name = name or module_name(config)
     if part := part or soc.find_part(chosen):
         return design.write(soc.design_engine(chosen, name, part), folder)

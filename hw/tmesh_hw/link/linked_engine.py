@@ -65,7 +65,7 @@ class LinkedEngine(wiring.Component):
 
     def __init__(self, *, config: CoreConfig, depth: int = 512, digest: int = 0) -> None:
         if not config.has_engine:
-            raise InvalidInput("config has no engine (gossip_lanes = 0)")
+            raise InvalidInput("config has no engine (matrix_engine = False)")
         self._link = BoardLink(link=config.link, depth=depth)
         self._engine = component(config, digest)
         super().__init__(

@@ -56,6 +56,8 @@ class CoreConfig:
     relax_rows: how many rows of those links it stores.
     relax_movers: hypotheses in which RELAX updates a body at once, 1, 2, 4 or 8, but at most one
     for every four lanes.
+    matrix_engine: whether a core of matrix commands alone has an engine, which takes them as
+    packets; gossip lanes, links and RELAX always bring one.
     """
 
     f: int = 16
@@ -77,6 +79,7 @@ class CoreConfig:
     relax_links: int = 0
     relax_rows: int = 0
     relax_movers: int = 1
+    matrix_engine: bool = False
 
     def __post_init__(self) -> None:
         # Equal configurations are one circuit. The digest of a build is made of their text, so each
@@ -100,11 +103,11 @@ class CoreConfig:
             self._check_sweep_unit()
 
     def __repr__(self) -> str:
-        # Exported modules are named by a digest of this text, so it omits the defaults of RELAX.
+        # Exported modules are named by a digest of this text, so it omits newer fields' defaults.
         shown = (
             f"{name}={value!r}"
             for name, value in dataclasses.asdict(self).items()
-            if not name.startswith("relax_") or value != getattr(CoreConfig, name)
+            if not name.startswith(("relax_", "matrix_")) or value != getattr(CoreConfig, name)
         )
         return f"{type(self).__qualname__}({', '.join(shown)})"
 
@@ -122,6 +125,10 @@ class CoreConfig:
             )
         if self.iterative and self.cordics > 1:
             raise InvalidInput(f"cordics must be 0 or 1 where iterative, not {self.cordics!r}")
+        if self.matrix_engine and self.rounds and not self.gossip_lanes:
+            raise InvalidInput(
+                f"rounds must be 0 in a matrix engine without gossip_lanes, not {self.rounds!r}"
+            )
         if self.microcoded and (
             (self.f, self.link, self.lanes, self.gossip_lanes) != (14, 32, 0, 1)
             or self.agents > 1 << 13
@@ -199,7 +206,7 @@ class CoreConfig:
 
         A core without one takes its operands on wide parallel ports.
         """
-        return self.gossip_lanes > 0 or self.links > 0 or self.relax_lanes > 0
+        return self.matrix_engine or self.gossip_lanes + self.links + self.relax_lanes > 0
 
     @property
     def folded(self) -> bool:
@@ -278,6 +285,10 @@ CONFIGS = {
         relax_bodies=512,
         relax_links=3072,
         relax_rows=14336,
+    ),
+    # It stores no operator. IDENTIFY reports their number, which tells this board from all others.
+    "ulx3s-tensor": CoreConfig(
+        lanes=1, operators=1, rounds=0, link=32, clock_hz=60e6, matrix_engine=True
     ),
     "ulx3s-25f-trail": CoreConfig(
         lanes=0,

@@ -212,6 +212,6 @@ def test_the_files_warn_of_a_clock_that_only_relax_reaches(config, warns, tmp_pa
 
 
 def test_a_core_without_packets_is_refused(tmp_path: Path) -> None:
-    with pytest.raises(ValueError, match=r"must have an engine \(links or gossip_lanes\)"):
+    with pytest.raises(ValueError, match=r"must have an engine \(see matrix_engine\)"):
         package.write("narrow", tmp_path)
     assert not list(tmp_path.iterdir())

@@ -47,7 +47,7 @@ MISTAKES = {
     "arena --events pigeon --seeds 1 --agents 20": "channel: 'pigeon' is none of ideal",
     "arena --runs {}/zero.toml": "zero.toml: line 1 is no result",
     "arena --runs {}": "it is a folder",
-    "board --config sim-eigen": "config has no engine (gossip_lanes = 0)",
+    "board --config sim-eigen": "config has no engine (matrix_engine = False)",
     "verilog cordik": "block must be 'kronecker', 'operator-mac', ",
     "verilog 'cordic f=8' --config default": "config: only an engine has one",
     "verilog --beat 32": "beat: only a block has one",

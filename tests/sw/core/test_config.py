@@ -3,6 +3,7 @@
 import dataclasses
 import itertools
 import math
+import pickle
 from typing import Any
 
 import numpy as np
@@ -121,3 +122,19 @@ def test_a_clock_that_does_not_tick_is_refused(value: Any) -> None:
 def test_the_model_has_room_for_every_agent(name: str) -> None:
     config = CONFIGS[name]
     assert EngineModel(config, 0).states.shape == (config.rows, config.gossip_lanes, 3)
+
+
+def test_only_the_field_matrix_engine_gives_a_bare_core_an_engine() -> None:
+    bare = dataclasses.replace(CONFIGS["narrow"], rounds=0)
+    engine = dataclasses.replace(bare, matrix_engine=True)
+    assert (bare.has_engine, engine.has_engine) == (False, True)
+    assert repr(engine) == repr(bare).replace(")", ", matrix_engine=True)")
+    with pytest.raises(ValueError, match="rounds must be 0 in a matrix engine"):
+        CoreConfig(matrix_engine=True)
+
+
+def test_a_pickle_without_the_field_matrix_engine_is_the_same_core() -> None:
+    older = dataclasses.replace(CONFIGS["narrow"])
+    del vars(older)["matrix_engine"]
+    loaded = pickle.loads(pickle.dumps(older))
+    assert (loaded, loaded.has_engine) == (CONFIGS["narrow"], False)

@@ -60,7 +60,7 @@ class BoardDevice(EngineDevice, Generic[AnyLink]):
     def _configure(self, config: CoreConfig) -> None:
         """Set up the device, its link and its client for `config`, without connecting."""
         if not config.has_engine:
-            raise NotSupported("a board has an engine: gossip_lanes must not be 0")
+            raise NotSupported("a board has an engine, but config has none (matrix_engine = False)")
         super().__init__(config)
         self.link = self._make_link(config.link)
         self._clock = self._counter_packet(Counter.CYCLES)

@@ -255,7 +255,7 @@ def _draw_frameworks(rng: Rng, config: CoreConfig, size: int) -> _Batch:
 
 
 def _draw_resets(rng: Rng, config: CoreConfig, size: int) -> _Batch:
-    resets = size // SIZES[0]
+    resets = max(1, size // SIZES[0])
 
     def list_running(device: Device) -> list[Counter]:
         """List the counters that are not 0 after a reset. Only the clock may have run since."""

@@ -26,17 +26,35 @@ SEEN = [WORLD.sight(agent) for agent in range(3)]
 TINY = dataclasses.replace(CONFIGS["ecpix5-map"], agents=2)
 
 
-@pytest.mark.parametrize("name", BOARDS)
-def test_the_identity_of_each_bitstream_names_its_configuration(name):
-    config = BOARDS[name].config
-    engine = EngineModel(config)
+def connect(assumed, built):
+    """Return a client for the configuration `assumed`, before an engine of another."""
+    engine = EngineModel(built)
 
     def exchange(words, last, answers):
         return np.concatenate(
             list(map(engine.execute, np.split(words, np.flatnonzero(last)[:-1] + 1)))
         )
 
-    assert EngineClient(tmesh.CoreConfig(link=config.link), 1, exchange).recognise() == config
+    return EngineClient(assumed, 1, exchange)
+
+
+@pytest.mark.parametrize("name", BOARDS)
+def test_the_identity_of_each_bitstream_names_its_configuration(name):
+    config = BOARDS[name].config
+    assert connect(tmesh.CoreConfig(link=config.link), config).recognise() == config
+
+
+@pytest.mark.parametrize("arithmetic", [1, 2, 3])
+def test_the_tensor_board_is_taken_for_no_other_in_any_arithmetic(arithmetic):
+    tensor = CONFIGS["ulx3s-tensor"].with_arithmetic(arithmetic)
+    client = connect(CONFIGS["ulx3s-tensor"], tensor)
+    assert client.recognise() == CONFIGS["ulx3s-tensor"]
+    client.identify(any_arithmetic=True)
+    assert client.config == tensor
+    for other in (CONFIGS["ulx3s-25f-map"], CONFIGS["ulx3s-25f-trail"]):
+        for assumed, built in ((tensor, other), (other, tensor)):
+            with pytest.raises(EngineError, match="the engine has"):
+                connect(assumed, built).identify(any_arithmetic=True)
 
 
 @pytest.mark.parametrize(
