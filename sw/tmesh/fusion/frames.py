@@ -1,7 +1,7 @@
 """The kind *frames*: each agent's rotation relative to one common coordinate frame.
 
 This module defines the evidence, and the byte encodings of reports and results. The fusion itself
-is in `tmesh.fusion.synchronisation`, and for arithmetic 1 and 2 in `tmesh.fusion.older_frames`.
+is in `tmesh.fusion.density`, and for arithmetic 3 in `tmesh.fusion.synchronisation`.
 """
 
 import dataclasses
@@ -14,9 +14,9 @@ from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.fusion import rays
 from tmesh.fusion.core import CountingCore
+from tmesh.fusion.density.protocol import align_frames
 from tmesh.fusion.encoding import MAX_AGENTS, Reader, encode_varint
 from tmesh.fusion.kind import Diagnostics, Kind, Link, Report, Testimony
-from tmesh.fusion.older_frames.alignment import align_frames
 from tmesh.fusion.synchronisation import Alignment, RotationTable, synchronise_frames
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput

@@ -14,13 +14,16 @@ and its JSON form in `tmesh.fusion.plain`. docs/extending.md has an example.
 import abc
 import dataclasses
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, ClassVar, Generic, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, Generic, TypeVar
 
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.encoding import Reader
 from tmesh.support.errors import InvalidInput
+
+if TYPE_CHECKING:
+    from tmesh.fusion.density.stages import Stages
 
 EvidenceT = TypeVar("EvidenceT")
 ReadingT = TypeVar("ReadingT")
@@ -95,6 +98,8 @@ class Diagnostics:
     rivals: Mapping[int | str, FloatArray] = dataclasses.field(
         default_factory=dict, compare=False, repr=False
     )
+    #: For traced frames in arithmetic 1 and 2, the states, cycles and entropies on the way.
+    stages: "Stages | None" = dataclasses.field(default=None, compare=False, repr=False)
 
 
 class Kind(abc.ABC, Generic[EvidenceT, ReadingT, AnswerT]):

@@ -35,7 +35,9 @@ class Fused(Diagnostics):
 
     verdict: Value  #: the value that agents vote on
     witnesses: int  #: the number of authors with evidence for the winning question
-    operations: dict[str, int]  #: the commands that passed through each block of the core
+    #: The commands that passed through each block of the core. For trails, the keys `mac`,
+    #: `kronecker` and `partial_trace` count the real-valued stages of RELAX and ALIGN instead.
+    operations: dict[str, int]
     #: Those among `operations` that the host computed, because the device could not.
     host_operations: dict[str, int] = dataclasses.field(
         default_factory=lambda: dict.fromkeys(BLOCKS, 0)
@@ -109,7 +111,7 @@ def collapse(
         and `model` computes them in place of a device with others, or without RELAX.
     trace
         Whether to record in `Fused.trace` the reports' disagreement, as an entropy, during the
-        fusion. This is computed in software, and changes no other field.
+        fusion. This is computed in software, and changes neither the value nor its operations.
     checkpoint
         The `Value.checkpoint` from which a tick of trails tracks, or ``b""`` if there is none yet.
         None stands for a slot, whose value never carries one. Other kinds ignore it.

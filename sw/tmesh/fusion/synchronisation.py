@@ -9,7 +9,7 @@
 5. Predict each agent's frame from each of its neighbours' frames. The agent gets a frame in the
    result only if these predictions agree with each other.
 
-docs/fusion.md calls these steps restriction, cohomology, gossip, projection and collapse.
+`tmesh.fusion.density` takes the same steps on complex matrices, in arithmetic 1 and 2.
 """
 
 import dataclasses

@@ -62,8 +62,8 @@ _RENAMED = {
     "tmesh.formats.g2o_records:Records": "G2oRecords",
     "tmesh.formats.layouts:Form": "Notation",
     "tmesh.formats.layouts:Layout": "TableLayout",
+    "tmesh.fusion.density.gossip:Gossip": "FrameGossip",
     "tmesh.fusion.maps.survey:Survey": "MapSurvey",
-    "tmesh.fusion.older_frames.gossip:Gossip": "FrameGossip",
     "tmesh.node.catch_up:Kind": "MessageKind",
     "tmesh.node.network.transport:Transport": "NodeTransport",
     "tmesh.simulation.campaigns.chunks:Answer": "ChunkReply",
@@ -238,11 +238,18 @@ MOVED = {
     "tmesh_hw.engine.operators": "tmesh_hw.legacy.resident.operators",
     "tmesh_hw.engine.packet_io:BundleReader": "tmesh_hw.legacy.resident.bundle_reader:BundleReader",
     # Frames in arithmetic 1 and 2
-    **_move("alignment gossip", "tmesh.fusion", "tmesh.fusion.older_frames"),
-    **_move("cocycle cycles search", "tmesh.sheaf", "tmesh.fusion.older_frames"),
-    **_move("cocycle cycles", "tmesh.fusion.sheaf", "tmesh.fusion.older_frames"),
+    "tmesh.fusion.older_frames": "tmesh.fusion.density",
+    "tmesh.fusion.gossip": "tmesh.fusion.density.gossip",
+    "tmesh.fusion.alignment": "tmesh.fusion.density.protocol",
+    "tmesh.fusion.older_frames.alignment": "tmesh.fusion.density.protocol",
+    **_move("cocycle search", "tmesh.sheaf", "tmesh.fusion.density"),
+    "tmesh.fusion.sheaf.cocycle": "tmesh.fusion.density.cocycle",
+    **dict.fromkeys(
+        ("tmesh.sheaf.cycles", "tmesh.fusion.sheaf.cycles", "tmesh.fusion.older_frames.cycles"),
+        "tmesh.fusion.density.sheaf_check",
+    ),
     **_move_names(
-        "FrameSearch MAX_PROPOSALS", "tmesh.fusion.sheaf.search", "tmesh.fusion.older_frames.search"
+        "FrameSearch MAX_PROPOSALS", "tmesh.fusion.sheaf.search", "tmesh.fusion.density.search"
     ),
     "tmesh.fusion.sheaf.attempts": "tmesh.fusion.sheaf.search",
     # Trails

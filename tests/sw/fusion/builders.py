@@ -5,10 +5,10 @@ from scipy.spatial.transform import RigidTransform, Rotation
 
 from tmesh import Frames, Sensor, Sightings, open_device
 from tmesh.fusion.core import CountingCore
+from tmesh.fusion.density.cocycle import Cocycle
 from tmesh.fusion.maps.gluing import Layout
 from tmesh.fusion.maps.survey import MapSurvey
 from tmesh.fusion.maps.view import round_sightings
-from tmesh.fusion.older_frames.cocycle import Cocycle
 from tmesh.fusion.sheaf.links import Links, Poses
 
 #: It errs by 1/8 m along every axis and at any distance, which keeps the variances exact.

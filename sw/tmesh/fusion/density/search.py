@@ -14,7 +14,7 @@ import numpy as np
 from tmesh.core.golden import quaternions
 from tmesh.core.golden.quaternions import BITS, IDENTITY
 from tmesh.core.numeric import IntArray
-from tmesh.fusion.older_frames.cocycle import Cocycle
+from tmesh.fusion.density.cocycle import Cocycle
 
 #: An agent weighs the proposals of this many neighbours at most. One-sided links can give it
 #: thousands, and comparing them takes quadratic time.

@@ -1,10 +1,13 @@
-"""The cycle check: prune links until the rotations around every cycle compose to the identity.
+"""The sheaf check: prune links until the rotations around every cycle compose to the identity.
 
 Each link carries the reported rotation between the frames of two agents. If the rotations around a
 cycle do not compose to the identity, one of its links is false, but the cycle does not show which.
 The check therefore searches for a frame for each agent, such that the mismatched links involve the
 fewest *agents*. Counting links instead would favour colluders: they can invent links but not
-agents.
+agents. Frames that fit all remaining links are a *global section* of the mesh's sheaf.
+
+This search runs before the gossip, and gives its start. After the gossip, the check is only
+`Cocycle.mark_explained`.
 """
 
 import hashlib
@@ -17,8 +20,8 @@ import numpy as np
 
 from tmesh.core.golden import quaternions
 from tmesh.core.numeric import BoolArray, IntArray
-from tmesh.fusion.older_frames.cocycle import Cocycle, Compose
-from tmesh.fusion.older_frames.search import FrameSearch
+from tmesh.fusion.density.cocycle import Cocycle, Compose
+from tmesh.fusion.density.search import FrameSearch
 
 #: Attempts of each of the two searches.
 ATTEMPTS = 4
