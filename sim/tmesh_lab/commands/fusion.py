@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 def fusion(
     table: Annotated[
-        str, typer.Argument(help="The table: frames, warnings, honest, attitude or cost.")
+        str, typer.Argument(help="The table: frames, gossip, warnings, honest, attitude or cost.")
     ] = "frames",
     runs: Annotated[
         int, typer.Option(min=1, help="Runs for each row of the table, each with another seed.")
@@ -33,11 +33,13 @@ def fusion(
     """
     from tmesh.support import checks
     from tmesh_lab.experiments import fusion as experiments
+    from tmesh_lab.experiments.gossip_runs import measure_gossip
 
     tables: dict[str, Callable[[range], Iterable[Row]]] = {
         "frames": functools.partial(
             experiments.measure_frames, with_gtsam=gtsam, arithmetic=arithmetic
         ),
+        "gossip": measure_gossip,
         "warnings": functools.partial(experiments.measure_warnings, arithmetic=arithmetic),
         "honest": functools.partial(experiments.measure_honest, arithmetic=arithmetic),
         "attitude": experiments.measure_attitude,
@@ -46,6 +48,8 @@ def fusion(
     measure_rows = tables[checks.choice("table", table, list(tables))]
     if gtsam and table != "frames":
         raise InvalidInput(f"--gtsam applies to the table frames, not {table}")
+    if arithmetic != 1 and table == "gossip":
+        raise InvalidInput(f"the table gossip has arithmetic 1, not {arithmetic}")
     check_outputs(json_path)
     write_json(json_path, print_tables(measure_rows(range(seed, seed + runs))))
 

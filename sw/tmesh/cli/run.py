@@ -4,6 +4,7 @@ import contextlib
 import dataclasses
 import signal
 import time
+import tomllib
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any
@@ -36,8 +37,8 @@ def run(
     scenario: Annotated[
         Path | None,
         typer.Argument(
-            help="Scenario file, or a shipped one: mission, trail, map, stream, frames or "
-            "thousand. If omitted, the scenario default runs the older protocol rounds."
+            help="Scenario file, or a shipped one: gossip, mission, trail, map, stream, frames "
+            "or thousand. If omitted, the scenario default runs the older protocol rounds."
         ),
     ] = None,
     device: Annotated[
@@ -76,6 +77,15 @@ def run(
         ),
     ] = False,
     genesis: Annotated[bool, typer.Option("--genesis", hidden=True)] = False,
+    changes: Annotated[
+        list[str] | None,
+        typer.Option(
+            "--set",
+            metavar="KEY=VALUE",
+            help="Change a key of the scenario, as in agents=16 or byzantine.deceive=3. The value "
+            "is TOML. Repeat it for several keys.",
+        ),
+    ] = None,
 ) -> None:
     """Run a swarm until every honest agent holds its certificates, or a stream for its time."""
     from tmesh.cli.report.run_report import SectionReport
@@ -88,11 +98,11 @@ def run(
         warn_deprecated("--genesis", "use --linear")
     if baseline or genesis:
         check_files(outputs, [scenario])
-        if any((scenario, device, config, picture_path, report)):
+        if any((scenario, device, config, picture_path, report, changes)):
             print_warning("only --seed and --json have an effect with --linear")
         _run_linear_baseline(seed, json_path)
         return
-    chosen = _choose_scenario(scenario, device, config)
+    chosen = _choose_scenario(scenario, device, config, changes or [])
     check_files(outputs, [scenario, *list_inputs(chosen)])
     has_flight = chosen.question is not None and chosen.question.has_flight
     if chosen.hertz is not None and (report or (picture_path and not has_flight)):
@@ -192,16 +202,23 @@ def _simulate(
     return result, Interrupted(message) if stopped() else None
 
 
-def _choose_scenario(path: Path | None, device: str | None, config: str | None) -> "Scenario":
-    """Load the scenario to run, and apply the options --device and --config.
+def _choose_scenario(
+    path: Path | None, device: str | None, config: str | None, changes: list[str]
+) -> "Scenario":
+    """Load the scenario to run, and apply the options --set, --device and --config.
 
     If Verilator is missing and no device was given, a shipped scenario falls back to the software
     model. On a board, a shipped scenario takes the board's configuration.
     """
     from tmesh.core.devices import is_board
+    from tmesh.simulation.studies.variation import vary_scenario
     from tmesh.simulation.swarm.scenario import Scenario, is_shipped
+    from tmesh.support.settings import within
 
     scenario = Scenario.default() if path is None else Scenario.find(path)
+    if changes:
+        with within(Path("--set")):
+            scenario = vary_scenario(scenario, dict(map(_parse_change, changes)), [Path()])
     is_ours = path is None or is_shipped(path)
     if is_ours and config is None and device is not None and is_board(device):
         config = "default"
@@ -212,6 +229,19 @@ def _choose_scenario(path: Path | None, device: str | None, config: str | None) 
         notes.print(note)
     options = {"device": device, "config": config}
     return scenario.varied(**{key: value for key, value in options.items() if value is not None})
+
+
+def _parse_change(text: str) -> tuple[str, Any]:
+    """Split KEY=VALUE. The value is TOML, but a word needs no quotes."""
+    key, _, value = (part.strip() for part in text.partition("="))
+    if not (key and value):
+        raise InvalidInput(f"it takes KEY=VALUE, such as agents=16, not {text!r}")
+    try:
+        return key, tomllib.loads(f"value = {value}")["value"]
+    except (ValueError, RecursionError):
+        if value[0] in "[{":
+            raise InvalidInput(f"{key}: {value!r} is not TOML") from None
+        return key, value
 
 
 def _check_drawing(

@@ -20,6 +20,7 @@ from matplotlib.ticker import FixedLocator, MaxNLocator, PercentFormatter
 from tmesh.cli.options import print_warning
 from tmesh.cli.report.map_panels import list_map_panels
 from tmesh.cli.report.run_arrows import Arrows, aim_arrows
+from tmesh.cli.report.run_stage_panels import list_stage_panels
 from tmesh.cli.report.run_summary import state_outcome
 from tmesh.cli.report.run_trail_panels import list_trail_panels
 from tmesh.cli.report.symbols import (
@@ -99,12 +100,14 @@ def list_panels(result: SectionResult, answer: Answer) -> list[Panel]:
     """Return one drawing function for each plot of a question.
 
     The plots are maps of the swarm before and after the decision and, where available, the entropy
-    during fusion. Trails and maps have their own panels instead.
+    during fusion. Trails, maps and recorded stages have their own panels instead.
     """
     if answer.question.kind == "trail":
         return list_trail_panels(result, answer)
     if answer.question.kind == "map":
         return list_map_panels(result, answer)
+    if answer.fused and (stages := answer.fused.stages) and stages.snapshots:
+        return list_stage_panels(result, answer, stages)
     before, after = aim_arrows(result, answer)
     panels: list[Panel] = [
         partial(_draw_before, result, answer, before),
@@ -127,7 +130,10 @@ def draw_progress(result: SectionResult, axes: Axes) -> None:
     spans = [(start, min(end, times[-1])) for start, end in result.partitions if start < times[-1]]
     for number, span in enumerate(spans):
         axes.axvspan(*span, color="0.92", label=None if number else "partition")
-    axes.set_title("Held by the honest agents", pad=20)
+    has_stages = any(answer.fused and answer.fused.stages for answer in result.answers)
+    axes.set_title(
+        f"{'5. Certificates: held' if has_stages else 'Held'} by the honest agents", pad=20
+    )
     axes.set_xlim(left=0)
     axes.xaxis.set_major_locator(MaxNLocator(4, steps=[1, 2, 5, 10]))
     axes.set(xlabel="simulated time, s", ylim=(-0.02, 1.02))

@@ -4,12 +4,14 @@ It uses no markup, because labels and ids from a user's file could be mistaken f
 """
 
 import textwrap
+from collections import Counter
 from collections.abc import Iterator
 
 from tmesh.cli.report.fused_records import convert_value, name_components
 from tmesh.cli.report.fused_summary import describe_value
 from tmesh.cli.report.map_outcome import list_map_rows
 from tmesh.cli.report.plurals import format_count, inflect_noun
+from tmesh.cli.report.run_stages import format_stages
 from tmesh.cli.report.run_trail_summary import list_trail_rows
 from tmesh.fusion import Value
 from tmesh.fusion.explanation import explain_unbacked
@@ -25,13 +27,17 @@ _COLUMNS = 80
 _MAX_QUESTIONS, _MAX_ESTIMATES = 2, 4
 
 
-_BLOCK_NAMES = {
+#: The unit that each key of `Fused.operations` stands for.
+_UNITS = {
     "kronecker": "Kronecker product",
     "mac": "4×4 MAC",
     "partial_trace": "partial trace",
     "jacobi": "Jacobi solver",
     "entropy": "entropy",
 }
+
+#: The same for trails. Their other two keys only count further stages of RELAX and ALIGN.
+_TRAIL_UNITS = {"mac": "RELAX", "jacobi": "Jacobi solver", "entropy": "entropy"}
 
 
 def format_run(result: SectionResult) -> str:
@@ -43,7 +49,9 @@ def format_run(result: SectionResult) -> str:
     if len(result.answers) > _MAX_QUESTIONS:
         notes.append("The table has the last two questions; --json and --report have all.")
     caveats = "\n".join(textwrap.fill(note, _COLUMNS) for note in notes)
-    return f"{textwrap.fill(state_outcome(result), _COLUMNS)}\n\n{table}\n\n{caveats}".rstrip()
+    stages = [format_stages(result, answer, _COLUMNS) for answer in result.answers]
+    outcome = textwrap.fill(state_outcome(result), _COLUMNS)
+    return "\n\n".join(filter(None, [*stages, outcome, table, caveats]))
 
 
 def format_table(rows: list[Row]) -> str:
@@ -144,14 +152,23 @@ def list_swarm_rows(result: SectionResult) -> list[Row]:
             f"{inflect_noun(result.sections, 'input')}; the simulator collapses each once",
         ),
     ]
-    device = result.device.partition(":")[0]
+    return [*rows, *_list_core_rows(result)]
+
+
+def _list_core_rows(result: SectionResult) -> list[Row]:
+    """Return a row with the operations of each unit of the core, and one with its time."""
+    device, rows = result.device.partition(":")[0], list[Row]()
     if not any(result.operations.values()):
-        return [*rows, ("core", "0", f"operations on {device}")]
-    for block, total in result.operations.items():
-        on_host = result.host_operations.get(block, 0)
-        unit = f"{inflect_noun(total - on_host, 'operation')} on {device}"
-        unit += f", and {on_host:,} on model" if on_host else ""
-        rows.append((_BLOCK_NAMES[block], f"{total - on_host:,}", unit))
+        return [("core", "0", f"operations on {device}")]
+    totals, on_host = Counter[str](), Counter[str]()
+    for fused in result.fusions:
+        for key, name in (_TRAIL_UNITS if fused.kind == "trail" else _UNITS).items():
+            totals[name] += fused.operations[key]
+            on_host[name] += fused.host_operations[key]
+    for name, total in totals.items():
+        unit = f"{inflect_noun(total - on_host[name], 'operation')} on {device}"
+        unit += f", and {on_host[name]:,} on model" if on_host[name] else ""
+        rows.append((name, f"{total - on_host[name]:,}", unit))
     if result.cycles and result.clock_hz:
         time = f"{1e3 * result.cycles / result.clock_hz:,.2f} ms at {result.clock_hz / 1e6:g} MHz"
         rows.append(("core time", f"{result.cycles:,}", f"cycles, or {time} (assumed)"))

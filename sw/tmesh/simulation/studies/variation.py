@@ -134,12 +134,17 @@ def _nest_value(path: list[str], value: Any) -> dict[str, Any]:
     return {path[0]: _nest_value(path[1:], value) if path[1:] else value}
 
 
-def _merge_change(table: object, change: dict[str, Any], depth: int) -> dict[str, Any]:
+def _merge_change(table: object, change: dict[str, Any], depth: int) -> Any:
     """Return a copy of the nested settings `table`, with one value replaced.
 
     `change` is `depth` nested dicts with one key each. For example, ``{"a": {"b": 1}}`` with a
-    `depth` of 2 sets the key ``a.b`` to 1.
+    `depth` of 2 sets the key ``a.b`` to 1. In a list, the key is the number of an entry.
     """
+    if isinstance(table, tuple | list):
+        by_number = {str(number): entry for number, entry in enumerate(table)}
+        if missing := change.keys() - by_number.keys():
+            raise InvalidInput(f"a list of length {len(table)} has no entry {missing.pop()!r}")
+        return list(_merge_change(by_number, change, depth).values())
     if isinstance(table, Settings):
         table = {name: getattr(table, name) for name in table.model_fields_set}
     entries = dict(table) if isinstance(table, Mapping) else {}

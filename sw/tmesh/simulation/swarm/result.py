@@ -186,6 +186,7 @@ class Answer:
                 }
                 for estimate in self.provisional
             ],
+            **({"stages": fused.stages.to_dict()} if fused and fused.stages else {}),
         }
 
 
@@ -258,6 +259,8 @@ class SectionResult:
     stand_in: bool = False
     #: Those among `operations` that the host computed, because the device could not.
     host_operations: dict[str, int] = dataclasses.field(default_factory=dict)
+    #: The collapse of each distinct section, in the order in which the device computed them.
+    fusions: tuple[Fused, ...] = ()
 
     @property
     def honest(self) -> list[int]:

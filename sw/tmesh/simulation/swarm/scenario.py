@@ -41,7 +41,7 @@ BEAT = 4
 BEATS_PER_HOP = 2
 
 #: Names of the scenarios that come with the package.
-SHIPPED = ("default", "frames", "map", "mission", "stream", "thousand", "trail")
+SHIPPED = ("default", "frames", "gossip", "map", "mission", "stream", "thousand", "trail")
 
 
 def is_shipped(name: str | Path, folder: Path = Path()) -> bool:

@@ -112,6 +112,8 @@ class SimulatedSections:
             yield f"{table}.tolerance_degrees", f"a {kind} has no angles"
         if kind != "frames":
             yield f"{table}.one_sided", "only frames have links"
+        if kind != "frames" or self.arithmetic == 3 or self.scenario.hertz:
+            yield f"{table}.stages", "it belongs to one decision on frames in arithmetic 1 or 2"
         if kind == "choice":
             yield f"{table}.lie", "the lie in a choice is another label"
         elif kind in ("trail", "map"):

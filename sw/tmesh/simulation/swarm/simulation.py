@@ -33,6 +33,7 @@ class SectionSimulation(EventLoop[SectionAgent]):
 
     - computations: the fusions that were computed, keyed by hashes of their slot and evidence.
     - requested: the number of fusions that agents asked for.
+    - traced: the ids of the slots whose fusions run with the option `trace` of `collapse`.
     - provisional: (time, agent, result) for each provisional value.
     """
 
@@ -48,6 +49,7 @@ class SectionSimulation(EventLoop[SectionAgent]):
         self._device = device
         self.computations: dict[bytes, Computation] = {}
         self.requested = 0
+        self.traced: tuple[bytes, ...] = ()
         self.provisional: list[tuple[float, int, Provisional]] = []
 
     def _handle_effect(self, agent: int, effect: SectionEffect) -> None:
@@ -65,6 +67,7 @@ class SectionSimulation(EventLoop[SectionAgent]):
         self.requested += len(effects)
         for effect in effects:
             if effect.token not in self.computations:
-                fused = collapse(effect.reports, effect.agents, effect.faults, self._device)
+                swarm, trace = (effect.agents, effect.faults), effect.token.startswith(self.traced)
+                fused = collapse(effect.reports, *swarm, self._device, trace=trace)
                 self.computations[effect.token] = Computation(effect, fused)
         return [self.computations[effect.token].fused.verdict for effect in effects]

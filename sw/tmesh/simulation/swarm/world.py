@@ -80,6 +80,7 @@ class SectionWorld:
         self.simulation = SectionSimulation(
             swarm, self.network, device, self._make_agent, self.genesis.keys
         )
+        self.simulation.traced = tuple(s.id for s in self.slots if questions[s.number].stages)
         for agent in rng.choice(self.scene.honest, scenario.kills).tolist():
             self.simulation.kill(agent, KILLING * rng.random())
         self._stated: list[dict[int, Evidence | None]] = [{} for _ in questions]
@@ -281,6 +282,7 @@ class SectionWorld:
             else None,
             parts=parts,
             stand_in=self.scenario.stand_in,
+            fusions=tuple(work),
         )
 
 

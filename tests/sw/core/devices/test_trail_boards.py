@@ -55,7 +55,8 @@ def test_run_and_fuse_say_that_the_model_relaxed_a_large_swarm(capsys):
         assert main(["run", "trail", "--device", board.device]) == 0
         assert main(["fuse", str(log), "--device", board.device]) == 0
     said = capsys.readouterr()
-    assert re.search(r"MAC +0  operations on udp, and [\d,]+ on model", said.out)
+    assert re.search(r"RELAX +0  operations on udp, and [\d,]+ on model", said.out)
+    assert not re.search("Kronecker|MAC|partial trace", said.out)
     assert re.search(
         rf"model computed [\d,]+ of .* of {board.device}, which is too small", said.err
     )

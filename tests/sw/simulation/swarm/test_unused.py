@@ -31,6 +31,7 @@ OTHER_VALUES = {
     "question.noise": 30.0,
     "question.tolerance_degrees": 0.01,
     "question.one_sided": True,
+    "question.stages": True,
     "question.lie": 1.0,
     "question.motion": "parked",
     "question.mission": "ring",
