@@ -20,8 +20,20 @@ help:
 
 ##@ Try it
 
-run: $(VENV)/.run ## eight drones fly a mission by their ranges, on the simulated core
+# Runs two targets on two cores. Under `make -j`, they share its jobs instead.
+SIDE_BY_SIDE = --no-print-directory $(if $(findstring -j,$(MAKEFLAGS)),,-j2)
+
+run: $(VENV)/.run ## the protocol on density matrices, then a mission of drones, on the simulated core
+	@$(MAKE) $(SIDE_BY_SIDE) gossip simulator
 	$(TMESH) run mission --picture build/run.svg --json build/run.json
+
+gossip: $(VENV)/.run ## only the protocol: five agents agree on their frames
+	$(TMESH) run gossip --picture build/gossip.svg --json build/gossip.json
+
+# Builds the mission's simulator, and compiles its kernels. The mission reports any error itself.
+simulator: $(VENV)/.run
+	@$(RUN) $(BIN)/python -c 'import tmesh; from tmesh.fusion.samples import SAMPLES; \
+	  SAMPLES["trail"].compute_digest(tmesh.open_device("verilator", "ecpix5-trail"))' 2>/dev/null || true
 
 test: setup ## the tests of the main job; `make slow` has those of older code and the lab
 	$(PYTEST) -m "not slow"
@@ -30,11 +42,14 @@ sim: setup ## the cocotb benches of all blocks; ONLY=relax for those with that w
 	$(TMESH) check sim $(if $(ONLY),--only "$(ONLY)") $(ARGS)
 
 # SEED=4 places the design otherwise, and ADDRESS is the IPv4 address of an ECPIX-5. Missed timing fails.
-bitstream: fpga ## a bitstream: BOARD=ulx3s-25f-trail by default, or ecpix5-trail; see docs/boards.md
-	PYTHONHASHSEED=0 $(TMESH) bitstream "$(or $(BOARD),ulx3s-25f-trail)" $(if $(SEED),--seed $(SEED)) $(if $(ADDRESS),--address "$(ADDRESS)")
+bitstream: fpga ## bitstreams of ulx3s-tensor and ulx3s-25f-trail, or of one BOARD=ecpix5-trail; see docs/boards.md
+	@$(MAKE) $(SIDE_BY_SIDE) $(addprefix bitstream-,$(or $(BOARD),ulx3s-tensor ulx3s-25f-trail))
+
+bitstream-%: fpga
+	PYTHONHASHSEED=0 $(TMESH) bitstream "$*" $(if $(SEED),--seed $(SEED)) $(if $(ADDRESS),--address "$(ADDRESS)")
 
 # BLOCK="cordic f=16" exports a block, with options in ARGS.
-verilog: $(VENV)/.run ## the engine as Verilog with AXI ports; CONFIG=ecpix5-trail for that of trails
+verilog: $(VENV)/.run ## the engine as Verilog with AXI ports; CONFIG=ulx3s-tensor or ecpix5-trail picks one
 	$(TMESH) verilog $(if $(BLOCK),"$(BLOCK)",$(if $(CONFIG),--config $(CONFIG))) $(ARGS)
 
 ##@ Install
