@@ -6,6 +6,8 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
+from amaranth.lib import wiring
+
 from tmesh.support.errors import NotSupported
 from tmesh.support.files import write_text
 from tmesh_hw.asic.equivalence import proven
@@ -47,10 +49,23 @@ LAYOUT_PERIOD = 10.0
 LAYOUT_COMMAND = 'librelane --manual-pdk --pdk-root "$PDK_ROOT" --pdk ihp-sg13g2 config.json'
 
 
+def _convert_block(name: str) -> tuple[wiring.Component, str]:
+    """Return the block `name` and its RTLIL. Raises `NotSupported` if it has a memory macro."""
+    made = block(name)
+    source = to_rtlil(made, Sg13g2())
+    if SRAM in source:
+        raise NotSupported(f"{name}: a memory of {LEAST:,} bits or more needs a macro")
+    return made, source
+
+
 def layouts(names: Sequence[str], folder: Path) -> Iterator[Path]:
-    """Write each block's Verilog and LibreLane configuration below `folder`. Yield the folders."""
-    for name in names:
-        made, module = block(name), "tmesh_" + re.sub(r"\W+", "_", name)
+    """Write each block's Verilog and LibreLane configuration below `folder`. Yield the folders.
+
+    Raises `NotSupported`, and writes nothing, if a block has a memory macro.
+    """
+    blocks = {name: _convert_block(name)[0] for name in names}
+    for name, made in blocks.items():
+        module = "tmesh_" + re.sub(r"\W+", "_", name)
         place = folder / module
         place.mkdir(parents=True, exist_ok=True)
         write_text(place / f"{module}.v", verilog(made, module, Sg13g2()))
@@ -88,10 +103,7 @@ def report(
     print("|---|--:|--:|--:|--:|--:|--:|")
     rows = list[dict[str, Any]]()
     for name in names:
-        made = block(name)
-        source = to_rtlil(made, Sg13g2())
-        if SRAM in source:
-            raise NotSupported(f"{name}: a memory of {LEAST:,} bits or more needs a macro")
+        made, source = _convert_block(name)
         work = workload(made, OPERATIONS)
         mapped = gates(made)
         plain = read(mapped)

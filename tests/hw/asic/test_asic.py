@@ -15,6 +15,7 @@ from amaranth.lib.memory import Memory
 from amaranth.lib.wiring import In, Out
 
 from tmesh.support.errors import NotSupported, SimulationError
+from tmesh_hw import yosys
 from tmesh_hw.asic.equivalence import proven
 from tmesh_hw.asic.fan_out import MOST, buffered
 from tmesh_hw.asic.netlist import Netlist, StandardCell, gates, read
@@ -220,6 +221,18 @@ def test_relax_is_measured_on_a_problem_that_keeps_its_lane_busy() -> None:
 def test_a_block_with_a_memory_macro_is_refused_in_one_line() -> None:
     with pytest.raises(NotSupported, match="a memory of 4,096 bits or more needs a macro"):
         report(["gossip f=8 agents=64 links=4"])
+
+
+def test_no_layout_is_written_if_a_block_has_a_memory_macro(tmp_path: Path) -> None:
+    with pytest.raises(NotSupported, match=r"^gossip .* 4,096 bits or more needs a macro$"):
+        list(layouts(["square-root width=4", "gossip f=8 agents=64 links=4"], tmp_path / "jobs"))
+    assert not (tmp_path / "jobs").exists()
+
+
+def test_a_layout_defines_every_module_that_it_instantiates(tmp_path: Path) -> None:
+    (folder,) = layouts(["cordic f=4"], tmp_path)
+    (source,) = folder.glob("*.v")
+    yosys.run("", f"read_verilog {source}", "hierarchy -check -auto-top", "write_rtlil {out}")
 
 
 def test_the_layout_script_names_the_local_process(tmp_path: Path) -> None:
