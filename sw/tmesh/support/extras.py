@@ -36,6 +36,8 @@ def suggest_install(extra: str) -> str:
     The command names a folder or URL to install from, because T-MESH is not on PyPI.
     """
     root, install = Path(__file__).parents[3], _choose_installer()
+    if extra == "pynq":  # with these variables of a board's image, PYNQ's build fails
+        install = f"env -u BOARD -u PYNQ_JUPYTER_NOTEBOOKS {install}"
     if (root / "sw" / "tmesh").is_dir():
         return f"{install} -e {shlex.quote(f'{root}[{extra}]')}"
     if source := _read_install_source():

@@ -21,6 +21,10 @@ TRANSFER_WORDS = 1 << 19
 #: The seconds between two looks at a busy DMA, in which other threads may run.
 POLL = 50e-6
 
+#: The lock of the SoC's one FPGA, for all users and bitstreams. It is a folder, since Linux may
+#: refuse to open another user's file there with O_CREAT, even for root.
+FPGA_LOCK = Path("/run/lock/tmesh-fpga")
+
 #: The register MM2S_DMACR, and its bit that resets both channels (Xilinx PG021).
 _DMA_CONTROL, _RESET = 0x00, 1 << 2
 
@@ -51,16 +55,22 @@ class DmaLink:
         self._buffers: dict[str, Any] = {}
 
     def connect(self) -> None:
-        """Load the bitstream. Raises `LinkError` if that fails, or if it holds no engine."""
+        """Load the bitstream.
+
+        Raises `LinkError` if that fails, if it holds no engine, or if another link has the FPGA.
+        """
         self.close()
         try:
-            self._lock.enter_context(self._lock_bitstream())
+            self._path.open("rb").close()
+            self._lock.enter_context(self._lock_fpga())
             # PYNQ asks for its thread's event loop, which a node's worker thread lacks.
             with ThreadPoolExecutor(1) as thread:
                 thread.submit(asyncio.run, self._load_bitstream()).result()
         except Exception as error:  # PYNQ has no exception class of its own
             self.close()
-            raise self._explain(error) from None
+            if isinstance(error, LinkError):
+                raise
+            raise self._explain(error) from error
 
     def exchange(self, words: Words, last: Bools, answers: int) -> Words:
         """Send `words` (n, bits/32), and return the `answers` words of their replies.
@@ -74,31 +84,34 @@ class DmaLink:
             return self._exchange(words, last, answers)
         except BaseException as error:
             self._reset()
-            if isinstance(error, RuntimeError | ValueError | MemoryError):
+            if isinstance(error, Exception) and not isinstance(error, LinkError):
                 raise self._explain(error) from error
             raise
 
     def close(self) -> None:
-        """Free the buffers, and let other programs load the bitstream."""
+        """Free the buffers, and let other programs load the FPGA."""
         self._lock.close()
         self._dma = None
         self._buffers.clear()
 
     @contextlib.contextmanager
-    def _lock_bitstream(self) -> Iterator[None]:
-        """Keep a second program from reloading the FPGA in the middle of a transfer."""
+    def _lock_fpga(self) -> Iterator[None]:
+        """Keep a second program from reloading the FPGA while this link is open."""
         import fcntl  # Windows lacks it, but has the other links
 
-        with self._path.open("rb") as file:
+        FPGA_LOCK.mkdir(parents=True, exist_ok=True)
+        descriptor, owner = os.open(FPGA_LOCK, os.O_RDONLY), os.getpid()
+        try:
             try:
-                fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
             except BlockingIOError:
-                raise LinkError(f"{self.name}: the engine is already in use") from None
-            owner = os.getpid()
+                raise LinkError(f"{self.name}: the FPGA is already in use") from None
             yield
-            # A forked child shares the lock, so closing the file would not release it.
+        finally:
+            # A forked child shares the lock, so closing the descriptor would not release it.
             if os.getpid() == owner:
-                fcntl.flock(file, fcntl.LOCK_UN)
+                fcntl.flock(descriptor, fcntl.LOCK_UN)
+            os.close(descriptor)
 
     async def _load_bitstream(self) -> None:
         import pynq
@@ -180,7 +193,8 @@ class DmaLink:
         self._dma = dma
 
     def _explain(self, error: Exception) -> LinkError:
-        if isinstance(error, LinkError):
-            return error
+        """Describe an error of PYNQ in one line, with any file other than the bitstream."""
         reason = getattr(error, "strerror", None) or str(error) or type(error).__name__
+        if (file := getattr(error, "filename", None)) and str(file) != str(self._path):
+            reason = f"{file}: {reason}"
         return LinkError(f"{self.name}: {' '.join(reason.split())}")

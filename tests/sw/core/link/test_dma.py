@@ -41,6 +41,11 @@ def pynq():
     return pynq
 
 
+@pytest.fixture(autouse=True)
+def private_lock(tmp_path, monkeypatch):
+    monkeypatch.setattr(dma, "FPGA_LOCK", tmp_path / "lock" / "fpga")
+
+
 @pytest.fixture
 def config():
     return SMALL
@@ -70,7 +75,7 @@ def test_a_word_with_its_length_precedes_each_packet():
 
 def test_the_error_for_a_missing_pynq_names_the_extra(name, monkeypatch):
     monkeypatch.setitem(sys.modules, "pynq", None)
-    with pytest.raises(NotSupported, match=r"needs pynq: .*\[pynq\]"):
+    with pytest.raises(NotSupported, match=r"needs pynq: env -u BOARD .*\[pynq\]"):
         tmesh.open_device(name)
 
 
@@ -194,9 +199,39 @@ def test_one_device_at_a_time_opens_the_engine_from_any_thread(soc, name):
 
 
 @pytest.mark.slow
+def test_no_other_bitstream_or_process_reloads_the_fpga_of_an_open_device(soc, name, tmp_path):
+    copy, update = tmp_path / "copy.bit", tmp_path / "update.bit"
+    try_lock = ["flock", "--nonblock", dma.FPGA_LOCK, "true"]
+    with tmesh.open_device(name), mock.patch.object(soc, "download") as download:
+        copy.touch()
+        update.touch()
+        update.replace(name.removeprefix("pynq:"))
+        for other in (f"pynq:{copy}", name):
+            with pytest.raises(LinkError, match="the FPGA is already in use"):
+                tmesh.open_device(other)
+        assert subprocess.run(try_lock).returncode == 1
+        download.assert_not_called()
+    assert subprocess.run(try_lock).returncode == 0
+
+
+def test_an_error_names_the_program_that_pynq_misses(pynq, name, tmp_path, monkeypatch):
+    from pynq.pl_server.embedded_device import EmbeddedDevice
+
+    class BoardWithoutTools(pynq.Device):
+        get_bitfile_metadata = EmbeddedDevice.get_bitfile_metadata
+
+    monkeypatch.setattr(pynq.Device, "_active_device", BoardWithoutTools("mock"), raising=False)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    design = files("pynqmetadata") / "tests/hwhs/resizer.hwh"
+    (tmp_path / "engine.hwh").write_bytes(design.read_bytes())
+    with pytest.raises(LinkError, match=r"engine\.bit: xclbinutil: No such file or directory$"):
+        tmesh.open_device(name)
+
+
+@pytest.mark.slow
 def test_a_child_process_that_inherits_the_lock_does_not_block_reconnecting(soc, name):
     with mock.patch("fcntl.flock", wraps=fcntl.flock) as flock, tmesh.open_device(name) as device:
-        inherited = [flock.call_args.args[0].fileno()]  # as after a fork
+        inherited = [flock.call_args.args[0]]  # as after a fork
         with subprocess.Popen(["cat"], stdin=subprocess.PIPE, pass_fds=inherited):
             device.reconnect()
         assert RELAX.run(device).is_right
