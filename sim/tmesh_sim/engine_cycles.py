@@ -21,12 +21,12 @@ from tmesh.core.golden import fixed
 from tmesh.core.golden.align import AlignReply
 from tmesh.core.isa import packets, relax, relax_records
 from tmesh.core.isa.commands import Command
-from tmesh.core.isa.datagrams import count_engine_cycles
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.isa.relax import COORDINATES, RelaxReply, Table
 from tmesh.core.isa.relax_records import MIN_LINK_CYCLES, PUSH_CYCLES
 from tmesh.core.numeric import IntArray
 from tmesh.support.errors import InvalidInput
+from tmesh_hw.boards.simulated_clocks import find_clock_ratio
 from tmesh_hw.relax.formats import is_compact
 
 ROWS, SHORT, BODIES, DRAIN = "rows", "short links", "bodies", "fill and drain"
@@ -58,7 +58,7 @@ class CountingDevice(ModelDevice):
     """A `model` that counts the cycles, bytes and fallbacks of the engine `config`.
 
     Cycles are those of RELAX, whose clock is `ratio` times as fast as the rest of the engine. The
-    default is that of its board or SoC, and the device `verilator` has 1.
+    default is that of its board or SoC, which the device `verilator` has too.
     """
 
     def __init__(self, config: str | CoreConfig, ratio: int | None = None) -> None:
@@ -66,8 +66,7 @@ class CountingDevice(ModelDevice):
         config = self.config
         if not (config.relax_lanes and config.folded and config.cordics <= 1):
             raise InvalidInput("config must be that of an engine for trails")
-        is_serial = config.link == packets.INTEGER
-        self.ratio = ratio or (1 if is_serial else count_engine_cycles(config.clock_hz))
+        self.ratio = ratio or find_clock_ratio(config)
         #: The cycles by cause.
         self.shares = Counter[str]()
         #: The bytes to and from the engine, and how often the host waited for its replies.

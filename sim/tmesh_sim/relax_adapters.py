@@ -2,15 +2,13 @@
 
 from typing import Any
 
-from amaranth import ClockDomain, ClockSignal, DomainRenamer, Module, Mux, ResetSignal, Signal
+from amaranth import ClockSignal, Module, Mux, Signal
 from amaranth.hdl import ShapeLike
 from amaranth.lib import stream, wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.config import CoreConfig
 from tmesh_hw.blocks import Queue
 from tmesh_hw.blocks.crossing import ClockCrossing
-from tmesh_hw.engine import Engine
 from tmesh_hw.numbers.dataflow import Dataflow
 from tmesh_hw.numbers.pipeline import delay_pulse, hold
 from tmesh_hw.relax.formats import assign, struct
@@ -78,36 +76,6 @@ class MailedQueue(wiring.Component):
         wiring.connect(m, wiring.flipped(self.i), crossing.i)
         wiring.connect(m, crossing.o, wiring.flipped(self.o))
         m.d.comb += crossing.clock.eq(ClockSignal())
-        return m
-
-
-class TwoClockEngine(wiring.Component):
-    """An engine whose RELAX has the bench's clock, while the rest has that divided by `ratio`.
-
-    Members
-    -------
-    i, o: the engine's streams, which move only at the slow clock's edges
-    """
-
-    def __init__(self, config: CoreConfig, digest: int, ratio: int) -> None:
-        self._fast, self._ratio = Signal(), ratio
-        self._engine = Engine(config=config, digest=digest, relax_clock=self._fast)
-        super().__init__(self._engine.signature)
-
-    def elaborate(self, platform: Any) -> Module:
-        m, engine, phase = Module(), self._engine, Signal(self._ratio, init=1, reset_less=True)
-        m.domains.divided = divided = ClockDomain(local=True)
-        m.submodules.engine = DomainRenamer("divided")(engine)
-        m.d.sync += phase.eq(phase.rotate_left(1))
-        wiring.connect(m, wiring.flipped(self.i), engine.i)
-        wiring.connect(m, engine.o, wiring.flipped(self.o))
-        m.d.comb += [
-            self._fast.eq(ClockSignal()),
-            divided.clk.eq(phase[0]),
-            divided.rst.eq(ResetSignal()),
-            self.i.ready.eq(engine.i.ready & phase[-1]),
-            self.o.valid.eq(engine.o.valid & phase[-1]),
-        ]
         return m
 
 

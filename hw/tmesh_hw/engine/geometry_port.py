@@ -17,6 +17,7 @@ from tmesh_hw.geometry import Align, Compose, PauliSweeps, pauli_sweeps
 from tmesh_hw.layouts import pulses, word_layout
 from tmesh_hw.numbers import onehot_mux
 from tmesh_hw.relax import RelaxUnit
+from tmesh_hw.vendor import vendor_of
 
 #: More replies than the engine can hold before this unit.
 MAX_REPLIES = 32
@@ -75,7 +76,7 @@ class GeometryPort(wiring.Component):
         # Counts minus one, of the next packet's records and of those left to run.
         received, unfed = (Signal(range(-1, BATCH), init=-1, name=n) for n in ("received", "unfed"))
         feeding, may_run, unfinished = ~unfed[-1], Signal(), Signal(range(MAX_REPLIES))
-        results = self._add_datapaths(m, kind, records.o, feeding)
+        results = self._add_datapaths(m, platform, kind, records.o, feeding)
         finishes = self._append_results(m, kind, results, owed.o)
         m.d.sync += [
             reader.start.valid.eq(self.start.valid),
@@ -108,7 +109,9 @@ class GeometryPort(wiring.Component):
                 m.next = "IDLE"
         return m
 
-    def _add_datapaths(self, m: Module, kind: Any, records: Any, feeding: Value) -> Any:
+    def _add_datapaths(
+        self, m: Module, platform: Any, kind: Any, records: Any, feeding: Value
+    ) -> Any:
         """Pass `records` to the datapath of `kind` while `feeding`; return the results' stream."""
         config = self.config
         # Each unit, with a bit that chooses it, and the bits that precede a record in its operand.
@@ -127,7 +130,8 @@ class GeometryPort(wiring.Component):
             parts += [(compose, kind.COMPOSE, Cat()), (sweeps, sweep_kind.any(), sweep_kind)]
         if config.relax_lanes:
             relax_kind = Cat(kind[command.name] for command in RELAXATION)
-            parts.append((self._add_relax(m), relax_kind.any(), relax_kind))
+            relax = self._add_relax(m, platform, relax_kind.any() & (feeding | ~self.idle))
+            parts.append((relax, relax_kind.any(), relax_kind))
         units, chosen = [unit for unit, *_ in parts], Cat(bit for _, bit, _ in parts)
         m.submodules.results = results = StreamRegister(max(len(Cat(u.o.payload)) for u in units))
         # A copy of `chosen`, to limit fan-out. No result follows a change of the command at once.
@@ -144,13 +148,14 @@ class GeometryPort(wiring.Component):
             m.d.comb += unit.o.ready.eq(results.i.ready)
         return results.o
 
-    def _add_relax(self, m: Module) -> wiring.Component:
+    def _add_relax(self, m: Module, platform: Any, is_busy: Value) -> wiring.Component:
         """Add the unit for RELAX, behind a crossing if it has its own clock."""
         unit: wiring.Component = RelaxUnit(config=self.config)
         if self._relax_clock is not None:
             # A unit with several movers would spend half of a tracking tick waiting for a mailbox.
             unit = ClockCrossing(unit, one_by_one=self.config.relax_movers == 1)
-            m.d.comb += unit.clock.eq(self._relax_clock)
+            clock = vendor_of(platform).gate_clock_in_simulation(m, self._relax_clock, is_busy)
+            m.d.comb += unit.clock.eq(clock)
         m.submodules.relax = unit
         return unit
 

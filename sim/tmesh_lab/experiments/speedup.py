@@ -80,7 +80,7 @@ def compare_methods(agents: int, matrices: int, seed: int) -> WorkloadTimes:
 
 
 def _time_methods(work: Workload, chip: Device) -> dict[str, float]:
-    """Return the seconds that each method takes for `work`. `chip` is a core without a link."""
+    """Return the seconds that each method takes for `work`. `chip` waits for no wire."""
     model = open_device("model", CONFIG)
     expected = work.run(model)
     work.check_peers(expected)

@@ -92,10 +92,11 @@ class TestTheUnit:
         compare(core, "run_align", *draw_sets([1, 2, 3, 500, BATCH, 600, *[4] * 150], scene))
         compare(core, "run_compose", *draw_vectors(np.random.default_rng(0), Q, scene, 2, 1100, 4))
 
-    def test_a_set_of_ten_takes_under_45_cycles_and_a_product_under_5(self, core: Device) -> None:
-        assert compare(core, "run_align", *draw_sets([10] * 700)) < 45 * 700
+    def test_sets_and_products_run_at_the_rate_of_the_link(self, core: Device) -> None:
+        """A pair has two words and a product three. The link moves a word in two cycles."""
+        assert 40 <= compare(core, "run_align", *draw_sets([10] * 700)) / 700 < 50
         factors = draw_vectors(np.random.default_rng(0), Q, 0, 2, 5000, 4)
-        assert compare(core, "run_compose", *factors) < 5 * 5000
+        assert 6 <= compare(core, "run_compose", *factors) / 5000 < 7
 
 
 @pytest.mark.slow

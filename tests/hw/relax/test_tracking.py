@@ -10,14 +10,10 @@ import pytest
 
 import tmesh
 from tmesh.core.config import CONFIGS
-from tmesh.core.devices.verilator import VerilatorDevice
 from tmesh.simulation.swarm.flights import draw_flight
 from tmesh.simulation.swarm.missions import FIRST_KEYFRAME, FREE_SECONDS
-from tmesh_hw.digest import build_digest
-from tmesh_hw.export import simulation_verilog
 from tmesh_sim.engine_cycles import RELAX, ROWS, SHORT, SWEEPS, CountingDevice
 from tmesh_sim.ethernet_board import SimulatedEthernetBoard
-from tmesh_sim.relax_adapters import TwoClockEngine
 from tmesh_sim.relax_operands import draw_operands
 
 #: The robots that each engine tracks, as docs/engine.md says.
@@ -78,11 +74,8 @@ def test_a_tick_beyond_the_memories_costs_the_engine_nothing() -> None:
 @pytest.mark.long
 @pytest.mark.parametrize("name", ["ulx3s-25f-trail", "ecpix5-trail", "k26-trail"])
 def test_the_gateware_tracks_with_the_models_bits_in_the_counted_cycles(name: str) -> None:
-    config, counting, tick = CONFIGS[name], CountingDevice(name), prepare_tick(ROBOTS[name])
-    text = None
-    if counting.ratio > 1:
-        text = simulation_verilog(TwoClockEngine(config, build_digest(config), counting.ratio))
-    with VerilatorDevice(config, verilog=text) as device:
+    counting, tick = CountingDevice(name), prepare_tick(ROBOTS[name])
+    with tmesh.open_device("verilator", name) as device:
         fused, expected = tick(device), tick(counting)
     assert (fused.verdict, fused.checkpoint) == (expected.verdict, expected.checkpoint)
     assert fused.host_operations["mac"] == 0

@@ -37,13 +37,13 @@ class NetlistDevice(VerilatorDevice):
         super().__init__(config, verilog=verilog)
 
     def _source(self, digest: int, verilog: str | None) -> "Source":
-        from tmesh_hw.engine import component
+        from tmesh_hw.boards.simulated_clocks import build_clocked_core
         from tmesh_hw.synthesis.netlist import netlist
         from tmesh_sim.cells import with_models
         from tmesh_sim.harness import Source
 
         plain = Source(
-            lambda: verilog or netlist(component(self.config, digest), self.vendor),
+            lambda: verilog or netlist(build_clocked_core(self.config, digest), self.vendor),
             verilog or self._digest,
         )
         return with_models(plain, self.vendor)

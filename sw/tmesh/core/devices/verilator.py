@@ -24,6 +24,7 @@ if TYPE_CHECKING:
 class VerilatorDevice(EngineDevice):
     """A device that simulates the core with Verilator, which builds it at first use and caches it.
 
+    The simulation has the clocks of the configuration's board, and `cycles` counts the fastest.
     `trace` names a waveform file to write (.vcd or .fst). `verilog` replaces the generated Verilog,
     so that tests can check that a faulty core is noticed.
     """
@@ -38,6 +39,7 @@ class VerilatorDevice(EngineDevice):
     ) -> None:
         super().__init__(config)
         # The gateware is imported only to build a simulator, so that `tmesh` works without it.
+        from tmesh_hw.boards.simulated_clocks import find_clock_ratio
         from tmesh_hw.digest import build_digest
         from tmesh_hw.layouts import word_layout
         from tmesh_hw.matrix import core_layouts
@@ -52,6 +54,7 @@ class VerilatorDevice(EngineDevice):
         self._patience = PATIENCE + 64 * (LINKS_PER_COMMAND + self.config.links)
         # A sweep of RELAX replies after all its links, each of at most 128 rows, and all its slots.
         self._patience += 128 * self.config.relax_links + 5 * self.config.relax_slots
+        self._patience *= find_clock_ratio(self.config)
         if self.config.has_engine:
             self._client = EngineClient(self.config, self._find_distance(), self._exchange)
             self._client.identify(digest)
@@ -70,12 +73,12 @@ class VerilatorDevice(EngineDevice):
         `digest` is the number that identifies the build to the host. If the text `verilog` is
         given, it replaces the generated Verilog.
         """
-        from tmesh_hw.engine import component
+        from tmesh_hw.boards.simulated_clocks import build_clocked_core
         from tmesh_hw.export import simulation_verilog
         from tmesh_sim.harness import Source
 
         return Source(
-            lambda: verilog or simulation_verilog(component(self.config, digest)),
+            lambda: verilog or simulation_verilog(build_clocked_core(self.config, digest)),
             verilog or self._digest,
         )
 
