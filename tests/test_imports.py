@@ -136,7 +136,6 @@ def test_no_part_of_trails_imports_a_higher_one(graph) -> None:
     for level, part in enumerate(parts, 1):
         imports = {other for name, other in graph.edges if is_within(name, part)}
         imports = {other for other in imports if is_within(other, "tmesh.fusion.trails")}
-        imports -= {"tmesh.fusion.trails.recipe"}
         assert imports
         assert {other for other in imports if not is_within(other, *parts[:level])} == set(), part
 

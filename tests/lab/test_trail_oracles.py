@@ -14,7 +14,7 @@ from tmesh.simulation.swarm.flights import draw_flight
 from tmesh.simulation.swarm.scores import score_places
 from tmesh_lab.experiments.trails import recordings
 from tmesh_lab.experiments.trails.cases import to_graph
-from tmesh_lab.experiments.trails.peers import FactorGraph, FloatRelaxation
+from tmesh_lab.experiments.trails.peers import FloatRelaxation, GtsamGraph
 from tmesh_lab.experiments.trails.reasons import derive_reasons
 from tmesh_lab.experiments.trails.smoother import CAUCHY_WIDTH, smooth
 
@@ -58,7 +58,7 @@ def test_the_smoother_finds_the_optimum_of_a_general_solver():
 def test_gtsam_and_the_smoother_agree():
     pytest.importorskip("gtsam", reason="the extra gtsam is in no lock")
     flight = draw_flight(7, 0)
-    places = FactorGraph.from_graph(to_graph(flight), flight.truth).solve()
+    places = GtsamGraph.from_graph(to_graph(flight), flight.truth).solve()
     assert measure_worst(places, smooth(to_graph(flight), flight.truth)[:, -1]) < 0.06
 
 

@@ -33,21 +33,48 @@ _TRAIL_MODULES = {
     "mixture": "integrity.spread",
     "paths": "graph.window",
     "publishing": "tracking.assessment",
+    "refinement": "acquisition.search",
     "rows": "graph.measurements",
     "staging": "acquisition.stages",
     "survey": "graph.factor_graph",
+    "thinning": "graph.selection",
+    "vagueness": "graph.selection",
 }
 
-#: The names that left a module of `_TRAILS`, after that module and their present one.
-_TRAIL_NAMES = [
-    ("granting", "integrity.estimate", "Grants"),
-    ("locating", "integrity.estimate", "Solution"),
-    ("odometry", "messages.report", "rotate"),
-    ("refinement", "integrity.estimate", "Refined"),
-    ("refinement", "integrity.outliers", "mark_slipped"),
-    ("search", "integrity.outliers", "Candidates SheafCheck blame_robots check_sheaf judge_edges"),
-    ("tracking", "pipeline", "MAX_WITNESSES locate_trails"),
-]
+#: The names that left a module of `_TRAILS`, or changed, with their present place.
+_TRAIL_NAMES = {
+    **_move_names("add_drift estimate_stretches", "bodies", "graph.odometry_noise"),
+    **_move_names("PAIR_BASE pair_nodes", "rows", "graph.residuals"),
+    **_move_names("blame_robots judge_edges", "search", "integrity.outliers"),
+    **_move_names("MAX_POINT_UNITS MAX_RANGE_UNITS", "survey", "graph.scales"),
+    "checkpoint:is_audit_due": "recipe:is_audit_due",
+    "drawing:draw_chart": "results:round_estimate",
+    "drawing:explain_chart": "results:list_diagnostics",
+    "filtering:mark_silenced": "integrity.outliers:mark_silenced",
+    "granting:Grants": "integrity.estimate:Grants",
+    "granting:judge_spread": "integrity.spread:judge_spread",
+    "hearsay:mark_hearsay": "integrity.one_sided:mark_one_sided",
+    "hearsay:mute_hearsay": "integrity.one_sided:plan_silence",
+    "locating:Solution": "integrity.estimate:SwarmEstimate",
+    "odometry:rotate": "messages.report:rotate",
+    "paths:Paths": "graph.window:Window",
+    "paths:find_median": "graph.ranks:find_median",
+    "poses:turn_points": "graph.poses:rotate_points",
+    "refinement:mark_slipped": "integrity.gaps:mark_slipped",
+    "report:MAX_INSTANTS": "messages.report:MAX_KEYFRAMES",
+    "residuals:compute_residuals": "graph.residuals:evaluate_residuals",
+    "residuals:place_rows": "graph.residuals:locate_ends",
+    "rows:MIN_DEVIATION": "graph.residuals:MIN_SIGMA",
+    "rows:Rows": "graph.residuals:Residuals",
+    "search:Candidates": "integrity.rivals:Candidates",
+    "search:SheafCheck": "integrity.outliers:GraphFit",
+    "survey:MAX_PLACE_UNITS": "graph.scales:MAX_KNOWN_UNITS",
+    "survey:TrailSurvey": "graph.factor_graph:FactorGraph",
+    "survey:UNITS_PER_DEVIATION": "graph.scales:UNITS_PER_SIGMA",
+    "thinning:thin_rows": "graph.selection:thin_residuals",
+    "tracking:MAX_WITNESSES": "pipeline:MAX_REPORTS",
+    "tracking:locate_trails": "pipeline:locate_trails",
+}
 
 #: The classes that took another name within their module.
 _RENAMED = {
@@ -95,6 +122,8 @@ _RENAMED = {
     "tmesh_lab.legacy.experiments.scale:Point": "ScalePoint",
     "tmesh_lab.experiments.speedup:Comparison": "WorkloadTimes",
     "tmesh_lab.experiments.streams:Setup": "StreamSetup",
+    "tmesh_lab.experiments.trails.peers:FactorGraph": "GtsamGraph",
+    "tmesh_lab.experiments.trails.recordings:Window": "RecordedWindow",
     "tmesh_lab.experiments.workloads:Peer": "PeerSoftware",
     "tmesh_lab.protocols.protocol:Heard": "PollAnswers",
     "tmesh_sim.benches.axi_rules:Channel": "AxiChannel",
@@ -259,16 +288,14 @@ MOVED = {
         _TRAILS,
         f"{_TRAILS}.frontend",
     ),
-    **_move("interpolation known poses residuals thinning vagueness", _TRAILS, f"{_TRAILS}.graph"),
+    **_move("interpolation known poses residuals", _TRAILS, f"{_TRAILS}.graph"),
     **_move("bodies framework schedule", _TRAILS, f"{_TRAILS}.solver"),
     **_move("anchoring backing rivals widening", _TRAILS, f"{_TRAILS}.integrity"),
-    **_move("refinement search snapshots starts", _TRAILS, f"{_TRAILS}.acquisition"),
+    **_move("search snapshots starts", _TRAILS, f"{_TRAILS}.acquisition"),
     **_move("audit correction ensemble prediction priors", _TRAILS, f"{_TRAILS}.tracking"),
-    **{f"{_TRAILS}.{old}": f"{_TRAILS}.{new}" for old, new in _TRAIL_MODULES.items()},
     **{
-        f"{_TRAILS}.{old}:{name}": f"{_TRAILS}.{new}:{name}"
-        for old, new, names in _TRAIL_NAMES
-        for name in names.split()
+        f"{_TRAILS}.{old}": f"{_TRAILS}.{new}"
+        for old, new in (_TRAIL_MODULES | _TRAIL_NAMES).items()
     },
     # The lab
     **_move("experiments protocols", "tmesh", "tmesh_lab"),

@@ -17,7 +17,7 @@ from tmesh.simulation.swarm.kalman import KalmanFilter, list_epochs
 from tmesh.simulation.swarm.scores import OFF_METRES, score_places
 from tmesh_lab.experiments.trails.cases import LARGE, to_graph
 from tmesh_lab.experiments.trails.fixed_lag import FixedLagSmoother
-from tmesh_lab.experiments.trails.peers import FactorGraph, FloatRelaxation, Marquardt
+from tmesh_lab.experiments.trails.peers import GtsamGraph, FloatRelaxation, Marquardt
 from tmesh_lab.experiments.trails.stopwatch import time_call
 from tmesh_lab.experiments.trails.workload import TURNS
 
@@ -47,7 +47,7 @@ def time_gtsam_batch(flight: Flight) -> float:
     """Time GTSAM's optimiser from the truth. Beyond `LARGE` robots, it is too slow to be run."""
     if len(flight.truth) > LARGE:
         return math.nan
-    graph = FactorGraph.from_graph(to_graph(flight), flight.truth)
+    graph = GtsamGraph.from_graph(to_graph(flight), flight.truth)
     return _keep_if_right(*time_call(graph.solve), flight)
 
 

@@ -159,7 +159,7 @@ def _plan_sweeps(robots: int) -> FloatArray:
 
 
 @dataclasses.dataclass(frozen=True)
-class FactorGraph:
+class GtsamGraph:
     """A flight in GTSAM: a pose each second, joined by odometry and by ranges with Huber's loss.
 
     GTSAM has no pose of position and heading. A prior on each robot's first pose keeps it upright.

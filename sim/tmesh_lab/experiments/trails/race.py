@@ -23,8 +23,10 @@ from tmesh.core.numeric import FloatArray
 from tmesh.fusion import fuse
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.trails.acquisition.starts import scatter_nodes
-from tmesh.fusion.trails.graph.factor_graph import survey_trails
-from tmesh.fusion.trails.graph.window import Paths
+from tmesh.fusion.trails.graph.factor_graph import build_factor_graph
+from tmesh.fusion.trails.graph.known import fix_anchors
+from tmesh.fusion.trails.graph.poses import XYZ
+from tmesh.fusion.trails.graph.window import Window
 from tmesh.fusion.trails.kind import TrailKind
 from tmesh.fusion.trails.recipe import RECIPE
 from tmesh.fusion.trails.solver.bodies import Bodies
@@ -205,13 +207,13 @@ def _fuse(case: Case, device: Device) -> bytes:
 
 
 def _search(case: Case, model: Device) -> FloatArray:
-    """Return the newest places (hypotheses, robots, 3) after the product's search."""
+    """Return the newest positions (hypotheses, robots, 3) after the product's search."""
     reports = {robot: trail.to_report() for robot, trail in enumerate(case.trails)}
-    paths = Paths(reports, case.faults, RECIPE)
-    survey = survey_trails(paths, case.faults, RECIPE)
-    rigid = Bodies(survey, np.ones_like(survey.votes), 1, RECIPE)
-    relaxed = rigid.relax(scatter_nodes(survey, RECIPE), RECIPE.search, CountingCore(model))
-    return relaxed.poses.places[: paths.robots].transpose(2, 0, 1)
+    window = Window(reports, case.faults, RECIPE)
+    graph = build_factor_graph(window, fix_anchors(window), RECIPE)
+    rigid = Bodies(graph, np.ones_like(graph.votes), 1, RECIPE)
+    relaxed = rigid.relax(scatter_nodes(graph, RECIPE), RECIPE.search, CountingCore(model))
+    return relaxed.poses[: window.robots, XYZ].transpose(2, 0, 1)
 
 
 def _judge(answers: FloatArray, case: Case) -> Iterator[bool]:

@@ -32,7 +32,7 @@ MRCLAM_ROBOTS = 5
 SAMPLE_SECONDS = 0.1
 
 
-class Window(NamedTuple):
+class RecordedWindow(NamedTuple):
     """Each robot's trail, and its true x, y, z and heading at its newest odometry, (robots, 4)."""
 
     trails: list[Trail]
@@ -65,13 +65,13 @@ class Dataset:
         ]
         return np.stack(poses, axis=1)
 
-    def cut(self, seconds: float, stride: float) -> Iterator[Window]:
+    def cut(self, seconds: float, stride: float) -> Iterator[RecordedWindow]:
         """Yield a window of `seconds` every `stride` seconds. Each starts from nothing."""
         first, last = self.find_span()
         ends = np.arange(first + seconds, last, stride)
         for end, truth in zip(ends.tolist(), self.find_truth(ends), strict=True):
             trails = next(self.log.replay([end], start=end - seconds))
-            yield Window([trail for trail in trails if trail is not None], truth)
+            yield RecordedWindow([trail for trail in trails if trail is not None], truth)
 
 
 def read_tracks(data: Path) -> Dataset:

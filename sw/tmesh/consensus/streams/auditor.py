@@ -8,7 +8,7 @@ from tmesh.consensus.sections.effects import Collapse
 from tmesh.consensus.streams.checkpoints import is_acquisition
 from tmesh.consensus.streams.effects import Rehearsal
 from tmesh.fusion import Value
-from tmesh.fusion.trails.messages.checkpoint import is_audit_due
+from tmesh.fusion.trails.recipe import is_audit_due
 
 #: The checkpoints for which an agent keeps asking. Each audit makes one, so this bounds their cost.
 ATTEMPTS = 2

@@ -18,15 +18,15 @@ from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.fusion.calibration.windows import TrackedWindow
 from tmesh.fusion.maps.sightings import Sensor
 from tmesh.fusion.trails.graph.measurements import (
-    Rows,
     list_ranges,
     merge_ranges,
     read_fixes,
     read_sightings,
 )
-from tmesh.fusion.trails.graph.window import Paths
+from tmesh.fusion.trails.graph.residuals import Residuals
+from tmesh.fusion.trails.graph.window import Window
 from tmesh.fusion.trails.messages.encoded_map import TrailMap
-from tmesh.fusion.trails.messages.report import JUMP_TURN, MAX_TARGETS, MILLI
+from tmesh.fusion.trails.messages.report import JUMP_TURN, MILLI
 from tmesh.fusion.trails.recipe import RECIPE
 
 
@@ -67,7 +67,7 @@ _FACTOR = np.dtype(
 #: The least prior σ of an odometry's scale. A few scales that agree by chance prove nothing.
 _MIN_SCALE_PRIOR = 0.03
 
-#: With this sensor, a row's variance is that of rounding and interpolation alone.
+#: With this sensor, a residual's variance is that of rounding and interpolation alone.
 _EXACT = Sensor(0, 0, bearing_degrees=0, position_metres=0, height_metres=0)
 
 
@@ -77,7 +77,7 @@ class WindowGraph:
     def __init__(self, windows: Sequence[TrackedWindow]) -> None:
         self._constants: dict[tuple[Any, ...], int] = {}  # indices, by source and agents or radios
         self._start, self._free = [0.0] * 3, [False] * 3
-        parts = [part for window in windows for part in self._link_window(window)]
+        parts = [part for window in windows for part in self._list_factors(window)]
         priors = np.zeros(len(self._constants), _FACTOR)
         priors["source"] = [source for source, *_ in self._constants]
         priors["terms"][:, 0], priors["signs"] = [*self._constants.values()], 1
@@ -128,26 +128,34 @@ class WindowGraph:
         shape = len(factors), len(unknowns)
         return residuals, sparse.csr_array((slopes[used], (used[0], columns[used])), shape)
 
-    def _link_window(self, window: TrackedWindow) -> list[npt.NDArray[np.void]]:
+    def _list_factors(self, window: TrackedWindow) -> list[npt.NDArray[np.void]]:
         reports = {i: dataclasses.replace(own, sensor=_EXACT) for i, own in window.reports.items()}
-        paths = Paths(reports, 0, RECIPE)
-        measured, origin = _read_measurements(paths)
-        firsts = self._add_poses(paths, window.value, origin)
-        scales = np.full(paths.nodes, ZERO)
-        scales[: paths.robots] = [
+        trails = Window(reports, 0, RECIPE)
+        measured, origin = _read_measurements(trails)
+        firsts = self._add_poses(trails, window.value, origin)
+        scales = np.full(trails.nodes, ZERO)
+        scales[: trails.robots] = [
             self._find_constant(NoiseSource.SCALE, agent) for agent in reports
         ]
-        parts = [_link_keyframes(paths, n, firsts[n], scales[n]) for n in range(paths.robots)]
-        for source, rows in measured:
-            rows = rows.select(firsts[rows.ends].all(axis=0) & (rows.times > window.since * MILLI))
-            part = np.zeros(len(rows.times), _FACTOR)
-            part["source"], part["metres"], part["variance"] = source, rows.lengths, rows.variances
-            part["poses"] = (firsts[rows.ends] + 4 * rows.instants).T
-            part["levers"] = (rows.points - paths.points[:, rows.ends, rows.instants]).T
-            part["normal"], part["scales"] = rows.normals.T, scales[rows.ends].T
-            part["scales"][rows.planar, 0] = ZERO  # that lever is measured, and no odometry
+        parts = [_join_keyframes(trails, n, firsts[n], scales[n]) for n in range(trails.robots)]
+        for source, residuals in measured:
+            residuals = residuals.select(
+                firsts[residuals.ends].all(axis=0) & (residuals.times > window.since * MILLI)
+            )
+            part = np.zeros(len(residuals.times), _FACTOR)
+            part["source"], part["metres"], part["variance"] = (
+                source,
+                residuals.lengths,
+                residuals.variances,
+            )
+            part["poses"] = (firsts[residuals.ends] + 4 * residuals.keyframes).T
+            part["levers"] = (
+                residuals.points - trails.points[:, residuals.ends, residuals.keyframes]
+            ).T
+            part["normal"], part["scales"] = residuals.normals.T, scales[residuals.ends].T
+            part["scales"][residuals.planar, 0] = ZERO  # that lever is measured, and no odometry
             if source == NoiseSource.RANGE:
-                pairs = [(paths.keys[i], paths.keys[j]) for i, j in rows.ends.T]
+                pairs = [(trails.keys[i], trails.keys[j]) for i, j in residuals.ends.T]
                 part["terms"][:, 0], part["signs"] = RANGE_OFFSET, 1
                 part["terms"][:, 1] = [
                     self._find_constant(NoiseSource.BIAS, *pair) for pair in pairs
@@ -155,26 +163,26 @@ class WindowGraph:
             parts.append(part)
         return parts
 
-    def _add_poses(self, paths: Paths, value: TrailMap, origin: FloatArray) -> IntArray:
+    def _add_poses(self, trails: Window, value: TrailMap, origin: FloatArray) -> IntArray:
         """Return the index of each node's first unknown; `ZERO` for a node that the map lacks."""
-        firsts, has_z, floors = np.full(paths.nodes, ZERO), not paths.flat, []
-        for node, (agent, report) in enumerate(zip(paths.agents, paths.reports, strict=True)):
+        firsts, has_z, floors = np.full(trails.nodes, ZERO), not trails.flat, []
+        for node, (agent, report) in enumerate(zip(trails.agents, trails.reports, strict=True)):
             yaw = value.corrections[agent].rotation.as_rotvec()[2] if agent in value.poses else 0
             yaws = np.full(len(report.times), yaw - math.tau * report.jump[3] / JUMP_TURN)
-            points = value.positions[agent] + _rotate(paths.points[:, node, : len(yaws)].T, yaws)
+            points = value.positions[agent] + _rotate(trails.points[:, node, : len(yaws)].T, yaws)
             firsts[node] = self._add_unknowns(np.column_stack([points, yaws]), [1, 1, has_z, 1])
             floors += [points[k, 2] - height / MILLI for k, height in report.heights]
-        stated = (report.anchors.items() for report in paths.reports if value.anchored)
+        stated = (report.anchors.items() for report in trails.reports if value.anchored)
         anchors = {name: np.divide(point, MILLI) for items in stated for name, point in items}
         for name, point in {**value.landmarks, **anchors}.items():
-            if name in paths.index:
+            if name in trails.index:
                 free = name not in anchors and [1, 1, has_z, 0]
-                firsts[paths.index[name]] = self._add_unknowns([*point, 0], free)
+                firsts[trails.index[name]] = self._add_unknowns([*point, 0], free)
         if floors:  # with anchors, heights count from z = 0
             level = 0 if anchors else np.median(floors)
-            firsts[paths.floor] = self._add_unknowns([0, 0, level, 0], [0, 0, not anchors, 0])
+            firsts[trails.floor] = self._add_unknowns([0, 0, level, 0], [0, 0, not anchors, 0])
         if value.anchored:
-            firsts[paths.frame] = self._add_unknowns([*origin, 0], free=False)
+            firsts[trails.frame] = self._add_unknowns([*origin, 0], free=False)
         return firsts
 
     def _find_constant(self, *key: object) -> int:
@@ -189,27 +197,22 @@ class WindowGraph:
         return first
 
 
-def _read_measurements(paths: Paths) -> tuple[list[tuple[NoiseSource, Rows]], FloatArray]:
-    """Return the rows of each source, and the point from which the positions count."""
-    targets = np.full((paths.robots, MAX_TARGETS), -1)
-    for nodes, report in zip(targets, paths.reports, strict=True):
-        nodes[: len(report.targets)] = [paths.index.get(key, -1) for key in report.targets]
+def _read_measurements(trails: Window) -> tuple[list[tuple[NoiseSource, Residuals]], FloatArray]:
+    """Return the residuals of each source, and the point from which the positions count."""
     trusting = dataclasses.replace(RECIPE, max_disagreement=math.inf)
-    measured = [
-        (NoiseSource.RANGE, merge_ranges(paths, list_ranges(paths, targets, RECIPE), trusting))
-    ]
-    for axis, rows in enumerate(read_sightings(paths, targets)):
-        measured.append((NoiseSource.ACROSS if axis else NoiseSource.ALONG, rows))
-    fixes, origin, _ = read_fixes(paths, level=0)
+    measured = [(NoiseSource.RANGE, merge_ranges(trails, list_ranges(trails, RECIPE), trusting))]
+    for axis, residuals in enumerate(read_sightings(trails)):
+        measured.append((NoiseSource.ACROSS if axis else NoiseSource.ALONG, residuals))
+    fixes, origin, _ = read_fixes(trails, level=0)
     measured += [
-        (NoiseSource.HEIGHT if paths.floor in r.ends else NoiseSource.POSITION, r) for r in fixes
+        (NoiseSource.HEIGHT if trails.floor in r.ends else NoiseSource.POSITION, r) for r in fixes
     ]
     return measured, origin / MILLI
 
 
-def _link_keyframes(paths: Paths, robot: int, first: int, scale: int) -> npt.NDArray[np.void]:
+def _join_keyframes(trails: Window, robot: int, first: int, scale: int) -> npt.NDArray[np.void]:
     """Return the factors of a robot's odometry. Two keyframes must agree on their midpoint."""
-    report, axes = paths.reports[robot], 2 if paths.flat else 3
+    report, axes = trails.reports[robot], 2 if trails.flat else 3
     halves = np.diff(report.points, axis=0) / (2 * MILLI)
     factors = np.zeros((axes + 1, len(halves)), _FACTOR)
     factors["poses"] = first + 4 * (np.arange(len(halves))[:, None] + [0, 1])

@@ -1,6 +1,5 @@
-"""Rounds a solution to the chart that agents vote on, and lists its diagnostics."""
+"""Rounds an estimate to the encoded map on which agents vote, and lists its diagnostics."""
 
-import dataclasses
 from collections.abc import Iterable
 
 import numpy as np
@@ -9,11 +8,12 @@ from tmesh.core.numeric import BoolArray
 from tmesh.fusion.kind import Diagnostics
 from tmesh.fusion.maps.atlas import MAX_LANDMARKS
 from tmesh.fusion.maps.sightings import Key
-from tmesh.fusion.trails.graph.factor_graph import TrailSurvey
-from tmesh.fusion.trails.graph.poses import FULL_TURN
-from tmesh.fusion.trails.graph.window import find_median
-from tmesh.fusion.trails.integrity import anchoring
-from tmesh.fusion.trails.integrity.estimate import Solution
+from tmesh.fusion.trails.graph.factor_graph import FactorGraph
+from tmesh.fusion.trails.graph.poses import FULL_TURN, XYZ, round_angles
+from tmesh.fusion.trails.graph.ranks import find_median
+from tmesh.fusion.trails.integrity.anchoring import list_spoofed
+from tmesh.fusion.trails.integrity.checks import name_reasons
+from tmesh.fusion.trails.integrity.estimate import SwarmEstimate
 from tmesh.fusion.trails.messages.encoded_map import (
     MAX_COORDINATE,
     SAMPLE_STEPS,
@@ -27,84 +27,73 @@ from tmesh.fusion.trails.messages.report import MILLI
 _UPPER = np.triu_indices(4)
 
 
-def draw_chart(solution: Solution, witnesses: Iterable[int]) -> Chart:
-    """Return what is granted of the first hypothesis, and a reason for each other witness."""
-    survey, check, grants = solution.survey, solution.check, solution.grants
-    paths, robots, fixes = survey.paths, survey.paths.robots, _draw_fixes(solution)
-    reasons = {paths.agents[robot]: reason for robot, reason in solution.reasons.items()}
-    chart = Chart(
-        reasons={i: reasons.get(i, Reason.NO_LINK) for i in witnesses if i not in fixes},
-        suspects=tuple(paths.name_robots(check.suspects)),
-        contested=bool(check.fails.any() or check.suspects.any()),
-        ambiguous=Reason.TWO_PLACES_FIT in reasons.values(),
-        backed=solution.backed,
-        tracked=solution.tracked,
-    )
-    if not grants.located[:robots].any():
-        return chart
-
-    origin = survey.origin * (solution.anchored or solution.tracked)
-    millimetres = np.rint(solution.poses.places[..., 0] * MILLI) + origin
-    places = millimetres.clip(-MAX_COORDINATE, MAX_COORDINATE).astype(np.int64).tolist()
-    ends = survey.ends[check.kept]
-    support = np.bincount(ends[ends[:, ::-1] < robots], minlength=paths.nodes)
-    landmarks = robots + np.flatnonzero(grants.located[robots:])
-    landmarks = np.sort(landmarks[np.argsort(-support[landmarks], kind="stable")][:MAX_LANDMARKS])
-    nodes = np.append(np.flatnonzero(grants.located[:robots]), landmarks).tolist()
-    return dataclasses.replace(
-        chart,
-        places={paths.keys[node]: (tuple(places[node]), int(support[node])) for node in nodes},
-        fixes=fixes,
-        anchored=solution.anchored,
+def round_estimate(estimate: SwarmEstimate, agents: Iterable[int]) -> Chart:
+    """Return the granted part of hypothesis 0, and a reason for each other one of `agents`."""
+    fit, grants, window = estimate.fit, estimate.grants, estimate.graph.window
+    is_conclusive = bool(grants.has_position[: window.robots].any())
+    return Chart(
+        places=_round_positions(estimate) if is_conclusive else {},
+        fixes=_round_fixes(estimate),
+        reasons=name_reasons(estimate, agents),
+        suspects=tuple(window.name_robots(fit.suspects)),
+        anchored=estimate.anchored and is_conclusive,
+        contested=bool(fit.outliers.any() or fit.suspects.any()),
+        ambiguous=Reason.TWO_PLACES_FIT in grants.reasons.values(),
+        backed=estimate.backed,
+        tracked=estimate.tracked,
     )
 
 
-def explain_chart(solution: Solution, checkpoint: bytes) -> Diagnostics:
+def list_diagnostics(estimate: SwarmEstimate, checkpoint: bytes) -> Diagnostics:
     """Return the details that agents do not vote on, with the new `checkpoint`."""
-    survey, check = solution.survey, solution.check
-    located = solution.grants.located
-    is_anchored = solution.anchored and located[: survey.paths.robots].any()
+    graph, fit = estimate.graph, estimate.fit
+    is_anchored = estimate.anchored and estimate.grants.has_position[: graph.window.robots].any()
     return Diagnostics(
-        pruned=_name_edges(survey, check.fails),
-        links=tuple((i, j) for i, j in _name_edges(survey, check.kept) if isinstance(j, int)),
-        entropy=solution.grants.entropy,
-        spoofed=anchoring.list_spoofed(survey, check, solution.poses, located)
-        if is_anchored
-        else (),
-        hypotheses=solution.stages,
+        pruned=_name_edges(graph, fit.outliers),
+        links=tuple((i, j) for i, j in _name_edges(graph, fit.kept) if isinstance(j, int)),
+        entropy=estimate.entropy,
+        spoofed=list_spoofed(estimate) if is_anchored else (),
+        hypotheses=estimate.stages,
         checkpoint=checkpoint,
-        misfit=float(find_median(check.losses)) if len(check.losses) else 0.0,
-        rivals=solution.grants.rivals,
+        misfit=float(find_median(fit.losses)),
+        rivals=estimate.rivals,
     )
 
 
-def _draw_fixes(solution: Solution) -> dict[int, Fix]:
-    paths, grants = solution.survey.paths, solution.grants
-    robots = np.flatnonzero(grants.placed)
-    covariances = grants.covariances[robots]
+def _round_positions(estimate: SwarmEstimate) -> dict[Key, tuple[tuple[int, ...], int]]:
+    """Return the millimetres and the support of the robots, and of the best supported landmarks."""
+    graph, window, granted = estimate.graph, estimate.graph.window, estimate.grants.has_position
+    origin = graph.origin * (estimate.anchored or estimate.tracked)
+    millimetres = np.rint(estimate.poses[:, XYZ, 0] * MILLI) + origin
+    positions = millimetres.clip(-MAX_COORDINATE, MAX_COORDINATE).astype(np.int64).tolist()
+    ends = graph.ends[estimate.fit.kept]
+    support = np.bincount(ends[window.is_robot[ends[:, ::-1]]], minlength=window.nodes)
+    landmarks = np.flatnonzero(granted & ~window.is_robot)
+    landmarks = np.sort(landmarks[np.argsort(-support[landmarks], kind="stable")][:MAX_LANDMARKS])
+    nodes = np.append(np.flatnonzero(granted & window.is_robot), landmarks).tolist()
+    return {window.keys[node]: (tuple(positions[node]), int(support[node])) for node in nodes}
+
+
+def _round_fixes(estimate: SwarmEstimate) -> dict[int, Fix]:
+    window, robots = estimate.graph.window, np.flatnonzero(estimate.grants.has_pose)
+    covariances = estimate.covariances[robots]
     # Adding zero removes the sign of a zero.
     triangles = (covariances[:, *_UPPER].astype(np.float32) + 0).tolist()
-    deviations = np.sqrt(np.diagonal(covariances, axis1=1, axis2=2))[..., None]
-    samples = np.rint(grants.samples[robots] * SAMPLE_STEPS / np.maximum(deviations, 1e-30))
+    sigmas = np.sqrt(np.diagonal(covariances, axis1=1, axis2=2))[..., None]
+    samples = np.rint(estimate.samples[robots] * SAMPLE_STEPS / np.maximum(sigmas, 1e-30))
     samples, fixes = samples.astype(np.int8), {}
-    headings = (solution.poses.angles[robots, 0] * (TURN // FULL_TURN)).tolist()
-    points, times = paths.newest_points.tolist(), paths.newest_times.tolist()
+    headings = (round_angles(estimate.poses[robots, :, 0]) * (TURN // FULL_TURN)).tolist()
+    points, times = window.newest_points.tolist(), window.newest_times.tolist()
     for k, robot in enumerate(robots.tolist()):
-        report = paths.reports[robot]
+        report = window.reports[robot]
         (x, y, z), (dx, dy, dz, turn) = points[robot], report.jump
-        fixes[paths.agents[robot]] = Fix(
-            (headings[k] + turn) % TURN,
-            (x + dx, y + dy, z + dz),
-            report.orientation,
-            tuple(triangles[k]),
-            times[robot],
-            samples[k].tobytes(),
-        )
+        odometry = (headings[k] + turn) % TURN, (x + dx, y + dy, z + dz), report.orientation
+        fix = Fix(*odometry, tuple(triangles[k]), times[robot], samples[k].tobytes())
+        fixes[window.agents[robot]] = fix
     return fixes
 
 
-def _name_edges(survey: TrailSurvey, chosen: BoolArray) -> tuple[tuple[int, Key], ...]:
-    """Name the ends of the `chosen` edges, but for those of heights and positions."""
-    paths = survey.paths
-    pairs = survey.ends[chosen & (survey.ends[:, 1] < paths.floor)].tolist()
-    return tuple([(paths.agents[robot], paths.keys[other]) for robot, other in pairs])
+def _name_edges(graph: FactorGraph, chosen: BoolArray) -> tuple[tuple[int, Key], ...]:
+    """Name the ends of the `chosen` edges, but for those of heights and GPS."""
+    window, pairs = graph.window, graph.ends[chosen & graph.relative_edges].tolist()
+    return tuple([(window.agents[robot], window.keys[other]) for robot, other in pairs])

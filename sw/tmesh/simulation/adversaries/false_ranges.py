@@ -14,7 +14,7 @@ import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.maps.sightings import Key
-from tmesh.fusion.trails.messages.report import MAX_INSTANTS, MAX_TARGETS, TrailReport
+from tmesh.fusion.trails.messages.report import MAX_KEYFRAMES, MAX_TARGETS, TrailReport
 from tmesh.simulation.geometry import compute_distances, turn_about_z
 from tmesh.support import checks
 
@@ -203,8 +203,8 @@ def _fill_report(
     report: TrailReport, targets: tuple[Key, ...], rng: np.random.Generator
 ) -> TrailReport:
     """Range and sight all `targets` at all instants, which lie off the grid and so never merge."""
-    times = np.linspace(report.times[0], report.times[-1], MAX_INSTANTS).astype(np.int64)
-    times[1:-1] += rng.integers(100, size=MAX_INSTANTS - 2)
+    times = np.linspace(report.times[0], report.times[-1], MAX_KEYFRAMES).astype(np.int64)
+    times[1:-1] += rng.integers(100, size=MAX_KEYFRAMES - 2)
 
     def resample(series: IntArray) -> IntArray:
         return np.interp(times, report.times, series).astype(np.int64)
@@ -214,7 +214,7 @@ def _fill_report(
     ranges = np.linalg.norm(vectors, axis=2).astype(np.int64)
     for key, measured in zip(report.targets, report.ranges, strict=True):
         ranges[targets.index(key)] = resample(measured)
-    cells, instants = np.argwhere(ranges >= 0), np.arange(MAX_INSTANTS)
+    cells, instants = np.argwhere(ranges >= 0), np.arange(MAX_KEYFRAMES)
     delays = (
         rng.choice(times, len(cells)) - times[cells[:, 1]]
     )  # they spread a link over all bodies

@@ -1,81 +1,97 @@
-"""Acquisition: finds poses from a window of keyframes alone. docs/method.md explains the method."""
-
-import dataclasses
+"""An acquisition: finds poses from one factor graph alone. docs/method.md explains the steps."""
 
 import numpy as np
 
 from tmesh.core.isa.relax import HYPOTHESES
+from tmesh.core.numeric import FloatArray
 from tmesh.fusion.core import CountingCore
-from tmesh.fusion.trails.acquisition import snapshots
-from tmesh.fusion.trails.acquisition.refinement import refine_hypotheses
-from tmesh.fusion.trails.acquisition.search import search_hypotheses
-from tmesh.fusion.trails.graph.factor_graph import TrailSurvey
-from tmesh.fusion.trails.integrity import anchoring, spread
-from tmesh.fusion.trails.integrity.backing import back_grants
-from tmesh.fusion.trails.integrity.checks import grant_poses
-from tmesh.fusion.trails.integrity.estimate import Grants, Solution
-from tmesh.fusion.trails.integrity.outliers import SheafCheck, check_sheaf, judge_edges
+from tmesh.fusion.trails.acquisition.parameters import AcquisitionParams
+from tmesh.fusion.trails.acquisition.search import refine_hypotheses, search_hypotheses
+from tmesh.fusion.trails.acquisition.snapshots import trace_rival, trace_search
+from tmesh.fusion.trails.graph.factor_graph import FactorGraph
+from tmesh.fusion.trails.integrity.anchoring import change_frame, is_anchored
+from tmesh.fusion.trails.integrity.checks import (
+    check_acquisition,
+    check_backbone,
+    check_company,
+    check_connection,
+    check_outliers,
+    combine_grants,
+)
+from tmesh.fusion.trails.integrity.covariances import measure_misfit, sample_acquired_errors
+from tmesh.fusion.trails.integrity.estimate import SwarmEstimate
+from tmesh.fusion.trails.integrity.gaps import mark_slipped
+from tmesh.fusion.trails.integrity.outliers import GraphFit, judge_edges
+from tmesh.fusion.trails.integrity.rivals import Candidates, find_rivals
+from tmesh.fusion.trails.integrity.spread import get_limits, judge_spread, remove_gauge
 from tmesh.fusion.trails.integrity.widening import widen_hypotheses
-from tmesh.fusion.trails.messages.encoded_map import Reason
-from tmesh.fusion.trails.messages.report import MILLI
-from tmesh.fusion.trails.recipe import TrailRecipe
 from tmesh.fusion.trails.solver.bodies import Bodies
 
 
 def acquire_poses(
-    survey: TrailSurvey, core: CountingCore, recipe: TrailRecipe, *, traced: bool = False
-) -> Solution:
-    """Search from random starts for the nodes of `survey` that are not known."""
-    if not len(survey.ends):
-        return _grant_nothing(survey, judge_edges(survey, np.zeros(0), recipe))
-    rigid = Bodies(survey, np.ones_like(survey.votes), 1, recipe)
-    candidates = search_hypotheses(survey, rigid, core, recipe)
-    check = check_sheaf(survey, candidates, recipe)
-    if not check.kept.any():
-        return _grant_nothing(survey, check)
+    graph: FactorGraph, core: CountingCore, params: AcquisitionParams, *, traced: bool = False
+) -> SwarmEstimate:
+    """Search from random starts for the nodes of `graph` that are not known."""
+    if not len(graph.ends):
+        return _estimate_nothing(graph, judge_edges(graph, np.zeros(0), params))
 
-    refined = refine_hypotheses(survey, candidates.poses, check, core, recipe)
-    poses, anchored, backed = refined.poses, False, False
-    is_joining = survey.known.nodes[: survey.paths.robots].any()  # the track has chosen the frame
-    if not is_joining:
-        anchored = anchoring.is_anchored(survey, check, poses, recipe)
-        poses = anchoring.change_frame(survey, check.members, poses, anchored)
-    if not (is_joining or (anchored and (survey.known.anchors & check.group).any())):
-        least = survey.deviation if recipe.weigh_members else 1e9
-        poses = spread.remove_gauge(poses, check.members, least, core)
-        # A node without any inlier may lie anywhere in a rival, and must not seem to move the rest.
-        astray = np.column_stack([survey.count_links(holds) == 0 for holds in candidates.holds.T])
-        rivals = spread.remove_gauge(candidates.poses, check.members, least, core, astray)
-        candidates = dataclasses.replace(candidates, poses=rivals)
-    if recipe.widening:
-        poses = widen_hypotheses(survey, check.kept, poses, recipe)
-    refined = dataclasses.replace(refined, poses=poses)
-    grants = grant_poses(survey, rigid, candidates, check, refined, core, recipe)
-    if not is_joining:
-        grants, backed = back_grants(survey, check, grants)
+    # Start, descend, and reject outliers
+    rigid = Bodies(graph, np.ones_like(graph.votes), 1, params)
+    candidates = search_hypotheses(graph, rigid, core, params)
+    fit = judge_edges(graph, candidates.losses[:, 0], params)
+    if not fit.kept.any():
+        return _estimate_nothing(graph, fit)
 
-    stages = []
-    if traced:
-        model, origin = core.open_model(), survey.origin * anchored / MILLI
-        replayed = snapshots.replay_search(survey, rigid, model, recipe)
-        for name, shown in [*replayed, ("relaxed", candidates.poses), ("collapsed", poses)]:
-            places = snapshots.show_hypotheses(survey, shown, poses, check.members, model)
-            stages.append((name, origin + places))
-    reasons = _list_reasons(survey, check, grants)
-    return Solution(survey, check, poses, grants, reasons, anchored, backed, stages=tuple(stages))
+    # Refine
+    poses, losses = refine_hypotheses(graph, fit, candidates, core, params)
+    misfit = measure_misfit(graph, fit.kept, losses[:, 0], params) or 1.0
+    slipped = mark_slipped(graph, fit.kept, poses, params)
+
+    # Compare
+    poses, candidates, anchored = _align(graph, fit, poses, candidates, core, params)
+    poses = widen_hypotheses(graph, fit.kept, poses, params) if params.widening else poses
+    errors = sample_acquired_errors(graph, poses, misfit, params)
+    sharpness = judge_spread(poses, fit.group, get_limits(graph, params, params.max_spread), core)
+    rivals = find_rivals(graph, fit, candidates, params)
+
+    # Decide what is published
+    tested = check_acquisition(graph, fit, poses, slipped, rigid.levers, rivals, sharpness, params)
+    grants = combine_grants(graph, tested, check_company(tested, fit.group))
+    grants, backed = (grants, False) if graph.is_join else check_backbone(graph, fit, grants)
+
+    shown = trace_rival(graph, fit, candidates, rivals, tested)
+    estimate = SwarmEstimate(
+        graph, fit, poses, grants, *errors, sharpness.entropy, anchored, backed, rivals=shown
+    )
+    return trace_search(estimate, rigid, candidates, core, params) if traced else estimate
 
 
-def _grant_nothing(survey: TrailSurvey, check: SheafCheck) -> Solution:
-    nobody = np.zeros(survey.paths.nodes, np.bool_)
+def _align(
+    graph: FactorGraph,
+    fit: GraphFit,
+    poses: FloatArray,
+    candidates: Candidates,
+    core: CountingCore,
+    params: AcquisitionParams,
+) -> tuple[FloatArray, Candidates, bool]:
+    """Choose the map's frame, and align each set of hypotheses. Tell whether it is anchored."""
+    if graph.is_join:
+        return poses, candidates, False
+    anchored = is_anchored(graph, fit.kept, poses, params)
+    poses = change_frame(graph, fit.members, poses, anchored)
+    if anchored and (graph.known.anchors & fit.group).any():  # these hold all hypotheses
+        return poses, candidates, True
+    least = graph.sigma if params.weigh_members else 1e9
+    poses = remove_gauge(poses, fit.members, least, core)
+    # A node without any inlier may lie anywhere in a rival, and must not seem to move the rest.
+    astray = np.column_stack([graph.count_edges(inliers) == 0 for inliers in candidates.inliers.T])
+    aligned = remove_gauge(candidates.poses, fit.members, least, core, astray)
+    return poses, candidates._replace(poses=aligned), anchored
+
+
+def _estimate_nothing(graph: FactorGraph, fit: GraphFit) -> SwarmEstimate:
+    nobody = np.zeros_like(fit.group)
+    tests = check_outliers(fit.contradicted), check_connection(graph, nobody)
     covariances, samples = (np.zeros((len(nobody), 4, size)) for size in (4, HYPOTHESES - 1))
-    grants = Grants(nobody, nobody, covariances, samples, {}, 0.0)
-    return Solution(survey, check, survey.known.poses, grants, _list_reasons(survey, check, grants))
-
-
-def _list_reasons(survey: TrailSurvey, check: SheafCheck, grants: Grants) -> dict[int, Reason]:
-    """Add to the reasons of `grants` those of the robots outside the group."""
-    reasons = {}
-    for robot in np.flatnonzero(~grants.placed[: survey.paths.robots]).tolist():
-        outside = Reason.APART if survey.linked[robot] else Reason.NO_LINK
-        reasons[robot] = Reason.CONTRADICTED if check.contradicted[robot] else outside
-    return reasons | grants.reasons
+    grants = combine_grants(graph, *tests)
+    return SwarmEstimate(graph, fit, graph.known.poses, grants, covariances, samples)

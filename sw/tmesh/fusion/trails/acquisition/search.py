@@ -1,42 +1,76 @@
-"""Superposition and gossip: finds the best hypothesis of rigid trails, and others."""
+"""An acquisition's descents, or *gossip*: a search with rigid trails, and then a refinement."""
 
 import numpy as np
 
 from tmesh.core.isa.relax import HYPOTHESES
+from tmesh.core.numeric import BoolArray
 from tmesh.fusion.core import CountingCore
+from tmesh.fusion.sheaf.motions import sum_all
+from tmesh.fusion.trails.acquisition.parameters import AcquisitionParams
 from tmesh.fusion.trails.acquisition.starts import scatter_nodes
-from tmesh.fusion.trails.graph.factor_graph import TrailSurvey
-from tmesh.fusion.trails.integrity.one_sided import mute_hearsay
-from tmesh.fusion.trails.integrity.outliers import Candidates, blame_robots
-from tmesh.fusion.trails.recipe import TrailRecipe
-from tmesh.fusion.trails.solver.bodies import Bodies
+from tmesh.fusion.trails.graph.factor_graph import FactorGraph
+from tmesh.fusion.trails.integrity.one_sided import plan_silence
+from tmesh.fusion.trails.integrity.outliers import GraphFit, blame_robots
+from tmesh.fusion.trails.integrity.rivals import Candidates, weigh_candidates
+from tmesh.fusion.trails.solver.bodies import Bodies, Relaxed
 
 
 def search_hypotheses(
-    survey: TrailSurvey, rigid: Bodies, core: CountingCore, recipe: TrailRecipe
+    graph: FactorGraph, rigid: Bodies, core: CountingCore, params: AcquisitionParams
 ) -> Candidates:
-    """Relax random hypotheses, and again without the robots that they blame, while those change.
+    """Descend from random starts, and again without the blamed robots while those change.
 
-    Some do without a part of the hearsay throughout. In the end, the best one's vertical mirror
-    image replaces the worst, and all settle.
+    Some hypotheses ignore some one-sided measurements throughout. In the end, the best one's
+    vertical mirror image replaces the worst, and all settle.
     """
-    planned = mute_hearsay(survey) & recipe.mute_hearsay
-    relaxed = rigid.relax(scatter_nodes(survey, recipe), recipe.search, core, planned)
-    candidates = Candidates.rank(survey, relaxed.poses, relaxed.losses, planned, recipe)
-    silenced = blame_robots(survey, candidates.holds, recipe)
+    planned = plan_silence(graph) & params.mute_hearsay
+    relaxed = rigid.relax(scatter_nodes(graph, params), params.search, core, planned)
+    candidates = _rank_hypotheses(graph, relaxed, planned, params)
+    silenced = blame_robots(graph, candidates.inliers, params)
     tried, retries = np.zeros_like(silenced[:, 0]), 0
-    while retries < recipe.retries and not np.array_equal(silenced[:, 0], tried):
+    while retries < params.retries and not np.array_equal(silenced[:, 0], tried):
         tried, retries = silenced[:, 0], retries + 1
-        relaxed = rigid.relax(candidates.poses, [recipe.retry], core, silenced | candidates.muted)
-        candidates = Candidates.rank(
-            survey, relaxed.poses, relaxed.losses, candidates.muted, recipe
-        )
-        silenced = blame_robots(survey, candidates.holds, recipe)
+        relaxed = rigid.relax(candidates.poses, [params.retry], core, silenced | candidates.muted)
+        candidates = _rank_hypotheses(graph, relaxed, candidates.muted, params)
+        silenced = blame_robots(graph, candidates.inliers, params)
 
     order = np.append(np.arange(HYPOTHESES - 1), 0)
-    poses, muted = candidates.poses.select(order), candidates.muted[:, order]
-    if recipe.mirror:
-        poses.places[..., -1] = rigid.mirror_places(poses.places[..., -1])
+    poses, muted = candidates.poses[..., order], candidates.muted[:, order]
+    if params.mirror:
+        poses[..., -1] = rigid.mirror_poses(poses[..., -1])
         muted[:, -1] = planned[:, 1]  # f authors' sightings must not settle the vertical
-    relaxed = rigid.converge(poses, recipe.settle, core, silenced[:, order] | muted, spent=retries)
-    return Candidates.rank(survey, relaxed.poses, relaxed.losses, muted, recipe)
+    relaxed = rigid.converge(poses, params.settle, core, silenced[:, order] | muted, spent=retries)
+    return _rank_hypotheses(graph, relaxed, muted, params)
+
+
+def refine_hypotheses(
+    graph: FactorGraph,
+    fit: GraphFit,
+    candidates: Candidates,
+    core: CountingCore,
+    params: AcquisitionParams,
+) -> Relaxed:
+    """Minimise the kept edges' cost over pieces of trails, from the best and the close candidates.
+
+    Hypothesis 0 becomes the estimate. The others get random errors in their measurements.
+    """
+    _, close = weigh_candidates(graph, fit, candidates, params)
+    copies = np.zeros(HYPOTHESES, np.int64)
+    copies[1::2] = np.resize(close[::-1], HYPOTHESES // 2)
+    # Hypothesis h of a free node belongs to hypothesis h of the known ones.
+    poses, tracked = candidates.poses[..., copies], graph.known.nodes & ~graph.known.anchors
+    poses[tracked] = graph.known.poses[tracked]
+    pieces = Bodies(graph, fit.kept, params.pieces, params)
+    return pieces.converge(poses, params.refine, core, noisy=True)
+
+
+def _rank_hypotheses(
+    graph: FactorGraph, relaxed: Relaxed, muted: BoolArray, params: AcquisitionParams
+) -> Candidates:
+    """Order the hypotheses by their capped losses over all edges that have a vote."""
+    capped, inliers = np.minimum(relaxed.losses, params.max_loss), relaxed.losses < params.max_loss
+    costs = capped * graph.shares[:, None]
+    # A muted hypothesis leaves evidence unused, so it must win by the margin.
+    totals = sum_all(costs.T) + params.margin * muted.any(axis=0)
+    order = np.lexsort((sum_all(capped.T), totals))  # the other edges break ties
+    return Candidates._make(array[..., order] for array in (*relaxed, costs, inliers, muted))

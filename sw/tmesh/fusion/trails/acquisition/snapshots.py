@@ -1,51 +1,72 @@
-"""Records the hypotheses at each step of a collapse, for pictures. No value depends on them."""
+"""Records the hypotheses of an acquisition for pictures. No value depends on them."""
+
+import dataclasses
 
 import numpy as np
 
 from tmesh.core.isa.relax import HYPOTHESES
-from tmesh.core.numeric import BoolArray, FloatArray
+from tmesh.core.numeric import FloatArray
 from tmesh.fusion.core import CountingCore
+from tmesh.fusion.maps.sightings import Key
+from tmesh.fusion.trails.acquisition.parameters import AcquisitionParams
 from tmesh.fusion.trails.acquisition.starts import scatter_nodes
-from tmesh.fusion.trails.graph.factor_graph import TrailSurvey
-from tmesh.fusion.trails.graph.poses import HypothesisPoses
-from tmesh.fusion.trails.integrity.one_sided import mute_hearsay
+from tmesh.fusion.trails.graph.factor_graph import FactorGraph
+from tmesh.fusion.trails.graph.poses import XYZ, rotate_points, round_angles
+from tmesh.fusion.trails.integrity.estimate import Grants, SwarmEstimate
+from tmesh.fusion.trails.integrity.one_sided import plan_silence
+from tmesh.fusion.trails.integrity.outliers import GraphFit
+from tmesh.fusion.trails.integrity.rivals import Candidates, Rivals
 from tmesh.fusion.trails.integrity.spread import align_hypotheses
-from tmesh.fusion.trails.recipe import TrailRecipe
+from tmesh.fusion.trails.messages.encoded_map import Reason
+from tmesh.fusion.trails.messages.report import MILLI
 from tmesh.fusion.trails.solver.bodies import Bodies
 
 #: The shares of each phase of the search after which the hypotheses are shown.
 SHARES = (0.05, 0.15, 0.3, 0.6, 1.0)
 
 
-def replay_search(
-    survey: TrailSurvey, rigid: Bodies, core: CountingCore, recipe: TrailRecipe
-) -> list[tuple[str, HypothesisPoses]]:
-    """Return the hypotheses as they are drawn, and at some moments of the first search."""
-    stages = [("scattered", scatter_nodes(survey, recipe))]
-    muted = mute_hearsay(survey)
-    for phase in recipe.search:
-        start = stages[-1][1]
-        steps = [rigid.relax(start, [phase], core, muted, share=share) for share in SHARES]
-        stages += [("relaxing", step.poses) for step in steps]
-    return stages
-
-
-def show_hypotheses(
-    survey: TrailSurvey,
-    shown: HypothesisPoses,
-    result: HypothesisPoses,
-    members: BoolArray,
+def trace_search(
+    estimate: SwarmEstimate,
+    rigid: Bodies,
+    candidates: Candidates,
     core: CountingCore,
-) -> FloatArray:
-    """Return the robots' places (h, agents, 3) in `shown`, each aligned with the `result`."""
-    paths = survey.paths
-    both = zip(vars(result).values(), vars(shown).values(), strict=True)
-    poses = HypothesisPoses(
-        *(np.concatenate([first[..., :1], rest], axis=-1) for first, rest in both)
-    )
-    shifts = align_hypotheses(poses, members, survey.deviation, core).shifts
-    aligned = (result.places[..., :1] + shifts[..., 1:]).transpose(2, 0, 1)
-    robots = np.intersect1d(survey.ends, np.arange(paths.robots))
-    places = np.full((HYPOTHESES, paths.agents[-1] + 1, 3), np.nan)
-    places[:, np.take(paths.agents, robots)] = aligned[:, robots]
-    return places
+    params: AcquisitionParams,
+) -> SwarmEstimate:
+    """Replay the first descent on the model, and return the `estimate` with its stages."""
+    model, muted = core.open_model(), plan_silence(estimate.graph)
+    stages = [("scattered", scatter_nodes(estimate.graph, params))]
+    for phase in params.search:
+        start = stages[-1][1]
+        steps = [rigid.relax(start, [phase], model, muted, share=share) for share in SHARES]
+        stages += [("relaxing", step.poses) for step in steps]
+    stages += [("relaxed", candidates.poses), ("collapsed", estimate.poses)]
+    shown = [(name, _show_hypotheses(estimate, poses, model)) for name, poses in stages]
+    return dataclasses.replace(estimate, stages=tuple(shown))
+
+
+def trace_rival(
+    graph: FactorGraph, fit: GraphFit, candidates: Candidates, rivals: Rivals, grants: Grants
+) -> dict[Key, FloatArray]:
+    """Return each node's keyframes (2, k, 3) in the best candidate and its farthest rival."""
+    torn = [robot for robot, reason in grants.reasons.items() if reason == Reason.TWO_PLACES_FIT]
+    if not torn:
+        return {}
+    rival = rivals.plausible[rivals.distances[torn][:, rivals.plausible].sum(axis=0).argmax()]
+    window, poses, trails = graph.window, candidates.poses[..., [0, rival]], {}
+    for node in np.flatnonzero(fit.group & window.is_physical).tolist():
+        points, own = window.points[None, :, node, : window.lengths[node]], poses[node].T[..., None]
+        moved = rotate_points(points, round_angles(own)) + own[:, XYZ]
+        trails[window.keys[node]] = moved.swapaxes(1, 2)
+    return trails
+
+
+def _show_hypotheses(estimate: SwarmEstimate, poses: FloatArray, core: CountingCore) -> FloatArray:
+    """Return the robots' positions (h, agents, 3) in `poses`, each aligned with the `estimate`."""
+    graph, window, result = estimate.graph, estimate.graph.window, estimate.poses[..., :1]
+    both = np.concatenate([result, poses], axis=-1)
+    shifts = align_hypotheses(both, estimate.fit.members, graph.sigma, core).shifts
+    aligned = (result[:, XYZ] + shifts[..., 1:]).transpose(2, 0, 1)
+    robots = np.intersect1d(graph.ends, np.arange(window.robots))
+    positions = np.full((HYPOTHESES, window.agents[-1] + 1, 3), np.nan)
+    positions[:, np.take(window.agents, robots)] = aligned[:, robots]
+    return graph.origin * estimate.anchored / MILLI + positions

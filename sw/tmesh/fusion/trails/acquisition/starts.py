@@ -1,47 +1,47 @@
-"""Superposition: draws the poses from which the hypotheses of a search start."""
+"""The random starts of a search, or its *superposition*."""
 
 import numpy as np
 
 from tmesh.core.golden.logarithms import ANGLE_BITS
-from tmesh.core.isa.relax import HYPOTHESES
+from tmesh.core.isa.relax import HYPOTHESES, Z
 from tmesh.core.numeric import FloatArray, IntArray
-from tmesh.fusion.trails.graph.factor_graph import MAX_POINT_UNITS, TrailSurvey
-from tmesh.fusion.trails.graph.poses import FULL_TURN, HypothesisPoses, to_headings
-from tmesh.fusion.trails.graph.window import find_median
-from tmesh.fusion.trails.recipe import TrailRecipe
+from tmesh.fusion.trails.acquisition.parameters import AcquisitionParams
+from tmesh.fusion.trails.graph.factor_graph import FactorGraph
+from tmesh.fusion.trails.graph.poses import FULL_TURN, XYZ, to_headings
+from tmesh.fusion.trails.graph.ranks import find_median
+from tmesh.fusion.trails.graph.scales import MAX_POINT_UNITS
 
 
-def scatter_nodes(survey: TrailSurvey, recipe: TrailRecipe) -> HypothesisPoses:
+def scatter_nodes(graph: FactorGraph, params: AcquisitionParams) -> FloatArray:
     """Draw a pose for each free node and hypothesis, near its known neighbours if there are any.
 
     A wide or long swarm would unfold from one point with a tilt or with kinks. So the hypotheses
     scatter about level layouts of the graph, and about their mirror images.
     """
-    nodes = survey.paths.nodes
+    nodes = graph.window.nodes
     draws = np.random.PCG64(0).random_raw((nodes, 4, HYPOTHESES)) >> np.uint64(64 - ANGLE_BITS)
-    spread = min(recipe.scatter_metres, MAX_POINT_UNITS * survey.unit / 4)
-    places = (draws[:, :3] / 2**ANGLE_BITS - 0.5) * (spread * np.sqrt(12))
-    states = np.concatenate([places, draws[:, 3:], np.zeros_like(places[:, :1])], axis=1)
-    known, is_inner = survey.known, survey.ends[:, 1] < survey.paths.floor
-    own, other = arcs = np.hstack([survey.ends[is_inner].T, survey.ends[is_inner].T[::-1]])
-    edges = survey.link_of_row
-    lengths = np.tile((np.bincount(edges, survey.rows.lengths) / np.bincount(edges))[is_inner], 2)
-    is_joining = known.nodes[: survey.paths.robots].any()
-    if recipe.lay_out and len(own) and not is_joining:
+    spread = min(params.scatter_metres, MAX_POINT_UNITS * graph.unit / 4)
+    positions = (draws[:, :3] / 2**ANGLE_BITS - 0.5) * (spread * np.sqrt(12))
+    poses = np.concatenate([positions, draws[:, 3:], np.zeros_like(positions[:, :1])], axis=1)
+    known, ends = graph.known, graph.ends[graph.relative_edges].T
+    own, other = arcs = np.hstack([ends, ends[::-1]])
+    means = np.bincount(graph.edge_of_residual, graph.residuals.lengths) / graph.sizes
+    lengths = np.tile(means[graph.relative_edges], 2)
+    if params.lay_out and len(own) and not graph.is_join:
         linked = np.unique(own)
         layouts = _lay_out(np.searchsorted(linked, arcs), lengths, HYPOTHESES // 2)
-        states[linked, :2] += np.dstack([layouts, layouts[:, ::-1]])
-    states[known.nodes] = known.poses.to_states()[known.nodes, :, :1]
+        poses[linked, :Z] += np.dstack([layouts, layouts[:, ::-1]])
+    poses[known.nodes] = known.poses[known.nodes, :, :1]
     for node in np.unique(own[known.nodes[other]]).tolist():
         leading = np.flatnonzero(known.nodes[other] & (own == node))
-        if is_joining:  # starts on one side of the neighbours would miss the mirror image
+        if graph.is_join:  # starts on one side of the neighbours would miss the mirror image
             nearest = leading[lengths[leading].argmin()]
             circle = to_headings(np.arange(0, FULL_TURN, FULL_TURN // HYPOTHESES))
-            states[node, :2] += lengths[nearest] * np.array(circle)
-            states[node, :3] += states[other[nearest], :3]
+            poses[node, :Z] += lengths[nearest] * np.array(circle)
+            poses[node, XYZ] += poses[other[nearest], XYZ]
         else:
-            states[node, :3] += find_median(states[other[leading], :3])
-    return HypothesisPoses.from_states(states)
+            poses[node, XYZ] += find_median(poses[other[leading], XYZ])
+    return poses
 
 
 def _lay_out(arcs: IntArray, lengths: FloatArray, count: int) -> FloatArray:

@@ -3,7 +3,7 @@
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
-from tmesh.fusion.trails.graph.window import Paths
+from tmesh.fusion.trails.graph.window import Window
 from tmesh.fusion.trails.messages.report import CLOCK_ERROR
 from tmesh.support.compiled import compiled
 
@@ -15,9 +15,9 @@ _DOUBT = 0.4
 
 
 def interpolate(
-    paths: Paths, tracks: FloatArray, nodes: IntArray, times: IntArray
+    window: Window, tracks: FloatArray, nodes: IntArray, times: IntArray
 ) -> tuple[FloatArray, IntArray, FloatArray, BoolArray]:
-    """Read `tracks`, which are the `paths`' points or antennas, for `nodes` (n, m) at `times` (m,).
+    """Read the window's points or antennas, `tracks`, for `nodes` (n, m) at `times` (m,).
 
     The curve is the mean of two parabolas, through the keyframe before a span and the one after it.
     Returns the points (3, n, m) and their nearest keyframes. For each time, it also returns the
@@ -25,7 +25,7 @@ def interpolate(
     """
     points, nearest = np.zeros((3, *nodes.shape)), np.zeros(nodes.shape, np.int64)
     results = points, nearest, np.zeros(len(times)), np.ones(len(times), np.bool_)
-    trails = tracks, paths.times, paths.ways, paths.lengths[: paths.robots]
+    trails = tracks, window.times, window.travelled, window.lengths[: window.robots]
     _interpolate(trails, np.ascontiguousarray(nodes), times, results)
     return results
 
@@ -37,40 +37,40 @@ def _interpolate(
     times: IntArray,
     results: tuple[FloatArray, IntArray, FloatArray, BoolArray],
 ) -> None:
-    (tracks, stamps, ways, lengths), (points, nearest, variances, inside) = trails, results
-    for side, row in np.ndindex(nodes.shape):
-        node, time = nodes[side, row], times[row]
+    (tracks, stamps, travelled, lengths), (points, nearest, variances, inside) = trails, results
+    for side, n in np.ndindex(nodes.shape):
+        node, time = nodes[side, n], times[n]
         k = last = lengths[node] - 1 if node < len(lengths) else 0
         while k and stamps[node, k] > time:
             k -= 1
         for axis in range(3):
-            points[axis, side, row] = tracks[axis, node, k]
-        nearest[side, row], start = k, stamps[node, k]
+            points[axis, side, n] = tracks[axis, node, k]
+        nearest[side, n], start = k, stamps[node, k]
         if time == start or node >= len(lengths):
             continue
-        inside[row] &= last > 0 and start - CLOCK_ERROR <= time <= stamps[node, last] + CLOCK_ERROR
-        if not inside[row]:
+        inside[n] &= last > 0 and start - CLOCK_ERROR <= time <= stamps[node, last] + CLOCK_ERROR
+        if not inside[n]:
             continue
         k = min(k, last - 1)
         start, span = stamps[node, k], stamps[node, k + 1] - stamps[node, k]
         share = (time - start) / span
-        inside[row] = -1 <= share <= 2
+        inside[n] = -1 <= share <= 2
         has_before = k > 0 and _MAX_RATIO * (start - stamps[node, k - 1]) > span
         has_after = k + 1 < last and _MAX_RATIO * (stamps[node, k + 2] - start - span) > span
         thirds = k - 1 if has_before else k + 2, k + 2 if has_after else k - 1
         bulge, chord = share * (1 - share), 0.0
         for axis in range(3):
             move = tracks[axis, node, k + 1] - tracks[axis, node, k]
-            points[axis, side, row] = tracks[axis, node, k] + share * move
+            points[axis, side, n] = tracks[axis, node, k] + share * move
             if has_before or has_after:
                 chord += move * move
                 for third in thirds:
                     far = (stamps[node, third] - start) / span
                     miss = tracks[axis, node, third] - tracks[axis, node, k] - far * move
                     bend = miss * bulge / (far * (1 - far))
-                    points[axis, side, row] += bend / 2
-                    variances[row] += _DOUBT * _DOUBT * bend * bend / 2
+                    points[axis, side, n] += bend / 2
+                    variances[n] += _DOUBT * _DOUBT * bend * bend / 2
         # Any distance that the curve does not explain may have been a detour.
-        detour = bulge * max(ways[node, k + 1] - np.sqrt(chord), 0.0) / 2
-        variances[row] += detour * detour
-        nearest[side, row] = k + (share > 0.5)
+        detour = bulge * max(travelled[node, k + 1] - np.sqrt(chord), 0.0) / 2
+        variances[n] += detour * detour
+        nearest[side, n] = k + (share > 0.5)

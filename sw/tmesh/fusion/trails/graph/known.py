@@ -1,14 +1,16 @@
 """The nodes whose poses are known before a factor graph is solved: anchors and tracked nodes."""
 
 import dataclasses
-from collections import defaultdict
+from collections import Counter
 
 import numpy as np
 
-from tmesh.core.isa.relax import HYPOTHESES, Z
-from tmesh.core.numeric import BoolArray, IntArray
-from tmesh.fusion.trails.graph.poses import HypothesisPoses
-from tmesh.fusion.trails.graph.window import NEVER, Paths, find_median
+from tmesh.core.isa.relax import COORDINATES, HYPOTHESES, Z
+from tmesh.core.numeric import BoolArray, FloatArray, IntArray
+from tmesh.fusion.trails.graph.poses import XYZ
+from tmesh.fusion.trails.graph.ranks import find_median, find_upper_median
+from tmesh.fusion.trails.graph.residuals import Residuals
+from tmesh.fusion.trails.graph.window import NEVER, Window
 from tmesh.fusion.trails.messages.report import MILLI
 
 
@@ -18,62 +20,61 @@ class Known:
 
     nodes: BoolArray
     anchors: BoolArray  #: the surveyed ones among `nodes`
-    poses: HypothesisPoses
+    poses: FloatArray  #: of all nodes, but valid only for `nodes`
     since: IntArray  #: the time in milliseconds from which a node's measurements count
     #: The frame's origin and the floor's height, in millimetres; None leaves them to the evidence.
     origin: IntArray | None = None
     level: int | None = None
     frozen: bool = True  #: whether `nodes` stay in place, so that edges among them do not count
 
-    def mark_pinned(self, paths: Paths) -> BoolArray:
+    def mark_usable(self, residuals: Residuals) -> BoolArray:
+        """Mark the residuals that are recent enough, and that could move a node."""
+        is_idle = np.logical_and(*self.nodes[residuals.ends]) & self.frozen
+        return (residuals.times >= np.maximum(*self.since[residuals.ends])) & ~is_idle
+
+    def mark_pinned(self, window: Window) -> BoolArray:
         """Mark the free nodes of a mixed team that keep the ground's z during a search."""
-        return paths.grounded & ~self.nodes & (not paths.flat and self._mark_ground(paths).any())
+        return window.grounded & ~self.nodes & (not window.flat and self._mark_ground(window).any())
 
-    def put_on_ground(self, paths: Paths, poses: HypothesisPoses) -> HypothesisPoses:
+    def put_on_ground(self, window: Window, poses: FloatArray) -> FloatArray:
         """Give the pinned nodes the z that the ground has in each hypothesis."""
-        if not (pinned := self.mark_pinned(paths)).any():
+        if not (pinned := self.mark_pinned(window)).any():
             return poses
-        places = poses.places.copy()
-        places[pinned, Z] = find_median(places[self._mark_ground(paths), Z])
-        return dataclasses.replace(poses, places=places)
+        grounded = poses.copy()
+        grounded[pinned, Z] = find_median(poses[self._mark_ground(window), Z])
+        return grounded
 
-    def _mark_ground(self, paths: Paths) -> BoolArray:
+    def _mark_ground(self, window: Window) -> BoolArray:
         """Mark the nodes that tell the ground's z. In a known frame, only known ones can."""
-        is_free, index = not self.nodes.any(), np.arange(paths.nodes)
-        return paths.grounded & (
-            index < paths.robots if is_free else self.nodes & (index < paths.floor)
-        )
+        telling = self.nodes & window.is_physical if self.nodes.any() else window.is_robot
+        return window.grounded & telling
 
 
-def find_anchors(paths: Paths, faults: int) -> tuple[BoolArray, IntArray]:
+def find_anchors(window: Window) -> tuple[BoolArray, IntArray]:
     """Mark the anchors on which more than f robots agree, and give their positions in millimetres.
 
     Among several such positions, the one with most robots counts.
     """
-    marked, points = np.zeros(paths.nodes, np.bool_), np.zeros((paths.nodes, 3), np.int64)
-    votes = defaultdict[tuple[str, tuple[int, int, int]], int](int)
-    for report in paths.reports:
-        for statement in report.anchors.items():
-            votes[statement] += 1
+    marked, points = np.zeros(window.nodes, np.bool_), np.zeros((window.nodes, 3), np.int64)
+    votes = Counter(statement for report in window.reports for statement in report.anchors.items())
     ranked = sorted((count, name, point) for (name, point), count in votes.items())
     for count, name, point in ranked:
-        if count > faults and (node := paths.index.get(name)) is not None:
+        if count > window.faults and (node := window.index.get(name)) is not None:
             marked[node], points[node] = True, point
     return marked, points
 
 
-def fix_anchors(paths: Paths, faults: int) -> Known:
-    """Return the knowledge of a swarm without a track: its anchors, and with them its frame.
+def fix_anchors(window: Window) -> Known:
+    """Return the known nodes of a swarm without a track: its anchors, and with them its frame.
 
     Heights then count from that frame's z = 0, since anchors often lie in one plane and fix no z.
     """
-    anchors, points = find_anchors(paths, faults)
-    poses = HypothesisPoses.from_states(np.zeros((paths.nodes, 5, HYPOTHESES)))
+    anchors, points = find_anchors(window)
+    poses = np.zeros((window.nodes, COORDINATES, HYPOTHESES))
     nodes, origin, level = anchors.copy(), None, None
     if anchors.any():
-        measured = [paths.index.get(key, -1) for own in paths.reports for key in own.targets]
-        named = points[[node for node in measured if anchors[node]]]
-        origin = np.sort(named, axis=0)[len(named) // 2]
-        poses.places[anchors] = (points[anchors] - origin)[..., None] / MILLI
-        nodes[paths.floor :], level = True, int(origin[2])
-    return Known(nodes, anchors, poses, np.full(paths.nodes, -NEVER), origin, level)
+        measured = [window.index.get(key, -1) for own in window.reports for key in own.targets]
+        origin = find_upper_median(points[[node for node in measured if anchors[node]]])
+        poses[anchors, XYZ] = (points[anchors] - origin)[..., None] / MILLI
+        nodes[window.floor :], level = True, int(origin[Z])
+    return Known(nodes, anchors, poses, np.full(window.nodes, -NEVER), origin, level)

@@ -1,22 +1,83 @@
-"""Evaluates rows in the first hypothesis on the host, for tests that need more than a loss."""
+"""Residuals as arrays, and their values on the host, for tests that need more than a loss."""
+
+from typing import NamedTuple
 
 import numpy as np
 
-from tmesh.core.numeric import FloatArray
+from tmesh.core.isa.relax import BIAS
+from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.sheaf.motions import sum_all
-from tmesh.fusion.trails.graph.measurements import Rows
-from tmesh.fusion.trails.graph.poses import HypothesisPoses, turn_points
+from tmesh.fusion.trails.graph.poses import XYZ, rotate_points, round_angles
+from tmesh.fusion.trails.messages.report import MILLI
+
+#: The least σ of a measurement in metres, which is the resolution of a report.
+MIN_SIGMA = 1 / MILLI
+
+#: All nodes lie below this.
+PAIR_BASE = 1 << 16
 
 
-def place_rows(rows: Rows, poses: HypothesisPoses) -> tuple[FloatArray, FloatArray, FloatArray]:
-    """Return both points and the normal (m, 3) of each row, in the first hypothesis' frame."""
-    angles, places = poses.angles[rows.ends, :1], poses.places[rows.ends, :, :1]
-    a, b = (places[k] + turn_points(rows.points[:, k].T[..., None], angles[k]) for k in range(2))
-    return a[..., 0], b[..., 0], turn_points(rows.normals.T[..., None], angles[0])[..., 0]
+class Residuals(NamedTuple):
+    """Measurements that each compare a point a of one node with a point b of another, in metres.
+
+    A range residual measures ‖b − a‖. A *planar* one measures b − a along a normal, and stands for
+    one axis of a sighting, a height or a GPS position. Each array's last axis is the residual.
+    """
+
+    ends: IntArray  #: (2, m): the nodes
+    keyframes: IntArray  #: (2, m): of each node
+    points: FloatArray  #: (3, 2, m): x, y and z of a and b, each in its node's frame
+    normals: FloatArray  #: (3, m): in the first node's frame; zero for a range
+    lengths: FloatArray  #: a range, or the distance of a sighting; otherwise zero
+    variances: FloatArray  #: without the odometry's drift, until `add_drift`
+    times: IntArray  #: of each measurement, in milliseconds
+
+    @property
+    def planar(self) -> BoolArray:
+        """Whether each residual has a normal."""
+        return np.asarray(self.normals.any(axis=0))
+
+    @property
+    def sides(self) -> BoolArray:
+        """(2, m): whether each end is the higher node, and so the second end of its edge."""
+        return self.ends > self.ends[::-1]
+
+    def find_authors(self, robots: int) -> IntArray:
+        """Return the robot that states each residual. Of a range's two, that is the first."""
+        return np.where(self.ends[0] < robots, self.ends[0], self.ends[1])
+
+    def mark_sighted(self, robots: int) -> BoolArray:
+        """Mark the residuals in which one robot sights another."""
+        return self.planar & (self.ends < robots).all(axis=0)
+
+    def select(self, marked: BoolArray) -> "Residuals":
+        """Return the `marked` residuals."""
+        if marked.all():
+            return self
+        return Residuals._make([array.compress(marked, axis=-1) for array in self])
 
 
-def compute_residuals(rows: Rows, poses: HypothesisPoses) -> FloatArray:
-    """Return each row's residual in the first hypothesis, in metres. A long range's is negative."""
-    a, b, normals = place_rows(rows, poses)
-    ranges = np.sqrt(sum_all(np.square(b - a))) + sum_all(poses.biases[rows.ends.T, 0])
-    return np.where(rows.planar, sum_all(normals * (b - a)), ranges - rows.lengths)
+def join_residuals(*parts: Residuals) -> Residuals:
+    """Return the residuals of all `parts`, in their order."""
+    arrays = (np.concatenate(each, axis=-1) for each in zip(*parts, strict=True))
+    return Residuals(*arrays) if parts[1:] else parts[0]
+
+
+def pair_nodes(first: IntArray, second: IntArray) -> IntArray:
+    """Return a number for each pair of nodes, in whichever order: lower × `PAIR_BASE` + higher."""
+    return np.minimum(first, second) * PAIR_BASE + np.maximum(first, second)
+
+
+def locate_ends(residuals: Residuals, poses: FloatArray) -> tuple[FloatArray, ...]:
+    """Return both points and the normal (m, 3) of each residual, in hypothesis 0."""
+    angles = round_angles(poses[..., :1])[residuals.ends]
+    origins, points = poses[residuals.ends, XYZ, :1], residuals.points.transpose(1, 2, 0)[..., None]
+    a, b = (origins[k] + rotate_points(points[k], angles[k]) for k in range(2))
+    return a[..., 0], b[..., 0], rotate_points(residuals.normals.T[..., None], angles[0])[..., 0]
+
+
+def evaluate_residuals(residuals: Residuals, poses: FloatArray) -> FloatArray:
+    """Return each residual's value in hypothesis 0, in metres. A long range's is negative."""
+    a, b, normals = locate_ends(residuals, poses)
+    ranges = np.sqrt(sum_all(np.square(b - a))) + sum_all(poses[residuals.ends.T, BIAS, 0])
+    return np.where(residuals.planar, sum_all(normals * (b - a)), ranges - residuals.lengths)

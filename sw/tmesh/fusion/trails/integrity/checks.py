@@ -1,198 +1,176 @@
-"""Decides which nodes get a position, which robots a pose, and why the others do not."""
+"""The tests that withhold a pose, and all reasons. Their order is that of docs/method.md's table.
 
-from collections import Counter
+Each test returns its `Grants`. A robot gets its pose if all tests grant it. Otherwise it gets the
+first reason that any test names for it. A test may name a reason for a robot that it lets pass.
+"""
+
+import collections
+from collections.abc import Iterable
 
 import numpy as np
 
-from tmesh.core.numeric import BoolArray, FloatArray, IntArray
-from tmesh.fusion.core import CountingCore
-from tmesh.fusion.sheaf.motions import sum_all
-from tmesh.fusion.trails.graph.factor_graph import TrailSurvey
-from tmesh.fusion.trails.graph.poses import RADIAN, HypothesisPoses, turn_points
-from tmesh.fusion.trails.graph.residuals import compute_residuals
-from tmesh.fusion.trails.graph.window import DEGREE
-from tmesh.fusion.trails.integrity import spread
-from tmesh.fusion.trails.integrity.anchoring import is_anchored
-from tmesh.fusion.trails.integrity.estimate import Grants, Refined
-from tmesh.fusion.trails.integrity.one_sided import mark_hearsay
-from tmesh.fusion.trails.integrity.outliers import Candidates, SheafCheck
-from tmesh.fusion.trails.integrity.rivals import find_doubted
-from tmesh.fusion.trails.messages.encoded_map import Reason
-from tmesh.fusion.trails.recipe import TrailRecipe
-from tmesh.fusion.trails.solver.bodies import Bodies, add_drift
+from tmesh.core.isa.relax import Table
+from tmesh.core.numeric import BoolArray, FloatArray
+from tmesh.fusion.trails.graph.factor_graph import FactorGraph
+from tmesh.fusion.trails.integrity.backing import find_backing
+from tmesh.fusion.trails.integrity.estimate import Grants, SwarmEstimate
+from tmesh.fusion.trails.integrity.observability import is_rigid, mark_formation, mark_sparse
+from tmesh.fusion.trails.integrity.one_sided import mark_one_sided
+from tmesh.fusion.trails.integrity.outliers import GraphFit
+from tmesh.fusion.trails.integrity.parameters import IntegrityParams
+from tmesh.fusion.trails.integrity.rivals import Rivals
+from tmesh.fusion.trails.integrity.spread import Sharpness
+from tmesh.fusion.trails.messages.checkpoint import Track
+from tmesh.fusion.trails.messages.encoded_map import REASONS, Reason
 
 
-def grant_poses(
-    survey: TrailSurvey,
-    rigid: Bodies,
-    candidates: Candidates,
-    check: SheafCheck,
-    refined: Refined,
-    core: CountingCore,
-    recipe: TrailRecipe,
+def check_acquisition(
+    graph: FactorGraph,
+    fit: GraphFit,
+    poses: FloatArray,
+    slipped: BoolArray,
+    levers: FloatArray,
+    rivals: Rivals,
+    sharpness: Sharpness,
+    params: IntegrityParams,
 ) -> Grants:
-    """Grant what the `refined` hypotheses agree on, and what no rival among `candidates` doubts.
-
-    The hypotheses of each must lie in one frame.
-    """
-    paths, group = survey.paths, check.group
-    metres, radians = _get_limits(survey, recipe)
-    shaken, rivals = map(spread.compare_hypotheses, (refined.poses, candidates.poses))
-    sharp, steady, entropy = judge_spread(survey, shaken, group, recipe.max_spread, core, recipe)
-    samples = shaken.to_samples() * np.sqrt(refined.misfit)
-    covariances = spread.estimate_covariances(samples)
-    covariances += refined.misfit * _estimate_unseen(survey, recipe)
-
-    robots = group & (np.arange(paths.nodes) < paths.robots)
-    shifted = (rivals.squares > np.square(recipe.rival_limits * metres)) & group[:, None]
-    # A landmark stays behind while its witnesses are muted.
-    shifted &= check.members[:, None] | ~candidates.muted.any(axis=0)
-    turned = (2 - 2 * rivals.cos > np.square(recipe.rival_limits * radians)) & robots[:, None]
-    faults = survey.faults * recipe.doubt_robots
-    moved, swung = (
-        find_doubted(check.excess, survey.ends, marks, check.suspects, faults, recipe.margin)
-        for marks in (shifted, turned)
-    )
-    told_place, told_heading = mark_hearsay(survey, check.kept, survey.faults, recipe)
-    moved, swung = moved | told_place, swung | told_heading
-    contradicted = check.contradicted | refined.slipped
-    unfounded = _mark_sparse(survey, check.kept, recipe)
-    unfounded |= _is_rigid(survey, check, refined.poses, recipe)
-    located = sharp & ~moved & ~contradicted & ~unfounded
-    # The drift of a robot that stays in one place looks like motion, and fits some heading best.
-    still = np.ones(paths.nodes, np.bool_)
-    still[rigid.node_of_body] = rigid.levers < recipe.min_lever
-    placed = located & steady & ~swung & ~still & robots
-
-    reasons: dict[int, Reason] = {}
-    both = {}
-    if withheld := np.flatnonzero(robots & ~placed).tolist():
-        fitting = candidates.holds[check.kept].all(axis=0) & ~candidates.muted.any(axis=0)
-        plausible = np.union1d(check.close, np.flatnonzero(fitting))
-        if told_heading.any():  # a landmark that no other robot sees is no lever
-            still |= mark_hearsay(survey, check.kept, 0, recipe)[1]
-        # The first cause that applies is the reason.
-        causes = [
-            (contradicted, Reason.CONTRADICTED),
-            (still | _mark_formation(survey, recipe), Reason.TOO_LITTLE_MOTION),
-            (told_heading, Reason.TOO_FEW_LINKS),
-            ((shifted | turned)[:, plausible].any(axis=1), Reason.TWO_PLACES_FIT),
-            (~(sharp & steady) | unfounded, Reason.TOO_LITTLE_MOTION),
-            (moved | swung, Reason.TOO_FEW_LINKS),
-        ]
-        reasons = {
-            robot: next(reason for marks, reason in causes if marks[robot]) for robot in withheld
-        }
-        if torn := [robot for robot in withheld if reasons[robot] == Reason.TWO_PLACES_FIT]:
-            gaps = rivals.squares / metres**2 + (2 - 2 * rivals.cos) / radians**2
-            rival = plausible[gaps[torn][:, plausible].sum(axis=0).argmax()]
-            both = _place_trails(survey, candidates.poses.select(np.array([0, rival])), group)
-    if np.count_nonzero(located) == 1:  # a lone place says nothing, and shares the others' fate
-        common = Counter(reasons.values()).most_common(1) or [(Reason.TOO_LITTLE_MOTION, 0)]
-        reasons = dict.fromkeys(np.flatnonzero(placed).tolist(), common[0][0]) | reasons
-        located[:] = placed[:] = False
-    return Grants(located, placed, covariances, samples, reasons, entropy, both)
-
-
-def judge_spread(
-    survey: TrailSurvey,
-    deviations: spread.Deviations,
-    chosen: BoolArray,
-    slack: float,
-    core: CountingCore,
-    recipe: TrailRecipe,
-) -> tuple[BoolArray, BoolArray, float]:
-    """Mark the `chosen` nodes whose position has a low entropy, and those whose heading has.
-
-    `slack` scales the recipe's limits. Also returns the positions' mean entropy, in nat.
-    """
-    sharp, steady = np.zeros((2, survey.paths.nodes), np.bool_)
-    metres, radians = (slack * limit for limit in _get_limits(survey, recipe))
-    sampled = deviations.select(chosen, slice(1, None))
-    sharp[chosen], steady[chosen], entropy = spread.mark_certain(sampled, metres, radians, core)
-    return sharp, steady, entropy
-
-
-def estimate_rounding(survey: TrailSurvey) -> FloatArray:
-    """Return the covariance (4, 4) that the core's resolution adds to each pose."""
-    return np.diag(
-        np.square([survey.unit, survey.unit, survey.unit * (not survey.paths.flat), 1 / RADIAN])
+    """Run the tests of an acquisition, up to those that judge the remaining poses as a whole."""
+    return combine_grants(
+        graph,
+        check_outliers(fit.contradicted | slipped),
+        check_connection(graph, fit.group),
+        check_motion(graph, levers, params),
+        check_one_sided(graph, fit, params),
+        check_rivals(rivals),
+        check_spread(sharpness),
+        check_observability(graph, fit, poses, params),
+        check_redundancy(rivals),
     )
 
 
-def _place_trails(
-    survey: TrailSurvey, poses: HypothesisPoses, chosen: BoolArray
-) -> dict[int | str, FloatArray]:
-    """Return the keyframes (h, k, 3) of the `chosen` robots and landmarks, by their keys."""
-    paths, trails = survey.paths, {}
-    for node in np.flatnonzero(chosen[: paths.floor]).tolist():
-        points = paths.points[None, :, node, : paths.lengths[node]]
-        turned = turn_points(points, poses.angles[node, :, None]).swapaxes(1, 2)
-        trails[paths.keys[node]] = turned + poses.places[node].T[:, None]
-    return trails
-
-
-def _get_limits(survey: TrailSurvey, recipe: TrailRecipe) -> tuple[float, float]:
-    """Return the greatest spread of a position in metres, and that of a heading in radians."""
-    metres = max(recipe.limit_metres, recipe.limit_share * survey.length)
-    return metres, recipe.limit_degrees * DEGREE
-
-
-def _estimate_unseen(survey: TrailSurvey, recipe: TrailRecipe) -> FloatArray:
-    """Return the covariances (nodes, 4, 4) that no hypothesis shows.
-
-    A place is rounded to the unit. A heading is the mean of its newest body, and has drifted since.
-    """
-    paths, nodes = survey.paths, np.arange(survey.paths.nodes)
-    last, covariances = paths.lengths - 1, np.zeros((paths.nodes, 4, 4))
-    middle = last - paths.lengths // (2 * recipe.pieces)
-    covariances[:] = estimate_rounding(survey)
-    covariances[:, 3, 3] += paths.swerve[nodes, last] - paths.swerve[nodes, middle]
-    return covariances
-
-
-def _mark_sparse(survey: TrailSurvey, kept: BoolArray, recipe: TrailRecipe) -> BoolArray:
-    """Mark the robots with so few residuals that a wrong pose could fit them all."""
-    paths = survey.paths
-    counted = (kept & (survey.ends[:, 1] != paths.floor))[survey.link_of_row]
-    residuals = np.bincount(survey.rows.ends[:, counted].ravel(), minlength=paths.nodes)
-    return (residuals < recipe.min_residuals) & (np.arange(paths.nodes) < paths.robots)
-
-
-def _is_rigid(
-    survey: TrailSurvey, check: SheafCheck, poses: HypothesisPoses, recipe: TrailRecipe
-) -> bool:
-    """Tell whether only ranges orient the swarm, and change no more than its odometry drifts.
-
-    The search then mistakes the drift for relative motion, and rotates the formation to fit it.
-    """
-    paths, rows, links = survey.paths, survey.rows, survey.link_of_row
-    counted = (check.kept & (survey.ends[:, 1] < paths.floor))[links]
-    has_bearings = len(np.unique(rows.ends[0, counted & rows.planar])) > survey.faults
-    if has_bearings or survey.known.nodes[: paths.robots].any():
-        return False
-    variances = add_drift(paths, rows, paths.lengths[rows.ends] - 1).variances
-    # One long range would pass for motion.
-    counted &= np.square(compute_residuals(rows, poses)) < recipe.refine.full_loss * variances
-    counted &= ~rows.planar
-    edges = np.unique(links[counted], return_inverse=True)[1]
-    changes = np.bincount(edges, _square_changes(rows.lengths[counted], edges))
-    excess = changes / np.bincount(edges, variances[counted]) - recipe.min_excitation
-    is_steady = bool(counted.any() and sum_all(excess) < 0)
-    return is_steady and not is_anchored(survey, check, poses, recipe)
-
-
-def _square_changes(lengths: FloatArray, edges: IntArray) -> FloatArray:
-    """Return the squared difference between each of `lengths` and the mean of its edge."""
-    return np.square(lengths - (np.bincount(edges, lengths) / np.bincount(edges))[edges])
-
-
-def _mark_formation(survey: TrailSurvey, recipe: TrailRecipe) -> BoolArray:
-    """Mark the nodes most of whose links to others are ranges that hardly change."""
-    rows, links = survey.rows, survey.link_of_row
-    changed = rows.planar | (
-        _square_changes(rows.lengths, links) > np.square(recipe.min_change) * rows.variances
+def check_tick(
+    graph: FactorGraph, fit: GraphFit, nodes: Table, sharpness: Sharpness, anchored: bool
+) -> Grants:
+    """Run the tests of a tick, up to the backbone. `nodes` has the filter's record of each node."""
+    unconfirmed = nodes["status"] == Track.UNCONFIRMED
+    tests = (
+        check_outliers(fit.contradicted | (unconfirmed & graph.linked)),
+        check_track(graph, nodes),
+        check_spread(sharpness),
+        check_gaps(unconfirmed),
     )
-    fixed = 2 * np.bincount(links, changed) < np.bincount(links)
-    to_others = survey.ends[:, 1] < survey.paths.floor
-    return np.asarray(2 * survey.count_links(fixed) > survey.count_links(to_others))
+    grants = combine_grants(graph, *tests)
+    if anchored or np.count_nonzero(grants.has_position) > 1:
+        return grants
+    return combine_grants(graph, *tests, check_company(grants, peers=np.zeros_like(unconfirmed)))
+
+
+def check_outliers(contradicted: BoolArray) -> Grants:
+    """Withhold a node with too many outliers, or whose newest measurements contradict its pose."""
+    return _withhold(contradicted, Reason.CONTRADICTED)
+
+
+def check_connection(graph: FactorGraph, group: BoolArray) -> Grants:
+    """Withhold the nodes that no inliers join to the largest `group`."""
+    reasons = _name(~group, Reason.NO_LINK) | _name(~group & graph.linked, Reason.APART)
+    return Grants(group, group, reasons)
+
+
+def check_track(graph: FactorGraph, nodes: Table) -> Grants:
+    """Withhold what the filter does not track. Such a robot keeps the reason of its last search."""
+    status, robots = nodes["status"], graph.window.is_robot
+    untracked = np.flatnonzero((status <= Track.POSITION) & robots).tolist()
+    reasons = _name(~graph.linked & robots, Reason.NO_LINK)
+    reasons |= {robot: REASONS[nodes["reason"][robot]] for robot in untracked}
+    return Grants((status > Track.LOST) & graph.window.is_physical, status == Track.POSE, reasons)
+
+
+def check_motion(graph: FactorGraph, levers: FloatArray, params: IntegrityParams) -> Grants:
+    """Withhold the heading of a parked robot, whose drift looks like motion and fits some yaw.
+
+    A rigid formation withholds nothing here, but explains the failure of a later test.
+    """
+    is_parked = levers < params.min_lever
+    reasons = _name(is_parked | mark_formation(graph, params), Reason.TOO_LITTLE_MOTION)
+    return Grants(np.ones_like(is_parked), ~is_parked, reasons)
+
+
+def check_one_sided(graph: FactorGraph, fit: GraphFit, params: IntegrityParams) -> Grants:
+    """Withhold a heading or a position that rests on the sightings of f other robots."""
+    positions, headings = mark_one_sided(graph, fit.kept, graph.window.faults, params)
+    reasons = _name(headings, Reason.TOO_FEW_LINKS)
+    if headings.any():  # some may lack a lever even if all robots are honest
+        reasons |= _name(mark_one_sided(graph, fit.kept, 0, params)[1], Reason.TOO_LITTLE_MOTION)
+    return Grants(~positions, ~headings, reasons)
+
+
+def check_rivals(rivals: Rivals) -> Grants:
+    """Withhold a node that a rival puts elsewhere, if some such hypothesis fits all edges."""
+    moved, rotated = rivals.moved & rivals.ambiguous, rivals.rotated & rivals.ambiguous
+    return Grants(~moved, ~rotated, _name(rivals.ambiguous, Reason.TWO_PLACES_FIT))
+
+
+def check_spread(sharpness: Sharpness) -> Grants:
+    """Withhold a position or a heading about which the hypotheses disagree."""
+    positions, headings, _ = sharpness
+    return Grants(positions, headings, _name(~(positions & headings), Reason.TOO_LITTLE_MOTION))
+
+
+def check_observability(
+    graph: FactorGraph, fit: GraphFit, poses: FloatArray, params: IntegrityParams
+) -> Grants:
+    """Withhold a robot with too few residuals, and all nodes of a swarm that is too rigid."""
+    unobserved = mark_sparse(graph, fit.kept, params) | is_rigid(graph, fit.kept, poses, params)
+    return _withhold(unobserved, Reason.TOO_LITTLE_MOTION)
+
+
+def check_redundancy(rivals: Rivals) -> Grants:
+    """Withhold a node that a rival puts elsewhere, if only the edges of f robots refute it."""
+    reasons = _name(rivals.moved | rivals.rotated, Reason.TOO_FEW_LINKS)
+    return Grants(~rivals.moved, ~rivals.rotated, reasons)
+
+
+def check_gaps(unconfirmed: BoolArray) -> Grants:
+    """Withhold a robot whose odometry had a gap, until later measurements confirm its pose."""
+    return _withhold(unconfirmed, Reason.TOO_LITTLE_MOTION)
+
+
+def check_company(grants: Grants, peers: BoolArray) -> Grants:
+    """Withhold the only position in `grants`, which says nothing. It shares its `peers`' reason."""
+    reasons = collections.Counter(why for robot, why in grants.reasons.items() if peers[robot])
+    is_alone = np.count_nonzero(grants.has_position) == 1
+    reason = max(reasons, key=reasons.__getitem__, default=Reason.TOO_LITTLE_MOTION)
+    return _withhold(grants.has_position & is_alone, reason)
+
+
+def check_backbone(graph: FactorGraph, fit: GraphFit, grants: Grants) -> tuple[Grants, bool]:
+    """Also withhold the disputed robots that f others could cut off. Tell if the map is backed."""
+    cut_off, backed = find_backing(graph, fit, grants)
+    return combine_grants(graph, grants, _withhold(cut_off, Reason.TOO_FEW_LINKS)), backed
+
+
+def combine_grants(graph: FactorGraph, *tests: Grants) -> Grants:
+    """Grant what all `tests` grant, and give each other robot the first reason that names it."""
+    positions, poses, named = zip(*tests, strict=True)
+    has_position, is_robot = np.logical_and.reduce(positions), graph.window.is_robot
+    has_pose = np.logical_and.reduce(poses) & has_position & is_robot
+    withheld, first = np.flatnonzero(is_robot & ~has_pose).tolist(), collections.ChainMap(*named)
+    return Grants(has_position, has_pose, {robot: first[robot] for robot in withheld})
+
+
+def name_reasons(estimate: SwarmEstimate, agents: Iterable[int]) -> dict[int, Reason]:
+    """Give each of the `agents` without a pose its reason. A stale report has no node."""
+    index, (_, has_pose, reasons) = estimate.graph.window.index, estimate.grants
+    return {
+        agent: reasons[index[agent]] if agent in index else Reason.NO_LINK
+        for agent in agents
+        if agent not in index or not has_pose[index[agent]]
+    }
+
+
+def _withhold(marked: BoolArray, reason: Reason) -> Grants:
+    return Grants(~marked, ~marked, _name(marked, reason))
+
+
+def _name(marked: BoolArray, reason: Reason) -> dict[int, Reason]:
+    return dict.fromkeys(np.flatnonzero(marked).tolist(), reason)

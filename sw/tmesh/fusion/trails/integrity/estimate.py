@@ -1,47 +1,36 @@
-"""The records that acquisition and tracking hand on."""
+"""The result of an acquisition or of a tick, before it is rounded to a map."""
 
 import dataclasses
+from typing import NamedTuple
 
 from tmesh.core.numeric import BoolArray, FloatArray
-from tmesh.fusion.trails.graph.factor_graph import TrailSurvey
-from tmesh.fusion.trails.graph.poses import HypothesisPoses
-from tmesh.fusion.trails.integrity.outliers import SheafCheck
+from tmesh.fusion.maps.sightings import Key
+from tmesh.fusion.trails.graph.factor_graph import FactorGraph
+from tmesh.fusion.trails.integrity.outliers import GraphFit
 from tmesh.fusion.trails.messages.encoded_map import Reason
 
 
+class Grants(NamedTuple):
+    """Which nodes may be published, by the verdict of one test or of several."""
+
+    has_position: BoolArray  #: by node
+    has_pose: BoolArray  #: by node
+    reasons: dict[int, Reason]  #: by node: why a robot gets no pose
+
+
 @dataclasses.dataclass(frozen=True)
-class Refined:
-    """The result as the first hypothesis, and others whose rows had random errors."""
+class SwarmEstimate:
+    """A solved factor graph with its errors. Each array has an entry for each node."""
 
-    poses: HypothesisPoses
-    misfit: float  #: the factor by which the rows' variances seem to exceed the stated ones
-    slipped: BoolArray  #: by node: whether its newest measurements contradict its pose
-
-
-@dataclasses.dataclass(frozen=True)
-class Grants:
-    """The outcome of the collapse. Each array has an entry for each node."""
-
-    located: BoolArray
-    placed: BoolArray  #: only robots
+    graph: FactorGraph
+    fit: GraphFit
+    poses: FloatArray  #: hypothesis 0 is the estimate, and the others sample its error
+    grants: Grants
     covariances: FloatArray  #: (nodes, 4, 4)
     samples: FloatArray  #: (nodes, 4, h − 1): of the errors. They show how the nodes correlate.
-    reasons: dict[int, Reason]  #: by node, for the robots of the group that are not placed
-    entropy: float  #: the mean of the places, in nat
-    #: As `Diagnostics.rivals`.
-    rivals: dict[int | str, FloatArray] = dataclasses.field(default_factory=dict)
-
-
-@dataclasses.dataclass(frozen=True)
-class Solution:
-    """A solved factor graph: the outcome of an acquisition, or of a step of the filter."""
-
-    survey: TrailSurvey
-    check: SheafCheck
-    poses: HypothesisPoses
-    grants: Grants
-    reasons: dict[int, Reason]  #: by node, for each robot without a pose
+    entropy: float = 0.0  #: the mean over the positions, in nat
     anchored: bool = False
     backed: bool = False
     tracked: bool = False
+    rivals: dict[Key, FloatArray] = dataclasses.field(default_factory=dict)  #: for `Diagnostics`
     stages: tuple[tuple[str, FloatArray], ...] = ()  #: as `Diagnostics.hypotheses`

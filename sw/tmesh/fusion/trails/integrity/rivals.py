@@ -1,10 +1,77 @@
 """Decides which hypotheses remain rivals of the best one, if up to f robots may be lying."""
 
+from typing import NamedTuple
+
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.core.tuned.helpers import to_plain
+from tmesh.fusion.sheaf.motions import sum_all
+from tmesh.fusion.trails.graph.factor_graph import FactorGraph
+from tmesh.fusion.trails.integrity.outliers import GraphFit
+from tmesh.fusion.trails.integrity.parameters import IntegrityParams
+from tmesh.fusion.trails.integrity.spread import compare_hypotheses, get_limits
 from tmesh.support.compiled import compiled
+
+
+class Candidates(NamedTuple):
+    """The hypotheses of a search, the best one first. Each array's last axis is the hypothesis."""
+
+    poses: FloatArray
+    losses: FloatArray  #: by edge
+    costs: FloatArray  #: by edge: the capped loss, times the edge's share of a vote
+    inliers: BoolArray  #: by edge
+    muted: BoolArray  #: by node: whether `plan_silence` has silenced it
+
+
+class Rivals(NamedTuple):
+    """What the other candidates say about each node."""
+
+    moved: BoolArray  #: whether a rival puts it elsewhere, if need be without f robots' edges
+    rotated: BoolArray  #: likewise for a robot's heading
+    ambiguous: BoolArray  #: whether a `plausible` candidate moves or rotates it
+    plausible: IntArray  #: the candidates that fit nearly as well, or fit all kept edges
+    distances: FloatArray  #: (nodes, h): from the best candidate, in squared limits of the spread
+
+
+def weigh_candidates(
+    graph: FactorGraph, fit: GraphFit, candidates: Candidates, params: IntegrityParams
+) -> tuple[FloatArray, IntArray]:
+    """Return each edge's cost (edges, h) beyond that in the best candidate, and the *close* ones.
+
+    A close candidate's whole excess is within the margin, and it mutes no more than the best.
+    """
+    counted = np.logical_or(*fit.group[graph.ends.T]) & (fit.inliers | fit.blaming)
+    excess = (candidates.costs - candidates.costs[:, :1]) * counted[:, None]
+    # A mean of few residuals is weak evidence against a rival.
+    excess *= np.minimum(graph.sizes / params.full_rows, 1)[:, None]
+    excess[excess < 0] *= params.benefit
+    is_alike = (candidates.muted <= candidates.muted[:, :1]).all(axis=0)
+    return excess, np.flatnonzero((sum_all(excess.T) <= params.margin) & is_alike)
+
+
+def find_rivals(
+    graph: FactorGraph, fit: GraphFit, candidates: Candidates, params: IntegrityParams
+) -> Rivals:
+    """Compare the `candidates`, which must lie in one frame, with the best one."""
+    metres, radians = get_limits(graph, params)
+    deviations, is_muted = compare_hypotheses(candidates.poses), candidates.muted.any(axis=0)
+    shifted = (deviations.squares > np.square(params.rival_limits * metres)) & fit.group[:, None]
+    shifted &= fit.members[:, None] | ~is_muted  # a landmark stays behind its muted observers
+    turned = deviations.square_chords > np.square(params.rival_limits * radians)
+    turned &= (fit.group & graph.window.is_robot)[:, None]
+
+    excess, close = weigh_candidates(graph, fit, candidates, params)
+    faults = graph.window.faults * params.doubt_robots
+    moved, rotated = (
+        find_doubted(excess, graph.ends, marks, fit.suspects, faults, params.margin)
+        for marks in (shifted, turned)
+    )
+    fitting = candidates.inliers[fit.kept].all(axis=0) & ~is_muted
+    plausible = np.union1d(close, np.flatnonzero(fitting))
+    distances = deviations.squares / metres**2 + deviations.square_chords / radians**2
+    ambiguous = (shifted | turned)[:, plausible].any(axis=1)
+    return Rivals(moved, rotated, ambiguous, plausible, distances)
 
 
 def find_doubted(
@@ -15,25 +82,25 @@ def find_doubted(
     faults: int,
     margin: float,
 ) -> BoolArray:
-    """Mark the nodes that some hypothesis has `moved` (nodes, h), and that is their rival.
+    """Mark the nodes that one of their rivals has `moved` (nodes, h).
 
-    `excess` (links, h) is each link's cost beyond that in the best hypothesis, and `ends` has its
-    nodes. A hypothesis is a node's rival if its excess is within `margin` without the links of f
+    `excess` (edges, h) is each edge's cost beyond that in the best hypothesis, and `ends` has its
+    nodes. A hypothesis is a node's rival if its excess is within `margin` without the edges of f
     other robots. These are the `suspects` (robots,) first, and then those that matter most.
     """
     order = np.argsort(ends.ravel(), kind="stable")
     starts = np.searchsorted(ends.ravel()[order], np.arange(len(moved) + 1))
     doubted = np.zeros(len(moved), np.bool_)
-    links, others = order // 2, ends[:, ::-1].ravel()[order]
+    edges, others = order // 2, ends[:, ::-1].ravel()[order]
     excess, moved = to_plain(excess.T), to_plain(moved.T)
-    _mark_doubted(excess, links, others, starts, moved, suspects, faults, margin, doubted)
+    _mark_doubted(excess, edges, others, starts, moved, suspects, faults, margin, doubted)
     return doubted
 
 
 @compiled
 def _mark_doubted(
     excess: FloatArray,
-    links: IntArray,
+    edges: IntArray,
     others: IntArray,
     starts: IntArray,
     moved: BoolArray,
@@ -42,7 +109,7 @@ def _mark_doubted(
     margin: float,
     doubted: BoolArray,
 ) -> None:
-    """Node i has the `links` to the nodes `others`, both from ``starts[i]`` on."""
+    """Node i has the `edges` to the nodes `others`, both from ``starts[i]`` on."""
     nodes = len(doubted)
     shares, gone, chosen = np.empty(nodes), np.empty(nodes, np.bool_), np.empty(nodes, np.bool_)
     for h in range(len(excess)):
@@ -58,7 +125,7 @@ def _mark_doubted(
             for node in range(nodes):
                 shares[node], gone[node] = 0.0, False
                 for k in range(starts[node], starts[node + 1]):
-                    shares[node] += excess[h, links[k]]
+                    shares[node] += excess[h, edges[k]]
                 total += shares[node] / 2
             least = total
             for _ in range(faults):
@@ -66,17 +133,15 @@ def _mark_doubted(
                 for robot in range(len(suspects)):
                     if gone[robot] or robot == spared:
                         continue
-                    if worst < 0 or (suspects[robot], shares[robot]) > (
-                        suspects[worst],
-                        shares[worst],
-                    ):
+                    rank = suspects[robot], shares[robot]
+                    if worst < 0 or rank > (suspects[worst], shares[worst]):
                         worst = robot
                 if worst < 0 or least <= margin:
                     break
                 total, gone[worst] = total - shares[worst], True
                 least = min(least, total)
                 for k in range(starts[worst], starts[worst + 1]):
-                    shares[others[k]] -= excess[h, links[k]]
+                    shares[others[k]] -= excess[h, edges[k]]
             if spared >= 0:
                 doubted[spared] = least <= margin
             else:

@@ -12,7 +12,6 @@ from tmesh.fusion.encoding import MAX_AGENTS, Reader, encode_label, encode_varin
 from tmesh.fusion.maps.sightings import Key
 from tmesh.fusion.maps.view import check_ascending
 from tmesh.fusion.trails.messages.encoded_map import Reason
-from tmesh.fusion.trails.recipe import RECIPE
 from tmesh.support.errors import InvalidInput
 
 #: A node's state is x, y, z, heading and range bias, as in RELAX, and its odometry's scale error.
@@ -108,8 +107,3 @@ def decode_checkpoint(encoded: bytes) -> Checkpoint:
     if edges["ends"].max(initial=0) >= len(keys):
         raise InvalidInput("an edge of a checkpoint leads to no node")
     return Checkpoint(count, misfit, flat, anchored, backed, keys, nodes, edges)
-
-
-def is_audit_due(checkpoint: bytes) -> bool:
-    """Tell whether an acquisition should challenge the track that has reached `checkpoint`."""
-    return RECIPE.is_audit_due(decode_checkpoint(checkpoint).count)

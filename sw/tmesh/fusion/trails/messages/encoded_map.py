@@ -48,6 +48,10 @@ class Reason(enum.StrEnum):
     TOO_FEW_LINKS = "too few links"  #: its pose rests on the word of at most f robots
 
 
+#: A reason's code is its index, so a new reason goes last.
+REASONS = list(Reason)
+
+
 @dataclasses.dataclass(frozen=True, eq=False)
 class TrailMap(Map):
     """A `Map` from trails, with each agent at its newest odometry. Its z points up.

@@ -9,12 +9,9 @@ from tmesh.fusion.maps.atlas import MAX_LANDMARKS
 from tmesh.fusion.maps.sightings import Key
 from tmesh.fusion.maps.view import PLACE_BYTES, Place, check_ascending, encode_place
 from tmesh.fusion.trails.messages.checkpoint import decode_checkpoint
-from tmesh.fusion.trails.messages.encoded_map import MAX_COORDINATE, SAMPLES, Chart, Fix, Reason
+from tmesh.fusion.trails.messages.encoded_map import MAX_COORDINATE, REASONS, SAMPLES, Chart, Fix
 from tmesh.fusion.trails.messages.report import MAX_POINT
 from tmesh.support.errors import InvalidInput
-
-#: A reason's code is its index, so a new reason goes last.
-_REASONS = list(Reason)
 
 #: The heading and the point of a fix, and its covariance.
 _ODOMETRY, _COVARIANCE = struct.Struct(">H3i"), struct.Struct(">10f")
@@ -39,7 +36,7 @@ def encode_chart(chart: Chart) -> bytes:
             fix = chart.fixes.get(key)
             agents.append(encode_varint(key) + row + (_encode_fix(fix) if fix else b"\0"))
     reasons = [
-        encode_varint(agent) + bytes([_REASONS.index(reason)])
+        encode_varint(agent) + bytes([REASONS.index(reason)])
         for agent, reason in chart.reasons.items()
     ]
     tables = agents, landmarks, reasons, [encode_varint(agent) for agent in chart.suspects]
@@ -73,7 +70,7 @@ def read_chart(reader: Reader) -> Chart:
     agent = -1
     for _ in range(read_count("the number of reasons")):
         agent = reader.read_varint("the next agent with a reason", agent + 1, MAX_AGENTS - 1)
-        reasons[agent] = _REASONS[reader.read_unsigned("a reason", 1, 0, len(_REASONS) - 1)]
+        reasons[agent] = REASONS[reader.read_unsigned("a reason", 1, 0, len(REASONS) - 1)]
         if agent in fixes:
             raise InvalidInput(f"agent {agent} has both a pose and a reason for having none")
     count = read_count("the number of suspects")

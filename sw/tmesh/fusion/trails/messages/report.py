@@ -15,7 +15,7 @@ from tmesh.fusion.trails.messages.drift import Drift
 MILLI = 1000
 
 #: The most instants of a report, with the newest pose, and the most agents and landmarks.
-MAX_INSTANTS, MAX_TARGETS = 32, 16
+MAX_KEYFRAMES, MAX_TARGETS = 32, 16
 
 #: The most surveyed anchors that a report states.
 MAX_ANCHORS = 32

@@ -16,7 +16,7 @@ from tmesh.fusion.maps.sightings import TRAIL_LIMITS, Key, Sensor
 from tmesh.fusion.maps.view import check_ascending
 from tmesh.fusion.trails.messages import report as limits
 from tmesh.fusion.trails.messages.drift import Drift
-from tmesh.fusion.trails.messages.report import MAX_INSTANTS, MAX_TARGETS, NO_RANGE, TrailReport
+from tmesh.fusion.trails.messages.report import MAX_KEYFRAMES, MAX_TARGETS, NO_RANGE, TrailReport
 from tmesh.support.errors import InvalidInput
 
 _SENSOR_FIELDS = list(TRAIL_LIMITS)
@@ -33,7 +33,7 @@ _HISTORY_BYTES, _JUMP_FIELDS = 6, struct.Struct(">3iH")
 #: Seven bytes hold the difference of any two times.
 _VARINT_BYTES = 7
 _SIZE_LIMITS = 1 << 7 * np.arange(1, _VARINT_BYTES)
-_MAX_NUMBERS = MAX_INSTANTS * (13 + 5 * MAX_TARGETS)
+_MAX_NUMBERS = MAX_KEYFRAMES * (13 + 5 * MAX_TARGETS)
 
 
 def round_noise(sensor: Sensor, drift: Drift) -> tuple[Sensor, Drift]:
@@ -82,7 +82,7 @@ def read_trail(reader: Reader) -> TrailReport:
     """Read the output of `encode_trail`. Raise `InvalidInput` for any other bytes."""
     noise = reader.read_bytes("the sensor", _NOISE.size - len(_NO_SCALE))
     flat, has_antenna = reader.read_flag("flat"), reader.read_flag("antenna")
-    count = reader.read_unsigned("the number of instants", 1, 1, MAX_INSTANTS)
+    count = reader.read_unsigned("the number of instants", 1, 1, MAX_KEYFRAMES)
     orientation = rays.read_ray(reader, 4)
     targets = _read_targets(reader)
     size = len(targets)

@@ -1,4 +1,8 @@
-"""Rounds rows between bodies to the operands of RELAX, and gives the bodies their masses."""
+"""Rounds residuals to the operands of RELAX, and gives the bodies their masses.
+
+RELAX calls a rigid part of a trail a *body*, and a residual a *row*. A *link* holds the rows of one
+sort between two bodies, so one edge may have several links.
+"""
 
 import dataclasses
 import math
@@ -8,26 +12,26 @@ import numpy as np
 
 from tmesh.core.golden.logarithms import ANGLE_BITS
 from tmesh.core.isa import relax
-from tmesh.core.isa.relax import BIAS, HEADING, OCTAVE, OFF, Framework
+from tmesh.core.isa.relax import BIAS, COORDINATES, HEADING, OCTAVE, OFF, Framework
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.core.tuned.helpers import to_plain
-from tmesh.fusion.trails.graph.factor_graph import TrailSurvey
-from tmesh.fusion.trails.graph.measurements import Rows
-from tmesh.fusion.trails.graph.poses import HypothesisPoses, turn_points
-from tmesh.fusion.trails.recipe import Phase
+from tmesh.fusion.trails.graph.factor_graph import FactorGraph
+from tmesh.fusion.trails.graph.poses import XYZ, rotate_points, round_angles
+from tmesh.fusion.trails.graph.residuals import Residuals
+from tmesh.fusion.trails.solver.parameters import Phase
 from tmesh.support.compiled import compiled
 
-#: A link of the median deviation has this gain. It leaves the momenta room at both ends.
+#: A link of the median σ has this gain. It leaves the momenta room at both ends.
 GAIN = 4
 
-#: The least deviation of a row, in units.
+#: The least σ of a row, in units.
 MIN_UNITS = 2
 
 #: The integer that stands for a pull of one width, and the greatest lever.
 _FULL_PULL, _MAX_LEVER = 4096, 127
 
 _FRACTION = 1 << relax.FRACTION_BITS
-_MAX_PLACE = (1 << (relax.PLACE_BITS - 1)) - 1
+_MAX_COORDINATE = (1 << (relax.PLACE_BITS - 1)) - 1
 _HEADING_SHIFT = relax.HEADING_BITS - ANGLE_BITS
 
 #: 2^(−1 + (k + ½)/32), by square roots alone, since those have the same bits on every machine.
@@ -44,95 +48,107 @@ class Rounded:
 
     framework: Framework
     centres: FloatArray  #: (bodies, 3): each body's origin in its node's frame, in metres
-    levers: FloatArray  #: each body's root mean square lever about z, in deviations of its rows
-    #: The survey's link behind each run of the framework's links. `renew` marks a run's first.
-    links: IntArray
+    levers: FloatArray  #: each body's root mean square lever about z, in σ of its rows
+    edges: IntArray  #: the edge behind each run of links. `renew` marks a run's first link.
     unit: float  #: of the coordinates, in metres
 
-    def to_coordinates(self, poses: HypothesisPoses) -> IntArray:
+    def to_coordinates(self, poses: FloatArray) -> IntArray:
         """Round the `poses` of all bodies to the operand of RELAX."""
-        centres = poses.places + turn_points(self.centres[..., None], poses.angles)
-        coordinates = np.empty((len(centres), relax.COORDINATES, relax.HYPOTHESES), np.int64)
-        coordinates[:, :HEADING] = np.rint(centres / self.unit).clip(-_MAX_PLACE, _MAX_PLACE)
+        centred, angles = poses[:, :COORDINATES].copy(), round_angles(poses)
+        centred[:, XYZ] += rotate_points(self.centres[..., None], angles)
+        units = np.rint(centred / self.unit).clip(-_MAX_COORDINATE, _MAX_COORDINATE)
+        coordinates = units.astype(np.int64)
         # The core truncates a heading, so it starts in the middle of its step.
-        coordinates[:, HEADING] = (2 * poses.angles + 1) << (_HEADING_SHIFT - 1)
-        coordinates[:, BIAS] = np.rint(poses.biases / self.unit).clip(-_MAX_PLACE, _MAX_PLACE)
+        coordinates[:, HEADING] = (2 * angles + 1) << (_HEADING_SHIFT - 1)
         return coordinates
 
-    def to_poses(self, coordinates: IntArray, bodies: IntArray) -> HypothesisPoses:
+    def to_poses(self, coordinates: IntArray, bodies: IntArray) -> FloatArray:
         """Read the `coordinates` of some `bodies`."""
+        poses: FloatArray = np.multiply(coordinates, self.unit)
         angles = coordinates[:, HEADING] >> _HEADING_SHIFT
-        arms = turn_points(self.centres[bodies, :, None], angles)
-        places = coordinates[:, :HEADING] * self.unit - arms
-        return HypothesisPoses(places, angles, np.asarray(coordinates[:, BIAS] * self.unit))
+        poses[:, XYZ] -= rotate_points(self.centres[bodies, :, None], angles)
+        poses[:, HEADING] = angles
+        return poses
 
     def average_losses(self, sums: IntArray, count: int, phase: Phase) -> FloatArray:
         """Turn the `sums` of a phase's last sweep into the mean losses of `count` edges."""
-        parts, losses = self.framework.links, np.zeros((count, sums.shape[1]))
-        firsts, rows = np.flatnonzero(parts["renew"]), parts["rows"]
-        if len(firsts) < len(parts):
+        links, losses = self.framework.links, np.zeros((count, sums.shape[1]))
+        firsts, rows = np.flatnonzero(links["renew"]), links["rows"]
+        if len(firsts) < len(links):
             sums, rows = np.add.reduceat(sums, firsts), np.add.reduceat(rows, firsts)
-        is_edge = self.links < count  # the others are joints or priors
-        losses[self.links[is_edge]] = (sums / rows[:, None])[is_edge]
+        is_edge = self.edges < count  # the others are joints or priors
+        losses[self.edges[is_edge]] = (sums / rows[:, None])[is_edge]
         return losses * (phase.full_loss / relax.FULL_LOSS)
 
 
 def build_framework(
-    survey: TrailSurvey,
-    rows: Rows,
+    graph: FactorGraph,
+    residuals: Residuals,
     ends: IntArray,
-    links: IntArray,
+    edges: IntArray,
     radios: IntArray,
     biases: FloatArray,
 ) -> Rounded:
-    """Round `rows` that join the bodies `ends` (2, m), and belong to the given `links`.
+    """Round `residuals` that join the bodies `ends` (2, m), and belong to the given `edges`.
 
-    For each body, `radios` has the body that holds its bias, and `biases` that bias' deviation.
+    For each body, `radios` has the body that holds its bias, and `biases` the σ of that bias.
     """
-    count, nodes, unit, planar = len(radios), survey.paths.nodes, survey.unit, rows.planar
-    variances = np.maximum(rows.variances / (unit * unit), MIN_UNITS**2)
-    # A link of the core has one motion, and one sort of row.
-    keys = ((links * count + ends[0]) * count + ends[1]) * 2 + planar
-    # A short link stalls the engine if it shares a body with the one before. Edges whose ends have
-    # one sum share none, and alternate joints share none. Joints and priors come last.
-    colours = np.where(links < len(survey.ends), sum(rows.ends) % nodes, nodes + links % 2)
-    order = np.lexsort((keys, colours))
+    count, unit, planar = len(radios), graph.unit, residuals.planar
+    variances = np.maximum(residuals.variances / (unit * unit), MIN_UNITS**2)
+    keys = ((edges * count + ends[0]) * count + ends[1]) * 2 + planar  # one for each link
+    order = np.lexsort((keys, _colour_edges(graph, residuals, edges)))
     starts = np.flatnonzero(np.diff(keys[order], prepend=-1))
-    table, centres, sums = (
-        np.empty(len(order), relax.ROW),
-        np.zeros((count, 3)),
-        np.zeros((count, 5)),
-    )
-    measured = to_plain(rows.points), to_plain(rows.normals), to_plain(rows.lengths)
-    _round_rows(measured, to_plain(ends), planar, variances, unit, order, table, centres, sums)
-    table["deviation"] = np.minimum(to_logarithm(np.sqrt(variances[order])), 15 * OCTAVE - 1)
-    masses, inertias, longest, ranging, rows_of_body = sums.T
-    firsts, stiffness = order[starts], np.bincount(radios, ranging, count)
+    firsts, gain = order[starts], GAIN * max(graph.sigma / unit, MIN_UNITS)
 
-    gain = GAIN * max(survey.deviation / unit, MIN_UNITS)
-    parts = np.empty(len(starts), relax.LINK)
-    parts["ends"], parts["planar"] = ends[:, firsts].T, planar[firsts]
-    parts["radios"] = np.where(planar[firsts, None], parts["ends"], radios[parts["ends"]])
-    parts["rows"] = np.diff(starts, append=len(table))
-    parts["renew"] = is_new = np.diff(links[firsts], prepend=-1) != 0
-    parts["deviation"] = np.minimum.reduceat(table["deviation"], starts)
-    parts["gain"] = to_logarithm(gain) - parts["deviation"]
+    rows = np.empty(len(order), relax.ROW)
+    centres, sums = np.zeros((count, 3)), np.zeros((count, 5))
+    measured = to_plain(residuals.points), to_plain(residuals.normals), to_plain(residuals.lengths)
+    _round_rows(measured, to_plain(ends), planar, variances, unit, order, rows, centres, sums)
+    rows["deviation"] = np.minimum(to_logarithm(np.sqrt(variances[order])), 15 * OCTAVE - 1)
 
-    # A momentum gains `force` from a pull of one width, by a row whose deviation is one unit.
-    force, priors = _FULL_PULL * gain, 1 / np.square(np.maximum(biases / unit, 1))
+    links = np.empty(len(starts), relax.LINK)
+    links["ends"], links["planar"] = ends[:, firsts].T, planar[firsts]
+    links["radios"] = np.where(planar[firsts, None], links["ends"], radios[links["ends"]])
+    links["rows"] = np.diff(starts, append=len(rows))
+    links["renew"] = is_new = np.diff(edges[firsts], prepend=-1) != 0
+    links["deviation"] = np.minimum.reduceat(rows["deviation"], starts)
+    links["gain"] = to_logarithm(gain) - links["deviation"]
+
+    bodies, levers = _weigh_bodies(sums, radios, biases / unit, _FULL_PULL * gain)
+    framework = Framework(bodies, links, rows)
+    return Rounded(framework, centres * unit, levers, edges[firsts[is_new]], unit / _FRACTION)
+
+
+def _colour_edges(graph: FactorGraph, residuals: Residuals, edges: IntArray) -> IntArray:
+    """Colour the `edges` so that those of one colour share no body. Joints and priors come last.
+
+    A short link stalls the engine if it shares a body with the link before. Edges whose ends have
+    one sum share none, and neither do alternate joints.
+    """
+    nodes = graph.window.nodes
+    return np.where(edges < len(graph.ends), sum(residuals.ends) % nodes, nodes + edges % 2)
+
+
+def _weigh_bodies(
+    sums: FloatArray, radios: IntArray, biases: FloatArray, force: float
+) -> tuple[relax.Table, FloatArray]:
+    """Return the bodies and their levers, from the `sums` of `_round_rows`. Lengths are in units.
+
+    A momentum gains `force` from a pull of one width, by a row whose σ is one unit.
+    """
+    masses, inertias, longest, ranging, rows = sums.T
+    stiffness = np.bincount(radios, ranging, len(sums))
+    priors = 1 / np.square(np.maximum(biases, 1))
     shifts = np.maximum(np.frexp(np.sqrt(longest) / _MAX_LEVER)[1], 0)
     radian = np.ldexp((_MAX_LEVER + 1) / math.tau, shifts + relax.HEADING_BITS)
-    table_of_bodies = np.empty(count, relax.BODY)
-    table_of_bodies["lever_shift"] = shifts
-    table_of_bodies["spring"] = to_logarithm(force * priors / _FRACTION)
-    mobility = table_of_bodies["mobility"]
-    mobility[:, :HEADING] = to_logarithm(_FRACTION / (force * masses))[:, None]
+    bodies = np.empty(len(sums), relax.BODY)
+    bodies["lever_shift"], bodies["spring"] = shifts, to_logarithm(force * priors / _FRACTION)
+    mobility = bodies["mobility"]
+    mobility[:, XYZ] = to_logarithm(_FRACTION / (force * masses))[:, None]
     mobility[:, HEADING] = to_logarithm(radian / (force * (inertias + masses)))
     mobility[:, BIAS] = to_logarithm(_FRACTION / (force * (stiffness + priors)))
-    mobility[biases < unit, BIAS] = OFF
-    levers = np.sqrt(inertias / rows_of_body)
-    framework = Framework(table_of_bodies, parts, table)
-    return Rounded(framework, centres * unit, levers, links[firsts[is_new]], unit / _FRACTION)
+    mobility[biases < 1, BIAS] = OFF
+    return bodies, np.sqrt(inertias / rows)
 
 
 def sample_rows(framework: Framework, least: int) -> Framework:
@@ -166,8 +182,8 @@ def _round_rows(
 ) -> None:
     """Write the rows to `table` in their `order`, with each point taken from its body's centre.
 
-    About that weighted centre, a body's turn hardly couples with its shift. A body's `sums` are its
-    mass, its inertia, its longest squared lever, the mass of its range rows, and its rows.
+    About that weighted centre, a body's rotation hardly couples with its shift. A body's `sums` are
+    its mass, its inertia, its longest squared lever, the mass of its range rows, and its rows.
     """
     points, normals, lengths = measured
     for k in range(len(order)):

@@ -8,32 +8,33 @@ import numpy as np
 from tmesh.core.isa import relax
 from tmesh.core.isa.relax import OCTAVE, OFF, Table
 from tmesh.core.numeric import FloatArray
-from tmesh.fusion.trails.graph.factor_graph import TrailSurvey
-from tmesh.fusion.trails.graph.window import find_median
-from tmesh.fusion.trails.recipe import Phase, TrailRecipe
+from tmesh.fusion.trails.graph.factor_graph import FactorGraph
+from tmesh.fusion.trails.graph.poses import XYZ
+from tmesh.fusion.trails.graph.ranks import find_median
 from tmesh.fusion.trails.solver.framework import to_logarithm
+from tmesh.fusion.trails.solver.parameters import Phase, SolverParams
 
 _LN_2 = 0.693
 
 
-def count_sweeps(survey: TrailSurvey, recipe: TrailRecipe) -> int:
+def count_sweeps(graph: FactorGraph, params: SolverParams) -> int:
     """Return S. It grows with the free nodes, since each correction must cross the swarm."""
-    is_robot = np.arange(survey.paths.nodes) < survey.paths.robots
-    edges = np.where(is_robot, survey.count_links(survey.votes), survey.count_links(survey.firm))
-    nodes = np.count_nonzero(edges[~survey.known.nodes])
-    return round(recipe.sweeps * (1 + math.sqrt(max(int(nodes), 2))))
+    voting, firm = graph.count_edges(graph.votes), graph.count_edges(graph.firm)
+    edges = np.where(graph.window.is_robot, voting, firm)
+    nodes = np.count_nonzero(edges[~graph.known.nodes])
+    return round(params.sweeps * (1 + math.sqrt(max(int(nodes), 2))))
 
 
-def plan_rounds(survey: TrailSurvey, places: FloatArray, recipe: TrailRecipe) -> list[int]:
-    """Return S for each round of a phase that must converge from `places` (nodes, 3, h).
+def plan_rounds(graph: FactorGraph, poses: FloatArray, params: SolverParams) -> list[int]:
+    """Return S for each round of a phase that must converge from `poses`.
 
     A long swarm bends so slowly that a short round would seem to have converged.
     """
-    robots = places[np.flatnonzero(survey.group[: survey.paths.robots]), :, 0]
+    robots = poses[graph.group & graph.window.is_robot, XYZ, 0]
     radius = float(find_median(np.abs(robots - find_median(robots)).max(axis=1)))
-    hops = min(radius / (survey.length + survey.deviation), recipe.max_hops)
-    first = max(count_sweeps(survey, recipe), round(recipe.sweeps_per_hop * hops))
-    return [first << doublings for doublings in range(recipe.max_rounds)]
+    hops = min(radius / (graph.length + graph.sigma), params.max_hops)
+    first = max(count_sweeps(graph, params), round(params.sweeps_per_hop * hops))
+    return [first << doublings for doublings in range(params.max_rounds)]
 
 
 @functools.lru_cache(maxsize=32)  # the ticks of a stream mostly have one schedule

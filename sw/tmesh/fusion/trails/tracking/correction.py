@@ -1,7 +1,7 @@
 """Correct: RELAX fits each hypothesis to the new measurements, while priors hold its prediction.
 
-Each measured node is a free body, and its prediction is a second, frozen body. In every hypothesis
-but the first, the measurements get random errors: an ensemble filter with perturbed observations
+Each measured node is a free body, and its prediction is a second, frozen body. In all hypotheses
+but 0, the measurements get random errors: an ensemble filter with perturbed observations
 (Burgers, van Leeuwen and Evensen 1998). The priors get none, since the predictions differ already.
 """
 
@@ -11,25 +11,22 @@ import math
 import numpy as np
 
 from tmesh.core.isa import relax
-from tmesh.core.isa.relax import BIAS, HEADING, HYPOTHESES, OFF
+from tmesh.core.isa.relax import BIAS, HYPOTHESES, OFF, Z
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.sheaf.motions import sum_all
-from tmesh.fusion.trails.graph.factor_graph import TrailSurvey
-from tmesh.fusion.trails.graph.measurements import Rows
-from tmesh.fusion.trails.graph.poses import (
-    HypothesisPoses,
-    round_angles,
-    subtract_states,
-    turn_points,
-)
-from tmesh.fusion.trails.graph.window import Paths, find_median
+from tmesh.fusion.trails.graph.factor_graph import FactorGraph
+from tmesh.fusion.trails.graph.odometry_noise import add_drift
+from tmesh.fusion.trails.graph.poses import XYZ, rotate_points, round_angles, subtract_states
+from tmesh.fusion.trails.graph.ranks import find_median
+from tmesh.fusion.trails.graph.residuals import Residuals, join_residuals
+from tmesh.fusion.trails.graph.window import Window
 from tmesh.fusion.trails.messages.checkpoint import SCALE
-from tmesh.fusion.trails.recipe import Phase, TrailRecipe
-from tmesh.fusion.trails.solver.bodies import add_drift
 from tmesh.fusion.trails.solver.framework import build_framework, to_logarithm
+from tmesh.fusion.trails.solver.parameters import Phase
 from tmesh.fusion.trails.solver.schedule import plan_sweeps
 from tmesh.fusion.trails.tracking.ensemble import Ensemble
+from tmesh.fusion.trails.tracking.parameters import TrackingParams
 from tmesh.fusion.trails.tracking.prediction import Motion, add_drift_after, add_drift_before
 from tmesh.fusion.trails.tracking.priors import average, tie_biases, tie_poses
 
@@ -38,111 +35,107 @@ _SEEDS = (1 << relax.SEED_BITS) - 1
 
 
 def correct_poses(
-    ensemble: Ensemble,
+    prior: Ensemble,
     motion: Motion,
-    survey: TrailSurvey,
+    graph: FactorGraph,
     fresh: BoolArray,
     weights: FloatArray,
     silenced: BoolArray,
     core: CountingCore,
-) -> FloatArray:
-    """Add the drift of `motion`, fit the `fresh` residuals, and return each edge's mean loss.
+) -> tuple[Ensemble, FloatArray]:
+    """Add the drift of `motion`, and fit the `fresh` residuals. Also return each edge's mean loss.
 
     `weights` scales each edge. The `silenced` nodes follow the others, but move nobody.
     """
-    paths, rows = survey.paths, survey.rows.select(fresh)
-    rows = add_drift(paths, rows, paths.lengths[rows.ends] - 1)
-    middles = _find_middles(paths, rows)
-    add_drift_before(ensemble, motion, middles[: paths.robots])
-    losses = np.zeros(len(survey.ends))
+    window, robots = graph.window, slice(graph.window.robots)
+    residuals, edges = graph.select(fresh)
+    residuals = add_drift(window, residuals)
+    middles = _find_middles(window, residuals)
+    ensemble, losses = add_drift_before(prior, motion, middles[robots]), np.zeros(len(graph.ends))
     if fresh.any():
-        before = ensemble.states[: paths.robots].copy()
-        edges = survey.link_of_row[fresh]
-        losses = _relax_nodes(ensemble, survey, rows, edges, middles, weights, silenced, core)
-        if paths.noise.scale.any():
-            _correct_scales(ensemble.states[: paths.robots], before, motion, ensemble.recipe)
-    add_drift_after(ensemble, motion, middles[: paths.robots])
-    return losses
+        states, losses = _relax_nodes(
+            ensemble, graph, residuals, edges, middles, weights, silenced, core
+        )
+        if window.noise.scale.any():
+            before, after = ensemble.states[robots], states[robots]
+            after[:, SCALE] = _correct_scales(before, after, motion, prior.params)
+        ensemble.states = states
+    return add_drift_after(ensemble, motion, middles[robots]), losses
 
 
 def _relax_nodes(
     ensemble: Ensemble,
-    survey: TrailSurvey,
-    rows: Rows,
+    graph: FactorGraph,
+    residuals: Residuals,
     edges: IntArray,
     middles: IntArray,
     weights: FloatArray,
     silenced: BoolArray,
     core: CountingCore,
-) -> FloatArray:
-    """Run RELAX for `rows`, which belong to the survey's `edges`."""
-    paths, recipe, count = survey.paths, ensemble.recipe, len(survey.ends)
-    is_measured = np.bincount(rows.ends.ravel(), minlength=paths.nodes) > 0
-    nodes, ends = np.flatnonzero(is_measured), (np.cumsum(is_measured) - 1)[rows.ends]
-    size, states = len(nodes), ensemble.states[nodes]
-    priors, variances = tie_poses(ensemble, survey, nodes, middles[nodes])
-    biases = np.sqrt(average(np.square(states[:, BIAS] - states[:, BIAS, :1])))
-    rounded = build_framework(
-        survey,
-        Rows.join(rows, priors),
-        np.hstack([ends, priors.ends]),
-        np.append(edges, count + priors.ends[1]),
-        radios=np.arange(2 * size),
-        biases=np.tile(biases, 2),
-    )
-    framework = rounded.framework
-    framework.bodies["spring"] = framework.bodies["mobility"][size:] = OFF
-    framework.bodies["mobility"][np.flatnonzero(ensemble.anchors[nodes]), :BIAS] = OFF
-    framework.bodies["mobility"][np.flatnonzero(paths.grounded[nodes]), relax.Z] = OFF
-    edge_of_link = rounded.links[np.cumsum(framework.links["renew"]) - 1]
-    measured = np.flatnonzero(edge_of_link < count)
-    framework.links["gain"][measured] += to_logarithm(weights[edge_of_link[measured]])
-    start = rounded.to_coordinates(HypothesisPoses.from_states(np.tile(states, (2, 1, 1))))
-    start[size:, BIAS] *= -1
-    framework = tie_biases(framework, biases / survey.unit)
-    coordinates = np.concatenate([start, 0 * start[:4]])
-    mute = np.zeros((len(coordinates), HYPOTHESES), np.bool_)
-    # A far vaguer prediction tells the others nothing, and its hypotheses may end in false minima.
-    typical = max(float(find_median(variances)), survey.deviation * survey.deviation)
-    is_vague = variances > np.square(recipe.max_vagueness) * typical
-    mute[:size] = (silenced[nodes] | (is_vague & (nodes < paths.robots)))[:, None]
+) -> tuple[FloatArray, FloatArray]:
+    """Run RELAX for `residuals` of the graph's `edges`. Return the new states, and the losses."""
+    window, params, count = graph.window, ensemble.params, len(graph.ends)
+    is_measured = np.bincount(residuals.ends.ravel(), minlength=window.nodes) > 0
+    nodes, ends = np.flatnonzero(is_measured), (np.cumsum(is_measured) - 1)[residuals.ends]
+    free, predicted = np.arange(len(nodes)), ensemble.states[nodes]
 
-    phase = _widen_losses((variances[ends[0]] + variances[ends[1]]) / rows.variances, recipe)
+    # The framework: the measurements' links, and then those of the priors
+    priors, variances = tie_poses(ensemble, graph, nodes, middles[nodes])
+    biases = np.sqrt(average(np.square(predicted[:, BIAS] - predicted[:, BIAS, :1])))
+    factors = np.hstack([ends, priors.ends]), np.append(edges, count + priors.ends[1])
+    radios = np.arange(2 * len(nodes)), np.tile(biases, 2)
+    rounded = build_framework(graph, join_residuals(residuals, priors), *factors, *radios)
+    bodies, links = rounded.framework.bodies, rounded.framework.links
+    bodies["spring"] = bodies["mobility"][len(nodes) :] = OFF
+    bodies["mobility"][free[ensemble.anchors[nodes]], :BIAS] = OFF
+    bodies["mobility"][free[window.grounded[nodes]], Z] = OFF
+    edge_of_link = rounded.edges[np.cumsum(links["renew"]) - 1]
+    measured = np.flatnonzero(edge_of_link < count)
+    links["gain"][measured] += to_logarithm(weights[edge_of_link[measured]])
+    start = rounded.to_coordinates(np.tile(predicted, (2, 1, 1)))
+    framework, start = tie_biases(rounded.framework, start, biases / graph.unit)
+
+    # A far vaguer prediction tells the others nothing, and its hypotheses may end in false minima.
+    typical = max(float(find_median(variances)), graph.sigma * graph.sigma)
+    is_vague = (variances > np.square(params.max_vagueness) * typical) & window.is_robot[nodes]
+    mute = np.zeros((len(start), HYPOTHESES), np.bool_)
+    mute[free] = (silenced[nodes] | is_vague)[:, None]
+
+    phase = _widen_losses(np.add(*variances[ends]) / residuals.variances, params)
     reply = core.relax(
         framework,
-        coordinates,
+        start,
         mute,
-        plan_sweeps(phase, recipe.tick_sweeps, paths.flat),
+        plan_sweeps(phase, params.tick_sweeps, window.flat),
         noisy=True,
         seed=1 + ensemble.count % _SEEDS,
         exempt=np.arange(len(framework.links)) >= len(measured),
         judged=1,
-        bodies=np.arange(size),
+        bodies=free,
     )
     # Only the change counts, so that a node beyond the core's range keeps its position.
-    moved, unmoved = (
-        rounded.to_poses(side, np.arange(size)).to_states()
-        for side in (reply.coordinates, start[:size])
-    )
-    ensemble.states[nodes, :SCALE] += subtract_states(moved, unmoved)
-    return rounded.average_losses(reply.losses[: len(edge_of_link)], count, phase)[:, 0]
+    moved, unmoved = (rounded.to_poses(side, free) for side in (reply.coordinates, start[free]))
+    states = ensemble.states.copy()
+    states[nodes, :SCALE] += subtract_states(moved, unmoved)
+    return states, rounded.average_losses(reply.losses[: len(links)], count, phase)[:, 0]
 
 
-def _find_middles(paths: Paths, rows: Rows) -> IntArray:
-    """Return each node's keyframe at which its rigid trail fits `rows` best, or else its newest."""
-    ends, weights, newest = rows.ends.ravel(), np.tile(1 / rows.variances, 2), paths.lengths - 1
-    ages = np.bincount(ends, weights * (newest[ends] - rows.instants.ravel()), paths.nodes)
-    masses = np.maximum(np.bincount(ends, weights, paths.nodes), 1e-30)
+def _find_middles(window: Window, residuals: Residuals) -> IntArray:
+    """Return each node's keyframe at which its rigid trail fits best, or else its newest."""
+    ends, newest = residuals.ends.ravel(), window.newest
+    weights = np.tile(1 / residuals.variances, 2)
+    ages = np.bincount(ends, weights * (newest[ends] - residuals.keyframes.ravel()), window.nodes)
+    masses = np.maximum(np.bincount(ends, weights, window.nodes), 1e-30)
     return np.asarray(newest - np.rint(ages / masses).astype(np.int64))
 
 
-def _widen_losses(ratios: FloatArray, recipe: TrailRecipe) -> Phase:
+def _widen_losses(ratios: FloatArray, params: TrackingParams) -> Phase:
     """Return a phase whose losses start wide enough for the prediction, as after an outage.
 
     `ratios` has each residual's predicted variance, divided by that of its measurement.
     """
-    phase, widest = recipe.correct, recipe.search[0].row_widths[0]
-    width = min(round(recipe.start_spreads * math.sqrt(find_median(ratios))), widest)
+    phase, widest = params.correct, params.search[0].row_widths[0]
+    width = min(round(params.start_spreads * math.sqrt(find_median(ratios))), widest)
     if width <= phase.row_widths[0]:
         return phase
     rows, links = ((max(width, start), end) for start, end in (phase.row_widths, phase.link_widths))
@@ -150,17 +143,16 @@ def _widen_losses(ratios: FloatArray, recipe: TrailRecipe) -> Phase:
 
 
 def _correct_scales(
-    states: FloatArray, before: FloatArray, motion: Motion, recipe: TrailRecipe
-) -> None:
-    """Give each odometry's scale its share of the correction along the robot's chord."""
-    ahead = turn_points(motion.chords[..., None], round_angles(before)[:, :1])
+    before: FloatArray, after: FloatArray, motion: Motion, params: TrackingParams
+) -> FloatArray:
+    """Return each odometry's scale, with its share of the correction along the robot's chord."""
+    ahead = rotate_points(motion.chords[..., None], round_angles(before)[:, :1])
     errors = before - before[..., :1]
     predicted, corrected = (
-        sum_all((shifts[:, :HEADING] * ahead).swapaxes(1, 2))
-        for shifts in (errors, states - before)
+        sum_all((shifts[:, XYZ] * ahead).swapaxes(1, 2)) for shifts in (errors, after - before)
     )
     squares = sum_all(np.square(motion.chords))
     explained = average(np.square(errors[:, SCALE])) * squares
     gains = explained / (np.maximum(average(np.square(predicted)), explained * squares) + 1e-9)
-    states[:, SCALE] += gains[:, None] * corrected
-    states[:, SCALE] = states[:, SCALE].clip(1 / recipe.max_scale - 1, recipe.max_scale - 1)
+    scales = after[:, SCALE] + gains[:, None] * corrected
+    return scales.clip(1 / params.max_scale - 1, params.max_scale - 1)

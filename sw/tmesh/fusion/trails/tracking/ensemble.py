@@ -1,23 +1,28 @@
 """The filter's state during one tick: a checkpoint, unpacked for the nodes of its reports."""
 
+import copy
+
 import numpy as np
 
-from tmesh.core.isa.relax import HEADING, HYPOTHESES, Table, Z
+from tmesh.core.isa.relax import BIAS, HEADING, HYPOTHESES, Table, Z
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.maps.sightings import Key
-from tmesh.fusion.trails.graph.factor_graph import TrailSurvey
-from tmesh.fusion.trails.graph.known import Known
-from tmesh.fusion.trails.graph.measurements import pair_nodes
+from tmesh.fusion.trails.graph.factor_graph import FactorGraph
+from tmesh.fusion.trails.graph.known import Known, find_anchors
 from tmesh.fusion.trails.graph.poses import (
     FULL_TURN,
     RADIAN,
-    HypothesisPoses,
+    XYZ,
+    move_into,
+    rotate_points,
     round_angles,
+    round_poses,
     subtract_states,
-    turn_points,
 )
-from tmesh.fusion.trails.graph.window import NEVER, Paths, find_median
-from tmesh.fusion.trails.integrity.estimate import Solution
+from tmesh.fusion.trails.graph.ranks import find_median
+from tmesh.fusion.trails.graph.residuals import pair_nodes
+from tmesh.fusion.trails.graph.window import NEVER, Window
+from tmesh.fusion.trails.integrity.estimate import SwarmEstimate
 from tmesh.fusion.trails.integrity.spread import estimate_covariances
 from tmesh.fusion.trails.messages.checkpoint import (
     EDGE,
@@ -29,9 +34,9 @@ from tmesh.fusion.trails.messages.checkpoint import (
     Checkpoint,
     Track,
 )
-from tmesh.fusion.trails.messages.encoded_map import Reason
+from tmesh.fusion.trails.messages.encoded_map import REASONS
 from tmesh.fusion.trails.messages.report import MILLI
-from tmesh.fusion.trails.recipe import TrailRecipe
+from tmesh.fusion.trails.tracking.parameters import TrackingParams
 
 #: A checkpoint's integers for one unit of each coordinate.
 _RESOLUTION = np.array([MILLI, MILLI, MILLI, 1, 10 * MILLI, 10 * MILLI])[:, None]
@@ -43,25 +48,26 @@ DRIFT_BEFORE, DRIFT_AFTER, START = range(3)
 
 
 class Ensemble:
-    """All hypotheses of the nodes of `paths`, followed by those of the absent robots.
+    """All hypotheses of the nodes of `window`, followed by those of the absent robots.
 
     Hypothesis 0 is the estimate, and the others sample its error. Positions count from a point near
-    the swarm, which is the `origin` in the map's frame.
+    the swarm, which is the `origin` in the map's frame. A step of the tick changes only its `copy`.
     """
 
-    def __init__(self, paths: Paths, checkpoint: Checkpoint | None, recipe: TrailRecipe) -> None:
-        self.paths, self.recipe = paths, recipe
+    def __init__(
+        self, window: Window, checkpoint: Checkpoint | None, params: TrackingParams
+    ) -> None:
+        self.window, self.params = window, params
         stored = checkpoint.keys[:FLOOR] if checkpoint else []
-        absent = [key for key in stored if isinstance(key, int) and key not in paths.index]
-        self.keys: list[Key] = [*paths.keys, FLOOR, FRAME, *absent]
+        absent = [key for key in stored if isinstance(key, int) and key not in window.index]
+        self.keys: list[Key] = [*window.keys, FLOOR, FRAME, *absent]
         self.nodes: Table = np.zeros(len(self.keys), NODE)
         self.nodes["since"] = self.nodes["time"] = -NEVER
         self.edges: Table = np.zeros(0, EDGE)  #: in the order of `pair_nodes`
-        self.anchors = np.zeros(paths.nodes, np.bool_)
+        self.anchors = np.zeros(window.nodes, np.bool_)
         self.count, self.misfit, self.anchored, self.backed = 0, 1.0, False, False
         if checkpoint:
             self._load(checkpoint)
-        self.status = self.nodes["status"][: paths.nodes]  #: a view, for the nodes of `paths`
         #: (nodes, `STATE_SIZE`, hypotheses), in metres and steps of `FULL_TURN`
         self.states = np.zeros((len(self.keys), STATE_SIZE, HYPOTHESES))
         self.states[..., 1:] = self.nodes["offsets"] * self.nodes["steps"][..., None].astype(float)
@@ -69,31 +75,47 @@ class Ensemble:
         self.states /= _RESOLUTION
 
     @property
-    def poses(self) -> HypothesisPoses:
-        """A copy of the poses of the nodes of `paths`."""
-        return HypothesisPoses.from_states(self.states[: self.paths.nodes])
+    def present(self) -> Table:
+        """A view of the records of the nodes of `window`."""
+        return self.nodes[: self.window.nodes]
+
+    @property
+    def status(self) -> Table:
+        """A view of their `Track`."""
+        return self.nodes["status"][: self.window.nodes]
+
+    @property
+    def poses(self) -> FloatArray:
+        """A copy of their poses."""
+        return round_poses(self.states[: self.window.nodes])
 
     @property
     def origin(self) -> IntArray:
         """The point of the map's frame from which positions count, in millimetres."""
-        return np.array(self.nodes["point"][self.paths.frame])
+        return np.array(self.nodes["point"][self.window.frame])
+
+    def copy(self) -> "Ensemble":
+        """Return an ensemble that can change without this one."""
+        twin = copy.copy(self)  # `edges` and `anchors` are only ever replaced
+        twin.nodes, twin.states = self.nodes.copy(), self.states.copy()
+        return twin
 
     def to_known(self, nodes: BoolArray, usable: BoolArray, *, frozen: bool) -> Known:
         """Describe the marked `nodes` for a factor graph of the `usable` ones."""
-        paths = self.paths
-        since = np.where(usable, self.nodes["since"][: paths.nodes], NEVER)
-        level = int(self.nodes["point"][paths.floor, Z]) if nodes[paths.floor] else None
+        floor, since = self.window.floor, np.where(usable, self.present["since"], NEVER)
+        level = int(self.nodes["point"][floor, Z]) if nodes[floor] else None
         return Known(nodes, self.anchors & nodes, self.poses, since, self.origin, level, frozen)
 
     def draw_signs(self, purpose: int) -> FloatArray:
-        """Draw ±1 for each entry of the states of `paths`, and 0 in hypothesis 0.
+        """Draw ±1 for each entry of the states of `window`, and 0 in hypothesis 0.
 
         The seed counts the checkpoints, so no author can choose it.
         """
-        words = np.random.PCG64([self.count, purpose]).random_raw((self.paths.nodes, STATE_SIZE, 1))
+        generator = np.random.PCG64([self.count, purpose])
+        words = generator.random_raw((self.window.nodes, STATE_SIZE, 1))
         signs = 1.0 - 2.0 * np.unpackbits(words.astype("<u4").view(np.uint8), axis=2)
         signs[..., 0] = 0
-        signs[self.paths.grounded, Z] = 0
+        signs[self.window.grounded, Z] = 0
         return np.asarray(signs, np.float64)
 
     def find_edges(self, ends: IntArray) -> Table:
@@ -114,75 +136,87 @@ class Ensemble:
         self.edges = both[np.unique(_to_pairs(both), return_index=True)[1]]
 
     def drop_tracks(self, lost: BoolArray) -> None:
-        """Forget the marked nodes of `paths`, with their edges."""
-        self.status[lost] = Track.LOST
-        self.edges = self.edges[~np.isin(self.edges["ends"], np.flatnonzero(lost)).any(axis=1)]
+        """Forget the marked nodes of `window`, with their edges."""
+        if lost.any():
+            self.status[lost] = Track.LOST
+            self.edges = self.edges[~np.isin(self.edges["ends"], np.flatnonzero(lost)).any(axis=1)]
 
     def reset_scales(self, marked: BoolArray) -> None:
         """Forget what the filter has learned about the scales of the `marked` robots."""
-        robots = np.flatnonzero(marked[: self.paths.robots])
+        robots = np.flatnonzero(marked[: self.window.robots])
         signs = self.draw_signs(START)[robots, SCALE]
-        self.states[robots, SCALE] = signs * self.paths.noise.scale[robots, None]
+        self.states[robots, SCALE] = signs * self.window.noise.scale[robots, None]
 
-    def adopt_solution(self, solution: Solution, chosen: BoolArray) -> None:
-        """Track the `chosen` nodes from their poses in `solution`, which has the same frame."""
-        paths, survey, nodes = self.paths, solution.survey, np.flatnonzero(chosen)
+    def adopt_nodes(self, estimate: SwarmEstimate, chosen: BoolArray) -> None:
+        """Track the `chosen` nodes from their poses in `estimate`, which has the same frame."""
+        window, graph, nodes = self.window, estimate.graph, np.flatnonzero(chosen)
         self.reset_scales(chosen & (self.status == Track.LOST))
         signs = self.draw_signs(START)
-        self.states[nodes, :SCALE] = solution.poses.to_states()[nodes]
+        self.states[nodes, :SCALE] = estimate.poses[nodes]
         # A heading has drifted since the middle of its newest body, which no hypothesis shows yet.
-        grants = solution.grants
-        unseen = (grants.covariances - estimate_covariances(grants.samples))[
-            nodes, HEADING, HEADING
-        ]
-        self.states[nodes, HEADING] += signs[nodes, HEADING] * np.sqrt(unseen)[:, None] * RADIAN
+        unseen = estimate.covariances - estimate_covariances(estimate.samples)
+        sigmas = np.sqrt(unseen[nodes, HEADING, HEADING])
+        self.states[nodes, HEADING] += signs[nodes, HEADING] * sigmas[:, None] * RADIAN
         self.drop_tracks(chosen)
         self.nodes["suspect"][nodes] = False
-        self.status[nodes] = np.where(solution.grants.placed[nodes], Track.POSE, Track.POSITION)
-        if chosen[paths.floor]:
-            self.nodes["point"][paths.floor, Z] = survey.level
-        edges = np.zeros(len(survey.ends), EDGE)
-        edges["ends"], edges["time"] = survey.ends, find_newest(survey)
-        edges["loss"] = np.rint(solution.check.losses * MILLI)
-        is_tracked = (self.status[survey.ends] > Track.LOST).all(axis=1)
-        self.store_edges(edges[is_tracked & chosen[survey.ends].any(axis=1)])
+        self.status[nodes] = np.where(estimate.grants.has_pose[nodes], Track.POSE, Track.POSITION)
+        if chosen[window.floor]:
+            self.nodes["point"][window.floor, Z] = graph.level
+        edges = np.zeros(len(graph.ends), EDGE)
+        edges["ends"], edges["time"] = graph.ends, find_newest(graph)
+        edges["loss"] = np.rint(estimate.fit.losses * MILLI)
+        is_tracked = (self.status[graph.ends] > Track.LOST).all(axis=1)
+        self.store_edges(edges[is_tracked & chosen[graph.ends].any(axis=1)])
 
-    def note_reasons(self, solution: Solution, searched: BoolArray) -> None:
-        """Remember why `solution` gave no pose to some of the `searched` robots."""
-        for robot, reason in solution.reasons.items():
+    def note_reasons(self, estimate: SwarmEstimate, searched: BoolArray) -> None:
+        """Remember why `estimate` gave no pose to some of the `searched` robots."""
+        for robot, reason in estimate.grants.reasons.items():
             if searched[robot]:
-                self.nodes["reason"][robot] = list(Reason).index(reason)
-                self.nodes["suspect"][robot] |= solution.check.suspects[robot]
+                self.nodes["reason"][robot] = REASONS.index(reason)
+                self.nodes["suspect"][robot] |= estimate.fit.suspects[robot]
 
     def move_into_frame(self, hypotheses: slice) -> None:
-        """Express all poses in the frame's node, as the first of `hypotheses` has it, or each."""
-        poses, frame = HypothesisPoses.from_states(self.states), self.paths.frame
-        moved = poses.move_into(poses.places[frame, :, hypotheses], poses.angles[frame, hypotheses])
-        self.states[:, :SCALE] = moved.to_states()
+        """Express all poses in the frame's node, as hypothesis 0 has it, or as each has it."""
+        frame = self.states[self.window.frame, :, hypotheses]
+        self.states[:, :SCALE] = move_into(self.states, frame)
+
+    def place_anchors(self) -> None:
+        """Fix the surveyed anchors in all hypotheses, if more than f robots measure any."""
+        window, (anchors, points) = self.window, find_anchors(self.window)
+        names = {window.keys[node] for node in np.flatnonzero(anchors)}
+        if sum(not names.isdisjoint(report.targets) for report in window.reports) > window.faults:
+            self.move_into_frame(slice(None))
+            anchors[window.floor :], points[window.floor :] = True, self.origin
+            self.nodes["point"][window.floor, Z] = self.origin[Z]
+            nodes = np.flatnonzero(anchors)
+            new = nodes[self.status[nodes] == Track.LOST]
+            self.states[new, BIAS] = self.draw_signs(START)[new, BIAS] * window.noise.bias.min()
+            self.states[nodes, XYZ] = (points[nodes] - self.origin)[..., None] / MILLI
+            self.anchors, self.status[nodes] = anchors, Track.POSITION
 
     def move_origin(self) -> None:
         """Count positions and heights from the robots' median, so that they fit the core's bits."""
-        paths, places = self.paths, self.states[:, :HEADING]
+        window, positions = self.window, self.states[:, XYZ]
         robots = np.flatnonzero(self.nodes["status"] >= Track.UNCONFIRMED)
         if len(robots):
-            shift = np.rint(find_median(places[robots, :, 0]) * MILLI).astype(np.int64)
-            angles = round_angles(self.states[[paths.frame]])
-            places[paths.frame] += turn_points(shift[None, :, None] / MILLI, angles)[0]
-            places -= shift[:, None] / MILLI
-            self.nodes["point"][paths.frame] += shift
-        rise = round(places[paths.floor, Z, 0] * MILLI)
-        self.nodes["point"][paths.floor, Z] -= rise
-        places[paths.floor, Z] -= rise / MILLI
-        places[paths.floor, :Z] = self.states[paths.floor, HEADING] = 0
+            shift = np.rint(find_median(positions[robots, :, 0]) * MILLI).astype(np.int64)
+            angles = round_angles(self.states[[window.frame]])
+            positions[window.frame] += rotate_points(shift[None, :, None] / MILLI, angles)[0]
+            positions -= shift[:, None] / MILLI
+            self.nodes["point"][window.frame] += shift
+        rise = round(positions[window.floor, Z, 0] * MILLI)
+        self.nodes["point"][window.floor, Z] -= rise
+        positions[window.floor, Z] -= rise / MILLI
+        positions[window.floor, :Z] = self.states[window.floor, HEADING] = 0
 
     def to_checkpoint(self) -> Checkpoint:
         """Round the state, as that of the robots' newest odometry."""
-        paths, nodes, edges = self.paths, self.nodes.copy(), self.edges.copy()
-        robots = nodes[: paths.robots]
-        robots["time"], robots["point"] = paths.newest_times, paths.newest_points
-        robots["odometer"], robots["age"] = paths.odometers, 0
-        nodes["age"][paths.nodes :] = np.minimum(nodes["age"][paths.nodes :], 254) + 1
-        nodes["status"][nodes["age"] > self.recipe.max_absence] = Track.LOST
+        window, nodes, edges = self.window, self.nodes.copy(), self.edges.copy()
+        robots = nodes[: window.robots]
+        robots["time"], robots["point"] = window.newest_times, window.newest_points
+        robots["odometer"], robots["age"] = window.odometers, 0
+        nodes["age"][window.nodes :] = np.minimum(nodes["age"][window.nodes :], 254) + 1
+        nodes["status"][nodes["age"] > self.params.max_absence] = Track.LOST
 
         states = self.states * _RESOLUTION * (nodes["status"] > Track.LOST)[:, None, None]
         offsets = subtract_states(states[..., 1:], states[..., :1])
@@ -192,14 +226,14 @@ class Ensemble:
         nodes["steps"] = steps
         nodes["offsets"] = np.rint(offsets / steps[..., None]).clip(-_MAX_OFFSET, _MAX_OFFSET)
 
-        agents = [*range(paths.robots), *range(paths.nodes, len(nodes))]
-        landmarks = paths.robots + np.flatnonzero(self.status[paths.robots : paths.floor])
-        order = [*sorted(agents, key=self.keys.__getitem__), *landmarks, paths.floor, paths.frame]
+        agents = [*range(window.robots), *range(window.nodes, len(nodes))]
+        landmarks = window.robots + np.flatnonzero(self.status[window.robots : window.floor])
+        order = [*sorted(agents, key=self.keys.__getitem__), *landmarks, window.floor, window.frame]
         index = np.full(len(nodes), -1)
         index[order] = range(len(order))
         edges["age"] += 1
-        edges = _renumber_edges(edges[edges["age"] <= self.recipe.max_edge_age], index)
-        flags, keys = (paths.flat, self.anchored, self.backed), [self.keys[node] for node in order]
+        edges = _renumber_edges(edges[edges["age"] <= self.params.max_edge_age], index)
+        flags, keys = (window.flat, self.anchored, self.backed), [self.keys[node] for node in order]
         return Checkpoint(self.count, round(self.misfit * MILLI), *flags, keys, nodes[order], edges)
 
     def _load(self, checkpoint: Checkpoint) -> None:
@@ -212,10 +246,10 @@ class Ensemble:
         self.anchored, self.backed = checkpoint.anchored, checkpoint.backed
 
 
-def find_newest(survey: TrailSurvey) -> IntArray:
+def find_newest(graph: FactorGraph) -> IntArray:
     """Return the time of each edge's newest measurement."""
-    times = np.full(len(survey.ends), -NEVER)
-    np.maximum.at(times, survey.link_of_row, survey.rows.times)
+    times = np.full(len(graph.ends), -NEVER)
+    np.maximum.at(times, graph.edge_of_residual, graph.residuals.times)
     return times
 
 

@@ -1,99 +1,110 @@
 """Predict: moves each hypothesis by the odometry since the checkpoint, and adds random drift."""
 
-import dataclasses
+from typing import NamedTuple
 
 import numpy as np
 
 from tmesh.core.isa.relax import BIAS, HEADING, HYPOTHESES
 from tmesh.core.numeric import FloatArray, IntArray
-from tmesh.fusion.trails.graph.poses import FULL_TURN, RADIAN, round_angles, turn_points
+from tmesh.fusion.trails.graph.poses import FULL_TURN, RADIAN, XYZ, rotate_points, round_angles
+from tmesh.fusion.trails.graph.window import Window
 from tmesh.fusion.trails.messages.checkpoint import SCALE, Track
 from tmesh.fusion.trails.messages.report import MILLI
 from tmesh.fusion.trails.tracking.ensemble import DRIFT_AFTER, DRIFT_BEFORE, Ensemble
 
 
-@dataclasses.dataclass(frozen=True)
-class Motion:
+class Motion(NamedTuple):
     """Each robot's odometry from the checkpoint to its newest pose."""
 
     chords: FloatArray  #: (robots, 3), in metres, with the axes of the odometry
     seconds: FloatArray
-    slip: FloatArray  #: the variance of the drift along an axis
-    swerve: FloatArray  #: that of the heading
+    drift: FloatArray  #: the variance of the drift along an axis
+    yaw_drift: FloatArray  #: that of the heading
 
 
-def predict_poses(ensemble: Ensemble) -> Motion:
-    """Move the hypotheses to the newest odometry. A robot whose odometry restarted is lost."""
-    paths = ensemble.paths
-    before, states = ensemble.nodes[: paths.robots], ensemble.states[: paths.robots]
-    started, resumed = np.array([(own.started, own.resumed) for own in paths.reports]).T
-    restarted = np.zeros(paths.nodes, np.bool_)
-    restarted[: paths.robots] = (started > before["time"]) | (paths.newest_times < before["time"])
-    if restarted.any():
-        ensemble.drop_tracks(restarted)
-    has_gap = (resumed > before["time"]) | restarted[: paths.robots]
-    before["since"][has_gap] = resumed[has_gap]
-    before["status"][has_gap & (before["status"] == Track.POSE)] = Track.UNCONFIRMED
-
+def predict(state: Ensemble) -> tuple[Ensemble, Motion]:
+    """Move the hypotheses to the newest odometry. The drift follows during the update."""
+    prior, window = _break_tracks(state), state.window
+    before, states = prior.nodes[: window.robots], prior.states[: window.robots]
     tracked = (before["status"] > Track.LOST) / MILLI
-    chords = (paths.newest_points - before["point"]) * tracked[:, None]
-    seconds = (paths.newest_times - before["time"]) * tracked
-    ways, turns = np.abs(paths.odometers - before["odometer"]).T * tracked
+    chords = (window.newest_points - before["point"]) * tracked[:, None]
+    seconds = (window.newest_times - before["time"]) * tracked
+    metres, radians = np.abs(window.odometers - before["odometer"]).T * tracked
     # Without a heading, a robot may have moved in any direction.
     is_unoriented = before["status"] == Track.POSITION
     states[is_unoriented, HEADING] = np.arange(0, FULL_TURN, FULL_TURN // HYPOTHESES)
-    moves = turn_points(chords[..., None], round_angles(states))
-    states[:, :HEADING] += moves * (1 + states[:, None, SCALE])
-    return Motion(chords, seconds, *paths.noise.compute_drift(ways, turns, seconds))
+    moves = rotate_points(chords[..., None], round_angles(states))
+    states[:, XYZ] += moves * (1 + states[:, None, SCALE])
+
+    prior.window = window.apply_scales(states[:, SCALE, 0])
+    prior.move_origin()
+    if prior.anchored:
+        prior.place_anchors()
+    return prior, Motion(chords, seconds, *window.noise.compute_drift(metres, radians, seconds))
 
 
-def add_drift_before(ensemble: Ensemble, motion: Motion, middles: IntArray) -> None:
+def add_drift_before(ensemble: Ensemble, motion: Motion, middles: IntArray) -> Ensemble:
     """Add the drift until each robot's keyframe in `middles`, which measurements can correct."""
-    paths, signs = ensemble.paths, ensemble.draw_signs(DRIFT_BEFORE)[: ensemble.paths.robots]
-    points, slip, swerve = _measure_rest(ensemble, motion, middles)
-    _add_drift(ensemble, -motion.chords, points, motion.slip - slip, motion.swerve - swerve, signs)
-    creep = ensemble.recipe.creep * np.sqrt(motion.seconds)
-    for coordinate, deviations in (BIAS, paths.noise.bias), (SCALE, paths.noise.scale):
-        ensemble.states[: paths.robots, coordinate] += (
-            signs[:, coordinate] * (creep * deviations)[:, None]
-        )
+    window, signs = ensemble.window, ensemble.draw_signs(DRIFT_BEFORE)[: ensemble.window.robots]
+    points, drift, yaw_drift = _measure_rest(window, motion, middles)
+    variances = motion.drift - drift, motion.yaw_drift - yaw_drift
+    drifted = _add_drift(ensemble, -motion.chords, points, *variances, signs)
+    states, creep = drifted.states[: window.robots], ensemble.params.creep * np.sqrt(motion.seconds)
+    for coordinate, sigmas in (BIAS, window.noise.bias), (SCALE, window.noise.scale):
+        states[:, coordinate] += signs[:, coordinate] * (creep * sigmas)[:, None]
+    return drifted
 
 
-def add_drift_after(ensemble: Ensemble, motion: Motion, middles: IntArray) -> None:
+def add_drift_after(ensemble: Ensemble, motion: Motion, middles: IntArray) -> Ensemble:
     """Add the rest of the drift, which only later measurements can correct."""
-    signs = ensemble.draw_signs(DRIFT_AFTER)[: ensemble.paths.robots]
-    points, slip, swerve = _measure_rest(ensemble, motion, middles)
-    _add_drift(ensemble, points, 0 * points, slip, swerve, signs)
+    signs = ensemble.draw_signs(DRIFT_AFTER)[: ensemble.window.robots]
+    points, drift, yaw_drift = _measure_rest(ensemble.window, motion, middles)
+    return _add_drift(ensemble, points, 0 * points, drift, yaw_drift, signs)
+
+
+def _break_tracks(state: Ensemble) -> Ensemble:
+    """Return a copy in which a restarted odometry is lost, and one with a gap is unconfirmed."""
+    broken, window = state.copy(), state.window
+    before, restarted = broken.nodes[: window.robots], np.zeros(window.nodes, np.bool_)
+    started, resumed = np.array([(own.started, own.resumed) for own in window.reports]).T
+    restarted[: window.robots] = (started > before["time"]) | (window.newest_times < before["time"])
+    broken.drop_tracks(restarted)
+    has_gap = (resumed > before["time"]) | restarted[: window.robots]
+    before["since"][has_gap] = resumed[has_gap]
+    before["status"][has_gap & (before["status"] == Track.POSE)] = Track.UNCONFIRMED
+    return broken
 
 
 def _measure_rest(
-    ensemble: Ensemble, motion: Motion, middles: IntArray
+    window: Window, motion: Motion, middles: IntArray
 ) -> tuple[FloatArray, FloatArray, FloatArray]:
     """Return the points (robots, 3) of the keyframes `middles`, and both variances since then."""
-    paths, robots = ensemble.paths, np.arange(ensemble.paths.robots)
-    slip, swerve = (sums[robots, -1] - sums[robots, middles] for sums in (paths.slip, paths.swerve))
-    points = paths.points[:, robots, middles].T
+    robots, points = np.arange(window.robots), window.points.transpose(1, 2, 0)
+    drift, yaw = (x[robots, -1] - x[robots, middles] for x in (window.drift, window.yaw_drift))
     # The end of a random walk differs from its mean by a third of its variance, not by half.
-    return points, np.minimum(2 / 3 * slip, motion.slip), np.minimum(swerve, motion.swerve)
+    drift, yaw = np.minimum(2 / 3 * drift, motion.drift), np.minimum(yaw, motion.yaw_drift)
+    return points[robots, middles], drift, yaw
 
 
 def _add_drift(
     ensemble: Ensemble,
     start: FloatArray,
     end: FloatArray,
-    slip: FloatArray,
-    swerve: FloatArray,
+    drift: FloatArray,
+    yaw_drift: FloatArray,
     signs: FloatArray,
-) -> None:
+) -> Ensemble:
     """Add the drift between two points of each trail, which count from its newest one.
 
-    A heading that drifts evenly turns the trail about the middle of the chord. The remaining error
+    A heading that drifts evenly rotates the trail about the chord's middle. The remaining error
     lies across the chord, and has a twelfth of its squared length as a lever.
     """
-    states, pivots = ensemble.states[: len(slip)], (start + end)[..., None] / 2
+    drifted = ensemble.copy()
+    states, pivots = drifted.states[: len(drift)], (start + end)[..., None] / 2
     x, y, _ = (end - start).T
-    level = slip + swerve * (x * x + y * y) / 24
-    deviations = np.sqrt([level, level, slip, swerve * (RADIAN * RADIAN)]).T
-    states[:, :HEADING] += turn_points(pivots, round_angles(states))
-    states[:, :BIAS] += signs[:, :BIAS] * deviations[..., None]
-    states[:, :HEADING] -= turn_points(pivots, round_angles(states))
+    level = drift + yaw_drift * (x * x + y * y) / 24
+    sigmas = np.sqrt([level, level, drift, yaw_drift * (RADIAN * RADIAN)]).T
+    states[:, XYZ] += rotate_points(pivots, round_angles(states))
+    states[:, :BIAS] += signs[:, :BIAS] * sigmas[..., None]
+    states[:, XYZ] -= rotate_points(pivots, round_angles(states))
+    return drifted

@@ -9,9 +9,16 @@ from tmesh.core.isa import relax
 from tmesh.core.isa.relax import BIAS, HEADING, HYPOTHESES, OFF, Framework, X
 from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.fusion.sheaf.motions import sum_all
-from tmesh.fusion.trails.graph.factor_graph import MAX_POINT_UNITS, TrailSurvey
-from tmesh.fusion.trails.graph.measurements import Rows
-from tmesh.fusion.trails.graph.poses import RADIAN, round_angles, subtract_states, turn_points
+from tmesh.fusion.trails.graph.factor_graph import FactorGraph
+from tmesh.fusion.trails.graph.poses import (
+    RADIAN,
+    XYZ,
+    rotate_points,
+    round_angles,
+    subtract_states,
+)
+from tmesh.fusion.trails.graph.residuals import Residuals
+from tmesh.fusion.trails.graph.scales import MAX_POINT_UNITS
 from tmesh.fusion.trails.messages.checkpoint import Track
 from tmesh.fusion.trails.solver.bodies import tie_bodies
 from tmesh.fusion.trails.solver.framework import to_logarithm
@@ -19,65 +26,65 @@ from tmesh.fusion.trails.tracking.ensemble import Ensemble
 
 
 def tie_poses(
-    ensemble: Ensemble, survey: TrailSurvey, nodes: IntArray, keyframes: IntArray
-) -> tuple[Rows, FloatArray]:
+    ensemble: Ensemble, graph: FactorGraph, nodes: IntArray, keyframes: IntArray
+) -> tuple[Residuals, FloatArray]:
     """Return the priors of the poses of `nodes` at their `keyframes`, with the ensemble's spread.
 
     Also returns each node's predicted variance along x or y.
     """
-    paths, recipe, states = ensemble.paths, ensemble.recipe, ensemble.states[nodes]
-    points, angles = paths.points[:, nodes, keyframes], round_angles(states)
-    states[:, :HEADING] += turn_points(points.T[..., None], angles)
+    window, params, states = ensemble.window, ensemble.params, ensemble.states[nodes]
+    points, angles = window.points[:, nodes, keyframes], round_angles(states)
+    states[:, XYZ] += rotate_points(points.T[..., None], angles)
     errors = subtract_states(states, states[..., :1])[:, :BIAS]
-    has_heading = ((nodes < paths.robots) | (nodes == paths.frame))[:, None]
+    has_heading = (window.is_robot[nodes] | (nodes == window.frame))[:, None]
     errors[:, HEADING] *= has_heading / RADIAN
-    least = np.square(recipe.min_prior * survey.deviation)
+    least = np.square(params.min_prior * graph.sigma)
 
     # No edge observes an error that all nodes share, so it would only weaken each prior.
-    sharing = np.where(
-        nodes < paths.robots, ensemble.status[nodes] == Track.POSE, nodes < paths.floor
-    )
-    if recipe.relative_priors and np.count_nonzero(sharing) > 1:
-        squares = average(np.square(errors)) * [1, 1, 1, survey.length * survey.length]
+    sharing = np.where(window.is_robot, ensemble.status == Track.POSE, window.is_physical)[nodes]
+    if params.relative_priors and np.count_nonzero(sharing) > 1:
+        squares = average(np.square(errors)) * [1, 1, 1, graph.length * graph.length]
         weights = sharing / (sum_all(squares) + least)
         weights /= sum_all(weights)
         errors -= sum_all(errors.transpose(1, 2, 0) * weights)
         errors /= np.sqrt(np.maximum(1 - weights, 1e-9))[:, None, None]  # its own share of the mean
 
-    x, y, z = turn_points(errors, -angles[:, :1]).swapaxes(0, 1)
-    turn = errors[:, HEADING] * has_heading
-    products = np.array([(x * x + y * y) / 2, z * z, turn * turn, x * turn, y * turn])
-    spreads, vertical, swerve, x_turn, y_turn = average(products)
+    x, y, z = rotate_points(errors, -angles[:, :1]).swapaxes(0, 1)
+    yaw = errors[:, HEADING] * has_heading
+    products = np.array([(x * x + y * y) / 2, z * z, yaw * yaw, x * yaw, y * yaw])
+    spreads, vertical, yaw_variance, x_yaw, y_yaw = average(products)
     # The errors of position and heading are independent about one pivot, which lies behind a robot.
-    swerve += 1 / (RADIAN * RADIAN)
-    pivots = points + np.array([-y_turn, x_turn, np.zeros_like(swerve)]) / swerve
-    level = spreads - (x_turn * x_turn + y_turn * y_turn) / (2 * swerve)
-    level, vertical = recipe.prior_share * np.maximum([level, vertical], 0) + least
+    yaw_variance += 1 / (RADIAN * RADIAN)
+    pivots = points + np.array([-y_yaw, x_yaw, np.zeros_like(yaw_variance)]) / yaw_variance
+    level = spreads - (x_yaw * x_yaw + y_yaw * y_yaw) / (2 * yaw_variance)
+    level, vertical = params.prior_share * np.maximum([level, vertical], 0) + least
     ends = np.arange(len(nodes)) + np.array([[len(nodes)], [0]])
-    return tie_bodies(survey, ends, pivots, level, vertical, swerve), spreads
+    return tie_bodies(graph, ends, pivots, level, vertical, yaw_variance), spreads
 
 
-def tie_biases(framework: Framework, deviations: FloatArray) -> Framework:
-    """Add the priors of the free bodies' biases, whose `deviations` are in the core's units.
+def tie_biases(
+    framework: Framework, coordinates: IntArray, sigmas: FloatArray
+) -> tuple[Framework, IntArray]:
+    """Add the priors of the free bodies' biases, whose `sigmas` are in the core's units.
 
-    Each is an exact range between two of four further frozen bodies, which must have the same pose.
+    Each is an exact range between two of four further frozen bodies, which have the same pose.
     Both pairs take turns, so that the engine does not stall. One of a range's radios is the free
-    body. The other is its prediction, which must hold the negated bias.
+    body. The other is its prediction, which holds the negated bias.
     """
-    size, last = len(deviations), framework.links[-1]
+    size, last = len(sigmas), framework.links[-1]
     free = np.flatnonzero(framework.bodies["mobility"][:size, BIAS] != OFF)
     links, rows = np.zeros(len(free), relax.LINK), np.zeros(len(free), relax.ROW)
     rows["range"] = rows["b"][:, X] = MAX_POINT_UNITS
-    rows["deviation"] = to_logarithm(deviations[free].clip(1, MAX_POINT_UNITS))
+    rows["deviation"] = to_logarithm(sigmas[free].clip(1, MAX_POINT_UNITS))
     links["ends"] = 2 * size + np.resize(range(4), (len(free), 2))
     links["radios"] = np.column_stack([free, free + size])
     links["rows"], links["deviation"] = 1, rows["deviation"]
     links["gain"] = last["gain"] + last["deviation"] - links["deviation"]  # all links have this sum
-    return Framework(
-        np.concatenate([framework.bodies, framework.bodies[[-1] * 4]]),
-        np.concatenate([framework.links, links]),
-        np.concatenate([framework.rows, rows]),
-    )
+    bodies = np.concatenate([framework.bodies, framework.bodies[[-1] * 4]])
+    links, rows = np.concatenate([framework.links, links]), np.concatenate([framework.rows, rows])
+    coordinates = np.concatenate([coordinates, np.zeros((4, *coordinates.shape[1:]), np.int64)])
+    coordinates[size : 2 * size, BIAS] *= -1
+    return Framework(bodies, links, rows), coordinates
 
 
 def average(products: FloatArray) -> FloatArray:

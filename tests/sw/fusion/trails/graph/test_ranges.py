@@ -9,11 +9,10 @@ import pytest
 from tests.sw.fusion.trails.frontend.test_trail import UNIX, fly
 from tmesh import Sensor, Trail, fuse
 from tmesh.fusion.trails.graph import measurements
-from tmesh.fusion.trails.graph.window import Paths
+from tmesh.fusion.trails.graph.window import Window
 from tmesh.fusion.trails.recipe import RECIPE
 
 RADIO = Sensor(0.1, range_share=0)
-PAIR = np.array([[1], [0]])
 
 
 def find_place(robot, t, size=3):
@@ -35,12 +34,12 @@ def record_swarm(stamps, size=3, clock_error=0):
     return trails
 
 
-def to_paths(trails):
-    return Paths({robot: trail.to_report() for robot, trail in enumerate(trails)}, 0, RECIPE)
+def to_window(trails):
+    return Window({robot: trail.to_report() for robot, trail in enumerate(trails)}, 0, RECIPE)
 
 
-def merge(paths):
-    return measurements.merge_ranges(paths, measurements.list_ranges(paths, PAIR, RECIPE), RECIPE)
+def merge(window):
+    return measurements.merge_ranges(window, measurements.list_ranges(window, RECIPE), RECIPE)
 
 
 @pytest.mark.parametrize("stamp", [0.8, 1, 1.3])
@@ -82,7 +81,7 @@ def test_a_keyframe_s_range_has_one_time_in_all_reports(share):
 @pytest.mark.parametrize("size", [3, 30])
 def test_all_sparse_ranges_count_at_the_points_of_their_times(size):
     stamps = np.arange(0.2, 29, 2.3)
-    merged = merge(to_paths(record_swarm([stamps[::2], stamps[1::2]], size)))
+    merged = merge(to_window(record_swarm([stamps[::2], stamps[1::2]], size)))
     assert merged.times == pytest.approx(1000 * stamps)
     for robot in (0, 1):
         points = merged.points[:2, robot].T + find_place(robot, 29, size)
@@ -101,10 +100,10 @@ def test_sparse_ranges_give_poses_although_a_peer_has_left_the_swarm():
 @pytest.mark.parametrize(("clock_error", "lag"), [(0.1, 0), (-0.1, 0), (0, 0.4)])
 @pytest.mark.parametrize("first", [0, 15, 28])
 def test_both_ends_of_a_fast_edge_agree_despite_their_clocks(clock_error, lag, first):
-    paths = to_paths(record_swarm([range(29), np.arange(29) + lag], 40, clock_error))
-    paths.firsts[:2] = first
+    window = to_window(record_swarm([range(29), np.arange(29) + lag], 40, clock_error))
+    window.firsts[:2] = first
     expected = np.arange(first, 29) + (clock_error + lag) / 2
-    assert merge(paths).times == pytest.approx(1000 * expected)
+    assert merge(window).times == pytest.approx(1000 * expected)
 
 
 @pytest.mark.parametrize("step", [0.01, 0.1, 1])
@@ -115,9 +114,9 @@ def test_a_short_step_and_wild_motion_gain_a_liar_nothing(step):
         liar.add_odometry(t, (100 * t, 0, 0))
         liar.add_range(t, 0, 30 + 300 * (n % 2))
         liar.add_sighting(t, 0, (5, 0))
-    paths = to_paths([record_swarm([range(30)] * 2)[0], liar])
-    assert not len(merge(paths).times)
-    assert 1 <= len(measurements.read_sightings(paths, PAIR)[0].times) <= 30 * step + 1
+    window = to_window([record_swarm([range(30)] * 2)[0], liar])
+    assert not len(merge(window).times)
+    assert 1 <= len(measurements.read_sightings(window)[0].times) <= 30 * step + 1
 
 
 def test_sightings_and_fixes_count_from_the_first_chosen_keyframe():
@@ -126,10 +125,10 @@ def test_sightings_and_fixes_count_from_the_first_chosen_keyframe():
         trails[0].add_sighting(t, 1, (1, 0, 0))
         trails[0].add_height(t, 10 + t)
         trails[1].add_position(t, (t, 7, 0))
-    paths = to_paths(trails)
-    paths.firsts[:2] = 3, 4
-    (heights, _, north, _), _, level = measurements.read_fixes(paths, np.array([0, 5000, 0]))
-    assert measurements.read_sightings(paths, PAIR)[0].times.tolist() == [3000, 4000]
+    window = to_window(trails)
+    window.firsts[:2] = 3, 4
+    (heights, _, north, _), _, level = measurements.read_fixes(window, np.array([0, 5000, 0]))
+    assert measurements.read_sightings(window)[0].times.tolist() == [3000, 4000]
     assert (heights.points[2, 0] + level / 1000).tolist() == [13, 14]
     assert (north.times.tolist(), north.points[:, 0, 0].tolist()) == ([4000], [4, 2, 0])
 

@@ -12,8 +12,9 @@ from tests.sw.fusion.trails.test_hostile import draw_report
 from tests.sw.fusion.trails.worlds import World, mark_wrong, read_pose, relate, subtract
 from tmesh import Drift, InvalidInput, fuse, open_device
 from tmesh.fusion import Value, collapse, encode_evidence
-from tmesh.fusion.trails.messages.checkpoint import SCALE, decode_checkpoint, is_audit_due
+from tmesh.fusion.trails.messages.checkpoint import SCALE, decode_checkpoint
 from tmesh.fusion.trails.messages.encoded_map import Chart, Fix
+from tmesh.fusion.trails.recipe import is_audit_due
 
 TICKS = range(25, 91, 5)
 

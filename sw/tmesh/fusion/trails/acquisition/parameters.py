@@ -1,0 +1,28 @@
+"""The parameters of the search from random starts."""
+
+import dataclasses
+
+from tmesh.fusion.trails.integrity.parameters import IntegrityParams
+from tmesh.fusion.trails.solver.parameters import Phase
+
+#: Least squares. In a flat swarm, a z that is free at first lets robots pass over each other.
+_UNFOLD = Phase(
+    0.6, (6, 14), (1000, 30), (3e4, 3e4), (0.001, 0.1), silencing=False, rows=64, balanced=False
+)
+
+#: Graduated non-convexity: both losses narrow.
+_NARROW = Phase(0.5, (14, 24), (30, 2.5), (30, 2), (0.1, 1), rows=128)
+_RETRY = Phase(0.6, (8, 30), (100, 2.5), (100, 2), rows=128)
+
+
+@dataclasses.dataclass(frozen=True)
+class AcquisitionParams(IntegrityParams):
+    """Adds the parameters of an acquisition."""
+
+    lay_out: bool = True  #: whether the starts scatter about a level layout, and not about a point
+    search: tuple[Phase, ...] = _UNFOLD, _NARROW
+    mute_hearsay: bool = True  #: whether some hypotheses ignore some one-sided measurements
+    retries: int = 2  #: how often the descent runs again without the silenced robots, at most
+    retry: Phase = _RETRY
+    mirror: bool = True  #: whether the best hypothesis' mirror image joins the others
+    weigh_members: bool = True  #: whether a node that moves against the others counts less in ALIGN

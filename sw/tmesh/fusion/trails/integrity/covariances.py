@@ -1,0 +1,70 @@
+"""Turns the spread of the hypotheses into each pose's covariance, and into samples of its error."""
+
+import numpy as np
+
+from tmesh.core.isa.relax import HEADING, Z
+from tmesh.core.numeric import BoolArray, FloatArray
+from tmesh.fusion.sheaf.motions import sum_all
+from tmesh.fusion.trails.graph.factor_graph import FactorGraph
+from tmesh.fusion.trails.graph.poses import RADIAN
+from tmesh.fusion.trails.graph.ranks import find_median
+from tmesh.fusion.trails.integrity.estimate import Grants
+from tmesh.fusion.trails.integrity.parameters import IntegrityParams
+from tmesh.fusion.trails.integrity.spread import compare_hypotheses, estimate_covariances
+from tmesh.fusion.trails.integrity.widening import widen_heights
+
+
+def measure_misfit(
+    graph: FactorGraph, kept: BoolArray, losses: FloatArray, params: IntegrityParams
+) -> float | None:
+    """Return the factor by which the variances seem to exceed the stated ones, if edges tell it."""
+    counted = kept & graph.firm  # liars can add any number of other edges
+    return float(np.clip(find_median(losses[counted]), *params.misfits)) if counted.any() else None
+
+
+def sample_acquired_errors(
+    graph: FactorGraph, poses: FloatArray, misfit: float, params: IntegrityParams
+) -> tuple[FloatArray, FloatArray]:
+    """Return the covariances (nodes, 4, 4) and the samples (nodes, 4, h − 1) of an acquisition."""
+    window, nodes = graph.window, np.arange(graph.window.nodes)
+    samples = compare_hypotheses(poses).to_samples() * np.sqrt(misfit)
+    # A heading is the mean of its newest body, and has drifted since. No hypothesis shows that.
+    middle, drift = window.newest - window.lengths // (2 * params.pieces), window.yaw_drift
+    unseen = np.tile(_estimate_rounding(graph), (window.nodes, 1, 1))
+    unseen[:, HEADING, HEADING] += drift[nodes, window.newest] - drift[nodes, middle]
+    return estimate_covariances(samples) + misfit * unseen, samples
+
+
+def sample_tracked_errors(
+    graph: FactorGraph,
+    poses: FloatArray,
+    misfit: float,
+    grants: Grants,
+    anchored: bool,
+    params: IntegrityParams,
+) -> tuple[FloatArray, FloatArray]:
+    """Return the covariances and the samples of a tick."""
+    # A heading's error comes from the drift, so precise measurements do not narrow it.
+    misfits = np.maximum(misfit, [[0], [0], [0], [1]])
+    samples = compare_hypotheses(poses).to_samples() * np.sqrt(misfits)
+    if not anchored and _is_single_file(poses[grants.has_pose, :Z, 0], params):
+        # Odometry then fixes only the square of the file's rotation, which halves the spread.
+        samples[:, HEADING] += find_median(samples[grants.has_pose, HEADING])
+    if params.widen_heights:
+        samples[:, Z] = widen_heights(graph, grants.has_position, samples)
+    return estimate_covariances(samples) + _estimate_rounding(graph), samples
+
+
+def _estimate_rounding(graph: FactorGraph) -> FloatArray:
+    """Return the covariance (4, 4) that the core's resolution adds to each pose."""
+    vertical = graph.unit * (not graph.window.flat)
+    return np.diag(np.square([graph.unit, graph.unit, vertical, 1 / RADIAN]))
+
+
+def _is_single_file(points: FloatArray, params: IntegrityParams) -> bool:
+    """Tell whether three or more `points` (m, 2) lie nearly on one line."""
+    if len(points) < 3:
+        return False
+    x, y = points.T - sum_all(points.T)[:, None] / len(points)
+    xx, yy, xy = sum_all(np.array([x * x, y * y, x * y]))
+    return bool(xx * yy - xy * xy < np.square(params.file_width * (xx + yy)))

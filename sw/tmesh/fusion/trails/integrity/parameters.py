@@ -1,0 +1,46 @@
+"""The parameters of the outlier test, of the covariances, and of the tests that withhold a pose."""
+
+import dataclasses
+
+from tmesh.fusion.trails.solver.parameters import SolverParams
+
+
+@dataclasses.dataclass(frozen=True)
+class IntegrityParams(SolverParams):
+    """Adds the parameters by which a solution is judged."""
+
+    # Outliers
+    blames: int = 2  #: a robot is silenced if this many outliers blame it
+    majority: float = 1.5  #: a robot needs this many inlier edges for each outlier
+    newest_keyframes: int = 5  #: the measurements of this many keyframes can contradict a pose
+
+    # Rivals
+    #: Where a hypothesis fits an edge better than the best one does, that counts this many times.
+    #: Noise alone thus rules out no rival, although it adds up with the number of edges.
+    benefit: float = 2.0
+    full_rows: int = 12  #: an edge with fewer residuals counts less against a rival
+    doubt_robots: bool = True  #: whether a rival may do without the edges of f robots
+    rival_limits: float = 1.25  #: a rival may move or rotate a robot by this many limits
+
+    # Spread
+    limit_degrees: float = 15.0  #: the limit of a heading's spread; see also `limit_metres`
+    max_spread: float = 1.0  #: an acquisition allows this many limits
+    #: Likewise for tracking. A tracked pose has no rivals, so its covariance can state more.
+    track_spread: float = 2.0
+
+    # Observability
+    min_residuals: int = 10  #: a robot needs this many in its inlier edges, besides heights
+    #: Ranges alone must vary by this many times the variance of their noise and of the drift.
+    min_excitation: float = 2.0
+    min_change: float = 2.0  #: ranges that stay within this many σ show too little motion
+    min_lever: float = 1.0  #: a heading needs levers of this many σ (root mean square)
+    gap_lever: float = 3.0  #: likewise for the residuals that confirm a pose after a gap
+    #: GPS counts while all but f robots give this share of its information on the map's heading.
+    min_leverage: float = 0.05
+
+    # Covariances
+    misfits: tuple[float, float] = (0.6, 4)  #: the bounds of the median loss, which scales them
+    #: A variance is at least this many Cramér–Rao bounds, which take the neighbours for known.
+    widening: float = 3.0
+    widen_heights: bool = True  #: whether a z from ranges alone gets at least the median variance
+    file_width: float = 0.06  #: a swarm is in single file if its width is this share of its length

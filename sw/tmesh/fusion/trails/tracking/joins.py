@@ -1,0 +1,97 @@
+"""Starts a track from an acquisition, drops the nodes that lose theirs, and lets others join."""
+
+import dataclasses
+
+import numpy as np
+
+from tmesh.core.numeric import BoolArray
+from tmesh.fusion.core import CountingCore
+from tmesh.fusion.trails.acquisition.acquire import acquire_poses
+from tmesh.fusion.trails.acquisition.stages import build_team_graph
+from tmesh.fusion.trails.graph.ranks import find_upper_median
+from tmesh.fusion.trails.integrity.estimate import SwarmEstimate
+from tmesh.fusion.trails.integrity.outliers import mark_silenced
+from tmesh.fusion.trails.messages.checkpoint import SCALE, Track
+from tmesh.fusion.trails.tracking.assessment import assess
+from tmesh.fusion.trails.tracking.ensemble import Ensemble
+from tmesh.fusion.trails.tracking.parameters import TrackingParams
+from tmesh.fusion.trails.tracking.update import build_graph
+
+
+def can_track(estimate: SwarmEstimate) -> bool:
+    """Tell whether over f robots have poses. In a team, a single pose needs an anchored frame."""
+    window = estimate.graph.window
+    needs_partner = window.robots > 1 and not estimate.anchored
+    return bool(np.count_nonzero(estimate.grants.has_pose) > max(window.faults, needs_partner))
+
+
+def start_track(acquired: SwarmEstimate, old: Ensemble | None, params: TrackingParams) -> Ensemble:
+    """Make the hypotheses of an acquisition the filter's ensemble, in place of an `old` one."""
+    window, solved = acquired.graph.window, _mark_solved(acquired)
+    ensemble = Ensemble(window, None, params)
+    ensemble.anchored, ensemble.backed = acquired.anchored, acquired.backed
+    ensemble.nodes["point"][window.frame] = acquired.graph.origin * acquired.anchored
+    ensemble.nodes["since"], solved[window.frame] = window.resumed, acquired.anchored
+    ensemble.adopt_nodes(acquired, solved)
+    ensemble.note_reasons(acquired, window.is_robot)
+    # Only a map from short trails needs the early audits.
+    ensemble.count = int(find_upper_median(window.lengths[: window.robots])) // params.block
+    if old:  # the odometry's scales stay valid
+        robots = np.flatnonzero(old.status[: window.robots])
+        ensemble.count, ensemble.states[robots, SCALE] = old.count, old.states[robots, SCALE]
+    return ensemble
+
+
+def drop_contradicted(ensemble: Ensemble, track: SwarmEstimate) -> Ensemble:
+    """Forget the nodes with too many outliers, and their measurements until the checkpoint."""
+    ensemble, lost = ensemble.copy(), track.fit.contradicted & ~ensemble.anchors
+    lost[ensemble.window.frame] = False
+    ensemble.present["since"][lost] = ensemble.present["time"][lost]
+    ensemble.note_reasons(track, lost)
+    ensemble.drop_tracks(lost)
+    return ensemble
+
+
+def join_nodes(
+    ensemble: Ensemble, track: SwarmEstimate, core: CountingCore
+) -> tuple[SwarmEstimate, Ensemble]:
+    """Acquire the nodes that the `track` does not publish, against those that it does."""
+    window, params = ensemble.window, ensemble.params
+    published = np.where(window.is_robot, track.grants.has_pose, track.grants.has_position)
+    published[window.floor :] = track.graph.known.nodes[window.floor :]
+    published = (published & (ensemble.status > Track.LOST)) | ensemble.anchors
+    wanted = ~published
+    wanted[window.floor :] &= [any(len(report.heights) for report in window.reports), False]
+    if not wanted.any():
+        return track, ensemble
+    frozen = published & _mark_references(ensemble, track)
+    if not frozen[: window.robots].any():
+        return track, ensemble
+    known = ensemble.to_known(frozen, frozen | wanted, frozen=True)
+    acquired = acquire_poses(build_team_graph(window, known, params), core, params)
+
+    # A position alone replaces neither a tracked pose nor a published position.
+    is_vacant = (ensemble.status <= Track.POSITION) & ~track.grants.has_position
+    solved = wanted & _mark_solved(acquired) & (acquired.grants.has_pose | is_vacant)
+    joined = ensemble.copy()
+    joined.note_reasons(acquired, wanted)
+    joined.adopt_nodes(acquired, solved)
+    if solved.any():
+        joined, track = assess(joined, build_graph(joined), core)
+    return dataclasses.replace(track, rivals=acquired.rivals), joined
+
+
+def _mark_references(ensemble: Ensemble, track: SwarmEstimate) -> BoolArray:
+    """Mark the nodes that are neither silenced, nor landmarks that f robots could have placed."""
+    graph, window = track.graph, ensemble.window
+    is_supported = (graph.count_edges(track.fit.kept) > window.faults) | ensemble.anchors
+    silenced = mark_silenced(graph, track.fit.inliers, ensemble.params)
+    return ~silenced & (is_supported | window.is_robot | ~window.is_physical)
+
+
+def _mark_solved(estimate: SwarmEstimate) -> BoolArray:
+    """Mark the nodes with positions, and the floor if the heights of more than f of them agree."""
+    graph, solved = estimate.graph, estimate.grants.has_position.copy()
+    edges = estimate.fit.kept & solved[graph.ends[:, 0]]
+    solved[graph.window.floor] = np.count_nonzero(edges & graph.height_edges) > graph.window.faults
+    return solved
