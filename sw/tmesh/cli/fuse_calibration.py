@@ -16,7 +16,7 @@ from tmesh.formats.trails.entries import Entry
 from tmesh.fusion import Drift, Sensor, Trail
 from tmesh.fusion.calibration.estimate import Calibration, estimate_noise
 from tmesh.fusion.calibration.windows import choose_ticks, cut_windows, is_parked
-from tmesh.fusion.trails.frontend.odometry import KEPT_INSTANTS
+from tmesh.fusion.trails.frontend.odometry import KEPT_KEYFRAMES
 from tmesh.fusion.trails.kind import TrailKind
 from tmesh.fusion.trails.messages.encoded_map import TrailMap
 
@@ -74,7 +74,7 @@ def _list_steps(log: TrailLog) -> list[float]:
     moving = np.array([1e-9, *speeds]).clip(max=np.quantile([*speeds, 1e-9], 0.98) + 1e-9)
     speed = np.quantile(moving, 0.5, weights=moving, method="inverted_cdf")
     seconds = log.entries[-1].time - log.entries[0].time
-    ideal = min(np.clip(speed, *_STRIDES) / speed, max(seconds / KEPT_INSTANTS, _STEPS[0]))
+    ideal = min(np.clip(speed, *_STRIDES) / speed, max(seconds / KEPT_KEYFRAMES, _STEPS[0]))
     steps = [step for step in _STEPS if step >= 0.9 * max(periods)] or [_STEPS[-1]]
     first = int(abs(np.log(np.divide(steps, ideal))).argmin())
     return [steps[k] for k in (first, first + 1, first - 1, first + 2) if 0 <= k < len(steps)]

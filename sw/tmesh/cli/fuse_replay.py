@@ -7,7 +7,7 @@ from tmesh.core.devices import Device
 from tmesh.formats import TrailLog
 from tmesh.fusion import Fused
 from tmesh.fusion.offline import fuse
-from tmesh.fusion.trails.frontend.odometry import KEPT_INSTANTS
+from tmesh.fusion.trails.frontend.odometry import KEPT_KEYFRAMES
 from tmesh.fusion.trails.messages.report import TrailReport
 
 #: The most keyframes between two ticks of the tracker, whatever the rate of the output.
@@ -32,7 +32,7 @@ def plan_ticks(log: TrailLog, wanted: Set[float]) -> Iterator[float]:
     The first extra tick waits for a full window. A pause of all odometry gets none.
     """
     stamps = {entry.time for entry in log.entries if entry.sort == "odometry"}
-    due = min(stamps) + KEPT_INSTANTS * log.step
+    due = min(stamps) + KEPT_KEYFRAMES * log.step
     for time in sorted(stamps | wanted):
         if time in wanted or time >= due:
             yield time

@@ -17,7 +17,7 @@ from tmesh.simulation.swarm.kalman import KalmanFilter, list_epochs
 from tmesh.simulation.swarm.scores import OFF_METRES, score_places
 from tmesh_lab.experiments.trails.cases import LARGE, to_graph
 from tmesh_lab.experiments.trails.fixed_lag import FixedLagSmoother
-from tmesh_lab.experiments.trails.peers import GtsamGraph, FloatRelaxation, Marquardt
+from tmesh_lab.experiments.trails.peers import FloatRelaxation, GtsamGraph, Marquardt
 from tmesh_lab.experiments.trails.stopwatch import time_call
 from tmesh_lab.experiments.trails.workload import TURNS
 

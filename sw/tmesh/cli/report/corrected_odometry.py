@@ -11,7 +11,7 @@ from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.formats import TrailLog
 from tmesh.formats.instants import format_instant
 from tmesh.formats.messages import list_names, quote_cell
-from tmesh.fusion.trails.frontend.odometry import KEPT_INSTANTS, SAMPLES_PER_STEP, Odometry
+from tmesh.fusion.trails.frontend.odometry import KEPT_KEYFRAMES, SAMPLES_PER_STEP, Odometry
 
 
 def format_odometry(log: TrailLog, ticks: Sequence[FusedTick], frame: int | None) -> Trajectories:
@@ -31,7 +31,7 @@ def format_odometry(log: TrailLog, ticks: Sequence[FusedTick], frame: int | None
         for span, corrected in correct_odometry(log, times, poses, cuts, fixes):
             lines += _format_lines(span, corrected)
             known = [time for time in fixes if span[0] <= time <= span[-1]]
-            if np.diff([span[0], *known, span[-1]]).max() > 2 * KEPT_INSTANTS * log.step:
+            if np.diff([span[0], *known, span[-1]]).max() > 2 * KEPT_KEYFRAMES * log.step:
                 stale.append(name)
         lacking += [name] * (len(lines) < len(times))
         texts[name] = "".join(lines)
@@ -40,7 +40,7 @@ def format_odometry(log: TrailLog, ticks: Sequence[FusedTick], frame: int | None
             f"--tum skips odometry that no tick places in that frame: {list_names(lacking)}"
         )
     if stale:
-        gap = f"over {2 * KEPT_INSTANTS * log.step:g} s"
+        gap = f"over {2 * KEPT_KEYFRAMES * log.step:g} s"
         notes.append(f"odometry alone bridges {gap} for {list_names([*dict.fromkeys(stale)])}")
     return texts, notes
 
@@ -70,7 +70,7 @@ def correct_odometry(
 def find_jumps(times: FloatArray, poses: RigidTransform, step: float) -> IntArray:
     """Return the indices of the poses at which a `Trail` finds a jump."""
     rows = np.hstack([poses.translation, poses.rotation.as_quat(scalar_first=True)])
-    odometry, steps, starts = Odometry(step, KEPT_INSTANTS), times / step, set()
+    odometry, steps, starts = Odometry(step, KEPT_KEYFRAMES), times / step, set()
     for time, pose in zip(steps.tolist(), rows.tolist(), strict=True):
         odometry.add(time, tuple(pose))
         start = odometry.find_last_jump()

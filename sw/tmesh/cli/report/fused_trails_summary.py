@@ -13,7 +13,7 @@ from tmesh.cli.report.plurals import format_count
 from tmesh.formats import TrailLog
 from tmesh.formats.instants import TIME
 from tmesh.fusion.maps.sightings import ALL_SENSOR_LIMITS, Sensor
-from tmesh.fusion.trails.frontend.odometry import KEPT_INSTANTS
+from tmesh.fusion.trails.frontend.odometry import KEPT_KEYFRAMES
 from tmesh.fusion.trails.messages.encoded_map import Reason
 from tmesh.fusion.trails.messages.report import MAX_STEP, MILLI
 from tmesh.support.text import escape_controls
@@ -67,7 +67,7 @@ def format_summary(records: Sequence[Record], log: TrailLog, calibrated: bool) -
 
 
 def _list_advice(record: Record, log: TrailLog) -> list[str]:
-    is_long = log.entries[-1].time - log.entries[0].time > KEPT_INSTANTS * log.step
+    is_long = log.entries[-1].time - log.entries[0].time > KEPT_KEYFRAMES * log.step
     step = min(4 * log.step, MAX_STEP / MILLI) if is_long else log.step
     facts = {
         "gap": 2 * log.step,

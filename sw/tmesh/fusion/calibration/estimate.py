@@ -31,7 +31,7 @@ _GUESSES = {
 #: Each of these adds to another σ, which makes up for its error.
 MINOR_TERMS = ("sensor.range_share", "sensor.across_metres", "drift.idle_metres")
 
-#: An uncertain σ is raised, but not beyond so many times its guess.
+#: An uncertain σ is raised, but not beyond this many times its guess.
 _MAX_MARGIN = 2
 
 #: With fewer pairs of radios, nothing tells a common offset from their biases.

@@ -21,16 +21,16 @@ from tmesh.fusion.trails.graph.window import DEGREE, METRES_PER_RADIAN
 #: Before the log is seen, each σ may differ from its guess by a factor of about e to this power.
 _PRIOR_SPREAD = 1.5
 
-#: A residual of so many robust σ has half of its weight.
+#: A residual of this many robust σ has half of its weight.
 _OUTLIER_SIGMAS = 4.0
 
 #: The median size of a normal error, in σ.
 NORMAL_MEDIAN = 0.6745
 
-#: A scale or an offset of the ranges counts if it exceeds so many of its own σ.
+#: A scale or an offset of the ranges counts if it exceeds this many of its own σ.
 _SIGNIFICANCE = 3.0
 
-#: So many random vectors estimate the redundancies.
+#: This many random vectors estimate the redundancies.
 _PROBES = 24
 
 #: This weight holds the unknowns that nothing observes, such as the frame of a window.
@@ -158,7 +158,7 @@ def _compute_variances(
 
 
 def _weigh_residuals(sizes: FloatArray, sources: IntArray, weights: FloatArray) -> FloatArray:
-    """Return new `weights`, which fade out the outliers among residuals of so many σ.
+    """Return new `weights`, which fade out the outliers among residuals that are given in σ.
 
     The median of a sensor's inliers sets its limit, since outliers inflate the first estimates.
     """

@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tmesh.fusion.trails.frontend.odometry import KEPT_INSTANTS, RESTING_METRES
+from tmesh.fusion.trails.frontend.odometry import KEPT_KEYFRAMES, RESTING_METRES
 from tmesh.fusion.trails.frontend.trail import Trail
 from tmesh.fusion.trails.messages.encoded_map import TrailMap
 from tmesh.fusion.trails.messages.report import MILLI, TrailReport
@@ -27,7 +27,7 @@ def choose_ticks(maps: Mapping[float, TrailMap], step: float) -> dict[float, Tra
     """Keep one of the `maps` for each length of a trail: the last with the most poses."""
     first = min(maps, default=0.0)
     ranked = sorted(maps, key=lambda time: (len(maps[time].poses), time))
-    best = {math.ceil((time - first) / (KEPT_INSTANTS * step)): time for time in ranked}
+    best = {math.ceil((time - first) / (KEPT_KEYFRAMES * step)): time for time in ranked}
     return {time: maps[time] for time in sorted(best.values())}
 
 

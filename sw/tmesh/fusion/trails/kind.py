@@ -34,7 +34,7 @@ class TrailKind(Kind[Trail | TrailReport, TrailReport, Chart]):
     ) -> list[Report[TrailReport]] | None:
         try:
             reports = [Report(trail.to_report()) for trail in evidence if isinstance(trail, Trail)]
-        except InvalidInput:  # the way through the bytes names the agent
+        except InvalidInput:  # encoding each report then names the agent
             return None
         return reports if len(reports) == len(evidence) else None
 

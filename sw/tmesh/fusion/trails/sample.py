@@ -12,18 +12,18 @@ def record_sample() -> list[Trail]:
     """Record five drones that circle a pad with all sorts of sensors. One has false ranges."""
     trails = [Trail(Sensor(bias_metres=0.1)) for _ in range(_ROBOTS)]
     for time in range(_SECONDS):
-        places = [_find_place(robot, time) for robot in range(_ROBOTS)]
-        for robot, (trail, place) in enumerate(zip(trails, places, strict=True)):
-            trail.add_odometry(time, (*place, 0.0))
-            trail.add_sighting(time, "pad", [-x for x in place])
-            trail.add_height(time, place[2])
-            trail.add_position(time, place)
+        positions = [_find_position(robot, time) for robot in range(_ROBOTS)]
+        for robot, (trail, position) in enumerate(zip(trails, positions, strict=True)):
+            trail.add_odometry(time, (*position, 0.0))
+            trail.add_sighting(time, "pad", [-x for x in position])
+            trail.add_height(time, position[2])
+            trail.add_position(time, position)
             for peer in set(range(_ROBOTS)) - {robot}:
                 error = 0 if robot and peer else 3 * (time % 3)
-                trail.add_range(time, peer, math.dist(place, places[peer]) + error)
+                trail.add_range(time, peer, math.dist(position, positions[peer]) + error)
     return trails
 
 
-def _find_place(robot: int, time: int) -> tuple[float, float, float]:
+def _find_position(robot: int, time: int) -> tuple[float, float, float]:
     angle, radius = robot + time * (robot - 1.7) / 7, 3 + robot
     return radius * math.cos(angle), radius * math.sin(angle), 3 + math.sin(robot + time / 2)

@@ -1,4 +1,4 @@
-"""A trail's measurements, sorted into a *cell* for each step, and their reduction to an instant.
+"""A trail's measurements, sorted into a *cell* for each step, and their reduction to a keyframe.
 
 Times count in steps. A sample has the numbers of one measurement, in metres.
 """
@@ -10,7 +10,7 @@ import statistics
 from typing import NamedTuple, TypeAlias
 
 from tmesh.fusion.maps.sightings import MAX_METRES, Key
-from tmesh.fusion.trails.frontend.odometry import Instant, Odometry
+from tmesh.fusion.trails.frontend.odometry import Keyframe, Odometry
 from tmesh.fusion.trails.messages.report import rotate
 
 Sample: TypeAlias = tuple[float, ...]
@@ -32,13 +32,13 @@ _EPSILON = 1e-4
 
 
 class Measured(NamedTuple):
-    """What a robot measured at one instant. Vectors have the axes of the odometry."""
+    """What a robot measured at one keyframe. Vectors have the axes of the odometry."""
 
     ranges: dict[Key, float]
-    stamps: dict[Key, float]  #: of the ranges that lie off the instant's time
-    sightings: dict[Key, Sample]  #: the delay, and the vector from the instant's point
+    stamps: dict[Key, float]  #: of the ranges that lie off the keyframe's time
+    sightings: dict[Key, Sample]  #: the delay, and the vector from the keyframe's point
     height: float | None
-    position: Sample | None  #: as measured, and then the way from the instant's point to there
+    position: Sample | None  #: as measured, and then the vector from the keyframe's point to there
 
 
 class Cell:
@@ -66,13 +66,13 @@ class Cell:
 
 
 def reduce_cells(
-    cells: dict[int, Cell], odometry: Odometry, instant: Instant, start: float
+    cells: dict[int, Cell], odometry: Odometry, keyframe: Keyframe, start: float
 ) -> Measured:
-    """Reduce the measurements around `instant`, of a trail that began at the time `start`.
+    """Reduce the measurements around `keyframe`, of a trail that began at the time `start`.
 
-    The newest pose, which lies off the grid, takes the cell of the next instant.
+    The newest pose, which lies off the grid, takes the cell of the next keyframe.
     """
-    time, (x, y, z) = instant.time, instant.pose[:3]
+    time, (x, y, z) = keyframe.time, keyframe.pose[:3]
     cell = cells.get(math.ceil(time))
     if cell is None:
         return Measured({}, {}, {}, None, None)

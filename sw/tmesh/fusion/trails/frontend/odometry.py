@@ -1,4 +1,4 @@
-"""A robot's odometry: its poses at any time, its jumps, and the instants that a trail keeps.
+"""A robot's odometry: its poses at any time, its jumps, and the keyframes that a trail keeps.
 
 Times count in steps of the trail. The code works on plain floats, which beat arrays at these sizes.
 """
@@ -11,8 +11,8 @@ from tmesh.fusion.trails.frontend import jumps
 from tmesh.fusion.trails.frontend.jumps import Frame, Pose, Roughness, Segment
 from tmesh.fusion.trails.messages.report import MAX_POINT, MILLI
 
-#: The instants on the grid that a trail keeps, and how many of them may rest.
-KEPT_INSTANTS, RESTING_INSTANTS = 30, 8
+#: The keyframes on the grid that a trail keeps, and how many of them may rest.
+KEPT_KEYFRAMES, RESTING_KEYFRAMES = 30, 8
 
 #: A keyframe rests if both of its kept neighbours are this near.
 RESTING_METRES = 0.2
@@ -41,13 +41,13 @@ class Sample(NamedTuple):
     pose: Pose  #: in the continuous frame, once the sample is read
 
 
-class Instant(NamedTuple):
+class Keyframe(NamedTuple):
     """A keyframe in the continuous frame, and the millimetres and milliradians covered until it."""
 
     time: float
     pose: Pose
-    way: int
-    turn: int
+    travelled: int
+    rotated: int
     bridged: tuple[float, float]  #: the variances of all jumps and gaps so far, in m² and rad²
     started: float  #: the time of the trail's very first keyframe
     resumed: float  #: that of the first keyframe after the latest gap
@@ -62,8 +62,8 @@ class _Breaks(NamedTuple):
     frame: Frame | None = None  #: from the raw frame into the continuous one
     bridged: tuple[float, float] = (0.0, 0.0)
 
-    def add_doubt(self, slip: float, swerve: float) -> "_Breaks":
-        return self._replace(bridged=(self.bridged[0] + slip, self.bridged[1] + swerve))
+    def add_variances(self, position: float, yaw: float) -> "_Breaks":
+        return self._replace(bridged=(self.bridged[0] + position, self.bridged[1] + yaw))
 
 
 class _Course(NamedTuple):
@@ -71,8 +71,8 @@ class _Course(NamedTuple):
 
     time: float
     breaks: _Breaks
-    instants: tuple[Instant, ...] = ()
-    resting: tuple[bool, ...] = ()  #: for each instant; the newest one never rests
+    keyframes: tuple[Keyframe, ...] = ()
+    resting: tuple[bool, ...] = ()  #: for each keyframe; the newest one never rests
     last: Segment | None = None  #: the latest that was no jump
     roughness: Roughness = Roughness()
 
@@ -104,7 +104,7 @@ class Odometry:
 
     @property
     def newest_sample(self) -> Sample:
-        """The newest pose, as of the last call of `list_instants`."""
+        """The newest pose, as of the last call of `list_keyframes`."""
         return self._samples[-1]
 
     def find_last_jump(self) -> float:
@@ -143,13 +143,13 @@ class Odometry:
             self._forget()
         return changed
 
-    def list_instants(self) -> tuple[list[Instant], float]:
-        """Return the kept instants with the newest pose, and the time at which the trail starts."""
+    def list_keyframes(self) -> tuple[list[Keyframe], float]:
+        """Return the kept keyframes with the newest pose, and the time of the trail's start."""
         course, newest = self._read(), self._samples[-1]
-        instants = list(course.instants)
-        if instants and (newest.time - instants[-1].time) * self._step < 0.001:
-            return instants, course.breaks.start  # a report's times are whole milliseconds
-        return [*instants, _follow(course, newest.time, newest.pose)], course.breaks.start
+        keyframes = list(course.keyframes)
+        if keyframes and (newest.time - keyframes[-1].time) * self._step < 0.001:
+            return keyframes, course.breaks.start  # a report's times are whole milliseconds
+        return [*keyframes, _follow(course, newest.time, newest.pose)], course.breaks.start
 
     def find_pose(self, time: float, start: float) -> Pose | None:
         """Interpolate the pose at `time`; None in a gap, and outside the trail from `start` on."""
@@ -210,7 +210,7 @@ class Odometry:
 
     def _continue(self, course: _Course, index: int) -> _Course | None:
         """Follow the segment that ends at `index`. Return None for a jump without a bridge."""
-        _, breaks, instants, resting, last, roughness = course
+        _, breaks, keyframes, resting, last, roughness = course
         segment, time = self._measure(index), self._samples[index].time
         seconds, is_jump = segment.seconds, True
         usual = max(MAX_GAP * roughness.seconds, _JUMP_SECONDS)
@@ -224,17 +224,19 @@ class Odometry:
         if is_jump and self._stays_jump(course, segment, index):
             if is_gap or not last:
                 return None
-            breaks = breaks.add_doubt(*jumps.estimate_variances(segment, last, course.roughness))
+            breaks = breaks.add_variances(
+                *jumps.estimate_variances(segment, last, course.roughness)
+            )
             a, b = self._samples[index - 1].raw, self._samples[index].raw
             frame, segment = jumps.bridge_jump(breaks.frame or (0, 0, 0, 0), a, b, seconds, last)
             breaks = breaks._replace(jump=time, frame=frame)
         elif is_gap:
             # All that the last velocity does not explain may be a jump.
             metres, radians = jumps.measure_misses(segment, last or segment)
-            breaks = breaks.add_doubt(metres * metres / 3, radians * radians)
+            breaks = breaks.add_variances(metres * metres / 3, radians * radians)
             if seconds > self._step or max(metres, radians) > jumps.MAX_NOISE:
                 breaks = breaks._replace(gap=time)
-        return _Course(time, breaks, instants, resting, segment, roughness)
+        return _Course(time, breaks, keyframes, resting, segment, roughness)
 
     def _stays_jump(self, course: _Course, segment: Segment, index: int) -> bool:
         """Tell whether the segments after a surprising one fail to confirm its velocity."""
@@ -257,7 +259,7 @@ class Odometry:
         return jumps.measure_segment(start * self._step, a, end * self._step, b)
 
     def _forget(self) -> None:
-        """Drop the samples beyond the history, except those around its kept instants."""
+        """Drop the samples beyond the history, except those around its kept keyframes."""
         self._read()
         horizon = self.newest - self._history
         index = bisect.bisect_right(self._courses, horizon, key=lambda course: course.time) - 1
@@ -266,7 +268,7 @@ class Odometry:
             oldest = self._courses[0]
             index = bisect.bisect_left(self._samples, (oldest.time,))
             spared = {
-                tick for instant in oldest.instants for tick in (instant.time - 1, instant.time)
+                tick for keyframe in oldest.keyframes for tick in (keyframe.time - 1, keyframe.time)
             }
             old, recent = self._samples[: max(index - 2, 0)], self._samples[max(index - 2, 0) :]
             self._samples = [sample for sample in old if math.floor(sample.time) in spared] + recent
@@ -290,35 +292,35 @@ def _interpolate(before: Sample, after: Sample, time: float) -> Pose | None:
     )
 
 
-def _follow(course: _Course, time: float, pose: Pose) -> Instant:
-    """Make the next keyframe. Its way is the chord, so that jitter does not add up."""
-    if not course.instants:
-        return Instant(time, pose, 0, 0, (0.0, 0.0), time, time)
-    last, breaks = course.instants[-1], course.breaks
-    way = last.way + round(MILLI * math.dist(last.pose[:3], pose[:3]))
-    turn = last.turn + round(MILLI * abs(jumps.measure_yaw(last.pose, pose)))
+def _follow(course: _Course, time: float, pose: Pose) -> Keyframe:
+    """Make the next keyframe. The chord counts as travelled, so that jitter does not add up."""
+    if not course.keyframes:
+        return Keyframe(time, pose, 0, 0, (0.0, 0.0), time, time)
+    last, breaks = course.keyframes[-1], course.breaks
+    travelled = last.travelled + round(MILLI * math.dist(last.pose[:3], pose[:3]))
+    rotated = last.rotated + round(MILLI * abs(jumps.measure_yaw(last.pose, pose)))
     resumed = time if last.time < breaks.gap - 1e-6 else last.resumed
-    return Instant(time, pose, way, turn, breaks.bridged, last.started, resumed)
+    return Keyframe(time, pose, travelled, rotated, breaks.bridged, last.started, resumed)
 
 
-def _extend(course: _Course, instant: Instant) -> _Course:
-    """Append `instant`. A full trail drops a resting instant if it has many, else its oldest."""
-    instants, resting = [*course.instants, instant], [*course.resting, False]
-    if course.instants:
-        resting[-2] = _is_resting(instants, len(instants) - 2)
-    if len(instants) > KEPT_INSTANTS:
-        index = resting.index(True) if sum(resting) > RESTING_INSTANTS else 0
-        del instants[index], resting[index]
+def _extend(course: _Course, keyframe: Keyframe) -> _Course:
+    """Append `keyframe`. A full trail drops a resting keyframe if it has many, else its oldest."""
+    keyframes, resting = [*course.keyframes, keyframe], [*course.resting, False]
+    if course.keyframes:
+        resting[-2] = _is_resting(keyframes, len(keyframes) - 2)
+    if len(keyframes) > KEPT_KEYFRAMES:
+        index = resting.index(True) if sum(resting) > RESTING_KEYFRAMES else 0
+        del keyframes[index], resting[index]
         if index:
-            resting[index - 1 : index + 1] = [_is_resting(instants, i) for i in (index - 1, index)]
-    return _Course(*course[:2], tuple(instants), tuple(resting), course.last, course.roughness)
+            resting[index - 1 : index + 1] = [_is_resting(keyframes, i) for i in (index - 1, index)]
+    return _Course(*course[:2], tuple(keyframes), tuple(resting), course.last, course.roughness)
 
 
-def _is_resting(instants: list[Instant], index: int) -> bool:
+def _is_resting(keyframes: list[Keyframe], index: int) -> bool:
     point, before, after = (
-        instants[index].pose[:3],
-        instants[max(index - 1, 0)],
-        instants[index + 1],
+        keyframes[index].pose[:3],
+        keyframes[max(index - 1, 0)],
+        keyframes[index + 1],
     )
     return (
         max(math.dist(point, before.pose[:3]), math.dist(point, after.pose[:3])) <= RESTING_METRES

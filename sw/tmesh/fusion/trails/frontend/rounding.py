@@ -15,7 +15,7 @@ from tmesh.fusion.maps.sightings import Key, Sensor
 from tmesh.fusion.trails.frontend.anchor_table import AnchorTable
 from tmesh.fusion.trails.frontend.cells import Measured
 from tmesh.fusion.trails.frontend.jumps import measure_yaw
-from tmesh.fusion.trails.frontend.odometry import Instant, Sample
+from tmesh.fusion.trails.frontend.odometry import Keyframe, Sample
 from tmesh.fusion.trails.frontend.targets import choose_targets, sort_targets
 from tmesh.fusion.trails.messages import report
 from tmesh.fusion.trails.messages.drift import Drift
@@ -34,49 +34,49 @@ class Setup:
     known_scale: float  #: by which the trail has divided the odometry
 
 
-class PackedInstant(NamedTuple):
-    """An instant with its measurements. Joining the packed integers of all instants is quick."""
+class PackedKeyframe(NamedTuple):
+    """A keyframe with its measurements. Joining the packed integers of all keyframes is quick."""
 
-    instant: Instant
+    keyframe: Keyframe
     measured: Measured
-    motion: bytes  #: time, point, antenna, way and turn
+    motion: bytes  #: time, point, antenna, distance travelled and rotation
     ranged: tuple[Key, ...]  #: in the order of a report's targets
     ranges: bytes  #: of those
     delays: bytes  #: likewise
 
 
-def round_instant(setup: Setup, instant: Instant, measured: Measured) -> PackedInstant:
-    """Round an instant's odometry and ranges."""
-    time, pose, way, turn = instant[:4]
-    if any(instant.bridged):
-        way += _to_cause(instant.bridged[0], setup.drift.metres)
-        turn += _to_cause(instant.bridged[1], math.radians(setup.drift.degrees))
+def round_keyframe(setup: Setup, keyframe: Keyframe, measured: Measured) -> PackedKeyframe:
+    """Round a keyframe's odometry and ranges."""
+    time, pose, travelled, rotated = keyframe[:4]
+    if any(keyframe.bridged):
+        travelled += _to_cause(keyframe.bridged[0], setup.drift.metres)
+        rotated += _to_cause(keyframe.bridged[1], math.radians(setup.drift.degrees))
     x, y, z = rotate(pose, *setup.antenna) if any(setup.antenna) else setup.antenna
     lengths = [round(metres * MILLI) for metres in (*pose[:3], x, y, z)]
-    motion = array("q", [round(time * setup.step), *lengths, way, turn])
+    motion = array("q", [round(time * setup.step), *lengths, travelled, rotated])
     ranged = sort_targets(frozenset(measured.ranges))
-    return PackedInstant(
-        instant, measured, motion.tobytes(), ranged, *_pack_ranges(setup, time, measured, ranged)
+    return PackedKeyframe(
+        keyframe, measured, motion.tobytes(), ranged, *_pack_ranges(setup, time, measured, ranged)
     )
 
 
 def round_trail(
     setup: Setup,
-    columns: list[PackedInstant],
+    columns: list[PackedKeyframe],
     newest: Sample,
     peers: Mapping[Key, bool],
     anchors: AnchorTable,
 ) -> TrailReport:
-    """Join the `columns` of a trail's instants into its report.
+    """Join the `columns` of a trail's keyframes into its report.
 
     `peers` has the named peers, the last one first, and whether each was named recently.
     """
-    instants, measured, motions, ranged_lists, _, _ = zip(*columns, strict=True)
+    keyframes, measured, motions, ranged_lists, _, _ = zip(*columns, strict=True)
     table = np.frombuffer(b"".join(motions), np.int64).reshape(len(columns), -1)
     covered = np.zeros((2, len(columns)), np.int64)
     np.subtract(table[1:, 7:], table[:-1, 7:], out=covered[:, 1:].T)
     np.minimum(covered, report.MAX_WAY, out=covered)
-    is_long = instants[-1].way - instants[0].way > MAX_LENGTH // 2
+    is_long = keyframes[-1].travelled - keyframes[0].travelled > MAX_LENGTH // 2
     if is_long and np.abs(table[:, 1:4] - table[-1, 1:4]).max() > MAX_LENGTH:
         return round_trail(setup, columns[1:], newest, peers, anchors)
 
@@ -85,7 +85,7 @@ def round_trail(
     packed = [
         column[-2:]
         if column.ranged == targets
-        else _pack_ranges(setup, column.instant.time, column.measured, targets)
+        else _pack_ranges(setup, column.keyframe.time, column.measured, targets)
         for column in columns
     ]
     joined = np.frombuffer(b"".join(itertools.chain.from_iterable(packed)), np.int64)
@@ -93,7 +93,7 @@ def round_trail(
     is_altered = newest.pose is not newest.raw or setup.known_scale != 1
     sightings = _round_sightings(setup, targets, measured)
     heights = [(i, column.height) for i, column in enumerate(measured) if column.height is not None]
-    positions = _round_rows(_carry_positions(instants, measured), 4, report.MAX_POSITION)
+    positions = _round_rows(_carry_positions(keyframes, measured), 4, report.MAX_POSITION)
     is_flat = setup.flat and not anchors.raised
     if is_flat:
         sightings[:, 5], positions[:, 3], heights = 0, 0, []
@@ -108,7 +108,7 @@ def round_trail(
         antennas=table[:, 4:7] * np.array([1, 1, not is_flat], np.int64),
         ways=covered[0],
         turns=covered[1],
-        orientation=rays.quantise_vector((newest.raw if is_altered else instants[-1].pose)[3:]),
+        orientation=rays.quantise_vector((newest.raw if is_altered else keyframes[-1].pose)[3:]),
         targets=targets,
         peers=ranged.union(peers).intersection(targets),
         ranges=ranges,
@@ -116,19 +116,19 @@ def round_trail(
         sightings=sightings,
         heights=_round_rows(heights, 2, MAX_LENGTH),
         positions=positions,
-        started=round(instants[-1].started * setup.step),
+        started=round(keyframes[-1].started * setup.step),
         odometer=(
             min(table.item(0, 7), report.MAX_ODOMETER),
             min(table.item(0, 8), report.MAX_ODOMETER),
         ),
-        resumed=round(instants[-1].resumed * setup.step),
+        resumed=round(keyframes[-1].resumed * setup.step),
         jump=_round_jump(setup, newest, table[-1, 1:4]) if is_altered else (0, 0, 0, 0),
         anchors=anchors.choose(targets),
     )
 
 
 def _to_cause(variance: float, drift: float) -> int:
-    """Return the way or turn, in thousandths, over which `drift` gathers `variance`."""
+    """Return the distance or rotation, in thousandths, over which `drift` gathers `variance`."""
     return round(min(MILLI * variance / max(drift, 1 / MILLI) ** 2, report.MAX_ODOMETER))
 
 
@@ -168,20 +168,20 @@ def _round_sightings(
 
 
 def _carry_positions(
-    instants: Sequence[Instant], columns: Sequence[Measured]
+    keyframes: Sequence[Keyframe], columns: Sequence[Measured]
 ) -> list[tuple[float, ...]]:
-    """Move each position to its instant, with the heading that fits the odometry to all of them."""
+    """Move each position to its keyframe, with the yaw that fits the odometry to all of them."""
     fixes = {i: column.position for i, column in enumerate(columns) if column.position}
     if not fixes:
         return []
     shared = [complex(*fix[:2]) for fix in fixes.values()]
-    own = [complex(*instants[i].pose[:2]) + complex(*fix[3:5]) for i, fix in fixes.items()]
+    own = [complex(*keyframes[i].pose[:2]) + complex(*fix[3:5]) for i, fix in fixes.items()]
     centre = sum(own) / len(own)
     turn = sum((a - shared[0]) * (b - centre).conjugate() for a, b in zip(shared, own, strict=True))
     rows: list[tuple[float, ...]] = []
     for i, (x, y, z, u, v, w) in fixes.items():
-        place = complex(x, y) - turn / (abs(turn) or 1) * complex(u, v)
-        rows.append((i, place.real, place.imag, z - w))
+        point = complex(x, y) - turn / (abs(turn) or 1) * complex(u, v)
+        rows.append((i, point.real, point.imag, z - w))
     return rows
 
 

@@ -12,7 +12,7 @@ from tmesh.fusion.trails.messages.report import MAX_TARGETS
 #: Up to this many targets are far agents, at over this many times the near ones' median distance.
 _FAR_TARGETS, _FAR_RATIO = 4, 3.0
 
-#: So many agents come before all landmarks, which may be of no use to any other robot.
+#: This many agents come before all landmarks, which may be of no use to any other robot.
 _NEAR_AGENTS = 6
 
 #: A far agent must have a range that is at most this many keyframes old.

@@ -9,7 +9,7 @@ from tmesh.fusion.encoding import normalise_label
 from tmesh.fusion.maps.sightings import MAX_METRES, MAX_POSITION_METRES, Key, Sensor
 from tmesh.fusion.trails.frontend import cells, inputs, rounding
 from tmesh.fusion.trails.frontend.anchor_table import AnchorTable
-from tmesh.fusion.trails.frontend.odometry import KEPT_INSTANTS, Odometry
+from tmesh.fusion.trails.frontend.odometry import KEPT_KEYFRAMES, Odometry
 from tmesh.fusion.trails.messages.drift import Drift
 from tmesh.fusion.trails.messages.report import MAX_ANTENNA, MAX_STEP, MILLI, TrailReport
 from tmesh.fusion.trails.messages.report_bytes import round_noise
@@ -28,7 +28,7 @@ OtherT = TypeVar("OtherT")
 
 
 class Trail:
-    """One robot's recent odometry, with the ranges and sightings that it measured on the way.
+    """One robot's recent odometry, with the ranges and sightings that it measured meanwhile.
 
     A trail takes measurements at any rate and in any order, in bounded memory. It reports 30
     keyframes, its newest pose, and 16 targets, mostly the nearest. While the robot rests, older
@@ -50,7 +50,7 @@ class Trail:
     antenna
         Where the ranges start, in the body's frame.
     step
-        The seconds between two instants, in whole milliseconds, and equal for all robots. Odometry
+        The seconds between two keyframes, in whole milliseconds, and equal for all robots. Odometry
         must come at least every second step.
 
     Raises
@@ -100,7 +100,7 @@ class Trail:
         self._floor, self._needed = -math.inf, set[int]()  # below the floor, only these cells count
         self._peers: dict[Key, float] = {}  # when each was last named, in that order
         self._anchors = AnchorTable()
-        self._columns: dict[float, rounding.PackedInstant] = {}  # by the time of a kept instant
+        self._columns: dict[float, rounding.PackedKeyframe] = {}  # by the time of a kept keyframe
         self._stale = math.inf  # no cell before this one has changed since they were made
         self._start = -math.inf  # of the trail that the columns belong to
         self._report: TrailReport | None = None
@@ -162,7 +162,7 @@ class Trail:
         self._add(cells.HEIGHTS, time, 0, metres)
 
     def add_position(self, time: float, point: npt.ArrayLike) -> None:
-        """Record the body's place in a frame that all robots share, such as east, north and up."""
+        """Record the body's position in a frame that all robots share, such as east, north, up."""
         x, y, z = inputs.check_vector("the position", point, MAX_POSITION_METRES, self._flat)
         self._add(cells.POSITIONS, time, 0, x, y, z)
 
@@ -200,7 +200,7 @@ class Trail:
             if not self.has_odometry:
                 raise InvalidInput("the trail has no odometry yet; None stands for no evidence")
             self._update_columns(math.inf)
-            recent = self._odometry.newest - KEPT_INSTANTS
+            recent = self._odometry.newest - KEPT_KEYFRAMES
             peers = {peer: time >= recent for peer, time in reversed(self._peers.items())}
             columns, newest = [*self._columns.values()], self._odometry.newest_sample
             self._report = rounding.round_trail(self._setup, columns, newest, peers, self._anchors)
@@ -214,7 +214,7 @@ class Trail:
             if middle < self._floor and middle not in self._needed:
                 return
             is_next = middle - 1 == next(reversed(self._cells), None)
-            if len(self._cells) >= HISTORY + _SPARE_CELLS + KEPT_INSTANTS:
+            if len(self._cells) >= HISTORY + _SPARE_CELLS + KEPT_KEYFRAMES:
                 self._forget()
             cell = self._cells[middle] = cells.Cell(middle)
             if is_next and middle <= self._odometry.newest - 1:  # the odometry came first
@@ -227,27 +227,27 @@ class Trail:
             self._stale = middle
 
     def _update_columns(self, until: float) -> None:
-        """Reduce the measurements of the kept instants up to a time, unless they are unchanged."""
-        instants, start = self._odometry.list_instants()
+        """Reduce the measurements of the kept keyframes up to a time, unless they are unchanged."""
+        keyframes, start = self._odometry.list_keyframes()
         known, self._columns = self._columns if start == self._start else {}, {}
-        for instant in instants:
-            if instant.time > until:
+        for keyframe in keyframes:
+            if keyframe.time > until:
                 break
-            column = known.get(instant.time)
+            column = known.get(keyframe.time)
             if (
                 column is None
-                or column.instant != instant
-                or math.ceil(instant.time) >= self._stale
+                or column.keyframe != keyframe
+                or math.ceil(keyframe.time) >= self._stale
             ):
-                measured = cells.reduce_cells(self._cells, self._odometry, instant, start)
-                column = rounding.round_instant(self._setup, instant, measured)
-            self._columns[instant.time] = column
+                measured = cells.reduce_cells(self._cells, self._odometry, keyframe, start)
+                column = rounding.round_keyframe(self._setup, keyframe, measured)
+            self._columns[keyframe.time] = column
         self._stale, self._start = math.inf, start
 
     def _forget(self) -> None:
-        """Drop the oldest cells, except those that the kept instants need."""
-        instants = self._odometry.list_instants()[0] if self.has_odometry else []
-        self._needed = {math.ceil(instant.time) for instant in instants}
+        """Drop the oldest cells, except those that the kept keyframes need."""
+        keyframes = self._odometry.list_keyframes()[0] if self.has_odometry else []
+        self._needed = {math.ceil(keyframe.time) for keyframe in keyframes}
         self._floor = self._odometry.newest - HISTORY
         for middle in sorted(self._cells.keys() - self._needed)[:-HISTORY]:
             del self._cells[middle]

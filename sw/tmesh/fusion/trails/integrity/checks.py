@@ -52,7 +52,7 @@ def check_tick(
     graph: FactorGraph, fit: GraphFit, nodes: Table, sharpness: Sharpness, anchored: bool
 ) -> Grants:
     """Run the tests of a tick, up to the backbone. `nodes` has the filter's record of each node."""
-    unconfirmed = nodes["status"] == Track.UNCONFIRMED
+    unconfirmed = nodes["status"] == Track.UNCONFIRMED  # after a slip or a gap
     tests = (
         check_outliers(fit.contradicted | (unconfirmed & graph.linked)),
         check_track(graph, nodes),

@@ -58,19 +58,19 @@ def find_rivals(
     deviations, is_muted = compare_hypotheses(candidates.poses), candidates.muted.any(axis=0)
     shifted = (deviations.squares > np.square(params.rival_limits * metres)) & fit.group[:, None]
     shifted &= fit.members[:, None] | ~is_muted  # a landmark stays behind its muted observers
-    turned = deviations.square_chords > np.square(params.rival_limits * radians)
-    turned &= (fit.group & graph.window.is_robot)[:, None]
+    yawed = deviations.square_chords > np.square(params.rival_limits * radians)
+    yawed &= (fit.group & graph.window.is_robot)[:, None]
 
     excess, close = weigh_candidates(graph, fit, candidates, params)
     faults = graph.window.faults * params.doubt_robots
     moved, rotated = (
         find_doubted(excess, graph.ends, marks, fit.suspects, faults, params.margin)
-        for marks in (shifted, turned)
+        for marks in (shifted, yawed)
     )
     fitting = candidates.inliers[fit.kept].all(axis=0) & ~is_muted
     plausible = np.union1d(close, np.flatnonzero(fitting))
     distances = deviations.squares / metres**2 + deviations.square_chords / radians**2
-    ambiguous = (shifted | turned)[:, plausible].any(axis=1)
+    ambiguous = (shifted | yawed)[:, plausible].any(axis=1)
     return Rivals(moved, rotated, ambiguous, plausible, distances)
 
 

@@ -30,7 +30,7 @@ class Track(enum.IntEnum):
     POSE = 3
 
 
-#: Times are in milliseconds, lengths in millimetres, and turns in milliradians.
+#: Times are in milliseconds, lengths in millimetres, and rotations in milliradians.
 NODE = np.dtype(
     [
         ("status", "u1"),
@@ -40,7 +40,7 @@ NODE = np.dtype(
         ("since", "<i8"),  # no earlier measurement counts, since its odometry failed then
         ("time", "<i8"),  # of the odometry that the state belongs to
         ("point", "<i8", 3),  # that odometry
-        ("odometer", "<i8", 2),  # how far it had moved and turned
+        ("odometer", "<i8", 2),  # how far it had moved and rotated
         ("estimate", "<i4", STATE_SIZE),  # hypothesis 0
         ("steps", "<u2", STATE_SIZE),  # the unit of the offsets
         ("offsets", "i1", (STATE_SIZE, HYPOTHESES - 1)),  # of the other hypotheses
@@ -50,7 +50,7 @@ EDGE = np.dtype(
     [
         ("ends", "<u2", 2),
         ("age", "u1"),  # the checkpoints since its last measurement
-        ("loss", "<u2"),  # smoothed, in thousandths of a squared deviation
+        ("loss", "<u2"),  # smoothed, in thousandths of σ²
         ("time", "<i8"),  # of its newest measurement that the state includes
     ]
 )

@@ -1,4 +1,4 @@
-"""How fast a robot's odometry loses its way."""
+"""How fast a robot's odometry drifts."""
 
 import dataclasses
 
@@ -21,9 +21,9 @@ class Drift:
     Parameters
     ----------
     metres
-        The error along each axis after one metre of way.
+        The error along each axis after one metre travelled.
     degrees
-        The error of the heading after one radian of turn, or after ten metres of way.
+        The error of the heading after a rotation by one radian, or after ten metres travelled.
     idle_metres
         The creep along each axis after one second, whether the robot moves or not.
     scale

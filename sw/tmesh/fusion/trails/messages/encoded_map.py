@@ -1,4 +1,4 @@
-"""The value of the kind *trail*: `TrailMap` for users, and `Chart`, its exact form, for votes."""
+"""The value of the kind *trail*: `TrailMap` for users, and the encoded map `Chart` for votes."""
 
 import dataclasses
 import enum
@@ -24,13 +24,13 @@ if TYPE_CHECKING:
 #: The steps of a heading in a whole turn.
 TURN = 1 << 16
 
-#: The bound of a coordinate in a chart, in millimetres.
+#: The bound of a coordinate in an encoded map, in millimetres.
 MAX_COORDINATE = (1 << 39) - 1
 
-#: The steps of a sample in one standard deviation. No sample exceeds √31 of those.
+#: The steps of a sample in one σ. No sample exceeds √31 of those.
 SAMPLE_STEPS = 22
 
-#: The samples of a fix: x, y, z and heading in each hypothesis but the first.
+#: The samples of a fix: x, y, z and heading in each hypothesis but 0.
 SAMPLES = (4, HYPOTHESES - 1)
 
 #: Where each entry of a covariance lies in its upper triangle.
@@ -41,10 +41,10 @@ class Reason(enum.StrEnum):
     """Why a robot has no pose."""
 
     NO_LINK = "no link"  #: no measurement that counts joins it to another robot or a landmark
-    APART = "apart"  #: no chain of links that hold joins it to the largest group
-    TOO_LITTLE_MOTION = "too little motion"  #: its links leave its place or heading vague
+    APART = "apart"  #: no chain of inlier edges joins it to the largest group
+    TOO_LITTLE_MOTION = "too little motion"  #: its edges leave its position or heading vague
     TWO_PLACES_FIT = "two places fit"  #: a rival hypothesis has it elsewhere
-    CONTRADICTED = "contradicted"  #: too many of its links fail
+    CONTRADICTED = "contradicted"  #: too many of its edges are outliers
     TOO_FEW_LINKS = "too few links"  #: its pose rests on the word of at most f robots
 
 
@@ -60,13 +60,13 @@ class TrailMap(Map):
     `positions` also has the agents whose heading is unknown.
     """
 
-    #: For each placed agent, the `RigidTransform` from its odometry frame into the map's.
+    #: For each agent with a pose, the `RigidTransform` from its odometry frame into the map's.
     #: ``corrections[agent] * odometry`` is its pose at any later time.
     corrections: Mapping[int, "RigidTransform"]
-    #: For each placed agent, the covariance (4, 4) of x, y and z in metres and of the heading in
+    #: For each such agent, the covariance (4, 4) of x, y and z in metres and of the heading in
     #: radians, against the swarm as a whole.
     covariances: Mapping[int, FloatArray]
-    #: For each placed agent, the time of its pose in seconds. A silent robot's can be old.
+    #: For each such agent, the time of its pose in seconds. A silent robot's can be old.
     times: Mapping[int, float]
     #: Whether the map continues an earlier one. It is False for a fresh acquisition.
     tracked: bool = False
@@ -88,7 +88,7 @@ class TrailMap(Map):
     def in_odometry_of(self, agent: int) -> "TrailMap":
         """Return the same map in `agent`'s odometry frame. Raise `InvalidInput` if it has no pose.
 
-        The covariances are turned with the map. `relative_covariance` adds `agent`'s own error.
+        The covariances are rotated with the map. `relative_covariance` adds `agent`'s own error.
         """
         return self._move(self.corrections, agent)
 
@@ -99,8 +99,8 @@ class TrailMap(Map):
     def _move(self, frames: Mapping[int, "RigidTransform"], agent: int) -> "TrailMap":
         if checks.integer("agent", agent) not in frames:
             raise InvalidInput(f"agent {agent} has no pose in this map")
-        into, turn = frames[agent].inv(), np.eye(4)
-        turn[:3, :3] = into.as_matrix()[:3, :3]
+        into, rotation = frames[agent].inv(), np.eye(4)
+        rotation[:3, :3] = into.as_matrix()[:3, :3]
         return dataclasses.replace(
             self,
             poses={other: into * pose for other, pose in self.poses.items()},
@@ -109,16 +109,16 @@ class TrailMap(Map):
             anchored=False,
             corrections={other: into * motion for other, motion in self.corrections.items()},
             covariances={
-                other: turn @ covariance @ turn.T for other, covariance in self.covariances.items()
+                other: rotation @ each @ rotation.T for other, each in self.covariances.items()
             },
         )
 
 
 @dataclasses.dataclass(frozen=True)
 class Fix:
-    """What turns a robot's place in a chart into its pose and its correction."""
+    """All that a robot's pose and correction need, besides its position in the encoded map."""
 
-    heading: int  #: the turn about z from its odometry frame into the map's, from 0 to below `TURN`
+    heading: int  #: the yaw of its odometry frame in the map's, from 0 to below `TURN`
     point: Place  #: its newest odometry, in millimetres
     orientation: Ray  #: of its newest odometry
     #: The upper triangle, by rows, of the covariance of x, y, z and heading, in metres and radians.
@@ -131,14 +131,14 @@ class Fix:
 
 @dataclasses.dataclass(frozen=True)
 class Chart:
-    """A map of trails in integers. It is inconclusive if it has no place of an agent."""
+    """The encoded map: a `TrailMap` in integers. It is inconclusive without an agent's position."""
 
-    #: Place in millimetres, and support, of each located agent in ascending order, and then of each
-    #: landmark likewise.
+    #: The position in millimetres and the support of each agent that has one, in ascending order,
+    #: and then of each landmark likewise.
     places: Mapping[Key, tuple[Place, int]] = dataclasses.field(default_factory=dict)
     #: In ascending order; all are in `places`.
     fixes: Mapping[int, Fix] = dataclasses.field(default_factory=dict)
-    #: For each witness without a fix, in ascending order.
+    #: For each reporting robot without a fix, in ascending order.
     reasons: Mapping[int, Reason] = dataclasses.field(default_factory=dict)
     suspects: tuple[int, ...] = ()
     anchored: bool = False
@@ -150,7 +150,7 @@ class Chart:
 
     @property
     def is_conclusive(self) -> bool:
-        """Whether any agent is located."""
+        """Whether any agent has a position."""
         return isinstance(next(iter(self.places), None), int)
 
     def compute_poses(self) -> tuple[FloatArray, FloatArray]:
@@ -195,7 +195,7 @@ class Chart:
         return dict(zip(self.fixes, errors @ errors.swapaxes(1, 2), strict=True))
 
     def to_map(self) -> TrailMap | None:
-        """Convert to metres and SciPy's poses; None if no agent is located."""
+        """Convert to metres and SciPy's poses; None if no agent has a position."""
         if not self.is_conclusive:
             return None
         metres = np.array([place for place, _ in self.places.values()]) / MILLI

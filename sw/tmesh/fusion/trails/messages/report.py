@@ -14,7 +14,7 @@ from tmesh.fusion.trails.messages.drift import Drift
 #: Lengths travel in millimetres, times in milliseconds, and angles in milliradians.
 MILLI = 1000
 
-#: The most instants of a report, with the newest pose, and the most agents and landmarks.
+#: The most keyframes of a report, with the newest pose, and the most agents and landmarks.
 MAX_KEYFRAMES, MAX_TARGETS = 32, 16
 
 #: The most surveyed anchors that a report states.
@@ -44,10 +44,10 @@ Point: TypeAlias = tuple[int, int, int]
 
 @dataclasses.dataclass(frozen=True, eq=False)
 class TrailReport:
-    """One author's decoded trail of k instants. All vectors have the axes of its odometry frame.
+    """One author's decoded trail of k keyframes. All vectors have the axes of its odometry frame.
 
-    The last instant is the newest odometry, and all others lie on whole multiples of a step. An
-    instant has at most one measurement of each sort and target. Tables ascend by their first
+    The last keyframe is the newest odometry, and all others lie on whole multiples of a step. An
+    keyframe has at most one measurement of each sort and target. Tables ascend by their first
     columns. In a flat trail, each z is zero and there are no heights.
 
     The reader of a report enforces the bounds below, for each coordinate. It cannot know the step,
@@ -61,26 +61,26 @@ class TrailReport:
     #: (k, 3): where the odometry puts the robot; within ±`MAX_POINT`, and ±`MAX_LENGTH` of the last
     points: IntArray
     antennas: IntArray  #: (k, 3): from the robot to its antenna; within ±`MAX_ANTENNA`
-    #: (k,): how far the robot has moved since the instant before, up to `MAX_WAY`; 0 at first.
-    #: A jump or a gap adds the way over which the drift gathers its variance.
+    #: (k,): how far the robot has moved since the keyframe before, up to `MAX_WAY`; 0 at first.
+    #: A jump or a gap adds the distance over which the drift gathers its variance.
     ways: IntArray
-    turns: IntArray  #: (k,): how far it has turned, to either side, likewise
+    turns: IntArray  #: (k,): how far it has rotated, to either side, likewise
     orientation: Ray  #: of the newest odometry
     targets: tuple[Key, ...]  #: agents in ascending order, and then landmarks likewise
     peers: frozenset[Key]  #: the targets whose radio the author has heard, with or without ranges
     ranges: IntArray  #: (targets, k): from 0 to `MAX_LENGTH`, or `NO_RANGE`; only peers have any
-    #: Rows of target's index, instant, delay, x, y, z. The vector leads from the instant's point to
-    #: the target, as seen `delay` after the instant. The delay is within half a step of zero,
+    #: Rows of target's index, keyframe, delay, x, y, z. The vector leads from the keyframe's point
+    #: to the target, as seen `delay` after the keyframe. The delay is within half a step of zero,
     #: at most half of `MAX_STEP`, and the vector within ±`MAX_LENGTH`.
     sightings: IntArray
-    heights: IntArray  #: rows of instant and height, within ±`MAX_LENGTH`
-    positions: IntArray  #: rows of instant, x, y, z, in the shared frame, within ±`MAX_POSITION`
+    heights: IntArray  #: rows of keyframe and height, within ±`MAX_LENGTH`
+    positions: IntArray  #: rows of keyframe, x, y, z, in the shared frame, within ±`MAX_POSITION`
     #: (targets, k): how long after its keyframe each range was measured, bounded like a sighting's
     #: delay. It is zero without a range, and by default.
     delays: IntArray = dataclasses.field(default_factory=lambda: np.zeros((0, 0), np.int64))
     #: Since when the odometry is continuous: at most the first time, which is the default.
     started: int = MAX_TIME
-    #: The sums of all ways and turns from then until the first keyframe, up to `MAX_ODOMETER`.
+    #: The sums of all `ways` and `turns` from then until the first keyframe, up to `MAX_ODOMETER`.
     odometer: tuple[int, int] = (0, 0)
     #: The time of the first keyframe after the latest gap that could hide a jump, or `started`.
     resumed: int = -MAX_TIME

@@ -1,6 +1,6 @@
 """The canonical bytes of a `TrailReport`. docs/formats.md has the layout.
 
-Most numbers are differences to the instant before, as varints, so a range takes about two bytes.
+Most numbers are differences to the keyframe before, as varints, so a range takes about two bytes.
 """
 
 import functools

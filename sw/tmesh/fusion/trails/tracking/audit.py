@@ -38,8 +38,8 @@ def challenge_track(
 
 def is_weak(ensemble: Ensemble, track: SwarmEstimate) -> bool:
     """Tell whether at most half of the robots have positions."""
-    located = np.count_nonzero(track.grants.has_position[: ensemble.window.robots])
-    return bool(2 * located + _count_absent(ensemble) <= ensemble.window.robots)
+    count = np.count_nonzero(track.grants.has_position[: ensemble.window.robots])
+    return bool(2 * count + _count_absent(ensemble) <= ensemble.window.robots)
 
 
 def forget_scales(ensemble: Ensemble) -> Ensemble:

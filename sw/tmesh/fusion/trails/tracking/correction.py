@@ -1,4 +1,4 @@
-"""Correct: RELAX fits each hypothesis to the new measurements, while priors hold its prediction.
+"""The correction: RELAX fits the hypotheses to new measurements, while priors hold the prediction.
 
 Each measured node is a free body, and its prediction is a second, frozen body. In all hypotheses
 but 0, the measurements get random errors: an ensemble filter with perturbed observations
@@ -30,7 +30,7 @@ from tmesh.fusion.trails.tracking.parameters import TrackingParams
 from tmesh.fusion.trails.tracking.prediction import Motion, add_drift_after, add_drift_before
 from tmesh.fusion.trails.tracking.priors import average, tie_biases, tie_poses
 
-#: RELAX has so many seeds beside 0, which an acquisition uses.
+#: The number of RELAX's seeds besides 0, which an acquisition uses.
 _SEEDS = (1 << relax.SEED_BITS) - 1
 
 
@@ -82,9 +82,14 @@ def _relax_nodes(
     # The framework: the measurements' links, and then those of the priors
     priors, variances = tie_poses(ensemble, graph, nodes, middles[nodes])
     biases = np.sqrt(average(np.square(predicted[:, BIAS] - predicted[:, BIAS, :1])))
-    factors = np.hstack([ends, priors.ends]), np.append(edges, count + priors.ends[1])
-    radios = np.arange(2 * len(nodes)), np.tile(biases, 2)
-    rounded = build_framework(graph, join_residuals(residuals, priors), *factors, *radios)
+    rounded = build_framework(
+        graph,
+        join_residuals(residuals, priors),
+        ends=np.hstack([ends, priors.ends]),
+        edges=np.append(edges, count + priors.ends[1]),
+        radios=np.arange(2 * len(nodes)),
+        biases=np.tile(biases, 2),
+    )
     bodies, links = rounded.framework.bodies, rounded.framework.links
     bodies["spring"] = bodies["mobility"][len(nodes) :] = OFF
     bodies["mobility"][free[ensemble.anchors[nodes]], :BIAS] = OFF
