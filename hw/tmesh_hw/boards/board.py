@@ -205,6 +205,7 @@ BOARDS = {
             "LFE5U-25F",
             _ulx3s("25F"),
             _LOADER,
+            placer="static",
             wide_luts=False,
         ),
         _ULX3S_85F,

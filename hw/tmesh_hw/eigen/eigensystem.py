@@ -21,6 +21,9 @@ class Eigensystem(wiring.Component):
     before the eigenvalues are rounded to Q(2, f). Outputs that the command's opcode does not ask
     for are zero. The `Entropy` block limits the rate to one matrix in four cycles, for either size.
 
+    In a matrix engine, an iterative solver reads its command in place, and holds its result until
+    the reply leaves. That saves the registers and queues around it.
+
     Parameters
     ----------
     config: the core configuration.
@@ -34,6 +37,7 @@ class Eigensystem(wiring.Component):
 
     def __init__(self, *, config: CoreConfig) -> None:
         self.config = config
+        self._compact = config.matrix_engine and config.iterative
         width = config.f + 2
         command = {"opcode": OPCODE_BITS, "x": matrix(4, width)}
         self._kept = data.StructLayout(
@@ -55,6 +59,9 @@ class Eigensystem(wiring.Component):
         m = Module()
         solver = self._add_solver(m)
         m.submodules.entropy = entropy = Entropy(f=self.config.f, n=4)
+        if self._compact:
+            self._reply_in_place(m, solver, entropy)
+            return m
         m.submodules.spectra = spectra = StreamRegister(entropy.i.payload.shape(), every=3)
         wiring.connect(m, spectra.o, entropy.i)
         # Results wait in `kept` for their entropy. Every entropy has room in `entropies`.
@@ -88,6 +95,23 @@ class Eigensystem(wiring.Component):
         ]
         return m
 
+    def _reply_in_place(self, m: Module, solver: HermitianJacobi, entropy: Entropy) -> None:
+        """Reply with the result that `solver` holds, once `entropy` has finished with it."""
+        started, answered = Signal(), Signal()
+        m.d.sync += answered.eq(self.o.valid & self.o.ready)
+        with m.If(entropy.i.ready & entropy.i.valid | answered):
+            m.d.sync += started.eq(~answered)
+        rounded = self._round_result(m, solver)
+        m.d.comb += [
+            entropy.i.valid.eq(solver.o.valid & ~started),
+            entropy.i.payload["values"].eq(solver.o.payload["values"]),
+            entropy.o.ready.eq(self.o.ready),
+            solver.o.ready.eq(answered),
+            self.o.valid.eq(entropy.o.valid),
+            self.o.payload.entropy.eq(entropy.o.payload.entropy),
+            *(self.o.payload[name].eq(rounded[name]) for name, _ in self._kept),
+        ]
+
     def _add_solver(self, m: Module) -> HermitianJacobi:
         """Add the Jacobi eigensolver, connect the stream of commands to it, and return it."""
         config = self.config
@@ -99,16 +123,19 @@ class Eigensystem(wiring.Component):
             vectors=config.eigenvectors,
             carry=data.StructLayout({"small": 1, "vectors": 1}),
             arithmetic=config.arithmetic,
+            compact=self._compact,
         )
-        # The solver decides late whether it takes a matrix.
-        m.submodules.entry = entry = StreamRegister(solver.i.payload.shape(), every=3)
-        wiring.connect(m, entry.o, solver.i)
-        opcode, command = self.i.payload.opcode, entry.i.payload
+        port = solver.i
+        if not self._compact:  # The solver decides late whether it takes a matrix.
+            m.submodules.entry = entry = StreamRegister(solver.i.payload.shape(), every=3)
+            wiring.connect(m, entry.o, solver.i)
+            port = entry.i
+        opcode, command = self.i.payload.opcode, port.payload
         small = (opcode == Opcode.EIGENVALUES_2) | (opcode == Opcode.EIGENVECTORS_2)
         vectors = (opcode == Opcode.EIGENVECTORS_2) | (opcode == Opcode.EIGENVECTORS_4)
         m.d.comb += [
-            entry.i.valid.eq(self.i.valid),
-            self.i.ready.eq(entry.i.ready),
+            port.valid.eq(self.i.valid),
+            self.i.ready.eq(port.ready),
             command.x.eq(self.i.payload.x),
             command.small.eq(small),
             command.vectors.eq(vectors),

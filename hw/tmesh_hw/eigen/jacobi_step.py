@@ -48,13 +48,20 @@ class JacobiStep:
         self._spared: dict[int, Word] = {}
 
     def operate(
-        self, m: Module, platform: Any, cordics: Sequence[Cordic], *, chosen_late: bool
+        self,
+        m: Module,
+        platform: Any,
+        cordics: Sequence[Cordic],
+        *,
+        chosen_late: bool,
+        compact: bool,
     ) -> None:
         """Wire the operands of each operation of a Jacobi step to the CORDIC unit that executes it.
 
         The units' results go into delay lines, from which later operations read them.
 
         chosen_late: give the operand multiplexers two cycles instead of one.
+        compact: put one register behind each multiplexer, instead of one before each of its inputs.
         """
         schedule, line = self._schedule, self._line
         issues: list[dict[int, Any]] = [{} for _ in cordics]
@@ -67,6 +74,9 @@ class JacobiStep:
             if operation.kind == "phase" and jacobi.SPARED[schedule.n]:
                 self._spared[operation.index[0]] = self._is_spared(self._results[operation]["x"])
         for u, (unit, cases) in enumerate(zip(cordics, issues, strict=True)):
+            if compact:
+                self._issue_from_one_register(m, unit, cases)
+                continue
             # A register for each of the three words, since it selects all bits of the word.
             now = [
                 vendor_of(platform).duplicate_register(
@@ -91,6 +101,18 @@ class JacobiStep:
                 Cat(of[0] for of in now).any()
             )
             m.d.comb += unit.o.ready.eq(1)
+
+    def _issue_from_one_register(self, m: Module, unit: Cordic, cases: Mapping[int, Any]) -> None:
+        """Feed `unit` the operands (x, y, z, vectoring) that `cases` lists for each cycle."""
+        turns = Signal(len(cases))
+        m.d.sync += turns.eq(Cat(self._line.at(time - 1) for time in cases))
+        operands = Signal.like(unit.i.payload, reset_less=True)
+        for k, name in enumerate(("x", "y", "z", "vectoring")):
+            inputs = [Signal(operands[name].shape(), name=name) for _ in cases]
+            m.d.comb += [i.eq(case[k]) for i, case in zip(inputs, cases.values(), strict=True)]
+            m.d.sync += operands[name].eq(onehot_mux(turns, inputs))
+        m.d.comb += [unit.i.payload.eq(operands), unit.o.ready.eq(1)]
+        m.d.sync += unit.i.valid.eq(turns.any() & self._control.issuing)
 
     def after(self, m: Module) -> dict[Key, Any]:
         """Return the matrix and eigenvector entries that result from this Jacobi step.

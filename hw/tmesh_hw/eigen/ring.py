@@ -33,6 +33,7 @@ class JacobiRing(wiring.Component):
     units: the number of CORDIC units.
     iterative: use an iterative CORDIC instead of a pipelined one, for one matrix at a time.
     vectors: build the logic for eigenvectors.
+    compact: omit the registers that one matrix at a time does not need. It requires `iterative`.
 
     Members
     -------
@@ -43,8 +44,10 @@ class JacobiRing(wiring.Component):
     o_valid: `o` holds a result
     """
 
-    def __init__(self, *, f: int, n: int, units: int, iterative: bool, vectors: bool) -> None:
-        self.n, self.f, self.vectors = n, f, vectors
+    def __init__(
+        self, *, f: int, n: int, units: int, iterative: bool, vectors: bool, compact: bool = False
+    ) -> None:
+        self.n, self.f, self.vectors, self._compact = n, f, vectors, compact
         self.format = CordicFormat(f)
         self._cordics = [Cordic(f=f, iterative=iterative) for _ in range(units)]
         # An operand is a sum, so a register precedes the unit. With eigenvectors there are many
@@ -85,7 +88,9 @@ class JacobiRing(wiring.Component):
         m.d.sync += self.o_valid.eq(control.leaves)
         words, around = self._add_words(m, line, control)
         step = JacobiStep(timing.schedule, self.format, line, control, words)
-        step.operate(m, platform, self._cordics, chosen_late=self._chosen_late)
+        step.operate(
+            m, platform, self._cordics, chosen_late=self._chosen_late, compact=self._compact
+        )
         after = step.after(m)
 
         places = jacobi.order(self.n)
@@ -141,5 +146,5 @@ class JacobiRing(wiring.Component):
                 m.d.sync += enters.eq(control.accepted)
             with m.If(line.end):
                 m.d.sync += register.eq(Mux(enters, entry.as_signed(), around[key]))
-            words[key] = line.word(register, 0)
+            words[key] = line.hold(register) if self._compact else line.word(register, 0)
         return words, around

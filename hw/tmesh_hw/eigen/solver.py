@@ -53,6 +53,8 @@ class HermitianJacobi(wiring.Component):
     f: fraction bits of Q(2, f). n: 2, 4 or 8. cordics: CORDIC units: 1, 2, 4 or 8.
     iterative: one iterative CORDIC, one matrix at a time. vectors: build the eigenvector logic.
     carry: shape of data forwarded with the result. arithmetic: the version, 1 or 2.
+    compact: an iterative solver of version 1 gets fewer registers, for the same bits and cycles
+       at a lower clock.
 
     Members
     -------
@@ -72,6 +74,7 @@ class HermitianJacobi(wiring.Component):
         vectors: bool = False,
         carry: ShapeLike = 0,
         arithmetic: int = 1,
+        compact: bool = False,
     ) -> None:
         self.format = CordicFormat(f)
         self.n = check_choice("n", n, jacobi.STEPS)
@@ -87,12 +90,16 @@ class HermitianJacobi(wiring.Component):
             ]
         else:
             units = min(cordics, 2 if n == 2 and not vectors else 4)
-            self._lanes = rings = [
-                _Lane(f=f, n=n, units=units, iterative=iterative, vectors=vectors, carry=carry)
+            compact &= iterative
+            rings = [
+                JacobiRing(
+                    f=f, n=n, units=units, iterative=iterative, vectors=vectors, compact=compact
+                )
                 for _ in range(cordics // units)
             ]
-            for k, lane in enumerate(rings):  # each takes matrices while another one does not
-                lane.ring.first = k * lane.ring.timing.schedule.interval // len(rings)
+            self._lanes = [_Lane(ring, carry) for ring in rings]
+            for k, ring in enumerate(rings):  # each takes matrices while another one does not
+                ring.first = k * ring.timing.schedule.interval // len(rings)
         self.iterative, self.vectors = iterative, vectors
         super().__init__(dict(self._lanes[0].signature.members.items()))
 
@@ -166,10 +173,8 @@ class _Lane(wiring.Component):
     The queue has room for every matrix in flight, so the pipeline never stalls.
     """
 
-    def __init__(
-        self, *, f: int, n: int, units: int, iterative: bool, vectors: bool, carry: ShapeLike
-    ) -> None:
-        self.ring = JacobiRing(f=f, n=n, units=units, iterative=iterative, vectors=vectors)
+    def __init__(self, ring: JacobiRing, carry: ShapeLike) -> None:
+        self.ring, n, vectors = ring, ring.n, ring.vectors
         self.n, self.format, self.vectors = n, self.ring.format, vectors
         self._carry = carry
         #: One register before the sorting.

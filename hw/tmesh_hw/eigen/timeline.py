@@ -82,6 +82,10 @@ class Timeline:
         """
         return Word(self, self._m, source, time, reset=reset)
 
+    def hold(self, source: ValueLike) -> "Word":
+        """Return a `Word` without registers, for a signal that stays constant throughout a step."""
+        return _HeldWord(self, self._m, source, 0, reset=False)
+
     def address(self, time: int, back: int) -> Value:
         """Add an address counter for a circular buffer that serves as a delay line; return it.
 
@@ -175,3 +179,8 @@ class Word:
         self._m.d.comb += port.addr.eq(timeline.address(self.time, back))
         self._m.d.sync += tap.eq(port.data)
         return tap
+
+
+class _HeldWord(Word):
+    def at(self, time: int) -> Value:
+        return self._source

@@ -29,6 +29,9 @@ class MatrixPort(wiring.Component):
     It runs several commands at a time on a `Core`, and answers them in order. Each answer repeats
     its command's tag, a number by which the host matches the two.
 
+    In a matrix engine, the core reads a command in place, so ``i.ready`` rises only at the end of
+    that read. Other engines copy the command, and receive the next one meanwhile.
+
     Parameters
     ----------
     config: the core configuration.
@@ -66,19 +69,24 @@ class MatrixPort(wiring.Component):
         m.submodules.core = core = Core(config=self.config)
         m.submodules.tags = tags = Queue(TAG, depth=Core.DEPTH)
         m.submodules.tag = tag = StreamRegister(TAG)
-        m.submodules.entry = entry = StreamRegister(self.i.payload.command.shape(), every=3)
         # A command is taken together with its tag.
         wiring.connect(m, tags.o, tag.i)
+        port = core.i
+        if not self.config.matrix_engine:
+            m.submodules.entry = entry = StreamRegister(self.i.payload.command.shape(), every=3)
+            m.d.comb += [
+                core.i.payload.eq(entry.o.payload),
+                core.i.valid.eq(entry.o.valid),
+                entry.o.ready.eq(core.i.ready),
+            ]
+            port = entry.i
         accepted, answered = Signal(), Signal()
         under_way = Signal(range(Core.DEPTH + 4))
         answer, reply = core.o.payload, self.o.payload.reply
         m.d.comb += [
-            core.i.payload.eq(entry.o.payload),
-            core.i.valid.eq(entry.o.valid),
-            entry.o.ready.eq(core.i.ready),
-            self.i.ready.eq(entry.i.ready & tags.i.ready),
-            entry.i.valid.eq(self.i.valid & tags.i.ready),
-            entry.i.payload.eq(self.i.payload.command),
+            self.i.ready.eq(port.ready & tags.i.ready),
+            port.valid.eq(self.i.valid & tags.i.ready),
+            port.payload.eq(self.i.payload.command),
             self.o.valid.eq(core.o.valid & tag.o.valid),
             core.o.ready.eq(self.o.ready & tag.o.valid),
             tag.o.ready.eq(self.o.ready & core.o.valid),
@@ -94,7 +102,7 @@ class MatrixPort(wiring.Component):
         ]
         remains = Mux(answered, under_way != 1, under_way != 0)
         m.d.sync += [
-            # A cycle late, which is in time because `entry` takes nothing in the next two.
+            # A cycle late, which is in time because the next command is at least three cycles away.
             tags.i.valid.eq(accepted),
             tags.i.payload.eq(self.i.payload.tag),
             under_way.eq(under_way + accepted - answered),

@@ -57,7 +57,7 @@ class CoreConfig:
     relax_movers: hypotheses in which RELAX updates a body at once, 1, 2, 4 or 8, but at most one
     for every four lanes.
     matrix_engine: whether a core of matrix commands alone has an engine, which takes them as
-    packets; gossip lanes, links and RELAX always bring one.
+    packets; it has no gossip lanes, rounds, links or RELAX, and saves registers for small FPGAs.
     """
 
     f: int = 16
@@ -125,10 +125,9 @@ class CoreConfig:
             )
         if self.iterative and self.cordics > 1:
             raise InvalidInput(f"cordics must be 0 or 1 where iterative, not {self.cordics!r}")
-        if self.matrix_engine and self.rounds and not self.gossip_lanes:
-            raise InvalidInput(
-                f"rounds must be 0 in a matrix engine without gossip_lanes, not {self.rounds!r}"
-            )
+        for name in ("gossip_lanes", "rounds", "links", "relax_lanes"):
+            if self.matrix_engine and (size := getattr(self, name)):
+                raise InvalidInput(f"{name} must be 0 in a matrix engine, not {size}")
         if self.microcoded and (
             (self.f, self.link, self.lanes, self.gossip_lanes) != (14, 32, 0, 1)
             or self.agents > 1 << 13

@@ -129,7 +129,7 @@ def test_only_the_field_matrix_engine_gives_a_bare_core_an_engine() -> None:
     engine = dataclasses.replace(bare, matrix_engine=True)
     assert (bare.has_engine, engine.has_engine) == (False, True)
     assert repr(engine) == repr(bare).replace(")", ", matrix_engine=True)")
-    with pytest.raises(ValueError, match="rounds must be 0 in a matrix engine"):
+    with pytest.raises(ValueError, match="rounds must be 0 in a matrix engine, not 8"):
         CoreConfig(matrix_engine=True)
 
 
