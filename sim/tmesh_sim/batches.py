@@ -50,6 +50,7 @@ ENGINES = {
 COMMANDED = (
     "core",
     "engine",
+    "tensor_engine",
     "microcoded_engine",
     "sweep_unit",
     "spectra_port",
@@ -148,11 +149,11 @@ def _find_boundaries(rows: IntArray, name: str) -> IntArray:
 def _count_setup_packets(inputs: IntArray, ends: IntArray) -> int:
     """Count the packets at the start of an engine's test `inputs` that load states and operators.
 
-    These are all packets before the first GOSSIP command. `ends` holds the packets' boundaries: the
-    row of `inputs` at which each one starts, and finally the total number of rows.
+    These are all packets before the first GOSSIP or MATRIX command. `ends` holds the packets'
+    boundaries: the row of `inputs` at which each one starts, and finally the total number of rows.
     """
     commands = inputs[ends[:-1], 0] & 0xFF
-    return int(np.flatnonzero(commands == Command.GOSSIP)[0])
+    return int(np.flatnonzero(np.isin(commands, (Command.GOSSIP, Command.MATRIX)))[0])
 
 
 def check_clocks(core: VerilatedCore, name: str, dut: Any, patience: int = PATIENCE) -> None:
@@ -292,7 +293,7 @@ def alone(name: str, dut: Any, row: IntArray) -> tuple[IntArray, int, float]:
             row[0, -1] = ~(1 << dut.f)  # a set of one pair
         case "gossip":
             row[0, 0] = Opcode.EVOLVE
-        case "jacobi_":
+        case "jacobi_" | "compact_jacobi_":
             row[0, -3] = 0  # a whole matrix
             return row, dut.latency(vectors=dut.vectors), dut.interval(vectors=dut.vectors)
         case "real_jacobi":

@@ -3,17 +3,73 @@
 from typing import Any
 
 import numpy as np
-from amaranth import Array, Module, Mux, Signal
+from amaranth import Array, Cat, Module, Mux, Signal
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.numeric import IntArray
+from tmesh.core.golden import fixed
+from tmesh.core.isa.opcodes import Opcode
+from tmesh.core.numeric import BoolArray, IntArray
 from tmesh_hw.blocks import Queue
 from tmesh_hw.engine.spectra_port import SpectraPort
-from tmesh_hw.matrix import EntrywisePartialTrace
+from tmesh_hw.matrix import EntrywiseKronecker, EntrywisePartialTrace
 from tmesh_hw.matrix.entrywise_mac import ORDER, UPPER
+from tmesh_hw.matrix.operand_reader import OperandReader
 from tmesh_hw.numbers import matrix
+
+
+class WholeKronecker(wiring.Component):
+    """A wrapper that collects the entries of an `EntrywiseKronecker`, one product at a time.
+
+    An `OperandReader` counts the block's beats, as in an engine.
+
+    Members
+    -------
+    i: stream of ``{a: 2×2 Complex(f+2), b: 2×2 Complex(f+2), fine: 1}``
+    o: stream of ``{k: 4×4 Complex(f+2), saturated: 1}``
+    """
+
+    latency = EntrywiseKronecker.latency + 1
+
+    def __init__(self, *, f: int, loads: int) -> None:
+        self.f, self._loads = f, loads
+        self.interval = 1 + 16 // loads + self.latency
+        operands = data.StructLayout({"a": matrix(2, f + 2), "b": matrix(2, f + 2), "fine": 1})
+        result = data.StructLayout({"k": matrix(4, f + 2), "saturated": 1})
+        super().__init__({"i": In(stream.Signature(operands)), "o": Out(stream.Signature(result))})
+
+    def model(self, a: IntArray, b: IntArray, fine: bool) -> tuple[IntArray, BoolArray]:
+        """Return the products a ⊗ b and their overflow flags, as the hardware does."""
+        return fixed.kron(a, b, self.f, fine)
+
+    def elaborate(self, platform: Any) -> Module:
+        m = Module()
+        m.submodules.reader = reader = OperandReader(f=self.f, loads=self._loads, inline=False)
+        i, o, command, entries = self.i.payload, self.o.payload, reader.i.payload, reader.x
+        columns, busy = Signal.like(o.k), Signal()
+        beat = Signal(range(16 // self._loads))
+        m.d.comb += [
+            command.opcode.eq(Mux(i.fine, Opcode.EVOLVE, Opcode.KRON)),
+            *(command.x[p][q].eq(i.a[p][q]) for p, q in np.ndindex(2, 2)),
+            *(command.x[2 + p][2 + q].eq(i.b[p][q]) for p, q in np.ndindex(2, 2)),
+            reader.i.valid.eq(self.i.valid),
+            reader.room.eq(~busy),
+            self.i.ready.eq(reader.i.ready),
+            *(o.k[p][q].eq(columns[q][p]) for p, q in np.ndindex(4, 4)),
+        ]
+        with m.If(reader.begin.valid):
+            m.d.sync += [busy.eq(1), o.saturated.eq(0)]
+        with m.If(entries.valid):
+            m.d.sync += [
+                columns.eq(Cat(columns, entries.x)[len(entries.x.as_value()) :]),
+                o.saturated.eq(o.saturated | entries.saturated),
+                beat.eq(beat + 1),
+                self.o.valid.eq(beat.all()),
+            ]
+        with m.If(self.o.valid & self.o.ready):
+            m.d.sync += [self.o.valid.eq(0), busy.eq(0)]
+        return m
 
 
 class WholeTraces(wiring.Component):

@@ -1,7 +1,8 @@
 """Test packets for the engine: valid ones with many data hazards, and each kind of invalid one."""
 
+import itertools
 import random
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 import numpy as np
 import numpy.typing as npt
@@ -289,14 +290,46 @@ def sections(config: CoreConfig, rng: np.random.Generator, count: int) -> tuple[
     `count` sets the size: all tests together draw about `count` bundles. There are four tests for a
     `count` below 400, and more for a larger one.
     """
+    section_count = 4 * max(1, count // 200)
+    drawn = (
+        _draw_section(config, rng, max(3, count // section_count)) for _ in range(section_count)
+    )
+    return _answer_packets(config, itertools.chain.from_iterable(drawn))
+
+
+def draw_matrix_sections(
+    config: CoreConfig, rng: np.random.Generator, opcodes: IntArray, bodies: IntArray
+) -> tuple[IntArray, IntArray]:
+    """Generate test vectors like `sections`, for an engine of matrix commands alone.
+
+    `opcodes` (sections, commands) and `bodies` (sections, commands, 64) are the MATRIX commands.
+    Each section shuffles them among all kinds of bad packets, which must be refused in order.
+    """
+    flow = []
+    for codes, operands in zip(opcodes, bodies, strict=True):
+        requests = [
+            *((Command.MATRIX, code, body) for code, body in zip(codes, operands, strict=True)),
+            *((Command.IDENTIFY, part, ()) for part in range(PARTS)),
+            *list_refused(config),
+            (0x7F, 0, operands[0]),
+        ]
+        mixed = [packet(config, *each, tag=int(rng.integers(1 << 16))) for each in requests]
+        mixed.append(packet(config, Command.MATRIX, 0, operands[0], version=packets.VERSION + 1))
+        mixed.append(packet(config, Command.MATRIX, 0)[:1])
+        flow.append(packet(config, Command.RESET, 0))
+        flow += [mixed[n] for n in rng.permutation(len(mixed))]
+        flow.append(packet(config, Command.COUNTER, Counter.SATURATIONS))
+    return _answer_packets(config, flow)
+
+
+def _answer_packets(config: CoreConfig, commands: Iterable[Words]) -> tuple[IntArray, IntArray]:
+    """Return the words of `commands`, and of the model's replies, each with a column `last`."""
     model = EngineModel(config, DIGEST)
     sent: list[IntArray] = []
     expected: list[IntArray] = []
-    section_count = 4 * max(1, count // 200)
-    for _ in range(section_count):
-        for words in _draw_section(config, rng, max(3, count // section_count)):
-            for into, flow in ((sent, words), (expected, model.execute(words))):
-                last = np.zeros((len(flow), 1), dtype=np.int64)
-                last[-1] = 1
-                into.append(np.concatenate([flow.astype(np.int64), last], axis=1))
+    for words in commands:
+        for into, flow in ((sent, words), (expected, model.execute(words))):
+            last = np.zeros((len(flow), 1), dtype=np.int64)
+            last[-1] = 1
+            into.append(np.concatenate([flow.astype(np.int64), last], axis=1))
     return np.concatenate(sent), np.concatenate(expected)

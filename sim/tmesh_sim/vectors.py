@@ -13,7 +13,7 @@ from typing import Any
 import numpy as np
 from amaranth.lib import data
 
-from tmesh.core.config import CoreConfig
+from tmesh.core.config import CONFIGS, CoreConfig
 from tmesh.core.golden import align, fixed, jacobi, reference
 from tmesh.core.isa.opcodes import SPECTRAL, Opcode
 from tmesh.core.numeric import ComplexArray, FloatArray, IntArray, Q
@@ -49,8 +49,8 @@ from tmesh_hw.matrix import (
 from tmesh_hw.numbers import matrix
 from tmesh_hw.relax import RelaxUnit
 from tmesh_sim import geometry_packets, relax_packets, relax_vectors, spectra_packets
-from tmesh_sim.bench_adapters import EchoedSpectra, WholeTraces
-from tmesh_sim.engine_packets import DIGEST, engine_config, sections
+from tmesh_sim.bench_adapters import EchoedSpectra, WholeKronecker, WholeTraces
+from tmesh_sim.engine_packets import DIGEST, draw_matrix_sections, engine_config, sections
 from tmesh_sim.payload_rows import rows
 from tmesh_sim.relax_adapters import MailedQueue, PatientPipeline
 from tmesh_sim.sweep_commands import draw_rows, sweep_config
@@ -68,15 +68,25 @@ def build(name: str, f: int, lanes: int) -> Any:
     geometry = geometry_packets.geometry_config(f) if name.endswith("geometry") else CoreConfig()
     sizes: dict[str, Any] = {"agents": geometry_packets.AGENTS, "links": geometry_packets.LINKS}
 
-    def solver(n: int, vectors: bool) -> HermitianJacobi:
+    # In Q(2,16) it is the board's engine. The narrow one has the eigensolver of arithmetic 2.
+    tensor = dataclasses.replace(CONFIGS["ulx3s-tensor"], f=f, arithmetic=1 if f == 16 else 2)
+
+    def solver(n: int, vectors: bool, compact: bool = False) -> HermitianJacobi:
         return HermitianJacobi(
-            f=f, n=n, cordics=cordics, iterative=iterative, vectors=vectors, carry=5
+            f=f,
+            n=n,
+            cordics=cordics,
+            iterative=iterative,
+            vectors=vectors,
+            carry=5,
+            compact=compact,
         )
 
     blocks: dict[str, Callable[[], Any]] = {
         "complex_multiply": lambda: ComplexMultiply(width=f + 2),
         "rounded_product": lambda: RoundedProduct(f=f),
         "kronecker": lambda: Kronecker(f=f, lanes=lanes),
+        "entrywise_kronecker": lambda: WholeKronecker(f=f, loads=max(1, lanes // 4)),
         "operator_mac": lambda: OperatorMac(f=f, lanes=lanes, carry=5),
         "partial_trace_0": lambda: PartialTrace(width=f + 2, keep=0),
         "partial_trace_1": lambda: PartialTrace(width=f + 2, keep=1),
@@ -87,6 +97,7 @@ def build(name: str, f: int, lanes: int) -> Any:
         "entropy": lambda: Entropy(f=f, n=4, carry=5),
         "jacobi_2": lambda: solver(n=2, vectors=True),
         "jacobi_4": lambda: solver(n=4, vectors=iterative),
+        "compact_jacobi_4": lambda: solver(n=4, vectors=True, compact=True),
         "jacobi_8": lambda: solver(n=8, vectors=False),
         "real_jacobi": lambda: HermitianJacobi(
             f=f,
@@ -122,6 +133,7 @@ def build(name: str, f: int, lanes: int) -> Any:
         "relax_unit": lambda: RelaxUnit(config=relax_packets.relax_config(f, min(lanes, 8))),
         "soc_relax_unit": lambda: RelaxUnit(config=relax_packets.relax_config(f, 8, movers=2)),
         "relax_geometry": lambda: Engine(config=relax_packets.relax_config(f, 2), digest=DIGEST),
+        "tensor_engine": lambda: Engine(config=tensor, digest=DIGEST),
         "engine": lambda: Engine(config=engine_config(f, lanes), digest=DIGEST),
         "microcoded_engine": lambda: MicrocodedEngine(
             config=dataclasses.replace(engine_config(f, lanes), microcoded=True), digest=DIGEST
@@ -141,6 +153,7 @@ BLOCKS = {
     "complex_multiply": False,
     "rounded_product": False,
     "kronecker": True,
+    "entrywise_kronecker": True,
     "operator_mac": True,
     "partial_trace_0": False,
     "partial_trace_1": False,
@@ -151,6 +164,7 @@ BLOCKS = {
     "entropy": False,
     "jacobi_2": True,
     "jacobi_4": True,
+    "compact_jacobi_4": False,
     "real_jacobi": True,
     "gossip": True,
     "core": True,
@@ -176,6 +190,7 @@ BLOCKS = {
     "relax_geometry": False,
     "soc_align": False,
     "soc_relax_unit": False,
+    "tensor_engine": False,
     "engine": True,
     "microcoded_engine": False,
 }
@@ -217,11 +232,11 @@ def share(name: str, dut: Any) -> int:
     """
     if name == "jacobi_8":
         return 20
-    if name in ("jacobi_4", "real_jacobi") and dut.iterative:
+    if name in ("jacobi_4", "compact_jacobi_4", "real_jacobi") and dut.iterative:
         return 20
     if name in ("real_jacobi", "folded_align"):
         return 4
-    return 8 if name == "core" and dut.config.iterative else 1
+    return 8 if name in ("core", "tensor_engine") and dut.config.iterative else 1
 
 
 def integers(rng: np.random.Generator, shape: tuple[int, ...], width: int) -> IntArray:
@@ -432,7 +447,7 @@ def _rounded_product(dut: RoundedProduct, rng: np.random.Generator, n: int) -> V
     return rows(a, b, fine), rows(p, np.where(fine == 1, s1, s0))
 
 
-def _kronecker(dut: Kronecker, rng: np.random.Generator, n: int) -> Vectors:
+def _kronecker(dut: Kronecker | WholeKronecker, rng: np.random.Generator, n: int) -> Vectors:
     a, b = (integers(rng, (n, 2, 2, 2), dut.f + 2) for _ in range(2))
     physical = rng.random(n) < 0.5
     a[physical] = states(rng, int(physical.sum()), dut.f)
@@ -588,15 +603,9 @@ def _real_jacobi(dut: HermitianJacobi, rng: np.random.Generator, count: int) -> 
     return rows(x, small, wanted, carry), rows(*results, saturated, carry)
 
 
-def _commands(
-    dut: Core | TwoBodyDatapath, rng: np.random.Generator, n: int, opcode: IntArray
-) -> tuple[IntArray, IntArray, fixed.Reply]:
-    """Draw `n` random matrix commands to test the block `dut`, one for each entry of `opcode`.
-
-    Returns the commands' 4×4 operators U, their 4×4 operands X, and the replies that the block's
-    integer model gives.
-    """
-    f = dut.config.f
+def _draw_operands(rng: np.random.Generator, f: int, opcode: IntArray) -> Vectors:
+    """Draw a 4×4 operator U and a 4×4 operand X for each entry of `opcode`."""
+    n = len(opcode)
     # Some operators and states are too large, so one result or another leaves its format.
     scale = np.where(rng.random((2, n)) < 0.2, rng.uniform(1, 1.9, (2, n)), 1)[
         ..., None, None, None
@@ -614,6 +623,14 @@ def _commands(
     x[wild] = fixed.block_diagonal(*factors)[wild]
     spectral = np.isin(opcode, list(SPECTRAL))
     x[spectral] = _mixture(rng, n, 4, f)[spectral]
+    return u, x
+
+
+def _commands(
+    dut: Core | TwoBodyDatapath, rng: np.random.Generator, opcode: IntArray
+) -> tuple[IntArray, IntArray, fixed.Reply]:
+    """Draw a command for each entry of `opcode`. Return U, X and the replies of `dut`'s model."""
+    u, x = _draw_operands(rng, dut.config.f, opcode)
     replies = [dut.model(Opcode(code), u[k], x[k]) for k, code in enumerate(opcode.tolist())]
     names = [field.name for field in dataclasses.fields(fixed.Reply)]
     merged = {name: np.stack([getattr(reply, name) for reply in replies]) for name in names}
@@ -622,14 +639,14 @@ def _commands(
 
 def _gossip(dut: TwoBodyDatapath, rng: np.random.Generator, n: int) -> Vectors:
     opcode = rng.choice([*(set(Opcode) - SPECTRAL), Opcode.EVOLVE, Opcode.EVOLVE], n)
-    u, x, r = _commands(dut, rng, n, opcode)
+    u, x, r = _commands(dut, rng, opcode)
     return rows(opcode, u, x), rows(r.y, r.weight, r.saturated, r.vanished)
 
 
 def _core(dut: Core, rng: np.random.Generator, n: int) -> Vectors:
     known = [code for code in Opcode if dut.config.eigenvectors or "VECTORS" not in code.name]
     opcode = rng.choice(known, n)
-    u, x, r = _commands(dut, rng, n, opcode)
+    u, x, r = _commands(dut, rng, opcode)
     replies = (r.y, r.weight, r.values, r.entropy, r.saturated, r.vanished)
     return rows(opcode, u, x), rows(*replies)
 
@@ -747,6 +764,15 @@ def _engine(dut: Engine | MicrocodedEngine, rng: np.random.Generator, n: int) ->
     return sections(dut.config, rng, n)
 
 
+def _tensor_engine(dut: Engine, rng: np.random.Generator, n: int) -> Vectors:
+    # The eigensolver takes a hundred times as long as the other blocks, and so gets fewer commands.
+    fast = sorted(set(Opcode) - SPECTRAL)
+    opcodes = np.tile([*Opcode, *fast, *fast, *fast], (4, 1 + n // 50))
+    u, x = _draw_operands(rng, dut.config.f, opcodes.ravel())
+    bodies = rows(u, x).reshape(*opcodes.shape, -1)
+    return draw_matrix_sections(dut.config, rng, opcodes, bodies)
+
+
 def _relax_pipeline(name: str, dut: PatientPipeline, rng: np.random.Generator, n: int) -> Vectors:
     return relax_vectors.draw_vectors(name, rng, n)
 
@@ -755,6 +781,7 @@ _VECTORS: dict[str, Callable[[Any, np.random.Generator, int], Vectors]] = {
     "complex_multiply": _complex_multiply,
     "rounded_product": _rounded_product,
     "kronecker": _kronecker,
+    "entrywise_kronecker": _kronecker,
     "operator_mac": _operator_mac,
     "partial_trace": _partial_trace,
     "partial_traces": _partial_traces,
@@ -763,6 +790,7 @@ _VECTORS: dict[str, Callable[[Any, np.random.Generator, int], Vectors]] = {
     "cordic": _cordic,
     "entropy": _entropy,
     "jacobi": _jacobi,
+    "compact_jacobi": _jacobi,
     "real_jacobi": _real_jacobi,
     "gossip": _gossip,
     "core": _core,
@@ -783,6 +811,7 @@ _VECTORS: dict[str, Callable[[Any, np.random.Generator, int], Vectors]] = {
     **{name: functools.partial(_relax_pipeline, name) for name in relax_vectors.PIPELINES},
     "relax_unit": lambda dut, rng, n: relax_packets.draw_unit_rows(dut.config, rng, n),
     "relax_geometry": lambda dut, rng, n: relax_packets.draw_engine_rows(dut.config, rng),
+    "tensor_engine": _tensor_engine,
     "engine": _engine,
     "microcoded_engine": _engine,
 }

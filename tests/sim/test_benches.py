@@ -22,9 +22,14 @@ QUICK = ("soc_relax_unit", "jacobi_2")
 CHECKED = ("kronecker", "operator_mac", "partial_trace_0", "partial_trace_1", "jacobi_4")
 CHECKED += ("real_jacobi", "geometry", "ip", "spectra_port", "soc_align")
 CHECKED += ("registration_ip", "gossip_ip", "relax_ip", "relax_unit", "soc_ip")
+CHECKED += ("entrywise_kronecker", "tensor_engine")
 
 #: Each block once, but the whole core. `tmesh check sim` runs all benches.
-SOME = [case for case in BENCHES if case[1:] == (14, 1) and case[0] != "core"]
+SOME = [
+    (name, f, lanes)
+    for name, f, lanes in BENCHES
+    if (f, lanes) == (16 if name == "tensor_engine" else 14, 1) and name != "core"
+]
 
 
 @pytest.mark.long_cases(name=[name for name, *_ in SOME if name not in QUICK + CHECKED])
@@ -35,7 +40,11 @@ def test_bench(name: str, f: int, lanes: int, tmp_path: Path) -> None:
 
 
 def test_a_word_selects_benches() -> None:
-    assert {name for name, *_ in runner.select_benches("jacobi_")} == {"jacobi_2", "jacobi_4"}
+    assert {name for name, *_ in runner.select_benches("jacobi_")} == {
+        "jacobi_2",
+        "jacobi_4",
+        "compact_jacobi_4",
+    }
     assert runner.select_benches("") == [*BENCHES, runner.ETHERNET]
 
 

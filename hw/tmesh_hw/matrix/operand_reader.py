@@ -1,6 +1,5 @@
 """The first stage of `TwoBodyDatapath`: it turns a command into three matrices to multiply."""
 
-from collections.abc import Iterable
 from typing import Any
 
 from amaranth import Array, C, Cat, Module, Mux, Signal, Value
@@ -9,7 +8,8 @@ from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.isa.opcodes import OPCODE_BITS, Opcode
-from tmesh_hw.blocks import RoundedProduct
+from tmesh_hw.matrix.entries import choose_entry, list_entries
+from tmesh_hw.matrix.entrywise_kronecker import EntrywiseKronecker, add_kronecker
 from tmesh_hw.numbers import Complex, matrix
 
 #: The last operation on a result: `joint` rounds the matrix, and `traces` its partial traces.
@@ -38,10 +38,14 @@ class OperandReader(wiring.Component):
         CONJUGATE       U      X       U
         PARTIAL_TRACE   I      X       I
 
+    An `EntrywiseKronecker` computes the operand x.
+
     Parameters
     ----------
     f: fraction bits of Q(2, f).
     loads: the entries of each operand that are output per cycle: 1, 2 or 4.
+    inline: put the logic of `EntrywiseKronecker` into this module. Released circuits need that,
+       since a digest of their text names their exports and steers their placement.
 
     Members
     -------
@@ -54,8 +58,8 @@ class OperandReader(wiring.Component):
     x: the output of the operand ``x``, column by column
     """
 
-    def __init__(self, *, f: int, loads: int) -> None:
-        self.f, self.loads = f, loads
+    def __init__(self, *, f: int, loads: int, inline: bool = True) -> None:
+        self.f, self.loads, self._inline = f, loads, inline
         entries = data.ArrayLayout(Complex(f + 2), loads)
         super().__init__(
             {
@@ -93,7 +97,7 @@ class OperandReader(wiring.Component):
             self.i.ready.eq(last),
             next_beat.eq(Mux(busy, beat + 1, 0)),
         ]
-        chosen = Signal(2)  # whether `_choose` began one cycle ago, and two cycles ago
+        chosen = Signal(2)  # whether `choose_entry` began one cycle ago, and two cycles ago
         m.d.sync += [
             busy.eq(self.begin.valid | (busy & ~last)),
             beat.eq(next_beat),
@@ -105,16 +109,19 @@ class OperandReader(wiring.Component):
         self._add_operators(m, beat, beat_of_x, is_square, no_operator)
         # The product of a result that is only rounded has the format of a command's matrices.
         fine = ~(is_one_of(Opcode.KRON, Opcode.JOINT) | whole_x)
-        self._add_products(m, next_beat, whole_x, is_square, fine, chosen[0])
+        x, mode = self.i.payload.x, (fine, is_square, whole_x)
+        if self._inline:
+            add_kronecker(m, x, next_beat, mode, chosen[0], self.x)
+            return m
+        m.submodules.kronecker = kronecker = EntrywiseKronecker(f=self.f, loads=self.loads)
+        m.d.comb += [
+            kronecker.x.eq(x),
+            kronecker.mode.eq(Cat(mode)),
+            kronecker.next_beat.eq(next_beat),
+            kronecker.reads.eq(busy),
+            self.x.eq(kronecker.o),
+        ]
         return m
-
-    def _rows(self, place: int) -> list[tuple[int, int]]:
-        """Return the (row, column) of each matrix entry that passes through port number `place`.
-
-        A 4×4 matrix is sent row by row through `loads` parallel ports, so the list has one entry
-        per cycle.
-        """
-        return [divmod(n, 4) for n in range(place, 16, self.loads)]
 
     def _add_operators(
         self,
@@ -142,7 +149,7 @@ class OperandReader(wiring.Component):
             kind_later.eq(kind),
         ]
         for e in range(self.loads):
-            rows = self._rows(e)
+            rows = list_entries(e, self.loads)
             entry, of_a, left, right = (
                 Signal(Complex(f + 2), name=f"{name}{e}", reset_less=True)
                 for name in ("entry", "of_a", "left", "right")
@@ -153,8 +160,10 @@ class OperandReader(wiring.Component):
             m.d.sync += [
                 on_diagonal.eq(Cat(Array(int(i == j) for i, j in rows)[beat], on_diagonal)),
                 is_zero.eq(Cat(Array((i ^ j) & 1 for i, j in rows)[beat], is_zero)),
-                entry.as_value().eq(_choose(m, (u[i][j] for i, j in rows), beat)),
-                of_a.as_value().eq(_choose(m, (x[i >> 1][j >> 1] for i, j in rows), beat_of_x)),
+                entry.as_value().eq(choose_entry(m, (u[i][j] for i, j in rows), beat)),
+                of_a.as_value().eq(
+                    choose_entry(m, (x[i >> 1][j >> 1] for i, j in rows), beat_of_x)
+                ),
             ]
             of_identity = Cat(C(0, f), on_diagonal[-1], C(0, f + 3))
             of_a_and_identity = of_a.as_value() & ~is_zero[-1].replicate(2 * f + 4)
@@ -164,72 +173,3 @@ class OperandReader(wiring.Component):
                 right.as_value().eq(Mux(kind_later.square, of_a_and_identity, of_operator)),
             ]
             m.d.comb += [self.operators.left[e].eq(left), self.operators.right[e].eq(right)]
-
-    def _add_products(
-        self,
-        m: Module,
-        next_beat: ValueLike,
-        whole_x: ValueLike,
-        is_square: ValueLike,
-        fine: ValueLike,
-        valid: ValueLike,
-    ) -> None:
-        """Output the middle factor X of the 4×4 matrix product L X R†, column by column.
-
-        Normally, X is a ⊗ b, the Kronecker product of the current command's two 2×2 states. If
-        `is_square` is high, |0⟩⟨0| replaces b. If `whole_x` is high, the command holds X itself.
-
-        If `fine` is high, X is rounded to Q(1, f+1) instead of Q(2, f). `next_beat` is the counter
-        that selects the entries, and `valid` is high when these reach the multipliers.
-        """
-        f, x = self.f, self.i.payload.x
-        fine_now, fine_later, saturated = Signal(), Signal(), []
-        m.d.sync += [fine_now.eq(fine), fine_later.eq(fine_now)]
-        for e in range(self.loads):
-            m.submodules[f"product{e}"] = product = RoundedProduct(f=f)
-            columns = [(i, j) for j, i in self._rows(e)]
-            at_a = Signal(4, name=f"at_a{e}", attrs={"keep": 1})
-            at_b = Signal(2, name=f"at_b{e}", attrs={"keep": 1})
-            is_constant, is_one = Signal(name=f"is_constant{e}"), Signal(name=f"is_one{e}")
-            next_x = Array(4 * i + j for i, j in columns)[next_beat]
-            next_a = Array(4 * (i >> 1) + (j >> 1) for i, j in columns)[next_beat]
-            next_b = Array(2 * (i & 1) + (j & 1) for i, j in columns)[next_beat]
-            m.d.sync += [
-                at_a.eq(Mux(whole_x, next_x, next_a)),
-                at_b.eq(next_b),
-                is_constant.eq(whole_x | is_square),
-                is_one.eq(whole_x | (is_square & (next_b == 0))),
-            ]
-            b = Array(x[2 + i][2 + j].as_value() for i in (0, 1) for j in (0, 1))[at_b]
-            factor = Signal(Complex(f + 2), name=f"factor{e}", reset_less=True)
-            # With `whole_x`, the factor is 1, so the multiplier passes X's entry unchanged.
-            m.d.sync += factor.as_value().eq((b & ~is_constant.replicate(len(b))) | (is_one << f))
-            into = product.i.payload
-            entries = (x[i][j] for i in range(4) for j in range(4))
-            m.d.comb += [
-                into.a.as_value().eq(_choose(m, entries, at_a)),
-                into.b.eq(factor),
-                into.fine.eq(fine_later),
-                product.i.valid.eq(valid),
-                product.o.ready.eq(1),
-                self.x.x[e].eq(product.o.payload.p),
-                self.x.valid.eq(product.o.valid),
-            ]
-            saturated.append(product.o.payload.saturated)
-        m.d.comb += self.x.saturated.eq(Cat(saturated).any())
-
-
-def _choose(m: Module, entries: Iterable[Any], number: Value) -> Value:
-    """Return ``entries[number]`` a cycle later, from two levels of multiplexers."""
-    values = [entry.as_value() for entry in entries]
-    fours = [values[n : n + 4] for n in range(0, len(values), 4)]
-    chosen = [Signal(len(values[0]), name="chosen", reset_less=True) for _ in fours]
-    which = Signal(max(1, (len(fours) - 1).bit_length()), reset_less=True)
-    m.d.sync += [
-        which.eq(number[2:]),
-        *(
-            register.eq(Array(four)[number[:2]])
-            for register, four in zip(chosen, fours, strict=True)
-        ),
-    ]
-    return Array(chosen)[which]

@@ -21,9 +21,10 @@ from tmesh_hw.matrix.result_writer import ResultWriter, result_layout
 class TwoBodyDatapath(wiring.Component):
     """Applies a 4×4 operator U to two qubit states a and b, and returns both new states.
 
-    That is the opcode EVOLVE. It has four stages: the Kronecker product a ⊗ b, multiplication by U
-    and U†, both partial traces, and division by the total trace. Five more opcodes reuse these
-    stages, some of them on a 4×4 operand X::
+    That is the opcode EVOLVE. It has four stages: the Kronecker product a ⊗ b
+    (`EntrywiseKronecker`, inside `OperandReader`), multiplication by U and U† (`EntrywiseMac`),
+    both partial traces (`EntrywisePartialTrace`), and division by the total trace (`Normalise`).
+    Five more opcodes reuse these stages, some of them on a 4×4 operand X::
 
         SQUARE         a² / Tr a²
         KRON           a ⊗ b
@@ -106,7 +107,9 @@ class TwoBodyDatapath(wiring.Component):
         m = Module()
         f, mac, normalise = self.config.f, self._mac, self._normalise
         m.submodules.mac, m.submodules.normalise = mac, normalise
-        m.submodules.reader = reader = OperandReader(f=f, loads=mac.loads)
+        m.submodules.reader = reader = OperandReader(
+            f=f, loads=mac.loads, inline=not self.config.matrix_engine
+        )
         m.submodules.traces = traces = EntrywisePartialTrace(width=2 * f + 7, units=mac.units)
         m.submodules.writer = writer = ResultWriter(mac=mac, traces=traces, normalise=normalise)
         m.submodules.reply = reply = StreamRegister(self.o.payload.shape())

@@ -231,7 +231,7 @@ def select_benches(text: str) -> list[tuple[str, int, int]]:
     """List the benches whose name contains `text`. Raises `InvalidInput` if there is none."""
     if selected := [bench for bench in [*BENCHES, ETHERNET] if text in bench[0]]:
         return selected
-    raise InvalidInput(f"--only: no bench's name contains {text!r}; try relax, jacobi or ethernet")
+    raise InvalidInput(f"--only: no bench's name contains {text!r}; try relax, tensor or jacobi")
 
 
 def report(only: str = "") -> int:
