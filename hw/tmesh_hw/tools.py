@@ -1,5 +1,6 @@
 """The programs that build bitstreams: where they are, and their versions."""
 
+import fcntl
 import os
 import subprocess
 import sys
@@ -28,6 +29,20 @@ def tool(name: str) -> list[str]:
     if name == "yosys":
         return [sys.executable, "-m", "tmesh_hw.yosys"]
     return [str(Path(sys.executable).with_name(f"yowasp-{name}"))]
+
+
+def prepare_tool(name: str) -> None:
+    """Let the wheel of the FPGA tool `name` compile its WebAssembly, in one process at a time.
+
+    A wheel writes that machine code to its cache without a lock. A second build could overwrite the
+    file while the first one runs it.
+    """
+    variable, wheel = TOOLS[name]
+    if wheel.startswith("yowasp") and not os.environ.get(variable):
+        (program,) = tool(name)
+        with Path(program).open("rb") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            subprocess.run([program, "--help"], capture_output=True)
 
 
 def tool_version(name: str) -> str:

@@ -4,6 +4,7 @@ A finished build is reused until the circuit, the build options or the tools cha
 """
 
 import dataclasses
+import fcntl
 import hashlib
 import json
 import os
@@ -20,7 +21,7 @@ from tmesh.support.errors import ToolError
 from tmesh_hw import yosys
 from tmesh_hw.boards.board import Board, BoardTop
 from tmesh_hw.ethernet.udp_core import RGMII_CLOCK
-from tmesh_hw.tools import tool, tool_version
+from tmesh_hw.tools import prepare_tool, tool, tool_version
 from tmesh_hw.vendor import Vendor
 from tmesh_hw.vendor.ecp5 import floorplan, strips
 
@@ -88,7 +89,7 @@ def _plan(board: Board, digest: int) -> BuildPlan:
 def build(board: Board, root: Path) -> Bitstream:
     """Build the bitstream of `board`, or return it from the cache below `root`.
 
-    Raises `ToolError` with a tool's last lines when it fails.
+    Several builds may run at once. Raises `ToolError` with a tool's last lines when it fails.
     """
     build_plan, digest = plan(board)
     commands: list[list[str]] = json.loads(build_plan.files["build_top.json"])["commands"]
@@ -103,14 +104,17 @@ def build(board: Board, root: Path) -> Bitstream:
         key.update(repr(board.strips()).encode() + Path(strips.__file__).read_bytes())
     folder = root / board.name / key.hexdigest()[:16]
     done = folder / "done"
-    if not done.exists():
-        shutil.rmtree(folder, ignore_errors=True)
-        build_plan.extract(folder)
-        for command in commands:
-            _run(command, folder)
-            if board.pins and command[0] == "yosys":
-                _place_macros(board, folder / "top.json", board.pins)
-        done.touch()
+    folder.parent.mkdir(parents=True, exist_ok=True)
+    with folder.with_suffix(".lock").open("wb") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if not done.exists():
+            shutil.rmtree(folder, ignore_errors=True)
+            build_plan.extract(folder)
+            for command in commands:
+                _run(command, folder)
+                if board.pins and command[0] == "yosys":
+                    _place_macros(board, folder / "top.json", board.pins)
+            done.touch()
     file = next(path for path in (folder / "top.bin", folder / "top.bit") if path.exists())
     report = read_report(folder / "report.json", board.vendor)
     check_untimed(board, report)
@@ -192,6 +196,7 @@ def read_report(path: Path, family: Vendor) -> RoutingReport:
 
 def _run(command: list[str], folder: Path) -> None:
     environment = os.environ | {"PYTHONHASHSEED": "0"}
+    prepare_tool(command[0])
     words = [*tool(command[0]), *command[1:]]
     try:
         done = subprocess.run(

@@ -4,6 +4,7 @@ import dataclasses
 import functools
 import json
 import re
+from concurrent.futures import ThreadPoolExecutor
 from importlib.util import find_spec
 from pathlib import Path
 from typing import Any, get_type_hints
@@ -342,6 +343,25 @@ def test_a_build_is_kept_by_plan_and_tools(tmp_path: Path, monkeypatch: pytest.M
     moved, again = made(pins=(0, 0))
     assert moved not in (first, other, newer)
     assert again == tools
+
+
+#: Like a wheel of YoWASP, it fills a cache at its first use, without a lock.
+WHEEL = """#!/bin/sh
+[ -e {0}/cache ] || {{ echo compiled >> {0}/log; sleep 0.2; touch {0}/cache; }}
+"""
+
+
+def test_builds_side_by_side_fill_the_cache_of_a_tool_once(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    wheel = tmp_path / "yowasp-ecppack"
+    wheel.write_text(WHEEL.format(tmp_path), encoding="utf-8")
+    wheel.chmod(0o755)
+    monkeypatch.delenv("ECPPACK", raising=False)
+    monkeypatch.setattr("sys.executable", str(tmp_path / "python"))
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(build._run, [["ecppack"]] * 3, [tmp_path] * 3))
+    assert (tmp_path / "log").read_text(encoding="utf-8") == "compiled\n"
 
 
 def test_a_tool_that_does_not_end_is_given_up(

@@ -1,4 +1,4 @@
-"""The small board for trails goes through the synthesis of `make bitstream`, without routing."""
+"""The two boards of `make bitstream` go through its synthesis, without routing."""
 
 import collections
 import json
@@ -12,10 +12,11 @@ from tmesh_hw.tools import tool
 
 
 @pytest.mark.long  # `make synthesis` runs it in CI
-def test_the_ulx3s_25f_has_room_for_its_whole_design(tmp_path: Path) -> None:
+@pytest.mark.parametrize("name", ["ulx3s-tensor", "ulx3s-25f-trail"])
+def test_the_ulx3s_25f_has_room_for_its_whole_design(name: str, tmp_path: Path) -> None:
     """An LFE5U-25F has 24,288 LUTs and as many flip-flops, 28 multipliers and 56 block RAMs."""
     pytest.importorskip("amaranth_boards", reason="`make fpga` installs the boards")
-    plan, _ = build.plan(BOARDS["ulx3s-25f-trail"])
+    plan, _ = build.plan(BOARDS[name])
     plan.extract(tmp_path)
     yosys, *arguments = json.loads(plan.files["build_top.json"])["commands"][0]
     subprocess.run([*tool(yosys), *arguments], cwd=tmp_path, check=True)
