@@ -124,3 +124,8 @@ def test_a_component_that_cannot_wait_is_refused() -> None:
 def test_every_configuration_is_among_the_exports() -> None:
     """``make exports`` leaves none out."""
     assert {*CONFIGS} <= {name for name, _ in exports()}
+
+
+def test_the_datapath_keeps_the_module_name_of_release_0_5_0() -> None:
+    """Users' designs instantiate this name, which has a digest of the circuit's text."""
+    assert "module tmesh_two_body_datapath_8b607dd3(" in verilog(block("datapath"))
