@@ -51,7 +51,6 @@ def test_a_fault_in_the_gateware_of_any_block_changes_the_certified_value(
     for number, block in enumerate(FAULTS):
         switch_faults(core, 1 << number)
         result = tmesh.run(GOSSIP, core)
-        print(block, result.certificates[0].verdict == right, result.answers[0].right)
         assert result.certificates[0].verdict.digest != right.digest, block
     switch_faults(core, 0)
     assert tmesh.run(GOSSIP, core).certificates[0].verdict == right
