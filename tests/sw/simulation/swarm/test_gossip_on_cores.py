@@ -16,7 +16,7 @@ from tmesh_hw.eigen.solver import HermitianJacobi
 from tmesh_hw.matrix import EntrywiseKronecker, EntrywiseMac, EntrywisePartialTrace
 from tmesh_sim.board import SimulatedBoard
 
-GOSSIP = Scenario.find("/work/shared/cases/core/five.toml").varied(config="ulx3s-tensor")
+GOSSIP = Scenario.find("gossip")
 
 #: One output bit of each block is stuck at 1. It has the weight 2⁻⁸ in a real part, and in the
 #: eigensolver it lies in the last eigenvector. The entropy is only compared with a limit, so its
