@@ -1,7 +1,8 @@
 """`make arm`: checks that an emulated ARM processor computes the same digests as this one.
 
 It needs Debian's apt, and the package qemu-user. It unpacks an
-arm64 Python and its wheels in build/aarch64, without root. With `--kernel`, it checks only RELAX.
+arm64 Python and its wheels in build/aarch64, without root. With `--kernel`, it checks only RELAX
+and the matrix operations.
 """
 
 import dataclasses
@@ -19,8 +20,9 @@ from pathlib import Path
 
 import numpy as np
 
-from tmesh import Drift, open_device
+from tmesh import Drift, density, open_device
 from tmesh.core.config import ARITHMETICS, CoreConfig
+from tmesh.core.devices.model import DATAPATH, GoldenDevice, ModelDevice
 from tmesh.core.golden.relax import relax as golden_relax
 from tmesh.core.tuned.relax import relax as tuned_relax
 from tmesh.fusion import collapse, encode_evidence
@@ -165,6 +167,24 @@ def hash_relaxations(*, tuned: bool) -> dict[str, str]:
     return digests
 
 
+def hash_matrix_operations(device: GoldenDevice) -> dict[str, str]:
+    """Return digests of the datapath's commands on any integers, and of its calls on states."""
+    rng, f = np.random.default_rng(0), device.config.f
+    u, x = rng.integers(-2 << f, 2 << f, (2, 999, 4, 4, 2)) >> rng.integers(6, size=(999, 1, 1, 1))
+    results = {code.name: vars(device.run_command(code, u, x)).values() for code in DATAPATH}
+    # These operands are exact in float64, and so the same on both sides.
+    a, b = density(rng.integers(-1 << 19, 1 << 19, (2, 999, 3)) / 2**20)
+    operator, joint = (np.eye(4) + 1j * np.eye(4)[[0, 2, 1, 3]]) * 0.7, device.kron(a, b)
+    results["matrices"] = [
+        *device.evolve(operator, a, b, weight=True),
+        device.partial_trace(device.conjugate(operator, joint)),
+    ]
+    return {
+        name: hashlib.sha256(b"".join(array.tobytes() for array in arrays)).hexdigest()
+        for name, arrays in results.items()
+    }
+
+
 def compare_processors(*, kernel_only: bool) -> int:
     """Print each digest with its verdict, and return the exit status."""
     if missing := [tool for tool in (EMULATOR[0], "apt-get") if not shutil.which(tool)]:
@@ -178,6 +198,7 @@ def compare_processors(*, kernel_only: bool) -> int:
         missions["mission"] = encode_mission(anchored=False)
         missions["anchored mission"] = encode_mission(anchored=True)
     ours = hash_relaxations(tuned=False) | compute_digests(cases) | track_missions(missions)
+    ours |= hash_matrix_operations(GoldenDevice())
     folders = f"{ROOT / 'sw'}:{ROOT / 'sim'}:{BUILD / 'wheels'}"
     paths = {"PYTHONPATH": folders, "TMESH_CACHE": str(BUILD / "cache")}
     answer = subprocess.check_output(
@@ -198,4 +219,5 @@ if __name__ == "__main__":
         sys.exit(compare_processors(kernel_only=sys.argv[1:] == ["--kernel"]))
     cases, missions = json.load(sys.stdin)
     digests = hash_relaxations(tuned=True) | compute_digests(cases) | track_missions(missions)
+    digests |= hash_matrix_operations(ModelDevice())
     json.dump([platform.machine(), digests], sys.stdout)

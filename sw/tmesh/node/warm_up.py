@@ -96,6 +96,7 @@ def _compile(config: CoreConfig) -> None:
     log.info("loading the compiled fusion; a machine's first start compiles it")
     with _let_one_lead():
         _check_kernels("map")
+        _check_frame_kernels()
         for name in ("direction", "attitude", "frames", "map", "anchored map"):
             _check_sample(name, config)
 
@@ -112,6 +113,18 @@ def _check_kernels(kind: str) -> None:
     for check in list_checks(golden.config):
         devices = [golden, ThreadedDevice(golden.config)] if check.name == "RELAX" else [golden]
         if not all(check.run(device).is_right for device in devices):
+            raise _blame_compiler(check.name)
+
+
+def _check_frame_kernels() -> None:
+    """Compare the commands that only a large swarm's frames run in compiled code."""
+    from tmesh.core.devices.model import FEW_MATRICES, GoldenDevice
+    from tmesh.core.devices.self_test import list_checks
+
+    golden = GoldenDevice()
+    for check in list_checks(golden.config):
+        is_used = check.name in ("MATRIX KRON", "MATRIX CONJUGATE")
+        if is_used and not check.run(golden, FEW_MATRICES + 1).is_right:
             raise _blame_compiler(check.name)
 
 

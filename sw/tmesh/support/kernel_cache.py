@@ -105,7 +105,8 @@ def _hash_dependencies(function: Callable[..., Any]) -> str:
 
 
 def _list_globals(function: Callable[..., Any]) -> Iterator[object]:
-    """Yield the globals that `function` names, and those of its own package's modules."""
+    """Yield what `function` wraps, the globals that it names, and those of its own modules."""
+    yield getattr(function, "__wrapped__", None)
     names, package = list(_list_names(function.__code__)), function.__module__.partition(".")[0]
     for value in map(function.__globals__.get, names):
         if inspect.ismodule(value) and value.__name__.partition(".")[0] == package:

@@ -59,7 +59,7 @@ def test_a_started_node_needs_no_further_code_for_a_contested_map_or_frames(tmp_
 def test_a_node_waits_a_while_for_another_that_compiles(tmp_path, monkeypatch, leader):
     compiled = threading.Event()
     monkeypatch.setenv("TMESH_CACHE", str(tmp_path))
-    for check in ("_check_kernels", "_check_sample"):
+    for check in ("_check_kernels", "_check_frame_kernels", "_check_sample"):
         monkeypatch.setattr(warm_up, check, lambda *_: compiled.set())
     monkeypatch.setattr(warm_up, "PATIENCE", 0.5 if leader == "hangs" else PATIENCE)
     with ThreadPoolExecutor(1) as thread, (tmp_path / "compile.lock").open("a") as lock:
@@ -140,6 +140,7 @@ def push_one_node(reply, arguments):
     [
         ("core.tuned.align.align", flip_last_bits, "ALIGN"),
         ("core.tuned.compose.compose", flip_last_bits, "COMPOSE"),
+        ("core.tuned.datapath.execute", flip_last_bits, "MATRIX KRON"),
         ("core.tuned.pauli_sweeps.run_sweeps", flip_last_bits, "PAULI_SWEEP"),
         ("core.tuned.spectra.solve", flip_last_bits, "SPECTRA"),
         ("core.tuned.sweeps.run_sweeps", flip_last_bits, "the sample 'frames'"),

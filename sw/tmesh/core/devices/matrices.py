@@ -79,6 +79,12 @@ class MatrixOperations(TensorCore, abc.ABC):
         below 2⁻⁸.
         """
         weighed = checks.flag("weight", weight)
+        first, second, p = self._check_and_evolve(u, a, b)
+        return (first, second, p) if weighed else (first, second)
+
+    def _check_and_evolve(
+        self, u: npt.ArrayLike, a: npt.ArrayLike, b: npt.ArrayLike
+    ) -> tuple[ComplexArray, ComplexArray, FloatArray]:
         operator = operands.contraction("u", u, self._q)
         first = operands.density_matrix("a", a, self._q, 2)
         second = operands.density_matrix("b", b, self._q, 2)
@@ -87,8 +93,6 @@ class MatrixOperations(TensorCore, abc.ABC):
         new_first, new_second = (
             results.states(state, self._q).reshape(*lead, 2, 2) for state in evolved
         )
-        if not weighed:
-            return new_first, new_second
         return new_first, new_second, np.maximum(p, MINIMUM_WEIGHT).reshape(lead)
 
     def interfere(self, a: npt.ArrayLike, b: npt.ArrayLike) -> tuple[ComplexArray, FloatArray]:

@@ -1,0 +1,105 @@
+"""The commands KRON, CONJUGATE, PARTIAL_TRACE and EVOLVE of `golden.fixed`, on raw integers."""
+
+import numpy as np
+
+from tmesh.core.golden import fixed
+from tmesh.core.isa.opcodes import Opcode
+from tmesh.core.numeric import IntArray
+from tmesh.core.tuned import formulas
+from tmesh.core.tuned.formulas import (
+    ZERO,
+    Matrix,
+    block_diagonal,
+    list_parts,
+    narrow,
+    read_matrix,
+    scale,
+)
+from tmesh.core.tuned.helpers import to_plain
+from tmesh.core.tuned.tracing import BatchRow, Real, for_each_row
+from tmesh.support.compiled import compiled
+
+
+def execute(opcode: Opcode, u: IntArray, x: IntArray, f: int) -> fixed.Reply:
+    """Answer a command for the operands `u` and `x`. Both are (m, 4, 4, 2), and within Q(2, f)."""
+    y, notes = np.empty(x.shape, dtype=np.int64), np.empty((len(x), 3), dtype=np.int64)
+    _KERNELS[opcode](2.0**f, *(to_plain(table).reshape(-1, 32) for table in (u, x, y)), notes)
+    weight, saturated, vanished = notes.T
+    values, entropy = np.zeros((len(x), 4), dtype=np.int64), np.zeros_like(weight)
+    return fixed.Reply(y, weight.copy(), values, entropy, saturated != 0, vanished != 0)
+
+
+@for_each_row
+def _kron(one: Real, u: BatchRow, x: BatchRow, y: BatchRow, notes: BatchRow) -> Real:
+    a, b = _read_blocks(x)
+    return _reply(y, notes, *narrow(formulas.kron(scale(a, 1 / one), b), one))
+
+
+@for_each_row
+def _conjugate(one: Real, u: BatchRow, x: BatchRow, y: BatchRow, notes: BatchRow) -> Real:
+    operator = scale(read_matrix(u, 4), 1 / one)
+    return _reply(y, notes, *formulas.conjugate(operator, read_matrix(x, 4), one))
+
+
+@for_each_row
+def _partial_trace(one: Real, u: BatchRow, x: BatchRow, y: BatchRow, notes: BatchRow) -> Real:
+    traces = block_diagonal(*formulas.partial_traces(read_matrix(x, 4)))
+    return _reply(y, notes, *narrow(traces, one))
+
+
+@for_each_row
+def _evolve(one: Real, u: BatchRow, x: BatchRow, y: BatchRow, notes: BatchRow) -> Real:
+    a, b = _read_blocks(x)
+    states, weight, saturated, vanished = formulas.evolve(
+        scale(read_matrix(u, 4), 1 / one), a, b, one
+    )
+    return _reply(y, notes, block_diagonal(*states), saturated, weight, vanished)
+
+
+def _read_blocks(row: BatchRow) -> tuple[Matrix, Matrix]:
+    x = read_matrix(row, 4)
+    return [line[:2] for line in x[:2]], [line[2:] for line in x[2:]]
+
+
+def _reply(
+    y: BatchRow,
+    notes: BatchRow,
+    result: Matrix,
+    saturated: Real,
+    weight: Real = ZERO,
+    vanished: Real = ZERO,
+) -> Real:
+    y.write(list_parts(result))
+    notes.write([weight, saturated, vanished])
+    return saturated
+
+
+# Each command has a kernel of its own, so that a program compiles only those that it uses.
+
+
+@compiled
+def _run_kron(one: float, *tables: IntArray) -> int:
+    return _kron(one, *tables)
+
+
+@compiled
+def _run_conjugate(one: float, *tables: IntArray) -> int:
+    return _conjugate(one, *tables)
+
+
+@compiled
+def _run_partial_trace(one: float, *tables: IntArray) -> int:
+    return _partial_trace(one, *tables)
+
+
+@compiled
+def _run_evolve(one: float, *tables: IntArray) -> int:
+    return _evolve(one, *tables)
+
+
+_KERNELS = {
+    Opcode.KRON: _run_kron,
+    Opcode.CONJUGATE: _run_conjugate,
+    Opcode.PARTIAL_TRACE: _run_partial_trace,
+    Opcode.EVOLVE: _run_evolve,
+}

@@ -1,0 +1,190 @@
+"""The datapath of `tmesh.core.golden.fixed`, as formulas for `tmesh.core.tuned.tracing`.
+
+The numbers are floats, in which all products and sums of the core's integers are exact. States
+count steps of their format, and `one` is 2^f. An operator holds its true values instead, so that a
+product with it counts steps again.
+"""
+
+import functools
+from collections.abc import Callable, Iterable, Sequence
+from typing import NamedTuple
+
+import numpy as np
+
+from tmesh.core.golden.fixed import SLACK
+from tmesh.core.isa.packets import WEIGHT_BITS
+from tmesh.core.tuned.tracing import BatchRow, Real, end_stage
+
+#: A part that is known to be zero. Products with it are left out.
+ZERO = 0.0
+
+
+class ComplexLanes(NamedTuple):
+    """A complex number for each row of a batch."""
+
+    re: Real
+    im: Real = ZERO
+
+
+Matrix = Sequence[Sequence[ComplexLanes]]
+
+
+class NormalisedLanes(NamedTuple):
+    """Two density matrices in Q(2, f), with the other fields of `fixed.Normalised`."""
+
+    states: Sequence[Matrix]
+    weight: Real
+    saturated: Real
+    vanished: Real
+
+
+def build_matrix(n: int, entry: Callable[[int, int], ComplexLanes]) -> Matrix:
+    """Return the n×n matrix that has ``entry(i, j)`` in row i and column j."""
+    return [[entry(i, j) for j in range(n)] for i in range(n)]
+
+
+def read_matrix(row: BatchRow, n: int) -> Matrix:
+    """Read an n×n matrix, in which each real part precedes its imaginary part."""
+    parts = row.read(2 * n * n)
+    return build_matrix(n, lambda i, j: ComplexLanes(*parts[2 * (n * i + j) :][:2]))
+
+
+def list_parts(x: Matrix) -> list[Real]:
+    """List the parts of `x` in the order of `read_matrix`."""
+    return [part for row in x for entry in row for part in entry]
+
+
+def map_parts(function: Callable[[Real], Real], x: Matrix) -> Matrix:
+    """Apply a `function` that keeps zero to all parts of `x`."""
+    return [[ComplexLanes(*(p if p is ZERO else function(p) for p in z)) for z in row] for row in x]
+
+
+def scale(x: Matrix, factor: Real) -> Matrix:
+    """Multiply `x` by a real number."""
+    return map_parts(lambda part: part * factor, x)
+
+
+def block_diagonal(a: Matrix, b: Matrix) -> Matrix:
+    """Return the 4×4 matrix with the diagonal blocks `a` and `b`."""
+    zeros = [ComplexLanes(ZERO)] * 2
+    return [*([*row, *zeros] for row in a), *([*zeros, *row] for row in b)]
+
+
+def negate(part: Real) -> Real:
+    """Return −`part`, and keep the knowledge that it is `ZERO`."""
+    return part if part is ZERO else -part
+
+
+def conjugate_number(z: ComplexLanes) -> ComplexLanes:
+    """Return z*."""
+    return ComplexLanes(z.re, negate(z.im))
+
+
+def dagger(x: Matrix) -> Matrix:
+    """Return X†."""
+    return build_matrix(len(x), lambda i, j: conjugate_number(x[j][i]))
+
+
+def mirror(x: Matrix) -> Matrix:
+    """Return the Hermitian matrix that has the upper triangle and the real diagonal of `x`."""
+    lower = dagger(x)
+    return build_matrix(
+        len(x), lambda i, j: ComplexLanes(x[i][i].re) if i == j else (x if i < j else lower)[i][j]
+    )
+
+
+def add_products(pairs: Iterable[tuple[Real, Real]], total: Real = ZERO) -> Real:
+    """Add the pairs' products to `total` one by one, which suits fused multiply-adds."""
+    for a, b in pairs:
+        if a is not ZERO and b is not ZERO:
+            total = a * b if total is ZERO else a * b + total
+    return total
+
+
+def dot(a: Sequence[ComplexLanes], b: Sequence[ComplexLanes]) -> ComplexLanes:
+    """Return Σ aₖ bₖ."""
+    re = im = ZERO
+    for x, y in zip(a, b, strict=True):
+        re = add_products([(x.re, y.re), (negate(x.im), y.im)], re)
+        im = add_products([(x.im, y.re), (x.re, y.im)], im)
+    return ComplexLanes(re, im)
+
+
+def matmul(a: Matrix, b: Matrix) -> Matrix:
+    """Return A B, unrounded."""
+    return build_matrix(len(a), lambda i, j: dot(a[i], [row[j] for row in b]))
+
+
+def kron(a: Matrix, b: Matrix) -> Matrix:
+    """Return a ⊗ b of 2×2 matrices, unrounded."""
+    return build_matrix(4, lambda i, j: dot([a[i // 2][j // 2]], [b[i % 2][j % 2]]))
+
+
+def partial_traces(x: Matrix) -> list[Matrix]:
+    """Return the reduced matrices of the first and the second qubit, unrounded."""
+
+    def add(a: ComplexLanes, b: ComplexLanes) -> ComplexLanes:
+        return ComplexLanes(a.re + b.re, a.im + b.im)
+
+    first = build_matrix(2, lambda i, j: add(x[2 * i][2 * j], x[2 * i + 1][2 * j + 1]))
+    return [mirror(first), mirror(build_matrix(2, lambda i, j: add(x[i][j], x[i + 2][j + 2])))]
+
+
+def clip(x: Real, low: Real, high: Real) -> Real:
+    """Limit `x` to the range from `low` to `high`."""
+    return np.minimum(np.maximum(x, low), high)
+
+
+def narrow(x: Matrix, one: Real, slack: int = 0) -> tuple[Matrix, Real]:
+    """Round and clip `x` to f + 2 bits. Also tell whether a part lost more than `slack` steps."""
+    rounded, low, high = map_parts(np.rint, x), -2 * one, 2 * one - 1
+    parts = [part for part in list_parts(rounded) if part is not ZERO]
+    least, most = (functools.reduce(choose, parts) for choose in (np.minimum, np.maximum))
+    saturated = (least < low - slack) | (most > high + slack)
+    return map_parts(lambda part: clip(part, low, high), rounded), saturated
+
+
+def operator_mac(u: Matrix, x: Matrix, one: Real) -> tuple[Matrix, Real]:
+    """Return the Hermitian Y = U X U† unrounded, and whether T = U X overflowed."""
+    end_stage(x[0][0].re)
+    t, saturated = narrow(matmul(u, x), one, SLACK)
+    return mirror(matmul(t, dagger(u))), saturated
+
+
+def conjugate(u: Matrix, x: Matrix, one: Real) -> tuple[Matrix, Real]:
+    """Return U X U† in Q(2, f), and its overflow flag."""
+    full, t_flag = operator_mac(u, x, one)
+    y, y_flag = narrow(full, one)
+    return y, t_flag | y_flag
+
+
+def normalise(y: Sequence[Matrix], one: Real) -> NormalisedLanes:
+    """Divide two Hermitian 2×2 matrices in Q(1, f+1) by their common trace."""
+    end_stage(y[0][0][0].re)
+    lsb, p = 1 / one, y[0][0][0].re + y[0][1][1].re
+    least = 2 * one / 2**WEIGHT_BITS
+    bounded, saturated = clip(p, least, 4 * one - lsb), p >= 4 * one
+    # A power of two brings the trace into [1, 2), and `gain` is then `fixed.reciprocal`.
+    power = one * 2.0**-51 / np.spacing(bounded)
+    gain = np.minimum(np.floor(128 * one * one / np.floor(bounded * 8 * power)), 8 * one - 1)
+    power, gain, states = power * (p >= least), gain * (lsb / 16), []
+    end_stage(gain)
+    for (top, across), (_, bottom) in y:
+        numerators = [[ComplexLanes((top.re - bottom.re) * 0.5), across]]
+        [[z, across]], flag = narrow(scale(numerators, power), one, SLACK)
+        upper = np.rint(z.re * gain + one / 2)
+        across = ComplexLanes(np.rint(across.re * gain), np.rint(across.im * gain))
+        states.append(
+            [[ComplexLanes(upper), across], [conjugate_number(across), ComplexLanes(one - upper)]]
+        )
+        saturated = saturated | flag
+    weight = clip(np.rint(p * 0.5), -2 * one, 2 * one - 1)
+    return NormalisedLanes(states, weight, saturated, p < least)
+
+
+def evolve(u: Matrix, a: Matrix, b: Matrix, one: Real) -> NormalisedLanes:
+    """Return both partial traces of U (a ⊗ b) U†, divided by its trace."""
+    k, k_flag = narrow(kron(scale(a, 2 / one), b), one, SLACK)
+    y, t_flag = operator_mac(u, k, one)
+    result = normalise(partial_traces(y), one)
+    return result._replace(saturated=result.saturated | k_flag | t_flag)
