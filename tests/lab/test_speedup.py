@@ -10,7 +10,7 @@ from scipy.spatial.transform import Rotation
 from tmesh import open_device
 from tmesh.cli.main import main
 from tmesh.support.errors import SimulationError
-from tmesh_lab.experiments import peers, speedup, workloads
+from tmesh_lab.experiments import matrix_peers, matrix_speed, peers, speedup, workloads
 from tmesh_lab.experiments.speedup import ADDED, BOARD, CHIP, HOST, OVERLAPPED
 from tmesh_sim.board_time import HostTime, record_call, time_call
 
@@ -95,3 +95,34 @@ def test_the_command_times_board_and_host(tmp_path, monkeypatch, capsys):
         assert added == board + host
     assert result["fallbacks"] == 0
     assert "No real board ran" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize("real", ["float64", "float32"])
+def test_each_form_in_numpy_and_qutip_agree_with_the_float64_device(real):
+    reference = open_device("reference")
+    for operation in matrix_speed.list_operations(matrix_peers.CHUNKS[0] + 7, 0):
+        if operation.method == "eigh":
+            continue
+        expected = np.asarray(getattr(reference, operation.method)(*operation.operands))
+        for (precision, name), form in operation.forms.items():
+            if precision == real:
+                result = form(*operation.operands)
+                assert result.dtype == np.complex128
+                assert abs(result - expected).max() < 100 * np.finfo(real).eps, name
+        firsts = [
+            matrix_peers.to_objects(x.reshape(-1, *x.shape[-2:])[:1]) for x in operation.operands
+        ]
+        [states] = map(operation.in_qutip, *firsts)
+        states = states if isinstance(states, list) else [states]
+        in_qutip = np.squeeze([state.full() for state in states])
+        assert in_qutip == pytest.approx(expected[..., 0, :, :])
+
+
+@pytest.mark.slow
+def test_the_command_times_matrix_operations_and_counts_their_cycles(tmp_path, capsys):
+    path = tmp_path / "out.json"
+    assert main(["measure", "speedup", "--part=matrices", "--matrices=9", f"--json={path}"]) == 0
+    rows = json.loads(path.read_text(encoding="utf-8"))["operations"]
+    # The chip takes one 32-bit number a cycle, and a 4×4 matrix has 32 of them.
+    assert all(row["cycles"] >= 32 and row["model"] > 0 for row in rows)
+    assert "| `partial_trace` |" in capsys.readouterr().out

@@ -10,7 +10,7 @@ import typer
 from tmesh.cli.options import JsonPath, Seed, check_outputs, write_json
 from tmesh.support.errors import ToolError
 
-_PARTS = ("all", "trails", "maps")
+_PARTS = ("all", "trails", "maps", "matrices")
 
 _ROBOTS = (8, 16, 64)
 
@@ -30,14 +30,12 @@ def speedup(
     ] = 1000,
     matrices: Annotated[
         int,
-        typer.Option(
-            min=1, max=100_000, help="Number of 4×4 matrices whose eigenvalues are computed."
-        ),
+        typer.Option(min=1, max=100_000, help="Number of matrices in a batch."),
     ] = 20_000,
     seed: Seed = 0,
     json_path: JsonPath = None,
 ) -> None:
-    """Time trails, and then maps with their commands, on simulated boards and in tuned software.
+    """Time trails, maps and matrix operations, on simulated boards and in tuned software.
 
     The simulations of trails take some minutes.
     """
@@ -46,10 +44,12 @@ def speedup(
     checks.choice("--part", part, _PARTS)
     check_outputs(json_path)
     result: dict[str, Any] = {}
-    if part != "maps":
+    if part in ("all", "trails"):
         result["trails"] = _measure_trails(sorted(set(robots or _ROBOTS)), seed)
-    if part != "trails":
+    if part in ("all", "maps"):
         result |= _measure_maps(agents, matrices, seed)
+    if part in ("all", "matrices"):
+        result["operations"] = _measure_operations(matrices, seed)
     write_json(json_path, result)
 
 
@@ -94,6 +94,20 @@ def _measure_maps(agents: int, matrices: int, seed: int) -> dict[str, Any]:
     print("Other times are processor time; the host gets recorded answers on a loopback socket.")
     print("Overlapped is a second simulation, in which the host takes its measured time.")
     return dataclasses.asdict(result)
+
+
+def _measure_operations(count: int, seed: int) -> list[dict[str, Any]]:
+    from tmesh_lab.experiments.matrix_speed import CONFIG, compare_operations
+
+    rows, blas = compare_operations(count, seed)
+    print(f"\nMatrix operations in batches of {count:,}, on one thread with {blas}.\n")
+    times = [f"{name}, ns" for name in ("`model`", "NumPy in float64", "NumPy in float32", "QuTiP")]
+    titles = [*times, "speed of `model`, fastest NumPy = 1", f"cycles of `{CONFIG}`"]
+    _print_table(titles, {row.title: row.tabulate() for row in rows})
+    for row in rows:
+        forms = "; ".join(f"{form} ({real})" for real, form in sorted(row.forms.items()))
+        print(f"The fastest NumPy for {row.title}: {forms}.")
+    return list(map(dataclasses.asdict, rows))
 
 
 def _print_table(titles: Sequence[str], rows: Mapping[str, Iterable[float]]) -> None:

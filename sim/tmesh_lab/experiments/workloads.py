@@ -64,8 +64,8 @@ class Workload:
 
     def time_software(self, model: Device) -> dict[str, float]:
         """Give each peer and then `model` a turn, and return their seconds of processor time."""
-        seconds = {name: _time_call(peer.run) for name, peer in self.peers.items()}
-        return seconds | {MODEL: _time_call(partial(self.run, model))}
+        seconds = {name: time_call(peer.run) for name, peer in self.peers.items()}
+        return seconds | {MODEL: time_call(partial(self.run, model))}
 
 
 def draw_links(agents: int, seed: int) -> tuple[Rotation, IntArray, Rotation]:
@@ -167,6 +167,6 @@ def _compare_numbers(a: FloatArray, b: FloatArray) -> float:
     return float(abs(a - b).max())
 
 
-def _time_call(call: Callable[[], object]) -> float:
+def time_call(call: Callable[[], object]) -> float:
     """Time the faster of two calls, since the method before has filled the processor's caches."""
     return min(timeit.repeat(call, "gc.enable()", time.thread_time, repeat=2, number=1))

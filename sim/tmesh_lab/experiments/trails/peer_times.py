@@ -2,11 +2,7 @@
 
 import functools
 import math
-import multiprocessing
-import os
 from collections.abc import Sequence
-from concurrent.futures import ProcessPoolExecutor
-from unittest import mock
 
 import numpy as np
 
@@ -15,6 +11,7 @@ from tmesh.core.numeric import FloatArray
 from tmesh.simulation.swarm.flights import Flight
 from tmesh.simulation.swarm.kalman import KalmanFilter, list_epochs
 from tmesh.simulation.swarm.scores import OFF_METRES, score_places
+from tmesh_lab.experiments.blas import call_with_best_blas
 from tmesh_lab.experiments.trails.cases import LARGE, to_graph
 from tmesh_lab.experiments.trails.fixed_lag import FixedLagSmoother
 from tmesh_lab.experiments.trails.peers import FloatRelaxation, GtsamGraph, Marquardt
@@ -23,9 +20,6 @@ from tmesh_lab.experiments.trails.workload import TURNS
 
 #: The product's search ends on about every third range, so Levenberg–Marquardt needs no more.
 _STRIDE = 3
-
-#: These variables force OpenBLAS onto slow kernels.
-_BLAS_BRAKES = "OPENBLAS_CORETYPE", "OPENBLAS_L2_SIZE"
 
 
 def time_float_step(flight: Flight) -> float:
@@ -61,12 +55,7 @@ def time_gtsam_update(flight: Flight) -> float:
 
 def time_ekf_update(flight: Flight) -> float:
     """Time an update of the EKF in a new process, with one thread and the best kernels of BLAS."""
-    free = {name: value for name, value in os.environ.items() if name not in _BLAS_BRAKES}
-    with (
-        mock.patch.dict(os.environ, free, clear=True, OPENBLAS_NUM_THREADS="1"),
-        ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as pool,
-    ):
-        return pool.submit(_time_ekf, flight).result()
+    return call_with_best_blas(_time_ekf, flight)
 
 
 def _time_ekf(flight: Flight) -> float:

@@ -1,0 +1,35 @@
+"""Fair conditions for peers that use BLAS: one thread, and the best kernels for the processor."""
+
+import ctypes
+import importlib
+import multiprocessing
+import os
+from collections.abc import Callable
+from concurrent.futures import ProcessPoolExecutor
+from typing import Any, TypeVar
+from unittest import mock
+
+T = TypeVar("T")
+
+#: These variables force OpenBLAS onto slow kernels.
+_BRAKES = "OPENBLAS_CORETYPE", "OPENBLAS_L2_SIZE"
+
+
+def call_with_best_blas(function: Callable[..., T], *arguments: Any) -> T:
+    """Call `function` in a new process, since OpenBLAS reads its settings only once."""
+    free = {name: value for name, value in os.environ.items() if name not in _BRAKES}
+    with (
+        mock.patch.dict(os.environ, free, clear=True, OPENBLAS_NUM_THREADS="1"),
+        ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as pool,
+    ):
+        return pool.submit(function, *arguments).result()
+
+
+def name_blas() -> str:
+    """Name the OpenBLAS of NumPy's wheel, with the kernels that it has chosen."""
+    library = ctypes.CDLL(importlib.import_module("numpy._core._multiarray_umath").__file__)
+    if not hasattr(library, "scipy_openblas_get_config64_"):
+        return "the system's BLAS"
+    describe = library.scipy_openblas_get_config64_
+    describe.restype = ctypes.c_char_p
+    return " ".join(describe().decode().split())
