@@ -14,8 +14,9 @@ from tmesh.core.config import CoreConfig
 from tmesh.core.devices.model import DATAPATH, FEW_MATRICES, GoldenDevice, ModelDevice
 from tmesh.core.golden import fixed
 from tmesh.core.isa.opcodes import Opcode
-from tmesh.core.tuned import datapath, matrices, tracing
+from tmesh.core.tuned import datapath, formulas, matrices, tracing
 from tmesh.support.errors import InvalidInput, NotSupported
+from tmesh.support.kernel_cache import _hash_dependencies
 
 from .test_tuned import FORMATS, compare, draw_hermitian, draw_operands
 
@@ -249,6 +250,13 @@ def test_a_kernel_counts_each_row_once_and_writes_no_other(rows):
     a, y = np.full((rows, 8), np.nan), np.full((rows + 8, 32), 7.0)
     assert matrices._run_kron(256.0, a, a, y[:rows]) == rows
     assert np.all(y[rows:] == 7)
+
+
+def test_the_cache_notices_a_change_of_a_formula(monkeypatch):
+    kernel = datapath._run_evolve.__wrapped__
+    before = _hash_dependencies(kernel)
+    monkeypatch.setattr(formulas, "SLACK", 1)
+    assert _hash_dependencies(kernel) != before
 
 
 @pytest.mark.slow
