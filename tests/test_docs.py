@@ -168,12 +168,13 @@ def test_a_measurement_stores_its_rows_and_commit_and_spares_other_tables(
 
 
 @pytest.mark.slow
-def test_the_readme_shows_the_result_of_the_shipped_scenario() -> None:
+@pytest.mark.parametrize(("number", "scenario"), [(1, "gossip"), (2, "mission")])
+def test_the_readme_shows_the_results_of_the_shipped_scenarios(number: int, scenario: str) -> None:
     """All devices give the same bits, and so the same result."""
-    printed = CliRunner().invoke(app, ["run", "mission", "--device", "model"]).stdout.splitlines()
-    sample = TEXTS["README.md"].partition("The result includes these rows:\n\n")[2]
+    printed = CliRunner().invoke(app, ["run", scenario, "--device", "model"]).stdout.splitlines()
+    sample = TEXTS["README.md"].split("includes these rows:\n\n")[number]
     shown = {tuple(line.split()) for line in sample.partition("\n\n")[0].splitlines()}
-    assert len(shown) >= 4
+    assert len(shown) >= 3
     assert shown <= {tuple(line.split()) for line in printed}
 
 

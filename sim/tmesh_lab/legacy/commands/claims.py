@@ -8,7 +8,7 @@ def claims(seeds: Seeds = 10, seed: Seed = 0, json_path: JsonPath = None) -> Non
 
     The first is that agents are in superposition. The second is that a swarm has decided once its
     opinions are certain. The third is that a zero first cohomology (H¹ = 0) proves agreement.
-    docs/claims.md explains why each is false.
+    docs/ideas.md explains why each is false.
     """
     from tmesh_lab.legacy.experiments.claims import cohomology, collapse, superposition
 

@@ -1,6 +1,6 @@
 """RELAX, gradient descent with momentum (Polyak 1964) on rigid bodies. This defines its bits.
 
-A sweep visits every row in every hypothesis, in the three stages of the gossip equation:
+A sweep visits every row in every hypothesis, in three stages on real vectors:
 
 1. `mac`: the link's motion, a 4×4 matrix, takes (1, b) into the first body's frame. The residual z,
    in deviations, gives a force f of the size z / (1 + z²/w²), where w is the sweep's row width.
