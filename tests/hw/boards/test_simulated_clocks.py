@@ -44,10 +44,10 @@ def test_an_engine_keeps_its_board_at_200_mhz(name: str, ratio: int) -> None:
 @pytest.mark.slow
 def test_a_small_swarms_tick_takes_the_time_of_the_board() -> None:
     """Most of this tick's time goes to ALIGN, eigenvalues and packets, which run at 60 MHz."""
-    *earlier, trails = itertools.islice(draw_flight(8, 0, seconds=39).replay(), 29, 38)
-    fused = None
-    for evidence in earlier:
-        fused = tmesh.fuse(evidence, 2, previous=fused)
+    fused, replay = None, draw_flight(8, 0, seconds=39).replay()
+    for trails in itertools.islice(replay, 29, 37):
+        fused = tmesh.fuse(trails, 2, previous=fused)
+    trails = next(replay)
     expected = tmesh.fuse(trails, 2, board := CountingDevice("ecpix5-trail", 3), previous=fused)
     with tmesh.open_device("verilator", "ecpix5-trail") as device:
         before = device.cycles
