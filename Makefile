@@ -68,8 +68,9 @@ clean: ## remove all that the targets made
 # Prints a line for a step, with its seconds.
 step = @start=$$(date +%s); printf '%s ... ' "$(1)"; { $(2); } && echo "$$(($$(date +%s) - start)) s"
 PIP := $(BIN)/python -m pip install --quiet --disable-pip-version-check
-# uv is several times as fast as pip, but does not know the mirrors in pip's settings.
-install = $(BIN)/uv pip install --quiet --link-mode copy --python $(BIN)/python $(1) || $(PIP) $(1)
+# uv is several times as fast as pip, but does not know the mirrors in pip's settings. The two
+# variables would break the build of PYNQ's package.
+install = unset BOARD PYNQ_JUPYTER_NOTEBOOKS; $(BIN)/uv pip install --quiet --link-mode copy --python $(BIN)/python $(1) || $(PIP) $(1)
 
 $(VENV)/.uv: requirements/uv.lock
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' \
@@ -110,7 +111,7 @@ docs: $(VENV)/.docs ## the manual as a site in build/site
 slow: setup ## the slower tests, and all those of older code and the lab
 	$(PYTEST) -m "slow and not long"
 
-synthesis: setup fpga ## synthesise ulx3s-25f-trail without routing it, and check that it fits
+synthesis: setup fpga ## synthesise the two designs of `make bitstream` without routing, and check that they fit
 	$(RUN) $(BIN)/python -m pytest -q -rP tests/hw/synthesis/test_trail_board.py
 
 check: lint test docs slow ## lint, test, docs and slow
