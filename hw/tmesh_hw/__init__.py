@@ -1,14 +1,15 @@
 """The T-MESH tensor core in Amaranth. Start with its four blocks:
 
-- `matrix.Kronecker` joins two 2×2 matrices into their Kronecker product.
-- `matrix.OperatorMac`, the 4×4 multiply-accumulate unit, applies an operator to a matrix.
-- `matrix.PartialTrace` reduces a 4×4 matrix to its two 2×2 parts.
+- `matrix.EntrywiseKronecker` joins two 2×2 matrices into their Kronecker product.
+- `matrix.EntrywiseMac`, the 4×4 multiply-accumulate unit, applies an operator to a matrix.
+- `matrix.EntrywisePartialTrace` reduces a 4×4 matrix to its two 2×2 parts.
 - `eigen.HermitianJacobi` finds eigenvalues and eigenvectors.
 
-The other packages serve these blocks:
+The other packages are:
 
 - `numbers` and `blocks` hold the arithmetic, queues and memories that they are built from.
 - `geometry` specialises them for maps, and `engine` feeds them from command packets.
+- `relax` is the optimiser for poses. It works on real vectors, and uses none of the four.
 - `link` and `ethernet` carry those packets between host and board.
 - `vendor`, `boards`, `synthesis` and `asic` build for an FPGA or an ASIC process.
 - `catalogue`, `export` and `ip` write Verilog for other designs.
