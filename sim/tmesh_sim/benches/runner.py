@@ -223,7 +223,7 @@ def outcome(bench: tuple[str, int, int]) -> tuple[bool, str]:
         verdict = f"FAILED: {error}"
     seconds = time.monotonic() - start
     return verdict.startswith("ok"), (
-        f"{name:18} Q(2,{f}) lanes {lanes:2}  seed {seed}  {seconds:5.1f} s  {verdict}"
+        f"{name:19} Q(2,{f}) lanes {lanes:2}  seed {seed}  {seconds:5.1f} s  {verdict}"
     )
 
 
