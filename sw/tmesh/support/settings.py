@@ -61,6 +61,13 @@ class Settings(BaseModel):
             del vars(copied)[name]
         return copied
 
+    def __setstate__(self, state: dict[Any, Any]) -> None:
+        """Load a pickle. The keys that its release lacked get their defaults."""
+        for name, field in type(self).model_fields.items():
+            if name not in state["__dict__"] and not field.is_required():
+                state["__dict__"][name] = field.get_default(call_default_factory=True)
+        super().__setstate__(state)
+
     @model_validator(mode="before")
     @classmethod
     def _without_numpy(cls, values: Any) -> Any:

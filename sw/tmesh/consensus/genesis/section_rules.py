@@ -90,11 +90,6 @@ class SectionRules(Settings):
                 fields.pop(option, None)
         return fields
 
-    def __setstate__(self, state: dict[Any, Any]) -> None:
-        """Load a pickle. That of an earlier release lacks the later rules."""
-        state["__dict__"].setdefault("hashed_proposals", False)
-        super().__setstate__(state)
-
     def renumber_teams(self, numbers: Mapping[int, int]) -> Self:
         """Return the rules after a change of members; `numbers` maps old agent numbers to new.
 

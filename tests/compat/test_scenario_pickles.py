@@ -1,0 +1,20 @@
+"""A scenario and its result that the release 0.5.0 pickled still load, and work."""
+
+import gzip
+import pickle
+from pathlib import Path
+
+import tmesh
+from tmesh.cli.report.run_summary import format_run
+
+PATH = Path(__file__).parent / "pickles" / "frames_run.pickle.gz"
+
+
+def test_a_pickled_scenario_runs_again_and_gives_its_pickled_result():
+    scenario, released = pickle.loads(gzip.decompress(PATH.read_bytes()))
+    assert scenario == tmesh.Scenario(
+        agents=5, device="model", topology={"kind": "complete"}, question={"kind": "frames"}
+    )
+    result = tmesh.run(scenario)
+    assert result.to_dict() == released.to_dict()
+    assert format_run(result) == format_run(released)
