@@ -99,7 +99,8 @@ class DmaLink:
         """Keep a second program from reloading the FPGA while this link is open."""
         import fcntl  # Windows lacks it, but has the other links
 
-        FPGA_LOCK.mkdir(parents=True, exist_ok=True)
+        with contextlib.suppress(FileExistsError):  # the program `flock` may have made a file
+            FPGA_LOCK.mkdir(parents=True)
         descriptor, owner = os.open(FPGA_LOCK, os.O_RDONLY), os.getpid()
         try:
             try:

@@ -199,6 +199,16 @@ def test_one_device_at_a_time_opens_the_engine_from_any_thread(soc, name):
 
 
 @pytest.mark.slow
+def test_the_fpga_opens_and_locks_after_flock_has_made_its_file(soc, name):
+    dma.FPGA_LOCK.parent.mkdir(exist_ok=True)
+    try_lock = ["flock", "--nonblock", dma.FPGA_LOCK, "true"]
+    assert subprocess.run(try_lock).returncode == 0
+    assert dma.FPGA_LOCK.is_file()
+    with tmesh.open_device(name):
+        assert subprocess.run(try_lock).returncode == 1
+
+
+@pytest.mark.slow
 def test_no_other_bitstream_or_process_reloads_the_fpga_of_an_open_device(soc, name, tmp_path):
     copy, update = tmp_path / "copy.bit", tmp_path / "update.bit"
     try_lock = ["flock", "--nonblock", dma.FPGA_LOCK, "true"]
