@@ -44,7 +44,7 @@ def test_both_ends_of_a_lie_agree_and_only_deceit_changes_honest_reports(lie: st
     LINK_LIES[lie](links, mesh.truth, np.arange(24.0).reshape(12, 2), colluders, rng)
     changed = {agent for agent in range(12) if links[agent] != mesh.links[agent]}
     assert changed
-    assert (changed <= set(colluders)) == (lie != "deceive")
+    assert (changed <= set(colluders)) == (not lie.startswith("deceive"))
     for i, stated in enumerate(links):
         assert all(np.degrees((stated[j] * links[j][i]).magnitude()) < 6.01 for j in stated)
 

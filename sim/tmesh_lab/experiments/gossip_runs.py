@@ -13,15 +13,15 @@ from tmesh.simulation.swarm.sensors import frame_errors
 from tmesh_lab.experiments import solvers
 from tmesh_lab.experiments.fusion import Row, compute_rms
 
+_LARGE = {"agents": 64, "topology.kind": "geometric", "partitions.0.groups": [list(range(32))]}
+
 #: The changes to the shipped scenario, by the label of their row.
 SWARMS: dict[str, dict[str, Any]] = {
-    "5 agents, 1 liar": {},
-    "64 agents, 9 liars": {
-        "agents": 64,
-        "byzantine.deceive": 9,
-        "topology.kind": "geometric",
-        "partitions.0.groups": [list(range(32))],
-    },
+    "5 agents, 1 deceive-one": {},
+    "5 agents, 1 deceive": {"byzantine": {"deceive": 1}},
+    "5 agents, 1 equivocate": {"byzantine": {"equivocate": 1}},
+    "64 agents, 9 deceive": {**_LARGE, "byzantine": {"deceive": 9}},
+    "64 agents, 9 equivocate": {**_LARGE, "byzantine": {"equivocate": 9}},
 }
 
 

@@ -82,7 +82,7 @@ def run(
         typer.Option(
             "--set",
             metavar="KEY=VALUE",
-            help="Change a key of the scenario, as in agents=16 or byzantine.deceive=3. The value "
+            help="Change a key of the scenario, as in agents=16 or byzantine.mute=1. The value "
             "is TOML. Repeat it for several keys.",
         ),
     ] = None,

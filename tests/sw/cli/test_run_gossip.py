@@ -64,11 +64,9 @@ def test_the_swarm_prunes_the_false_links_and_fits_the_others_after_the_partitio
     assert (result.decided, result.disagreements) == (1, 0)
     assert min(answer.decided_at.values()) > 1
     answer.certificate.verify(result.genesis)
-    assert frame_errors(answer.value, truth, result.honest).max() < 2
+    assert frame_errors(answer.value, truth, range(5)).max() < 2
     pruned = set(answer.fused.pruned)
-    assert all(result.byzantine[list(link)].any() for link in pruned)
-    # With two or more of its four links false, the liar's own frame is open to doubt.
-    assert pruned == false or len(false) >= 2
+    assert pruned == false != set()
     fitted = solve_least_squares({ends: links[ends] for ends in links.keys() - pruned})
     best = Rotation.concatenate(list(fitted.values()))
     assert frame_errors(answer.value, best, range(5)).max() < 0.1
@@ -79,9 +77,9 @@ def test_the_text_and_the_picture_show_the_figures_of_the_run(run_gossip):
     (answer,), picture = result["answers"], Path("run.svg").read_text(encoding="utf-8")
     stages, pruned = answer["stages"], answer["pruned"]
     obstructing = sum(cycle["obstructs"] for cycle in stages["cycles_before"])
-    assert obstructing == len(pruned) > 0
-    assert f"{obstructing} of 6 cycles obstruct" in text
-    assert f"0 of {6 - obstructing} cycles obstruct" in text
+    assert obstructing == len(pruned) == 1
+    assert "1 of 6 cycles obstructs" in text
+    assert "0 of 5 cycles obstruct" in text
     assert all(f"{i}–{j}" in text for i, j in pruned)
     worst, limit = max(stages["entropies"][-1]), stages["entropy_limit"]
     assert f"at most {worst:.6f} nat" in text
@@ -94,7 +92,12 @@ def test_the_text_and_the_picture_show_the_figures_of_the_run(run_gossip):
 
 
 def test_size_liars_partition_and_seed_can_be_varied(run_gossip):
-    changes = "agents=9", "byzantine.deceive=[2, 7]", "partitions.0.end=0.3", "topology.kind=ring"
+    changes = (
+        "agents=9",
+        "byzantine.deceive-one=[2, 7]",
+        "partitions.0.end=0.3",
+        "topology.kind=ring",
+    )
     text, result = run_gossip(*changes, "topology.hops=3", options="--device model --seed 5")
     assert (result["agents"], result["seed"], result["decided"]) == (9, 5, 1)
     assert [liar["agent"] for liar in result["byzantine"]] == [2, 7]
@@ -106,16 +109,25 @@ def test_size_liars_partition_and_seed_can_be_varied(run_gossip):
 @pytest.mark.parametrize(
     ("changes", "phrase"),
     [
-        (["agents=2", "byzantine.deceive=0"], "the mesh has no cycle"),
-        (["byzantine.deceive=0", "partitions=[]"], "pruned           no link"),
+        (["agents=2", "byzantine.deceive-one=0"], "the mesh has no cycle"),
+        (["byzantine.deceive-one=0", "partitions=[]"], "pruned no link"),
         (["question.tolerance_degrees=0.1"], "inconclusive"),
         (["seconds=0.5"], "No honest agent has a certificate"),
+        (["byzantine={equivocate=[0]}"], "1 excluded by a fraud proof"),
+        (["agents=8", "topology.kind=ring"], "The frames are wrong"),
+        (["agents=13", "byzantine={bias=4}"], "yet each link fits the frames"),
+        (["partitions.0.groups=[[0]]", "partitions.0.end=10"], "No frame for the honest agent 0."),
     ],
 )
-def test_a_run_that_lacks_a_stage_is_told_and_drawn(run_gossip, changes, phrase):
+def test_other_outcomes_are_told_and_drawn(run_gossip, changes, phrase):
     text, _ = run_gossip(*changes, options="--device model --picture run.svg")
-    assert phrase in text
+    assert phrase in " ".join(text.split())
     assert Path("run.svg").stat().st_size
+
+
+def test_a_size_for_a_lie_that_has_a_fixed_one_gets_a_warning(capsys):
+    assert main(["run", "gossip", "--device", "model", "--set", "question.lie=10"]) == 0
+    assert "question.lie has no effect" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(

@@ -47,7 +47,9 @@ def _draw_sphere(result: SectionResult, answer: Answer, stages: Stages, axes: Ax
         axes.plot([0, tip[0]], [0, tip[1]], color=colour, linewidth=1.2)
     _draw_agents(axes, result, answer, stages.links.agents.tolist(), tips)
     axes.set(xlim=(-1.2, 1.2), ylim=(-1.2, 1.2), aspect="equal")
-    axes.set_title("1. States: each agent's Bloch vector for\nthe common x axis, in its own frame")
+    axes.set_title(
+        "1. States: each agent's unit Bloch vector\nfor one common axis, in its own frame"
+    )
     axes.set_axis_off()
 
 
@@ -63,7 +65,7 @@ def _draw_approach(result: SectionResult, answer: Answer, stages: Stages, axes: 
     axes.margins(0.15)
     axes.locator_params(nbins=5)
     axes.set(xlabel="towards y, degrees", ylabel="towards z, degrees")
-    axes.set_title(f"2. Gossip: {STEP}\ndraws them together, in the common frame")
+    axes.set_title(f"2. Gossip: {STEP}\ndraws them together, seen in one frame")
 
 
 def _draw_coherence(stages: Stages, axes: Axes) -> None:

@@ -5,16 +5,13 @@ from collections.abc import Iterator, Sequence
 
 import numpy as np
 
-from tmesh.cli.report.plurals import format_count, inflect_noun
+from tmesh.cli.report.plurals import format_count, inflect_noun, join_words
 from tmesh.fusion.density.stages import Cycle, Stages
 from tmesh.simulation.swarm.result import Answer, SectionResult
 from tmesh.support.text import escape_controls
 
 #: The equation of one step of gossip.
 STEP = "ρᵢ′ = Trⱼ(U (ρᵢ ⊗ ρⱼ) U†)"
-
-#: The most agents, links or cycles that a line lists.
-_MAX_LISTED = 5
 
 
 def format_stages(result: SectionResult, answer: Answer, columns: int) -> str:
@@ -49,7 +46,7 @@ def _tell_swarm(result: SectionResult, answer: Answer) -> Iterator[str]:
     yield f"{len(result.byzantine):,} agents look for a common frame, on {result.device}."
     if liars := [escape_controls(answer.table.names[liar.agent]) for liar in result.suspects]:
         verb = "is" if len(liars) == 1 else "are"
-        yield f"{inflect_noun(len(liars), 'Agent')} {_join(liars)} {verb} Byzantine."
+        yield f"{inflect_noun(len(liars), 'Agent')} {join_words(liars)} {verb} Byzantine."
     for start, end in result.partitions:
         if start < min(end, result.seconds):
             yield f"The network splits at {start:g} s" + (
@@ -60,7 +57,7 @@ def _tell_swarm(result: SectionResult, answer: Answer) -> Iterator[str]:
 def _tell_states(answer: Answer, stages: Stages) -> Iterator[tuple[str, str]]:
     assert answer.fused is not None
     links, unmatched = len(stages.links.pairs), len(answer.fused.unmatched)
-    others = f", and {unmatched:,} whose ends disagree" if unmatched else ""
+    others = f", and {unmatched:,} that an end omits or contradicts" if unmatched else ""
     rotations = f"the rotations of {format_count(links, 'link')}{others}"
     yield "reports", f"{answer.fused.witnesses:,} signed, with {rotations}"
     fitting = f"{np.count_nonzero(stages.gossiped):,} of the links"
@@ -79,21 +76,26 @@ def _tell_gossip(stages: Stages) -> Iterator[tuple[str, str]]:
 def _tell_sheaf_check(answer: Answer, stages: Stages) -> Iterator[tuple[str, str]]:
     names, pruned = answer.table.names, stages.links.select_links(~stages.kept).list_links()
     yield "before pruning", _describe_cycles(stages.list_cycles(pruned=False), names)
-    links = _join([_name_path(link, names) for link in pruned])
-    yield "pruned", f"{format_count(len(pruned), 'link')}: {links}" if pruned else "no link"
-    yield "after pruning", _describe_cycles(stages.list_cycles(pruned=True), names)
+    links = join_words([_name_path(link, names) for link in pruned])
+    suspected = f"the first guess had set {np.count_nonzero(~stages.gossiped):,} aside"
+    listed = f"{format_count(len(pruned), 'link')}: {links}; {suspected}"
+    yield "pruned", listed if pruned else "no link"
+    cycles = stages.list_cycles(pruned=True)
+    remark = "; yet each link fits the frames within the tolerance"
+    is_obstructed = any(cycle.obstructs for cycle in cycles)
+    yield "after pruning", _describe_cycles(cycles, names) + (remark if is_obstructed else "")
 
 
 def _describe_cycles(cycles: Sequence[Cycle], names: Sequence[str]) -> str:
     if not cycles:
         return "the mesh has no cycle, so nothing can expose a false link"
     obstructing = [cycle for cycle in cycles if cycle.obstructs]
-    verb = "obstructs" if len(obstructing) == 1 else "obstruct"
+    verb = "obstructs" if 1 in (len(obstructing), len(cycles)) else "obstruct"
     count = f"{len(obstructing):,} of {format_count(len(cycles), 'cycle')} {verb}"
     if not obstructing:
         return f"{count}; the worst misses by {cycles[0].degrees:.1f}°"
     misses = [f"{_name_path(each.agents, names)} by {each.degrees:.1f}°" for each in obstructing]
-    return f"{count}: {_join(misses)}"
+    return f"{count}: {join_words(misses)}"
 
 
 def _tell_collapse(answer: Answer, stages: Stages) -> Iterator[tuple[str, str]]:
@@ -112,15 +114,9 @@ def _tell_votes(result: SectionResult, answer: Answer) -> Iterator[tuple[str, st
     yield "digest", certificate.verdict.digest.hex()[:32]
     signers = f"{certificate.signers.bit_count():,} of {len(result.byzantine):,} agents"
     yield "signed by", f"{signers}, in {len(certificate.encoded):,} bytes"
-    yield "final after", f"{max(answer.decided_at.values()):,.3f} simulated seconds"
+    first, last = min(answer.decided_at.values()), max(answer.decided_at.values())
+    yield "held after", f"{first:,.3f} s by the first honest agent, {last:,.3f} s by the last"
 
 
 def _name_path(agents: Sequence[int], names: Sequence[str]) -> str:
     return "–".join(names[agent] for agent in agents)
-
-
-def _join(words: Sequence[str]) -> str:
-    """Join words with commas and "and". A long list ends in a count."""
-    if len(words) > _MAX_LISTED:
-        words = [*words[: _MAX_LISTED - 1], f"{len(words) - _MAX_LISTED + 1:,} more"]
-    return " and ".join(filter(None, [", ".join(words[:-1]), *words[-1:]]))

@@ -10,10 +10,10 @@ from collections.abc import Iterator
 from tmesh.cli.report.fused_records import convert_value, name_components
 from tmesh.cli.report.fused_summary import describe_value
 from tmesh.cli.report.map_outcome import list_map_rows
-from tmesh.cli.report.plurals import format_count, inflect_noun
+from tmesh.cli.report.plurals import format_count, inflect_noun, join_words
 from tmesh.cli.report.run_stages import format_stages
 from tmesh.cli.report.run_trail_summary import list_trail_rows
-from tmesh.fusion import Value
+from tmesh.fusion import Fused, Value
 from tmesh.fusion.explanation import explain_unbacked
 from tmesh.simulation.swarm.result import Answer, SectionResult
 from tmesh.support.text import escape_controls
@@ -161,10 +161,11 @@ def _list_core_rows(result: SectionResult) -> list[Row]:
     if not any(result.operations.values()):
         return [("core", "0", f"operations on {device}")]
     totals, on_host = Counter[str](), Counter[str]()
-    for fused in result.fusions:
-        for key, name in (_TRAIL_UNITS if fused.kind == "trail" else _UNITS).items():
-            totals[name] += fused.operations[key]
-            on_host[name] += fused.host_operations[key]
+    for work in result.fusions or [result]:  # a result that 0.5.0 pickled has only the sums
+        is_trail = isinstance(work, Fused) and work.kind == "trail"
+        for key, name in (_TRAIL_UNITS if is_trail else _UNITS).items():
+            totals[name] += work.operations[key]
+            on_host[name] += work.host_operations.get(key, 0)
     for name, total in totals.items():
         unit = f"{inflect_noun(total - on_host[name], 'operation')} on {device}"
         unit += f", and {on_host[name]:,} on model" if on_host[name] else ""
@@ -225,8 +226,18 @@ def _explain_answer(answer: Answer, result: SectionResult) -> Iterator[str]:
     elif not answer.certificate.verdict.backed:
         cause = explain_unbacked(kind, False, result.genesis.faults)
         yield f"The result for the {kind} is not backed: {cause}."
-    if kind == "frames" and answer.value and (unplaced := set(result.honest) - set(answer.value)):
-        yield f"Honest agents without a frame: {len(unplaced):,}."
+    if kind == "frames" and answer.value:
+        yield from _explain_frames(answer, result)
+
+
+def _explain_frames(answer: Answer, result: SectionResult) -> Iterator[str]:
+    if unplaced := [answer.table.names[a] for a in result.honest if a not in answer.value]:
+        agents = inflect_noun(len(unplaced), "agent")
+        yield f"No frame for the honest {agents} {join_words(unplaced)}."
+    if answer.errors.max(initial=0) > answer.question.tolerance_degrees:
+        yield "The frames are wrong: an honest agent's error exceeds the tolerance."
+        if result.rules.arithmetic < 3:
+            yield "In a mesh with few cycles, `rules.arithmetic = 3` withholds doubtful frames."
 
 
 def _describe_estimates(answer: Answer) -> Iterator[str]:

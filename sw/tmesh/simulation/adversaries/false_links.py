@@ -116,6 +116,23 @@ def deceive_sensors(
             _turn_link(links, truth, left, right, TURN_DEGREES, authors=(left, right))
 
 
+def deceive_one_sensor(
+    links: Links,
+    truth: Rotation,
+    positions: FloatArray,
+    colluders: Sequence[int],
+    rng: np.random.Generator,
+) -> None:
+    """Falsify one random link of each colluder, as `deceive_sensors` does.
+
+    The colluder's other links then outvote that one, so the cycles show which link is false.
+    """
+    for colluder in colluders:
+        if touched := _list_touched_links(links, positions, [colluder]):
+            left, right = touched[rng.integers(len(touched))]
+            _turn_link(links, truth, left, right, TURN_DEGREES, authors=(left, right))
+
+
 #: The lies by name.
 LINK_LIES: dict[str, LinkLie] = {
     "turn": turn_real_links,
@@ -123,6 +140,7 @@ LINK_LIES: dict[str, LinkLie] = {
     "invent-turned": invent_turned_links,
     "bias": bias_links,
     "deceive": deceive_sensors,
+    "deceive-one": deceive_one_sensor,
 }
 
 

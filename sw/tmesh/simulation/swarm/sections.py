@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 
 from tmesh.core.devices import Device
 from tmesh.simulation.adversaries.colluders import find_colluder
+from tmesh.simulation.adversaries.false_links import LINK_LIES
 from tmesh.simulation.swarm.question import Question
 from tmesh.simulation.swarm.result import SectionResult
 from tmesh.simulation.swarm.world import SectionWorld
@@ -120,5 +121,7 @@ class SimulatedSections:
             yield f"{table}.lie", f"the lies about a {kind} have fixed sizes"
         elif not self.scenario.faulty:
             yield f"{table}.lie", "no agent is Byzantine"
+        elif kind == "frames" and not question.file and {*self.scenario.byzantine} <= {*LINK_LIES}:
+            yield f"{table}.lie", "these lies about links have fixed sizes"
         if min(question.provisional, default=0) > seconds:
             yield f"{table}.provisional", f"the run ends after {seconds:g} s, before it"
