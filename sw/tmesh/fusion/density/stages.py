@@ -7,15 +7,16 @@ import dataclasses
 import heapq
 import math
 from collections.abc import Sequence
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
-from scipy import special
-from scipy.spatial.transform import Rotation
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.density.cocycle import Cocycle
 from tmesh.fusion.density.gossip import GossipSnapshot
+
+if TYPE_CHECKING:
+    from scipy.spatial.transform import Rotation
 
 
 class Cycle(NamedTuple):
@@ -79,12 +80,13 @@ class Stages:
         """Return the entropies (n,) of the final frames, with the pruned links' predictions."""
         low, high = self.links.pairs.T
         rotations, frames = _to_rotations(self.links.rotations), _to_rotations(self.frames)
-        predicted = Rotation.concatenate([rotations * frames[high], rotations.inv() * frames[low]])
-        agents, kets = np.concatenate([low, high]), predicted.as_quat()
+        predictions = rotations * frames[high], rotations.inv() * frames[low]
+        agents, kets = np.concatenate([low, high]), np.vstack([q.as_quat() for q in predictions])
         mixtures = np.zeros((len(frames), 4, 4))
         np.add.at(mixtures, agents, kets[:, :, None] * kets[:, None])
         spectra = np.linalg.eigvalsh(mixtures) / np.bincount(agents)[:, None]
-        return np.asarray(special.entr(spectra.clip(0)).sum(axis=1))
+        spectra[spectra <= 0] = 1  # 0 ln 0 = 1 ln 1
+        return np.asarray(-(spectra * np.log(spectra)).sum(axis=1))
 
     def list_cycles(self, *, pruned: bool) -> list[Cycle]:
         """List a basis of the mesh's cycles, before or after pruning, the greatest holonomy first.
@@ -145,5 +147,7 @@ def _find_cycle_basis(links: Cocycle, kept: BoolArray) -> list[list[int]]:
     return cycles
 
 
-def _to_rotations(quaternions: IntArray) -> Rotation:
+def _to_rotations(quaternions: IntArray) -> "Rotation":
+    from scipy.spatial.transform import Rotation  # importing fusion must not load SciPy
+
     return Rotation.from_quat(quaternions.astype(np.float64), scalar_first=True)
