@@ -184,8 +184,8 @@ def test_calibration_finds_the_scales_and_the_noise_of_the_released_log() -> Non
     document = run_to_json(f"fuse {EXPECTED['calibrate']['log']} --calibrate")
     check_keys("fuse --calibrate", document, SURFACE)
     for key, (least, most) in EXPECTED["calibrate"]["bounds"].items():
-        found = functools.reduce(operator.getitem, key.split("."), document["calibration"])
-        assert least <= found <= most, key
+        estimate = functools.reduce(operator.getitem, key.split("."), document["calibration"])
+        assert least <= estimate <= most, key
 
 
 @pytest.mark.parametrize("lines", SURFACE["scenario values"])
@@ -292,8 +292,8 @@ def test_released_values_keep_their_meaning(name: str) -> None:
     value = Value.decode(bytes.fromhex(released["encoded"]))
     assert value.checkpoint.hex() == released.pop("checkpoint")
     for pair, covariance in released.pop("relative covariances").items():
-        found = value.result.relative_covariance(*map(int, pair.split()))
-        np.testing.assert_allclose(found, covariance, rtol=1e-9, atol=1e-15)
+        decoded = value.result.relative_covariance(*map(int, pair.split()))
+        np.testing.assert_allclose(decoded, covariance, rtol=1e-9, atol=1e-15)
     check_encoded_value(released)
 
 
