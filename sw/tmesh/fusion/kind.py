@@ -62,6 +62,7 @@ class Testimony(Generic[ReadingT]):
     traced: bool  #: whether the caller asked for the course of the entropy
     checkpoint: bytes | None = None  #: as in `tmesh.fusion.collapse`
     audit: bool | None = None  #: likewise
+    agents: int = 0  #: the size of the swarm; 0 if the last witness is its last agent
 
     def trim_distances(self, distances: Iterable[float]) -> float:
         """Return the greatest of the witnesses' `distances`, after dropping the f greatest.

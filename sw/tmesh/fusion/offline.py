@@ -87,7 +87,7 @@ def fuse(
             raise NotSupported(f"this {device.name} device lacks arithmetic {arithmetic}")
         if kind and KINDS[kind].config and device.name != "model":
             check_device(kind, device)  # the collapse would bypass it in silence
-        return collapse_decoded(reports, faults, device, trace, checkpoint)
+        return collapse_decoded(reports, len(entries), faults, device, trace, checkpoint)
 
 
 def choose_config(

@@ -126,13 +126,13 @@ def collapse(
         If `agents` or `faults` is out of range. A malformed report never raises an exception.
     """
     agents, faults = check_swarm(agents, faults)
-    return collapse_decoded(
-        _decode_reports(reports, agents), faults, device, trace, checkpoint, audit
-    )
+    decoded = _decode_reports(reports, agents)
+    return collapse_decoded(decoded, agents, faults, device, trace, checkpoint, audit)
 
 
 def collapse_decoded(
     reports: Decoded,
+    agents: int,
     faults: int,
     device: "TensorCore",
     trace: bool,
@@ -166,6 +166,7 @@ def collapse_decoded(
         traced=trace,
         checkpoint=checkpoint,
         audit=audit,
+        agents=agents,
     )
     answer, diagnostics = kind.collapse(testimony, core)
     verdict = Value.from_answer(kind, answer, kind.is_backed(answer, testimony))

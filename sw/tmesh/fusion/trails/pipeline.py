@@ -35,12 +35,13 @@ def locate_trails(
     recent = drop_stale(readings, testimony.faults, recipe)
     if testimony.checkpoint:
         checkpoint = decode_checkpoint(testimony.checkpoint)
-        window = Window(recent, testimony.faults, recipe, checkpoint.flat)
+        window = Window(recent, testimony.faults, recipe, checkpoint.flat, testimony.agents)
         estimate, state = run_tick(Ensemble(window, checkpoint, recipe), testimony.audit, core)
     else:
-        window = Window(recent, testimony.faults, recipe)
-        estimate = acquire_swarm(window, core, recipe, traced=testimony.traced)
-        state = start_track(estimate, None, recipe) if can_track(estimate) else None
+        window = Window(recent, testimony.faults, recipe, members=testimony.agents)
+        estimate, state = acquire_swarm(window, core, recipe, traced=testimony.traced), None
+        if can_track(estimate):
+            estimate, state = start_track(estimate, None, core, recipe)
     advanced = state.to_checkpoint().encode() if state else b""
     chart = round_estimate(estimate, testimony.readings)
     if testimony.checkpoint is not None:  # a slot's value stands alone

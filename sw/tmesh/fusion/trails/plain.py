@@ -84,7 +84,7 @@ def parse_trail(data: object) -> Trail | TrailReport:
 
 
 def describe_trail_map(fused: TrailMap) -> dict[str, Any]:
-    """Convert a map of trails to a JSON object: that of any map, with four further keys."""
+    """Convert a map of trails to a JSON object: that of any map, with six further keys."""
     return describe_map(fused) | {
         "corrections": {
             str(i): describe_place(correction) for i, correction in fused.corrections.items()
@@ -92,6 +92,8 @@ def describe_trail_map(fused: TrailMap) -> dict[str, Any]:
         "covariances": {str(i): covariance.tolist() for i, covariance in fused.covariances.items()},
         "times": {str(i): time for i, time in fused.times.items()},
         "tracked": fused.tracked,
+        "protection": {str(i): levels._asdict() for i, levels in fused.protection.items()},
+        "protected": fused.protected,
     }
 
 
@@ -112,6 +114,10 @@ def describe_chart(chart: Chart) -> dict[str, Any] | None:
         "covariances": dict(zip(names, triangles[:, TRIANGLE].tolist(), strict=True)),
         "times": {str(i): fix.time / MILLI for i, fix in chart.fixes.items()},
         "tracked": chart.tracked,
+        "protection": {
+            str(i): fix.protection._asdict() for i, fix in chart.fixes.items() if fix.protection
+        },
+        "protected": chart.protected,
     }
 
 

@@ -16,15 +16,20 @@ from tmesh.fusion.trails.integrity.checks import name_reasons
 from tmesh.fusion.trails.integrity.estimate import SwarmEstimate
 from tmesh.fusion.trails.messages.encoded_map import (
     MAX_COORDINATE,
+    MAX_PROTECTED,
     SAMPLE_STEPS,
     TURN,
     Chart,
     Fix,
+    ProtectionLevel,
     Reason,
 )
 from tmesh.fusion.trails.messages.report import MILLI
 
 _UPPER = np.triu_indices(4)
+
+#: In metres. No checkpoint holds a subfilter that lies nearly as far away.
+_MAX_LEVEL = 4e6
 
 
 def round_estimate(estimate: SwarmEstimate, agents: Iterable[int]) -> Chart:
@@ -41,6 +46,7 @@ def round_estimate(estimate: SwarmEstimate, agents: Iterable[int]) -> Chart:
         ambiguous=Reason.TWO_PLACES_FIT in grants.reasons.values(),
         backed=estimate.backed,
         tracked=estimate.tracked,
+        protected=min(window.faults, MAX_PROTECTED),
     )
 
 
@@ -84,13 +90,22 @@ def _round_fixes(estimate: SwarmEstimate) -> dict[int, Fix]:
     samples, fixes = samples.astype(np.int8), {}
     headings = (round_angles(estimate.poses[robots, :, 0]) * (TURN // FULL_TURN)).tolist()
     points, times = window.newest_points.tolist(), window.newest_times.tolist()
+    levels = _round_levels(estimate)
     for k, robot in enumerate(robots.tolist()):
         report = window.reports[robot]
         (x, y, z), (dx, dy, dz, turn) = points[robot], report.jump
         odometry = (headings[k] + turn) % TURN, (x + dx, y + dy, z + dz), report.orientation
-        fix = Fix(*odometry, tuple(triangles[k]), times[robot], samples[k].tobytes())
+        fix = Fix(*odometry, tuple(triangles[k]), times[robot], samples[k].tobytes(), levels[robot])
         fixes[window.agents[robot]] = fix
     return fixes
+
+
+def _round_levels(estimate: SwarmEstimate) -> list[ProtectionLevel | None]:
+    """Round each node's levels up. A heading errs by at most a half turn."""
+    if estimate.levels is None:
+        return [None] * len(estimate.poses)
+    levels = np.ceil(np.minimum(estimate.levels, [_MAX_LEVEL, _MAX_LEVEL, np.pi]) * MILLI) / MILLI
+    return [ProtectionLevel(*own) if own[0] > 0 else None for own in levels.tolist()]
 
 
 def _name_edges(graph: FactorGraph, chosen: BoolArray) -> tuple[tuple[int, Key], ...]:

@@ -6,7 +6,6 @@ import numpy as np
 
 from tmesh.core.isa.relax import BIAS
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
-from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.fusion.trails.graph.poses import XYZ, rotate_points, round_angles
 from tmesh.fusion.trails.messages.report import MILLI
 
@@ -69,15 +68,17 @@ def pair_nodes(first: IntArray, second: IntArray) -> IntArray:
 
 
 def locate_ends(residuals: Residuals, poses: FloatArray) -> tuple[FloatArray, ...]:
-    """Return both points and the normal (m, 3) of each residual, in hypothesis 0."""
-    angles = round_angles(poses[..., :1])[residuals.ends]
-    origins, points = poses[residuals.ends, XYZ, :1], residuals.points.transpose(1, 2, 0)[..., None]
-    a, b = (origins[k] + rotate_points(points[k], angles[k]) for k in range(2))
-    return a[..., 0], b[..., 0], rotate_points(residuals.normals.T[..., None], angles[0])[..., 0]
+    """Return both points and the normal (m, 3, h) of each residual."""
+    angles, points = round_angles(poses)[residuals.ends], residuals.points.transpose(1, 2, 0)
+    origins = poses[:, XYZ][residuals.ends]
+    a, b = (origins[k] + rotate_points(points[k, ..., None], angles[k]) for k in range(2))
+    return a, b, rotate_points(residuals.normals.T[..., None], angles[0])
 
 
 def evaluate_residuals(residuals: Residuals, poses: FloatArray) -> FloatArray:
-    """Return each residual's value in hypothesis 0, in metres. A long range's is negative."""
+    """Return each residual's value (m, h), in metres. A long range's is negative."""
     a, b, normals = locate_ends(residuals, poses)
-    ranges = np.sqrt(sum_all(np.square(b - a))) + sum_all(poses[residuals.ends.T, BIAS, 0])
-    return np.where(residuals.planar, sum_all(normals * (b - a)), ranges - residuals.lengths)
+    (x, y, z), (u, v, w) = (b - a).swapaxes(0, 1), normals.swapaxes(0, 1)
+    ranges = np.sqrt(x * x + y * y + z * z) + np.add(*poses[:, BIAS][residuals.ends])
+    excess = ranges - residuals.lengths[:, None]
+    return np.where(residuals.planar[:, None], u * x + v * y + w * z, excess)

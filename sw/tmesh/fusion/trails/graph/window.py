@@ -64,11 +64,17 @@ class Window:
     """Holds an entry for each node and keyframe. Those beyond a node's `lengths` mean nothing."""
 
     def __init__(
-        self, readings: Readings, faults: int, params: GraphParams, flat: bool = True
+        self,
+        readings: Readings,
+        faults: int,
+        params: GraphParams,
+        flat: bool = True,
+        members: int = 0,
     ) -> None:
         self.reports = reports = list(readings.values())
         names = {key for report in reports for key in report.targets if isinstance(key, str)}
         self.agents, self.faults = list(readings), faults
+        self.members = max(members, self.agents[-1] + 1)  #: the swarm's size, with the absent ones
         self.keys: list[Key] = [*readings, *sorted(names)]
         self.index = {key: node for node, key in enumerate(self.keys)}
         self.robots, self.floor = len(reports), len(self.keys)

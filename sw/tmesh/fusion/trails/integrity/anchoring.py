@@ -52,7 +52,9 @@ def _sum_moments(
     residuals, edges = graph.select(counted)
     robots = graph.ends[edges, 0]
     weights = INDEPENDENT_POSITIONS / (residuals.variances * np.bincount(edges)[edges])
-    x, y, _ = locate_ends(residuals, poses)[1].T  # the receiver or the anchor is the lever
+    x, y, _ = locate_ends(residuals, poses[..., :1])[1][
+        ..., 0
+    ].T  # the receiver or the anchor is the lever
     authors, terms = np.unique(robots), (1, x, y, x * x + y * y)
     return authors, np.array([np.bincount(robots, weights * z)[authors] for z in terms])
 

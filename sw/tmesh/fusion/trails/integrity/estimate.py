@@ -32,5 +32,7 @@ class SwarmEstimate:
     anchored: bool = False
     backed: bool = False
     tracked: bool = False
+    #: (nodes, 3): the horizontal, vertical and heading protection levels; NaN stands for none.
+    levels: FloatArray | None = None
     rivals: dict[Key, FloatArray] = dataclasses.field(default_factory=dict)  #: for `Diagnostics`
     stages: tuple[tuple[str, FloatArray], ...] = ()  #: as `Diagnostics.hypotheses`

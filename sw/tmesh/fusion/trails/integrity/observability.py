@@ -31,8 +31,8 @@ def is_rigid(
     if len(observers) > graph.window.faults or graph.is_join:
         return False
     # One long range would pass for motion.
-    fits = np.square(evaluate_residuals(residuals, poses)) < params.refine.full_loss * variances
-    counted &= fits & ~residuals.planar
+    squares = np.square(evaluate_residuals(residuals, poses[..., :1])[:, 0])
+    counted &= (squares < params.refine.full_loss * variances) & ~residuals.planar
     edges = np.unique(graph.edge_of_residual[counted], return_inverse=True)[1]
     changes = np.bincount(edges, _square_changes(residuals.lengths[counted], edges))
     excess = changes / np.bincount(edges, variances[counted]) - params.min_excitation

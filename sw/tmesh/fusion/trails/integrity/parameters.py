@@ -38,6 +38,11 @@ class IntegrityParams(SolverParams):
     #: GPS counts while all but f robots give this share of its information on the map's heading.
     min_leverage: float = 0.05
 
+    # Protection levels
+    max_residual: float = 1.5  #: an edge with a greater mean residual, in σ, is too short or long
+    max_long: float = 0.25  #: a greater share of edges that are too long refutes a subfilter
+    level_sigmas: tuple[float, float, float] = (3.2, 4, 4)  #: k; the first is that of a radius
+
     # Covariances
     misfits: tuple[float, float] = (0.6, 4)  #: the bounds of the median loss, which scales them
     #: A variance is at least this many Cramér–Rao bounds, which take the neighbours for known.

@@ -85,7 +85,7 @@ def _measure_information(
 
 def _compute_gradients(residuals: Residuals, poses: FloatArray) -> FloatArray:
     """Return each residual's Jacobian (4, 2, m) by x, y, z and the heading of both its ends."""
-    a, b, normals = locate_ends(residuals, poses)
+    a, b, normals = (each[..., 0] for each in locate_ends(residuals, poses[..., :1]))
     distances = np.sqrt(sum_all(np.square(b - a)))[:, None] + 1e-9
     directions = np.where(residuals.planar[:, None], normals, (b - a) / distances).T
     x, y, _ = np.moveaxis(b - poses[residuals.ends, XYZ, 0], 2, 0)

@@ -17,6 +17,12 @@ from tmesh.support.errors import InvalidInput
 #: A node's state is x, y, z, heading and range bias, as in RELAX, and its odometry's scale error.
 SCALE, STATE_SIZE = 5, 6
 
+#: The bank's size. RELAX perturbs nothing in hypothesis 0, so that one could have no twin.
+SUBFILTERS = HYPOTHESES - 1
+
+#: The steps of an edge's mean residual in one σ.
+RESIDUAL_STEPS = 31
+
 #: The keys of the two nodes that every checkpoint has: the level of the heights, and the frame.
 FLOOR, FRAME = -2, -1
 
@@ -44,6 +50,10 @@ NODE = np.dtype(
         ("estimate", "<i4", STATE_SIZE),  # hypothesis 0
         ("steps", "<u2", STATE_SIZE),  # the unit of the offsets
         ("offsets", "i1", (STATE_SIZE, HYPOTHESES - 1)),  # of the other hypotheses
+        ("silent", "u1", SUBFILTERS),  # whether each subfilter silences it
+        # Each subfilter less the estimate, and each twin less its subfilter. As floats, these keep
+        # their precision even if liars drag other subfilters far away.
+        ("bank", "<f2", (2, STATE_SIZE, SUBFILTERS)),
     ]
 )
 EDGE = np.dtype(
@@ -52,8 +62,12 @@ EDGE = np.dtype(
         ("age", "u1"),  # the checkpoints since its last measurement
         ("loss", "<u2"),  # smoothed, in thousandths of σ²
         ("time", "<i8"),  # of its newest measurement that the state includes
+        ("residuals", "i1", SUBFILTERS),  # its smoothed mean in each subfilter; long is positive
     ]
 )
+
+#: The records of nodes and edges by the checkpoint's version. Version 0 has no bank.
+_RECORDS = (np.dtype(NODE.descr[:-2]), np.dtype(EDGE.descr[:-1])), (NODE, EDGE)
 
 _HEAD = struct.Struct("<IH")
 
@@ -71,6 +85,11 @@ class Checkpoint:
     nodes: Table  #: of `NODE`, for each key
     edges: Table  #: of `EDGE`
 
+    @property
+    def has_bank(self) -> bool:
+        """Whether the records have the bank's fields, which those of version 0 lack."""
+        return bool(self.nodes.dtype == NODE)
+
     def encode(self) -> bytes:
         """Return the bytes that a value carries."""
         agents = [key for key in self.keys[:FLOOR] if isinstance(key, int)]
@@ -78,7 +97,7 @@ class Checkpoint:
         return b"".join(
             [
                 _HEAD.pack(self.count, self.misfit),
-                bytes([self.flat, self.anchored, self.backed]),
+                bytes([self.flat + 2 * self.has_bank, self.anchored, self.backed]),
                 *map(encode_varint, [len(agents), len(names), len(self.edges), *agents]),
                 *map(encode_label, names),
                 self.nodes.tobytes(),
@@ -92,18 +111,22 @@ def decode_checkpoint(encoded: bytes) -> Checkpoint:
     """Read the output of `Checkpoint.encode`. Raise `InvalidInput` for malformed bytes."""
     reader = Reader(encoded)
     count, misfit = _HEAD.unpack(reader.read_bytes("a checkpoint", _HEAD.size))
-    flat, anchored, backed = map(reader.read_flag, ("flat", "anchored", "backed"))
+    version, flat = divmod(reader.read_unsigned("the version", 1, 0, 2 * len(_RECORDS) - 1), 2)
+    anchored, backed = map(reader.read_flag, ("anchored", "backed"))
+    node, edge = _RECORDS[version]
     sizes = [reader.read_varint("a checkpoint's size", 0, len(encoded)) for _ in range(3)]
     agents = [reader.read_varint("an agent", 0, MAX_AGENTS - 1) for _ in range(sizes[0])]
     names = [read_label(reader) for _ in range(sizes[1])]
     check_ascending("agents", agents)
     check_ascending("landmarks", names)
     keys: list[Key] = [*agents, *names, FLOOR, FRAME]
-    nodes = np.frombuffer(reader.read_bytes("the nodes", len(keys) * NODE.itemsize), NODE)
-    edges = np.frombuffer(reader.read_bytes("the edges", sizes[2] * EDGE.itemsize), EDGE)
+    nodes = np.frombuffer(reader.read_bytes("the nodes", len(keys) * node.itemsize), node)
+    edges = np.frombuffer(reader.read_bytes("the edges", sizes[2] * edge.itemsize), edge)
     reader.check_end()
     if nodes["status"].max() > Track.POSE or nodes["reason"].max() >= len(Reason):
         raise InvalidInput("a node of a checkpoint has an unknown status or reason")
     if edges["ends"].max(initial=0) >= len(keys):
         raise InvalidInput("an edge of a checkpoint leads to no node")
-    return Checkpoint(count, misfit, flat, anchored, backed, keys, nodes, edges)
+    if version and not np.isfinite(nodes["bank"]).all():
+        raise InvalidInput("a subfilter of a checkpoint is not finite")
+    return Checkpoint(count, misfit, bool(flat), anchored, backed, keys, nodes, edges)

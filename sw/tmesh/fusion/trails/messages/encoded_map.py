@@ -2,9 +2,10 @@
 
 import dataclasses
 import enum
+import functools
 import math
 from collections.abc import Mapping
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
@@ -33,6 +34,9 @@ SAMPLE_STEPS = 22
 #: The samples of a fix: x, y, z and heading in each hypothesis but 0.
 SAMPLES = (4, HYPOTHESES - 1)
 
+#: The most liars against which levels hold. For five, each subfilter would silence most robots.
+MAX_PROTECTED = 4
+
 #: Where each entry of a covariance lies in its upper triangle.
 TRIANGLE = ((0, 1, 2, 3), (1, 4, 5, 6), (2, 5, 7, 8), (3, 6, 8, 9))
 
@@ -50,6 +54,18 @@ class Reason(enum.StrEnum):
 
 #: A reason's code is its index, so a new reason goes last.
 REASONS = list(Reason)
+
+
+class ProtectionLevel(NamedTuple):
+    """Bounds on the error of a robot's pose, which hold whatever the liars do.
+
+    One rotation about z and one shift of the map bring each honest robot within its levels of the
+    truth. An anchored map needs no such motion. docs/method.md has the conditions and the risk.
+    """
+
+    horizontal: float  #: the radius in x and y, in metres
+    vertical: float  #: in metres
+    heading: float  #: in radians
 
 
 @dataclasses.dataclass(frozen=True, eq=False)
@@ -71,6 +87,17 @@ class TrailMap(Map):
     #: Whether the map continues an earlier one. It is False for a fresh acquisition.
     tracked: bool = False
     _chart: "Chart | None" = dataclasses.field(default=None, repr=False)
+
+    @functools.cached_property
+    def protection(self) -> Mapping[int, ProtectionLevel]:
+        """The protection levels by agent. An agent can have a pose without them."""
+        fixes = self._chart.fixes if self._chart else {}
+        return {agent: fix.protection for agent, fix in fixes.items() if fix.protection}
+
+    @property
+    def protected(self) -> int:
+        """The number of liars against which `protection` holds: f, but at most 4."""
+        return self._chart.protected if self._chart else 0
 
     def relative_covariance(self, observer: int, other: int) -> FloatArray:
         """Return the covariance (4, 4) of `other`'s x, y, z and heading in `observer`'s body frame.
@@ -127,6 +154,7 @@ class Fix:
     time: int  #: of its newest odometry, in milliseconds
     #: `SAMPLES` of its error as signed bytes, in `SAMPLE_STEPS`; empty in values of release 0.4.0.
     samples: bytes = b""
+    protection: ProtectionLevel | None = None  #: each level is a whole number of thousandths
 
 
 @dataclasses.dataclass(frozen=True)
@@ -147,6 +175,7 @@ class Chart:
     backed: bool = dataclasses.field(default=False, compare=False)  #: encoded by `Value`
     tracked: bool = False
     checkpoint: bytes = dataclasses.field(default=b"", repr=False)  #: if this tick advanced it
+    protected: int = 0  #: as in `TrailMap`
 
     @property
     def is_conclusive(self) -> bool:

@@ -9,20 +9,28 @@ from tmesh.fusion.maps.atlas import MAX_LANDMARKS
 from tmesh.fusion.maps.sightings import Key
 from tmesh.fusion.maps.view import PLACE_BYTES, Place, check_ascending, encode_place
 from tmesh.fusion.trails.messages.checkpoint import decode_checkpoint
-from tmesh.fusion.trails.messages.encoded_map import MAX_COORDINATE, REASONS, SAMPLES, Chart, Fix
-from tmesh.fusion.trails.messages.report import MAX_POINT
+from tmesh.fusion.trails.messages.encoded_map import (
+    MAX_COORDINATE,
+    MAX_PROTECTED,
+    REASONS,
+    SAMPLES,
+    Chart,
+    Fix,
+    ProtectionLevel,
+)
+from tmesh.fusion.trails.messages.report import MAX_POINT, MILLI
 from tmesh.support.errors import InvalidInput
 
-#: The heading and the point of a fix, and its covariance.
-_ODOMETRY, _COVARIANCE = struct.Struct(">H3i"), struct.Struct(">10f")
+#: The heading and the point of a fix, its covariance, and its protection levels.
+_ODOMETRY, _COVARIANCE, _LEVELS = map(struct.Struct, (">H3i", ">10f", ">IIH"))
 
 _TIME_BYTES = 6
 
 #: The byte before a fix. It is 0 for an agent without one.
-_PLACED, _SAMPLED = 1, 2
+_PLACED, _SAMPLED, _PROTECTED = 1, 2, 3
 
-#: The bits of the first byte.
-_ANCHORED, _TRACKED, _ADVANCED = 1, 2, 4
+#: The bits of the first byte. Its higher ones count the liars against which the levels hold.
+_ANCHORED, _TRACKED, _ADVANCED, _LIAR = 1, 2, 4, 8
 
 
 def encode_chart(chart: Chart) -> bytes:
@@ -40,9 +48,8 @@ def encode_chart(chart: Chart) -> bytes:
         for agent, reason in chart.reasons.items()
     ]
     tables = agents, landmarks, reasons, [encode_varint(agent) for agent in chart.suspects]
-    first = (
-        _ANCHORED * chart.anchored | _TRACKED * chart.tracked | _ADVANCED * bool(chart.checkpoint)
-    )
+    first = _ANCHORED * chart.anchored | _TRACKED * chart.tracked | _LIAR * chart.protected
+    first |= _ADVANCED * bool(chart.checkpoint)
     parts = [encode_varint(len(rows)) + b"".join(rows) for rows in tables]
     if chart.checkpoint:
         parts += [encode_varint(len(chart.checkpoint)), chart.checkpoint]
@@ -51,7 +58,7 @@ def encode_chart(chart: Chart) -> bytes:
 
 def read_chart(reader: Reader) -> Chart:
     """Read the output of `encode_chart`. Raise `InvalidInput` for any other bytes."""
-    first = reader.read_unsigned("the flags", 1, 0, _ANCHORED | _TRACKED | _ADVANCED)
+    first = reader.read_unsigned("the flags", 1, 0, _LIAR * (MAX_PROTECTED + 1) - 1)
     flags = bool(first & _ANCHORED), reader.read_flag("contested"), reader.read_flag("ambiguous")
     places: dict[Key, tuple[Place, int]] = {}
     fixes, reasons, names, agent = {}, {}, [], -1
@@ -62,7 +69,7 @@ def read_chart(reader: Reader) -> Chart:
     for _ in range(read_count("the number of agents")):
         agent = reader.read_varint("the next agent", agent + 1, MAX_AGENTS - 1)
         places[agent] = _read_place(reader), read_count("the support")
-        if form := reader.read_unsigned("placed", 1, 0, _SAMPLED):
+        if form := reader.read_unsigned("placed", 1, 0, _PROTECTED):
             fixes[agent] = _read_fix(reader, form)
     for _ in range(read_count("the number of landmarks", MAX_LANDMARKS)):
         names.append(read_label(reader))
@@ -81,18 +88,20 @@ def read_chart(reader: Reader) -> Chart:
     if first & _ADVANCED:
         checkpoint = reader.read_bytes("the checkpoint", read_count("its size", 1 << 28))
         decode_checkpoint(checkpoint)
-    tracked = bool(first & _TRACKED)
-    return Chart(places, fixes, reasons, suspects, *flags, tracked=tracked, checkpoint=checkpoint)
+    tracking = bool(first & _TRACKED), checkpoint, first // _LIAR
+    return Chart(places, fixes, reasons, suspects, *flags, False, *tracking)
 
 
 def _encode_fix(fix: Fix) -> bytes:
+    levels = [round(level * MILLI) for level in fix.protection or ()]
     return (
-        bytes([_SAMPLED if fix.samples else _PLACED])
+        bytes([_PROTECTED if levels else _SAMPLED if fix.samples else _PLACED])
         + _ODOMETRY.pack(fix.heading, *fix.point)
         + rays.encode_ray(fix.orientation)
         + _COVARIANCE.pack(*fix.covariance)
         + fix.time.to_bytes(_TIME_BYTES, signed=True)
         + fix.samples
+        + (_LEVELS.pack(*levels) if levels else b"")
     )
 
 
@@ -105,8 +114,12 @@ def _read_fix(reader: Reader, form: int) -> Fix:
     if not math.isfinite(sum(covariance)) or min(covariance[i] for i in (0, 4, 7, 9)) < 0:
         raise InvalidInput("a covariance must be finite, and no variance negative")
     time = int.from_bytes(reader.read_bytes("a time", _TIME_BYTES), signed=True)
-    samples = reader.read_bytes("the samples", math.prod(SAMPLES) * (form == _SAMPLED))
-    return Fix(heading, tuple(point), orientation, covariance, time, samples)
+    samples = reader.read_bytes("the samples", math.prod(SAMPLES) * (form >= _SAMPLED))
+    protection = None
+    if form == _PROTECTED:
+        levels = _LEVELS.unpack(reader.read_bytes("the protection levels", _LEVELS.size))
+        protection = ProtectionLevel(*[level / MILLI for level in levels])
+    return Fix(heading, tuple(point), orientation, covariance, time, samples, protection)
 
 
 def _read_place(reader: Reader) -> Place:

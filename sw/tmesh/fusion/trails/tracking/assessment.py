@@ -16,7 +16,8 @@ from tmesh.fusion.trails.integrity.outliers import GraphFit, judge_edges
 from tmesh.fusion.trails.integrity.spread import get_limits, judge_spread, remove_gauge
 from tmesh.fusion.trails.messages.checkpoint import SCALE, Track
 from tmesh.fusion.trails.messages.report import MILLI
-from tmesh.fusion.trails.tracking.ensemble import Ensemble
+from tmesh.fusion.trails.tracking.bank import protect_estimate
+from tmesh.fusion.trails.tracking.ensemble import ENSEMBLE, Ensemble
 
 
 def assess(
@@ -42,9 +43,10 @@ def assess(
         poses = move_into(poses, poses[window.frame])
     errors = sample_tracked_errors(graph, poses, misfit, tested, anchored, params)
     aligned.misfit, aligned.backed = misfit, backed
-    return aligned, SwarmEstimate(
+    estimate = SwarmEstimate(
         graph, fit, poses, grants, *errors, sharpness.entropy, anchored, backed, tracked=True
     )
+    return protect_estimate(aligned, estimate)
 
 
 def _judge_smoothed_edges(ensemble: Ensemble, graph: FactorGraph) -> GraphFit:
@@ -63,9 +65,10 @@ def _fix_gauge(
     if ensemble.anchors.any() or len(chosen) < 2:
         return aligned
     # ALIGN has 16 bits, so liars that fly far away must not set its scale.
-    positions, near = ensemble.states[chosen, XYZ], members.copy()
+    positions, near = ensemble.states[chosen, XYZ, ENSEMBLE], members.copy()
     extents = np.abs(positions - find_median(positions)).max(axis=(1, 2))
     typical = max(find_upper_median(extents), graph.length)
     near[chosen] = extents <= ensemble.params.reach_ratio * typical
-    aligned.states[:, :SCALE] = remove_gauge(round_poses(ensemble.states), near, graph.sigma, core)
+    poses = round_poses(ensemble.states[..., ENSEMBLE])
+    aligned.states[:, :SCALE, ENSEMBLE] = remove_gauge(poses, near, graph.sigma, core)
     return aligned

@@ -7,6 +7,7 @@ but 0, the measurements get random errors: an ensemble filter with perturbed obs
 
 import dataclasses
 import math
+from typing import NamedTuple
 
 import numpy as np
 
@@ -25,63 +26,54 @@ from tmesh.fusion.trails.messages.checkpoint import SCALE
 from tmesh.fusion.trails.solver.framework import build_framework, to_logarithm
 from tmesh.fusion.trails.solver.parameters import Phase
 from tmesh.fusion.trails.solver.schedule import plan_sweeps
-from tmesh.fusion.trails.tracking.ensemble import Ensemble
+from tmesh.fusion.trails.tracking.ensemble import ENSEMBLE, FILTER, Ensemble, Layer
 from tmesh.fusion.trails.tracking.parameters import TrackingParams
-from tmesh.fusion.trails.tracking.prediction import Motion, add_drift_after, add_drift_before
-from tmesh.fusion.trails.tracking.priors import average, tie_biases, tie_poses
+from tmesh.fusion.trails.tracking.prediction import Motion
+from tmesh.fusion.trails.tracking.priors import append_priors, average, tie_biases, tie_poses
 
 #: The number of RELAX's seeds besides 0, which an acquisition uses.
 _SEEDS = (1 << relax.SEED_BITS) - 1
 
 
-def correct_poses(
+class Block(NamedTuple):
+    """The measurements that no checkpoint includes yet."""
+
+    graph: FactorGraph
+    residuals: Residuals  #: with the odometry's drift
+    edges: IntArray  #: of each residual
+    middles: IntArray  #: each node's keyframe at which its rigid trail fits best
+
+    @classmethod
+    def select(cls, graph: FactorGraph, fresh: BoolArray) -> "Block":
+        """Take the `fresh` residuals of `graph`."""
+        residuals, edges = graph.select(fresh)
+        residuals = add_drift(graph.window, residuals)
+        return cls(graph, residuals, edges, _find_middles(graph.window, residuals))
+
+
+def correct_layer(
     prior: Ensemble,
+    layer: Layer,
+    block: Block,
     motion: Motion,
-    graph: FactorGraph,
-    fresh: BoolArray,
+    phase: Phase,
     weights: FloatArray,
     silenced: BoolArray,
     core: CountingCore,
 ) -> tuple[Ensemble, FloatArray]:
-    """Add the drift of `motion`, and fit the `fresh` residuals. Also return each edge's mean loss.
+    """Fit the hypotheses of `layer` to `block`. Also return each edge's loss in the first.
 
-    `weights` scales each edge. The `silenced` nodes follow the others, but move nobody.
+    `weights` scales each edge. The `silenced` nodes (nodes, h) follow the others, but move nobody.
     """
-    window, robots = graph.window, slice(graph.window.robots)
-    residuals, edges = graph.select(fresh)
-    residuals = add_drift(window, residuals)
-    middles = _find_middles(window, residuals)
-    ensemble, losses = add_drift_before(prior, motion, middles[robots]), np.zeros(len(graph.ends))
-    if fresh.any():
-        states, losses = _relax_nodes(
-            ensemble, graph, residuals, edges, middles, weights, silenced, core
-        )
-        if window.noise.scale.any():
-            before, after = ensemble.states[robots], states[robots]
-            after[:, SCALE] = _correct_scales(before, after, motion, prior.params)
-        ensemble.states = states
-    return add_drift_after(ensemble, motion, middles[robots]), losses
-
-
-def _relax_nodes(
-    ensemble: Ensemble,
-    graph: FactorGraph,
-    residuals: Residuals,
-    edges: IntArray,
-    middles: IntArray,
-    weights: FloatArray,
-    silenced: BoolArray,
-    core: CountingCore,
-) -> tuple[FloatArray, FloatArray]:
-    """Run RELAX for `residuals` of the graph's `edges`. Return the new states, and the losses."""
-    window, params, count = graph.window, ensemble.params, len(graph.ends)
+    (graph, residuals, edges, middles), params, posterior = block, prior.params, prior.copy()
+    window, count = graph.window, len(graph.ends)
     is_measured = np.bincount(residuals.ends.ravel(), minlength=window.nodes) > 0
     nodes, ends = np.flatnonzero(is_measured), (np.cumsum(is_measured) - 1)[residuals.ends]
-    free, predicted = np.arange(len(nodes)), ensemble.states[nodes]
+    free, predicted = np.arange(len(nodes)), prior.states[nodes]
 
     # The framework: the measurements' links, and then those of the priors
-    priors, variances = tie_poses(ensemble, graph, nodes, middles[nodes])
-    biases = np.sqrt(average(np.square(predicted[:, BIAS] - predicted[:, BIAS, :1])))
+    priors, variances = tie_poses(prior, graph, nodes, middles[nodes], layer)
+    biases = np.sqrt(average(np.square(layer.sample_errors(predicted)[:, BIAS])))
     rounded = build_framework(
         graph,
         join_residuals(residuals, priors),
@@ -92,37 +84,40 @@ def _relax_nodes(
     )
     bodies, links = rounded.framework.bodies, rounded.framework.links
     bodies["spring"] = bodies["mobility"][len(nodes) :] = OFF
-    bodies["mobility"][free[ensemble.anchors[nodes]], :BIAS] = OFF
+    bodies["mobility"][free[prior.anchors[nodes]], :BIAS] = OFF
     bodies["mobility"][free[window.grounded[nodes]], Z] = OFF
     edge_of_link = rounded.edges[np.cumsum(links["renew"]) - 1]
     measured = np.flatnonzero(edge_of_link < count)
     links["gain"][measured] += to_logarithm(weights[edge_of_link[measured]])
-    start = rounded.to_coordinates(np.tile(predicted, (2, 1, 1)))
-    framework, start = tie_biases(rounded.framework, start, biases / graph.unit)
+    framework = tie_biases(rounded.framework, biases / graph.unit)
 
     # A far vaguer prediction tells the others nothing, and its hypotheses may end in false minima.
     typical = max(float(find_median(variances)), graph.sigma * graph.sigma)
     is_vague = (variances > np.square(params.max_vagueness) * typical) & window.is_robot[nodes]
-    mute = np.zeros((len(start), HYPOTHESES), np.bool_)
-    mute[free] = (silenced[nodes] | is_vague)[:, None]
+    mute = np.zeros((len(framework.bodies), HYPOTHESES), np.bool_)
+    mute[free] = silenced[nodes] | is_vague[:, None]
 
-    phase = _widen_losses(np.add(*variances[ends]) / residuals.variances, params)
-    reply = core.relax(
-        framework,
-        start,
-        mute,
-        plan_sweeps(phase, params.tick_sweeps, window.flat),
-        noisy=True,
-        seed=1 + ensemble.count % _SEEDS,
-        exempt=np.arange(len(framework.links)) >= len(measured),
-        judged=1,
-        bodies=free,
-    )
-    # Only the change counts, so that a node beyond the core's range keeps its position.
-    moved, unmoved = (rounded.to_poses(side, free) for side in (reply.coordinates, start[free]))
-    states = ensemble.states.copy()
-    states[nodes, :SCALE] += subtract_states(moved, unmoved)
-    return states, rounded.average_losses(reply.losses[: len(links)], count, phase)[:, 0]
+    phase = _widen_losses(phase, np.add(*variances[ends]) / residuals.variances, params)
+    for among in [ENSEMBLE] if layer == FILTER else layer:
+        start = rounded.to_coordinates(np.tile(predicted[..., among], (2, 1, 1)))
+        reply = core.relax(
+            framework,
+            append_priors(start, len(nodes)),
+            mute,
+            plan_sweeps(phase, params.tick_sweeps, window.flat),
+            noisy=among == layer.samples,
+            seed=1 + prior.count % _SEEDS,
+            exempt=np.arange(len(framework.links)) >= len(measured),
+            judged=1,
+            bodies=free,
+        )
+        # Only the change counts, so that a node beyond the core's range keeps its position.
+        moved, unmoved = (rounded.to_poses(side, free) for side in (reply.coordinates, start[free]))
+        posterior.states[nodes, :SCALE, among] += subtract_states(moved, unmoved)
+        if window.noise.scale.any():
+            scales = _correct_scales(prior, posterior, layer, among, motion)
+            posterior.states[: window.robots, SCALE, among] = scales
+    return posterior, rounded.average_losses(reply.losses[: len(links)], count, phase)[:, 0]
 
 
 def _find_middles(window: Window, residuals: Residuals) -> IntArray:
@@ -134,12 +129,12 @@ def _find_middles(window: Window, residuals: Residuals) -> IntArray:
     return np.asarray(newest - np.rint(ages / masses).astype(np.int64))
 
 
-def _widen_losses(ratios: FloatArray, params: TrackingParams) -> Phase:
+def _widen_losses(phase: Phase, ratios: FloatArray, params: TrackingParams) -> Phase:
     """Return a phase whose losses start wide enough for the prediction, as after an outage.
 
     `ratios` has each residual's predicted variance, divided by that of its measurement.
     """
-    phase, widest = params.correct, params.search[0].row_widths[0]
+    widest = params.search[0].row_widths[0]
     width = min(round(params.start_spreads * math.sqrt(find_median(ratios))), widest)
     if width <= phase.row_widths[0]:
         return phase
@@ -148,16 +143,16 @@ def _widen_losses(ratios: FloatArray, params: TrackingParams) -> Phase:
 
 
 def _correct_scales(
-    before: FloatArray, after: FloatArray, motion: Motion, params: TrackingParams
+    prior: Ensemble, posterior: Ensemble, layer: Layer, among: slice, motion: Motion
 ) -> FloatArray:
     """Return each odometry's scale, with its share of the correction along the robot's chord."""
-    ahead = rotate_points(motion.chords[..., None], round_angles(before)[:, :1])
-    errors = before - before[..., :1]
+    before, after = (each.states[: prior.window.robots] for each in (prior, posterior))
+    ahead = rotate_points(motion.chords[..., None], round_angles(before)[:, layer.estimates])
+    errors, changes = layer.sample_errors(before), (after - before)[..., among]
     predicted, corrected = (
-        sum_all((shifts[:, XYZ] * ahead).swapaxes(1, 2)) for shifts in (errors, after - before)
+        sum_all((shifts[:, XYZ] * ahead).swapaxes(1, 2)) for shifts in (errors, changes)
     )
-    squares = sum_all(np.square(motion.chords))
+    squares, limit = sum_all(np.square(motion.chords)), prior.params.max_scale
     explained = average(np.square(errors[:, SCALE])) * squares
     gains = explained / (np.maximum(average(np.square(predicted)), explained * squares) + 1e-9)
-    scales = after[:, SCALE] + gains[:, None] * corrected
-    return scales.clip(1 / params.max_scale - 1, params.max_scale - 1)
+    return np.clip(before[:, SCALE, among] + gains[:, None] * corrected, 1 / limit - 1, limit - 1)

@@ -13,6 +13,7 @@ from tmesh.fusion.trails.integrity.estimate import SwarmEstimate
 from tmesh.fusion.trails.integrity.outliers import mark_silenced
 from tmesh.fusion.trails.messages.checkpoint import SCALE, Track
 from tmesh.fusion.trails.tracking.assessment import assess
+from tmesh.fusion.trails.tracking.bank import protect_estimate, start_bank
 from tmesh.fusion.trails.tracking.ensemble import Ensemble
 from tmesh.fusion.trails.tracking.parameters import TrackingParams
 from tmesh.fusion.trails.tracking.update import build_graph
@@ -25,13 +26,16 @@ def can_track(estimate: SwarmEstimate) -> bool:
     return bool(np.count_nonzero(estimate.grants.has_pose) > max(window.faults, needs_partner))
 
 
-def start_track(acquired: SwarmEstimate, old: Ensemble | None, params: TrackingParams) -> Ensemble:
+def start_track(
+    acquired: SwarmEstimate, old: Ensemble | None, core: CountingCore, params: TrackingParams
+) -> tuple[SwarmEstimate, Ensemble]:
     """Make the hypotheses of an acquisition the filter's ensemble, in place of an `old` one."""
     window, solved = acquired.graph.window, _mark_solved(acquired)
     ensemble = Ensemble(window, None, params)
     ensemble.anchored, ensemble.backed = acquired.anchored, acquired.backed
     ensemble.nodes["point"][window.frame] = acquired.graph.origin * acquired.anchored
     ensemble.nodes["since"], solved[window.frame] = window.resumed, acquired.anchored
+    ensemble.anchors = acquired.graph.known.anchors & solved & acquired.anchored
     ensemble.adopt_nodes(acquired, solved)
     ensemble.note_reasons(acquired, window.is_robot)
     # Only a map from short trails needs the early audits.
@@ -39,7 +43,7 @@ def start_track(acquired: SwarmEstimate, old: Ensemble | None, params: TrackingP
     if old:  # the odometry's scales stay valid
         robots = np.flatnonzero(old.status[: window.robots])
         ensemble.count, ensemble.states[robots, SCALE] = old.count, old.states[robots, SCALE]
-    return ensemble
+    return protect_estimate(start_bank(ensemble, acquired, solved, core), acquired)[::-1]
 
 
 def drop_contradicted(ensemble: Ensemble, track: SwarmEstimate) -> Ensemble:
@@ -77,6 +81,7 @@ def join_nodes(
     joined.note_reasons(acquired, wanted)
     joined.adopt_nodes(acquired, solved)
     if solved.any():
+        joined = start_bank(joined, acquired, solved, core)
         joined, track = assess(joined, build_graph(joined), core)
     return dataclasses.replace(track, rivals=acquired.rivals), joined
 

@@ -32,6 +32,10 @@ class TrackingParams(AcquisitionParams):
     loss_memory: float = 12.0  #: an edge's smoothed loss weighs as much as this many new residuals
     weaken_outliers: bool = True  #: whether their pull falls with the square of the smoothed loss
 
+    # The bank
+    bank: Phase = Phase(0.8, (10.5, 10.5), (15, 3), (15, 4))  #: its correction
+    bank_start: Phase = Phase(0.4, (14, 28), (15, 3), (15, 4))
+
     # Audit
     audit_period: int = 6  #: in checkpoints
     audit_sigmas: float = 5.0  #: two maps differ if any pose does by this many σ

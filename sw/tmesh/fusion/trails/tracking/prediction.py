@@ -32,7 +32,8 @@ def predict(state: Ensemble) -> tuple[Ensemble, Motion]:
     metres, radians = np.abs(window.odometers - before["odometer"]).T * tracked
     # Without a heading, a robot may have moved in any direction.
     is_unoriented = before["status"] == Track.POSITION
-    states[is_unoriented, HEADING] = np.arange(0, FULL_TURN, FULL_TURN // HYPOTHESES)
+    circle = np.arange(0, FULL_TURN, FULL_TURN // HYPOTHESES)
+    states[is_unoriented, HEADING] = np.concatenate([circle, 0 * circle, circle])
     moves = rotate_points(chords[..., None], round_angles(states))
     states[:, XYZ] += moves * (1 + states[:, None, SCALE])
 

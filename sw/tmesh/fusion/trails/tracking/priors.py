@@ -15,27 +15,26 @@ from tmesh.fusion.trails.graph.poses import (
     XYZ,
     rotate_points,
     round_angles,
-    subtract_states,
 )
 from tmesh.fusion.trails.graph.residuals import Residuals
 from tmesh.fusion.trails.graph.scales import MAX_POINT_UNITS
 from tmesh.fusion.trails.messages.checkpoint import Track
 from tmesh.fusion.trails.solver.bodies import tie_bodies
 from tmesh.fusion.trails.solver.framework import to_logarithm
-from tmesh.fusion.trails.tracking.ensemble import Ensemble
+from tmesh.fusion.trails.tracking.ensemble import Ensemble, Layer
 
 
 def tie_poses(
-    ensemble: Ensemble, graph: FactorGraph, nodes: IntArray, keyframes: IntArray
+    ensemble: Ensemble, graph: FactorGraph, nodes: IntArray, keyframes: IntArray, layer: Layer
 ) -> tuple[Residuals, FloatArray]:
-    """Return the priors of the poses of `nodes` at their `keyframes`, with the ensemble's spread.
+    """Return the priors of the poses of `nodes` at their `keyframes`, with the `layer`'s spread.
 
     Also returns each node's predicted variance along x or y.
     """
     window, params, states = ensemble.window, ensemble.params, ensemble.states[nodes]
     points, angles = window.points[:, nodes, keyframes], round_angles(states)
     states[:, XYZ] += rotate_points(points.T[..., None], angles)
-    errors = subtract_states(states, states[..., :1])[:, :BIAS]
+    errors = layer.sample_errors(states)[:, :BIAS]
     has_heading = (window.is_robot[nodes] | (nodes == window.frame))[:, None]
     errors[:, HEADING] *= has_heading / RADIAN
     least = np.square(params.min_prior * graph.sigma)
@@ -49,7 +48,7 @@ def tie_poses(
         errors -= sum_all(errors.transpose(1, 2, 0) * weights)
         errors /= np.sqrt(np.maximum(1 - weights, 1e-9))[:, None, None]  # its own share of the mean
 
-    x, y, z = rotate_points(errors, -angles[:, :1]).swapaxes(0, 1)
+    x, y, z = rotate_points(errors, -angles[:, layer.estimates]).swapaxes(0, 1)
     yaw = errors[:, HEADING] * has_heading
     products = np.array([(x * x + y * y) / 2, z * z, yaw * yaw, x * yaw, y * yaw])
     spreads, vertical, yaw_variance, x_yaw, y_yaw = average(products)
@@ -62,9 +61,7 @@ def tie_poses(
     return tie_bodies(graph, ends, pivots, level, vertical, yaw_variance), spreads
 
 
-def tie_biases(
-    framework: Framework, coordinates: IntArray, sigmas: FloatArray
-) -> tuple[Framework, IntArray]:
+def tie_biases(framework: Framework, sigmas: FloatArray) -> Framework:
     """Add the priors of the free bodies' biases, whose `sigmas` are in the core's units.
 
     Each is an exact range between two of four further frozen bodies, which have the same pose.
@@ -82,9 +79,14 @@ def tie_biases(
     links["gain"] = last["gain"] + last["deviation"] - links["deviation"]  # all links have this sum
     bodies = np.concatenate([framework.bodies, framework.bodies[[-1] * 4]])
     links, rows = np.concatenate([framework.links, links]), np.concatenate([framework.rows, rows])
+    return Framework(bodies, links, rows)
+
+
+def append_priors(coordinates: IntArray, size: int) -> IntArray:
+    """Turn the `coordinates` of `size` free bodies and their predictions into those it needs."""
     coordinates = np.concatenate([coordinates, np.zeros((4, *coordinates.shape[1:]), np.int64)])
     coordinates[size : 2 * size, BIAS] *= -1
-    return Framework(bodies, links, rows), coordinates
+    return coordinates
 
 
 def average(products: FloatArray) -> FloatArray:

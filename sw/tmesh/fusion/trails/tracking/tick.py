@@ -20,14 +20,14 @@ def run_tick(
 
     Returns the estimate, and the new state if the tick advances the checkpoint.
     """
+    advances = _is_checkpoint_due(state, bool(audit))
     prior, motion = predict(state)
     graph = build_graph(prior)
-    posterior = update(prior, motion, graph, core)
+    posterior = update(prior, motion, graph, advances, core)
     posterior, estimate = assess(posterior, graph, core)
 
-    advances = _is_checkpoint_due(posterior, bool(audit))
     if acquired := challenge_track(posterior, estimate, advances, audit, core):
-        return acquired, start_track(acquired, posterior, state.params)
+        return start_track(acquired, posterior, core, state.params)
     if not advances:
         return estimate, None
     if not can_track(estimate):  # the old track stays until an acquisition succeeds
