@@ -24,6 +24,20 @@ def read_poses(chart: Chart, robots: int) -> tuple[FloatArray, FloatArray]:
     return poses, deviations
 
 
+def read_levels(chart: Chart, robots: int) -> FloatArray:
+    """Return one tick's horizontal, vertical and heading protection levels (robots, 3)."""
+    levels = np.full((robots, 3), np.nan)
+    for robot, fix in chart.fixes.items():
+        levels[robot] = fix.protection or np.nan
+    return levels
+
+
+def split_errors(errors: FloatArray) -> FloatArray:
+    """Return the sizes (..., 3) of `errors` that the three protection levels bound."""
+    x, y, z, yaw = np.moveaxis(errors, -1, 0)
+    return np.abs(np.stack([np.hypot(x, y), z, yaw], axis=-1))
+
+
 def align_poses(poses: FloatArray, onto: FloatArray) -> FloatArray:
     """Move each tick's `poses` by the rotation about z and the shift that fit `onto` best.
 
