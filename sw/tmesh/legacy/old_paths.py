@@ -302,6 +302,8 @@ MOVED = {
         f"{_TRAILS}.{old}": f"{_TRAILS}.{new}"
         for old, new in (_TRAIL_MODULES | _TRAIL_NAMES).items()
     },
+    **_move_names("Rehearsal", "tmesh.consensus.streams", "tmesh.legacy.rehearsal"),
+    **_move_names("Rehearsal", "tmesh.consensus.streams.effects", "tmesh.legacy.rehearsal"),
     # The lab
     **_move("experiments protocols", "tmesh", "tmesh_lab"),
     "tmesh.network.ether": "tmesh_lab.experiments.ether",
@@ -482,6 +484,7 @@ SUCCESSORS = {
     "tmesh.legacy.first_release.arithmetic": "the methods of tmesh_hw.vendor.vendor_of(platform)",
     "tmesh.legacy.first_release.coin": "tmesh.legacy.rounds.agent.coin, which a leader signs",
     "tmesh.legacy.first_release.sweep": "tmesh campaign",
+    "tmesh.legacy.rehearsal": "Collapse alone, since no agent rehearses audits any more",
 }
 
 #: Modules that `python -m` ran, each with its command of `tmesh` and its renamed flags.

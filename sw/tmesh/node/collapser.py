@@ -37,8 +37,7 @@ class CollapseQueue:
         Returns the accounts that can pay for a job. They get equal time, and a job without any is
         dropped.
     patience
-        The seconds that a job waits for the device. The model then computes the same bits. With 0,
-        the jobs leave the device to other lanes.
+        The seconds that a job waits for the device. The model then computes the same bits.
     """
 
     def __init__(
@@ -56,8 +55,8 @@ class CollapseQueue:
 class Collapser:
     """Computes a node's collapses: at once if they are light, and else in their lane's turn.
 
-    Slots, ticks and rehearsals of audits each have a lane, so that none delays another. `run` calls
-    a function unless the node has stopped, and stops the node if the function raises.
+    Slots and ticks each have a lane, so that neither delays the other. `run` calls a function
+    unless the node has stopped, and stops the node if the function raises.
     """
 
     def __init__(
@@ -70,8 +69,8 @@ class Collapser:
         self._rules, self._accelerator, self._run = rules, accelerator, run
         self.kernels = TrailKernels(run)
         self._model, self._loop = open_model(rules), asyncio.get_running_loop()
-        # Each lane runs one job, and two may have left another one behind on a hung device.
-        self._threads = ThreadPoolExecutor(5, "collapse")
+        # Each lane runs one job, and may have left another one behind on a hung device.
+        self._threads = ThreadPoolExecutor(4, "collapse")
         self._lanes = set[CollapseQueue]()
         self._overdue = set[asyncio.Future[Value]]()
         stack.push_async_callback(self._close)
@@ -120,7 +119,7 @@ class Collapser:
         """Return the finished future of a job. While the device hangs, the model computes it."""
         start = partial(self._loop.run_in_executor, self._threads)
         on_model = partial(_fuse, job, open_model(self._rules))
-        if patience and self._accelerator.is_wanted:
+        if self._accelerator.is_wanted:
             if not self._overdue:
                 outcome = start(self._fuse_on_device, job)
                 await asyncio.wait([outcome], timeout=patience)
@@ -162,5 +161,4 @@ def _deliver(lane: CollapseQueue, job: Collapse, outcome: asyncio.Future[Value])
 
 
 def _fuse(job: Collapse, device: Device) -> Value:
-    section = job.reports, job.agents, job.faults
-    return collapse(*section, device, checkpoint=job.checkpoint, audit=job.audit).verdict
+    return collapse(job.reports, job.agents, job.faults, device, checkpoint=job.checkpoint).verdict

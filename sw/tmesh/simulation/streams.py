@@ -141,17 +141,11 @@ class StreamSimulation:
 
     def _finish_collapse(self, computer: Computer, agent: StreamAgent, job: Collapse) -> None:
         if computer.agent is agent:
-            verdict = self._fuse(
-                frozenset(job.reports.items()), job.faults, job.checkpoint, job.audit
-            )
+            verdict = self._fuse(frozenset(job.reports.items()), job.faults, job.checkpoint)
             self._act(computer, agent.computed(job.token, verdict, self.now * computer.clock_rate))
 
     def _collapse(
-        self,
-        reports: frozenset[tuple[int, bytes]],
-        faults: int,
-        checkpoint: bytes | None,
-        audit: bool,
+        self, reports: frozenset[tuple[int, bytes]], faults: int, checkpoint: bytes | None
     ) -> Value:
         section = dict(reports), len(self.computers), faults
-        return collapse(*section, self._device, checkpoint=checkpoint, audit=audit).verdict
+        return collapse(*section, self._device, checkpoint=checkpoint).verdict

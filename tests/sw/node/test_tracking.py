@@ -12,12 +12,11 @@ import pytest
 import tmesh
 from tests.sw.node.handover.test_handover import change_members
 from tmesh.cli import main
-from tmesh.consensus.streams import Rehearsal
 from tmesh.node.home import SWARM
 from tmesh.node.streams.recording import read_certificates
 from tmesh.simulation.swarm.flights import draw_flight
 
-from .swarms import InlineClock, make_folders, make_swarm, running, simulated, split
+from .swarms import make_folders, make_swarm, running, simulated, split
 from .test_streams import await_certificate
 
 pytestmark = pytest.mark.slow
@@ -110,17 +109,7 @@ async def test_new_members_acquire_again_and_say_so(tmp_path, caplog, capsys):
 
 
 @simulated
-async def test_one_robot_tracks_among_anchors_while_its_audit_takes_long(tmp_path, monkeypatch):
-    rehearsals, run_inline = [], InlineClock.run_in_executor
-
-    def run(loop, executor, function, *arguments):
-        if not any(isinstance(job, Rehearsal) for job in getattr(function, "args", ())):
-            return run_inline(loop, executor, function, *arguments)
-        rehearsals.append(future := loop.create_future())
-        loop.call_later(12, future.set_result, function())
-        return future
-
-    monkeypatch.setattr(InlineClock, "run_in_executor", run)
+async def test_one_robot_tracks_among_anchors(tmp_path):
     anchors = {"a": [-9, -9, 0], "b": [9, -9, 6], "c": [9, 9, 0], "d": [-9, 9, 6], "e": [0, 12, 9]}
     flight, path = draw_flight(1, 0, seconds=70), tmp_path / "ticks"
     truth, rng = flight.truth[0, :, :3], np.random.default_rng(0)
@@ -140,4 +129,3 @@ async def test_one_robot_tracks_among_anchors_while_its_audit_takes_long(tmp_pat
         certificates = list(read_certificates(file))
     assert [each.number for each in certificates] == list(range(1, 41))
     assert [each.value.tracked for each in certificates] == [False] + 39 * [True]
-    assert rehearsals

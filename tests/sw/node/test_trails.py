@@ -61,7 +61,7 @@ def check_map(value, flight, agents):
 def fuse_tick(trails, checkpoint):
     reports = {agent: encode_evidence(trail, agent) for agent, trail in enumerate(trails) if trail}
     section = reports, len(trails), (len(trails) - 1) // 3
-    return collapse(*section, tmesh.open_device("model"), checkpoint=checkpoint, audit=False)
+    return collapse(*section, tmesh.open_device("model"), checkpoint=checkpoint)
 
 
 @pytest.fixture

@@ -32,7 +32,6 @@ SUSTAINED = 99
 WARM_UPS = 20
 
 #: By name: the swarm, the rates to try in turn, and the seconds that each seed adds to a stream.
-#: A stream of over 30 s includes an audit.
 SWARMS = {
     "seven nodes": (live.LiveCase(kind="point"), (5,), 2),
     "seven nodes, 20 % lost": (live.LiveCase(kind="point", loss=0.2), (2,), 0.5),

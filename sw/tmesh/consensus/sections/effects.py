@@ -27,8 +27,9 @@ class Collapse:
     reports: Mapping[int, bytes]
     agents: int
     faults: int
-    #: The options of `collapse` by which a stream tracks. A slot stands alone.
+    #: The option of `collapse` by which a stream tracks. A slot stands alone.
     checkpoint: bytes | None = None
+    #: No agent sets this. Hosts that were written for release 0.5.0 pass it to `collapse`.
     audit: bool = False
 
 

@@ -4,8 +4,7 @@
 its user started. The relay keeps each recent tick's items in a `TickPool`. `Claims` bounds the
 relays, and `Receipts` tells a current tick from a replayed one.
 
-A stream of trails tracks from its relay's `Checkpoints`. The `Fetcher` gets the missing ones, and
-each tracker's `Auditor` challenges the track.
+A stream of trails tracks from its relay's `Checkpoints`. The `Fetcher` gets the missing ones.
 """
 
 from tmesh.consensus.streams.agent import StreamAgent
@@ -14,7 +13,6 @@ from tmesh.consensus.streams.effects import (
     Acquired,
     Estimate,
     OtherRate,
-    Rehearsal,
     Settled,
     StoreBound,
     StreamEffect,
@@ -25,7 +23,6 @@ __all__ = [
     "Acquired",
     "Estimate",
     "OtherRate",
-    "Rehearsal",
     "Settled",
     "StoreBound",
     "StreamAgent",

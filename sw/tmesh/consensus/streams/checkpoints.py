@@ -7,7 +7,7 @@ from tmesh.fusion import Value
 
 
 def is_acquisition(verdict: Value) -> bool:
-    """Tell whether a value starts a new track, as a first map or as an audit that won."""
+    """Tell whether a value starts a new track, as a first map or in place of a failed track."""
     return bool(verdict.checkpoint) and not verdict.answer.tracked
 
 

@@ -83,8 +83,4 @@ class Acquired:
     number: int
 
 
-class Rehearsal(Collapse):
-    """A collapse for the background, which must delay no other. Its value is never attested."""
-
-
 StreamEffect = Send | Collapse | StoreBound | Estimate | Settled | OtherRate | Acquired

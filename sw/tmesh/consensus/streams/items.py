@@ -41,7 +41,7 @@ MAX_DECIDERS = 1024
 OPENING_HEAD = struct.Struct(">QQ")
 
 #: Follows that head if the author holds a checkpoint: a zero byte, with which no report starts,
-#: the checkpoint's number, and whether the author asks for an audit.
+#: the checkpoint's number, and a flag without meaning.
 STATEMENT = struct.Struct(">xQ?")
 
 #: The bytes of the checkpoint's number that can end a proposal.
@@ -115,11 +115,12 @@ class Opening(NamedTuple):
     time: int
     report: bytes
     checkpoint: int = 0
-    wants_audit: bool = False
+    #: Release 0.5.0 could set this flag. It is signed, but has no effect.
+    unused_flag: bool = False
 
     def encode(self) -> bytes:
         """Return the canonical bytes."""
-        statement = STATEMENT.pack(self.checkpoint, self.wants_audit) if self.checkpoint else b""
+        statement = STATEMENT.pack(self.checkpoint, self.unused_flag) if self.checkpoint else b""
         return OPENING_HEAD.pack(self.repeats, self.time) + statement + self.report
 
     @staticmethod

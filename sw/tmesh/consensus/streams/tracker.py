@@ -9,7 +9,6 @@ from typing import NamedTuple
 
 from tmesh.consensus.sections.effects import Collapse
 from tmesh.consensus.sections.items import Form
-from tmesh.consensus.streams.auditor import Auditor
 from tmesh.consensus.streams.certificate import TickCertificate
 from tmesh.consensus.streams.checkpoints import is_acquisition
 from tmesh.consensus.streams.effects import Acquired, Estimate, OtherRate, Settled
@@ -132,7 +131,6 @@ class Tracker:
         self._checkpoint = self._job_checkpoint = relay.checkpoints.newest
         #: The checkpoint to which estimates without a quorum have advanced the certified one.
         self._private = b""
-        self._auditor = Auditor()
 
     @property
     def deadline(self) -> float:
@@ -178,8 +176,6 @@ class Tracker:
 
     def take_value(self, token: bytes, verdict: Value) -> None:
         """Take the result of this tracker's `Collapse`; ignore that of an earlier tracker."""
-        if token == self._auditor.token:
-            self._auditor.take_value(verdict)
         if self._job is None or self._job.turn.token != token:
             return
         (turn, proposal, job, times, started), self._job = self._job, None
@@ -188,8 +184,6 @@ class Tracker:
             turn.results[proposal] = time, verdict
         if verdict.checkpoint and self._job_checkpoint == self._checkpoint:
             self._note_advance(turn, verdict, seconds)
-        if rehearsal := self._auditor.plan(job):
-            self._scope.effects.append(rehearsal)
         if turn.pool is not None:
             self._relay.start_repairs(turn.tick)
         if turn.estimate is not None:
@@ -210,16 +204,13 @@ class Tracker:
         held = self._relay.checkpoints
         if held.newest > self._checkpoint:
             self._checkpoint, self._private, self._rests_until = held.newest, b"", -math.inf
-            verdict = held.certificates[held.newest].verdict
-            self._auditor.note_checkpoint(verdict)
-            if is_acquisition(verdict):
+            if is_acquisition(held.certificates[held.newest].verdict):
                 self._scope.effects.append(Acquired(self._relay.stream, held.newest))
 
     def _note_advance(self, turn: _Turn, verdict: Value, seconds: float) -> None:
         """Handle an uncertified value that carries a checkpoint, and took `seconds` to compute."""
         if not turn.is_whole and turn.estimate is None:
             self._private = verdict.checkpoint
-            self._auditor.note_checkpoint(verdict)
         elif seconds > self._period and turn.pool is not None:
             # The next tick would repeat this work, so the other devices get as long again.
             self._rests_until = self._scope.now + seconds
@@ -279,7 +270,7 @@ class Tracker:
         expiry = now if pool is None else pool.expiry
         self._turns.append(_Turn(self.tick, self._count, now, pool, awaited, token, expiry))
         report = self._report if now <= self._stale_at else b""
-        opening = Opening(count, self._time, report, self._checkpoint, self._auditor.wants_audit)
+        opening = Opening(count, self._time, report, self._checkpoint)
         return self._sign(self.reached, Form.OPENING, opening.encode())
 
     def _try_closing(self, turn: _Turn) -> None:
@@ -429,12 +420,10 @@ class Tracker:
         reports = {author: opening.report for author, opening in openings.items() if opening.report}
         times = [openings[author].time for author in reports]
         if number is None:
-            proposal, start, audit = None, self._private, self._auditor.wants_audit
+            proposal, start = None, self._private
         else:
             proposal, start = Proposal(join_references(items), number), relay.checkpoints[number]
-            requests = [opening.checkpoint for opening in openings.values() if opening.wants_audit]
-            audit = requests.count(number) > faults
-        job = Collapse(turn.token, reports, len(self._scope.genesis.keys), faults, start, audit)
+        job = Collapse(turn.token, reports, len(self._scope.genesis.keys), faults, start)
         self._job = _Job(turn, proposal, job, times, self._scope.now)
         self._job_checkpoint = self._checkpoint
         if turn.pool is not None:  # the neighbours are computing too

@@ -16,7 +16,6 @@ from tmesh.consensus.streams import (
     Acquired,
     Estimate,
     OtherRate,
-    Rehearsal,
     Settled,
     StoreBound,
     StreamEffect,
@@ -67,7 +66,6 @@ class StreamHost:
         self._lane = CollapseQueue(
             self._take_value, lambda job: [_find_stream_id(job)], DEVICE_PATIENCE
         )
-        self._background = CollapseQueue(self._take_value, self._lane.list_payers, patience=0)
         self._bounds = TickBounds(stack.enter_context(Journal(home.folder / TICKS)), genesis.id)
         identity = genesis, home.signer, self.generation, self._bounds.read()
         self.agent = build_stream_agent(home.settings.byzantine, *identity)
@@ -145,8 +143,7 @@ class StreamHost:
         for job in jobs:  # last, since a light one causes further effects at once
             if self._collapser.awaits_kernels(job.reports):
                 self._await_kernels(_find_stream_id(job))
-            lane = self._background if isinstance(job, Rehearsal) else self._lane
-            self._collapser.submit(lane, _find_stream_id(job), job)
+            self._collapser.submit(self._lane, _find_stream_id(job), job)
         self._set_alarm()
 
     def _take_value(self, token: bytes, value: Value) -> None:

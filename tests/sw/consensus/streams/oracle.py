@@ -27,10 +27,10 @@ def read_point(data):
 
 
 def split_opening(body):
-    """Return an opening's checkpoint, whether it asks for an audit, and its report."""
+    """Return an opening's checkpoint and its report."""
     if body[16:17] == b"\0":
-        return int.from_bytes(body[17:25]), body[25], body[26:]
-    return 0, 0, body[16:]
+        return int.from_bytes(body[17:25]), body[26:]
+    return 0, body[16:]
 
 
 def split_proposal(body):
@@ -40,8 +40,8 @@ def split_proposal(body):
 
 
 def split_value(value):
-    """Return the four fields of a value of the toy filter, which a plain value leaves empty."""
-    return cbor2.loads(value[1:]) if value[:1] == b"T" else (b"", b"", False, value)
+    """Return the three fields of a value of the toy filter, which a plain value leaves empty."""
+    return cbor2.loads(value[1:]) if value[:1] == b"T" else (b"", b"", value)
 
 
 def take_lower_median(numbers):
@@ -135,7 +135,7 @@ class TickOracle:
         valid = [self._verify(a, signed, signatures[64 * i :][:64]) for i, a in enumerate(authors)]
         if name != self._name or len(valid) < self.quorum or not all(valid):
             self.breaches.append(f"tick {tick}: no quorum signed its certificate")
-        start, _, audit, value = split_value(value)
+        start, _, value = split_value(value)
         result = time, read_point(value[2:]) if value[0] else None
         proposals = map(split_proposal, self._proposals[tick])
         named = [number for section, number in proposals if self._explains(tick, section, result)]
@@ -143,12 +143,6 @@ class TickOracle:
             self.breaches.append(f"tick {tick}: {result} is the median of no proposal")
         else:
             self._check_start(tick, start, named)
-        if audit and not any(
-            split_opening(body)[1]
-            for (number, form, _, _), body in self._said.items()
-            if (number, form) == (tick, OPENING)
-        ):
-            self.breaches.append(f"tick {tick}: no honest agent asked for its audit")
 
     def _check_start(self, tick, start, named):
         """Check that a tick starts from a named checkpoint, which f + 1 honest have not passed."""
@@ -170,7 +164,7 @@ class TickOracle:
             return False
         if any(body[:8] != bytes(8) for body in bodies):  # a repeat is for estimates alone
             return False
-        reports = [(int.from_bytes(body[8:16]), split_opening(body)[2]) for body in bodies]
+        reports = [(int.from_bytes(body[8:16]), split_opening(body)[1]) for body in bodies]
         reports = [(time, read_point(report[1:])) for time, report in reports if report]
         if not reports:
             return result == (0, None)

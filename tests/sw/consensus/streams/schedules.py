@@ -100,7 +100,7 @@ class Trickster(StreamLiar):
 
 
 class TrackTrickster(Trickster):
-    """Also states and names old or invented checkpoints, asks for audits, and serves false ones."""
+    """Also states and names old or invented checkpoints, and serves false ones."""
 
     def forge(self, to, item):
         rng = random.Random(item.body)  # a lie can be certified only if all get the same
@@ -113,8 +113,8 @@ class TrackTrickster(Trickster):
             return b"".join(split_proposal(item.body)[0]) + number.to_bytes(8) * bool(number)
         if rng.random() < 0.5:
             return item.body
-        statement = b"\0" + number.to_bytes(8) + b"\1"
-        return item.body[:16] + statement * bool(number) + split_opening(item.body)[2]
+        statement = b"\0" + number.to_bytes(8) + rng.choice([b"\0", b"\1"])
+        return item.body[:16] + statement * bool(number) + split_opening(item.body)[1]
 
     def tamper(self, to, message):
         yield from super().tamper(to, message)
@@ -156,10 +156,10 @@ class WatchedSwarm(TrackingSwarm):
         for computer in self.computers:
             computer.clock_rate = rng.uniform(0.98, 1.02)
         self.interval = rng.choice([0.5, 1.5, 2.5]) * stream.period if tracks else None
-        self.starts_mirrored = tracks and rng.random() < 0.5
+        self.is_doubtful = tracks and rng.random() < 0.5
 
-    def _collapse(self, reports, faults, start, audit):
-        verdict = super()._collapse(reports, faults, start, audit)
+    def _collapse(self, reports, faults, start):
+        verdict = super()._collapse(reports, faults, start)
         self.oracle.note_value(verdict.encoded)
         return verdict
 
@@ -203,7 +203,7 @@ class WatchedSwarm(TrackingSwarm):
             self.happened["certificate"] += 1
             self.oracle.note_delivery(agent, certificate.number, certificate.verdict.encoded)
             if (verdict := certificate.verdict).checkpoint and verdict.start:
-                self.happened["checkpoint" if verdict.answer.tracked else "audit"] += 1
+                self.happened["checkpoint" if verdict.answer.tracked else "new track"] += 1
             if certificate.encoded not in self._judged:
                 self._judged.add(certificate.encoded)
                 self.oracle.note_certificate(certificate.encoded)

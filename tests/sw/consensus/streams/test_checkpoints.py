@@ -1,4 +1,4 @@
-"""A stream keeps one track through outages, lies, audits and slow acquisitions."""
+"""A stream keeps one track through outages, lies and slow acquisitions."""
 
 import dataclasses
 import itertools
@@ -8,7 +8,8 @@ import pytest
 from tmesh.consensus.seam import Send
 from tmesh.consensus.sections import Collapse
 from tmesh.consensus.sections.items import Form
-from tmesh.consensus.streams import Acquired, Rehearsal, StreamName
+from tmesh.consensus.streams import Acquired, StreamName, tracker
+from tmesh.consensus.streams.items import Opening
 from tmesh.consensus.streams.message import TickMessage
 from tmesh.consensus.streams.pool import find_first_proposer
 from tmesh.consensus.streams.tracker import RENDEZVOUS
@@ -17,7 +18,7 @@ from tmesh.simulation.adversaries.stream_liars import STREAM_LIARS, StreamLiar
 from .harness import WHERE, CheapKeys, make_genesis
 from .oracle import split_opening, split_proposal
 from .test_ticks import measure_bytes
-from .toy_filter import ToyValue, TrackingSwarm, read_state, treat_points_as_trails
+from .toy_filter import ToyValue, TrackingSwarm, treat_points_as_trails
 
 
 @pytest.fixture(autouse=True)
@@ -54,8 +55,8 @@ def check_chain(certificates):
     return sum(bool(certificate.verdict.checkpoint) for certificate in certificates)
 
 
-def state(checkpoint, audit=0):
-    return b"\0" + checkpoint.to_bytes(8) + bytes([audit])
+def state(checkpoint, flag=0):
+    return b"\0" + checkpoint.to_bytes(8) + bytes([flag])
 
 
 @pytest.mark.parametrize("size", [1, 2, 4, 7])
@@ -122,7 +123,7 @@ def make_liar(statement=None, ending=None):
     class Liar(StreamLiar):
         def forge(self, to, item):
             if item.form == Form.OPENING and statement:
-                checkpoint, _, report = split_opening(item.body)
+                checkpoint, report = split_opening(item.body)
                 return item.body[:16] + statement(checkpoint) + report
             if item.form == Form.PROPOSAL and ending is not None:
                 return b"".join(split_proposal(item.body)[0]) + ending
@@ -137,7 +138,6 @@ LIARS = STREAM_LIARS | {
     "proposes an invented checkpoint": make_liar(ending=(3).to_bytes(8)),
     "states none": make_liar(lambda _: b""),
     "states an invented one": make_liar(lambda _: state(1 << 40)),
-    "asks for audits": make_liar(lambda checkpoint: state(checkpoint, 1) * bool(checkpoint)),
 }
 
 
@@ -149,7 +149,6 @@ def test_two_liars_neither_reset_nor_roll_back_nor_stall_the_track(lie):
         certificates = swarm.list_certificates(agent)
         assert {certificate.number for certificate in certificates} >= honest_turns
         assert check_chain(certificates) >= 4
-        assert not any(job.audit for job in swarm.select(Collapse, agent))
 
 
 def offer(swarm, certificate, number=1, *, is_announced=True):
@@ -208,7 +207,7 @@ def test_a_neighbour_pays_for_the_certificates_that_it_sends_and_asks_for():
     assert swarm.launch([0]).run(0.15).estimates[0][0][1].verdict.start  # from the others
 
 
-@pytest.mark.parametrize("statement", [state(0), state(1, audit=2), state(1)[:-1]])
+@pytest.mark.parametrize("statement", [state(0), state(1, flag=2), state(1)[:-1]])
 def test_a_malformed_statement_is_refused(statement):
     swarm = Swarm(4).launch().run(0.15)
     swarm.send_items(3, 0, 2, [swarm.sign_opening(3, 2, report=statement)])
@@ -271,35 +270,34 @@ def test_a_caller_waits_only_eight_periods_for_a_long_lived_tick():
     )
 
 
-@pytest.mark.parametrize("size", [1, 4])
-def test_slow_audits_that_lose_delay_no_tick(size):
-    swarm = Swarm(size).launch().run(0.15)
-    swarm.search_seconds = 4 * [2]
-    swarm.run(8)
-    assert len(swarm.select(Rehearsal, 0)) == 3  # one at a time
-    assert len(swarm.list_certificates(0)) == 80
-    assert all(now - estimate.opened < 0.025 for now, estimate, _ in swarm.settled[0])
-
-
 @pytest.mark.parametrize(("size", "liars"), [(1, {}), (4, {}), (4, {3: LIARS["mute"]})])
 @pytest.mark.parametrize("seconds", [0, 1.23])
-def test_an_audit_that_wins_replaces_the_track_once(size, liars, seconds):
+@pytest.mark.parametrize("wins", [False, True])
+def test_a_slow_challenge_runs_once_and_tracking_goes_on_from_it(size, liars, seconds, wins):
     swarm = Swarm(size, liars=liars)
-    swarm.starts_mirrored, swarm.search_seconds = True, 4 * [seconds]
-    certificates = swarm.launch().run(8).list_certificates(0)
-    assert check_chain(certificates)
-    assert [read_state(certificates[i].verdict.start).is_mirrored for i in (1, -1)] == [True, False]
-    assert sum(job.audit for job in swarm.select(Collapse, 0)) == 1
-    assert swarm.count_acquisitions() == 2
+    swarm.is_doubtful, swarm.challenge_wins, swarm.search_seconds = True, wins, 4 * [seconds]
+    swarm.launch().run(6)
+    assert sum(map(swarm.is_search, swarm.select(Collapse, 0))) == 2  # with the first map
+    assert swarm.count_acquisitions() == 1 + wins
+    assert check_chain(swarm.run(2).list_certificates(0)) >= 3
 
 
-def test_a_rehearsal_that_won_by_chance_costs_at_most_two_audits():
-    class Misled(Swarm):
-        def _finish_collapse(self, computer, agent, job):
-            if isinstance(job, Rehearsal) and self.now < 2:
-                job = dataclasses.replace(job, checkpoint=b"")
-            super()._finish_collapse(computer, agent, job)
+def test_openings_with_the_audit_flag_of_release_0_5_count_like_any_other(monkeypatch):
+    class Flagged(Opening):
+        def __new__(cls, *fields):
+            return Opening(*fields, True)
 
-    swarm = Misled(4).launch().run(1.45)
-    assert sum(job.audit for job in swarm.run(0.3).select(Collapse, 0)) == 2
-    assert swarm.count_acquisitions() == 1
+    plain = Swarm(4).launch().run(1.25)
+    monkeypatch.setattr(tracker, "Opening", Flagged)
+    old = Swarm(4).launch().run(1.25)
+    assert (list_flags(plain), list_flags(old)) == ({0}, {1})
+    assert old.list_certificates(0) == plain.list_certificates(0)
+    assert check_chain(old.list_certificates(0)) >= 3
+    assert not any(job.audit for job in old.select(Collapse))
+
+
+def list_flags(swarm):
+    """Return the last bytes of all statements that were sent."""
+    messages = [TickMessage.decode(send.message) for send in swarm.select(Send)]
+    bodies = [item.body for each in messages for item in each.items if item.form == Form.OPENING]
+    return {body[25] for body in bodies if body[16:17] == b"\0"}

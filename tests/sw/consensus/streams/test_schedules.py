@@ -23,7 +23,7 @@ def test_schedules_keep_all_promises(seeds):
         happened += events
     assert {"restart", "late start", "trickster", "relayed", "repeat"} <= happened.keys()
     assert {"replayer", "long message", "many streams", "starts alone"} <= happened.keys()
-    assert {"checkpoint", "fetch", "audit"} <= happened.keys()
+    assert {"checkpoint", "fetch", "new track"} <= happened.keys()
 
 
 def trust_one_receipt(self, tick, opened):

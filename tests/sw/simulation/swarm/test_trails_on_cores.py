@@ -41,7 +41,7 @@ def changes_tick() -> Callable[[Any], bool]:
     def record(reports: Any, agents: int, faults: int, device: Any, **options: Any) -> tmesh.Fused:
         repeat = partial(collapse, reports, agents, faults, **options)
         fused = repeat(device)
-        if fused.verdict.checkpoint and fused.value.tracked and not options["audit"]:
+        if fused.verdict.checkpoint and fused.value.tracked:
             ticks.append((repeat, fused.verdict.digest))
         return fused
 
