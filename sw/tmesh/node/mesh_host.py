@@ -23,6 +23,7 @@ from tmesh.node.host import Host, find_case_clash
 from tmesh.node.inquiry import Inquiry
 from tmesh.node.members import Swarm
 from tmesh.node.network.envelope import Envelope, Subject
+from tmesh.node.network.parts import LARGEST
 from tmesh.node.network.reach import Reach
 from tmesh.node.network.transport import MAX_COST
 from tmesh.support.errors import InvalidInput
@@ -150,6 +151,8 @@ class MeshHost(Host):
 
     def _dispatch(self, station: int, message: bytes) -> None:
         subject, generation, body = Envelope.decode(message)
+        if len(message) > LARGEST and subject != Subject.STREAM:
+            raise InvalidInput(f"message: only a stream's may have over {LARGEST} bytes")
         ahead = generation - self.swarm.generation
         if ahead < 0:
             if station not in self._updated:

@@ -11,27 +11,18 @@ import numpy as np
 import pytest
 
 import tmesh
-from tests.sw.fusion.trails.messages.test_formats import TILT, TRIANGLE, to_value
 from tests.sw.modelled_board import ModelledBoard
 from tests.sw.node.handover.test_handover import change_members
 from tests.waiting import PATIENCE, wait_until
 from tmesh.cli import main
 from tmesh.consensus.sections.scope import SlotScope
-from tmesh.consensus.streams import StreamName, TickCertificate
-from tmesh.consensus.streams.message import MAX_CHECKPOINT_BYTES
 from tmesh.core.config import CONFIGS
 from tmesh.fusion import Value, collapse, encode_evidence
-from tmesh.fusion.plain import describe_value
-from tmesh.fusion.trails.messages.checkpoint import EDGE, NODE
-from tmesh.fusion.trails.messages.encoded_map import Chart, Fix
-from tmesh.fusion.trails.messages.report import MAX_TARGETS
 from tmesh.legacy.rounds.rules import RULES
 from tmesh.node import warm_up
 from tmesh.node.client import open_socket_address
 from tmesh.node.home import SETTINGS, SWARM
 from tmesh.node.members import Swarm
-from tmesh.node.network.parts import LARGEST
-from tmesh.node.streams.recording import Recorder, read_certificates
 from tmesh.node.testnet import folders as make_testnet
 from tmesh.simulation.geometry import turn_about_z
 from tmesh.simulation.swarm.flights import draw_flight
@@ -201,21 +192,6 @@ async def test_sixteen_nodes_certify_ticks_of_full_trails(tmp_path):
         certificate = await await_certificate(streams[0])
     assert certificate.verdict == fuse_tick(flight.to_trails(), b"").verdict
     assert len(certificate.value.poses) == 16
-
-
-def test_the_largest_value_of_160_robots_fits_a_message_and_a_recording(tmp_path):
-    keys = [*range(160), *(f"{number:064}" for number in range(1024))]
-    fixes = dict.fromkeys(range(160), Fix(1, (1, 2, 3), TILT, TRIANGLE, 29_000, bytes(4 * 31)))
-    value = to_value(Chart(dict.fromkeys(keys, ((1, 2, 3), 159)), fixes))
-    signers = (1 << 160) - 1, bytes(64 * 160)
-    certificate = TickCertificate(StreamName.of("where", 2), 0, 1, 0, value, *signers)
-    assert len(certificate.encoded) < LARGEST // 4  # a slot's value has no checkpoint
-    checkpoint_bytes = len(keys) * (65 + NODE.itemsize) + 160 * 2 * MAX_TARGETS * EDGE.itemsize
-    assert len(certificate.encoded) + checkpoint_bytes < MAX_CHECKPOINT_BYTES < LARGEST
-    Recorder(tmp_path / "ticks").add(certificate)
-    with (tmp_path / "ticks").open("rb") as file:
-        assert [each.verdict for each in read_certificates(file)] == [value]
-    assert len(describe_value(value)["value"]["covariances"]) == 160
 
 
 @simulated

@@ -19,7 +19,7 @@ from tmesh.consensus.streams.scope import HANDLING_BYTES, StreamScope
 from tmesh.support.errors import InvalidInput
 
 #: The bytes a second of the certificates that the agent checks for one neighbour.
-CHECK_RATE = 1e5
+CHECK_RATE = 4e5
 
 #: The deferred items of one neighbour in all streams, for each member of the swarm.
 DEFERRED = 4

@@ -36,8 +36,8 @@ _REFERENCES_BYTES = range(0, MAX_DECIDERS * REFERENCE.size + 1, REFERENCE.size)
 
 _MAX_OPENING_BYTES = OPENING_HEAD.size + STATEMENT.size + REPORT_BYTES
 
-#: The most bytes of a `CheckpointMessage`. It fits the longest message between nodes.
-MAX_CHECKPOINT_BYTES = 1_000_000
+#: The most bytes of a `CheckpointMessage`. It fits a bulk message between nodes.
+MAX_CHECKPOINT_BYTES = 4_000_000
 
 #: A `CheckpointMessage` starts with this byte, the stream's id and the checkpoint's number.
 _CHECKPOINT_TAG, _CHECKPOINT_HEAD = b"\2", struct.Struct(f">c{DIGEST_BYTES}sQ")

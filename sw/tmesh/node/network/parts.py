@@ -9,6 +9,7 @@ protocol requests its content again.
 """
 
 import dataclasses
+import itertools
 import secrets
 import struct
 from collections import OrderedDict, deque
@@ -23,14 +24,15 @@ _PART, _NUMBER, _INDEX = struct.Struct(">IHH"), struct.Struct(">I"), struct.Stru
 #: Bytes of each part but the last.
 PART_BYTES = CONTENT_BYTES - 1 - _PART.size
 
-#: The most bytes of a whole message.
-LARGEST = 1 << 20
-PARTS = -(-LARGEST // PART_BYTES)
+#: The most bytes of an ordinary message, and of a *bulk* message, which carries a checkpoint.
+LARGEST, BULK_BYTES = 1 << 20, 1 << 22
+PARTS, BULK_PARTS = (-(-size // PART_BYTES) for size in (LARGEST, BULK_BYTES))
 
 #: The most parts of a message in flight.
 WINDOW = 32
 
 #: The most messages that a sender keeps for retransmission, and that a receiver reassembles.
+#: The least recently used one goes first, so that later messages end no transfer.
 KEPT, PARTIAL = 8, 4
 
 #: Seconds until the receiver asks again: n times `PATIENCE` the n-th time, up to `LONGEST_WAIT`.
@@ -63,7 +65,7 @@ class Sender:
             PART + _PART.pack(self._number, index, len(pieces)) + piece
             for index, piece in enumerate(pieces)
         ]
-        while len(self._kept) > KEPT:
+        while len(self._kept) > KEPT or sum(map(len, self._kept.values())) > KEPT * PARTS:
             self._kept.popitem(last=False)
         return self._kept[self._number][:WINDOW]
 
@@ -75,7 +77,10 @@ class Sender:
         if not len(content) >= 1 + _NUMBER.size:
             return []
         (number,) = _NUMBER.unpack_from(content, 1)
-        kept, asked = self._kept.get(number, []), content[1 + _NUMBER.size :]
+        if number not in self._kept:
+            return []
+        self._kept.move_to_end(number)
+        kept, asked = self._kept[number], content[1 + _NUMBER.size :]
         indices = [_INDEX.unpack_from(asked, at)[0] for at in range(0, len(asked) - 1, _INDEX.size)]
         return [kept[index] for index in indices[:WINDOW] if index < len(kept)]
 
@@ -84,16 +89,18 @@ class Sender:
 class _Partial:
     """A long message that is being reassembled from its numbered parts.
 
-    - parts: the bytes of each part, or None while it is missing.
+    - count: the number of its parts.
     - asked: the numbers of the parts that the peer is expected to send next.
     - since: the time when a part last arrived or was last requested.
     - tries: how many requests were sent since a part last arrived.
+    - parts: the bytes of each part that has arrived.
     """
 
-    parts: list[bytes | None]
+    count: int
     asked: set[int]
     since: float
     tries: int = 0
+    parts: dict[int, bytes] = dataclasses.field(default_factory=dict)
 
 
 class Receiver:
@@ -119,25 +126,28 @@ class Receiver:
             return None
         number, index, count = _PART.unpack_from(content, 1)
         piece, full = content[1 + _PART.size :], index < count - 1
-        if not index < count <= PARTS or (full and len(piece) != PART_BYTES):
+        if not index < count <= BULK_PARTS or (full and len(piece) != PART_BYTES):
             return None
         if number in self._complete:
             return None
         partial = self._partial.get(number)
         if partial is None:
+            if count > PARTS and any(other.count > PARTS for other in self._partial.values()):
+                return None  # one bulk message at a time bounds the memory
             asked = set(range(min(count, WINDOW)))
-            partial = self._partial[number] = _Partial([None] * count, asked, now)
+            partial = self._partial[number] = _Partial(count, asked, now)
             while len(self._partial) > PARTIAL:
                 self._partial.popitem(last=False)
-        if len(partial.parts) != count:
+        if partial.count != count:
             return None
+        self._partial.move_to_end(number)
         partial.parts[index], partial.since, partial.tries = piece, now, 0
         partial.asked.discard(index)
-        if None in partial.parts:
+        if len(partial.parts) < count:
             return None
         del self._partial[number]
         self._complete.append(number)
-        return b"".join(part for part in partial.parts if part is not None)
+        return b"".join(partial.parts[index] for index in range(count))
 
     def questions(self, now: float) -> Iterator[bytes]:
         """Yield requests that ask the peer for the missing parts of incomplete messages.
@@ -153,6 +163,7 @@ class Receiver:
             if partial.tries >= TRIES:
                 del self._partial[number]
                 continue
-            missing = [index for index, part in enumerate(partial.parts) if part is None][:WINDOW]
+            gaps = (index for index in range(partial.count) if index not in partial.parts)
+            missing = list(itertools.islice(gaps, WINDOW))
             partial.asked, partial.since, partial.tries = set(missing), now, partial.tries + 1
             yield WANT + _NUMBER.pack(number) + b"".join(map(_INDEX.pack, missing))

@@ -16,6 +16,7 @@ from tmesh.consensus.shares import Shares, Turns
 from tmesh.node.network.addresses import Address
 from tmesh.node.network.channel import ChannelModel, DelayLine
 from tmesh.node.network.exchange import LEAST_BYTES, SILENCE, Datagram, Exchange
+from tmesh.node.network.parts import BULK_BYTES, LARGEST
 
 log = logging.getLogger("tmesh.node")
 
@@ -40,7 +41,7 @@ MAX_COST = 1.0
 
 #: Bytes of one neighbour's messages that wait to be read. Beyond it the oldest are dropped, and the
 #: agent asks for their content again.
-UNREAD = 1 << 21
+UNREAD = BULK_BYTES + LARGEST
 
 _Result = TypeVar("_Result")
 
@@ -49,7 +50,7 @@ Reader = Callable[[int, bytes], None]
 
 
 class NodeTransport(Protocol):
-    """Carries messages of up to 1 MiB between agents.
+    """Carries messages of up to 4 MiB between agents.
 
     Messages may be lost, delayed or duplicated, but their sender is authenticated.
     """

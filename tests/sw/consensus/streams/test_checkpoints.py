@@ -181,7 +181,7 @@ def test_only_a_genuine_checkpoint_of_this_stream_and_these_members_is_taken():
     swarm.start(0, WHERE)
     assert not offer(swarm, real.encoded, is_announced=False)
     assert not any(offer(swarm, certificate.encoded, number) for certificate, number in false)
-    assert not offer(swarm, bytes(1_000_000))
+    assert not offer(swarm, bytes(4_000_000))
     assert agent.refused == len(false) + 1
     assert offer(swarm, real.encoded)
 
@@ -200,7 +200,7 @@ def test_a_neighbour_pays_for_the_certificates_that_it_sends_and_asks_for():
     replies = [swarm.computers[1].agent.receive(request, 3, swarm.now) for _ in range(4000)]
     assert 0 < sum(len(send.message) for sends in replies for send in sends) < 1e6
     swarm.boot(0)
-    offer(swarm, bytes(200_000))
+    offer(swarm, bytes(800_000))
     checks = CheapKeys.checks
     assert not offer(swarm, real.encoded)
     assert CheapKeys.checks == checks

@@ -10,7 +10,16 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from tmesh.node.network.exchange import RATE, Address, Datagram, Exchange
-from tmesh.node.network.parts import LARGEST, PART_BYTES, PARTIAL, WINDOW, Receiver, Sender
+from tmesh.node.network.parts import (
+    BULK_BYTES,
+    KEPT,
+    LARGEST,
+    PART_BYTES,
+    PARTIAL,
+    WINDOW,
+    Receiver,
+    Sender,
+)
 from tmesh.node.network.session import DATAGRAM_BYTES
 from tmesh.simulation.network import GilbertElliott, Mesh, Network, Topology
 
@@ -183,6 +192,33 @@ def test_a_neighbour_makes_an_agent_keep_only_a_few_incomplete_messages() -> Non
     for now in range(2, 30):
         questions = list(receiver.questions(float(now)))
     assert questions == []  # it gives up
+
+
+def test_a_bulk_message_arrives_once_among_its_copies_and_many_later_messages() -> None:
+    wire, rng = Wire(loss=0.02, spread=0.01), random.Random(0)
+    wire.run(1)
+    bulk = rng.randbytes(4_000_000)
+    wire.send(0, 1, bulk)
+    wire.run(0.5)
+    wire.send(0, 1, bulk)
+    for _ in range(5 * KEPT):
+        wire.send(0, 1, bytes(8000))
+        wire.run(0.05)
+    assert all(message != bulk for *_, message in wire.arrived)
+    wire.run(30)
+    assert sum(message == bulk for *_, message in wire.arrived) == 1
+
+
+def test_bulk_messages_take_bounded_memory_at_both_ends() -> None:
+    receiver, sender = Receiver(), Sender()
+    firsts = [sender.contents(bytes(BULK_BYTES))[0] for _ in range(KEPT)]
+    for first in firsts:
+        receiver.take(first, 0.0)
+    assert len(list(receiver.questions(1.0))) == 1
+    assert sum(bool(sender.answer(b"\2" + first[1:5] + bytes(2))) for first in firsts) == 2
+    receiver = Receiver()
+    receiver.take(sender.contents(bytes(BULK_BYTES + PART_BYTES))[0], 0.0)
+    assert not receiver.is_waiting
 
 
 @given(st.binary(max_size=200))
