@@ -2,6 +2,7 @@
 
 from collections import Counter
 
+from tmesh.cli.report.levels import list_level_rows
 from tmesh.cli.report.map_outcome import describe_errors, describe_suspects
 from tmesh.cli.report.plurals import format_count
 from tmesh.core.numeric import FloatArray
@@ -22,6 +23,8 @@ def list_trail_rows(result: SectionResult, answer: Answer) -> list[tuple[str, st
         if baseline := select_baseline(result, answer):
             errors = measure_misses(baseline, answer.truth.truth[:, -1])
             rows.append(("plain least squares", *describe_errors(errors)))
+    if answer.protection:
+        rows += list_level_rows(answer.protection)
     if certified is not None:
         links = format_count(len(fused.pruned) + len(fused.links), "link")
         rows.append(("suspects", *describe_suspects(result, certified)))

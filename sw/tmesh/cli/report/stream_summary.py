@@ -1,5 +1,6 @@
 """The printed summary of a simulated stream."""
 
+from tmesh.cli.report.levels import list_level_rows
 from tmesh.cli.report.map_outcome import describe_errors
 from tmesh.cli.report.plurals import format_count
 from tmesh.cli.report.run_summary import Row, format_table
@@ -68,6 +69,7 @@ def _list_flight_rows(logbook: Logbook) -> list[Row]:
     return [
         ("published", f"{100 * logbook.share:.1f}", "% of the honest poses in certified ticks"),
         ("within 3σ", f"{100 * covered:.1f}", "% of their positions"),
+        *list_level_rows(logbook.protection),
         ("T-MESH", *describe_errors(misses)),
         ("robust EKF", *describe_errors(logbook.measure_misses(logbook.robust_ekf_errors))),
         ("plain EKF", *describe_errors(logbook.measure_misses(logbook.ekf_errors))),

@@ -13,6 +13,7 @@ from tmesh.fusion.trails.messages.encoded_map import Chart
 from tmesh.fusion.trails.messages.report import MILLI
 from tmesh.simulation.swarm.flights import Flight
 from tmesh.simulation.swarm.kalman import filter_flight
+from tmesh.simulation.swarm.levels import LevelScore, compare_levels, score_levels
 from tmesh.simulation.swarm.missions import FIRST_KEYFRAME
 from tmesh.simulation.swarm.tracks import align_poses, compute_rms, read_poses
 
@@ -47,7 +48,20 @@ class Logbook:
         self.errors[row] = self._compare(poses[None], truth[None])[0]
         stated = np.linalg.norm(deviations[:, :3], axis=1)
         self.deviations[row] = np.where(np.isnan(self.errors[row, :, 0]), np.nan, stated)
+        self.levels[row], self.level_errors[row] = compare_levels(chart, truth, self.honest)
         self.suspects[row] = chart.suspects
+
+    # These two arrays start at their first use, because older pickles lack them.
+
+    @functools.cached_property
+    def levels(self) -> FloatArray:
+        """The horizontal, vertical and heading protection levels."""
+        return np.full_like(self.errors, np.nan)
+
+    @functools.cached_property
+    def level_errors(self) -> FloatArray:
+        """The three errors that `levels` should bound. Those of an anchored map are not aligned."""
+        return np.full_like(self.errors, np.nan)
 
     @functools.cached_property
     def ekf_errors(self) -> FloatArray:
@@ -76,6 +90,11 @@ class Logbook:
         wanted = self.honest & np.isfinite(self.flight.odometry[:, rows, 0]).T
         return float(self.published[rows][wanted].mean()) if wanted.any() else math.nan
 
+    @property
+    def protection(self) -> LevelScore:
+        """The score of the honest drones' protection levels."""
+        return score_levels(self.levels, self.level_errors)
+
     def measure_misses(self, errors: FloatArray) -> FloatArray:
         """Return the lengths of those `errors` for which the swarm has published a pose."""
         return np.asarray(np.linalg.norm(errors[self.published], axis=1))
@@ -90,7 +109,8 @@ class Logbook:
             "odometry_rmse": compute_rms(self.measure_misses(self.odometry_errors)),
         }
         known = {name: None if math.isnan(figure) else figure for name, figure in figures.items()}
-        return known | {"digests": [digest.hex() for digest in self.digests]}
+        digests = [digest.hex() for digest in self.digests]
+        return known | {"protection": self.protection.to_dict(), "digests": digests}
 
     def _compare(self, poses: FloatArray, truth: FloatArray) -> FloatArray:
         return (align_poses(np.where(self.honest[:, None], poses, np.nan), truth) - truth)[..., :3]

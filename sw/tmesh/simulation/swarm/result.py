@@ -20,6 +20,7 @@ from tmesh.fusion.plain import to_plain
 from tmesh.fusion.trails.frontend.trail import Trail
 from tmesh.simulation.swarm.flights import Flight
 from tmesh.simulation.swarm.least_squares import fit_least_squares
+from tmesh.simulation.swarm.levels import LevelScore
 from tmesh.simulation.swarm.plain_ranges import fit_plainly
 from tmesh.simulation.swarm.question import Question
 from tmesh.simulation.swarm.site import Site
@@ -103,6 +104,8 @@ class Answer:
     provisional: tuple[ProvisionalValue, ...]
     #: For trails and maps, the share of the honest agents with a pose. None without a certificate.
     placed: float | None = None
+    #: For a certified map of a simulated flight, the score of the honest agents' protection levels.
+    protection: LevelScore | None = None
 
     @property
     def value(self) -> Any:
@@ -169,6 +172,7 @@ class Answer:
             "worst_error": float(self.errors.max()) if len(self.errors) else None,
             "right": self.right,
             "placed": self.placed,
+            "protection": self.protection and self.protection.to_dict(),
             "reasons": {str(agent): str(reason) for agent, reason in reasons.items()},
             "witnesses": fused and fused.witnesses,
             "pruned": list(fused.pruned) if fused else [],

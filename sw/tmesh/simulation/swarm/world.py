@@ -21,6 +21,7 @@ from tmesh.simulation.network import Mesh, Network, RadioChannel, RadioNetwork
 from tmesh.simulation.network.radio import RadioMedium
 from tmesh.simulation.network.topology import links_of
 from tmesh.simulation.swarm.event_loop import KILLING
+from tmesh.simulation.swarm.levels import compare_levels, score_levels
 from tmesh.simulation.swarm.result import Air, Answer, ProvisionalValue, SectionResult, Suspect
 from tmesh.simulation.swarm.signatures import CountingKeys
 from tmesh.simulation.swarm.simulation import SectionSimulation
@@ -206,9 +207,13 @@ class SectionWorld:
         frames, errors = next(filter(None, known_frames), None), np.zeros(0)
         if trial.truth is not None and value is not None and value.result is not None:
             errors = trial.measure_errors(value, frames)
-        placed = None
+        placed = protection = None
         if value is not None and trial.question.kind in ("trail", "map"):
             placed = len(select_placed(value.result, self.scene.honest)) / len(self.scene.honest)
+        if value is not None and value.answer is not None and trial.question.has_flight:
+            honest = np.isin(range(self.scenario.agents), self.scene.honest)
+            truth = trial.truth.truth[:, -1]
+            protection = score_levels(*compare_levels(value.answer, truth, honest))
         return Answer(
             question=trial.question,
             certificate=certificates[0] if certificates else None,
@@ -225,6 +230,7 @@ class SectionWorld:
             right=None if trial.truth is None else trial.accepts(errors),
             provisional=self._group_estimates(slot, value),
             placed=placed,
+            protection=protection,
         )
 
     def _group_estimates(self, slot: Slot, final: Value | None) -> tuple[ProvisionalValue, ...]:

@@ -72,6 +72,8 @@ def test_positions_anchor_the_map_although_two_are_spoofed() -> None:
     assert (answer.value.anchored, answer.fused.spoofed) == (True, (1, 4))
     for agent, place in answer.value.positions.items():
         assert place == pytest.approx(answer.truth.truth[agent, -1, :3], abs=0.6)
+    score = answer.to_dict()["protection"]
+    assert (score["poses"], score["broken"]) == (len(answer.value.poses.keys() - {1, 4}), 0)
 
 
 def test_level_flight_needs_heights() -> None:
@@ -121,6 +123,8 @@ def test_the_shipped_drones_beat_least_squares_and_show_it(capsys) -> None:
     printed = capsys.readouterr().out
     assert printed.startswith("All 6 honest agents certified the poses of")
     assert max(map(len, printed.splitlines())) <= 80
+    assert read_row(printed, "error") < read_row(printed, "median level")
+    assert read_row(printed, "broken") == 0
     assert 2 * read_row(printed, "error") < read_row(printed, "plain least squares")
     assert measure_distortion(tmesh.run(Scenario.shipped("trail").varied(device="model"))) < 0.8
     with Image.open("run.gif") as animation:
