@@ -1,4 +1,4 @@
-"""Draws or animates a simulated stream of trails: the paths, the swarm, and the error over time."""
+"""Draws or animates a simulated stream of trails: the paths, the swarm, its errors and levels."""
 
 import dataclasses
 from pathlib import Path
@@ -8,27 +8,36 @@ import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
-from matplotlib.patches import Patch
 
 from tmesh.cli.report.run_animation import capture_frame, write_gif
 from tmesh.cli.report.run_picture import apply_style, save_figure
-from tmesh.cli.report.symbols import BLUE, GREY, ORANGE, RED, SYMBOLS, draw_links, draw_symbols
+from tmesh.cli.report.symbols import (
+    BLUE,
+    GREEN,
+    GREY,
+    LEVEL,
+    LEVEL_KEY,
+    ORANGE,
+    RED,
+    SYMBOLS,
+    draw_levels,
+    draw_links,
+    draw_symbols,
+)
 from tmesh.core.numeric import FloatArray
 from tmesh.simulation.swarm import Scenario
 from tmesh.simulation.swarm.logbook import Logbook
 from tmesh.simulation.swarm.missions import FIRST_KEYFRAME, find_keyframe
-from tmesh.simulation.swarm.tracks import compute_rms
 
-_INCHES, _DPI = (9.6, 6.2), 100
+_INCHES, _DPI = (9.6, 6.8), 100
 
 #: The most frames of an animation, and the milliseconds of each one and of the last.
 _FRAMES, _FRAME_MS, _LAST_MS = 90, 160, 5000
 
-_TRACKER: dict[str, Any] = {"color": BLUE, "marker": "o", "markersize": 4.5, "zorder": 4}
+_TRACKER: dict[str, Any] = {"color": BLUE, "marker": "o", "markersize": 3, "zorder": 4}
 _EKF: dict[str, Any] = {"color": RED, "marker": "x", "markersize": 5, "linewidth": 1.2}
 _ODOMETRY: dict[str, Any] = {"color": GREY, "marker": "+", "markersize": 6, "linewidth": 0.9}
-_TRUTH: dict[str, Any] = SYMBOLS["true place"] | {"ms": 10, "color": "black"}
-_BAND: dict[str, Any] = {"color": "#b9d9ec", "linewidth": 0}
+_TRUTH: dict[str, Any] = SYMBOLS["true place"] | {"ms": 6.5, "color": "black"}
 
 
 def save_mission(logbook: Logbook, scenario: Scenario, seconds: float, path: Path) -> None:
@@ -36,9 +45,9 @@ def save_mission(logbook: Logbook, scenario: Scenario, seconds: float, path: Pat
     scene = _Scene(logbook, scenario, FIRST_KEYFRAME + int(seconds))
     with apply_style():
         figure = Figure(_INCHES, _DPI)
-        grid = {"left": 0.065, "right": 0.98, "top": 0.95, "bottom": 0.135, "hspace": 0.3}
-        panels = figure.subplot_mosaic("ab;cc", height_ratios=(3, 2), gridspec_kw=grid).values()
-        figure.legend(handles=scene.list_legend(), loc="lower center", ncols=7, columnspacing=1)
+        grid = {"left": 0.065, "right": 0.98, "top": 0.95, "bottom": 0.125, "hspace": 0.24}
+        panels = figure.subplot_mosaic("ab;cc", height_ratios=(7, 6), gridspec_kw=grid).values()
+        figure.legend(handles=scene.list_legend(), loc="lower center", ncols=7, columnspacing=0.8)
 
         def draw(now: int) -> Figure:
             drawings = scene.draw_paths, scene.draw_swarm, scene.draw_errors
@@ -63,14 +72,14 @@ class _Scene:
     scenario: Scenario
     last: int
 
-    def list_legend(self) -> list[Line2D | Patch]:
+    def list_legend(self) -> list[Line2D]:
         has_liars = not self.logbook.honest.all()
         liars = {"liar": SYMBOLS["Byzantine agent"], "suspect": SYMBOLS["suspect"]}
         return [
             Line2D([], [], label="truth", **_TRUTH),
             Line2D([], [], label="T-MESH, certified", **_TRACKER),
-            Patch(label="its stated 3σ", **_BAND),
-            Line2D([], [], label="EKF that believes every range", **_EKF),
+            Line2D([], [], label="its protection level", **LEVEL_KEY),
+            Line2D([], [], label="EKF that believes all ranges", **_EKF),
             Line2D([], [], label="odometry alone", **_ODOMETRY),
             *(Line2D([], [], label=name, **style) for name, style in liars.items() if has_liars),
         ]
@@ -94,32 +103,43 @@ class _Scene:
             axes.plot(*ends.transpose(2, 0, 1), markevery=[1], **style | {"linewidth": 0.6})
         state = "recording the first trails" if now < FIRST_KEYFRAME else "no certified tick"
         if (row := self._find_tick(now)) is not None:
-            axes.plot(*(points + logbook.errors[row, :, :2]).T, linestyle="", **_TRACKER)
+            certified = points + logbook.errors[row, :, :2]
+            axes.plot(*certified.T, linestyle="", **_TRACKER)
+            draw_levels(axes, certified, logbook.levels[row, :, 0])
             draw_symbols(axes, points[list(logbook.suspects[row])], "suspect")
             state = f"{logbook.published[row].sum()} of {logbook.honest.sum()} honest poses"
         _frame(axes, centred, f"Close-up at {logbook.times[now]:.0f} s: {state}")
 
     def draw_errors(self, axes: Axes, now: int) -> None:
         logbook, times = self.logbook, self.logbook.times
-        odometry, ekf, own = (
-            _reduce(np.linalg.norm(errors[: self.last + 1], axis=2))
-            for errors in (logbook.odometry_errors, logbook.ekf_errors, logbook.errors)
+        odometry, ekf = (
+            np.fmax.reduce(np.linalg.norm(errors[: self.last + 1, :, :2], axis=2), axis=1)
+            for errors in (logbook.odometry_errors, logbook.ekf_errors)
         )
+        levels, own = logbook.levels[..., 0], logbook.level_errors[..., 0]
         for curve, style in (odometry, _ODOMETRY), (ekf, _EKF):
             axes.plot(times[: now + 1], curve[: now + 1], **style | {"marker": ""})
         # The keyframes of an outage are NaN, and so break the curve.
         rows = [row for row in range(now + 1) if self._find_tick(row) in (row, None)]
-        axes.fill_between(times[rows], 3 * _reduce(logbook.deviations[rows]), **_BAND)
-        axes.plot(times[rows], own[rows], **_TRACKER | {"markersize": 2})
+        least = np.fmin.reduce(levels[rows], axis=1)
+        axes.fill_between(times[rows], least, **LEVEL | {"linewidth": 0})
+        axes.plot(times[rows], levels[rows], ".-", color=GREEN, linewidth=0.8, markersize=2.5)
+        axes.plot(times[rows], own[rows], **_TRACKER | {"markersize": 1.5, "linewidth": 0.7})
         for start, end, label, colour in self._list_events():
             if start <= times[now]:
-                axes.axvspan(start, min(end, times[now]), color=colour, linewidth=0, zorder=0)
-                axes.text(start, 0.91, label, transform=axes.get_xaxis_transform())
+                # A lie lasts, so it gets a strip above the other events.
+                low, high = (0.92, 1) if end == np.inf else (0, 0.92)
+                axes.axvspan(start, min(end, times[now]), low, high, color=colour, lw=0, zorder=0)
+                axes.text(start, high - 0.06, label, transform=axes.get_xaxis_transform())
+        # One drone's huge level would flatten all other curves.
+        median = logbook.protection.median
+        usual = levels[levels <= 5 * (median.horizontal if median else 0)]
         axes.set(
-            title="RMSE of the honest drones' positions after alignment, in metres",
+            title="Each honest drone's horizontal error and level, and each baseline's worst error",
             xlabel="seconds since the first tick",
+            ylabel="metres",
             xlim=times[[0, self.last]],
-            ylim=(0, 1.2 * np.nanmax([*odometry, *ekf, *own, 0.5])),
+            ylim=(0, 1.25 * np.nanmax([*odometry, *ekf, *own.flat, *usual, 0.5])),
         )
 
     @property
@@ -146,16 +166,12 @@ class _Scene:
             events.append((-float(FIRST_KEYFRAME), 0.0, " free flight", "none"))
             events.append((0, 0, f" {scenario.question.mission}", "none"))
         if scenario.faulty:
-            label = f" {scenario.faulty} of {scenario.agents} lie"
-            events.append((self._lie_start - FIRST_KEYFRAME, np.inf, label, "#fdf0d5"))
+            label = f" {scenario.faulty} of {scenario.agents} lie: {', '.join(scenario.byzantine)}"
+            events.append((self._lie_start - FIRST_KEYFRAME, np.inf, label, "#fbe3b0"))
         for cut in scenario.partitions:
             label = " no radio" if len(cut.groups) >= scenario.agents else " partition"
             events.append((cut.start, cut.end, label, "#e6e8ea"))
         return events + [(off.start, off.end, " reboot", "#e6e8ea") for off in scenario.reboots]
-
-
-def _reduce(lengths: FloatArray) -> FloatArray:
-    return np.array([compute_rms(row) for row in lengths])
 
 
 def _frame(axes: Axes, points: FloatArray, title: str) -> None:

@@ -89,8 +89,10 @@ def test_the_shipped_mission_keeps_track_through_all_its_events() -> None:
     figures = result.to_dict()["logbook"]
     assert (result.disagreements, figures["published"] > 0.9) == (0, True)
     assert figures["rmse"] < 0.2
-    for errors in result.logbook.ekf_errors, result.logbook.odometry_errors:
-        assert np.nanmean(np.linalg.norm(errors[-1], axis=1)) > 0.5
+    assert 1.5 * figures["rmse"] < figures["ekf_rmse"] < figures["odometry_rmse"]
+    assert (figures["protection"]["share"] > 0.9, figures["protection"]["broken"]) == (True, 0)
+    levels = result.logbook.levels[..., 0]
+    assert np.nanmean(levels[times > 80]) > 1.3 * np.nanmean(levels[times < cut.start])
 
 
 @pytest.mark.parametrize(
@@ -106,7 +108,8 @@ def test_a_stream_of_trails_has_a_picture(keys: str, has_poses: bool, tmp_path: 
     options = ["--picture", f"{tmp_path}/a.svg", "--json", f"{tmp_path}/a.json"]
     assert main(["run", f"{tmp_path}/a.toml", *options]) == 0
     assert "odometry alone" in (tmp_path / "a.svg").read_text(encoding="utf-8")
-    assert ("odometry alone" in capsys.readouterr().out) == has_poses
+    printed = capsys.readouterr().out
+    assert ("odometry alone" in printed) == ("with levels" in printed) == has_poses
     assert bool(json.loads((tmp_path / "a.json").read_text())["logbook"]["rmse"]) == has_poses
 
 
