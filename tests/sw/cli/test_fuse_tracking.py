@@ -55,6 +55,13 @@ def test_one_robot_with_a_false_scale_gets_its_trajectory_among_anchors() -> Non
     assert np.loadtxt("poses/r1.txt")[60:, 1:4] == pytest.approx(truth[60:], abs=0.15)
 
 
+@pytest.mark.parametrize("frame", ["", "--frame r1"])
+def test_levels_are_absolute_only_in_the_shared_frame(frame: str, capsys) -> None:
+    fuse(drive_among_anchors(20)[0], f"--anchors anchors.csv {frame}")
+    where = "after one rotation and shift" if frame else "in the shared frame."
+    assert f"if no robot lies, {where}" in capsys.readouterr().out
+
+
 def test_positions_of_ids_without_odometry_are_anchors(capsys) -> None:
     rows, truth = drive_among_anchors(20)
     for name, (x, y) in ANCHORS.items():

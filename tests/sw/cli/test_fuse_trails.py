@@ -4,6 +4,7 @@ import csv
 import gzip
 import itertools
 import json
+import math
 import re
 import shlex
 from pathlib import Path
@@ -67,6 +68,24 @@ def test_the_example_places_its_moving_robots_and_explains_the_parked_one(capsys
     assert all(
         f"<!-- {s}" in picture for s in ("r6: too little motion", "trail", "three deviations")
     )
+
+
+def test_the_levels_of_the_example_bound_its_distances_in_all_outputs(capsys) -> None:
+    journey, [result] = make_example(), fuse(EXAMPLE, "--output out.csv --picture out.svg")
+    printed, value = capsys.readouterr().out, result["value"]
+    assert ([*value["protection"]], value["protected"]) == (journey.names[:5], 1)
+    rows = list(csv.DictReader(Path("out.csv").read_text().splitlines()))[:5]
+    radii = np.array([row["protection_horizontal"] for row in rows], float)
+    assert radii.tolist() == [level["horizontal"] for level in value["protection"].values()]
+    assert all(1 < float(row["protection_heading_deg"]) < 45 for row in rows)
+    shown = np.array(re.findall(r"°  +([\d.]+) m, [\d.]+ m, [\d.]+°\n", printed), float)
+    assert shown == pytest.approx(radii + 0.0045, abs=0.005)
+    for i, j in itertools.combinations(range(5), 2):
+        mapped = math.dist(*(value["agents"][journey.names[k]][:2] for k in (i, j)))
+        true = math.dist(*(journey.truth[k].translation[-1] for k in (i, j)))
+        assert abs(mapped - true) <= radii[i] + radii[j]
+    assert "against 1 liar, after one rotation and shift" in printed
+    assert "<!-- protection level against 1 liar" in Path("out.svg").read_text()
 
 
 def test_drones_in_pyfg_get_their_true_poses_in_the_chosen_frame() -> None:

@@ -88,7 +88,7 @@ def convert_map(names: Sequence[str], value: Map) -> dict[str, Any]:
     for table, default in ((fields, None), (fields["support"], 0)):
         by_number = table["agents"]
         table["agents"] = {name: by_number.get(str(n), default) for n, name in enumerate(names)}
-    for key in fields.keys() & {"corrections", "covariances", "times"}:  # of trails
+    for key in fields.keys() & {"corrections", "covariances", "times", "protection"}:  # of trails
         fields[key] = {names[int(agent)]: entry for agent, entry in fields[key].items()}
     return fields | {"suspects": [names[agent] for agent in value.suspects]}
 

@@ -12,6 +12,7 @@ from tmesh.fusion.trails.messages.encoded_map import TrailMap
 COMPONENTS = ("x", "y", "z", "qw", "qx", "qy", "qz")
 
 _DEVIATIONS = ("deviation_x", "deviation_y", "deviation_z", "deviation_heading_deg")
+_LEVELS = ("protection_horizontal", "protection_vertical", "protection_heading_deg", "protected")
 _FACTS = ("frame", "backed", "contested", "ambiguous", "witnesses", "digest")
 
 
@@ -74,7 +75,7 @@ def build_record(names: Sequence[str], tick: FusedTick, frame: int | None) -> Re
 def format_csv(records: Sequence[Record]) -> str:
     """Format the `records` as CSV text, with a row for each agent and landmark of each."""
     titles = [TIME, "name", "role", *COMPONENTS, *_DEVIATIONS, "reason", "support", "suspect"]
-    rows: list[Sequence[object]] = [[*titles, "anchored", *_FACTS, "pose_time"]]
+    rows: list[Sequence[object]] = [[*titles, "anchored", *_FACTS, "pose_time", *_LEVELS]]
     for record in records:
         value: dict[str, Any] = record["value"] or {"agents": dict.fromkeys(record["reasons"])}
         facts = [value.get("anchored", False), *(record[key] for key in _FACTS)]
@@ -85,5 +86,13 @@ def format_csv(records: Sequence[Record]) -> str:
                 support = value["support"][f"{role}s"][name] if place else 0
                 trust = [support, name in value.get("suspects", ())]
                 times = record["group"][TIME], value.get("times", {}).get(name)
-                rows.append([times[0], name, role, *pose, *doubts, *trust, *facts, times[1]])
+                row = [times[0], name, role, *pose, *doubts, *trust, *facts, times[1]]
+                rows.append(row + _list_levels(value, name))
     return format_rows(rows)
+
+
+def _list_levels(value: dict[str, Any], name: str) -> list[object]:
+    if not (level := value.get("protection", {}).get(name)):
+        return [""] * len(_LEVELS)
+    degrees = math.degrees(level["heading"])
+    return [level["horizontal"], level["vertical"], degrees, value["protected"]]

@@ -14,8 +14,17 @@ from scipy.spatial.transform import RigidTransform
 
 from tmesh.cli.report.corrected_odometry import correct_odometry, find_jumps
 from tmesh.cli.report.fused_trails import FusedTick
+from tmesh.cli.report.levels import name_threat
 from tmesh.cli.report.run_picture import apply_style, save_figure
-from tmesh.cli.report.symbols import GREY, ORANGE, RED, draw_links, draw_symbols
+from tmesh.cli.report.symbols import (
+    GREY,
+    LEVEL_KEY,
+    ORANGE,
+    RED,
+    draw_levels,
+    draw_links,
+    draw_symbols,
+)
 from tmesh.core.numeric import FloatArray
 from tmesh.formats import TrailLog
 from tmesh.fusion.trails.messages.encoded_map import Reason, TrailMap
@@ -36,7 +45,7 @@ _STATES: dict[str, tuple[str, str]] = {
 #: More names than these would hide the picture.
 _MAX_NAMES = 32
 
-#: The ellipses are enlarged until the largest has this share of the map's width.
+#: Ellipses and levels are enlarged until the largest has this share of the map's width.
 _VISIBLE = 0.01
 
 
@@ -58,7 +67,7 @@ def save_trails(
             # The equal aspect may use up `margins`, and names would then cover the title.
             axes.update_datalim(axes.dataLim.padded(0.05 * max(axes.dataLim.size)).get_points())
             axes.autoscale_view()
-            axes.legend(loc="upper center", bbox_to_anchor=(0.5, -0.09), ncols=4, frameon=False)
+            axes.legend(loc="upper center", bbox_to_anchor=(0.5, -0.09), ncols=3, frameon=False)
         states = _draw_timeline(figure.add_subplot(grid[1, :]), log, ticks)
         figure.legend(handles=states, loc="outside lower center", ncols=5, frameon=False)
         figure.draw_without_rendering()  # the equal aspect changes the ticks, and so the margins
@@ -94,6 +103,7 @@ def _draw_paths(axes: Axes, log: TrailLog, ticks: Sequence[FusedTick], frame: in
             axes.plot(*np.where(solid, points, np.nan), color=colour, linewidth=1.1)
             axes.plot(*points, ":", color=colour, linewidth=0.9)
     _draw_last_map(axes, log, last, value)
+    _draw_bounds(axes, value)
 
 
 def _chain_corrections(
@@ -118,7 +128,7 @@ def _chain_corrections(
 
 
 def _draw_last_map(axes: Axes, log: TrailLog, tick: FusedTick, value: TrailMap) -> None:
-    """Draw the robots with their headings and ellipses, the fixed points, and the outliers."""
+    """Draw the robots with their headings, the fixed points, and the outliers."""
     anchors = {name: np.array(point) for name, point in log.anchors.items() if value.anchored}
     places = dict[int | str, FloatArray](
         [*value.positions.items(), *value.landmarks.items(), *anchors.items()]
@@ -140,15 +150,25 @@ def _draw_last_map(axes: Axes, log: TrailLog, tick: FusedTick, value: TrailMap) 
         if len(fixed if key in fixed else value.positions) <= _MAX_NAMES:
             _write_name(axes, log, key, point, tick)
 
+
+def _draw_bounds(axes: Axes, value: TrailMap) -> None:
+    """Draw the ellipses of three σ and the horizontal protection levels, at one scale."""
     angles = np.append(np.linspace(0, 2 * np.pi, 49), np.nan)  # NaN parts the ellipses
     variances, directions = np.linalg.eigh([c[:2, :2] for c in value.covariances.values()])
     rings = 3 * np.sqrt(variances.clip(0))[:, None] * directions @ [np.cos(angles), np.sin(angles)]
-    least = _VISIBLE * max(axes.dataLim.size)
-    scale = next((s for s in (1, 3, 10, 30) if s * np.nanmax(rings) >= least), 100)
+    radii = np.array([level.horizontal for level in value.protection.values()])
+    least, largest = _VISIBLE * max(axes.dataLim.size), np.nanmax(np.append(rings, radii))
+    scale = next((s for s in (1, 3, 10, 30) if s * largest >= least), 100)
     rings = scale * rings + [value.positions[agent][:2, None] for agent in value.covariances]
-    label = "three deviations" + f", enlarged {scale} times" * (scale > 1)
-    axes.plot(*np.hstack(rings), color="black", linewidth=0.8)
+    enlarged = f", enlarged {scale} times" * (scale > 1)
+    axes.plot(*np.hstack(rings), color="black", linewidth=0.8, zorder=5)
+    label = f"three deviations{enlarged}"
     axes.plot([], [], "o", mec="black", mfc="none", ms=10, mew=0.8, label=label)
+    if value.protection:
+        draw_levels(axes, [value.positions[agent] for agent in value.protection], scale * radii)
+        gauge = "" if value.anchored else ",\nafter alignment"
+        label = f"protection level {name_threat(value.protected)}{gauge}{enlarged}"
+        axes.plot([], [], label=label, **LEVEL_KEY)
 
 
 def _draw_rivals(axes: Axes, log: TrailLog, tick: FusedTick) -> None:

@@ -1,4 +1,4 @@
-"""The summary that `tmesh fuse` prints for trails: poses and deviations, or reasons and advice."""
+"""The summary that `tmesh fuse` prints for trails: poses and levels, or reasons and advice."""
 
 import dataclasses
 import math
@@ -9,6 +9,7 @@ from scipy.spatial.transform import Rotation
 
 from tmesh.cli.report.fused_records import Record
 from tmesh.cli.report.fused_summary import MAX_ROWS, align_rows, format_excerpt, list_briefly
+from tmesh.cli.report.levels import format_level, name_threat
 from tmesh.cli.report.plurals import format_count
 from tmesh.formats import TrailLog
 from tmesh.formats.instants import TIME
@@ -33,6 +34,11 @@ _ADVICE: dict[str, str] = {
     Reason.TOO_FEW_LINKS: "Its pose rests on at most {faults}, which may lie. It needs more "
     "neighbours or motion, or a smaller --faults, down to 0.",
 }
+
+_UNANCHORED = (
+    "after one rotation and shift of the whole map. So a horizontal distance errs by at most the "
+    "sum of two levels, but a coordinate above may err by more"
+)
 
 _UNBACKED = (
     "not backed: The map may fall apart without {liars}. It needs more poses and links, or a "
@@ -60,10 +66,21 @@ def format_summary(records: Sequence[Record], log: TrailLog, calibrated: bool) -
     lines = [state_result(last), "", *align_rows(_list_facts(last)), *_list_places(last, log.names)]
     if len(records) > 1:
         lines += _summarise_ticks(records, log.names)
-    advice = _list_advice(last, log)
+    advice = _explain_levels(last) + _list_advice(last, log)
     if not calibrated and {Reason.CONTRADICTED, Reason.NO_LINK} & {*last["reasons"].values()}:
         advice.append("--calibrate estimates the noise and the step from the log.")
     return "\n".join(map(escape_controls, lines + [""] * bool(advice) + advice))
+
+
+def _explain_levels(record: Record) -> list[str]:
+    value, lines = record["value"], list[str]()
+    if value and value["protection"]:
+        where = "in the shared frame" if value["anchored"] else _UNANCHORED
+        bounds = "They bound the horizontal, vertical and heading error of each honest robot"
+        lines.append(f"protection levels: {bounds} {name_threat(value['protected'])}, {where}.")
+    if value and record["deviations"].keys() - value["protection"].keys():
+        lines.append("no levels: The pose is an estimate, but nothing bounds its error.")
+    return lines
 
 
 def _list_advice(record: Record, log: TrailLog) -> list[str]:
@@ -121,10 +138,12 @@ def _list_places(record: Record, names: Sequence[str]) -> list[str]:
             x, y, _ = Rotation.from_quat(place[3:], scalar_first=True).apply([1, 0, 0])
             heading = f"{math.degrees(math.atan2(y, x)):z.1f}"
             rest = [heading, f"{math.hypot(*deviations[:3]):.2f} m, {deviations[3]:.1f}°"]
+            level = value["protection"].get(name)
+            rest.append(format_level(**level) if level else "no levels")
         else:
-            rest = ["–", f"no pose: {record['reasons'][name]}"]
+            rest = ["–", "–", f"no pose: {record['reasons'][name]}"]
         rows.append([name, *_format_point(place), *rest])
-    header = ["robot", "x, m", "y, m", "z, m", "heading, °", "deviation"]
+    header = ["robot", "x, m", "y, m", "z, m", "heading, °", "deviation", "protection levels"]
     lines = format_excerpt(header, rows, len(names))
     if landmarks := [*value["landmarks"].items()]:
         rows = [[name, *_format_point(point)] for name, point in landmarks[:MAX_ROWS]]
@@ -137,13 +156,19 @@ def _format_point(place: Sequence[float] | None) -> list[str]:
 
 
 def _summarise_ticks(records: Sequence[Record], names: Sequence[str]) -> list[str]:
-    rows = []
+    rows, tables = [], [record["value"]["protection"] for record in records if record["value"]]
     for name in names[:MAX_ROWS]:
         metres = [
             math.hypot(*r["deviations"][name][:3]) for r in records if name in r["deviations"]
         ]
+        levels = [table[name]["horizontal"] for table in tables if name in table]
         reasons = [record["reasons"][name] for record in records if name in record["reasons"]]
-        median = f"{statistics.median(metres):.2f}" if metres else "–"
-        rows.append([name, f"{len(metres):,}", median, statistics.mode(reasons or ["–"])])
-    ticks = f"ticks with a pose, of {len(records):,}"
-    return format_excerpt(["robot", ticks, "median deviation, m", "usual reason"], rows, len(names))
+        usual = statistics.mode(reasons or ["–"])
+        rows.append([name, *_summarise_metres(metres), *_summarise_metres(levels), usual])
+    header = ["robot", f"ticks with a pose, of {len(records):,}", "median deviation, m"]
+    header += ["with levels", "median horizontal level, m", "usual reason"]
+    return format_excerpt(header, rows, len(names))
+
+
+def _summarise_metres(metres: Sequence[float]) -> tuple[str, str]:
+    return f"{len(metres):,}", f"{statistics.median(metres):.2f}" if metres else "–"
