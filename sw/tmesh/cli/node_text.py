@@ -9,6 +9,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Literal
 
+from tmesh.cli.report.levels import summarise_levels
 from tmesh.consensus.finality import Certificate, ValueCertificate
 from tmesh.consensus.finality.certificate import VALUE_CERTIFICATE
 from tmesh.consensus.sections import Provisional
@@ -17,7 +18,7 @@ from tmesh.fusion import Evidence, Sightings
 from tmesh.fusion.explanation import explain_unbacked
 from tmesh.fusion.plain import parse_evidence
 from tmesh.fusion.trails.frontend.trail import take_snapshot
-from tmesh.fusion.trails.plain import parse_trail
+from tmesh.fusion.trails.plain import describe_chart, parse_trail
 from tmesh.node.client import Client
 from tmesh.node.members import Swarm
 from tmesh.node.own_frame import get_frames_digest
@@ -256,6 +257,8 @@ def print_notes(certificate: Certificate, *, own_frame: bool = False) -> None:
             _is_in_frames(certificate) and not own_frame
         ),
     }
+    if verdict.kind == "trail" and (fields := describe_chart(verdict.answer)):
+        notes[f"the map has {summarise_levels(fields)}"] = True
     for note in [*certificate.warnings, *filter(notes.get, notes), *list_reasons(verdict.reasons)]:
         print(f"note: {escape_controls(note)}", file=sys.stderr)
 

@@ -11,6 +11,7 @@ from typing import Any
 
 from tmesh.cli.entry import is_output_lost
 from tmesh.cli.node_text import format_spread, format_value, list_reasons, parse_json, read_swarm
+from tmesh.cli.report.levels import summarise_levels
 from tmesh.consensus.streams import TickCertificate
 from tmesh.fusion import Evidence, Value
 from tmesh.fusion.plain import describe_evidence, to_plain
@@ -146,6 +147,8 @@ def _print_tick(fields: Mapping[str, Any], as_json: bool) -> None:
     state += ", acquired" if fields.get("acquired") else ""
     if any(spread := fields.get("spread", ())):
         state += f", spread {format_spread(fields['kind'], spread)}"
+    if fields["value"] and fields["kind"] == "trail":
+        state += f", {summarise_levels(fields['value'])}"
     name = f"{fields['resource']}, tick {fields['number']}{generation}"
     value = format_value(fields.get("own_value", fields["value"]))
     value += "".join(f"; {reason}" for reason in list_reasons(fields.get("reasons", {})))

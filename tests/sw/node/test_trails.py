@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import json
+import re
 import socket
 import subprocess
 import sys
@@ -155,7 +156,7 @@ async def test_one_member_s_trail_delays_no_slot_of_another_kind(tmp_path, compi
 
 
 @simulated
-async def test_a_stream_waits_for_its_kernels_and_follows_a_flight(tmp_path, compilations):
+async def test_a_stream_waits_for_its_kernels_and_follows_a_flight(tmp_path, compilations, capsys):
     flight, path = draw_flight(7, 4, seconds=33), tmp_path / "ticks"
     async with running(make_swarm(tmp_path, 9)[:8]) as nodes:  # agent 8 is dead
         options = [{"record": path}, *[{}] * 7]
@@ -179,6 +180,7 @@ async def test_a_stream_waits_for_its_kernels_and_follows_a_flight(tmp_path, com
         assert (await await_certificate(streams[7])).verdict == expected
         assert now() > start + 2 * COMPILE_SECONDS
     assert main(["verify", str(path), "--swarm", str(nodes[0]._home.folder / SWARM)]) == 0
+    assert re.search(r"levels up to [\d.]+ m against \d liars?: 0=", capsys.readouterr().out)
 
 
 @pytest.mark.long
@@ -289,7 +291,9 @@ def test_clients_commands_and_raw_json_on_the_socket_give_the_same_map(
         for agent in (1, 2, 3):
             clients[agent].believe("where", trails[agent])
         decide = "node", "decide", folders[0], "where", "--kind", "trail"
-        assert run(*decide, file, "--certificate", proof).out.startswith("0=")
+        decided = run(*decide, file, "--certificate", proof)
+        assert decided.out.startswith("0=")
+        assert re.search(r"note: .* levels up to [\d.]+ m against 1 liar\n", decided.err)
         assert clients[1].final("where").verdict == expected.verdict
         assert "a trail is one JSON file" in run(*decide, 1, 2, status=2).err
         assert "it is not JSON" in run(*decide, proof, status=2).err
@@ -326,6 +330,9 @@ def test_clients_commands_and_raw_json_on_the_socket_give_the_same_map(
         value = Value.decode(bytes.fromhex(fields["verdict"])).result
         assert fields["value"]["agents"]["2"][:3] == pytest.approx(value.positions[2])
         check_map(value, flight, list(expected.value.poses))
+        levels = {str(agent): level._asdict() for agent, level in value.protection.items()}
+        assert (fields["value"]["protection"], fields["value"]["protected"]) == (levels, 1)
+        assert levels
     assert len(reasons) <= 1  # three links each leave little to spare for a liar
 
 
