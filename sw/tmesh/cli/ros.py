@@ -139,6 +139,14 @@ def ros(
         float,
         typer.Option(metavar="SECONDS", help="For trails: the time between two keyframes."),
     ] = 1.0,
+    alert_limit: Annotated[
+        float | None,
+        typer.Option(
+            metavar="METRES",
+            help="For trails: publish a pose only if its horizontal and vertical protection levels "
+            "are at most this. Default: no limit.",
+        ),
+    ] = None,
 ) -> None:
     """Feed a running node from ROS 2 topics, and publish its results and TF, until Ctrl-C."""
     import contextlib
@@ -190,6 +198,7 @@ def ros(
         step=step,
         anchors=surveyed,
         msg=msg or (),
+        alert_limit=alert_limit,
     )
     print_file_notes(notes)
     require_package("cyclonedds", "ros", "the bridge to ROS 2")

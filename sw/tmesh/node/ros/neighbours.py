@@ -12,7 +12,9 @@ from scipy.spatial.transform import RigidTransform
 
 from tmesh.core.numeric import FloatArray
 from tmesh.fusion import TrailMap
+from tmesh.fusion.trails.messages.encoded_map import ProtectionLevel
 from tmesh.node.ros import messages
+from tmesh.node.ros.alerts import bound_neighbour, explain_alert
 from tmesh.node.ros.settings import BridgeSettings
 from tmesh.node.ros.survey import Anchoring, fit_landmarks
 from tmesh.node.ros.transforms import Tree, build_stamp
@@ -66,6 +68,10 @@ class Neighbourhood:
         self._tracks: dict[int, _Track] = {}
         self._landmarks: dict[str, FloatArray] = {}
         self._correction: FloatArray | None = None
+        #: The protection levels of each pose, in the frame in which it is published.
+        self.levels: dict[int, ProtectionLevel | None] = {}
+        #: For each neighbour, why the alert limit withholds it, or else "".
+        self.alerts: dict[int, str] = {}
 
     def adopt(
         self, atlas: TrailMap, odom: str, now: float
@@ -73,8 +79,13 @@ class Neighbourhood:
         """Take a map in which this robot has a pose, and return the poses that are new.
 
         The neighbours' poses are in the odometry's frame `odom`. The robot's own is in the world's
-        frame, and only there if the map is anchored.
+        frame, and only there if the map is anchored. Raises `InvalidInput` if the alert limit
+        withholds this robot, and with it all neighbours.
         """
+        limit = self._settings.alert_limit
+        if alert := explain_alert(atlas.protection.get(self._agent), limit):
+            self.clear()
+            raise InvalidInput(alert)
         me, view, self._odom = self._agent, atlas.in_odometry_of(self._agent), odom
         times = {a: t for a, t in view.times.items() if abs(t - now) <= self._settings.max_age}
         self._tracks = {agent: self._follow(view, agent) for agent in times if agent != me}
@@ -84,10 +95,16 @@ class Neighbourhood:
             for name, point in view.landmarks.items()
             if view.support[name] > self._faults and "\0" not in name
         }
-        estimates = {a: (odom, track.pose, track.covariance) for a, track in self._tracks.items()}
+        self.levels = {agent: bound_neighbour(atlas, me, agent) for agent in self._tracks}
+        self.alerts = {agent: explain_alert(level, limit) for agent, level in self.levels.items()}
+        estimates = {a: (odom, track.pose, track.covariance) for a, track in self._list_cleared()}
         if anchoring := self._anchor(atlas):
             self._correction = anchoring.motion @ atlas.corrections[me].as_matrix()
             estimates[me] = self._settings.world_frame, *_place(atlas, me, anchoring)
+            # No level covers the fit to surveyed landmarks.
+            self.levels[me] = atlas.protection.get(me) if atlas.anchored else None
+        elif limit is not None:  # nor does one cover an old anchoring
+            self._correction = None
         # A filter would count a repeated pose twice.
         new = [a for a in estimates if view.times[a] > self._published.get(a, -np.inf)]
         self._published |= {agent: view.times[agent] for agent in new}
@@ -96,7 +113,7 @@ class Neighbourhood:
     def build_tree(self, time: float) -> Tree:
         """Return the neighbours as predicted for `time`, the landmarks, and the last anchoring."""
         tree, longest = {}, self._settings.max_age + self._settings.lead
-        for agent, track in self._tracks.items():
+        for agent, track in self._list_cleared():
             move = RigidTransform.from_exp_coords(min(time - track.time, longest) * track.twist)
             motion = track.pose.as_matrix() @ move.as_matrix()
             tree[f"{self._prefix}robot{agent}"] = self._odom, motion
@@ -107,6 +124,10 @@ class Neighbourhood:
         if self._correction is not None and self._odom != self._settings.world_frame:
             tree[self._odom] = self._settings.world_frame, self._correction
         return tree
+
+    def _list_cleared(self) -> list[tuple[int, _Track]]:
+        """List the neighbours within the alert limit. The others' tracks only keep their speed."""
+        return [(agent, track) for agent, track in self._tracks.items() if not self.alerts[agent]]
 
     def _follow(self, view: TrailMap, agent: int) -> _Track:
         """Take the speed from the neighbour's own odometry, which is free of the map's noise."""

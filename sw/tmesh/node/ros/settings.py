@@ -86,6 +86,9 @@ class BridgeSettings:
     anchors: Mapping[str, Sequence[float]] = dataclasses.field(default_factory=dict)
     #: For trails: the files or folders that define custom messages.
     msg: Sequence[Path] = ()
+    #: For trails: the largest horizontal and vertical protection level of a published pose, in
+    #: metres. With None, a pose needs no levels.
+    alert_limit: float | None = None
 
     def __post_init__(self) -> None:
         _check_name("namespace", self.namespace, _TOPIC, "/robot0/tmesh")
@@ -108,6 +111,8 @@ class BridgeSettings:
             self._check_landmarks()
         self._check_remaps()
         self._check_trails()
+        if self.alert_limit is not None:
+            self._check_alert_limit()
         if not checks.real("lead", self.lead, 0) <= MAX_LEAD:
             raise InvalidInput(f"lead must be at most {MAX_LEAD} seconds, not {self.lead:g}")
         check_tolerance(self.tolerance_degrees)
@@ -187,6 +192,14 @@ class BridgeSettings:
         for radio, agent in self.ranges.radios.items():
             if not is_agent_number(agent.removeprefix("robot")):
                 raise InvalidInput(f"--radios takes an agent's number for {radio!r}, not {agent!r}")
+
+    def _check_alert_limit(self) -> None:
+        if not checks.real("alert limit", self.alert_limit) > 0:
+            raise InvalidInput(f"alert limit must be above 0 metres, not {self.alert_limit:g}")
+        if "trail" not in self.kinds.values():
+            raise InvalidInput("an alert limit needs a resource of the kind trail")
+        if self.landmarks:
+            raise InvalidInput("--alert-limit cannot cover a fit to --landmark; use --anchors")
 
     def _check_landmarks(self) -> None:
         if not {*STREAMED} & {*self.kinds.values()}:

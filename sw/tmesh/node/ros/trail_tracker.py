@@ -52,7 +52,7 @@ class TrailTracker(BridgeTracker):
         self._position_reader = self._subscribe(f"{self._topics}/position", messages.PointStamped)
         #: The readers and writers that appear as they are needed, by topic.
         self._readers: dict[str, Any] = {}
-        self._pose_writers: dict[str, Any] = {}
+        self._writers: dict[str, Any] = {}
         self._has_pose = False
 
     def _start_afresh(self, agents: int, faults: int) -> None:
@@ -143,13 +143,19 @@ class TrailTracker(BridgeTracker):
             raise InvalidInput("its odometry has jumped since this map")
         atlas = self._recorder.restore_origin(certificate.value)
         poses = self._neighbourhood.adopt(atlas, self._recorder.odom, self._now)
+        for agent, alert in self._neighbourhood.alerts.items():
+            self._problems.report(f"{self._name}: no pose of robot{agent}", alert)
         for agent, pose in poses.items():
-            topic = self._topics + ("/pose" if agent == self._agent else f"/robot{agent}/pose")
-            if topic not in self._pose_writers:
-                self._pose_writers[topic] = self._dds.create_writer(
-                    topic, type(pose), latched=False
-                )
-            self._pose_writers[topic].write(pose)
+            topics = self._topics + ("" if agent == self._agent else f"/robot{agent}")
+            if level := self._neighbourhood.levels[agent]:
+                stamped = messages.Vector3Stamped(pose.header, messages.Vector3(*level))
+                self._publish(f"{topics}/protection", stamped)
+            self._publish(f"{topics}/pose", pose)
+
+    def _publish(self, topic: str, message: Any) -> None:
+        if topic not in self._writers:
+            self._writers[topic] = self._dds.create_writer(topic, type(message), latched=False)
+        self._writers[topic].write(message)
 
     def _build_tree(self, stamp: float) -> Tree:
         return self._neighbourhood.build_tree(stamp)

@@ -1,12 +1,17 @@
 """Maps of trails become a TF tree and poses, judged by the truth."""
 
+import itertools
+import math
 from typing import Any
 
 import numpy as np
 import pytest
 
 import tmesh
+from tmesh.fusion.trails.messages.encoded_map import ProtectionLevel
+from tmesh.node.ros.alerts import bound_neighbour
 from tmesh.node.ros.settings import BridgeSettings
+from tmesh.support.errors import InvalidInput
 
 from .world import LANDMARKS, build_pose, find_body, find_odom, see_points
 
@@ -101,3 +106,77 @@ def test_surveyed_landmarks_anchor_the_odometry_and_the_last_fit_lasts() -> None
     assert reports == ["", "2 surveyed landmarks have a support above 1, not 3"]
     neighbourhood.clear()
     assert not neighbourhood.build_tree(21)
+
+
+def protect_map(time: float, changes: dict[int, Any], anchored: bool = False) -> tmesh.TrailMap:
+    """Give each robot small levels, or those in `changes`. None stands for no levels."""
+    atlas, levels = build_map(time), dict.fromkeys(range(4), (0.2, 0.1, 0.001)) | changes
+    protection = {agent: ProtectionLevel(*level) for agent, level in levels.items() if level}
+    vars(atlas).update(protection=protection, anchored=anchored)
+    return atlas
+
+
+def test_a_neighbours_level_is_the_worst_error_within_both_robots_levels() -> None:
+    atlas = protect_map(20, {ME: (0.3, 0.1, 0.8), 2: (0.5, 0.2, 3)})
+    offset = complex(*(atlas.positions[2] - atlas.positions[ME])[:2])
+    circle, turns = np.exp(1j * np.linspace(0, math.tau, 200)), np.exp(1j * np.linspace(-0.8, 0.8))
+    worst = max(
+        np.abs((offset + 0.5 * circle - 0.3 * own) * turn - offset).max()
+        for own, turn in itertools.product(circle, turns)
+    )
+    assert bound_neighbour(atlas, ME, 2) == pytest.approx((worst, 0.3, math.pi), abs=1e-3)
+
+
+@pytest.mark.parametrize(
+    ("level", "reason"),
+    [
+        (None, "no protection levels"),
+        ((0.9, 0.1, 0.001), "horizontal protection level of 1.1"),
+        ((0.2, 0.95, 0.001), "vertical protection level of 1.05"),
+    ],
+)
+def test_the_alert_limit_withholds_a_neighbour_until_the_pair_is_within_it(level, reason) -> None:
+    assert 2 in make_neighbourhood().adopt(protect_map(20, {2: level}), "odom", 20)
+    neighbourhood = make_neighbourhood(alert_limit=1)
+    neighbourhood.adopt(protect_map(19.5, {}), "odom", 19.5)
+    assert set(neighbourhood.adopt(protect_map(20, {2: level}), "odom", 20)) == {0, 3}
+    assert "swarm/robot2" not in neighbourhood.build_tree(20)
+    assert reason in neighbourhood.alerts[2]
+    assert set(neighbourhood.adopt(protect_map(20.5, {}), "odom", 20.5)) == {0, 2, 3}
+    truth = (find_odom(ME).inv() * find_body(2, 21.5)).as_matrix()
+    assert neighbourhood.build_tree(21.5)["swarm/robot2"][1] == pytest.approx(truth, abs=1e-6)
+    assert not neighbourhood.alerts[2]
+
+
+@pytest.mark.parametrize("level", [None, (1.1, 0.1, 0.001), (0.2, 1.1, 0.001)])
+def test_a_robot_beyond_its_alert_limit_publishes_nothing(level) -> None:
+    neighbourhood = make_neighbourhood(alert_limit=1)
+    assert ME in neighbourhood.adopt(protect_map(20, {}, anchored=True), "odom", 20)
+    with pytest.raises(InvalidInput, match="--alert-limit"):
+        neighbourhood.adopt(protect_map(21, {ME: level}, anchored=True), "odom", 21)
+    assert not neighbourhood.build_tree(21)
+
+
+def test_no_level_covers_an_old_anchoring_or_a_fit_to_landmarks() -> None:
+    neighbourhood = make_neighbourhood(alert_limit=1)
+    neighbourhood.adopt(protect_map(20, {}, anchored=True), "odom", 20)
+    assert ("odom" in neighbourhood.build_tree(20), neighbourhood.levels[ME][0]) == (True, 0.2)
+    neighbourhood.adopt(protect_map(21, {}), "odom", 21)
+    assert "odom" not in neighbourhood.build_tree(21)
+    surveyed = make_neighbourhood(landmarks=LANDMARKS)
+    assert ME in surveyed.adopt(protect_map(20, {}), "odom", 20)
+    assert surveyed.levels[ME] is None
+
+
+@pytest.mark.parametrize(
+    ("kind", "options", "message"),
+    [
+        ("trail", {"alert_limit": 0}, "above 0 metres"),
+        ("trail", {"alert_limit": math.nan}, "alert limit"),
+        ("map", {"alert_limit": 1}, "kind trail"),
+        ("trail", {"alert_limit": 1, "landmarks": LANDMARKS}, "use --anchors"),
+    ],
+)
+def test_an_alert_limit_that_cannot_work_is_refused(kind, options, message) -> None:
+    with pytest.raises(InvalidInput, match=message):
+        BridgeSettings({"where": kind}, **options)

@@ -166,6 +166,22 @@ def test_a_neighbours_pose_has_a_covariance(simulator: Simulator) -> None:
     assert np.linalg.eigvalsh(message.pose.covariance.reshape(6, 6)).min() > 0
 
 
+def test_a_neighbours_pose_lies_within_its_published_levels(simulator: Simulator) -> None:
+    topics, poses, levels = "/r0/where/robot2", {}, {}
+
+    def find_pairs() -> set[float]:
+        simulator.step()
+        take = simulator.peer.take_new
+        poses.update({read_time(m): m for m in take(f"{topics}/pose", "PoseWithCovarianceStamped")})
+        levels.update({read_time(m): m for m in take(f"{topics}/protection", "Vector3Stamped")})
+        return poses.keys() & levels.keys()
+
+    time = max(await_truthy(find_pairs))
+    estimate, level = find_odom(0) * read_estimate(poses[time]), levels[time].vector
+    x, y, z = estimate.translation - find_body(2, time).translation
+    assert (math.hypot(x, y) < level.x, abs(z) < level.y, 0 < level.z < math.pi) == (True,) * 3
+
+
 def test_positions_give_the_odometry_a_parent(simulator: Simulator) -> None:
     assert not simulator.heard["/tf", "wheels"]
     simulator.has_positions = True
@@ -195,7 +211,9 @@ def test_the_tree_follows_resets_of_both_odometries(simulator: Simulator) -> Non
     assert np.median([measure_gap(pose, find_body(3, t)) for t, pose in poses.items()]) < 0.2
 
 
-def test_one_robot_gets_its_pose_among_surveyed_anchors(lone_node: Path, tmp_path: Path) -> None:
+def test_one_robot_among_surveyed_anchors_gets_its_pose_within_the_alert_limit(
+    lone_node: Path, tmp_path: Path
+) -> None:
     anchors, table = dict(enumerate(LANDMARKS.values())), tmp_path / "anchors.csv"
     table.write_text(
         "id,x,y,z\n" + "".join(f"{n},{x},{y},{z}\n" for n, (x, y, z) in anchors.items())
@@ -213,7 +231,13 @@ def test_one_robot_gets_its_pose_among_surveyed_anchors(lone_node: Path, tmp_pat
 
     words = ["where=trail", "--use-sim-time", "--max-age=10", "--odometry=/odom"]
     words += [f"--anchors={table}", "--sensor=metres=0.03,range_share=0", "--drift=scale=0.02"]
-    with run_bridge(lone_node, domain, tmp_path / "ros.log", *words):
+    with run_bridge(
+        lone_node, domain, log := tmp_path / "strict.log", *words, "--alert-limit=0.01"
+    ):
+        await_truthy(lambda: step() or "m exceeds --alert-limit 0.01" in log.read_text())
+        assert "where: no pose: its horizontal protection level" in log.read_text()
+        assert "has a pose" not in log.read_text()
+    with run_bridge(lone_node, domain, tmp_path / "ros.log", *words, "--alert-limit=5"):
         message = [await_truthy(step) for _ in range(4)][-1][-1]
     assert message.header.frame_id == "map"
     assert measure_gap(read_estimate(message), find_body(0, read_time(message))) < 0.2
