@@ -50,6 +50,8 @@ from tests.waiting import run_patiently
 from tmesh.consensus.streams import TickCertificate
 from tmesh.fusion import Value, collapse
 from tmesh.fusion.plain import describe_evidence, describe_value, parse_evidence
+from tmesh.fusion.trails.messages.encoded_map import TrailMap
+from tmesh.simulation.swarm.tracks import align_poses, split_errors
 
 pytestmark = pytest.mark.filterwarnings("ignore::tmesh.support.deprecation.Deprecated")
 
@@ -87,6 +89,21 @@ def check_result(result: Any, truth: str, tracked: bool) -> None:
     check_map(result["value"], TRUTH[truth])
 
 
+def check_levels(value: TrailMap, truth: Any) -> None:
+    """Check that each robot has levels, which cover its error once the map fits the truth."""
+    assert (list(value.protection), value.protected) == ([*map(int, truth["poses"])], 1)
+    true = [to_transform(pose) for pose in truth["poses"].values()]
+    ours, theirs = (
+        np.array([[*pose.translation, pose.rotation.as_euler("ZYX")[0]] for pose in poses])
+        for poses in (value.poses.values(), true)
+    )
+    errors = (ours if truth["anchored"] else align_poses(ours[None], theirs[None])[0]) - theirs
+    errors[:, 3] = np.angle(np.exp(1j * errors[:, 3]))
+    levels = np.array(list(value.protection.values()))
+    assert (split_errors(errors) <= levels).all()
+    assert levels[:, 0].max() < 5  # the robots are about that far apart
+
+
 def check_track(world: str, times: list[int], fused: tmesh.Fused | None = None) -> None:
     """Fuse a world's trails at each of `times`, and continue from `fused` if it is given."""
     for end in times:
@@ -94,6 +111,7 @@ def check_track(world: str, times: list[int], fused: tmesh.Fused | None = None) 
         tracked = fused is not None
         fused = tmesh.fuse([*map(parse_evidence, fields)], faults=1, previous=fused)
         check_result(describe_value(fused.verdict), f"{world} {end}", tracked)
+        check_levels(fused.value, TRUTH[f"{world} {end}"])
 
 
 def run_to_json(arguments: str) -> Any:
@@ -284,6 +302,7 @@ def test_released_checkpoints_and_reports_continue_a_track_together() -> None:
     for checkpoint in (Path("checkpoints/mission.bin").read_bytes(), in_value):
         verdict = collapse_stored("mission 1069", checkpoint).verdict
         check_result(describe_value(verdict), "mission 1069", tracked=True)
+        check_levels(verdict.result, TRUTH["mission 1069"])
 
 
 @pytest.mark.parametrize("name", VALUES)

@@ -1,10 +1,13 @@
 """The readers of trails and charts take only canonical bytes, and the recorder makes no others."""
 
 import contextlib
+import dataclasses
+import functools
 import os
 
+import numpy as np
 import pytest
-from hypothesis import given, settings
+from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from tests.fuzz.test_fusion import damage_bytes
@@ -15,12 +18,16 @@ from tests.sw.fusion.trails.messages.test_formats import (
     encode_tail,
     parse,
     to_value,
+    write_checkpoint,
+    write_value,
 )
 from tmesh import InvalidInput, Trail, open_device
 from tmesh.fusion import Value, collapse, encode_evidence
 from tmesh.fusion.plain import describe_value
 from tmesh.fusion.reports import decode_report
+from tmesh.fusion.trails.messages.checkpoint import Checkpoint, decode_checkpoint
 from tmesh.fusion.trails.sample import record_sample
+from tmesh.simulation.swarm.flights import draw_flight
 
 #: `make fuzz` sets the number of inputs, and a seed.
 FUZZ = settings(max_examples=int(os.environ.get("TMESH_FUZZ", "150")))
@@ -28,6 +35,7 @@ FUZZ = settings(max_examples=int(os.environ.get("TMESH_FUZZ", "150")))
 SWARM = [encode_evidence(trail, author) for author, trail in enumerate(record_sample())]
 REPORTS = [SWARM[0], encode_evidence(parse({"antenna": [1, 0, 0], **ROWS}), 0)]
 REPORTS += [encode_tail(fields) for fields, _ in TAILS]
+TRACKED_VALUE = write_value(first=0x16, checkpoint=write_checkpoint())
 
 TIMES = st.floats(-3, 40) | st.integers(0, 5) | st.floats(-1.4e11, 1.4e11)
 METRES = st.floats(-9, 9) | st.floats(-1e5, 1e5)
@@ -68,12 +76,71 @@ def test_a_damaged_report_among_good_ones_gives_a_readable_value(encoded: bytes)
 
 
 @FUZZ
-@given(damage_bytes([to_value(CHART).encoded]))
+@given(damage_bytes([to_value(CHART).encoded, write_value(), TRACKED_VALUE]))
 def test_a_chart_that_decodes_is_canonical_and_readable(encoded: bytes) -> None:
     with contextlib.suppress(InvalidInput):
         value = Value.decode(encoded)
         assert value.encoded == encoded
         assert (value.result is None) == (describe_value(value)["value"] is None)
+
+
+@FUZZ
+@given(damage_bytes([write_checkpoint(0), write_checkpoint(1)]))
+def test_a_checkpoint_that_decodes_is_canonical(encoded: bytes) -> None:
+    with contextlib.suppress(InvalidInput):
+        assert decode_checkpoint(encoded).encode() == encoded
+
+
+@functools.cache
+def record_ticks(is_anchored: bool) -> tuple[Checkpoint, list[dict[int, bytes]]]:
+    """Return the checkpoint of five drones, and their reports in the next two ticks."""
+    flight, ticks = draw_flight(5, 1, seconds=42, heights=True), []
+    anchors = {"a": [-9, -9, 0], "b": [9, -9, 6], "c": [9, 9, 0], "d": [-9, 9, 6]}
+    for second, trails in enumerate(flight.replay()):
+        for trail, truth in zip(trails, flight.truth[:, second, :3], strict=True):
+            for name, point in anchors.items() if is_anchored else ():
+                trail.add_anchor(name, point)
+                trail.add_range(second, name, np.linalg.norm(truth - point))
+        if second in (29, 35, 41):
+            ticks.append({agent: encode_evidence(own, agent) for agent, own in enumerate(trails)})
+    first = collapse(ticks[0], 5, 1, open_device("model"), checkpoint=b"")
+    return decode_checkpoint(first.checkpoint), ticks[1:]
+
+
+def distort_checkpoint(checkpoint: Checkpoint, rng: np.random.Generator) -> bytes:
+    """Put extreme or random numbers into some fields, as far as the reader allows them."""
+    tables = {"nodes": checkpoint.nodes.copy(), "edges": checkpoint.edges.copy()}
+    greatest = {"status": 3, "reason": 5, "ends": len(checkpoint.keys) - 1}
+    share = rng.choice([0.1, 0.3, 1])
+    for name, field in [(name, own[name]) for own in tables.values() for name in own.dtype.names]:
+        if rng.random() < share:
+            bounds = (np.finfo if field.dtype.kind == "f" else np.iinfo)(field.dtype)
+            low, high = int(bounds.min), greatest.get(name, int(bounds.max))
+            extreme = rng.choice([low, 0, 1, high], field.shape)
+            numbers = extreme if rng.random() < 0.5 else rng.integers(low, high, field.shape)
+            marked = rng.random(field.shape) < rng.choice([0.1, 1])
+            field[marked] = numbers[marked]
+    head = {"count": rng.choice([0, (1 << 32) - 1]), "misfit": rng.choice([0, (1 << 16) - 1])}
+    head |= {flag: not getattr(checkpoint, flag) for flag in ("flat", "anchored", "backed")}
+    changes = {name: int(number) for name, number in head.items() if rng.random() < share / 2}
+    return dataclasses.replace(checkpoint, **tables, **changes).encode()
+
+
+@pytest.mark.slow
+@settings(max_examples=FUZZ.max_examples // 3 + 1)  # each is two ticks
+@example(8, False, 0)  # the robots' odometry is far beyond its range
+@example(18, False, 1)  # and so is the floor's level
+@example(4, False, 0)  # the checkpoint has the last number
+@given(st.integers(0, 1 << 32), st.booleans(), st.integers(0, 1))
+def test_ticks_from_any_checkpoint_that_decodes_give_values_without_a_warning(
+    seed: int, is_anchored: bool, faults: int
+) -> None:
+    original, ticks = record_ticks(is_anchored)
+    checkpoint = distort_checkpoint(original, np.random.default_rng(seed))
+    for reports in ticks:
+        fused = collapse(reports, 5, faults, open_device("model"), checkpoint=checkpoint)
+        assert Value.decode(fused.verdict.encoded).answer == fused.verdict.answer
+        checkpoint = fused.checkpoint
 
 
 @pytest.mark.slow

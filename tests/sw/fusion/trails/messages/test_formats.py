@@ -15,7 +15,8 @@ from tmesh.consensus.streams.items import REPORT_BYTES
 from tmesh.fusion import KINDS, Reason, Value, encode_evidence
 from tmesh.fusion.plain import describe_evidence, describe_value, parse_evidence, to_plain
 from tmesh.fusion.reports import decode_report
-from tmesh.fusion.trails.messages.encoded_map import Chart, Fix
+from tmesh.fusion.trails.messages.checkpoint import FLOOR, FRAME, decode_checkpoint
+from tmesh.fusion.trails.messages.encoded_map import Chart, Fix, ProtectionLevel
 from tmesh.fusion.trails.plain import TrailLines
 from tmesh.fusion.trails.sample import record_sample
 from tmesh.simulation.swarm.flights import draw_flight
@@ -273,6 +274,92 @@ def test_a_chart_and_its_map_have_the_same_json(fixes):
 def test_an_inconclusive_chart_still_has_its_reasons():
     fields = describe_value(Value.decode(to_value(Chart(reasons={0: Reason.APART})).encoded))
     assert (fields["value"], fields["reasons"]) == (None, {"0": "apart"})
+
+
+SAMPLES = bytes(range(4 * 31))
+
+
+def write_value(first=0x12, form=3, levels="00000102 00010000 0304", checkpoint=b""):
+    """Write, as docs/formats.md says, a value in which agent 5 has a fix."""
+    place, odometry = "0000000001 0000000002 fffffffffd", "4000 00000004 00000005 00000006"
+    fix = f"{odometry} 7fff000000000000 {struct.pack('>10f', *TRIANGLE).hex()} 000000000007"
+    agent = f"05 {place} 02 {form:02x} {fix} {SAMPLES.hex()} {levels}"
+    size = bytes([len(checkpoint) % 128 + 128, len(checkpoint) // 128]) if checkpoint else b""
+    return bytes.fromhex(f"81 01 {first:02x} 00 00  01 {agent}  00 00 00") + size + checkpoint
+
+
+def write_checkpoint(version=1, flat=0, last_twin=0.5):
+    """Write, as docs/formats.md says, a checkpoint of agent 5 and the landmark "a"."""
+    node = struct.pack("<4B7q6i6H", 3, 2, 1, 4, *range(-3, 4), *range(-6, 0), *range(1, 7))
+    node += struct.pack("<186b", *range(-93, 93))
+    edge = struct.pack("<2HBHq", 0, 1, 2, 1500, -9)
+    if version:
+        node += bytes([1] + 30 * [0]) + struct.pack("<372e", *range(371), last_twin)
+        edge += struct.pack("<31b", *range(-15, 16))
+    head = f"09010000 e803 {flat + 2 * version:02x} 00 01  01 01 01  05 0161"
+    return bytes.fromhex(head) + 4 * node + edge
+
+
+@pytest.mark.parametrize("g", range(5))
+@pytest.mark.parametrize("checkpoint", [b"", write_checkpoint(0), write_checkpoint(1)], ids=len)
+def test_a_value_with_levels_follows_the_documented_layout(g, checkpoint):
+    level = ProtectionLevel(0.258, 65.536, 0.772)
+    fix = Fix(1 << 14, (4, 5, 6), (32767, 0, 0, 0), TRIANGLE, 7, SAMPLES, level)
+    chart = Chart({5: ((1, 2, -3), 2)}, {5: fix}, tracked=True, checkpoint=checkpoint, protected=g)
+    encoded = write_value(2 + 4 * bool(checkpoint) + 8 * g, checkpoint=checkpoint)
+    value = Value.decode(encoded)
+    assert (to_value(chart).encoded, value.encoded, value.answer) == (encoded, encoded, chart)
+    assert (value.result.protection, value.result.protected) == ({5: level}, g)
+
+
+def test_a_fix_of_form_2_has_no_levels():
+    value = Value.decode(encoded := write_value(form=2, levels=""))
+    assert (value.encoded, list(value.result.poses), value.result.protection) == (encoded, [5], {})
+
+
+@pytest.mark.parametrize("levels", ["00" * 10, "ff" * 10, "000003e9 fffffffe 0001"])
+def test_extreme_levels_keep_their_bytes(levels):
+    value = Value.decode(encoded := write_value(levels=levels))
+    assert (value.encoded, list(value.result.protection)) == (encoded, [5])
+
+
+@pytest.mark.parametrize(
+    ("encoded", "message"),
+    [
+        (write_value(first=8 * 5), "the flags"),
+        (write_value(form=4), "placed"),
+        (write_value(levels=""), "the protection levels"),
+        (write_value(first=4, checkpoint=write_checkpoint(version=2)), "the version"),
+        (write_value(first=4, checkpoint=write_checkpoint(last_twin=math.nan)), "not finite"),
+        (write_value(first=4, checkpoint=write_checkpoint(last_twin=-math.inf)), "not finite"),
+        (write_value(first=4, checkpoint=write_checkpoint()[:-31]), "the edges"),
+        (write_value(first=4, checkpoint=write_checkpoint(0) + bytes(31)), "31 bytes"),
+    ],
+    ids=lambda each: each if isinstance(each, str) else "",
+)
+def test_bad_levels_and_bad_checkpoints_are_refused(encoded, message):
+    with pytest.raises(InvalidInput, match=message):
+        Value.decode(encoded)
+
+
+@pytest.mark.parametrize("flat", [False, True])
+@pytest.mark.parametrize("version", [0, 1])
+def test_a_checkpoint_follows_the_documented_layout_and_keeps_its_version(version, flat):
+    checkpoint = decode_checkpoint(encoded := write_checkpoint(version, flat))
+    node, [edge] = checkpoint.nodes[-1], checkpoint.edges
+    assert checkpoint.encode() == encoded
+    assert (checkpoint.count, checkpoint.misfit) == (265, 1000)
+    assert (checkpoint.flat, checkpoint.anchored, checkpoint.backed) == (flat, False, True)
+    assert (checkpoint.keys, checkpoint.has_bank) == ([5, "a", FLOOR, FRAME], bool(version))
+    assert node[["status", "reason", "suspect", "age"]].item() == (3, 2, 1, 4)
+    assert [node["since"], node["time"], *node["point"], *node["odometer"]] == [*range(-3, 4)]
+    assert (node["estimate"][0], node["steps"][5], node["offsets"][1, 2]) == (-6, 6, -60)
+    assert [*edge["ends"], edge["age"], edge["loss"], edge["time"]] == [0, 1, 2, 1500, -9]
+    if version:
+        subfilters, twins = node["bank"]
+        assert np.flatnonzero(node["silent"]).tolist() == [0]
+        assert (subfilters[1, 2], twins[0, 0], twins[5, 30]) == (33, 186, 0.5)
+        assert edge["residuals"].tolist() == [*range(-15, 16)]
 
 
 ROWS = {
