@@ -16,7 +16,7 @@ from tmesh.consensus.shares import Shares, Turns
 from tmesh.node.network.addresses import Address
 from tmesh.node.network.channel import ChannelModel, DelayLine
 from tmesh.node.network.exchange import LEAST_BYTES, SILENCE, Datagram, Exchange
-from tmesh.node.network.parts import BULK_BYTES, LARGEST
+from tmesh.node.network.parts import LARGEST
 
 log = logging.getLogger("tmesh.node")
 
@@ -40,8 +40,8 @@ MESSAGE_COST, BYTE_COST = 2e-5, 1e-8
 MAX_COST = 1.0
 
 #: Bytes of one neighbour's messages that wait to be read. Beyond it the oldest are dropped, and the
-#: agent asks for their content again.
-UNREAD = BULK_BYTES + LARGEST
+#: agent asks for their content again. A bulk message counts as `LARGEST` bytes, so that it fits.
+UNREAD = 1 << 21
 
 _Result = TypeVar("_Result")
 
@@ -126,7 +126,7 @@ class Unread:
 
     def add(self, sender: int, read: Callable[[], None], size: int) -> None:
         """Queue a message. If its sender's queue exceeds `UNREAD` bytes, drop the oldest ones."""
-        message = _Message(self.arrivals, max(size, LEAST_BYTES), read)
+        message = _Message(self.arrivals, min(max(size, LEAST_BYTES), LARGEST), read)
         self._messages.setdefault(sender, deque()).append(message)
         self.arrivals += 1
         self._held.charge(sender, message.size, now=0)

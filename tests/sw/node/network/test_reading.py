@@ -95,6 +95,16 @@ def test_many_liars_with_slow_messages_leave_an_honest_neighbour_equal_time():
     with_reader(story, neighbours=15)
 
 
+def test_a_queue_holds_two_bulk_messages():
+    async def story(node):
+        node.send(LIAR, seconds=1)
+        node.messenger.deliver([(LIAR, b"1".ljust(1 << 22))] * 5)
+        await asyncio.sleep(20)
+        assert node.seconds[LIAR] == 1 + 2
+
+    with_reader(story)
+
+
 def test_empty_messages_fill_a_queue_too():
     async def story(node):
         node.send(LIAR, seconds=1)
