@@ -116,7 +116,7 @@ def collapse(
         The `Value.checkpoint` from which a tick of trails tracks, or ``b""`` if there is none yet.
         None stands for a slot, whose value never carries one. Other kinds ignore it.
     audit
-        Whether an acquisition challenges the track in this tick; None for whenever one is due.
+        True lets an acquisition challenge the track in this tick, even if nothing is in doubt.
 
     Raises
     ------

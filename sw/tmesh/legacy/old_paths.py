@@ -50,7 +50,6 @@ _TRAIL_NAMES = {
     "checkpoint:is_audit_due": "recipe:is_audit_due",
     "drawing:draw_chart": "results:round_estimate",
     "drawing:explain_chart": "results:list_diagnostics",
-    "filtering:mark_silenced": "integrity.outliers:mark_silenced",
     "granting:Grants": "integrity.estimate:Grants",
     "granting:judge_spread": "integrity.spread:judge_spread",
     "hearsay:mark_hearsay": "integrity.one_sided:mark_one_sided",

@@ -130,7 +130,7 @@ class WindowGraph:
 
     def _list_factors(self, window: TrackedWindow) -> list[npt.NDArray[np.void]]:
         reports = {i: dataclasses.replace(own, sensor=_EXACT) for i, own in window.reports.items()}
-        trails = Window(reports, 0, RECIPE)
+        trails = Window(reports, 0)
         measured, origin = _read_measurements(trails)
         firsts = self._add_poses(trails, window.value, origin)
         scales = np.full(trails.nodes, ZERO)

@@ -7,7 +7,7 @@ only those above it:
 - `frontend`: the recorder `Trail`, which reduces samples to keyframes
 - `graph`: from reports to a factor graph
 - `solver`: RELAX, and the robust cost
-- `integrity`: outliers, covariances, and each reason to withhold a pose
+- `integrity`: outliers, covariances, protection levels, and each reason to withhold a pose
 - `acquisition`: a map from nothing
-- `tracking`: the ensemble filter
+- `tracking`: the ensemble filter, and the bank of subfilters
 """

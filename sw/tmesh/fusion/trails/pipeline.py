@@ -35,10 +35,10 @@ def locate_trails(
     recent = drop_stale(readings, testimony.faults, recipe)
     if testimony.checkpoint:
         checkpoint = decode_checkpoint(testimony.checkpoint)
-        window = Window(recent, testimony.faults, recipe, checkpoint.flat, testimony.agents)
+        window = Window(recent, testimony.faults, testimony.agents, checkpoint.flat)
         estimate, state = run_tick(Ensemble(window, checkpoint, recipe), testimony.audit, core)
     else:
-        window = Window(recent, testimony.faults, recipe, members=testimony.agents)
+        window = Window(recent, testimony.faults, testimony.agents)
         estimate, state = acquire_swarm(window, core, recipe, traced=testimony.traced), None
         if can_track(estimate):
             estimate, state = start_track(estimate, None, core, recipe)

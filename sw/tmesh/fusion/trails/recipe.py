@@ -22,5 +22,5 @@ RECIPE = TrailRecipe()
 
 
 def is_audit_due(checkpoint: bytes) -> bool:
-    """Tell whether an acquisition should challenge the track that has reached `checkpoint`."""
+    """Tell whether a lasting doubt about the track would cause an audit after `checkpoint`."""
     return RECIPE.is_audit_due(decode_checkpoint(checkpoint).count)

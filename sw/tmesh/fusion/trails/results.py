@@ -16,7 +16,6 @@ from tmesh.fusion.trails.integrity.checks import name_reasons
 from tmesh.fusion.trails.integrity.estimate import SwarmEstimate
 from tmesh.fusion.trails.messages.encoded_map import (
     MAX_COORDINATE,
-    MAX_PROTECTED,
     SAMPLE_STEPS,
     TURN,
     Chart,
@@ -46,7 +45,7 @@ def round_estimate(estimate: SwarmEstimate, agents: Iterable[int]) -> Chart:
         ambiguous=Reason.TWO_PLACES_FIT in grants.reasons.values(),
         backed=estimate.backed,
         tracked=estimate.tracked,
-        protected=min(window.faults, MAX_PROTECTED),
+        protected=window.protected,
     )
 
 

@@ -50,7 +50,7 @@ def draw_mission(seed):
 
 
 def count_poses(seed, members=""):
-    """Count the honest robots' wanted, published and wrong poses."""
+    """Count the honest robots' wanted, published and wrong poses, and their levels."""
     return track_mission(seed, members)[0]
 
 
@@ -77,6 +77,8 @@ def track_mission(seed, members=""):
         results.append(fused)
         wrong = mark_wrong(*world.measure_errors(fused, truth))
         counts.update(wanted=sum(map(bool, trails)), published=len(wrong), wrong=int(wrong.sum()))
+        margins = world.measure_margins(fused, truth)
+        counts.update(protected=len(margins), broken=int((margins > 1).any(axis=1).sum()))
     return counts, results
 
 
@@ -96,6 +98,6 @@ if __name__ == "__main__":
         total = Counter()
         for seed in range(first, first + missions):
             total.update(counts := count_poses(seed, members))
-            if counts["wrong"]:
+            if counts["wrong"] or counts["broken"]:
                 print(dict(counts), *draw_mission(seed), flush=True)
         print(members or "honest", dict(total))

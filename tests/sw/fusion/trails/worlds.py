@@ -7,6 +7,7 @@ import math
 import numpy as np
 
 import tmesh
+from tmesh.fusion import collapse, encode_evidence
 
 MOTIONS = ("wander", "level", "formation", "hover", "lines")
 MISHAPS = ("", "outage", "gap", "reset", "gap and reset", "reboot", "late")
@@ -111,6 +112,15 @@ class World:
         errors = subtract(np.array([read_pose(value.poses[i]) for i in placed]), truth[placed])
         return errors, np.sqrt([value.covariances[i].diagonal() for i in placed])
 
+    def measure_margins(self, fused, truth):
+        """Return the three errors ÷ levels (m, 3) of the poses among `truth` that have levels."""
+        errors, _ = self.measure_errors(fused, truth)
+        placed = [robot for robot in fused.value.poses if robot < len(truth)] if len(errors) else []
+        levels = [fused.value.protection.get(robot, [np.nan] * 3) for robot in placed]
+        sizes = np.column_stack([np.hypot(*errors.T[:2]), abs(errors[:, 2:])])
+        margins = sizes / np.reshape(levels, (-1, 3))
+        return margins[~np.isnan(margins[:, 0])]
+
     def _fly(self, rng, side):
         homes = rng.uniform([0, 0, 3, -3], [side, side, 7, 3], (self.robots, 4))
         rates, phases = rng.uniform([0.15, 0], [0.6, math.tau], (3, 1, self.robots, 4, 2)).T
@@ -175,6 +185,13 @@ class World:
             trails[i].add_height(time, rng.normal(poses[i, 2], 0.1))
         for i in choose("gps", robots):
             trails[i].add_position(time, rng.normal(poses[i, :3], 1))
+
+
+def collapse_tick(reports, checkpoint, faults=1, **options):
+    """Fuse one tick as a stream does."""
+    encoded = {author: encode_evidence(report, author) for author, report in enumerate(reports)}
+    device = tmesh.open_device("model", "ecpix5-trail")
+    return collapse(encoded, len(reports), faults, device, checkpoint=checkpoint, **options)
 
 
 def mark_wrong(errors, deviations):

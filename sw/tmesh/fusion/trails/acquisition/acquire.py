@@ -49,9 +49,9 @@ def acquire_poses(
 
     # Compare
     poses, candidates, anchored = _align(graph, fit, poses, candidates, core, params)
-    poses = widen_hypotheses(graph, fit.kept, poses, params) if params.widening else poses
+    poses = widen_hypotheses(graph, fit.kept, poses, params)
     errors = sample_acquired_errors(graph, poses, misfit, params)
-    sharpness = judge_spread(poses, fit.group, get_limits(graph, params, params.max_spread), core)
+    sharpness = judge_spread(poses, fit.group, get_limits(graph, params), core)
     rivals = find_rivals(graph, fit, candidates, params)
 
     # Decide what is published
@@ -81,11 +81,10 @@ def _align(
     poses = change_frame(graph, fit.members, poses, anchored)
     if anchored and (graph.known.anchors & fit.group).any():  # these hold all hypotheses
         return poses, candidates, True
-    least = graph.sigma if params.weigh_members else 1e9
-    poses = remove_gauge(poses, fit.members, least, core)
+    poses = remove_gauge(poses, fit.members, graph.sigma, core)
     # A node without any inlier may lie anywhere in a rival, and must not seem to move the rest.
     astray = np.column_stack([graph.count_edges(inliers) == 0 for inliers in candidates.inliers.T])
-    aligned = remove_gauge(candidates.poses, fit.members, least, core, astray)
+    aligned = remove_gauge(candidates.poses, fit.members, graph.sigma, core, astray)
     return poses, candidates._replace(poses=aligned), anchored
 
 

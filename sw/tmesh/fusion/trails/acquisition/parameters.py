@@ -19,10 +19,6 @@ _RETRY = Phase(0.6, (8, 30), (100, 2.5), (100, 2), rows=128)
 class AcquisitionParams(IntegrityParams):
     """Adds the parameters of an acquisition."""
 
-    lay_out: bool = True  #: whether the starts scatter about a level layout, and not about a point
     search: tuple[Phase, ...] = _UNFOLD, _NARROW
-    mute_hearsay: bool = True  #: whether some hypotheses ignore some one-sided measurements
     retries: int = 2  #: how often the descent runs again without the silenced robots, at most
     retry: Phase = _RETRY
-    mirror: bool = True  #: whether the best hypothesis' mirror image joins the others
-    weigh_members: bool = True  #: whether a node that moves against the others counts less in ALIGN

@@ -23,7 +23,7 @@ def search_hypotheses(
     Some hypotheses ignore some one-sided measurements throughout. In the end, the best one's
     vertical mirror image replaces the worst, and all settle.
     """
-    planned = plan_silence(graph) & params.mute_hearsay
+    planned = plan_silence(graph)
     relaxed = rigid.relax(scatter_nodes(graph, params), params.search, core, planned)
     candidates = _rank_hypotheses(graph, relaxed, planned, params)
     silenced = blame_robots(graph, candidates.inliers, params)
@@ -36,9 +36,8 @@ def search_hypotheses(
 
     order = np.append(np.arange(HYPOTHESES - 1), 0)
     poses, muted = candidates.poses[..., order], candidates.muted[:, order]
-    if params.mirror:
-        poses[..., -1] = rigid.mirror_poses(poses[..., -1])
-        muted[:, -1] = planned[:, 1]  # f authors' sightings must not settle the vertical
+    poses[..., -1] = rigid.mirror_poses(poses[..., -1])
+    muted[:, -1] = planned[:, 1]  # f authors' sightings must not settle the vertical
     relaxed = rigid.converge(poses, params.settle, core, silenced[:, order] | muted, spent=retries)
     return _rank_hypotheses(graph, relaxed, muted, params)
 

@@ -27,7 +27,7 @@ def scatter_nodes(graph: FactorGraph, params: AcquisitionParams) -> FloatArray:
     own, other = arcs = np.hstack([ends, ends[::-1]])
     means = np.bincount(graph.edge_of_residual, graph.residuals.lengths) / graph.sizes
     lengths = np.tile(means[graph.relative_edges], 2)
-    if params.lay_out and len(own) and not graph.is_join:
+    if len(own) and not graph.is_join:
         linked = np.unique(own)
         layouts = _lay_out(np.searchsorted(linked, arcs), lengths, HYPOTHESES // 2)
         poses[linked, :Z] += np.dstack([layouts, layouts[:, ::-1]])

@@ -81,7 +81,7 @@ class FactorGraph:
 
 def build_factor_graph(window: Window, known: Known, params: GraphParams) -> FactorGraph:
     """Collect the residuals of all reports, choose the unit, and keep the largest group."""
-    ranges, sightings = list_ranges(window, params), read_sightings(window)
+    ranges, sightings = list_ranges(window), read_sightings(window)
     fixes, origin, level = read_fixes(window, known.origin, known.level)
     scales = measure_scales(window, known, ranges, sightings, params)
     sorts = [merge_ranges(window, ranges, params), *sightings, *fixes]

@@ -32,10 +32,6 @@ class Known:
         is_idle = np.logical_and(*self.nodes[residuals.ends]) & self.frozen
         return (residuals.times >= np.maximum(*self.since[residuals.ends])) & ~is_idle
 
-    def mark_listed(self) -> BoolArray:
-        """Mark the nodes whose measurements count at any time."""
-        return self.since < NEVER
-
     def mark_pinned(self, window: Window) -> BoolArray:
         """Mark the free nodes of a mixed team that keep the ground's z during a search."""
         return window.grounded & ~self.nodes & (not window.flat and self._mark_ground(window).any())

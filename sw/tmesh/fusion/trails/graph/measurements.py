@@ -28,7 +28,7 @@ class Ranges(NamedTuple):
     rates: FloatArray  #: how fast each range changes, in metres a second
 
 
-def list_ranges(window: Window, params: GraphParams) -> Ranges:
+def list_ranges(window: Window) -> Ranges:
     """List the ranges that the other end confirms."""
     reports, heard = window.reports, np.ones_like(window.targets, np.bool_)
     for author, report in enumerate(reports):
@@ -40,9 +40,7 @@ def list_ranges(window: Window, params: GraphParams) -> Ranges:
         np.concatenate([report.delays.ravel() for report in reports]),
     )
     peers = np.where(heard, window.targets, -1)
-    listed, rates = _gather_ranges(
-        tables, peers, window.times, window.firsts, params.confirmed_only
-    )
+    listed, rates = _gather_ranges(tables, peers, window.times, window.firsts)
     authors, others, millimetres, times = listed
     lengths, noise = millimetres / MILLI, window.noise
     sigmas = noise.metres.take(authors) + noise.range_share.take(authors) * lengths
@@ -146,11 +144,7 @@ def mark_majority(groups: IntArray, marked: BoolArray) -> BoolArray:
 
 @compiled
 def _gather_ranges(
-    tables: tuple[IntArray, IntArray, IntArray],
-    peers: IntArray,
-    times: IntArray,
-    firsts: IntArray,
-    confirmed_only: bool,
+    tables: tuple[IntArray, IntArray, IntArray], peers: IntArray, times: IntArray, firsts: IntArray
 ) -> tuple[IntArray, FloatArray]:
     """Return author, other end, length and time (4, m) of the ranges, and their rates.
 
@@ -164,7 +158,7 @@ def _gather_ranges(
     for author in range(len(shapes)):
         for other in peers[author, : shapes[author, 0]]:
             start, end = end, end + shapes[author, 1]
-            if other < 0 or (confirmed_only and other < len(peers) and author not in peers[other]):
+            if other < 0 or (other < len(peers) and author not in peers[other]):
                 continue
             later, later_time = NO_RANGE, 0
             for k in range(end - start - 1, -1, -1):

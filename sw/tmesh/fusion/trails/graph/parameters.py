@@ -7,7 +7,6 @@ import dataclasses
 class GraphParams:
     """The parameters of the factor graph. Each later package extends this record by its own."""
 
-    confirmed_only: bool = True  #: whether a range counts only if both robots name each other
     max_disagreement: float = 3.0  #: between both ends' ranges, in σ
     max_reach: float = 3.0  #: of an edge, as a multiple of the (f + 1)th longest reach
     #: That reach is at most this many median reaches, since colluders can fake a neighbour's too.
@@ -15,7 +14,6 @@ class GraphParams:
     #: The robots' mean number of residuals is at most this times that of all but the f busiest.
     row_slack: float = 1.3
     min_rows: int = 96  #: a robot with at most this many residuals keeps them all
-    bound_noise: bool = True  #: whether each stated σ is at least the robots' (f + 1)th least
     vague_noise: float = 10.0  #: a residual with this many times the team's σ does not count
     max_lag: float = 15.0  #: a report that ends this many seconds before the others does not count
     max_scale_error: float = 0.2  #: a greater `Drift.scale` would let its robot wander

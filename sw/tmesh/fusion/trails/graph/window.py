@@ -17,6 +17,7 @@ from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.maps.sightings import Key
 from tmesh.fusion.trails.graph.parameters import GraphParams
 from tmesh.fusion.trails.graph.ranks import find_median, find_supported
+from tmesh.fusion.trails.messages.encoded_map import MAX_PROTECTED
 from tmesh.fusion.trails.messages.report import MAX_KEYFRAMES, MAX_TARGETS, MILLI, TrailReport
 
 DEGREE = math.pi / 180
@@ -64,17 +65,13 @@ class Window:
     """Holds an entry for each node and keyframe. Those beyond a node's `lengths` mean nothing."""
 
     def __init__(
-        self,
-        readings: Readings,
-        faults: int,
-        params: GraphParams,
-        flat: bool = True,
-        members: int = 0,
+        self, readings: Readings, faults: int, members: int = 0, flat: bool = True
     ) -> None:
         self.reports = reports = list(readings.values())
         names = {key for report in reports for key in report.targets if isinstance(key, str)}
         self.agents, self.faults = list(readings), faults
         self.members = max(members, self.agents[-1] + 1)  #: the swarm's size, with the absent ones
+        self.protected = min(faults, MAX_PROTECTED)  #: g, the liars that the bank covers
         self.keys: list[Key] = [*readings, *sorted(names)]
         self.index = {key: node for node, key in enumerate(self.keys)}
         self.robots, self.floor = len(reports), len(self.keys)
@@ -85,13 +82,14 @@ class Window:
         self.targets = np.full((self.robots, MAX_TARGETS), -1)
         for nodes, report in zip(self.targets, reports, strict=True):
             nodes[: len(report.targets)] = [self.index.get(key, -1) for key in report.targets]
+        self.receivers = sum(len(own.positions) > 0 for own in reports)  #: the robots with GPS
         #: Whether each robot says that it is flat, and so measures no z.
         self.rovers: BoolArray = np.array([report.flat for report in reports])
         #: Whether all nodes have z = 0. A track that began in space passes `flat` = False.
         self.flat = flat and bool(self.rovers.all())
         #: Whether each node lies on the *ground*, the plane that the flat robots share.
         self.grounded = self._mark_grounded()
-        self.noise = _read_noise(reports, faults * params.bound_noise)
+        self.noise = _read_noise(reports, faults)
 
         #: How many keyframes each node has.
         self.lengths: IntArray = np.ones(self.nodes, np.int64)

@@ -35,8 +35,8 @@ def is_anchored(
 def is_steerable(graph: FactorGraph, poses: FloatArray, params: IntegrityParams) -> bool:
     """Tell whether f robots could rotate a tracked map, since the others' GPS hardly resists."""
     authors, sums = _sum_moments(graph, np.ones_like(graph.firm), poses)
-    if len(authors) <= graph.window.faults:
-        return False  # slow receivers take turns, and `build_graph` has counted them all
+    if len(authors) <= graph.window.faults:  # slow receivers take turns, so most must be honest
+        return graph.window.receivers <= 2 * graph.window.faults
     least, whole = (_find_least_moment(sums, faults) for faults in (graph.window.faults, 0))
     radians = params.limit_degrees * DEGREE
     return least < params.min_leverage * whole and least * radians * radians < 1

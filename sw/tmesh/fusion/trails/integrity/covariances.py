@@ -50,8 +50,7 @@ def sample_tracked_errors(
     if not anchored and _is_single_file(poses[grants.has_pose, :Z, 0], params):
         # Odometry then fixes only the square of the file's rotation, which halves the spread.
         samples[:, HEADING] += find_median(samples[grants.has_pose, HEADING])
-    if params.widen_heights:
-        samples[:, Z] = widen_heights(graph, grants.has_position, samples)
+    samples[:, Z] = widen_heights(graph, grants.has_position, samples)
     return estimate_covariances(samples) + _estimate_rounding(graph), samples
 
 

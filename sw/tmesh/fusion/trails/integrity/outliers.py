@@ -62,15 +62,6 @@ def blame_robots(graph: FactorGraph, inliers: BoolArray, params: IntegrityParams
     return blames.reshape(shape) * graph.window.is_robot[:, None] >= params.blames
 
 
-def mark_silenced(graph: FactorGraph, inliers: BoolArray, params: IntegrityParams) -> BoolArray:
-    """Mark the robots that the filter silences. That lasts, so it takes one outlier more.
-
-    Two liars and two of their victims would otherwise all fall silent.
-    """
-    blamed = blame_robots(graph, inliers[:, None], params)[:, 0]
-    return blamed & (graph.count_edges(~inliers) > params.blames)
-
-
 def _mark_blaming(graph: FactorGraph, inliers: BoolArray) -> BoolArray:
     """Mark the failed edges (edges, h), except those to a landmark with at most f inliers."""
     window, targets = graph.window, graph.ends[:, 1]

@@ -19,13 +19,11 @@ class IntegrityParams(SolverParams):
     #: Noise alone thus rules out no rival, although it adds up with the number of edges.
     benefit: float = 2.0
     full_rows: int = 12  #: an edge with fewer residuals counts less against a rival
-    doubt_robots: bool = True  #: whether a rival may do without the edges of f robots
     rival_limits: float = 1.25  #: a rival may move or rotate a robot by this many limits
 
     # Spread
     limit_degrees: float = 15.0  #: the limit of a heading's spread; see also `limit_metres`
-    max_spread: float = 1.0  #: an acquisition allows this many limits
-    #: Likewise for tracking. A tracked pose has no rivals, so its covariance can state more.
+    #: Tracking allows this many limits. A tracked pose has no rivals, so it can state more.
     track_spread: float = 2.0
 
     # Observability
@@ -41,11 +39,13 @@ class IntegrityParams(SolverParams):
     # Protection levels
     max_residual: float = 1.5  #: an edge with a greater mean residual, in σ, is too short or long
     max_long: float = 0.25  #: a greater share of edges that are too long refutes a subfilter
-    level_sigmas: tuple[float, float, float] = (3.2, 4, 4)  #: k; the first is that of a radius
+    level_sigmas: tuple[float, float, float] = (3.8, 5.5, 4.5)  #: k; the first is that of a radius
+    peak_decay: float = 0.97  #: the share of a twin's peak that each checkpoint keeps
+    gross_loss: float = 5.5  #: no noise gives an edge this loss, in σ²
+    explained_sigmas: float = 2.5  #: a subfilter that lies further away widens the covariance
 
     # Covariances
     misfits: tuple[float, float] = (0.6, 4)  #: the bounds of the median loss, which scales them
     #: A variance is at least this many Cramér–Rao bounds, which take the neighbours for known.
     widening: float = 3.0
-    widen_heights: bool = True  #: whether a z from ranges alone gets at least the median variance
     file_width: float = 0.06  #: a swarm is in single file if its width is this share of its length

@@ -84,11 +84,13 @@ class Checkpoint:
     keys: list[Key]  #: the agents in ascending order, the landmarks likewise, `FLOOR` and `FRAME`
     nodes: Table  #: of `NODE`, for each key
     edges: Table  #: of `EDGE`
+    #: For each level and subfilter, how far its twin has lately moved the swarm as a whole.
+    peaks: tuple[int, ...] = ()
 
     @property
     def has_bank(self) -> bool:
         """Whether the records have the bank's fields, which those of version 0 lack."""
-        return bool(self.nodes.dtype == NODE)
+        return bool(self.peaks)
 
     def encode(self) -> bytes:
         """Return the bytes that a value carries."""
@@ -102,6 +104,7 @@ class Checkpoint:
                 *map(encode_label, names),
                 self.nodes.tobytes(),
                 self.edges.tobytes(),
+                np.array(self.peaks, "<u4").tobytes(),
             ]
         )
 
@@ -122,6 +125,7 @@ def decode_checkpoint(encoded: bytes) -> Checkpoint:
     keys: list[Key] = [*agents, *names, FLOOR, FRAME]
     nodes = np.frombuffer(reader.read_bytes("the nodes", len(keys) * node.itemsize), node)
     edges = np.frombuffer(reader.read_bytes("the edges", sizes[2] * edge.itemsize), edge)
+    peaks = np.frombuffer(reader.read_bytes("the table of peaks", 12 * SUBFILTERS * version), "<u4")
     reader.check_end()
     if nodes["status"].max() > Track.POSE or nodes["reason"].max() >= len(Reason):
         raise InvalidInput("a node of a checkpoint has an unknown status or reason")
@@ -129,4 +133,5 @@ def decode_checkpoint(encoded: bytes) -> Checkpoint:
         raise InvalidInput("an edge of a checkpoint leads to no node")
     if version and not np.isfinite(nodes["bank"]).all():
         raise InvalidInput("a subfilter of a checkpoint is not finite")
-    return Checkpoint(count, misfit, bool(flat), anchored, backed, keys, nodes, edges)
+    flags = bool(flat), anchored, backed
+    return Checkpoint(count, misfit, *flags, keys, nodes, edges, tuple(peaks.tolist()))

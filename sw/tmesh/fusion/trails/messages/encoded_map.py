@@ -115,7 +115,8 @@ class TrailMap(Map):
     def in_odometry_of(self, agent: int) -> "TrailMap":
         """Return the same map in `agent`'s odometry frame. Raise `InvalidInput` if it has no pose.
 
-        The covariances are rotated with the map. `relative_covariance` adds `agent`'s own error.
+        The covariances are rotated with the map, and `protection` stays as it is. Neither includes
+        `agent`'s own error; `relative_covariance` does.
         """
         return self._move(self.corrections, agent)
 

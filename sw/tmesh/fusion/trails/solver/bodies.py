@@ -134,6 +134,10 @@ class Bodies:
         reply = core.relax(*operands, plan_sweeps(phase, self._sweeps, False)[-1:], judged=judged)
         return self._rounded.average_losses(reply.losses, len(self._graph.ends), phase)
 
+    def release_biases(self) -> None:
+        """Remove the priors of the biases from all later descents."""
+        self._rounded.framework.bodies["spring"] = OFF
+
     def mirror_poses(self, poses: FloatArray) -> FloatArray:
         """Return one hypothesis (nodes, coordinates) with each free body's centre at its −z."""
         mirrored, nodes = poses.copy(), self._nodes

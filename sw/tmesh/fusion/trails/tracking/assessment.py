@@ -17,7 +17,8 @@ from tmesh.fusion.trails.integrity.spread import get_limits, judge_spread, remov
 from tmesh.fusion.trails.messages.checkpoint import SCALE, Track
 from tmesh.fusion.trails.messages.report import MILLI
 from tmesh.fusion.trails.tracking.bank import protect_estimate
-from tmesh.fusion.trails.tracking.ensemble import ENSEMBLE, Ensemble
+from tmesh.fusion.trails.tracking.ensemble import Ensemble
+from tmesh.fusion.trails.tracking.layers import ENSEMBLE
 
 
 def assess(

@@ -1,39 +1,74 @@
-"""The audit: decides whether a fresh acquisition replaces the track.
+"""The audit: compares a doubtful track with a fresh acquisition, and mends or replaces it.
 
-A mirrored swarm fits each short step, so the filter alone never notices it.
+Liars can cause the doubt, but no reset: the clean subfilter still fits, and so defends the track.
 """
 
 import numpy as np
 
-from tmesh.core.isa.relax import HYPOTHESES
-from tmesh.core.numeric import FloatArray
+from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.sheaf.motions import sum_all
-from tmesh.fusion.trails.acquisition.stages import acquire_swarm
-from tmesh.fusion.trails.graph.ranks import find_median
-from tmesh.fusion.trails.graph.residuals import MIN_SIGMA
+from tmesh.fusion.trails.graph.poses import round_poses
 from tmesh.fusion.trails.integrity.anchoring import list_spoofed
 from tmesh.fusion.trails.integrity.estimate import SwarmEstimate
-from tmesh.fusion.trails.integrity.rivals import find_doubted
-from tmesh.fusion.trails.integrity.spread import align_hypotheses
-from tmesh.fusion.trails.messages.checkpoint import Track
+from tmesh.fusion.trails.integrity.protection import align_states, square_distances, sum_variances
+from tmesh.fusion.trails.messages.checkpoint import SCALE, Track
+from tmesh.fusion.trails.messages.report import MILLI
 from tmesh.fusion.trails.solver.bodies import Bodies
+from tmesh.fusion.trails.tracking.assessment import assess
 from tmesh.fusion.trails.tracking.ensemble import Ensemble
-from tmesh.fusion.trails.tracking.joins import can_track
-from tmesh.fusion.trails.tracking.parameters import TrackingParams
+from tmesh.fusion.trails.tracking.joins import can_track, start_track
+from tmesh.fusion.trails.tracking.layers import BANK, ENSEMBLE, SUBFILTERS, TWINS
+from tmesh.fusion.trails.tracking.priors import average
+from tmesh.fusion.trails.tracking.silence import (
+    check_bank,
+    mark_silent,
+    mark_vouched,
+)
 
 
-def challenge_track(
-    ensemble: Ensemble, track: SwarmEstimate, advances: bool, audit: bool | None, core: CountingCore
-) -> SwarmEstimate | None:
-    """Acquire the swarm if its `track` is gone, weak or due for an audit. Return a better map."""
-    window, params = ensemble.window, ensemble.params
-    is_gone = not can_track(track) and _count_absent(ensemble) < window.robots
-    is_due = params.is_audit_due(ensemble.count - 1) if audit is None else audit
-    if not (is_gone or (advances and (is_due or is_weak(ensemble, track)))):
-        return None
-    acquired = acquire_swarm(window, core, params)
-    return acquired if can_track(acquired) and _is_better(acquired, track, ensemble, core) else None
+def needs_audit(ensemble: Ensemble, track: SwarmEstimate, advances: bool) -> bool:
+    """Tell whether the track is gone or weak, no subfilter holds, or it lacks a stated frame.
+
+    The last two can last, so they cause an audit only now and then.
+    """
+    window = ensemble.window
+    if not can_track(track) and _count_absent(ensemble) < window.robots:
+        return True
+    if not (advances and ensemble.params.is_audit_due(ensemble.count - 1)):
+        return advances and is_weak(ensemble, track)
+    stating = sum(bool(len(own.positions) or own.anchors) for own in window.reports)
+    dissenting = len(list_spoofed(track)) if track.anchored else stating
+    return is_weak(ensemble, track) or dissenting > window.faults or not check_bank(ensemble).holds
+
+
+def audit_track(
+    ensemble: Ensemble, track: SwarmEstimate, acquired: SwarmEstimate, core: CountingCore
+) -> tuple[SwarmEstimate, Ensemble] | None:
+    """Return the estimate and the state that follow from the map `acquired`, if it is better.
+
+    A map that differs from all subfilters must fit better than each. One that agrees with any must
+    be better anchored, or have twice as many poses.
+    """
+    new, is_robot = acquired.grants.has_pose, ensemble.window.is_robot
+    disputed = track.fit.disputed | (ensemble.status == Track.UNCONFIRMED)
+    held = disputed & mark_vouched(ensemble).any(axis=1)  # liars may have withheld these poses
+    old, tracked = track.grants.has_pose | (held & is_robot), track.fit.group | held
+    wins = np.count_nonzero(new) >= 2 * np.count_nonzero(old)
+    members = acquired.grants.has_position & tracked
+    if 2 * np.count_nonzero(new & tracked) > np.count_nonzero(old) and members.sum() > 1:
+        subfilters = round_poses(ensemble.states[: len(new), :, BANK])
+        distances = _measure_distances(subfilters, ensemble, acquired, members)
+        if distances.min() > 1:
+            wins = not _has_rival(ensemble, acquired, members, core)
+        elif _is_better_anchored(acquired, track):
+            wins = True
+        elif not wins and is_weak(ensemble, track) and (held & new).any():
+            restarted = _restart_estimate(
+                ensemble, acquired, held & new, 1 + int(distances.argmin())
+            )
+            return assess(restarted, track.graph, core)[::-1]
+    return start_track(acquired, ensemble, core, ensemble.params) if wins else None
 
 
 def is_weak(ensemble: Ensemble, track: SwarmEstimate) -> bool:
@@ -43,7 +78,7 @@ def is_weak(ensemble: Ensemble, track: SwarmEstimate) -> bool:
 
 
 def forget_scales(ensemble: Ensemble) -> Ensemble:
-    """Reset the scales of a failed track before its next audit, which wrong ones would fail too."""
+    """Reset the scales of a failed track now and then, since wrong ones would fail each audit."""
     ensemble = ensemble.copy()
     if ensemble.params.is_audit_due(ensemble.count):
         ensemble.reset_scales(ensemble.status > Track.LOST)
@@ -55,60 +90,58 @@ def _count_absent(ensemble: Ensemble) -> int:
     return int(np.count_nonzero(ensemble.nodes["status"][ensemble.window.nodes :] == Track.POSE))
 
 
-def _is_better(
-    acquired: SwarmEstimate, track: SwarmEstimate, ensemble: Ensemble, core: CountingCore
-) -> bool:
-    """Tell whether the map `acquired` should replace the `track` of `ensemble`.
+def _measure_distances(
+    subfilters: FloatArray, ensemble: Ensemble, acquired: SwarmEstimate, members: BoolArray
+) -> FloatArray:
+    """Return how far each subfilter's active robots lie from `acquired`. Noise explains up to 1."""
+    states, poses = ensemble.states[: len(members)], acquired.poses[..., :1]
+    noise = average(square_distances(states[..., TWINS], states[..., BANK]))
+    limits = np.square(ensemble.params.audit_sigmas) * (noise + sum_variances(acquired.covariances))
+    active = members[:, None] & ~mark_silent(ensemble)
+    squares = square_distances(align_states(subfilters, poses, active), poses)
+    ratios = (squares / (limits[..., None] + 1e-9)).max(axis=1)
+    return np.asarray((ratios * active)[acquired.grants.has_pose].max(axis=0)[1:])
 
-    If both differ, it must fit the window better even without the edges of any f robots. If they
-    agree, it must have far more poses, be newly anchored, or be clearly more precise. With far more
-    poses and no outlier, it always wins.
+
+def _has_rival(
+    ensemble: Ensemble, acquired: SwarmEstimate, members: BoolArray, core: CountingCore
+) -> bool:
+    """Tell whether a subfilter fits its active robots' window about as well as `acquired` does.
+
+    The filter has never fitted the whole window, so each subfilter first settles. One that then
+    slides to the new map is no rival.
     """
-    graph, new, old = acquired.graph, acquired.grants.has_pose, track.grants.has_pose
-    params, has_more = ensemble.params, np.count_nonzero(new) >= 2 * np.count_nonzero(old)
-    # Withheld poses are compared too, since liars may have caused that.
-    common, members = new & track.fit.group, acquired.grants.has_position & track.fit.group
-    if 2 * np.count_nonzero(common) <= np.count_nonzero(old) or np.count_nonzero(members) < 2:
-        return bool(has_more)
-    both = np.stack([acquired.poses[..., 0], track.poses[..., 0]], axis=2)
-
-    def measure_squares(poses: FloatArray) -> FloatArray:
-        """Return each common robot's mean squared deviation (3, m): level, vertical and yaw."""
-        samples = align_hypotheses(poses, members, graph.sigma, core).to_samples()
-        x, y, z, yaw = sum_all(np.square(samples[common])).T / samples.shape[2]
-        return np.array([x + y, z, yaw]) + MIN_SIGMA * MIN_SIGMA
-
-    apart, fresh, tracked = map(measure_squares, (both, acquired.poses, track.poses))
-    if (apart > np.square(params.audit_sigmas) * (fresh + tracked)).any():
-        is_undisputed = has_more and not acquired.fit.outliers.any()
-        return bool(is_undisputed) or _refutes_track(acquired, track, both, core, params)
-    if has_more or acquired.anchored != track.anchored:
-        return bool(has_more) or acquired.anchored
-    spoofed = len(list_spoofed(track)) - len(list_spoofed(acquired)) if track.anchored else 0
-    if spoofed > graph.window.faults:
-        return True  # the track's frame is wrong, as when drones bring the first altitudes
-    loses_none = (new >= old).all() and not _count_absent(ensemble)
-    gains = (tracked[0] + tracked[1]) / (fresh[0] + fresh[1])
-    return bool(loses_none and find_median(gains) > np.square(params.audit_gain))
+    graph, params, silent = acquired.graph, ensemble.params, mark_silent(ensemble)
+    if not (edges := members[graph.ends].all(axis=1)).any():
+        return True
+    poses = round_poses(ensemble.states[: len(members), :, BANK])
+    poses[..., 0] = acquired.poses[..., 0]
+    poses, losses = Bodies(graph, edges, 1, params).relax(poses, [params.settle], core, silent)
+    costs = np.minimum(losses, params.max_loss) * (graph.shares * edges)[:, None]
+    excess = sum_all(((costs - costs[:, :1]) * ~silent[graph.ends].any(axis=1)).T)[1:]
+    is_apart = _measure_distances(poses, ensemble, acquired, members) > 1
+    return bool((is_apart & (excess <= params.margin)).any())
 
 
-def _refutes_track(
-    acquired: SwarmEstimate,
-    track: SwarmEstimate,
-    both: FloatArray,
-    core: CountingCore,
-    params: TrackingParams,
-) -> bool:
-    """Tell whether the track, which is the second of `both`, is no rival of the acquisition."""
-    graph, faults = acquired.graph, acquired.graph.window.faults
-    edges = np.logical_and(*(acquired.fit.group & track.fit.group)[graph.ends.T])
-    if not edges.any():
-        return False
-    poses = both[..., np.arange(HYPOTHESES) % 2]
-    losses = Bodies(graph, edges, 1, params).measure_losses(poses, 2, params.settle, core)
-    costs = np.minimum(losses, params.max_loss) * graph.shares[:, None]
-    # The question is asked for the frame's node, so that the edges of any robot may be left out.
-    asked = np.arange(graph.window.nodes)[:, None] == graph.window.frame
-    excess, suspects = costs[:, 1:] - costs[:, :1], track.fit.suspects
-    doubted = find_doubted(excess, graph.ends, asked, suspects, faults, params.margin)
-    return not doubted.any()
+def _is_better_anchored(acquired: SwarmEstimate, track: SwarmEstimate) -> bool:
+    """Tell whether only `acquired` is anchored, or over f more receivers agree with its frame."""
+    if not (acquired.anchored and track.anchored):
+        return acquired.anchored
+    return len(list_spoofed(track)) - len(list_spoofed(acquired)) > track.graph.window.faults
+
+
+def _restart_estimate(
+    ensemble: Ensemble, acquired: SwarmEstimate, confirmed: BoolArray, subfilter: int
+) -> Ensemble:
+    """Continue the track from `acquired`, in the frame of a `subfilter` that agrees with it."""
+    restarted, states = ensemble.copy(), ensemble.states
+    robots = np.flatnonzero(acquired.grants.has_pose & (ensemble.status > Track.LOST))
+    own, active = states[..., BANK][..., [subfilter]], ~mark_silent(ensemble)[:, [subfilter]]
+    restarted.states[..., ENSEMBLE] = own + SUBFILTERS.sample_errors(states)
+    poses = align_states(acquired.poses[robots], own[robots], active[robots])
+    restarted.states[robots, :SCALE, ENSEMBLE] = poses
+    restarted.status[confirmed] = Track.POSE
+    edges = ensemble.find_edges(acquired.graph.ends)
+    edges["loss"] = np.rint(acquired.fit.losses * MILLI)
+    restarted.store_edges(edges[confirmed[acquired.graph.ends].any(axis=1)])
+    return restarted

@@ -26,7 +26,8 @@ from tmesh.fusion.trails.messages.checkpoint import SCALE
 from tmesh.fusion.trails.solver.framework import build_framework, to_logarithm
 from tmesh.fusion.trails.solver.parameters import Phase
 from tmesh.fusion.trails.solver.schedule import plan_sweeps
-from tmesh.fusion.trails.tracking.ensemble import ENSEMBLE, FILTER, Ensemble, Layer
+from tmesh.fusion.trails.tracking.ensemble import Ensemble
+from tmesh.fusion.trails.tracking.layers import ENSEMBLE, FILTER, Layer
 from tmesh.fusion.trails.tracking.parameters import TrackingParams
 from tmesh.fusion.trails.tracking.prediction import Motion
 from tmesh.fusion.trails.tracking.priors import append_priors, average, tie_biases, tie_poses
@@ -39,34 +40,36 @@ class Block(NamedTuple):
     """The measurements that no checkpoint includes yet."""
 
     graph: FactorGraph
+    motion: Motion
     residuals: Residuals  #: with the odometry's drift
     edges: IntArray  #: of each residual
+    counts: IntArray  #: of each edge's residuals
     middles: IntArray  #: each node's keyframe at which its rigid trail fits best
 
     @classmethod
-    def select(cls, graph: FactorGraph, fresh: BoolArray) -> "Block":
+    def select(cls, graph: FactorGraph, motion: Motion, fresh: BoolArray) -> "Block":
         """Take the `fresh` residuals of `graph`."""
         residuals, edges = graph.select(fresh)
         residuals = add_drift(graph.window, residuals)
-        return cls(graph, residuals, edges, _find_middles(graph.window, residuals))
+        counts = np.bincount(edges, minlength=len(graph.ends))
+        return cls(graph, motion, residuals, edges, counts, _find_middles(graph.window, residuals))
 
 
 def correct_layer(
     prior: Ensemble,
     layer: Layer,
     block: Block,
-    motion: Motion,
     phase: Phase,
     weights: FloatArray,
     silenced: BoolArray,
     core: CountingCore,
-) -> tuple[Ensemble, FloatArray]:
-    """Fit the hypotheses of `layer` to `block`. Also return each edge's loss in the first.
+) -> tuple[Ensemble, list[FloatArray]]:
+    """Fit the hypotheses of `layer` to `block`. Also return the losses (edges, h) of each RELAX.
 
     `weights` scales each edge. The `silenced` nodes (nodes, h) follow the others, but move nobody.
     """
-    (graph, residuals, edges, middles), params, posterior = block, prior.params, prior.copy()
-    window, count = graph.window, len(graph.ends)
+    graph, motion, residuals, edges, _, middles = block
+    window, params, posterior, count = graph.window, prior.params, prior.copy(), len(graph.ends)
     is_measured = np.bincount(residuals.ends.ravel(), minlength=window.nodes) > 0
     nodes, ends = np.flatnonzero(is_measured), (np.cumsum(is_measured) - 1)[residuals.ends]
     free, predicted = np.arange(len(nodes)), prior.states[nodes]
@@ -98,6 +101,7 @@ def correct_layer(
     mute[free] = silenced[nodes] | is_vague[:, None]
 
     phase = _widen_losses(phase, np.add(*variances[ends]) / residuals.variances, params)
+    losses = []
     for among in [ENSEMBLE] if layer == FILTER else layer:
         start = rounded.to_coordinates(np.tile(predicted[..., among], (2, 1, 1)))
         reply = core.relax(
@@ -108,16 +112,17 @@ def correct_layer(
             noisy=among == layer.samples,
             seed=1 + prior.count % _SEEDS,
             exempt=np.arange(len(framework.links)) >= len(measured),
-            judged=1,
+            judged=1 if layer == FILTER else HYPOTHESES,
             bodies=free,
         )
         # Only the change counts, so that a node beyond the core's range keeps its position.
         moved, unmoved = (rounded.to_poses(side, free) for side in (reply.coordinates, start[free]))
         posterior.states[nodes, :SCALE, among] += subtract_states(moved, unmoved)
+        losses.append(rounded.average_losses(reply.losses[: len(links)], count, phase))
         if window.noise.scale.any():
             scales = _correct_scales(prior, posterior, layer, among, motion)
             posterior.states[: window.robots, SCALE, among] = scales
-    return posterior, rounded.average_losses(reply.losses[: len(links)], count, phase)[:, 0]
+    return posterior, losses
 
 
 def _find_middles(window: Window, residuals: Residuals) -> IntArray:

@@ -1,7 +1,6 @@
 """The filter's state during one tick: a checkpoint, unpacked for the nodes of its reports."""
 
 import copy
-from typing import NamedTuple
 
 import numpy as np
 
@@ -11,19 +10,16 @@ from tmesh.fusion.maps.sightings import Key
 from tmesh.fusion.trails.graph.factor_graph import FactorGraph
 from tmesh.fusion.trails.graph.known import Known, find_anchors
 from tmesh.fusion.trails.graph.poses import (
-    FULL_TURN,
     RADIAN,
     XYZ,
     move_into,
     rotate_points,
     round_angles,
     round_poses,
-    subtract_states,
 )
 from tmesh.fusion.trails.graph.ranks import find_median
 from tmesh.fusion.trails.graph.residuals import pair_nodes
 from tmesh.fusion.trails.graph.window import NEVER, Window
-from tmesh.fusion.trails.integrity.coverings import cover_anchors, cover_robots
 from tmesh.fusion.trails.integrity.estimate import SwarmEstimate
 from tmesh.fusion.trails.integrity.spread import estimate_covariances
 from tmesh.fusion.trails.messages.checkpoint import (
@@ -36,42 +32,23 @@ from tmesh.fusion.trails.messages.checkpoint import (
     Checkpoint,
     Track,
 )
-from tmesh.fusion.trails.messages.encoded_map import MAX_PROTECTED, REASONS
+from tmesh.fusion.trails.messages.encoded_map import REASONS
 from tmesh.fusion.trails.messages.report import MILLI
+from tmesh.fusion.trails.tracking.layers import ENSEMBLE, pack_states, seed_bank, unpack_states
 from tmesh.fusion.trails.tracking.parameters import TrackingParams
 
-#: A checkpoint's integers for one unit of each coordinate.
-_RESOLUTION = np.array([MILLI, MILLI, MILLI, 1, 10 * MILLI, 10 * MILLI])[:, None]
-
-_MAX_ESTIMATE, _MAX_STEP, _MAX_OFFSET, _MAX_HALF = (1 << 31) - 1, (1 << 16) - 1, 127, 65504
+#: A count and a peak have 32 bits. No sum of points overflows.
+_MAX_COUNT, _MAX_POINT = (1 << 32) - 1, 1 << 40
 
 #: `Ensemble.draw_signs` gives independent draws for these purposes.
 DRIFT_BEFORE, DRIFT_AFTER, START = range(3)
-
-#: The states hold three sets of hypotheses side by side. The subfilters are those from 1 on.
-ENSEMBLE, BANK, TWINS = (slice(k * HYPOTHESES, (k + 1) * HYPOTHESES) for k in range(3))
-
-
-class Layer(NamedTuple):
-    """Hypotheses that are corrected together: the ensemble, or the subfilters with their twins."""
-
-    estimates: slice
-    samples: slice
-
-    def sample_errors(self, states: FloatArray) -> FloatArray:
-        """Return each sample less its estimate. The first of these errors is 0."""
-        return subtract_states(states[..., self.samples], states[..., self.estimates])
-
-
-FILTER, SUBFILTERS = Layer(slice(1), ENSEMBLE), Layer(BANK, TWINS)
 
 
 class Ensemble:
     """All hypotheses of the nodes of `window`, followed by those of the absent robots.
 
-    Hypothesis 0 is the estimate, and the rest of `ENSEMBLE` samples its error. Each of `TWINS`
-    samples that of its subfilter in `BANK`. Positions count from a point near the swarm, which is
-    the `origin` in the map's frame. A step of the tick changes only its `copy`.
+    Positions count from a point near the swarm, which is the `origin` in the map's frame. A step of
+    the tick changes only its `copy`.
     """
 
     def __init__(
@@ -86,19 +63,12 @@ class Ensemble:
         self.edges: Table = np.zeros(0, EDGE)  #: in the order of `pair_nodes`
         self.anchors = np.zeros(window.nodes, np.bool_)
         self.count, self.misfit, self.anchored, self.backed = 0, 1.0, False, False
+        self.peaks = np.zeros((3, HYPOTHESES - 1))  #: as in `Checkpoint`, in metres and radians
         if checkpoint:
             self._load(checkpoint)
-        offsets = np.zeros((len(self.keys), 3, STATE_SIZE, HYPOTHESES))
-        offsets[:, 0, :, 1:] = self.nodes["offsets"] * (
-            self.nodes["steps"][..., None] / _RESOLUTION
-        )
-        offsets[:, 1:, :, 1:] = self.nodes["bank"]
-        offsets[:, 2] += offsets[:, 1]
-        if self._silence_robots() or not (checkpoint and checkpoint.has_bank):
-            offsets[:, 1], offsets[:, 2], self.edges["residuals"] = 0, offsets[:, 0], 0
-        #: (nodes, `STATE_SIZE`, 3 × hypotheses), in metres and steps of `FULL_TURN`
-        self.states = np.dstack(tuple(offsets.swapaxes(0, 1)))
-        self.states += self.nodes["estimate"][..., None] / _RESOLUTION
+        self.states = unpack_states(self.nodes)  #: in metres and steps of `FULL_TURN`
+        if checkpoint and not checkpoint.has_bank:
+            self.states = seed_bank(self.states)
 
     @property
     def present(self) -> Table:
@@ -125,21 +95,6 @@ class Ensemble:
         other = copy.copy(self)  # `edges` and `anchors` are only ever replaced
         other.nodes, other.states = self.nodes.copy(), self.states.copy()
         return other
-
-    def mark_silent(self) -> BoolArray:
-        """Mark the nodes (nodes, h) that move nobody in each subfilter. A gap may hide a jump."""
-        silent = np.zeros((self.window.nodes, HYPOTHESES), np.bool_)
-        silent[:, 1:] = self.present["silent"]
-        return silent | (self.status == Track.UNCONFIRMED)[:, None]
-
-    def silence_nodes(self, new: BoolArray, ends: IntArray) -> None:
-        """Silence each `new` landmark, floor or frame where only silent robots have its `ends`."""
-        silent = self.present["silent"]
-        unseen = np.ones_like(silent)
-        np.minimum.at(unseen, ends[:, 1], silent[ends[:, 0]])
-        placed = new & ~self.window.is_robot & ~self.anchors
-        silent[placed] = unseen[placed]
-        self._silence_anchors()
 
     def to_known(self, nodes: BoolArray, usable: BoolArray, *, frozen: bool) -> Known:
         """Describe the marked `nodes` for a factor graph of the `usable` ones."""
@@ -192,8 +147,7 @@ class Ensemble:
         """Track the `chosen` nodes from their poses in `estimate`, which has the same frame."""
         window, graph, nodes = self.window, estimate.graph, np.flatnonzero(chosen)
         self.reset_scales(chosen & (self.status == Track.LOST))
-        poses = estimate.poses[nodes]
-        self.states[nodes, :SCALE] = np.dstack([poses, poses[..., [0] * HYPOTHESES], poses])
+        self.states[nodes, :SCALE] = seed_bank(estimate.poses[nodes])
         self.add_unseen_yaw(estimate, chosen, ENSEMBLE)
         self.drop_tracks(chosen)
         self.nodes["suspect"][nodes] = False
@@ -208,15 +162,10 @@ class Ensemble:
 
     def add_unseen_yaw(self, estimate: SwarmEstimate, chosen: BoolArray, among: slice) -> None:
         """Add each heading's drift since the middle of its newest body, which no sample shows."""
-        unseen, nodes = (
-            estimate.covariances - estimate_covariances(estimate.samples),
-            np.flatnonzero(chosen),
-        )
-        signs, sigmas = (
-            self.draw_signs(START)[nodes, HEADING, among],
-            np.sqrt(unseen[nodes, HEADING, HEADING]),
-        )
-        self.states[nodes, HEADING, among] += signs * sigmas[:, None] * RADIAN
+        nodes, signs = np.flatnonzero(chosen), self.draw_signs(START)[:, HEADING, among]
+        unseen = estimate.covariances - estimate_covariances(estimate.samples)
+        sigmas = np.sqrt(unseen[nodes, HEADING, HEADING])
+        self.states[nodes, HEADING, among] += signs[nodes] * sigmas[:, None] * RADIAN
 
     def note_reasons(self, estimate: SwarmEstimate, searched: BoolArray) -> None:
         """Remember why `estimate` gave no pose to some of the `searched` robots."""
@@ -243,7 +192,6 @@ class Ensemble:
             self.states[new, BIAS] = self.draw_signs(START)[new, BIAS] * window.noise.bias.min()
             self.states[nodes, XYZ] = (points[nodes] - self.origin)[..., None] / MILLI
             self.anchors, self.status[nodes] = anchors, Track.POSITION
-            self._silence_anchors()
 
     def move_origin(self) -> None:
         """Count positions and heights from the robots' median, so that they fit the core's bits."""
@@ -268,18 +216,7 @@ class Ensemble:
         robots["odometer"], robots["age"] = window.odometers, 0
         nodes["age"][window.nodes :] = np.minimum(nodes["age"][window.nodes :], 254) + 1
         nodes["status"][nodes["age"] > self.params.max_absence] = Track.LOST
-
-        states = self.states * (nodes["status"] > Track.LOST)[:, None, None]
-        for k, (a, b) in enumerate([(BANK, slice(1)), (TWINS, BANK)]):
-            offsets = subtract_states(states[..., a], states[..., b])[..., 1:]
-            nodes["bank"][:, k] = offsets.clip(-_MAX_HALF, _MAX_HALF).astype(np.float32) + 0
-        states = states[..., ENSEMBLE] * _RESOLUTION
-        offsets = subtract_states(states[..., 1:], states[..., :1])
-        steps = np.ceil(np.abs(offsets).max(axis=2) / _MAX_OFFSET).clip(1, _MAX_STEP)
-        nodes["estimate"] = np.rint(states[..., 0]).clip(-_MAX_ESTIMATE, _MAX_ESTIMATE)
-        nodes["estimate"][:, HEADING] &= FULL_TURN - 1
-        nodes["steps"] = steps
-        nodes["offsets"] = np.rint(offsets / steps[..., None]).clip(-_MAX_OFFSET, _MAX_OFFSET)
+        pack_states(self.states * (nodes["status"] > Track.LOST)[:, None, None], nodes)
 
         agents = [*range(window.robots), *range(window.nodes, len(nodes))]
         landmarks = window.robots + np.flatnonzero(self.status[window.robots : window.floor])
@@ -289,35 +226,23 @@ class Ensemble:
         edges["age"] += 1
         edges = _renumber_edges(edges[edges["age"] <= self.params.max_edge_age], index)
         flags, keys = (window.flat, self.anchored, self.backed), [self.keys[node] for node in order]
-        return Checkpoint(self.count, round(self.misfit * MILLI), *flags, keys, nodes[order], edges)
+        peaks = np.rint(self.peaks.ravel() * MILLI).clip(0, _MAX_COUNT).astype(np.int64)
+        tables = nodes[order], edges, tuple(peaks.tolist())
+        return Checkpoint(self.count, round(self.misfit * MILLI), *flags, keys, *tables)
 
     def _load(self, checkpoint: Checkpoint) -> None:
         """Take the records of `checkpoint`. A landmark that no report names is forgotten."""
         nodes = {key: node for node, key in enumerate(self.keys)}
         index = np.array([nodes.get(key, -1) for key in checkpoint.keys])
         edges = np.zeros(len(checkpoint.edges), EDGE)  # an old version has fewer fields
-        edges[list(checkpoint.edges.dtype.fields)] = checkpoint.edges
-        records = self.nodes[list(checkpoint.nodes.dtype.fields)]
+        edges[list(checkpoint.edges.dtype.names or ())] = checkpoint.edges
+        records = self.nodes[list(checkpoint.nodes.dtype.names or ())]
         records[index[index >= 0]] = checkpoint.nodes[index >= 0]
         self.store_edges(_renumber_edges(edges, index))
-        self.count, self.misfit = checkpoint.count + 1, checkpoint.misfit / MILLI
+        self.nodes["point"] = self.nodes["point"].clip(-_MAX_POINT, _MAX_POINT)
+        self.count, self.misfit = min(checkpoint.count + 1, _MAX_COUNT), checkpoint.misfit / MILLI
         self.anchored, self.backed = checkpoint.anchored, checkpoint.backed
-
-    def _silence_robots(self) -> bool:
-        """Apply the covering. Tell whether a tracked robot had another, with another f or size."""
-        window, silent = self.window, self.nodes["silent"]
-        robots = [*range(window.robots), *range(window.nodes, len(self.keys))]
-        agents = np.array([self.keys[robot] for robot in robots])
-        members = max(window.members, int(agents.max()) + 1)
-        planned = cover_robots(members, min(window.faults, MAX_PROTECTED))[agents]
-        has_changed = (silent[robots] != planned)[self.nodes["status"][robots] > Track.LOST].any()
-        silent[robots] = planned
-        return bool(has_changed)
-
-    def _silence_anchors(self) -> None:
-        """Without liars to cover, let each subfilter silence an anchor, which may have moved."""
-        anchors, silent = self.anchors & self.window.is_physical, self.present["silent"]
-        silent[anchors] = 0 if self.window.faults else cover_anchors(silent[anchors] > 0)
+        self.peaks.flat = np.divide(checkpoint.peaks or 0, MILLI) * self.params.peak_decay
 
 
 def find_newest(graph: FactorGraph) -> IntArray:

@@ -10,12 +10,14 @@ from tmesh.fusion.trails.acquisition.acquire import acquire_poses
 from tmesh.fusion.trails.acquisition.stages import build_team_graph
 from tmesh.fusion.trails.graph.ranks import find_upper_median
 from tmesh.fusion.trails.integrity.estimate import SwarmEstimate
-from tmesh.fusion.trails.integrity.outliers import mark_silenced
 from tmesh.fusion.trails.messages.checkpoint import SCALE, Track
 from tmesh.fusion.trails.tracking.assessment import assess
-from tmesh.fusion.trails.tracking.bank import protect_estimate, start_bank
+from tmesh.fusion.trails.tracking.bank import protect_estimate, start_nodes
 from tmesh.fusion.trails.tracking.ensemble import Ensemble
 from tmesh.fusion.trails.tracking.parameters import TrackingParams
+from tmesh.fusion.trails.tracking.silence import (
+    mark_vouched,
+)
 from tmesh.fusion.trails.tracking.update import build_graph
 
 
@@ -36,19 +38,21 @@ def start_track(
     ensemble.nodes["point"][window.frame] = acquired.graph.origin * acquired.anchored
     ensemble.nodes["since"], solved[window.frame] = window.resumed, acquired.anchored
     ensemble.anchors = acquired.graph.known.anchors & solved & acquired.anchored
-    ensemble.adopt_nodes(acquired, solved)
     ensemble.note_reasons(acquired, window.is_robot)
     # Only a map from short trails needs the early audits.
-    ensemble.count = int(find_upper_median(window.lengths[: window.robots])) // params.block
+    blocks = int(find_upper_median(window.lengths[: window.robots])) // params.block
+    ensemble.count = old.count if old else blocks
+    ensemble = start_nodes(ensemble, acquired, solved, core)
     if old:  # the odometry's scales stay valid
         robots = np.flatnonzero(old.status[: window.robots])
-        ensemble.count, ensemble.states[robots, SCALE] = old.count, old.states[robots, SCALE]
-    return protect_estimate(start_bank(ensemble, acquired, solved, core), acquired)[::-1]
+        ensemble.states[robots, SCALE] = old.states[robots, SCALE]
+    return protect_estimate(ensemble, acquired)[::-1]
 
 
 def drop_contradicted(ensemble: Ensemble, track: SwarmEstimate) -> Ensemble:
     """Forget the nodes with too many outliers, and their measurements until the checkpoint."""
     ensemble, lost = ensemble.copy(), track.fit.contradicted & ~ensemble.anchors
+    lost &= ~mark_vouched(ensemble).any(axis=1)
     lost[ensemble.window.frame] = False
     ensemble.present["since"][lost] = ensemble.present["time"][lost]
     ensemble.note_reasons(track, lost)
@@ -64,6 +68,8 @@ def join_nodes(
     published = np.where(window.is_robot, track.grants.has_pose, track.grants.has_position)
     published[window.floor :] = track.graph.known.nodes[window.floor :]
     published = (published & (ensemble.status > Track.LOST)) | ensemble.anchors
+    # A robot that all subfilters silence may have a rival, and is tried until it has none.
+    published &= ~(ensemble.present["silent"].all(axis=1) & window.is_robot)
     wanted = ~published
     wanted[window.floor :] &= [any(len(report.heights) for report in window.reports), False]
     if not wanted.any():
@@ -79,19 +85,17 @@ def join_nodes(
     solved = wanted & _mark_solved(acquired) & (acquired.grants.has_pose | is_vacant)
     joined = ensemble.copy()
     joined.note_reasons(acquired, wanted)
-    joined.adopt_nodes(acquired, solved)
     if solved.any():
-        joined = start_bank(joined, acquired, solved, core)
+        joined = start_nodes(joined, acquired, solved, core)
         joined, track = assess(joined, build_graph(joined), core)
     return dataclasses.replace(track, rivals=acquired.rivals), joined
 
 
 def _mark_references(ensemble: Ensemble, track: SwarmEstimate) -> BoolArray:
-    """Mark the nodes that are neither silenced, nor landmarks that f robots could have placed."""
+    """Mark all nodes but the landmarks that f robots could have placed."""
     graph, window = track.graph, ensemble.window
     is_supported = (graph.count_edges(track.fit.kept) > window.faults) | ensemble.anchors
-    silenced = mark_silenced(graph, track.fit.inliers, ensemble.params)
-    return ~silenced & (is_supported | window.is_robot | ~window.is_physical)
+    return is_supported | window.is_robot | ~window.is_physical
 
 
 def _mark_solved(estimate: SwarmEstimate) -> BoolArray:

@@ -8,6 +8,9 @@ from tmesh.fusion.trails.solver.parameters import Phase
 #: RELAX halves the width of an edge that is too long. A narrow one would favour short lies.
 _CORRECT = Phase(1, (10.5, 10.5), (9, 3), (30, 30))
 
+#: The bank has no outlier test, so its narrower losses must keep NLOS edges from bending it.
+_BANK = Phase(0.8, (10.5, 10.5), (15, 3), (30, 8))
+
 
 @dataclasses.dataclass(frozen=True)
 class TrackingParams(AcquisitionParams):
@@ -21,26 +24,20 @@ class TrackingParams(AcquisitionParams):
     # Correction
     tick_sweeps: int = 30  #: S for the correction
     correct: Phase = _CORRECT
+    bank: Phase = _BANK
     #: The correction's losses start at least this many predicted spreads of the median edge wide.
     start_spreads: float = 3.0
     min_prior: float = 0.1  #: the least σ of a prior, as a share of the residuals' median
-    relative_priors: bool = True  #: whether the priors leave out the error that all nodes share
     #: A prior has this share of the ensemble's variance, which includes edges' lasting errors.
     prior_share: float = 0.8
     max_scale: float = 4.0  #: an odometry is at most this many times too long or too short
     max_vagueness: float = 3.0  #: a robot with this many median spreads moves nobody
     loss_memory: float = 12.0  #: an edge's smoothed loss weighs as much as this many new residuals
-    weaken_outliers: bool = True  #: whether their pull falls with the square of the smoothed loss
-
-    # The bank
-    bank: Phase = Phase(0.8, (10.5, 10.5), (15, 3), (15, 4))  #: its correction
-    bank_start: Phase = Phase(0.4, (14, 28), (15, 3), (15, 4))
 
     # Audit
-    audit_period: int = 6  #: in checkpoints
+    audit_period: int = 6  #: the checkpoints between two audits of a lasting doubt
     audit_sigmas: float = 5.0  #: two maps differ if any pose does by this many σ
-    audit_gain: float = 1.5  #: an acquisition that agrees wins if it is this many times as precise
 
     def is_audit_due(self, count: int) -> bool:
-        """Tell whether an audit follows checkpoint `count`. Early maps rest on short trails."""
+        """Tell whether an audit may follow checkpoint `count`. Early maps rest on short trails."""
         return count < self.audit_period or (count + 1) % self.audit_period == 0

@@ -11,6 +11,10 @@ from tmesh.fusion.trails.graph.window import Window
 from tmesh.fusion.trails.messages.checkpoint import SCALE, Track
 from tmesh.fusion.trails.messages.report import MILLI
 from tmesh.fusion.trails.tracking.ensemble import DRIFT_AFTER, DRIFT_BEFORE, Ensemble
+from tmesh.fusion.trails.tracking.silence import (
+    renew_covering,
+    silence_anchors,
+)
 
 
 class Motion(NamedTuple):
@@ -25,6 +29,7 @@ class Motion(NamedTuple):
 def predict(state: Ensemble) -> tuple[Ensemble, Motion]:
     """Move the hypotheses to the newest odometry. The drift follows during the update."""
     prior, window = _break_tracks(state), state.window
+    renew_covering(prior)
     before, states = prior.nodes[: window.robots], prior.states[: window.robots]
     tracked = (before["status"] > Track.LOST) / MILLI
     chords = (window.newest_points - before["point"]) * tracked[:, None]
@@ -41,6 +46,7 @@ def predict(state: Ensemble) -> tuple[Ensemble, Motion]:
     prior.move_origin()
     if prior.anchored:
         prior.place_anchors()
+        silence_anchors(prior)
     return prior, Motion(chords, seconds, *window.noise.compute_drift(metres, radians, seconds))
 
 

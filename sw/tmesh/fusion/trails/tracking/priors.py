@@ -21,7 +21,8 @@ from tmesh.fusion.trails.graph.scales import MAX_POINT_UNITS
 from tmesh.fusion.trails.messages.checkpoint import Track
 from tmesh.fusion.trails.solver.bodies import tie_bodies
 from tmesh.fusion.trails.solver.framework import to_logarithm
-from tmesh.fusion.trails.tracking.ensemble import Ensemble, Layer
+from tmesh.fusion.trails.tracking.ensemble import Ensemble
+from tmesh.fusion.trails.tracking.layers import Layer
 
 
 def tie_poses(
@@ -41,7 +42,7 @@ def tie_poses(
 
     # No edge observes an error that all nodes share, so it would only weaken each prior.
     sharing = np.where(window.is_robot, ensemble.status == Track.POSE, window.is_physical)[nodes]
-    if params.relative_priors and np.count_nonzero(sharing) > 1:
+    if np.count_nonzero(sharing) > 1:
         squares = average(np.square(errors)) * [1, 1, 1, graph.length * graph.length]
         weights = sharing / (sum_all(squares) + least)
         weights /= sum_all(weights)

@@ -3,12 +3,13 @@
 import numpy as np
 
 from tmesh.fusion.core import CountingCore
+from tmesh.fusion.trails.acquisition.stages import acquire_swarm
 from tmesh.fusion.trails.graph.window import NEVER
 from tmesh.fusion.trails.integrity.estimate import SwarmEstimate
 from tmesh.fusion.trails.tracking.assessment import assess
-from tmesh.fusion.trails.tracking.audit import challenge_track, forget_scales, is_weak
+from tmesh.fusion.trails.tracking.audit import audit_track, forget_scales, is_weak, needs_audit
 from tmesh.fusion.trails.tracking.ensemble import Ensemble
-from tmesh.fusion.trails.tracking.joins import can_track, drop_contradicted, join_nodes, start_track
+from tmesh.fusion.trails.tracking.joins import can_track, drop_contradicted, join_nodes
 from tmesh.fusion.trails.tracking.prediction import predict
 from tmesh.fusion.trails.tracking.update import build_graph, update
 
@@ -16,7 +17,7 @@ from tmesh.fusion.trails.tracking.update import build_graph, update
 def run_tick(
     state: Ensemble, audit: bool | None, core: CountingCore
 ) -> tuple[SwarmEstimate, Ensemble | None]:
-    """Bring `state` from its checkpoint to the newest reports. `audit` overrides the schedule.
+    """Bring `state` from its checkpoint to the newest reports. `audit` forces an audit.
 
     Returns the estimate, and the new state if the tick advances the checkpoint.
     """
@@ -26,8 +27,10 @@ def run_tick(
     posterior = update(prior, motion, graph, advances, core)
     posterior, estimate = assess(posterior, graph, core)
 
-    if acquired := challenge_track(posterior, estimate, advances, audit, core):
-        return start_track(acquired, posterior, core, state.params)
+    if (audit and advances) or needs_audit(posterior, estimate, advances):
+        acquired = acquire_swarm(posterior.window, core, posterior.params)
+        if can_track(acquired) and (better := audit_track(posterior, estimate, acquired, core)):
+            return better
     if not advances:
         return estimate, None
     if not can_track(estimate):  # the old track stays until an acquisition succeeds

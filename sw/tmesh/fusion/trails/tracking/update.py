@@ -5,22 +5,21 @@ import numpy as np
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.trails.graph.factor_graph import FactorGraph, build_factor_graph
-from tmesh.fusion.trails.graph.residuals import evaluate_residuals
 from tmesh.fusion.trails.integrity.anchoring import is_steerable
 from tmesh.fusion.trails.integrity.gaps import mark_confirmed, mark_slipped
-from tmesh.fusion.trails.integrity.outliers import mark_silenced
 from tmesh.fusion.trails.messages.checkpoint import RESIDUAL_STEPS, Track
 from tmesh.fusion.trails.messages.report import MILLI
+from tmesh.fusion.trails.tracking.bank import correct_bank
 from tmesh.fusion.trails.tracking.correction import Block, correct_layer
-from tmesh.fusion.trails.tracking.ensemble import BANK, FILTER, SUBFILTERS, Ensemble, find_newest
+from tmesh.fusion.trails.tracking.ensemble import Ensemble, find_newest
+from tmesh.fusion.trails.tracking.layers import FILTER
 from tmesh.fusion.trails.tracking.prediction import Motion, add_drift_after, add_drift_before
 
 
 def build_graph(ensemble: Ensemble) -> FactorGraph:
     """Build the factor graph among the tracked nodes, from shortly before the checkpoint on."""
     window, params, tracked = ensemble.window, ensemble.params, ensemble.status > Track.LOST
-    receivers = sum(len(report.positions) > 0 for report in window.reports)
-    tracked[window.frame] = ensemble.anchored and receivers > window.faults
+    tracked[window.frame] = ensemble.anchored and window.receivers > window.faults
     new = window.count_keyframes(ensemble.nodes["time"][: window.robots])
     recent = window.keep_keyframes(np.maximum(new + 2, params.block))
     return build_factor_graph(recent, ensemble.to_known(tracked, tracked, frozen=False), params)
@@ -34,25 +33,18 @@ def update(
     The bank is corrected only if the tick `advances` the checkpoint.
     """
     params, edges = prior.params, prior.find_edges(graph.ends)
-    block = Block.select(graph, _mark_fresh(prior, graph, edges["time"]))
-    middles, counts = (
-        block.middles[: graph.window.robots],
-        np.bincount(block.edges, None, len(edges)),
-    )
+    block = Block.select(graph, motion, _mark_fresh(prior, graph, edges["time"]))
+    middles, counts = block.middles[: graph.window.robots], block.counts
     excess = edges["loss"] / (params.max_loss * MILLI)
+    shares = counts / (counts + params.loss_memory)
     inliers, unconfirmed = excess < 1, prior.status == Track.UNCONFIRMED
     posterior, losses = add_drift_before(prior, motion, middles), np.zeros(len(edges))
-    shares = counts / (counts + params.loss_memory)
     if counts.any():
-        silenced = (mark_silenced(graph, inliers, params) | unconfirmed)[:, None]
-        # An outlier still pulls weakly, so that a robot that liars have dragged can return.
-        weights = 1 / np.square(np.maximum(excess * params.weaken_outliers, 1))
-        operands = block, motion, params.correct, weights, silenced, core
-        posterior, losses = correct_layer(posterior, FILTER, *operands)
+        operands = block, params.correct, _weigh_edges(excess), unconfirmed[:, None], core
+        posterior, [judged] = correct_layer(posterior, FILTER, *operands)
+        losses = judged[:, 0]
     if counts.any() and advances:
-        operands = block, motion, params.bank, np.ones(len(edges)), prior.mark_silent(), core
-        posterior, _ = correct_layer(posterior, SUBFILTERS, *operands)
-        means = _average_residuals(block, posterior.states[..., BANK][..., 1:], counts)
+        posterior, means = correct_bank(posterior, block, core)
         changes = (means * RESIDUAL_STEPS - edges["residuals"]) * shares[:, None]
         edges["residuals"] = np.rint(edges["residuals"] + changes)
     posterior = add_drift_after(posterior, motion, middles)
@@ -70,17 +62,9 @@ def update(
     return posterior
 
 
-def _average_residuals(block: Block, subfilters: FloatArray, counts: IntArray) -> FloatArray:
-    """Return each edge's mean residual (edges, h) in σ. A long range's is positive.
-
-    Any error of another sort counts as long, since it has innocent causes too.
-    """
-    residuals, size = block.residuals, subfilters.shape[2]
-    errors = evaluate_residuals(residuals, subfilters) / np.sqrt(residuals.variances)[:, None]
-    errors = np.where(residuals.planar[:, None], np.abs(errors), -errors).clip(-4, 4)
-    cells = block.edges[:, None] * size + np.arange(size)
-    sums = np.bincount(cells.ravel(), errors.ravel(), len(counts) * size).reshape(-1, size)
-    return np.asarray(sums / np.maximum(counts, 1)[:, None])
+def _weigh_edges(excess: FloatArray) -> FloatArray:
+    """Let an outlier still pull weakly, so that a robot that liars have dragged can return."""
+    return 1 / np.square(np.maximum(excess, 1))
 
 
 def _mark_fresh(prior: Ensemble, graph: FactorGraph, times: IntArray) -> BoolArray:

@@ -72,11 +72,12 @@ def test_a_long_column_unfolds_without_kinks():
     assert count_right_poses(fused, truth) > 15
 
 
-def test_a_compact_swarm_takes_fewer_than_three_hundred_sweeps_over_its_ranges():
+def test_a_compact_swarm_takes_fewer_than_five_hundred_sweeps_over_its_ranges():
+    """The map takes up to 300, and the subfilters and their twins start with 100 each."""
     flight = draw_flight(16, 0)
     fused = fuse(flight.to_trails())
     assert len(fused.value.poses) == 16
-    assert fused.operations["mac"] < 300 * 32 * np.isfinite(flight.ranges).sum() / 2
+    assert fused.operations["mac"] < 500 * 32 * np.isfinite(flight.ranges).sum() / 2
 
 
 def test_a_handful_of_ranges_places_no_pair():

@@ -35,11 +35,11 @@ def record_swarm(stamps, size=3, clock_error=0):
 
 
 def to_window(trails):
-    return Window({robot: trail.to_report() for robot, trail in enumerate(trails)}, 0, RECIPE)
+    return Window({robot: trail.to_report() for robot, trail in enumerate(trails)}, 0)
 
 
 def merge(window):
-    return measurements.merge_ranges(window, measurements.list_ranges(window, RECIPE), RECIPE)
+    return measurements.merge_ranges(window, measurements.list_ranges(window), RECIPE)
 
 
 @pytest.mark.parametrize("stamp", [0.8, 1, 1.3])

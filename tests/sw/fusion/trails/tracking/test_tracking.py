@@ -9,12 +9,18 @@ import pytest
 
 from tests.sw.fusion.trails.random_missions import count_poses
 from tests.sw.fusion.trails.test_hostile import draw_report
-from tests.sw.fusion.trails.worlds import World, mark_wrong, read_pose, relate, subtract
-from tmesh import Drift, InvalidInput, fuse, open_device
-from tmesh.fusion import Value, collapse, encode_evidence
+from tests.sw.fusion.trails.worlds import (
+    World,
+    collapse_tick,
+    mark_wrong,
+    read_pose,
+    relate,
+    subtract,
+)
+from tmesh import Drift, InvalidInput, fuse
+from tmesh.fusion import Value
 from tmesh.fusion.trails.messages.checkpoint import SCALE, decode_checkpoint
 from tmesh.fusion.trails.messages.encoded_map import Chart, Fix
-from tmesh.fusion.trails.recipe import is_audit_due
 
 TICKS = range(25, 91, 5)
 
@@ -24,6 +30,7 @@ def assert_right(world, fused, truth, robots=None, metres=0.5):
     assert len(errors) == (robots or len(truth)), fused.reasons
     assert abs(errors[:, :3]).max() < metres
     assert not mark_wrong(errors, deviations).any()
+    assert (world.measure_margins(fused, truth) <= 1).all()
 
 
 @functools.cache
@@ -35,12 +42,6 @@ def record_formation():
         for now, trails, truth in world.replay(range(91))
     }
     return world, seen, {now: fused for now, fused, _ in world.track(TICKS)}
-
-
-def collapse_tick(reports, checkpoint, faults=1, **options):
-    encoded = {author: encode_evidence(report, author) for author, report in enumerate(reports)}
-    device = open_device("model", "ecpix5-trail")
-    return collapse(encoded, len(reports), faults, device, checkpoint=checkpoint, **options)
 
 
 def test_a_formation_keeps_the_poses_that_no_acquisition_gives():
@@ -186,25 +187,29 @@ def test_an_audit_replaces_a_mirrored_track():
     assert not audited.value.tracked
 
 
-@pytest.mark.parametrize(("factor", "is_kept"), [(1, True), (4, False)])
-def test_an_audit_that_agrees_replaces_only_a_much_vaguer_track(factor, is_kept):
-    world = World(robots=6, motion="wander")
-    _, trails, truth = next(world.replay([30]))
-    reports = [trail.to_report() for trail in trails]
-    checkpoint = decode_checkpoint(fuse(reports, 1).checkpoint)
-    nodes = checkpoint.nodes.copy()
-    nodes["steps"] *= factor  # the unit of each hypothesis' offset from the estimate
-    vague = dataclasses.replace(checkpoint, nodes=nodes).encode()
-    audited = collapse_tick(reports, vague, audit=True)
-    assert audited.value.tracked == is_kept
-    assert_right(world, audited, truth)
+def test_an_audit_that_agrees_keeps_the_track_and_its_frame():
+    _, seen, results = record_formation()
+    audited, plain = (
+        collapse_tick(seen[30][0], results[25].checkpoint, audit=audit) for audit in (True, None)
+    )
+    assert audited.operations["mac"] > 2 * plain.operations["mac"]
+    assert audited.verdict == plain.verdict
 
 
-def test_audits_come_until_the_trails_are_full_and_then_with_every_sixth_checkpoint():
+def test_a_track_that_holds_is_never_audited():
     _, _, results = record_formation()
-    due = [now for now, fused in results.items() if is_audit_due(fused.checkpoint)]
-    assert due == [25, 55, 85]
-    assert results[90].operations["mac"] > 5 * results[85].operations["mac"]
+    steps = [results[now].operations["mac"] for now in TICKS[1:]]
+    assert max(steps) < 1.5 * min(steps)
+
+
+def test_a_track_is_anchored_soon_after_the_receivers_start():
+    world, fused = World(sensors=("ranges", "heights", "gps"), motion="wander"), None
+    for now, trails, _ in world.replay(TICKS):
+        reports = [trail.to_report() for trail in trails]
+        if now < 50:
+            reports = [dataclasses.replace(own, positions=own.positions[:0]) for own in reports]
+        fused = fuse(reports, 1, previous=fused)
+    assert fused.value.anchored
 
 
 def test_a_robot_whose_radio_starts_to_lie_is_dropped_and_drags_nobody():

@@ -1,0 +1,175 @@
+"""No honest robot errs by more than its protection levels, whatever up to f others report."""
+
+import dataclasses
+
+import numpy as np
+import pytest
+
+from tests.sw.fusion.trails.worlds import World, collapse_tick, read_pose
+from tmesh import fuse
+from tmesh.fusion.trails.messages.checkpoint import decode_checkpoint
+
+HONEST, LIARS = 5, (5, 6)
+
+
+def track(world, ticks, falsify=None, faults=2):
+    """Yield each tick's step, result and honest truth. `falsify` changes each single report."""
+    fused = None
+    for now, trails, truth in world.replay(ticks):
+        reports = [trail and trail.to_report() for trail in trails]
+        if falsify:
+            reports = [own and falsify(own, author, now) for author, own in enumerate(reports)]
+        fused = fuse(reports, faults, previous=fused)
+        yield now, fused, truth[:HONEST]
+
+
+def misplace(world, shift):
+    """The liars fake the radio, as if each robot were off by `shift(robot, seconds)` (k, 3)."""
+
+    def falsify(report, author, _):
+        seconds, ranges = report.times // 1000, report.ranges.copy()
+        for row, other in zip(ranges, report.targets, strict=True):
+            if author in LIARS or other in LIARS:
+                ray = world.truth[seconds, other, :3] - world.truth[seconds, author, :3]
+                false = ray + shift(other, seconds) - shift(author, seconds)
+                row += (1000 * np.subtract(*np.linalg.norm([false, ray], axis=2))).astype(int)
+        return dataclasses.replace(report, ranges=np.where(report.ranges < 0, -1, abs(ranges)))
+
+    return falsify
+
+
+def assert_protected(world, fused, truth):
+    margins = world.measure_margins(fused, truth)
+    assert len(margins) == len(world.measure_errors(fused, truth)[0])
+    assert (margins <= 1).all()
+
+
+@pytest.mark.parametrize(
+    ("robots", "faults", "protected"), [(2, 0, 0), (4, 1, 1), (8, 2, 2), (10, 3, 3), (16, 5, 4)]
+)
+def test_honest_robots_get_levels_of_under_a_metre_from_the_first_map_on(robots, faults, protected):
+    world = World(robots=robots, spacing=5, motion="wander", steps=50)
+    for _, fused, truth in world.track(range(30, 51, 5), faults):
+        assert (len(fused.value.protection), fused.value.protected) == (robots, protected)
+        assert_protected(world, fused, truth)
+        assert np.median([level.horizontal for level in fused.value.protection.values()]) < 1
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_levels_grow_with_the_error_that_creeping_liars_cause(seed):
+    world, errors, levels = World(seed, 7, sensors=("ranges",), motion="level", steps=130), [], []
+
+    def lift(robot, seconds):
+        return np.outer((seconds - 40).clip(0), [0, 0, 0.03 * (robot < 2)])
+
+    for _, fused, truth in track(world, range(30, 131, 5), misplace(world, lift)):
+        assert_protected(world, fused, truth)
+        errors.append(abs(world.measure_errors(fused, truth)[0][:, 2]).max())
+        levels.append(max(level.vertical for level in fused.value.protection.values()))
+    assert max(errors) > 2 * max(errors[:3])
+    assert max(levels) > 1.5 * min(levels)
+
+
+class LineWorld(World):
+    """After the free flight, robots 1 to 4 fly in a line, and robot 0 flies 4 m beside it."""
+
+    def _fly(self, rng, side):
+        truth = super()._fly(rng, side)
+        places = np.array([(6, 4), (0, 0), (5, 0), (10, 0), (15, 0), (3, -9), (12, 10)])
+        shares = ((self.clock - self.free) / 10).clip(0, 1)[:, None, None]
+        truth[..., :2] += shares * (places + truth[:, 1:2, :2] - truth[..., :2])
+        return truth
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_a_newcomer_that_liars_put_on_the_wrong_side_of_a_line_gets_no_levels(seed):
+    world = LineWorld(
+        seed, 7, flat=True, sensors=("ranges",), mishap="late", span=(0, 50), steps=75
+    )
+    mirror = misplace(world, lambda robot, seconds: np.array([0, -8 * (robot == 0), 0]))
+    for _, fused, _ in track(world, range(25, 76, 5), mirror):
+        assert 0 not in fused.value.protection
+        assert fused.value.protection.keys() >= {1, 2, 3, 4}
+
+
+@pytest.mark.parametrize("speed", [0.03, 100])
+def test_a_lone_robot_is_protected_against_an_anchor_that_moves(speed):
+    world = World(robots=1, spacing=15, motion="wander", sensors=("anchors", "heights"), steps=110)
+
+    def move_anchor(report, *_):
+        metres, ranges = (speed * (report.times / 1000 - 40)).clip(0, 1), report.ranges.copy()
+        ranges[0] += (1000 * metres).astype(int)
+        return dataclasses.replace(report, ranges=ranges)
+
+    for _, fused, truth in track(world, range(30, 111, 5), move_anchor, faults=0):
+        assert fused.value.anchored
+        assert fused.value.protection
+        assert_protected(world, fused, truth)
+    silent = decode_checkpoint(fused.checkpoint).nodes["silent"][1:6]
+    assert (silent.sum(axis=1).tolist(), silent.sum(axis=0).max()) == (5 * [6], 1)
+
+
+@pytest.mark.parametrize("seed", range(2))
+def test_liars_that_mirror_their_odometry_do_not_replace_the_track_even_in_an_audit(seed):
+    world, checkpoint = World(seed, 7, flat=True, sensors=("ranges",), steps=100), b""
+    world.truth[:, LIARS] = dataclasses.replace(world, motion="wander").truth[:, LIARS]
+    world.odometry = world._integrate(np.random.default_rng(seed))
+    world.odometry[50:, LIARS, 1::2] = (2 * world.odometry[50] - world.odometry[50:])[
+        :, LIARS, 1::2
+    ]
+    for now, trails, truth in world.replay(range(25, 101, 5)):
+        fused = collapse_tick(trails, checkpoint, faults=2, audit=True)
+        assert fused.value.tracked == (now > 25)
+        assert_protected(world, fused, truth[:HONEST])
+        checkpoint = fused.checkpoint
+
+
+def test_a_proposer_that_omits_reports_and_shifts_the_liars_does_not_reset_the_track():
+    def lie(report, author, now):
+        if now % 24 > 4 or now < 40:
+            return report
+        shift = [5000, 5000 - 10_000 * (author % 2), 0] if author in LIARS else 0
+        return (
+            None if author in (0, 1) else dataclasses.replace(report, points=report.points + shift)
+        )
+
+    world = World(0, 7, flat=True, sensors=("ranges",), motion="wander", steps=112)
+    for now, fused, truth in track(world, range(28, 113, 4), lie):
+        assert now == 28 or not fused.value or fused.value.tracked
+        assert_protected(world, fused, truth)
+    assert fused.value.poses.keys() >= set(range(HONEST))
+
+
+def measure_steering(period):
+    """Return the worst error. From step 50 on, two receivers creep and only one is honest."""
+
+    def receive(report, author, _):
+        fixes = report.positions.copy()
+        seconds = report.times[fixes[:, 0]] // 1000
+        fixes[:, 1] += 150 * (seconds - 50).clip(0) * (author in LIARS)
+        is_kept = (seconds < 50) | (author in LIARS) | ((author == 0) & (seconds % period == 0))
+        return dataclasses.replace(report, positions=fixes[is_kept])
+
+    world = World(0, 7, flat=True, sensors=("ranges", "gps"), motion="wander", steps=150)
+    errors = []
+    for _, fused, truth in track(world, range(30, 151, 5), receive):
+        assert fused.value.anchored
+        for robot, true in enumerate(truth):
+            errors.append(np.hypot(*(read_pose(fused.value.poses[robot]) - true)[:2]))
+            assert errors[-1] < fused.value.protection[robot].horizontal
+    return max(errors)
+
+
+def test_a_slow_honest_receiver_lets_liars_steer_the_frame_no_further_than_none():
+    slow, none = measure_steering(20), measure_steering(1000)
+    assert slow < 1.2 * none < 15 / 4  # the liars creep by 15 m
+
+
+def test_another_number_of_faults_gives_the_bank_another_covering():
+    world, fused = World(robots=7, motion="wander", steps=60), None
+    for now, trails, truth in world.replay(range(30, 61, 5)):
+        fused = fuse(trails, faults := 1 + (now > 40), previous=fused)
+        silent = decode_checkpoint(fused.checkpoint).nodes["silent"][:7]
+        assert (fused.value.protected, *set(silent.sum(axis=0))) == (faults, faults)
+        assert fused.value.tracked == (now > 30)
+        assert_protected(world, fused, truth)
