@@ -7,6 +7,7 @@ from typing import Annotated
 import typer
 
 from tmesh.cli.options import JsonPath, check_outputs, write_json
+from tmesh.support.errors import InvalidInput
 from tmesh_lab.commands.fusion import print_tables
 
 #: The module of `tmesh_lab.experiments.trails` that measures each table.
@@ -34,13 +35,18 @@ def trail(
     ] = None,
     mrclam: Annotated[Path | None, typer.Option(help="The folder of run 6 of MRCLAM.")] = None,
     json_path: JsonPath = None,
+    picture: Annotated[
+        Path | None, typer.Option(help="Draw the errors of the table tracking against its levels.")
+    ] = None,
 ) -> None:
     """Measure the accuracy and speed of trails, beside an EKF, a smoother, GTSAM and C."""
     from tmesh.support import checks
     from tmesh_lab.experiments.trails.cases import Plan
 
     module = _TABLES[checks.choice("table", table, list(_TABLES))]
-    check_outputs(json_path)
+    check_outputs(json_path, picture)
+    if picture and table != "tracking":
+        raise InvalidInput("--picture: only the table tracking has one")
     measure_rows = pkgutil.resolve_name(f"tmesh_lab.experiments.trails.{module}:measure_{table}")
-    plan = Plan(range(first_seed, first_seed + seeds), only, data, mrclam)
+    plan = Plan(range(first_seed, first_seed + seeds), only, data, mrclam, picture)
     write_json(json_path, print_tables(measure_rows(plan)))

@@ -10,9 +10,13 @@ from tmesh.core.devices import TensorCore, open_device
 from tmesh.fusion import Sensor
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.kind import Testimony
+from tmesh.fusion.trails import pipeline
+from tmesh.fusion.trails.acquisition.starts import _lay_out
+from tmesh.fusion.trails.graph.window import _read_noise
+from tmesh.fusion.trails.integrity.one_sided import plan_silence
+from tmesh.fusion.trails.integrity.rivals import find_doubted
 from tmesh.fusion.trails.kind import TrailKind
-from tmesh.fusion.trails.pipeline import locate_trails
-from tmesh.fusion.trails.recipe import RECIPE, TrailRecipe
+from tmesh.fusion.trails.recipe import RECIPE
 from tmesh.simulation.geometry import compute_distances, turn_about_z
 from tmesh.simulation.swarm.flights import Flight
 from tmesh_lab.experiments.fusion import Row
@@ -30,7 +34,11 @@ from tmesh_lab.experiments.trails.cases import (
     format_figure,
     format_share,
 )
-from tmesh_lab.experiments.trails.tracking_ablations import TRACKING_ABLATIONS, ablate_tracking
+from tmesh_lab.experiments.trails.tracking_ablations import (
+    TRACKING_ABLATIONS,
+    ablate,
+    ablate_tracking,
+)
 
 
 def _change_search(**changes: Any) -> dict[str, Any]:
@@ -54,33 +62,53 @@ FLAT = "24 on a floor"
 #: A pose also counts as off if its heading errs by so many radians.
 OFF_RADIANS = 0.5
 
-#: Each ablation's changes to the fields of `RECIPE`, and the swarm or recording that it concerns.
+#: Each ablation's changes, as `ablate` takes them, and the swarm or recording that it concerns.
 ABLATIONS: dict[str, tuple[dict[str, Any], str]] = {
-    "both ends name each other": ({"confirmed_only": False}, "5 of 16 invented"),
     "both ends agree on a range": ({"max_disagreement": _NEVER}, "5 of 16 one-sided"),
     "a bound on an edge's length": ({"max_reach": 300}, "2 of 7 distant"),
-    "a floor under the stated noise": ({"bound_noise": False}, "2 of 7 boasting"),
-    "ignoring the sightings of f robots": ({"mute_hearsay": False}, "2 of 7 sighting"),
+    "a floor under the stated noise": (
+        {"graph.window._read_noise": lambda reports, _: _read_noise(reports, 0)},
+        "2 of 7 boasting",
+    ),
+    "ignoring the sightings of f robots": (
+        {"acquisition.search.plan_silence": lambda graph: plan_silence(graph) & False},
+        "2 of 7 sighting",
+    ),
     "momentum": (_change_phases(frictions=(_NEVER, _NEVER)), "16 honest"),
     "starting with least squares": ({"search": RECIPE.search[1:]}, "16, four neighbours"),
     "the test of convergence": ({"max_rounds": 1}, "7, 50 m apart"),
     "a floor under the damping": (_change_phases(min_damping=(0.001, 0.001)), "7, 50 m apart"),
-    "starting near a level embedding": ({"lay_out": False}, "7, 50 m apart"),
+    "starting near a level embedding": (
+        {"acquisition.starts._lay_out": lambda *given: 0 * _lay_out(*given)},
+        "7, 50 m apart",
+    ),
     "longer steps along z": ({"vertical_mass": _NEVER}, "7, 50 m apart"),
     "a tighter prior of the biases": ({"bias_prior": 1}, "Turku, seven robots"),
     "a free z while a flat swarm unfolds": (_change_search(flattening=(1, 1)), FLAT),
     "the edges' weight g": (_change_phases(link_widths=(3e4, 3e4)), "7 blocked"),
     "silencing": ({"blames": 99}, "5 of 16 shrink"),
-    "trying the mirror image": ({"mirror": False}, "7 level, one upside down"),
+    "trying the mirror image": (
+        {"solver.bodies.Bodies.mirror_poses": lambda _, poses: poses},
+        "7 level, one upside down",
+    ),
     "rivals that fit slightly worse": ({"margin": 0}, "16 level"),
     "doubling a rival's gains": ({"benefit": 1}, "16 level"),
     "the test of rivals": ({"rival_limits": _NEVER}, "16 level"),
-    "rivals that ignore f robots": ({"doubt_robots": False}, "7 level, one upside down"),
+    "rivals that ignore f robots": (
+        {"integrity.rivals.find_doubted": lambda *given: find_doubted(*given[:4], 0, given[5])},
+        "7 level, one upside down",
+    ),
     "six pieces for a trail": ({"pieces": 1}, "16 honest"),
     "the test of the newest measurements": ({"newest_keyframes": 0}, "7, one slips"),
-    WIDENING: ({"widening": 0}, "7, 50 m apart"),
-    "a robust alignment": ({"weigh_members": False}, "16, four neighbours"),
-    "the test of the spread": ({"max_spread": _NEVER}, "7, ranges of ±1 m"),
+    WIDENING: ({"widening": 1 / _NEVER}, "7, 50 m apart"),
+    "a robust alignment": (
+        {"integrity.spread._measure_strains": lambda points: 0 * points[0]},
+        "16, four neighbours",
+    ),
+    "the test of the spread": (
+        {"acquisition.acquire.get_limits": lambda *_: (_NEVER, _NEVER)},
+        "7, ranges of ±1 m",
+    ),
     "three inliers for two outliers": ({"majority": 0}, "16, four neighbours"),
     "discounting edges with few residuals": ({"full_rows": 1}, "5, three keyframes"),
     "at least ten residuals": ({"min_residuals": 0}, "2, eight keyframes"),
@@ -129,7 +157,6 @@ SWARMS = {
     "2 of 7 boasting": SwarmSetup(7, 2, {}, 2, BOASTING),
     "2 of 7 sighting": SwarmSetup(7, 2, {}, 2, SIGHTING),
     "5 of 16 shrink": SwarmSetup(16, 5, {}, 5, "shrink"),
-    "5 of 16 invented": SwarmSetup(16, 5, {}, 5, "invented"),
 }
 
 
@@ -147,10 +174,10 @@ def measure_ablations(plan: Plan) -> Iterator[Row]:
                 cases = (
                     SWARMS[part].draw_cases(plan.seeds) if part in SWARMS else recordings[part]()
                 )
-                whole[part] = CaseRuns(_run(case, RECIPE, device) for case in cases)
+                whole[part] = CaseRuns(_run(case, device) for case in cases)
             if part in whole:
-                recipe = dataclasses.replace(RECIPE, **changes)
-                without = CaseRuns(_run(run.case, recipe, device) for run in whole[part])
+                with ablate(changes):
+                    without = CaseRuns(_run(run.case, device) for run in whole[part])
                 summarise = _summarise_ratios if name in (JOINT, MISFIT, WIDENING) else _summarise
                 row: Row = {"without": f"{name}; {part}"}
                 for title, figure in summarise(whole[part]).items():
@@ -159,12 +186,12 @@ def measure_ablations(plan: Plan) -> Iterator[Row]:
     yield from ablate_tracking(filter(TRACKING_ABLATIONS.get, names), plan)
 
 
-def _run(case: Case, recipe: TrailRecipe, device: TensorCore) -> CaseRun:
+def _run(case: Case, device: TensorCore) -> CaseRun:
     reports = {author: trail.to_report() for author, trail in enumerate(case.trails)}
     if not case.truth[:, 2].any():
         reports = {author: dataclasses.replace(own, flat=True) for author, own in reports.items()}
     testimony = Testimony(reports, b"", 0, case.faults, traced=False)
-    chart, _ = locate_trails(testimony, CountingCore(device), recipe=recipe)
+    chart, _ = pipeline.locate_trails(testimony, CountingCore(device))
     return CaseRun.judge(case, chart.to_map(), chart.reasons)
 
 

@@ -8,7 +8,7 @@ from pathlib import Path
 from tmesh.cli.fuse_calibration import apply_settings, calibrate_log
 from tmesh_lab.experiments.fusion import Row
 from tmesh_lab.experiments.trails.cases import compute_median, format_figure, format_share
-from tmesh_lab.experiments.trails.missions import MissionScore, compute_excess
+from tmesh_lab.experiments.trails.missions import MissionScore, compute_excess, judge_levels
 from tmesh_lab.experiments.trails.recorded_missions import UWB_NOISE, to_mission
 from tmesh_lab.experiments.trails.recordings import read_uwb_robots
 
@@ -18,8 +18,10 @@ CALIBRATED = {f"{name}, calibrated": name for name in UWB_NOISE}
 
 def measure_calibrated(data: Path, names: Iterable[str]) -> Iterator[Row]:
     """Yield the rows `names`. The share within 3σ is the lowest of x, y, z and yaw."""
+    levels = []
     for name in names:
         own, reference = score_calibration(data, CALIBRATED[name])
+        levels.append(judge_levels(name, own))
         yield {
             "recording": name,
             "published, %": format_share(own.share),
@@ -29,6 +31,7 @@ def measure_calibrated(data: Path, names: Iterable[str]) -> Iterator[Row]:
             "relative error, m": format_figure(compute_median(own.relative_errors.flat)),
             "reference's, m": format_figure(compute_median(reference.relative_errors.flat)),
         }
+    yield from levels
 
 
 def score_calibration(data: Path, name: str) -> tuple[MissionScore, MissionScore]:

@@ -42,6 +42,7 @@ class Plan:
     only: str = ""  #: a regular expression that selects rows by their names
     data: Path | None = None  #: holds `turku-tracks`, `turku-ranges` and `uwb-robots`
     mrclam: Path | None = None  #: holds run 6 of MRCLAM
+    picture: Path | None = None  #: for the Stanford diagram of the table `tracking`
 
     def select(self, names: Iterable[str]) -> list[str]:
         """Return the `names` that the user wants. Raises `InvalidInput` if there is none."""

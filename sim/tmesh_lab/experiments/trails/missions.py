@@ -6,6 +6,7 @@ Arrays have a row for each tick and a column for each robot. NaN stands for no p
 import dataclasses
 import math
 from collections.abc import Callable, Iterable, Sequence
+from functools import partial
 from typing import Any
 
 import numpy as np
@@ -17,7 +18,17 @@ from tmesh.fusion.trails.kind import TrailKind
 from tmesh.fusion.trails.messages.encoded_map import Chart
 from tmesh.simulation.geometry import relate_poses
 from tmesh.simulation.swarm.scores import OFF_METRES
-from tmesh.simulation.swarm.tracks import measure_aligned, read_poses, subtract_poses
+from tmesh.simulation.swarm.tracks import (
+    measure_aligned,
+    read_levels,
+    read_poses,
+    split_errors,
+    subtract_poses,
+)
+from tmesh_lab.experiments.fusion import Row
+from tmesh_lab.experiments.trails.cases import compute_median, format_figure, format_share
+from tmesh_lab.experiments.trails.levels import mark_broken_pairs
+from tmesh_lab.experiments.trails.searching_liars import SearchingLiars
 
 
 @dataclasses.dataclass(frozen=True, eq=False)
@@ -32,16 +43,19 @@ class Mission:
     filtered: FloatArray | None = None  #: the EKF's poses
     anchored: bool = False  #: whether errors count as they are, without alignment
     flat: bool = False
+    open_liars: Callable[[], SearchingLiars] | None = None  #: who falsify the replayed evidence
 
     def run(self, *, tracking: bool = True) -> "MissionScore":
         """Fuse each tick as a user does. Without `tracking`, each tick acquires from nothing."""
-        charts, fused = [], None
+        charts, fused, liars = [], None, self.open_liars and self.open_liars()
         with open_device("model", TrailKind.config) as device:
             for evidence in self.replay():
                 if not any(evidence):  # without any radio, no tick takes place
                     charts.append(Chart())
                     continue
-                fused = fuse(evidence, self.faults, device, previous=fused if tracking else None)
+                previous = fused if tracking else None
+                tick = partial(fuse, faults=self.faults, device=device, previous=previous)
+                fused = liars.fuse_worst(evidence, previous, tick) if liars else tick(evidence)
                 charts.append(fused.verdict.answer)
         return self.score(charts)
 
@@ -70,6 +84,10 @@ class Mission:
         errors, relative = compare(poses)
         filtered = np.nan if self.filtered is None else self.filtered
         ekf_errors, ekf_relative = compare(np.where(np.isnan(poses), np.nan, filtered))
+        levels = np.array([read_levels(chart, robots) for chart in charts])
+        levels[np.isnan(errors[..., 0])] = np.nan
+        bounded = split_errors(errors)
+        broken = (bounded > levels).any(axis=2) | mark_broken_pairs(poses, self.truth, levels)
         axes = [0, 1, 3] if self.flat else [0, 1, 2, 3]
         first_full = np.argmax((published == wanted).all(axis=1) & wanted.any(axis=1))
         return MissionScore(
@@ -83,6 +101,9 @@ class Mission:
             np.linalg.norm(ekf_relative[..., :3], axis=-1),
             (abs(errors) / deviations.clip(1e-12))[..., axes],
             (abs(relative) / relative_deviations.clip(1e-12))[..., axes],
+            levels,
+            bounded,
+            broken,
         )
 
 
@@ -100,6 +121,9 @@ class MissionScore:
     ekf_relative_errors: FloatArray
     sigmas: FloatArray  #: the error along each axis, in its stated σ
     relative_sigmas: FloatArray
+    levels: FloatArray  #: horizontal, vertical and of the heading
+    bounded: FloatArray  #: the three errors that the levels bound
+    broken: BoolArray  #: whether one exceeds its level, in the frame or against another robot
 
     @classmethod
     def join(cls, scores: Iterable["MissionScore"]) -> "MissionScore":
@@ -126,3 +150,18 @@ def compute_excess(numbers: FloatArray, limit: float) -> float:
     """Return the share above `limit` of the `numbers` that are not NaN; NaN if there is none."""
     known = numbers[~np.isnan(numbers)]
     return float(np.mean(known > limit)) if known.size else math.nan
+
+
+def judge_levels(name: str, score: MissionScore) -> Row:
+    """Return the row of the protection levels, with their medians."""
+    count = int(np.isfinite(score.levels[..., 0]).sum())
+    horizontal, vertical, heading = (compute_median(axis.flat) for axis in score.levels.T)
+    return {
+        "levels": name,
+        "poses with levels": count,
+        "of those published, %": format_share(count / max(np.isfinite(score.errors).sum(), 1)),
+        "broken": int(score.broken.sum()),
+        "horizontal, m": format_figure(horizontal, 2),
+        "vertical, m": format_figure(vertical, 2),
+        "heading, °": format_figure(math.degrees(heading), 0),
+    }

@@ -209,7 +209,7 @@ def _fuse(case: Case, device: Device) -> bytes:
 def _search(case: Case, model: Device) -> FloatArray:
     """Return the newest positions (hypotheses, robots, 3) after the product's search."""
     reports = {robot: trail.to_report() for robot, trail in enumerate(case.trails)}
-    window = Window(reports, case.faults, RECIPE)
+    window = Window(reports, case.faults)
     graph = build_factor_graph(window, fix_anchors(window), RECIPE)
     rigid = Bodies(graph, np.ones_like(graph.votes), 1, RECIPE)
     relaxed = rigid.relax(scatter_nodes(graph, RECIPE), RECIPE.search, CountingCore(model))

@@ -37,7 +37,7 @@ from tmesh_lab.experiments.trails.workload import (
 
 SIZES = 16, 64, 256
 
-#: So many ticks span two checkpoints, before the first audit.
+#: So many ticks span two checkpoints.
 TICKS = 10
 
 #: The ticks before them. Robots that the first map missed join there, by a further acquisition.

@@ -1,4 +1,4 @@
-"""The tables of whole missions: accuracy beside an EKF, lies, events, and covariances."""
+"""The tables of whole missions: accuracy beside an EKF, lies, events, covariances and levels."""
 
 import math
 from collections import defaultdict
@@ -12,46 +12,56 @@ from tmesh.support.errors import InvalidInput
 from tmesh_lab.experiments.fusion import Row
 from tmesh_lab.experiments.trails.calibrated import CALIBRATED, measure_calibrated
 from tmesh_lab.experiments.trails.cases import Plan, compute_median, format_figure, format_share
-from tmesh_lab.experiments.trails.missions import MissionScore, compute_excess
+from tmesh_lab.experiments.trails.missions import MissionScore, compute_excess, judge_levels
 from tmesh_lab.experiments.trails.recorded_missions import list_recordings, to_mission
-from tmesh_lab.experiments.trails.simulated_missions import EVENTS, FILES, FOUR_LIES, LYING, SETUPS
+from tmesh_lab.experiments.trails.simulated_missions import (
+    EVENTS,
+    FILES,
+    FOUR_LIES,
+    LYING,
+    SETUPS,
+    THREATS,
+)
+from tmesh_lab.experiments.trails.stanford import draw_stanford
 
 
 def measure_tracking(plan: Plan) -> Iterator[Row]:
-    """Track each simulated mission, and then judge the covariances of those without liars."""
+    """Track each simulated mission, and then judge the covariances and the protection levels."""
     covariances, pools = list[Row](), defaultdict[str, list[MissionScore]](list)
+    judged = dict[str, MissionScore]()
     for name in plan.select(SETUPS):
         setup = SETUPS[name]
         seeds = setup.select_seeds(plan.seeds)
-        missions = [setup.draw(seed) for seed in seeds]
-        scores = [mission.run() for mission in missions]
-        yield summarise(name, seeds, scores)
-        if setup.lie in FOUR_LIES:
-            pools[pool := name.replace(setup.lie, "all four lies")].append(
-                MissionScore.join(scores)
-            )
+        scores = [setup.draw(seed, filtered=name not in THREATS).run() for seed in seeds]
+        judged[name] = score = MissionScore.join(scores)
+        if name not in THREATS:
+            yield summarise(name, seeds, scores)
+        if setup.lie in FOUR_LIES and name in LYING:
+            pools[pool := name.replace(setup.lie, "all four lies")].append(score)
             if len(pools[pool]) == len(FOUR_LIES):
                 yield _summarise_lie(pool, MissionScore.join(pools[pool]))
-        if name in FILES:
-            acquired = MissionScore.join(mission.run(tracking=False) for mission in missions)
-            yield _summarise_file(f"{name}, acquisition alone", acquired)
         if not setup.lie:
-            covariances.append(judge_covariances(name, MissionScore.join(scores)))
+            covariances.append(judge_covariances(name, score))
     yield from covariances
+    yield from (judge_levels(name, score) for name, score in judged.items())
+    if plan.picture:
+        covered = [score for name, score in judged.items() if SETUPS[name].is_covered]
+        draw_stanford(plan.picture, [(score.bounded, score.levels) for score in covered])
 
 
 def measure_recorded(plan: Plan) -> Iterator[Row]:
     """Track each public recording, beside acquisition alone at the same ticks."""
     if not (readers := list_recordings(plan)):
         raise InvalidInput("the table recorded needs the folder --data, or --mrclam, or both")
-    covariances = list[Row]()
+    covariances, levels = list[Row](), list[Row]()
     names = plan.select([*readers, *(CALIBRATED if plan.data else ())])
     for name in filter(readers.__contains__, names):
         mission = to_mission(readers[name]())
         yield summarise_recording(name, score := mission.run())
         yield summarise_recording(f"{name}, acquisition alone", mission.run(tracking=False))
         covariances.append(judge_covariances(name, score))
-    yield from covariances
+        levels.append(judge_levels(name, score))
+    yield from covariances + levels
     if plan.data:
         yield from measure_calibrated(plan.data, filter(CALIBRATED.__contains__, names))
 

@@ -1,4 +1,4 @@
-"""The rows of the table of speed for the growth of tracking, and for its audits.
+"""The rows of the table of speed for the growth of tracking, and for a long mission.
 
 The drones wander, and measure their heights. Each row times the flight of the first seed. Recording
 is each robot's own work, and does not count.
@@ -23,8 +23,8 @@ from tmesh_lab.experiments.fusion import Row
 from tmesh_lab.experiments.trails.cases import LARGE, format_figure, format_share
 from tmesh_lab.experiments.trails.stopwatch import time_call, time_commands
 
-#: So many ticks span three checkpoints before the first audit, or four audits.
-TICKS, AUDITED_TICKS = 15, 120
+#: So many ticks span three checkpoints, or two minutes.
+TICKS, MISSION_TICKS = 15, 120
 
 
 @dataclasses.dataclass(frozen=True)
@@ -42,7 +42,7 @@ def list_tracking_rows(seed: int) -> dict[str, Callable[[], Row]]:
     """Return the function that measures each row, by the row's name."""
     works: list[tuple[str, Callable[[int, int], Row], tuple[int, ...]]] = [
         ("beside 64", _measure_growth, (LARGE, 640)),
-        ("with audits", _measure_mean, (16, 64)),
+        ("two minutes", _measure_mean, (16, 64)),
     ]
     return {
         f"tracking {drones} drones, {name}": functools.partial(measure_row, drones, seed)
@@ -63,7 +63,7 @@ def _measure_growth(drones: int, seed: int) -> Row:
 
 
 def _measure_mean(drones: int, seed: int) -> Row:
-    own = _time_ticks(drones, seed, AUDITED_TICKS)
+    own = _time_ticks(drones, seed, MISSION_TICKS)
     return {
         "mean tick, ms": format_figure(1e3 * own.seconds.mean(), 1),
         "longest, ms": format_figure(1e3 * own.seconds.max(), 1),
