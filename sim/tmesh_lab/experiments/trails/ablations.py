@@ -95,7 +95,7 @@ ABLATIONS: dict[str, tuple[dict[str, Any], str]] = {
     "doubling a rival's gains": ({"benefit": 1}, "16 level"),
     "the test of rivals": ({"rival_limits": _NEVER}, "16 level"),
     "rivals that ignore f robots": (
-        {"integrity.rivals.find_doubted": lambda *given: find_doubted(*given[:4], 0, given[5])},
+        {"integrity.rivals.find_doubted": lambda *given: find_doubted(*(*given[:4], 0, given[5]))},
         "7 level, one upside down",
     ),
     "six pieces for a trail": ({"pieces": 1}, "16 honest"),

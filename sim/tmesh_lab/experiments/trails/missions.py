@@ -13,7 +13,7 @@ import numpy as np
 
 from tmesh.core.devices import open_device
 from tmesh.core.numeric import BoolArray, FloatArray
-from tmesh.fusion import fuse
+from tmesh.fusion import Fused, fuse
 from tmesh.fusion.trails.kind import TrailKind
 from tmesh.fusion.trails.messages.encoded_map import Chart
 from tmesh.simulation.geometry import relate_poses
@@ -53,7 +53,7 @@ class Mission:
                 if not any(evidence):  # without any radio, no tick takes place
                     charts.append(Chart())
                     continue
-                previous = fused if tracking else None
+                previous: Fused | None = fused if tracking else None
                 tick = partial(fuse, faults=self.faults, device=device, previous=previous)
                 fused = liars.fuse_worst(evidence, previous, tick) if liars else tick(evidence)
                 charts.append(fused.verdict.answer)

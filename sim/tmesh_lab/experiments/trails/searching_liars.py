@@ -70,7 +70,7 @@ class SearchingLiars:
         fuse: Callable[[Sequence[TrailReport | None]], Fused],
     ) -> Fused:
         """Return the result of the tick's most harmful lie. The first map gets true reports."""
-        reports = [trail and trail.to_report() for trail in trails]
+        reports = [trail.to_report() if trail else None for trail in trails]
         then, self._now = self._now, max(own.times.item(-1) for own in reports if own) // MILLI
         if not (previous and previous.checkpoint):
             return fuse(reports)

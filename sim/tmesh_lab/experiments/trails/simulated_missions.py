@@ -111,7 +111,7 @@ class MissionSetup:
         """Return a seed's mission. If it is `filtered` and has no event, it has the EKF's poses."""
         flight, liars = self.draw_flight(seed), self._list_liars()
         ticks = range(FIRST_KEYFRAME, len(flight.times), self.every)
-        heard = np.isfinite(flight.ranges).any(axis=1) | self.anchors
+        heard = np.asarray(np.isfinite(flight.ranges).any(axis=1) | self.anchors)
         counts = heard & np.isfinite(flight.odometry[..., 0])
         counts[liars] = False
         searching = partial(

@@ -21,7 +21,6 @@ _PULLED, _ECHOED = "2 of 7, formation, fast-shrink", "2 of 7, formation, echoing
 
 #: Each ablation's changes, as `ablate` takes them, and the mission or recording that it concerns.
 TRACKING_ABLATIONS: dict[str, tuple[dict[str, Any], str]] = {
-    "tracking: priors with 80 % of the variance": ({"prior_share": 1}, _PULLED),
     "tracking: smoothed losses": ({"loss_memory": 1e-9}, _PULLED),
     "tracking: a weaker pull of outliers": (
         {"tracking.update._weigh_edges": np.ones_like},

@@ -200,7 +200,7 @@ class WindowGraph:
 def _read_measurements(trails: Window) -> tuple[list[tuple[NoiseSource, Residuals]], FloatArray]:
     """Return the residuals of each source, and the point from which the positions count."""
     trusting = dataclasses.replace(RECIPE, max_disagreement=math.inf)
-    measured = [(NoiseSource.RANGE, merge_ranges(trails, list_ranges(trails, RECIPE), trusting))]
+    measured = [(NoiseSource.RANGE, merge_ranges(trails, list_ranges(trails), trusting))]
     for axis, residuals in enumerate(read_sightings(trails)):
         measured.append((NoiseSource.ACROSS if axis else NoiseSource.ALONG, residuals))
     fixes, origin, _ = read_fixes(trails, level=0)

@@ -35,8 +35,7 @@ def build_largest_chart():
     nodes = np.zeros(len(keys) + 2, NODE)
     nodes["bank"] = np.random.default_rng(0).normal(size=nodes["bank"].shape)
     edges = np.zeros(ROBOTS * (MAX_TARGETS * RECIPE.max_edge_age + 2), EDGE)
-    tables = [*keys, FLOOR, FRAME], nodes, edges, 93 * (1,)
-    checkpoint = Checkpoint(9, 1000, False, False, True, *tables)
+    checkpoint = Checkpoint(9, 1000, False, False, True, [*keys, FLOOR, FRAME], nodes, edges)
     places, fixes = dict.fromkeys(keys, ((1, 2, 3), ROBOTS - 1)), dict.fromkeys(range(ROBOTS), fix)
     return Chart(places, fixes, checkpoint=checkpoint.encode())
 

@@ -1,7 +1,7 @@
 """Chooses the nodes that each subfilter silences, so that some subfilter silences all liars.
 
 The sets form a *covering design*. Each robot has a point of a finite geometry, and each subfilter
-a *block* of its points. Any g points lie in one block (Gordon, Kuperberg and Patashnik 1995).
+a *block* of its points. Any g points lie in one block.
 """
 
 import functools

@@ -11,7 +11,7 @@ from typing import NamedTuple
 import numpy as np
 
 from tmesh.core.isa.relax import BIAS, HEADING, Table
-from tmesh.core.numeric import BoolArray, FloatArray
+from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.fusion.trails.graph.poses import RADIAN, XYZ, subtract_states, to_angles
 from tmesh.fusion.trails.integrity.estimate import SwarmEstimate
@@ -22,20 +22,13 @@ from tmesh.fusion.trails.messages.checkpoint import RESIDUAL_STEPS
 _LEVEL_OF = np.array([0, 0, 1, 2])
 
 
-class Separation(NamedTuple):
-    """The terms of the horizontal, vertical and heading levels, mostly (nodes, 3, subfilters)."""
-
-    squares: FloatArray  #: of the distance between the estimate and each subfilter
-    noise: FloatArray  #: the mean square of each subfilter's error, if it is clean
-    peaks: FloatArray  #: (3, subfilters): how far each twin has lately moved the swarm as a whole
-
-
 class Verdicts(NamedTuple):
     """The outcome of the check. Each array is (nodes, subfilters)."""
 
     active: BoolArray  #: whether the node moves others in that subfilter
     counting: BoolArray  #: whether the subfilter counts for the node's levels
     vouching: BoolArray  #: whether it counts, and fits most of the node's own edges closely
+    degrees: IntArray  #: how many active nodes have just measured its x and y
 
     @property
     def holds(self) -> bool:
@@ -43,21 +36,24 @@ class Verdicts(NamedTuple):
         return bool((self.counting & self.active).any())
 
 
-def check_subfilters(edges: Table, active: BoolArray, params: IntegrityParams) -> Verdicts:
+def check_subfilters(
+    edges: Table, active: BoolArray, floor: int, params: IntegrityParams
+) -> Verdicts:
     """The *sheaf check*: judge each subfilter by the `edges` among its `active` nodes and one more.
 
     One edge that is too short refutes it, since no obstacle explains that. So do many long ones.
     """
     ends, residuals = edges["ends"].T.astype(np.int64), edges["residuals"] / RESIDUAL_STEPS
-    cells = ends[..., None] * active.shape[1] + np.arange(active.shape[1])
-    marks = np.ones_like(residuals, np.bool_), np.abs(residuals) > 1
-    marks += residuals < -params.max_residual, residuals > params.max_residual
+    cells, limit = ends[..., None] * active.shape[1] + range(active.shape[1]), params.max_residual
+    every, is_fresh = np.isfinite(residuals), (edges["age"] <= 1) & (ends[1] != floor)
+    marks = every, residuals < -limit, residuals > limit, np.abs(residuals) > 1, is_fresh[:, None]
     # For each mark: each node's such edges to active nodes, and then those of the whole subfilter
-    own = [np.bincount(cells.ravel(), (x & active[ends[::-1]]).ravel(), active.size) for x in marks]
-    own = np.reshape(own, (len(marks), *active.shape))
-    total, _, short, long = (own * active).sum(axis=1, keepdims=True) / 2 + own * ~active
+    judged = active[ends[::-1]]
+    sums = [np.bincount(cells.ravel(), (mark & judged).ravel(), active.size) for mark in marks]
+    own = np.reshape(sums, (len(marks), *active.shape))
+    total, short, long = (own[:3] * active).sum(axis=1, keepdims=True) / 2 + own[:3] * ~active
     counting = (short == 0) & (long <= params.max_long * total)
-    return Verdicts(active, counting, counting & (2 * own[1] <= own[0]))
+    return Verdicts(active, counting, counting & (2 * own[3] <= own[0]), own[4].astype(np.int64))
 
 
 def align_states(
@@ -65,7 +61,8 @@ def align_states(
 ) -> FloatArray:
     """Rotate about z and shift each hypothesis of `states` to fit `onto` with these `weights`."""
     source, target = (each[:, XYZ].transpose(1, 2, 0) for each in (states, onto))
-    shares = (weights.T + 1e-12) / sum_all(weights.T + 1e-12)[:, None]
+    shares = weights.T.astype(np.float64) + 1e-12
+    shares /= sum_all(shares)[:, None]
     own, centre = (sum_all(side * shares)[..., None] for side in (source, target))
     (x, y, z), (u, v, _) = source - own, target - centre
     cos, sin = sum_all(np.array([x * u + y * v, x * v - y * u]) * shares)[..., None]
@@ -77,40 +74,57 @@ def align_states(
     return aligned
 
 
-def measure_separation(
-    estimate: FloatArray,
+def measure_noise(
+    subfilters: FloatArray, twins: FloatArray, active: BoolArray, degrees: IntArray
+) -> FloatArray:
+    """Return the mean square (nodes, 3, h) of each subfilter's error, if that one is clean.
+
+    It is a node's spread over all twins. But liars can make all subfilters seem precise that trust
+    them. So it grows as far as a subfilter's own twin strays at its `active` (nodes, h) robots, or
+    as the node's `degrees` there fall short of those in the others.
+    """
+    strays, shares = square_distances(twins, subfilters), _share_evenly(active)
+    variances = sum_all(strays)[..., None] / strays.shape[2] + 1e-12
+    factors = sum_all((strays / variances * shares).transpose(1, 2, 0))
+    sparsity = 1 / (degrees[:, None] + 2)
+    sparsity *= strays.shape[2] / sum_all(sparsity)[..., None]
+    return np.asarray(variances * np.maximum(np.maximum(factors[[0, 1, 0]], sparsity), 1))
+
+
+def raise_peaks(
+    peaks: FloatArray,
     subfilters: FloatArray,
     twins: FloatArray,
     active: BoolArray,
-    peaks: FloatArray,
-) -> Separation:
-    """Compare poses that lie in one frame.
+    loose: BoolArray,
+) -> FloatArray:
+    """Raise `peaks` (nodes, 3, h) to the offsets of the twins, for errors that no others sample.
 
-    A node's noise is its spread over all twins. But liars can make all subfilters seem precise
-    that trust them. So a subfilter's noise grows by as much as its own twin strays at its `active`
-    (nodes, h) robots. An error that all these share gives only one sample, so its peak counts.
+    Such are the errors of the `loose` nodes (nodes, h), and the error that all `active` robots
+    share, which is the last node's. One sample may be small by chance, but its peak is not.
     """
-    strays, shares = square_distances(twins, subfilters), active / np.maximum(active.sum(axis=0), 1)
-    variances = sum_all(strays)[..., None] / strays.shape[2] + 1e-12
-    factors = np.maximum(sum_all((strays / variances * shares[:, None]).transpose(1, 2, 0)), 1)
-    shared = sum_all((subtract_states(twins, subfilters) * shares[:, None]).transpose(1, 2, 0))
-    peaks = np.maximum(np.sqrt(square_distances(shared[None], 0 * shared[None])[0]), peaks)
-    noise = np.maximum(variances * factors[[0, 1, 0]], np.square(peaks))
-    return Separation(square_distances(estimate, subfilters), noise, peaks)
+    errors = subtract_states(twins, subfilters)
+    errors[-1] = sum_all((errors * _share_evenly(active)).transpose(1, 2, 0))
+    peaks = np.maximum(np.sqrt(square_distances(errors, 0 * errors)), peaks)
+    peaks[:-1] *= loose[:-1, None]
+    return np.asarray(peaks)
 
 
 def protect_poses(
     estimate: SwarmEstimate,
-    separation: Separation,
+    squares: FloatArray,
+    noise: FloatArray,
     counting: BoolArray,
-    misfit: float,
     params: IntegrityParams,
 ) -> SwarmEstimate:
-    """Add the levels, and widen the covariances where a subfilter lies beyond its noise."""
+    """Add the levels, and widen the covariances where a subfilter lies beyond its noise.
+
+    `squares` (nodes, 3, h) has each subfilter's squared distances from the estimate.
+    """
     variances = estimate.covariances.diagonal(axis1=1, axis2=2)
     least = sum_variances(estimate.covariances)
-    noise = np.maximum(separation.noise * max(misfit, 1), least[..., None])
-    squares, multiples = separation.squares * counting[:, None], np.array(params.level_sigmas)
+    noise = np.maximum(noise, least[..., None])
+    squares, multiples = squares * counting[:, None], np.array(params.level_sigmas)
     bounds = np.sqrt(squares) + multiples[:, None] * np.sqrt(noise)
     levels = np.where(counting[:, None], bounds, np.nan)
 
@@ -131,3 +145,8 @@ def square_distances(a: FloatArray, b: FloatArray) -> FloatArray:
     """Return the squared horizontal, vertical and heading differences (nodes, 3, h) of poses."""
     x, y, z, yaw = np.square(subtract_states(a[:, :BIAS], b[:, :BIAS])).swapaxes(0, 1)
     return np.stack([x + y, z, yaw / (RADIAN * RADIAN)], axis=1)
+
+
+def _share_evenly(marked: BoolArray) -> FloatArray:
+    """Return the weights (nodes, 1, h) of a mean over the `marked` nodes."""
+    return np.asarray(marked / np.maximum(marked.sum(axis=0), 1))[:, None]

@@ -54,6 +54,8 @@ NODE = np.dtype(
         # Each subfilter less the estimate, and each twin less its subfilter. As floats, these keep
         # their precision even if liars drag other subfilters far away.
         ("bank", "<f2", (2, STATE_SIZE, SUBFILTERS)),
+        # How far each twin has lately strayed, for each level. The frame's are the whole swarm's.
+        ("peaks", "<f2", (3, SUBFILTERS)),
     ]
 )
 EDGE = np.dtype(
@@ -67,7 +69,7 @@ EDGE = np.dtype(
 )
 
 #: The records of nodes and edges by the checkpoint's version. Version 0 has no bank.
-_RECORDS = (np.dtype(NODE.descr[:-2]), np.dtype(EDGE.descr[:-1])), (NODE, EDGE)
+_RECORDS = (np.dtype(NODE.descr[:-3]), np.dtype(EDGE.descr[:-1])), (NODE, EDGE)
 
 _HEAD = struct.Struct("<IH")
 
@@ -84,13 +86,11 @@ class Checkpoint:
     keys: list[Key]  #: the agents in ascending order, the landmarks likewise, `FLOOR` and `FRAME`
     nodes: Table  #: of `NODE`, for each key
     edges: Table  #: of `EDGE`
-    #: For each level and subfilter, how far its twin has lately moved the swarm as a whole.
-    peaks: tuple[int, ...] = ()
 
     @property
     def has_bank(self) -> bool:
         """Whether the records have the bank's fields, which those of version 0 lack."""
-        return bool(self.peaks)
+        return bool(self.nodes.dtype == NODE)
 
     def encode(self) -> bytes:
         """Return the bytes that a value carries."""
@@ -104,7 +104,6 @@ class Checkpoint:
                 *map(encode_label, names),
                 self.nodes.tobytes(),
                 self.edges.tobytes(),
-                np.array(self.peaks, "<u4").tobytes(),
             ]
         )
 
@@ -125,13 +124,11 @@ def decode_checkpoint(encoded: bytes) -> Checkpoint:
     keys: list[Key] = [*agents, *names, FLOOR, FRAME]
     nodes = np.frombuffer(reader.read_bytes("the nodes", len(keys) * node.itemsize), node)
     edges = np.frombuffer(reader.read_bytes("the edges", sizes[2] * edge.itemsize), edge)
-    peaks = np.frombuffer(reader.read_bytes("the table of peaks", 12 * SUBFILTERS * version), "<u4")
     reader.check_end()
     if nodes["status"].max() > Track.POSE or nodes["reason"].max() >= len(Reason):
         raise InvalidInput("a node of a checkpoint has an unknown status or reason")
     if edges["ends"].max(initial=0) >= len(keys):
         raise InvalidInput("an edge of a checkpoint leads to no node")
-    if version and not np.isfinite(nodes["bank"]).all():
+    if version and not all(np.isfinite(nodes[name]).all() for name in ("bank", "peaks")):
         raise InvalidInput("a subfilter of a checkpoint is not finite")
-    flags = bool(flat), anchored, backed
-    return Checkpoint(count, misfit, *flags, keys, nodes, edges, tuple(peaks.tolist()))
+    return Checkpoint(count, misfit, bool(flat), anchored, backed, keys, nodes, edges)

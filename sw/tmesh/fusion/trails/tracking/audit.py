@@ -47,26 +47,23 @@ def audit_track(
 ) -> tuple[SwarmEstimate, Ensemble] | None:
     """Return the estimate and the state that follow from the map `acquired`, if it is better.
 
-    A map that differs from all subfilters must fit better than each. One that agrees with any must
-    be better anchored, or have twice as many poses.
+    A map that agrees with any subfilter must be better anchored, or have twice as many poses. In
+    any case, no subfilter that differs from it may fit as well.
     """
     new, is_robot = acquired.grants.has_pose, ensemble.window.is_robot
     disputed = track.fit.disputed | (ensemble.status == Track.UNCONFIRMED)
     held = disputed & mark_vouched(ensemble).any(axis=1)  # liars may have withheld these poses
     old, tracked = track.grants.has_pose | (held & is_robot), track.fit.group | held
-    wins = np.count_nonzero(new) >= 2 * np.count_nonzero(old)
+    wins = bool(np.count_nonzero(new) >= 2 * np.count_nonzero(old))
     members = acquired.grants.has_position & tracked
     if 2 * np.count_nonzero(new & tracked) > np.count_nonzero(old) and members.sum() > 1:
         subfilters = round_poses(ensemble.states[: len(new), :, BANK])
         distances = _measure_distances(subfilters, ensemble, acquired, members)
-        if distances.min() > 1:
+        if wins or not (distances <= 1).any() or _is_better_anchored(acquired, track):
             wins = not _has_rival(ensemble, acquired, members, core)
-        elif _is_better_anchored(acquired, track):
-            wins = True
-        elif not wins and is_weak(ensemble, track) and (held & new).any():
-            restarted = _restart_estimate(
-                ensemble, acquired, held & new, 1 + int(distances.argmin())
-            )
+        elif is_weak(ensemble, track) and (held & new).any():
+            nearest = 1 + int(np.nanargmin(distances))
+            restarted = _restart_estimate(ensemble, acquired, held & new, nearest)
             return assess(restarted, track.graph, core)[::-1]
     return start_track(acquired, ensemble, core, ensemble.params) if wins else None
 
@@ -93,14 +90,19 @@ def _count_absent(ensemble: Ensemble) -> int:
 def _measure_distances(
     subfilters: FloatArray, ensemble: Ensemble, acquired: SwarmEstimate, members: BoolArray
 ) -> FloatArray:
-    """Return how far each subfilter's active robots lie from `acquired`. Noise explains up to 1."""
+    """Return how far each subfilter's active robots lie from `acquired`. Noise explains up to 1.
+
+    A subfilter that has no active robot with a pose gets NaN.
+    """
     states, poses = ensemble.states[: len(members)], acquired.poses[..., :1]
     noise = average(square_distances(states[..., TWINS], states[..., BANK]))
     limits = np.square(ensemble.params.audit_sigmas) * (noise + sum_variances(acquired.covariances))
     active = members[:, None] & ~mark_silent(ensemble)
     squares = square_distances(align_states(subfilters, poses, active), poses)
     ratios = (squares / (limits[..., None] + 1e-9)).max(axis=1)
-    return np.asarray((ratios * active)[acquired.grants.has_pose].max(axis=0)[1:])
+    return np.asarray(
+        np.fmax.reduce(np.where(active, ratios, np.nan)[acquired.grants.has_pose])[1:]
+    )
 
 
 def _has_rival(
@@ -112,7 +114,7 @@ def _has_rival(
     slides to the new map is no rival.
     """
     graph, params, silent = acquired.graph, ensemble.params, mark_silent(ensemble)
-    if not (edges := members[graph.ends].all(axis=1)).any():
+    if not (edges := np.logical_and(*members[graph.ends.T])).any():
         return True
     poses = round_poses(ensemble.states[: len(members), :, BANK])
     poses[..., 0] = acquired.poses[..., 0]

@@ -13,13 +13,19 @@ from tmesh.fusion.trails.graph.ranks import find_median
 from tmesh.fusion.trails.graph.residuals import evaluate_residuals
 from tmesh.fusion.trails.graph.window import NEVER
 from tmesh.fusion.trails.integrity.estimate import SwarmEstimate
-from tmesh.fusion.trails.integrity.protection import align_states, measure_separation, protect_poses
+from tmesh.fusion.trails.integrity.protection import (
+    align_states,
+    measure_noise,
+    protect_poses,
+    raise_peaks,
+    square_distances,
+)
 from tmesh.fusion.trails.integrity.rivals import list_two_sided
 from tmesh.fusion.trails.messages.checkpoint import SCALE, Track
 from tmesh.fusion.trails.solver.bodies import Bodies
 from tmesh.fusion.trails.tracking.correction import Block, correct_layer
 from tmesh.fusion.trails.tracking.ensemble import START, Ensemble
-from tmesh.fusion.trails.tracking.layers import BANK, SUBFILTERS, TWINS
+from tmesh.fusion.trails.tracking.layers import BANK, SUBFILTERS, TWINS, round_halves
 from tmesh.fusion.trails.tracking.silence import (
     check_bank,
     mark_silent,
@@ -46,7 +52,7 @@ def start_nodes(
         old = ensemble.states[: len(solved), :SCALE, among]
         np.copyto(states[..., among], old, where=vouched[:, None])
     usable = (started.status > Track.LOST) & (graph.known.since < NEVER)
-    edges = usable[graph.ends].all(axis=1) & solved[graph.ends].any(axis=1)
+    edges = np.logical_and(*usable[graph.ends.T]) & np.logical_or(*solved[graph.ends.T])
     newcomers = solved & ~vouched.any(axis=1)
     silence_newcomers(started, newcomers, graph.ends[edges])
     if not edges.any():
@@ -92,22 +98,25 @@ def correct_bank(prior: Ensemble, block: Block, core: CountingCore) -> tuple[Ens
 def protect_estimate(ensemble: Ensemble, estimate: SwarmEstimate) -> tuple[Ensemble, SwarmEstimate]:
     """Align the bank with the estimate, and give levels to each robot that a subfilter covers."""
     aligned, window = ensemble.copy(), ensemble.window
-    active, counting, vouching = check_bank(ensemble)
+    active, counting, vouching, degrees = check_bank(ensemble)
     states, members = aligned.states[:, :SCALE], np.zeros((len(active), 1), np.bool_)
     own, bank, twins = states[..., :1], states[..., BANK][..., 1:], states[..., TWINS][..., 1:]
     members[: window.nodes, 0] = estimate.grants.has_position
     if not ensemble.anchors.any():
         bank[:] = align_states(bank, own, members * np.where(active, 1, vouching / 10))
         twins[:] = align_states(twins, bank, members * active)
-    poses = [each[: window.nodes] for each in (own, bank, twins)]
+    own, bank, twins = (each[: window.nodes] for each in (own, bank, twins))
     if ensemble.anchored:  # the levels then include the error of the anchoring
-        poses = [move_into(each, each[window.frame]) for each in poses]
-    active, counting = active[: window.nodes], counting[: window.nodes]
-    sampled = active & estimate.grants.has_pose[:, None]
-    separation = measure_separation(*poses, active=sampled, peaks=ensemble.peaks)
-    aligned.peaks = separation.peaks
+        own, bank, twins = (move_into(each, each[window.frame]) for each in (own, bank, twins))
+    active, counting, degrees = (each[: window.nodes] for each in (active, counting, degrees))
+    sampled, loose = active & estimate.grants.has_pose[:, None], (degrees < 2) & (window.faults > 0)
+    peaks = raise_peaks(ensemble.present["peaks"].astype(np.float64), bank, twins, sampled, loose)
+    aligned.present["peaks"] = round_halves(peaks)
+    noise = measure_noise(bank, twins, sampled, degrees)
+    noise = np.maximum(noise, np.square(np.maximum(peaks, peaks[window.frame])))
     counting &= active.any(axis=1, keepdims=True)
-    return aligned, protect_poses(estimate, separation, counting, ensemble.misfit, ensemble.params)
+    squares, noise = square_distances(own, bank), noise * max(ensemble.misfit, 1)
+    return aligned, protect_poses(estimate, squares, noise, counting, ensemble.params)
 
 
 def _average_residuals(block: Block, subfilters: FloatArray) -> FloatArray:
@@ -117,4 +126,5 @@ def _average_residuals(block: Block, subfilters: FloatArray) -> FloatArray:
     errors = np.where(residuals.planar[:, None], np.abs(errors), -errors)
     shares = errors.clip(-_MAX_SIGMAS, _MAX_SIGMAS) / block.counts[block.edges, None]
     cells = block.edges[:, None] * shape[1] + np.arange(shape[1])
-    return np.bincount(cells.ravel(), shares.ravel(), shape[0] * shape[1]).reshape(shape)
+    sums = np.bincount(cells.ravel(), shares.ravel(), shape[0] * shape[1])
+    return np.asarray(sums.reshape(shape), np.float64)

@@ -98,7 +98,7 @@ def correct_layer(
     typical = max(float(find_median(variances)), graph.sigma * graph.sigma)
     is_vague = (variances > np.square(params.max_vagueness) * typical) & window.is_robot[nodes]
     mute = np.zeros((len(framework.bodies), HYPOTHESES), np.bool_)
-    mute[free] = silenced[nodes] | is_vague[:, None]
+    mute[free] = silenced[nodes] | (is_vague & (layer == FILTER))[:, None]  # liars can blur twins
 
     phase = _widen_losses(phase, np.add(*variances[ends]) / residuals.variances, params)
     losses = []

@@ -4,7 +4,7 @@ import copy
 
 import numpy as np
 
-from tmesh.core.isa.relax import BIAS, HEADING, HYPOTHESES, Table, Z
+from tmesh.core.isa.relax import BIAS, HEADING, Table, Z
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.maps.sightings import Key
 from tmesh.fusion.trails.graph.factor_graph import FactorGraph
@@ -34,10 +34,16 @@ from tmesh.fusion.trails.messages.checkpoint import (
 )
 from tmesh.fusion.trails.messages.encoded_map import REASONS
 from tmesh.fusion.trails.messages.report import MILLI
-from tmesh.fusion.trails.tracking.layers import ENSEMBLE, pack_states, seed_bank, unpack_states
+from tmesh.fusion.trails.tracking.layers import (
+    ENSEMBLE,
+    pack_states,
+    round_halves,
+    seed_bank,
+    unpack_states,
+)
 from tmesh.fusion.trails.tracking.parameters import TrackingParams
 
-#: A count and a peak have 32 bits. No sum of points overflows.
+#: A count has 32 bits, and no sum of points overflows.
 _MAX_COUNT, _MAX_POINT = (1 << 32) - 1, 1 << 40
 
 #: `Ensemble.draw_signs` gives independent draws for these purposes.
@@ -63,7 +69,6 @@ class Ensemble:
         self.edges: Table = np.zeros(0, EDGE)  #: in the order of `pair_nodes`
         self.anchors = np.zeros(window.nodes, np.bool_)
         self.count, self.misfit, self.anchored, self.backed = 0, 1.0, False, False
-        self.peaks = np.zeros((3, HYPOTHESES - 1))  #: as in `Checkpoint`, in metres and radians
         if checkpoint:
             self._load(checkpoint)
         self.states = unpack_states(self.nodes)  #: in metres and steps of `FULL_TURN`
@@ -216,6 +221,7 @@ class Ensemble:
         robots["odometer"], robots["age"] = window.odometers, 0
         nodes["age"][window.nodes :] = np.minimum(nodes["age"][window.nodes :], 254) + 1
         nodes["status"][nodes["age"] > self.params.max_absence] = Track.LOST
+        nodes["peaks"] = round_halves(nodes["peaks"].astype(np.float64) * self.params.peak_decay)
         pack_states(self.states * (nodes["status"] > Track.LOST)[:, None, None], nodes)
 
         agents = [*range(window.robots), *range(window.nodes, len(nodes))]
@@ -226,9 +232,7 @@ class Ensemble:
         edges["age"] += 1
         edges = _renumber_edges(edges[edges["age"] <= self.params.max_edge_age], index)
         flags, keys = (window.flat, self.anchored, self.backed), [self.keys[node] for node in order]
-        peaks = np.rint(self.peaks.ravel() * MILLI).clip(0, _MAX_COUNT).astype(np.int64)
-        tables = nodes[order], edges, tuple(peaks.tolist())
-        return Checkpoint(self.count, round(self.misfit * MILLI), *flags, keys, *tables)
+        return Checkpoint(self.count, round(self.misfit * MILLI), *flags, keys, nodes[order], edges)
 
     def _load(self, checkpoint: Checkpoint) -> None:
         """Take the records of `checkpoint`. A landmark that no report names is forgotten."""
@@ -242,7 +246,6 @@ class Ensemble:
         self.nodes["point"] = self.nodes["point"].clip(-_MAX_POINT, _MAX_POINT)
         self.count, self.misfit = min(checkpoint.count + 1, _MAX_COUNT), checkpoint.misfit / MILLI
         self.anchored, self.backed = checkpoint.anchored, checkpoint.backed
-        self.peaks.flat = np.divide(checkpoint.peaks or 0, MILLI) * self.params.peak_decay
 
 
 def find_newest(graph: FactorGraph) -> IntArray:

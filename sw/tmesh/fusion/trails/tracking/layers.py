@@ -49,12 +49,16 @@ def unpack_states(nodes: Table) -> FloatArray:
     return np.asarray(estimate + np.dstack([zeros, samples, zeros, bank, zeros, bank + twins]))
 
 
+def round_halves(numbers: FloatArray) -> Table:
+    """Round to float16 by way of float32, which gives the same bits on all machines."""
+    halves = numbers.clip(-_MAX_HALF, _MAX_HALF).astype(np.float32).astype(np.float16)
+    return np.asarray(halves + 0)  # this removes the sign of a zero
+
+
 def pack_states(states: FloatArray, nodes: Table) -> None:
     """Round `states` into the records `nodes`."""
     parts = subtract_states(states[..., BANK], states[..., :1]), SUBFILTERS.sample_errors(states)
-    # Rounding twice has the same result on all machines. Adding zero removes the sign of a zero.
-    floats = np.stack(parts, axis=1)[..., 1:].clip(-_MAX_HALF, _MAX_HALF).astype(np.float32)
-    nodes["bank"] = floats.astype(np.float16) + 0
+    nodes["bank"] = round_halves(np.stack(parts, axis=1)[..., 1:])
     states = states[..., ENSEMBLE] * _RESOLUTION
     offsets = FILTER.sample_errors(states)[..., 1:]
     steps = np.ceil(np.abs(offsets).max(axis=2) / _MAX_OFFSET).clip(1, _MAX_STEP)

@@ -9,7 +9,7 @@ from tmesh.fusion.trails.solver.parameters import Phase
 _CORRECT = Phase(1, (10.5, 10.5), (9, 3), (30, 30))
 
 #: The bank has no outlier test, so its narrower losses must keep NLOS edges from bending it.
-_BANK = Phase(0.8, (10.5, 10.5), (15, 3), (30, 8))
+_BANK = Phase(0.8, (10.5, 10.5), (15, 3), (15, 4))
 
 
 @dataclasses.dataclass(frozen=True)
@@ -28,8 +28,6 @@ class TrackingParams(AcquisitionParams):
     #: The correction's losses start at least this many predicted spreads of the median edge wide.
     start_spreads: float = 3.0
     min_prior: float = 0.1  #: the least σ of a prior, as a share of the residuals' median
-    #: A prior has this share of the ensemble's variance, which includes edges' lasting errors.
-    prior_share: float = 0.8
     max_scale: float = 4.0  #: an odometry is at most this many times too long or too short
     max_vagueness: float = 3.0  #: a robot with this many median spreads moves nobody
     loss_memory: float = 12.0  #: an edge's smoothed loss weighs as much as this many new residuals

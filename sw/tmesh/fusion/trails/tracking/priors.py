@@ -57,7 +57,7 @@ def tie_poses(
     yaw_variance += 1 / (RADIAN * RADIAN)
     pivots = points + np.array([-y_yaw, x_yaw, np.zeros_like(yaw_variance)]) / yaw_variance
     level = spreads - (x_yaw * x_yaw + y_yaw * y_yaw) / (2 * yaw_variance)
-    level, vertical = params.prior_share * np.maximum([level, vertical], 0) + least
+    level, vertical = np.maximum([level, vertical], 0) + least
     ends = np.arange(len(nodes)) + np.array([[len(nodes)], [0]])
     return tie_bodies(graph, ends, pivots, level, vertical, yaw_variance), spreads
 

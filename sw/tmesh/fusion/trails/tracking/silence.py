@@ -22,12 +22,14 @@ def mark_silent(ensemble: Ensemble) -> BoolArray:
 
 def check_bank(ensemble: Ensemble) -> Verdicts:
     """Judge the subfilters for all nodes, the absent robots included."""
-    return check_subfilters(ensemble.edges, _mark_active(ensemble), ensemble.params)
+    return check_subfilters(
+        ensemble.edges, _mark_active(ensemble), ensemble.window.floor, ensemble.params
+    )
 
 
 def mark_vouched(ensemble: Ensemble) -> BoolArray:
     """Mark the nodes (nodes, h) of the window whose poses still fit a hypothesis of `BANK`."""
-    window, (active, _, vouching) = ensemble.window, check_bank(ensemble)
+    window, (active, _, vouching, _) = ensemble.window, check_bank(ensemble)
     vouched = (vouching & active.any(axis=1, keepdims=True))[: window.nodes]
     vouched[window.is_robot & (ensemble.status == Track.POSITION)] = False
     return np.pad(vouched, [(0, 0), (1, 0)])
@@ -62,6 +64,8 @@ def renew_covering(ensemble: Ensemble) -> None:
     is_covered = (ensemble.nodes["status"][robots] > Track.LOST) & ~silent[robots].all(axis=1)
     if (silent[robots] != planned)[is_covered].any():
         silent[robots], ensemble.states = planned, seed_bank(ensemble.states)
+        ensemble.edges = ensemble.edges.copy()
+        ensemble.edges["residuals"] = 0
 
 
 def _mark_active(ensemble: Ensemble) -> BoolArray:

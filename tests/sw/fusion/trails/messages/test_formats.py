@@ -295,9 +295,10 @@ def write_checkpoint(version=1, flat=0, last_twin=0.5):
     edge = struct.pack("<2HBHq", 0, 1, 2, 1500, -9)
     if version:
         node += bytes([1] + 30 * [0]) + struct.pack("<372e", *range(371), last_twin)
+        node += struct.pack("<93e", *range(93))
         edge += struct.pack("<31b", *range(-15, 16))
     head = f"09010000 e803 {flat + 2 * version:02x} 00 01  01 01 01  05 0161"
-    return bytes.fromhex(head) + 4 * node + edge + version * struct.pack("<93I", *range(93))
+    return bytes.fromhex(head) + 4 * node + edge
 
 
 @pytest.mark.parametrize("g", range(5))
@@ -332,7 +333,7 @@ def test_extreme_levels_keep_their_bytes(levels):
         (write_value(first=4, checkpoint=write_checkpoint(version=2)), "the version"),
         (write_value(first=4, checkpoint=write_checkpoint(last_twin=math.nan)), "not finite"),
         (write_value(first=4, checkpoint=write_checkpoint(last_twin=-math.inf)), "not finite"),
-        (write_value(first=4, checkpoint=write_checkpoint()[:-403]), "the edges"),
+        (write_value(first=4, checkpoint=write_checkpoint()[:-31]), "the edges"),
         (write_value(first=4, checkpoint=write_checkpoint(0) + bytes(31)), "31 bytes"),
     ],
     ids=lambda each: each if isinstance(each, str) else "",
@@ -359,7 +360,7 @@ def test_a_checkpoint_follows_the_documented_layout_and_keeps_its_version(versio
         subfilters, twins = node["bank"]
         assert np.flatnonzero(node["silent"]).tolist() == [0]
         assert (subfilters[1, 2], twins[0, 0], twins[5, 30]) == (33, 186, 0.5)
-        assert checkpoint.peaks == (*range(93),)
+        assert node["peaks"][2, 1] == 63
         assert edge["residuals"].tolist() == [*range(-15, 16)]
 
 

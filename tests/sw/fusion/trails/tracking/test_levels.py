@@ -5,7 +5,7 @@ import dataclasses
 import numpy as np
 import pytest
 
-from tests.sw.fusion.trails.worlds import World, collapse_tick, read_pose
+from tests.sw.fusion.trails.worlds import World, collapse_tick, read_pose, turn
 from tmesh import fuse
 from tmesh.fusion.trails.messages.checkpoint import decode_checkpoint
 
@@ -68,6 +68,26 @@ def test_levels_grow_with_the_error_that_creeping_liars_cause(seed):
         levels.append(max(level.vertical for level in fused.value.protection.values()))
     assert max(errors) > 2 * max(errors[:3])
     assert max(levels) > 1.5 * min(levels)
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_liars_do_not_shrink_the_level_of_a_robot_by_confirming_its_dead_reckoning(seed):
+    """From step 40 on, only the liars measure robot 0, and find it where its odometry has it."""
+
+    def isolate(report, author, _):
+        ranges, sightings = report.ranges.copy(), report.sightings
+        for row, other in zip(ranges, report.targets, strict=True):
+            if 0 in (author, other) and author + other < HONEST:
+                row[report.times > 40_000] = -1
+        is_kept = (sightings[:, 0] == 0) & (author in LIARS)
+        return dataclasses.replace(report, ranges=ranges, sightings=sightings[is_kept])
+
+    world = World(seed, 7, flat=True, sensors=("ranges", "sightings"), motion="wander", steps=160)
+    truth, odometry = world.truth.copy(), world.odometry[40:, 0]
+    moves = turn(odometry - odometry[0], truth[40, 0, 3] - odometry[0, 3])
+    world.truth[40:, 0, :3] = truth[40, 0, :3] + moves
+    for now, fused, _ in track(world, range(30, 161, 5), isolate):
+        assert_protected(world, fused, truth[now, :HONEST])
 
 
 class LineWorld(World):
