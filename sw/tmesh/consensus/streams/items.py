@@ -115,12 +115,12 @@ class Opening(NamedTuple):
     time: int
     report: bytes
     checkpoint: int = 0
-    #: Release 0.5.0 could set this flag. It is signed, but has no effect.
-    unused_flag: bool = False
+    #: Only release 0.5.0 set this flag. It is signed, but has no effect.
+    wants_audit: bool = False
 
     def encode(self) -> bytes:
         """Return the canonical bytes."""
-        statement = STATEMENT.pack(self.checkpoint, self.unused_flag) if self.checkpoint else b""
+        statement = STATEMENT.pack(self.checkpoint, self.wants_audit) if self.checkpoint else b""
         return OPENING_HEAD.pack(self.repeats, self.time) + statement + self.report
 
     @staticmethod
