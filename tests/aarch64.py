@@ -102,7 +102,7 @@ def encode_cases() -> dict[str, list[str]]:
 
 
 def encode_mission(*, anchored: bool) -> list[list[str]]:
-    """Encode each tick's reports of a mission with a newcomer, a liar, scales and an audit."""
+    """Encode each tick's reports of a mission with a newcomer, a liar, and scales."""
     from tmesh.simulation.adversaries.false_ranges import falsify
     from tmesh.simulation.swarm.flights import draw_flight
     from tmesh.simulation.swarm.mishaps import reboot

@@ -10,6 +10,7 @@ from tmesh.fusion.trails.acquisition.acquire import acquire_poses
 from tmesh.fusion.trails.acquisition.stages import build_team_graph
 from tmesh.fusion.trails.graph.ranks import find_upper_median
 from tmesh.fusion.trails.integrity.estimate import SwarmEstimate
+from tmesh.fusion.trails.integrity.outliers import blame_robots
 from tmesh.fusion.trails.messages.checkpoint import SCALE, Track
 from tmesh.fusion.trails.tracking.assessment import assess
 from tmesh.fusion.trails.tracking.bank import protect_estimate, start_nodes
@@ -92,10 +93,16 @@ def join_nodes(
 
 
 def _mark_references(ensemble: Ensemble, track: SwarmEstimate) -> BoolArray:
-    """Mark all nodes but the landmarks that f robots could have placed."""
-    graph, window = track.graph, ensemble.window
+    """Mark the nodes that are neither blamed, nor landmarks that f robots could have placed.
+
+    Liars would otherwise keep their victims from joining. The blame takes one outlier more than in
+    a search, so that two liars do not disqualify two of their victims.
+    """
+    graph, window, params = track.graph, ensemble.window, ensemble.params
+    blamed = blame_robots(graph, track.fit.inliers[:, None], params)[:, 0]
+    blamed &= graph.count_edges(~track.fit.inliers) > params.blames
     is_supported = (graph.count_edges(track.fit.kept) > window.faults) | ensemble.anchors
-    return is_supported | window.is_robot | ~window.is_physical
+    return ~blamed & (is_supported | window.is_robot | ~window.is_physical)
 
 
 def _mark_solved(estimate: SwarmEstimate) -> BoolArray:

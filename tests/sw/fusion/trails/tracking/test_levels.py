@@ -8,6 +8,8 @@ import pytest
 from tests.sw.fusion.trails.worlds import World, collapse_tick, read_pose, turn
 from tmesh import fuse
 from tmesh.fusion.trails.messages.checkpoint import decode_checkpoint
+from tmesh.simulation.adversaries import false_ranges
+from tmesh.simulation.swarm.flights import draw_flight
 
 HONEST, LIARS = 5, (5, 6)
 
@@ -88,6 +90,21 @@ def test_liars_do_not_shrink_the_level_of_a_robot_by_confirming_its_dead_reckoni
     world.truth[40:, 0, :3] = truth[40, 0, :3] + moves
     for now, fused, _ in track(world, range(30, 161, 5), isolate):
         assert_protected(world, fused, truth[now, :HONEST])
+
+
+@pytest.mark.slow
+def test_five_liars_among_sixteen_do_not_keep_their_victims_from_joining_again():
+    flight = draw_flight(16, 1001, seconds=160, mission="wander")
+    flight, fused, counts = (
+        false_ranges.falsify(flight, range(11, 16), "sudden-shift", 1001, 77),
+        None,
+        [],
+    )
+    for now, trails in enumerate(flight.replay()):
+        if now % 5 == 4 and now >= 29:
+            fused = fuse(trails, 5, previous=fused)
+            counts.append(len(fused.value.poses.keys() & range(11)))
+    assert np.mean(counts[-10:]) > 9
 
 
 class LineWorld(World):
