@@ -9,15 +9,16 @@ import pytest
 from tests.public_data import find_data
 from tmesh import Drift, Sensor, fuse
 from tmesh.fusion.trails.messages.encoded_map import Chart
-from tmesh.fusion.trails.recipe import RECIPE
+from tmesh.simulation.geometry import relate_poses
 from tmesh.simulation.swarm.flights import draw_flight
 from tmesh.simulation.swarm.kalman import Epoch, KalmanFilter, filter_flight
 from tmesh.simulation.swarm.scores import score_map, score_places
 from tmesh_lab.experiments.trails import ablations, simulated_missions, tracking
 from tmesh_lab.experiments.trails.cases import Plan, to_graph
+from tmesh_lab.experiments.trails.levels import mark_broken_pairs
 from tmesh_lab.experiments.trails.missions import Mission
 from tmesh_lab.experiments.trails.smoother import smooth
-from tmesh_lab.experiments.trails.tracking_ablations import TRACKING_ABLATIONS
+from tmesh_lab.experiments.trails.tracking_ablations import TRACKING_ABLATIONS, ablate
 
 
 def test_the_ekf_is_as_accurate_as_the_smoother():
@@ -73,31 +74,61 @@ def test_the_mirrored_first_map_is_upside_down():
 
 
 @pytest.mark.slow
-def test_each_sort_of_row_is_measured(monkeypatch):
+def test_each_sort_of_row_is_measured(monkeypatch, tmp_path):
+    picture = tmp_path / "stanford.svg"
     short = {k: dataclasses.replace(setup, seconds=55) for k, setup in tracking.SETUPS.items()}
     monkeypatch.setattr(tracking, "SETUPS", short)
-    plan = Plan(range(1), "^8 formation$|2 of 7.*-sh|newcomer$|straight")
-    rows = list(tracking.measure_tracking(plan))
-    (honest, *lies, pooled, event, tracked, acquired), covariances = rows[:-3], rows[-3:]
+    plan = Plan(
+        range(1), "^8 formation$|2 of 7, formation.*-sh|newcomer$|straight", picture=picture
+    )
+    honest, *lies, pooled, event, tracked = (rows := list(tracking.measure_tracking(plan)))[:8]
     assert 0.8 < float(honest["ratio"]) < 1.5
     errors = sorted(float(lie["RMSE, m"]) for lie in lies)
     assert errors[0] <= float(pooled["RMSE, m"]) <= errors[3] < 1
     assert event["runs without recovery"] == 0
-    assert acquired["mission"] == f"{tracked['mission']}, acquisition alone"
-    assert [float(row["relative: within 3σ, %"]) > 80 for row in covariances] == [True] * 3
+    assert tracked["mission"] == "single file, straight"
+    assert [float(row["relative: within 3σ, %"]) > 80 for row in rows[8:11]] == [True] * 3
+    assert [row["broken"] for row in rows[11:]] == [0] * 7
+    assert f"{sum(row['poses with levels'] for row in rows[11:]):,} poses" in picture.read_text()
+
+
+def test_pairs_break_their_levels_by_their_geometry_and_not_by_their_frame():
+    truth = np.array([[[0, 0, 0, 0], [10, 0, 0, 0], [0, 10, 1, 2]]], float)
+    moved, levels = relate_poses(np.array([5, 6, 7, 1.0]), truth), np.full((1, 3, 3), 0.1)
+    assert not mark_broken_pairs(moved, truth, levels).any()
+    for error, broken in [
+        ([0.25, 0, 0, 0], [1, 1, 0]),
+        ([0, 0, 0.25, 0], [1, 1, 1]),
+        ([0, 0, 0, 0.15], [0, 1, 0]),  # only its own bearings show that
+    ]:
+        poses = truth + np.outer([0, 1, 0], error)
+        assert mark_broken_pairs(poses, truth, levels)[0].tolist() == broken
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["2 of 7, formation, echoing", "2 of 7, anchors, searching"])
+def test_searching_liars_come_nearer_to_the_levels_than_noise_does_but_break_none(name):
+    setup = dataclasses.replace(simulated_missions.SETUPS[name], seconds=60)
+    mission = setup.draw(0, filtered=False)
+    attacked, spared = mission.run(), dataclasses.replace(mission, open_liars=None).run()
+    assert not attacked.broken.any()
+    worst = [np.nanmax(score.bounded / score.levels, (1, 2)).mean() for score in (attacked, spared)]
+    assert worst[0] > worst[1]
 
 
 @pytest.mark.slow
 def test_a_recording_is_tracked_beside_the_ekf():
     plan = Plan(only="miluv-3$", data=find_data("uwb-robots").parent)
-    tracked, acquired, _ = tracking.measure_recorded(plan)
+    tracked, acquired, _, levels = tracking.measure_recorded(plan)
     assert float(tracked["of all ticks, %"]) >= float(acquired["of all ticks, %"])
     assert float(tracked["EKF's, m"]) < 0.35
+    assert levels["broken"] <= levels["poses with levels"] / 100
 
 
 @pytest.mark.slow
-def test_each_ablation_changes_a_parameter_and_reaches_the_tracker():
+def test_an_ablation_reaches_the_tracker_and_each_names_something_that_exists():
     for changes, _ in TRACKING_ABLATIONS.values():
-        assert dataclasses.replace(RECIPE, **changes) != RECIPE
-    [row] = ablations.measure_ablations(Plan(range(1), "tracking: silencing"))
+        with ablate(changes):
+            pass
+    [row] = ablations.measure_ablations(Plan(range(1), "tracking: a weaker pull"))
     assert row["relative error, m"] != row["relative error, m, without"]

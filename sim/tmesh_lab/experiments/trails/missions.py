@@ -157,7 +157,7 @@ def judge_levels(name: str, score: MissionScore) -> Row:
     count = int(np.isfinite(score.levels[..., 0]).sum())
     horizontal, vertical, heading = (compute_median(axis.flat) for axis in score.levels.T)
     return {
-        "levels": name,
+        "mission": f"levels: {name}",  # tables in the docs find a row by its label
         "poses with levels": count,
         "of those published, %": format_share(count / max(np.isfinite(score.errors).sum(), 1)),
         "broken": int(score.broken.sum()),
