@@ -94,7 +94,7 @@ def test_each_ablation_runs_and_rigid_trails_are_less_accurate(monkeypatch):
     monkeypatch.setattr(ablations, "SWARMS", {part: SwarmSetup(7, 2) for part in ablations.SWARMS})
     rows = {
         row["without"].partition(";")[0]: row
-        for row in measure(ablations.measure_ablations, "^(?!tracking)")
+        for row in measure(ablations.measure_ablations, "^(?!tracking|levels)")
     }
     assert [*rows] == [
         name for name, (_, part) in ablations.ABLATIONS.items() if "Turku" not in part
