@@ -108,7 +108,8 @@ def protect_estimate(ensemble: Ensemble, estimate: SwarmEstimate) -> tuple[Ensem
     own, bank, twins = (each[: window.nodes] for each in (own, bank, twins))
     if ensemble.anchored:  # the levels then include the error of the anchoring
         own, bank, twins = (move_into(each, each[window.frame]) for each in (own, bank, twins))
-    active, counting, degrees = (each[: window.nodes] for each in (active, counting, degrees))
+    present = slice(window.nodes)
+    active, counting, degrees = active[present], counting[present], degrees[present]
     sampled, loose = active & estimate.grants.has_pose[:, None], (degrees < 2) & (window.faults > 0)
     peaks = raise_peaks(ensemble.present["peaks"].astype(np.float64), bank, twins, sampled, loose)
     aligned.present["peaks"] = round_halves(peaks)
