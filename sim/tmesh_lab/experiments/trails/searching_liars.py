@@ -17,12 +17,10 @@ from tmesh.fusion.trails.messages.checkpoint import decode_checkpoint
 from tmesh.fusion.trails.messages.report import MILLI, NO_RANGE, TrailReport
 from tmesh.simulation.geometry import relate_poses, turn_about_z
 from tmesh.simulation.swarm.flights import Flight
+from tmesh.simulation.swarm.levels import compare_levels
 from tmesh.simulation.swarm.missions import FREE_SECONDS
 from tmesh.simulation.swarm.tracks import (
     measure_aligned,
-    read_levels,
-    read_poses,
-    split_errors,
     subtract_poses,
 )
 
@@ -155,8 +153,7 @@ class SearchingLiars:
 
     def _measure_harm(self, fused: Fused) -> float:
         """Return the greatest error ÷ level among the honest drones."""
-        chart, truth = fused.verdict.answer, self._flight.truth[None, :, self._now]
-        poses = read_poses(chart, truth.shape[1])[0][None]
-        poses[:, self._liars] = np.nan
-        errors = (subtract_poses if chart.anchored else measure_aligned)(poses, truth)
-        return float(np.nan_to_num(split_errors(errors) / read_levels(chart, len(poses[0]))).max())
+        truth = self._flight.truth[:, self._now]
+        honest = ~np.isin(range(len(truth)), self._liars)
+        levels, errors = compare_levels(fused.verdict.answer, truth, honest)
+        return float(np.nan_to_num(errors / levels).max())

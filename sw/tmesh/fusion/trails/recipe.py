@@ -22,5 +22,8 @@ RECIPE = TrailRecipe()
 
 
 def is_audit_due(checkpoint: bytes) -> bool:
-    """Tell whether a lasting doubt about the track would cause an audit after `checkpoint`."""
+    """Tell whether a lasting doubt about the track would cause an audit after `checkpoint`.
+
+    Only programs of release 0.5.0 call this.
+    """
     return RECIPE.is_audit_due(decode_checkpoint(checkpoint).count)

@@ -22,7 +22,7 @@ from tmesh.fusion.trails.messages.checkpoint import RESIDUAL_STEPS
 _LEVEL_OF = np.array([0, 0, 1, 2])
 
 
-class Verdicts(NamedTuple):
+class BankCheck(NamedTuple):
     """The outcome of the check. Each array is (nodes, subfilters)."""
 
     active: BoolArray  #: whether the node moves others in that subfilter
@@ -38,7 +38,7 @@ class Verdicts(NamedTuple):
 
 def check_subfilters(
     edges: Table, active: BoolArray, floor: int, params: IntegrityParams
-) -> Verdicts:
+) -> BankCheck:
     """The *sheaf check*: judge each subfilter by the `edges` among its `active` nodes and one more.
 
     One edge that is too short refutes it, since no obstacle explains that. So do many long ones.
@@ -53,7 +53,7 @@ def check_subfilters(
     own = np.reshape(sums, (len(marks), *active.shape))
     total, short, long = (own[:3] * active).sum(axis=1, keepdims=True) / 2 + own[:3] * ~active
     counting = (short == 0) & (long <= params.max_long * total)
-    return Verdicts(active, counting, counting & (2 * own[3] <= own[0]), own[4].astype(np.int64))
+    return BankCheck(active, counting, counting & (2 * own[3] <= own[0]), own[4].astype(np.int64))
 
 
 def align_states(

@@ -1,6 +1,7 @@
 """The audit: compares a doubtful track with a fresh acquisition, and mends or replaces it.
 
 Liars can cause the doubt, but no reset: the clean subfilter still fits, and so defends the track.
+The one exception is a first anchoring, for which their receivers may complete the number.
 """
 
 import numpy as np

@@ -9,7 +9,7 @@ import numpy as np
 from tmesh.core.numeric import BoolArray, IntArray
 from tmesh.fusion.trails.graph.window import NEVER
 from tmesh.fusion.trails.integrity.coverings import cover_anchors, cover_robots
-from tmesh.fusion.trails.integrity.protection import Verdicts, check_subfilters
+from tmesh.fusion.trails.integrity.protection import BankCheck, check_subfilters
 from tmesh.fusion.trails.messages.checkpoint import Track
 from tmesh.fusion.trails.tracking.ensemble import Ensemble
 from tmesh.fusion.trails.tracking.layers import seed_bank
@@ -20,7 +20,7 @@ def mark_silent(ensemble: Ensemble) -> BoolArray:
     return np.pad(~_mark_active(ensemble)[: ensemble.window.nodes], [(0, 0), (1, 0)])
 
 
-def check_bank(ensemble: Ensemble) -> Verdicts:
+def check_bank(ensemble: Ensemble) -> BankCheck:
     """Judge the subfilters for all nodes, the absent robots included."""
     return check_subfilters(
         ensemble.edges, _mark_active(ensemble), ensemble.window.floor, ensemble.params
