@@ -10,7 +10,7 @@ from tmesh.support.compiled import compiled
 #: A neighbouring span tells a span's curvature, unless it is this many times as short.
 _MAX_RATIO = 4
 
-#: The σ of an interpolated point, as a share of the curve's distance from the chord.
+#: The σ of an interpolated point, as a share of the highest term of its polynomial.
 _DOUBT = 0.4
 
 
@@ -19,7 +19,7 @@ def interpolate(
 ) -> tuple[FloatArray, IntArray, FloatArray, BoolArray]:
     """Read the window's points or antennas, `tracks`, for `nodes` (n, m) at `times` (m,).
 
-    The curve is the mean of two parabolas, through the keyframe before a span and the one after it.
+    The curve is the cubic through the four nearest keyframes, or a lower one if there are fewer.
     Returns the points (3, n, m) and their nearest keyframes. For each time, it also returns the
     variance that this adds, and whether it lies within all trails, up to the clocks' error.
     """
@@ -38,6 +38,7 @@ def _interpolate(
     results: tuple[FloatArray, IntArray, FloatArray, BoolArray],
 ) -> None:
     (tracks, stamps, travelled, lengths), (points, nearest, variances, inside) = trails, results
+    thirds, fars, bends = np.zeros(2, np.int64), np.zeros(2), np.zeros(2)
     for side, n in np.ndindex(nodes.shape):
         node, time = nodes[side, n], times[n]
         k = last = lengths[node] - 1 if node < len(lengths) else 0
@@ -55,21 +56,25 @@ def _interpolate(
         start, span = stamps[node, k], stamps[node, k + 1] - stamps[node, k]
         share = (time - start) / span
         inside[n] = -1 <= share <= 2
-        has_before = k > 0 and _MAX_RATIO * (start - stamps[node, k - 1]) > span
-        has_after = k + 1 < last and _MAX_RATIO * (stamps[node, k + 2] - start - span) > span
-        thirds = k - 1 if has_before else k + 2, k + 2 if has_after else k - 1
-        bulge, chord = share * (1 - share), 0.0
+        # Two further keyframes, one on each side if possible, each give a parabola.
+        found, bulge, chord = 0, share * (1 - share), 0.0
+        for third in k - 1, k + 2, k - 2, k + 3:
+            inner = third + 1 if third < k else third - 1
+            if found < 2 and 0 <= third <= last:
+                thirds[found], fars[found] = third, (stamps[node, third] - start) / span
+                found += _MAX_RATIO * abs(stamps[node, third] - stamps[node, inner]) > span
         for axis in range(3):
             move = tracks[axis, node, k + 1] - tracks[axis, node, k]
-            points[axis, side, n] = tracks[axis, node, k] + share * move
-            if has_before or has_after:
-                chord += move * move
-                for third in thirds:
-                    far = (stamps[node, third] - start) / span
-                    miss = tracks[axis, node, third] - tracks[axis, node, k] - far * move
-                    bend = miss * bulge / (far * (1 - far))
-                    points[axis, side, n] += bend / 2
-                    variances[n] += _DOUBT * _DOUBT * bend * bend / 2
+            for j in range(found):
+                miss = tracks[axis, node, thirds[j]] - tracks[axis, node, k] - fars[j] * move
+                bends[j] = miss * bulge / (fars[j] * (1 - fars[j]))
+            bend = change = bends[0] if found else 0.0
+            if found == 2:
+                change = (bends[1] - bends[0]) * (share - fars[0]) / (fars[1] - fars[0])
+                bend += change
+            points[axis, side, n] = tracks[axis, node, k] + share * move + bend
+            variances[n] += _DOUBT * _DOUBT * change * change
+            chord += move * move * (found > 0)
         # Any distance that the curve does not explain may have been a detour.
         detour = bulge * max(travelled[node, k + 1] - np.sqrt(chord), 0.0) / 2
         variances[n] += detour * detour

@@ -30,10 +30,14 @@ def assess(
     misfit = measure_misfit(graph, fit.kept, fit.losses, params) or posterior.misfit
     tracked = (posterior.status > Track.LOST) & window.is_physical
     trusted = tracked & ~fit.contradicted & (posterior.status != Track.UNCONFIRMED)
-    aligned = _fix_gauge(posterior, graph, trusted & fit.members, core)
+    relative = _fix_gauge(posterior, graph, trusted & fit.members & ~posterior.anchors, core)
+    aligned = posterior.copy() if posterior.anchors.any() else relative
 
-    poses = aligned.poses
-    sharpness = judge_spread(poses, tracked, get_limits(graph, params, params.track_spread), core)
+    # The error that the whole swarm has against its anchors widens the covariances, but withholds
+    # no pose. A swarm would otherwise lose its poses by hearing an anchor after a long way.
+    poses, limits = aligned.poses, get_limits(graph, params, params.track_spread)
+    sharpness = judge_spread(relative.poses, tracked & ~posterior.anchors, limits, core)
+    sharpness.positions[posterior.anchors] = True
     tested = check_tick(graph, fit, aligned.present, sharpness, anchored)
     grants, backed = check_backbone(graph, fit, tested)
     # Odometry carries a backed map across a lack of edges, as long as none of them is an outlier.
@@ -61,9 +65,9 @@ def _judge_smoothed_edges(ensemble: Ensemble, graph: FactorGraph) -> GraphFit:
 def _fix_gauge(
     ensemble: Ensemble, graph: FactorGraph, members: BoolArray, core: CountingCore
 ) -> Ensemble:
-    """Return a copy without each hypothesis' common shift and rotation, unless anchors hold it."""
+    """Return a copy without each hypothesis' common shift and rotation."""
     aligned, chosen = ensemble.copy(), np.flatnonzero(members)
-    if ensemble.anchors.any() or len(chosen) < 2:
+    if len(chosen) < 2:
         return aligned
     # ALIGN has 16 bits, so liars that fly far away must not set its scale.
     positions, near = ensemble.states[chosen, XYZ, ENSEMBLE], members.copy()
