@@ -14,8 +14,8 @@ from tests.sw.fusion.trails.test_hostile import draw_report
 from tests.sw.fusion.trails.worlds import MISHAPS, MOTIONS, World, mark_wrong
 
 
-def draw_mission(seed):
-    """Draw a world, and the steps of its ticks."""
+def draw_mission(seed, flawed=True):
+    """Draw a world, and the steps of its ticks. A `flawed` one may have errors that last."""
     rng = np.random.default_rng([seed, 0])
 
     def pick(*choices):
@@ -46,20 +46,33 @@ def draw_mission(seed):
         mishap=pick(*MISHAPS),
         span=(onset, onset + pick(3, 6, 20)),
     )
-    return world, range(pick(4, 12, 29), 71, pick(4, 7, 9))
+    ticks = range(pick(4, 12, 29), 71, pick(4, 7, 9))
+    if not flawed:
+        return world, ticks
+
+    onset, flaws = int(rng.integers(30, 55)), {"gps_seconds": pick(0, 30, 120, 600)}
+    sensors = {*world.sensors, *pick(*7 * [()], ("gps",))}
+    if rng.random() < 0.25:
+        flaws["offset"] = rng.uniform(-0.6, 0.7)
+    if rng.random() < 0.2:
+        flaws |= {"wall": spread(0.5, 3), "wall_span": (onset, onset + pick(10, 40))}
+        flaws["behind"] = int(rng.integers(1, world.robots))
+    if rng.random() < 0.1:
+        flaws["reach"], sensors = world.spacing * spread(1, 3), {*sensors, "anchors"}
+    return dataclasses.replace(world, sensors=tuple(sorted(sensors)), **flaws), ticks
 
 
-def count_poses(seed, members=""):
+def count_poses(seed, members="", flawed=True):
     """Count the honest robots' wanted, published and wrong poses, and their levels."""
-    return track_mission(seed, members)[0]
+    return track_mission(seed, members, flawed)[0]
 
 
-def track_mission(seed, members=""):
+def track_mission(seed, members="", flawed=True):
     """Return the counts, and each tick's result. The f further `members` are "silent" or "hostile".
 
     The honest robots' radios really hear those members, but measure nothing to them.
     """
-    (world, ticks), rng = draw_mission(seed), np.random.default_rng([seed, 3])
+    (world, ticks), rng = draw_mission(seed, flawed), np.random.default_rng([seed, 3])
     faults = min((world.robots - 1) // 2, 2) if members else (world.robots - 1) // 3
     further = range(world.robots, world.robots + faults * bool(members))
     counts, results, fused = Counter(), [], None

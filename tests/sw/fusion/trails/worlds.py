@@ -1,4 +1,4 @@
-"""Whole missions with known truth and noise as stated. They share no code with the product."""
+"""Whole missions with known truth, noise and flaws. They share no code with the product."""
 
 import dataclasses
 import itertools
@@ -56,6 +56,12 @@ class World:
     steps: int = 90
     mishap: str = ""
     span: tuple = (60, 65)  #: the steps of the mishap
+    offset: float | None = None  #: of all ranges. With one, the robots state no bias.
+    gps_seconds: float = 0.0  #: how long a receiver's error lasts; all share half of its variance
+    wall: float = 0.0  #: lengthens the ranges between the first `behind` robots and the others
+    behind: int = 2  #: those with the least x at first
+    wall_span: tuple = (45, 90)
+    reach: float = math.inf  #: of the anchors. With a finite one, they lie along the route.
 
     def __post_init__(self):
         rng = np.random.default_rng([self.seed, 1])
@@ -65,6 +71,12 @@ class World:
         self.marks = rng.uniform([-5, -5, 0], [side + 5, side + 5, 9], (5, 3)) * self.level
         self.truth = self._fly(rng, side)  #: (samples, robots, 4)
         self.odometry = self._integrate(rng)
+        if math.isfinite(self.reach):
+            route = self.truth[
+                rng.integers(len(self.clock), size=9), rng.integers(self.robots, size=9)
+            ]
+            self.marks = (route[:, :3] + self.reach * rng.uniform(-0.5, 0.5, (9, 3))) * self.level
+        self.gps_errors = self._draw_gps_errors(rng) if self.gps_seconds else None
 
     def replay(self, ticks):
         """Yield each tick's step, its trails, and the true pose at each robot's newest odometry."""
@@ -94,14 +106,14 @@ class World:
     def measure_errors(self, fused, truth):
         """Return the errors (m, 4) of the published poses among `truth`, and their stated σ.
 
-        Unless surveyed anchors hold the map, the truth is first turned and shifted onto it.
+        Unless the map is anchored, the truth is first turned and shifted onto it.
         """
         value = fused.value
         placed = [robot for robot in (value.poses if value else ()) if robot < len(truth)]
-        is_surveyed = bool(placed) and value.anchored and "anchors" in self.sensors
-        if len(placed) < 2 - is_surveyed:
+        is_anchored = bool(placed) and value.anchored
+        if len(placed) < 2 - is_anchored:
             return np.zeros((2, 0, 4))
-        if not is_surveyed:
+        if not is_anchored:
             pairs = [(p, truth[i, :3]) for i, p in value.positions.items() if i < len(truth)]
             pairs += [(p, self.marks[int(k[1])]) for k, p in value.landmarks.items() if k[0] == "M"]
             own, true = np.array(pairs).swapaxes(0, 1)
@@ -152,10 +164,16 @@ class World:
             odometry[start:, 0] = odometry[start, 0]
         return odometry
 
+    def _draw_gps_errors(self, rng):
+        errors = rng.normal(size=(len(self.clock), self.robots + 1, 3))
+        kept = math.exp(-self.step / self.rate / self.gps_seconds)
+        for earlier, later in itertools.pairwise(errors):
+            later[:] = kept * earlier + math.sqrt(1 - kept**2) * later
+        return (errors[:, 1:] + errors[:, :1]) / math.sqrt(2)
+
     def _open_trail(self):
-        sensor = tmesh.Sensor(
-            self.noise, 0, self.noise, 0, bias_metres=self.bias, position_metres=1
-        )
+        stated = {"bias_metres": self.bias} if self.offset is None else {}
+        sensor = tmesh.Sensor(self.noise, 0, self.noise, 0, position_metres=1, **stated)
         trail = tmesh.Trail(sensor, drift=self.drift, flat=self.flat, step=self.step)
         for number, point in enumerate(self.marks if "anchors" in self.sensors else ()):
             trail.add_anchor(f"M{number}", point)
@@ -165,7 +183,11 @@ class World:
         time, poses = self.clock.item(sample) * self.step, self.truth[sample]
         keys = [*range(self.robots), *(f"M{number}" for number in range(len(self.marks)))]
         seen = turn(np.vstack([poses[:, :3], self.marks]) - poses[:, None, :3], -poses[:, 3:])
-        ranges = np.linalg.norm(seen, axis=2) + biases + biases[: self.robots, None]
+        distances = np.linalg.norm(seen, axis=2)
+        ranges = distances + biases + biases[: self.robots, None] + (self.offset or 0)
+        if self.wall_span[0] <= self.clock[sample] < self.wall_span[1]:
+            sides = self.truth[0, :, 0].argsort().argsort() < self.behind
+            ranges[:, : self.robots] += self.wall * (sides != sides[:, None])
         ranges, seen = abs(rng.normal(ranges, self.noise)).tolist(), rng.normal(seen, self.noise)
         to_marks = list(itertools.product(robots, range(self.robots, len(keys))))
 
@@ -176,7 +198,7 @@ class World:
         for i, j in choose("ranges", itertools.combinations(robots, 2)):
             trails[i].add_range(time, j, ranges[i][j])
             trails[j].add_range(time, i, ranges[i][j])
-        for i, j in choose("anchors", to_marks):
+        for i, j in choose("anchors", [pair for pair in to_marks if distances[pair] < self.reach]):
             trails[i].add_range(time, keys[j], ranges[i][j])
         in_view = choose("sightings", itertools.permutations(robots, 2), 0.2)
         for i, j in in_view + choose("tags", to_marks, 0.2):
@@ -184,7 +206,8 @@ class World:
         for i in choose("heights", robots):
             trails[i].add_height(time, rng.normal(poses[i, 2], 0.1))
         for i in choose("gps", robots):
-            trails[i].add_position(time, rng.normal(poses[i, :3], 1))
+            error = self.gps_errors[sample, i] if self.gps_seconds else rng.normal(size=3)
+            trails[i].add_position(time, poses[i, :3] + error)
 
 
 def collapse_tick(reports, checkpoint, faults=1, **options):

@@ -21,6 +21,7 @@ from tmesh.fusion.trails.integrity.checks import (
 from tmesh.fusion.trails.integrity.covariances import measure_misfit, sample_acquired_errors
 from tmesh.fusion.trails.integrity.estimate import SwarmEstimate
 from tmesh.fusion.trails.integrity.gaps import mark_slipped
+from tmesh.fusion.trails.integrity.gps_errors import follow_gps_errors
 from tmesh.fusion.trails.integrity.outliers import GraphFit, judge_edges
 from tmesh.fusion.trails.integrity.rivals import Candidates, find_rivals
 from tmesh.fusion.trails.integrity.spread import get_limits, judge_spread, remove_gauge
@@ -50,7 +51,10 @@ def acquire_poses(
     # Compare
     poses, candidates, anchored = _align(graph, fit, poses, candidates, core, params)
     poses = widen_hypotheses(graph, fit.kept, poses, params)
-    errors = sample_acquired_errors(graph, poses, misfit, params)
+    displacement = (
+        follow_gps_errors(graph, graph.residuals_of(fit.kept), poses) if anchored else None
+    )
+    errors = sample_acquired_errors(graph, poses, misfit, displacement, params)
     sharpness = judge_spread(poses, fit.group, get_limits(graph, params), core)
     rivals = find_rivals(graph, fit, candidates, params)
 

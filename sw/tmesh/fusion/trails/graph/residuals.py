@@ -6,6 +6,7 @@ import numpy as np
 
 from tmesh.core.isa.relax import BIAS
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
+from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.fusion.trails.graph.poses import XYZ, rotate_points, round_angles
 from tmesh.fusion.trails.messages.report import MILLI
 
@@ -73,6 +74,13 @@ def locate_ends(residuals: Residuals, poses: FloatArray) -> tuple[FloatArray, ..
     origins = poses[:, XYZ][residuals.ends]
     a, b = (origins[k] + rotate_points(points[k, ..., None], angles[k]) for k in range(2))
     return a, b, rotate_points(residuals.normals.T[..., None], angles[0])
+
+
+def locate_gradients(residuals: Residuals, poses: FloatArray) -> tuple[FloatArray, FloatArray]:
+    """Return each point b (m, 3) in hypothesis 0, and the direction in which its residual grows."""
+    a, b, normals = (each[..., 0] for each in locate_ends(residuals, poses[..., :1]))
+    distances = np.sqrt(sum_all(np.square(b - a)))[:, None] + 1e-9
+    return b, np.where(residuals.planar[:, None], normals, (b - a) / distances)
 
 
 def evaluate_residuals(residuals: Residuals, poses: FloatArray) -> FloatArray:

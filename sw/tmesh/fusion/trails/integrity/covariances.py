@@ -6,9 +6,10 @@ from tmesh.core.isa.relax import HEADING, Z
 from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.fusion.trails.graph.factor_graph import FactorGraph
-from tmesh.fusion.trails.graph.poses import RADIAN
+from tmesh.fusion.trails.graph.poses import RADIAN, XYZ, move_into
 from tmesh.fusion.trails.graph.ranks import find_median
 from tmesh.fusion.trails.integrity.estimate import Grants
+from tmesh.fusion.trails.integrity.gps_errors import displace_points
 from tmesh.fusion.trails.integrity.parameters import IntegrityParams
 from tmesh.fusion.trails.integrity.spread import compare_hypotheses, estimate_covariances
 from tmesh.fusion.trails.integrity.widening import widen_heights
@@ -23,11 +24,18 @@ def measure_misfit(
 
 
 def sample_acquired_errors(
-    graph: FactorGraph, poses: FloatArray, misfit: float, params: IntegrityParams
+    graph: FactorGraph,
+    poses: FloatArray,
+    misfit: float,
+    displacement: FloatArray | None,
+    params: IntegrityParams,
 ) -> tuple[FloatArray, FloatArray]:
-    """Return the covariances (nodes, 4, 4) and the samples (nodes, 4, h − 1) of an acquisition."""
+    """Return the covariances (nodes, 4, 4) and the samples (nodes, 4, h − 1) of an acquisition.
+
+    Only an anchored map has a `displacement`. Its errors count against the shared frame.
+    """
     window, nodes = graph.window, np.arange(graph.window.nodes)
-    samples = compare_hypotheses(poses).to_samples() * np.sqrt(misfit)
+    samples = _sample_errors(graph, poses, np.sqrt(misfit), displacement)
     # A heading is the mean of its newest body, and has drifted since. No hypothesis shows that.
     middle, drift = window.newest - window.lengths // (2 * params.pieces), window.yaw_drift
     unseen = np.tile(_estimate_rounding(graph), (window.nodes, 1, 1))
@@ -40,18 +48,28 @@ def sample_tracked_errors(
     poses: FloatArray,
     misfit: float,
     grants: Grants,
-    anchored: bool,
+    displacement: FloatArray | None,
     params: IntegrityParams,
 ) -> tuple[FloatArray, FloatArray]:
     """Return the covariances and the samples of a tick."""
     # A heading's error comes from the drift, so precise measurements do not narrow it.
     misfits = np.maximum(misfit, [[0], [0], [0], [1]])
-    samples = compare_hypotheses(poses).to_samples() * np.sqrt(misfits)
-    if not anchored and _is_single_file(poses[grants.has_pose, :Z, 0], params):
+    samples = _sample_errors(graph, poses, np.sqrt(misfits), displacement)
+    if displacement is None and _is_single_file(poses[grants.has_pose, :Z, 0], params):
         # Odometry then fixes only the square of the file's rotation, which halves the spread.
         samples[:, HEADING] += find_median(samples[grants.has_pose, HEADING])
     samples[:, Z] = widen_heights(graph, grants.has_position, samples)
     return estimate_covariances(samples) + _estimate_rounding(graph), samples
+
+
+def _sample_errors(
+    graph: FactorGraph, poses: FloatArray, factors: FloatArray, displacement: FloatArray | None
+) -> FloatArray:
+    if displacement is None:
+        return compare_hypotheses(poses).to_samples() * factors
+    poses = move_into(poses, poses[graph.window.frame])
+    lasting = displace_points(displacement, poses[:, XYZ, 0])
+    return compare_hypotheses(poses).to_samples() * factors + lasting
 
 
 def _estimate_rounding(graph: FactorGraph) -> FloatArray:

@@ -14,7 +14,7 @@ from tmesh.fusion.trails.graph.factor_graph import FactorGraph
 from tmesh.fusion.trails.graph.odometry_noise import add_drift, estimate_stretches
 from tmesh.fusion.trails.graph.poses import RADIAN, XYZ, round_poses, subtract_states
 from tmesh.fusion.trails.graph.ranks import find_median
-from tmesh.fusion.trails.graph.residuals import Residuals, locate_ends
+from tmesh.fusion.trails.graph.residuals import Residuals, locate_gradients
 from tmesh.fusion.trails.graph.window import Window
 from tmesh.fusion.trails.integrity.parameters import IntegrityParams
 
@@ -26,7 +26,8 @@ def widen_hypotheses(
     window, length, widened = graph.window, graph.length + graph.sigma, poses.copy()
     priors = np.diag(1 / np.square([length, length, length, 1]))  # they only keep the bound finite
     information = _measure_information(graph, kept, poses, params) / params.widening
-    least = _invert_diagonals(information + priors) * [0, 0, 1, RADIAN * RADIAN]
+    bounds = invert_matrices(information + priors).diagonal(axis1=1, axis2=2)
+    least = bounds * [0, 0, 1, RADIAN * RADIAN]
     least[window.grounded, Z] = least[graph.known.nodes] = least[window.robots :] = 0
     errors = subtract_states(poses, poses[..., :1])[:, :BIAS]
     variances = sum_all(np.square(errors)) / (HYPOTHESES - 1)
@@ -85,21 +86,19 @@ def _measure_information(
 
 def _compute_gradients(residuals: Residuals, poses: FloatArray) -> FloatArray:
     """Return each residual's Jacobian (4, 2, m) by x, y, z and the heading of both its ends."""
-    a, b, normals = (each[..., 0] for each in locate_ends(residuals, poses[..., :1]))
-    distances = np.sqrt(sum_all(np.square(b - a)))[:, None] + 1e-9
-    directions = np.where(residuals.planar[:, None], normals, (b - a) / distances).T
+    b, directions = locate_gradients(residuals, poses)
     x, y, _ = np.moveaxis(b - poses[residuals.ends, XYZ, 0], 2, 0)
     gradients = np.empty((4, *residuals.ends.shape))
-    gradients[XYZ] = directions[:, None]
-    gradients[HEADING] = x * directions[1] - y * directions[0]
+    gradients[XYZ] = directions.T[:, None]
+    gradients[HEADING] = x * directions[:, 1] - y * directions[:, 0]
     return gradients * [[-1], [1]]
 
 
-def _invert_diagonals(matrices: FloatArray) -> FloatArray:
-    """Return the diagonals of the inverses (m, 4), by Gauss–Jordan steps in a fixed order."""
+def invert_matrices(matrices: FloatArray) -> FloatArray:
+    """Invert positive definite `matrices` (m, 4, 4), by Gauss–Jordan steps in a fixed order."""
     both = np.concatenate([matrices * (1 + 1e-9 * np.eye(4)), 0 * matrices + np.eye(4)], axis=2)
     for k in range(4):
         pivots = both[:, k] / both[:, k, k, None]
         both -= both[..., k, None] * pivots[:, None]
         both[:, k] = pivots
-    return both[..., 4:].diagonal(axis1=1, axis2=2).copy()
+    return both[..., 4:]

@@ -71,6 +71,8 @@ EDGE = np.dtype(
 #: The records of nodes and edges by the checkpoint's version. Version 0 has no bank.
 _RECORDS = (np.dtype(NODE.descr[:-3]), np.dtype(EDGE.descr[:-1])), (NODE, EDGE)
 
+_NO_DISPLACEMENT = np.zeros((4, HYPOTHESES - 1), "<f2")
+
 _HEAD = struct.Struct("<IH")
 
 
@@ -86,6 +88,8 @@ class Checkpoint:
     keys: list[Key]  #: the agents in ascending order, the landmarks likewise, `FLOOR` and `FRAME`
     nodes: Table  #: of `NODE`, for each key
     edges: Table  #: of `EDGE`
+    #: Samples (4, h − 1) of how far GPS has shifted and rotated an anchored map, as float16
+    displacement: Table = dataclasses.field(default_factory=lambda: _NO_DISPLACEMENT)
 
     @property
     def has_bank(self) -> bool:
@@ -104,6 +108,7 @@ class Checkpoint:
                 *map(encode_label, names),
                 self.nodes.tobytes(),
                 self.edges.tobytes(),
+                self.displacement.tobytes() * (self.anchored and self.has_bank),
             ]
         )
 
@@ -124,6 +129,10 @@ def decode_checkpoint(encoded: bytes) -> Checkpoint:
     keys: list[Key] = [*agents, *names, FLOOR, FRAME]
     nodes = np.frombuffer(reader.read_bytes("the nodes", len(keys) * node.itemsize), node)
     edges = np.frombuffer(reader.read_bytes("the edges", sizes[2] * edge.itemsize), edge)
+    displacement = _NO_DISPLACEMENT
+    if version and anchored:
+        stored = reader.read_bytes("the displacement", displacement.nbytes)
+        displacement = np.frombuffer(stored, "<f2").reshape(displacement.shape)
     reader.check_end()
     if nodes["status"].max() > Track.POSE or nodes["reason"].max() >= len(Reason):
         raise InvalidInput("a node of a checkpoint has an unknown status or reason")
@@ -131,4 +140,6 @@ def decode_checkpoint(encoded: bytes) -> Checkpoint:
         raise InvalidInput("an edge of a checkpoint leads to no node")
     if version and not all(np.isfinite(nodes[name]).all() for name in ("bank", "peaks")):
         raise InvalidInput("a subfilter of a checkpoint is not finite")
-    return Checkpoint(count, misfit, bool(flat), anchored, backed, keys, nodes, edges)
+    if not np.isfinite(displacement).all():
+        raise InvalidInput("the displacement of a checkpoint is not finite")
+    return Checkpoint(count, misfit, bool(flat), anchored, backed, keys, nodes, edges, displacement)

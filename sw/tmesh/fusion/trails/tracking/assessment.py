@@ -7,7 +7,7 @@ import numpy as np
 from tmesh.core.numeric import BoolArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.trails.graph.factor_graph import FactorGraph
-from tmesh.fusion.trails.graph.poses import XYZ, move_into, round_poses
+from tmesh.fusion.trails.graph.poses import XYZ, round_poses
 from tmesh.fusion.trails.graph.ranks import find_median, find_upper_median
 from tmesh.fusion.trails.integrity.checks import check_backbone, check_tick
 from tmesh.fusion.trails.integrity.covariances import measure_misfit, sample_tracked_errors
@@ -44,9 +44,8 @@ def assess(
     is_carried = not fit.outliers.any() and np.count_nonzero(tested.has_pose) > 2 * window.faults
     backed = backed or (posterior.backed and bool(is_carried))
 
-    if anchored:  # the covariances then include the error of the anchoring
-        poses = move_into(poses, poses[window.frame])
-    errors = sample_tracked_errors(graph, poses, misfit, tested, anchored, params)
+    displacement = posterior.displacement if anchored else None
+    errors = sample_tracked_errors(graph, poses, misfit, tested, displacement, params)
     aligned.misfit, aligned.backed = misfit, backed
     estimate = SwarmEstimate(
         graph, fit, poses, grants, *errors, sharpness.entropy, anchored, backed, tracked=True

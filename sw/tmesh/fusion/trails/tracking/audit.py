@@ -12,7 +12,7 @@ from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.fusion.trails.graph.poses import round_poses
 from tmesh.fusion.trails.integrity.anchoring import list_spoofed
 from tmesh.fusion.trails.integrity.estimate import SwarmEstimate
-from tmesh.fusion.trails.integrity.protection import align_states, square_distances, sum_variances
+from tmesh.fusion.trails.integrity.protection import align_states, square_distances
 from tmesh.fusion.trails.messages.checkpoint import SCALE, Track
 from tmesh.fusion.trails.messages.report import MILLI
 from tmesh.fusion.trails.solver.bodies import Bodies
@@ -97,7 +97,8 @@ def _measure_distances(
     """
     states, poses = ensemble.states[: len(members)], acquired.poses[..., :1]
     noise = average(square_distances(states[..., TWINS], states[..., BANK]))
-    limits = np.square(ensemble.params.audit_sigmas) * (noise + sum_variances(acquired.covariances))
+    noise += average(square_distances(acquired.poses, poses))
+    limits = np.square(ensemble.params.audit_sigmas) * noise
     active = members[:, None] & ~mark_silent(ensemble)
     squares = square_distances(align_states(subfilters, poses, active), poses)
     ratios = (squares / (limits[..., None] + 1e-9)).max(axis=1)

@@ -21,6 +21,7 @@ from tmesh.fusion.trails.graph.ranks import find_median
 from tmesh.fusion.trails.graph.residuals import pair_nodes
 from tmesh.fusion.trails.graph.window import NEVER, Window
 from tmesh.fusion.trails.integrity.estimate import SwarmEstimate
+from tmesh.fusion.trails.integrity.gps_errors import NO_DISPLACEMENT, displace_points
 from tmesh.fusion.trails.integrity.spread import estimate_covariances
 from tmesh.fusion.trails.messages.checkpoint import (
     EDGE,
@@ -69,6 +70,7 @@ class Ensemble:
         self.edges: Table = np.zeros(0, EDGE)  #: in the order of `pair_nodes`
         self.anchors = np.zeros(window.nodes, np.bool_)
         self.count, self.misfit, self.anchored, self.backed = 0, 1.0, False, False
+        self.displacement = NO_DISPLACEMENT  #: by the lasting errors of GPS
         if checkpoint:
             self._load(checkpoint)
         self.states = unpack_states(self.nodes)  #: in metres and steps of `FULL_TURN`
@@ -97,7 +99,7 @@ class Ensemble:
 
     def copy(self) -> "Ensemble":
         """Return an ensemble that can change without this one."""
-        other = copy.copy(self)  # `edges` and `anchors` are only ever replaced
+        other = copy.copy(self)  # the other arrays are only ever replaced
         other.nodes, other.states = self.nodes.copy(), self.states.copy()
         return other
 
@@ -208,6 +210,7 @@ class Ensemble:
             positions[window.frame] += rotate_points(shift[None, :, None] / MILLI, angles)[0]
             positions -= shift[:, None] / MILLI
             self.nodes["point"][window.frame] += shift
+            [self.displacement] = displace_points(self.displacement, shift[None] / MILLI)
         rise = round(positions[window.floor, Z, 0] * MILLI)
         self.nodes["point"][window.floor, Z] -= rise
         positions[window.floor, Z] -= rise / MILLI
@@ -232,7 +235,8 @@ class Ensemble:
         edges["age"] += 1
         edges = _renumber_edges(edges[edges["age"] <= self.params.max_edge_age], index)
         flags, keys = (window.flat, self.anchored, self.backed), [self.keys[node] for node in order]
-        return Checkpoint(self.count, round(self.misfit * MILLI), *flags, keys, nodes[order], edges)
+        tables = nodes[order], edges, round_halves(self.displacement)
+        return Checkpoint(self.count, round(self.misfit * MILLI), *flags, keys, *tables)
 
     def _load(self, checkpoint: Checkpoint) -> None:
         """Take the records of `checkpoint`. A landmark that no report names is forgotten."""
@@ -246,6 +250,7 @@ class Ensemble:
         self.nodes["point"] = self.nodes["point"].clip(-_MAX_POINT, _MAX_POINT)
         self.count, self.misfit = min(checkpoint.count + 1, _MAX_COUNT), checkpoint.misfit / MILLI
         self.anchored, self.backed = checkpoint.anchored, checkpoint.backed
+        self.displacement = checkpoint.displacement.astype(np.float64)
 
 
 def find_newest(graph: FactorGraph) -> IntArray:

@@ -4,9 +4,13 @@ import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.core import CountingCore
+from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.fusion.trails.graph.factor_graph import FactorGraph, build_factor_graph
+from tmesh.fusion.trails.graph.poses import XYZ, move_into
 from tmesh.fusion.trails.integrity.anchoring import is_steerable
 from tmesh.fusion.trails.integrity.gaps import mark_confirmed, mark_slipped
+from tmesh.fusion.trails.integrity.gps_errors import displace_points, follow_gps_errors
+from tmesh.fusion.trails.integrity.spread import compare_hypotheses
 from tmesh.fusion.trails.messages.checkpoint import RESIDUAL_STEPS, Track
 from tmesh.fusion.trails.messages.report import MILLI
 from tmesh.fusion.trails.tracking.bank import correct_bank
@@ -33,12 +37,15 @@ def update(
     The bank is corrected only if the tick `advances` the checkpoint.
     """
     params, edges = prior.params, prior.find_edges(graph.ends)
-    block = Block.select(graph, motion, _mark_fresh(prior, graph, edges["time"]))
+    fresh = _mark_fresh(prior, graph, edges["time"])
+    block = Block.select(graph, motion, fresh)
     middles, counts = block.middles[: graph.window.robots], block.counts
     excess = edges["loss"] / (params.max_loss * MILLI)
     shares = counts / (counts + params.loss_memory)
     inliers, unconfirmed = excess < 1, prior.status == Track.UNCONFIRMED
     posterior, losses = add_drift_before(prior, motion, middles), np.zeros(len(edges))
+    if prior.anchored and (graph.window.receivers or prior.displacement.any()):
+        posterior.displacement = _follow_gps(posterior, graph, fresh & graph.residuals_of(inliers))
     if counts.any():
         operands = block, params.correct, _weigh_edges(excess), unconfirmed[:, None], core
         posterior, [judged] = correct_layer(posterior, FILTER, *operands)
@@ -60,6 +67,18 @@ def update(
     status[(status == Track.POSE) & slipped] = Track.UNCONFIRMED
     posterior.move_into_frame(slice(1))
     return posterior
+
+
+def _follow_gps(prior: Ensemble, graph: FactorGraph, counted: BoolArray) -> FloatArray:
+    """Return the displacement by the lasting errors of GPS, after the `counted` residuals."""
+    poses, robots = prior.poses, prior.status >= Track.UNCONFIRMED
+    if not robots.any():
+        return prior.displacement
+    poses = move_into(poses, poses[graph.window.frame])
+    errors, centre = compare_hypotheses(poses[robots]).to_samples(), poses[robots, XYZ, 0]
+    shared, centre = (sum_all(each.T).T / len(each) for each in (errors, centre))
+    [predicted] = displace_points(shared, -centre[None])
+    return follow_gps_errors(graph, counted, poses, prior.displacement, predicted)
 
 
 def _weigh_edges(excess: FloatArray) -> FloatArray:

@@ -1,0 +1,74 @@
+"""Samples how far the lasting errors of GPS have shifted and rotated an anchored map.
+
+The solver takes each position for new evidence, but a receiver errs alike for minutes. So each
+receiver gets one constant error in each sample, and the map follows these with the filter's gain.
+This *consider analysis* widens the covariances, and leaves the estimate as it is.
+
+A *displacement* (4, h − 1) is a shift in metres and a rotation in radians about the map's origin.
+"""
+
+import numpy as np
+
+from tmesh.core.isa.relax import HEADING, HYPOTHESES, X, Z
+from tmesh.core.numeric import BoolArray, FloatArray
+from tmesh.fusion.sheaf.motions import sum_all
+from tmesh.fusion.trails.graph.factor_graph import FactorGraph
+from tmesh.fusion.trails.graph.residuals import MIN_SIGMA, locate_gradients
+from tmesh.fusion.trails.graph.window import Window
+from tmesh.fusion.trails.integrity.spread import estimate_covariances
+from tmesh.fusion.trails.integrity.widening import invert_matrices
+
+NO_DISPLACEMENT = np.zeros((4, HYPOTHESES - 1))
+
+
+def follow_gps_errors(
+    graph: FactorGraph,
+    counted: BoolArray,
+    poses: FloatArray,
+    displacement: FloatArray = NO_DISPLACEMENT,
+    predicted: FloatArray | None = None,
+) -> FloatArray:
+    """Return the `displacement` after a correction by the `counted` residuals.
+
+    `predicted` samples the displacement that the filter expects; an acquisition expects any.
+    Anchors have no lasting error, and so pull the displacement back.
+    """
+    window, (first, second) = graph.window, graph.residuals.ends
+    is_fixed = graph.known.anchors[first] | graph.known.anchors[second]
+    residuals = graph.residuals.select(counted & (is_fixed | (first == window.frame)))
+    is_gps = residuals.ends[0] == window.frame
+    if not len(is_gps) or not (is_gps.any() or displacement.any()):
+        return displacement
+    points, directions = locate_gradients(residuals, poses)
+    (x, y, _), (u, v, w), sigmas = points.T, directions.T, np.sqrt(residuals.variances)
+    jacobians = np.array([u, v, w, x * v - y * u]) / sigmas
+    axes, receivers = np.argmax(residuals.normals, axis=0), residuals.ends[1] * is_gps
+    errors = _draw_errors(window)[receivers, axes].T * is_gps
+
+    information = sum_all(jacobians[:, None] * jacobians)
+    forces = sum_all(jacobians[:, None] * errors) - _multiply(information, displacement)
+    if predicted is None:
+        prior = np.diag([MIN_SIGMA, MIN_SIGMA, MIN_SIGMA, 1])
+    else:
+        prior = invert_matrices(estimate_covariances(predicted[None]) + MIN_SIGMA**2 * np.eye(4))[0]
+    return displacement + _multiply(invert_matrices((prior + information)[None])[0], forces)
+
+
+def displace_points(displacement: FloatArray, points: FloatArray) -> FloatArray:
+    """Return the errors (m, 4, h − 1) that a `displacement` gives the poses at `points` (m, 3)."""
+    errors = np.tile(displacement, (len(points), 1, 1))
+    errors[:, X:Z] += (points[:, 1::-1] * [-1, 1])[..., None] * displacement[HEADING]
+    return errors
+
+
+def _draw_errors(window: Window) -> FloatArray:
+    """Return each receiver's errors (robots, 3, h − 1) in σ. All share half of their variance."""
+    words = np.random.PCG64(0).random_raw((window.agents[-1] + 2, 3, 1))
+    words = words[np.append(0, np.add(window.agents, 1))].astype("<u4")
+    signs = 1.0 - 2.0 * np.unpackbits(words.view(np.uint8), axis=2)[..., 1:]
+    return np.asarray((signs[0] + signs[1:]) * np.sqrt(0.5))
+
+
+def _multiply(a: FloatArray, b: FloatArray) -> FloatArray:
+    """Multiply two matrices in a fixed order, so that all machines get the same bits."""
+    return np.asarray(sum_all(a[:, None] * b.T))
