@@ -82,7 +82,7 @@ class Sensor:
     orientation_degrees: float = 2.0
     up_degrees: float = 1.0
     position_metres: float = 2.0
-    bias_metres: float = 0.0
+    bias_metres: float = 0.5
     height_metres: float = 0.1
     range_scale: float = 1.0
     range_offset: float = 0.0

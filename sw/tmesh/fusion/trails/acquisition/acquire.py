@@ -9,6 +9,7 @@ from tmesh.fusion.trails.acquisition.parameters import AcquisitionParams
 from tmesh.fusion.trails.acquisition.search import refine_hypotheses, search_hypotheses
 from tmesh.fusion.trails.acquisition.snapshots import trace_rival, trace_search
 from tmesh.fusion.trails.graph.factor_graph import FactorGraph
+from tmesh.fusion.trails.graph.ranks import find_median
 from tmesh.fusion.trails.integrity.anchoring import change_frame, is_anchored
 from tmesh.fusion.trails.integrity.checks import (
     check_acquisition,
@@ -22,7 +23,7 @@ from tmesh.fusion.trails.integrity.covariances import measure_misfit, sample_acq
 from tmesh.fusion.trails.integrity.estimate import SwarmEstimate
 from tmesh.fusion.trails.integrity.gaps import mark_slipped
 from tmesh.fusion.trails.integrity.gps_errors import follow_gps_errors
-from tmesh.fusion.trails.integrity.outliers import GraphFit, judge_edges
+from tmesh.fusion.trails.integrity.outliers import GraphFit, fail_offsets, judge_edges
 from tmesh.fusion.trails.integrity.rivals import Candidates, find_rivals
 from tmesh.fusion.trails.integrity.spread import get_limits, judge_spread, remove_gauge
 from tmesh.fusion.trails.integrity.widening import widen_hypotheses
@@ -39,7 +40,8 @@ def acquire_poses(
     # Start, descend, and reject outliers
     rigid = Bodies(graph, np.ones_like(graph.votes), 1, params)
     candidates = search_hypotheses(graph, rigid, core, params)
-    fit = judge_edges(graph, candidates.losses[:, 0], params)
+    losses = fail_offsets(graph, candidates.losses[:, 0], candidates.poses, params)
+    fit = judge_edges(graph, losses, params)
     if not fit.kept.any():
         return _estimate_nothing(graph, fit)
 
@@ -55,7 +57,10 @@ def acquire_poses(
         follow_gps_errors(graph, graph.residuals_of(fit.kept), poses) if anchored else None
     )
     errors = sample_acquired_errors(graph, poses, misfit, displacement, params)
-    sharpness = judge_spread(poses, fit.group, get_limits(graph, params), core)
+    metres, radians = get_limits(graph, params)
+    # An offset that only later motion will reveal must not keep the track from starting.
+    metres = max(metres, params.track_spread * min(metres, find_median(graph.window.noise.bias)))
+    sharpness = judge_spread(poses, fit.group, (metres, radians), core)
     rivals = find_rivals(graph, fit, candidates, params)
 
     # Decide what is published

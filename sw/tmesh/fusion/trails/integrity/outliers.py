@@ -5,6 +5,7 @@ import math
 
 import numpy as np
 
+from tmesh.core.isa.relax import BIAS
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.trails.graph.factor_graph import FactorGraph, mark_largest_group
 from tmesh.fusion.trails.integrity.parameters import IntegrityParams
@@ -50,6 +51,18 @@ def judge_edges(graph: FactorGraph, losses: FloatArray, params: IntegrityParams)
         contradicted=graph.count_edges(inliers) < params.majority * (failures - excused),
         suspects=failures[: window.robots] > window.faults,
     )
+
+
+def fail_offsets(
+    graph: FactorGraph, losses: FloatArray, poses: FloatArray, params: IntegrityParams
+) -> FloatArray:
+    """Give a gross loss to each edge of ranges that fits only by an implausible offset."""
+    window, offsets = graph.window, np.add(*poses[graph.ends.T, BIAS, 0])
+    sigmas = np.append(window.noise.bias, [window.noise.bias.min()] * (window.nodes - window.robots))
+    limits = params.max_offset * np.maximum(*sigmas[graph.ends.T]) + graph.sigma
+    has_ranges = np.bincount(graph.edge_of_residual, ~graph.residuals.planar, len(losses)) > 0
+    is_failed = has_ranges & (np.abs(offsets) > limits)
+    return np.where(is_failed, np.maximum(losses, params.gross_loss), losses)
 
 
 def blame_robots(graph: FactorGraph, inliers: BoolArray, params: IntegrityParams) -> BoolArray:

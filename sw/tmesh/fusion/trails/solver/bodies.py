@@ -8,7 +8,7 @@ from typing import NamedTuple
 import numpy as np
 
 from tmesh.core.isa import relax
-from tmesh.core.isa.relax import BIAS, HYPOTHESES, OCTAVE, OFF, Framework, RelaxReply, Z
+from tmesh.core.isa.relax import BIAS, HYPOTHESES, OCTAVE, OFF, Framework, RelaxReply, Table, Z
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.sheaf.motions import sum_all
@@ -19,6 +19,7 @@ from tmesh.fusion.trails.graph.ranks import find_median
 from tmesh.fusion.trails.graph.residuals import Residuals, join_residuals
 from tmesh.fusion.trails.graph.scales import MAX_POINT_UNITS
 from tmesh.fusion.trails.messages.report import MAX_KEYFRAMES
+from tmesh.fusion.trails.solver.biases import POSTS, tie_biases
 from tmesh.fusion.trails.solver.framework import build_framework, sample_rows, to_logarithm
 from tmesh.fusion.trails.solver.parameters import Phase, SolverParams
 from tmesh.fusion.trails.solver.schedule import count_sweeps, plan_rounds, plan_sweeps
@@ -60,7 +61,8 @@ class Bodies:
         # A pair's offset is the sum of two biases. A fixed radio is as good as the best robot's.
         offsets = np.full(window.nodes, window.noise.bias.min())
         offsets[: window.robots] = window.noise.bias
-        biases = offsets[nodes] / math.sqrt(2 * params.bias_prior)
+        self._biases = offsets[nodes] / math.sqrt(2)
+        biases = self._biases / math.sqrt(params.bias_prior)
         self._rounded = build_framework(graph, residuals, ends, edges, newest, biases)
         self._residuals, self._ends = residuals, ends
         mobility = self._rounded.framework.bodies["mobility"]
@@ -116,7 +118,10 @@ class Bodies:
         for sweeps in rounds[: max(len(rounds) - spent, 1)]:
             schedule = plan_sweeps(phase, sweeps, graph.window.flat)
             operands = self._balance_masses(coordinates), coordinates, self._mark_bodies(silenced)
-            reply = core.relax(*operands, schedule, noisy=noisy, judged=1 if noisy else HYPOTHESES)
+            if noisy:
+                reply = self._sample_errors(*operands, schedule, core)
+            else:
+                reply = core.relax(*operands, schedule)
             relaxed = self._read_reply(poses, reply, phase)
             costs = sum_all(np.minimum(relaxed.losses, params.max_loss).T * graph.shares)
             squares = np.square(reply.coordinates - coordinates)[free, XYZ].sum(axis=1)
@@ -134,15 +139,35 @@ class Bodies:
         reply = core.relax(*operands, plan_sweeps(phase, self._sweeps, False)[-1:], judged=judged)
         return self._rounded.average_losses(reply.losses, len(self._graph.ends), phase)
 
-    def release_biases(self) -> None:
-        """Remove the priors of the biases from all later descents."""
-        self._rounded.framework.bodies["spring"] = OFF
-
     def mirror_poses(self, poses: FloatArray) -> FloatArray:
         """Return one hypothesis (nodes, coordinates) with each free body's centre at its −z."""
         mirrored, nodes = poses.copy(), self._nodes
         mirrored[nodes, Z] = -poses[nodes, Z] - 2 * self._rounded.centres[:, Z]
         return np.where(self._graph.known.nodes[:, None], poses, mirrored)
+
+    def _sample_errors(
+        self,
+        framework: Framework,
+        coordinates: IntArray,
+        silenced: BoolArray,
+        schedule: Table,
+        core: CountingCore,
+    ) -> RelaxReply:
+        """Descend with random errors in the measurements, and in the priors of the biases.
+
+        Radios of one make share their antenna delay, so the priors also have a common error.
+        """
+        radios = np.flatnonzero(framework.bodies["mobility"][:, BIAS] != OFF)
+        radios, size = np.intersect1d(radios, self._newest), len(coordinates)
+        pairs = np.column_stack([radios, np.full_like(radios, size)])
+        sigmas = self._biases / self._graph.unit
+        tied = tie_biases(framework, pairs, sigmas[radios], self._params.bias_prior)
+        posts = np.zeros((POSTS, *coordinates.shape[1:]), np.int64)
+        common = min(self._biases.min() / self._rounded.unit, MAX_POINT_UNITS * 16)
+        posts[0, BIAS, 1:] = np.resize([1, 1, -1, -1], HYPOTHESES - 1) * round(common)
+        operands = np.concatenate([coordinates, posts]), np.pad(silenced, [(0, POSTS), (0, 0)])
+        reply = core.relax(tied, *operands, schedule, noisy=True, judged=1, bodies=np.arange(size))
+        return dataclasses.replace(reply, losses=reply.losses[: len(framework.links)])
 
     def _balance_masses(self, coordinates: IntArray) -> Framework:
         """Return the framework with masses along z that suit the `coordinates`.

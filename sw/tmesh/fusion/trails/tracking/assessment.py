@@ -12,7 +12,7 @@ from tmesh.fusion.trails.graph.ranks import find_median, find_upper_median
 from tmesh.fusion.trails.integrity.checks import check_backbone, check_tick
 from tmesh.fusion.trails.integrity.covariances import measure_misfit, sample_tracked_errors
 from tmesh.fusion.trails.integrity.estimate import SwarmEstimate
-from tmesh.fusion.trails.integrity.outliers import GraphFit, judge_edges
+from tmesh.fusion.trails.integrity.outliers import GraphFit, fail_offsets, judge_edges
 from tmesh.fusion.trails.integrity.spread import get_limits, judge_spread, remove_gauge
 from tmesh.fusion.trails.messages.checkpoint import SCALE, Track
 from tmesh.fusion.trails.messages.report import MILLI
@@ -55,7 +55,8 @@ def assess(
 
 def _judge_smoothed_edges(ensemble: Ensemble, graph: FactorGraph) -> GraphFit:
     """Run the outlier test. A lost robot has no edges, but stays a suspect until it joins again."""
-    fit = judge_edges(graph, ensemble.find_edges(graph.ends)["loss"] / MILLI, ensemble.params)
+    losses, params = ensemble.find_edges(graph.ends)["loss"] / MILLI, ensemble.params
+    fit = judge_edges(graph, fail_offsets(graph, losses, ensemble.states, params), params)
     robots = ensemble.nodes[: graph.window.robots]
     remembered = (robots["suspect"] > 0) & (robots["status"] == Track.LOST)
     return dataclasses.replace(fit, suspects=fit.suspects | remembered)

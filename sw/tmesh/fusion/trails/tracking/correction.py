@@ -23,6 +23,7 @@ from tmesh.fusion.trails.graph.ranks import find_median
 from tmesh.fusion.trails.graph.residuals import Residuals, join_residuals
 from tmesh.fusion.trails.graph.window import Window
 from tmesh.fusion.trails.messages.checkpoint import SCALE
+from tmesh.fusion.trails.solver.biases import tie_biases
 from tmesh.fusion.trails.solver.framework import build_framework, to_logarithm
 from tmesh.fusion.trails.solver.parameters import Phase
 from tmesh.fusion.trails.solver.schedule import plan_sweeps
@@ -30,7 +31,7 @@ from tmesh.fusion.trails.tracking.ensemble import Ensemble
 from tmesh.fusion.trails.tracking.layers import ENSEMBLE, FILTER, Layer
 from tmesh.fusion.trails.tracking.parameters import TrackingParams
 from tmesh.fusion.trails.tracking.prediction import Motion
-from tmesh.fusion.trails.tracking.priors import append_priors, average, tie_biases, tie_poses
+from tmesh.fusion.trails.tracking.priors import append_priors, average, tie_poses
 
 #: The number of RELAX's seeds besides 0, which an acquisition uses.
 _SEEDS = (1 << relax.SEED_BITS) - 1
@@ -86,13 +87,15 @@ def correct_layer(
         biases=np.tile(biases, 2),
     )
     bodies, links = rounded.framework.bodies, rounded.framework.links
-    bodies["spring"] = bodies["mobility"][len(nodes) :] = OFF
+    bodies["mobility"][len(nodes) :] = OFF
     bodies["mobility"][free[prior.anchors[nodes]], :BIAS] = OFF
     bodies["mobility"][free[window.grounded[nodes]], Z] = OFF
     edge_of_link = rounded.edges[np.cumsum(links["renew"]) - 1]
     measured = np.flatnonzero(edge_of_link < count)
     links["gain"][measured] += to_logarithm(weights[edge_of_link[measured]])
-    framework = tie_biases(rounded.framework, biases / graph.unit)
+    radios = free[bodies["mobility"][free, BIAS] != OFF]
+    pairs = np.column_stack([radios, radios + len(nodes)])
+    framework = tie_biases(rounded.framework, pairs, biases[radios] / graph.unit)
 
     # A far vaguer prediction tells the others nothing, and its hypotheses may end in false minima.
     typical = max(float(find_median(variances)), graph.sigma * graph.sigma)

@@ -5,8 +5,7 @@ Of 2n bodies, the first n are free, and the others are their predictions in the 
 
 import numpy as np
 
-from tmesh.core.isa import relax
-from tmesh.core.isa.relax import BIAS, HEADING, HYPOTHESES, OFF, Framework, X
+from tmesh.core.isa.relax import BIAS, HEADING, HYPOTHESES
 from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.fusion.trails.graph.factor_graph import FactorGraph
@@ -17,10 +16,9 @@ from tmesh.fusion.trails.graph.poses import (
     round_angles,
 )
 from tmesh.fusion.trails.graph.residuals import Residuals
-from tmesh.fusion.trails.graph.scales import MAX_POINT_UNITS
 from tmesh.fusion.trails.messages.checkpoint import Track
+from tmesh.fusion.trails.solver.biases import POSTS
 from tmesh.fusion.trails.solver.bodies import tie_bodies
-from tmesh.fusion.trails.solver.framework import to_logarithm
 from tmesh.fusion.trails.tracking.ensemble import Ensemble
 from tmesh.fusion.trails.tracking.layers import Layer
 
@@ -62,30 +60,9 @@ def tie_poses(
     return tie_bodies(graph, ends, pivots, level, vertical, yaw_variance), spreads
 
 
-def tie_biases(framework: Framework, sigmas: FloatArray) -> Framework:
-    """Add the priors of the free bodies' biases, whose `sigmas` are in the core's units.
-
-    Each is an exact range between two of four further frozen bodies, which have the same pose.
-    Both pairs take turns, so that the engine does not stall. One of a range's radios is the free
-    body. The other is its prediction, which holds the negated bias.
-    """
-    size, last = len(sigmas), framework.links[-1]
-    free = np.flatnonzero(framework.bodies["mobility"][:size, BIAS] != OFF)
-    links, rows = np.zeros(len(free), relax.LINK), np.zeros(len(free), relax.ROW)
-    rows["range"] = rows["b"][:, X] = MAX_POINT_UNITS
-    rows["deviation"] = to_logarithm(sigmas[free].clip(1, MAX_POINT_UNITS))
-    links["ends"] = 2 * size + np.resize(range(4), (len(free), 2))
-    links["radios"] = np.column_stack([free, free + size])
-    links["rows"], links["deviation"] = 1, rows["deviation"]
-    links["gain"] = last["gain"] + last["deviation"] - links["deviation"]  # all links have this sum
-    bodies = np.concatenate([framework.bodies, framework.bodies[[-1] * 4]])
-    links, rows = np.concatenate([framework.links, links]), np.concatenate([framework.rows, rows])
-    return Framework(bodies, links, rows)
-
-
 def append_priors(coordinates: IntArray, size: int) -> IntArray:
     """Turn the `coordinates` of `size` free bodies and their predictions into those it needs."""
-    coordinates = np.concatenate([coordinates, np.zeros((4, *coordinates.shape[1:]), np.int64)])
+    coordinates = np.concatenate([coordinates, np.zeros((POSTS, *coordinates.shape[1:]), np.int64)])
     coordinates[size : 2 * size, BIAS] *= -1
     return coordinates
 
