@@ -27,6 +27,9 @@ MAX_METRES = 100_000
 #: The bound of a position's coordinates, in metres. It holds UTM and Earth-centred coordinates.
 MAX_POSITION_METRES = 50_000_000
 
+#: The σ of the offset between two UWB radios whose antenna delays are not calibrated, in metres.
+USUAL_BIAS = 0.5
+
 #: The least and the greatest value of each field of `Sensor` that maps use, in a report's order.
 SENSOR_LIMITS = {
     "metres": (0, MAX_METRES),
@@ -82,7 +85,7 @@ class Sensor:
     orientation_degrees: float = 2.0
     up_degrees: float = 1.0
     position_metres: float = 2.0
-    bias_metres: float = 0.5
+    bias_metres: float = USUAL_BIAS
     height_metres: float = 0.1
     range_scale: float = 1.0
     range_offset: float = 0.0

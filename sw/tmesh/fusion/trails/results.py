@@ -41,7 +41,7 @@ def round_estimate(estimate: SwarmEstimate, agents: Iterable[int]) -> Chart:
         reasons=name_reasons(estimate, agents),
         suspects=tuple(window.name_robots(fit.suspects)),
         anchored=estimate.anchored and is_conclusive,
-        contested=bool(fit.outliers.any() or fit.suspects.any()),
+        contested=bool((fit.outliers | fit.blocked).any() or fit.suspects.any()),
         ambiguous=Reason.TWO_PLACES_FIT in grants.reasons.values(),
         backed=estimate.backed,
         tracked=estimate.tracked,
@@ -54,7 +54,7 @@ def list_diagnostics(estimate: SwarmEstimate, checkpoint: bytes) -> Diagnostics:
     graph, fit = estimate.graph, estimate.fit
     is_anchored = estimate.anchored and estimate.grants.has_position[: graph.window.robots].any()
     return Diagnostics(
-        pruned=_name_edges(graph, fit.outliers),
+        pruned=_name_edges(graph, fit.outliers | fit.blocked),
         links=tuple((i, j) for i, j in _name_edges(graph, fit.kept) if isinstance(j, int)),
         entropy=estimate.entropy,
         spoofed=list_spoofed(estimate) if is_anchored else (),

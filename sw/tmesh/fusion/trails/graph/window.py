@@ -17,6 +17,7 @@ from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.maps.sightings import Key
 from tmesh.fusion.trails.graph.parameters import GraphParams
 from tmesh.fusion.trails.graph.ranks import find_median, find_supported
+from tmesh.fusion.trails.graph.residuals import pair_nodes
 from tmesh.fusion.trails.messages.encoded_map import MAX_PROTECTED
 from tmesh.fusion.trails.messages.report import MAX_KEYFRAMES, MAX_TARGETS, MILLI, TrailReport
 
@@ -141,6 +142,13 @@ class Window:
         recent.firsts = self.firsts.copy()
         recent.firsts[: self.robots] = np.maximum(self.lengths[: self.robots] - counts, 0)
         return recent
+
+    def drop_ranges(self, ends: IntArray) -> "Window":
+        """Return a view without the ranges between the nodes `ends` (m, 2)."""
+        clear, robots = copy.copy(self), np.arange(self.robots)[:, None]
+        is_dropped = np.isin(pair_nodes(robots, self.targets), pair_nodes(*ends.T))
+        clear.targets = np.where(is_dropped, -1, self.targets)
+        return clear
 
     def apply_scales(self, errors: FloatArray) -> "Window":
         """Return the window with each robot's trail stretched by 1 plus its entry in `errors`."""

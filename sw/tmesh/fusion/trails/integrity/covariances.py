@@ -46,14 +46,14 @@ def sample_acquired_errors(
 def sample_tracked_errors(
     graph: FactorGraph,
     poses: FloatArray,
-    misfit: float,
+    misfits: FloatArray,
     grants: Grants,
     displacement: FloatArray | None,
     params: IntegrityParams,
 ) -> tuple[FloatArray, FloatArray]:
-    """Return the covariances and the samples of a tick."""
+    """Return the covariances and the samples of a tick. `misfits` scales each node's variances."""
     # A heading's error comes from the drift, so precise measurements do not narrow it.
-    misfits = np.maximum(misfit, [[0], [0], [0], [1]])
+    misfits = np.maximum(misfits[:, None, None], [[0], [0], [0], [1]])
     samples = _sample_errors(graph, poses, np.sqrt(misfits), displacement)
     if displacement is None and _is_single_file(poses[grants.has_pose, :Z, 0], params):
         # Odometry then fixes only the square of the file's rotation, which halves the spread.

@@ -7,7 +7,9 @@ import numpy as np
 
 from tmesh.core.isa.relax import BIAS
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
+from tmesh.fusion.maps.sightings import USUAL_BIAS
 from tmesh.fusion.trails.graph.factor_graph import FactorGraph, mark_largest_group
+from tmesh.fusion.trails.graph.ranks import find_median
 from tmesh.fusion.trails.integrity.parameters import IntegrityParams
 
 
@@ -20,6 +22,7 @@ class GraphFit:
     inliers: BoolArray
     outliers: BoolArray  #: an edge without a vote is never one
     blaming: BoolArray  #: whether it is no inlier, and that counts against a robot
+    blocked: BoolArray  #: whether a wall lengthens it. It is then neither inlier nor outlier.
     kept: BoolArray  #: the inliers of the `group`
 
     # By node
@@ -30,12 +33,19 @@ class GraphFit:
     suspects: BoolArray  #: for the robots only: whether more than f outliers do
 
 
-def judge_edges(graph: FactorGraph, losses: FloatArray, params: IntegrityParams) -> GraphFit:
+def judge_edges(
+    graph: FactorGraph,
+    losses: FloatArray,
+    params: IntegrityParams,
+    blocked: BoolArray | None = None,
+) -> GraphFit:
     """Sort the edges and the nodes by the edges' mean `losses`."""
-    window, inliers, group = graph.window, losses < params.max_loss, graph.group
+    blocked = np.zeros(len(losses), np.bool_) if blocked is None else blocked
+    window, inliers, group = graph.window, (losses < params.max_loss) & ~blocked, graph.group
     if not inliers.all():
         group = mark_largest_group(window, graph.ends[inliers], graph.known.nodes)
-    outliers, blaming = ~inliers & graph.votes, _mark_blaming(graph, inliers[:, None])[:, 0]
+    outliers = ~inliers & ~blocked & graph.votes
+    blaming = _mark_blaming(graph, inliers[:, None])[:, 0] & ~blocked
     failures = np.where(window.is_robot, graph.count_edges(blaming), graph.count_edges(outliers))
     # A liar can sight any robot, so f such outliers contradict nobody.
     excused = np.minimum(_count_sighted(graph, outliers), window.faults)
@@ -44,12 +54,13 @@ def judge_edges(graph: FactorGraph, losses: FloatArray, params: IntegrityParams)
         inliers,
         outliers,
         blaming,
+        blocked,
         kept=inliers & group[graph.ends[:, 0]],
         group=group,
         members=group & (window.is_robot | (graph.count_edges(inliers & graph.firm) > 0)),
         disputed=failures > excused,
         contradicted=graph.count_edges(inliers) < params.majority * (failures - excused),
-        suspects=failures[: window.robots] > window.faults,
+        suspects=(failures + graph.count_edges(blocked))[: window.robots] > window.faults,
     )
 
 
@@ -58,10 +69,9 @@ def fail_offsets(
 ) -> FloatArray:
     """Give a gross loss to each edge of ranges that fits only by an implausible offset."""
     window, offsets = graph.window, np.add(*poses[graph.ends.T, BIAS, 0])
-    sigmas = np.append(window.noise.bias, [window.noise.bias.min()] * (window.nodes - window.robots))
-    limits = params.max_offset * np.maximum(*sigmas[graph.ends.T]) + graph.sigma
+    limit = params.max_offset * max(find_median(window.noise.bias), USUAL_BIAS)
     has_ranges = np.bincount(graph.edge_of_residual, ~graph.residuals.planar, len(losses)) > 0
-    is_failed = has_ranges & (np.abs(offsets) > limits)
+    is_failed = has_ranges & (np.abs(offsets) > limit)
     return np.where(is_failed, np.maximum(losses, params.gross_loss), losses)
 
 

@@ -22,12 +22,13 @@ from tmesh.fusion.trails.integrity.parameters import IntegrityParams
 def widen_hypotheses(
     graph: FactorGraph, kept: BoolArray, poses: FloatArray, params: IntegrityParams
 ) -> FloatArray:
-    """Give each free robot's z and heading at least the variance that the `kept` edges allow."""
+    """Give each free robot's pose at least the variance that the `kept` edges allow."""
     window, length, widened = graph.window, graph.length + graph.sigma, poses.copy()
     priors = np.diag(1 / np.square([length, length, length, 1]))  # they only keep the bound finite
     information = _measure_information(graph, kept, poses, params) / params.widening
     bounds = invert_matrices(information + priors).diagonal(axis1=1, axis2=2)
     least = bounds * [0, 0, 1, RADIAN * RADIAN]
+    least[:, XYZ] = np.maximum(least[:, XYZ], _measure_blind_drift(graph, kept)[:, None])
     least[window.grounded, Z] = least[graph.known.nodes] = least[window.robots :] = 0
     errors = subtract_states(poses, poses[..., :1])[:, :BIAS]
     variances = sum_all(np.square(errors)) / (HYPOTHESES - 1)
@@ -49,6 +50,17 @@ def widen_heights(graph: FactorGraph, has_position: BoolArray, samples: FloatArr
         squares = np.maximum(sum_all(np.square(errors[ranged])), 1e-12)
         errors[ranged] *= np.sqrt(np.maximum(find_median(squares) / squares, 1))[:, None]
     return errors
+
+
+def _measure_blind_drift(graph: FactorGraph, kept: BoolArray) -> FloatArray:
+    """Return the variance of each node's drift since its last measurement, heights aside."""
+    window, (residuals, _) = (
+        graph.window,
+        graph.select(graph.residuals_of(kept & ~graph.height_edges)),
+    )
+    last, nodes = np.zeros(window.nodes, np.int64), np.arange(window.nodes)
+    np.maximum.at(last, residuals.ends.ravel(), residuals.keyframes.ravel())
+    return np.asarray(window.drift[nodes, window.newest] - window.drift[nodes, last])
 
 
 def _mark_measured_heights(window: Window, residuals: Residuals) -> BoolArray:

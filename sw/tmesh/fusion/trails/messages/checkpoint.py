@@ -56,6 +56,8 @@ NODE = np.dtype(
         ("bank", "<f2", (2, STATE_SIZE, SUBFILTERS)),
         # How far each twin has lately strayed, for each level. The frame's are the whole swarm's.
         ("peaks", "<f2", (3, SUBFILTERS)),
+        # Its squared corrections over the expected ones, smoothed, in thousandths
+        ("surprise", "<u2"),
     ]
 )
 EDGE = np.dtype(
@@ -65,11 +67,12 @@ EDGE = np.dtype(
         ("loss", "<u2"),  # smoothed, in thousandths of σ²
         ("time", "<i8"),  # of its newest measurement that the state includes
         ("residuals", "i1", SUBFILTERS),  # its smoothed mean in each subfilter; long is positive
+        ("excess", "<u2"),  # by which a wall lengthens its ranges; 0 without one
     ]
 )
 
 #: The records of nodes and edges by the checkpoint's version. Version 0 has no bank.
-_RECORDS = (np.dtype(NODE.descr[:-3]), np.dtype(EDGE.descr[:-1])), (NODE, EDGE)
+_RECORDS = (np.dtype(NODE.descr[:-4]), np.dtype(EDGE.descr[:-2])), (NODE, EDGE)
 
 _NO_DISPLACEMENT = np.zeros((4, HYPOTHESES - 1), "<f2")
 

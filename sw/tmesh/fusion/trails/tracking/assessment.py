@@ -44,8 +44,11 @@ def assess(
     is_carried = not fit.outliers.any() and np.count_nonzero(tested.has_pose) > 2 * window.faults
     backed = backed or (posterior.backed and bool(is_carried))
 
+    # Precise measurements do not narrow the drift of a robot that has none.
+    misfits = np.maximum(misfit, posterior.present["surprise"] / MILLI)
+    misfits = np.maximum(misfits, graph.count_edges(fit.kept & graph.relative_edges) == 0)
     displacement = posterior.displacement if anchored else None
-    errors = sample_tracked_errors(graph, poses, misfit, tested, displacement, params)
+    errors = sample_tracked_errors(graph, poses, misfits, tested, displacement, params)
     aligned.misfit, aligned.backed = misfit, backed
     estimate = SwarmEstimate(
         graph, fit, poses, grants, *errors, sharpness.entropy, anchored, backed, tracked=True
@@ -55,8 +58,9 @@ def assess(
 
 def _judge_smoothed_edges(ensemble: Ensemble, graph: FactorGraph) -> GraphFit:
     """Run the outlier test. A lost robot has no edges, but stays a suspect until it joins again."""
-    losses, params = ensemble.find_edges(graph.ends)["loss"] / MILLI, ensemble.params
-    fit = judge_edges(graph, fail_offsets(graph, losses, ensemble.states, params), params)
+    edges, params = ensemble.find_edges(graph.ends), ensemble.params
+    losses = fail_offsets(graph, edges["loss"] / MILLI, ensemble.states, params)
+    fit = judge_edges(graph, losses, params, edges["excess"] > 0)
     robots = ensemble.nodes[: graph.window.robots]
     remembered = (robots["suspect"] > 0) & (robots["status"] == Track.LOST)
     return dataclasses.replace(fit, suspects=fit.suspects | remembered)

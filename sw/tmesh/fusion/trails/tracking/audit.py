@@ -10,6 +10,7 @@ from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.fusion.trails.graph.poses import round_poses
+from tmesh.fusion.trails.graph.ranks import find_median
 from tmesh.fusion.trails.integrity.anchoring import list_spoofed
 from tmesh.fusion.trails.integrity.estimate import SwarmEstimate
 from tmesh.fusion.trails.integrity.protection import align_states, square_distances
@@ -51,6 +52,12 @@ def audit_track(
     A map that agrees with any subfilter must be better anchored, or have twice as many poses. In
     any case, no subfilter that differs from it may fit as well.
     """
+    graph = acquired.graph
+    newest = graph.residuals.times[
+        graph.residuals_of(acquired.fit.kept & ~graph.height_edges)
+    ].max()
+    if newest < find_median(graph.window.newest_times) - graph.window.step * ensemble.params.block:
+        return None  # during an outage, it knows nothing that the track does not
     new, is_robot = acquired.grants.has_pose, ensemble.window.is_robot
     disputed = track.fit.disputed | (ensemble.status == Track.UNCONFIRMED)
     held = disputed & mark_vouched(ensemble).any(axis=1)  # liars may have withheld these poses
@@ -142,10 +149,12 @@ def _restart_estimate(
     robots = np.flatnonzero(acquired.grants.has_pose & (ensemble.status > Track.LOST))
     own, active = states[..., BANK][..., [subfilter]], ~mark_silent(ensemble)[:, [subfilter]]
     restarted.states[..., ENSEMBLE] = own + SUBFILTERS.sample_errors(states)
-    poses = align_states(acquired.poses[robots], own[robots], active[robots])
+    # Each sample keeps the error that its robots share, which the acquisition may not show.
+    samples = restarted.states[robots, :, ENSEMBLE]
+    poses = align_states(acquired.poses[robots], samples, active[robots])
     restarted.states[robots, :SCALE, ENSEMBLE] = poses
     restarted.status[confirmed] = Track.POSE
     edges = ensemble.find_edges(acquired.graph.ends)
-    edges["loss"] = np.rint(acquired.fit.losses * MILLI)
+    edges["loss"], edges["age"] = np.rint(acquired.fit.losses * MILLI), 0
     restarted.store_edges(edges[confirmed[acquired.graph.ends].any(axis=1)])
     return restarted

@@ -97,6 +97,12 @@ class Ensemble:
         """The point of the map's frame from which positions count, in millimetres."""
         return np.array(self.nodes["point"][self.window.frame])
 
+    @property
+    def clear_window(self) -> Window:
+        """The window without the ranges that a wall lengthens."""
+        ends = self.edges["ends"][self.edges["excess"] > 0].astype(np.int64)
+        return self.window.drop_ranges(ends) if len(ends) else self.window
+
     def copy(self) -> "Ensemble":
         """Return an ensemble that can change without this one."""
         other = copy.copy(self)  # the other arrays are only ever replaced
@@ -124,7 +130,7 @@ class Ensemble:
     def find_edges(self, ends: IntArray) -> Table:
         """Return the record of each edge between `ends` (m, 2). A new edge has the typical loss."""
         edges = np.zeros(len(ends), EDGE)
-        edges["ends"], edges["loss"] = ends, MILLI
+        edges["ends"], edges["loss"], edges["age"] = ends, MILLI, self.params.max_edge_age
         edges["time"] = self.nodes["time"][ends].max(axis=1)
         if len(self.edges):
             wanted, stored = pair_nodes(*ends.T), _to_pairs(self.edges)

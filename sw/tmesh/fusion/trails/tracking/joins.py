@@ -48,9 +48,10 @@ def start_track(
     blocks = int(find_upper_median(window.lengths[: window.robots])) // params.block
     ensemble.count = old.count if old else blocks
     ensemble = start_nodes(ensemble, acquired, solved, core)
-    if old:  # the odometry's scales stay valid
+    if old:  # the odometry's scales and surprises stay valid
         robots = np.flatnonzero(old.status[: window.robots])
         ensemble.states[robots, SCALE] = old.states[robots, SCALE]
+        ensemble.present["surprise"] = old.present["surprise"]
     return protect_estimate(ensemble, acquired)[::-1]
 
 
@@ -83,7 +84,7 @@ def join_nodes(
     if not frozen[: window.robots].any():
         return track, ensemble
     known = ensemble.to_known(frozen, frozen | wanted, frozen=True)
-    acquired = acquire_poses(build_team_graph(window, known, params), core, params)
+    acquired = acquire_poses(build_team_graph(ensemble.clear_window, known, params), core, params)
 
     # A position alone replaces neither a tracked pose nor a published position.
     is_vacant = (ensemble.status <= Track.POSITION) & ~track.grants.has_position
@@ -103,8 +104,9 @@ def _mark_references(ensemble: Ensemble, track: SwarmEstimate) -> BoolArray:
     a search, so that two liars do not disqualify two of their victims.
     """
     graph, window, params = track.graph, ensemble.window, ensemble.params
-    blamed = blame_robots(graph, track.fit.inliers[:, None], params)[:, 0]
-    blamed &= graph.count_edges(~track.fit.inliers) > params.blames
+    excused = track.fit.inliers | track.fit.blocked
+    blamed = blame_robots(graph, excused[:, None], params)[:, 0]
+    blamed &= graph.count_edges(~excused) > params.blames
     is_supported = (graph.count_edges(track.fit.kept) > window.faults) | ensemble.anchors
     return ~blamed & (is_supported | window.is_robot | ~window.is_physical)
 

@@ -31,6 +31,9 @@ class TrackingParams(AcquisitionParams):
     max_scale: float = 4.0  #: an odometry is at most this many times too long or too short
     max_vagueness: float = 3.0  #: a robot with this many median spreads moves nobody
     loss_memory: float = 12.0  #: an edge's smoothed loss weighs as much as this many new residuals
+    wall_sigmas: float = 2.5  #: a greater step in an edge's ranges may be a wall
+    surprise_memory: float = 6.0  #: the checkpoints over which a robot's surprise is smoothed
+    max_surprise: float = 50.0  #: of one correction
 
     # Audit
     audit_period: int = 6  #: the checkpoints between two audits of a lasting doubt

@@ -28,7 +28,7 @@ def run_tick(
     posterior, estimate = assess(posterior, graph, core)
 
     if (audit and advances) or needs_audit(posterior, estimate, advances):
-        acquired = acquire_swarm(posterior.window, core, posterior.params)
+        acquired = acquire_swarm(posterior.clear_window, core, posterior.params)
         if can_track(acquired) and (better := audit_track(posterior, estimate, acquired, core)):
             return better
     if not advances:

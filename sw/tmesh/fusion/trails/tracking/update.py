@@ -6,10 +6,11 @@ from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.fusion.trails.graph.factor_graph import FactorGraph, build_factor_graph
-from tmesh.fusion.trails.graph.poses import XYZ, move_into
+from tmesh.fusion.trails.graph.poses import RADIAN, XYZ, move_into, subtract_states
 from tmesh.fusion.trails.integrity.anchoring import is_steerable
 from tmesh.fusion.trails.integrity.gaps import mark_confirmed, mark_slipped
 from tmesh.fusion.trails.integrity.gps_errors import displace_points, follow_gps_errors
+from tmesh.fusion.trails.integrity.protection import square_distances
 from tmesh.fusion.trails.integrity.spread import compare_hypotheses
 from tmesh.fusion.trails.messages.checkpoint import RESIDUAL_STEPS, Track
 from tmesh.fusion.trails.messages.report import MILLI
@@ -18,6 +19,8 @@ from tmesh.fusion.trails.tracking.correction import Block, correct_layer
 from tmesh.fusion.trails.tracking.ensemble import Ensemble, find_newest
 from tmesh.fusion.trails.tracking.layers import FILTER
 from tmesh.fusion.trails.tracking.prediction import Motion, add_drift_after, add_drift_before
+from tmesh.fusion.trails.tracking.priors import average
+from tmesh.fusion.trails.tracking.walls import find_blocked
 
 
 def build_graph(ensemble: Ensemble) -> FactorGraph:
@@ -38,32 +41,42 @@ def update(
     """
     params, edges = prior.params, prior.find_edges(graph.ends)
     fresh = _mark_fresh(prior, graph, edges["time"])
-    block = Block.select(graph, motion, fresh)
-    middles, counts = block.middles[: graph.window.robots], block.counts
-    excess = edges["loss"] / (params.max_loss * MILLI)
-    shares = counts / (counts + params.loss_memory)
-    inliers, unconfirmed = excess < 1, prior.status == Track.UNCONFIRMED
+    block = clear = Block.select(graph, motion, fresh)
+    middles, ratios = (
+        block.middles[: graph.window.robots],
+        edges["loss"] / (params.max_loss * MILLI),
+    )
     posterior, losses = add_drift_before(prior, motion, middles), np.zeros(len(edges))
+    blocked, edges["excess"] = find_blocked(posterior, block, edges)
+    if blocked.any():
+        fresh[fresh] = ~blocked
+        clear = Block.select(graph, motion, fresh)._replace(middles=block.middles)
+
+    inliers, unconfirmed = ratios < 1, prior.status == Track.UNCONFIRMED
     if prior.anchored and (graph.window.receivers or prior.displacement.any()):
         posterior.displacement = _follow_gps(posterior, graph, fresh & graph.residuals_of(inliers))
-    if counts.any():
-        operands = block, params.correct, _weigh_edges(excess), unconfirmed[:, None], core
-        posterior, [judged] = correct_layer(posterior, FILTER, *operands)
-        losses = judged[:, 0]
-    if counts.any() and advances:
+    if clear.counts.any():
+        operands = clear, params.correct, _weigh_edges(ratios), unconfirmed[:, None], core
+        corrected, [judged] = correct_layer(posterior, FILTER, *operands)
+        corrected.present["surprise"] = _smooth_surprises(posterior, corrected, clear)
+        posterior, losses = corrected, judged[:, 0]
+    if block.counts.any() and advances:
         posterior, means = correct_bank(posterior, block, core)
+        shares = block.counts / (block.counts + params.loss_memory)
         changes = (means * RESIDUAL_STEPS - edges["residuals"]) * shares[:, None]
         edges["residuals"] = np.rint(edges["residuals"] + changes)
     posterior = add_drift_after(posterior, motion, middles)
 
+    shares = clear.counts / (clear.counts + params.loss_memory)
     edges["loss"] = np.rint(edges["loss"] * (1 - shares) + losses * MILLI * shares)
     edges["time"], edges["age"] = find_newest(graph), 0
-    posterior.store_edges(edges[counts > 0])
+    posterior.store_edges(edges[block.counts > 0])
 
-    status, counts = posterior.status, counts * inliers
+    status, counts = posterior.status, clear.counts * inliers
     if unconfirmed.any():
         status[unconfirmed & mark_confirmed(graph, losses, counts, params)] = Track.POSE
-    slipped = mark_slipped(graph, counts > 0, posterior.poses, params)
+    walled = np.bincount(block.edges, blocked, len(edges)) > 0
+    slipped = mark_slipped(graph, (counts > 0) & ~walled, posterior.poses, params)
     status[(status == Track.POSE) & slipped] = Track.UNCONFIRMED
     posterior.move_into_frame(slice(1))
     return posterior
@@ -81,9 +94,26 @@ def _follow_gps(prior: Ensemble, graph: FactorGraph, counted: BoolArray) -> Floa
     return follow_gps_errors(graph, counted, poses, prior.displacement, predicted)
 
 
-def _weigh_edges(excess: FloatArray) -> FloatArray:
+def _smooth_surprises(prior: Ensemble, posterior: Ensemble, block: Block) -> FloatArray:
+    """Compare each robot's correction with those of the samples, which have the stated noise.
+
+    Odometry that is worse than stated leaves small residuals, but needs large corrections.
+    """
+    graph, params, old = block.graph, prior.params, prior.present["surprise"]
+    changes = subtract_states(posterior.poses, prior.poses)
+    actual = square_distances(changes[..., :1], 0 * changes)[..., 0]
+    expected = average(square_distances(changes, changes[..., :1]))
+    least = np.square([graph.unit, graph.unit, 1 / RADIAN])
+    level, _, heading = np.minimum(actual / (expected + least), params.max_surprise).T
+    is_judged = (prior.status == Track.POSE) & (graph.count_edges(block.counts > 0) > 0)
+    return np.rint(
+        old + is_judged * ((level + heading) * (MILLI / 2) - old) / params.surprise_memory
+    )
+
+
+def _weigh_edges(ratios: FloatArray) -> FloatArray:
     """Let an outlier still pull weakly, so that a robot that liars have dragged can return."""
-    return 1 / np.square(np.maximum(excess, 1))
+    return 1 / np.square(np.maximum(ratios, 1))
 
 
 def _mark_fresh(prior: Ensemble, graph: FactorGraph, times: IntArray) -> BoolArray:
