@@ -35,22 +35,26 @@ def get_scale_sigmas(graph: FactorGraph, params: GraphParams) -> FloatArray:
 
 
 def estimate_stretches(
-    graph: FactorGraph, residuals: Residuals, references: IntArray, params: GraphParams
+    graph: FactorGraph, residuals: Residuals, bodies: IntArray, params: GraphParams
 ) -> FloatArray:
-    """Return the mean square by which unknown scales move each residual's ends."""
-    points, ends = graph.window.points, residuals.ends
-    chords = points[:, ends, references] - points[:, ends, residuals.keyframes]
+    """Return the mean square by which unknown scales move each residual's ends.
+
+    A wrong scale stretches each of the rigid `bodies` (2, m) about its centre.
+    """
+    ends, points = residuals.ends, graph.window.points[:, residuals.ends, residuals.keyframes]
+    sums = np.array([np.bincount(bodies.ravel(), axis.ravel()) for axis in points])
+    chords = points - sums[:, bodies] / np.bincount(bodies.ravel())[bodies]
     return sum_all(sum_all(np.square(get_scale_sigmas(graph, params)[ends] * chords).T))
 
 
 def add_odometry_noise(
-    graph: FactorGraph, residuals: Residuals, references: IntArray, params: GraphParams
+    graph: FactorGraph, residuals: Residuals, references: IntArray, bodies: IntArray, params: GraphParams
 ) -> Residuals:
     """Add the drift, and raise each variance to that which both scales cause along one axis."""
     residuals = add_drift(graph.window, residuals, references)
     if not graph.window.noise.scale.any():
         return residuals
-    least = estimate_stretches(graph, residuals, references, params) / 3
+    least = estimate_stretches(graph, residuals, bodies, params) / 3
     return residuals._replace(variances=np.maximum(residuals.variances, least))
 
 

@@ -76,7 +76,7 @@ def _measure_information(
     """Return the Fisher information (nodes, 4, 4) about each pose, if all others were known."""
     window, (residuals, edges) = graph.window, graph.select(graph.residuals_of(kept))
     # A wrong scale mimics the very motion that reveals a pose, so it does not average out.
-    stretches = estimate_stretches(graph, residuals, window.newest[residuals.ends], params)
+    stretches = estimate_stretches(graph, residuals, residuals.ends, params)
     weights = 1 / (add_drift(window, residuals).variances + stretches)
     gradients = _compute_gradients(residuals, poses)
 

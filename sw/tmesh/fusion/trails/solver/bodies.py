@@ -51,7 +51,7 @@ class Bodies:
 
         residuals, edges = graph.select(graph.residuals_of(kept))
         ends = body_at[residuals.ends, residuals.keyframes]
-        residuals = add_odometry_noise(graph, residuals, references[ends], params)
+        residuals = add_odometry_noise(graph, residuals, references[ends], ends, params)
         if len(older := bodies[newest != bodies]):
             joints = _join_pieces(graph, nodes[older], references[[older, older + 1]], params)
             residuals = join_residuals(residuals, joints)
