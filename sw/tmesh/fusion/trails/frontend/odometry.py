@@ -14,7 +14,8 @@ from tmesh.fusion.trails.messages.report import MAX_POINT, MILLI
 #: The keyframes on the grid that a trail keeps, and how many of them may rest.
 KEPT_KEYFRAMES, RESTING_KEYFRAMES = 30, 8
 
-#: A keyframe rests if both of its kept neighbours are this near.
+#: A keyframe rests if both of its kept neighbours are this near. An odd one may be twice as far, so
+#: that slow robots all keep the even ones, and a window that is long enough to rule out rivals.
 RESTING_METRES = 0.2
 
 #: Odometry is thinned to this many samples a step.
@@ -322,6 +323,5 @@ def _is_resting(keyframes: list[Keyframe], index: int) -> bool:
         keyframes[max(index - 1, 0)],
         keyframes[index + 1],
     )
-    return (
-        max(math.dist(point, before.pose[:3]), math.dist(point, after.pose[:3])) <= RESTING_METRES
-    )
+    metres = max(math.dist(point, before.pose[:3]), math.dist(point, after.pose[:3]))
+    return metres <= RESTING_METRES * (1 + keyframes[index].time % 2)
