@@ -49,6 +49,13 @@ TRAIL_LIMITS = SENSOR_LIMITS | dict.fromkeys(("bias_metres", "height_metres"), (
 ALL_SENSOR_LIMITS = TRAIL_LIMITS | {"range_scale": (0.5, 2), "range_offset": (-1000, 1000)}
 
 
+class _Default(float):
+    """A default, as opposed to the same number that a user has stated."""
+
+
+_METRES, _RANGE_SHARE, _BIAS = map(_Default, (0.05, 0.01, USUAL_BIAS))
+
+
 @dataclasses.dataclass(frozen=True)
 class Sensor:
     """The noise of a robot's measurements, as standard deviations along or about one axis.
@@ -67,6 +74,7 @@ class Sensor:
         The noise of a seen orientation, of `Sightings.up`, and of a position.
     bias_metres, height_metres
         Only for trails: the unknown, constant offset of a pair's ranges, and the noise of a height.
+        The offset defaults to that of uncalibrated UWB, but to 0 if the noise of a range is stated.
     range_scale, range_offset
         Only for trails: a known error, which `Trail.add_range` removes. At the distance d, the
         radio reads ``range_scale * d + range_offset`` metres.
@@ -77,20 +85,23 @@ class Sensor:
         For a negative noise, or a number that is not finite or out of range.
     """
 
-    metres: float = 0.05
-    range_share: float = 0.01
+    metres: float = _METRES
+    range_share: float = _RANGE_SHARE
     across_metres: float | None = None
     bearing_degrees: float = 0.6
     max_range: float | None = None
     orientation_degrees: float = 2.0
     up_degrees: float = 1.0
     position_metres: float = 2.0
-    bias_metres: float = USUAL_BIAS
+    bias_metres: float = _BIAS
     height_metres: float = 0.1
     range_scale: float = 1.0
     range_offset: float = 0.0
 
     def __post_init__(self) -> None:
+        is_stated = self.metres is not _METRES or self.range_share is not _RANGE_SHARE
+        if is_stated and self.bias_metres is _BIAS:
+            object.__setattr__(self, "bias_metres", 0.0)
         if self.across_metres is None:
             object.__setattr__(self, "across_metres", self.metres)
         for name, (least, most) in ALL_SENSOR_LIMITS.items():

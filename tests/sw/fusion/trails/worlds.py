@@ -56,7 +56,7 @@ class World:
     steps: int = 90
     mishap: str = ""
     span: tuple = (60, 65)  #: the steps of the mishap
-    offset: float | None = None  #: of all ranges. With one, the robots state no bias.
+    offset: float = 0.0  #: of all ranges. Precise radios with one state no noise at all.
     gps_seconds: float = 0.0  #: how long a receiver's error lasts; all share half of its variance
     wall: float = 0.0  #: lengthens the ranges between the first `behind` robots and the others
     behind: int = 2  #: those with the least x at first
@@ -172,8 +172,10 @@ class World:
         return (errors[:, 1:] + errors[:, :1]) / math.sqrt(2)
 
     def _open_trail(self):
-        stated = {"bias_metres": self.bias} if self.offset is None else {}
-        sensor = tmesh.Sensor(self.noise, 0, self.noise, 0, position_metres=1, **stated)
+        bias = 0.5 if self.offset else self.bias
+        sensor = tmesh.Sensor(self.noise, 0, self.noise, 0, bias_metres=bias, position_metres=1)
+        if self.offset and self.noise < 0.07:
+            sensor = tmesh.Sensor()
         trail = tmesh.Trail(sensor, drift=self.drift, flat=self.flat, step=self.step)
         for number, point in enumerate(self.marks if "anchors" in self.sensors else ()):
             trail.add_anchor(f"M{number}", point)
@@ -184,7 +186,7 @@ class World:
         keys = [*range(self.robots), *(f"M{number}" for number in range(len(self.marks)))]
         seen = turn(np.vstack([poses[:, :3], self.marks]) - poses[:, None, :3], -poses[:, 3:])
         distances = np.linalg.norm(seen, axis=2)
-        ranges = distances + biases + biases[: self.robots, None] + (self.offset or 0)
+        ranges = distances + biases + biases[: self.robots, None] + self.offset
         if self.wall_span[0] <= self.clock[sample] < self.wall_span[1]:
             sides = self.truth[0, :, 0].argsort().argsort() < self.behind
             ranges[:, : self.robots] += self.wall * (sides != sides[:, None])

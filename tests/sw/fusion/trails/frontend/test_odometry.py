@@ -153,7 +153,7 @@ def test_a_few_false_stamps_leave_no_trace(errors, when):
 @pytest.mark.parametrize("speed", [0.01, 0.05, 0.15])
 def test_a_slow_robot_keeps_keyframes_all_along_its_path(speed):
     report = follow(lambda t: (0.3 * min(t, 30) + speed * max(t - 30, 0), 0, 0, 0), range(200))
-    assert np.diff(report.points[:, 0]).max() <= 400
+    assert np.diff(report.points[:, 0]).max() <= 800  # two steps of the fastest slow robot
     assert report.times[-8:].tolist() == list(range(192_000, 200_000, 1000))
 
 

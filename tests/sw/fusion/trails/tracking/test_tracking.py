@@ -337,7 +337,7 @@ HARD_MISSIONS = {
 
 @pytest.mark.parametrize("seed", HARD_MISSIONS.values(), ids=HARD_MISSIONS)
 def test_weak_evidence_gives_no_wrong_pose(seed):
-    counts = count_poses(seed)
+    counts = count_poses(seed, flawed=False)
     assert counts["wrong"] == 0 < counts["published"]
 
 
@@ -349,7 +349,7 @@ UNOBSERVABLE_MISSIONS = {
 
 @pytest.mark.parametrize("seed", UNOBSERVABLE_MISSIONS.values(), ids=UNOBSERVABLE_MISSIONS)
 def test_drones_whose_heights_nothing_fixes_get_no_pose(seed):
-    counts = count_poses(seed)
+    counts = count_poses(seed, flawed=False)
     assert counts["published"] == 0 < counts["wanted"]
 
 
