@@ -48,7 +48,11 @@ def estimate_stretches(
 
 
 def add_odometry_noise(
-    graph: FactorGraph, residuals: Residuals, references: IntArray, bodies: IntArray, params: GraphParams
+    graph: FactorGraph,
+    residuals: Residuals,
+    references: IntArray,
+    bodies: IntArray,
+    params: GraphParams,
 ) -> Residuals:
     """Add the drift, and raise each variance to that which both scales cause along one axis."""
     residuals = add_drift(graph.window, residuals, references)

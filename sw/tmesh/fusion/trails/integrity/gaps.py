@@ -31,7 +31,9 @@ def mark_slipped(
     is_recent &= (graph.count_edges(graph.firm) > 0)[ends[::-1]]
     chosen = graph.residuals_of(kept) & is_recent.any(axis=0)
     residuals, edges = graph.select(chosen)
-    residuals = add_odometry_noise(graph, residuals, window.newest[residuals.ends], residuals.ends, params)
+    residuals = add_odometry_noise(
+        graph, residuals, window.newest[residuals.ends], residuals.ends, params
+    )
     squares = np.square(evaluate_residuals(residuals, poses[..., :1])[:, 0])
     variances = np.maximum(residuals.variances, np.square(MIN_UNITS * graph.unit))
     excess = squares / (variances + squares / full) - params.max_loss

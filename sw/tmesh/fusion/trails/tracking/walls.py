@@ -22,33 +22,48 @@ _MAX_EXCESS = (1 << 16) - 1
 def find_blocked(prior: Ensemble, block: Block, edges: Table) -> tuple[BoolArray, FloatArray]:
     """Mark the blocked residuals of `block`. Also return each edge's new excess in millimetres."""
     graph, _, residuals, owners, counts, _ = block
-    params, stored = prior.params, edges["excess"]
+    params, was_blocked = prior.params, edges["excess"] > 0
+
+    def add_up(values: FloatArray | BoolArray) -> FloatArray:
+        return np.bincount(owners, values, len(edges))
+
     innovations = -evaluate_residuals(residuals, prior.poses)
-    steps, variances = innovations[:, 0], average(np.square(innovations - innovations[:, :1]))
-    scores = steps / np.sqrt((variances + residuals.variances) * max(prior.misfit, 1))
-    scores *= (np.bincount(owners, residuals.planar) == 0)[owners]  # a sighting shows no wall
-    is_lasting = (stored[owners] > 0) & (2 * MILLI * steps > stored[owners]) & (scores > 0)
-    is_lasting &= steps * steps > residuals.variances
+    steps = innovations[:, 0] * (add_up(residuals.planar) == 0)[owners]  # no wall, if in sight
+    variances = average(np.square(innovations - innovations[:, :1])) + residuals.variances
+    scores = steps / np.sqrt(variances * max(prior.misfit, 1))
+
     # A step follows ranges that fitted just before. A long outage or a slow drag shows none.
-    is_sudden = ((edges["loss"] < 2 * params.max_loss * MILLI) & (edges["age"] <= 2))[owners]
-    is_sudden &= residuals.times - edges["time"][owners] <= 3 * params.block * graph.window.step
-    is_long = is_lasting | (is_sudden & (scores > params.wall_sigmas))
-    walled = np.bincount(owners, is_long, len(edges)) > 0
-    walled = _mark_shared(graph, walled) | (walled & (stored > 0))
+    fitted = (edges["loss"] < 2 * params.max_loss * MILLI) & (edges["age"] <= 2) & ~was_blocked
+    is_recent = residuals.times - edges["time"][owners] <= 3 * params.block * graph.window.step
+    is_long = fitted[owners] & is_recent & (scores > params.wall_sigmas)
+    floors = np.maximum(edges["excess"][owners] / (2 * MILLI), 2 * np.sqrt(residuals.variances))
+    is_long |= was_blocked[owners] & (steps > floors)
     # One further edge across the wall would push both groups apart, so these need less evidence.
-    is_across = (graph.count_edges(walled) > 0)[graph.ends].all(axis=1)
-    is_long |= is_across[owners] & (scores > params.wall_sigmas / 2)
-    longs = np.bincount(owners, is_long, len(edges))
-    is_blocked = is_long & (_mark_shared(graph, longs > 0) | (stored > 0))[owners]
+    crossing = _mark_crossing(graph, _mark_walled(graph, add_up(is_long) > 0, was_blocked))
+    is_long |= crossing[owners] & (scores > params.wall_sigmas / 2)
+    longs = add_up(is_long)
+    is_blocked = is_long & _mark_walled(graph, longs > 0, was_blocked)[owners]
 
-    is_newest = residuals.times == find_newest(graph)[owners]
-    stands = np.bincount(owners, is_blocked & is_newest, len(edges)) > 0
-    stands &= (stored > 0) | _mark_shared(graph, stands & (longs >= np.minimum(counts, 2)))
-    means = np.bincount(owners, steps * is_long, len(edges)) / np.maximum(longs, 1)
-    excess = np.minimum(np.rint(means * MILLI), _MAX_EXCESS) * stands
-    return is_blocked, np.where(counts > 0, excess, stored)
+    stays = add_up(is_blocked & (residuals.times == find_newest(graph)[owners])) > 0
+    stays &= was_blocked | (longs >= np.minimum(counts, 2))  # single echoes are no wall
+    excess = np.minimum(
+        np.rint(add_up(steps * is_long) / np.maximum(longs, 1) * MILLI), _MAX_EXCESS
+    )
+    excess *= _mark_walled(graph, stays, was_blocked)
+    return is_blocked, np.where(counts > 0, excess, edges["excess"])
 
 
-def _mark_shared(graph: FactorGraph, chosen: BoolArray) -> BoolArray:
-    """Mark the `chosen` edges whose ends both have another. One robot alone may have slipped."""
-    return np.asarray(chosen & (graph.count_edges(chosen) > 1)[graph.ends].all(axis=1))
+def _mark_walled(graph: FactorGraph, long: BoolArray, was_blocked: BoolArray) -> BoolArray:
+    """Mark the `long` edges whose ends both have another. One robot alone may have slipped."""
+    is_shared = (graph.count_edges(long) > 1)[graph.ends].all(axis=1)
+    return np.asarray(long & (is_shared | was_blocked))
+
+
+def _mark_crossing(graph: FactorGraph, walled: BoolArray) -> BoolArray:
+    """Mark the edges whose ends both have `walled` ones. Ends on one side share such a neighbour."""
+    crossing = (graph.count_edges(walled) > 0)[graph.ends].all(axis=1)
+    if crossing.any():
+        faces = np.zeros((graph.window.nodes,) * 2, np.bool_)
+        faces[graph.ends[walled], graph.ends[walled, ::-1]] = True
+        crossing[crossing] = ~faces[graph.ends[crossing]].all(axis=1).any(axis=1)
+    return np.asarray(crossing)

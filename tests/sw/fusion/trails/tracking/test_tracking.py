@@ -323,7 +323,6 @@ def test_a_previous_result_that_does_not_fit_gets_one_line():
 
 
 HARD_MISSIONS = {
-    "far and slow drones tilt": 5083,
     "far drones whose biases exceed their noise": 5181,
     "two keyframes after a reboot": 5151,
     "a pair that moves along its line of sight": 7131,
@@ -342,6 +341,7 @@ def test_weak_evidence_gives_no_wrong_pose(seed):
 
 
 UNOBSERVABLE_MISSIONS = {
+    "far and slow drones tilt": 5083,
     "a third drone can swing about a far pair": 8292,
     "a wrong scale passes for a difference in height": 8224,
 }
