@@ -19,6 +19,7 @@ from tmesh.fusion.trails.messages.report import MILLI
 from tmesh.fusion.trails.tracking.bank import protect_estimate
 from tmesh.fusion.trails.tracking.ensemble import Ensemble
 from tmesh.fusion.trails.tracking.layers import ENSEMBLE
+from tmesh.fusion.trails.tracking.walls import mark_shared
 
 
 def assess(
@@ -60,7 +61,9 @@ def _judge_smoothed_edges(ensemble: Ensemble, graph: FactorGraph) -> GraphFit:
     """Run the outlier test. A lost robot has no edges, but stays a suspect until it joins again."""
     edges, params = ensemble.find_edges(graph.ends), ensemble.params
     losses = fail_offsets(graph, edges["loss"] / MILLI, ensemble.states, params)
-    fit = judge_edges(graph, losses, params, edges["excess"] > 0)
+    blocked = mark_shared(graph, edges["excess"] > 0)
+    losses[(edges["excess"] > 0) & ~blocked] = params.gross_loss  # its robot may have slipped
+    fit = judge_edges(graph, losses, params, blocked)
     robots = ensemble.nodes[: graph.window.robots]
     remembered = (robots["suspect"] > 0) & (robots["status"] == Track.LOST)
     return dataclasses.replace(fit, suspects=fit.suspects | remembered)

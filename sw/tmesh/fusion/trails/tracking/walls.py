@@ -38,25 +38,42 @@ def find_blocked(prior: Ensemble, block: Block, edges: Table) -> tuple[BoolArray
     is_long = fitted[owners] & is_recent & (scores > params.wall_sigmas)
     floors = np.maximum(edges["excess"][owners] / (2 * MILLI), 2 * np.sqrt(residuals.variances))
     is_long |= was_blocked[owners] & (steps > floors)
+    newest = residuals.times == find_newest(graph)[owners]
+    seeded = was_blocked | _mark_hidden(graph, add_up(steps * (is_long & newest)), counts > 0)
+
+    def mark_walled(long: BoolArray) -> BoolArray:
+        return long & (seeded | mark_shared(graph, long))
+
     # One further edge across the wall would push both groups apart, so these need less evidence.
-    crossing = _mark_crossing(graph, _mark_walled(graph, add_up(is_long) > 0, was_blocked))
+    crossing = _mark_crossing(graph, mark_walled(add_up(is_long) > 0)) & ~was_blocked
     is_long |= crossing[owners] & (scores > params.wall_sigmas / 2)
     longs = add_up(is_long)
-    is_blocked = is_long & _mark_walled(graph, longs > 0, was_blocked)[owners]
+    is_blocked = is_long & mark_walled(longs > 0)[owners]
 
-    stays = add_up(is_blocked & (residuals.times == find_newest(graph)[owners])) > 0
+    stays = add_up(is_blocked & newest) > 0
     stays &= was_blocked | (longs >= np.minimum(counts, 2))  # single echoes are no wall
-    excess = np.minimum(
-        np.rint(add_up(steps * is_long) / np.maximum(longs, 1) * MILLI), _MAX_EXCESS
-    )
-    excess *= _mark_walled(graph, stays, was_blocked)
+    means = add_up(steps * is_long) / np.maximum(longs, 1)
+    excess = np.minimum(np.rint(means * MILLI), _MAX_EXCESS) * mark_walled(stays)
     return is_blocked, np.where(counts > 0, excess, edges["excess"])
 
 
-def _mark_walled(graph: FactorGraph, long: BoolArray, was_blocked: BoolArray) -> BoolArray:
-    """Mark the `long` edges whose ends both have another. One robot alone may have slipped."""
-    is_shared = (graph.count_edges(long) > 1)[graph.ends].all(axis=1)
-    return np.asarray(long & (is_shared | was_blocked))
+def mark_shared(graph: FactorGraph, long: BoolArray) -> BoolArray:
+    """Mark the `long` edges whose ends both have another, so that no one robot's slip explains it."""
+    return np.asarray(long & (graph.count_edges(long) > 1)[graph.ends].all(axis=1))
+
+
+def _mark_hidden(graph: FactorGraph, steps: FloatArray, measured: BoolArray) -> BoolArray:
+    """Mark the edges of each robot whose `measured` edges all have about the same step."""
+    edges = measured & graph.relative_edges
+    most = np.zeros(graph.window.nodes)
+    np.maximum.at(most, graph.ends[edges], steps[edges, None])
+    alike = np.bincount(
+        graph.ends[edges].ravel(),
+        (steps[edges, None] > 0.7 * most[graph.ends[edges]]).ravel(),
+        len(most),
+    )
+    is_hidden = (alike == graph.count_edges(edges)) & (alike > 1) & graph.window.is_robot
+    return np.asarray(edges & is_hidden[graph.ends].any(axis=1))
 
 
 def _mark_crossing(graph: FactorGraph, walled: BoolArray) -> BoolArray:
