@@ -80,7 +80,7 @@ class TrailMap(Map):
     #: ``corrections[agent] * odometry`` is its pose at any later time.
     corrections: Mapping[int, "RigidTransform"]
     #: For each such agent, the covariance (4, 4) of x, y and z in metres and of the heading in
-    #: radians, against the swarm as a whole.
+    #: radians. It holds against the swarm as a whole, or in the robot's frame that has the map.
     covariances: Mapping[int, FloatArray]
     #: For each such agent, the time of its pose in seconds. A silent robot's can be old.
     times: Mapping[int, float]
@@ -115,8 +115,8 @@ class TrailMap(Map):
     def in_odometry_of(self, agent: int) -> "TrailMap":
         """Return the same map in `agent`'s odometry frame. Raise `InvalidInput` if it has no pose.
 
-        The covariances are rotated with the map, and `protection` stays as it is. Neither includes
-        `agent`'s own error; `relative_covariance` does.
+        The covariances belong to that frame: they include `agent`'s error, and its own is zero.
+        `protection` stays the map's, and holds after one rotation and shift.
         """
         return self._move(self.corrections, agent)
 
@@ -128,7 +128,9 @@ class TrailMap(Map):
         if checks.integer("agent", agent) not in frames:
             raise InvalidInput(f"agent {agent} has no pose in this map")
         into, rotation = frames[agent].inv(), np.eye(4)
-        rotation[:3, :3] = into.as_matrix()[:3, :3]
+        # The covariances lie in the agent's body frame, or in the map's if no chart has them.
+        relative = self._chart and self._chart.compute_relative_covariances(agent)
+        rotation[:3, :3] = (into * self.poses[agent] if relative else into).as_matrix()[:3, :3]
         return dataclasses.replace(
             self,
             poses={other: into * pose for other, pose in self.poses.items()},
@@ -137,7 +139,8 @@ class TrailMap(Map):
             anchored=False,
             corrections={other: into * motion for other, motion in self.corrections.items()},
             covariances={
-                other: rotation @ each @ rotation.T for other, each in self.covariances.items()
+                other: rotation @ each @ rotation.T
+                for other, each in (relative or self.covariances).items()
             },
         )
 

@@ -225,11 +225,16 @@ def test_another_frame_moves_places_corrections_and_covariances():
     assert own.landmarks["pad"] == pytest.approx([6, 0, -0.5])
     assert own.corrections[0].as_matrix() == pytest.approx(np.eye(4))
     assert own.corrections[2].apply([0, -1, 0.25]) == pytest.approx(own.positions[2])
+    # Both errors add up. Agent 0's heading also swings agent 2, which lies 3 m ahead and 1 m left.
+    swing = np.array([[1, 0, 0, -1], [0, 1, 0, 3], [0, 0, 1, 0], [0, 0, 0, 1]])
     turned = np.array([[4, -1, 0, 0], [-1, 9, 0, -2], [0, 0, 2, 1], [0, -2, 1, 3]]) / 64
-    assert own.covariances[2] == pytest.approx(turned)
+    alone = np.diag(turned.diagonal())  # without samples, the axes count as independent
+    assert own.covariances[2] == pytest.approx(alone + swing @ alone @ swing.T, abs=0.02)
+    assert not own.covariances[0].any()
     seen = fused.seen_from(2)
     assert seen.poses[2].as_matrix() == pytest.approx(np.eye(4))
-    assert seen.in_odometry_of(0).covariances[2] == pytest.approx(turned)
+    assert seen.in_odometry_of(0).covariances[2] == pytest.approx(own.covariances[2])
+    assert seen.covariances[0] == pytest.approx(fused.relative_covariance(2, 0))
     for move in (fused.in_odometry_of, fused.seen_from):
         with pytest.raises(InvalidInput, match="agent 300 has no pose"):
             move(300)
