@@ -12,7 +12,10 @@ from tmesh.fusion.trails.messages.encoded_map import TrailMap
 COMPONENTS = ("x", "y", "z", "qw", "qx", "qy", "qz")
 
 _DEVIATIONS = ("deviation_x", "deviation_y", "deviation_z", "deviation_heading_deg")
-_LEVELS = ("protection_horizontal", "protection_vertical", "protection_heading_deg", "protected")
+_LEVELS = (
+    *("protection_horizontal", "protection_vertical", "protection_heading_deg"),
+    *("protected", "protection_frame"),
+)
 _FACTS = ("frame", "backed", "contested", "ambiguous", "witnesses", "digest")
 
 
@@ -55,6 +58,7 @@ def build_record(names: Sequence[str], tick: FusedTick, frame: int | None) -> Re
         "value": convert_map(names, value) if value else None,
         "frame": None if frame is None else names[frame],
         "deviations": deviations,
+        "protection_frame": "shared" if value and value.anchored else "aligned map",
         "reasons": {
             name: str(fused.reasons.get(agent, "no odometry yet"))
             for agent, name in enumerate(names)
@@ -87,12 +91,14 @@ def format_csv(records: Sequence[Record]) -> str:
                 trust = [support, name in value.get("suspects", ())]
                 times = record["group"][TIME], value.get("times", {}).get(name)
                 row = [times[0], name, role, *pose, *doubts, *trust, *facts, times[1]]
-                rows.append(row + _list_levels(value, name))
+                rows.append(row + _list_levels(record, name))
     return format_rows(rows)
 
 
-def _list_levels(value: dict[str, Any], name: str) -> list[object]:
+def _list_levels(record: Record, name: str) -> list[object]:
+    value = record["value"] or {}
     if not (level := value.get("protection", {}).get(name)):
         return [""] * len(_LEVELS)
     degrees = math.degrees(level["heading"])
-    return [level["horizontal"], level["vertical"], degrees, value["protected"]]
+    scope = value["protected"], record["protection_frame"]
+    return [level["horizontal"], level["vertical"], degrees, *scope]

@@ -78,6 +78,8 @@ def _explain_levels(record: Record) -> list[str]:
         where = "in the shared frame" if value["anchored"] else _UNANCHORED
         bounds = "They bound the horizontal, vertical and heading error of each honest robot"
         lines.append(f"protection levels: {bounds} {name_threat(value['protected'])}, {where}.")
+    if record["frame"] and len(record["deviations"]) > 1:
+        lines.append(f"deviation: It includes the error of {record['frame']}, whose frame this is.")
     if value and record["deviations"].keys() - value["protection"].keys():
         lines.append("no levels: The pose is an estimate, but nothing bounds its error.")
     return lines
