@@ -12,7 +12,6 @@ from tmesh.cli.fuse_replay import plan_ticks, track_log
 from tmesh.core.devices import open_device
 from tmesh.core.numeric import FloatArray
 from tmesh.formats import TrailLog
-from tmesh.formats.trails.entries import Entry
 from tmesh.fusion import Drift, Sensor, Trail
 from tmesh.fusion.calibration.estimate import Calibration, estimate_noise
 from tmesh.fusion.calibration.windows import choose_ticks, cut_windows, is_parked
@@ -27,6 +26,9 @@ _STRIDES = 0.2, 5.0
 
 #: The share of the poses that suffices for a first fit, and that at which the step is good.
 _ENOUGH, _GOOD = 0.5, 0.8
+
+#: Of two trials, the earlier one wins if it publishes this share of the other's poses.
+_CLOSE = 0.9
 
 #: Calibration uses about so many keyframes of all robots, and at least so many of each.
 _KEYFRAMES, _MIN_KEYFRAMES = 2000, 90
@@ -43,17 +45,25 @@ class _Trial(NamedTuple):
 def calibrate_log(log: TrailLog, faults: int, step: float | None = None) -> Calibration | None:
     """Estimate the noise of `log`, and a step unless it is given. None means that no pose fits."""
     Trail(step=log.step)  # refuses a bad step
-    steps = [step] if step else _list_steps(log)
-    log = _cut_excerpt(log, steps[0])
+    least = _measure_period(log)
+    steps = [step] if step else _list_steps(log, least)
+    log = _cut_excerpt(log, steps[0], steps[0])
     first = _run_trials(_list_starts(log, steps), 0, steps[0], _ENOUGH)
     if not (rough := _fit_trial(first, log)):
         return None
-    logs = (replace(apply_settings(log, rough), step=step) for step in steps)
-    second = _run_trials(logs, faults, steps[0], _GOOD)
+    # A keyframe keeps one range of each edge, so a long step must earn its place with more poses.
+    short = [own for own in _STEPS if not step and max(least, 1) <= own < steps[0]]
+    logs = (
+        replace(apply_settings(_cut_excerpt(log, steps[0], own), rough), step=own)
+        for own in dict.fromkeys(short + steps)
+    )
+    second = _run_trials(logs, faults, steps[0], max(_GOOD, _CLOSE * first.share))
     if second.share < _ENOUGH * first.share:
         return rough
     final = _fit_trial(second, log)
-    if final and 2 * final.residuals >= rough.residuals:  # a long step leaves few measurements
+    # The first fit stays if it saw clearly more measurements. A long step leaves fewer in any case.
+    needed = _CLOSE if second.log.step == rough.step else _ENOUGH
+    if final and final.residuals >= needed * rough.residuals:
         return final
     return replace(rough, step=second.log.step)
 
@@ -63,19 +73,24 @@ def apply_settings(log: TrailLog, calibration: Calibration) -> TrailLog:
     return replace(log, sensor=calibration.sensor, drift=calibration.drift, step=calibration.step)
 
 
-def _list_steps(log: TrailLog) -> list[float]:
+def _measure_period(log: TrailLog) -> float:
+    """Return the least step that the sparsest odometry fills. A repeated stamp counts once."""
+    gaps = (np.diff(np.unique(times)) for times, _ in log.collect_odometry())
+    return 0.9 * max((float(np.median(own)) for own in gaps if len(own)), default=0)
+
+
+def _list_steps(log: TrailLog, least: float) -> list[float]:
     """List the steps to try. The first is the nearest to 1 s that suits the speed and the rate."""
-    periods, speeds = [0.0], []
+    speeds = []
     for times, poses in log.collect_odometry():
         if times[-1] > times[0]:
-            periods.append(float(np.median(np.diff(times))))
             speeds += _measure_speeds(times, poses.translation)[1].tolist()
     # The robots cover half of their distance below this speed, however long they rest.
     moving = np.array([1e-9, *speeds]).clip(max=np.quantile([*speeds, 1e-9], 0.98) + 1e-9)
     speed = np.quantile(moving, 0.5, weights=moving, method="inverted_cdf")
     seconds = log.entries[-1].time - log.entries[0].time
     ideal = min(np.clip(speed, *_STRIDES) / speed, max(seconds / KEPT_KEYFRAMES, _STEPS[0]))
-    steps = [step for step in _STEPS if step >= 0.9 * max(periods)] or [_STEPS[-1]]
+    steps = [step for step in _STEPS if step >= least] or [_STEPS[-1]]
     first = int(abs(np.log(np.divide(steps, ideal))).argmin())
     return [steps[k] for k in (first, first + 1, first - 1, first + 2) if 0 <= k < len(steps)]
 
@@ -87,9 +102,11 @@ def _measure_speeds(times: FloatArray, points: FloatArray) -> tuple[FloatArray, 
     return times[kept[1:]], metres / np.diff(times[kept])
 
 
-def _cut_excerpt(log: TrailLog, step: float) -> TrailLog:
-    """Cut a long log to the span in which its robots move and measure most often."""
-    seconds = step * max(_KEYFRAMES / len(log.names), _MIN_KEYFRAMES)
+def _cut_excerpt(log: TrailLog, step: float, tried: float) -> TrailLog:
+    """Cut a log that is long for the step `tried` to where its robots move and measure most."""
+    seconds = tried * max(_KEYFRAMES / len(log.names), _MIN_KEYFRAMES)
+    if log.entries[-1].time - log.entries[0].time <= seconds:
+        return log
     measured = {(e.time // step) for e in log.entries if e.target or e.sort == "position"}
     busy = sorted(
         time
@@ -97,7 +114,7 @@ def _cut_excerpt(log: TrailLog, step: float) -> TrailLog:
         for time, speed in zip(*_measure_speeds(times, poses.translation), strict=True)
         if speed * step > _STRIDES[0] / 2 and time // step in measured
     )
-    if not busy or log.entries[-1].time - log.entries[0].time <= seconds:
+    if not busy:
         return log
     start = busy[np.argmax(np.searchsorted(busy, np.add(busy, seconds)) - range(len(busy)))]
     return replace(log, entries=[e for e in log.entries if start <= e.time <= start + seconds])
@@ -107,16 +124,16 @@ def _list_starts(log: TrailLog, steps: Sequence[float]) -> Iterator[TrailLog]:
     """Yield settings that may give first poses: generous noise, the stated one, and far more."""
     stated, drift = log.sensor or Sensor(), log.drift or Drift()
     noises = []
-    for factor in 1, 3:
+    for factor, bias in (1, 0.3), (1, 1.0), (3, 0.6):  # a wide bias absorbs a scale of the ranges
         sensor = replace(
             stated,
             metres=0.12 * factor,
             range_share=0.02 * factor,
             across_metres=0.1 * factor,
             bearing_degrees=1.5 * factor,
-            bias_metres=0.2 * factor,
+            bias_metres=bias,
             height_metres=0.2 * factor,
-            position_metres=0.5 * factor**2,
+            position_metres=stated.position_metres * factor,
         )
         rough = replace(drift, metres=0.06 * math.sqrt(factor), degrees=3 * factor, scale=0.1)
         noises.append((sensor, rough))
@@ -145,25 +162,14 @@ def _run_trials(logs: Iterable[TrailLog], faults: int, step: float, enough: floa
             if trials[-1].share >= enough:
                 break
     best = max(trial.share for trial in trials)
-    return next(trial for trial in trials if trial.share >= 0.9 * best)
+    return next(trial for trial in trials if trial.share >= _CLOSE * best)
 
 
 def _fit_trial(trial: _Trial, stated: TrailLog) -> Calibration | None:
     sensor, drift = stated.sensor or Sensor(), stated.drift or Drift()
     # The trial's drift sets how much a bridged jump counts.
     tried = replace(trial.log.drift or drift, known_scale=drift.known_scale)
-    log = replace(trial.log, entries=_thin_entries(trial.log), sensor=sensor, drift=tried)
+    log = replace(trial.log, sensor=sensor, drift=tried)
     maps = choose_ticks(trial.maps, log.step)
     windows = list(cut_windows(maps, log.replay(maps)))
     return estimate_noise(windows, sensor, drift, log.step)
-
-
-def _thin_entries(log: TrailLog) -> list[Entry]:
-    """Keep each edge's nearest measurement to each keyframe, since a median would hide noise."""
-    nearest = dict[object, Entry]()
-    measured = (entry for entry in log.entries if entry.sort != "odometry")
-    for entry in sorted(measured, key=lambda entry: abs(math.remainder(entry.time, log.step))):
-        ends = entry.robot, entry.target
-        edge = frozenset(ends) if entry.sort == "range" else ends
-        nearest.setdefault((entry.sort, edge, math.floor(entry.time / log.step + 0.5)), entry)
-    return sorted([*nearest.values(), *(e for e in log.entries if e.sort == "odometry")])

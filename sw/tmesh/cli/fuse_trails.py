@@ -19,7 +19,7 @@ from tmesh.cli.report.trajectories import plan_folder
 from tmesh.core.devices import open_device
 from tmesh.formats import TrailLog
 from tmesh.formats.messages import list_names, quote_cell
-from tmesh.fusion.calibration.estimate import MIN_PAIRS
+from tmesh.fusion.calibration.graph import MIN_PAIRS
 from tmesh.fusion.offline import choose_config
 from tmesh.fusion.section import check_swarm
 from tmesh.support.errors import InvalidInput

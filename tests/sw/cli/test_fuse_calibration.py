@@ -1,7 +1,9 @@
 """`tmesh fuse --calibrate` finds the noise of a simulation, and its output reproduces the run."""
 
+import csv
 import json
 import shlex
+from dataclasses import replace
 from pathlib import Path
 
 import numpy as np
@@ -12,7 +14,7 @@ from tests.public_data import find_data
 from tests.sw.cli.noisy_logs import Drive
 from tests.sw.formats.journeys import format_rows, make_journey
 from tmesh.cli import main
-from tmesh_lab.experiments.trails.calibrated import score_calibration
+from tmesh_lab.experiments.trails.calibrated import score_command
 from tmesh_lab.experiments.trails.recorded_missions import UWB_NOISE
 
 
@@ -27,6 +29,43 @@ def fuse(rows: list[dict], options: str = "--calibrate") -> dict:
     return json.loads(Path("out.json").read_bytes())
 
 
+def judge_positions(drive: Drive, document: dict, seed: int = 0) -> tuple[np.ndarray, np.ndarray]:
+    """Return the errors in the printed frame, and whether each lies in its printed 99 % ellipse."""
+    times, truth = drive.draw_truth(np.random.default_rng(seed))
+    errors, squares = [], []
+    for tick in document["results"]:
+        k, frame = abs(times - float(tick["group"]["time"])).argmin(), tick["frame"]
+        for name in tick["deviations"].keys() - {frame} if times[k] >= 30 else ():  # a full trail
+            poses, point = tick["value"]["agents"], truth[name][0][k]
+            if frame:
+                x, y, _, qw, _, _, qz = poses[frame]
+                turn = np.exp(1j * (2 * np.arctan2(qz, qw) - truth[frame][1][k]))
+                point = complex(x, y) + turn * (point - truth[frame][0][k])
+            elif drive.gps:
+                point += 5e5 + 6e6j
+            error = np.subtract(poses[name][:2], [point.real, point.imag])
+            covariance = np.array(tick["value"]["covariances"][name])[:2, :2]
+            assert tick["deviations"][name][:2] == pytest.approx(covariance.diagonal() ** 0.5)
+            errors.append(np.hypot(*error))
+            squares.append(error @ np.linalg.solve(covariance, error))
+    return np.array(errors), np.array(squares) <= -2 * np.log(0.01)
+
+
+@pytest.mark.parametrize("drive", [Drive(2, 90, hertz=1), Drive(2, 60, hertz=1, anchored=True)])
+def test_printed_deviations_belong_to_the_printed_frame(drive: Drive) -> None:
+    noise = "--sensor metres=0.2,range_share=0,bias_metres=0 --drift metres=0.06,degrees=4"
+    document = fuse(drive.to_rows(), f"{noise} --frame r0 --every 3 --output out.csv")
+    errors, inside = judge_positions(drive, document)
+    assert len(errors) >= 10
+    assert inside.mean() >= 0.9
+    last = document["results"][-1]
+    assert last["deviations"]["r0"] == [0, 0, 0, 0]
+    assert last["protection_frame"] == "aligned map"
+    rows = {row["name"]: row for row in csv.DictReader(Path("out.csv").read_text().splitlines())}
+    assert float(rows["r1"]["deviation_y"]) == pytest.approx(last["deviations"]["r1"][1])
+    assert rows["r1"]["protection_frame"] == "aligned map" * bool(rows["r1"]["protected"])
+
+
 DRIVES = {
     "precise and frequent": Drive(hertz=10, metres=0.02, drift=0.015, degrees=1),
     "rough": Drive(metres=0.5, drift=0.2, degrees=10),
@@ -37,7 +76,7 @@ DRIVES = {
     "raised anchors": Drive(anchored=True, ceiling=3),
     "outliers": Drive(robots=6, outliers=0.1),
     "sightings": Drive(bearing=3),
-    "positions": Drive(gps=0.5),
+    "positions": Drive(gps=4),
     "parked robots": Drive(robots=6, parked=2),
     "long rest": Drive(rest=600, seconds=800, hertz=1),
     "resets": Drive(reset=True),
@@ -55,8 +94,11 @@ SWAMPED = pytest.param(
 def test_the_calibrated_noise_is_within_half_of_the_true_one(drive: Drive) -> None:
     document = fuse(drive.to_rows(), "--calibrate --flat")
     sensor, drift = (document["calibration"][key] for key in ("sensor", "drift"))
+    # A keyframe has the mean of both ends' ranges, and each has the median of a few.
+    samples = (2 if drive.robots > 1 and not drive.bearing else 1) * max(drive.hertz / 4, 1)
+    metres = sensor["metres"] + 10 * sensor["range_share"]  # at a usual distance
+    assert drive.metres / samples**0.5 / 1.5 < metres < 1.5 * drive.metres
     pairs = [
-        (sensor["metres"] + 10 * sensor["range_share"], drive.metres),  # at a usual distance
         (drift["metres"], drive.drift),
         (drift["degrees"], drive.degrees),
         (sensor["bias_metres"], drive.bias),
@@ -70,6 +112,76 @@ def test_the_calibrated_noise_is_within_half_of_the_true_one(drive: Drive) -> No
     assert drift["known_scale"] == pytest.approx(drive.odometry_scale, abs=0.03)
     if not drive.outliers:  # with outliers, even the true noise loses poses at some ticks
         assert len(document["results"][-1]["deviations"]) == drive.robots - drive.parked
+
+
+ANCHORED = Drive(1, 120, metres=0.02, drift=0.02, degrees=1, anchored=True, range_offset=0.3)
+
+
+@pytest.mark.parametrize(
+    "changes",
+    [
+        {"size": 0.1, "speed": 2, "pattern": 0.07},
+        pytest.param({"size": 0.15, "robots": 2, "pattern": -0.1}, marks=pytest.mark.slow),
+        pytest.param({"wall": 0.3}, marks=pytest.mark.slow),
+        pytest.param({"lasting": 0.1}, marks=pytest.mark.slow),
+    ],
+    ids=["antenna pattern", "opposite pattern", "wall", "slow errors"],
+)
+def test_lasting_errors_pass_for_no_scale(changes: dict) -> None:
+    calibration = fuse(replace(ANCHORED, **changes).to_rows(), "--calibrate --flat")["calibration"]
+    sensor, drift = calibration["sensor"], calibration["drift"]
+    assert sensor["range_scale"] == pytest.approx(1, abs=0.02)
+    assert drift["known_scale"] == pytest.approx(1, abs=max(0.02, 3 * drift["scale"]))
+    if "pattern" in changes:  # the anchors lie close together
+        assert any("the ranges' scale within" in limit for limit in calibration["limits"])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "drive",
+    [Drive(metres=0.03, lasting=0.1), Drive(metres=0.05, gps=0.2, lasting_gps=1.5)],
+    ids=["ranges", "GPS"],
+)
+def test_calibrated_ellipses_allow_for_lasting_errors(drive: Drive) -> None:
+    document = fuse(drive.to_rows(), "--calibrate --flat --every 5")
+    errors, inside = judge_positions(drive, document)
+    assert len(errors) >= 60
+    assert inside.mean() >= 0.9
+    assert abs(document["calibration"]["sensor"]["range_offset"]) < 0.3
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("scale", [1.15, 0.85])
+def test_a_slow_pair_finds_the_scale_of_its_odometry(scale: float) -> None:
+    drive = Drive(2, 180, hertz=1, size=0.45, speed=0.5, metres=0.1, drift=0.05, degrees=1)
+    drift = fuse(replace(drive, odometry_scale=scale).to_rows())["calibration"]["drift"]
+    assert drift["known_scale"] == pytest.approx(scale, abs=min(0.06, 3 * drift["scale"]))
+
+
+@pytest.mark.slow
+def test_a_slow_rover_among_anchors_keeps_all_its_ranges() -> None:
+    drive = Drive(1, 500, hertz=1, speed=0.05, metres=0.1, drift=0.08, anchored=True)
+    chosen, stated = (
+        judge_positions(drive, fuse(drive.to_rows(), f"--calibrate --every 5 {step}"))[0]
+        for step in ("", "--step 1")
+    )
+    assert len(stated) >= 70
+    assert np.linalg.norm(chosen) / len(chosen) ** 0.5 <= 1.2 * np.mean(stated**2) ** 0.5
+
+
+def test_calibration_takes_the_median_of_a_repeated_stamp_as_the_tracker_does() -> None:
+    rows, repeated = replace(ANCHORED, seconds=40, hertz=1).to_rows(), []
+    for row, error in zip(rows, np.random.default_rng(0).uniform(0.5, 1, len(rows)), strict=True):
+        if "range" in row:
+            repeated += [row | {"range": row["range"] + own} for own in (error, -error, 0)]
+        else:
+            repeated += [row] * 3
+    assert fuse(repeated)["calibration"] == fuse(rows)["calibration"] is not None
+
+
+def test_the_options_state_the_bias_whatever_its_default() -> None:
+    options = fuse(Drive(2, 20, bearing=1).to_rows())["calibration"]["options"]
+    assert f"bias_metres={tmesh.Sensor().bias_metres:g}" in options
 
 
 @pytest.mark.slow
@@ -160,7 +272,7 @@ def test_slow_robots_get_a_longer_step_and_poses() -> None:
 @pytest.mark.parametrize("name", UWB_NOISE)
 def test_a_real_recording_needs_no_truth(name: str) -> None:
     data = find_data(f"uwb-robots/{name}/truth.csv").parents[2]
-    own, reference = score_calibration(data, name)
-    assert own.share >= 0.8
-    assert np.nanmedian(own.errors) <= min(1.5 * np.nanmedian(reference.errors), 0.5)
-    assert np.mean(own.sigmas[np.isfinite(own.sigmas)] <= 3) >= 0.9
+    own, reference = (score_command(data, name, noise) for noise in ("calibrated", "reference"))
+    assert own.published >= min(0.8 * reference.published, 0.8)
+    assert np.median(own.errors) <= min(1.5 * np.median(reference.errors), 0.5)
+    assert own.inside.mean() >= 0.9

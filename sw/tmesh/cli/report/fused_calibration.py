@@ -1,5 +1,7 @@
 """The report of `tmesh fuse --calibrate`: options, Python, and what the log cannot tell."""
 
+import math
+
 from tmesh.cli.report.fused_records import Record
 from tmesh.cli.report.fused_summary import MAX_ROWS
 from tmesh.formats import TrailLog
@@ -9,6 +11,9 @@ from tmesh.support.text import escape_controls
 
 #: A σ is called vague if it is uncertain by more than this factor.
 _VAGUE_FACTOR = 1.5
+
+#: So is the ranges' scale, if an error of this size could hide in it.
+_VAGUE_SCALE = 0.02
 
 
 def describe_calibration(calibration: Calibration, log: TrailLog) -> Record:
@@ -59,7 +64,7 @@ def _list_fields(record: Sensor | Drift, usual: Sensor | Drift) -> list[str]:
     return [
         f"{name}={value:.15g}"
         for name, value in vars(record).items()
-        if name == "metres" or value != getattr(usual, name)
+        if name in ("metres", "bias_metres") or value != getattr(usual, name)
     ]
 
 
@@ -70,8 +75,10 @@ def _list_limits(calibration: Calibration, flat: bool) -> list[str]:
             f"these within a factor of {_VAGUE_FACTOR}, so they are cautious guesses: "
             + ", ".join(vague)
         )
-    if "sensor.bias_metres" in factors and not calibration.anchored:
+    if math.isinf(calibration.hidden_scale):
         limits.append("the ranges' scale without anchors or positions, so it counts as right")
+    elif calibration.hidden_scale > _VAGUE_SCALE:
+        limits.append(f"the ranges' scale within {100 * calibration.hidden_scale:.0f} %")
     if calibration.unchecked:
         limits.append(
             "slow errors of so few ranges from motion, so the sensor's metres is at least 0.1, "
@@ -80,5 +87,5 @@ def _list_limits(calibration: Calibration, flat: bool) -> list[str]:
     if "sensor.height_metres" in factors and not flat:
         limits.append("a constant error of the heights, so height_metres is never lowered")
     if "sensor.position_metres" in factors:
-        limits.append("a slow error of the positions; a stated position_metres is never lowered")
+        limits.append("a lasting error of the positions, so position_metres is never lowered")
     return [f"The log cannot tell {limit}." for limit in limits]

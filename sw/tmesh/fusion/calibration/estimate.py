@@ -5,10 +5,10 @@ import math
 from collections.abc import Mapping, Sequence
 
 import numpy as np
+from scipy.linalg import null_space
 
-from tmesh.core.numeric import FloatArray
-from tmesh.fusion.calibration.graph import RANGE_OFFSET, RANGE_SCALE, NoiseSource, WindowGraph
-from tmesh.fusion.calibration.likelihood import NORMAL_MEDIAN, fit_noise
+from tmesh.fusion.calibration.graph import WindowGraph
+from tmesh.fusion.calibration.likelihood import SIGNIFICANCE, Constants, fit_noise
 from tmesh.fusion.calibration.windows import TrackedWindow
 from tmesh.fusion.maps.sightings import ALL_SENSOR_LIMITS, Sensor
 from tmesh.fusion.trails.messages.drift import DRIFT_LIMITS, Drift
@@ -26,16 +26,17 @@ _GUESSES = {
     "drift.degrees": 2.0,
     "drift.idle_metres": 0.002,
     "drift.scale": 0.03,
+    "lasting": 0.025,  # the slow error of a pair's ranges, which becomes a part of sensor.metres
 }
 
 #: Each of these adds to another σ, which makes up for its error.
-MINOR_TERMS = ("sensor.range_share", "sensor.across_metres", "drift.idle_metres")
+MINOR_TERMS = (
+    *("sensor.range_share", "sensor.across_metres", "sensor.position_metres"),
+    *("drift.idle_metres", "lasting"),
+)
 
 #: An uncertain σ is raised, but not beyond this many times its guess.
 _MAX_MARGIN = 2
-
-#: With fewer pairs of radios, nothing tells a common offset from their biases.
-MIN_PAIRS = 3
 
 _MIN_MEASUREMENTS = 20
 
@@ -50,7 +51,8 @@ class Calibration:
     #: The factor by which each estimated σ is uncertain, by names such as ``drift.metres``.
     uncertainties: Mapping[str, float]
     odometry_scales: Mapping[int, float]  #: by agent; 1.1 if its distances are 10 % too long
-    anchored: bool  #: whether anchors or positions give the ranges a length to compare with
+    #: How large an error of the ranges' scale could hide in the log; infinite without anchors.
+    hidden_scale: float
     unchecked: bool  #: whether so few edges exist that their slow errors pass for motion
     residuals: int  #: of measurements
     outliers: float  #: their share of those
@@ -66,37 +68,34 @@ def estimate_noise(
     stated = dict(_name_fields(sensor, drift).items() - _name_fields(Sensor(), Drift()).items())
     guesses = {name: stated.get(name) or usual for name, usual in _GUESSES.items()}
     anchored = any(window.value.anchored for window in windows)
-    has_pairs = len(graph.biases) >= MIN_PAIRS
-    fit = fit_noise(graph, guesses, [RANGE_OFFSET] * has_pairs + [RANGE_SCALE] * anchored)
+    fit = fit_noise(graph, guesses, anchored)
 
     sigmas = dict(fit.sigmas)
     for name in sigmas.keys() - MINOR_TERMS:  # too little noise does more harm than too much
         raised = sigmas[name] * math.exp(2 * fit.spreads[name] ** 2)
         sigmas[name] = max(sigmas[name], min(raised, _MAX_MARGIN * guesses[name]))
+    if (position := "sensor.position_metres") in sigmas:  # the fit found only the excess
+        sigmas[position] = math.hypot(sigmas[position], sensor.position_metres)
+    offset = 0.0
     if graph.biases:
-        unexplained = _measure_pair_errors(graph, fit.unknowns)
-        sigmas["sensor.metres"] = math.hypot(sigmas["sensor.metres"], unexplained)
-    sources = graph.factors["source"]
-    unchecked = (
-        not has_pairs and NoiseSource.ALONG not in sources and NoiseSource.POSITION not in sources
-    )
-    if unchecked and graph.biases:
+        # The tracker takes each range as independent, so an error counts once for each repeat.
+        lasting = math.hypot(sigmas.pop("lasting"), _measure_pair_errors(graph, fit.offsets))
+        repeated = lasting * math.sqrt(graph.count_repeats())
+        sigmas["sensor.metres"] = math.hypot(sigmas["sensor.metres"], repeated)
+        offset, sigmas["sensor.bias_metres"] = _split_constants(fit.offsets)
+    if graph.unchecked:
         sigmas["sensor.metres"] = max(sigmas["sensor.metres"], guesses["sensor.metres"])
-    scales = 1 / (1 + fit.unknowns[list(graph.scales.values())])
-    scatter = math.sqrt(scales.var() + np.square(fit.scale_sigmas).mean())
-    common = scales.mean() if abs(scales.mean() - 1) > 2 * scatter else 1.0
-    sigmas["drift.scale"] = math.hypot(scatter, scales.mean() - common)
+    # The odometry is measured by the ranges, and so shares the doubt about a scale of theirs.
+    stretch, unknown = _split_constants(fit.scales, fit.range_scale_sigma if fit.range_scale else 0)
+    sigmas["drift.scale"] = unknown / (1 + stretch)
 
     fields = _name_fields(sensor, drift) | {name: _round_sigma(sigmas[name]) for name in sigmas}
-    # A constant error of heights or positions moves the map, and leaves no residual.
-    height, position = "sensor.height_metres", "sensor.position_metres"
-    fields[height] = max(fields[height], sensor.height_metres)
-    fields[position] = max(fields[position], stated.get(position, 0))
+    # A constant error of heights moves the map, and leaves no residual.
+    fields["sensor.height_metres"] = max(fields["sensor.height_metres"], sensor.height_metres)
     # The trails have already removed the stated scales and offset.
-    scale, offset = fit.unknowns[[RANGE_SCALE, RANGE_OFFSET]].tolist()
-    fields["sensor.range_scale"] = round(sensor.range_scale * (1 + scale), 3)
+    fields["sensor.range_scale"] = round(sensor.range_scale * (1 + fit.range_scale), 3)
     fields["sensor.range_offset"] = round(sensor.range_offset + sensor.range_scale * offset, 3)
-    fields["drift.known_scale"] = round(drift.known_scale * common, 3)
+    fields["drift.known_scale"] = round(drift.known_scale / (1 + stretch), 3)
     if "sensor.across_metres" not in sigmas and sensor.across_metres == sensor.metres:
         del fields["sensor.across_metres"]
     return Calibration(
@@ -104,25 +103,31 @@ def estimate_noise(
         Drift(**_select_fields(fields, "drift", DRIFT_LIMITS)),
         step,
         # The printed `drift.scale` is no estimate of a σ, but the uncertainty of the scales.
-        {name: math.exp(fit.spreads[name]) for name in fit.sigmas if name != "drift.scale"},
-        dict(sorted(zip(graph.scales, drift.known_scale * scales, strict=True))),
-        anchored,
-        unchecked,
+        {k: math.exp(fit.spreads[k]) for k in sigmas if k != "drift.scale"},
+        dict(sorted(zip(graph.scales, drift.known_scale / (1 + fit.scales.values), strict=True))),
+        SIGNIFICANCE * fit.range_scale_sigma if graph.biases else 0.0,
+        graph.unchecked,
         residuals,
         fit.outliers,
     )
 
 
-def _measure_pair_errors(graph: WindowGraph, unknowns: FloatArray) -> float:
+def _split_constants(constants: Constants, doubt: float = 0) -> tuple[float, float]:
+    """Return the part that the trails remove, and the σ of the rest, which the tracker fits."""
+    if abs(constants.mean) > SIGNIFICANCE * math.hypot(constants.mean_sigma, doubt):
+        return constants.mean, math.hypot(constants.scatter, doubt)
+    return 0.0, math.hypot(constants.mean, constants.scatter)
+
+
+def _measure_pair_errors(graph: WindowGraph, offsets: Constants) -> float:
     """Return the σ of the pairs' offsets beyond a bias for each radio, which the tracker fits."""
     radios = dict.fromkeys(radio for pair in graph.biases for radio in pair)
     design = np.array([[radio in pair for radio in radios] for pair in graph.biases], float)
-    offsets, gains = unknowns[list(graph.biases.values())], np.ones(len(design))
-    for _ in range(5):  # Cauchy weights keep an NLOS edge from spreading its error
-        errors = offsets - design @ np.linalg.lstsq(gains[:, None] * design, gains * offsets)[0]
-        sigma = float(np.median(abs(errors))) / NORMAL_MEDIAN
-        gains = 1 / np.hypot(1, errors / (2 * sigma + 1e-9))
-    return sigma
+    gains = np.sqrt(offsets.weights)
+    unexplained = null_space((gains[:, None] * design).T).T * gains
+    squares = np.square(unexplained @ offsets.values).sum()
+    squares -= np.trace(unexplained @ offsets.covariance @ unexplained.T)  # the fit's own errors
+    return math.sqrt(max(squares, 0) / max(np.square(unexplained).sum(), 1))
 
 
 def _name_fields(sensor: Sensor, drift: Drift) -> dict[str, float]:

@@ -1,7 +1,7 @@
 """A factor graph over windows of a log, with a pose for each keyframe.
 
-The windows share no poses, so a reset or a wrong map spoils only one of them. They do share the
-ranges' scale and offset, each pair's bias, and each odometry's scale.
+Two windows share a keyframe only if their maps agree, so a reset or a wrong map spoils only one of
+them. All share the ranges' scale, each pair's offset, and each odometry's scale.
 """
 
 import dataclasses
@@ -26,12 +26,12 @@ from tmesh.fusion.trails.graph.measurements import (
 from tmesh.fusion.trails.graph.residuals import Residuals
 from tmesh.fusion.trails.graph.window import Window
 from tmesh.fusion.trails.messages.encoded_map import TrailMap
-from tmesh.fusion.trails.messages.report import JUMP_TURN, MILLI
+from tmesh.fusion.trails.messages.report import JUMP_TURN, MILLI, TrailReport
 from tmesh.fusion.trails.recipe import RECIPE
 
 
 class NoiseSource(enum.IntEnum):
-    """The cause of a residual's error. The last two are the priors of unknown constants."""
+    """The cause of a residual's error. From `LASTING` on, they are priors of unknowns."""
 
     RANGE = 0
     ALONG = enum.auto()  #: a sighting, along its ray
@@ -40,35 +40,48 @@ class NoiseSource(enum.IntEnum):
     POSITION = enum.auto()
     SHIFT = enum.auto()  #: the odometry between two keyframes, along an axis
     TURN = enum.auto()
-    BIAS = enum.auto()  #: the offset of a pair's ranges throughout the log
-    SCALE = enum.auto()  #: of a robot's odometry
+    LASTING = enum.auto()  #: a pair's slow error, linear between knots `_LASTING_KEYFRAMES` apart
+    BIAS = enum.auto()  #: how a pair's offset throughout the log differs from the common one
+    SCALE = enum.auto()  #: how a robot's odometry scale differs from the common one
+    FIXED = enum.auto()  #: a prior whose σ is not estimated
 
 
-#: The indices of three unknowns. The first stays zero, and stands for a term that a factor lacks.
-ZERO, RANGE_SCALE, RANGE_OFFSET = range(3)
+#: The indices of two unknowns. The first stays zero, and stands for a term that a factor lacks.
+ZERO, RANGE_SCALE = range(2)
 
-#: A residual is the distance between two points, or its part along a normal, plus two unknowns.
+#: A residual is the distance between two points, or its part along a normal, plus three terms.
 _FACTOR = np.dtype(
     [
         ("source", int),
+        ("nodes", int, 2),  # a measurement's ends, numbered alike in all windows
         ("poses", int, 2),  # the index of each end's x; y, z and yaw follow
         ("levers", float, (2, 3)),  # from each pose to its point, with the odometry's axes
         ("scales", int, 2),  # the unknowns that stretch the levers
         ("normal", float, 3),
-        ("terms", int, 2),
-        ("signs", float, 2),  # of the terms
+        ("terms", int, 3),
+        ("gains", float, 3),  # of the terms
         ("metres", float),  # the measured distance, or the distance travelled
         ("radians", float),
         ("seconds", float),
-        ("variance", float),  # of rounding and interpolation
+        ("variance", float),  # the part that is not estimated
     ]
 )
 
 #: The least prior σ of an odometry's scale. A few scales that agree by chance prove nothing.
 _MIN_SCALE_PRIOR = 0.03
 
-#: With this sensor, a residual's variance is that of rounding and interpolation alone.
-_EXACT = Sensor(0, 0, bearing_degrees=0, position_metres=0, height_metres=0)
+#: The prior σ of the offset that all radios share, in metres, and of all odometries' scale.
+_OFFSET_PRIOR, _SCALE_PRIOR = 0.3, 0.15
+
+#: A pose of the tracker rests on about this many keyframes. An error that outlasts them hardly
+#: averages out.
+_LASTING_KEYFRAMES = 10
+
+#: Two maps agree if no robot's correction turns by more radians between them.
+_MAX_TURN = 0.5
+
+#: With fewer pairs of radios, the poses can absorb all errors of the ranges.
+MIN_PAIRS = 3
 
 
 class WindowGraph:
@@ -76,12 +89,16 @@ class WindowGraph:
 
     def __init__(self, windows: Sequence[TrackedWindow]) -> None:
         self._constants: dict[tuple[Any, ...], int] = {}  # indices, by source and agents or radios
-        self._start, self._free = [0.0] * 3, [False] * 3
+        self._keyframes: dict[tuple[int, int, int], int] = {}  # the last window's poses
+        self._nodes: dict[object, int] = {}
+        self._priors: list[tuple[NoiseSource, tuple[int, int, int], float]] = []
+        self._start, self._free = [0.0] * 2, [False] * 2
+        self._offset = self._find_constant(NoiseSource.FIXED, "offset", sigma=_OFFSET_PRIOR)
+        self._scale = self._find_constant(NoiseSource.FIXED, "scale", sigma=_SCALE_PRIOR)
         parts = [part for window in windows for part in self._list_factors(window)]
-        priors = np.zeros(len(self._constants), _FACTOR)
-        priors["source"] = [source for source, *_ in self._constants]
-        priors["terms"][:, 0], priors["signs"] = [*self._constants.values()], 1
-        priors["variance"][priors["source"] == NoiseSource.SCALE] = _MIN_SCALE_PRIOR**2
+        priors = np.zeros(len(self._priors), _FACTOR)
+        priors["source"], priors["terms"], priors["variance"] = zip(*self._priors, strict=True)
+        priors["gains"] = 1, -1, 0
         self.factors = np.concatenate([*parts, priors])
         #: For each agent, the index of s, where 1 + s times its odometry is the true distance.
         self.scales = {
@@ -93,6 +110,11 @@ class WindowGraph:
         }
         #: Whether each factor is a measurement.
         self.measured = self.factors["source"] < NoiseSource.SHIFT
+        has_others = np.isin(
+            self.factors["source"], [NoiseSource.ALONG, NoiseSource.POSITION]
+        ).any()
+        #: Whether so few edges exist that their slow errors pass for motion.
+        self.unchecked = 0 < len(self.biases) < MIN_PAIRS and not has_others
         #: The tracker's estimate of the unknowns, and which of them may change.
         self.start, self.free = np.array(self._start), np.array(self._free)
 
@@ -111,7 +133,7 @@ class WindowGraph:
         is_shift = factors["source"] == NoiseSource.SHIFT
         gradients[is_shift] /= stretches[is_shift, :1]
         residuals = np.vecdot(gradients, gaps) - is_range * factors["metres"]
-        residuals += np.vecdot(factors["signs"], unknowns[factors["terms"]])
+        residuals += np.vecdot(factors["gains"], unknowns[factors["terms"]])
 
         by_point = gradients[:, None] * sides[:, None]
         by_yaw = stretches * np.cross(levers, by_point)[..., 2]
@@ -120,7 +142,7 @@ class WindowGraph:
             (indices.reshape(-1, 8), np.dstack([by_point, by_yaw]).reshape(-1, 8)),
             (factors["scales"], np.vecdot(by_point, levers)),
             (factors["scales"][:, 0], is_shift * -residuals / stretches[:, 0]),
-            (factors["terms"], factors["signs"]),
+            (factors["terms"], factors["gains"]),
             (is_range * RANGE_SCALE, is_range * distances),
         ]
         columns, slopes = map(np.column_stack, zip(*blocks, strict=True))
@@ -128,16 +150,32 @@ class WindowGraph:
         shape = len(factors), len(unknowns)
         return residuals, sparse.csr_array((slopes[used], (used[0], columns[used])), shape)
 
+    def find_directions(self, unknowns: FloatArray) -> FloatArray:
+        """Return the unit vector along each range in the map's frame, and zero for the others."""
+        columns = self.factors["poses"][:, :1] + range(3)
+        slopes = self.linearise(unknowns)[1][np.arange(len(columns))[:, None], columns].toarray()
+        return np.asarray(slopes * (self.factors["source"] == NoiseSource.RANGE)[:, None])
+
+    def count_repeats(self) -> float:
+        """Return how many ranges share a lasting error with a typical range, itself included."""
+        ranges = self.factors[self.factors["source"] == NoiseSource.RANGE]
+        return float(np.bincount(ranges["terms"][:, 0])[ranges["terms"][:, 0]].mean())
+
     def _list_factors(self, window: TrackedWindow) -> list[npt.NDArray[np.void]]:
-        reports = {i: dataclasses.replace(own, sensor=_EXACT) for i, own in window.reports.items()}
+        reports = {agent: _remove_noise(report) for agent, report in window.reports.items()}
         trails = Window(reports, 0)
         measured, origin = _read_measurements(trails)
         firsts = self._add_poses(trails, window.value, origin)
+        self._tie_to_last_window(trails, firsts)
         scales = np.full(trails.nodes, ZERO)
         scales[: trails.robots] = [
-            self._find_constant(NoiseSource.SCALE, agent) for agent in reports
+            self._find_constant(NoiseSource.SCALE, agent, mean=self._scale, sigma=_MIN_SCALE_PRIOR)
+            for agent in reports
         ]
         parts = [_join_keyframes(trails, n, firsts[n], scales[n]) for n in range(trails.robots)]
+        step = max(trails.step, 1)
+        keys = [*trails.keys, -1, -2]  # the floor and the frame have none
+        nodes = np.array([self._nodes.setdefault(key, len(self._nodes)) for key in keys])
         for source, residuals in measured:
             residuals = residuals.select(
                 firsts[residuals.ends].all(axis=0) & (residuals.times > window.since * MILLI)
@@ -154,12 +192,21 @@ class WindowGraph:
             ).T
             part["normal"], part["scales"] = residuals.normals.T, scales[residuals.ends].T
             part["scales"][residuals.planar, 0] = ZERO  # that lever is measured, and no odometry
+            part["nodes"] = nodes[residuals.ends.T]
             if source == NoiseSource.RANGE:
-                pairs = [(trails.keys[i], trails.keys[j]) for i, j in residuals.ends.T]
-                part["terms"][:, 0], part["signs"] = RANGE_OFFSET, 1
-                part["terms"][:, 1] = [
-                    self._find_constant(NoiseSource.BIAS, *pair) for pair in pairs
-                ]
+                knots, shares = np.divmod(residuals.times / (_LASTING_KEYFRAMES * step), 1)
+                part["gains"] = np.column_stack([1 - shares, shares, np.ones(len(part))])
+                for terms, (i, j), knot in zip(part["terms"], residuals.ends.T, knots, strict=True):
+                    pair = keys[i], keys[j]
+                    terms[0] = self._find_constant(NoiseSource.LASTING, *pair, knot)
+                    terms[1] = self._find_constant(NoiseSource.LASTING, *pair, knot + 1)
+                    terms[2] = self._find_constant(NoiseSource.BIAS, *pair, mean=self._offset)
+            elif source == NoiseSource.POSITION:
+                # A receiver errs alike throughout a window, by as much as its stated σ.
+                part["gains"] = 1, 0, 0
+                for terms, robot in zip(part["terms"], residuals.ends[1], strict=True):
+                    key, sigma = (window.since, len(parts), robot), trails.noise.position[robot]
+                    terms[0] = self._find_constant(NoiseSource.FIXED, key, sigma=sigma + 1 / MILLI)
             parts.append(part)
         return parts
 
@@ -185,9 +232,33 @@ class WindowGraph:
             firsts[trails.frame] = self._add_unknowns([*origin, 0], free=False)
         return firsts
 
-    def _find_constant(self, *key: object) -> int:
-        if key not in self._constants:
+    def _tie_to_last_window(self, trails: Window, firsts: IntArray) -> None:
+        """Equate each robot's newest pose that both windows have, if all headings agree.
+
+        A pair of robots reveals its offset and its scales only over several windows.
+        """
+        earlier, self._keyframes = self._keyframes, {}
+        twins = {}
+        for agent, report, first in zip(trails.agents, trails.reports, firsts, strict=False):
+            for k, time in enumerate(report.times.tolist()):
+                self._keyframes[key := (agent, report.started, time)] = first + 4 * k
+                if key in earlier:
+                    twins[agent] = first + 4 * k, earlier[key]
+        turns = [self._start[a + 3] - self._start[b + 3] for a, b in twins.values()]
+        if max(map(abs, turns), default=0) < _MAX_TURN:
+            self._priors += [
+                (NoiseSource.FIXED, (a + axis, b + axis, ZERO), 1 / MILLI**2)
+                for a, b in twins.values()
+                for axis in range(4)
+            ]
+
+    def _find_constant(
+        self, source: NoiseSource, *names: object, mean: int = ZERO, sigma: float = 0
+    ) -> int:
+        """Return the index of a constant. A new one gets a prior about the unknown `mean`."""
+        if (key := (source, *names)) not in self._constants:
             self._constants[key] = self._add_unknowns([0.0], free=True)
+            self._priors.append((source, (self._constants[key], mean, ZERO), sigma**2))
         return self._constants[key]
 
     def _add_unknowns(self, start: npt.ArrayLike, free: npt.ArrayLike) -> int:
@@ -195,6 +266,16 @@ class WindowGraph:
         self._start += np.ravel(start).tolist()
         self._free += np.full(np.shape(start), free, bool).ravel().tolist()
         return first
+
+
+def _remove_noise(report: TrailReport) -> TrailReport:
+    """Leave only the variance of rounding and interpolation, and the stated one of positions.
+
+    The scatter of positions hides their lasting error, which would bend the fit.
+    """
+    stated = report.sensor.position_metres
+    sensor = Sensor(0, 0, bearing_degrees=0, position_metres=stated, height_metres=0)
+    return dataclasses.replace(report, sensor=sensor)
 
 
 def _read_measurements(trails: Window) -> tuple[list[tuple[NoiseSource, Residuals]], FloatArray]:
@@ -221,8 +302,8 @@ def _join_keyframes(trails: Window, robot: int, first: int, scale: int) -> npt.N
     shifts, turns = factors[:axes], factors[axes]
     shifts["source"], shifts["normal"] = NoiseSource.SHIFT, np.eye(3)[:axes, None]
     shifts["levers"], shifts["scales"] = np.stack([halves, -halves], axis=1), scale
-    turns["source"], turns["signs"] = NoiseSource.TURN, (1, -1)
-    turns["terms"] = turns["poses"] + 3
+    turns["source"], turns["gains"] = NoiseSource.TURN, (1, -1, 0)
+    turns["terms"][:, :2] = turns["poses"] + 3
     if not halves[:, 2].any():  # planar odometry has no drift along z
         shifts["metres"][2:] = shifts["seconds"][2:] = 0
     return factors.ravel()

@@ -14,6 +14,9 @@ from tmesh.fusion.trails.messages.report import MILLI, TrailReport
 #: The most robots in a window. The time of its fit grows with their cube.
 _MAX_ROBOTS = 10
 
+#: The keyframes from one window to the next. They overlap, so that the graph can join them.
+_STRIDE = KEPT_KEYFRAMES - 5
+
 
 class TrackedWindow(NamedTuple):
     """Some robots' reports at one tick, and the tracker's map, which has their positions."""
@@ -24,10 +27,10 @@ class TrackedWindow(NamedTuple):
 
 
 def choose_ticks(maps: Mapping[float, TrailMap], step: float) -> dict[float, TrailMap]:
-    """Keep one of the `maps` for each length of a trail: the last with the most poses."""
+    """Keep one of the `maps` for nearly each length of a trail: the last with the most poses."""
     first = min(maps, default=0.0)
     ranked = sorted(maps, key=lambda time: (len(maps[time].poses), time))
-    best = {math.ceil((time - first) / (KEPT_KEYFRAMES * step)): time for time in ranked}
+    best = {math.ceil((time - first) / (_STRIDE * step)): time for time in ranked}
     return {time: maps[time] for time in sorted(best.values())}
 
 
