@@ -76,7 +76,9 @@ def update(
     if unconfirmed.any():
         status[unconfirmed & mark_confirmed(graph, losses, counts, params)] = Track.POSE
     walled = np.bincount(block.edges, blocked, len(edges)) > 0
-    slipped = mark_slipped(graph, (counts > 0) & ~walled, posterior.poses, params)
+    # Measurements can be new although their stamps are not, if each trail restarts its clock.
+    restated = inliers & (block.counts == 0) & (edges["excess"] == 0)
+    slipped = mark_slipped(graph, (counts > 0) & ~walled | restated, posterior.poses, params)
     status[(status == Track.POSE) & slipped] = Track.UNCONFIRMED
     posterior.move_into_frame(slice(1))
     return posterior
