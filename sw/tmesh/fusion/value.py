@@ -73,6 +73,11 @@ class Value:
         """For a tick of trails that advanced the track, the filter's new state; else empty."""
         return self.answer.checkpoint if isinstance(self.answer, Chart) else b""
 
+    @property
+    def track(self) -> str | None:
+        """For trails, `TrailMap.track`. A track keeps its name through ticks without any pose."""
+        return self.answer.track if isinstance(self.answer, Chart) else None
+
     @functools.cached_property
     def digest(self) -> bytes:
         """The 32 bytes by which votes name this value."""

@@ -13,18 +13,29 @@ import itertools
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.kind import Diagnostics, Testimony
 from tmesh.fusion.trails.acquisition.stages import acquire_swarm
-from tmesh.fusion.trails.graph.window import Window, drop_stale
-from tmesh.fusion.trails.messages.checkpoint import decode_checkpoint
-from tmesh.fusion.trails.messages.encoded_map import Chart
+from tmesh.fusion.trails.graph.window import Readings, Window, drop_stale
+from tmesh.fusion.trails.messages.checkpoint import (
+    Checkpoint,
+    decode_checkpoint,
+    hash_checkpoint,
+    name_track,
+)
+from tmesh.fusion.trails.messages.encoded_map import MAX_PROTECTED, Chart
+from tmesh.fusion.trails.messages.map_bytes import encode_chart
 from tmesh.fusion.trails.messages.report import TrailReport
 from tmesh.fusion.trails.recipe import RECIPE, TrailRecipe
 from tmesh.fusion.trails.results import list_diagnostics, round_estimate
-from tmesh.fusion.trails.tracking.ensemble import Ensemble
+from tmesh.fusion.trails.tracking.continuity import load_state, save_state
 from tmesh.fusion.trails.tracking.joins import can_track, start_track
+from tmesh.fusion.trails.tracking.replay import replay_blocks
 from tmesh.fusion.trails.tracking.tick import run_tick
 
 #: Only this many reports count, those of the lowest agents. Their bodies then fit RELAX's numbers.
 MAX_REPORTS = 2048
+
+#: In a group of at most 2f, the closest pair sets the longest edge that counts. So that may be this
+#: many times as long as usual.
+_SMALL_GROUP_REACH = 4
 
 
 def locate_trails(
@@ -33,17 +44,41 @@ def locate_trails(
     """Fuse the robots' trails into an encoded map, from the checkpoint if there is one."""
     readings = dict(itertools.islice(testimony.readings.items(), MAX_REPORTS))
     recent = drop_stale(readings, testimony.faults, recipe)
-    if testimony.checkpoint:
-        checkpoint = decode_checkpoint(testimony.checkpoint)
-        window = Window(recent, testimony.faults, testimony.agents, checkpoint.flat)
-        estimate, state = run_tick(Ensemble(window, checkpoint, recipe), testimony.audit, core)
+    start = decode_checkpoint(testimony.checkpoint) if testimony.checkpoint else None
+    window = _open_window(recent, testimony, start)
+    if start and start.private and window.robots <= 2 * testimony.faults:
+        recipe = dataclasses.replace(recipe, max_reach=_SMALL_GROUP_REACH * recipe.max_reach)
+    if start:
+        replayed = replay_blocks(start, window, core, recipe)
+        estimate, state = run_tick(load_state(window, replayed, recipe), testimony.audit, core)
     else:
-        window = Window(recent, testimony.faults, testimony.agents)
         estimate, state = acquire_swarm(window, core, recipe, traced=testimony.traced), None
         if can_track(estimate):
             estimate, state = start_track(estimate, None, core, recipe)
-    advanced = state.to_checkpoint().encode() if state else b""
-    chart = round_estimate(estimate, testimony.readings)
+    chart = _name_track(round_estimate(estimate, testimony.readings), start)
+    if window.faults < testimony.faults:
+        protected = min(chart.protected, window.faults)
+        chart = dataclasses.replace(chart, backed=False, protected=protected)
+    advanced = save_state(state, chart.track).encode() if state and chart.track else b""
     if testimony.checkpoint is not None:  # a slot's value stands alone
         chart = dataclasses.replace(chart, checkpoint=advanced)
     return chart, list_diagnostics(estimate, advanced)
+
+
+def _open_window(
+    readings: Readings, testimony: Testimony[TrailReport], start: Checkpoint | None
+) -> Window:
+    """Unpack the reports. A private group includes the robot that computes, which is no liar."""
+    faults = testimony.faults
+    liars = min(faults, len(readings) - 1) if start and start.private else faults
+    window = Window(readings, liars, testimony.agents, start.flat if start else True)
+    window.protected = min(faults, MAX_PROTECTED)  # another covering would restart the bank
+    return window
+
+
+def _name_track(chart: Chart, start: Checkpoint | None) -> Chart:
+    """Continue the track of `start`, or name a new one after the acquired map."""
+    if start and chart.tracked:
+        return dataclasses.replace(chart, track=start.track, parent=hash_checkpoint(start))
+    track = name_track(encode_chart(chart)) if chart.is_conclusive else None
+    return dataclasses.replace(chart, track=track)

@@ -84,7 +84,7 @@ def parse_trail(data: object) -> Trail | TrailReport:
 
 
 def describe_trail_map(fused: TrailMap) -> dict[str, Any]:
-    """Convert a map of trails to a JSON object: that of any map, with six further keys."""
+    """Convert a map of trails to a JSON object: that of any map, with eight further keys."""
     return describe_map(fused) | {
         "corrections": {
             str(i): describe_place(correction) for i, correction in fused.corrections.items()
@@ -94,6 +94,8 @@ def describe_trail_map(fused: TrailMap) -> dict[str, Any]:
         "tracked": fused.tracked,
         "protection": {str(i): levels._asdict() for i, levels in fused.protection.items()},
         "protected": fused.protected,
+        "track": fused.track,
+        "parent": fused.parent,
     }
 
 
@@ -118,6 +120,8 @@ def describe_chart(chart: Chart) -> dict[str, Any] | None:
             str(i): fix.protection._asdict() for i, fix in chart.fixes.items() if fix.protection
         },
         "protected": chart.protected,
+        "track": chart.track,
+        "parent": chart.parent,
     }
 
 

@@ -3,7 +3,9 @@
 import dataclasses
 import enum
 import functools
+import hashlib
 import struct
+from collections.abc import Iterable
 
 import numpy as np
 
@@ -11,7 +13,7 @@ from tmesh.core.isa.relax import HYPOTHESES, Table
 from tmesh.fusion.encoding import MAX_AGENTS, Reader, encode_label, encode_varint, read_label
 from tmesh.fusion.maps.sightings import Key
 from tmesh.fusion.maps.view import check_ascending
-from tmesh.fusion.trails.messages.encoded_map import Reason
+from tmesh.fusion.trails.messages.encoded_map import TRACK_BYTES, Reason
 from tmesh.support.errors import InvalidInput
 
 #: A node's state is x, y, z, heading and range bias, as in RELAX, and its odometry's scale error.
@@ -50,6 +52,8 @@ NODE = np.dtype(
         ("estimate", "<i4", STATE_SIZE),  # hypothesis 0
         ("steps", "<u2", STATE_SIZE),  # the unit of the offsets
         ("offsets", "i1", (STATE_SIZE, HYPOTHESES - 1)),  # of the other hypotheses
+        ("started", "<i8"),  # when its odometry began
+        ("mark", "<i8", 4),  # the time and the point of a keyframe, which later reports repeat
         ("silent", "u1", SUBFILTERS),  # whether each subfilter silences it
         # Each subfilter less the estimate, and each twin less its subfilter. As floats, these keep
         # their precision even if liars drag other subfilters far away.
@@ -72,7 +76,7 @@ EDGE = np.dtype(
 )
 
 #: The records of nodes and edges by the checkpoint's version. Version 0 has no bank.
-_RECORDS = (np.dtype(NODE.descr[:-4]), np.dtype(EDGE.descr[:-2])), (NODE, EDGE)
+_RECORDS = (np.dtype(NODE.descr[:11]), np.dtype(EDGE.descr[:4])), (NODE, EDGE)
 
 _NO_DISPLACEMENT = np.zeros((4, HYPOTHESES - 1), "<f2")
 
@@ -93,6 +97,8 @@ class Checkpoint:
     edges: Table  #: of `EDGE`
     #: Samples (4, h − 1) of how far GPS has shifted and rotated an anchored map, as float16
     displacement: Table = dataclasses.field(default_factory=lambda: _NO_DISPLACEMENT)
+    track: str = bytes(TRACK_BYTES).hex()  #: as in `TrailMap`
+    private: bool = False  #: whether a group without a quorum starts a tick from it
 
     @property
     def has_bank(self) -> bool:
@@ -107,11 +113,12 @@ class Checkpoint:
             [
                 _HEAD.pack(self.count, self.misfit),
                 bytes([self.flat + 2 * self.has_bank, self.anchored, self.backed]),
+                bytes([self.private, *bytes.fromhex(self.track)]) if self.has_bank else b"",
                 *map(encode_varint, [len(agents), len(names), len(self.edges), *agents]),
                 *map(encode_label, names),
                 self.nodes.tobytes(),
                 self.edges.tobytes(),
-                self.displacement.tobytes() * (self.anchored and self.has_bank),
+                self.displacement.tobytes() if self.anchored and self.has_bank else b"",
             ]
         )
 
@@ -123,6 +130,8 @@ def decode_checkpoint(encoded: bytes) -> Checkpoint:
     count, misfit = _HEAD.unpack(reader.read_bytes("a checkpoint", _HEAD.size))
     version, flat = divmod(reader.read_unsigned("the version", 1, 0, 2 * len(_RECORDS) - 1), 2)
     anchored, backed = map(reader.read_flag, ("anchored", "backed"))
+    private = bool(version) and reader.read_flag("private")
+    track = reader.read_bytes("the track", TRACK_BYTES).hex() if version else name_track(encoded)
     node, edge = _RECORDS[version]
     sizes = [reader.read_varint("a checkpoint's size", 0, len(encoded)) for _ in range(3)]
     agents = [reader.read_varint("an agent", 0, MAX_AGENTS - 1) for _ in range(sizes[0])]
@@ -145,4 +154,30 @@ def decode_checkpoint(encoded: bytes) -> Checkpoint:
         raise InvalidInput("a subfilter of a checkpoint is not finite")
     if not np.isfinite(displacement).all():
         raise InvalidInput("the displacement of a checkpoint is not finite")
-    return Checkpoint(count, misfit, bool(flat), anchored, backed, keys, nodes, edges, displacement)
+    flags = bool(flat), anchored, backed
+    return Checkpoint(count, misfit, *flags, keys, nodes, edges, displacement, track, private)
+
+
+def mark_private(encoded: bytes) -> bytes:
+    """Return a checkpoint, if there is one, as the start of a tick without a quorum."""
+    return encoded and dataclasses.replace(decode_checkpoint(encoded), private=True).encode()
+
+
+def fork_track(encoded: bytes, group: Iterable[int]) -> bytes:
+    """Return a checkpoint as the beginning of the private track of the agents in `group`.
+
+    The name depends on no pose, so that the group's members agree on it despite lost reports.
+    """
+    checkpoint = decode_checkpoint(encoded)
+    track = name_track(f"{checkpoint.track} {checkpoint.count} {sorted(group)}".encode())
+    return dataclasses.replace(checkpoint, track=track).encode()
+
+
+def hash_checkpoint(checkpoint: Checkpoint) -> str:
+    """Return the digest by which a map names its parent: the SHA-256, in hexadecimal."""
+    return hashlib.sha256(dataclasses.replace(checkpoint, private=False).encode()).hexdigest()
+
+
+def name_track(origin: bytes) -> str:
+    """Derive a track's name from bytes that determine its frame."""
+    return hashlib.sha256(origin).hexdigest()[: 2 * TRACK_BYTES]

@@ -37,6 +37,9 @@ SAMPLES = (4, HYPOTHESES - 1)
 #: The most liars against which levels hold. For five, each subfilter would silence most robots.
 MAX_PROTECTED = 4
 
+#: The bytes of a track's name, and of a checkpoint's digest.
+TRACK_BYTES, PARENT_BYTES = 16, 32
+
 #: Where each entry of a covariance lies in its upper triangle.
 TRIANGLE = ((0, 1, 2, 3), (1, 4, 5, 6), (2, 5, 7, 8), (3, 6, 8, 9))
 
@@ -72,7 +75,7 @@ class ProtectionLevel(NamedTuple):
 class TrailMap(Map):
     """A `Map` from trails, with each agent at its newest odometry. Its z points up.
 
-    Unless it is `anchored`, its frame means nothing beyond this result: use `in_odometry_of`.
+    Unless it is `anchored`, its frame means nothing beyond its `track`: use `in_odometry_of`.
     `positions` also has the agents whose heading is unknown.
     """
 
@@ -87,6 +90,12 @@ class TrailMap(Map):
     #: Whether the map continues an earlier one. It is False for a fresh acquisition.
     tracked: bool = False
     _chart: "Chart | None" = dataclasses.field(default=None, repr=False)
+    #: The name of the map's frame, in hexadecimal. Maps with one name share their frame. Each
+    #: acquisition begins a track, and so does a group without a quorum. It is None in a robot's own
+    #: frame, and in the stored values of release 0.5.0 and earlier.
+    track: str | None = None
+    #: The SHA-256 of the checkpoint that a `tracked` map continues, in hexadecimal; else None.
+    parent: str | None = None
 
     @functools.cached_property
     def protection(self) -> Mapping[int, ProtectionLevel]:
@@ -137,6 +146,7 @@ class TrailMap(Map):
             positions={other: into.apply(point) for other, point in self.positions.items()},
             landmarks={name: into.apply(point) for name, point in self.landmarks.items()},
             anchored=False,
+            track=None,
             corrections={other: into * motion for other, motion in self.corrections.items()},
             covariances={
                 other: rotation @ each @ rotation.T
@@ -179,7 +189,9 @@ class Chart:
     backed: bool = dataclasses.field(default=False, compare=False)  #: encoded by `Value`
     tracked: bool = False
     checkpoint: bytes = dataclasses.field(default=b"", repr=False)  #: if this tick advanced it
-    protected: int = 0  #: as in `TrailMap`
+    protected: int = 0  #: as in `TrailMap`, like the next two
+    track: str | None = None
+    parent: str | None = None
 
     @property
     def is_conclusive(self) -> bool:
@@ -247,6 +259,8 @@ class Chart:
             times={agent: fix.time / MILLI for agent, fix in self.fixes.items()},
             tracked=self.tracked,
             _chart=self,
+            track=self.track,
+            parent=self.parent,
         )
 
 

@@ -1,5 +1,6 @@
 """The canonical bytes of an encoded map. docs/formats.md has the layout."""
 
+import dataclasses
 import math
 import struct
 
@@ -12,8 +13,10 @@ from tmesh.fusion.trails.messages.checkpoint import decode_checkpoint
 from tmesh.fusion.trails.messages.encoded_map import (
     MAX_COORDINATE,
     MAX_PROTECTED,
+    PARENT_BYTES,
     REASONS,
     SAMPLES,
+    TRACK_BYTES,
     Chart,
     Fix,
     ProtectionLevel,
@@ -29,8 +32,8 @@ _TIME_BYTES = 6
 #: The byte before a fix. It is 0 for an agent without one.
 _PLACED, _SAMPLED, _PROTECTED = 1, 2, 3
 
-#: The bits of the first byte. Its higher ones count the liars against which the levels hold.
-_ANCHORED, _TRACKED, _ADVANCED, _LIAR = 1, 2, 4, 8
+#: The bits of the first byte. Three from `_LIAR` on count the liars against which the levels hold.
+_ANCHORED, _TRACKED, _ADVANCED, _LIAR, _NAMED = 1, 2, 4, 8, 64
 
 
 def encode_chart(chart: Chart) -> bytes:
@@ -49,8 +52,9 @@ def encode_chart(chart: Chart) -> bytes:
     ]
     tables = agents, landmarks, reasons, [encode_varint(agent) for agent in chart.suspects]
     first = _ANCHORED * chart.anchored | _TRACKED * chart.tracked | _LIAR * chart.protected
-    first |= _ADVANCED * bool(chart.checkpoint)
+    first |= _ADVANCED * bool(chart.checkpoint) | _NAMED * bool(chart.track)
     parts = [encode_varint(len(rows)) + b"".join(rows) for rows in tables]
+    parts += [bytes.fromhex(name) for name in (chart.track, chart.parent) if name]
     if chart.checkpoint:
         parts += [encode_varint(len(chart.checkpoint)), chart.checkpoint]
     return bytes([first, chart.contested, chart.ambiguous]) + b"".join(parts)
@@ -58,7 +62,9 @@ def encode_chart(chart: Chart) -> bytes:
 
 def read_chart(reader: Reader) -> Chart:
     """Read the output of `encode_chart`. Raise `InvalidInput` for any other bytes."""
-    first = reader.read_unsigned("the flags", 1, 0, _LIAR * (MAX_PROTECTED + 1) - 1)
+    first = reader.read_unsigned("the flags", 1, 0, 2 * _NAMED - 1)
+    if (protected := first % _NAMED // _LIAR) > MAX_PROTECTED:
+        raise InvalidInput(f"the flags state {protected} liars, not at most {MAX_PROTECTED}")
     flags = bool(first & _ANCHORED), reader.read_flag("contested"), reader.read_flag("ambiguous")
     places: dict[Key, tuple[Place, int]] = {}
     fixes, reasons, names, agent = {}, {}, [], -1
@@ -84,12 +90,17 @@ def read_chart(reader: Reader) -> Chart:
     suspects = tuple(read_count("a suspect", MAX_AGENTS - 1) for _ in range(count))
     check_ascending("landmarks", names)
     check_ascending("suspects", suspects)
+    track = reader.read_bytes("the track", TRACK_BYTES).hex() if first & _NAMED else None
+    has_parent = track and first & _TRACKED
+    parent = reader.read_bytes("the parent", PARENT_BYTES).hex() if has_parent else None
     checkpoint = b""
     if first & _ADVANCED:
         checkpoint = reader.read_bytes("the checkpoint", read_count("its size", 1 << 28))
         decode_checkpoint(checkpoint)
-    tracking = bool(first & _TRACKED), checkpoint, first // _LIAR
-    return Chart(places, fixes, reasons, suspects, *flags, False, *tracking)
+    chart = Chart(places, fixes, reasons, suspects, *flags, tracked=bool(first & _TRACKED))
+    return dataclasses.replace(
+        chart, checkpoint=checkpoint, protected=protected, track=track, parent=parent
+    )
 
 
 def _encode_fix(fix: Fix) -> bytes:

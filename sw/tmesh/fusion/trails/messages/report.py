@@ -20,6 +20,9 @@ MAX_KEYFRAMES, MAX_TARGETS = 32, 16
 #: The most surveyed anchors that a report states.
 MAX_ANCHORS = 32
 
+#: The most excerpts in a backlog, and the most bytes of each.
+MAX_EXCERPTS, MAX_EXCERPT_BYTES = 32, 8191
+
 #: A whole turn, in the unit of a jump's rotation.
 JUMP_TURN = 1 << 16
 
@@ -90,6 +93,9 @@ class TrailReport:
     jump: tuple[int, int, int, int] = (0, 0, 0, 0)
     #: Up to `MAX_ANCHORS` surveyed landmarks in the shared frame, within ±`MAX_POSITION`.
     anchors: Mapping[str, Point] = dataclasses.field(default_factory=dict)
+    #: *Excerpts*: encoded reports of older keyframes that a stream's checkpoint has missed. Only a
+    #: tick that replays them decodes them.
+    backlog: tuple[bytes, ...] = ()
 
     def __post_init__(self) -> None:
         started = min(self.started, self.times.item(0))

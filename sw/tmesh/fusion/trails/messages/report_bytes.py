@@ -27,7 +27,7 @@ _NOISE = struct.Struct(f">{len(_SENSOR_FIELDS) + len(_DRIFT_FIELDS)}f")
 _NO_SCALE = bytes(4)
 
 #: The parts of the tail, as the bits of its first byte.
-_SCALE, _HISTORY, _JUMP, _DELAYS, _ANCHORS = 1, 2, 4, 8, 16
+_SCALE, _HISTORY, _JUMP, _DELAYS, _ANCHORS, _BACKLOG = 1, 2, 4, 8, 16, 32
 _HISTORY_BYTES, _JUMP_FIELDS = 6, struct.Struct(">3iH")
 
 #: Seven bytes hold the difference of any two times.
@@ -151,12 +151,15 @@ def _encode_tail(trail: TrailReport, scale: bytes, delays: IntArray) -> bytes:
     if names := sorted(trail.anchors):
         points = _encode_series([np.array([trail.anchors[name] for name in names])])
         parts[_ANCHORS] = b"".join([encode_varint(len(names)), *map(encode_label, names), points])
+    if trail.backlog:
+        excerpts = [encode_varint(len(excerpt)) + excerpt for excerpt in trail.backlog]
+        parts[_BACKLOG] = b"".join([encode_varint(len(excerpts)), *excerpts])
     return b"".join([bytes([sum(parts)]), *parts.values()]) if parts else b""
 
 
 def _read_tail(reader: Reader, times: IntArray, ranged: BoolArray) -> tuple[bytes, dict[str, Any]]:
     """Read the output of `_encode_tail`. Return the scale's bytes, and the report's fields."""
-    parts = 0 if reader.at_end else reader.read_unsigned("the trail's tail", 1, 1, 2 * _ANCHORS - 1)
+    parts = 0 if reader.at_end else reader.read_unsigned("the trail's tail", 1, 1, 2 * _BACKLOG - 1)
     scale = _read_nonzero(reader, "the scale", len(_NO_SCALE)) if parts & _SCALE else _NO_SCALE
     fields: dict[str, Any] = {"delays": np.zeros(ranged.shape, np.int64)}
     if parts & _HISTORY:
@@ -180,6 +183,12 @@ def _read_tail(reader: Reader, times: IntArray, ranged: BoolArray) -> tuple[byte
         (points,) = _read_series(reader, (count,), (3,))
         _check_bounds("an anchor", points, -limits.MAX_POSITION, limits.MAX_POSITION)
         fields["anchors"] = dict(zip(names, map(tuple, points.tolist()), strict=True))
+    if parts & _BACKLOG:
+        count = reader.read_varint("the number of excerpts", 1, limits.MAX_EXCERPTS)
+        read_size = functools.partial(reader.read_varint, "a size", 1, limits.MAX_EXCERPT_BYTES)
+        fields["backlog"] = tuple(
+            reader.read_bytes("an excerpt", read_size()) for _ in range(count)
+        )
     return scale, fields
 
 

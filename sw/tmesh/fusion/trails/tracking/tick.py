@@ -2,6 +2,7 @@
 
 import numpy as np
 
+from tmesh.core.numeric import BoolArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.trails.acquisition.stages import acquire_swarm
 from tmesh.fusion.trails.graph.window import NEVER
@@ -10,7 +11,7 @@ from tmesh.fusion.trails.tracking.assessment import assess
 from tmesh.fusion.trails.tracking.audit import audit_track, forget_scales, is_weak, needs_audit
 from tmesh.fusion.trails.tracking.ensemble import Ensemble
 from tmesh.fusion.trails.tracking.joins import can_track, drop_contradicted, join_nodes
-from tmesh.fusion.trails.tracking.prediction import predict
+from tmesh.fusion.trails.tracking.prediction import Motion, predict
 from tmesh.fusion.trails.tracking.update import build_graph, update
 
 
@@ -24,6 +25,9 @@ def run_tick(
     advances = _is_checkpoint_due(state, bool(audit))
     prior, motion = predict(state)
     graph = build_graph(prior)
+    if (strays := _mark_strays(prior, motion, graph.length)).any():
+        prior.drop_tracks(strays)
+        graph = build_graph(prior)
     posterior = update(prior, motion, graph, advances, core)
     posterior, estimate = assess(posterior, graph, core)
 
@@ -38,6 +42,18 @@ def run_tick(
     if not is_weak(posterior, estimate):
         posterior = drop_contradicted(posterior, estimate)
     return join_nodes(posterior, estimate, core)
+
+
+def _mark_strays(prior: Ensemble, motion: Motion, length: float) -> BoolArray:
+    """Mark the robots that have drifted by half an edge's `length` while they sent no reports.
+
+    Their hypotheses would fall into different minima, and blur the others. So they join again.
+    """
+    x, y, _ = motion.chords.T
+    variances = motion.drift + motion.yaw_drift * (x * x + y * y) / 3
+    strays = prior.present["age"] > 0
+    strays[: len(variances)] &= 4 * variances > length * length
+    return np.asarray(strays & prior.window.is_robot)
 
 
 def _is_checkpoint_due(ensemble: Ensemble, is_audited: bool) -> bool:

@@ -86,6 +86,7 @@ TAILS = [
     ({"jump": (1, -1, 2, 258)}, "04 00000001 ffffffff 00000002 0102"),
     ({"delays": np.array([[0, -3]])}, "08 01 05"),
     ({"anchors": {"b": (2, 2, 2), "a": (1, 2, 3)}}, "10 02 0161 0162 06 0202 0400 0601"),
+    ({"backlog": (b"ab", b"c")}, "20 02 02 6162 01 63"),
     ({"drift": Drift(scale=1), "delays": np.array([[0, 1]])}, "09 3f800000 01 02"),
 ]
 
@@ -106,7 +107,11 @@ def test_the_tail_follows_the_documented_layout(fields, tail):
     ("tail", "message"),
     [
         ("00", "tail"),
-        ("20", "tail"),
+        ("40", "tail"),
+        ("20 00", "number of excerpts"),
+        ("20 21", "number of excerpts"),
+        ("20 01 00", "a size"),
+        ("20 01 02 61", "an excerpt"),
         ("01 00000000", "stated, but zero"),
         ("01 80000000", "negative"),
         ("01 7fc00000", "scale"),
@@ -281,16 +286,18 @@ def test_an_inconclusive_chart_still_has_its_reasons():
     assert (fields["value"], fields["reasons"]) == (None, {"0": "apart"})
 
 
-SAMPLES = bytes(range(4 * 31))
+SAMPLES, TRACK, PARENT = bytes(range(4 * 31)), bytes(range(16)).hex(), bytes(range(32, 64)).hex()
 
 
-def write_value(first=0x12, form=3, levels="00000102 00010000 0304", checkpoint=b""):
+def write_value(first=0x12, form=3, levels="00000102 00010000 0304", checkpoint=b"", names=""):
     """Write, as docs/formats.md says, a value in which agent 5 has a fix."""
     place, odometry = "0000000001 0000000002 fffffffffd", "4000 00000004 00000005 00000006"
     fix = f"{odometry} 7fff000000000000 {struct.pack('>10f', *TRIANGLE).hex()} 000000000007"
     agent = f"05 {place} 02 {form:02x} {fix} {SAMPLES.hex()} {levels}"
     size = bytes([len(checkpoint) % 128 + 128, len(checkpoint) // 128]) if checkpoint else b""
-    return bytes.fromhex(f"81 01 {first:02x} 00 00  01 {agent}  00 00 00") + size + checkpoint
+    return (
+        bytes.fromhex(f"81 01 {first:02x} 00 00  01 {agent}  00 00 00 {names}") + size + checkpoint
+    )
 
 
 def write_checkpoint(version=1, flat=0, last_twin=0.5):
@@ -299,10 +306,12 @@ def write_checkpoint(version=1, flat=0, last_twin=0.5):
     node += struct.pack("<186b", *range(-93, 93))
     edge = struct.pack("<2HBHq", 0, 1, 2, 1500, -9)
     if version:
+        node += struct.pack("<5q", *range(-8, -3))
         node += bytes([1] + 30 * [0]) + struct.pack("<372e", *range(371), last_twin)
-        node += struct.pack("<93e", *range(93))
-        edge += struct.pack("<31b", *range(-15, 16))
-    head = f"09010000 e803 {flat + 2 * version:02x} 00 01  01 01 01  05 0161"
+        node += struct.pack("<93eH", *range(93), 1200)
+        edge += struct.pack("<31bH", *range(-15, 16), 700)
+    head = f"09010000 e803 {flat + 2 * version:02x} 00 01  {('00' + TRACK) * bool(version)}"
+    head += "01 01 01  05 0161"
     return bytes.fromhex(head) + 4 * node + edge
 
 
@@ -316,6 +325,19 @@ def test_a_value_with_levels_follows_the_documented_layout(g, checkpoint):
     value = Value.decode(encoded)
     assert (to_value(chart).encoded, value.encoded, value.answer) == (encoded, encoded, chart)
     assert (value.result.protection, value.result.protected) == ({5: level}, g)
+
+
+@pytest.mark.parametrize(("first", "parent"), [(0x40, None), (0x42, PARENT)])
+def test_a_value_with_a_track_follows_the_documented_layout(first, parent):
+    value = Value.decode(encoded := write_value(first, names=TRACK + (parent or "")))
+    assert (value.encoded, value.result.track, value.result.parent) == (encoded, TRACK, parent)
+    for fields in describe_value(value)["value"], to_plain(value.result):
+        assert (fields["track"], fields["parent"]) == (TRACK, parent)
+
+
+def test_a_value_of_an_earlier_release_has_no_track():
+    result = Value.decode(write_value(first=2, form=2, levels="")).result
+    assert (result.tracked, result.track, result.parent) == (True, None, None)
 
 
 def test_a_fix_of_form_2_has_no_levels():
@@ -333,6 +355,8 @@ def test_extreme_levels_keep_their_bytes(levels):
     ("encoded", "message"),
     [
         (write_value(first=8 * 5), "the flags"),
+        (write_value(first=0x80), "the flags"),
+        (write_value(first=0x42, names=TRACK), "the parent"),
         (write_value(form=4), "placed"),
         (write_value(levels=""), "the protection levels"),
         (write_value(first=4, checkpoint=write_checkpoint(version=2)), "the version"),
@@ -362,6 +386,8 @@ def test_a_checkpoint_follows_the_documented_layout_and_keeps_its_version(versio
     assert (node["estimate"][0], node["steps"][5], node["offsets"][1, 2]) == (-6, 6, -60)
     assert [*edge["ends"], edge["age"], edge["loss"], edge["time"]] == [0, 1, 2, 1500, -9]
     if version:
+        assert (checkpoint.private, checkpoint.track) == (False, TRACK)
+        assert [node["started"], *node["mark"]] == [*range(-8, -3)]
         subfilters, twins = node["bank"]
         assert np.flatnonzero(node["silent"]).tolist() == [0]
         assert (subfilters[1, 2], twins[0, 0], twins[5, 30]) == (33, 186, 0.5)

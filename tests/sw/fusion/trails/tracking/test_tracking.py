@@ -180,7 +180,10 @@ def test_an_audit_replaces_a_mirrored_track():
         dataclasses.replace(own, points=(own.points - own.points[-1]) * [1, 1, -1] + own.points[-1])
         for own in reports
     ]
-    checkpoint = fuse(mirrored, 1).checkpoint
+    state = decode_checkpoint(fuse(mirrored, 1).checkpoint)
+    nodes = state.nodes.copy()  # with the marks of the true odometry, or that would count as new
+    nodes["mark"][:6, 1:] = [own.points[-3] for own in reports]
+    checkpoint = dataclasses.replace(state, nodes=nodes).encode()
     kept, audited = (collapse_tick(reports, checkpoint, audit=audit) for audit in (False, True))
     assert mark_wrong(*world.measure_errors(kept, world.truth[25])).any()
     assert_right(world, audited, world.truth[25])
