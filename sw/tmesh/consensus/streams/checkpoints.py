@@ -40,6 +40,11 @@ class Checkpoints:
         """Return the number of the newest checkpoint that a tick can start from."""
         return max((number for number in self.certificates if number < tick), default=0)
 
+    def is_superseded(self, tick: int, start: int, verdict: Value) -> bool:
+        """Tell whether another track began between the checkpoint `start` and a tick's value."""
+        newest = self.find_before(tick)
+        return newest > start and self.certificates[newest].verdict.track != verdict.track
+
     def find_missing(self, item: TickItem) -> int:
         """Return the number of the checkpoint to fetch before an item counts, or 0.
 

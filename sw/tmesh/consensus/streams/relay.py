@@ -159,6 +159,10 @@ class StreamRelay:
         """List each author's newest opening, of any tick, if it arrived lately."""
         return [newest.opening for newest in self._list_present()]
 
+    def has_heard_all(self, since: float) -> bool:
+        """Tell whether each author that is present has sent an opening since this time."""
+        return all(newest.heard >= since for newest in self._list_present())
+
     def is_present(self, author: int) -> bool:
         """Tell whether an opening of this author arrived lately."""
         return any(opening.author == author for opening in self.list_present_openings())
@@ -296,6 +300,7 @@ class StreamRelay:
     def _note_newest(self, tick: int, count: int, opening: TickItem) -> None:
         self._newest[opening.author] = _Newest(tick, count, self._scope.now, opening)
         self.note_reached(opening.author, tick)
+        self.has_news |= count > 0
 
     def _list_present(self) -> list[_Newest]:
         oldest = self._scope.now - PRESENCE * self.stream.period

@@ -16,19 +16,24 @@ from tmesh.consensus.streams.items import (
     LIFE,
     MICROSECONDS,
     OPENING_HEAD,
+    REPORT_BYTES,
     Opening,
     Proposal,
     StreamName,
     TickItem,
     build_attested,
     join_references,
+    split_references,
 )
 from tmesh.consensus.streams.pool import TickPool
 from tmesh.consensus.streams.relay import PRESENCE, StreamRelay
 from tmesh.consensus.streams.scope import StreamScope
 from tmesh.consensus.wire.bitmasks import bitmap, bits
-from tmesh.fusion import Value
+from tmesh.fusion import Value, encode_evidence
 from tmesh.fusion.section import measure_spread
+from tmesh.fusion.trails.frontend.backlog import TrailBacklog
+from tmesh.fusion.trails.messages.checkpoint import fork_track, mark_private
+from tmesh.fusion.trails.messages.report import TrailReport
 
 #: The periods that a section waits for the authors of the tick before.
 WINDOW = 1 / 3
@@ -44,6 +49,10 @@ MAX_STRIDE = 8
 #: Of the ticks of trails that wait for it, a device takes the one that shares the largest divisor
 #: with this number. Slow devices thus meet in one tick, whenever each of them becomes free.
 RENDEZVOUS = 64
+
+#: The seconds for which the ticks after a partition wait for all members. Links return one by one,
+#: and only the first tick that is certified can replay a robot's backlog.
+GRACE = 4.0
 
 #: The repeats of a stored bound are counted in these bits, and the agent's starts above them.
 _COUNT_BITS = 32
@@ -73,16 +82,18 @@ class _Turn:
     estimate: Estimate | None = None
     #: Whether receipts have proved that the tick is no replay.
     is_proved: bool = False
+    #: Whether the agent attests only a proposal that names all members.
+    needs_all: bool = False
     #: The proposal to attest, and then the body of the agent's attestation.
     chosen: Proposal | None = None
     attested: bytes = b""
-    #: The median time and the value of each collapse, unless its checkpoint was private.
+    #: The median time and the value of each collapse, unless it lacked a quorum.
     results: dict[Proposal, tuple[int, Value]] = dataclasses.field(default_factory=dict)
 
 
 class _Job(NamedTuple):
     turn: _Turn
-    #: None if the collapse starts from a private checkpoint.
+    #: None for an estimate without a quorum.
     proposal: Proposal | None
     collapse: Collapse
     times: list[int]
@@ -117,6 +128,8 @@ class Tracker:
         # The first opening waits a period, for the user's evidence and the neighbours' openings.
         self._due, self._may_advance = scope.now + self._period, relay.rear >= last
         self._report, self._time, self._stale_at = b"", 0, -math.inf
+        self._trail: TrailReport | None = None
+        self._backlog = TrailBacklog(scope.signer.author)
         self._turns: list[_Turn] = []
         #: The recent ticks in which the agent has not proposed, even if their turns have ended.
         self._unproposed: list[tuple[_Turn, TickPool]] = []
@@ -129,8 +142,11 @@ class Tracker:
         self._rests_until = -math.inf
         #: The number of the newest certified checkpoint, and that number at the last job's start.
         self._checkpoint = self._job_checkpoint = relay.checkpoints.newest
-        #: The checkpoint to which estimates without a quorum have advanced the certified one.
-        self._private = b""
+        #: The checkpoint to which estimates without a quorum have advanced the certified one, and
+        #: the authors whose reports did so last.
+        self._private, self._group = b"", set[int]()
+        #: When the agent first had a quorum again, with a private checkpoint and a backlog.
+        self._healed = math.inf
 
     @property
     def deadline(self) -> float:
@@ -143,9 +159,17 @@ class Tracker:
                 deadline = min(deadline, turn.pool.end, turn.expiry if turn.estimate else math.inf)
         return deadline
 
-    def update(self, report: bytes, time: int, max_age: float) -> None:
-        """Replace the evidence for the next openings. After `max_age` seconds, they abstain."""
+    def update(
+        self, report: bytes, time: int, max_age: float, trail: TrailReport | None = None
+    ) -> None:
+        """Replace the evidence for the next openings. After `max_age` seconds, they abstain.
+
+        `trail` is the decoded report, if that is of a trail.
+        """
         self._report, self._time, self._stale_at = report, time, self._scope.now + max_age
+        self._trail = trail
+        if trail is not None:
+            self._backlog.add(trail)
 
     def advance(self) -> None:
         """Take each step that is possible now."""
@@ -154,6 +178,9 @@ class Tracker:
         now = self._scope.now
         for turn in self._turns:
             if turn.pool is not None and now >= turn.pool.end:
+                turn.pool = None
+            # A tick outlives its expiry for slow devices, but must not wait for a partition's end.
+            if turn.pool and now >= turn.pool.expiry and not (turn.is_whole or turn.chosen):
                 turn.pool = None
             if turn.section is None:
                 self._try_closing(turn)
@@ -183,7 +210,7 @@ class Tracker:
         if proposal is not None:
             turn.results[proposal] = time, verdict
         if verdict.checkpoint and self._job_checkpoint == self._checkpoint:
-            self._note_advance(turn, verdict, seconds)
+            self._note_advance(turn, verdict, seconds, set(job.reports))
         if turn.pool is not None:
             self._relay.start_repairs(turn.tick)
         if turn.estimate is not None:
@@ -204,13 +231,16 @@ class Tracker:
         held = self._relay.checkpoints
         if held.newest > self._checkpoint:
             self._checkpoint, self._private, self._rests_until = held.newest, b"", -math.inf
+            self._healed = math.inf
             if is_acquisition(held.certificates[held.newest].verdict):
                 self._scope.effects.append(Acquired(self._relay.stream, held.newest))
 
-    def _note_advance(self, turn: _Turn, verdict: Value, seconds: float) -> None:
+    def _note_advance(self, turn: _Turn, verdict: Value, seconds: float, group: set[int]) -> None:
         """Handle an uncertified value that carries a checkpoint, and took `seconds` to compute."""
         if not turn.is_whole and turn.estimate is None:
-            self._private = verdict.checkpoint
+            is_same = self._private and group == self._group
+            self._private = verdict.checkpoint if is_same else fork_track(verdict.checkpoint, group)
+            self._group = group
         elif seconds > self._period and turn.pool is not None:
             # The next tick would repeat this work, so the other devices get as long again.
             self._rests_until = self._scope.now + seconds
@@ -270,13 +300,29 @@ class Tracker:
         expiry = now if pool is None else pool.expiry
         self._turns.append(_Turn(self.tick, self._count, now, pool, awaited, token, expiry))
         report = self._report if now <= self._stale_at else b""
+        if report and pool is not None:  # no certified tick has a repeat
+            report = self._add_backlog(report)
+            if self._private and len(report) > len(self._report):
+                self._healed = min(self._healed, now)
+                self._turns[-1].needs_all = now < self._healed + GRACE
         opening = Opening(count, self._time, report, self._checkpoint)
         return self._sign(self.reached, Form.OPENING, opening.encode())
 
+    def _add_backlog(self, report: bytes) -> bytes:
+        """Add to a trail what the newest checkpoint has missed of it, as in a partition."""
+        if self._trail is None:
+            return report
+        checkpoint, room = self._relay.checkpoints[self._checkpoint], REPORT_BYTES - len(report)
+        trail = self._backlog.attach(self._trail, checkpoint, room)
+        return report if trail is self._trail else encode_evidence(trail, self._scope.signer.author)
+
     def _try_closing(self, turn: _Turn) -> None:
-        held = {} if turn.pool is None else turn.pool.openings
-        is_full = len(held) >= self._enough and turn.awaited <= held.keys()
-        if is_full or turn.pool is None or self._scope.now >= turn.opened + WINDOW * self._period:
+        if turn.pool is None:  # a group's estimates are better, and alike, from equally new reports
+            is_full = self._relay.has_heard_all(turn.opened - (1 - WINDOW) * self._period)
+        else:
+            held = turn.pool.openings
+            is_full = len(held) >= self._enough and turn.awaited <= held.keys()
+        if is_full or self._scope.now >= turn.opened + WINDOW * self._period:
             self._close(turn)
 
     def _close(self, turn: _Turn) -> None:
@@ -328,7 +374,7 @@ class Tracker:
         if not turn.chosen and pool.proposals:
             offered = (pool.proposals[a].body for a in turn.proposers if a in pool.proposals)
             turn.chosen = next(map(Proposal.decode, offered), None)
-        if not turn.attested and turn.chosen in turn.results:
+        if not turn.attested and turn.chosen in turn.results and self._is_acceptable(turn):
             turn.attested = build_attested(*turn.results[turn.chosen])
             self._sign(turn.tick, Form.ATTEST, turn.attested)
             self._relay.start_repairs(turn.tick)
@@ -337,12 +383,22 @@ class Tracker:
         if turn.attested and pool.certified:
             self._settle(turn, pool)
 
+    def _is_acceptable(self, turn: _Turn) -> bool:
+        """Tell whether the chosen value has all reports that it needs, and ends no newer track."""
+        assert turn.chosen is not None
+        (references, start), (_, verdict) = turn.chosen, turn.results[turn.chosen]
+        if turn.needs_all and len(split_references(references)) < self._relay.deciders.size:
+            return False
+        return not self._relay.checkpoints.is_superseded(turn.tick, start, verdict)
+
     def _settle(self, turn: _Turn, pool: TickPool) -> None:
         """Keep the checkpoint of a tick that a quorum attested. A fresh one ends earlier ticks."""
         certificate, held = self._build_certificate(turn, pool), self._relay.checkpoints
         if certificate and certificate.verdict.checkpoint and turn.tick > held.newest:
             held.add(certificate)
             self._follow_checkpoint()
+        elif certificate and not self._is_acceptable(turn):
+            certificate = None
         if self._is_proved(turn):
             for earlier in self._turns[: self._turns.index(turn)]:
                 self._end(earlier)
@@ -395,7 +451,7 @@ class Tracker:
         if taken is not None and taken.is_whole:
             self._collapse(taken, taken.section or (), held.find_before(taken.tick))
         elif taken is not None:
-            self._collapse(taken, taken.section or (), None if self._private else held.newest)
+            self._collapse(taken, taken.section or (), None)
 
     def _choose_turn(self, waiting: Sequence[_Turn]) -> _Turn | None:
         """Choose the turn that other devices take too: the newest in stride, or a rendezvous."""
@@ -414,13 +470,14 @@ class Tracker:
         return max(in_stride, key=rank, default=None)
 
     def _collapse(self, turn: _Turn, items: Sequence[TickItem], number: int | None) -> None:
-        """Fuse openings from the checkpoint with this `number`; None stands for the private one."""
+        """Fuse openings from the checkpoint with this `number`; None stands for no quorum."""
         relay, faults = self._relay, self._relay.deciders.faults
         openings = {item.author: Opening.decode(item.body) for item in items}
         reports = {author: opening.report for author, opening in openings.items() if opening.report}
         times = [openings[author].time for author in reports]
         if number is None:
-            proposal, start = None, self._private
+            proposal = None
+            start = mark_private(self._private or relay.checkpoints[relay.checkpoints.newest])
         else:
             proposal, start = Proposal(join_references(items), number), relay.checkpoints[number]
         job = Collapse(turn.token, reports, len(self._scope.genesis.keys), faults, start)

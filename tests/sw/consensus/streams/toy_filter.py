@@ -12,7 +12,7 @@ from unittest import mock
 
 import cbor2
 
-from tmesh.consensus.streams import certificate, pool
+from tmesh.consensus.streams import certificate, pool, tracker
 from tmesh.fusion import Value
 from tmesh.support.errors import InvalidInput
 
@@ -23,12 +23,13 @@ FAILURE = 3
 
 
 class State(NamedTuple):
-    """A checkpoint. `history` hashes all values that led to it."""
+    """A checkpoint. `history` hashes all values that led to it, and `track` those to its start."""
 
     advances: int
     time: float
     tracked: bool
     history: bytes
+    track: bytes
 
 
 def read_state(checkpoint):
@@ -40,6 +41,11 @@ class ToyValue(Value):
     start: bytes = b""
     checkpoint: bytes = b""
     result: object = dataclasses.field(default=None, compare=False)
+
+    @property
+    def track(self):
+        state = self.checkpoint or self.start
+        return read_state(state).track if state else None
 
     @classmethod
     def decode(cls, encoded):
@@ -56,6 +62,8 @@ def treat_points_as_trails():
     with (
         mock.patch.object(certificate, "Value", ToyValue),
         mock.patch.object(pool, "is_trail", bool),
+        mock.patch.object(tracker, "mark_private", lambda checkpoint: checkpoint),
+        mock.patch.object(tracker, "fork_track", lambda checkpoint, _: checkpoint),
     ):
         yield
 
@@ -89,9 +97,10 @@ class TrackingSwarm(Swarm):
         state, history = None, hashlib.sha256(start + point.encoded).digest()[:8]
         time = float(point.result[1]) if point.kind else 0
         if not start and point.backed and time >= self.observable_from:
-            state = State(1, time, False, history)
+            state = State(1, time, False, history, history)
         elif start and abs(time - (old := read_state(start)).time) >= self.interval:
             is_replaced = self.is_doubtful and self.challenge_wins and old.advances == FAILURE
-            state = State(old.advances + 1, time, not is_replaced, history)
+            track = history if is_replaced else old.track
+            state = State(old.advances + 1, time, not is_replaced, history, track)
         checkpoint = cbor2.dumps(state) if state else b""
         return ToyValue.decode(b"T" + cbor2.dumps([start, checkpoint, point.encoded]))
