@@ -12,7 +12,9 @@ from typing import Any
 from tmesh.cli.entry import is_output_lost
 from tmesh.cli.node_text import format_spread, format_value, list_reasons, parse_json, read_swarm
 from tmesh.cli.report.levels import summarise_levels
+from tmesh.cli.report.plurals import format_count
 from tmesh.consensus.streams import TickCertificate
+from tmesh.consensus.streams.lineage import Lineage, TrackSummary
 from tmesh.fusion import Evidence, Value
 from tmesh.fusion.plain import describe_evidence, to_plain
 from tmesh.fusion.trails.plain import TrailLines
@@ -42,7 +44,7 @@ class Tracking:
 
     def print_ticks(self, count: int | None, as_json: bool, fixed: Evidence | None) -> None:
         """Print each tick's certified value, or else its estimate. `fixed` is stated in each."""
-        first_generation = None
+        first_generation, printer = None, _TickPrinter(as_json)
         if fixed is not None:
             self._state(fixed)
         for tick in itertools.islice(self._stream, count):
@@ -54,7 +56,7 @@ class Tracking:
                         "evidence: the members have changed, and so may their numbers"
                     )
                 self._state(fixed)
-            _print_tick(self._describe_tick(tick), as_json)
+            printer.print_tick(self._describe_tick(tick))
             if is_output_lost():
                 return
 
@@ -118,8 +120,11 @@ class Tracking:
 
 
 def verify_ticks(path: Path, swarm_path: Path, as_json: bool, backed: bool) -> None:
-    """Check and print each certificate in a file. With `backed`, an unbacked value fails."""
-    swarm = read_swarm(swarm_path)
+    """Check and print each certificate in a file, and then the tracks that they form.
+
+    With `backed`, an unbacked value fails.
+    """
+    swarm, printer, lineage = read_swarm(swarm_path), _TickPrinter(as_json), Lineage()
     for certificate in _read_ticks(path):
         try:
             swarm.verify(certificate)
@@ -128,7 +133,11 @@ def verify_ticks(path: Path, swarm_path: Path, as_json: bool, backed: bool) -> N
             raise InvalidCertificate(f"tick {certificate.number}: {error}: {advice}") from None
         if backed and not certificate.backed:
             raise InvalidCertificate(f"tick {certificate.number}: it is genuine, but not backed")
-        _print_tick(describe_certificate(certificate), as_json)
+        lineage.add(certificate)
+        printer.print_tick(describe_certificate(certificate))
+    tracks = lineage.list_tracks()
+    for track in () if as_json else tracks:  # each line of JSON is a tick
+        print(_format_track(track))
 
 
 def _read_ticks(path: Path) -> Iterator[TickCertificate]:
@@ -136,15 +145,38 @@ def _read_ticks(path: Path) -> Iterator[TickCertificate]:
         yield from read_certificates(file)
 
 
-def _print_tick(fields: Mapping[str, Any], as_json: bool) -> None:
-    if as_json:
-        print(json.dumps(fields), flush=True)
-        return
+class _TickPrinter:
+    """Prints ticks, and announces each change of their track."""
+
+    def __init__(self, as_json: bool) -> None:
+        self._as_json = as_json
+        self._track: str | None = None
+
+    def print_tick(self, fields: Mapping[str, Any]) -> None:
+        track = fields.get("track") or self._track
+        if "track" in fields:
+            fields = {**fields, "track_changed": track != self._track}
+        self._track = track
+        print(json.dumps(fields) if self._as_json else _format_tick(fields), flush=True)
+
+
+def _format_track(track: TrackSummary) -> str:
+    text = f"track {track.name}: {format_count(track.ticks, 'tick')}"
+    text += f" from {track.first} to {track.last}"
+    text += f" of generation {track.generation}" if track.generation else ""
+    text += "" if track.is_acquired else "; the recording lacks its acquisition"
+    if track.missing:
+        text += f"; it lacks {format_count(track.missing, 'parent checkpoint')}"
+    return text
+
+
+def _format_tick(fields: Mapping[str, Any]) -> str:
     generation = f" of generation {fields['generation']}" if fields["generation"] else ""
     state = f"{fields['signers']} signers" if fields["final"] else "not certified"
     state += "" if fields.get("fresh", True) else ", may be old"
     state += "" if fields["backed"] else ", not backed"
     state += ", acquired" if fields.get("acquired") else ""
+    state += f", now on track {fields['track']}" if fields.get("track_changed") else ""
     if any(spread := fields.get("spread", ())):
         state += f", spread {format_spread(fields['kind'], spread)}"
     if fields["value"] and fields["kind"] == "trail":
@@ -152,4 +184,4 @@ def _print_tick(fields: Mapping[str, Any], as_json: bool) -> None:
     name = f"{fields['resource']}, tick {fields['number']}{generation}"
     value = format_value(fields.get("own_value", fields["value"]))
     value += "".join(f"; {reason}" for reason in list_reasons(fields.get("reasons", {})))
-    print(escape_controls(f"{name}, {state}: {value}"), flush=True)
+    return escape_controls(f"{name}, {state}: {value}")

@@ -105,7 +105,12 @@ async def test_new_members_acquire_again_and_say_so(tmp_path, caplog, capsys):
                 await change_members(nodes, new)
     assert main(["verify", str(path), "--swarm", str(new[0] / SWARM)]) == 0
     lines = capsys.readouterr().out.splitlines()
-    assert [", acquired" in line for line in lines] == [True, False, True, False]
+    assert [", acquired" in line for line in lines[:4]] == [True, False, True, False]
+    assert [", now on track" in line for line in lines[:2]] == [True, False]
+    assert [line.partition(": ")[2] for line in lines[4:]] == [
+        "2 ticks from 1 to 2",
+        "2 ticks from 1 to 2 of generation 1",
+    ]
 
 
 @simulated

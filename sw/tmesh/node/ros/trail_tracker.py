@@ -54,6 +54,8 @@ class TrailTracker(BridgeTracker):
         self._readers: dict[str, Any] = {}
         self._writers: dict[str, Any] = {}
         self._has_pose = False
+        self._track_writer = dds.create_writer(f"{self._topics}/track", messages.String)
+        self._track: str | None = None
 
     def _start_afresh(self, agents: int, faults: int) -> None:
         settings, agent, name = self._settings, self._agent, self._name
@@ -132,6 +134,10 @@ class TrailTracker(BridgeTracker):
 
     def _adopt(self, certificate: TickCertificate, opened: float) -> None:
         verdict, settings = certificate.verdict, self._settings
+        if verdict.track and verdict.track != self._track:
+            self._track = verdict.track
+            log.info("%s: now on track %s", self._name, verdict.track)
+            self._track_writer.write(messages.String(verdict.track))
         if reason := verdict.reasons.get(self._agent):
             self._neighbourhood.clear()
             raise InvalidInput(f"{reason}: {suggest_remedy(reason, settings.flat)}")

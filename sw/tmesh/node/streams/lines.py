@@ -50,4 +50,6 @@ def _name_tick(
 @functools.lru_cache(maxsize=8)  # a map takes milliseconds, and is usually certified as estimated
 def _describe_verdict(verdict: Value, time: float) -> dict[str, Any]:
     fields = {"time": time, **describe_value(verdict), "verdict": verdict.encoded.hex()}
-    return fields | {"acquired": is_acquisition(verdict)} if verdict.kind == "trail" else fields
+    if verdict.kind == "trail":
+        fields |= {"acquired": is_acquisition(verdict), "track": verdict.track}
+    return fields

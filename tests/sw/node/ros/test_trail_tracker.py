@@ -193,6 +193,16 @@ def test_positions_give_the_odometry_a_parent(simulator: Simulator) -> None:
     assert measure_gap(read_estimate(message), find_body(1, read_time(message))) < 0.2
 
 
+def test_the_log_and_a_topic_announce_the_track(simulator: Simulator) -> None:
+    def find_logged() -> str | None:
+        simulator.step()
+        message = simulator.peer.read_latest("/r0/where/track", "String")
+        is_logged = message and f"now on track {message.data}" in simulator.read_log(0)
+        return message.data if is_logged else None
+
+    assert len(bytes.fromhex(await_truthy(find_logged))) == 16
+
+
 def test_the_log_says_once_why_the_robot_has_no_pose(simulator: Simulator) -> None:
     simulator.collect("/r0/tf", "r0/where/robot3", 1)
     before, after = simulator.read_log(0).split("this robot has a pose", 1)
