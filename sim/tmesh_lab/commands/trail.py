@@ -16,7 +16,7 @@ _TABLES = {
         ("real", "honest", "lies", "backed", "hard", "motions", "covariances"), "accuracy"
     ),
     **dict.fromkeys(("tracking", "recorded"), "tracking"),
-    **{name: name for name in ("ablations", "speed", "floods", "stream")},
+    **{name: name for name in ("ablations", "speed", "floods", "stream", "partitions")},
 }
 
 
