@@ -162,6 +162,19 @@ def test_the_stream_has_the_driver_where_it_was_at_the_certified_time(run_exampl
     assert north == pytest.approx(8, abs=0.02)
 
 
+@pytest.mark.slow
+def test_the_stream_of_trails_has_one_track_and_distances_within_their_levels(run_example):
+    example = run_example("18_stream_trails.py", "--port", find_free_ports(4))
+    first, *lines = example.printed.splitlines()
+    assert re.fullmatch("now on track [0-9a-f]{32}, with levels against 1 liar", first)
+    rows = {tuple(read_numbers(line.replace("is at", ""), "at ")) for line in lines}
+    pairs = [(a, b) for a, b in itertools.combinations(rows, 2) if a[0] == b[0] and a[1] != b[1]]
+    assert len(pairs) >= 6
+    for a, b in pairs:
+        truth = example.FLIGHT.truth[[int(a[1]), int(b[1])], int(a[0]), :2]
+        assert math.dist(a[2:4], b[2:4]) == pytest.approx(math.dist(*truth), abs=a[5] + b[5])
+
+
 def test_the_certificate_holds_the_map_of_the_real_nodes_and_a_forgery_fails(run_example):
     example = run_example("06_check_a_certificate.py")
     view = runpy.run_path(str(EXAMPLES / "05_run_real_nodes.py"))["VIEWS"][0]
