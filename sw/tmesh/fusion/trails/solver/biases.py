@@ -14,6 +14,9 @@ from tmesh.fusion.trails.solver.framework import to_logarithm
 #: The frozen bodies that `tie_biases` appends. They must all have the same pose.
 POSTS = 4
 
+#: Radios of one make share their antenna delay. Each hypothesis gives that offset this sign.
+OFFSET_SIGNS = np.append(0, np.resize([1, 1, -1, -1], relax.HYPOTHESES - 1))
+
 
 def tie_biases(
     framework: Framework, radios: IntArray, sigmas: FloatArray, weight: float = 1.0

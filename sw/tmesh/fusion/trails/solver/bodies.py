@@ -19,7 +19,7 @@ from tmesh.fusion.trails.graph.ranks import find_median
 from tmesh.fusion.trails.graph.residuals import Residuals, join_residuals
 from tmesh.fusion.trails.graph.scales import MAX_POINT_UNITS
 from tmesh.fusion.trails.messages.report import MAX_KEYFRAMES
-from tmesh.fusion.trails.solver.biases import POSTS, tie_biases
+from tmesh.fusion.trails.solver.biases import OFFSET_SIGNS, POSTS, tie_biases
 from tmesh.fusion.trails.solver.framework import build_framework, sample_rows, to_logarithm
 from tmesh.fusion.trails.solver.parameters import Phase, SolverParams
 from tmesh.fusion.trails.solver.schedule import count_sweeps, plan_rounds, plan_sweeps
@@ -139,6 +139,10 @@ class Bodies:
         reply = core.relax(*operands, plan_sweeps(phase, self._sweeps, False)[-1:], judged=judged)
         return self._rounded.average_losses(reply.losses, len(self._graph.ends), phase)
 
+    def release_biases(self) -> None:
+        """Remove the priors of the biases from all later descents."""
+        self._rounded.framework.bodies["spring"] = OFF
+
     def mirror_poses(self, poses: FloatArray) -> FloatArray:
         """Return one hypothesis (nodes, coordinates) with each free body's centre at its −z."""
         mirrored, nodes = poses.copy(), self._nodes
@@ -153,21 +157,22 @@ class Bodies:
         schedule: Table,
         core: CountingCore,
     ) -> RelaxReply:
-        """Descend with random errors in the measurements, and in the priors of the biases.
-
-        Radios of one make share their antenna delay, so the priors also have a common error.
-        """
-        radios = np.flatnonzero(framework.bodies["mobility"][:, BIAS] != OFF)
-        radios, size = np.intersect1d(radios, self._newest), len(coordinates)
+        """Descend with random errors in the measurements, and a common one in the biases' priors."""
+        bodies, size = framework.bodies, len(coordinates)
+        radios = np.intersect1d(np.flatnonzero(bodies["mobility"][:, BIAS] != OFF), self._newest)
+        radios = radios[bodies["spring"][radios] != OFF]
         pairs = np.column_stack([radios, np.full_like(radios, size)])
-        sigmas = self._biases / self._graph.unit
-        tied = tie_biases(framework, pairs, sigmas[radios], self._params.bias_prior)
+        sigmas = self._biases[radios] / self._graph.unit
+        tied = tie_biases(framework, pairs, sigmas, self._params.bias_prior)
         posts = np.zeros((POSTS, *coordinates.shape[1:]), np.int64)
-        common = min(self._biases.min() / self._rounded.unit, MAX_POINT_UNITS * 16)
-        posts[0, BIAS, 1:] = np.resize([1, 1, -1, -1], HYPOTHESES - 1) * round(common)
+        common = min(self._biases.min(), MAX_POINT_UNITS * self._graph.unit) / self._rounded.unit
+        posts[0, BIAS] = OFFSET_SIGNS * round(common)
         operands = np.concatenate([coordinates, posts]), np.pad(silenced, [(0, POSTS), (0, 0)])
-        reply = core.relax(tied, *operands, schedule, noisy=True, judged=1, bodies=np.arange(size))
-        return dataclasses.replace(reply, losses=reply.losses[: len(framework.links)])
+        exempt, wanted = np.arange(len(tied.links)) >= len(framework.links), np.arange(size)
+        reply = core.relax(
+            tied, *operands, schedule, noisy=True, exempt=exempt, judged=1, bodies=wanted
+        )
+        return dataclasses.replace(reply, losses=reply.losses[~exempt])
 
     def _balance_masses(self, coordinates: IntArray) -> Framework:
         """Return the framework with masses along z that suit the `coordinates`.

@@ -24,7 +24,7 @@ from tmesh.fusion.trails.integrity.rivals import list_two_sided
 from tmesh.fusion.trails.messages.checkpoint import SCALE, Track
 from tmesh.fusion.trails.solver.bodies import Bodies
 from tmesh.fusion.trails.tracking.correction import Block, correct_layer
-from tmesh.fusion.trails.tracking.ensemble import Ensemble
+from tmesh.fusion.trails.tracking.ensemble import START, Ensemble
 from tmesh.fusion.trails.tracking.layers import BANK, SUBFILTERS, TWINS, round_halves
 from tmesh.fusion.trails.tracking.silence import (
     check_bank,
@@ -63,7 +63,11 @@ def start_nodes(
     # A twin keeps the error that it starts with where the window observes nothing.
     states[solved, :, TWINS] += subtract_states(poses, states[..., BANK])[solved]
     states[solved, :, BANK] = poses[solved]
+    # The prior would pull each twin's bias to 0, and so hide one that the window cannot observe.
     start, robots = round_poses(states[..., TWINS]), np.flatnonzero(newcomers & window.is_robot)
+    signs = started.draw_signs(START)[robots, BIAS, TWINS]
+    start[robots, BIAS] += signs * window.noise.bias[robots, None]
+    bodies.release_biases()
     twins = bodies.converge(start, params.restart, core, silent, noisy=True).poses
     states[solved, :, TWINS] = twins[solved]
     started.add_unseen_yaw(acquired, solved, TWINS)

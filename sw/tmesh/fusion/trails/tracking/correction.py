@@ -31,7 +31,12 @@ from tmesh.fusion.trails.tracking.ensemble import Ensemble
 from tmesh.fusion.trails.tracking.layers import ENSEMBLE, FILTER, Layer
 from tmesh.fusion.trails.tracking.parameters import TrackingParams
 from tmesh.fusion.trails.tracking.prediction import Motion
-from tmesh.fusion.trails.tracking.priors import append_priors, average, tie_poses
+from tmesh.fusion.trails.tracking.priors import (
+    append_priors,
+    average,
+    sample_prior_errors,
+    tie_poses,
+)
 
 #: The number of RELAX's seeds besides 0, which an acquisition uses.
 _SEEDS = (1 << relax.SEED_BITS) - 1
@@ -77,7 +82,7 @@ def correct_layer(
 
     # The framework: the measurements' links, and then those of the priors
     priors, variances = tie_poses(prior, graph, nodes, middles[nodes], layer)
-    biases = np.sqrt(average(np.square(layer.sample_errors(predicted)[:, BIAS])))
+    biases = np.sqrt(average(np.square(sample_prior_errors(prior, predicted, layer)[:, BIAS])))
     rounded = build_framework(
         graph,
         join_residuals(residuals, priors),

@@ -17,10 +17,10 @@ from tmesh.fusion.trails.graph.poses import (
 )
 from tmesh.fusion.trails.graph.residuals import Residuals
 from tmesh.fusion.trails.messages.checkpoint import Track
-from tmesh.fusion.trails.solver.biases import POSTS
+from tmesh.fusion.trails.solver.biases import OFFSET_SIGNS, POSTS
 from tmesh.fusion.trails.solver.bodies import tie_bodies
 from tmesh.fusion.trails.tracking.ensemble import Ensemble
-from tmesh.fusion.trails.tracking.layers import Layer
+from tmesh.fusion.trails.tracking.layers import FILTER, Layer
 
 
 def tie_poses(
@@ -33,7 +33,7 @@ def tie_poses(
     window, params, states = ensemble.window, ensemble.params, ensemble.states[nodes]
     points, angles = window.points[:, nodes, keyframes], round_angles(states)
     states[:, XYZ] += rotate_points(points.T[..., None], angles)
-    errors = layer.sample_errors(states)[:, :BIAS]
+    errors = sample_prior_errors(ensemble, states, layer)[:, :BIAS]
     has_heading = (window.is_robot[nodes] | (nodes == window.frame))[:, None]
     errors[:, HEADING] *= has_heading / RADIAN
     least = np.square(params.min_prior * graph.sigma)
@@ -58,6 +58,17 @@ def tie_poses(
     level, vertical = np.maximum([level, vertical], 0) + least
     ends = np.arange(len(nodes)) + np.array([[len(nodes)], [0]])
     return tie_bodies(graph, ends, pivots, level, vertical, yaw_variance), spreads
+
+
+def sample_prior_errors(ensemble: Ensemble, states: FloatArray, layer: Layer) -> FloatArray:
+    """Return the errors of `states`, without those that the radios' common offset causes.
+
+    These leave the ranges as they are. In a prior without correlations, they would only admit noise.
+    """
+    errors = layer.sample_errors(states)
+    if layer == FILTER and ensemble.window.noise.bias.any():
+        errors -= average(errors * OFFSET_SIGNS)[..., None] * OFFSET_SIGNS
+    return errors
 
 
 def append_priors(coordinates: IntArray, size: int) -> IntArray:
