@@ -73,6 +73,17 @@ def apply_settings(log: TrailLog, calibration: Calibration) -> TrailLog:
     return replace(log, sensor=calibration.sensor, drift=calibration.drift, step=calibration.step)
 
 
+def refutes_defaults(calibration: Calibration) -> bool:
+    """Tell whether a log has a scale or far more noise than the defaults, as real sensors do.
+
+    Still more would rather stem from swapped axes, units or ids.
+    """
+    sensor, drift = calibration.sensor, calibration.drift
+    scales = abs(sensor.range_scale - 1), abs(drift.known_scale - 1)
+    is_real = max(scales) < 0.35 and sensor.metres < 1 and drift.metres < 0.3 and drift.degrees < 10
+    return is_real and (any(scales) or sensor.metres > 3 * Sensor().metres)
+
+
 def _measure_period(log: TrailLog) -> float:
     """Return the least step that the sparsest odometry fills. A repeated stamp counts once."""
     gaps = (np.diff(np.unique(times)) for times, _ in log.collect_odometry())

@@ -1,22 +1,25 @@
 """The work of `tmesh fuse` for the kind *trail*: replay a log, and track its robots."""
 
+import itertools
 import statistics
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping, Sequence, Set
+from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
-from tmesh.cli.fuse_calibration import apply_settings, calibrate_log
+from tmesh.cli.fuse_calibration import apply_settings, calibrate_log, refutes_defaults
 from tmesh.cli.fuse_replay import track_log
 from tmesh.cli.options import console, print_file_notes, write_json
 from tmesh.cli.outputs import check_files
 from tmesh.cli.report.corrected_odometry import format_odometry
 from tmesh.cli.report.fused_calibration import describe_calibration, format_calibration
 from tmesh.cli.report.fused_records import Record
+from tmesh.cli.report.fused_summary import list_briefly
 from tmesh.cli.report.fused_trails import COMPONENTS, FusedTick, build_record, format_csv
 from tmesh.cli.report.fused_trails_summary import format_summary, state_result
 from tmesh.cli.report.host_work import note_host
 from tmesh.cli.report.trajectories import plan_folder
-from tmesh.core.devices import open_device
+from tmesh.core.devices import Device, open_device
 from tmesh.formats import TrailLog
 from tmesh.formats.messages import list_names, quote_cell
 from tmesh.fusion.calibration.graph import MIN_PAIRS
@@ -31,6 +34,10 @@ _MAX_MISFIT = 1.2
 #: So they do if this share of the edges are outliers in any tick. A wrong scale spoils only the
 #: long edges, and those vanish once the tracker has given up their anchors.
 _MAX_OUTLIERS = 0.2
+
+_UNASKED = (
+    "the log refutes the default noise, so it was calibrated; --sensor or --drift prevents that"
+)
 
 
 class Job(NamedTuple):
@@ -64,16 +71,22 @@ def fuse_trails(log: TrailLog, job: Job, notes: Sequence[str]) -> None:
     check_swarm(len(names), faults)
     document: Record = {"kind": "trail", "components": COMPONENTS}
     core = choose_config("trail", job.config, job.arithmetic, job.device)
+    unasked = list[str]()
     with open_device(job.device, core) as device:
         if job.calibrate:
             log, document["calibration"] = _apply_calibration(log, faults, job.step)
         times = {*log.list_ticks(log.step if tum and every is None else every)}
-        replay, misfits, outliers = [], [], []
-        for time, _, fused in track_log(log, times, device, faults, "ticks"):
-            misfits.append(fused.misfit)
-            outliers.append(len(fused.pruned))
-            if picture or time in times:
-                replay.append(FusedTick(time, fused, faults))
+        track = partial(_replay_log, times=times, whole=bool(picture), device=device, faults=faults)
+        replay, doubt, has_poses = track(log)
+        # Calibration could make a misread log fit, so the default noise must have given some pose.
+        is_open = doubt and has_poses and not (job.calibrate or log.sensor or log.drift)
+        if is_open and (found := calibrate_log(log, faults, log.step)) and refutes_defaults(found):
+            log, document["calibration"] = (
+                apply_settings(log, found),
+                describe_calibration(found, log),
+            )
+            unasked.append(_UNASKED)
+            replay, doubt, has_poses = track(log)
     ticks = [tick for tick in replay if tick.time in times]
     frame = names.index(job.frame) if job.frame else _choose_frame(ticks)
     records = [build_record(names, tick, frame) for tick in ticks]
@@ -82,10 +95,13 @@ def fuse_trails(log: TrailLog, job: Job, notes: Sequence[str]) -> None:
         remarks.append(
             f"--tum replays the log with a tick each {log.step:g} s; --every changes that"
         )
-    if not job.calibrate:
-        remarks += _note_misfit(log, misfits, outliers)
-    elif not document["calibration"]:
+    remarks += unasked
+    if doubt and "calibration" not in document:
+        doubt = f"{doubt}, so the deviations may be too small"
+        remarks.append(f"{doubt}; --calibrate estimates the noise from the log")
+    elif job.calibrate and not document["calibration"]:
         remarks.append("--calibrate found too few poses to fit, so the noise stays as stated")
+    remarks += _note_tracks(ticks)
     if strays := sum(tick.fused.value is not None and not tick.has_frame(frame) for tick in ticks):
         remarks.append(f"results in another frame, as their key 'frame' tells: {strays:,}")
     remarks += _note_old_poses(log, ticks[-1])
@@ -102,7 +118,7 @@ def fuse_trails(log: TrailLog, job: Job, notes: Sequence[str]) -> None:
         save_trails(log, replay, frame, state_result(records[-1]), picture)
     if calibration := document.get("calibration"):
         console.out(format_calibration(calibration))
-    console.out(format_summary(records, log, job.calibrate))
+    console.out(format_summary(records, log, "calibration" in document))
 
 
 def _apply_calibration(
@@ -113,18 +129,39 @@ def _apply_calibration(
     return apply_settings(log, calibration), describe_calibration(calibration, log)
 
 
-def _note_misfit(log: TrailLog, misfits: Sequence[float], outliers: Sequence[int]) -> list[str]:
+def _replay_log(
+    log: TrailLog, times: Set[float], whole: bool, device: Device, faults: int
+) -> tuple[list[FusedTick], str, bool]:
+    """Return the ticks at `times` or the `whole` replay, any doubt, and whether a robot had a pose."""
+    replay, misfits, outliers, has_poses = [], [], [], False
+    for time, _, fused in track_log(log, times, device, faults, "ticks"):
+        misfits.append(fused.misfit)
+        outliers.append(len(fused.pruned))
+        has_poses |= bool(fused.verdict.answer.fixes)
+        if whole or time in times:
+            replay.append(FusedTick(time, fused, faults))
+    return replay, _doubt_noise(log, misfits, outliers), has_poses
+
+
+def _note_tracks(ticks: Sequence[FusedTick]) -> list[str]:
+    maps = [
+        (tick.time, value.track) for tick in ticks if (value := tick.fused.value) and value.poses
+    ]
+    changes = [time for (_, old), (time, new) in itertools.pairwise(maps) if new != old]
+    times = list_briefly([f"{time:g} s" for time in changes])
+    return [f"a new track begins at {times}; its map may have another frame"] * bool(changes)
+
+
+def _doubt_noise(log: TrailLog, misfits: Sequence[float], outliers: Sequence[int]) -> str:
+    """Tell why the log's noise may be greater than stated, if anything suggests it."""
     pairs = {frozenset((e.robot, e.target)) for e in log.entries if e.sort == "range"}
     if statistics.median([misfit for misfit in misfits if misfit] or [0]) > _MAX_MISFIT:
-        cause = "the residuals exceed the stated noise"
-    elif pairs and max(outliers) > _MAX_OUTLIERS * len(pairs):
-        cause = "many edges were outliers"
-    elif 0 < len(pairs) < MIN_PAIRS and not (log.sensor or log.drift):  # the fit absorbs all errors
-        cause = "so few radios cannot check the default noise"
-    else:
-        return []
-    doubt = f"{cause}, so the deviations may be too small"
-    return [f"{doubt}; --calibrate estimates the noise from the log"]
+        return "the residuals exceed the stated noise"
+    if pairs and max(outliers) > _MAX_OUTLIERS * len(pairs):
+        return "many edges were outliers"
+    if 0 < len(pairs) < MIN_PAIRS and not (log.sensor or log.drift):  # the fit absorbs all errors
+        return "so few radios cannot check the default noise"
+    return ""
 
 
 def _note_old_poses(log: TrailLog, tick: FusedTick) -> list[str]:

@@ -94,5 +94,5 @@ SAMPLES = {
     "anchored map": SampleSwarm(
         partial(_state_sightings, anchored=True), 3 * ("4eed4bf42c98a495",)
     ),
-    "trail": SampleSwarm(record_sample, 3 * ("53df92e536dc2f5e",)),
+    "trail": SampleSwarm(record_sample, 3 * ("a5b038fd94da273e",)),
 }
