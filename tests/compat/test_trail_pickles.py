@@ -27,9 +27,13 @@ def find_position(robot, time):
     return centre + 3 * np.sin(robot + time * np.roll([0.2, 0.31, 0.25], robot))
 
 
+#: The default of the release that pickled the trails.
+SENSOR = tmesh.Sensor(bias_metres=0)
+
+
 def record(times, trails=None):
     """Record drones with all sorts of measurement. The first one's odometry jumps once."""
-    trails = trails or [tmesh.Trail(drift=tmesh.Drift(0.02)) for _ in range(ROBOTS)]
+    trails = trails or [tmesh.Trail(SENSOR, drift=tmesh.Drift(0.02)) for _ in range(ROBOTS)]
     for time in times:
         for robot, trail in enumerate(trails):
             position = find_position(robot, time)

@@ -132,7 +132,7 @@ def _apply_calibration(
 def _replay_log(
     log: TrailLog, times: Set[float], whole: bool, device: Device, faults: int
 ) -> tuple[list[FusedTick], str, bool]:
-    """Return the ticks at `times` or the `whole` replay, any doubt, and whether a robot had a pose."""
+    """Return the ticks at `times` or the `whole` replay, any doubt, and whether any has a pose."""
     replay, misfits, outliers, has_poses = [], [], [], False
     for time, _, fused in track_log(log, times, device, faults, "ticks"):
         misfits.append(fused.misfit)

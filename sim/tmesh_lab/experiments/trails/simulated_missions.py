@@ -1,6 +1,7 @@
 """The simulated missions of the table `tracking`, by the names of their rows."""
 
 import dataclasses
+import itertools
 import math
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
@@ -9,7 +10,7 @@ from typing import Any
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray
-from tmesh.fusion import Trail
+from tmesh.fusion import Drift, Trail
 from tmesh.fusion.trails.messages.encoded_map import MAX_PROTECTED
 from tmesh.simulation.adversaries.false_ranges import falsify, shift_drones
 from tmesh.simulation.swarm.flights import ECHO_METRES, ECHO_SHARE, Flight, draw_flight
@@ -178,6 +179,27 @@ def _mirror_first_map(flight: Flight, start: int, stop: int) -> Flight:
     return falsify(falsify(flight, drones, "upside-down", 0), drones, "upside-down", 0, stop)
 
 
+def _build_wall(flight: Flight, start: int, stop: int) -> Flight:
+    """Lengthen the ranges between the three drones with the least x and the others by 1.5 m."""
+    sides, ranges = flight.truth[:, 0, 0].argsort().argsort() < 3, flight.ranges.copy()
+    ranges[sides != sides[:, None], start:stop] += 1.5
+    return dataclasses.replace(flight, ranges=ranges)
+
+
+def _slow_gps_errors(flight: Flight, start: int, stop: int) -> Flight:
+    """Let the errors of all positions last for two minutes. The receivers share half of each."""
+    errors, kept = flight.positions - flight.truth[..., :3], math.exp(-1 / 120)
+    errors = (errors + errors[0, ::-1]) / math.sqrt(2)
+    for earlier, later in itertools.pairwise(errors.swapaxes(0, 1)):
+        later[:] = kept * earlier + math.sqrt(1 - kept**2) * later
+    return dataclasses.replace(flight, positions=flight.truth[..., :3] + errors)
+
+
+def _understate_drift(flight: Flight, start: int, stop: int) -> Flight:
+    drift = Drift(flight.drift.metres / 2.5, flight.drift.degrees / 2.5)
+    return dataclasses.replace(flight, drift=drift)
+
+
 HONEST = {
     "4 wander": MissionSetup(4, 1, "wander"),
     **{
@@ -234,7 +256,7 @@ def _search(pattern: str, lie: str = SEARCHING, **options: Any) -> MissionSetup:
     return MissionSetup(7, 2, pattern, 120, lie=lie, **options)
 
 
-#: These rows test only the protection levels.
+#: These rows test only the protection levels and the covariances.
 THREATS = {
     "16 wander, f = 2": MissionSetup(16, 2, "wander", 150),
     "2 of 7, formation, searching": _search("formation"),
@@ -254,6 +276,13 @@ THREATS = {
     ),
     "2 of 16, wander, slow-shrink, NLOS": MissionSetup(
         16, 2, "wander", 200, lie="slow-shrink", blocked=0.1
+    ),
+    "8 wander, a wall": MissionSetup(8, 2, "wander", 180, spacing=10, event=Event(_build_wall, 90)),
+    "8 wander, lasting GPS errors": MissionSetup(
+        8, 2, "wander", 180, spacing=10, gps=1, event=Event(_slow_gps_errors)
+    ),
+    "8 wander, 2.5 times the stated drift": MissionSetup(
+        8, 2, "wander", 180, event=Event(_understate_drift)
     ),
     "1 drone, an anchor jumps": MissionSetup(1, 0, "wander", anchors=True, anchor_speed=1e3),
     "1 drone, an anchor creeps": MissionSetup(1, 0, "wander", anchors=True, anchor_speed=0.015),

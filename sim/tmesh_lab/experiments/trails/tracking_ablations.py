@@ -32,6 +32,12 @@ TRACKING_ABLATIONS: dict[str, tuple[dict[str, Any], str]] = {
     "tracking: audits": ({"tracking.tick.needs_audit": lambda *_: False}, "mirrored first map"),
     "tracking: the odometry's scale": ({"max_scale": 1}, "brussels-3"),
     "tracking: covariances that the bank widens": ({"explained_sigmas": 1e9}, _PULLED),
+    "tracking: walls": ({"wall_sigmas": 1e9}, "8 wander, a wall"),
+    "tracking: the displacement by GPS": (
+        {"integrity.covariances.displace_points": lambda *_: 0},
+        "8 wander, lasting GPS errors",
+    ),
+    "tracking: the surprise": ({"max_surprise": 0}, "8 wander, 2.5 times the stated drift"),
     "levels: the check of the subfilters": ({"max_residual": 1e9}, _PULLED),
     "levels: restarting a twin": ({"gross_loss": 1e9}, "8 formation at 10 m/s"),
     "levels: the twins' peaks": ({"peak_decay": 0}, _ECHOED),

@@ -1,6 +1,6 @@
 """The priors of the radios' biases as residuals, whose centres can differ between hypotheses.
 
-RELAX's own springs pull each bias to zero, and so hide a bias that no range observes.
+RELAX's own springs pull each bias to zero, and so hide an offset that no range reveals.
 """
 
 import numpy as np

@@ -157,7 +157,7 @@ class Bodies:
         schedule: Table,
         core: CountingCore,
     ) -> RelaxReply:
-        """Descend with random errors in the measurements, and a common one in the biases' priors."""
+        """Descend with random errors in the measurements, and a common offset of the radios."""
         bodies, size = framework.bodies, len(coordinates)
         radios = np.intersect1d(np.flatnonzero(bodies["mobility"][:, BIAS] != OFF), self._newest)
         radios = radios[bodies["spring"][radios] != OFF]

@@ -60,6 +60,10 @@ class Block(NamedTuple):
         counts = np.bincount(edges, minlength=len(graph.ends))
         return cls(graph, motion, residuals, edges, counts, _find_middles(graph.window, residuals))
 
+    def add_up(self, values: FloatArray | BoolArray) -> FloatArray:
+        """Sum the residuals' `values` for each edge."""
+        return np.asarray(np.bincount(self.edges, values, len(self.counts)), np.float64)
+
 
 def correct_layer(
     prior: Ensemble,

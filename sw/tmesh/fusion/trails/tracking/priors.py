@@ -63,7 +63,7 @@ def tie_poses(
 def sample_prior_errors(ensemble: Ensemble, states: FloatArray, layer: Layer) -> FloatArray:
     """Return the errors of `states`, without those that the radios' common offset causes.
 
-    These leave the ranges as they are. In a prior without correlations, they would only admit noise.
+    These leave the ranges as they are. A prior without correlations would let noise pass for them.
     """
     errors = layer.sample_errors(states)
     if layer == FILTER and ensemble.window.noise.bias.any():
