@@ -49,11 +49,11 @@ TRAIL_LIMITS = SENSOR_LIMITS | dict.fromkeys(("bias_metres", "height_metres"), (
 ALL_SENSOR_LIMITS = TRAIL_LIMITS | {"range_scale": (0.5, 2), "range_offset": (-1000, 1000)}
 
 
-class _Default(float):
+class _Unstated(float):
     """A default, as opposed to the same number that a user has stated."""
 
 
-_METRES, _RANGE_SHARE, _BIAS = map(_Default, (0.05, 0.01, USUAL_BIAS))
+_NO_BIAS = _Unstated(0)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -74,7 +74,7 @@ class Sensor:
         The noise of a seen orientation, of `Sightings.up`, and of a position.
     bias_metres, height_metres
         Only for trails: the unknown, constant offset of a pair's ranges, and the noise of a height.
-        The offset defaults to that of uncalibrated UWB, but to 0 if the noise of a range is stated.
+        A trail allows for 0.5 m if this is unstated, and `metres` and `range_share` are default.
     range_scale, range_offset
         Only for trails: a known error, which `Trail.add_range` removes. At the distance d, the
         radio reads ``range_scale * d + range_offset`` metres.
@@ -85,28 +85,33 @@ class Sensor:
         For a negative noise, or a number that is not finite or out of range.
     """
 
-    metres: float = _METRES
-    range_share: float = _RANGE_SHARE
+    metres: float = 0.05
+    range_share: float = 0.01
     across_metres: float | None = None
     bearing_degrees: float = 0.6
     max_range: float | None = None
     orientation_degrees: float = 2.0
     up_degrees: float = 1.0
     position_metres: float = 2.0
-    bias_metres: float = _BIAS
+    bias_metres: float = _NO_BIAS
     height_metres: float = 0.1
     range_scale: float = 1.0
     range_offset: float = 0.0
 
     def __post_init__(self) -> None:
-        is_stated = self.metres is not _METRES or self.range_share is not _RANGE_SHARE
-        if is_stated and self.bias_metres is _BIAS:
-            object.__setattr__(self, "bias_metres", 0.0)
         if self.across_metres is None:
             object.__setattr__(self, "across_metres", self.metres)
         for name, (least, most) in ALL_SENSOR_LIMITS.items():
-            if name != "max_range" or self.max_range is not None:
-                object.__setattr__(self, name, check_range(name, getattr(self, name), least, most))
+            value = getattr(self, name)
+            if not isinstance(value, _Unstated) and (name != "max_range" or value is not None):
+                object.__setattr__(self, name, check_range(name, value, least, most))
+
+
+def allow_offset(sensor: Sensor) -> Sensor:
+    """Give a sensor that says nothing about its ranges the offset of uncalibrated radios."""
+    is_default = (sensor.metres, sensor.range_share) == (Sensor.metres, Sensor.range_share)
+    is_unstated = is_default and isinstance(sensor.bias_metres, _Unstated)
+    return dataclasses.replace(sensor, bias_metres=USUAL_BIAS) if is_unstated else sensor
 
 
 @dataclasses.dataclass(frozen=True, init=False, eq=False)

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, TypeVar
 import numpy.typing as npt
 
 from tmesh.fusion.encoding import normalise_label
-from tmesh.fusion.maps.sightings import MAX_METRES, MAX_POSITION_METRES, Key, Sensor
+from tmesh.fusion.maps.sightings import MAX_METRES, MAX_POSITION_METRES, Key, Sensor, allow_offset
 from tmesh.fusion.trails.frontend import cells, inputs, rounding
 from tmesh.fusion.trails.frontend.anchor_table import AnchorTable
 from tmesh.fusion.trails.frontend.odometry import KEPT_KEYFRAMES, Odometry
@@ -91,7 +91,11 @@ class Trail:
             )
         x, y, z = inputs.check_vector("antenna", antenna, MAX_ANTENNA // MILLI // 2, flat)
         self._setup = rounding.Setup(
-            *round_noise(sensor, drift), flat, (x, y, z), round(milliseconds), drift.known_scale
+            *round_noise(allow_offset(sensor), drift),
+            flat,
+            (x, y, z),
+            round(milliseconds),
+            drift.known_scale,
         )
         self._flat, self._step = flat, round(milliseconds) / MILLI
         self._range_scale, self._range_offset = sensor.range_scale, sensor.range_offset

@@ -60,7 +60,8 @@ def judge_edges(
         members=group & (window.is_robot | (graph.count_edges(inliers & graph.firm) > 0)),
         disputed=failures > excused,
         contradicted=graph.count_edges(inliers) < params.majority * (failures - excused),
-        suspects=(failures + graph.count_edges(blocked))[: window.robots] > window.faults,
+        suspects=np.maximum(failures, _count_blocked(graph, blocked))[: window.robots]
+        > window.faults,
     )
 
 
@@ -93,6 +94,13 @@ def _mark_blaming(graph: FactorGraph, inliers: BoolArray) -> BoolArray:
     np.add.at(support, targets[edges], inliers[edges])
     blaming[edges] &= support[targets[edges]] > window.faults
     return blaming
+
+
+def _count_blocked(graph: FactorGraph, blocked: BoolArray) -> IntArray:
+    """Count each `blocked` edge against the end that has more of them."""
+    ends = graph.ends[blocked]
+    counts = graph.count_edges(blocked)[ends]
+    return np.bincount(ends[counts >= counts[:, ::-1]], minlength=graph.window.nodes)
 
 
 def _count_sighted(graph: FactorGraph, chosen: BoolArray) -> IntArray:

@@ -12,7 +12,7 @@ class IntegrityParams(SolverParams):
     # Outliers
     blames: int = 2  #: a robot is silenced if this many outliers blame it
     majority: float = 1.5  #: a robot needs this many inlier edges for each outlier
-    max_offset: float = 2.5  #: an edge is an outlier if its biases sum to this many σ
+    max_offset: float = 3.0  #: an edge is an outlier if its biases sum to this many σ
     newest_keyframes: int = 5  #: the measurements of this many keyframes can contradict a pose
 
     # Rivals

@@ -62,6 +62,7 @@ NODE = np.dtype(
         ("peaks", "<f2", (3, SUBFILTERS)),
         # Its squared corrections over the expected ones, smoothed, in thousandths
         ("surprise", "<u2"),
+        ("doubt", "<u2"),  # how far a wall may have moved it
     ]
 )
 EDGE = np.dtype(

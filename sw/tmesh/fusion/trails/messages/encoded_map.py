@@ -40,6 +40,9 @@ MAX_PROTECTED = 4
 #: The bytes of a track's name, and of a checkpoint's digest.
 TRACK_BYTES, PARENT_BYTES = 16, 32
 
+#: The covariance of a robot in its own frame. That of zero would have no inverse.
+_ROUNDING = np.eye(4) * 1e-8
+
 #: Where each entry of a covariance lies in its upper triangle.
 TRIANGLE = ((0, 1, 2, 3), (1, 4, 5, 6), (2, 5, 7, 8), (3, 6, 8, 9))
 
@@ -124,7 +127,7 @@ class TrailMap(Map):
     def in_odometry_of(self, agent: int) -> "TrailMap":
         """Return the same map in `agent`'s odometry frame. Raise `InvalidInput` if it has no pose.
 
-        The covariances belong to that frame: they include `agent`'s error, and its own is zero.
+        The covariances belong to that frame: they include `agent`'s error, and its own vanishes.
         `protection` stays the map's, and holds after one rotation and shift.
         """
         return self._move(self.corrections, agent)
@@ -149,7 +152,7 @@ class TrailMap(Map):
             track=None,
             corrections={other: into * motion for other, motion in self.corrections.items()},
             covariances={
-                other: rotation @ each @ rotation.T
+                other: rotation @ each @ rotation.T + _ROUNDING * (other == agent)
                 for other, each in (relative or self.covariances).items()
             },
         )

@@ -4,6 +4,7 @@ import dataclasses
 
 import numpy as np
 
+from tmesh.core.isa.relax import X, Y
 from tmesh.core.numeric import BoolArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.trails.graph.factor_graph import FactorGraph
@@ -19,7 +20,6 @@ from tmesh.fusion.trails.messages.report import MILLI
 from tmesh.fusion.trails.tracking.bank import protect_estimate
 from tmesh.fusion.trails.tracking.ensemble import Ensemble
 from tmesh.fusion.trails.tracking.layers import ENSEMBLE
-from tmesh.fusion.trails.tracking.walls import mark_shared
 
 
 def assess(
@@ -50,6 +50,7 @@ def assess(
     misfits = np.maximum(misfits, graph.count_edges(fit.kept & graph.relative_edges) == 0)
     displacement = posterior.displacement if anchored else None
     errors = sample_tracked_errors(graph, poses, misfits, tested, displacement, params)
+    errors[0][:, [X, Y], [X, Y]] += np.square(posterior.present["doubt"] / (2 * MILLI))[:, None]
     aligned.misfit, aligned.backed = misfit, backed
     estimate = SwarmEstimate(
         graph, fit, poses, grants, *errors, sharpness.entropy, anchored, backed, tracked=True
@@ -61,9 +62,7 @@ def _judge_smoothed_edges(ensemble: Ensemble, graph: FactorGraph) -> GraphFit:
     """Run the outlier test. A lost robot has no edges, but stays a suspect until it joins again."""
     edges, params = ensemble.find_edges(graph.ends), ensemble.params
     losses = fail_offsets(graph, edges["loss"] / MILLI, ensemble.states, params)
-    blocked = mark_shared(graph, edges["excess"] > 0)
-    losses[(edges["excess"] > 0) & ~blocked] = params.gross_loss  # its robot may have slipped
-    fit = judge_edges(graph, losses, params, blocked)
+    fit = judge_edges(graph, losses, params, edges["excess"] > 0)
     robots = ensemble.nodes[: graph.window.robots]
     remembered = (robots["suspect"] > 0) & (robots["status"] == Track.LOST)
     return dataclasses.replace(fit, suspects=fit.suspects | remembered)

@@ -60,7 +60,6 @@ def drop_contradicted(ensemble: Ensemble, track: SwarmEstimate) -> Ensemble:
     ensemble, lost = ensemble.copy(), track.fit.contradicted & ~ensemble.anchors
     lost &= ~mark_vouched(ensemble).any(axis=1)
     lost[ensemble.window.frame] = False
-    lost &= track.graph.count_edges(ensemble.find_edges(track.graph.ends)["excess"] > 0) == 0
     ensemble.present["since"][lost] = ensemble.present["time"][lost]
     ensemble.note_reasons(track, lost)
     ensemble.drop_tracks(lost)

@@ -32,6 +32,7 @@ class TrackingParams(AcquisitionParams):
     max_vagueness: float = 3.0  #: a robot with this many median spreads moves nobody
     loss_memory: float = 12.0  #: an edge's smoothed loss weighs as much as this many new residuals
     wall_sigmas: float = 2.5  #: a greater step in an edge's ranges may be a wall
+    doubt_decay: float = 0.98  #: the share of a robot's doubt that each checkpoint keeps
     surprise_memory: float = 6.0  #: the checkpoints over which a robot's surprise is smoothed
     max_surprise: float = 50.0  #: of one correction
 

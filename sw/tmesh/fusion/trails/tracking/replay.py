@@ -1,7 +1,7 @@
 """Brings a checkpoint through a partition, by the keyframes that the robots report afterwards.
 
-Each block of them is one more step of the filter and its bank. No private result enters, so liars
-gain nothing that they lack in any other tick.
+Each block of them is one more step of the filter and its bank. No private result enters, and most
+authors of a block are honest, as in any other tick.
 """
 
 import contextlib
@@ -30,11 +30,11 @@ _MIN_BLOCKS = 4
 def replay_blocks(
     checkpoint: Checkpoint, window: Window, core: CountingCore, params: TrackingParams
 ) -> Checkpoint:
-    """Advance an old `checkpoint` by each block that it lacks of most robots, and of more than f.
+    """Advance an old `checkpoint` by each block that it lacks of most robots, and of over 2f.
 
     The newest block is left to the tick. So are audits and joins, which need longer trails.
     """
-    span, most = params.block * window.step, max(window.faults, window.robots // 2)
+    span, most = params.block * window.step, max(2 * window.faults, window.robots // 2)
     times = _read_times(checkpoint)
     lags = window.newest_times - [times[agent] for agent in window.agents]
     if not span or np.count_nonzero(lags >= _MIN_BLOCKS * span) <= most:

@@ -5,6 +5,8 @@ step against the prediction does. The filter therefore remembers each edge's *ex
 its ranges out until they fall again.
 """
 
+from typing import NamedTuple
+
 import numpy as np
 
 from tmesh.core.isa.relax import Table
@@ -17,76 +19,87 @@ from tmesh.fusion.trails.tracking.ensemble import Ensemble, find_newest
 from tmesh.fusion.trails.tracking.parameters import TrackingParams
 from tmesh.fusion.trails.tracking.priors import average
 
-_MAX_EXCESS = (1 << 16) - 1
-
-#: Two steps are alike if the lesser has this share of the greater.
-_ALIKE = 0.7
+#: In millimetres: the greatest excess that a checkpoint holds, and that a wall plausibly has.
+_MAX_EXCESS, _MAX_DOUBT = (1 << 16) - 1, 4000
 
 #: A step needs ranges of its edge within this many blocks before it.
 _RECENT_BLOCKS = 3
 
 
-def find_blocked(prior: Ensemble, block: Block, edges: Table) -> tuple[BoolArray, FloatArray]:
+class Steps(NamedTuple):
+    """By how much each residual of a block exceeds its prediction. Only ranges do."""
+
+    metres: FloatArray
+    scores: FloatArray  #: in `wall_sigmas` σ
+    is_newest: BoolArray  #: of its edge
+
+    @classmethod
+    def measure(cls, prior: Ensemble, block: Block) -> "Steps":
+        """Compare the ranges with `prior`. No wall stands before a robot that is sighted too."""
+        residuals, innovations = block.residuals, -evaluate_residuals(block.residuals, prior.poses)
+        metres = innovations[:, 0] * (block.add_up(residuals.planar) == 0)[block.edges]
+        variances = average(np.square(innovations - innovations[:, :1])) + residuals.variances
+        limits = prior.params.wall_sigmas * np.sqrt(variances * max(prior.misfit, 1))
+        return cls(
+            metres, metres / limits, residuals.times == find_newest(block.graph)[block.edges]
+        )
+
+
+def find_blocked(
+    block: Block, edges: Table, steps: Steps, params: TrackingParams
+) -> tuple[BoolArray, FloatArray]:
     """Mark the blocked residuals of `block`. Also return each edge's new excess in millimetres."""
     graph, owners, was_blocked = block.graph, block.edges, edges["excess"] > 0
-    steps, scores = _measure_steps(prior, block)
-    is_long = _mark_long(block, edges, steps, scores > 1, prior.params)
-    is_newest = block.residuals.times == find_newest(graph)[owners]
-    is_evident = was_blocked | _mark_hidden(block, block.add_up(steps * (is_long & is_newest)))
 
     def mark_walled(long: BoolArray) -> BoolArray:
-        return long & (is_evident | mark_shared(graph, long))
+        """Mark the `long` edges whose ends both have another. No robot's slip explains those."""
+        return long & (was_blocked | (graph.count_edges(long) > 1)[graph.ends].all(axis=1))
 
+    is_long = _mark_long(block, edges, steps, params)
     # One further edge across the wall would push both groups apart, so these need half the step.
     crossing = _mark_crossing(graph, mark_walled(block.add_up(is_long) > 0)) & ~was_blocked
-    is_long |= crossing[owners] & (scores > 0.5)
-    longs = block.add_up(is_long)
-    is_blocked = is_long & mark_walled(longs > 0)[owners]
+    is_long |= crossing[owners] & (steps.scores > 0.5)
+    is_blocked = is_long & mark_walled(block.add_up(is_long) > 0)[owners]
 
-    stays = block.add_up(is_blocked & is_newest) > 0
-    stays &= was_blocked | (longs >= np.minimum(block.counts, 2))  # single echoes are no wall
-    means = block.add_up(steps * is_long) / np.maximum(longs, 1)
-    excess = np.minimum(np.rint(means * MILLI), _MAX_EXCESS) * mark_walled(stays)
+    stays = mark_walled(_mark_lasting(block, steps, is_blocked, was_blocked))
+    excess = block.add_up(steps.metres * is_long) / np.maximum(block.add_up(is_long), 1)
+    excess = np.minimum(np.rint(excess * MILLI), _MAX_EXCESS) * stays
     return is_blocked, np.where(block.counts > 0, excess, edges["excess"])
 
 
-def mark_shared(graph: FactorGraph, long: BoolArray) -> BoolArray:
-    """Mark the `long` edges whose ends both have another. No slip of one robot explains those."""
-    return np.asarray(long & (graph.count_edges(long) > 1)[graph.ends].all(axis=1))
+def renew_doubts(prior: Ensemble, block: Block, steps: Steps, blocked: BoolArray) -> FloatArray:
+    """Return the millimetres by which a wall may have moved each robot, in place of a slip.
+
+    Both explain a step in most of one robot's edges, and the filter follows such a step.
+    """
+    graph, doubts = block.graph, prior.present["doubt"] * prior.params.doubt_decay
+    is_long = (steps.scores > 1) & ~blocked
+    measured = graph.count_edges((block.add_up(~blocked) > 0) & graph.relative_edges)
+    long = graph.count_edges(_mark_lasting(block, steps, is_long, False))
+    ends, metres = block.residuals.ends[:, is_long].ravel(), np.tile(steps.metres[is_long], 2)
+    sums, counts = (np.bincount(ends, each, len(doubts)) for each in (metres, None))
+    has_step = (long > np.maximum(measured // 2, graph.window.faults)) & (counts > 1)
+    means = np.minimum(sums / np.maximum(counts, 1) * MILLI, _MAX_DOUBT)
+    return np.asarray(np.floor(np.maximum(doubts, means * (has_step & graph.window.is_robot))))
 
 
-def _measure_steps(prior: Ensemble, block: Block) -> tuple[FloatArray, FloatArray]:
-    """Return by how much each range exceeds its prediction, in metres and in `wall_sigmas` σ."""
-    residuals, innovations = block.residuals, -evaluate_residuals(block.residuals, prior.poses)
-    is_unseen = block.add_up(residuals.planar) == 0  # no wall stands before a sighted robot
-    steps = innovations[:, 0] * is_unseen[block.edges]
-    variances = average(np.square(innovations - innovations[:, :1])) + residuals.variances
-    return steps, steps / (prior.params.wall_sigmas * np.sqrt(variances * max(prior.misfit, 1)))
-
-
-def _mark_long(
-    block: Block, edges: Table, steps: FloatArray, is_large: BoolArray, params: TrackingParams
-) -> BoolArray:
+def _mark_long(block: Block, edges: Table, steps: Steps, params: TrackingParams) -> BoolArray:
     """Mark the ranges that keep half of their edge's excess, or that have a sudden, large step."""
     residuals, own = block.residuals, edges[["excess", "loss", "age", "time"]][block.edges]
     floors = np.maximum(own["excess"] / (2 * MILLI), 2 * np.sqrt(residuals.variances))
     # A sudden step follows ranges that fitted just before. A long outage or a slow drag has none.
+    recent = _RECENT_BLOCKS * params.block * block.graph.window.step
     is_sudden = (own["loss"] < 2 * params.max_loss * MILLI) & (own["age"] < _RECENT_BLOCKS)
-    is_sudden &= (
-        residuals.times - own["time"] <= _RECENT_BLOCKS * params.block * block.graph.window.step
-    )
-    return np.where(own["excess"] > 0, steps > floors, is_sudden & is_large)
+    is_sudden &= (residuals.times - own["time"] <= recent) & (steps.scores > 1)
+    return np.where(own["excess"] > 0, steps.metres > floors, is_sudden)
 
 
-def _mark_hidden(block: Block, steps: FloatArray) -> BoolArray:
-    """Mark the edges of each robot whose measured edges all have about the same of `steps`."""
-    graph, most = block.graph, np.zeros(block.graph.window.nodes)
-    measured = (block.counts > 0) & graph.relative_edges
-    ends, steps = graph.ends[measured], steps[measured, None]
-    np.maximum.at(most, ends, steps)
-    alike = np.bincount(ends.ravel(), (steps > _ALIKE * most[ends]).ravel(), len(most))
-    is_hidden = (alike == graph.count_edges(measured)) & (alike > 1) & graph.window.is_robot
-    return np.asarray(measured & is_hidden[graph.ends].any(axis=1))
+def _mark_lasting(
+    block: Block, steps: Steps, marked: BoolArray, known: BoolArray | bool
+) -> BoolArray:
+    """Mark the edges whose newest residual is `marked`, and is `known` or no single echo."""
+    is_repeated = block.add_up(marked) >= np.minimum(block.counts, 2)
+    return np.asarray((block.add_up(marked & steps.is_newest) > 0) & (is_repeated | known))
 
 
 def _mark_crossing(graph: FactorGraph, walled: BoolArray) -> BoolArray:

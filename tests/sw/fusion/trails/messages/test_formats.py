@@ -235,7 +235,7 @@ def test_another_frame_moves_places_corrections_and_covariances():
     turned = np.array([[4, -1, 0, 0], [-1, 9, 0, -2], [0, 0, 2, 1], [0, -2, 1, 3]]) / 64
     alone = np.diag(turned.diagonal())  # without samples, the axes count as independent
     assert own.covariances[2] == pytest.approx(alone + swing @ alone @ swing.T, abs=0.02)
-    assert not own.covariances[0].any()
+    assert 0 < np.linalg.eigvalsh(own.covariances[0]).min() <= own.covariances[0].max() < 1e-6
     seen = fused.seen_from(2)
     assert seen.poses[2].as_matrix() == pytest.approx(np.eye(4))
     assert seen.in_odometry_of(0).covariances[2] == pytest.approx(own.covariances[2])
@@ -308,7 +308,7 @@ def write_checkpoint(version=1, flat=0, last_twin=0.5):
     if version:
         node += struct.pack("<5q", *range(-8, -3))
         node += bytes([1] + 30 * [0]) + struct.pack("<372e", *range(371), last_twin)
-        node += struct.pack("<93eH", *range(93), 1200)
+        node += struct.pack("<93e2H", *range(93), 1200, 800)
         edge += struct.pack("<31bH", *range(-15, 16), 700)
     head = f"09010000 e803 {flat + 2 * version:02x} 00 01  {('00' + TRACK) * bool(version)}"
     head += "01 01 01  05 0161"
@@ -393,6 +393,17 @@ def test_a_checkpoint_follows_the_documented_layout_and_keeps_its_version(versio
         assert (subfilters[1, 2], twins[0, 0], twins[5, 30]) == (33, 186, 0.5)
         assert node["peaks"][2, 1] == 63
         assert edge["residuals"].tolist() == [*range(-15, 16)]
+        assert (node["surprise"], node["doubt"], edge["excess"]) == (1200, 800, 700)
+
+
+def test_an_anchored_checkpoint_ends_with_its_displacement():
+    encoded = bytearray(write_checkpoint())
+    encoded[7] = True
+    checkpoint = decode_checkpoint(whole := bytes(encoded) + struct.pack("<124e", *range(124)))
+    assert (checkpoint.displacement[3, 1], checkpoint.encode()) == (94, whole)
+    for broken in bytes(encoded), whole[:-2] + struct.pack("<e", math.inf):
+        with pytest.raises(InvalidInput, match="the displacement"):
+            decode_checkpoint(broken)
 
 
 ROWS = {

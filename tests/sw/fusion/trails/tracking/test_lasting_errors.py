@@ -1,6 +1,8 @@
 """Errors that last give right poses or none: GPS, walls, offsets, outages and poor odometry."""
 
+import dataclasses
 import itertools
+import pickle
 
 import numpy as np
 import pytest
@@ -87,6 +89,20 @@ def test_a_wall_between_two_groups_moves_neither_and_takes_no_pose(robots, behin
             assert fused.value.tracked == (now > 30)
 
 
+@pytest.mark.parametrize("cause", ["wall", "slip"])
+def test_a_far_robot_whose_ranges_all_lengthen_soon_has_a_pose_within_its_covariance(cause):
+    for seed in range(3):
+        world = World(seed, 6, motion="wander", steps=120, behind=1, wall_span=(58, 999))
+        world.truth[:, 0, 0] -= 40
+        if cause == "wall":
+            world.wall = 2.5
+        else:  # the odometry is drawn already, and so misses this move
+            world.truth[58:, 0, 0] -= 2.5
+        errors, sigmas, results = follow([world])
+        assert not mark_wrong(errors, sigmas).any()
+        assert all(0 in fused.value.poses for fused in results[-7:])
+
+
 @pytest.mark.parametrize("offset", [-0.58, 0, 0.71])
 @pytest.mark.parametrize(("robots", "sensors"), [(1, ("anchors",)), (5, ("ranges",))])
 def test_a_sensor_without_stated_noise_allows_for_an_offset(offset, robots, sensors):
@@ -98,10 +114,16 @@ def test_a_sensor_without_stated_noise_allows_for_an_offset(offset, robots, sens
 
 
 def test_only_a_sensor_without_the_noise_of_a_range_has_a_default_offset():
-    assert tmesh.Sensor().bias_metres == tmesh.Sensor(position_metres=1).bias_metres == 0.5
-    assert tmesh.Sensor(0.05).bias_metres == tmesh.Sensor(range_share=0.01).bias_metres == 0
-    assert tmesh.Sensor(0.1, bias_metres=0.5).bias_metres == 0.5
-    assert tmesh.Sensor(bias_metres=0).bias_metres == 0
+    def report_bias(sensor):
+        trail = tmesh.Trail(sensor)
+        trail.add_odometry(0, (0, 0, 0, 0))
+        return trail.to_report().sensor.bias_metres
+
+    default = pickle.loads(pickle.dumps(tmesh.Sensor()))
+    silent = None, default, tmesh.Sensor(0.05), dataclasses.replace(default, position_metres=1)
+    stated = tmesh.Sensor(0.1), tmesh.Sensor(bias_metres=0), dataclasses.replace(default, metres=1)
+    assert {*map(report_bias, silent)} == {0.5}
+    assert {*map(report_bias, stated)} == {0}
 
 
 def test_ranges_that_fit_only_by_an_implausible_offset_give_no_pose():
