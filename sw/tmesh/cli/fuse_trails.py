@@ -14,7 +14,7 @@ from tmesh.cli.outputs import check_files
 from tmesh.cli.report.corrected_odometry import format_odometry
 from tmesh.cli.report.fused_calibration import describe_calibration, format_calibration
 from tmesh.cli.report.fused_records import Record
-from tmesh.cli.report.fused_summary import list_briefly
+from tmesh.cli.report.fused_summary import MAX_ROWS
 from tmesh.cli.report.fused_trails import COMPONENTS, FusedTick, build_record, format_csv
 from tmesh.cli.report.fused_trails_summary import format_summary, state_result
 from tmesh.cli.report.host_work import note_host
@@ -148,8 +148,12 @@ def _note_tracks(ticks: Sequence[FusedTick]) -> list[str]:
         (tick.time, value.track) for tick in ticks if (value := tick.fused.value) and value.poses
     ]
     changes = [time for (_, old), (time, new) in itertools.pairwise(maps) if new != old]
-    times = list_briefly([f"{time:g} s" for time in changes])
-    return [f"a new track begins at {times}; its map may have another frame"] * bool(changes)
+    if not changes:
+        return []
+    times = ", ".join(f"{time:g} s" for time in changes[:MAX_ROWS]) + ", …" * (
+        len(changes) > MAX_ROWS
+    )
+    return [f"the robots were acquired again, and the key 'track' changes, at {times}"]
 
 
 def _doubt_noise(log: TrailLog, misfits: Sequence[float], outliers: Sequence[int]) -> str:

@@ -56,6 +56,9 @@ def find_blocked(
         return long & (was_blocked | (graph.count_edges(long) > 1)[graph.ends].all(axis=1))
 
     is_long = _mark_long(block, edges, steps, params)
+    is_long |= _mark_standing(block, was_blocked, block.add_up(is_long & steps.is_newest) > 0)[
+        owners
+    ]
     # One further edge across the wall would push both groups apart, so these need half the step.
     crossing = _mark_crossing(graph, mark_walled(block.add_up(is_long) > 0)) & ~was_blocked
     is_long |= crossing[owners] & (steps.scores > 0.5)
@@ -63,7 +66,7 @@ def find_blocked(
 
     stays = mark_walled(_mark_lasting(block, steps, is_blocked, was_blocked))
     excess = block.add_up(steps.metres * is_long) / np.maximum(block.add_up(is_long), 1)
-    excess = np.minimum(np.rint(excess * MILLI), _MAX_EXCESS) * stays
+    excess = np.rint(excess * MILLI).clip(1, _MAX_EXCESS) * stays
     return is_blocked, np.where(block.counts > 0, excess, edges["excess"])
 
 
@@ -94,6 +97,14 @@ def _mark_long(block: Block, edges: Table, steps: Steps, params: TrackingParams)
     return np.where(own["excess"] > 0, steps.metres > floors, is_sudden)
 
 
+def _mark_standing(block: Block, was_blocked: BoolArray, long: BoolArray) -> BoolArray:
+    """Mark the blocked edges that stay `long`, or whose wall mostly does. Drift may hide a few."""
+    graph, judged = block.graph, was_blocked & (block.counts > 0)
+    has_wall = 2 * graph.count_edges(judged & long) > graph.count_edges(judged)
+    is_hidden = has_wall[graph.ends].any(axis=1) & _mark_crossing(graph, judged & long)
+    return np.asarray(judged & (long | is_hidden))
+
+
 def _mark_lasting(
     block: Block, steps: Steps, marked: BoolArray, known: BoolArray | bool
 ) -> BoolArray:
@@ -104,9 +115,9 @@ def _mark_lasting(
 
 def _mark_crossing(graph: FactorGraph, walled: BoolArray) -> BoolArray:
     """Mark the edges whose ends both have `walled` ones, unless two of those lead to one node."""
-    crossing = (graph.count_edges(walled) > 0)[graph.ends].all(axis=1)
+    crossing = np.asarray((graph.count_edges(walled) > 0)[graph.ends].all(axis=1))
     if crossing.any():
         faces = np.zeros((graph.window.nodes,) * 2, np.bool_)
         faces[graph.ends[walled], graph.ends[walled, ::-1]] = True
-        crossing[crossing] = ~faces[graph.ends[crossing]].all(axis=1).any(axis=1)
-    return np.asarray(crossing)
+        crossing[crossing] = ~np.logical_and(*faces[graph.ends[crossing].T]).any(axis=1)
+    return crossing

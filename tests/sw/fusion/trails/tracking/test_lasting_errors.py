@@ -83,9 +83,7 @@ def test_a_wall_between_two_groups_moves_neither_and_takes_no_pose(robots, behin
             errors, sigmas = world.measure_errors(fused, truth)
             assert len(errors) == robots
             assert not mark_wrong(errors, sigmas).any()
-            blocked = crossing if 53 < now < 102 else set()
-            assert blocked >= set(fused.pruned)
-            assert len(fused.pruned) >= 0.9 * len(blocked)  # drift may hide a step
+            assert set(fused.pruned) == (crossing if 53 < now < 102 else set())
             assert fused.value.tracked == (now > 30)
 
 
