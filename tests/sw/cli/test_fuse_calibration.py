@@ -276,3 +276,40 @@ def test_a_real_recording_needs_no_truth(name: str) -> None:
     assert own.published >= min(0.8 * reference.published, 0.8)
     assert np.median(own.errors) <= min(1.5 * np.median(reference.errors), 0.5)
     assert own.inside.mean() >= 0.9
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", UWB_NOISE)
+def test_a_real_recording_needs_no_stated_noise(name: str) -> None:
+    data = find_data(f"uwb-robots/{name}/truth.csv").parents[2]
+    score = score_command(data, name, "no noise stated")
+    assert score.published > 0.5
+    assert np.mean((score.errors > 1) & ~score.inside) <= (0.03 if name == "brussels-1" else 0.02)
+
+
+def test_a_log_that_refutes_the_default_noise_is_calibrated_unasked(capsys) -> None:
+    drive = Drive(seconds=60, anchored=True, metres=0.05, drift=0.03, degrees=1, range_scale=1.08)
+    document = fuse(rows := drive.to_rows(), "--every 5")
+    assert "so it was calibrated" in capsys.readouterr().err
+    assert document["calibration"]["sensor"]["range_scale"] == pytest.approx(1.08, abs=0.01)
+    errors, inside = judge_positions(drive, document)
+    assert errors.max() < 0.5 < 0.9 < inside.mean()
+    assert "calibration" not in fuse(rows, "--drift metres=0.04")
+
+
+@pytest.mark.parametrize("robots", [2, 4])
+def test_a_good_log_keeps_the_default_noise(robots: int) -> None:
+    rows = Drive(robots, 60, metres=0.05, drift=0.03, degrees=1).to_rows()
+    assert fuse(rows, "")["results"] == fuse(rows, "--sensor bias_metres=0.5")["results"]
+
+
+def test_a_replay_notes_each_change_of_its_track(capsys) -> None:
+    rows = Drive(seconds=100, metres=0.05, drift=0.03, degrees=1).to_rows()
+    for row in rows:
+        row["time"] += 900 * (row["time"] >= 50)  # all robots pause, and resume elsewhere
+        row |= {"x": row["x"] + 50} if row["time"] > 900 and "x" in row else {}
+    tracks = [
+        tick["value"]["track"] for tick in fuse(rows, "--every 10")["results"] if tick["deviations"]
+    ]
+    assert tracks[0] != tracks[-1]
+    assert "the key 'track' changes, at " in capsys.readouterr().err

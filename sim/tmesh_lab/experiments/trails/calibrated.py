@@ -68,7 +68,7 @@ def measure_calibrated(data: Path, names: Iterable[str]) -> Iterator[Row]:
 
 def score_command(data: Path, name: str, noise: str) -> PrintedScore:
     """Run `tmesh fuse` on a recording. The *reference* noise was measured against the truth."""
-    recording, folder = _read_recording(data, name), data / "uwb-robots" / name
+    recording, folder = read_recording(data, name), data / "uwb-robots" / name
     words = [folder / "odometry.csv", folder / "ranges.csv", *folder.glob("heights.csv")]
     options = ["--every", "1", "--flat" if recording.log.flat else "--no-flat"]
     options += ["--anchors", str(folder / "anchors.csv")] * bool(recording.log.anchors)
@@ -88,7 +88,8 @@ def score_command(data: Path, name: str, noise: str) -> PrintedScore:
         return _judge_document(recording, json.loads(result.read_bytes()))
 
 
-def _read_recording(data: Path, name: str) -> Dataset:
+def read_recording(data: Path, name: str) -> Dataset:
+    """Read a recording of `uwb-robots` with its anchors, and the reference noise."""
     flat, anchored = not name.startswith("miluv"), not name.startswith("brussels")
     return read_uwb_robots(data, name, *UWB_NOISE[name], flat=flat, anchored=anchored)
 
@@ -117,7 +118,7 @@ def _judge_document(recording: Dataset, document: dict[str, Any]) -> PrintedScor
 
 
 def _run_mission(data: Path, name: str, calibration: dict[str, Any]) -> MissionScore:
-    recording = _read_recording(data, name)
+    recording = read_recording(data, name)
     mission, step = to_mission(recording), calibration["step"]
     sensor, drift = Sensor(**calibration["sensor"]), Drift(**calibration["drift"])
     log = dataclasses.replace(recording.log, sensor=sensor, drift=drift, step=step)

@@ -1,13 +1,16 @@
 """Real robots find each other from nothing, in each window of public recordings."""
 
-import dataclasses
 import functools
+from dataclasses import replace
 
 import numpy as np
 import pytest
 
 from tests.public_data import find_data
+from tmesh_lab.experiments.trails.calibrated import read_recording
 from tmesh_lab.experiments.trails.cases import Case, CaseRuns, Plan
+from tmesh_lab.experiments.trails.recorded_missions import UWB_NOISE, to_mission
+from tmesh_lab.experiments.trails.recordings import read_raw_tracks
 
 pytestmark = pytest.mark.slow
 
@@ -36,7 +39,7 @@ def test_raw_errors_of_the_ranges_misplace_no_robot():
 
 def test_seven_robots_are_located_and_the_parked_two_get_no_heading():
     runs = fuse_windows("Turku, seven robots")
-    assert CaseRuns(dataclasses.replace(run.case, faults=1).run() for run in runs).located == 1
+    assert CaseRuns(replace(run.case, faults=1).run() for run in runs).located == 1
     # With f = 2, a few positions have a rival, which only some draws of the search find.
     assert runs.located >= 0.9
     assert runs.located_error <= 0.12
@@ -56,3 +59,20 @@ def test_the_covariances_cover_the_errors_without_being_vague(recording):
     ratios = fuse_windows(recording).compute_ratios()[:, [0, 1, 3]]  # all z are zero
     assert np.mean(ratios <= 3) >= 0.9
     assert np.median(ratios) > 0.4
+
+
+def test_the_default_noise_gives_few_wrong_poses_on_real_robots():
+    data = find_data("uwb-robots").parent
+    recordings = [read_raw_tracks(data), *(read_recording(data, name) for name in UWB_NOISE)]
+    scores = [
+        to_mission(replace(each, log=replace(each.log, sensor=None, drift=None))).run()
+        for each in recordings
+    ]
+    errors = np.concatenate([score.errors[np.isfinite(score.errors)] for score in scores])
+    wrong = sum(
+        ((score.bounded > [1, 1, 0.3]).any(axis=2) & (score.sigmas > 5).any(axis=2)).sum()
+        for score in scores
+    )
+    assert len(errors) > 2000
+    assert max(wrong, (errors > 1).sum()) <= 0.02 * len(errors)
+    assert np.nanmax(scores[0].errors) < 1
