@@ -308,8 +308,6 @@ def test_a_replay_notes_each_change_of_its_track(capsys) -> None:
     for row in rows:
         row["time"] += 900 * (row["time"] >= 50)  # all robots pause, and resume elsewhere
         row |= {"x": row["x"] + 50} if row["time"] > 900 and "x" in row else {}
-    tracks = [
-        tick["value"]["track"] for tick in fuse(rows, "--every 10")["results"] if tick["deviations"]
-    ]
+    tracks = [tick["track"] for tick in fuse(rows, "--every 10")["results"] if tick["deviations"]]
     assert tracks[0] != tracks[-1]
     assert "the key 'track' changes, at " in capsys.readouterr().err

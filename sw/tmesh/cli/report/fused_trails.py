@@ -57,6 +57,7 @@ def build_record(names: Sequence[str], tick: FusedTick, frame: int | None) -> Re
         "group": {TIME: format_instant(round(tick.time * 1e6))},
         "value": convert_map(names, value) if value else None,
         "frame": None if frame is None else names[frame],
+        "track": fused.verdict.track,
         "deviations": deviations,
         "protection_frame": "shared" if value and value.anchored else "aligned map",
         "reasons": {
