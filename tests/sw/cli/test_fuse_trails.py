@@ -61,7 +61,7 @@ def test_the_example_places_its_moving_robots_and_explains_the_parked_one(capsys
     truth = np.array([*(poses.translation[-1] for poses in journey.truth), DOCK])
     assert measure_misfit(points, truth) < 0.12
     assert np.abs(points - into_odometry(journey, 0).apply(truth)).max() < 0.5
-    assert float(rows[0]["deviation_x"]) == 0  # the frame is its odometry
+    assert float(rows[0]["deviation_x"]) < 0.001  # the frame is its odometry
     assert all(0.01 < float(row["deviation_x"]) < 0.3 for row in rows[1:5])
     assert all(0.2 < float(row["deviation_heading_deg"]) < 6 for row in rows[1:5])
     assert (rows[5]["reason"], rows[5]["qw"]) == ("too little motion", "")

@@ -13,6 +13,7 @@ from tmesh.core.isa.relax import HEADING, HYPOTHESES, X, Z
 from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.fusion.trails.graph.factor_graph import FactorGraph
+from tmesh.fusion.trails.graph.ranks import find_median
 from tmesh.fusion.trails.graph.residuals import MIN_SIGMA, locate_gradients
 from tmesh.fusion.trails.graph.window import Window
 from tmesh.fusion.trails.integrity.spread import estimate_covariances
@@ -35,13 +36,17 @@ def follow_gps_errors(
     """
     window, (first, second) = graph.window, graph.residuals.ends
     is_fixed = graph.known.anchors[first] | graph.known.anchors[second]
-    residuals = graph.residuals.select(counted & (is_fixed | (first == window.frame)))
+    residuals, edges = graph.select(counted & (is_fixed | (first == window.frame)))
     is_gps = residuals.ends[0] == window.frame
     if not len(is_gps) or not (is_gps.any() or displacement.any()):
         return displacement
     points, directions = locate_gradients(residuals, poses)
-    (x, y, _), (u, v, w), sigmas = points.T, directions.T, np.sqrt(residuals.variances)
-    jacobians = np.array([u, v, w, x * v - y * u]) / sigmas
+    # An edge's bias absorbs a displacement, however many ranges it has.
+    biases = (
+        np.square(find_median(window.noise.bias)) * np.bincount(edges)[edges] * ~residuals.planar
+    )
+    (x, y, _), (u, v, w) = points.T, directions.T
+    jacobians = np.array([u, v, w, x * v - y * u]) / np.sqrt(residuals.variances + biases)
     axes, receivers = np.argmax(residuals.normals, axis=0), residuals.ends[1] * is_gps
     errors = _draw_errors(window)[receivers, axes].T * is_gps
 

@@ -20,7 +20,7 @@ from tmesh.fusion.trails.tracking.ensemble import Ensemble, find_newest
 from tmesh.fusion.trails.tracking.layers import FILTER
 from tmesh.fusion.trails.tracking.prediction import Motion, add_drift_after, add_drift_before
 from tmesh.fusion.trails.tracking.priors import average
-from tmesh.fusion.trails.tracking.walls import Steps, find_blocked, renew_doubts
+from tmesh.fusion.trails.tracking.walls import RangeSteps, find_blocked, renew_doubts
 
 
 def build_graph(ensemble: Ensemble) -> FactorGraph:
@@ -47,7 +47,7 @@ def update(
         edges["loss"] / (params.max_loss * MILLI),
     )
     posterior, losses = add_drift_before(prior, motion, middles), np.zeros(len(edges))
-    steps = Steps.measure(posterior, block)
+    steps = RangeSteps.measure(posterior, block)
     blocked, edges["excess"] = find_blocked(block, edges, steps, params)
     posterior.present["doubt"] = renew_doubts(posterior, block, steps, blocked)
     if blocked.any():

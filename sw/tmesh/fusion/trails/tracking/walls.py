@@ -26,7 +26,7 @@ _MAX_EXCESS, _MAX_DOUBT = (1 << 16) - 1, 4000
 _RECENT_BLOCKS = 3
 
 
-class Steps(NamedTuple):
+class RangeSteps(NamedTuple):
     """By how much each residual of a block exceeds its prediction. Only ranges do."""
 
     metres: FloatArray
@@ -34,7 +34,7 @@ class Steps(NamedTuple):
     is_newest: BoolArray  #: of its edge
 
     @classmethod
-    def measure(cls, prior: Ensemble, block: Block) -> "Steps":
+    def measure(cls, prior: Ensemble, block: Block) -> "RangeSteps":
         """Compare the ranges with `prior`. No wall stands before a robot that is sighted too."""
         residuals, innovations = block.residuals, -evaluate_residuals(block.residuals, prior.poses)
         metres = innovations[:, 0] * (block.add_up(residuals.planar) == 0)[block.edges]
@@ -46,7 +46,7 @@ class Steps(NamedTuple):
 
 
 def find_blocked(
-    block: Block, edges: Table, steps: Steps, params: TrackingParams
+    block: Block, edges: Table, steps: RangeSteps, params: TrackingParams
 ) -> tuple[BoolArray, FloatArray]:
     """Mark the blocked residuals of `block`. Also return each edge's new excess in millimetres."""
     graph, owners, was_blocked = block.graph, block.edges, edges["excess"] > 0
@@ -70,7 +70,9 @@ def find_blocked(
     return is_blocked, np.where(block.counts > 0, excess, edges["excess"])
 
 
-def renew_doubts(prior: Ensemble, block: Block, steps: Steps, blocked: BoolArray) -> FloatArray:
+def renew_doubts(
+    prior: Ensemble, block: Block, steps: RangeSteps, blocked: BoolArray
+) -> FloatArray:
     """Return the millimetres by which a wall may have moved each robot, in place of a slip.
 
     Both explain a step in most of one robot's edges, and the filter follows such a step.
@@ -86,7 +88,7 @@ def renew_doubts(prior: Ensemble, block: Block, steps: Steps, blocked: BoolArray
     return np.asarray(np.floor(np.maximum(doubts, means * (has_step & graph.window.is_robot))))
 
 
-def _mark_long(block: Block, edges: Table, steps: Steps, params: TrackingParams) -> BoolArray:
+def _mark_long(block: Block, edges: Table, steps: RangeSteps, params: TrackingParams) -> BoolArray:
     """Mark the ranges that keep half of their edge's excess, or that have a sudden, large step."""
     residuals, own = block.residuals, edges[["excess", "loss", "age", "time"]][block.edges]
     floors = np.maximum(own["excess"] / (2 * MILLI), 2 * np.sqrt(residuals.variances))
@@ -106,7 +108,7 @@ def _mark_standing(block: Block, was_blocked: BoolArray, long: BoolArray) -> Boo
 
 
 def _mark_lasting(
-    block: Block, steps: Steps, marked: BoolArray, known: BoolArray | bool
+    block: Block, steps: RangeSteps, marked: BoolArray, known: BoolArray | bool
 ) -> BoolArray:
     """Mark the edges whose newest residual is `marked`, and is `known` or no single echo."""
     is_repeated = block.add_up(marked) >= np.minimum(block.counts, 2)
