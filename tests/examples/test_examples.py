@@ -75,7 +75,7 @@ def test_the_ground_robots_find_each_other_and_the_false_odometry(run_example):
     for robot in range(5):
         x, y, deviation = read_numbers(example.printed, f"robot {robot} is at")
         assert abs(places[0] + complex(x, y) * np.exp(1j * heading) - places[robot]) < 0.25
-        assert 0 < deviation < 0.25 if robot else deviation == 0  # the frame is that of robot 0
+        assert 0 < deviation < 0.4 if robot else deviation == 0  # they include robot 0's heading
     assert "robot 5 has no pose: contradicted" in example.printed
 
 

@@ -24,7 +24,7 @@ TRACKING_ABLATIONS: dict[str, tuple[dict[str, Any], str]] = {
     "tracking: smoothed losses": ({"loss_memory": 1e-9}, _PULLED),
     "tracking: a weaker pull of outliers": (
         {"tracking.update._weigh_edges": np.ones_like},
-        "2 of 7, formation, sudden-shift",
+        _PULLED,
     ),
     "tracking: a wide loss after an outage": ({"start_spreads": 0}, "60 s without radio, all"),
     "tracking: twice the limit of the spread": ({"track_spread": 1}, "8 formation at 10 m/s"),
