@@ -92,7 +92,7 @@ SWAMPED = pytest.param(
 @pytest.mark.slow
 @pytest.mark.parametrize("drive", [*DRIVES.values(), SWAMPED], ids=[*DRIVES, "many outliers"])
 def test_the_calibrated_noise_is_within_half_of_the_true_one(drive: Drive) -> None:
-    document = fuse(drive.to_rows(), "--calibrate --flat")
+    document = fuse(drive.to_rows(), "--calibrate --flat --every 10")
     sensor, drift = (document["calibration"][key] for key in ("sensor", "drift"))
     # A keyframe has the mean of both ends' ranges, and each has the median of a few.
     samples = (2 if drive.robots > 1 and not drive.bearing else 1) * max(drive.hertz / 4, 1)
@@ -111,7 +111,8 @@ def test_the_calibrated_noise_is_within_half_of_the_true_one(drive: Drive) -> No
     assert sensor["range_offset"] == pytest.approx(drive.range_offset, abs=0.15)
     assert drift["known_scale"] == pytest.approx(drive.odometry_scale, abs=0.03)
     if not drive.outliers:  # with outliers, even the true noise loses poses at some ticks
-        assert len(document["results"][-1]["deviations"]) == drive.robots - drive.parked
+        counts = [len(tick["deviations"]) for tick in document["results"][-5:]]
+        assert np.median(counts) == drive.robots - drive.parked
 
 
 ANCHORED = Drive(1, 120, metres=0.02, drift=0.02, degrees=1, anchored=True, range_offset=0.3)
