@@ -96,6 +96,9 @@ def _mark_long(block: Block, edges: Table, steps: RangeSteps, params: TrackingPa
     recent = _RECENT_BLOCKS * params.block * block.graph.window.step
     is_sudden = (own["loss"] < 2 * params.max_loss * MILLI) & (own["age"] < _RECENT_BLOCKS)
     is_sudden &= (residuals.times - own["time"] <= recent) & (steps.scores > 1)
+    # No wall shortens a range. A robot with such an outlier is misplaced, or liars drag it.
+    is_short = (edges["loss"] >= params.max_loss * MILLI) & (block.add_up(steps.metres) < 0)
+    is_sudden &= ~block.graph.count_edges(is_short)[residuals.ends].any(axis=0)
     return np.where(own["excess"] > 0, steps.metres > floors, is_sudden)
 
 
