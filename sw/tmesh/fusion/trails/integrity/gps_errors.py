@@ -13,13 +13,17 @@ from tmesh.core.isa.relax import HEADING, HYPOTHESES, X, Z
 from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.fusion.trails.graph.factor_graph import FactorGraph
+from tmesh.fusion.trails.graph.poses import XYZ
 from tmesh.fusion.trails.graph.ranks import find_median
 from tmesh.fusion.trails.graph.residuals import MIN_SIGMA, locate_gradients
 from tmesh.fusion.trails.graph.window import Window
-from tmesh.fusion.trails.integrity.spread import estimate_covariances
+from tmesh.fusion.trails.integrity.spread import compare_hypotheses, estimate_covariances
 from tmesh.fusion.trails.integrity.widening import invert_matrices
 
 NO_DISPLACEMENT = np.zeros((4, HYPOTHESES - 1))
+
+#: This information only keeps a displacement finite that no residual observes.
+_NO_PRIOR = np.diag([MIN_SIGMA, MIN_SIGMA, MIN_SIGMA, 1])
 
 
 def follow_gps_errors(
@@ -27,11 +31,11 @@ def follow_gps_errors(
     counted: BoolArray,
     poses: FloatArray,
     displacement: FloatArray = NO_DISPLACEMENT,
-    predicted: FloatArray | None = None,
+    tracked: BoolArray | None = None,
 ) -> FloatArray:
     """Return the `displacement` after a correction by the `counted` residuals.
 
-    `predicted` samples the displacement that the filter expects; an acquisition expects any.
+    The error that the `tracked` robots share sets the filter's gain. An acquisition has none.
     Anchors have no lasting error, and so pull the displacement back.
     """
     window, (first, second) = graph.window, graph.residuals.ends
@@ -52,10 +56,7 @@ def follow_gps_errors(
 
     information = sum_all(jacobians[:, None] * jacobians)
     forces = sum_all(jacobians[:, None] * errors) - _multiply(information, displacement)
-    if predicted is None:
-        prior = np.diag([MIN_SIGMA, MIN_SIGMA, MIN_SIGMA, 1])
-    else:
-        prior = invert_matrices(estimate_covariances(predicted[None]) + MIN_SIGMA**2 * np.eye(4))[0]
+    prior = _NO_PRIOR if tracked is None else _measure_prior(poses[tracked])
     return displacement + _multiply(invert_matrices((prior + information)[None])[0], forces)
 
 
@@ -64,6 +65,14 @@ def displace_points(displacement: FloatArray, points: FloatArray) -> FloatArray:
     errors = np.tile(displacement, (len(points), 1, 1))
     errors[:, X:Z] += (points[:, 1::-1] * [-1, 1])[..., None] * displacement[HEADING]
     return errors
+
+
+def _measure_prior(poses: FloatArray) -> FloatArray:
+    """Return the information (4, 4) that the samples of `poses` have about their displacement."""
+    errors, points = compare_hypotheses(poses).to_samples(), poses[:, XYZ, 0]
+    shared, centre = (sum_all(each.T).T / len(poses) for each in (errors, points))
+    covariances = estimate_covariances(displace_points(shared, -centre[None]))
+    return np.asarray(invert_matrices(covariances + MIN_SIGMA * MIN_SIGMA * np.eye(4))[0])
 
 
 def _draw_errors(window: Window) -> FloatArray:

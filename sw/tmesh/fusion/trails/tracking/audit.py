@@ -52,12 +52,8 @@ def audit_track(
     A map that agrees with any subfilter must be better anchored, or have twice as many poses. In
     any case, no subfilter that differs from it may fit as well.
     """
-    graph = acquired.graph
-    newest = graph.residuals.times[
-        graph.residuals_of(acquired.fit.kept & ~graph.height_edges)
-    ].max()
-    if newest < find_median(graph.window.newest_times) - graph.window.step * ensemble.params.block:
-        return None  # during an outage, it knows nothing that the track does not
+    if _is_outdated(acquired, ensemble.params.block):
+        return None
     new, is_robot = acquired.grants.has_pose, ensemble.window.is_robot
     disputed = track.fit.disputed | (ensemble.status == Track.UNCONFIRMED)
     held = disputed & mark_vouched(ensemble).any(axis=1)  # liars may have withheld these poses
@@ -88,6 +84,13 @@ def forget_scales(ensemble: Ensemble) -> Ensemble:
     if ensemble.params.is_audit_due(ensemble.count):
         ensemble.reset_scales(ensemble.status > Track.LOST)
     return ensemble
+
+
+def _is_outdated(acquired: SwarmEstimate, keyframes: int) -> bool:
+    """Tell whether the last `keyframes` have no measurement, so that the track knows as much."""
+    graph, window = acquired.graph, acquired.graph.window
+    times = graph.residuals.times[graph.residuals_of(acquired.fit.kept & ~graph.height_edges)]
+    return not (times >= find_median(window.newest_times) - keyframes * window.step).any()
 
 
 def _count_absent(ensemble: Ensemble) -> int:

@@ -4,14 +4,12 @@ import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.core import CountingCore
-from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.fusion.trails.graph.factor_graph import FactorGraph, build_factor_graph
-from tmesh.fusion.trails.graph.poses import RADIAN, XYZ, move_into, subtract_states
+from tmesh.fusion.trails.graph.poses import RADIAN, move_into, subtract_states
 from tmesh.fusion.trails.integrity.anchoring import is_steerable
 from tmesh.fusion.trails.integrity.gaps import mark_confirmed, mark_slipped
-from tmesh.fusion.trails.integrity.gps_errors import displace_points, follow_gps_errors
+from tmesh.fusion.trails.integrity.gps_errors import follow_gps_errors
 from tmesh.fusion.trails.integrity.protection import square_distances
-from tmesh.fusion.trails.integrity.spread import compare_hypotheses
 from tmesh.fusion.trails.messages.checkpoint import RESIDUAL_STEPS, Track
 from tmesh.fusion.trails.messages.report import MILLI
 from tmesh.fusion.trails.tracking.bank import correct_bank
@@ -42,10 +40,7 @@ def update(
     params, edges = prior.params, prior.find_edges(graph.ends)
     fresh = _mark_fresh(prior, graph, edges["time"])
     block = clear = Block.select(graph, motion, fresh)
-    middles, ratios = (
-        block.middles[: graph.window.robots],
-        edges["loss"] / (params.max_loss * MILLI),
-    )
+    middles = block.middles[: graph.window.robots]
     posterior, losses = add_drift_before(prior, motion, middles), np.zeros(len(edges))
     steps = RangeSteps.measure(posterior, block)
     blocked, edges["excess"] = find_blocked(block, edges, steps, params)
@@ -54,9 +49,14 @@ def update(
         fresh[fresh] = ~blocked
         clear = Block.select(graph, motion, fresh)._replace(middles=block.middles)
 
+    ratios, robots = edges["loss"] / (params.max_loss * MILLI), prior.status >= Track.UNCONFIRMED
     inliers, unconfirmed = ratios < 1, prior.status == Track.UNCONFIRMED
-    if prior.anchored and (graph.window.receivers or prior.displacement.any()):
-        posterior.displacement = _follow_gps(posterior, graph, fresh & graph.residuals_of(inliers))
+    if prior.anchored and robots.any() and (graph.window.receivers or prior.displacement.any()):
+        poses, counted = posterior.poses, fresh & graph.residuals_of(inliers)
+        poses = move_into(poses, poses[graph.window.frame])
+        posterior.displacement = follow_gps_errors(
+            graph, counted, poses, prior.displacement, robots
+        )
     if clear.counts.any():
         operands = clear, params.correct, _weigh_edges(ratios), unconfirmed[:, None], core
         corrected, [judged] = correct_layer(posterior, FILTER, *operands)
@@ -77,25 +77,13 @@ def update(
     status, counts = posterior.status, clear.counts * inliers
     if unconfirmed.any():
         status[unconfirmed & mark_confirmed(graph, losses, counts, params)] = Track.POSE
-    walled = np.bincount(block.edges, blocked, len(edges)) > 0
+    is_clear = (counts > 0) & (clear.counts == block.counts)
     # Measurements can be new although their stamps are not, if each trail restarts its clock.
     restated = inliers & (block.counts == 0) & (edges["excess"] == 0)
-    slipped = mark_slipped(graph, (counts > 0) & ~walled | restated, posterior.poses, params)
+    slipped = mark_slipped(graph, is_clear | restated, posterior.poses, params)
     status[(status == Track.POSE) & slipped] = Track.UNCONFIRMED
     posterior.move_into_frame(slice(1))
     return posterior
-
-
-def _follow_gps(prior: Ensemble, graph: FactorGraph, counted: BoolArray) -> FloatArray:
-    """Return the displacement by the lasting errors of GPS, after the `counted` residuals."""
-    poses, robots = prior.poses, prior.status >= Track.UNCONFIRMED
-    if not robots.any():
-        return prior.displacement
-    poses = move_into(poses, poses[graph.window.frame])
-    errors, centre = compare_hypotheses(poses[robots]).to_samples(), poses[robots, XYZ, 0]
-    shared, centre = (sum_all(each.T).T / len(each) for each in (errors, centre))
-    [predicted] = displace_points(shared, -centre[None])
-    return follow_gps_errors(graph, counted, poses, prior.displacement, predicted)
 
 
 def _smooth_surprises(prior: Ensemble, posterior: Ensemble, block: Block) -> FloatArray:
@@ -110,9 +98,8 @@ def _smooth_surprises(prior: Ensemble, posterior: Ensemble, block: Block) -> Flo
     least = np.square([graph.unit, graph.unit, 1 / RADIAN])
     level, _, heading = np.minimum(actual / (expected + least), params.max_surprise).T
     is_judged = (prior.status == Track.POSE) & (graph.count_edges(block.counts > 0) > 0)
-    return np.rint(
-        old + is_judged * ((level + heading) * (MILLI / 2) - old) / params.surprise_memory
-    )
+    new = (level + heading) * (MILLI / 2)
+    return np.rint(old + is_judged * (new - old) / params.surprise_memory)
 
 
 def _weigh_edges(ratios: FloatArray) -> FloatArray:

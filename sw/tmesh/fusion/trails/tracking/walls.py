@@ -2,7 +2,8 @@
 
 Moving both sides apart would fit such ranges, so their losses cannot expose the wall. Only the
 step against the prediction does. The filter therefore remembers each edge's *excess*, and leaves
-its ranges out until they fall again.
+its ranges out until they fall again. A wall before a single robot looks like a slip of its
+odometry, and only widens its covariance.
 """
 
 from typing import NamedTuple
@@ -40,9 +41,8 @@ class RangeSteps(NamedTuple):
         metres = innovations[:, 0] * (block.add_up(residuals.planar) == 0)[block.edges]
         variances = average(np.square(innovations - innovations[:, :1])) + residuals.variances
         limits = prior.params.wall_sigmas * np.sqrt(variances * max(prior.misfit, 1))
-        return cls(
-            metres, metres / limits, residuals.times == find_newest(block.graph)[block.edges]
-        )
+        is_newest = residuals.times == find_newest(block.graph)[block.edges]
+        return cls(metres, metres / limits, is_newest)
 
 
 def find_blocked(
@@ -56,9 +56,8 @@ def find_blocked(
         return long & (was_blocked | (graph.count_edges(long) > 1)[graph.ends].all(axis=1))
 
     is_long = _mark_long(block, edges, steps, params)
-    is_long |= _mark_standing(block, was_blocked, block.add_up(is_long & steps.is_newest) > 0)[
-        owners
-    ]
+    ends_long = block.add_up(is_long & steps.is_newest) > 0
+    is_long |= _mark_standing(block, was_blocked, ends_long)[owners]
     # One further edge across the wall would push both groups apart, so these need half the step.
     crossing = _mark_crossing(graph, mark_walled(block.add_up(is_long) > 0)) & ~was_blocked
     is_long |= crossing[owners] & (steps.scores > 0.5)
