@@ -61,7 +61,7 @@ def measure_calibrated(data: Path, names: Iterable[str]) -> Iterator[Row]:
             "over 1 m off, %": format_share(off.sum() / count),
             "wrong, %": format_share((off & ~score.inside).sum() / count),
         }
-        if score.calibration:
+        if score.calibration and noise == "calibrated":
             levels.append(judge_levels(name, _run_mission(data, folder, score.calibration)))
     yield from levels
 
