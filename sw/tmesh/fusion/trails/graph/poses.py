@@ -8,6 +8,7 @@ z in metres, the heading in steps of `FULL_TURN`, and the range bias in metres. 
 import math
 
 import numpy as np
+import numpy.typing as npt
 
 from tmesh.core.golden.logarithms import ANGLE_BITS, SINE_BITS, cosine, sine
 from tmesh.core.isa.relax import COORDINATES, HEADING
@@ -61,6 +62,11 @@ def rotate_points(points: FloatArray, angles: IntArray) -> FloatArray:
     rotated = np.empty((len(angles), 3, max(angles.shape[1], points.shape[2])))
     rotated[:, 0], rotated[:, 1], rotated[:, 2] = cos * x - sin * y, sin * x + cos * y, points[:, 2]
     return rotated
+
+
+def to_signs(words: npt.NDArray[np.uint64]) -> FloatArray:
+    """Turn random `words` (..., 1) into ±1 for each hypothesis, alike on all machines."""
+    return np.asarray(1.0 - 2.0 * np.unpackbits(words.astype("<u4").view(np.uint8), axis=-1))
 
 
 def to_headings(angles: IntArray) -> tuple[FloatArray, FloatArray]:

@@ -13,7 +13,7 @@ from tmesh.core.isa.relax import HEADING, HYPOTHESES, X, Z
 from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.fusion.trails.graph.factor_graph import FactorGraph
-from tmesh.fusion.trails.graph.poses import XYZ
+from tmesh.fusion.trails.graph.poses import XYZ, to_signs
 from tmesh.fusion.trails.graph.ranks import find_median
 from tmesh.fusion.trails.graph.residuals import MIN_SIGMA, locate_gradients
 from tmesh.fusion.trails.graph.window import Window
@@ -78,8 +78,7 @@ def _measure_prior(poses: FloatArray) -> FloatArray:
 def _draw_errors(window: Window) -> FloatArray:
     """Return each receiver's errors (robots, 3, h − 1) in σ. All share half of their variance."""
     words = np.random.PCG64(0).random_raw((window.agents[-1] + 2, 3, 1))
-    words = words[np.append(0, np.add(window.agents, 1))].astype("<u4")
-    signs = 1.0 - 2.0 * np.unpackbits(words.view(np.uint8), axis=2)[..., 1:]
+    signs = to_signs(words[np.append(0, np.add(window.agents, 1))])[..., 1:]
     return np.asarray((signs[0] + signs[1:]) * np.sqrt(0.5))
 
 

@@ -49,6 +49,7 @@ def judge_edges(
     failures = np.where(window.is_robot, graph.count_edges(blaming), graph.count_edges(outliers))
     # A liar can sight any robot, so f such outliers contradict nobody.
     excused = np.minimum(_count_sighted(graph, outliers), window.faults)
+    charges = np.maximum(failures, _count_blocked(graph, blocked))
     return GraphFit(
         losses,
         inliers,
@@ -60,8 +61,7 @@ def judge_edges(
         members=group & (window.is_robot | (graph.count_edges(inliers & graph.firm) > 0)),
         disputed=failures > excused,
         contradicted=graph.count_edges(inliers) < params.majority * (failures - excused),
-        suspects=np.maximum(failures, _count_blocked(graph, blocked))[: window.robots]
-        > window.faults,
+        suspects=charges[: window.robots] > window.faults,
     )
 
 

@@ -54,10 +54,8 @@ def widen_heights(graph: FactorGraph, has_position: BoolArray, samples: FloatArr
 
 def _measure_blind_drift(graph: FactorGraph, kept: BoolArray) -> FloatArray:
     """Return the variance of each node's drift since its last measurement, heights aside."""
-    window, (residuals, _) = (
-        graph.window,
-        graph.select(graph.residuals_of(kept & ~graph.height_edges)),
-    )
+    window, counted = graph.window, graph.residuals_of(kept & ~graph.height_edges)
+    residuals = graph.residuals.select(counted)
     last, nodes = np.zeros(window.nodes, np.int64), np.arange(window.nodes)
     np.maximum.at(last, residuals.ends.ravel(), residuals.keyframes.ravel())
     return np.asarray(window.drift[nodes, window.newest] - window.drift[nodes, last])

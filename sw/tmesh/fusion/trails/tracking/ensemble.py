@@ -16,6 +16,7 @@ from tmesh.fusion.trails.graph.poses import (
     rotate_points,
     round_angles,
     round_poses,
+    to_signs,
 )
 from tmesh.fusion.trails.graph.ranks import find_median
 from tmesh.fusion.trails.graph.residuals import pair_nodes
@@ -121,8 +122,7 @@ class Ensemble:
         The seed counts the checkpoints, so no author can choose it.
         """
         generator = np.random.PCG64([self.count, purpose])
-        words = generator.random_raw((self.window.nodes, STATE_SIZE, 1))
-        signs = 1.0 - 2.0 * np.unpackbits(words.astype("<u4").view(np.uint8), axis=2)
+        signs = to_signs(generator.random_raw((self.window.nodes, STATE_SIZE, 1)))
         signs[..., 0] = 0
         signs[self.window.grounded, Z] = 0
         return np.dstack([signs, 0 * signs, signs])
