@@ -11,10 +11,11 @@ from typing import Any
 import numpy as np
 
 from tmesh.core.config import CoreConfig
+from tmesh.core.devices.engine import RelaxingDevice
 from tmesh.core.devices.geometry import GeometryClient
 from tmesh.core.devices.model import ModelDevice
 from tmesh.core.devices.relax import RelaxClient
-from tmesh.core.devices.relax_operands import Operands
+from tmesh.core.devices.relax_operands import CheckedCall
 from tmesh.core.devices.requests import Batch, Replies, Script, Words
 from tmesh.core.devices.spectra import SpectraClient
 from tmesh.core.golden import fixed
@@ -54,7 +55,7 @@ _SOLVERS = {
 }
 
 
-class CountingDevice(ModelDevice):
+class CountingDevice(RelaxingDevice, ModelDevice):
     """A `model` that counts the cycles, bytes and fallbacks of the engine `config`.
 
     Cycles are those of RELAX, whose clock is `ratio` times as fast as the rest of the engine. The
@@ -78,10 +79,11 @@ class CountingDevice(ModelDevice):
     def cycles(self) -> int:
         return self.shares.total()
 
-    def _relax_and_read(self, operands: Operands, judged: int, bodies: IntArray) -> RelaxReply:
-        if self._relax.run_relax(*operands, judged, bodies) is None:
-            self.fallbacks["capacity"] += 1
-        return super()._relax_and_read(operands, judged, bodies)
+    def _get_relax(self) -> RelaxClient:
+        return self._relax
+
+    def _accept(self, call: CheckedCall, reply: RelaxReply) -> RelaxReply:
+        return self._relax_on_host(call)  # the counted engine answers with zeros
 
     def _run_align(
         self, a: IntArray, b: IntArray, weights: IntArray, starts: IntArray
@@ -124,7 +126,7 @@ class CountingDevice(ModelDevice):
         self.shares[cause] += self.ratio * (latency + (results - 1) * interval)
 
     def _count_script(self, script: Script) -> None:
-        """Count the packets of a call of RELAX. Each arrives while the one before runs."""
+        """Count the packets of calls of RELAX. Each arrives while the one before runs."""
         running = 0
         for command, records, results in script.packets:
             arriving = self.ratio * self._count_words(records)

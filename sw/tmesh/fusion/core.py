@@ -5,7 +5,7 @@ Operands and results are batches of fixed-point integers.
 
 import contextlib
 import dataclasses
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
 import numpy as np
@@ -13,7 +13,7 @@ import numpy as np
 from tmesh.core.golden import fixed, quaternions
 from tmesh.core.golden.sweeps import ColouredLinks
 from tmesh.core.isa.opcodes import Opcode
-from tmesh.core.isa.relax import HYPOTHESES, Framework, RelaxReply, Table
+from tmesh.core.isa.relax import HYPOTHESES, Framework, RelaxCall, RelaxReply, Table
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray, round_shift
 from tmesh.fusion import states
 from tmesh.fusion.sheaf import motions
@@ -159,20 +159,22 @@ class CountingCore:
         bodies: IntArray | None = None,
     ) -> RelaxReply:
         """Sweep over the links of all hypotheses, as `tmesh.Device.run_relax` does."""
-        sweeps = len(schedule) * HYPOTHESES
-        steps, links = sweeps * len(framework.rows), sweeps * len(framework.links)
-        with self._count_call(mac=steps, kronecker=steps, partial_trace=links):
-            return self._device.run_relax(
-                framework,
-                coordinates,
-                silenced,
-                schedule,
-                noisy=noisy,
-                seed=seed,
-                exempt=exempt,
-                judged=judged,
-                bodies=bodies,
-            )
+        options = noisy, seed, exempt, judged, bodies
+        call = RelaxCall(framework, coordinates, silenced, schedule, *options)
+        return self.relax_batch([call])[0]
+
+    def relax_batch(self, calls: Sequence[RelaxCall]) -> list[RelaxReply]:
+        """Run independent `calls` of `relax`. An engine gets them in one exchange."""
+        device, fallbacks = self._device, self._device.fallbacks.total()
+        replies = device.run_relax_batch(calls)
+        for call in calls:
+            is_on_host = device.fallbacks.total() > fallbacks and device.find_relax_fallback(call)
+            sweeps, framework = len(call.schedule) * HYPOTHESES, call.framework
+            steps, links = sweeps * len(framework.rows), sweeps * len(framework.links)
+            for block, count in ("mac", steps), ("kronecker", steps), ("partial_trace", links):
+                self.operations[block] += count
+                self.host_operations[block] += count if is_on_host else 0
+        return replies
 
     def find_dominant(self, mixtures: IntArray) -> tuple[IntArray, IntArray]:
         """Return the dominant eigenvector and the entropy of each of m density matrices.

@@ -1,6 +1,7 @@
 """The base of all devices with the core's fixed-point arithmetic."""
 
 import abc
+from collections.abc import Sequence
 
 import numpy as np
 
@@ -12,9 +13,8 @@ from tmesh.core.golden import align, compose, fixed, pauli_sweeps, relax
 from tmesh.core.golden.align import AlignReply
 from tmesh.core.golden.sweeps import ColouredLinks
 from tmesh.core.isa.opcodes import SPECTRAL, Opcode
-from tmesh.core.isa.relax import HYPOTHESES, SEED_BITS, Framework, RelaxReply, Table
+from tmesh.core.isa.relax import HYPOTHESES, Framework, RelaxCall, RelaxReply, Table
 from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray, IntArray
-from tmesh.support import checks
 from tmesh.support.errors import NotSupported
 
 
@@ -97,21 +97,21 @@ class CoreDevice(Device):
         judged: int = HYPOTHESES,
         bodies: IntArray | None = None,
     ) -> RelaxReply:
-        operands = relax_operands.check_operands(framework, coordinates, silenced, schedule)
-        judged = checks.integer("judged", judged, 0, HYPOTHESES)
-        bodies = relax_operands.check_bodies(bodies, len(framework.bodies))
-        seed = checks.integer("seed", seed, 0, (1 << SEED_BITS) - 1)
-        is_noisy = ~relax_operands.check_exempt(exempt, len(framework.links)) & bool(noisy)
-        reply = self._relax_and_read((*operands, is_noisy, seed), judged, bodies)
-        self.saturations += int(np.count_nonzero(reply.saturated))
-        return reply
+        options = noisy, seed, exempt, judged, bodies
+        return self._run_calls([RelaxCall(framework, coordinates, silenced, schedule, *options)])[0]
 
-    def _relax_and_read(
-        self, operands: relax_operands.Operands, judged: int, bodies: IntArray
-    ) -> RelaxReply:
+    def _run_calls(self, calls: Sequence[RelaxCall]) -> list[RelaxReply]:
+        replies = self._relax_and_read([relax_operands.check_call(call) for call in calls])
+        self.saturations += sum(int(np.count_nonzero(reply.saturated)) for reply in replies)
+        return replies
+
+    def _relax_and_read(self, calls: Sequence[relax_operands.CheckedCall]) -> list[RelaxReply]:
         """Run RELAX, and return the results that the caller wants. An engine sends no others."""
-        reply = self._run_relax(operands)
-        coordinates, losses = reply.coordinates[bodies], reply.losses[:, :judged]
+        return list(map(self._relax_on_host, calls))
+
+    def _relax_on_host(self, call: relax_operands.CheckedCall) -> RelaxReply:
+        reply = self._run_relax(call.operands)
+        coordinates, losses = reply.coordinates[call.bodies], reply.losses[:, : call.judged]
         return RelaxReply(coordinates.astype(np.int64), losses.astype(np.int64), reply.saturated)
 
     def _solve_horn(

@@ -1,5 +1,8 @@
 """The base of all devices that send packets to an engine."""
 
+import abc
+from collections.abc import Sequence
+
 import numpy as np
 import numpy.typing as npt
 
@@ -7,7 +10,8 @@ from tmesh.core.config import CoreConfig
 from tmesh.core.devices.client import EngineClient
 from tmesh.core.devices.core import CoreDevice
 from tmesh.core.devices.geometry import GeometryClient
-from tmesh.core.devices.relax_operands import Operands
+from tmesh.core.devices.relax import RelaxClient
+from tmesh.core.devices.relax_operands import CheckedCall, Operands, check_call
 from tmesh.core.devices.requests import Request
 from tmesh.core.devices.spectra import SpectraClient
 from tmesh.core.golden import fixed
@@ -17,11 +21,43 @@ from tmesh.core.golden.sweeps import ColouredLinks
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.isa.packets import Counter
-from tmesh.core.isa.relax import RelaxReply
+from tmesh.core.isa.relax import RelaxCall, RelaxReply
 from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray, IntArray
 
 
-class EngineDevice(CoreDevice):
+class RelaxingDevice(CoreDevice):
+    """A device that sends RELAX through a `RelaxClient`, and leaves other calls to the host."""
+
+    @abc.abstractmethod
+    def _get_relax(self) -> RelaxClient | None:
+        """Return the client of the engine's unit for RELAX, if it has one."""
+
+    def run_relax_batch(self, calls: Sequence[RelaxCall]) -> list[RelaxReply]:
+        return self._run_calls(calls) if len(calls) > 1 else super().run_relax_batch(calls)
+
+    def find_relax_fallback(self, call: RelaxCall) -> str | None:
+        return self._find_obstacle(check_call(call))
+
+    def _find_obstacle(self, call: CheckedCall) -> str | None:
+        unit = self._get_relax()
+        return unit.find_obstacle(call) if unit else "unsupported"
+
+    def _relax_and_read(self, calls: Sequence[CheckedCall]) -> list[RelaxReply]:
+        unit, causes = self._get_relax(), list(map(self._find_obstacle, calls))
+        fitting = [call for call, cause in zip(calls, causes, strict=True) if not cause]
+        sent, replies = iter(unit.run_calls(fitting) if unit and fitting else ()), []
+        for call, cause in zip(calls, causes, strict=True):
+            if cause:
+                self.fallbacks[cause] += 1
+            replies.append(self._relax_on_host(call) if cause else self._accept(call, next(sent)))
+        return replies
+
+    def _accept(self, call: CheckedCall, reply: RelaxReply) -> RelaxReply:
+        """Return the reply to `call`, given the engine's."""
+        return reply
+
+
+class EngineDevice(RelaxingDevice):
     """A device that rounds operands to Q(2, f) and sends them through an `EngineClient`.
 
     A subclass must create that client as `_client`. Whenever it exchanges words with the engine, it
@@ -138,23 +174,16 @@ class EngineDevice(CoreDevice):
 
     @property
     def has_relax(self) -> bool:
-        return self.config.has_engine and self._client.relax is not None
+        return self._get_relax() is not None
 
     @property
     def has_relax_seed(self) -> bool:
         """Whether the engine's RELAX takes a seed and exempt links. That of 0.4.0 does not."""
-        unit = self._client.relax if self.has_relax else None
+        unit = self._get_relax()
         return unit is not None and unit.has_seed
 
-    def _relax_and_read(self, operands: Operands, judged: int, bodies: IntArray) -> RelaxReply:
-        unit, (*_, noisy, seed) = self._client.relax if self.has_relax else None, operands
-        if unit is None or not unit.can_draw_errors(noisy, seed):
-            self.fallbacks["unsupported"] += 1
-        elif reply := unit.run_relax(*operands, judged, bodies):
-            return reply
-        else:
-            self.fallbacks["capacity"] += 1
-        return super()._relax_and_read(operands, judged, bodies)
+    def _get_relax(self) -> RelaxClient | None:
+        return self._client.relax if self.config.has_engine else None  # or a bare core
 
     def _run_relax(self, operands: Operands) -> RelaxReply:
         from tmesh.core.tuned.relax import relax

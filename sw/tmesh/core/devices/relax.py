@@ -1,27 +1,20 @@
 """The host's client for the engine's unit that executes RELAX."""
 
-import functools
+import itertools
+from collections.abc import Sequence
 
 import numpy as np
-import numpy.typing as npt
 
 from tmesh.core.config import CoreConfig
+from tmesh.core.devices.relax_operands import CheckedCall
 from tmesh.core.devices.requests import Script, Send, Words
 from tmesh.core.golden.relax import mix_seed
 from tmesh.core.isa import relax_records
-from tmesh.core.isa.commands import Command
-from tmesh.core.isa.relax import (
-    BIAS,
-    COORDINATES,
-    HEADING,
-    HYPOTHESES,
-    Framework,
-    RelaxReply,
-    Table,
-)
+from tmesh.core.isa.commands import RELAXATION, Command
+from tmesh.core.isa.packets import INTEGER
+from tmesh.core.isa.relax import COORDINATES, HYPOTHESES, SEED_BITS, Framework, RelaxReply
 from tmesh.core.isa.spectra import BATCH
-from tmesh.core.numeric import BoolArray, IntArray
-from tmesh.core.tuned.relax_records import pack, unpack
+from tmesh.core.tuned import relax_records as packing
 
 #: A packet holds sweeps for about these cycles, or one sweep. The engine thus replies long before a
 #: link's timeout, even on a simulated board.
@@ -33,14 +26,22 @@ DRAIN_CYCLES = 200
 #: The unit runs a packet only once it has all of it, so tables travel in packets of these records.
 RECORDS_PER_COMMAND = BATCH // 4
 
-_TABLES = Command.WRITE_BODIES, Command.WRITE_BODY_LINKS, Command.WRITE_ROWS
+_BODIES, _LINKS, _ROWS = _TABLES = (
+    Command.WRITE_BODIES,
+    Command.WRITE_BODY_LINKS,
+    Command.WRITE_ROWS,
+)
+_READS = Command.RELAX, Command.READ_LOSSES, Command.READ_SLOTS
+
+#: The seed is the last field of a link's record, and lies within one integer.
+_SEED_PLACE, _SEED_SHIFT = divmod(relax_records.count_bits(relax_records.LINK) - SEED_BITS, INTEGER)
 
 #: A command, its records, and the integers of their results.
 _Packet = tuple[Command, Words, int]
 
 
 class RelaxClient:
-    """A client that runs RELAX on the engine, for checked operands.
+    """A client that runs checked calls of RELAX on the engine.
 
     It remembers the bodies, links and rows that the unit holds, and sends only those that differ.
     `config` has the unit's lanes and capacities, as the engine reports them. `has_seed` is false
@@ -52,195 +53,137 @@ class RelaxClient:
 
     def __init__(self, send: Send, config: CoreConfig, has_seed: bool) -> None:
         self._send, self._config, self.has_seed = send, config, has_seed
-        self._resident: dict[Command, Words] = {}
-        # The bytes of the last framework, and its records. A search has several calls for one.
-        self._packed: tuple[list[bytes | int], dict[Command, Words]] = [], {}
+        self._sizes = {
+            command: relax_records.count_integers(command.spec.packed_record, config.link)
+            for command in RELAXATION
+        }
         self._result_sizes = {
             command: relax_records.count_integers(command.spec.packed_result, config.link)
-            for command in (Command.RELAX, Command.READ_LOSSES, Command.READ_SLOTS)
+            for command in _READS
         }
+        capacities = config.relax_bodies, config.relax_links, config.relax_rows
+        # The unit's tables, how many of their first records are known, and its seed
+        self._resident = dict(zip(_TABLES, map(self._allocate, _TABLES, capacities), strict=True))
+        self._known, self._seed = dict.fromkeys(_TABLES, 0), 0
+        # The rows of the last call, if the unit has copies of them, and how many
+        self._copied = b"", 0
 
-    def can_draw_errors(self, noisy: BoolArray, seed: int) -> bool:
-        """Tell whether the unit can give the errors of `seed` to exactly the `noisy` links."""
-        return bool(self.has_seed or not noisy.any() or (noisy.all() and seed == 0))
+    def find_obstacle(self, call: CheckedCall) -> str | None:
+        """Return the key of `Device.fallbacks` if the unit cannot run `call`, and else None."""
+        if not self.has_seed and call.is_noisy and (call.seed or call.exempt.any()):
+            return "unsupported"
+        return None if count_room(self._config, call.framework) else "capacity"
 
-    def run_relax(
-        self,
-        framework: Framework,
-        coordinates: IntArray,
-        silenced: BoolArray,
-        schedule: Table,
-        noisy: BoolArray,
-        seed: int,
-        judged: int,
-        bodies: IntArray,
-    ) -> RelaxReply | None:
-        """Run all passes in one exchange. Return None if `framework` exceeds the unit."""
-        if not (room := count_room(self._config, framework)):
-            return None
-        is_noisy = bool(noisy.any())
-        exempt = ~noisy & is_noisy
-        contents = [seed, *(table.tobytes() for table in (*vars(framework).values(), exempt))]
-        if contents != self._packed[0]:
-            self._packed = contents, self._pack_tables(framework, exempt, seed)
-        tables = self._packed[1]
+    def run_calls(self, calls: Sequence[CheckedCall]) -> list[RelaxReply]:
+        """Run one or more `calls` without an obstacle, in one exchange.
+
+        Only a single call gets copies, since an overflow then costs a second exchange.
+        """
         # The random errors depend on a row's address, so a copy would get others.
-        copies = 1 if is_noisy else self._choose_copies(tables, len(schedule), room)
-        operands = coordinates, silenced, schedule, is_noisy, judged, bodies
-        if copies > 1:
-            copied = _copy_framework(framework, copies)
-            reply = self._run_passes(copied, self._pack_tables(copied), *operands)
-            if not reply.saturated.any():  # a lane does not tell which copy overflowed
-                return reply
-        return self._run_passes(framework, tables, *operands)
+        if len(calls) == 1 and not calls[0].is_noisy:
+            [call] = calls
+            if (copies := self._choose_copies(call)) > 1:
+                [reply] = self._exchange(calls, copies)
+                self._copied = call.framework.rows.tobytes(), copies
+                if not reply.saturated.any():  # a lane does not tell which copy overflowed
+                    return [reply]
+        return self._exchange(calls, 1)
 
-    def _choose_copies(self, tables: dict[Command, Words], sweeps: int, room: int) -> int:
-        """Return the number of copies of `tables` with which a call sends the fewest words."""
-        passes, size = HYPOTHESES // self._config.relax_lanes, sum(t.size for t in tables.values())
-        schedules = (
-            passes * sweeps * relax_records.count_integers(relax_records.SWEEP, self._config.link)
-        )
-        rows, held = tables[Command.WRITE_ROWS], 0
-        if (resident := self._resident.get(Command.WRITE_ROWS)) is not None:
-            held = len(resident) // len(rows) * np.array_equal(resident[: len(rows)], rows)
+    def _choose_copies(self, call: CheckedCall) -> int:
+        """Return the number of copies of the framework with which `call` sends the fewest words."""
+        framework, passes = call.framework, HYPOTHESES // self._config.relax_lanes
+        tables = zip(_TABLES, vars(framework).values(), strict=True)
+        size = sum(self._sizes[command] * len(table) for command, table in tables)
+        schedules = passes * len(call.schedule) * self._sizes[Command.RELAX]
+        rows, held = self._copied
+        held = held if held and rows == framework.rows.tobytes() else 1
+        room = count_room(self._config, framework)
         choices = [1 << n for n in range(min(room, passes).bit_length())]
         return min(choices, key=lambda copies: max(copies - held, 0) * size + schedules // copies)
 
-    def _run_passes(
-        self,
-        framework: Framework,
-        tables: dict[Command, Words],
-        coordinates: IntArray,
-        silenced: BoolArray,
-        schedule: Table,
-        noisy: bool,
-        judged: int,
-        bodies: IntArray,
-    ) -> RelaxReply:
-        """Run `framework`, which has the packed `tables`, and may consist of several copies."""
-        lanes, copies = self._config.relax_lanes, len(framework.bodies) // len(silenced)
-        firsts, slots = range(0, HYPOTHESES, lanes * copies), lanes * len(framework.bodies)
-        # The transfer may fail half-way, and the unit's tables are unknown then.
-        resident, self._resident, packets = self._resident, {}, list[_Packet]()
-        for command, records in tables.items():
-            packets += self._split(command, _drop_resident(records, resident.get(command)))
-        starts = self._pack_starts(coordinates, silenced, slots).reshape(len(firsts), slots, -1)
-        schedules = self._pack_sweeps(framework, schedule, firsts, noisy)
-        wanted = np.arange(slots).reshape(copies, -1, lanes)[:, bodies].ravel()
-        reads = self._split(
-            Command.READ_SLOTS, self._pack(Command.READ_SLOTS, len(wanted), slot=wanted)
+    def _exchange(self, calls: Sequence[CheckedCall], copies: int) -> list[RelaxReply]:
+        """Run all passes of all `calls`, each on so many `copies` of its framework."""
+        packets, self._copied = list[_Packet](), (b"", 0)
+        try:
+            for call in calls:
+                whole = call if copies == 1 else _copy_framework(call, copies)
+                packets += self._update_tables(whole)
+                packets += self._list_passes(call, whole.framework, copies)
+            [(_, integers)] = self._send([Script(packets)])
+        except BaseException:  # the transfer may have failed half-way
+            self._known = dict.fromkeys(_TABLES, 0)
+            raise
+        replies, sizes = [], tuple(self._result_sizes.values())
+        for call in calls:
+            reply = RelaxReply(
+                np.empty((len(call.bodies), COORDINATES, HYPOTHESES), np.int64),
+                np.empty((len(call.framework.links), call.judged), np.int64),
+                np.empty(HYPOTHESES, np.bool_),
+            )
+            counts = len(call.schedule), self._config.relax_lanes, copies
+            taken = packing.unpack_results(integers, sizes, counts, *vars(reply).values())
+            integers = integers[taken:]
+            replies.append(reply)
+        return replies
+
+    def _update_tables(self, call: CheckedCall) -> list[_Packet]:
+        """Return the packets that give the unit the framework and seed of `call`."""
+        bodies, links, rows = vars(call.framework).values()
+        tables = dict(zip(_TABLES, (bodies, links, rows), strict=True))
+        packed = {command: self._allocate(command, len(tables[command])) for command in _TABLES}
+        packing.pack_bodies(bodies, packed[_BODIES])
+        packing.pack_links(links, call.exempt, packed[_LINKS])
+        packing.pack_rows(links, rows, packed[_ROWS])
+        packets = []
+        for command, records in packed.items():
+            count = packing.keep_changes(records, self._resident[command], self._known[command])
+            self._known[command] = max(self._known[command], len(records))
+            if command == _LINKS:
+                # The unit keeps the seed of the link that was written last, so one link suffices.
+                if not count and call.is_noisy and call.seed != self._seed:
+                    records[0], count = self._resident[_LINKS][0], 1
+                if count:
+                    records[:count, _SEED_PLACE] |= mix_seed(call.seed) << _SEED_SHIFT
+                    self._seed = call.seed
+            packets += self._split(command, records[:count])
+        return packets
+
+    def _list_passes(self, call: CheckedCall, whole: Framework, copies: int) -> list[_Packet]:
+        """Return the packets of all passes. `whole` consists of `copies` of the framework."""
+        lanes, links, bodies = self._config.relax_lanes, len(whole.links), len(whole.bodies)
+        firsts = range(0, HYPOTHESES, lanes * copies)
+        starts = self._allocate(Command.WRITE_SLOTS, len(firsts), bodies * lanes)
+        packing.pack_starts(call.coordinates, call.silenced, lanes, copies, _join_passes(starts))
+        schedules = self._allocate(Command.RELAX, len(firsts), len(call.schedule))
+        packing.pack_sweeps(
+            call.schedule, links, bodies, call.is_noisy, lanes * copies, _join_passes(schedules)
         )
-        size = max(CYCLES_PER_COMMAND // estimate_cycles(framework, lanes), 1)
-        losses = len(framework.links) * lanes * self._result_sizes[Command.READ_LOSSES]
+        wanted = self._allocate(Command.READ_SLOTS, copies * len(call.bodies) * lanes)
+        wanted[:, 0] = np.arange(bodies * lanes).reshape(copies, -1, lanes)[:, call.bodies].ravel()
+        reads, packets = self._split(Command.READ_SLOTS, wanted), []
+        size = max(CYCLES_PER_COMMAND // estimate_cycles(whole, lanes), 1)
+        losses = links * lanes * self._result_sizes[Command.READ_LOSSES]
         for first, start, sweeps in zip(firsts, starts, schedules, strict=True):
             packets += self._split(Command.WRITE_SLOTS, start)
-            if first < judged:  # the losses are read before the last sweep moves anything
+            if first < call.judged:  # the losses are read before the last sweep moves anything
                 packets += self._split(Command.RELAX, sweeps[:-1], size)
                 packets.append((Command.READ_LOSSES, sweeps[-1:], losses))
                 sweeps = sweeps[-1:]
             packets += self._split(Command.RELAX, sweeps, size) + reads
-        results = self._exchange(packets)
-        self._resident = tables
+        return packets
 
-        def join_passes(numbers: IntArray, count: int) -> IntArray:
-            """Turn rows by pass, copy, body or link, and lane into (count, fields, hypotheses)."""
-            fields = numbers.shape[1]
-            passes = numbers.reshape(-1, count, lanes, fields)
-            return passes.transpose(1, 3, 0, 2).reshape(count, fields, len(passes) * lanes)
-
-        masks = np.bitwise_or.reduce(results[Command.RELAX].reshape(len(firsts), -1), axis=1)
-        links = len(framework.links) // copies
-        return RelaxReply(
-            coordinates=join_passes(results[Command.READ_SLOTS], len(bodies)),
-            losses=join_passes(results[Command.READ_LOSSES], links)[:, 0, :judged],
-            saturated=(masks.repeat(copies)[:, None] >> np.arange(lanes) & 1 != 0).ravel(),
-        )
-
-    def _pack_tables(
-        self, framework: Framework, exempt: BoolArray | bool = False, seed: int = 0
-    ) -> dict[Command, Words]:
-        bodies, links, rows = framework.bodies, framework.links, framework.rows
-        measured = rows["range"]
-        if links["planar"].any():
-            x, y, z = rows["normal"].T & 0xFF
-            measured = np.where(
-                links["planar"].repeat(links["rows"]), x | y << 8 | z << 16, measured
-            )
-        a, b = rows["a"], rows["b"]
-        fields: list[dict[str, npt.ArrayLike]] = [
-            {"body": np.arange(len(bodies))},
-            {
-                "link": np.arange(len(links)),
-                "last_row": links["rows"] - 1,
-                "exempt": exempt,
-                "mixed_seed": mix_seed(seed),
-            },
-            {
-                "row": np.arange(len(rows)),
-                "a": a[:, :2],
-                "b": b[:, :2],
-                "rise": b[:, 2] - a[:, 2],
-                "measured": measured,
-            },
-        ]
-        return {
-            command: self._pack(command, len(table), **_list_columns(table) | more)
-            for command, table, more in zip(_TABLES, (bodies, links, rows), fields, strict=True)
-        }
-
-    def _pack_starts(self, coordinates: IntArray, silenced: BoolArray, slots: int) -> Words:
-        """Pack the records of WRITE_SLOTS for all passes, each of which has so many `slots`."""
-        shape = len(silenced), -1, HYPOTHESES // self._config.relax_lanes, self._config.relax_lanes
-        poses = coordinates.reshape(shape).transpose(1, 2, 0, 3).reshape(COORDINATES, -1)
-        return self._pack(
-            Command.WRITE_SLOTS,
-            silenced.size,
-            slot=np.tile(np.arange(slots), silenced.size // slots),
-            place=poses[:HEADING].T,
-            heading=poses[HEADING],
-            bias=poses[BIAS],
-            silenced=silenced.reshape(shape).transpose(1, 2, 0, 3).ravel(),
-        )
-
-    def _pack_sweeps(
-        self, framework: Framework, schedule: Table, firsts: range, noisy: bool
-    ) -> Words:
-        """Pack the sweeps (passes, sweeps, integers) of the passes that start at `firsts`."""
-        sweeps = np.tile(schedule.view(np.int32), len(firsts)).view(schedule.dtype)
-        records = self._pack(
-            Command.RELAX,
-            len(sweeps),
-            **_list_columns(sweeps),
-            hypothesis=np.repeat(firsts, len(schedule)),
-            noisy=noisy,
-            last_link=len(framework.links) - 1,
-            last_body=len(framework.bodies) - 1,
-            minus_damping=-np.maximum(sweeps["damping"], -2047),
-            minus_flattening=-np.maximum(sweeps["flattening"], -2047),
-        )
-        return records.reshape(len(firsts), len(schedule), -1)
-
-    def _pack(self, command: Command, count: int, **fields: npt.ArrayLike) -> Words:
-        return pack(command.spec.packed_record, fields, count, self._config.link)
+    def _allocate(self, command: Command, *shape: int) -> Words:
+        return np.zeros((*shape, self._sizes[command]), np.uint32)
 
     def _split(
         self, command: Command, records: Words, size: int = RECORDS_PER_COMMAND
     ) -> list[_Packet]:
         """Return packets of `size` records. Each record has a result if its command has any."""
-        parts = [records[start : start + size] for start in range(0, len(records), size)]
-        return [(command, part, len(part) * self._result_sizes.get(command, 0)) for part in parts]
-
-    def _exchange(self, packets: list[_Packet]) -> dict[Command, IntArray]:
-        """Send all `packets` at once. Return each command's results, a row for each record."""
-        [(_, integers)] = self._send([Script(packets)])
-        commands, _, counts = zip(*packets, strict=True)
-        owners = np.array(commands, np.uint8).repeat(counts)
-        return {
-            command: unpack(
-                command.spec.packed_result, integers[owners == command.value].reshape(-1, size)
-            )
-            for command, size in self._result_sizes.items()
-        }
+        count, results = len(records), self._result_sizes.get(command, 0)
+        if count <= size:
+            return [(command, records, count * results)] if count else []
+        cuts = itertools.pairwise([*range(0, count, size), count])
+        return [(command, records[start:end], (end - start) * results) for start, end in cuts]
 
 
 def count_room(config: CoreConfig, framework: Framework) -> int:
@@ -258,26 +201,17 @@ def estimate_cycles(framework: Framework, lanes: int) -> int:
     return int(links.sum()) + len(framework.bodies) * max(lanes, 2 * COORDINATES) + DRAIN_CYCLES
 
 
-def _list_columns(table: Table) -> dict[str, npt.ArrayLike]:
-    return {name: table[name] for name in table.dtype.names or ()}
+def _join_passes(records: Words) -> Words:
+    return records.reshape(-1, records.shape[-1])
 
 
-def _copy_framework(framework: Framework, copies: int) -> Framework:
-    """Return a framework that consists of unconnected `copies` of the given one."""
+def _copy_framework(call: CheckedCall, copies: int) -> CheckedCall:
+    """Return `call` with a framework that consists of unconnected `copies` of its own."""
+    framework = call.framework
     bodies, links, rows = (np.tile(table, copies) for table in vars(framework).values())
     for name in ("ends", "radios"):
         links[name] += (
             len(framework.bodies) * np.arange(copies).repeat(len(framework.links))[:, None]
         )
-    return Framework(bodies, links, rows)
-
-
-def _drop_resident(records: Words, resident: Words | None) -> Words:
-    """Return those `records` that differ from the `resident` one at the same address."""
-    if resident is None:
-        return records
-    if resident is records:
-        return records[:0]
-    count, is_new = min(len(records), len(resident)), np.ones(len(records), np.bool_)
-    is_new[:count] = functools.reduce(np.logical_or, (records[:count] != resident[:count]).T)
-    return records.compress(is_new, axis=0)
+    exempt = np.tile(call.exempt, copies)
+    return call._replace(framework=Framework(bodies, links, rows), exempt=exempt)

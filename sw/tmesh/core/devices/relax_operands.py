@@ -2,12 +2,21 @@
 
 import functools
 import math
+from typing import Any, NamedTuple
 
 import numpy as np
 import numpy.typing as npt
 
 from tmesh.core.isa import relax
-from tmesh.core.isa.relax import COORDINATES, HEADING, HYPOTHESES, Field, Framework, Table
+from tmesh.core.isa.relax import (
+    COORDINATES,
+    HEADING,
+    HYPOTHESES,
+    Field,
+    Framework,
+    RelaxCall,
+    Table,
+)
 from tmesh.core.numeric import BoolArray, IntArray, Q
 from tmesh.core.tuned.helpers import to_plain
 from tmesh.support import checks
@@ -25,35 +34,76 @@ _FIELDS = {
 }
 
 
-def check_operands(
-    framework: Framework, coordinates: IntArray, silenced: BoolArray, schedule: Table
-) -> tuple[Framework, IntArray, BoolArray, Table]:
-    """Return the arguments of `tmesh.Device.run_relax` as contiguous arrays, if they are valid."""
+class CheckedCall(NamedTuple):
+    """A valid `RelaxCall`, whose arrays are contiguous and explicit."""
+
+    framework: Framework
+    coordinates: IntArray
+    silenced: BoolArray
+    schedule: Table
+    is_noisy: bool  #: whether any link gets random errors
+    seed: int
+    exempt: BoolArray
+    judged: int
+    bodies: IntArray
+
+    @property
+    def operands(self) -> Operands:
+        """The arguments of the models of RELAX."""
+        noisy = ~self.exempt if self.is_noisy else np.zeros(len(self.exempt), np.bool_)
+        return self.framework, self.coordinates, self.silenced, self.schedule, noisy, self.seed
+
+
+def check_call(call: RelaxCall) -> CheckedCall:
+    """Return `call` as the kernels need it, or raise `InvalidInput`."""
+    framework = _check_framework(call.framework)
+    schedule = _check_table("schedule", call.schedule, relax.SWEEP)
+    coordinates = _check_coordinates(call.coordinates, len(framework.bodies))
+    silenced = _check_flags("silenced", call.silenced, (len(framework.bodies), HYPOTHESES))
+    judged = checks.integer("judged", call.judged, 0, HYPOTHESES)
+    bodies = _check_bodies(call.bodies, len(framework.bodies))
+    seed = checks.integer("seed", call.seed, 0, (1 << relax.SEED_BITS) - 1)
+    exempt = np.zeros(len(framework.links), np.bool_) if call.exempt is None else call.exempt
+    exempt = _check_flags("exempt", exempt, (len(framework.links),))
+    is_noisy = bool(call.noisy and np.count_nonzero(exempt) < len(exempt))
+    return CheckedCall(
+        framework, coordinates, silenced, schedule, is_noisy, seed, exempt, judged, bodies
+    )
+
+
+def _check_framework(framework: Framework) -> Framework:
     if not isinstance(framework, Framework):
         raise InvalidInput(f"framework must be a Framework, not {type(framework).__name__}")
     bodies = _check_table("bodies", framework.bodies, relax.BODY)
     links = _check_table("links", framework.links, relax.LINK)
     rows = _check_table("rows", framework.rows, relax.ROW)
-    schedule = _check_table("schedule", schedule, relax.SWEEP)
-    for name in ("ends", "radios"):
-        if links[name].max() >= len(bodies) or (links[name][:, 0] == links[name][:, 1]).any():
-            raise InvalidInput(f"links: {name} must be two different ones of {len(bodies)} bodies")
-    if links["rows"].sum() != len(rows):
-        raise InvalidInput(f"links must have {len(rows)} rows in all, not {links['rows'].sum()}")
+    bad_ends, bad_radios, count = _survey_links(links, len(bodies))
+    if bad_ends or bad_radios:
+        name = "ends" if bad_ends else "radios"
+        raise InvalidInput(f"links: {name} must be two different ones of {len(bodies)} bodies")
+    if count != len(rows):
+        raise InvalidInput(f"links must have {len(rows)} rows in all, not {count}")
+    return Framework(bodies, links, rows)
 
-    coordinates = Q(relax.PLACE_BITS, 0).fitting("coordinates", coordinates)
-    shape = (len(bodies), COORDINATES, HYPOTHESES)
-    if coordinates.shape != shape:
+
+def _check_coordinates(coordinates: IntArray, bodies: int) -> IntArray:
+    coordinates = to_plain(checks.integers("coordinates", coordinates))
+    if coordinates.shape != (shape := (bodies, COORDINATES, HYPOTHESES)):
         raise InvalidInput(f"coordinates must have shape {shape}, not {coordinates.shape}")
-    if (coordinates[:, HEADING] >> relax.HEADING_BITS).any():
+    if not _fit_formats(coordinates):
+        Q(relax.PLACE_BITS, 0).fitting("coordinates", coordinates)
         raise InvalidInput(f"coordinates: a heading must be from 0 to below 2^{relax.HEADING_BITS}")
-    silenced = np.asarray(silenced)
-    if silenced.dtype != np.bool_ or silenced.shape != shape[::2]:
-        raise InvalidInput(f"silenced must be booleans of shape {shape[::2]}")
-    return Framework(bodies, links, rows), to_plain(coordinates), to_plain(silenced), schedule
+    return coordinates
 
 
-def check_bodies(bodies: IntArray | None, count: int) -> IntArray:
+def _check_flags(name: str, flags: BoolArray, shape: tuple[int, ...]) -> BoolArray:
+    flags = np.asarray(flags)
+    if flags.dtype != np.bool_ or flags.shape != shape:
+        raise InvalidInput(f"{name} must be booleans of shape {shape}")
+    return to_plain(flags)
+
+
+def _check_bodies(bodies: IntArray | None, count: int) -> IntArray:
     """Return the numbers of the `bodies` to read, among `count`. None stands for all."""
     if bodies is None:
         return np.arange(count)
@@ -63,14 +113,6 @@ def check_bodies(bodies: IntArray | None, count: int) -> IntArray:
     return bodies
 
 
-def check_exempt(exempt: BoolArray | None, count: int) -> BoolArray:
-    """Return which of `count` links get no random errors. None exempts no link."""
-    exempt = np.zeros(count, np.bool_) if exempt is None else np.asarray(exempt)
-    if exempt.dtype != np.bool_ or exempt.shape != (count,):
-        raise InvalidInput(f"exempt must be booleans of shape {(count,)}")
-    return exempt
-
-
 def _check_table(name: str, table: Table, dtype: np.dtype[np.void]) -> Table:
     if not (isinstance(table, np.ndarray) and table.dtype == dtype and table.ndim == 1):
         raise InvalidInput(f"{name} must be a table with the columns {', '.join(_FIELDS[dtype])}")
@@ -78,8 +120,8 @@ def _check_table(name: str, table: Table, dtype: np.dtype[np.void]) -> Table:
         raise InvalidInput(f"{name} must not be empty")
     table = to_plain(table)
     columns, bounds = _list_bounds(dtype)
-    numbers = table.view(np.int32)
-    if (place := _find_outlier(numbers.reshape(len(table), -1), bounds)) >= 0:
+    numbers = np.frombuffer(table, np.int32)
+    if (place := _find_outlier(numbers, bounds)) >= 0:
         column, field = columns[place % len(columns)]
         raise InvalidInput(
             f"{name}: {column} must be from {field.least} to {field.most}, not {numbers[place]}"
@@ -89,17 +131,50 @@ def _check_table(name: str, table: Table, dtype: np.dtype[np.void]) -> Table:
 
 @functools.cache
 def _list_bounds(dtype: np.dtype[np.void]) -> tuple[list[tuple[str, Field]], npt.NDArray[np.int32]]:
-    """Return the named field of each integer of a table's entry, and its least and most."""
+    """Return the named field of each integer of a table's entry, and the bounds of some entries.
+
+    The bounds (2, n) are the least and the most. They repeat, so that their loop fills vectors.
+    """
     fields = _FIELDS[dtype].items()
     columns = [(name, field) for name, field in fields for _ in range(math.prod(field.shape))]
-    return columns, np.array([(field.least, field.most) for _, field in columns], np.int32)
+    bounds = [(field.least, field.most) for _, field in 32 * columns]
+    return columns, np.array(bounds, np.int32).T.copy()
 
 
 @compiled
 def _find_outlier(numbers: npt.NDArray[np.int32], bounds: npt.NDArray[np.int32]) -> int:
-    """Return the flat index of the first of `numbers` beyond its column's `bounds`, or −1."""
-    for row in range(len(numbers)):
-        for column in range(len(bounds)):
-            if not bounds[column, 0] <= numbers[row, column] <= bounds[column, 1]:
-                return row * len(bounds) + column
+    """Return the index of the first of `numbers` beyond its column's `bounds`, or −1."""
+    for first in range(0, len(numbers), bounds.shape[1]):
+        part = numbers[first:]
+        outlier = count = np.int32(min(len(part), bounds.shape[1]))
+        for k in range(count):
+            is_inside = (bounds[0, k] <= part[k]) & (part[k] <= bounds[1, k])
+            outlier = min(outlier, count if is_inside else np.int32(k))
+        if outlier < count:
+            return first + int(outlier)
     return -1
+
+
+@compiled
+def _survey_links(links: Any, bodies: int) -> tuple[bool, bool, int]:
+    """Tell whether any link has bad ends, and any bad radios, and count the rows."""
+    bad_ends, bad_radios, rows = False, False, 0
+    for link in links:
+        bad_ends |= link.ends[0] == link.ends[1] or max(link.ends[0], link.ends[1]) >= bodies
+        own, other = link.radios[0], link.radios[1]
+        bad_radios |= own == other or max(own, other) >= bodies
+        rows += link.rows
+    return bad_ends, bad_radios, rows
+
+
+@compiled
+def _fit_formats(coordinates: IntArray) -> bool:
+    """Tell whether all places, headings and biases fit their bits."""
+    excess = 0
+    for body in range(len(coordinates)):
+        for axis in range(COORDINATES):
+            bits = relax.HEADING_BITS if axis == HEADING else relax.PLACE_BITS
+            least, beyond = 0 if axis == HEADING else -1 << bits - 1, -1 << bits
+            for hypothesis in range(HYPOTHESES):
+                excess |= coordinates[body, axis, hypothesis] - least & beyond
+    return excess == 0

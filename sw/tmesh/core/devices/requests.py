@@ -1,6 +1,7 @@
 """Requests to the engine: encoding batches of packets of one command, and decoding the replies."""
 
 import itertools
+import operator
 import struct
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
@@ -145,28 +146,32 @@ class Script(NamedTuple):
 
     def encode_packets(self, parts: int) -> tuple[Words, BoolArray]:
         """Encode the packets as words, and mark the words that end one."""
-        padding, pieces, sizes = bytes(4 * max(parts - _HEADER, 0)), list[Any](), []
+        start, pieces, ends, integers = max(_HEADER, parts), list[Any](), [], 0
+        pack, padding = _PACKER.pack, bytes(4 * (start - _HEADER))
         for tag, (command, records, _) in enumerate(self.packets):
-            header = _PACKER.pack(command, packets.VERSION, tag % (1 << 16), len(records) - 1)
+            header = pack(command, packets.VERSION, tag & 0xFFFF, len(records) - 1)
             pieces += header + padding, records
-            sizes.append((max(_HEADER, parts) + records.size) // parts)
-        last = np.zeros(sum(sizes), dtype=np.bool_)
-        last[np.cumsum(sizes) - 1] = True
+            integers += start + records.size
+            ends.append(integers // parts - 1)
+        last = np.zeros(integers // parts, dtype=np.bool_)
+        last[ends] = True
         return np.frombuffer(bytearray().join(pieces), np.uint32).reshape(-1, parts), last
 
     def count_answers(self, parts: int) -> int:
         """Count the words with which the engine will reply."""
-        return sum(-(-_REPLY // parts) + results // parts for *_, results in self.packets)
+        results = sum(map(operator.itemgetter(2), self.packets))
+        return len(self.packets) * -(-_REPLY // parts) + results // parts
 
     def decode_replies(self, words: Words) -> tuple[Replies, Words]:
         """Return the replies, and all integers that follow them."""
         integers, size = words.ravel(), -(-_REPLY // words.shape[1]) * words.shape[1]
-        heads, results, place = [], [], 0
-        for *_, count in self.packets:
-            heads.append(integers[place : place + _REPLY])
-            results.append(integers[place + size : place + size + count])
+        starts, results, place = [], [integers[:0]], 0
+        for _, _, count in self.packets:
+            starts.append(place)
             place += size + count
-        replies = np.concatenate(heads).view(packets.REPLY)
+            if count:
+                results.append(integers[place - count : place])
+        replies = integers[np.add.outer(starts, np.arange(_REPLY))].ravel().view(packets.REPLY)
         if (replies["tag"] != np.arange(len(replies)).astype(np.uint16)).any():
             raise EngineError("the replies are not those of the packets")
         _check_statuses(replies, lambda n: self.packets[n][0].name)

@@ -1,6 +1,7 @@
 """`TensorCore`, the part of a device that fusion needs: the core's commands on raw integers."""
 
 from collections import Counter
+from collections.abc import Sequence
 
 import numpy as np
 
@@ -10,7 +11,7 @@ from tmesh.core.golden import fixed
 from tmesh.core.golden.align import AlignReply
 from tmesh.core.golden.sweeps import ColouredLinks, build_exchanges, build_operators
 from tmesh.core.isa.opcodes import Opcode
-from tmesh.core.isa.relax import HYPOTHESES, Framework, RelaxReply, Table
+from tmesh.core.isa.relax import HYPOTHESES, Framework, RelaxCall, RelaxReply, Table
 from tmesh.core.numeric import BoolArray, IntArray
 from tmesh.support.errors import InvalidInput, NotSupported
 
@@ -159,3 +160,18 @@ class TensorCore:
         Raises `InvalidInput` for other operands. The float64 device raises `NotSupported`.
         """
         raise NotSupported(f"the {self.name} device has no integer commands")
+
+    def run_relax_batch(self, calls: Sequence[RelaxCall]) -> list[RelaxReply]:
+        """Return the reply of `run_relax` for each of several independent `calls`.
+
+        An engine gets two or more calls in one exchange, and not through `run_relax`. Each sends
+        only the bodies, links and rows that differ from those at the same index in the call before.
+        """
+        return [
+            self.run_relax(*call[:4], **dict(zip(call._fields[4:], call[4:], strict=True)))
+            for call in calls
+        ]
+
+    def find_relax_fallback(self, call: RelaxCall) -> str | None:
+        """Return the key of `fallbacks` if the host computes `call` in the device's place."""
+        return None

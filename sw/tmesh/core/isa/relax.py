@@ -8,7 +8,7 @@ the factor 1, and −32 for a half. `tmesh.core.golden.relax` defines the bits o
 """
 
 import dataclasses
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 import numpy.typing as npt
@@ -103,6 +103,20 @@ class Framework:
     bodies: Table  #: of `BODY`
     links: Table  #: of `LINK`; at least one
     rows: Table  #: of `ROW`, link after link
+
+
+class RelaxCall(NamedTuple):
+    """The arguments of `tmesh.Device.run_relax`, as an entry of a batch."""
+
+    framework: Framework
+    coordinates: IntArray
+    silenced: BoolArray
+    schedule: Table
+    noisy: bool = False
+    seed: int = 0
+    exempt: BoolArray | None = None
+    judged: int = HYPOTHESES
+    bodies: IntArray | None = None
 
 
 @dataclasses.dataclass(frozen=True, eq=False)

@@ -1,6 +1,7 @@
 """The host's client of RELAX sends few words, and gets the golden bits."""
 
 import dataclasses
+from unittest import mock
 
 import numpy as np
 import pytest
@@ -9,15 +10,15 @@ import tmesh
 from tests.sw.core.devices.test_relax_unit import ModelledEngine
 from tmesh.core.config import CONFIGS
 from tmesh.core.golden import relax as golden
-from tmesh.core.isa import relax_records
 from tmesh.core.isa.commands import RELAXATION, Command
-from tmesh.core.tuned import relax_records as tuned
+from tmesh.core.isa.relax import OFF, Framework, RelaxCall
+from tmesh.core.isa.spectra import BATCH
+from tmesh.fusion.core import CountingCore
 from tmesh.support.errors import EngineError, InvalidInput
+from tmesh_sim.engine_cycles import CountingDevice
 from tmesh_sim.relax_operands import draw_operands
 
 BOARD = dataclasses.replace(CONFIGS["ecpix5-trail"], relax_lanes=8)
-
-RECORDS = {command.name: command.spec.packed_record for command in RELAXATION}
 
 
 def draw(seed=0, *, extreme=False, **sizes):
@@ -25,17 +26,26 @@ def draw(seed=0, *, extreme=False, **sizes):
 
 
 @pytest.mark.parametrize("link", [32, 64, 128])
-@pytest.mark.parametrize("name", RECORDS)
-def test_compiled_packing_has_the_bits_of_the_plain_one(name, link):
-    rng, record = np.random.default_rng(link), RECORDS[name]
-    values = {
-        name: (rng.integers(1 << bits.width, size=(50, bits.count)).squeeze())
-        - (bits.signed << bits.width - 1)
-        for name, bits in record.items()
+def test_the_unit_holds_every_bit_of_extreme_tables_and_poses(link):
+    device = ModelledEngine(dataclasses.replace(BOARD, relax_lanes=32, relax_movers=1, link=link))
+    framework, coordinates, silenced, schedule = draw(link, extreme=True, bodies=9, links=20)
+    framework.bodies["mobility"][::2], schedule["step"], schedule["flattening"] = OFF, 0, OFF
+    reply = device.run_relax(framework, coordinates, silenced, schedule)
+    assert np.array_equal(reply.coordinates[::2], coordinates[::2])
+
+    bodies, links, rows = vars(framework).values()
+    is_planar = links["planar"].repeat(links["rows"]) == 1
+    derived = {
+        "last_row": links["rows"] - 1,
+        "a": rows["a"][:, :2],
+        "b": rows["b"][:, :2],
+        "rise": rows["b"][:, 2] - rows["a"][:, 2],
+        "measured": np.where(is_planar, rows["normal"] % 256 @ [1, 256, 65536], rows["range"]),
     }
-    packed = tuned.pack(record, values, 50, link)
-    assert np.array_equal(packed, relax_records.pack(record, values, link))
-    assert np.array_equal(tuned.unpack(record, packed), np.column_stack([*values.values()]))
+    for table, held in zip((bodies, links, rows), device.engine.relax.tables.values(), strict=True):
+        for name in held.keys() & {*derived, *table.dtype.names}:
+            expected = derived[name] if name in derived else table[name]
+            assert np.array_equal(held[name][: len(table)], expected), name
 
 
 @pytest.mark.parametrize(("judged", "passes"), [(0, 0), (1, 1), (9, 2), (32, 4)])
@@ -113,3 +123,96 @@ def test_a_reply_with_a_wrong_tag_or_an_error_is_refused(bit, message):
     device._client._exchange = exchange
     with pytest.raises(EngineError, match=message):
         device.run_relax(*draw())
+
+
+def draw_tick():
+    """Draw three calls that differ in two bodies, one link, its rows, and their options."""
+    first, *hypotheses = draw(5, bodies=5)
+    second = Framework(*map(np.copy, vars(first).values()))
+    second.bodies["spring"][:2] += 1
+    second.links["gain"][-1] += 1
+    second.rows["deviation"][-second.links["rows"][-1] :] += 1
+    exempt, bodies = np.arange(6) == 5, np.array([4, 0])
+    return [
+        RelaxCall(first, *hypotheses, True, 7, exempt, 1, bodies),
+        RelaxCall(second, *draw(6, bodies=5, sweeps=3)[1:], False, 7, exempt),
+        RelaxCall(second, *draw(7, bodies=5, extreme=True)[1:], True, 8, exempt, 0),
+    ]
+
+
+def compare_batch(device, calls):
+    """Check a batch against the golden model, and return the core that has counted it."""
+    core, saturations = CountingCore(device), device.saturations
+    for call, reply in zip(calls, core.relax_batch(calls), strict=True):
+        is_exempt = False if call.exempt is None else call.exempt
+        whole = golden.relax(*call[:4], np.logical_not(is_exempt) & call.noisy, call.seed)
+        wanted = whole.coordinates[slice(None) if call.bodies is None else call.bodies]
+        expected = wanted, whole.losses[:, : call.judged], whole.saturated
+        np.testing.assert_equal(tuple(vars(reply).values()), expected)
+        saturations += whole.saturated.sum()
+    assert device.saturations == saturations
+    return core
+
+
+def test_a_batch_takes_one_exchange_in_which_only_differences_travel():
+    device, calls = ModelledEngine(BOARD), draw_tick()
+    counting, before, framework = CountingDevice(BOARD), device.exchanges, calls[0].framework
+    for each in (device, counting):
+        assert not any(compare_batch(each, calls).host_operations.values())
+    assert (device.exchanges - before, counting.exchanges) == (1, 1)
+    assert device.saturations > 0
+    rows = [len(framework.rows), framework.links["rows"][-1]]
+    # The last call sends one link, for its seed.
+    assert [device.count_records(command) for command in RELAXATION[:3]] == [
+        [5, 2],
+        [6, 1, 1],
+        rows,
+    ]
+    # The words of a body, link, row, start, sweep and slot to read, and of each packet's header
+    records = [7, 8, sum(rows), 3 * 5 * 32, 7 * 4 + 5, (2 + 5 + 5) * 32]
+    assert counting.sent // 8 == np.dot([2, 2, 3, 2, 2, 1], records) + len(device.sent)
+
+
+def test_a_smaller_framework_leaves_the_end_of_a_larger_one_in_the_unit():
+    device, large = ModelledEngine(BOARD), RelaxCall(*draw())
+    bodies, links, rows = vars(large.framework).values()
+    small = large._replace(framework=Framework(bodies, links[:2], rows[: links["rows"][:2].sum()]))
+    compare_batch(device, [large, small, large])
+    assert [len(device.count_records(command)) for command in RELAXATION[:3]] == [1, 1, 1]
+
+
+@pytest.mark.parametrize("count", [0, 1, 3])
+@pytest.mark.parametrize("is_engine", [False, True])
+def test_a_wrapper_of_run_relax_sees_all_calls_but_an_engines_longer_batches(is_engine, count):
+    device = ModelledEngine(BOARD) if is_engine else tmesh.open_device("model", BOARD)
+    with mock.patch.object(device, "run_relax", wraps=device.run_relax) as wrapper:
+        compare_batch(device, draw_tick()[:count])
+    assert wrapper.call_count == (0 if is_engine and count > 1 else count)
+
+
+@pytest.mark.parametrize("cause", ["capacity", "unsupported"])
+def test_the_host_computes_and_counts_only_those_calls_of_a_batch_that_it_must(cause, monkeypatch):
+    if cause == "unsupported":
+        monkeypatch.setattr("tmesh.core.isa.identity.RELAX_HAS_SEED", 0)
+    device = ModelledEngine(dataclasses.replace(BOARD, relax_links=6))
+    other = RelaxCall(*draw(1, links=7 if cause == "capacity" else 6), noisy=True, seed=3)
+    before = device.exchanges
+    core = compare_batch(device, [RelaxCall(*draw(0)), other, RelaxCall(*draw(2), noisy=True)])
+    assert (device.exchanges - before, device.fallbacks) == (1, {cause: 1})
+    assert core.host_operations["mac"] == 2 * 32 * len(other.framework.rows)
+    assert core.operations["partial_trace"] == 2 * 32 * (12 + len(other.framework.links))
+
+
+def test_a_batch_with_a_bad_call_sends_nothing():
+    device, calls = ModelledEngine(BOARD), draw_tick()
+    before = device.exchanges
+    with pytest.raises(InvalidInput, match=r"^seed must be"):
+        device.run_relax_batch([*calls, calls[0]._replace(seed=-1)])
+    assert device.exchanges == before
+    compare_batch(device, calls)
+
+
+def test_the_eigenvalues_of_more_than_a_packet_of_matrices_take_one_exchange():
+    mixtures = np.zeros((BATCH + 1, 4, 4, 2), np.int64)
+    CountingCore(device := CountingDevice(BOARD)).measure_entropies(mixtures)
+    assert (device.exchanges, device.fallbacks) == (1, {})

@@ -33,7 +33,7 @@ class ModelledEngine(EngineDevice):
     def __init__(self, config: CoreConfig) -> None:
         super().__init__(config)
         self.engine, self._client = EngineModel(config), EngineClient(config, 1, self._exchange)
-        self.sent, self.is_cut = [], False
+        self.sent, self.exchanges, self.is_cut = [], 0, False
         self._client.identify()
 
     def count_records(self, command: Command) -> list[int]:
@@ -42,6 +42,7 @@ class ModelledEngine(EngineDevice):
     def _exchange(self, words, last, answers):
         packets = np.split(words, np.flatnonzero(last) + 1)[:-1]
         self.sent = [(sent.flat[0] & 0xFF, sent.flat[1]) for sent in packets]
+        self.exchanges += 1
         replies = np.concatenate(list(map(self.engine.execute, packets)))
         if self.is_cut:
             raise LinkError("the replies were lost")
