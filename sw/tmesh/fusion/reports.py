@@ -55,8 +55,10 @@ def round_evidence(evidence: Sequence[Evidence | None]) -> Decoded:
     Raises `InvalidInput` for bad evidence, and names the agent.
     """
     rounded: Decoded = {}
+    examples = {type(entry): entry for entry in evidence}  # a kind accepts whole types
     for kind in KINDS.values():
-        batch = {i: entry for i, entry in enumerate(evidence) if kind.accepts(entry)}
+        types = {own for own, entry in examples.items() if kind.accepts(entry)}
+        batch = types and {i: entry for i, entry in enumerate(evidence) if type(entry) in types}
         if batch and (reports := kind.round_batch([*batch.values()])):
             rounded |= {agent: (kind, report) for agent, report in zip(batch, reports, strict=True)}
     for agent, entry in enumerate(evidence):

@@ -32,12 +32,16 @@ class SampleSwarm(NamedTuple):
     state_evidence: Callable[[], Sequence[Evidence]]
     #: The first bytes of the value's digest with 16 fraction bits, in arithmetic 1, 2 and 3.
     digests: tuple[str, ...]
+    state_later: Callable[[], Sequence[Evidence]] | None = None  #: for a tick that tracks from it
 
     def compute_digest(self, device: "TensorCore") -> str:
         """Fuse the evidence on `device`, and return the result in the form of `digests`."""
-        evidence = self.state_evidence()
-        reports = {author: encode_evidence(entry, author) for author, entry in enumerate(evidence)}
-        return collapse(reports, len(reports), 1, device).verdict.digest[:8].hex()
+        checkpoint = None
+        for state in filter(None, (self.state_evidence, self.state_later)):
+            reports = {agent: encode_evidence(own, agent) for agent, own in enumerate(state())}
+            fused = collapse(reports, len(reports), 1, device, checkpoint=checkpoint)
+            checkpoint = fused.checkpoint
+        return fused.verdict.digest[:8].hex()
 
 
 def _state_directions() -> list[Direction]:
@@ -94,5 +98,5 @@ SAMPLES = {
     "anchored map": SampleSwarm(
         partial(_state_sightings, anchored=True), 3 * ("4eed4bf42c98a495",)
     ),
-    "trail": SampleSwarm(record_sample, 3 * ("a5b038fd94da273e",)),
+    "trail": SampleSwarm(record_sample, 3 * ("f24b587e5c802d53",), partial(record_sample, 18)),
 }

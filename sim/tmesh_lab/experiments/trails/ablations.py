@@ -13,6 +13,7 @@ from tmesh.fusion.kind import Testimony
 from tmesh.fusion.trails import pipeline
 from tmesh.fusion.trails.acquisition.starts import _lay_out
 from tmesh.fusion.trails.graph.window import _read_noise
+from tmesh.fusion.trails.integrity.alignment import _weigh_members
 from tmesh.fusion.trails.integrity.one_sided import plan_silence
 from tmesh.fusion.trails.integrity.rivals import find_doubted
 from tmesh.fusion.trails.kind import TrailKind
@@ -67,7 +68,7 @@ ABLATIONS: dict[str, tuple[dict[str, Any], str]] = {
     "both ends agree on a range": ({"max_disagreement": _NEVER}, "5 of 16 one-sided"),
     "a bound on an edge's length": ({"max_reach": 300}, "2 of 7 distant"),
     "a floor under the stated noise": (
-        {"graph.window._read_noise": lambda reports, _: _read_noise(reports, 0)},
+        {"graph.window._read_noise": lambda stated, _: _read_noise(stated, 0)},
         "2 of 7 boasting",
     ),
     "ignoring the sightings of f robots": (
@@ -102,7 +103,11 @@ ABLATIONS: dict[str, tuple[dict[str, Any], str]] = {
     "the test of the newest measurements": ({"newest_keyframes": 0}, "7, one slips"),
     WIDENING: ({"widening": 1 / _NEVER}, "7, 50 m apart"),
     "a robust alignment": (
-        {"integrity.spread._measure_strains": lambda points: 0 * points[0]},
+        {
+            "integrity.alignment._weigh_members": lambda poses, members, *_: _weigh_members(
+                poses, members, _NEVER, 1
+            )
+        },
         "16, four neighbours",
     ),
     "the test of the spread": (

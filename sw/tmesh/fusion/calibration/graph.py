@@ -17,12 +17,8 @@ from scipy import sparse
 from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.fusion.calibration.windows import TrackedWindow
 from tmesh.fusion.maps.sightings import Sensor
-from tmesh.fusion.trails.graph.measurements import (
-    list_ranges,
-    merge_ranges,
-    read_fixes,
-    read_sightings,
-)
+from tmesh.fusion.trails.graph.measurements import read_fixes, read_sightings
+from tmesh.fusion.trails.graph.ranges import list_ranges, merge_ranges
 from tmesh.fusion.trails.graph.residuals import Residuals
 from tmesh.fusion.trails.graph.window import Window
 from tmesh.fusion.trails.messages.encoded_map import TrailMap
@@ -205,7 +201,7 @@ class WindowGraph:
                 # A receiver errs alike throughout a window, by as much as its stated σ.
                 part["gains"] = 1, 0, 0
                 for terms, robot in zip(part["terms"], residuals.ends[1], strict=True):
-                    key, sigma = (window.since, len(parts), robot), trails.noise.position[robot]
+                    key, sigma = (window.since, len(parts), robot), trails.noise["position"][robot]
                     terms[0] = self._find_constant(NoiseSource.FIXED, key, sigma=sigma + 1 / MILLI)
             parts.append(part)
         return parts

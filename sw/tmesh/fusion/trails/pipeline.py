@@ -14,6 +14,7 @@ from tmesh.fusion.core import CountingCore
 from tmesh.fusion.kind import Diagnostics, Testimony
 from tmesh.fusion.trails.acquisition.stages import acquire_swarm
 from tmesh.fusion.trails.graph.window import Readings, Window, drop_stale
+from tmesh.fusion.trails.integrity.estimate import SwarmEstimate
 from tmesh.fusion.trails.messages.checkpoint import (
     Checkpoint,
     decode_checkpoint,
@@ -55,12 +56,12 @@ def locate_trails(
         estimate, state = acquire_swarm(window, core, recipe, traced=testimony.traced), None
         if can_track(estimate):
             estimate, state = start_track(estimate, None, core, recipe)
-    chart = _name_track(round_estimate(estimate, testimony.readings), start)
+    chart = _name_track(estimate, testimony, start)
     if window.faults < testimony.faults:
         protected = min(chart.protected, window.faults)
         chart = dataclasses.replace(chart, backed=False, protected=protected)
     advanced = save_state(state, chart.track).encode() if state and chart.track else b""
-    if testimony.checkpoint is not None:  # a slot's value stands alone
+    if advanced and testimony.checkpoint is not None:  # a slot's value stands alone
         chart = dataclasses.replace(chart, checkpoint=advanced)
     return chart, list_diagnostics(estimate, advanced)
 
@@ -76,9 +77,12 @@ def _open_window(
     return window
 
 
-def _name_track(chart: Chart, start: Checkpoint | None) -> Chart:
-    """Continue the track of `start`, or name a new one after the acquired map."""
-    if start and chart.tracked:
-        return dataclasses.replace(chart, track=start.track, parent=hash_checkpoint(start))
+def _name_track(
+    estimate: SwarmEstimate, testimony: Testimony[TrailReport], start: Checkpoint | None
+) -> Chart:
+    """Round `estimate` to a map that continues the track of `start`, or that names a new one."""
+    if start and estimate.tracked:
+        return round_estimate(estimate, testimony.readings, start.track, hash_checkpoint(start))
+    chart = round_estimate(estimate, testimony.readings, None, None)
     track = name_track(encode_chart(chart)) if chart.is_conclusive else None
     return dataclasses.replace(chart, track=track)

@@ -1,15 +1,17 @@
 """Rounds an estimate to the encoded map on which agents vote, and lists its diagnostics."""
 
+import bisect
 from collections.abc import Iterable
+from typing import Any
 
 import numpy as np
 
-from tmesh.core.numeric import BoolArray
+from tmesh.core.isa.relax import HEADING
+from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.kind import Diagnostics
 from tmesh.fusion.maps.atlas import MAX_LANDMARKS
 from tmesh.fusion.maps.sightings import Key
-from tmesh.fusion.trails.graph.factor_graph import FactorGraph
-from tmesh.fusion.trails.graph.poses import FULL_TURN, XYZ, round_angles
+from tmesh.fusion.trails.graph.poses import FULL_TURN, round_angle
 from tmesh.fusion.trails.graph.ranks import find_median
 from tmesh.fusion.trails.integrity.anchoring import list_spoofed
 from tmesh.fusion.trails.integrity.checks import name_reasons
@@ -17,6 +19,7 @@ from tmesh.fusion.trails.integrity.estimate import SwarmEstimate
 from tmesh.fusion.trails.messages.encoded_map import (
     MAX_COORDINATE,
     SAMPLE_STEPS,
+    TRIANGLE,
     TURN,
     Chart,
     Fix,
@@ -24,38 +27,51 @@ from tmesh.fusion.trails.messages.encoded_map import (
     Reason,
 )
 from tmesh.fusion.trails.messages.report import MILLI
+from tmesh.support.compiled import compiled
 
-_UPPER = np.triu_indices(4)
-
-#: In metres. No checkpoint holds a subfilter that lies nearly as far away.
-_MAX_LEVEL = 4e6
+#: No checkpoint holds a subfilter nearly as many metres away, and a heading errs by a half turn.
+_MAX_LEVELS = 4e6, 4e6, np.pi
 
 
-def round_estimate(estimate: SwarmEstimate, agents: Iterable[int]) -> Chart:
+def round_estimate(
+    estimate: SwarmEstimate, agents: Iterable[int], track: str | None, parent: str | None
+) -> Chart:
     """Return the granted part of hypothesis 0, and a reason for each other one of `agents`."""
     fit, grants, window = estimate.fit, estimate.grants, estimate.graph.window
-    is_conclusive = bool(grants.has_position[: window.robots].any())
+    is_conclusive = bool(np.count_nonzero(grants.has_position[: window.robots]))
+    suspects = tuple(window.name_robots(fit.suspects))
     return Chart(
         places=_round_positions(estimate) if is_conclusive else {},
         fixes=_round_fixes(estimate),
         reasons=name_reasons(estimate, agents),
-        suspects=tuple(window.name_robots(fit.suspects)),
+        suspects=suspects,
         anchored=estimate.anchored and is_conclusive,
-        contested=bool((fit.outliers | fit.blocked).any() or fit.suspects.any()),
+        contested=bool(suspects or np.count_nonzero(fit.outliers | fit.blocked)),
         ambiguous=Reason.TWO_PLACES_FIT in grants.reasons.values(),
         backed=estimate.backed,
         tracked=estimate.tracked,
         protected=window.protected,
+        track=track,
+        parent=parent,
     )
 
 
 def list_diagnostics(estimate: SwarmEstimate, checkpoint: bytes) -> Diagnostics:
     """Return the details that agents do not vote on, with the new `checkpoint`."""
-    graph, fit = estimate.graph, estimate.fit
-    is_anchored = estimate.anchored and estimate.grants.has_position[: graph.window.robots].any()
+    graph, window, fit = estimate.graph, estimate.graph.window, estimate.fit
+    is_anchored = estimate.anchored and estimate.grants.has_position[: window.robots].any()
+    keys, others = np.array(window.keys, object), graph.ends[:, 1]
+    pruned, links = (
+        (fit.outliers | fit.blocked) & (others < window.floor),
+        fit.kept & (others < window.robots),
+    )
+    pruned, links = (
+        zip(*keys.take(graph.ends.compress(own, axis=0).T).tolist(), strict=True)
+        for own in (pruned, links)
+    )
     return Diagnostics(
-        pruned=_name_edges(graph, fit.outliers | fit.blocked),
-        links=tuple((i, j) for i, j in _name_edges(graph, fit.kept) if isinstance(j, int)),
+        pruned=tuple(pruned),
+        links=tuple(links),
         entropy=estimate.entropy,
         spoofed=list_spoofed(estimate) if is_anchored else (),
         hypotheses=estimate.stages,
@@ -68,46 +84,83 @@ def list_diagnostics(estimate: SwarmEstimate, checkpoint: bytes) -> Diagnostics:
 def _round_positions(estimate: SwarmEstimate) -> dict[Key, tuple[tuple[int, ...], int]]:
     """Return the millimetres and the support of the robots, and of the best supported landmarks."""
     graph, window, granted = estimate.graph, estimate.graph.window, estimate.grants.has_position
-    origin = graph.origin * (estimate.anchored or estimate.tracked)
-    millimetres = np.rint(estimate.poses[:, XYZ, 0] * MILLI) + origin
-    positions = millimetres.clip(-MAX_COORDINATE, MAX_COORDINATE).astype(np.int64).tolist()
-    ends = graph.ends[estimate.fit.kept]
-    support = np.bincount(ends[window.is_robot[ends[:, ::-1]]], minlength=window.nodes)
-    landmarks = np.flatnonzero(granted & ~window.is_robot)
-    landmarks = np.sort(landmarks[np.argsort(-support[landmarks], kind="stable")][:MAX_LANDMARKS])
-    nodes = np.append(np.flatnonzero(granted & window.is_robot), landmarks).tolist()
-    return {window.keys[node]: (tuple(positions[node]), int(support[node])) for node in nodes}
+    origin, kept = graph.origin * (estimate.anchored or estimate.tracked), estimate.fit.kept
+    x, y, z, support = _round_places(
+        estimate.poses, origin, graph.ends, kept, window.robots
+    ).tolist()
+    nodes = granted.nonzero()[0].tolist()
+    if len(landmarks := nodes[bisect.bisect_left(nodes, window.robots) :]) > MAX_LANDMARKS:
+        best = sorted(landmarks, key=lambda node: -support[node])[:MAX_LANDMARKS]
+        nodes[-len(landmarks) :] = sorted(best)
+    return {window.keys[node]: ((x[node], y[node], z[node]), support[node]) for node in nodes}
 
 
 def _round_fixes(estimate: SwarmEstimate) -> dict[int, Fix]:
-    window, robots = estimate.graph.window, np.flatnonzero(estimate.grants.has_pose)
-    covariances = estimate.covariances[robots]
-    # Adding zero removes the sign of a zero.
-    triangles = (covariances[:, *_UPPER].astype(np.float32) + 0).tolist()
-    sigmas = np.sqrt(np.diagonal(covariances, axis1=1, axis2=2))[..., None]
-    samples = np.rint(estimate.samples[robots] * SAMPLE_STEPS / np.maximum(sigmas, 1e-30))
-    samples, fixes = samples.astype(np.int8), {}
-    headings = (round_angles(estimate.poses[robots, :, 0]) * (TURN // FULL_TURN)).tolist()
-    points, times = window.newest_points.tolist(), window.newest_times.tolist()
-    levels = _round_levels(estimate)
-    for k, robot in enumerate(robots.tolist()):
+    window, robots, fixes = estimate.graph.window, estimate.grants.has_pose.nonzero()[0], {}
+    levels = np.zeros((window.nodes, 3)) if estimate.levels is None else estimate.levels
+    triangles, samples = _round_errors(robots, estimate.covariances, estimate.samples)
+    odometry, levels = _round_bounds(robots, estimate.poses, window.latest, levels)
+    rows = zip(
+        robots.tolist(),
+        odometry.tolist(),
+        triangles.tolist(),
+        samples,
+        levels.tolist(),
+        strict=True,
+    )
+    for robot, (heading, x, y, z, time), triangle, steps, own in rows:
         report = window.reports[robot]
-        (x, y, z), (dx, dy, dz, turn) = points[robot], report.jump
-        odometry = (headings[k] + turn) % TURN, (x + dx, y + dy, z + dz), report.orientation
-        fix = Fix(*odometry, tuple(triangles[k]), times[robot], samples[k].tobytes(), levels[robot])
-        fixes[window.agents[robot]] = fix
+        (dx, dy, dz, turn), protection = report.jump, ProtectionLevel._make(own) if own[0] else None
+        pose = (heading + turn) % TURN, (x + dx, y + dy, z + dz), report.orientation
+        fixes[window.agents[robot]] = Fix(*pose, tuple(triangle), time, steps.tobytes(), protection)
     return fixes
 
 
-def _round_levels(estimate: SwarmEstimate) -> list[ProtectionLevel | None]:
-    """Round each node's levels up. A heading errs by at most a half turn."""
-    if estimate.levels is None:
-        return [None] * len(estimate.poses)
-    levels = np.ceil(np.minimum(estimate.levels, [_MAX_LEVEL, _MAX_LEVEL, np.pi]) * MILLI) / MILLI
-    return [ProtectionLevel(*own) if own[0] > 0 else None for own in levels.tolist()]
+@compiled
+def _round_places(
+    poses: FloatArray, origin: IntArray, ends: IntArray, kept: BoolArray, robots: int
+) -> IntArray:
+    """Return (4, nodes): x, y and z in millimetres, and the `kept` edges to robots."""
+    places = np.zeros((4, len(poses)), np.int64)
+    for node in range(len(poses)):
+        for axis in range(3):
+            millimetres = np.rint(poses[node, axis, 0] * MILLI) + origin[axis]
+            places[axis, node] = min(max(millimetres, -MAX_COORDINATE), MAX_COORDINATE)
+    for edge in range(len(ends)):
+        places[3, ends[edge, 0]] += kept[edge] and ends[edge, 1] < robots
+        places[3, ends[edge, 1]] += kept[edge]
+    return places
 
 
-def _name_edges(graph: FactorGraph, chosen: BoolArray) -> tuple[tuple[int, Key], ...]:
-    """Name the ends of the `chosen` edges, but for those of heights and GPS."""
-    window, pairs = graph.window, graph.ends[chosen & graph.relative_edges].tolist()
-    return tuple([(window.agents[robot], window.keys[other]) for robot, other in pairs])
+@compiled
+def _round_errors(
+    robots: IntArray, covariances: FloatArray, samples: FloatArray
+) -> tuple[Any, Any]:
+    """Return each robot's upper triangle as float32, and its samples in steps of its σ."""
+    triangles = np.empty((len(robots), 10), np.float32)
+    steps = np.empty((len(robots), 4, samples.shape[2]), np.int8)
+    for n in range(len(robots)):
+        own = covariances[robots[n]]
+        for i in range(4):
+            for j in range(i, 4):  # adding zero removes the sign of a zero
+                triangles[n, TRIANGLE[i][j]] = np.float32(own[i, j]) + np.float32(0)
+            scale = SAMPLE_STEPS / max(np.sqrt(own[i, i]), 1e-30)
+            for h in range(samples.shape[2]):
+                steps[n, i, h] = np.rint(samples[robots[n], i, h] * scale)
+    return triangles, steps
+
+
+@compiled
+def _round_bounds(
+    robots: IntArray, poses: FloatArray, latest: Any, levels: FloatArray
+) -> tuple[IntArray, FloatArray]:
+    """Return each robot's heading, odometry and time, and its levels rounded up, or zeros."""
+    odometry, rounded = np.empty((len(robots), 5), np.int64), np.zeros((len(robots), 3))
+    for n in range(len(robots)):
+        robot, heading = robots[n], round_angle(poses[robots[n], HEADING, 0])
+        odometry[n, 0], odometry[n, 4] = heading * (TURN // FULL_TURN), latest[robot].time
+        for k in range(3):
+            odometry[n, 1 + k] = latest[robot].odometry[k]
+            if levels[robot, 0] > 0:
+                rounded[n, k] = np.ceil(min(levels[robot, k], _MAX_LEVELS[k]) * MILLI) / MILLI
+    return odometry, rounded

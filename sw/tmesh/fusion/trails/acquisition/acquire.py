@@ -10,6 +10,7 @@ from tmesh.fusion.trails.acquisition.search import refine_hypotheses, search_hyp
 from tmesh.fusion.trails.acquisition.snapshots import trace_rival, trace_search
 from tmesh.fusion.trails.graph.factor_graph import FactorGraph
 from tmesh.fusion.trails.graph.ranks import find_median
+from tmesh.fusion.trails.integrity.alignment import remove_gauge
 from tmesh.fusion.trails.integrity.anchoring import change_frame, is_anchored
 from tmesh.fusion.trails.integrity.checks import (
     check_acquisition,
@@ -25,7 +26,7 @@ from tmesh.fusion.trails.integrity.gaps import mark_slipped
 from tmesh.fusion.trails.integrity.gps_errors import follow_gps_errors
 from tmesh.fusion.trails.integrity.outliers import GraphFit, fail_offsets, judge_edges
 from tmesh.fusion.trails.integrity.rivals import Candidates, find_rivals
-from tmesh.fusion.trails.integrity.spread import get_limits, judge_spread, remove_gauge
+from tmesh.fusion.trails.integrity.spread import get_limits, judge_spread
 from tmesh.fusion.trails.integrity.widening import widen_hypotheses
 from tmesh.fusion.trails.solver.bodies import Bodies
 
@@ -51,7 +52,7 @@ def acquire_poses(
     slipped = mark_slipped(graph, fit.kept, poses, params)
 
     # Compare
-    poses, candidates, anchored = _align(graph, fit, poses, candidates, core, params)
+    poses, candidates, anchored = _align(graph, fit, poses, candidates, params)
     poses = widen_hypotheses(graph, fit.kept, poses, params)
     displacement = (
         follow_gps_errors(graph, graph.residuals_of(fit.kept), poses) if anchored else None
@@ -59,7 +60,7 @@ def acquire_poses(
     errors = sample_acquired_errors(graph, poses, misfit, displacement, params)
     metres, radians = get_limits(graph, params)
     # An offset that only later motion will reveal must not keep the track from starting.
-    metres = max(metres, params.track_spread * min(metres, find_median(graph.window.noise.bias)))
+    metres = max(metres, params.track_spread * min(metres, find_median(graph.window.noise["bias"])))
     sharpness = judge_spread(poses, fit.group, (metres, radians), core)
     rivals = find_rivals(graph, fit, candidates, params)
 
@@ -80,7 +81,6 @@ def _align(
     fit: GraphFit,
     poses: FloatArray,
     candidates: Candidates,
-    core: CountingCore,
     params: AcquisitionParams,
 ) -> tuple[FloatArray, Candidates, bool]:
     """Choose the map's frame, and align each set of hypotheses. Tell whether it is anchored."""
@@ -90,10 +90,10 @@ def _align(
     poses = change_frame(graph, fit.members, poses, anchored)
     if anchored and (graph.known.anchors & fit.group).any():  # these hold all hypotheses
         return poses, candidates, True
-    poses = remove_gauge(poses, fit.members, graph.sigma, core)
+    poses = remove_gauge(poses, fit.members, graph.sigma)
     # A node without any inlier may lie anywhere in a rival, and must not seem to move the rest.
     astray = np.column_stack([graph.count_edges(inliers) == 0 for inliers in candidates.inliers.T])
-    aligned = remove_gauge(candidates.poses, fit.members, graph.sigma, core, astray)
+    aligned = remove_gauge(candidates.poses, fit.members, graph.sigma, astray)
     return poses, candidates._replace(poses=aligned), anchored
 
 

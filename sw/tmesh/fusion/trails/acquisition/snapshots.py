@@ -12,11 +12,11 @@ from tmesh.fusion.trails.acquisition.parameters import AcquisitionParams
 from tmesh.fusion.trails.acquisition.starts import scatter_nodes
 from tmesh.fusion.trails.graph.factor_graph import FactorGraph
 from tmesh.fusion.trails.graph.poses import XYZ, rotate_points, round_angles
+from tmesh.fusion.trails.integrity.alignment import remove_gauge
 from tmesh.fusion.trails.integrity.estimate import Grants, SwarmEstimate
 from tmesh.fusion.trails.integrity.one_sided import plan_silence
 from tmesh.fusion.trails.integrity.outliers import GraphFit
 from tmesh.fusion.trails.integrity.rivals import Candidates, Rivals
-from tmesh.fusion.trails.integrity.spread import align_hypotheses
 from tmesh.fusion.trails.messages.encoded_map import Reason
 from tmesh.fusion.trails.messages.report import MILLI
 from tmesh.fusion.trails.solver.bodies import Bodies
@@ -40,7 +40,7 @@ def trace_search(
         steps = [rigid.relax(start, [phase], model, muted, share=share) for share in SHARES]
         stages += [("relaxing", step.poses) for step in steps]
     stages += [("relaxed", candidates.poses), ("collapsed", estimate.poses)]
-    shown = [(name, _show_hypotheses(estimate, poses, model)) for name, poses in stages]
+    shown = [(name, _show_hypotheses(estimate, poses)) for name, poses in stages]
     return dataclasses.replace(estimate, stages=tuple(shown))
 
 
@@ -60,12 +60,11 @@ def trace_rival(
     return trails
 
 
-def _show_hypotheses(estimate: SwarmEstimate, poses: FloatArray, core: CountingCore) -> FloatArray:
+def _show_hypotheses(estimate: SwarmEstimate, poses: FloatArray) -> FloatArray:
     """Return the robots' positions (h, agents, 3) in `poses`, each aligned with the `estimate`."""
     graph, window, result = estimate.graph, estimate.graph.window, estimate.poses[..., :1]
     both = np.concatenate([result, poses], axis=-1)
-    shifts = align_hypotheses(both, estimate.fit.members, graph.sigma, core).shifts
-    aligned = (result[:, XYZ] + shifts[..., 1:]).transpose(2, 0, 1)
+    aligned = remove_gauge(both, estimate.fit.members, graph.sigma)[:, XYZ, 1:].transpose(2, 0, 1)
     robots = np.intersect1d(graph.ends, np.arange(window.robots))
     positions = np.full((HYPOTHESES, window.agents[-1] + 1, 3), np.nan)
     positions[:, np.take(window.agents, robots)] = aligned[:, robots]

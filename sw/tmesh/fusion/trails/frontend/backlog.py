@@ -11,7 +11,7 @@ import math
 import numpy as np
 
 from tmesh.core.numeric import IntArray
-from tmesh.fusion.trails.messages.checkpoint import Track, decode_checkpoint
+from tmesh.fusion.trails.messages.checkpoint import LOST, decode_checkpoint
 from tmesh.fusion.trails.messages.report import (
     MAX_EXCERPTS,
     MAX_ODOMETER,
@@ -71,7 +71,7 @@ class TrailBacklog:
         """Return the time until which `checkpoint` has tracked this robot; ∞ if it has not."""
         if checkpoint and self._agent in (state := decode_checkpoint(checkpoint)).keys:
             node = state.nodes[state.keys.index(self._agent)]
-            return float(node["time"]) if node["status"] > Track.LOST else math.inf
+            return float(node["time"]) if node["status"] > LOST else math.inf
         return math.inf
 
     def _encode(self, stride: int) -> tuple[bytes, ...]:

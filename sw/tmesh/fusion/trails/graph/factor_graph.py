@@ -2,24 +2,22 @@
 
 import dataclasses
 from collections import Counter
+from typing import Any
 
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
-from tmesh.fusion.sheaf.graph import Graph
+from tmesh.core.tuned.helpers import to_plain
+from tmesh.fusion.trails.graph.groups import mark_largest_group
 from tmesh.fusion.trails.graph.known import Known
-from tmesh.fusion.trails.graph.measurements import (
-    list_ranges,
-    mark_majority,
-    merge_ranges,
-    read_fixes,
-    read_sightings,
-)
+from tmesh.fusion.trails.graph.measurements import read_fixes, read_sightings
 from tmesh.fusion.trails.graph.parameters import GraphParams
-from tmesh.fusion.trails.graph.residuals import PAIR_BASE, Residuals, join_residuals, pair_nodes
+from tmesh.fusion.trails.graph.ranges import list_ranges, merge_ranges
+from tmesh.fusion.trails.graph.residuals import Residuals, join_residuals, pair_nodes
 from tmesh.fusion.trails.graph.scales import choose_unit, measure_scales
-from tmesh.fusion.trails.graph.selection import mark_vague, thin_residuals
+from tmesh.fusion.trails.graph.selection import mark_usable, thin_residuals
 from tmesh.fusion.trails.graph.window import Window
+from tmesh.support.compiled import compiled
 
 
 @dataclasses.dataclass(frozen=True)
@@ -64,11 +62,11 @@ class FactorGraph:
     @property
     def is_join(self) -> bool:
         """Whether any robot is known, so that a track has chosen the frame."""
-        return bool(self.known.nodes[: self.window.robots].any())
+        return bool(np.count_nonzero(self.known.nodes[: self.window.robots]))
 
     def count_edges(self, chosen: BoolArray) -> IntArray:
         """Count each node's edges among the `chosen` ones."""
-        return np.bincount(self.ends[chosen].ravel(), minlength=self.window.nodes)
+        return _count_edges(self.ends, to_plain(chosen), self.window.nodes)
 
     def residuals_of(self, chosen: BoolArray) -> BoolArray:
         """Mark the residuals of the `chosen` edges."""
@@ -84,55 +82,22 @@ def build_factor_graph(window: Window, known: Known, params: GraphParams) -> Fac
     ranges, sightings = list_ranges(window), read_sightings(window)
     fixes, origin, level = read_fixes(window, known.origin, known.level)
     scales = measure_scales(window, known, ranges, sightings, params)
-    sorts = [merge_ranges(window, ranges, params), *sightings, *fixes]
-    residuals = join_residuals(*sorts)
-    parts = np.repeat(np.arange(len(sorts)), [len(part.lengths) for part in sorts])
+    residuals = join_residuals(merge_ranges(window, ranges, params), *sightings, *fixes)
+    usable = mark_usable(window, known, residuals, scales.sigmas, params)
+    unit, fits = choose_unit(window, known, residuals, usable, scales)
 
-    usable = known.mark_usable(residuals) & ~mark_vague(window, residuals, scales.sigmas, params)
-    residuals, parts = residuals.select(usable), parts[usable]
-    unit, fits = choose_unit(window, known, residuals, scales)
-    pairs, edges = np.unique(pair_nodes(*residuals.ends), return_inverse=True)
-    ends = np.stack(np.divmod(pairs, PAIR_BASE), axis=1)
-    fits &= ~mark_majority(edges, residuals.lengths > scales.reach)
-
-    counted = np.bincount(edges, fits) > 0
-    relative = ends[counted & window.is_physical[ends[:, 1]]]
-    linked = np.bincount(relative.ravel(), minlength=window.nodes) > 0
-    group = mark_largest_group(window, ends[counted], known.nodes)
+    order = pair_nodes(*residuals.ends).argsort(kind="stable")
+    ends, edges, counted = _find_edges(residuals.table, order, usable, fits, scales.reach)
+    linked = _count_edges(ends, counted & window.is_physical[ends[:, 1]], window.nodes) > 0
+    group = mark_largest_group(window, ends, counted, known.nodes)
     counted &= group[ends[:, 0]]
     fits &= counted[edges]
-    residuals, edges = residuals.select(fits), (np.cumsum(counted) - 1)[edges[fits]]
 
-    members, ends = group[: window.robots], ends[counted]
-    stays = thin_residuals(residuals, edges, parts[fits], members, window.faults, params)
-    factors = residuals.select(stays), edges[stays], ends, *_share_votes(window, ends, known)
+    stays = thin_residuals(residuals, edges, fits, group[: window.robots], window.faults, params)
+    ends, edges = ends.compress(counted, axis=0), (counted.cumsum() - 1)[edges[stays]]
+    factors = residuals.select(stays), edges, ends, *_share_votes(window, ends, known)
     lengths = unit, scales.sigma, scales.length
     return FactorGraph(window, known, *factors, linked, group, *lengths, origin, level)
-
-
-def mark_largest_group(window: Window, ends: IntArray, known: BoolArray) -> BoolArray:
-    """Mark the robots and landmarks of the group with most robots that the edges `ends` connect.
-
-    The frame joins the groups in which more than f robots have an edge to it. The floor joins
-    none, and a lone node is no group. The `known` nodes form one, which wins if any is a robot.
-    """
-    inner, tied = ends[ends[:, 1] < window.floor], np.flatnonzero(known[: window.floor])
-    is_tracked = known[: window.robots].any()
-    if is_tracked and known[ends].all():
-        return known & window.is_physical
-    graph = Graph(window.floor, np.vstack([inner, np.column_stack([tied[:-1], tied[1:]])]))
-    labels = np.full(window.nodes, -1)
-    for start in range(window.robots):
-        if labels[start] < 0:
-            labels[list(set[int]().union(*graph.walk_layers(start)))] = start
-    receivers = np.bincount(labels[ends[ends[:, 1] == window.frame, 0]], minlength=window.robots)
-    anchored = np.flatnonzero(receivers > window.faults)
-    for label in anchored[1:]:
-        labels[labels == label] = anchored[0]
-    if is_tracked:
-        return np.asarray(labels == labels[tied[0]])
-    robots = np.bincount(labels[: window.robots]) * (np.bincount(labels[labels >= 0]) > 1)
-    return np.asarray((labels == np.argmax(robots)) & robots.any())
 
 
 def _share_votes(window: Window, ends: IntArray, known: Known) -> tuple[FloatArray, BoolArray]:
@@ -145,6 +110,8 @@ def _share_votes(window: Window, ends: IntArray, known: Known) -> tuple[FloatArr
     faults, targets = window.faults, ends[:, 1]
     is_sure = window.is_robot | (known.nodes if known.frozen else known.anchors)
     firm = is_sure[targets] | (np.bincount(targets)[targets] > 2 * faults)
+    if np.count_nonzero(firm) == len(firm):
+        return np.ones(len(firm)), firm
     observers: dict[int, tuple[int, ...]] = {}
     for robot, landmark in ends[~firm].tolist():
         observers[landmark] = (*observers.get(landmark, ()), robot)
@@ -152,3 +119,34 @@ def _share_votes(window: Window, ends: IntArray, known: Known) -> tuple[FloatArr
     groups = [observers[landmark] for landmark in ends[~firm, 1].tolist()]
     shares[~firm] = [(len(group) > faults) / alike[group] for group in groups]
     return shares, firm
+
+
+@compiled
+def _find_edges(
+    residuals: Any, order: IntArray, usable: BoolArray, fits: BoolArray, reach: float
+) -> tuple[IntArray, IntArray, BoolArray]:
+    """Return the ends of the edges, the edge of each residual, and the edges that count.
+
+    `order` sorts the residuals by their pair of nodes. An edge counts if any of its residuals
+    `fits`, unless most of its `usable` ones exceed the `reach`.
+    """
+    ends, edges = np.empty((len(order), 2), np.int64), np.empty(len(order), np.int64)
+    counted, edge, surplus, has_fit = np.empty(len(order), np.bool_), -1, 0, False
+    for n in order:
+        i, j = residuals[n].ends[0], residuals[n].ends[1]
+        if edge < 0 or ends[edge, 0] != min(i, j) or ends[edge, 1] != max(i, j):
+            edge, surplus, has_fit = edge + 1, 0, False
+            ends[edge, 0], ends[edge, 1] = min(i, j), max(i, j)
+        surplus += usable[n] * (1 if residuals[n].length > reach else -1)
+        edges[n], has_fit = edge, has_fit or fits[n]
+        counted[edge] = has_fit and surplus <= 0
+    return ends[: edge + 1], edges, counted[: edge + 1]
+
+
+@compiled
+def _count_edges(ends: IntArray, chosen: BoolArray, nodes: int) -> IntArray:
+    counts = np.zeros(nodes, np.int64)
+    for edge in range(len(ends)):
+        counts[ends[edge, 0]] += chosen[edge]
+        counts[ends[edge, 1]] += chosen[edge]
+    return counts

@@ -1,11 +1,13 @@
 """Finds a robot's point at the time of a measurement, between two keyframes."""
 
+from typing import Any
+
 import numpy as np
 
-from tmesh.core.numeric import BoolArray, FloatArray, IntArray
-from tmesh.fusion.trails.graph.window import Window
+from tmesh.core.numeric import BoolArray
+from tmesh.fusion.trails.graph.residuals import RANGE
 from tmesh.fusion.trails.messages.report import CLOCK_ERROR
-from tmesh.support.compiled import compiled
+from tmesh.support.compiled import compiled, inlined
 
 #: A neighbouring span tells a span's curvature, unless it is this many times as short.
 _MAX_RATIO = 4
@@ -14,68 +16,71 @@ _MAX_RATIO = 4
 _DOUBT = 0.4
 
 
-def interpolate(
-    window: Window, tracks: FloatArray, nodes: IntArray, times: IntArray
-) -> tuple[FloatArray, IntArray, FloatArray, BoolArray]:
-    """Read the window's points or antennas, `tracks`, for `nodes` (n, m) at `times` (m,).
+@compiled
+def interpolate_ends(residuals: Any, trails: Any, keyframes: Any, robots: int) -> BoolArray:
+    """Write both antennas of each range, and the target of each sighting, at their times.
 
     The curve is the cubic through the four nearest keyframes, or a lower one if there are fewer.
-    Returns the points (3, n, m) and their nearest keyframes. For each time, it also returns the
-    variance that this adds, and whether it lies within all trails, up to the clocks' error.
+    Its error adds to the variance. Marks the times within the trails, up to the clocks' error.
     """
-    points, nearest = np.zeros((3, *nodes.shape)), np.zeros(nodes.shape, np.int64)
-    results = points, nearest, np.zeros(len(times)), np.ones(len(times), np.bool_)
-    trails = tracks, window.times, window.travelled, window.lengths[: window.robots]
-    _interpolate(trails, np.ascontiguousarray(nodes), times, results)
-    return results
+    inside = np.ones(len(residuals), np.bool_)
+    for n in range(len(residuals)):
+        residual, variance = residuals[n], 0.0
+        for side in range(0 if residual.source == RANGE else 1, 2):
+            node, time = residual.ends[side], residual.time
+            keys, k = keyframes[node], trails[node].length - 1
+            last = k
+            while k and keys[k].time > time:
+                k -= 1
+            if time == keys[k].time or node >= robots:
+                residual.keyframes[side] = k
+                for axis in range(3):
+                    residual.points[side, axis] = _read_point(residual, keys[k], axis)
+            elif last and keys[k].time - CLOCK_ERROR <= time <= keys[last].time + CLOCK_ERROR:
+                k = min(k, last - 1)
+                share = (time - keys[k].time) / (keys[k + 1].time - keys[k].time)
+                inside[n] &= -1 <= share <= 2
+                variance += _follow_curve(residual, side, keys, k, last, share)
+                residual.keyframes[side] = k + (share > 0.5)
+            else:
+                inside[n] = False
+        residual.variance += variance
+    return inside
 
 
-@compiled
-def _interpolate(
-    trails: tuple[FloatArray, IntArray, FloatArray, IntArray],
-    nodes: IntArray,
-    times: IntArray,
-    results: tuple[FloatArray, IntArray, FloatArray, BoolArray],
-) -> None:
-    (tracks, stamps, travelled, lengths), (points, nearest, variances, inside) = trails, results
-    thirds, fars, bends = np.zeros(2, np.int64), np.zeros(2), np.zeros(2)
-    for side, n in np.ndindex(nodes.shape):
-        node, time = nodes[side, n], times[n]
-        k = last = lengths[node] - 1 if node < len(lengths) else 0
-        while k and stamps[node, k] > time:
-            k -= 1
-        for axis in range(3):
-            points[axis, side, n] = tracks[axis, node, k]
-        nearest[side, n], start = k, stamps[node, k]
-        if time == start or node >= len(lengths):
-            continue
-        inside[n] &= last > 0 and start - CLOCK_ERROR <= time <= stamps[node, last] + CLOCK_ERROR
-        if not inside[n]:
-            continue
-        k = min(k, last - 1)
-        start, span = stamps[node, k], stamps[node, k + 1] - stamps[node, k]
-        share = (time - start) / span
-        inside[n] = -1 <= share <= 2
-        # Two further keyframes, one on each side if possible, each give a parabola.
-        found, bulge, chord = 0, share * (1 - share), 0.0
-        for third in k - 1, k + 2, k - 2, k + 3:
+@inlined
+def _follow_curve(residual: Any, side: int, keys: Any, k: int, last: int, share: float) -> float:
+    """Write the point at a `share` of the span after keyframe `k`, and return its variance."""
+    # Two further keyframes, one on each side if possible, each give a parabola.
+    start, span, first, second = keys[k].time, keys[k + 1].time - keys[k].time, -1, -1
+    for third in k - 1, k + 2, k - 2, k + 3:
+        if second < 0 <= third <= last:
             inner = third + 1 if third < k else third - 1
-            if found < 2 and 0 <= third <= last:
-                thirds[found], fars[found] = third, (stamps[node, third] - start) / span
-                found += _MAX_RATIO * abs(stamps[node, third] - stamps[node, inner]) > span
-        for axis in range(3):
-            move = tracks[axis, node, k + 1] - tracks[axis, node, k]
-            for j in range(found):
-                miss = tracks[axis, node, thirds[j]] - tracks[axis, node, k] - fars[j] * move
-                bends[j] = miss * bulge / (fars[j] * (1 - fars[j]))
-            bend = change = bends[0] if found else 0.0
-            if found == 2:
-                change = (bends[1] - bends[0]) * (share - fars[0]) / (fars[1] - fars[0])
-                bend += change
-            points[axis, side, n] = tracks[axis, node, k] + share * move + bend
-            variances[n] += _DOUBT * _DOUBT * change * change
-            chord += move * move * (found > 0)
-        # Any distance that the curve does not explain may have been a detour.
-        detour = bulge * max(travelled[node, k + 1] - np.sqrt(chord), 0.0) / 2
-        variances[n] += detour * detour
-        nearest[side, n] = k + (share > 0.5)
+            if _MAX_RATIO * abs(keys[third].time - keys[inner].time) > span:
+                first, second = (third, -1) if first < 0 else (first, third)
+    near, far = (
+        (keys[max(first, 0)].time - start) / span,
+        (keys[max(second, 0)].time - start) / span,
+    )
+    bulge, variance, chord = share * (1 - share), 0.0, 0.0
+    for axis in range(3):
+        origin = _read_point(residual, keys[k], axis)
+        move, bend, change = _read_point(residual, keys[k + 1], axis) - origin, 0.0, 0.0
+        if first >= 0:
+            miss = _read_point(residual, keys[first], axis) - origin - near * move
+            bend = change = miss * bulge / (near * (1 - near))
+            chord += move * move
+        if second >= 0:
+            miss = _read_point(residual, keys[second], axis) - origin - far * move
+            change = (miss * bulge / (far * (1 - far)) - bend) * (share - near) / (far - near)
+            bend += change
+        residual.points[side, axis] = origin + share * move + bend
+        variance += _DOUBT * _DOUBT * change * change
+    # Any distance that the curve does not explain may have been a detour.
+    detour = bulge * max(keys[k + 1].travelled - np.sqrt(chord), 0.0) / 2
+    return float(variance + detour * detour)
+
+
+@inlined
+def _read_point(residual: Any, key: Any, axis: int) -> float:
+    return float(key.antenna[axis] if residual.source == RANGE else key.point[axis])

@@ -9,7 +9,6 @@ from tmesh.core.isa.relax import COORDINATES, HYPOTHESES, Z
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.trails.graph.poses import XYZ
 from tmesh.fusion.trails.graph.ranks import find_median, find_upper_median
-from tmesh.fusion.trails.graph.residuals import Residuals
 from tmesh.fusion.trails.graph.window import NEVER, Window
 from tmesh.fusion.trails.messages.report import MILLI
 
@@ -20,17 +19,12 @@ class Known:
 
     nodes: BoolArray
     anchors: BoolArray  #: the surveyed ones among `nodes`
-    poses: FloatArray  #: of all nodes, but valid only for `nodes`
+    poses: FloatArray  #: of all nodes, but valid only for `nodes`; headings may lie between steps
     since: IntArray  #: the time in milliseconds from which a node's measurements count
     #: The frame's origin and the floor's height, in millimetres; None leaves them to the evidence.
     origin: IntArray | None = None
     level: int | None = None
     frozen: bool = True  #: whether `nodes` stay in place, so that edges among them do not count
-
-    def mark_usable(self, residuals: Residuals) -> BoolArray:
-        """Mark the residuals that are recent enough, and that could move a node."""
-        is_idle = np.logical_and(*self.nodes[residuals.ends]) & self.frozen
-        return (residuals.times >= np.maximum(*self.since[residuals.ends])) & ~is_idle
 
     def mark_pinned(self, window: Window) -> BoolArray:
         """Mark the free nodes of a mixed team that keep the ground's z during a search."""

@@ -4,33 +4,36 @@ A rigid trail has the true pose at one *reference* keyframe, and errs more with 
 there. `references` (2, m) has that keyframe for both ends of each residual.
 """
 
+from typing import Any
+
 import numpy as np
 
+from tmesh.core.isa.relax import X, Y
 from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.core.tuned.helpers import to_plain
 from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.fusion.trails.graph.factor_graph import FactorGraph
 from tmesh.fusion.trails.graph.parameters import GraphParams
-from tmesh.fusion.trails.graph.residuals import Residuals
+from tmesh.fusion.trails.graph.residuals import RANGE, Residuals
+from tmesh.fusion.trails.graph.tables import join_tables
 from tmesh.fusion.trails.graph.window import Window
-from tmesh.support.compiled import compiled
+from tmesh.support.compiled import compiled, inlined
 
 
 def add_drift(
     window: Window, residuals: Residuals, references: IntArray | None = None
 ) -> Residuals:
     """Add to each residual's variance the drift of both odometries, by default until now."""
-    ends, keyframes, points, normals = map(to_plain, residuals[:4])
-    spans = ends, keyframes, to_plain(window.newest[ends] if references is None else references)
-    variances = residuals.variances.copy()
-    _sum_drift(spans, (window.points, window.drift, window.yaw_drift), points, normals, variances)
-    return residuals._replace(variances=variances)
+    table = join_tables(residuals.table)
+    references = window.newest[table["ends"]] if references is None else to_plain(references.T)
+    add_drift_in_place(table, references, window.keyframes)
+    return Residuals(table)
 
 
 def get_scale_sigmas(graph: FactorGraph, params: GraphParams) -> FloatArray:
     """Return the σ of each node's scale. The filter has corrected those of known nodes."""
     sigmas = np.zeros(graph.window.nodes)
-    sigmas[: graph.window.robots] = np.minimum(graph.window.noise.scale, params.max_scale_error)
+    sigmas[: graph.window.robots] = np.minimum(graph.window.noise["scale"], params.max_scale_error)
     return sigmas * ~graph.known.nodes
 
 
@@ -56,30 +59,32 @@ def add_odometry_noise(
 ) -> Residuals:
     """Add the drift, and raise each variance to that which both scales cause along one axis."""
     residuals = add_drift(graph.window, residuals, references)
-    if not graph.window.noise.scale.any():
-        return residuals
-    least = estimate_stretches(graph, residuals, bodies, params) / 3
-    return residuals._replace(variances=np.maximum(residuals.variances, least))
+    if np.count_nonzero(get_scale_sigmas(graph, params)):
+        least = estimate_stretches(graph, residuals, bodies, params) / 3
+        residuals.table["variance"] = np.maximum(residuals.variances, least)
+    return residuals
+
+
+@inlined
+def sum_drift(residual: Any, keyframes: Any, first: int, second: int) -> float:
+    """Return the variance of both ends' drift until their keyframes `first` and `second`."""
+    variance = 0.0
+    for side in range(2):
+        now = keyframes[residual.ends[side], residual.keyframes[side]]
+        then = keyframes[residual.ends[side], second if side else first]
+        # The heading's error arises all along the path, so it rotates a point about the middle.
+        x = residual.points[side, X] - (now.point[X] + then.point[X]) / 2
+        y = residual.points[side, Y] - (now.point[Y] + then.point[Y]) / 2
+        across = residual.normal[X] * y - residual.normal[Y] * x
+        square = across * across if side == 0 and residual.source != RANGE else (x * x + y * y) / 2
+        variance += then.drift - now.drift + (then.yaw_drift - now.yaw_drift) * square
+    return variance
 
 
 @compiled
-def _sum_drift(
-    spans: tuple[IntArray, IntArray, IntArray],
-    tracks: tuple[FloatArray, FloatArray, FloatArray],
-    points: FloatArray,
-    normals: FloatArray,
-    variances: FloatArray,
-) -> None:
-    (ends, keyframes, references), (track, drift, yaw_drift) = spans, tracks
-    for k in range(len(variances)):
-        for side in range(2):
-            node, now, then = ends[side, k], keyframes[side, k], references[side, k]
-            # The heading's error arises all along the path, so it rotates a point about the middle.
-            x = points[0, side, k] - (track[0, node, now] + track[0, node, then]) / 2
-            y = points[1, side, k] - (track[1, node, now] + track[1, node, then]) / 2
-            square = (x * x + y * y) / 2
-            if side == 0 and (normals[0, k] or normals[1, k] or normals[2, k]):
-                across = normals[0, k] * y - normals[1, k] * x
-                square = across * across
-            rotated = (yaw_drift[node, then] - yaw_drift[node, now]) * square
-            variances[k] += drift[node, then] - drift[node, now] + rotated
+def add_drift_in_place(residuals: Any, references: IntArray, keyframes: Any) -> None:
+    """Do `add_drift` for a table of residuals, with `references` (m, 2)."""
+    for n in range(len(residuals)):
+        residuals[n].variance += sum_drift(
+            residuals[n], keyframes, references[n, 0], references[n, 1]
+        )

@@ -6,13 +6,16 @@ z in metres, the heading in steps of `FULL_TURN`, and the range bias in metres. 
 """
 
 import math
+from typing import Any
 
 import numpy as np
 import numpy.typing as npt
 
-from tmesh.core.golden.logarithms import ANGLE_BITS, SINE_BITS, cosine, sine
-from tmesh.core.isa.relax import COORDINATES, HEADING
+from tmesh.core.golden.logarithms import ANGLE_BITS, SINE_BITS, sine
+from tmesh.core.isa.relax import COORDINATES, HEADING, X, Y, Z
 from tmesh.core.numeric import FloatArray, IntArray
+from tmesh.core.tuned.helpers import to_plain
+from tmesh.support.compiled import compiled, inlined
 
 #: The coordinates of the position.
 XYZ = slice(HEADING)
@@ -21,11 +24,8 @@ XYZ = slice(HEADING)
 FULL_TURN = 1 << ANGLE_BITS
 RADIAN = FULL_TURN / math.tau
 
-_COSINES, _SINES = (wave(np.arange(FULL_TURN)) / 2**SINE_BITS for wave in (cosine, sine))
-
-#: sin / (sin + cos) rises through a quadrant. These are its values between two steps.
-_SLOPES = _SINES[: FULL_TURN // 4 + 1] / (_SINES + _COSINES)[: FULL_TURN // 4 + 1]
-_BORDERS = (_SLOPES[1:] + _SLOPES[:-1]) / 2
+_QUARTER_TURN, _SINE_STEP = FULL_TURN // 4, 1 / 2**SINE_BITS
+_SINES = sine(np.arange(FULL_TURN + _QUARTER_TURN) % FULL_TURN).astype(np.int16)
 
 
 def round_angles(states: FloatArray) -> IntArray:
@@ -43,24 +43,30 @@ def round_poses(states: FloatArray) -> FloatArray:
 def subtract_states(a: FloatArray, b: FloatArray) -> FloatArray:
     """Return a − b, with the shorter rotation between headings."""
     difference = a - b
-    difference[:, HEADING] -= FULL_TURN * np.rint(difference[:, HEADING] / FULL_TURN)
+    difference[:, HEADING] = wrap_angle(difference[:, HEADING])
     return difference
 
 
+def square_distances(a: FloatArray, b: FloatArray) -> FloatArray:
+    """Return the squared horizontal, vertical and heading differences (nodes, 3, h) of poses.
+
+    `b` may have one hypothesis. The heading is in radians.
+    """
+    return _square_distances(to_plain(a), to_plain(b))
+
+
 def move_into(states: FloatArray, frame: FloatArray) -> FloatArray:
-    """Return the poses in `states` relative to the pose `frame` (coordinates, h or 1)."""
-    poses, angles = states[:, :COORDINATES].copy(), round_angles(frame[None])
-    poses[:, XYZ] = rotate_points(states[:, XYZ] - frame[XYZ], -angles.repeat(len(poses), axis=0))
-    poses[:, HEADING] = (round_angles(states) - angles) & (FULL_TURN - 1)
-    return poses
+    """Return `states` relative to the pose `frame` (coordinates, h or 1), with whole headings."""
+    moved = states.copy()
+    move_in_place(moved, to_plain(frame))
+    return moved
 
 
 def rotate_points(points: FloatArray, angles: IntArray) -> FloatArray:
     """Rotate `points` (m, 3, h) about z by `angles` (m, h), as the core does."""
-    cos, sin = to_headings(angles)
-    x, y = points[:, 0], points[:, 1]
     rotated = np.empty((len(angles), 3, max(angles.shape[1], points.shape[2])))
-    rotated[:, 0], rotated[:, 1], rotated[:, 2] = cos * x - sin * y, sin * x + cos * y, points[:, 2]
+    rotated[:, X], rotated[:, Y] = rotate(*to_headings(angles), points[:, X], points[:, Y])
+    rotated[:, Z] = points[:, Z]
     return rotated
 
 
@@ -69,13 +75,83 @@ def to_signs(words: npt.NDArray[np.uint64]) -> FloatArray:
     return np.asarray(1.0 - 2.0 * np.unpackbits(words.astype("<u4").view(np.uint8), axis=-1))
 
 
-def to_headings(angles: IntArray) -> tuple[FloatArray, FloatArray]:
-    """Return the core's cosines and sines of `angles`."""
-    angles = angles & (FULL_TURN - 1)
-    return _COSINES[angles], _SINES[angles]
+# Kernels call the remaining functions for one number. Python may pass arrays to the first three.
 
 
-def to_angles(cos: FloatArray, sin: FloatArray) -> IntArray:
-    """Invert `to_headings`. Unlike arctan2, this gives the same bits on every machine."""
-    acute = np.searchsorted(_BORDERS, np.abs(sin) / np.maximum(np.abs(sin) + np.abs(cos), 1e-9))
-    return np.where(cos < 0, FULL_TURN // 2 - acute, acute) * np.where(sin < 0, -1, 1)
+@inlined
+def to_headings(angles: Any) -> tuple[Any, Any]:
+    """Return the core's cosines and sines of whole `angles`."""
+    steps = angles & (FULL_TURN - 1)
+    return _SINES[steps + _QUARTER_TURN] * _SINE_STEP, _SINES[steps] * _SINE_STEP
+
+
+@inlined
+def rotate(cos: Any, sin: Any, x: Any, y: Any) -> tuple[Any, Any]:
+    """Rotate the point (x, y) to the left."""
+    return cos * x - sin * y, sin * x + cos * y
+
+
+@inlined
+def wrap_angle(angle: Any) -> Any:
+    """Return the same rotation within half a turn of zero."""
+    return angle - FULL_TURN * np.rint(angle / FULL_TURN)
+
+
+@inlined
+def round_angle(heading: float) -> int:
+    """Return a heading in whole steps, as `round_angles` does."""
+    return int(np.rint(heading)) & (FULL_TURN - 1)
+
+
+@inlined
+def rotate_by(heading: float, x: float, y: float) -> tuple[float, float]:
+    """Rotate the point (x, y) by the nearest whole heading."""
+    cos, sin = to_headings(round_angle(heading))
+    return rotate(cos, sin, x, y)
+
+
+@inlined
+def to_angle(cos: float, sin: float) -> int:
+    """Invert `to_headings` by bisection. Unlike arctan2, this gives the same bits everywhere."""
+    low, high = 0, _QUARTER_TURN
+    while low < high:
+        middle = (low + high) // 2
+        (a, b), (c, d) = to_headings(middle), to_headings(middle + 1)
+        if abs(sin) * (a + c) > abs(cos) * (b + d):
+            low = middle + 1
+        else:
+            high = middle
+    return (FULL_TURN // 2 - low if cos < 0 else low) * (-1 if sin < 0 else 1)
+
+
+@inlined
+def square_offset(x: float, y: float, z: float, angle: float) -> tuple[float, float, float]:
+    """Return the squares of a difference of poses, as `square_distances` does."""
+    return x * x + y * y, z * z, angle * angle * (1 / (RADIAN * RADIAN))
+
+
+@compiled
+def _square_distances(a: FloatArray, b: FloatArray) -> FloatArray:
+    squares = np.empty((len(a), 3, a.shape[2]))
+    for n in range(len(a)):
+        for h in range(a.shape[2]):
+            k = min(h, b.shape[2] - 1)
+            x, y, z = a[n, X, h] - b[n, X, k], a[n, Y, h] - b[n, Y, k], a[n, Z, h] - b[n, Z, k]
+            angle = wrap_angle(a[n, HEADING, h] - b[n, HEADING, k])
+            squares[n, 0, h], squares[n, 1, h], squares[n, 2, h] = square_offset(x, y, z, angle)
+    return squares
+
+
+@compiled
+def move_in_place(states: FloatArray, frame: FloatArray) -> None:
+    """Do `move_into` for contiguous arrays that share no memory."""
+    for h in range(states.shape[2]):
+        k = min(h, frame.shape[1] - 1)
+        x, y, z, angle = frame[X, k], frame[Y, k], frame[Z, k], round_angle(frame[HEADING, k])
+        cos, sin = to_headings(-angle)
+        for n in range(len(states)):
+            states[n, X, h], states[n, Y, h] = rotate(
+                cos, sin, states[n, X, h] - x, states[n, Y, h] - y
+            )
+            states[n, Z, h] -= z
+            states[n, HEADING, h] = (round_angle(states[n, HEADING, h]) - angle) & (FULL_TURN - 1)

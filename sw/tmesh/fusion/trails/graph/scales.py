@@ -3,18 +3,21 @@
 Each scale comes from the authors' own measurements, so that no f of them can stretch it.
 """
 
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 
+from tmesh.core.isa.relax import Table
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.trails.graph.known import Known
-from tmesh.fusion.trails.graph.measurements import Ranges
 from tmesh.fusion.trails.graph.parameters import GraphParams
 from tmesh.fusion.trails.graph.poses import XYZ
-from tmesh.fusion.trails.graph.ranks import find_median, find_supported
-from tmesh.fusion.trails.graph.residuals import Residuals
+from tmesh.fusion.trails.graph.ranges import STATED_RANGE
+from tmesh.fusion.trails.graph.ranks import select_supported
+from tmesh.fusion.trails.graph.residuals import Residuals, join_residuals
+from tmesh.fusion.trails.graph.tables import join_tables
 from tmesh.fusion.trails.graph.window import NEVER, Window
+from tmesh.support.compiled import compiled, inlined
 
 #: The greatest coordinate of a residual's point, and the greatest range, in the core's units.
 MAX_POINT_UNITS, MAX_RANGE_UNITS = 16_383, 32_767
@@ -25,57 +28,129 @@ MAX_KNOWN_UNITS = 65_535
 #: The core's unit is at least the median σ divided by this. A finer one would gain no accuracy.
 UNITS_PER_SIGMA = 64
 
+#: A scale is rounded to whole multiples of 10 µm.
+_STEPS = 100_000
+
 
 class Scales(NamedTuple):
     """The scales of the ranges and sightings, in metres."""
 
     length: float  #: the robots' median distance to a target
     sigma: float  #: their median σ of a measurement
-    sigmas: FloatArray  #: each author's median σ
+    sigmas: FloatArray  #: the authors' median σ, in any order
     reach: float  #: the length of the longest edge that counts
 
 
 def measure_scales(
-    window: Window, known: Known, ranges: Ranges, seen: list[Residuals], params: GraphParams
+    window: Window, known: Known, ranges: Table, seen: list[Residuals], params: GraphParams
 ) -> Scales:
     """Measure the `ranges` and the sightings `seen`, without the landmarks that do not count."""
-    stated = [(ranges.authors, ranges.others, ranges.lengths, ranges.variances)]
-    stated += [(*part.ends, part.lengths, part.variances) for part in seen]
-    columns = [np.concatenate(column) for column in zip(*stated, strict=True)]
-    is_used = (window.is_robot | (known.since < NEVER))[columns[1]]
-    authors, others, lengths, variances = (column[is_used] for column in columns)
-    if not len(authors):
-        return Scales(1.0, 1.0, variances, 0.0)
-    counts, to_robots = np.bincount(authors), np.bincount(authors, others < window.robots)
-    typical, sigmas = (_find_ranked(authors, x, counts // 2) for x in (lengths, np.sqrt(variances)))
-
-    # A robot's reach is its longest edge but for f, which liars may have faked. It does without at
-    # most half of its edges to robots, and never counts an edge that it rarely measures.
-    faults, keyframes = window.faults, (window.lengths - window.firsts)[: len(counts)]
-    skipped = np.maximum(np.minimum(faults * keyframes, to_robots // 2), keyframes // 2)
-    reaches = _find_ranked(authors, lengths, np.minimum(skipped.astype(np.int64), counts // 2))
-    ceiling = params.reach_ratio * float(find_median(reaches)) if faults else np.inf
-    reach = params.max_reach * min(float(find_supported(reaches, faults)), ceiling)
-    return Scales(float(find_median(typical)), float(find_median(sigmas)), sigmas, reach)
+    if seen:
+        sightings = join_residuals(*seen)
+        stated = np.zeros(len(sightings.table), STATED_RANGE)
+        stated["author"], stated["other"] = sightings.ends
+        stated["length"], stated["variance"] = sightings.lengths, sightings.variances
+        ranges = join_tables(ranges, stated)
+        ranges = ranges.take(ranges["author"].argsort(kind="stable"))
+    counts, limits = window.lengths - window.firsts, (params.reach_ratio, params.max_reach)
+    ranked = _rank_lengths(ranges, known.since, counts, window.robots, window.faults)
+    return Scales(*_rank_authors(ranked, window.faults, *map(float, limits)))
 
 
 def choose_unit(
-    window: Window, known: Known, residuals: Residuals, scales: Scales
+    window: Window, known: Known, residuals: Residuals, usable: BoolArray, scales: Scales
 ) -> tuple[float, BoolArray]:
-    """Return the finest unit that holds all but f robots, and mark the residuals that fit it."""
-    extents, ends = np.abs(residuals.points).max(axis=0, initial=0), residuals.ends
-    remoteness = np.abs(known.poses[:, XYZ, 0]).max(axis=1) * known.nodes / MAX_KNOWN_UNITS
-    needs = np.maximum(2 * extents / MAX_POINT_UNITS, remoteness[ends])
-    owners, units = np.where(ends < window.robots, ends, ends[::-1]), np.zeros(window.robots)
-    np.maximum.at(units, owners.ravel(), needs.ravel())
-    needed = float(find_supported(units[units > 0], window.faults))
-    unit = max(needed, scales.reach / MAX_RANGE_UNITS, scales.sigma / UNITS_PER_SIGMA)
-    fits = np.maximum(*extents) <= MAX_POINT_UNITS * unit
-    return unit, fits & (residuals.lengths <= MAX_RANGE_UNITS * unit)
+    """Return the finest unit that holds all but f robots, and the `usable` residuals that fit."""
+    least = max(scales.reach / MAX_RANGE_UNITS, scales.sigma / UNITS_PER_SIGMA)
+    positions = known.poses[:, XYZ, 0].copy()
+    return _choose_unit(
+        residuals.table, usable, positions, known.nodes, window.robots, window.faults, least
+    )
 
 
-def _find_ranked(authors: IntArray, metres: FloatArray, skipped: IntArray) -> FloatArray:
-    """Return the greatest of each author's `metres` but for the `skipped` greatest, to 10 µm."""
-    counts, steps = np.bincount(authors), 100_000
-    ranked = np.sort(authors << 48 | np.rint(metres * steps).astype(np.int64))
-    return (ranked[(np.cumsum(counts) - skipped - 1)[counts > 0]] & (1 << 48) - 1) / steps
+@compiled
+def _rank_lengths(
+    stated: Any, since: IntArray, keyframes: IntArray, robots: int, faults: int
+) -> FloatArray:
+    """Return a row for each author: its median length, its median σ, and its reach."""
+    lengths, variances = np.empty(len(stated)), np.empty(len(stated))
+    ranked, authors, count, to_robots = np.empty((robots, 3)), 0, 0, 0
+    for n in range(len(stated)):
+        own = stated[n]
+        lengths[count], variances[count] = own.length, own.variance
+        count, to_robots = (
+            count + (own.other < robots or since[own.other] < NEVER),
+            to_robots + (own.other < robots),
+        )
+        if count and (n + 1 == len(stated) or stated[n + 1].author != own.author):
+            # A robot's reach is its longest edge but for f, which liars may have faked. It skips at
+            # most half of its edges to robots, and each edge that it rarely measures.
+            skipped = max(
+                min(faults * keyframes[own.author], to_robots // 2), keyframes[own.author] // 2
+            )
+            for k in range(3):
+                rank = min(skipped, count // 2) if k == 2 else count // 2
+                value = select_supported(variances if k == 1 else lengths, count, rank)
+                ranked[authors, k] = (
+                    np.rint((np.sqrt(value) if k == 1 else value) * _STEPS) / _STEPS
+                )
+            authors, count, to_robots = authors + 1, 0, 0
+    return ranked[:authors]
+
+
+@compiled
+def _rank_authors(
+    ranked: FloatArray, faults: int, reach_ratio: float, max_reach: float
+) -> tuple[float, float, FloatArray, float]:
+    """Turn the rows of `_rank_lengths` into the fields of `Scales`."""
+    count = len(ranked)
+    lengths, sigmas, reaches, medians = (
+        np.empty(count),
+        np.empty(count),
+        np.empty(count),
+        np.ones(3),
+    )
+    for n in range(count):
+        lengths[n], sigmas[n], reaches[n] = ranked[n, 0], ranked[n, 1], ranked[n, 2]
+    for k in range(3 if count else 0):
+        medians[k] = select_supported((lengths, sigmas, reaches)[k], count, count // 2)
+    ceiling = reach_ratio * medians[2] if faults else np.inf
+    return (
+        medians[0],
+        medians[1],
+        sigmas,
+        max_reach * min(select_supported(reaches, count, faults), ceiling),
+    )
+
+
+@compiled
+def _choose_unit(
+    residuals: Any,
+    usable: BoolArray,
+    positions: FloatArray,
+    is_known: BoolArray,
+    robots: int,
+    faults: int,
+    least: float,
+) -> tuple[float, BoolArray]:
+    needs, extents, count = np.zeros(robots), np.zeros(len(residuals)), 0
+    for n in range(len(residuals)):
+        ends = residuals[n].ends
+        for side in range(2 * usable[n]):
+            node, extent = ends[side], _measure_extent(residuals[n].points, side)
+            remoteness = _measure_extent(positions, node) * is_known[node]
+            need = max(2 * extent / MAX_POINT_UNITS, remoteness / MAX_KNOWN_UNITS)
+            owner = node if node < robots else ends[1 - side]
+            needs[owner], extents[n] = max(needs[owner], need), max(extents[n], extent)
+    for robot in range(robots):
+        needs[count], count = needs[robot], count + (needs[robot] > 0)
+    unit, fits = max(select_supported(needs, count, faults), least), np.empty(len(usable), np.bool_)
+    for n in range(len(residuals)):
+        is_short = residuals[n].length <= MAX_RANGE_UNITS * unit
+        fits[n] = usable[n] and is_short and extents[n] <= MAX_POINT_UNITS * unit
+    return unit, fits
+
+
+@inlined
+def _measure_extent(points: FloatArray, n: int) -> float:
+    return float(max(max(abs(points[n, 0]), abs(points[n, 1])), abs(points[n, 2])))

@@ -1,25 +1,30 @@
-"""The sliding window: the keyframes and the noise of all reporting robots, side by side in arrays.
+"""The sliding window: the keyframes and the noise of all reporting robots, side by side in tables.
 
 A *node* is anything with a position: the robots in ascending order, then the landmarks likewise,
 then the *floor* from which heights count, and last the *frame* of GPS and anchors. A robot's own
 frame has the axes of its odometry, and its newest point as the origin.
 """
 
-import copy
+import functools
+import itertools
 import math
 import operator
 from collections.abc import Mapping
-from typing import NamedTuple, TypeAlias
+from typing import Any, TypeAlias
 
 import numpy as np
 
+from tmesh.core.isa.relax import Table
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
+from tmesh.core.tuned.helpers import to_plain
 from tmesh.fusion.maps.sightings import Key
 from tmesh.fusion.trails.graph.parameters import GraphParams
-from tmesh.fusion.trails.graph.ranks import find_median, find_supported
+from tmesh.fusion.trails.graph.ranks import find_supported, select_supported
 from tmesh.fusion.trails.graph.residuals import pair_nodes
+from tmesh.fusion.trails.graph.tables import define_record, join_tables
 from tmesh.fusion.trails.messages.encoded_map import MAX_PROTECTED
 from tmesh.fusion.trails.messages.report import MAX_KEYFRAMES, MAX_TARGETS, MILLI, TrailReport
+from tmesh.support.compiled import compiled, inlined
 
 DEGREE = math.pi / 180
 
@@ -29,37 +34,42 @@ METRES_PER_RADIAN = 10
 #: A time in a report, with a sighting's delay, stays below `NEVER`.
 NEVER = 1 << 48
 
+#: The bits of a slot's number. Two nodes and a side still fit beside them into an int64.
+SLOT_BITS = 34
+
 Readings: TypeAlias = Mapping[int, TrailReport]
 
-#: These read the fields of `Noise`, in its order.
-_get_sensor = operator.attrgetter(
-    *("metres", "range_share", "across_metres", "bearing_degrees"),
-    *("height_metres", "position_metres", "bias_metres"),
+#: A robot's σ from its `Sensor` and `Drift`, in metres and radians.
+NOISE = define_record(
+    **dict.fromkeys(["metres", "range_share", "across", "bearing", "height", "position"], float),
+    **dict.fromkeys(["bias", "drift", "yaw_drift", "idle", "scale"], float),
 )
-_get_drift = operator.attrgetter("metres", "degrees", "idle_metres", "scale")
+_get_noise = operator.attrgetter(
+    *("sensor.metres", "sensor.range_share", "sensor.across_metres", "sensor.bearing_degrees"),
+    *("sensor.height_metres", "sensor.position_metres", "sensor.bias_metres"),
+    *("drift.metres", "drift.degrees", "drift.idle_metres", "drift.scale"),
+)
 
+#: A node's trail as a whole. Integers are milliseconds, millimetres and milliradians.
+TRAIL = define_record(
+    length=int,  # its keyframes
+    step=int,  # the least time between two of them on the grid
+    **dict.fromkeys(["flat", "started", "resumed"], int),  # as in its report, like the next
+    odometer=(int, 2),
+    **dict.fromkeys(["targets", "peers", "sightings", "heights", "positions"], int),  # how many
+)
+_NO_TRAIL = (1, 1, 0, -NEVER, -NEVER, 0, 0, 0, 0, 0, 0, 0)
 
-class Noise(NamedTuple):
-    """Each robot's σ from its `Sensor` and `Drift`, in metres and radians."""
-
-    metres: FloatArray
-    range_share: FloatArray
-    across: FloatArray
-    bearing: FloatArray
-    height: FloatArray
-    position: FloatArray
-    bias: FloatArray
-    drift: FloatArray
-    yaw_drift: FloatArray
-    idle: FloatArray
-    scale: FloatArray
-
-    def compute_drift(
-        self, metres: FloatArray, radians: FloatArray, seconds: FloatArray
-    ) -> tuple[FloatArray, FloatArray]:
-        """Return the variances along an axis and of the heading. The robot is the last axis."""
-        drift = np.square(self.drift) * metres + np.square(self.idle) * seconds
-        return drift, np.square(self.yaw_drift) * (radians + metres / METRES_PER_RADIAN)
+KEYFRAME = define_record(
+    time=int,
+    odometry=(int, 3),  # the point as reported
+    odometer=(int, 2),  # the distance and the rotation since the odometry started
+    point=(float, 3),  # in metres in the robot's own frame, like the next
+    antenna=(float, 3),
+    travelled=float,  # the metres since the keyframe before
+    drift=float,  # the variance along an axis that has gathered since the first keyframe
+    yaw_drift=float,  # likewise of the heading
+)
 
 
 class Window:
@@ -69,100 +79,93 @@ class Window:
         self, readings: Readings, faults: int, members: int = 0, flat: bool = True
     ) -> None:
         self.reports = reports = list(readings.values())
-        names = {key for report in reports for key in report.targets if isinstance(key, str)}
+        named = list(itertools.chain.from_iterable([report.targets for report in reports]))
         self.agents, self.faults = list(readings), faults
         self.members = max(members, self.agents[-1] + 1)  #: the swarm's size, with the absent ones
         self.protected = min(faults, MAX_PROTECTED)  #: g, the liars that the bank covers
-        self.keys: list[Key] = [*readings, *sorted(names)]
+        self.keys: list[Key] = [*readings, *sorted(key for key in {*named} if isinstance(key, str))]
         self.index = {key: node for node, key in enumerate(self.keys)}
         self.robots, self.floor = len(reports), len(self.keys)
         self.frame, self.nodes = self.floor + 1, self.floor + 2
         #: Whether each node is a robot, and whether it is a robot or a landmark.
         self.is_robot, self.is_physical = np.arange(self.nodes) < [[self.robots], [self.floor]]
-        #: The nodes that each report names; −1 for an agent without a report.
-        self.targets = np.full((self.robots, MAX_TARGETS), -1)
-        for nodes, report in zip(self.targets, reports, strict=True):
-            nodes[: len(report.targets)] = [self.index.get(key, -1) for key in report.targets]
-        self.receivers = sum(len(own.positions) > 0 for own in reports)  #: the robots with GPS
-        #: Whether each robot says that it is flat, and so measures no z.
-        self.rovers: BoolArray = np.array([report.flat for report in reports])
-        #: Whether all nodes have z = 0. A track that began in space passes `flat` = False.
-        self.flat = flat and bool(self.rovers.all())
-        #: Whether each node lies on the *ground*, the plane that the flat robots share.
-        self.grounded = self._mark_grounded()
-        self.noise = _read_noise(reports, faults)
+        self.noise = _read_noise(tuple(map(_get_noise, reports)), faults)  #: by robot
 
-        #: How many keyframes each node has.
-        self.lengths: IntArray = np.ones(self.nodes, np.int64)
-        self.lengths[: self.robots] = [len(report.times) for report in reports]
-        self.newest = self.lengths - 1  #: each node's last keyframe
+        numbers = itertools.chain.from_iterable(map(_describe_trail, reports))
+        others = _NO_TRAIL * (self.nodes - self.robots)
+        self.trails: Table = np.array([*numbers, *others], np.int64).view(TRAIL)
+        self.keyframes: Table = np.zeros((self.nodes, MAX_KEYFRAMES), KEYFRAME)
+        self.latest: Table = np.empty(self.robots, KEYFRAME)  #: each robot's newest keyframe
+        columns = map(self.join_column, ("times", "points", "antennas", "ways", "turns"))
+        _fill_keyframes(*columns, self.noise, self.trails, self.keyframes)
+        found = np.fromiter(map(self.index.get, named, itertools.repeat(-1)), np.int64, len(named))
+        summary = _summarise_trails(self.trails, self.keyframes, found, self.latest)
+        #: The nodes that each report names; −1 for an agent without a report.
+        self.targets: IntArray = summary[0]
+        self.newest: IntArray = summary[1]  #: each node's last keyframe
+        #: When each odometry resumed after a gap within its trail, or −`NEVER`.
+        self.resumed: IntArray = summary[2]
+        #: The robots' median time between their last two keyframes on the grid, in milliseconds.
+        self.step: int = summary[3]
         #: Each node's first keyframe whose measurements count.
         self.firsts: IntArray = np.zeros(self.nodes, np.int64)
-        #: When each odometry resumed after a gap within its trail, or −`NEVER`.
-        self.resumed: IntArray = np.full(self.nodes, -NEVER)
-        self.resumed[: self.robots] = [
-            own.resumed if own.resumed > own.times[0] else -NEVER for own in reports
-        ]
-        self._present = np.arange(MAX_KEYFRAMES) < self.lengths[: self.robots, None]
-        self.times = self._pad([report.times for report in reports], NEVER)
-        points = self._pad([report.points for report in reports])
-        robots, newest = slice(self.robots), (np.arange(self.robots), self.newest[: self.robots])
-        #: Each robot's newest odometry, in milliseconds and millimetres.
-        self.newest_times, self.newest_points = self.times[newest], points[newest]
-        points[robots] -= self.newest_points[:, None] * self._present[..., None]
-        antennas = points + self._pad([report.antennas for report in reports])
-        #: (3, nodes, keyframes), in metres
-        self.points, self.antennas = (
-            np.ascontiguousarray((track / MILLI).transpose(2, 0, 1)) for track in (points, antennas)
-        )
-        millimetres = self._pad([report.ways for report in reports])
-        milliradians = self._pad([report.turns for report in reports])[robots]
-        self.travelled = millimetres / MILLI  #: the metres since the keyframe before
-        #: (robots, 2): the millimetres and milliradians that each odometry has covered in all.
-        self.odometers = np.array([report.odometer for report in reports])
-        self.odometers += np.array([millimetres[robots].sum(axis=1), milliradians.sum(axis=1)]).T
 
-        steps = np.diff(self.times[robots], prepend=self.times[robots, :1]) * self._present
-        #: The robots' median time between their last two keyframes on the grid, in milliseconds.
-        self.step = int(find_median(steps[newest[0], newest[1] - 1]))
-        #: The variances that each odometry has gathered since its first keyframe: along an axis,
-        #: and of the heading.
-        self.drift, self.yaw_drift = np.zeros((2, self.nodes, MAX_KEYFRAMES))
-        causes = self.travelled[robots].T, milliradians.T / MILLI, steps.T / MILLI
-        drift = self.noise.compute_drift(*causes)
-        self.drift[robots], self.yaw_drift[robots] = (np.cumsum(each.T, axis=1) for each in drift)
+        self.receivers = np.count_nonzero(self.trails["positions"])  #: the robots with GPS
+        #: Whether each robot says that it is flat, and so measures no z.
+        self.rovers: BoolArray = self.trails["flat"][: self.robots] > 0
+        #: Whether all nodes have z = 0. A track that began in space passes `flat` = False.
+        self.flat = flat and bool(np.count_nonzero(self.rovers) == self.robots)
+        #: Whether each node lies on the *ground*, the plane that the flat robots share.
+        self.grounded = self._mark_grounded()
+
+    lengths = property(lambda self: self.trails["length"])  #: how many keyframes each node has
+
+    # Views of the keyframes' columns. The last two axes are the node and the keyframe.
+    times = property(lambda self: self.keyframes["time"])
+    points = property(lambda self: self.keyframes["point"].transpose(2, 0, 1))
+    travelled = property(lambda self: self.keyframes["travelled"])
+    drift = property(lambda self: self.keyframes["drift"])
+    yaw_drift = property(lambda self: self.keyframes["yaw_drift"])
+
+    def join_column(self, field: str) -> IntArray:
+        """Join one array of all reports along its first axis."""
+        return to_plain(np.concatenate([*map(operator.attrgetter(field), self.reports)]))
 
     def count_keyframes(self, times: IntArray) -> IntArray:
         """Count each robot's keyframes from its entry in `times` on, without its newest pose."""
-        return ((self.times[: self.robots] >= times[:, None]) & self._present).sum(axis=1) - 1
+        return _count_keyframes(self.keyframes, self.newest, times.copy())
 
     def keep_keyframes(self, counts: IntArray) -> "Window":
         """Return a view in which only each robot's last `counts` keyframes have measurements."""
-        recent = copy.copy(self)
-        recent.firsts = self.firsts.copy()
-        recent.firsts[: self.robots] = np.maximum(self.lengths[: self.robots] - counts, 0)
-        return recent
+        firsts = self.firsts.copy()
+        firsts[: self.robots] = np.maximum(self.lengths[: self.robots] - counts, 0)
+        return self._replace(firsts=firsts)
 
     def drop_ranges(self, ends: IntArray) -> "Window":
         """Return a view without the ranges between the nodes `ends` (m, 2)."""
-        clear, robots = copy.copy(self), np.arange(self.robots)[:, None]
-        is_dropped = np.isin(pair_nodes(robots, self.targets), pair_nodes(*ends.T))
-        clear.targets = np.where(is_dropped, -1, self.targets)
-        return clear
+        pairs = pair_nodes(np.arange(self.robots)[:, None], self.targets)
+        return self._replace(
+            targets=np.where(np.isin(pairs, pair_nodes(*ends.T)), -1, self.targets)
+        )
 
     def apply_scales(self, errors: FloatArray) -> "Window":
         """Return the window with each robot's trail stretched by 1 plus its entry in `errors`."""
-        if not errors.any():
+        if not np.count_nonzero(errors):
             return self
-        scaled, growth = copy.copy(self), self.points[:, : self.robots] * errors[:, None]
-        scaled.points, scaled.antennas = self.points.copy(), self.antennas.copy()
-        scaled.points[:, : self.robots] += growth
-        scaled.antennas[:, : self.robots] += growth
-        return scaled
+        keyframes = join_tables(self.keyframes).reshape(self.keyframes.shape)
+        growth = keyframes["point"][: self.robots] * errors[:, None, None]
+        keyframes["point"][: self.robots] += growth
+        keyframes["antenna"][: self.robots] += growth
+        return self._replace(keyframes=keyframes)
 
     def name_robots(self, marked: BoolArray) -> list[int]:
         """List the agents whose nodes are `marked`."""
-        return [self.agents[robot] for robot in np.flatnonzero(marked[: self.robots])]
+        return [self.agents[robot] for robot in marked[: self.robots].nonzero()[0]]
+
+    def _replace(self, **changes: Any) -> "Window":
+        view = object.__new__(Window)
+        vars(view).update(vars(self), **changes)
+        return view
 
     def _mark_grounded(self) -> BoolArray:
         """Mark the flat robots, if over f, and the nodes that they and at most f others name."""
@@ -177,22 +180,119 @@ class Window:
             (rovers if report.flat else drones)[named] += 1
         return np.append(self.rovers, ((rovers > 0) & (drones <= self.faults))[self.robots :])
 
-    def _pad(self, columns: list[IntArray], filling: int = 0) -> IntArray:
-        padded = np.full((self.nodes, MAX_KEYFRAMES, *columns[0].shape[1:]), filling)
-        padded[: self.robots][self._present] = np.concatenate(columns)
-        return padded
-
 
 def drop_stale(readings: Readings, faults: int, params: GraphParams) -> Readings:
     """Leave out the reports that ended long before those of over f robots, and of at least two."""
-    newest = np.array([report.times.item(-1) for report in readings.values()])
-    oldest = int(find_supported(newest, max(faults, 1))) - params.max_lag * MILLI
-    return {agent: report for agent, report in readings.items() if report.times[-1] >= oldest}
+    newest = [report.times.item(-1) for report in readings.values()]
+    oldest = int(find_supported(np.array(newest), max(faults, 1))) - params.max_lag * MILLI
+    return dict(itertools.compress(readings.items(), [time >= oldest for time in newest]))
 
 
-def _read_noise(reports: list[TrailReport], faults: int) -> Noise:
+@inlined
+def compute_drift(noise: Any, metres: float, radians: float, seconds: float) -> tuple[float, float]:
+    """Return the variances of a robot's odometry along an axis, and of its heading."""
+    drift = noise.drift * noise.drift * metres + noise.idle * noise.idle * seconds
+    return drift, noise.yaw_drift * noise.yaw_drift * (radians + metres / METRES_PER_RADIAN)
+
+
+@inlined
+def find_slot(own: Any, other: Any, time: int) -> int:
+    """Return the *slot* of a time: its step on the edge between two trails.
+
+    The longer of both steps counts, so a short step or a false delay gains no weight.
+    """
+    step = max(own.step, other.step)
+    return int(((time + step // 2) // step + (1 << SLOT_BITS - 1)) & ((1 << SLOT_BITS) - 1))
+
+
+def _describe_trail(own: TrailReport) -> tuple[int, ...]:
+    """Return the fields of `TRAIL`, with a step that is still unknown."""
+    sizes = map(len, (own.targets, own.peers, own.sightings, own.heights, own.positions))
+    return len(own.times), 1, own.flat, own.started, own.resumed, *own.odometer, *sizes
+
+
+@functools.lru_cache(maxsize=4)
+def _read_noise(stated: tuple[tuple[float, ...], ...], faults: int) -> Table:
     """Raise each stated σ to the (f + 1)th least, so that no liar outweighs all honest robots."""
-    stated = np.array([_get_sensor(own.sensor) + _get_drift(own.drift) for own in reports])
-    sigmas = np.maximum(stated, -find_supported(-stated, min(faults, (len(reports) - 1) // 2)))
-    noise = Noise(*sigmas.T)
-    return noise._replace(bearing=noise.bearing * DEGREE, yaw_drift=noise.yaw_drift * DEGREE)
+    sigmas = np.array(stated, np.float64)
+    sigmas = np.maximum(sigmas, -find_supported(-sigmas, min(faults, (len(stated) - 1) // 2)))
+    noise = sigmas.ravel().view(NOISE)
+    noise["bearing"] *= DEGREE
+    noise["yaw_drift"] *= DEGREE
+    return noise
+
+
+@compiled
+def _fill_keyframes(
+    times: IntArray,
+    points: IntArray,
+    antennas: IntArray,
+    ways: IntArray,
+    turns: IntArray,
+    noise: Any,
+    trails: Any,
+    keyframes: Any,
+) -> None:
+    """Unpack the reports' joined columns into `keyframes`, and find the step of each trail."""
+    end = 0
+    for node in range(len(trails)):
+        for k in range(MAX_KEYFRAMES):
+            keyframes[node, k].time = NEVER
+    for robot in range(len(noise)):
+        trail, drift, yaw_drift = trails[robot], 0.0, 0.0
+        start, end, way, turn = end, end + trail.length, trail.odometer[0], trail.odometer[1]
+        for n in range(start, end):
+            key, span = keyframes[robot, n - start], times[n] - times[max(n - 1, start)]
+            for axis in range(3):
+                offset, key.odometry[axis] = (
+                    points[n, axis] - points[end - 1, axis],
+                    points[n, axis],
+                )
+                key.point[axis] = offset / MILLI
+                key.antenna[axis] = (offset + antennas[n, axis]) / MILLI
+            way, turn, key.time, key.travelled = (
+                way + ways[n],
+                turn + turns[n],
+                times[n],
+                ways[n] / MILLI,
+            )
+            along, about = compute_drift(
+                noise[robot], key.travelled, turns[n] / MILLI, span / MILLI
+            )
+            drift, yaw_drift = drift + along, yaw_drift + about
+            key.odometer[0], key.odometer[1], key.drift, key.yaw_drift = way, turn, drift, yaw_drift
+            if n == start + 1 or (start < n < end - 1 and span < trail.step):
+                trail.step = span
+
+
+@compiled
+def _summarise_trails(
+    trails: Any, keyframes: Any, named: IntArray, latest: Any
+) -> tuple[IntArray, IntArray, IntArray, int]:
+    """Fill `latest`, and return a window's `targets`, `newest`, `resumed` and `step`."""
+    targets, spans, start = np.empty((len(latest), MAX_TARGETS), np.int64), np.zeros(len(latest)), 0
+    newest, resumed = np.empty(len(trails), np.int64), np.empty(len(trails), np.int64)
+    for node in range(len(trails)):
+        trail, keys = trails[node], keyframes[node]
+        last = newest[node] = trail.length - 1
+        resumed[node] = trail.resumed if trail.resumed > keys[0].time else -NEVER
+        if node < len(latest):
+            latest[node], spans[node] = (
+                keys[last],
+                keys[last - 1].time - keys[last - 2].time if last > 1 else 0,
+            )
+            for k in range(MAX_TARGETS):
+                targets[node, k] = named[start + k] if k < trail.targets else -1
+            start += trail.targets
+    return targets, newest, resumed, int(select_supported(spans, len(spans), len(spans) // 2))
+
+
+@compiled
+def _count_keyframes(keyframes: Any, newest: IntArray, times: IntArray) -> IntArray:
+    counts = np.empty(len(times), np.int64)
+    for robot in range(len(times)):
+        k = newest[robot]
+        while k >= 0 and keyframes[robot, k].time >= times[robot]:
+            k -= 1
+        counts[robot] = newest[robot] - k - 1
+    return counts

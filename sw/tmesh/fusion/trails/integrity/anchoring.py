@@ -52,9 +52,7 @@ def _sum_moments(
     residuals, edges = graph.select(counted)
     robots = graph.ends[edges, 0]
     weights = INDEPENDENT_POSITIONS / (residuals.variances * np.bincount(edges)[edges])
-    x, y, _ = locate_ends(residuals, poses[..., :1])[1][
-        ..., 0
-    ].T  # the receiver or the anchor is the lever
+    x, y, _ = locate_ends(residuals, poses)[1].T  # the receiver or the anchor is the lever
     authors, terms = np.unique(robots), (1, x, y, x * x + y * y)
     return authors, np.array([np.bincount(robots, weights * z)[authors] for z in terms])
 
@@ -95,6 +93,6 @@ def list_spoofed(estimate: SwarmEstimate) -> tuple[int, ...]:
         for keyframe, *position in window.reports[robot].positions[-1:]:
             miss = np.abs((position - graph.origin) / MILLI - estimate.poses[robot, XYZ, 0])
             miss[Z] *= not (window.rovers[robot] or window.grounded[window.frame])
-            slack = window.travelled[robot, keyframe:].sum() + 3 * window.noise.position[robot]
+            slack = window.travelled[robot, keyframe:].sum() + 3 * window.noise["position"][robot]
             spoofed[robot] = miss.max() > slack + MAX_POINT_UNITS * graph.unit / 4
     return tuple(window.name_robots(spoofed & fit.group))

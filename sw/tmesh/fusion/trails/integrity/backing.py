@@ -1,5 +1,8 @@
 """Decides whether a map is backed: whether it would hold together without any f robots."""
 
+import functools
+from collections import defaultdict
+
 import numpy as np
 
 from tmesh.core.numeric import BoolArray
@@ -15,17 +18,16 @@ def find_backing(graph: FactorGraph, fit: GraphFit, grants: Grants) -> tuple[Boo
     A backbone may leave out f robots, since liars can always stay aside. Honest robots that
     colluders have folded away look the same, so those outside are withheld if they have an outlier.
     """
-    window, faults = graph.window, graph.window.faults
-    neighbours, cut_off = _list_neighbours(graph, fit.kept), np.zeros(window.nodes, np.bool_)
+    window, faults, cut_off = (
+        graph.window,
+        graph.window.faults,
+        np.zeros(graph.window.nodes, np.bool_),
+    )
+    ends = graph.ends.compress(fit.kept & ~graph.height_edges, axis=0).tobytes()
     members = _to_bitmask(grants.has_position[: window.robots] & ~fit.suspects)
-    backbone = find_backbone(neighbours, members, faults, spare=faults)
+    neighbours, backbone, outside = _find_outside(ends, window.robots, members, faults)
     if (backbone & _to_bitmask(grants.has_pose)).bit_count() <= 2 * faults:
         return cut_off, False
-    outside = [
-        robot
-        for robot, others in enumerate(neighbours)
-        if not backbone >> robot & 1 and (others & backbone).bit_count() <= faults
-    ]
     added = [robot for robot in outside if fit.disputed[robot]]
     while added:  # a robot that depends on a withheld one is withheld too
         cut_off[added] = True
@@ -34,19 +36,33 @@ def find_backing(graph: FactorGraph, fit: GraphFit, grants: Grants) -> tuple[Boo
     return cut_off, True
 
 
-def _list_neighbours(graph: FactorGraph, kept: BoolArray) -> list[int]:
+@functools.lru_cache(maxsize=4)  # the edges rarely change from one tick to the next
+def _find_outside(
+    ends: bytes, robots: int, members: int, faults: int
+) -> tuple[list[int], int, list[int]]:
+    """Return each robot's neighbours, the backbone, and the robots with at most f edges into it."""
+    neighbours = _list_neighbours(np.frombuffer(ends, np.int64).reshape(-1, 2).tolist(), robots)
+    backbone = find_backbone(neighbours, members, faults, spare=faults)
+    outside = [
+        robot
+        for robot, others in enumerate(neighbours)
+        if not backbone >> robot & 1 and (others & backbone).bit_count() <= faults
+    ]
+    return neighbours, backbone, outside
+
+
+def _list_neighbours(ends: list[list[int]], robots: int) -> list[int]:
     """Return each robot's neighbours as a bitmask. The observers of a landmark are neighbours.
 
-    So are the robots with GPS, but not those with heights.
+    So are the robots with GPS.
     """
-    window, masks = graph.window, [0] * graph.window.nodes
-    ends = graph.ends[kept & ~graph.height_edges].tolist()
+    masks = defaultdict[int, int](int)
     for robot, other in ends:
         masks[other] |= 1 << robot
     for robot, other in ends:
-        masks[robot] |= 1 << other if other < window.robots else masks[other] & ~(1 << robot)
-    return masks[: window.robots]
+        masks[robot] |= 1 << other if other < robots else masks[other] & ~(1 << robot)
+    return [masks[robot] for robot in range(robots)]
 
 
 def _to_bitmask(marked: BoolArray) -> int:
-    return sum(1 << robot for robot in np.flatnonzero(marked).tolist())
+    return int.from_bytes(np.packbits(marked, bitorder="little").tobytes(), "little")

@@ -5,6 +5,7 @@ first reason that any test names for it. A test may name a reason for a robot th
 """
 
 import collections
+import functools
 from collections.abc import Iterable
 
 import numpy as np
@@ -20,7 +21,7 @@ from tmesh.fusion.trails.integrity.outliers import GraphFit
 from tmesh.fusion.trails.integrity.parameters import IntegrityParams
 from tmesh.fusion.trails.integrity.rivals import Rivals
 from tmesh.fusion.trails.integrity.spread import Sharpness
-from tmesh.fusion.trails.messages.checkpoint import Track
+from tmesh.fusion.trails.messages.checkpoint import FULL_POSE, LOST, POSITION_ONLY, UNCONFIRMED
 from tmesh.fusion.trails.messages.encoded_map import REASONS, Reason
 
 
@@ -52,7 +53,7 @@ def check_tick(
     graph: FactorGraph, fit: GraphFit, nodes: Table, sharpness: Sharpness, anchored: bool
 ) -> Grants:
     """Run the tests of a tick, up to the backbone. `nodes` has the filter's record of each node."""
-    unconfirmed = nodes["status"] == Track.UNCONFIRMED  # after a slip or a gap
+    unconfirmed = nodes["status"] == UNCONFIRMED  # after a slip or a gap
     tests = (
         check_outliers(fit.contradicted | (unconfirmed & graph.linked)),
         check_track(graph, nodes),
@@ -79,10 +80,10 @@ def check_connection(graph: FactorGraph, group: BoolArray) -> Grants:
 def check_track(graph: FactorGraph, nodes: Table) -> Grants:
     """Withhold what the filter does not track. Such a robot keeps the reason of its last search."""
     status, robots = nodes["status"], graph.window.is_robot
-    untracked = np.flatnonzero((status <= Track.POSITION) & robots).tolist()
+    untracked = ((status <= POSITION_ONLY) & robots).nonzero()[0].tolist()
     reasons = _name(~graph.linked & robots, Reason.NO_LINK)
     reasons |= {robot: REASONS[nodes["reason"][robot]] for robot in untracked}
-    return Grants((status > Track.LOST) & graph.window.is_physical, status == Track.POSE, reasons)
+    return Grants((status > LOST) & graph.window.is_physical, status == FULL_POSE, reasons)
 
 
 def check_motion(graph: FactorGraph, levers: FloatArray, params: IntegrityParams) -> Grants:
@@ -152,25 +153,26 @@ def check_backbone(graph: FactorGraph, fit: GraphFit, grants: Grants) -> tuple[G
 def combine_grants(graph: FactorGraph, *tests: Grants) -> Grants:
     """Grant what all `tests` grant, and give each other robot the first reason that names it."""
     positions, poses, named = zip(*tests, strict=True)
-    has_position, is_robot = np.logical_and.reduce(positions), graph.window.is_robot
-    has_pose = np.logical_and.reduce(poses) & has_position & is_robot
-    withheld, first = np.flatnonzero(is_robot & ~has_pose).tolist(), collections.ChainMap(*named)
-    return Grants(has_position, has_pose, {robot: first[robot] for robot in withheld})
+    has_position, is_robot = functools.reduce(np.logical_and, positions), graph.window.is_robot
+    has_pose = functools.reduce(np.logical_and, poses, has_position & is_robot)
+    withheld = (is_robot ^ has_pose).nonzero()[0].tolist()
+    first = {robot: next(own[robot] for own in named if robot in own) for robot in withheld}
+    return Grants(has_position, has_pose, first)
 
 
 def name_reasons(estimate: SwarmEstimate, agents: Iterable[int]) -> dict[int, Reason]:
     """Give each of the `agents` without a pose its reason. A stale report has no node."""
-    index, (_, has_pose, reasons) = estimate.graph.window.index, estimate.grants
+    index, reasons = estimate.graph.window.index, estimate.grants.reasons
     return {
         agent: reasons[index[agent]] if agent in index else Reason.NO_LINK
         for agent in agents
-        if agent not in index or not has_pose[index[agent]]
+        if agent not in index or index[agent] in reasons
     }
 
 
 def _withhold(marked: BoolArray, reason: Reason) -> Grants:
-    return Grants(~marked, ~marked, _name(marked, reason))
+    return Grants(granted := ~marked, granted, _name(marked, reason))
 
 
 def _name(marked: BoolArray, reason: Reason) -> dict[int, Reason]:
-    return dict.fromkeys(np.flatnonzero(marked).tolist(), reason)
+    return dict.fromkeys(marked.nonzero()[0].tolist(), reason)

@@ -4,6 +4,7 @@ import numpy as np
 
 from tmesh.core.isa.relax import HEADING, Z
 from tmesh.core.numeric import BoolArray, FloatArray
+from tmesh.core.tuned.helpers import to_plain
 from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.fusion.trails.graph.factor_graph import FactorGraph
 from tmesh.fusion.trails.graph.poses import RADIAN, XYZ, move_into
@@ -11,8 +12,11 @@ from tmesh.fusion.trails.graph.ranks import find_median
 from tmesh.fusion.trails.integrity.estimate import Grants
 from tmesh.fusion.trails.integrity.gps_errors import displace_points
 from tmesh.fusion.trails.integrity.parameters import IntegrityParams
-from tmesh.fusion.trails.integrity.spread import compare_hypotheses, estimate_covariances
+from tmesh.fusion.trails.integrity.spread import estimate_covariances, sample_errors
 from tmesh.fusion.trails.integrity.widening import widen_heights
+
+#: A heading's error comes from the drift, so precise measurements do not narrow it.
+_LEAST_MISFITS = np.array([[0.0], [0.0], [0.0], [1.0]])
 
 
 def measure_misfit(
@@ -20,7 +24,8 @@ def measure_misfit(
 ) -> float | None:
     """Return the factor by which the variances seem to exceed the stated ones, if edges tell it."""
     counted = kept & graph.firm  # liars can add any number of other edges
-    return float(np.clip(find_median(losses[counted]), *params.misfits)) if counted.any() else None
+    (least, most), losses = params.misfits, losses[counted]
+    return float(min(max(find_median(losses), least), most)) if len(losses) else None
 
 
 def sample_acquired_errors(
@@ -52,13 +57,12 @@ def sample_tracked_errors(
     params: IntegrityParams,
 ) -> tuple[FloatArray, FloatArray]:
     """Return the covariances and the samples of a tick. `misfits` scales each node's variances."""
-    # A heading's error comes from the drift, so precise measurements do not narrow it.
-    misfits = np.maximum(misfits[:, None, None], [[0], [0], [0], [1]])
+    misfits = np.maximum(misfits[:, None, None], _LEAST_MISFITS)
     samples = _sample_errors(graph, poses, np.sqrt(misfits), displacement)
     if displacement is None and _is_single_file(poses[grants.has_pose, :Z, 0], params):
         # Odometry then fixes only the square of the file's rotation, which halves the spread.
         samples[:, HEADING] += find_median(samples[grants.has_pose, HEADING])
-    samples[:, Z] = widen_heights(graph, grants.has_position, samples)
+    widen_heights(graph, grants.has_position, samples[:, Z])
     return estimate_covariances(samples) + _estimate_rounding(graph), samples
 
 
@@ -66,22 +70,24 @@ def _sample_errors(
     graph: FactorGraph, poses: FloatArray, factors: FloatArray, displacement: FloatArray | None
 ) -> FloatArray:
     if displacement is None:
-        return compare_hypotheses(poses).to_samples() * factors
+        return sample_errors(poses) * factors
     poses = move_into(poses, poses[graph.window.frame])
     lasting = displace_points(displacement, poses[:, XYZ, 0])
-    return compare_hypotheses(poses).to_samples() * factors + lasting
+    return sample_errors(poses) * factors + lasting
 
 
 def _estimate_rounding(graph: FactorGraph) -> FloatArray:
     """Return the covariance (4, 4) that the core's resolution adds to each pose."""
-    vertical = graph.unit * (not graph.window.flat)
-    return np.diag(np.square([graph.unit, graph.unit, vertical, 1 / RADIAN]))
+    covariance, square = np.zeros((4, 4)), graph.unit * graph.unit
+    covariance.flat[::5] = square, square, square * (not graph.window.flat), 1 / (RADIAN * RADIAN)
+    return covariance
 
 
 def _is_single_file(points: FloatArray, params: IntegrityParams) -> bool:
     """Tell whether three or more `points` (m, 2) lie nearly on one line."""
     if len(points) < 3:
         return False
-    x, y = points.T - sum_all(points.T)[:, None] / len(points)
-    xx, yy, xy = sum_all(np.array([x * x, y * y, x * y]))
-    return bool(xx * yy - xy * xy < np.square(params.file_width * (xx + yy)))
+    centred = to_plain((points - sum_all(points.T) / len(points)).T[None])
+    [[(xx, xy), (_, yy)]] = estimate_covariances(centred).tolist()
+    width = params.file_width * (xx + yy)
+    return bool(xx * yy - xy * xy < width * width)

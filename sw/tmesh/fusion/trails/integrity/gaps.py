@@ -1,6 +1,7 @@
 """Finds the robots whose odometry has slipped, or has had a gap that may hide a jump."""
 
 import dataclasses
+from typing import Any
 
 import numpy as np
 
@@ -8,13 +9,14 @@ from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.fusion.trails.graph.factor_graph import FactorGraph
-from tmesh.fusion.trails.graph.odometry_noise import add_odometry_noise
-from tmesh.fusion.trails.graph.residuals import evaluate_residuals
+from tmesh.fusion.trails.graph.odometry_noise import estimate_stretches, sum_drift
+from tmesh.fusion.trails.graph.residuals import Residuals, evaluate_hypotheses, to_frames
 from tmesh.fusion.trails.graph.window import NEVER
 from tmesh.fusion.trails.integrity.estimate import SwarmEstimate
 from tmesh.fusion.trails.integrity.parameters import IntegrityParams
 from tmesh.fusion.trails.solver.bodies import Bodies
 from tmesh.fusion.trails.solver.framework import MIN_UNITS
+from tmesh.support.compiled import compiled
 
 
 def mark_slipped(
@@ -25,27 +27,20 @@ def mark_slipped(
     Since one of its newest keyframes, most edges of such a node have a high loss, and more than f.
     Together they exceed the limit by more than one gross outlier can.
     """
-    window, ends, full = graph.window, graph.residuals.ends, params.refine.full_loss
-    ages = window.newest[ends] - graph.residuals.keyframes
-    is_recent = (ages < params.newest_keyframes) & window.is_robot[ends]
-    is_recent &= (graph.count_edges(graph.firm) > 0)[ends[::-1]]
-    chosen = graph.residuals_of(kept) & is_recent.any(axis=0)
-    residuals, edges = graph.select(chosen)
-    residuals = add_odometry_noise(
-        graph, residuals, window.newest[residuals.ends], residuals.ends, params
+    window, table, count = graph.window, graph.residuals.table, params.newest_keyframes
+    recent = window.newest, window.robots, graph.count_edges(graph.firm), count
+    chosen, ages = _find_ages(table, graph.edge_of_residual, kept, *recent)
+    least = np.full(len(chosen), MIN_UNITS * graph.unit * (MIN_UNITS * graph.unit))
+    if np.count_nonzero(window.noise["scale"]):
+        residuals = Residuals(table.take(chosen))
+        least = np.maximum(least, estimate_stretches(graph, residuals, residuals.ends, params) / 3)
+    full, frames = float(params.refine.full_loss), to_frames(poses[..., :1])
+    excess = (
+        _measure_losses(table, chosen, least, window.keyframes, window.newest, frames, full)
+        - params.max_loss
     )
-    squares = np.square(evaluate_residuals(residuals, poses[..., :1])[:, 0])
-    variances = np.maximum(residuals.variances, np.square(MIN_UNITS * graph.unit))
-    excess = squares / (variances + squares / full) - params.max_loss
-    # Each end of an edge has its own sum, since each robot has its own keyframes.
-    sides, nodes = (2 * edges + residuals.sides).ravel(), graph.ends.ravel()
-    slipped = np.zeros(window.nodes, np.bool_)
-    for age in range(params.newest_keyframes):
-        counted = (is_recent & (ages <= age))[:, chosen]
-        sums = np.bincount(sides, (excess * counted).ravel(), len(nodes))
-        high, low, total = (np.bincount(nodes, x, window.nodes) for x in (sums > 0, sums < 0, sums))
-        slipped |= (high > np.maximum(low, window.faults)) & (total > full)
-    return slipped
+    edges = graph.edge_of_residual.take(chosen)
+    return _mark_slipped(excess, edges, ages, graph.ends, window.nodes, count, window.faults, full)
 
 
 def mark_unconfirmed(
@@ -86,3 +81,83 @@ def mark_confirmed(
     is_early = (window.resumed > -NEVER) & (later.sum(axis=1) < params.block)
     is_early &= sum_all(window.travelled * later) < np.sqrt(12) * params.gap_lever * graph.sigma
     return (fitting > needed) & ~is_early
+
+
+@compiled
+def _find_ages(
+    residuals: Any,
+    edges: IntArray,
+    kept: BoolArray,
+    newest: IntArray,
+    robots: int,
+    firm: IntArray,
+    count: int,
+) -> tuple[IntArray, IntArray]:
+    """List the residuals of a robot's last `count` keyframes whose other end has `firm` edges.
+
+    Also returns the age in keyframes of each at both ends of its edge, or `count` if it is older.
+    """
+    chosen, ages, size = np.empty(len(edges), np.int64), np.empty((len(edges), 2), np.int64), 0
+    for n in range(len(edges)):
+        for side in range(2):
+            own, other = residuals[n].ends[side], residuals[n].ends[1 - side]
+            age = min(newest[own] - residuals[n].keyframes[side], count)
+            ages[size, int(own > other)] = age if own < robots and firm[other] else count
+        chosen[size], size = (
+            n,
+            size + (kept[edges[n]] and min(ages[size, 0], ages[size, 1]) < count),
+        )
+    return chosen[:size], ages[:size]
+
+
+@compiled
+def _measure_losses(
+    residuals: Any,
+    chosen: IntArray,
+    least: FloatArray,
+    keyframes: Any,
+    newest: IntArray,
+    frames: Any,
+    full: float,
+) -> FloatArray:
+    """Return z² / (1 + z² / w²) of the `chosen` residuals, whose variances are at `least` those."""
+    losses, value = np.empty(len(chosen)), np.empty(1)
+    for n in range(len(chosen)):
+        own = residuals[chosen[n]]
+        evaluate_hypotheses(own, frames, value)
+        variance = own.variance + sum_drift(
+            own, keyframes, newest[own.ends[0]], newest[own.ends[1]]
+        )
+        square = value[0] * value[0]
+        losses[n] = square / (max(variance, least[n]) + square / full)
+    return losses
+
+
+@compiled
+def _mark_slipped(
+    excess: FloatArray,
+    edges: IntArray,
+    ages: IntArray,
+    ends: IntArray,
+    nodes: int,
+    count: int,
+    faults: int,
+    full: float,
+) -> BoolArray:
+    # Each end of an edge has its own sums, since each robot has its own keyframes.
+    sums, totals = np.zeros((len(ends), 2, count + 1)), np.zeros((nodes, count, 3))
+    for n in range(len(excess)):
+        for side in range(2):
+            sums[edges[n], side, ages[n, side]] += excess[n]
+    for edge in range(len(ends)):
+        for side in range(2):
+            since = 0.0
+            for age in range(count):
+                since, own = since + sums[edge, side, age], totals[ends[edge, side], age]
+                own[0], own[1], own[2] = own[0] + (since > 0), own[1] + (since < 0), own[2] + since
+    slipped = np.zeros(nodes, np.bool_)
+    for node in range(nodes):
+        for age in range(count):
+            high, low, total = totals[node, age, 0], totals[node, age, 1], totals[node, age, 2]
+            slipped[node] |= high > max(low, faults) and total > full
+    return slipped

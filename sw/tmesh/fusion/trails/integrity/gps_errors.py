@@ -11,13 +11,14 @@ import numpy as np
 
 from tmesh.core.isa.relax import HEADING, HYPOTHESES, X, Z
 from tmesh.core.numeric import BoolArray, FloatArray
+from tmesh.core.tuned.helpers import to_plain
 from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.fusion.trails.graph.factor_graph import FactorGraph
 from tmesh.fusion.trails.graph.poses import XYZ, to_signs
 from tmesh.fusion.trails.graph.ranks import find_median
 from tmesh.fusion.trails.graph.residuals import MIN_SIGMA, locate_gradients
 from tmesh.fusion.trails.graph.window import Window
-from tmesh.fusion.trails.integrity.spread import compare_hypotheses, estimate_covariances
+from tmesh.fusion.trails.integrity.spread import estimate_covariances, sample_errors
 from tmesh.fusion.trails.integrity.widening import invert_matrices
 
 NO_DISPLACEMENT = np.zeros((4, HYPOTHESES - 1))
@@ -47,7 +48,7 @@ def follow_gps_errors(
     points, directions = locate_gradients(residuals, poses)
     # An edge's bias absorbs a displacement, however many ranges it has.
     biases = (
-        np.square(find_median(window.noise.bias)) * np.bincount(edges)[edges] * ~residuals.planar
+        np.square(find_median(window.noise["bias"])) * np.bincount(edges)[edges] * ~residuals.planar
     )
     (x, y, _), (u, v, w) = points.T, directions.T
     jacobians = np.array([u, v, w, x * v - y * u]) / np.sqrt(residuals.variances + biases)
@@ -69,7 +70,7 @@ def displace_points(displacement: FloatArray, points: FloatArray) -> FloatArray:
 
 def _measure_prior(poses: FloatArray) -> FloatArray:
     """Return the information (4, 4) that the samples of `poses` have about their displacement."""
-    errors, points = compare_hypotheses(poses).to_samples(), poses[:, XYZ, 0]
+    errors, points = sample_errors(to_plain(poses)), poses[:, XYZ, 0]
     shared, centre = (sum_all(each.T).T / len(poses) for each in (errors, points))
     covariances = estimate_covariances(displace_points(shared, -centre[None]))
     return np.asarray(invert_matrices(covariances + MIN_SIGMA * MIN_SIGMA * np.eye(4))[0])

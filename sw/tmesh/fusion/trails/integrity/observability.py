@@ -31,7 +31,7 @@ def is_rigid(
     if len(observers) > graph.window.faults or graph.is_join:
         return False
     # One long range would pass for motion.
-    squares = np.square(evaluate_residuals(residuals, poses[..., :1])[:, 0])
+    squares = np.square(evaluate_residuals(residuals, poses))
     counted &= (squares < params.refine.full_loss * variances) & ~residuals.planar
     edges = np.unique(graph.edge_of_residual[counted], return_inverse=True)[1]
     changes = np.bincount(edges, _square_changes(residuals.lengths[counted], edges))

@@ -8,7 +8,8 @@ import numpy as np
 from tmesh.core.isa.relax import BIAS
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.maps.sightings import USUAL_BIAS
-from tmesh.fusion.trails.graph.factor_graph import FactorGraph, mark_largest_group
+from tmesh.fusion.trails.graph.factor_graph import FactorGraph
+from tmesh.fusion.trails.graph.groups import mark_largest_group
 from tmesh.fusion.trails.graph.ranks import find_median
 from tmesh.fusion.trails.integrity.parameters import IntegrityParams
 
@@ -42,8 +43,14 @@ def judge_edges(
     """Sort the edges and the nodes by the edges' mean `losses`."""
     blocked = np.zeros(len(losses), np.bool_) if blocked is None else blocked
     window, inliers, group = graph.window, (losses < params.max_loss) & ~blocked, graph.group
-    if not inliers.all():
-        group = mark_largest_group(window, graph.ends[inliers], graph.known.nodes)
+    if np.count_nonzero(inliers) == len(inliers):
+        none, nobody = ~inliers, np.zeros(window.nodes, np.bool_)
+        edges, members = (
+            (losses, inliers, none, none, none, inliers),
+            _mark_members(graph, inliers, group),
+        )
+        return GraphFit(*edges, group, members, nobody, nobody, nobody[: window.robots])
+    group = mark_largest_group(window, graph.ends, inliers, graph.known.nodes)
     outliers = ~inliers & ~blocked & graph.votes
     blaming = _mark_blaming(graph, inliers[:, None])[:, 0] & ~blocked
     failures = np.where(window.is_robot, graph.count_edges(blaming), graph.count_edges(outliers))
@@ -58,7 +65,7 @@ def judge_edges(
         blocked,
         kept=inliers & group[graph.ends[:, 0]],
         group=group,
-        members=group & (window.is_robot | (graph.count_edges(inliers & graph.firm) > 0)),
+        members=_mark_members(graph, inliers, group),
         disputed=failures > excused,
         contradicted=graph.count_edges(inliers) < params.majority * (failures - excused),
         suspects=charges[: window.robots] > window.faults,
@@ -69,10 +76,10 @@ def fail_offsets(
     graph: FactorGraph, losses: FloatArray, poses: FloatArray, params: IntegrityParams
 ) -> FloatArray:
     """Give a gross loss to each edge of ranges that fits only by an implausible offset."""
-    window, offsets = graph.window, np.add(*poses[graph.ends.T, BIAS, 0])
-    limit = params.max_offset * max(find_median(window.noise.bias), USUAL_BIAS)
-    has_ranges = np.bincount(graph.edge_of_residual, ~graph.residuals.planar, len(losses)) > 0
-    is_failed = has_ranges & (np.abs(offsets) > limit)
+    limit = params.max_offset * max(find_median(graph.window.noise["bias"]), USUAL_BIAS)
+    biases = poses[:, BIAS, 0].take(graph.ends)
+    if np.count_nonzero(is_failed := np.abs(biases[:, 0] + biases[:, 1]) > limit):
+        is_failed &= np.bincount(graph.edge_of_residual, ~graph.residuals.planar, len(losses)) > 0
     return np.where(is_failed, np.maximum(losses, params.gross_loss), losses)
 
 
@@ -84,6 +91,10 @@ def blame_robots(graph: FactorGraph, inliers: BoolArray, params: IntegrityParams
     failures = np.bincount(ends.ravel())[ends]
     blames = np.bincount(ends[failures >= failures[:, ::-1]], minlength=math.prod(shape))
     return blames.reshape(shape) * graph.window.is_robot[:, None] >= params.blames
+
+
+def _mark_members(graph: FactorGraph, inliers: BoolArray, group: BoolArray) -> BoolArray:
+    return group & (graph.window.is_robot | (graph.count_edges(inliers & graph.firm) > 0))
 
 
 def _mark_blaming(graph: FactorGraph, inliers: BoolArray) -> BoolArray:

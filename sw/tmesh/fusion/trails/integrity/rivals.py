@@ -10,11 +10,11 @@ from tmesh.core.tuned.helpers import to_plain
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.fusion.trails.graph.factor_graph import FactorGraph
-from tmesh.fusion.trails.graph.poses import XYZ
+from tmesh.fusion.trails.graph.poses import XYZ, square_distances
 from tmesh.fusion.trails.graph.window import NEVER
 from tmesh.fusion.trails.integrity.outliers import GraphFit
 from tmesh.fusion.trails.integrity.parameters import IntegrityParams
-from tmesh.fusion.trails.integrity.spread import compare_hypotheses, get_limits
+from tmesh.fusion.trails.integrity.spread import get_limits
 from tmesh.fusion.trails.solver.bodies import Bodies
 from tmesh.support.compiled import compiled
 
@@ -60,10 +60,13 @@ def find_rivals(
 ) -> Rivals:
     """Compare the `candidates`, which must lie in one frame, with the best one."""
     metres, radians = get_limits(graph, params)
-    deviations, is_muted = compare_hypotheses(candidates.poses), candidates.muted.any(axis=0)
-    shifted = (deviations.squares > np.square(params.rival_limits * metres)) & fit.group[:, None]
+    level, vertical, angles = square_distances(
+        candidates.poses, candidates.poses[..., :1]
+    ).swapaxes(0, 1)
+    squares, is_muted = level + vertical, candidates.muted.any(axis=0)
+    shifted = (squares > np.square(params.rival_limits * metres)) & fit.group[:, None]
     shifted &= fit.members[:, None] | ~is_muted  # a landmark stays behind its muted observers
-    yawed = deviations.square_chords > np.square(params.rival_limits * radians)
+    yawed = angles > np.square(params.rival_limits * radians)
     yawed &= (fit.group & graph.window.is_robot)[:, None]
 
     excess, close = weigh_candidates(graph, fit, candidates, params)
@@ -73,7 +76,7 @@ def find_rivals(
     )
     fitting = candidates.inliers[fit.kept].all(axis=0) & ~is_muted
     plausible = np.union1d(close, np.flatnonzero(fitting))
-    distances = deviations.squares / metres**2 + deviations.square_chords / radians**2
+    distances = squares / metres**2 + angles / radians**2
     ambiguous = (shifted | yawed)[:, plausible].any(axis=1)
     return Rivals(moved, rotated, ambiguous, plausible, distances)
 

@@ -1,26 +1,20 @@
-"""The *collapse*: aligns the hypotheses, and measures how they disagree about each node."""
+"""The *collapse*: measures how the aligned hypotheses disagree about each node."""
 
 from typing import NamedTuple
 
 import numpy as np
 
-from tmesh.core.isa.packets import MAX_PAIRS
-from tmesh.core.isa.relax import HEADING
-from tmesh.core.numeric import BoolArray, FloatArray
-from tmesh.fusion import states
+from tmesh.core.isa.relax import HEADING, X, Y, Z
+from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.core import CountingCore
-from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.fusion.trails.graph.factor_graph import FactorGraph
-from tmesh.fusion.trails.graph.poses import XYZ, round_angles, round_poses, to_angles, to_headings
-from tmesh.fusion.trails.graph.ranks import find_median
+from tmesh.fusion.trails.graph.poses import round_angle, to_headings
 from tmesh.fusion.trails.graph.window import DEGREE
 from tmesh.fusion.trails.integrity.parameters import IntegrityParams
+from tmesh.support.compiled import compiled, inlined
 
 #: A position is the pure state (1, x, y, z), in units of this many limits of its spread.
 LIMITS_PER_STATE = 4
-
-#: A node's strain is measured against at most this many others.
-MAX_REFERENCES = 32
 
 
 class Sharpness(NamedTuple):
@@ -29,80 +23,6 @@ class Sharpness(NamedTuple):
     positions: BoolArray
     headings: BoolArray
     entropy: float  #: the mean over the positions, in nat
-
-
-class Deviations(NamedTuple):
-    """How each node differs from hypothesis 0, in that one's frame."""
-
-    shifts: FloatArray  #: (nodes, 3, h), in metres
-    cos: FloatArray  #: (nodes, h): of the rotation about z
-    sin: FloatArray
-
-    @property
-    def squares(self) -> FloatArray:
-        """(nodes, h): the squared length of each shift."""
-        return sum_all(np.square(self.shifts).swapaxes(1, 2))
-
-    @property
-    def square_chords(self) -> FloatArray:
-        """(nodes, h): the squared chord of each rotation, which is about its squared angle."""
-        return 2 - 2 * self.cos
-
-    def to_samples(self) -> FloatArray:
-        """Return the errors (nodes, 4, h − 1) of x, y, z and heading that the others sample."""
-        chords = np.sqrt(np.square(1 - self.cos) + np.square(self.sin))
-        return np.concatenate([self.shifts, np.copysign(chords, self.sin)[:, None]], 1)[..., 1:]
-
-
-def compare_hypotheses(poses: FloatArray) -> Deviations:
-    """Return the deviations of hypotheses that already lie in one frame."""
-    differences = poses - poses[..., :1]
-    return Deviations(differences[:, XYZ], *to_headings(round_angles(differences)))
-
-
-def align_hypotheses(
-    poses: FloatArray,
-    members: BoolArray,
-    least: float,
-    core: CountingCore,
-    astray: BoolArray | None = None,
-) -> Deviations:
-    """Rotate and shift each hypothesis, so that its `members` lie nearest to hypothesis 0's.
-
-    Members that differ by more than the median one, and by more than `least` metres, lose weight.
-    A few misplaced nodes thus do not drag the others. Neither do those marked `astray` (nodes, h).
-    """
-    positions = poses[:, XYZ].transpose(1, 2, 0)
-    chosen = np.flatnonzero(members)[: MAX_PAIRS - 2]
-    points = positions.take(chosen, axis=2)
-    strains = _measure_strains(points)
-    weights = 1 / np.maximum(strains, np.maximum(find_median(strains.T), least * least)[:, None])
-    if astray is not None:
-        weights[astray[chosen].T] *= 1e-6
-    weights /= sum_all(weights)[:, None]
-    first, own = (sum_all(side * weights)[..., None] for side in (points[:, :1], points))
-    cos, sin = _find_rotations(points[:, :1] - first, points - own, weights, core)
-
-    x, y, z = positions - own
-    shifts = np.array([cos * x - sin * y, sin * x + cos * y, z]) + first - positions[:, :1]
-    along, across = to_headings(round_angles(poses - poses[..., :1]))
-    cos, sin = cos.T * along - sin.T * across, sin.T * along + cos.T * across
-    return Deviations(shifts.transpose(2, 0, 1), cos, sin)
-
-
-def remove_gauge(
-    poses: FloatArray,
-    members: BoolArray,
-    least: float,
-    core: CountingCore,
-    astray: BoolArray | None = None,
-) -> FloatArray:
-    """Return the poses after `align_hypotheses`. Hypothesis 0 stays exactly as it is."""
-    shifts, cos, sin = align_hypotheses(poses, members, least, core, astray)
-    aligned = poses.copy()
-    aligned[:, XYZ, 1:] = poses[:, XYZ, :1] + shifts[..., 1:]
-    aligned[:, HEADING, 1:] = poses[:, HEADING, :1] + to_angles(cos, sin)[:, 1:]
-    return round_poses(aligned)
 
 
 def get_limits(
@@ -120,55 +40,81 @@ def judge_spread(
 
     The greatest entropies are those of a spread by the `limits`: along one axis, and about z.
     """
-    metres, radians = limits
-    shifts, cos, sin = (array[..., 1:] for array in compare_hypotheses(poses[chosen]))
-    (count, hypotheses), (positions, headings) = cos.shape, np.zeros((2, len(poses)), np.bool_)
-    kets = np.hstack([np.ones((count, 1, hypotheses)), shifts / (LIMITS_PER_STATE * metres)])
-    kets /= np.sqrt(sum_all(np.square(kets).swapaxes(1, 2)))[:, None]
-    outside = 1 / (1 + LIMITS_PER_STATE**2)
-    mixtures = np.append(estimate_covariances(kets), [np.diag([1 - outside, outside, 0, 0])], 0)
-    rounded = np.rint(mixtures * 2**core.f).astype(np.int64)
-    entropies, limit = np.split(core.measure_entropies(states.to_complex(rounded)), [count])
-    positions[chosen] = entropies <= limit
-    # A heading is the qubit (cos θ/2, sin θ/2), whose entropy falls as its Bloch vector grows.
-    z, x = sum_all(np.array([cos, sin])) / hypotheses
-    headings[chosen] = np.sqrt(z * z + x * x) >= 1 - radians * radians / 2
-    return Sharpness(positions, headings, int(entropies.sum()) / 2**core.f / max(count, 1))
+    (metres, radians), nodes, one = limits, chosen.nonzero()[0], 2.0**core.f
+    mixtures, lengths = _mix_hypotheses(poses, nodes, float(LIMITS_PER_STATE * metres), one)
+    entropies, (positions, headings) = (
+        core.measure_entropies(mixtures),
+        np.zeros((2, len(chosen)), np.bool_),
+    )
+    positions[nodes] = entropies[:-1] <= entropies[-1]
+    headings[nodes] = lengths >= 1 - radians * radians / 2
+    return Sharpness(positions, headings, sum(entropies[:-1].tolist()) / one / max(len(nodes), 1))
 
 
+@compiled
+def sample_errors(poses: FloatArray) -> FloatArray:
+    """Return the errors (nodes, 4, h − 1) of x, y, z and heading that hypothesis 0's others sample.
+
+    A heading's error is its chord, which is about its angle in radians.
+    """
+    errors = np.empty((len(poses), 4, poses.shape[2] - 1))
+    for n in range(len(poses)):
+        for h in range(1, poses.shape[2]):
+            x, y, z, cos, sin = _compare_with_first(poses[n], h)
+            errors[n, X, h - 1], errors[n, Y, h - 1], errors[n, Z, h - 1] = x, y, z
+            errors[n, HEADING, h - 1] = np.copysign(np.sqrt((1 - cos) * (1 - cos) + sin * sin), sin)
+    return errors
+
+
+@compiled
 def estimate_covariances(samples: FloatArray) -> FloatArray:
-    """Return the mean products (nodes, 4, 4) of `samples` (nodes, 4, h)."""
-    return np.asarray(sum_all(samples[:, :, None] * samples[:, None]) / samples.shape[2])
+    """Return the mean products (nodes, k, k) of contiguous `samples` (nodes, k, h)."""
+    nodes, size, count = samples.shape
+    covariances = np.empty((nodes, size, size))
+    for n in range(nodes):
+        for i in range(size):
+            for j in range(i + 1):
+                total = 0.0
+                for h in range(count):
+                    total += samples[n, i, h] * samples[n, j, h]
+                covariances[n, i, j] = covariances[n, j, i] = total / count
+    return covariances
 
 
-def _measure_strains(points: FloatArray) -> FloatArray:
-    """Tell how far each of `points` (3, h, m) has moved against most others, in square metres.
+@compiled
+def _mix_hypotheses(
+    poses: FloatArray, nodes: IntArray, metres: float, one: float
+) -> tuple[IntArray, FloatArray]:
+    """Return the density matrix of each node's position in fixed point, and last that of the limit.
 
-    This compares distances and heights with hypothesis 0, and so needs no alignment.
+    A heading is the qubit (cos θ/2, sin θ/2), whose entropy falls as its Bloch vector grows. The
+    second result has the length of that vector.
     """
-    others = points[..., :: -(-points.shape[2] // MAX_REFERENCES)]
-    x, y, z = points[..., None] - others[:, :, None]
-    level = np.sqrt(x * x + y * y)
-    strains = np.square(level - level[0]) + np.square(z - z[0])
-    return np.sort(strains)[..., others.shape[2] // 2]  # the upper median
+    mixtures, lengths = np.zeros((len(nodes) + 1, 4, 4, 2), np.int64), np.empty(len(nodes))
+    sums, count = np.zeros((len(nodes), 4, 4)), poses.shape[2] - 1
+    for n in range(len(nodes)):
+        cosines = sines = 0.0
+        for h in range(1, count + 1):
+            x, y, z, cos, sin = _compare_with_first(poses[nodes[n]], h)
+            ket, share = (metres, x, y, z), 1 / (metres * metres + x * x + y * y + z * z)
+            for i in range(4):
+                for j in range(4):
+                    sums[n, i, j] += ket[i] * ket[j] * share
+            cosines, sines = cosines + cos, sines + sin
+        lengths[n] = np.sqrt(cosines * cosines + sines * sines) / count
+        for i in range(4):
+            for j in range(4):
+                mixtures[n, i, j, 0] = np.rint(sums[n, i, j] / count * one)
+    outside = 1 / (1 + LIMITS_PER_STATE * LIMITS_PER_STATE)
+    mixtures[-1, 0, 0, 0], mixtures[-1, 1, 1, 0] = (
+        np.rint((1 - outside) * one),
+        np.rint(outside * one),
+    )
+    return mixtures, lengths
 
 
-def _find_rotations(
-    a: FloatArray, b: FloatArray, weights: FloatArray, core: CountingCore
-) -> tuple[FloatArray, FloatArray]:
-    """Return the cosines and sines (h, 1) of the rotations about z that take centred `b` to `a`.
-
-    Both are (3, h, m). ALIGN gets them level, with the vertical as two further pairs, so that it
-    does not turn a mirror image upside down.
-    """
-    sets, count = weights.shape
-    pairs = np.zeros((2, 3, sets, count + 2))
-    pairs[:, :2, :, :count] = a[:2], b[:2]
-    pairs /= np.maximum(1.5 * np.abs(pairs).max(axis=(0, 1, 3)), 1e-9)[:, None]
-    pairs[:, 2, :, count:] = [1, -1]
-    weights = np.hstack([weights, np.full((sets, 2), 0.5)])
-    first, second = pairs.reshape(2, 3, -1)
-    fits = core.align(first, second, weights.ravel(), np.arange(sets).repeat(count + 2))
-    w, _, _, z = fits.rotations[..., None]
-    norms = np.maximum(w * w + z * z, 1e-9)
-    return (w * w - z * z) / norms, 2 * w * z / norms
+@inlined
+def _compare_with_first(pose: FloatArray, h: int) -> tuple[float, float, float, float, float]:
+    """Return a hypothesis' shift from hypothesis 0, and the cosine and sine of its rotation."""
+    cos, sin = to_headings(round_angle(pose[HEADING, h]) - round_angle(pose[HEADING, 0]))
+    return pose[X, h] - pose[X, 0], pose[Y, h] - pose[Y, 0], pose[Z, h] - pose[Z, 0], cos, sin

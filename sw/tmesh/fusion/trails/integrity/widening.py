@@ -37,19 +37,18 @@ def widen_hypotheses(
     return round_poses(widened)
 
 
-def widen_heights(graph: FactorGraph, has_position: BoolArray, samples: FloatArray) -> FloatArray:
-    """Return the errors (nodes, h) of z in `samples`, where none from ranges alone is sharp.
+def widen_heights(graph: FactorGraph, has_position: BoolArray, errors: FloatArray) -> None:
+    """Widen the `errors` (nodes, h) of z in place, so that none from ranges alone is sharp.
 
     The ensemble samples only a few tilts of the swarm, and a robot near their axes seems certain.
     So does a newcomer, whose z hardly follows those of its neighbours. Each such robot therefore
     gets at least their median variance.
     """
-    window, errors = graph.window, samples[:, Z].copy()
+    window = graph.window
     ranged = has_position & window.is_robot & ~_mark_measured_heights(window, graph.residuals)
-    if ranged.any():
+    if np.count_nonzero(ranged):
         squares = np.maximum(sum_all(np.square(errors[ranged])), 1e-12)
         errors[ranged] *= np.sqrt(np.maximum(find_median(squares) / squares, 1))[:, None]
-    return errors
 
 
 def _measure_blind_drift(graph: FactorGraph, kept: BoolArray) -> FloatArray:
@@ -64,7 +63,7 @@ def _measure_blind_drift(graph: FactorGraph, kept: BoolArray) -> FloatArray:
 def _mark_measured_heights(window: Window, residuals: Residuals) -> BoolArray:
     """Mark the nodes whose z follows from the ground, a height, GPS or a sighting."""
     marked = window.grounded.copy()
-    marked[residuals.ends[:, residuals.normals[Z] != 0]] = True
+    marked[residuals.table["ends"][residuals.normals[Z].nonzero()]] = True
     return marked
 
 
@@ -82,7 +81,7 @@ def _measure_information(
     # that mean along z, unless something else holds the other end's z.
     sides, ranging = 2 * edges + residuals.sides, np.tile(weights * ~residuals.planar, 2)
     masses = np.bincount(sides.ravel(), ranging)[sides] + 1e-30
-    absorbed = 1 - 1 / np.sqrt(1 + masses * np.square(find_median(window.noise.bias)))
+    absorbed = 1 - 1 / np.sqrt(1 + masses * np.square(find_median(window.noise["bias"])))
     is_held = graph.known.nodes | _mark_measured_heights(window, residuals)
     for axis, gradient in enumerate(gradients):
         means = np.bincount(sides.ravel(), gradient.ravel() * ranging)[sides] / masses

@@ -1,7 +1,6 @@
 """The checkpoint: the filter's state in integers, and its bytes. docs/formats.md has the layout."""
 
 import dataclasses
-import enum
 import functools
 import hashlib
 import struct
@@ -29,13 +28,12 @@ RESIDUAL_STEPS = 31
 FLOOR, FRAME = -2, -1
 
 
-class Track(enum.IntEnum):
-    """How much the filter knows about a node."""
-
-    LOST = 0  #: nothing
-    POSITION = 1  #: its position only, as for every landmark
-    UNCONFIRMED = 2  #: its pose, unless the odometry has failed, or jumped during a gap
-    POSE = 3
+#: A node's *status* tells how much the filter knows about it. These are plain integers, since NumPy
+#: takes five times as long to compare an array with a member of an enumeration.
+LOST = 0  # nothing
+POSITION_ONLY = 1  # as for every landmark
+UNCONFIRMED = 2  # its pose, unless the odometry has failed, or jumped during a gap
+FULL_POSE = 3
 
 
 #: Times are in milliseconds, lengths in millimetres, and rotations in milliradians.
@@ -147,7 +145,7 @@ def decode_checkpoint(encoded: bytes) -> Checkpoint:
         stored = reader.read_bytes("the displacement", displacement.nbytes)
         displacement = np.frombuffer(stored, "<f2").reshape(displacement.shape)
     reader.check_end()
-    if nodes["status"].max() > Track.POSE or nodes["reason"].max() >= len(Reason):
+    if nodes["status"].max() > FULL_POSE or nodes["reason"].max() >= len(Reason):
         raise InvalidInput("a node of a checkpoint has an unknown status or reason")
     if edges["ends"].max(initial=0) >= len(keys):
         raise InvalidInput("an edge of a checkpoint leads to no node")
@@ -174,6 +172,7 @@ def fork_track(encoded: bytes, group: Iterable[int]) -> bytes:
     return dataclasses.replace(checkpoint, track=track).encode()
 
 
+@functools.lru_cache(maxsize=2)  # several ticks start from one checkpoint
 def hash_checkpoint(checkpoint: Checkpoint) -> str:
     """Return the digest by which a map names its parent: the SHA-256, in hexadecimal."""
     return hashlib.sha256(dataclasses.replace(checkpoint, private=False).encode()).hexdigest()

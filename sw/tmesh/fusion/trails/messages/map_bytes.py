@@ -8,7 +8,7 @@ from tmesh.fusion import rays
 from tmesh.fusion.encoding import MAX_AGENTS, Reader, encode_label, encode_varint, read_label
 from tmesh.fusion.maps.atlas import MAX_LANDMARKS
 from tmesh.fusion.maps.sightings import Key
-from tmesh.fusion.maps.view import PLACE_BYTES, Place, check_ascending, encode_place
+from tmesh.fusion.maps.view import PLACE_BYTES, Place, check_ascending
 from tmesh.fusion.trails.messages.checkpoint import decode_checkpoint
 from tmesh.fusion.trails.messages.encoded_map import (
     MAX_COORDINATE,
@@ -29,6 +29,9 @@ _ODOMETRY, _COVARIANCE, _LEVELS = map(struct.Struct, (">H3i", ">10f", ">IIH"))
 
 _TIME_BYTES = 6
 
+#: A place, and a fix up to its samples. A coordinate and a time each have a high and a `_LOW` part.
+_PLACE, _FIX, _LOW = struct.Struct(">bIbIbI"), struct.Struct(">BH3i4h10fhI"), (1 << 32) - 1
+
 #: The byte before a fix. It is 0 for an agent without one.
 _PLACED, _SAMPLED, _PROTECTED = 1, 2, 3
 
@@ -39,8 +42,9 @@ _ANCHORED, _TRACKED, _ADVANCED, _LIAR, _NAMED = 1, 2, 4, 8, 64
 def encode_chart(chart: Chart) -> bytes:
     """Encode `chart` as the body of a value."""
     agents, landmarks = [], []
-    for key, (place, support) in chart.places.items():
-        row = encode_place(place) + encode_varint(support)
+    for key, ((x, y, z), support) in chart.places.items():
+        high_and_low = x >> 32, x & _LOW, y >> 32, y & _LOW, z >> 32, z & _LOW
+        row = _PLACE.pack(*high_and_low) + encode_varint(support)
         if isinstance(key, str):
             landmarks.append(encode_label(key) + row)
         else:
@@ -104,16 +108,12 @@ def read_chart(reader: Reader) -> Chart:
 
 
 def _encode_fix(fix: Fix) -> bytes:
-    levels = [round(level * MILLI) for level in fix.protection or ()]
-    return (
-        bytes([_PROTECTED if levels else _SAMPLED if fix.samples else _PLACED])
-        + _ODOMETRY.pack(fix.heading, *fix.point)
-        + rays.encode_ray(fix.orientation)
-        + _COVARIANCE.pack(*fix.covariance)
-        + fix.time.to_bytes(_TIME_BYTES, signed=True)
-        + fix.samples
-        + (_LEVELS.pack(*levels) if levels else b"")
-    )
+    form, levels = _SAMPLED if fix.samples else _PLACED, b""
+    if fix.protection:
+        form, (radius, height, angle) = _PROTECTED, fix.protection
+        levels = _LEVELS.pack(round(radius * MILLI), round(height * MILLI), round(angle * MILLI))
+    numbers = *fix.point, *fix.orientation, *fix.covariance, fix.time >> 32, fix.time & _LOW
+    return _FIX.pack(form, fix.heading, *numbers) + fix.samples + levels
 
 
 def _read_fix(reader: Reader, form: int) -> Fix:

@@ -9,7 +9,8 @@ from tmesh.core.isa import relax
 from tmesh.core.isa.relax import Framework, X
 from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.fusion.trails.graph.scales import MAX_POINT_UNITS
-from tmesh.fusion.trails.solver.framework import to_logarithm
+from tmesh.fusion.trails.graph.tables import join_tables
+from tmesh.fusion.trails.solver.logarithms import to_logarithm
 
 #: The frozen bodies that `tie_biases` appends. They must all have the same pose.
 POSTS = 4
@@ -29,12 +30,11 @@ def tie_biases(
     """
     links, rows = np.zeros(len(radios), relax.LINK), np.zeros(len(radios), relax.ROW)
     rows["range"] = rows["b"][:, X] = MAX_POINT_UNITS
-    rows["deviation"] = to_logarithm(sigmas.clip(1, MAX_POINT_UNITS))
-    links["ends"] = len(framework.bodies) + np.resize(range(POSTS), radios.shape)
+    rows["deviation"] = to_logarithm(np.minimum(np.maximum(sigmas, 1), MAX_POINT_UNITS))
+    links["ends"] = len(framework.bodies) + np.arange(radios.size).reshape(radios.shape) % POSTS
     links["radios"], links["rows"], links["deviation"] = radios, 1, rows["deviation"]
     last = framework.links[-1]  # all links have the same sum of gain and deviation
     links["gain"] = last["gain"] + last["deviation"] + to_logarithm(weight) - links["deviation"]
-    bodies = np.concatenate([framework.bodies, np.zeros(POSTS, relax.BODY)])
+    bodies = join_tables(framework.bodies, np.zeros(POSTS, relax.BODY))
     bodies["spring"] = bodies["mobility"][-POSTS:] = relax.OFF
-    links, rows = np.concatenate([framework.links, links]), np.concatenate([framework.rows, rows])
-    return Framework(bodies, links, rows)
+    return Framework(bodies, join_tables(framework.links, links), join_tables(framework.rows, rows))

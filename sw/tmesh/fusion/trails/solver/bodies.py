@@ -8,8 +8,19 @@ from typing import NamedTuple
 import numpy as np
 
 from tmesh.core.isa import relax
-from tmesh.core.isa.relax import BIAS, HYPOTHESES, OCTAVE, OFF, Framework, RelaxReply, Table, Z
+from tmesh.core.isa.relax import (
+    BIAS,
+    COORDINATES,
+    HYPOTHESES,
+    OCTAVE,
+    OFF,
+    Framework,
+    RelaxReply,
+    Table,
+    Z,
+)
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
+from tmesh.core.tuned.helpers import to_plain
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.fusion.trails.graph.factor_graph import FactorGraph
@@ -20,9 +31,12 @@ from tmesh.fusion.trails.graph.residuals import Residuals, join_residuals
 from tmesh.fusion.trails.graph.scales import MAX_POINT_UNITS
 from tmesh.fusion.trails.messages.report import MAX_KEYFRAMES
 from tmesh.fusion.trails.solver.biases import OFFSET_SIGNS, POSTS, tie_biases
-from tmesh.fusion.trails.solver.framework import build_framework, sample_rows, to_logarithm
+from tmesh.fusion.trails.solver.framework import build_framework, sample_rows
+from tmesh.fusion.trails.solver.logarithms import to_logarithm
 from tmesh.fusion.trails.solver.parameters import Phase, SolverParams
+from tmesh.fusion.trails.solver.rounded import FRACTION
 from tmesh.fusion.trails.solver.schedule import count_sweeps, plan_rounds, plan_sweeps
+from tmesh.fusion.trails.solver.ties import tie_bodies
 
 
 class Relaxed(NamedTuple):
@@ -59,15 +73,17 @@ class Bodies:
             ends, edges = np.hstack([ends, [older, older + 1]]), np.append(edges, len(kept) + older)
 
         # A pair's offset is the sum of two biases. A fixed radio is as good as the best robot's.
-        offsets = np.full(window.nodes, window.noise.bias.min())
-        offsets[: window.robots] = window.noise.bias
+        offsets = np.full(window.nodes, window.noise["bias"].min())
+        offsets[: window.robots] = window.noise["bias"]
         self._biases = offsets[nodes] / math.sqrt(2)
         biases = self._biases / math.sqrt(params.bias_prior)
-        self._rounded = build_framework(graph, residuals, ends, edges, newest, biases)
+        frozen = np.zeros((window.nodes, COORDINATES), np.bool_)
+        frozen[known.nodes, :BIAS] = frozen[known.nodes & ~known.anchors] = True
+        frozen[known.mark_pinned(window), Z] = True
+        self._rounded = build_framework(
+            graph, residuals, to_plain(ends.T), edges, newest, biases, frozen[nodes]
+        )
         self._residuals, self._ends = residuals, ends
-        mobility = self._rounded.framework.bodies["mobility"]
-        mobility[known.nodes[nodes], :BIAS] = mobility[(known.nodes & ~known.anchors)[nodes]] = OFF
-        mobility[known.mark_pinned(window)[nodes], Z] = OFF
         #: The root mean square lever about z of each node's newest body, in σ; −1 without a body.
         self.levers = np.full(window.nodes, -1.0)
         self.levers[nodes[self._newest]] = self._rounded.levers[self._newest]
@@ -113,7 +129,7 @@ class Bodies:
         """
         graph, params, coordinates = self._graph, self._params, self._to_coordinates(poses)
         free = self._newest[~graph.known.nodes[self._nodes[self._newest]]]
-        tolerance = params.tolerance * graph.sigma / self._rounded.unit
+        tolerance = params.tolerance * graph.sigma / graph.unit * FRACTION
         rounds = plan_rounds(graph, poses, params)
         for sweeps in rounds[: max(len(rounds) - spent, 1)]:
             schedule = plan_sweeps(phase, sweeps, graph.window.flat)
@@ -146,7 +162,7 @@ class Bodies:
     def mirror_poses(self, poses: FloatArray) -> FloatArray:
         """Return one hypothesis (nodes, coordinates) with each free body's centre at its −z."""
         mirrored, nodes = poses.copy(), self._nodes
-        mirrored[nodes, Z] = -poses[nodes, Z] - 2 * self._rounded.centres[:, Z]
+        mirrored[nodes, Z] = -poses[nodes, Z] - 2 * self._rounded.centres[:, Z] * self._graph.unit
         return np.where(self._graph.known.nodes[:, None], poses, mirrored)
 
     def _sample_errors(
@@ -165,7 +181,7 @@ class Bodies:
         sigmas = self._biases[radios] / self._graph.unit
         tied = tie_biases(framework, pairs, sigmas, self._params.bias_prior)
         posts = np.zeros((POSTS, *coordinates.shape[1:]), np.int64)
-        common = min(self._biases.min(), MAX_POINT_UNITS * self._graph.unit) / self._rounded.unit
+        common = min(self._biases.min() / self._graph.unit, MAX_POINT_UNITS) * FRACTION
         posts[0, BIAS] = OFFSET_SIGNS * round(common)
         operands = np.concatenate([coordinates, posts]), np.pad(silenced, [(0, POSTS), (0, 0)])
         exempt, wanted = np.arange(len(tied.links)) >= len(framework.links), np.arange(size)
@@ -183,7 +199,7 @@ class Bodies:
         if self._graph.window.flat:
             return rounded.framework
         # All hypotheses share the masses. A sample gives the typical slope, with room to climb.
-        heights = coordinates[:, Z, ::3] * rounded.unit - rounded.centres[:, Z, None]
+        heights = (coordinates[:, Z, ::3] / FRACTION - rounded.centres[:, Z, None]) * rounded.unit
         a, b = residuals.points[Z, ..., None] + heights[ends]
         rises = find_median(np.square(a - b).T) + np.square(self._params.scatter_metres)
         squares = np.square(residuals.lengths) + residuals.variances
@@ -209,12 +225,12 @@ class Bodies:
         # Noise alone often gives a lone residual a high loss, so typical ones fill up its edge.
         missing = np.maximum(1 - self._graph.sizes / self._params.edge_rows, 0)
         poses, newest = start.copy(), self._newest  # a node without a body stays where it was
-        poses[self._nodes[newest]] = self._rounded.to_poses(reply.coordinates[newest], newest)
+        poses[self._nodes[newest]] = self._rounded.to_poses(reply.coordinates)[newest]
         return Relaxed(round_poses(poses), losses + missing[:, None] * (1 - losses))
 
     def _to_coordinates(self, poses: FloatArray) -> IntArray:
         poses = self._graph.known.put_on_ground(self._graph.window, poses)
-        return self._rounded.to_coordinates(poses[self._nodes])
+        return self._rounded.to_coordinates(poses, self._nodes)
 
 
 def _cut_trails(lengths: IntArray, counts: IntArray) -> tuple[IntArray, ...]:
@@ -240,30 +256,6 @@ def _join_pieces(
     chords = window.points[:, nodes, newer] - window.points[:, nodes, older]
     x, y, z = np.square(get_scale_sigmas(graph, params)[nodes] * chords)
     drift = np.maximum(drift, np.square(params.min_joint * graph.sigma))
-    middles = window.points[:, nodes, (older + newer + 1) // 2]
-    return tie_bodies(graph, np.array([nodes, nodes]), middles, drift + x + y, drift + z, yaw_drift)
-
-
-def tie_bodies(
-    graph: FactorGraph,
-    ends: IntArray,
-    pivots: FloatArray,
-    level: FloatArray,
-    vertical: FloatArray,
-    yaw: FloatArray,
-) -> Residuals:
-    """Return the residuals that make both `ends` (2, m) agree on a pose, axis after axis.
-
-    The pose has the variance `level` along x and y, and `vertical` along z. It rotates about
-    `pivots` (3, m) with the variance `yaw`. Two residuals hold y at the ends of a lever, which
-    also holds the heading. The others hold x and z.
-    """
-    bound, count, axes = MAX_POINT_UNITS * graph.unit, len(level), 4 - graph.window.flat
-    longest = min(max(graph.length, graph.sigma), bound / 2)
-    levers = np.sqrt(level / np.maximum(yaw, level / (longest * longest)))
-    points, ends = np.tile(pivots[:, None], (2, axes)), np.tile(ends, axes)
-    points[0, :, count : 3 * count] += np.append(levers, -levers)
-    normals = np.eye(3)[:, [0, 1, 1, 2][:axes]].repeat(count, axis=1)
-    variances = np.concatenate([level, 2 * level, 2 * level, vertical][:axes])
-    points = points.clip(-bound, bound)
-    return Residuals(ends, 0 * ends, points, normals, 0 * variances, variances, 0 * ends[0])
+    middles = window.keyframes["point"][nodes, (older + newer + 1) // 2]
+    variances = np.column_stack([drift + x + y, drift + z, yaw_drift])
+    return tie_bodies(graph, np.column_stack([nodes, nodes]), middles, variances)

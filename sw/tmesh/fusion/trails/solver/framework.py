@@ -4,22 +4,20 @@ RELAX calls a rigid part of a trail a *body*, and a residual a *row*. A *link* h
 sort between two bodies, so one edge may have several links.
 """
 
-import dataclasses
 import math
 from typing import Any
 
 import numpy as np
 
-from tmesh.core.golden.logarithms import ANGLE_BITS
 from tmesh.core.isa import relax
-from tmesh.core.isa.relax import BIAS, COORDINATES, HEADING, OCTAVE, OFF, Framework
+from tmesh.core.isa.relax import BIAS, COORDINATES, HEADING, OCTAVE, OFF, Framework, X, Y
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
-from tmesh.core.tuned.helpers import to_plain
 from tmesh.fusion.trails.graph.factor_graph import FactorGraph
-from tmesh.fusion.trails.graph.poses import XYZ, rotate_points, round_angles
-from tmesh.fusion.trails.graph.residuals import Residuals
-from tmesh.fusion.trails.solver.parameters import Phase
-from tmesh.support.compiled import compiled
+from tmesh.fusion.trails.graph.residuals import RANGE, Residuals
+from tmesh.fusion.trails.graph.tables import define_record
+from tmesh.fusion.trails.solver.logarithms import take_logarithm, to_logarithm
+from tmesh.fusion.trails.solver.rounded import FRACTION, Rounded
+from tmesh.support.compiled import compiled, inlined
 
 #: A link of the median σ has this gain. It leaves the momenta room at both ends.
 GAIN = 4
@@ -30,55 +28,14 @@ MIN_UNITS = 2
 #: The integer that stands for a pull of one width, and the greatest lever.
 _FULL_PULL, _MAX_LEVER = 4096, 127
 
-_FRACTION = 1 << relax.FRACTION_BITS
-_MAX_COORDINATE = (1 << (relax.PLACE_BITS - 1)) - 1
-_HEADING_SHIFT = relax.HEADING_BITS - ANGLE_BITS
-
-#: 2^(−1 + (k + ½)/32), by square roots alone, since those have the same bits on every machine.
-_HALF_STEP = math.sqrt(math.sqrt(math.sqrt(math.sqrt(math.sqrt(math.sqrt(2))))))
-_MIDPOINTS = np.cumprod(np.full(2 * OCTAVE, _HALF_STEP))[::2] / 2
-
-#: How many of them lie below each 1024th.
-_STEPS = np.searchsorted(_MIDPOINTS, (np.arange(1024) + 0.5) / 1024)
-
-
-@dataclasses.dataclass(frozen=True)
-class Rounded:
-    """A framework, and what is needed to read its results."""
-
-    framework: Framework
-    centres: FloatArray  #: (bodies, 3): each body's origin in its node's frame, in metres
-    levers: FloatArray  #: each body's root mean square lever about z, in σ of its rows
-    edges: IntArray  #: the edge behind each run of links. `renew` marks a run's first link.
-    unit: float  #: of the coordinates, in metres
-
-    def to_coordinates(self, poses: FloatArray) -> IntArray:
-        """Round the `poses` of all bodies to the operand of RELAX."""
-        centred, angles = poses[:, :COORDINATES].copy(), round_angles(poses)
-        centred[:, XYZ] += rotate_points(self.centres[..., None], angles)
-        units = np.rint(centred / self.unit).clip(-_MAX_COORDINATE, _MAX_COORDINATE)
-        coordinates = units.astype(np.int64)
-        # The core truncates a heading, so it starts in the middle of its step.
-        coordinates[:, HEADING] = (2 * angles + 1) << (_HEADING_SHIFT - 1)
-        return coordinates
-
-    def to_poses(self, coordinates: IntArray, bodies: IntArray) -> FloatArray:
-        """Read the `coordinates` of some `bodies`."""
-        poses: FloatArray = np.multiply(coordinates, self.unit)
-        angles = coordinates[:, HEADING] >> _HEADING_SHIFT
-        poses[:, XYZ] -= rotate_points(self.centres[bodies, :, None], angles)
-        poses[:, HEADING] = angles
-        return poses
-
-    def average_losses(self, sums: IntArray, count: int, phase: Phase) -> FloatArray:
-        """Turn the `sums` of a phase's last sweep into the mean losses of `count` edges."""
-        links, losses = self.framework.links, np.zeros((count, sums.shape[1]))
-        firsts, rows = np.flatnonzero(links["renew"]), links["rows"]
-        if len(firsts) < len(links):
-            sums, rows = np.add.reduceat(sums, firsts), np.add.reduceat(rows, firsts)
-        is_edge = self.edges < count  # the others are joints or priors
-        losses[self.edges[is_edge]] = (sums / rows[:, None])[is_edge]
-        return losses * (phase.full_loss / relax.FULL_LOSS)
+#: The sums over a body's rows, in units. Each row's weight is its inverse variance.
+_SUMS = define_record(
+    mass=float,
+    inertia=float,
+    longest=float,  # squared lever
+    stiffness=float,  # the mass of the range rows that its bias lengthens
+    rows=int,
+)
 
 
 def build_framework(
@@ -88,67 +45,26 @@ def build_framework(
     edges: IntArray,
     radios: IntArray,
     biases: FloatArray,
+    frozen: BoolArray,
+    centres: FloatArray | None = None,
 ) -> Rounded:
-    """Round `residuals` that join the bodies `ends` (2, m), and belong to the given `edges`.
+    """Round `residuals` that join the bodies `ends` (m, 2), and belong to the given `edges`.
 
-    For each body, `radios` has the body that holds its bias, and `biases` the σ of that bias.
+    For each body, `radios` has the body that holds its bias, `biases` the σ of that bias, and
+    `frozen` the coordinates that stay. With the `centres` of another framework, a residual that
+    both have becomes the same row.
     """
-    count, unit, planar = len(radios), graph.unit, residuals.planar
-    variances = np.maximum(residuals.variances / (unit * unit), MIN_UNITS**2)
-    keys = ((edges * count + ends[0]) * count + ends[1]) * 2 + planar  # one for each link
-    order = np.lexsort((keys, _colour_edges(graph, residuals, edges)))
-    starts = np.flatnonzero(np.diff(keys[order], prepend=-1))
-    firsts, gain = order[starts], GAIN * max(graph.sigma / unit, MIN_UNITS)
-
-    rows = np.empty(len(order), relax.ROW)
-    centres, sums = np.zeros((count, 3)), np.zeros((count, 5))
-    measured = to_plain(residuals.points), to_plain(residuals.normals), to_plain(residuals.lengths)
-    _round_rows(measured, to_plain(ends), planar, variances, unit, order, rows, centres, sums)
-    rows["deviation"] = np.minimum(to_logarithm(np.sqrt(variances[order])), 15 * OCTAVE - 1)
-
-    links = np.empty(len(starts), relax.LINK)
-    links["ends"], links["planar"] = ends[:, firsts].T, planar[firsts]
-    links["radios"] = np.where(planar[firsts, None], links["ends"], radios[links["ends"]])
-    links["rows"] = np.diff(starts, append=len(rows))
-    links["renew"] = is_new = np.diff(edges[firsts], prepend=-1) != 0
-    links["deviation"] = np.minimum.reduceat(rows["deviation"], starts)
-    links["gain"] = to_logarithm(gain) - links["deviation"]
-
-    bodies, levers = _weigh_bodies(sums, radios, biases / unit, _FULL_PULL * gain)
-    framework = Framework(bodies, links, rows)
-    return Rounded(framework, centres * unit, levers, edges[firsts[is_new]], unit / _FRACTION)
-
-
-def _colour_edges(graph: FactorGraph, residuals: Residuals, edges: IntArray) -> IntArray:
-    """Colour the `edges` so that those of one colour share no body. Joints and priors come last.
-
-    A short link stalls the engine if it shares a body with the link before. Edges whose ends have
-    one sum share none, and neither do alternate joints.
-    """
-    nodes = graph.window.nodes
-    return np.where(edges < len(graph.ends), sum(residuals.ends) % nodes, nodes + edges % 2)
-
-
-def _weigh_bodies(
-    sums: FloatArray, radios: IntArray, biases: FloatArray, force: float
-) -> tuple[relax.Table, FloatArray]:
-    """Return the bodies and their levers, from the `sums` of `_round_rows`. Lengths are in units.
-
-    A momentum gains `force` from a pull of one width, by a row whose σ is one unit.
-    """
-    masses, inertias, longest, ranging, rows = sums.T
-    stiffness = np.bincount(radios, ranging, len(sums))
-    priors = 1 / np.square(np.maximum(biases, 1))
-    shifts = np.maximum(np.frexp(np.sqrt(longest) / _MAX_LEVER)[1], 0)
-    radian = np.ldexp((_MAX_LEVER + 1) / math.tau, shifts + relax.HEADING_BITS)
-    bodies = np.empty(len(sums), relax.BODY)
-    bodies["lever_shift"], bodies["spring"] = shifts, to_logarithm(force * priors / _FRACTION)
-    mobility = bodies["mobility"]
-    mobility[:, XYZ] = to_logarithm(_FRACTION / (force * masses))[:, None]
-    mobility[:, HEADING] = to_logarithm(radian / (force * (inertias + masses)))
-    mobility[:, BIAS] = to_logarithm(_FRACTION / (force * (stiffness + priors)))
-    mobility[biases < 1, BIAS] = OFF
-    return bodies, np.sqrt(inertias / rows)
+    table, unit, count = residuals.table, graph.unit, len(radios)
+    colours, keys = _sort_rows(table, ends, edges, count, len(graph.ends), graph.window.nodes)
+    centres = _find_centres(table, ends, count, unit) if centres is None else centres
+    gain = GAIN * max(graph.sigma / unit, MIN_UNITS)
+    rows, links = np.empty(len(table), relax.ROW), np.empty(len(table), relax.LINK)
+    bodies, sums = np.empty(count, relax.BODY), np.zeros(count, _SUMS)
+    order = np.lexsort((keys, colours))
+    _round_rows(table, ends, order, radios, centres, unit, rows, sums)
+    owners = _group_rows(table, ends, edges, order, radios, gain, rows, links)
+    levers = _weigh_bodies(sums, biases / unit, frozen, _FULL_PULL * gain, bodies)
+    return Rounded(Framework(bodies, links[: len(owners)], rows), centres, levers, owners, unit)
 
 
 def sample_rows(framework: Framework, least: int) -> Framework:
@@ -169,48 +85,119 @@ def sample_rows(framework: Framework, least: int) -> Framework:
 
 
 @compiled
-def _round_rows(
-    measured: tuple[FloatArray, FloatArray, FloatArray],
-    ends: IntArray,
-    planar: BoolArray,
-    variances: FloatArray,
-    unit: float,
-    order: IntArray,
-    table: Any,
-    centres: FloatArray,
-    sums: FloatArray,
-) -> None:
-    """Write the rows to `table` in their `order`, with each point taken from its body's centre.
+def _sort_rows(
+    residuals: Any, ends: IntArray, edges: IntArray, bodies: int, measured: int, nodes: int
+) -> tuple[Any, IntArray]:
+    """Return each residual's colour, and a key for its link. Joints and priors come last.
 
-    About that weighted centre, a body's rotation hardly couples with its shift. A body's `sums` are
-    its mass, its inertia, its longest squared lever, the mass of its range rows, and its rows.
+    A short link stalls the engine if it shares a body with the link before. Edges whose ends have
+    one sum share none, and neither do alternate joints. So these get one colour.
     """
-    points, normals, lengths = measured
-    for k in range(len(order)):
+    colours, keys = np.empty(len(edges), np.uint16), np.empty(len(edges), np.int64)
+    for n in range(len(edges)):
+        total, is_planar = residuals[n].ends[0] + residuals[n].ends[1], residuals[n].source != RANGE
+        colours[n] = (
+            total - nodes * (total >= nodes) if edges[n] < measured else nodes + edges[n] % 2
+        )
+        keys[n] = ((edges[n] * bodies + ends[n, 0]) * bodies + ends[n, 1]) * 2 + is_planar
+    return colours, keys
+
+
+@compiled
+def _find_centres(residuals: Any, ends: IntArray, bodies: int, unit: float) -> FloatArray:
+    """Return each body's weighted centre, about which rotation and shift hardly couple."""
+    centres, masses = np.zeros((bodies, 3)), np.zeros(bodies)
+    for n in range(len(residuals)):
+        weight = 1 / _scale_variance(residuals[n], unit)
         for side in range(2):
-            sums[ends[side, k], 0] += 1 / variances[k]
+            masses[ends[n, side]] += weight
             for axis in range(3):
-                centres[ends[side, k], axis] += points[axis, side, k] / variances[k]
-    for body in range(len(centres)):
+                centres[ends[n, side], axis] += residuals[n].points[side, axis] * weight
+    for body in range(bodies):
         for axis in range(3):
-            centres[body, axis] = np.rint(centres[body, axis] / (sums[body, 0] * unit))
-    for n, k in enumerate(order):
-        row = table[n]
-        row.range = 0 if planar[k] else np.rint(lengths[k] / unit)
-        for axis in range(3):
-            row.a[axis] = np.rint(points[axis, 0, k] / unit - centres[ends[0, k], axis])
-            row.b[axis] = np.rint(points[axis, 1, k] / unit - centres[ends[1, k], axis])
-            row.normal[axis] = np.rint(normals[axis, k] * (relax.UNIT_NORMAL - 1))
-        for body, x, y in ((ends[0, k], row.a[0], row.a[1]), (ends[1, k], row.b[0], row.b[1])):
-            square = x * x + y * y
-            sums[body, 1] += square / variances[k]
-            sums[body, 2] = max(sums[body, 2], square)
-            sums[body, 3] += (not planar[k]) / variances[k]
-            sums[body, 4] += 1
+            centres[body, axis] = np.rint(centres[body, axis] / (masses[body] * unit))
+    return centres
 
 
-def to_logarithm(factors: Any) -> IntArray:
-    """Return the core's logarithms of positive `factors`, within its range."""
-    fractions, exponents = np.frexp(factors)
-    steps = OCTAVE * (exponents - 1) + _STEPS[(fractions * len(_STEPS)).astype(np.int64)]
-    return np.minimum(np.maximum(steps, OFF), -OFF - 1)
+@compiled
+def _round_rows(
+    residuals: Any,
+    ends: IntArray,
+    order: IntArray,
+    radios: IntArray,
+    centres: FloatArray,
+    unit: float,
+    rows: Any,
+    sums: Any,
+) -> None:
+    """Write the `rows` in their `order`, with each point taken from its body's centre."""
+    for n in range(len(order)):
+        residual, row, i, j = residuals[order[n]], rows[n], ends[order[n], 0], ends[order[n], 1]
+        variance, is_range = _scale_variance(residual, unit), residual.source == RANGE
+        row.range = np.rint(residual.length / unit) if is_range else 0
+        row.deviation = min(take_logarithm(np.sqrt(variance)), 15 * OCTAVE - 1)
+        for axis in range(3):
+            row.a[axis] = np.rint(residual.points[0, axis] / unit - centres[i, axis])
+            row.b[axis] = np.rint(residual.points[1, axis] / unit - centres[j, axis])
+            row.normal[axis] = np.rint(residual.normal[axis] * (relax.UNIT_NORMAL - 1))
+        for body, x, y in (i, row.a[X], row.a[Y]), (j, row.b[X], row.b[Y]):
+            own, square, weight = sums[body], x * x + y * y, 1 / variance
+            own.mass, own.inertia = own.mass + weight, own.inertia + square * weight
+            own.longest, own.rows = max(own.longest, square), own.rows + 1
+            sums[radios[body]].stiffness += is_range * weight
+
+
+@compiled
+def _group_rows(
+    residuals: Any,
+    ends: IntArray,
+    edges: IntArray,
+    order: IntArray,
+    radios: IntArray,
+    gain: float,
+    rows: Any,
+    links: Any,
+) -> IntArray:
+    """Write a link for each run of `rows` of one edge, sort and pair. Return each link's edge."""
+    owners, count, level = np.empty(len(order), np.int64), 0, take_logarithm(gain)
+    for n in range(len(order)):
+        k, link = order[n], links[max(count - 1, 0)]
+        i, j, is_planar = ends[k, 0], ends[k, 1], residuals[k].source != RANGE
+        is_new = count == 0 or owners[count - 1] != edges[k]
+        if is_new or link.ends[0] != i or link.ends[1] != j or link.planar != is_planar:
+            link, owners[count], count = links[count], edges[k], count + 1
+            link.ends[0], link.ends[1], link.planar, link.renew = i, j, is_planar, is_new
+            link.radios[0], link.radios[1] = (i, j) if is_planar else (radios[i], radios[j])
+            link.rows, link.deviation = 0, rows[n].deviation
+        link.rows, link.deviation = link.rows + 1, min(link.deviation, rows[n].deviation)
+        link.gain = level - link.deviation
+    return owners[:count]
+
+
+@compiled
+def _weigh_bodies(
+    sums: Any, biases: FloatArray, frozen: BoolArray, force: float, bodies: Any
+) -> FloatArray:
+    """Write the `bodies`, and return their levers. Lengths are in units.
+
+    A momentum gains `force` from a pull of one width, by a row whose σ is one unit.
+    """
+    levers = np.empty(len(bodies))
+    for n in range(len(bodies)):
+        own, body, prior = sums[n], bodies[n], 1 / (max(biases[n], 1) * max(biases[n], 1))
+        body.lever_shift = max(math.frexp(np.sqrt(own.longest) / _MAX_LEVER)[1], 0)
+        body.spring = take_logarithm(force * prior / FRACTION)
+        radian = (_MAX_LEVER + 1) / math.tau * (1 << body.lever_shift + relax.HEADING_BITS)
+        for axis in range(COORDINATES):
+            step, mass = float(FRACTION), own.stiffness + prior if axis == BIAS else own.mass
+            if axis == HEADING:
+                step, mass = radian, own.inertia + own.mass
+            is_off = frozen[n, axis] or (axis == BIAS and biases[n] < 1)
+            body.mobility[axis] = OFF if is_off else take_logarithm(step / (force * mass))
+        levers[n] = np.sqrt(own.inertia / own.rows)
+    return levers
+
+
+@inlined
+def _scale_variance(residual: Any, unit: float) -> float:
+    return float(max(residual.variance / (unit * unit), MIN_UNITS * MIN_UNITS))

@@ -11,7 +11,7 @@ from tmesh.core.numeric import FloatArray
 from tmesh.fusion.trails.graph.factor_graph import FactorGraph
 from tmesh.fusion.trails.graph.poses import XYZ
 from tmesh.fusion.trails.graph.ranks import find_median
-from tmesh.fusion.trails.solver.framework import to_logarithm
+from tmesh.fusion.trails.solver.logarithms import to_logarithm
 from tmesh.fusion.trails.solver.parameters import Phase, SolverParams
 
 _LN_2 = 0.693

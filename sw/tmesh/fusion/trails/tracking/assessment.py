@@ -5,19 +5,17 @@ import dataclasses
 import numpy as np
 
 from tmesh.core.isa.relax import X, Y
-from tmesh.core.numeric import BoolArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.trails.graph.factor_graph import FactorGraph
-from tmesh.fusion.trails.graph.poses import XYZ, round_poses
-from tmesh.fusion.trails.graph.ranks import find_median, find_upper_median
+from tmesh.fusion.trails.integrity.alignment import keep_gauge
 from tmesh.fusion.trails.integrity.checks import check_backbone, check_tick
 from tmesh.fusion.trails.integrity.covariances import measure_misfit, sample_tracked_errors
 from tmesh.fusion.trails.integrity.estimate import SwarmEstimate
 from tmesh.fusion.trails.integrity.outliers import GraphFit, fail_offsets, judge_edges
-from tmesh.fusion.trails.integrity.spread import get_limits, judge_spread, remove_gauge
-from tmesh.fusion.trails.messages.checkpoint import SCALE, Track
+from tmesh.fusion.trails.integrity.spread import get_limits, judge_spread
+from tmesh.fusion.trails.messages.checkpoint import LOST, UNCONFIRMED
 from tmesh.fusion.trails.messages.report import MILLI
-from tmesh.fusion.trails.tracking.bank import protect_estimate
+from tmesh.fusion.trails.tracking.bank import protect_poses
 from tmesh.fusion.trails.tracking.ensemble import Ensemble
 from tmesh.fusion.trails.tracking.layers import ENSEMBLE
 
@@ -27,59 +25,58 @@ def assess(
 ) -> tuple[Ensemble, SwarmEstimate]:
     """Return the aligned ensemble, and its estimate with covariances."""
     window, params, anchored = posterior.window, posterior.params, posterior.anchored
+    aligned, nodes, status, is_free = (
+        posterior.copy(),
+        posterior.present,
+        posterior.status,
+        ~posterior.anchors,
+    )
     fit = _judge_smoothed_edges(posterior, graph)
     misfit = measure_misfit(graph, fit.kept, fit.losses, params) or posterior.misfit
-    tracked = (posterior.status > Track.LOST) & window.is_physical
-    trusted = tracked & ~fit.contradicted & (posterior.status != Track.UNCONFIRMED)
-    relative = _fix_gauge(posterior, graph, trusted & fit.members & ~posterior.anchors, core)
-    aligned = posterior.copy() if posterior.anchors.any() else relative
+    tracked = (status > LOST) & window.is_physical & is_free
+    trusted = tracked & ~fit.contradicted & (status != UNCONFIRMED)
+    relative = aligned.states[ENSEMBLE]
+    if np.count_nonzero(posterior.anchors):
+        relative = relative.copy()
+    keep_gauge(relative, trusted & fit.members, graph, params)
 
     # The error that the whole swarm has against its anchors widens the covariances, but withholds
     # no pose. A swarm would otherwise lose its poses by hearing an anchor after a long way.
     poses, limits = aligned.poses, get_limits(graph, params, params.track_spread)
-    sharpness = judge_spread(relative.poses, tracked & ~posterior.anchors, limits, core)
+    sharpness = judge_spread(relative, tracked, limits, core)
     sharpness.positions[posterior.anchors] = True
-    tested = check_tick(graph, fit, aligned.present, sharpness, anchored)
+    tested = check_tick(graph, fit, nodes, sharpness, anchored)
     grants, backed = check_backbone(graph, fit, tested)
     # Odometry carries a backed map across a lack of edges, as long as none of them is an outlier.
-    is_carried = not fit.outliers.any() and np.count_nonzero(tested.has_pose) > 2 * window.faults
-    backed = backed or (posterior.backed and bool(is_carried))
+    if posterior.backed and not backed and not fit.outliers.any():
+        backed = bool(np.count_nonzero(tested.has_pose) > 2 * window.faults)
 
     # Precise measurements do not narrow the drift of a robot that has none.
-    misfits = np.maximum(misfit, posterior.present["surprise"] / MILLI)
+    misfits = np.maximum(misfit, nodes["surprise"] / MILLI)
     misfits = np.maximum(misfits, graph.count_edges(fit.kept & graph.relative_edges) == 0)
     displacement = posterior.displacement if anchored else None
-    errors = sample_tracked_errors(graph, poses, misfits, tested, displacement, params)
-    errors[0][:, [X, Y], [X, Y]] += np.square(posterior.present["doubt"] / (2 * MILLI))[:, None]
-    aligned.misfit, aligned.backed = misfit, backed
-    estimate = SwarmEstimate(
-        graph, fit, poses, grants, *errors, sharpness.entropy, anchored, backed, tracked=True
+    covariances, samples = sample_tracked_errors(
+        graph, poses, misfits, tested, displacement, params
     )
-    return protect_estimate(aligned, estimate)
+    if np.count_nonzero(nodes["doubt"]):
+        covariances[:, [X, Y], [X, Y]] += np.square(nodes["doubt"] / (2 * MILLI))[:, None]
+    aligned.misfit, aligned.backed = misfit, backed
+    levels, errors = (
+        protect_poses(aligned, grants, covariances),
+        (covariances, samples, sharpness.entropy),
+    )
+    return aligned, SwarmEstimate(
+        graph, fit, poses, grants, *errors, anchored, backed, True, levels
+    )
 
 
 def _judge_smoothed_edges(ensemble: Ensemble, graph: FactorGraph) -> GraphFit:
     """Run the outlier test. A lost robot has no edges, but stays a suspect until it joins again."""
     edges, params = ensemble.find_edges(graph.ends), ensemble.params
-    losses = fail_offsets(graph, edges["loss"] / MILLI, ensemble.states, params)
+    losses = fail_offsets(graph, edges["loss"] / MILLI, ensemble.states[ENSEMBLE], params)
     fit = judge_edges(graph, losses, params, edges["excess"] > 0)
     robots = ensemble.nodes[: graph.window.robots]
-    remembered = (robots["suspect"] > 0) & (robots["status"] == Track.LOST)
+    if not np.count_nonzero(robots["suspect"]):
+        return fit
+    remembered = (robots["suspect"] > 0) & (robots["status"] == LOST)
     return dataclasses.replace(fit, suspects=fit.suspects | remembered)
-
-
-def _fix_gauge(
-    ensemble: Ensemble, graph: FactorGraph, members: BoolArray, core: CountingCore
-) -> Ensemble:
-    """Return a copy without each hypothesis' common shift and rotation."""
-    aligned, chosen = ensemble.copy(), np.flatnonzero(members)
-    if len(chosen) < 2:
-        return aligned
-    # ALIGN has 16 bits, so liars that fly far away must not set its scale.
-    positions, near = ensemble.states[chosen, XYZ, ENSEMBLE], members.copy()
-    extents = np.abs(positions - find_median(positions)).max(axis=(1, 2))
-    typical = max(find_upper_median(extents), graph.length)
-    near[chosen] = extents <= ensemble.params.reach_ratio * typical
-    poses = round_poses(ensemble.states[..., ENSEMBLE])
-    aligned.states[:, :SCALE, ENSEMBLE] = remove_gauge(poses, near, graph.sigma, core)
-    return aligned

@@ -9,24 +9,21 @@ import numpy as np
 from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.sheaf.motions import sum_all
-from tmesh.fusion.trails.graph.poses import round_poses
+from tmesh.fusion.trails.graph.poses import round_poses, square_distances
 from tmesh.fusion.trails.graph.ranks import find_median
+from tmesh.fusion.trails.integrity.alignment import align_states
 from tmesh.fusion.trails.integrity.anchoring import list_spoofed
 from tmesh.fusion.trails.integrity.estimate import SwarmEstimate
-from tmesh.fusion.trails.integrity.protection import align_states, square_distances
-from tmesh.fusion.trails.messages.checkpoint import SCALE, Track
+from tmesh.fusion.trails.messages.checkpoint import FULL_POSE, LOST, SCALE, UNCONFIRMED
 from tmesh.fusion.trails.messages.report import MILLI
 from tmesh.fusion.trails.solver.bodies import Bodies
 from tmesh.fusion.trails.tracking.assessment import assess
 from tmesh.fusion.trails.tracking.ensemble import Ensemble
 from tmesh.fusion.trails.tracking.joins import can_track, start_track
 from tmesh.fusion.trails.tracking.layers import BANK, ENSEMBLE, SUBFILTERS, TWINS
+from tmesh.fusion.trails.tracking.packing import sort_edges
 from tmesh.fusion.trails.tracking.priors import average
-from tmesh.fusion.trails.tracking.silence import (
-    check_bank,
-    mark_silent,
-    mark_vouched,
-)
+from tmesh.fusion.trails.tracking.silence import check_bank, mark_silent, mark_vouched
 
 
 def needs_audit(ensemble: Ensemble, track: SwarmEstimate, advances: bool) -> bool:
@@ -55,13 +52,13 @@ def audit_track(
     if _is_outdated(acquired, ensemble.params.block):
         return None
     new, is_robot = acquired.grants.has_pose, ensemble.window.is_robot
-    disputed = track.fit.disputed | (ensemble.status == Track.UNCONFIRMED)
+    disputed = track.fit.disputed | (ensemble.status == UNCONFIRMED)
     held = disputed & mark_vouched(ensemble).any(axis=1)  # liars may have withheld these poses
     old, tracked = track.grants.has_pose | (held & is_robot), track.fit.group | held
     wins = bool(np.count_nonzero(new) >= 2 * np.count_nonzero(old))
     members = acquired.grants.has_position & tracked
     if 2 * np.count_nonzero(new & tracked) > np.count_nonzero(old) and members.sum() > 1:
-        subfilters = round_poses(ensemble.states[: len(new), :, BANK])
+        subfilters = round_poses(ensemble.layers[BANK])
         distances = _measure_distances(subfilters, ensemble, acquired, members)
         if wins or not (distances <= 1).any() or _is_better_anchored(acquired, track):
             wins = not _has_rival(ensemble, acquired, members, core)
@@ -82,7 +79,7 @@ def forget_scales(ensemble: Ensemble) -> Ensemble:
     """Reset the scales of a failed track now and then, since wrong ones would fail each audit."""
     ensemble = ensemble.copy()
     if ensemble.params.is_audit_due(ensemble.count):
-        ensemble.reset_scales(ensemble.status > Track.LOST)
+        ensemble.reset_scales(ensemble.status > LOST)
     return ensemble
 
 
@@ -90,12 +87,12 @@ def _is_outdated(acquired: SwarmEstimate, keyframes: int) -> bool:
     """Tell whether the last `keyframes` have no measurement, so that the track knows as much."""
     graph, window = acquired.graph, acquired.graph.window
     times = graph.residuals.times[graph.residuals_of(acquired.fit.kept & ~graph.height_edges)]
-    return not (times >= find_median(window.newest_times) - keyframes * window.step).any()
+    return not (times >= find_median(window.latest["time"]) - keyframes * window.step).any()
 
 
 def _count_absent(ensemble: Ensemble) -> int:
     """Count the tracked robots without reports. Omitting reports must not end a track."""
-    return int(np.count_nonzero(ensemble.nodes["status"][ensemble.window.nodes :] == Track.POSE))
+    return int(np.count_nonzero(ensemble.nodes["status"][ensemble.window.nodes :] == FULL_POSE))
 
 
 def _measure_distances(
@@ -105,8 +102,8 @@ def _measure_distances(
 
     A subfilter that has no active robot with a pose gets NaN.
     """
-    states, poses = ensemble.states[: len(members)], acquired.poses[..., :1]
-    noise = average(square_distances(states[..., TWINS], states[..., BANK]))
+    states, poses = ensemble.layers, acquired.poses[..., :1]
+    noise = average(square_distances(states[TWINS], states[BANK]))
     noise += average(square_distances(acquired.poses, poses))
     limits = np.square(ensemble.params.audit_sigmas) * noise
     active = members[:, None] & ~mark_silent(ensemble)
@@ -128,7 +125,7 @@ def _has_rival(
     graph, params, silent = acquired.graph, ensemble.params, mark_silent(ensemble)
     if not (edges := np.logical_and(*members[graph.ends.T])).any():
         return True
-    poses = round_poses(ensemble.states[: len(members), :, BANK])
+    poses = round_poses(ensemble.layers[BANK])
     poses[..., 0] = acquired.poses[..., 0]
     poses, losses = Bodies(graph, edges, 1, params).relax(poses, [params.settle], core, silent)
     costs = np.minimum(losses, params.max_loss) * (graph.shares * edges)[:, None]
@@ -149,15 +146,15 @@ def _restart_estimate(
 ) -> Ensemble:
     """Continue the track from `acquired`, in the frame of a `subfilter` that agrees with it."""
     restarted, states = ensemble.copy(), ensemble.states
-    robots = np.flatnonzero(acquired.grants.has_pose & (ensemble.status > Track.LOST))
-    own, active = states[..., BANK][..., [subfilter]], ~mark_silent(ensemble)[:, [subfilter]]
-    restarted.states[..., ENSEMBLE] = own + SUBFILTERS.sample_errors(states)
+    robots = np.flatnonzero(acquired.grants.has_pose & (ensemble.status > LOST))
+    own, active = states[BANK][..., [subfilter]], ~mark_silent(ensemble)[:, [subfilter]]
+    restarted.states[ENSEMBLE] = own + SUBFILTERS.sample_errors(states)
     # Each sample keeps the error that its robots share, which the acquisition may not show.
-    samples = restarted.states[robots, :, ENSEMBLE]
+    samples = restarted.states[ENSEMBLE, robots]
     poses = align_states(acquired.poses[robots], samples, active[robots])
-    restarted.states[robots, :SCALE, ENSEMBLE] = poses
-    restarted.status[confirmed] = Track.POSE
+    restarted.states[ENSEMBLE, robots, :SCALE] = poses
+    restarted.status[confirmed] = FULL_POSE
     edges = ensemble.find_edges(acquired.graph.ends)
     edges["loss"], edges["age"] = np.rint(acquired.fit.losses * MILLI), 0
-    restarted.store_edges(edges[confirmed[acquired.graph.ends].any(axis=1)])
+    restarted.store_edges(sort_edges(edges[confirmed[acquired.graph.ends].any(axis=1)]))
     return restarted

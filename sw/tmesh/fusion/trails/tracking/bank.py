@@ -3,35 +3,38 @@
 Liars can steer the estimate, and with it the outlier test. So no verdict on an edge applies here.
 """
 
+from typing import Any
+
 import numpy as np
 
-from tmesh.core.isa.relax import BIAS
-from tmesh.core.numeric import BoolArray, FloatArray
+from tmesh.core.isa.relax import BIAS, HYPOTHESES, Table
+from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.core import CountingCore
-from tmesh.fusion.trails.graph.poses import move_into, round_poses, subtract_states
-from tmesh.fusion.trails.graph.ranks import find_median
-from tmesh.fusion.trails.graph.residuals import evaluate_residuals
-from tmesh.fusion.trails.graph.window import NEVER
-from tmesh.fusion.trails.integrity.estimate import SwarmEstimate
-from tmesh.fusion.trails.integrity.protection import (
-    align_states,
-    measure_noise,
-    protect_poses,
-    raise_peaks,
+from tmesh.fusion.trails.graph.poses import (
+    move_into,
+    round_poses,
     square_distances,
+    subtract_states,
 )
+from tmesh.fusion.trails.graph.ranks import find_median
+from tmesh.fusion.trails.graph.residuals import RANGE, evaluate_hypotheses, to_frames
+from tmesh.fusion.trails.graph.window import NEVER
+from tmesh.fusion.trails.integrity.alignment import align_in_place
+from tmesh.fusion.trails.integrity.estimate import Grants, SwarmEstimate
+from tmesh.fusion.trails.integrity.protection import bound_errors, measure_noise, raise_peaks
 from tmesh.fusion.trails.integrity.rivals import list_two_sided
-from tmesh.fusion.trails.messages.checkpoint import SCALE, Track
+from tmesh.fusion.trails.messages.checkpoint import FULL_POSE, LOST, RESIDUAL_STEPS, SCALE
 from tmesh.fusion.trails.solver.bodies import Bodies
-from tmesh.fusion.trails.tracking.correction import Block, correct_layer
+from tmesh.fusion.trails.tracking.block import Block
 from tmesh.fusion.trails.tracking.ensemble import START, Ensemble
-from tmesh.fusion.trails.tracking.layers import BANK, SUBFILTERS, TWINS, round_halves
+from tmesh.fusion.trails.tracking.layers import BANK, ENSEMBLE, SUBFILTERS, TWINS
 from tmesh.fusion.trails.tracking.silence import (
     check_bank,
     mark_silent,
     mark_vouched,
     silence_newcomers,
 )
+from tmesh.support.compiled import compiled
 
 #: A residual counts with at most this many σ, so that one echo refutes no subfilter.
 _MAX_SIGMAS = 4
@@ -47,11 +50,9 @@ def start_nodes(
     started, params = ensemble.copy(), ensemble.params
     graph, window = acquired.graph, acquired.graph.window
     started.adopt_nodes(acquired, solved)
-    states, vouched = started.states[: len(solved), :SCALE], mark_vouched(ensemble)
-    for among in BANK, TWINS:
-        old = ensemble.states[: len(solved), :SCALE, among]
-        np.copyto(states[..., among], old, where=vouched[:, None])
-    usable = (started.status > Track.LOST) & (graph.known.since < NEVER)
+    states, vouched = started.layers[:, :, :SCALE], mark_vouched(ensemble)
+    np.copyto(states[BANK:], ensemble.layers[BANK:, :, :SCALE], where=vouched[:, None])
+    usable = (started.status > LOST) & (graph.known.since < NEVER)
     edges = np.logical_and(*usable[graph.ends.T]) & np.logical_or(*solved[graph.ends.T])
     newcomers = solved & ~vouched.any(axis=1)
     silence_newcomers(started, newcomers, graph.ends[edges])
@@ -59,17 +60,18 @@ def start_nodes(
         return started
 
     bodies, silent = Bodies(graph, edges, params.pieces, params), mark_silent(started)
-    poses = bodies.converge(round_poses(states[..., BANK]), params.restart, core, silent).poses
+    poses = bodies.converge(round_poses(states[BANK]), params.restart, core, silent).poses
     # A twin keeps the error that it starts with where the window observes nothing.
-    states[solved, :, TWINS] += subtract_states(poses, states[..., BANK])[solved]
-    states[solved, :, BANK] = poses[solved]
+    states[TWINS, solved] += subtract_states(poses, states[BANK])[solved]
+    states[BANK, solved] = poses[solved]
     # The prior would pull each twin's bias to 0, and so hide one that the window cannot observe.
-    start, robots = round_poses(states[..., TWINS]), np.flatnonzero(newcomers & window.is_robot)
-    signs = started.draw_signs(START)[robots, BIAS, TWINS]
-    start[robots, BIAS] += signs * window.noise.bias[robots, None]
+    start, robots = round_poses(states[TWINS]), np.flatnonzero(newcomers & window.is_robot)
+    start[robots, BIAS] += (
+        started.draw_signs(START)[robots, BIAS] * window.noise["bias"][robots, None]
+    )
     bodies.release_biases()
     twins = bodies.converge(start, params.restart, core, silent, noisy=True).poses
-    states[solved, :, TWINS] = twins[solved]
+    states[TWINS, solved] = twins[solved]
     started.add_unseen_yaw(acquired, solved, TWINS)
 
     if graph.is_join and window.faults and len(robots):
@@ -78,54 +80,90 @@ def start_nodes(
     return started
 
 
-def correct_bank(prior: Ensemble, block: Block, core: CountingCore) -> tuple[Ensemble, FloatArray]:
-    """Fit the bank to `block`. Also return each edge's mean residual (edges, subfilters) in σ."""
-    ends, params, silent = block.graph.ends, prior.params, mark_silent(prior)
-    weights = np.ones(len(ends))
-    posterior, losses = correct_layer(prior, SUBFILTERS, block, params.bank, weights, silent, core)
+def finish_bank(ensemble: Ensemble, block: Block, excess: FloatArray, edges: Table) -> None:
+    """Smooth the mean residuals in `edges`, and restart the twins that are in false minima.
 
-    # Where only a twin fails an edge, it is in a false minimum. That node returns to its subfilter.
-    states, stuck = posterior.states[: len(silent)], np.zeros_like(silent)
-    for own, other in ends.T, ends.T[::-1]:
-        np.logical_or.at(stuck, own, (losses[1] - losses[0] > params.gross_loss) & ~silent[other])
-    oriented = prior.status == Track.POSE
-    stuck &= (prior.window.is_physical & ~prior.anchors & oriented.any())[:, None]
-    restarted = states[..., BANK] + find_median(SUBFILTERS.sample_errors(states[oriented]))
-    np.copyto(states[:, :BIAS, TWINS], restarted[:, :BIAS], where=stuck[:, None])
-    return posterior, _average_residuals(block, states[..., BANK][..., 1:])
+    `excess` (edges, h) is by how much a twin's loss exceeds its subfilter's. Where only the twin
+    fails an edge, that node returns to its subfilter.
+    """
+    states, params = ensemble.layers, ensemble.params
+    frames, memory = to_frames(states[BANK]), float(params.loss_memory)
+    _smooth_residuals(block.residuals.table, block.edges, block.counts, frames, memory, edges)
+    failed, hypotheses = (excess > params.gross_loss).nonzero()
+    if len(failed) and (oriented := ensemble.status == FULL_POSE).any():
+        silent, ends = mark_silent(ensemble), block.graph.ends[failed].T
+        stuck = np.zeros_like(silent)
+        np.logical_or.at(stuck, (ends, hypotheses), ~silent[ends[::-1], hypotheses])
+        stuck &= (ensemble.window.is_physical & ~ensemble.anchors)[:, None]
+        restarted = states[BANK] + find_median(SUBFILTERS.sample_errors(states[:, oriented]))
+        np.copyto(states[TWINS, :, :BIAS], restarted[:, :BIAS], where=stuck[:, None])
 
 
-def protect_estimate(ensemble: Ensemble, estimate: SwarmEstimate) -> tuple[Ensemble, SwarmEstimate]:
-    """Align the bank with the estimate, and give levels to each robot that a subfilter covers."""
-    aligned, window = ensemble.copy(), ensemble.window
+def protect_poses(ensemble: Ensemble, grants: Grants, covariances: FloatArray) -> FloatArray:
+    """Return each node's levels. This aligns the bank, and widens the `covariances`, in place."""
+    window, params, states = ensemble.window, ensemble.params, ensemble.states
+    own, bank, twins = states[ENSEMBLE, ..., :1].copy(), states[BANK], states[TWINS]
     active, counting, vouching, degrees = check_bank(ensemble)
-    states, members = aligned.states[:, :SCALE], np.zeros((len(active), 1), np.bool_)
-    own, bank, twins = states[..., :1], states[..., BANK][..., 1:], states[..., TWINS][..., 1:]
-    members[: window.nodes, 0] = estimate.grants.has_position
-    if not ensemble.anchors.any():
-        bank[:] = align_states(bank, own, members * np.where(active, 1, vouching / 10))
-        twins[:] = align_states(twins, bank, members * active)
-    own, bank, twins = (each[: window.nodes] for each in (own, bank, twins))
+    onto_estimate, onto_bank, sampled = _weigh_nodes(active, counting, vouching, *grants[:2])
+    if not np.count_nonzero(ensemble.anchors):
+        align_in_place(bank, own, onto_estimate)
+        align_in_place(twins, bank, onto_bank)
+    present = slice(window.nodes)
+    own, bank, twins, degrees = own[present], bank[present], twins[present], degrees[present]
     if ensemble.anchored:  # the levels then include the error of the anchoring
         own, bank, twins = (move_into(each, each[window.frame]) for each in (own, bank, twins))
-    present = slice(window.nodes)
-    active, counting, degrees = active[present], counting[present], degrees[present]
-    sampled, loose = active & estimate.grants.has_pose[:, None], (degrees < 2) & (window.faults > 0)
-    peaks = raise_peaks(ensemble.present["peaks"].astype(np.float64), bank, twins, sampled, loose)
-    aligned.present["peaks"] = round_halves(peaks)
-    noise = measure_noise(bank, twins, sampled, degrees)
-    noise = np.maximum(noise, np.square(np.maximum(peaks, peaks[window.frame])))
-    counting &= active.any(axis=1, keepdims=True)
-    squares, noise = square_distances(own, bank), noise * max(ensemble.misfit, 1)
-    return aligned, protect_poses(estimate, squares, noise, counting, ensemble.params)
+    peaks = raise_peaks(
+        ensemble.peaks[present], bank, twins, sampled, degrees < (2 if window.faults else 0)
+    )
+    ensemble.peaks = np.concatenate([peaks, ensemble.peaks[window.nodes :]])
+    squares, noise = square_distances(bank, own), measure_noise(bank, twins, sampled, degrees)
+    factors = max(ensemble.misfit, 1.0), params.level_sigmas, float(params.explained_sigmas)
+    return bound_errors(squares, noise, peaks, counting, *factors, covariances)
 
 
-def _average_residuals(block: Block, subfilters: FloatArray) -> FloatArray:
-    """Average over each edge. A long range is positive, and so is any other sort's error."""
-    residuals, shape = block.residuals, (len(block.graph.ends), subfilters.shape[2])
-    errors = evaluate_residuals(residuals, subfilters) / np.sqrt(residuals.variances)[:, None]
-    errors = np.where(residuals.planar[:, None], np.abs(errors), -errors)
-    shares = errors.clip(-_MAX_SIGMAS, _MAX_SIGMAS) / block.counts[block.edges, None]
-    cells = block.edges[:, None] * shape[1] + np.arange(shape[1])
-    sums = np.bincount(cells.ravel(), shares.ravel(), shape[0] * shape[1])
-    return np.asarray(sums.reshape(shape), np.float64)
+@compiled
+def _weigh_nodes(
+    active: BoolArray,
+    counting: BoolArray,
+    vouching: BoolArray,
+    has_position: BoolArray,
+    has_pose: BoolArray,
+) -> tuple[FloatArray, FloatArray, BoolArray]:
+    """Return the weights that align the subfilters and the twins, and the robots that sample noise.
+
+    No subfilter is `counting` any longer for a node that all of them silence.
+    """
+    subfilters, twins = np.zeros(active.shape), np.zeros(active.shape)
+    sampled = np.empty((len(has_pose), HYPOTHESES), np.bool_)
+    for n in range(len(has_pose)):
+        is_covered = False
+        for h in range(HYPOTHESES):
+            subfilters[n, h] = has_position[n] * max(active[n, h], vouching[n, h] / 10)
+            twins[n, h], sampled[n, h] = has_position[n] & active[n, h], has_pose[n] & active[n, h]
+            is_covered |= active[n, h]
+        for h in range(HYPOTHESES):
+            counting[n, h] &= is_covered
+    return subfilters, twins, sampled
+
+
+@compiled
+def _smooth_residuals(
+    residuals: Any, owners: IntArray, counts: IntArray, frames: Any, memory: float, edges: Any
+) -> None:
+    """Average in σ over each edge. A long range is positive, and so is any other sort's error."""
+    sums, values = np.zeros((len(edges), HYPOTHESES)), np.empty(HYPOTHESES)
+    for n in range(len(residuals)):
+        evaluate_hypotheses(residuals[n], frames, values)
+        scale, is_range, own = (
+            1 / np.sqrt(residuals[n].variance),
+            residuals[n].source == RANGE,
+            sums[owners[n]],
+        )
+        for h in range(HYPOTHESES):
+            error = (-values[h] if is_range else abs(values[h])) * scale
+            own[h] += min(max(error, -_MAX_SIGMAS), _MAX_SIGMAS)
+    for n in range(len(edges)):
+        old, share = edges[n].residuals, 1 / (counts[n] + memory)
+        for h in range(1, HYPOTHESES):
+            change = (sums[n, h] * RESIDUAL_STEPS - old[h - 1] * counts[n]) * share
+            old[h - 1] = np.rint(old[h - 1] + change)

@@ -7,169 +7,198 @@ but 0, the measurements get random errors: an ensemble filter with perturbed obs
 
 import dataclasses
 import math
+from collections.abc import Iterator
 from typing import NamedTuple
 
 import numpy as np
 
 from tmesh.core.isa import relax
-from tmesh.core.isa.relax import BIAS, HYPOTHESES, OFF, Z
+from tmesh.core.isa.relax import (
+    BIAS,
+    COORDINATES,
+    HYPOTHESES,
+    OFF,
+    Framework,
+    RelaxCall,
+    RelaxReply,
+    Z,
+)
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
-from tmesh.fusion.core import CountingCore
 from tmesh.fusion.sheaf.motions import sum_all
-from tmesh.fusion.trails.graph.factor_graph import FactorGraph
-from tmesh.fusion.trails.graph.odometry_noise import add_drift
-from tmesh.fusion.trails.graph.poses import XYZ, rotate_points, round_angles, subtract_states
+from tmesh.fusion.trails.graph.poses import XYZ, rotate_points, round_angles
 from tmesh.fusion.trails.graph.ranks import find_median
-from tmesh.fusion.trails.graph.residuals import Residuals, join_residuals
-from tmesh.fusion.trails.graph.window import Window
+from tmesh.fusion.trails.graph.residuals import join_residuals
+from tmesh.fusion.trails.graph.scales import MAX_RANGE_UNITS
 from tmesh.fusion.trails.messages.checkpoint import SCALE
 from tmesh.fusion.trails.solver.biases import tie_biases
-from tmesh.fusion.trails.solver.framework import build_framework, to_logarithm
+from tmesh.fusion.trails.solver.framework import build_framework
+from tmesh.fusion.trails.solver.logarithms import to_logarithm
 from tmesh.fusion.trails.solver.parameters import Phase
+from tmesh.fusion.trails.solver.rounded import Rounded
 from tmesh.fusion.trails.solver.schedule import plan_sweeps
+from tmesh.fusion.trails.tracking.block import Block
 from tmesh.fusion.trails.tracking.ensemble import Ensemble
-from tmesh.fusion.trails.tracking.layers import ENSEMBLE, FILTER, Layer
+from tmesh.fusion.trails.tracking.layers import FILTER, Filter
 from tmesh.fusion.trails.tracking.parameters import TrackingParams
-from tmesh.fusion.trails.tracking.prediction import Motion
-from tmesh.fusion.trails.tracking.priors import (
-    append_priors,
-    average,
-    sample_prior_errors,
-    tie_poses,
-)
+from tmesh.fusion.trails.tracking.priors import Priors, average, tie_poses
 
 #: The number of RELAX's seeds besides 0, which an acquisition uses.
 _SEEDS = (1 << relax.SEED_BITS) - 1
 
 
-class Block(NamedTuple):
-    """The measurements that no checkpoint includes yet."""
+class Correction(NamedTuple):
+    """The calls of RELAX that fit some layers to a block, and what is needed to read them."""
 
-    graph: FactorGraph
-    motion: Motion
-    residuals: Residuals  #: with the odometry's drift
-    edges: IntArray  #: of each residual
-    counts: IntArray  #: of each edge's residuals
-    middles: IntArray  #: each node's keyframe at which its rigid trail fits best
-
-    @classmethod
-    def select(cls, graph: FactorGraph, motion: Motion, fresh: BoolArray) -> "Block":
-        """Take the `fresh` residuals of `graph`."""
-        residuals, edges = graph.select(fresh)
-        residuals = add_drift(graph.window, residuals)
-        counts = np.bincount(edges, minlength=len(graph.ends))
-        return cls(graph, motion, residuals, edges, counts, _find_middles(graph.window, residuals))
-
-    def add_up(self, values: FloatArray | BoolArray) -> FloatArray:
-        """Sum the residuals' `values` for each edge."""
-        return np.asarray(np.bincount(self.edges, values, len(self.counts)), np.float64)
+    layers: Filter
+    block: Block
+    phase: Phase
+    rounded: Rounded
+    calls: dict[int, RelaxCall]  #: by layer
 
 
-def correct_layer(
+class Corrected(NamedTuple):
+    """The outcome of one layer's correction."""
+
+    changes: FloatArray  #: of the poses of the block's nodes
+    losses: FloatArray  #: (edges, h), or the estimate's alone
+
+
+def plan_correction(
     prior: Ensemble,
-    layer: Layer,
+    layers: Filter,
     block: Block,
-    phase: Phase,
-    weights: FloatArray,
     silenced: BoolArray,
-    core: CountingCore,
-) -> tuple[Ensemble, list[FloatArray]]:
-    """Fit the hypotheses of `layer` to `block`. Also return the losses (edges, h) of each RELAX.
+    weights: FloatArray | None = None,
+    blocked: BoolArray | None = None,
+    centres: FloatArray | None = None,
+) -> Correction:
+    """Prepare to fit the hypotheses of `layers` to `block`.
 
-    `weights` scales each edge. The `silenced` nodes (nodes, h) follow the others, but move nobody.
+    The `silenced` nodes (nodes, h) follow the others, but move nobody. `weights` scales each edge,
+    and the `blocked` residuals get the greatest σ. They stay in place, so that an engine needs the
+    rows only once if another correction by this block lends its `centres`.
     """
-    graph, motion, residuals, edges, _, middles = block
-    window, params, posterior, count = graph.window, prior.params, prior.copy(), len(graph.ends)
-    is_measured = np.bincount(residuals.ends.ravel(), minlength=window.nodes) > 0
-    nodes, ends = np.flatnonzero(is_measured), (np.cumsum(is_measured) - 1)[residuals.ends]
-    free, predicted = np.arange(len(nodes)), prior.states[nodes]
+    graph, params, nodes, size = block.graph, prior.params, block.nodes, len(block.nodes)
+    priors, free = tie_poses(prior, block, layers), np.arange(size)
+    rounded, framework = _tie_block(prior, block, priors, blocked, centres)
+    measured = np.count_nonzero(rounded.edges < len(graph.ends))
+    if weights is not None:
+        framework.links["gain"][:measured] += to_logarithm(weights[rounded.edges[:measured]])
 
-    # The framework: the measurements' links, and then those of the priors
-    priors, variances = tie_poses(prior, graph, nodes, middles[nodes], layer)
-    biases = np.sqrt(average(np.square(sample_prior_errors(prior, predicted, layer)[:, BIAS])))
+    mute = np.zeros((len(framework.bodies), HYPOTHESES), np.bool_)
+    mute[:size] = silenced[nodes]
+    if layers == FILTER:  # liars can blur twins, so the bank mutes nobody for that
+        mute[:size] |= _mark_vague(block, priors.spreads, params)[:, None]
+    phase = _widen_losses(
+        params.correct if layers == FILTER else params.bank, block, priors, params
+    )
+    schedule = plan_sweeps(phase, params.tick_sweeps, graph.window.flat)
+    seed, exempt = 1 + prior.count % _SEEDS, np.arange(len(framework.links)) >= measured
+    judged, bodies, calls = (
+        1 if layers == FILTER else HYPOTHESES,
+        np.concatenate([nodes, nodes]),
+        {},
+    )
+    for layer in layers[layers == FILTER :]:
+        start = rounded.to_coordinates(prior.states[layer], bodies, len(mute) - 2 * size)
+        start[size : 2 * size, BIAS] *= -1  # as `tie_biases` needs it
+        noisy = layer == layers.samples
+        calls[layer] = RelaxCall(
+            framework, start, mute, schedule, noisy, seed, exempt, judged, free
+        )
+    return Correction(layers, block, phase, rounded, calls)
+
+
+def apply_correction(
+    ensemble: Ensemble, correction: Correction, replies: Iterator[RelaxReply]
+) -> list[Corrected]:
+    """Change `ensemble` in place by the next `replies`, which answer the calls of `correction`."""
+    layers, block, phase, rounded, calls = correction
+    has_scales, outcomes = np.count_nonzero(ensemble.window.noise["scale"]), []
+    gains = _weigh_scales(ensemble, layers, block) if has_scales else None
+    for (layer, call), reply in zip(calls.items(), replies, strict=False):
+        changes = rounded.add_changes(
+            ensemble.states[layer], block.nodes, call.coordinates, reply.coordinates
+        )
+        outcomes.append(
+            Corrected(changes, rounded.average_losses(reply.losses, len(block.counts), phase))
+        )
+        if gains is not None:
+            robots, limit = block.nodes[: len(gains)], ensemble.params.max_scale
+            scales = ensemble.states[layer, :, SCALE]
+            scales[robots] += sum_all((changes[: len(gains), XYZ] * gains).swapaxes(1, 2))
+            scales[: ensemble.window.robots].clip(
+                1 / limit - 1, limit - 1, scales[: ensemble.window.robots]
+            )
+    return outcomes
+
+
+def _tie_block(
+    prior: Ensemble,
+    block: Block,
+    priors: Priors,
+    blocked: BoolArray | None,
+    centres: FloatArray | None,
+) -> tuple[Rounded, Framework]:
+    """Return the framework without the priors of the biases, and with them."""
+    graph, nodes, size, tied = (
+        block.graph,
+        block.nodes,
+        len(block.nodes),
+        priors.residuals.table["ends"],
+    )
+    frozen = np.ones((2 * size, COORDINATES), np.bool_)
+    frozen[:size, :BIAS], frozen[:size, BIAS] = prior.anchors[nodes, None], False
+    frozen[:size, Z] |= graph.window.grounded[nodes]
+    residuals, vague = (
+        join_residuals(block.residuals, priors.residuals),
+        MAX_RANGE_UNITS * graph.unit,
+    )
+    if blocked is not None:
+        residuals.variances[blocked.nonzero()] = vague * vague
     rounded = build_framework(
         graph,
-        join_residuals(residuals, priors),
-        ends=np.hstack([ends, priors.ends]),
-        edges=np.append(edges, count + priors.ends[1]),
-        radios=np.arange(2 * len(nodes)),
-        biases=np.tile(biases, 2),
+        residuals,
+        ends=np.concatenate([block.ends, tied]),
+        edges=np.concatenate([block.edges, len(graph.ends) + tied[:, 1]]),
+        radios=np.arange(2 * size),
+        biases=np.concatenate([priors.biases, priors.biases]),
+        frozen=frozen,
+        centres=centres,
     )
-    bodies, links = rounded.framework.bodies, rounded.framework.links
-    bodies["mobility"][len(nodes) :] = OFF
-    bodies["mobility"][free[prior.anchors[nodes]], :BIAS] = OFF
-    bodies["mobility"][free[window.grounded[nodes]], Z] = OFF
-    edge_of_link = rounded.edges[np.cumsum(links["renew"]) - 1]
-    measured = np.flatnonzero(edge_of_link < count)
-    links["gain"][measured] += to_logarithm(weights[edge_of_link[measured]])
-    radios = free[bodies["mobility"][free, BIAS] != OFF]
-    pairs = np.column_stack([radios, radios + len(nodes)])
-    framework = tie_biases(rounded.framework, pairs, biases[radios] / graph.unit)
-
-    # A far vaguer prediction tells the others nothing, and its hypotheses may end in false minima.
-    typical = max(float(find_median(variances)), graph.sigma * graph.sigma)
-    is_vague = (variances > np.square(params.max_vagueness) * typical) & window.is_robot[nodes]
-    mute = np.zeros((len(framework.bodies), HYPOTHESES), np.bool_)
-    mute[free] = silenced[nodes] | (is_vague & (layer == FILTER))[:, None]  # liars can blur twins
-
-    phase = _widen_losses(phase, np.add(*variances[ends]) / residuals.variances, params)
-    losses = []
-    for among in [ENSEMBLE] if layer == FILTER else layer:
-        start = rounded.to_coordinates(np.tile(predicted[..., among], (2, 1, 1)))
-        reply = core.relax(
-            framework,
-            append_priors(start, len(nodes)),
-            mute,
-            plan_sweeps(phase, params.tick_sweeps, window.flat),
-            noisy=among == layer.samples,
-            seed=1 + prior.count % _SEEDS,
-            exempt=np.arange(len(framework.links)) >= len(measured),
-            judged=1 if layer == FILTER else HYPOTHESES,
-            bodies=free,
-        )
-        # Only the change counts, so that a node beyond the core's range keeps its position.
-        moved, unmoved = (rounded.to_poses(side, free) for side in (reply.coordinates, start[free]))
-        posterior.states[nodes, :SCALE, among] += subtract_states(moved, unmoved)
-        losses.append(rounded.average_losses(reply.losses[: len(links)], count, phase))
-        if window.noise.scale.any():
-            scales = _correct_scales(prior, posterior, layer, among, motion)
-            posterior.states[: window.robots, SCALE, among] = scales
-    return posterior, losses
+    bodies = rounded.framework.bodies
+    bodies["spring"], [radios] = OFF, (bodies["mobility"][:size, BIAS] != OFF).nonzero()
+    if not len(radios):
+        return rounded, rounded.framework
+    pairs, sigmas = radios[:, None] + (0, size), priors.biases[radios] / graph.unit
+    return rounded, tie_biases(rounded.framework, pairs, sigmas)
 
 
-def _find_middles(window: Window, residuals: Residuals) -> IntArray:
-    """Return each node's keyframe at which its rigid trail fits best, or else its newest."""
-    ends, newest = residuals.ends.ravel(), window.newest
-    weights = np.tile(1 / residuals.variances, 2)
-    ages = np.bincount(ends, weights * (newest[ends] - residuals.keyframes.ravel()), window.nodes)
-    masses = np.maximum(np.bincount(ends, weights, window.nodes), 1e-30)
-    return np.asarray(newest - np.rint(ages / masses).astype(np.int64))
+def _mark_vague(block: Block, spreads: FloatArray, params: TrackingParams) -> BoolArray:
+    """Mark the far vaguer robots. They tell the others nothing, and may end in false minima."""
+    typical = max(float(find_median(spreads)), block.graph.sigma * block.graph.sigma)
+    limit = params.max_vagueness * params.max_vagueness * typical
+    return (spreads > limit) & (block.nodes < block.graph.window.robots)
 
 
-def _widen_losses(phase: Phase, ratios: FloatArray, params: TrackingParams) -> Phase:
-    """Return a phase whose losses start wide enough for the prediction, as after an outage.
-
-    `ratios` has each residual's predicted variance, divided by that of its measurement.
-    """
-    widest = params.search[0].row_widths[0]
-    width = min(round(params.start_spreads * math.sqrt(find_median(ratios))), widest)
+def _widen_losses(phase: Phase, block: Block, priors: Priors, params: TrackingParams) -> Phase:
+    """Return a phase whose losses start wide enough for the prediction, as after an outage."""
+    spreads, widest = priors.spreads.take(block.ends), params.search[0].row_widths[0]
+    ratio = find_median((spreads[:, 0] + spreads[:, 1]) / block.residuals.variances)
+    width = min(round(params.start_spreads * math.sqrt(ratio)), widest)
     if width <= phase.row_widths[0]:
         return phase
     rows, links = ((max(width, start), end) for start, end in (phase.row_widths, phase.link_widths))
     return dataclasses.replace(phase, length=2 * phase.length, row_widths=rows, link_widths=links)
 
 
-def _correct_scales(
-    prior: Ensemble, posterior: Ensemble, layer: Layer, among: slice, motion: Motion
-) -> FloatArray:
-    """Return each odometry's scale, with its share of the correction along the robot's chord."""
-    before, after = (each.states[: prior.window.robots] for each in (prior, posterior))
-    ahead = rotate_points(motion.chords[..., None], round_angles(before)[:, layer.estimates])
-    errors, changes = layer.sample_errors(before), (after - before)[..., among]
-    predicted, corrected = (
-        sum_all((shifts[:, XYZ] * ahead).swapaxes(1, 2)) for shifts in (errors, changes)
-    )
-    squares, limit = sum_all(np.square(motion.chords)), prior.params.max_scale
+def _weigh_scales(prior: Ensemble, layers: Filter, block: Block) -> FloatArray:
+    """Return how each measured robot's scale follows a shift (robots, 3, h): along its chord."""
+    robots: IntArray = block.nodes[block.nodes < prior.window.robots]
+    states, chords = prior.states[:, robots], block.motion["chord"][robots]
+    ahead = rotate_points(chords[..., None], round_angles(layers.get_estimates(states)))
+    errors, squares = layers.sample_errors(states), sum_all(np.square(chords))
+    predicted = sum_all((errors[:, XYZ] * ahead).swapaxes(1, 2))
     explained = average(np.square(errors[:, SCALE])) * squares
     gains = explained / (np.maximum(average(np.square(predicted)), explained * squares) + 1e-9)
-    return np.clip(before[:, SCALE, among] + gains[:, None] * corrected, 1 / limit - 1, limit - 1)
+    return np.asarray(gains[:, None, None] * ahead)

@@ -12,14 +12,12 @@ from tmesh.fusion.trails.graph.ranks import find_upper_median
 from tmesh.fusion.trails.integrity.estimate import SwarmEstimate
 from tmesh.fusion.trails.integrity.gps_errors import follow_gps_errors
 from tmesh.fusion.trails.integrity.outliers import blame_robots
-from tmesh.fusion.trails.messages.checkpoint import SCALE, Track
+from tmesh.fusion.trails.messages.checkpoint import LOST, POSITION_ONLY, SCALE
 from tmesh.fusion.trails.tracking.assessment import assess
-from tmesh.fusion.trails.tracking.bank import protect_estimate, start_nodes
+from tmesh.fusion.trails.tracking.bank import protect_poses, start_nodes
 from tmesh.fusion.trails.tracking.ensemble import Ensemble
 from tmesh.fusion.trails.tracking.parameters import TrackingParams
-from tmesh.fusion.trails.tracking.silence import (
-    mark_vouched,
-)
+from tmesh.fusion.trails.tracking.silence import mark_vouched
 from tmesh.fusion.trails.tracking.update import build_graph
 
 
@@ -50,15 +48,17 @@ def start_track(
     ensemble = start_nodes(ensemble, acquired, solved, core)
     if old:  # the odometry's scales and surprises stay valid
         robots = np.flatnonzero(old.status[: window.robots])
-        ensemble.states[robots, SCALE] = old.states[robots, SCALE]
+        ensemble.states[:, robots, SCALE] = old.states[:, robots, SCALE]
         ensemble.present["surprise"] = old.present["surprise"]
-    return protect_estimate(ensemble, acquired)[::-1]
+    levels = protect_poses(ensemble, acquired.grants, covariances := acquired.covariances.copy())
+    return dataclasses.replace(acquired, covariances=covariances, levels=levels), ensemble
 
 
 def drop_contradicted(ensemble: Ensemble, track: SwarmEstimate) -> Ensemble:
     """Forget the nodes with too many outliers, and their measurements until the checkpoint."""
-    ensemble, lost = ensemble.copy(), track.fit.contradicted & ~ensemble.anchors
-    lost &= ~mark_vouched(ensemble).any(axis=1)
+    if not np.count_nonzero(lost := track.fit.contradicted & ~ensemble.anchors):
+        return ensemble
+    ensemble, lost = ensemble.copy(), lost & ~mark_vouched(ensemble).any(axis=1)
     lost[ensemble.window.frame] = False
     ensemble.present["since"][lost] = ensemble.present["time"][lost]
     ensemble.note_reasons(track, lost)
@@ -73,7 +73,7 @@ def join_nodes(
     window, params = ensemble.window, ensemble.params
     published = np.where(window.is_robot, track.grants.has_pose, track.grants.has_position)
     published[window.floor :] = track.graph.known.nodes[window.floor :]
-    published = (published & (ensemble.status > Track.LOST)) | ensemble.anchors
+    published = (published & (ensemble.status > LOST)) | ensemble.anchors
     # A robot that all subfilters silence may have a rival, and is tried until it has none.
     published &= ~(ensemble.present["silent"].all(axis=1) & window.is_robot)
     wanted = ~published
@@ -87,7 +87,7 @@ def join_nodes(
     acquired = acquire_poses(build_team_graph(ensemble.clear_window, known, params), core, params)
 
     # A position alone replaces neither a tracked pose nor a published position.
-    is_vacant = (ensemble.status <= Track.POSITION) & ~track.grants.has_position
+    is_vacant = (ensemble.status <= POSITION_ONLY) & ~track.grants.has_position
     solved = wanted & _mark_solved(acquired) & (acquired.grants.has_pose | is_vacant)
     joined = ensemble.copy()
     joined.note_reasons(acquired, wanted)

@@ -1,117 +1,178 @@
 """Predict: moves each hypothesis by the odometry since the checkpoint, and adds random drift."""
 
-from typing import NamedTuple
+from typing import Any
 
 import numpy as np
 
-from tmesh.core.isa.relax import BIAS, HEADING, HYPOTHESES
-from tmesh.core.numeric import FloatArray, IntArray
-from tmesh.fusion.trails.graph.poses import FULL_TURN, RADIAN, XYZ, rotate_points, round_angles
-from tmesh.fusion.trails.graph.window import Window
-from tmesh.fusion.trails.messages.checkpoint import SCALE, Track
+from tmesh.core.isa.relax import BIAS, HEADING, HYPOTHESES, Table, X, Y, Z
+from tmesh.core.numeric import BoolArray, FloatArray, IntArray
+from tmesh.fusion.trails.graph.poses import FULL_TURN, RADIAN, XYZ, rotate_by
+from tmesh.fusion.trails.graph.ranks import find_median
+from tmesh.fusion.trails.graph.tables import define_record
+from tmesh.fusion.trails.graph.window import compute_drift
+from tmesh.fusion.trails.integrity.gps_errors import displace_points
+from tmesh.fusion.trails.messages.checkpoint import (
+    FULL_POSE,
+    LOST,
+    POSITION_ONLY,
+    SCALE,
+    UNCONFIRMED,
+)
 from tmesh.fusion.trails.messages.report import MILLI
-from tmesh.fusion.trails.tracking.ensemble import DRIFT_AFTER, DRIFT_BEFORE, Ensemble
-from tmesh.fusion.trails.tracking.silence import (
-    renew_covering,
-    silence_anchors,
+from tmesh.fusion.trails.tracking.ensemble import DRIFT_BEFORE, Ensemble
+from tmesh.fusion.trails.tracking.layers import BANK, ENSEMBLE, TWINS
+from tmesh.fusion.trails.tracking.silence import renew_covering, silence_anchors
+from tmesh.support.compiled import compiled, inlined
+
+#: A robot's odometry from the checkpoint to its newest pose.
+MOTION = define_record(
+    chord=(float, 3),  # in metres, with the axes of the odometry
+    seconds=float,
+    drift=float,  # the variance of the drift along an axis
+    yaw_drift=float,  # that of the heading
 )
 
 
-class Motion(NamedTuple):
-    """Each robot's odometry from the checkpoint to its newest pose."""
-
-    chords: FloatArray  #: (robots, 3), in metres, with the axes of the odometry
-    seconds: FloatArray
-    drift: FloatArray  #: the variance of the drift along an axis
-    yaw_drift: FloatArray  #: that of the heading
-
-
-def predict(state: Ensemble) -> tuple[Ensemble, Motion]:
-    """Move the hypotheses to the newest odometry. The drift follows during the update."""
-    prior, window = _break_tracks(state), state.window
+def predict(state: Ensemble) -> tuple[Ensemble, Table]:
+    """Move the hypotheses by each robot's `MOTION`. The drift follows during the update."""
+    prior, window, motion = state.copy(), state.window, np.zeros(state.window.robots, MOTION)
+    prior.drop_tracks(_note_gaps(prior.present, window.trails, window.latest))
     renew_covering(prior)
-    before, states = prior.nodes[: window.robots], prior.states[: window.robots]
-    tracked = (before["status"] > Track.LOST) / MILLI
-    chords = (window.newest_points - before["point"]) * tracked[:, None]
-    seconds = (window.newest_times - before["time"]) * tracked
-    metres, radians = np.abs(window.odometers - before["odometer"]).T * tracked
-    # Without a heading, a robot may have moved in any direction.
-    is_unoriented = before["status"] == Track.POSITION
-    circle = np.arange(0, FULL_TURN, FULL_TURN // HYPOTHESES)
-    states[is_unoriented, HEADING] = np.concatenate([circle, 0 * circle, circle])
-    moves = rotate_points(chords[..., None], round_angles(states))
-    states[:, XYZ] += moves * (1 + states[:, None, SCALE])
-
-    prior.window = window.apply_scales(states[:, SCALE, 0])
-    prior.move_origin()
+    _move_robots(prior.nodes, window.latest, window.noise, prior.states, motion)
+    prior.window = window.apply_scales(prior.states[ENSEMBLE, : window.robots, SCALE, 0])
+    _move_origin(prior)
     if prior.anchored:
         prior.place_anchors()
         silence_anchors(prior)
-    return prior, Motion(chords, seconds, *window.noise.compute_drift(metres, radians, seconds))
+    return prior, motion
 
 
-def add_drift_before(ensemble: Ensemble, motion: Motion, middles: IntArray) -> Ensemble:
-    """Add the drift until each robot's keyframe in `middles`, which measurements can correct."""
-    window, signs = ensemble.window, ensemble.draw_signs(DRIFT_BEFORE)[: ensemble.window.robots]
-    points, drift, yaw_drift = _measure_rest(window, motion, middles)
-    variances = motion.drift - drift, motion.yaw_drift - yaw_drift
-    drifted = _add_drift(ensemble, -motion.chords, points, *variances, signs)
-    states, creep = drifted.states[: window.robots], ensemble.params.creep * np.sqrt(motion.seconds)
-    for coordinate, sigmas in (BIAS, window.noise.bias), (SCALE, window.noise.scale):
-        states[:, coordinate] += signs[:, coordinate] * (creep * sigmas)[:, None]
-    return drifted
+def add_drift(ensemble: Ensemble, motion: Table, middles: IntArray, purpose: int) -> None:
+    """Add in place the drift before each robot's keyframe in `middles`, or the drift after it.
+
+    The tick's measurements can correct only the first part. Biases and scales creep with it.
+    """
+    window, is_before = ensemble.window, purpose == DRIFT_BEFORE
+    signs, creep = ensemble.draw_signs(purpose), float(ensemble.params.creep * is_before)
+    trails = window.keyframes, window.latest, window.noise, window.grounded
+    _add_drift(ensemble.states, motion, middles, *trails, signs, is_before, creep)
 
 
-def add_drift_after(ensemble: Ensemble, motion: Motion, middles: IntArray) -> Ensemble:
-    """Add the rest of the drift, which only later measurements can correct."""
-    signs = ensemble.draw_signs(DRIFT_AFTER)[: ensemble.window.robots]
-    points, drift, yaw_drift = _measure_rest(ensemble.window, motion, middles)
-    return _add_drift(ensemble, points, 0 * points, drift, yaw_drift, signs)
+def _move_origin(ensemble: Ensemble) -> None:
+    """Count positions and heights from the robots' median, so that they fit the core's bits."""
+    robots = ensemble.states[ENSEMBLE, :, XYZ, 0][ensemble.nodes["status"] >= UNCONFIRMED]
+    shift = np.rint(find_median(robots) * MILLI) if len(robots) else np.zeros(3)
+    _shift_states(ensemble.states, ensemble.nodes, shift, ensemble.window.floor)
+    if ensemble.anchored:
+        [ensemble.displacement] = displace_points(ensemble.displacement, shift[None] / MILLI)
 
 
-def _break_tracks(state: Ensemble) -> Ensemble:
-    """Return a copy in which a restarted odometry is lost, and one with a gap is unconfirmed."""
-    broken, window = state.copy(), state.window
-    before, restarted = broken.nodes[: window.robots], np.zeros(window.nodes, np.bool_)
-    started, resumed = np.array([(own.started, own.resumed) for own in window.reports]).T
-    restarted[: window.robots] = (started > before["time"]) | (window.newest_times < before["time"])
-    broken.drop_tracks(restarted)
-    has_gap = (resumed > before["time"]) | restarted[: window.robots]
-    before["since"][has_gap] = resumed[has_gap]
-    before["status"][has_gap & (before["status"] == Track.POSE)] = Track.UNCONFIRMED
-    return broken
+@compiled
+def _note_gaps(nodes: Any, trails: Any, latest: Any) -> BoolArray:
+    """Leave each robot unconfirmed whose odometry had a gap, and mark those that have restarted."""
+    restarted = np.zeros(len(nodes), np.bool_)
+    for robot in range(len(latest)):
+        node, trail = nodes[robot], trails[robot]
+        restarted[robot] = trail.started > node.time or latest[robot].time < node.time
+        if restarted[robot] or trail.resumed > node.time:
+            node.since = trail.resumed
+            node.status = UNCONFIRMED if node.status == FULL_POSE else node.status
+    return restarted
 
 
-def _measure_rest(
-    window: Window, motion: Motion, middles: IntArray
-) -> tuple[FloatArray, FloatArray, FloatArray]:
-    """Return the points (robots, 3) of the keyframes `middles`, and both variances since then."""
-    robots, points = np.arange(window.robots), window.points.transpose(1, 2, 0)
-    drift, yaw = (x[robots, -1] - x[robots, middles] for x in (window.drift, window.yaw_drift))
-    # The end of a random walk differs from its mean by a third of its variance, not by half.
-    drift, yaw = np.minimum(2 / 3 * drift, motion.drift), np.minimum(yaw, motion.yaw_drift)
-    return points[robots, middles], drift, yaw
+@compiled
+def _move_robots(nodes: Any, latest: Any, noise: Any, states: FloatArray, motion: Any) -> None:
+    for robot in range(len(latest)):
+        node, key, own = nodes[robot], latest[robot], motion[robot]
+        if node.status == LOST:
+            continue
+        for axis in range(3):
+            own.chord[axis] = (key.odometry[axis] - node.point[axis]) / MILLI
+        own.seconds = (key.time - node.time) / MILLI
+        metres, radians = (
+            abs(key.odometer[0] - node.odometer[0]),
+            abs(key.odometer[1] - node.odometer[1]),
+        )
+        own.drift, own.yaw_drift = compute_drift(
+            noise[robot], metres / MILLI, radians / MILLI, own.seconds
+        )
+        for layer in range(3):
+            state = states[layer, robot]
+            for h in range(HYPOTHESES):
+                if node.status == POSITION_ONLY:  # it may have moved in any direction
+                    state[HEADING, h] = 0 if layer == BANK else h * (FULL_TURN // HYPOTHESES)
+                x, y = rotate_by(state[HEADING, h], own.chord[X], own.chord[Y])
+                _shift_state(state, h, x, y, own.chord[Z], 1 + state[SCALE, h])
 
 
+@compiled
+def _shift_states(states: FloatArray, nodes: Any, millimetres: FloatArray, floor: int) -> None:
+    """Count all positions from the point `millimetres`, and heights from the estimate's floor."""
+    x, y, z = millimetres[X] / MILLI, millimetres[Y] / MILLI, millimetres[Z] / MILLI
+    rise = np.rint((states[ENSEMBLE, floor, Z, 0] - z) * MILLI)
+    for axis in range(3):
+        nodes[floor + 1].point[axis] += int(millimetres[axis])
+    nodes[floor].point[Z] -= int(rise)
+    for layer in range(3):
+        level, frame = states[layer, floor], states[layer, floor + 1]
+        for h in range(HYPOTHESES):
+            u, v = rotate_by(frame[HEADING, h], x, y)
+            _shift_state(frame, h, u, v, z, 1.0)
+        for n in range(len(nodes)):
+            for h in range(HYPOTHESES):
+                _shift_state(states[layer, n], h, x, y, z, -1.0)
+        for h in range(HYPOTHESES):
+            level[X, h] = level[Y, h] = level[HEADING, h] = 0
+            level[Z, h] -= rise / MILLI
+
+
+@compiled
 def _add_drift(
-    ensemble: Ensemble,
-    start: FloatArray,
-    end: FloatArray,
-    drift: FloatArray,
-    yaw_drift: FloatArray,
+    states: FloatArray,
+    motion: Any,
+    middles: IntArray,
+    keyframes: Any,
+    latest: Any,
+    noise: Any,
+    grounded: BoolArray,
     signs: FloatArray,
-) -> Ensemble:
-    """Add the drift between two points of each trail, which count from its newest one.
+    is_before: bool,
+    creep: float,
+) -> None:
+    """Add the drift along one chord of each trail, whose points count from its newest one.
 
     A heading that drifts evenly rotates the trail about the chord's middle. The remaining error
     lies across the chord, and has a twelfth of its squared length as a lever.
     """
-    drifted = ensemble.copy()
-    states, pivots = drifted.states[: len(drift)], (start + end)[..., None] / 2
-    x, y, _ = (end - start).T
-    level = drift + yaw_drift * (x * x + y * y) / 24
-    sigmas = np.sqrt([level, level, drift, yaw_drift * (RADIAN * RADIAN)]).T
-    states[:, XYZ] += rotate_points(pivots, round_angles(states))
-    states[:, :BIAS] += signs[:, :BIAS] * sigmas[..., None]
-    states[:, XYZ] -= rotate_points(pivots, round_angles(states))
-    return drifted
+    for robot in range(len(motion)):
+        own, middle, sign = motion[robot], keyframes[robot, middles[robot]], signs[robot]
+        # The end of a random walk differs from its mean by a third of its variance, not by half.
+        drift = min(2 / 3 * (latest[robot].drift - middle.drift), own.drift)
+        yaw, x, y = min(latest[robot].yaw_drift - middle.yaw_drift, own.yaw_drift), 0.0, 0.0
+        if is_before:
+            drift, yaw, x, y = own.drift - drift, own.yaw_drift - yaw, -own.chord[X], -own.chord[Y]
+        dx, dy = middle.point[X] - x, middle.point[Y] - y
+        x, y = (middle.point[X] + x) / 2, (middle.point[Y] + y) / 2
+        level, vertical = (
+            np.sqrt(drift + yaw * (dx * dx + dy * dy) / 24),
+            np.sqrt(drift) * (not grounded[robot]),
+        )
+        angle, share = np.sqrt(yaw * (RADIAN * RADIAN)), creep * np.sqrt(own.seconds)
+        for layer in ENSEMBLE, TWINS:
+            state = states[layer, robot]
+            for h in range(1, HYPOTHESES):
+                old_x, old_y = rotate_by(state[HEADING, h], x, y)
+                state[HEADING, h] += sign[HEADING, h] * angle
+                new_x, new_y = rotate_by(state[HEADING, h], x, y)
+                state[X, h] += old_x - new_x + sign[X, h] * level
+                state[Y, h] += old_y - new_y + sign[Y, h] * level
+                state[Z, h] += sign[Z, h] * vertical
+                state[BIAS, h] += sign[BIAS, h] * (share * noise[robot].bias)
+                state[SCALE, h] += sign[SCALE, h] * (share * noise[robot].scale)
+
+
+@inlined
+def _shift_state(state: FloatArray, h: int, x: float, y: float, z: float, factor: float) -> None:
+    state[X, h] += x * factor
+    state[Y, h] += y * factor
+    state[Z, h] += z * factor

@@ -3,81 +3,194 @@
 Of 2n bodies, the first n are free, and the others are their predictions in the same order.
 """
 
+from typing import Any, NamedTuple
+
 import numpy as np
 
-from tmesh.core.isa.relax import BIAS, HEADING, HYPOTHESES
-from tmesh.core.numeric import FloatArray, IntArray
+from tmesh.core.isa.relax import BIAS, COORDINATES, HEADING, HYPOTHESES, X, Y, Z
+from tmesh.core.numeric import BoolArray, FloatArray, IntArray
+from tmesh.core.tuned.helpers import to_plain
 from tmesh.fusion.sheaf.motions import sum_all
-from tmesh.fusion.trails.graph.factor_graph import FactorGraph
-from tmesh.fusion.trails.graph.poses import (
-    RADIAN,
-    XYZ,
-    rotate_points,
-    round_angles,
-)
+from tmesh.fusion.trails.graph.poses import RADIAN, rotate_by, wrap_angle
 from tmesh.fusion.trails.graph.residuals import Residuals
-from tmesh.fusion.trails.messages.checkpoint import Track
-from tmesh.fusion.trails.solver.biases import OFFSET_SIGNS, POSTS
-from tmesh.fusion.trails.solver.bodies import tie_bodies
+from tmesh.fusion.trails.messages.checkpoint import FULL_POSE
+from tmesh.fusion.trails.solver.biases import OFFSET_SIGNS
+from tmesh.fusion.trails.solver.ties import tie_bodies
+from tmesh.fusion.trails.tracking.block import Block
 from tmesh.fusion.trails.tracking.ensemble import Ensemble
-from tmesh.fusion.trails.tracking.layers import FILTER, Layer
+from tmesh.fusion.trails.tracking.layers import FILTER, Filter
+from tmesh.support.compiled import compiled
+
+#: The hypotheses that sample an error.
+_SAMPLES = HYPOTHESES - 1
 
 
-def tie_poses(
-    ensemble: Ensemble, graph: FactorGraph, nodes: IntArray, keyframes: IntArray, layer: Layer
-) -> tuple[Residuals, FloatArray]:
-    """Return the priors of the poses of `nodes` at their `keyframes`, with the `layer`'s spread.
+class Priors(NamedTuple):
+    """The priors of the nodes that a block measures."""
 
-    Also returns each node's predicted variance along x or y.
-    """
-    window, params, states = ensemble.window, ensemble.params, ensemble.states[nodes]
-    points, angles = window.points[:, nodes, keyframes], round_angles(states)
-    states[:, XYZ] += rotate_points(points.T[..., None], angles)
-    errors = sample_prior_errors(ensemble, states, layer)[:, :BIAS]
-    has_heading = (window.is_robot[nodes] | (nodes == window.frame))[:, None]
-    errors[:, HEADING] *= has_heading / RADIAN
-    least = np.square(params.min_prior * graph.sigma)
+    residuals: Residuals  #: of their poses, between bodies
+    spreads: FloatArray  #: each node's predicted variance along x or y
+    biases: FloatArray  #: the σ of each node's bias
 
-    # No edge observes an error that all nodes share, so it would only weaken each prior.
-    sharing = np.where(window.is_robot, ensemble.status == Track.POSE, window.is_physical)[nodes]
+
+def tie_poses(ensemble: Ensemble, block: Block, layers: Filter) -> Priors:
+    """Return the priors at the middles of the trails, with the spread of the `layers`."""
+    window, graph, nodes, states = ensemble.window, block.graph, block.nodes, ensemble.states
+    points, ends, has_heading, sharing = _describe_nodes(
+        nodes, block.middles, window.keyframes, ensemble.nodes, window.robots
+    )
+    estimates, least = (
+        to_plain(layers.get_estimates(states)),
+        ensemble.params.min_prior * graph.sigma,
+    )
+    errors = _sample_errors(states[layers.samples], estimates, nodes, points, has_heading)
+    if layers == FILTER and np.count_nonzero(window.noise["bias"]):
+        _remove_offset(errors)
     if np.count_nonzero(sharing) > 1:
-        squares = average(np.square(errors)) * [1, 1, 1, graph.length * graph.length]
-        weights = sharing / (sum_all(squares) + least)
-        weights /= sum_all(weights)
-        errors -= sum_all(errors.transpose(1, 2, 0) * weights)
-        errors /= np.sqrt(np.maximum(1 - weights, 1e-9))[:, None, None]  # its own share of the mean
-
-    x, y, z = rotate_points(errors, -angles[:, layer.estimates]).swapaxes(0, 1)
-    yaw = errors[:, HEADING] * has_heading
-    products = np.array([(x * x + y * y) / 2, z * z, yaw * yaw, x * yaw, y * yaw])
-    spreads, vertical, yaw_variance, x_yaw, y_yaw = average(products)
-    # The errors of position and heading are independent about one pivot, which lies behind a robot.
-    yaw_variance += 1 / (RADIAN * RADIAN)
-    pivots = points + np.array([-y_yaw, x_yaw, np.zeros_like(yaw_variance)]) / yaw_variance
-    level = spreads - (x_yaw * x_yaw + y_yaw * y_yaw) / (2 * yaw_variance)
-    level, vertical = np.maximum([level, vertical], 0) + least
-    ends = np.arange(len(nodes)) + np.array([[len(nodes)], [0]])
-    return tie_bodies(graph, ends, pivots, level, vertical, yaw_variance), spreads
-
-
-def sample_prior_errors(ensemble: Ensemble, states: FloatArray, layer: Layer) -> FloatArray:
-    """Return the errors of `states`, without those that the radios' common offset causes.
-
-    These leave the ranges as they are. A prior without correlations would let noise pass for them.
-    """
-    errors = layer.sample_errors(states)
-    if layer == FILTER and ensemble.window.noise.bias.any():
-        errors -= average(errors * OFFSET_SIGNS)[..., None] * OFFSET_SIGNS
-    return errors
-
-
-def append_priors(coordinates: IntArray, size: int) -> IntArray:
-    """Turn the `coordinates` of `size` free bodies and their predictions into those it needs."""
-    coordinates = np.concatenate([coordinates, np.zeros((POSTS, *coordinates.shape[1:]), np.int64)])
-    coordinates[size : 2 * size, BIAS] *= -1
-    return coordinates
+        _remove_shared_error(errors, sharing, graph.length, least * least)
+    pivots, variances, *spreads = _fit_priors(
+        errors, estimates, nodes, points, has_heading, least * least
+    )
+    return Priors(tie_bodies(graph, ends, pivots, variances), *spreads)
 
 
 def average(products: FloatArray) -> FloatArray:
     """Average products of deviations from hypothesis 0 over the other hypotheses."""
-    return np.asarray(sum_all(products) / (HYPOTHESES - 1))
+    return np.asarray(sum_all(products) / _SAMPLES)
+
+
+@compiled
+def _describe_nodes(
+    nodes: IntArray, middles: IntArray, keyframes: Any, records: Any, robots: int
+) -> tuple[FloatArray, IntArray, BoolArray, BoolArray]:
+    """Return each node's middle and two bodies, whether it has a heading, and shares the error."""
+    points, ends, floor = (
+        np.empty((len(nodes), 3)),
+        np.empty((len(nodes), 2), np.int64),
+        len(middles) - 2,
+    )
+    has_heading, sharing = np.empty(len(nodes), np.bool_), np.empty(len(nodes), np.bool_)
+    for n in range(len(nodes)):
+        node, ends[n, 0], ends[n, 1] = nodes[n], len(nodes) + n, n
+        for axis in range(3):
+            points[n, axis] = keyframes[node, middles[node]].point[axis]
+        has_heading[n] = node < robots or node > floor
+        sharing[n] = records[node].status == FULL_POSE if node < robots else node < floor
+    return points, ends, has_heading, sharing
+
+
+@compiled
+def _sample_errors(
+    samples: FloatArray,
+    estimates: FloatArray,
+    nodes: IntArray,
+    points: FloatArray,
+    has_heading: BoolArray,
+) -> FloatArray:
+    """Return the errors of the `nodes` at one point of each trail, in metres and radians."""
+    errors = np.empty((len(nodes), COORDINATES, HYPOTHESES))
+    for n in range(len(nodes)):
+        own, best = samples[nodes[n]], estimates[nodes[n]]
+        for h in range(HYPOTHESES):
+            k = min(h, best.shape[1] - 1)
+            x, y = rotate_by(own[HEADING, h], points[n, X], points[n, Y])
+            u, v = rotate_by(best[HEADING, k], points[n, X], points[n, Y])
+            errors[n, X, h], errors[n, Y, h] = (
+                own[X, h] - best[X, k] + (x - u),
+                own[Y, h] - best[Y, k] + (y - v),
+            )
+            errors[n, Z, h], errors[n, BIAS, h] = (
+                own[Z, h] - best[Z, k],
+                own[BIAS, h] - best[BIAS, k],
+            )
+            errors[n, HEADING, h] = wrap_angle(own[HEADING, h] - best[HEADING, k]) * (
+                has_heading[n] / RADIAN
+            )
+    return errors
+
+
+@compiled
+def _remove_offset(errors: FloatArray) -> None:
+    """Remove the errors that the radios' common offset causes.
+
+    These leave the ranges as they are. A prior without correlations would let noise pass for them.
+    """
+    for n in range(len(errors)):
+        for axis in range(COORDINATES):
+            total = 0.0
+            for h in range(HYPOTHESES):
+                total += errors[n, axis, h] * OFFSET_SIGNS[h]
+            for h in range(HYPOTHESES):
+                errors[n, axis, h] -= total / _SAMPLES * OFFSET_SIGNS[h]
+
+
+@compiled
+def _remove_shared_error(
+    errors: FloatArray, sharing: BoolArray, lever: float, least: float
+) -> None:
+    """Remove the weighted mean of the `sharing` nodes. No edge observes it, so it only weakens."""
+    weights, mean, total = np.empty(len(errors)), np.zeros((BIAS, HYPOTHESES)), 0.0
+    for n in range(len(errors)):
+        squares = 0.0
+        for h in range(HYPOTHESES):
+            x, y, z, arc = (
+                errors[n, X, h],
+                errors[n, Y, h],
+                errors[n, Z, h],
+                errors[n, HEADING, h] * lever,
+            )
+            squares += x * x + y * y + z * z + arc * arc
+        weights[n] = sharing[n] / (squares / _SAMPLES + least)
+        total += weights[n]
+    for n in range(len(errors)):
+        for axis in range(BIAS):
+            for h in range(HYPOTHESES):
+                mean[axis, h] += errors[n, axis, h] * (weights[n] / total)
+    for n in range(len(errors)):
+        factor = 1 / np.sqrt(max(1 - weights[n] / total, 1e-9))  # for its own share of the mean
+        for axis in range(BIAS):
+            for h in range(HYPOTHESES):
+                errors[n, axis, h] = (errors[n, axis, h] - mean[axis, h]) * factor
+
+
+@compiled
+def _fit_priors(
+    errors: FloatArray,
+    estimates: FloatArray,
+    nodes: IntArray,
+    points: FloatArray,
+    has_heading: BoolArray,
+    least: float,
+) -> tuple[FloatArray, FloatArray, FloatArray, FloatArray]:
+    """Return the pivots and the variances for `tie_bodies`, the spreads, and the biases' σ.
+
+    The errors of position and heading are independent about one pivot, which lies behind a robot.
+    """
+    pivots, variances = np.empty((len(nodes), 3)), np.empty((len(nodes), 3))
+    spreads, biases = np.empty(len(nodes)), np.empty(len(nodes))
+    for n in range(len(nodes)):
+        xx = zz = aa = xa = ya = bb = 0.0
+        for h in range(HYPOTHESES):
+            heading = estimates[nodes[n], HEADING, min(h, estimates.shape[2] - 1)]
+            x, y = rotate_by(-heading, errors[n, X, h], errors[n, Y, h])
+            z, angle, bias = (
+                errors[n, Z, h],
+                errors[n, HEADING, h] * has_heading[n],
+                errors[n, BIAS, h],
+            )
+            xx, zz, bb = xx + (x * x + y * y) / 2, zz + z * z, bb + bias * bias
+            aa, xa, ya = aa + angle * angle, xa + x * angle, ya + y * angle
+        xa, ya, yaw = xa / _SAMPLES, ya / _SAMPLES, aa / _SAMPLES + 1 / (RADIAN * RADIAN)
+        spreads[n], biases[n] = xx / _SAMPLES, np.sqrt(bb / _SAMPLES)
+        pivots[n, X], pivots[n, Y], pivots[n, Z] = (
+            points[n, X] - ya / yaw,
+            points[n, Y] + xa / yaw,
+            points[n, Z],
+        )
+        level = max(spreads[n] - (xa * xa + ya * ya) / (2 * yaw), 0)
+        variances[n, 0], variances[n, 1], variances[n, 2] = (
+            level + least,
+            zz / _SAMPLES + least,
+            yaw,
+        )
+    return pivots, variances, spreads, biases

@@ -36,7 +36,7 @@ def replay_blocks(
     """
     span, most = params.block * window.step, max(2 * window.faults, window.robots // 2)
     times = _read_times(checkpoint)
-    lags = window.newest_times - [times[agent] for agent in window.agents]
+    lags = window.latest["time"] - [times[agent] for agent in window.agents]
     if not span or np.count_nonzero(lags >= _MIN_BLOCKS * span) <= most:
         return checkpoint
     for end, reports in sorted(_index_reports(window, span).items()):

@@ -4,20 +4,26 @@ A *silent* node follows the active ones, and moves nobody. A robot that all subf
 outside the bank, and has no levels.
 """
 
+from typing import cast
+
 import numpy as np
 
+from tmesh.core.isa.relax import HYPOTHESES
 from tmesh.core.numeric import BoolArray, IntArray
+from tmesh.fusion.trails.graph.tables import join_tables
 from tmesh.fusion.trails.graph.window import NEVER
+from tmesh.fusion.trails.integrity.bank_check import BankCheck, check_subfilters
 from tmesh.fusion.trails.integrity.coverings import cover_anchors, cover_robots
-from tmesh.fusion.trails.integrity.protection import BankCheck, check_subfilters
-from tmesh.fusion.trails.messages.checkpoint import Track
+from tmesh.fusion.trails.messages.checkpoint import LOST, POSITION_ONLY, UNCONFIRMED
 from tmesh.fusion.trails.tracking.ensemble import Ensemble
-from tmesh.fusion.trails.tracking.layers import seed_bank
+from tmesh.fusion.trails.tracking.layers import ENSEMBLE, seed_bank
 
 
 def mark_silent(ensemble: Ensemble) -> BoolArray:
     """Mark the silent nodes (nodes, h) of the window, for each hypothesis of `BANK`."""
-    return np.pad(~_mark_active(ensemble)[: ensemble.window.nodes], [(0, 0), (1, 0)])
+    silent = ~_mark_active(ensemble)[: ensemble.window.nodes]
+    silent[:, 0] = False
+    return silent
 
 
 def check_bank(ensemble: Ensemble) -> BankCheck:
@@ -31,8 +37,8 @@ def mark_vouched(ensemble: Ensemble) -> BoolArray:
     """Mark the nodes (nodes, h) of the window whose poses still fit a hypothesis of `BANK`."""
     window, (active, _, vouching, _) = ensemble.window, check_bank(ensemble)
     vouched = (vouching & active.any(axis=1, keepdims=True))[: window.nodes]
-    vouched[window.is_robot & (ensemble.status == Track.POSITION)] = False
-    return np.pad(vouched, [(0, 0), (1, 0)])
+    vouched[window.is_robot & (ensemble.status == POSITION_ONLY)] = False
+    return np.asarray(vouched)
 
 
 def silence_newcomers(ensemble: Ensemble, new: BoolArray, ends: IntArray) -> None:
@@ -58,23 +64,28 @@ def silence_anchors(ensemble: Ensemble) -> None:
 def renew_covering(ensemble: Ensemble) -> None:
     """Seed the bank from the estimate if its covering is that of another f or size of the swarm."""
     window, keys, silent = ensemble.window, ensemble.keys, ensemble.nodes["silent"]
-    robots = [*range(window.robots), *range(window.nodes, len(keys))]
-    agents = np.array([keys[robot] for robot in robots])
-    planned = cover_robots(max(window.members, int(agents.max()) + 1), window.protected)[agents]
-    is_covered = (ensemble.nodes["status"][robots] > Track.LOST) & ~silent[robots].all(axis=1)
-    if (silent[robots] != planned)[is_covered].any():
-        silent[robots], ensemble.states = planned, seed_bank(ensemble.states)
-        ensemble.edges = ensemble.edges.copy()
+    robots = np.array([*range(window.robots), *range(window.nodes, len(keys))])
+    agents = [*window.agents, *cast("list[int]", keys[window.nodes :])]
+    planned = cover_robots(max(window.members, max(agents) + 1), window.protected).take(
+        agents, axis=0
+    )
+    if not np.count_nonzero(differs := silent.take(robots, axis=0) != planned):
+        return
+    is_covered = (ensemble.nodes["status"][robots] > LOST) & ~silent[robots].all(axis=1)
+    if differs[is_covered].any():
+        silent[robots], ensemble.states = planned, seed_bank(ensemble.states[ENSEMBLE])
+        ensemble.edges = join_tables(ensemble.edges)
         ensemble.edges["residuals"] = 0
 
 
 def _mark_active(ensemble: Ensemble) -> BoolArray:
-    """Mark the nodes (keys, subfilters) that move others. A robot's gap may hide a jump.
+    """Mark the nodes (keys, h) that move others. A robot's gap may hide a jump.
 
     Liars can make a robot seem to have slipped, but cannot give it a gap.
     """
     status, window = ensemble.nodes["status"], ensemble.window
-    has_gap = status == Track.UNCONFIRMED
+    has_gap = status == UNCONFIRMED
     has_gap[: window.nodes] &= window.resumed > -NEVER
-    is_known = (status > Track.LOST) & ~has_gap
-    return np.asarray((ensemble.nodes["silent"] == 0) & is_known[:, None])
+    is_known, active = (status > LOST) & ~has_gap, np.zeros((len(status), HYPOTHESES), np.bool_)
+    active[:, 1:] = (ensemble.nodes["silent"] == 0) & is_known[:, None]
+    return active

@@ -2,6 +2,7 @@
 
 import numpy as np
 
+from tmesh.core.isa.relax import Table
 from tmesh.core.numeric import BoolArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.trails.acquisition.stages import acquire_swarm
@@ -11,7 +12,7 @@ from tmesh.fusion.trails.tracking.assessment import assess
 from tmesh.fusion.trails.tracking.audit import audit_track, forget_scales, is_weak, needs_audit
 from tmesh.fusion.trails.tracking.ensemble import Ensemble
 from tmesh.fusion.trails.tracking.joins import can_track, drop_contradicted, join_nodes
-from tmesh.fusion.trails.tracking.prediction import Motion, predict
+from tmesh.fusion.trails.tracking.prediction import predict
 from tmesh.fusion.trails.tracking.update import build_graph, update
 
 
@@ -25,7 +26,7 @@ def run_tick(
     advances = _is_checkpoint_due(state, bool(audit))
     prior, motion = predict(state)
     graph = build_graph(prior)
-    if (strays := _mark_strays(prior, motion, graph.length)).any():
+    if np.count_nonzero(strays := _mark_strays(prior, motion, graph.length)):
         prior.drop_tracks(strays)
         graph = build_graph(prior)
     posterior = update(prior, motion, graph, advances, core)
@@ -44,22 +45,22 @@ def run_tick(
     return join_nodes(posterior, estimate, core)
 
 
-def _mark_strays(prior: Ensemble, motion: Motion, length: float) -> BoolArray:
+def _mark_strays(prior: Ensemble, motion: Table, length: float) -> BoolArray:
     """Mark the robots that have drifted by half an edge's `length` while they sent no reports.
 
     Their hypotheses would fall into different minima, and blur the others. So they join again.
     """
-    x, y, _ = motion.chords.T
-    variances = motion.drift + motion.yaw_drift * (x * x + y * y) / 3
-    strays = prior.present["age"] > 0
-    strays[: len(variances)] &= 4 * variances > length * length
-    return np.asarray(strays & prior.window.is_robot)
+    if np.count_nonzero(strays := (prior.present["age"] > 0) & prior.window.is_robot):
+        x, y, _ = motion["chord"].T
+        variances = motion["drift"] + motion["yaw_drift"] * (x * x + y * y) / 3
+        strays[: len(variances)] &= 4 * variances > length * length
+    return np.asarray(strays)
 
 
 def _is_checkpoint_due(ensemble: Ensemble, is_audited: bool) -> bool:
     """Tell whether over f robots have a block of new keyframes. A newcomer is tried at once."""
     window, times = ensemble.window, ensemble.nodes["time"][: ensemble.window.robots]
     has_block = window.count_keyframes(times) >= ensemble.params.block
-    is_urgent = is_audited or (times == -NEVER).any()
-    is_ready = has_block | (window.newest_times < times) | is_urgent
+    is_urgent = is_audited or np.count_nonzero(times == -NEVER) > 0
+    is_ready = has_block | (window.latest["time"] < times) | is_urgent
     return bool(np.count_nonzero(is_ready) > window.faults)

@@ -1,29 +1,33 @@
 """Update: builds the graph of the new measurements, corrects the hypotheses, and smooths losses."""
 
+from typing import Any
+
 import numpy as np
 
+from tmesh.core.isa.relax import HEADING, HYPOTHESES, Table, X, Y
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.trails.graph.factor_graph import FactorGraph, build_factor_graph
-from tmesh.fusion.trails.graph.poses import RADIAN, move_into, subtract_states
+from tmesh.fusion.trails.graph.poses import move_into, square_offset, wrap_angle
 from tmesh.fusion.trails.integrity.anchoring import is_steerable
 from tmesh.fusion.trails.integrity.gaps import mark_confirmed, mark_slipped
 from tmesh.fusion.trails.integrity.gps_errors import follow_gps_errors
-from tmesh.fusion.trails.integrity.protection import square_distances
-from tmesh.fusion.trails.messages.checkpoint import RESIDUAL_STEPS, Track
+from tmesh.fusion.trails.messages.checkpoint import FULL_POSE, LOST, UNCONFIRMED
 from tmesh.fusion.trails.messages.report import MILLI
-from tmesh.fusion.trails.tracking.bank import correct_bank
-from tmesh.fusion.trails.tracking.correction import Block, correct_layer
-from tmesh.fusion.trails.tracking.ensemble import Ensemble, find_newest
-from tmesh.fusion.trails.tracking.layers import FILTER
-from tmesh.fusion.trails.tracking.prediction import Motion, add_drift_after, add_drift_before
-from tmesh.fusion.trails.tracking.priors import average
+from tmesh.fusion.trails.tracking.bank import finish_bank
+from tmesh.fusion.trails.tracking.block import Block
+from tmesh.fusion.trails.tracking.correction import Correction, apply_correction, plan_correction
+from tmesh.fusion.trails.tracking.ensemble import DRIFT_AFTER, DRIFT_BEFORE, Ensemble
+from tmesh.fusion.trails.tracking.layers import ENSEMBLE, FILTER, SUBFILTERS
+from tmesh.fusion.trails.tracking.prediction import add_drift
+from tmesh.fusion.trails.tracking.silence import mark_silent
 from tmesh.fusion.trails.tracking.walls import RangeSteps, find_blocked, renew_doubts
+from tmesh.support.compiled import compiled
 
 
 def build_graph(ensemble: Ensemble) -> FactorGraph:
     """Build the factor graph among the tracked nodes, from shortly before the checkpoint on."""
-    window, params, tracked = ensemble.window, ensemble.params, ensemble.status > Track.LOST
+    window, params, tracked = ensemble.window, ensemble.params, ensemble.status > LOST
     tracked[window.frame] = ensemble.anchored and window.receivers > window.faults
     new = window.count_keyframes(ensemble.nodes["time"][: window.robots])
     recent = window.keep_keyframes(np.maximum(new + 2, params.block))
@@ -31,86 +35,144 @@ def build_graph(ensemble: Ensemble) -> FactorGraph:
 
 
 def update(
-    prior: Ensemble, motion: Motion, graph: FactorGraph, advances: bool, core: CountingCore
+    prior: Ensemble, motion: Table, graph: FactorGraph, advances: bool, core: CountingCore
 ) -> Ensemble:
     """Correct `prior` by the residuals that it does not include yet, and judge each odometry.
 
     The bank is corrected only if the tick `advances` the checkpoint.
     """
-    params, edges = prior.params, prior.find_edges(graph.ends)
+    posterior, params, edges = prior.copy(), prior.params, prior.find_edges(graph.ends)
     fresh = _mark_fresh(prior, graph, edges["time"])
-    block = clear = Block.select(graph, motion, fresh)
-    middles = block.middles[: graph.window.robots]
-    posterior, losses = add_drift_before(prior, motion, middles), np.zeros(len(edges))
-    steps = RangeSteps.measure(posterior, block)
-    blocked, edges["excess"] = find_blocked(block, edges, steps, params)
+    block = Block.select(graph, motion, fresh)
+    add_drift(posterior, motion, block.middles, DRIFT_BEFORE)
+    steps = RangeSteps.measure(posterior, block, edges)
+    blocked, edges["excess"] = find_blocked(block, edges, steps)
     posterior.present["doubt"] = renew_doubts(posterior, block, steps, blocked)
-    if blocked.any():
+
+    ratios = edges["loss"] / (params.max_loss * MILLI)
+    inliers, losses = ratios < 1, np.zeros(len(edges))
+    counts = np.bincount(block.edges[~blocked], minlength=len(edges))
+    if prior.anchored:
         fresh[fresh] = ~blocked
-        clear = Block.select(graph, motion, fresh)._replace(middles=block.middles)
+        posterior.displacement = _follow_gps(posterior, graph, fresh & graph.residuals_of(inliers))
+    if len(block.edges):
+        unconfirmed = posterior.status[:, None] == UNCONFIRMED
+        own = plan_correction(posterior, FILTER, block, unconfirmed, _weigh_edges(ratios), blocked)
+        losses = _correct(posterior, own, counts, edges, advances, core)
+    add_drift(posterior, motion, block.middles, DRIFT_AFTER)
+    is_clear = _smooth_losses(
+        edges, losses, counts, block.counts, block.newest, float(params.loss_memory)
+    )
+    posterior.store_edges(edges.compress(block.counts))
 
-    ratios, robots = edges["loss"] / (params.max_loss * MILLI), prior.status >= Track.UNCONFIRMED
-    inliers, unconfirmed = ratios < 1, prior.status == Track.UNCONFIRMED
-    if prior.anchored and robots.any() and (graph.window.receivers or prior.displacement.any()):
-        poses, counted = posterior.poses, fresh & graph.residuals_of(inliers)
-        poses = move_into(poses, poses[graph.window.frame])
-        posterior.displacement = follow_gps_errors(
-            graph, counted, poses, prior.displacement, robots
-        )
-    if clear.counts.any():
-        operands = clear, params.correct, _weigh_edges(ratios), unconfirmed[:, None], core
-        corrected, [judged] = correct_layer(posterior, FILTER, *operands)
-        corrected.present["surprise"] = _smooth_surprises(posterior, corrected, clear)
-        posterior, losses = corrected, judged[:, 0]
-    if block.counts.any() and advances:
-        posterior, means = correct_bank(posterior, block, core)
-        shares = block.counts / (block.counts + params.loss_memory)
-        changes = (means * RESIDUAL_STEPS - edges["residuals"]) * shares[:, None]
-        edges["residuals"] = np.rint(edges["residuals"] + changes)
-    posterior = add_drift_after(posterior, motion, middles)
-
-    shares = clear.counts / (clear.counts + params.loss_memory)
-    edges["loss"] = np.rint(edges["loss"] * (1 - shares) + losses * MILLI * shares)
-    edges["time"], edges["age"] = find_newest(graph), 0
-    posterior.store_edges(edges[block.counts > 0])
-
-    status, counts = posterior.status, clear.counts * inliers
-    if unconfirmed.any():
-        status[unconfirmed & mark_confirmed(graph, losses, counts, params)] = Track.POSE
-    is_clear = (counts > 0) & (clear.counts == block.counts)
-    # Measurements can be new although their stamps are not, if each trail restarts its clock.
-    restated = inliers & (block.counts == 0) & (edges["excess"] == 0)
-    slipped = mark_slipped(graph, is_clear | restated, posterior.poses, params)
-    status[(status == Track.POSE) & slipped] = Track.UNCONFIRMED
-    posterior.move_into_frame(slice(1))
+    status = posterior.status
+    if np.count_nonzero(unconfirmed := status == UNCONFIRMED):
+        status[unconfirmed & mark_confirmed(graph, losses, counts * inliers, params)] = FULL_POSE
+    slipped = mark_slipped(graph, inliers & is_clear, posterior.layers[ENSEMBLE], params)
+    if np.count_nonzero(slipped):
+        status[(status == FULL_POSE) & slipped] = UNCONFIRMED
+    posterior.move_into_frame(each=False)
     return posterior
 
 
-def _smooth_surprises(prior: Ensemble, posterior: Ensemble, block: Block) -> FloatArray:
-    """Compare each robot's correction with those of the samples, which have the stated noise.
+def _correct(
+    ensemble: Ensemble,
+    own: Correction,
+    counts: IntArray,
+    edges: Table,
+    with_bank: bool,
+    core: CountingCore,
+) -> FloatArray:
+    """Run the ensemble's `own` correction in place, and in the same exchange that of the bank.
 
-    Odometry that is worse than stated leaves small residuals, but needs large corrections.
+    Returns the estimate's mean loss on each edge, over the `counts` residuals that no wall blocks.
     """
-    graph, params, old = block.graph, prior.params, prior.present["surprise"]
-    changes = subtract_states(posterior.poses, prior.poses)
-    actual = square_distances(changes[..., :1], 0 * changes)[..., 0]
-    expected = average(square_distances(changes, changes[..., :1]))
-    least = np.square([graph.unit, graph.unit, 1 / RADIAN])
-    level, _, heading = np.minimum(actual / (expected + least), params.max_surprise).T
-    is_judged = (prior.status == Track.POSE) & (graph.count_edges(block.counts > 0) > 0)
-    new = (level + heading) * (MILLI / 2)
-    return np.rint(old + is_judged * (new - old) / params.surprise_memory)
+    params, block, plans = ensemble.params, own.block, [own]
+    if with_bank:
+        silent, centres = mark_silent(ensemble), own.rounded.centres
+        plans.append(plan_correction(ensemble, SUBFILTERS, block, silent, centres=centres))
+    replies = iter(core.relax_batch([call for plan in plans for call in plan.calls.values()]))
+    [(changes, losses)] = apply_correction(ensemble, own, replies)
+    judged = block.nodes, block.graph.count_edges(counts > 0), changes, block.graph.unit
+    _smooth_surprises(
+        ensemble.nodes, *judged, float(params.max_surprise), float(params.surprise_memory)
+    )
+    if with_bank:
+        subfilters, twins = apply_correction(ensemble, plans[1], replies)
+        finish_bank(ensemble, block, twins.losses - subfilters.losses, edges)
+    return np.asarray(losses[:, 0] * block.counts / np.maximum(counts, 1))
 
 
-def _weigh_edges(ratios: FloatArray) -> FloatArray:
+def _follow_gps(ensemble: Ensemble, graph: FactorGraph, counted: BoolArray) -> FloatArray:
+    """Return the displacement of an anchored map after the `counted` residuals."""
+    robots, displacement = ensemble.status >= UNCONFIRMED, ensemble.displacement
+    if not (robots.any() and (graph.window.receivers or displacement.any())):
+        return displacement
+    poses = move_into(poses := ensemble.poses, poses[graph.window.frame])
+    return follow_gps_errors(graph, counted, poses, displacement, robots)
+
+
+def _weigh_edges(ratios: FloatArray) -> FloatArray | None:
     """Let an outlier still pull weakly, so that a robot that liars have dragged can return."""
-    return 1 / np.square(np.maximum(ratios, 1))
+    return 1 / np.square(np.maximum(ratios, 1)) if np.count_nonzero(ratios > 1) else None
 
 
 def _mark_fresh(prior: Ensemble, graph: FactorGraph, times: IntArray) -> BoolArray:
     """Mark the residuals that are newer than their edges' `times`, without GPS that liars steer."""
     # A keyframe's measurement is a median, whose time still moves while samples arrive.
-    fresh = graph.residuals.times > times[graph.edge_of_residual] + graph.window.step // 4
+    fresh = graph.residuals.times > (times + graph.window.step // 4)[graph.edge_of_residual]
     if prior.anchored and is_steerable(graph, graph.known.poses, prior.params):
-        return fresh & (graph.residuals.ends[0] != graph.window.frame)
-    return fresh
+        fresh &= graph.residuals.ends[0] != graph.window.frame
+    return np.asarray(fresh)
+
+
+@compiled
+def _smooth_losses(
+    edges: Any,
+    losses: FloatArray,
+    clear: IntArray,
+    counts: IntArray,
+    newest: IntArray,
+    memory: float,
+) -> BoolArray:
+    """Blend in the mean `losses` of the `clear` residuals, and mark the edges without a wall."""
+    is_clear = np.empty(len(edges), np.bool_)
+    for n in range(len(edges)):
+        edge, share = edges[n], clear[n] / (clear[n] + memory)
+        edge.loss = np.rint(edge.loss * (1 - share) + losses[n] * MILLI * share)
+        edge.time, edge.age = newest[n], 0
+        # Measurements can be new although their stamps are not, if each trail restarts its clock.
+        is_clear[n] = clear[n] == counts[n] if counts[n] else edge.excess == 0
+    return is_clear
+
+
+@compiled
+def _smooth_surprises(
+    records: Any,
+    nodes: IntArray,
+    degrees: IntArray,
+    changes: FloatArray,
+    unit: float,
+    most: float,
+    memory: float,
+) -> None:
+    """Compare each robot's correction with those of the samples, which have the stated noise.
+
+    Odometry that is worse than stated leaves small residuals, but needs large corrections.
+    """
+    for n in range(len(nodes)):
+        node, x, y, angle = records[nodes[n]], changes[n, X], changes[n, Y], changes[n, HEADING]
+        levels = headings = 0.0
+        for h in range(1, HYPOTHESES):
+            level, _, heading = square_offset(
+                x[h] - x[0], y[h] - y[0], 0.0, wrap_angle(angle[h] - angle[0])
+            )
+            levels, headings = levels + level, headings + heading
+        level, _, heading = square_offset(x[0], y[0], 0.0, angle[0])
+        least_level, _, least_heading = square_offset(unit, 0.0, 0.0, 1.0)
+        surprise = min(level / (levels / (HYPOTHESES - 1) + least_level), most)
+        surprise += min(heading / (headings / (HYPOTHESES - 1) + least_heading), most)
+        if node.status == FULL_POSE and degrees[nodes[n]]:
+            node.surprise = np.rint(
+                node.surprise + (surprise * (MILLI / 2) - node.surprise) / memory
+            )

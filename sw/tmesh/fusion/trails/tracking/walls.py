@@ -6,19 +6,19 @@ its ranges out until they fall again. A wall before a single robot looks like a 
 odometry, and only widens its covariance.
 """
 
-from typing import NamedTuple
+import math
+from typing import Any, NamedTuple
 
 import numpy as np
 
-from tmesh.core.isa.relax import Table
-from tmesh.core.numeric import BoolArray, FloatArray
-from tmesh.fusion.trails.graph.factor_graph import FactorGraph
-from tmesh.fusion.trails.graph.residuals import evaluate_residuals
+from tmesh.core.isa.relax import HYPOTHESES, Table
+from tmesh.core.numeric import BoolArray, FloatArray, IntArray
+from tmesh.fusion.trails.graph.residuals import RANGE, evaluate_hypotheses, to_frames
 from tmesh.fusion.trails.messages.report import MILLI
-from tmesh.fusion.trails.tracking.correction import Block
-from tmesh.fusion.trails.tracking.ensemble import Ensemble, find_newest
-from tmesh.fusion.trails.tracking.parameters import TrackingParams
-from tmesh.fusion.trails.tracking.priors import average
+from tmesh.fusion.trails.tracking.block import Block
+from tmesh.fusion.trails.tracking.ensemble import Ensemble
+from tmesh.fusion.trails.tracking.layers import ENSEMBLE
+from tmesh.support.compiled import compiled
 
 #: In millimetres: the greatest excess that a checkpoint holds, and that a wall plausibly has.
 _MAX_EXCESS, _MAX_DOUBT = (1 << 16) - 1, 4000
@@ -31,39 +31,53 @@ class RangeSteps(NamedTuple):
     """By how much each residual of a block exceeds its prediction. Only ranges do."""
 
     metres: FloatArray
-    scores: FloatArray  #: in `wall_sigmas` σ
+    scores: FloatArray  #: in `wall_sigmas` σ; one below a half may be too high
     is_newest: BoolArray  #: of its edge
+    is_long: BoolArray  #: whether it keeps half of its edge's excess, or has a sudden, large step
 
     @classmethod
-    def measure(cls, prior: Ensemble, block: Block) -> "RangeSteps":
-        """Compare the ranges with `prior`. No wall stands before a robot that is sighted too."""
-        residuals, innovations = block.residuals, -evaluate_residuals(block.residuals, prior.poses)
-        metres = innovations[:, 0] * (block.add_up(residuals.planar) == 0)[block.edges]
-        variances = average(np.square(innovations - innovations[:, :1])) + residuals.variances
-        limits = prior.params.wall_sigmas * np.sqrt(variances * max(prior.misfit, 1))
-        is_newest = residuals.times == find_newest(block.graph)[block.edges]
-        return cls(metres, metres / limits, is_newest)
+    def measure(cls, prior: Ensemble, block: Block, edges: Table) -> "RangeSteps":
+        """Compare the ranges with `prior`. `edges` has the record of each edge of the graph."""
+        params, window, table = prior.params, block.graph.window, block.residuals.table
+        width, frames = (
+            params.wall_sigmas * math.sqrt(max(prior.misfit, 1)),
+            to_frames(prior.layers[ENSEMBLE]),
+        )
+        metres, scores, is_newest = _measure_steps(table, block.edges, block.newest, frames, width)
+        limits = params.max_loss * MILLI, _RECENT_BLOCKS * params.block * window.step
+        is_long = _mark_long(table, block.edges, metres, scores, edges, window.nodes, *limits)
+        return cls(metres, scores, is_newest, is_long)
 
 
-def find_blocked(
-    block: Block, edges: Table, steps: RangeSteps, params: TrackingParams
-) -> tuple[BoolArray, FloatArray]:
+def find_blocked(block: Block, edges: Table, steps: RangeSteps) -> tuple[BoolArray, Table]:
     """Mark the blocked residuals of `block`. Also return each edge's new excess in millimetres."""
-    graph, owners, was_blocked = block.graph, block.edges, edges["excess"] > 0
+    graph, owners, was_blocked, is_long = (
+        block.graph,
+        block.edges,
+        edges["excess"] > 0,
+        steps.is_long,
+    )
 
     def mark_walled(long: BoolArray) -> BoolArray:
-        """Mark the `long` edges whose ends both have another. No robot's slip explains those."""
-        return long & (was_blocked | (graph.count_edges(long) > 1)[graph.ends].all(axis=1))
+        return _mark_walled(graph.ends, long, was_blocked, graph.window.nodes)
 
-    is_long = _mark_long(block, edges, steps, params)
-    ends_long = block.add_up(is_long & steps.is_newest) > 0
-    is_long |= _mark_standing(block, was_blocked, ends_long)[owners]
+    def tally(marked: BoolArray) -> tuple[BoolArray, BoolArray]:
+        return _tally_edges(owners, marked, steps.is_newest, block.counts, was_blocked)
+
+    if stands := np.count_nonzero(was_blocked):
+        ends_long = block.add_up(is_long & steps.is_newest) > 0
+        is_long = is_long | _mark_standing(block, was_blocked, ends_long)[owners]
+    walled = mark_walled(tally(is_long)[0])
+    if not stands and not np.count_nonzero(walled):
+        return np.zeros(len(owners), np.bool_), edges["excess"]
     # One further edge across the wall would push both groups apart, so these need half the step.
-    crossing = _mark_crossing(graph, mark_walled(block.add_up(is_long) > 0)) & ~was_blocked
-    is_long |= crossing[owners] & (steps.scores > 0.5)
-    is_blocked = is_long & mark_walled(block.add_up(is_long) > 0)[owners]
+    crossing = _mark_crossing(graph.ends, walled, graph.window.nodes) & ~was_blocked
+    is_long = is_long | (crossing[owners] & (steps.scores > 0.5))
+    is_blocked = is_long & mark_walled(tally(is_long)[0])[owners]
 
-    stays = mark_walled(_mark_lasting(block, steps, is_blocked, was_blocked))
+    stays = mark_walled(tally(is_blocked)[1])
+    if not stands and not np.count_nonzero(stays):
+        return is_blocked, edges["excess"]
     excess = block.add_up(steps.metres * is_long) / np.maximum(block.add_up(is_long), 1)
     excess = np.rint(excess * MILLI).clip(1, _MAX_EXCESS) * stays
     return is_blocked, np.where(block.counts > 0, excess, edges["excess"])
@@ -76,10 +90,14 @@ def renew_doubts(
 
     Both explain a step in most of one robot's edges, and the filter follows such a step.
     """
-    graph, doubts = block.graph, prior.present["doubt"] * prior.params.doubt_decay
-    is_long = (steps.scores > 1) & ~blocked
+    graph, doubts = block.graph, np.floor(prior.present["doubt"] * prior.params.doubt_decay)
+    is_long, none = (steps.scores > 1) > blocked, np.zeros(len(graph.ends), np.bool_)
+    long = graph.count_edges(
+        _tally_edges(block.edges, is_long, steps.is_newest, block.counts, none)[1]
+    )
+    if not np.count_nonzero(long > graph.window.faults):
+        return np.asarray(doubts)
     measured = graph.count_edges((block.add_up(~blocked) > 0) & graph.relative_edges)
-    long = graph.count_edges(_mark_lasting(block, steps, is_long, False))
     ends, metres = block.residuals.ends[:, is_long].ravel(), np.tile(steps.metres[is_long], 2)
     sums, counts = (np.bincount(ends, each, len(doubts)) for each in (metres, None))
     has_step = (long > np.maximum(measured // 2, graph.window.faults)) & (counts > 1)
@@ -87,41 +105,116 @@ def renew_doubts(
     return np.asarray(np.floor(np.maximum(doubts, means * (has_step & graph.window.is_robot))))
 
 
-def _mark_long(block: Block, edges: Table, steps: RangeSteps, params: TrackingParams) -> BoolArray:
-    """Mark the ranges that keep half of their edge's excess, or that have a sudden, large step."""
-    residuals, own = block.residuals, edges[["excess", "loss", "age", "time"]][block.edges]
-    floors = np.maximum(own["excess"] / (2 * MILLI), 2 * np.sqrt(residuals.variances))
-    # A sudden step follows ranges that fitted just before. A long outage or a slow drag has none.
-    recent = _RECENT_BLOCKS * params.block * block.graph.window.step
-    is_sudden = (own["loss"] < 2 * params.max_loss * MILLI) & (own["age"] < _RECENT_BLOCKS)
-    is_sudden &= (residuals.times - own["time"] <= recent) & (steps.scores > 1)
-    # No wall shortens a range. A robot with such an outlier is misplaced, or liars drag it.
-    is_short = (edges["loss"] >= params.max_loss * MILLI) & (block.add_up(steps.metres) < 0)
-    is_sudden &= ~block.graph.count_edges(is_short)[residuals.ends].any(axis=0)
-    return np.where(own["excess"] > 0, steps.metres > floors, is_sudden)
-
-
 def _mark_standing(block: Block, was_blocked: BoolArray, long: BoolArray) -> BoolArray:
     """Mark the blocked edges that stay `long`, or whose wall mostly does. Drift may hide a few."""
     graph, judged = block.graph, was_blocked & (block.counts > 0)
     has_wall = 2 * graph.count_edges(judged & long) > graph.count_edges(judged)
-    is_hidden = has_wall[graph.ends].any(axis=1) & _mark_crossing(graph, judged & long)
-    return np.asarray(judged & (long | is_hidden))
+    crossing = _mark_crossing(graph.ends, judged & long, graph.window.nodes)
+    return np.asarray(judged & (long | (has_wall[graph.ends].any(axis=1) & crossing)))
 
 
-def _mark_lasting(
-    block: Block, steps: RangeSteps, marked: BoolArray, known: BoolArray | bool
+@compiled
+def _measure_steps(
+    residuals: Any, edges: IntArray, newest: IntArray, frames: Any, width: float
+) -> tuple[FloatArray, FloatArray, BoolArray]:
+    metres, scores, values = np.zeros(len(edges)), np.zeros(len(edges)), np.empty(HYPOTHESES)
+    is_newest, is_sighted = np.zeros(len(edges), np.bool_), np.zeros(len(newest), np.bool_)
+    for n in range(len(edges)):
+        is_newest[n] = residuals[n].time == newest[edges[n]]
+        is_sighted[edges[n]] |= residuals[n].source != RANGE
+    for n in range(len(edges)):
+        # No wall stands before a robot that is sighted too. The prediction's spread can only lower
+        # a score, so most residuals need only the estimate.
+        count = 0 if is_sighted[edges[n]] else 1
+        while count:
+            evaluate_hypotheses(residuals[n], frames, values[:count])
+            squares = 0.0
+            for h in range(count):
+                squares += (values[h] - values[0]) * (values[h] - values[0])
+            sigma = np.sqrt(squares / (HYPOTHESES - 1) + residuals[n].variance)
+            metres[n], scores[n] = -values[0], -values[0] / (width * sigma)
+            count = HYPOTHESES if count == 1 and scores[n] > 0.5 else 0
+    return metres, scores, is_newest
+
+
+@compiled
+def _mark_long(
+    residuals: Any,
+    owners: IntArray,
+    metres: FloatArray,
+    scores: FloatArray,
+    edges: Any,
+    nodes: int,
+    max_loss: float,
+    recent: int,
 ) -> BoolArray:
-    """Mark the edges whose newest residual is `marked`, and is `known` or no single echo."""
-    is_repeated = block.add_up(marked) >= np.minimum(block.counts, 2)
-    return np.asarray((block.add_up(marked & steps.is_newest) > 0) & (is_repeated | known))
+    # No wall shortens a range. A robot with such an outlier is misplaced, or liars drag it.
+    sums, is_misplaced = np.zeros(len(edges)), np.zeros(nodes, np.bool_)
+    for n in range(len(owners)):
+        sums[owners[n]] += metres[n]
+    for n in range(len(edges)):
+        if edges[n].loss >= max_loss and sums[n] < 0:
+            is_misplaced[edges[n].ends[0]] = is_misplaced[edges[n].ends[1]] = True
+    is_long = np.zeros(len(owners), np.bool_)
+    for n in range(len(owners)):
+        own, edge = residuals[n], edges[owners[n]]
+        if edge.excess:
+            is_long[n] = metres[n] > max(edge.excess / (2 * MILLI), 2 * np.sqrt(own.variance))
+        elif scores[n] > 1 and not (is_misplaced[own.ends[0]] or is_misplaced[own.ends[1]]):
+            # A sudden step follows ranges that fitted just before. An outage or a drag has none.
+            is_recent = edge.age < _RECENT_BLOCKS and own.time - edge.time <= recent
+            is_long[n] = is_recent and edge.loss < 2 * max_loss
+    return is_long
 
 
-def _mark_crossing(graph: FactorGraph, walled: BoolArray) -> BoolArray:
+@compiled
+def _tally_edges(
+    owners: IntArray, marked: BoolArray, is_newest: BoolArray, counts: IntArray, known: BoolArray
+) -> tuple[BoolArray, BoolArray]:
+    """Mark the edges that have any `marked` residual, and those where that lasts.
+
+    It lasts if the newest residual is marked, and the edge is `known` or that is no single echo.
+    """
+    sums, has_any = np.zeros(len(counts), np.int64), np.zeros(len(counts), np.bool_)
+    lasts = np.zeros(len(counts), np.bool_)
+    for n in range(len(owners)):
+        if marked[n]:
+            sums[owners[n]] += 1
+            has_any[owners[n]], lasts[owners[n]] = True, lasts[owners[n]] or is_newest[n]
+    for edge in range(len(counts)):
+        lasts[edge] &= known[edge] or sums[edge] >= min(counts[edge], 2)
+    return has_any, lasts
+
+
+@compiled
+def _mark_walled(ends: IntArray, long: BoolArray, was_blocked: BoolArray, nodes: int) -> BoolArray:
+    """Mark the `long` edges whose ends both have another. No robot's slip explains those."""
+    degrees, walled = np.zeros(nodes, np.int64), np.zeros(len(ends), np.bool_)
+    for edge in range(len(ends)):
+        degrees[ends[edge, 0]] += long[edge]
+        degrees[ends[edge, 1]] += long[edge]
+    for edge in range(len(ends)):
+        has_others = min(degrees[ends[edge, 0]], degrees[ends[edge, 1]]) > 1
+        walled[edge] = long[edge] and (was_blocked[edge] or has_others)
+    return walled
+
+
+@compiled
+def _mark_crossing(ends: IntArray, walled: BoolArray, nodes: int) -> BoolArray:
     """Mark the edges whose ends both have `walled` ones, unless two of those lead to one node."""
-    crossing = np.asarray((graph.count_edges(walled) > 0)[graph.ends].all(axis=1))
-    if crossing.any():
-        faces = np.zeros((graph.window.nodes,) * 2, np.bool_)
-        faces[graph.ends[walled], graph.ends[walled, ::-1]] = True
-        crossing[crossing] = ~np.logical_and(*faces[graph.ends[crossing].T]).any(axis=1)
+    # Each node has a linked list of its walled edges. Entry 2 e + side + 1 is an end of edge e.
+    heads, links = np.zeros(nodes, np.int64), np.zeros(2 * len(ends) + 1, np.int64)
+    for entry in range(2 * len(ends)):
+        if walled[entry // 2]:
+            node = ends[entry // 2, entry % 2]
+            links[entry + 1], heads[node] = heads[node], entry + 1
+    crossing, stamps = np.zeros(len(ends), np.bool_), np.zeros(nodes, np.int64)
+    for edge in range(len(ends)):
+        crossing[edge] = min(heads[ends[edge, 0]], heads[ends[edge, 1]]) > 0
+        for side in range(2 * crossing[edge]):
+            entry = heads[ends[edge, side]]
+            while entry:
+                faced = ends[(entry - 1) // 2, entry % 2]
+                crossing[edge] &= stamps[faced] != edge + 1
+                stamps[faced], entry = edge + 1, links[entry]
     return crossing

@@ -8,7 +8,7 @@ import pytest
 
 from tests.sw.fusion.trails.frontend.test_trail import UNIX, fly
 from tmesh import Sensor, Trail, fuse
-from tmesh.fusion.trails.graph import measurements
+from tmesh.fusion.trails.graph import measurements, ranges
 from tmesh.fusion.trails.graph.window import Window
 from tmesh.fusion.trails.recipe import RECIPE
 
@@ -39,7 +39,7 @@ def to_window(trails):
 
 
 def merge(window):
-    return measurements.merge_ranges(window, measurements.list_ranges(window), RECIPE)
+    return ranges.merge_ranges(window, ranges.list_ranges(window), RECIPE)
 
 
 @pytest.mark.parametrize("stamp", [0.8, 1, 1.3])

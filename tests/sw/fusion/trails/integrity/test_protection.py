@@ -7,12 +7,9 @@ import numpy as np
 import pytest
 
 from tests.sw.fusion.trails.worlds import turn
-from tmesh.fusion.trails.integrity.protection import (
-    align_states,
-    check_subfilters,
-    measure_noise,
-    raise_peaks,
-)
+from tmesh.fusion.trails.integrity.alignment import align_states
+from tmesh.fusion.trails.integrity.bank_check import check_subfilters
+from tmesh.fusion.trails.integrity.protection import measure_noise, raise_peaks
 from tmesh.fusion.trails.messages.checkpoint import EDGE
 from tmesh.fusion.trails.recipe import RECIPE
 
@@ -25,8 +22,8 @@ def check(residuals):
     edges = np.zeros(len(pairs), EDGE)
     edges["ends"] = pairs
     edges["residuals"] = [[31 * residuals.get(pair, 0)] for pair in pairs]
-    verdicts = check_subfilters(edges, np.tile(np.arange(6)[:, None] < 5, 31), 6, RECIPE)
-    return [np.flatnonzero(marks[:, 0]).tolist() for marks in verdicts[1:3]]
+    verdicts = check_subfilters(edges, np.tile(np.arange(6)[:, None] < 5, 32), 6, RECIPE)
+    return [np.flatnonzero(marks[:, 1]).tolist() for marks in verdicts[1:3]]
 
 
 ALL, ACTIVE = [*range(6)], [*range(5)]
@@ -60,18 +57,18 @@ def test_alignment_undoes_a_motion_and_ignores_nodes_without_weight():
     assert abs(aligned - poses)[:6, 3].max() < 1
 
 
-EVERY = np.ones((4, 31), bool)
+EVERY = np.ones((4, 32), bool)
 
 
 def test_a_subfilter_has_the_noise_of_all_twins_or_the_greater_one_of_its_own():
-    twins = np.zeros((4, 5, 31))
-    twins[:, 2] = np.outer([1, -1, 1, -1], [1.0, *30 * [0.1]])
-    vertical = measure_noise(0 * twins, twins, EVERY, 3 * EVERY)[:, 1]
+    twins = np.zeros((4, 5, 32))
+    twins[:, 2, 1:] = np.outer([1, -1, 1, -1], [1.0, *30 * [0.1]])
+    vertical = measure_noise(0 * twins, twins, EVERY, 3 * EVERY)[:, 1, 1:]
     np.testing.assert_allclose(vertical, np.tile([1, *30 * [(1 + 30 * 0.01) / 31]], (4, 1)))
 
 
 def test_a_node_has_more_noise_where_it_has_fewer_neighbours():
-    twins, degrees = np.ones((4, 5, 31)), 10 * EVERY
+    twins, degrees = np.ones((4, 5, 32)), 10 * EVERY
     degrees[1, 7] = 2
     vertical = measure_noise(0 * twins, twins, EVERY, degrees)[:, 1]
     assert np.argwhere(vertical > 1.01).tolist() == [[1, 7]]
@@ -79,10 +76,10 @@ def test_a_node_has_more_noise_where_it_has_fewer_neighbours():
 
 
 def test_the_errors_of_a_loose_node_and_of_the_whole_swarm_count_with_their_peaks():
-    twins, robots = np.zeros((4, 5, 31)), np.tile(np.arange(4)[:, None] < 3, 31)
+    twins, robots = np.zeros((4, 5, 32)), np.tile(np.arange(4)[:, None] < 3, 32)
     twins[:3, 3, 7], loose = np.array([0.1, 0.2, 0.6]) * STEPS, ~EVERY
     loose[1] = True
-    peaks = raise_peaks(np.zeros((4, 3, 31)), 0 * twins, twins, robots, loose)
+    peaks = raise_peaks(np.zeros((4, 3, 32)), 0 * twins, twins, robots, loose)
     later = raise_peaks(peaks, 0 * twins, 0 * twins, robots, loose)
     assert later[:, 2, 7] == pytest.approx([0, 0.2, 0, 0.3])
     assert np.count_nonzero(later) == 2
