@@ -159,22 +159,16 @@ class CountingCore:
         bodies: IntArray | None = None,
     ) -> RelaxReply:
         """Sweep over the links of all hypotheses, as `tmesh.Device.run_relax` does."""
-        options = noisy, seed, exempt, judged, bodies
-        call = RelaxCall(framework, coordinates, silenced, schedule, *options)
-        return self.relax_batch([call])[0]
+        operands = framework, coordinates, silenced, schedule
+        with self._count_relax([RelaxCall(*operands, noisy, seed, exempt, judged, bodies)]):
+            return self._device.run_relax(
+                *operands, noisy=noisy, seed=seed, exempt=exempt, judged=judged, bodies=bodies
+            )
 
     def relax_batch(self, calls: Sequence[RelaxCall]) -> list[RelaxReply]:
         """Run independent `calls` of `relax`. An engine gets them in one exchange."""
-        device, fallbacks = self._device, self._device.fallbacks.total()
-        replies = device.run_relax_batch(calls)
-        for call in calls:
-            is_on_host = device.fallbacks.total() > fallbacks and device.find_relax_fallback(call)
-            sweeps, framework = len(call.schedule) * HYPOTHESES, call.framework
-            steps, links = sweeps * len(framework.rows), sweeps * len(framework.links)
-            for block, count in ("mac", steps), ("kronecker", steps), ("partial_trace", links):
-                self.operations[block] += count
-                self.host_operations[block] += count if is_on_host else 0
-        return replies
+        with self._count_relax(calls):
+            return self._device.run_relax_batch(calls)
 
     def find_dominant(self, mixtures: IntArray) -> tuple[IntArray, IntArray]:
         """Return the dominant eigenvector and the entropy of each of m density matrices.
@@ -209,6 +203,19 @@ class CountingCore:
             self.operations[block] += count
             if self._device.fallbacks.total() > fallbacks:
                 self.host_operations[block] += count
+
+    @contextlib.contextmanager
+    def _count_relax(self, calls: Sequence[RelaxCall]) -> Iterator[None]:
+        """Count the operations of `calls`, of which the device may leave only some to the host."""
+        device, fallbacks = self._device, self._device.fallbacks.total()
+        yield
+        for call in calls:
+            is_on_host = device.fallbacks.total() > fallbacks and device.find_relax_fallback(call)
+            sweeps, framework = len(call.schedule) * HYPOTHESES, call.framework
+            steps, links = sweeps * len(framework.rows), sweeps * len(framework.links)
+            for block, count in ("mac", steps), ("kronecker", steps), ("partial_trace", links):
+                self.operations[block] += count
+                self.host_operations[block] += count if is_on_host else 0
 
 
 def _to_rotations(quaternions: IntArray) -> FloatArray:

@@ -11,7 +11,7 @@ from tmesh import Device, open_device
 from tmesh.core.config import CONFIGS
 from tmesh.core.golden.engine import EngineModel
 from tmesh.core.golden.logarithms import ANGLE_BITS, cosine, sine
-from tmesh.core.isa.relax import Framework
+from tmesh.core.isa.relax import Framework, RelaxCall
 from tmesh_hw.export import simulation_verilog
 from tmesh_hw.relax.sine_table import SineTable
 from tmesh_hw.vendor import Ecp5
@@ -78,6 +78,13 @@ class TestTheBoardsCore:
     def test_it_has_the_bits_of_the_model(self, core: Device, extreme: bool) -> None:
         for seed in range(8):
             compare(core, draw(seed, extreme=extreme, bodies=2 + seed, links=12), seed % 2 == 1)
+
+    def test_each_call_of_a_batch_has_its_own_tables_and_seed(self, core: Device) -> None:
+        small, large = (RelaxCall(*draw(links=n), True, 5, np.arange(n) == 1) for n in (4, 12))
+        calls = [large, large._replace(seed=6), small._replace(noisy=False), small, large]
+        replies = (each.run_relax_batch(calls) for each in (core, open_device("model", BOARD)))
+        np.testing.assert_equal(*(list(map(vars, batch)) for batch in replies))
+        assert not core.fallbacks
 
     def test_full_memories_hold_a_swarm(self, core: Device) -> None:
         compare(core, draw_even(BOARD.relax_bodies, BOARD.relax_links, BOARD.relax_rows, 1))

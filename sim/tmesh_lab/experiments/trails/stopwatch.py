@@ -29,6 +29,7 @@ def time_commands() -> Iterator[tuple[Any, list[tuple[float, int]]]]:
         known = len(calls)
         seconds, reply = time_call(functools.partial(command, *operands, **options))
         steps = HYPOTHESES * len(operands[0].rows) * len(operands[3]) if name == "run_relax" else 0
+        steps += sum(inner for _, inner in calls[known:])
         calls[known:] = [(seconds, steps)]  # replaces the commands that this one has called
         return reply
 

@@ -120,7 +120,7 @@ def _check_table(name: str, table: Table, dtype: np.dtype[np.void]) -> Table:
         raise InvalidInput(f"{name} must not be empty")
     table = to_plain(table)
     columns, bounds = _list_bounds(dtype)
-    numbers = np.frombuffer(table, np.int32)
+    numbers = table.view(np.int32)
     if (place := _find_outlier(numbers, bounds)) >= 0:
         column, field = columns[place % len(columns)]
         raise InvalidInput(

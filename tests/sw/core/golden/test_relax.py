@@ -224,6 +224,27 @@ def test_a_bad_framework_is_refused(table, column, value, message):
         open_device("model").run_relax(framework, *others)
 
 
+@pytest.mark.parametrize("axis", range(5))
+def test_a_coordinate_is_accepted_exactly_within_its_format(axis):
+    operands = draw_operands(np.random.default_rng(0), extreme=False, sweeps=1)
+    least, most = (0, 2**20 - 1) if axis == 3 else (-(2**21), 2**21 - 1)
+    for value in least, most:
+        operands[1][-1, axis, -1] = value
+        open_device("model").run_relax(*operands)
+    for value in least - 1, most + 1, 2**32, -(2**63), 2**63 - 1:
+        operands[1][-1, axis, -1] = value
+        with pytest.raises(InvalidInput, match=r"^coordinates"):
+            open_device("model").run_relax(*operands)
+
+
+@pytest.mark.parametrize("row", [0, 31, 32, -1])
+def test_the_first_bad_number_of_a_long_table_is_named(row):
+    framework, *others = draw_operands(np.random.default_rng(0), extreme=False, links=20)
+    framework.rows["range"][row], framework.rows["deviation"][-1] = -7, 480
+    with pytest.raises(InvalidInput, match=r"range must be from 0 to 32767, not -7$"):
+        open_device("model").run_relax(framework, *others)
+
+
 def test_other_bad_operands_are_refused():
     framework, coordinates, silenced, schedule = draw_operands(
         np.random.default_rng(0), extreme=False
