@@ -2,6 +2,7 @@
 
 from collections import Counter
 from collections.abc import Sequence
+from typing import Any
 
 import numpy as np
 
@@ -167,11 +168,13 @@ class TensorCore:
         An engine gets two or more calls in one exchange, and not through `run_relax`. Each sends
         only the bodies, links and rows that differ from those at the same index in the call before.
         """
-        return [
-            self.run_relax(*call[:4], **dict(zip(call._fields[4:], call[4:], strict=True)))
-            for call in calls
-        ]
+        return [self.run_relax(*call[:4], **_name_options(call)) for call in calls]
 
     def find_relax_fallback(self, call: RelaxCall) -> str | None:
         """Return the key of `fallbacks` if the host computes `call` in the device's place."""
         return None
+
+
+def _name_options(call: RelaxCall) -> dict[str, Any]:
+    """Return the keyword arguments of `run_relax`. Its wrappers expect the others by position."""
+    return dict(zip(call._fields[4:], call[4:], strict=True))

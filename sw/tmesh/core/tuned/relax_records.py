@@ -1,7 +1,7 @@
 """The packing of `tmesh.core.isa.relax_records` in compiled loops, while the lanes wait for it.
 
-Each packer fills a row of `records`, which start as zeros, for each entry of its table. It lists an
-entry's integers in the order of the record's fields.
+Each packer fills a row of `records`, which must start as zeros, for each entry of its table. It
+lists an entry's integers in the order of the record's fields.
 """
 
 from typing import Any
@@ -120,7 +120,7 @@ def keep_changes(records: Records, resident: Records, known: int) -> int:
 @compiled
 def unpack_results(
     integers: Records,
-    sizes: tuple[int, int, int],
+    sizes: tuple[int, ...],
     counts: tuple[int, int, int],
     coordinates: IntArray,
     losses: IntArray,
