@@ -103,8 +103,8 @@ def _weigh_members(poses: FloatArray, members: IntArray, least: float, most: int
     have changed, which needs no alignment. It loses weight if that exceeds the median member's, and
     the square of `least`. At `most` so many others count.
     """
-    size, stride = poses.shape[2], (len(members) + most - 1) // most
-    count = (len(members) + stride - 1) // max(stride, 1)
+    size, stride = poses.shape[2], max((len(members) + most - 1) // most, 1)
+    count = (len(members) + stride - 1) // stride
     weights, squares = np.zeros((len(poses), size)), np.empty((count, size))
     ranked = np.empty(len(members))
     for node in members:

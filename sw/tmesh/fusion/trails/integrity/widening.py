@@ -5,18 +5,22 @@ weak forces take more sweeps than any bound of work allows. The hypotheses then 
 began, and agree although the measurements say little.
 """
 
+from typing import Any
+
 import numpy as np
 
-from tmesh.core.isa.relax import BIAS, HEADING, HYPOTHESES, Z
-from tmesh.core.numeric import BoolArray, FloatArray
+from tmesh.core.isa.relax import BIAS, HYPOTHESES, X, Y, Z
+from tmesh.core.numeric import BoolArray, FloatArray, IntArray
+from tmesh.core.tuned.helpers import to_plain
 from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.fusion.trails.graph.factor_graph import FactorGraph
 from tmesh.fusion.trails.graph.odometry_noise import add_drift, estimate_stretches
 from tmesh.fusion.trails.graph.poses import RADIAN, XYZ, round_poses, subtract_states
 from tmesh.fusion.trails.graph.ranks import find_median
-from tmesh.fusion.trails.graph.residuals import Residuals, locate_gradients
+from tmesh.fusion.trails.graph.residuals import RANGE, Residuals, locate_gradients
 from tmesh.fusion.trails.graph.window import Window
 from tmesh.fusion.trails.integrity.parameters import IntegrityParams
+from tmesh.support.compiled import compiled
 
 
 def widen_hypotheses(
@@ -75,32 +79,53 @@ def _measure_information(
     # A wrong scale mimics the very motion that reveals a pose, so it does not average out.
     stretches = estimate_stretches(graph, residuals, residuals.ends, params)
     weights = 1 / (add_drift(window, residuals).variances + stretches)
-    gradients = _compute_gradients(residuals, poses)
-
-    # An edge's bias absorbs a part of the mean of its ranges. A tilt of the swarm absorbs all of
-    # that mean along z, unless something else holds the other end's z.
-    sides, ranging = 2 * edges + residuals.sides, np.tile(weights * ~residuals.planar, 2)
-    masses = np.bincount(sides.ravel(), ranging)[sides] + 1e-30
-    absorbed = 1 - 1 / np.sqrt(1 + masses * np.square(find_median(window.noise["bias"])))
+    points, directions = locate_gradients(residuals, poses)
     is_held = graph.known.nodes | _mark_measured_heights(window, residuals)
-    for axis, gradient in enumerate(gradients):
-        means = np.bincount(sides.ravel(), gradient.ravel() * ranging)[sides] / masses
-        shares = np.where(is_held[residuals.ends[::-1]], absorbed, 1) if axis == Z else absorbed
-        gradient -= means * shares * ~residuals.planar
-
-    products = (gradients[:, None] * (gradients * weights)).reshape(16, -1)
-    sums = [np.bincount(residuals.ends.ravel(), product, window.nodes) for product in products]
-    return np.array(sums, np.float64).T.reshape(-1, 4, 4)
+    bias = float(np.square(find_median(window.noise["bias"])))
+    geometry = to_plain(points), to_plain(directions), poses[:, XYZ, 0].copy()
+    return _sum_information(residuals.table, edges, len(kept), weights, *geometry, is_held, bias)
 
 
-def _compute_gradients(residuals: Residuals, poses: FloatArray) -> FloatArray:
-    """Return each residual's Jacobian (4, 2, m) by x, y, z and the heading of both its ends."""
-    b, directions = locate_gradients(residuals, poses)
-    x, y, _ = np.moveaxis(b - poses[residuals.ends, XYZ, 0], 2, 0)
-    gradients = np.empty((4, *residuals.ends.shape))
-    gradients[XYZ] = directions.T[:, None]
-    gradients[HEADING] = x * directions[:, 1] - y * directions[:, 0]
-    return gradients * [[-1], [1]]
+@compiled
+def _sum_information(
+    residuals: Any,
+    edges: IntArray,
+    count: int,
+    weights: FloatArray,
+    points: FloatArray,
+    directions: FloatArray,
+    positions: FloatArray,
+    is_held: BoolArray,
+    bias: float,
+) -> FloatArray:
+    """Sum w g gᵀ for each node, where g is a residual's Jacobian by x, y, z and the heading.
+
+    An edge's `bias`, a variance, absorbs a part of the mean of its ranges. A tilt of the swarm
+    absorbs all of that mean along z, unless something else holds the other end's z.
+    """
+    gradients, means = np.empty((len(residuals), 2, 4)), np.zeros((count, 2, 4))
+    masses, information = np.zeros(count), np.zeros((len(positions), 4, 4))
+    for n in range(len(residuals)):
+        ends, ranging = residuals[n].ends, weights[n] * (residuals[n].source == RANGE)
+        masses[edges[n]] += ranging
+        for side in range(2):
+            x, y = points[n, X] - positions[ends[side], X], points[n, Y] - positions[ends[side], Y]
+            u, v, w = directions[n, X], directions[n, Y], directions[n, Z]
+            for axis in range(4):
+                gradients[n, side, axis] = (u, v, w, x * v - y * u)[axis] * (2 * side - 1)
+                means[edges[n], side, axis] += gradients[n, side, axis] * ranging
+    for n in range(len(residuals)):
+        ends, mass = residuals[n].ends, masses[edges[n]] + 1e-30
+        absorbed = 1 - 1 / np.sqrt(1 + mass * bias)
+        for side in range(2):
+            own = gradients[n, side]
+            for axis in range(4 * (residuals[n].source == RANGE)):
+                share = 1.0 if axis == Z and not is_held[ends[1 - side]] else absorbed
+                own[axis] -= means[edges[n], side, axis] / mass * share
+            for i in range(4):
+                for j in range(4):
+                    information[ends[side], i, j] += own[i] * (own[j] * weights[n])
+    return information
 
 
 def invert_matrices(matrices: FloatArray) -> FloatArray:

@@ -7,12 +7,10 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tmesh.core.isa import relax
 from tmesh.core.isa.relax import (
     BIAS,
     COORDINATES,
     HYPOTHESES,
-    OCTAVE,
     OFF,
     Framework,
     RelaxReply,
@@ -26,13 +24,12 @@ from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.fusion.trails.graph.factor_graph import FactorGraph
 from tmesh.fusion.trails.graph.odometry_noise import add_odometry_noise, get_scale_sigmas
 from tmesh.fusion.trails.graph.poses import XYZ, round_poses
-from tmesh.fusion.trails.graph.ranks import find_median
 from tmesh.fusion.trails.graph.residuals import Residuals, join_residuals
 from tmesh.fusion.trails.graph.scales import MAX_POINT_UNITS
 from tmesh.fusion.trails.messages.report import MAX_KEYFRAMES
 from tmesh.fusion.trails.solver.biases import OFFSET_SIGNS, POSTS, tie_biases
 from tmesh.fusion.trails.solver.framework import build_framework, sample_rows
-from tmesh.fusion.trails.solver.logarithms import to_logarithm
+from tmesh.fusion.trails.solver.masses import balance_masses
 from tmesh.fusion.trails.solver.parameters import Phase, SolverParams
 from tmesh.fusion.trails.solver.rounded import FRACTION
 from tmesh.fusion.trails.solver.schedule import count_sweeps, plan_rounds, plan_sweeps
@@ -80,10 +77,10 @@ class Bodies:
         frozen = np.zeros((window.nodes, COORDINATES), np.bool_)
         frozen[known.nodes, :BIAS] = frozen[known.nodes & ~known.anchors] = True
         frozen[known.mark_pinned(window), Z] = True
+        self._residuals, self._ends = residuals, to_plain(ends.T)
         self._rounded = build_framework(
-            graph, residuals, to_plain(ends.T), edges, newest, biases, frozen[nodes]
+            graph, residuals, self._ends, edges, newest, biases, frozen[nodes]
         )
-        self._residuals, self._ends = residuals, ends
         #: The root mean square lever about z of each node's newest body, in σ; −1 without a body.
         self.levers = np.full(window.nodes, -1.0)
         self.levers[nodes[self._newest]] = self._rounded.levers[self._newest]
@@ -155,6 +152,11 @@ class Bodies:
         reply = core.relax(*operands, plan_sweeps(phase, self._sweeps, False)[-1:], judged=judged)
         return self._rounded.average_losses(reply.losses, len(self._graph.ends), phase)
 
+    def keep_rows(self, least: int) -> None:
+        """Let all later descents sample the residuals, as a phase with `least` rows does."""
+        framework = sample_rows(self._rounded.framework, least)
+        self._rounded = dataclasses.replace(self._rounded, framework=framework)
+
     def release_biases(self) -> None:
         """Remove the priors of the biases from all later descents."""
         self._rounded.framework.bodies["spring"] = OFF
@@ -191,30 +193,9 @@ class Bodies:
         return dataclasses.replace(reply, losses=reply.losses[~exempt])
 
     def _balance_masses(self, coordinates: IntArray) -> Framework:
-        """Return the framework with masses along z that suit the `coordinates`.
-
-        A nearly level range hardly resists a vertical shift, so heights would settle very slowly.
-        """
-        rounded, residuals, ends = self._rounded, self._residuals, self._ends
         if self._graph.window.flat:
-            return rounded.framework
-        # All hypotheses share the masses. A sample gives the typical slope, with room to climb.
-        heights = (coordinates[:, Z, ::3] / FRACTION - rounded.centres[:, Z, None]) * rounded.unit
-        a, b = residuals.points[Z, ..., None] + heights[ends]
-        rises = find_median(np.square(a - b).T) + np.square(self._params.scatter_metres)
-        squares = np.square(residuals.lengths) + residuals.variances
-        slopes = self._params.vertical_mass * rises / squares
-        shares = np.where(residuals.planar, np.abs(residuals.normals[Z]), slopes)
-        masses, vertical = (
-            np.bincount(ends.ravel(), np.tile(x / residuals.variances, 2)) for x in (1, shares)
-        )
-        bodies = rounded.framework.bodies.copy()
-        mobility = bodies["mobility"]
-        gains = to_logarithm(masses / np.clip(vertical, masses / relax.UNIT_NORMAL**2, masses))
-        mobility[:, Z] += gains * (mobility[:, Z] > OFF)
-        # A range moves z and the bias at once. If both were light, they would overshoot.
-        mobility[:, BIAS] = np.maximum(mobility[:, BIAS] - np.minimum(gains, OCTAVE), OFF)
-        return dataclasses.replace(rounded.framework, bodies=bodies)
+            return self._rounded.framework
+        return balance_masses(self._rounded, self._residuals, self._ends, coordinates, self._params)
 
     def _mark_bodies(self, nodes: BoolArray | None) -> BoolArray:
         shape = len(self._nodes), HYPOTHESES

@@ -73,7 +73,7 @@ def sample_rows(framework: Framework, least: int) -> Framework:
     sorts = 2 * links["ends"] + links["planar"][:, None]
     totals = np.bincount(sorts.ravel(), sizes.repeat(2))
     shares = least / np.maximum(totals[sorts].min(axis=1), least)
-    axes = np.minimum(sizes, 3 * links["planar"])  # a sighting needs a row for each
+    axes = np.minimum(sizes, 4 * links["planar"])  # a sighting or a joint needs a row for each
     kept = np.maximum(np.ceil(sizes * shares), axes).astype(np.int64)
     owners = np.repeat(np.arange(len(links)), kept)
     ranks = np.arange(len(owners)) - (np.cumsum(kept) - kept)[owners]

@@ -59,7 +59,8 @@ def start_nodes(
     if not edges.any():
         return started
 
-    bodies, silent = Bodies(graph, edges, params.pieces, params), mark_silent(started)
+    bodies, silent = Bodies(graph, edges, params.bank_pieces, params), mark_silent(started)
+    bodies.keep_rows(params.bank_rows)
     poses = bodies.converge(round_poses(states[BANK]), params.restart, core, silent).poses
     # A twin keeps the error that it starts with where the window observes nothing.
     states[TWINS, solved] += subtract_states(poses, states[BANK])[solved]

@@ -6,10 +6,10 @@ from tmesh.fusion.trails.acquisition.parameters import AcquisitionParams
 from tmesh.fusion.trails.solver.parameters import Phase
 
 #: RELAX halves the width of an edge that is too long. A narrow one would favour short lies.
-_CORRECT = Phase(1, (10.5, 10.5), (9, 3), (30, 30))
+_CORRECT = Phase(1, (8.4, 8.4), (9, 3), (30, 30))
 
 #: The bank has no outlier test, so its narrower losses must keep NLOS edges from bending it.
-_BANK = Phase(0.8, (10.5, 10.5), (15, 3), (15, 4))
+_BANK = Phase(1, (8.4, 8.4), (15, 3), (15, 4))
 
 
 @dataclasses.dataclass(frozen=True)
@@ -22,7 +22,7 @@ class TrackingParams(AcquisitionParams):
     max_absence: int = 120  #: likewise for the track of a robot without reports
 
     # Correction
-    tick_sweeps: int = 30  #: S for the correction
+    tick_sweeps: int = 24  #: S for the correction; fewer triple the levels of a single file
     correct: Phase = _CORRECT
     bank: Phase = _BANK
     #: The correction's losses start at least this many predicted spreads of the median edge wide.
@@ -35,6 +35,10 @@ class TrackingParams(AcquisitionParams):
     doubt_decay: float = 0.98  #: the share of a robot's doubt that each checkpoint keeps
     surprise_memory: float = 6.0  #: the checkpoints over which a robot's surprise is smoothed
     max_surprise: float = 50.0  #: of one correction
+
+    # The bank's start from a window, which is coarser than the estimate's refinement
+    bank_pieces: int = 2  #: the bodies of a trail
+    bank_rows: int = 48  #: each keeps at least this many residuals of a sort
 
     # Audit
     audit_period: int = 6  #: the checkpoints between two audits of a lasting doubt
