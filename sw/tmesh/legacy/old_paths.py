@@ -66,8 +66,7 @@ _TRAIL_NAMES = {
     "report:MAX_INSTANTS": "messages.report:MAX_KEYFRAMES",
     "residuals:compute_residuals": "graph.residuals:evaluate_residuals",
     "residuals:place_rows": "graph.residuals:locate_ends",
-    "rounding:PackedInstant": "frontend.rounding:PackedKeyframe",
-    "rounding:round_instant": "frontend.rounding:round_keyframe",
+    "rounding:Setup": "frontend.keyframe_table:Setup",
     "rows:MIN_DEVIATION": "graph.residuals:MIN_SIGMA",
     "rows:Rows": "graph.residuals:Residuals",
     "search:Candidates": "integrity.rivals:Candidates",
@@ -301,6 +300,7 @@ MOVED = {
         f"{_TRAILS}.{old}": f"{_TRAILS}.{new}"
         for old, new in (_TRAIL_MODULES | _TRAIL_NAMES).items()
     },
+    **_move_names("PackedInstant", f"{_TRAILS}.rounding", "tmesh.legacy.packed_instant"),
     **_move_names("Rehearsal", "tmesh.consensus.streams", "tmesh.legacy.rehearsal"),
     **_move_names("Rehearsal", "tmesh.consensus.streams.effects", "tmesh.legacy.rehearsal"),
     # The lab

@@ -6,7 +6,7 @@ Times count in steps. A sample has the numbers of one measurement, in metres.
 import bisect
 import itertools
 import math
-import statistics
+from collections.abc import Sequence
 from typing import NamedTuple, TypeAlias
 
 from tmesh.fusion.maps.sightings import MAX_METRES, Key
@@ -72,46 +72,56 @@ def reduce_cells(
 
     The newest pose, which lies off the grid, takes the cell of the next keyframe.
     """
-    time, (x, y, z) = keyframe.time, keyframe.pose[:3]
+    time = keyframe.time
     cell = cells.get(math.ceil(time))
     if cell is None:
         return Measured({}, {}, {}, None, None)
+    ranged, seen, heights, positions = cell.samples
     ranges, moments = {}, {}
-    for target, stamps in cell.samples[RANGES].items():
-        moment, metres = _choose_range(stamps, time)
-        if abs(moment - time) <= 0.5:
+    for target, stamps in ranged.items():
+        if len(stamps) > 1:
+            moment, metres = _choose_range(stamps, time)
+        else:
+            (moment,) = stamps
+            metres = _find_median(stamps[moment])
+        if moment == time:
             ranges[target] = metres
-            if moment != time:
-                moments[target] = moment
-    if not any(cell.samples[SIGHTINGS:]):
-        return Measured(ranges, moments, {}, None, None)
-    carried: dict[int, dict[Key, Sample]] = {SIGHTINGS: {}, HEIGHTS: {}, POSITIONS: {}}
-    for sort, medians in carried.items():
-        width = 1 if sort == HEIGHTS else 3
-        for target, stamps in cell.samples[sort].items():
-            rows: list[Sample] = []
-            for moment, repeats in stamps.items():
-                if abs(moment - time) > 0.5 or not (pose := odometry.find_pose(moment, start)):
-                    continue
-                numbers = _merge_repeats(repeats, width)
-                u, v, w = pose[0] - x, pose[1] - y, pose[2] - z
-                if sort == SIGHTINGS:
-                    a, b, c = rotate(pose, *numbers)
-                    rows.append((moment - time, a + u, b + v, c + w))
-                elif sort == HEIGHTS:
-                    rows.append((moment - time, numbers[0] - w))
-                else:
-                    rows.append((moment - time, *numbers, u, v, w))
-            if rows:
-                medians[target] = _reduce(rows) if rows[1:] else rows[0]
-    height, position = carried[HEIGHTS].get(0), carried[POSITIONS].get(0)
+        elif abs(moment - time) <= 0.5:
+            ranges[target], moments[target] = metres, moment
+    sightings = {}
+    for target, stamps in seen.items():
+        if sighting := _carry(SIGHTINGS, stamps, odometry, keyframe, start):
+            sightings[target] = sighting
+    height = heights and _carry(HEIGHTS, heights[0], odometry, keyframe, start)
+    position = positions and _carry(POSITIONS, positions[0], odometry, keyframe, start)
     return Measured(
         ranges,
         moments,
-        carried[SIGHTINGS],
+        sightings,
         height[1] if height else None,
         position[1:] if position else None,
     )
+
+
+def _carry(
+    sort: int, stamps: dict[float, Sample], odometry: Odometry, keyframe: Keyframe, start: float
+) -> Sample | None:
+    """Carry the samples of one target to `keyframe`. Return their median, after its delay."""
+    time, origin = keyframe.time, keyframe.pose
+    rows: list[Sample] = []
+    for moment, repeats in stamps.items():
+        if abs(moment - time) > 0.5 or not (pose := odometry.find_pose(moment, start)):
+            continue
+        numbers = _merge_repeats(repeats, 1 if sort == HEIGHTS else 3)
+        u, v, w = pose[0] - origin[0], pose[1] - origin[1], pose[2] - origin[2]
+        if sort == SIGHTINGS:
+            a, b, c = rotate(pose, *numbers)
+            rows.append((moment - time, a + u, b + v, c + w))
+        elif sort == HEIGHTS:
+            rows.append((moment - time, numbers[0] - w))
+        else:
+            rows.append((moment - time, *numbers, u, v, w))
+    return _reduce(rows) if len(rows) > 1 else rows[0] if rows else None
 
 
 def _reduce(samples: list[Sample]) -> Sample:
@@ -120,9 +130,7 @@ def _reduce(samples: list[Sample]) -> Sample:
     limit = min(offsets) + _WINDOW
     if max(offsets) > limit:
         samples = [sample for sample in samples if abs(sample[0]) <= limit]
-    half = len(samples) // 2
-    columns = map(sorted, zip(*samples, strict=True))
-    return tuple([(numbers[half] + numbers[~half]) / 2 for numbers in columns])
+    return tuple(map(_find_median, zip(*samples, strict=True)))
 
 
 def _choose_range(stamps: dict[float, Sample], time: float) -> tuple[float, float]:
@@ -131,20 +139,17 @@ def _choose_range(stamps: dict[float, Sample], time: float) -> tuple[float, floa
     Later ranges thus never change the stamp. A rising or falling range must have no bias. So the
     median follows a Theil-Sen line, or, of few stamps, takes equally many from both sides.
     """
-    if len(stamps) == 1:
-        ((moment, repeats),) = stamps.items()
-        return moment, _merge_repeats(repeats, 1)[0]
     times = sorted(stamps)
     index = max(bisect.bisect(times, time + _EPSILON) - 1, 0)
     moment, reach = times[index], abs(times[index] - time) + _WINDOW
-    near = [(t - moment, *_merge_repeats(stamps[t], 1)) for t in times if abs(t - time) <= reach]
+    near = [(t - moment, _find_median(stamps[t])) for t in times if abs(t - time) <= reach]
     if len(near) < _MIN_LINE:
         index = sum(offset < 0 for offset, _ in near)
         half = min(index, len(near) - index - 1)
-        return moment, statistics.median(r for _, r in near[index - half : index + half + 1])
+        return moment, _find_median([r for _, r in near[index - half : index + half + 1]])
     pairs = itertools.combinations(near, 2)
-    slope = statistics.median([(b - a) / max(u - t, _EPSILON) for (t, a), (u, b) in pairs])
-    metres = statistics.median([r - slope * offset for offset, r in near])
+    slope = _find_median([(b - a) / max(u - t, _EPSILON) for (t, a), (u, b) in pairs])
+    metres = _find_median([r - slope * offset for offset, r in near])
     return moment, min(max(metres, 0.0), MAX_METRES)
 
 
@@ -152,4 +157,11 @@ def _merge_repeats(repeats: Sample, width: int) -> Sample:
     """Return the median of the samples with one stamp, each of which has `width` numbers."""
     if len(repeats) == width:
         return repeats
-    return tuple([statistics.median(repeats[axis::width]) for axis in range(width)])
+    return tuple([_find_median(repeats[axis::width]) for axis in range(width)])
+
+
+def _find_median(numbers: Sequence[float]) -> float:
+    if len(numbers) == 1:
+        return numbers[0]
+    ascending, half = sorted(numbers), len(numbers) // 2
+    return (ascending[half] + ascending[~half]) / 2

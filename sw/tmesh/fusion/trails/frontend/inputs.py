@@ -14,7 +14,7 @@ from tmesh.fusion.trails.messages.report import MAX_POINT, MAX_TIME, MILLI
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 
-_NUMBERS = frozenset({float, int, np.float64, np.float32, np.int64})
+_FLOAT, _NUMBERS = frozenset({float}), frozenset({float, int, np.float64, np.float32, np.int64})
 _MAX_SECONDS, _MAX_POINT_METRES = MAX_TIME // MILLI - 1, MAX_POINT // MILLI
 
 
@@ -86,8 +86,11 @@ def _to_float(name: str, number: Any) -> float:
 def _list_numbers(name: str, vector: Any) -> list[float]:
     if type(vector) is np.ndarray and vector.ndim == 1 and vector.dtype.kind == "f":
         return vector.tolist()
-    if type(vector) in (list, tuple) and _NUMBERS.issuperset(map(type, vector)):
-        return [number if type(number) is float else _to_float(name, number) for number in vector]
+    if type(vector) in (list, tuple):
+        if _FLOAT.issuperset(map(type, vector)):
+            return list(vector)
+        if _NUMBERS.issuperset(map(type, vector)):
+            return [x if type(x) is float else _to_float(name, x) for x in vector]
     numbers = checks.reals(name, vector)
     if numbers.ndim != 1:
         raise InvalidInput(f"{name} must be one row of numbers, not of shape {numbers.shape}")

@@ -128,7 +128,7 @@ class Odometry:
                 self._drop_future(index, time)
         samples.insert(index, sample)
         count = len(samples)
-        for later in (index + 1, index, index - 1):
+        for later in (index + 1, index, index - 1) if index + 1 < count else (index - 1,):
             if 0 < later < len(samples) - 1:  # the newest sample always stays
                 self._thin(later)
         index -= 2 * (len(samples) < count)
@@ -154,13 +154,12 @@ class Odometry:
 
     def find_pose(self, time: float, start: float) -> Pose | None:
         """Interpolate the pose at `time`; None in a gap, and outside the trail from `start` on."""
-        index = bisect.bisect_left(self._samples, (time,))
-        around = [
-            sample
-            for sample in self._samples[max(index - 1, 0) : index + 1]
-            if sample.time >= start
-        ]
-        return _interpolate(around[0], around[-1], time) if around and time > start - 1e-6 else None
+        samples = self._samples
+        index = bisect.bisect_left(samples, (time,))
+        before, after = samples[index - (index > 0)], samples[index - (index == len(samples))]
+        if after.time < start or time <= start - 1e-6:
+            return None
+        return _interpolate(before if before.time >= start else after, after, time)
 
     def _drop_future(self, index: int, time: float) -> None:
         """Drop a few samples from `index` on, if the odometry continues long before them."""
@@ -186,6 +185,8 @@ class Odometry:
     def _read(self) -> _Course:
         """Follow the samples that are new, and return the state after the last one."""
         samples, course = self._samples, self._latest
+        if not samples or samples[-1].time <= course.time:
+            return course
         for index in range(bisect.bisect_left(samples, (course.time,)), len(samples)):
             time, raw, pose = samples[index]
             if time <= course.time:

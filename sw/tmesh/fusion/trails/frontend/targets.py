@@ -1,12 +1,16 @@
 """Chooses the targets that a report names. An edge counts only if both of its ends choose it."""
 
-import functools
 import math
 import statistics
 from collections.abc import Mapping, Sequence
 
+import numpy as np
+
+from tmesh.core.numeric import FloatArray
 from tmesh.fusion.maps.sightings import Key
 from tmesh.fusion.trails.frontend.cells import Measured
+from tmesh.fusion.trails.frontend.keyframe_table import KeyframeTable
+from tmesh.fusion.trails.frontend.odometry import KEPT_KEYFRAMES
 from tmesh.fusion.trails.messages.report import MAX_TARGETS
 
 #: Up to this many targets are far agents, at over this many times the near ones' median distance.
@@ -22,34 +26,25 @@ _GOLDEN_RATIO = (math.sqrt(5) - 1) / 2
 
 
 def choose_targets(
-    ranged: frozenset[Key], columns: Sequence[Measured], peers: Mapping[Key, bool]
-) -> tuple[Key, ...]:
-    """Choose the targets that were nearest most often, and a few far ones.
+    table: KeyframeTable, distances: FloatArray, named: Mapping[Key, float], now: float
+) -> list[int]:
+    """Return the indices of the targets that were nearest most often, and of a few far ones.
 
-    Later keyframes count more, so that a robot that has left soon yields its place.
+    `distances` is (targets, keyframes), and ∞ without a measurement. `named` tells when each peer
+    was last named, in that order. Later keyframes count more, so that a robot that has left soon
+    yields its place.
     """
-    chosen = ranged.union(peers, *[column.sightings for column in columns if column.sightings])
-    if len(chosen) <= MAX_TARGETS:
-        return sort_targets(chosen)
-    scores: dict[Key, float] = {}
-    for weight, column in enumerate(columns, 1):
-        seen = {key: math.hypot(*row[1:]) for key, row in column.sightings.items()}
-        for target, metres in (seen | column.ranges).items():
-            scores[target] = scores.get(target, 0.0) + weight / (1 + metres)
+    weights = np.arange(1.0, distances.shape[1] + 1)
+    sums = (weights / (1 + distances)).cumsum(axis=1)[:, -1].tolist()  # in a fixed order
+    scores = {key: score for key, score in zip(table.targets, sums, strict=True) if score}
     best = sorted(scores.values())[-MAX_TARGETS:]
     typical = statistics.median(best) if best else 1.0  # a named peer has no known distance
-    named = {peer: typical * recent for peer, recent in peers.items() if peer not in scores}
-    scores = {key: scores[key] for key in sort_targets(frozenset(scores))} | named
-    ranked = sorted(scores, key=lambda target: -scores[target])
+    for peer, time in reversed([*named.items()]):
+        scores.setdefault(peer, typical * (time >= now - KEPT_KEYFRAMES))
+    ranked = sorted(scores, key=scores.__getitem__, reverse=True)
     agents = [target for target in ranked if isinstance(target, int)]
-    ranked = [*_choose_far(columns), *agents[:_NEAR_AGENTS], *ranked]
-    return sort_targets(frozenset([*dict.fromkeys(ranked)][:MAX_TARGETS]))
-
-
-@functools.lru_cache(maxsize=1024)  # most keyframes of a robot have the same targets
-def sort_targets(targets: frozenset[Key]) -> tuple[Key, ...]:
-    """Put `targets` in the order of a report."""
-    return tuple(sorted(targets, key=lambda target: (isinstance(target, str), target)))
+    ranked = [*_choose_far(table.measured), *agents[:_NEAR_AGENTS], *ranked]
+    return sorted(map(table.targets.index, [*dict.fromkeys(ranked)][:MAX_TARGETS]))
 
 
 def _choose_far(columns: Sequence[Measured]) -> list[int]:

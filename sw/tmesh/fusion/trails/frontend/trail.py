@@ -1,7 +1,7 @@
 """The evidence of the kind *trail*, and its recorder."""
 
 import math
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 import numpy.typing as npt
 
@@ -9,6 +9,7 @@ from tmesh.fusion.encoding import normalise_label
 from tmesh.fusion.maps.sightings import MAX_METRES, MAX_POSITION_METRES, Key, Sensor, allow_offset
 from tmesh.fusion.trails.frontend import cells, inputs, rounding
 from tmesh.fusion.trails.frontend.anchor_table import AnchorTable
+from tmesh.fusion.trails.frontend.keyframe_table import KeyframeTable, Setup
 from tmesh.fusion.trails.frontend.odometry import KEPT_KEYFRAMES, Odometry
 from tmesh.fusion.trails.messages.drift import Drift
 from tmesh.fusion.trails.messages.report import MAX_ANTENNA, MAX_STEP, MILLI, TrailReport
@@ -90,7 +91,7 @@ class Trail:
                 f"step must be whole milliseconds, from 0.01 to {MAX_STEP // MILLI} s, not {step:g}"
             )
         x, y, z = inputs.check_vector("antenna", antenna, MAX_ANTENNA // MILLI // 2, flat)
-        self._setup = rounding.Setup(
+        self._setup = Setup(
             *round_noise(allow_offset(sensor), drift),
             flat,
             (x, y, z),
@@ -104,10 +105,18 @@ class Trail:
         self._floor, self._needed = -math.inf, set[int]()  # below the floor, only these cells count
         self._peers: dict[Key, float] = {}  # when each was last named, in that order
         self._anchors = AnchorTable()
-        self._columns: dict[float, rounding.PackedKeyframe] = {}  # by the time of a kept keyframe
-        self._stale = math.inf  # no cell before this one has changed since they were made
-        self._start = -math.inf  # of the trail that the columns belong to
+        self._table = KeyframeTable(self._setup, [], [])
+        self._carried = -math.inf  # the latest measurement that the odometry carries to a keyframe
         self._report: TrailReport | None = None
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        """Load a pickle. That of an earlier release has columns in place of the table."""
+        vars(self).update(state)
+        if "_columns" in state:
+            columns = vars(self).pop("_columns").values()
+            keyframes, measured = ([column[field] for column in columns] for field in (0, 1))
+            self._table, self._carried = KeyframeTable(self._setup, keyframes, measured), math.inf
+            self._table.stale = vars(self).pop("_stale")
 
     @property
     def has_odometry(self) -> bool:
@@ -134,10 +143,11 @@ class Trail:
             numbers = inputs.check_pose(
                 [*(x / scale for x in numbers[:3]), *numbers[3:]], self._flat
             )
-        changed = self._odometry.add(time, numbers)
-        self._stale, self._report = min(self._stale, changed - 0.5), None
+        changed, self._report = self._odometry.add(time, numbers), None
+        if changed < self._carried:
+            self._table.stale = min(self._table.stale, changed - 0.5)
         if newest < time // 1:
-            self._update_columns(time - 1)
+            self._table.update(self._cells, self._odometry, time - 1)
         elif self._odometry.newest < newest:  # that stamp was false
             self._floor = -math.inf
 
@@ -146,7 +156,7 @@ class Trail:
         metres = inputs.check_metres("the range", metres, 0, MAX_METRES)
         if self._range_offset or self._range_scale != 1:
             metres = min(max(metres - self._range_offset, 0.0) / self._range_scale, MAX_METRES)
-        self._add(cells.RANGES, time, inputs.check_target(target), metres)
+        self._add(cells.RANGES, time, inputs.check_target(target), (metres,))
 
     def add_sighting(
         self, time: float, target: Key, point: "RigidTransform | npt.ArrayLike"
@@ -158,17 +168,17 @@ class Trail:
         if hasattr(point, "as_matrix"):
             point = inputs.check_pose(point, self._flat)[:3]
         x, y, z = inputs.check_vector("the sighting", point, MAX_METRES, self._flat)
-        self._add(cells.SIGHTINGS, time, inputs.check_target(target), x, y, z)
+        self._add(cells.SIGHTINGS, time, inputs.check_target(target), (x, y, z))
 
     def add_height(self, time: float, metres: float) -> None:
         """Record the body's height above a level that all robots share. Rovers need none."""
         metres = inputs.check_metres("the height", metres, -MAX_METRES, MAX_METRES)
-        self._add(cells.HEIGHTS, time, 0, metres)
+        self._add(cells.HEIGHTS, time, 0, (metres,))
 
     def add_position(self, time: float, point: npt.ArrayLike) -> None:
         """Record the body's position in a frame that all robots share, such as east, north, up."""
         x, y, z = inputs.check_vector("the position", point, MAX_POSITION_METRES, self._flat)
-        self._add(cells.POSITIONS, time, 0, x, y, z)
+        self._add(cells.POSITIONS, time, 0, (x, y, z))
 
     def add_anchor(self, name: str, point: npt.ArrayLike) -> None:
         """State the surveyed position of a fixed radio or tag, in the frame that all robots share.
@@ -203,14 +213,12 @@ class Trail:
         if self._report is None:
             if not self.has_odometry:
                 raise InvalidInput("the trail has no odometry yet; None stands for no evidence")
-            self._update_columns(math.inf)
-            recent = self._odometry.newest - KEPT_KEYFRAMES
-            peers = {peer: time >= recent for peer, time in reversed(self._peers.items())}
-            columns, newest = [*self._columns.values()], self._odometry.newest_sample
-            self._report = rounding.round_trail(self._setup, columns, newest, peers, self._anchors)
+            self._table.update(self._cells, self._odometry, math.inf)
+            newest = self._odometry.newest_sample
+            self._report = rounding.round_trail(self._table, newest, self._peers, self._anchors)
         return self._report
 
-    def _add(self, sort: int, seconds: float, target: Key, *numbers: float) -> None:
+    def _add(self, sort: int, seconds: float, target: Key, numbers: cells.Sample) -> None:
         time = inputs.check_time(seconds) / self._step
         middle = math.floor(time + 0.5)
         cell = self._cells.get(middle)
@@ -222,31 +230,15 @@ class Trail:
                 self._forget()
             cell = self._cells[middle] = cells.Cell(middle)
             if is_next and middle <= self._odometry.newest - 1:  # the odometry came first
-                self._update_columns(middle - 1)
+                self._table.update(self._cells, self._odometry, middle - 1)
         cell.add(sort, target, time, numbers)
         if type(target) is str:
             self._anchors.note_measurement(time, target)
         self._report = None
-        if middle < self._stale:
-            self._stale = middle
-
-    def _update_columns(self, until: float) -> None:
-        """Reduce the measurements of the kept keyframes up to a time, unless they are unchanged."""
-        keyframes, start = self._odometry.list_keyframes()
-        known, self._columns = self._columns if start == self._start else {}, {}
-        for keyframe in keyframes:
-            if keyframe.time > until:
-                break
-            column = known.get(keyframe.time)
-            if (
-                column is None
-                or column.keyframe != keyframe
-                or math.ceil(keyframe.time) >= self._stale
-            ):
-                measured = cells.reduce_cells(self._cells, self._odometry, keyframe, start)
-                column = rounding.round_keyframe(self._setup, keyframe, measured)
-            self._columns[keyframe.time] = column
-        self._stale, self._start = math.inf, start
+        if middle < self._table.stale:
+            self._table.stale = middle
+        if sort != cells.RANGES and time > self._carried:
+            self._carried = time
 
     def _forget(self) -> None:
         """Drop the oldest cells, except those that the kept keyframes need."""
