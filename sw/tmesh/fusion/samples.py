@@ -44,6 +44,11 @@ class SampleSwarm(NamedTuple):
         return fused.verdict.digest[:8].hex()
 
 
+def compile_trail_reader() -> None:
+    """Compile the kernels that read a trail's report, without those that fuse it."""
+    encode_evidence(record_sample()[0], 0)
+
+
 def _state_directions() -> list[Direction]:
     return [Direction([50, i**3, -20]) for i in range(4)]
 
