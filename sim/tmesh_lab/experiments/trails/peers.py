@@ -63,7 +63,7 @@ class FloatRelaxation:
     """
 
     def __init__(self, graph: MeasurementGraph, rng: np.random.Generator) -> None:
-        self._library = _compile("relax.c")
+        self._library = compile_peer("relax.c")
         lanes = ctypes.c_int32.in_dll(self._library, "lanes_in_vector").value
         self._trails = trails = RigidTrails(graph)
         # These worlds have no bias, so its mobility is zero. The kernel still does its work.
@@ -110,7 +110,7 @@ class Marquardt:
     SETTINGS = 30, HUBER_WIDTH, 1.0, 1e-3, 100
 
     def __init__(self, graph: MeasurementGraph, rng: np.random.Generator, stride: int = 1) -> None:
-        self._library, robots = _compile("marquardt.c"), len(graph.odometry)
+        self._library, robots = compile_peer("marquardt.c"), len(graph.odometry)
         linked = sparse.csr_array((np.ones(len(graph.pairs)), graph.pairs.T), (robots, robots))
         order = reverse_cuthill_mckee(linked)
         self._ranks = np.argsort(order)
@@ -143,7 +143,8 @@ class Marquardt:
 
 
 @functools.cache
-def _compile(name: str) -> ctypes.CDLL:
+def compile_peer(name: str) -> ctypes.CDLL:
+    """Compile and load the C file of that name in this folder."""
     return compile_c(Path(__file__).with_name(name))
 
 
