@@ -1,26 +1,33 @@
 """`tmesh measure trail speed`: its peers are right, and its estimates leave out no work."""
 
 import dataclasses
+import itertools
 import math
 import re
 import shutil
 from types import SimpleNamespace
 
+import numpy as np
 import pytest
 
+import tmesh
 from tmesh.simulation.swarm.flights import draw_flight
-from tmesh_lab.experiments.trails import computers, peer_times, small_core, speed
+from tmesh.simulation.swarm.scores import score_map
+from tmesh_lab.experiments.trails import computers, peer_times, small_core, speed, tracking_speed
 from tmesh_lab.experiments.trails.cases import Plan
+from tmesh_lab.experiments.trails.tracking_speed import TimedMission
 from tmesh_lab.experiments.trails.workload import HostWork, KernelCall
+from tmesh_sim.engine_cycles import CountingDevice
 
 
 def measure_rows(monkeypatch, robots, only):
     monkeypatch.setattr(speed, "SIZES", [robots])
+    monkeypatch.setattr(tracking_speed, "TICKS", 10)
     return [list(row.values())[1:] for row in speed.measure_speed(Plan(only=only))]
 
 
 @pytest.mark.parametrize(
-    "peer", ["float_step", "marquardt", "ekf_update", "gtsam_batch", "gtsam_update"]
+    "peer", ["float_step", "marquardt", "ekf_update", "bank_update", "gtsam_batch", "gtsam_update"]
 )
 def test_a_peer_gets_a_time_only_if_it_finds_the_truth(peer):
     if "gtsam" in peer:
@@ -32,12 +39,14 @@ def test_a_peer_gets_a_time_only_if_it_finds_the_truth(peer):
     assert math.isnan(time_peer(dataclasses.replace(flight, truth=elsewhere)))
 
 
-@pytest.mark.parametrize("time_peer", [peer_times._time_ekf, peer_times.time_gtsam_update])
+@pytest.mark.parametrize(
+    "time_peer", [peer_times._time_ekf, peer_times.time_bank_update, peer_times.time_gtsam_update]
+)
 def test_a_timed_filter_follows_the_flight(monkeypatch, time_peer):
     if time_peer is peer_times.time_gtsam_update:
         pytest.importorskip("gtsam", reason="the extra gtsam is in no lock")
     monkeypatch.setattr(peer_times, "OFF_METRES", 0.2)
-    assert time_peer(speed.TimedSwarm(16, 0).tracked_flight) > 0
+    assert time_peer(TimedMission(16, 10, seed=0).tracked_flight) > 0
 
 
 def test_an_estimate_adds_chip_link_python_and_the_calls_that_the_chip_left(monkeypatch):
@@ -57,6 +66,36 @@ def test_a_small_chip_leaves_a_part_of_a_large_acquisition_to_its_host(monkeypat
     small, large = measure_rows(monkeypatch, 32, "(ulx3s|k26).* holds")
     assert 0 < float(small[0]) < 100
     assert large == ["100", "100"]
+
+
+def test_the_product_and_its_peers_are_timed_on_the_same_keyframes():
+    mission = TimedMission(7, 6, seed=0)
+    ticks = [fusion() for fusion in mission.series.fusions]
+    assert len(mission.timing.seconds) == len(ticks) == 6
+    assert mission.tracked_flight.times.tolist() == list(range(29, 36))
+    for keyframe, tick in enumerate(ticks, 1):
+        score = score_map(tick.value, mission.tracked_flight.truth[:, keyframe], range(7))
+        assert len(score.placed) == 7
+        assert score.worst < 0.5  # a drone flies over a metre in a keyframe
+
+
+def test_an_engine_spends_on_replayed_ticks_what_it_spends_on_the_mission(monkeypatch):
+    flight = draw_flight(10, 0, seconds=40, heights=True)
+    replay, engine = itertools.islice(flight.replay(), 29, None), CountingDevice("k26-trail")
+    fused = tmesh.fuse(next(replay), 3)
+    for trails in replay:
+        fused = tmesh.fuse(trails, 3, engine, previous=fused)
+    [(exchanges, kilocycles)] = measure_rows(monkeypatch, 10, "k26.* spends")
+    assert float(exchanges) == pytest.approx(engine.exchanges / 10, abs=0.5)
+    assert float(kilocycles.replace(",", "")) == pytest.approx(engine.cycles / 1e4, abs=0.5)
+
+
+def test_the_ratios_of_a_mission_are_the_filters_times_over_its_mean_tick():
+    timing = SimpleNamespace(seconds=np.array([0.001, 0.001, 0.010]))
+    mission = SimpleNamespace(timing=timing, ekf_seconds=0.002, bank_seconds=0.012)
+    rows = tracking_speed.list_tracking_rows(lambda _: mission)
+    row = rows["tracking 8 drones, beside the filters"]()
+    assert list(row.values()) == ["4.0", "2.00", "0.50", "12.00", "3.00"]
 
 
 def test_a_row_without_its_tool_has_dashes_and_a_reason(monkeypatch, capsys):

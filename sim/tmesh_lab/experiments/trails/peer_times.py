@@ -2,7 +2,7 @@
 
 import functools
 import math
-from collections.abc import Sequence
+from collections.abc import Callable, Iterable
 
 import numpy as np
 
@@ -14,9 +14,10 @@ from tmesh.simulation.swarm.scores import OFF_METRES, score_places
 from tmesh_lab.experiments.blas import call_with_best_blas
 from tmesh_lab.experiments.trails.cases import LARGE, to_graph
 from tmesh_lab.experiments.trails.fixed_lag import FixedLagSmoother
+from tmesh_lab.experiments.trails.kalman_bank import KalmanBank
 from tmesh_lab.experiments.trails.peers import FloatRelaxation, GtsamGraph, Marquardt
 from tmesh_lab.experiments.trails.stopwatch import time_call
-from tmesh_lab.experiments.trails.workload import TURNS
+from tmesh_lab.experiments.trails.workload import TURNS, choose_faults
 
 #: The product's search ends on about every third range, so Levenberg–Marquardt needs no more.
 _STRIDE = 3
@@ -46,27 +47,41 @@ def time_gtsam_batch(flight: Flight) -> float:
 
 
 def time_gtsam_update(flight: Flight) -> float:
-    """Time an update of GTSAM's fixed-lag smoother."""
+    """Time the mean update of GTSAM's fixed-lag smoother."""
     smoother = FixedLagSmoother(flight.truth[:, 0], flight.sensor, flight.drift)
     _, *epochs = list_epochs(flight)
     updates = (functools.partial(smoother.solve, smoother.prepare(epoch)) for epoch in epochs)
-    return _take_median([time_call(update) for update in updates], flight)
+    return _time_updates(updates, flight)
 
 
 def time_ekf_update(flight: Flight) -> float:
-    """Time an update of the EKF in a new process, with one thread and the best kernels of BLAS."""
+    """Time the mean update of the EKF in a new process, with one thread and the best BLAS."""
     return call_with_best_blas(_time_ekf, flight)
 
 
+def time_bank_update(flight: Flight) -> float:
+    """Time the mean update of the bank of EKFs, with its protection levels."""
+    faults = choose_faults(len(flight.truth))
+    return _time_filter(functools.partial(KalmanBank, faults=faults), flight)
+
+
 def _time_ekf(flight: Flight) -> float:
-    kalman = KalmanFilter(flight.truth[:, 0], flight.sensor, flight.drift)
-    updates = (functools.partial(kalman.advance, epoch) for epoch in list_epochs(flight))
-    return _take_median([time_call(update) for update in updates], flight)
+    return _time_filter(KalmanFilter, flight)
 
 
-def _take_median(updates: Sequence[tuple[float, FloatArray]], flight: Flight) -> float:
-    seconds, poses = zip(*updates, strict=True)
-    return _keep_if_right(float(np.median(seconds)), poses[-1][:, :3], flight)
+def _time_filter(start: Callable[..., KalmanFilter | KalmanBank], flight: Flight) -> float:
+    """Time the keyframes after the first, which stands for the product's first map."""
+    (first, *epochs), turns = list_epochs(flight), []
+    for _ in range(TURNS):
+        kalman = start(flight.truth[:, 0], flight.sensor, flight.drift)
+        kalman.advance(first)
+        turns.append(_time_updates((functools.partial(kalman.advance, e) for e in epochs), flight))
+    return min(turns)
+
+
+def _time_updates(updates: Iterable[Callable[[], FloatArray]], flight: Flight) -> float:
+    seconds, poses = zip(*map(time_call, updates), strict=True)
+    return _keep_if_right(float(np.mean(seconds)), poses[-1][:, :3], flight)
 
 
 def _keep_if_right(seconds: float, places: FloatArray, flight: Flight) -> float:

@@ -3,12 +3,11 @@
 import math
 import sys
 from collections.abc import Callable, Iterator, Sequence
-from functools import cached_property, partial
+from functools import cache, cached_property, partial
 
 from tmesh.core.config import CoreConfig
 from tmesh.fusion.trails.recipe import RECIPE
 from tmesh.simulation.swarm.flights import draw_flight
-from tmesh.simulation.swarm.missions import FIRST_KEYFRAME, FREE_SECONDS
 from tmesh.support.errors import NotSupported, ToolError
 from tmesh_lab.experiments.fusion import Row
 from tmesh_lab.experiments.trails import peer_times
@@ -23,25 +22,10 @@ from tmesh_lab.experiments.trails.computers import (
     ZYNQ,
     ArmHost,
 )
-from tmesh_lab.experiments.trails.tracking_speed import (
-    choose_faults,
-    draw_mission,
-    list_tracking_rows,
-)
-from tmesh_lab.experiments.trails.workload import (
-    FusionSeries,
-    KernelCall,
-    record_acquisition,
-    record_ticks,
-)
+from tmesh_lab.experiments.trails.tracking_speed import TimedMission, list_tracking_rows
+from tmesh_lab.experiments.trails.workload import FusionSeries, KernelCall, record_acquisition
 
 SIZES = 16, 64, 256
-
-#: So many ticks span two checkpoints.
-TICKS = 10
-
-#: The ticks before them. Robots that the first map missed join there, by a further acquisition.
-_JOINING_TICKS = 5
 
 #: The search is an acquisition's first calls of RELAX. Like the peers, it has only range rows.
 _SEARCH = len(RECIPE.search)
@@ -50,18 +34,13 @@ _SEARCH = len(RECIPE.search)
 class TimedSwarm:
     """The flights of honest robots of one number. Each part is measured when a row needs it."""
 
-    def __init__(self, robots: int, seed: int) -> None:
-        self.robots, self.flight = robots, draw_flight(robots, seed)
-        self._mission = draw_mission(robots, seed, _JOINING_TICKS + TICKS)
-        self.tracked_flight = self._mission.cut(FIRST_KEYFRAME, FREE_SECONDS + TICKS)
+    def __init__(self, mission: TimedMission, seed: int) -> None:
+        self.robots, self.mission = mission.robots, mission
+        self.flight = draw_flight(self.robots, seed)
 
     @cached_property
     def acquisition(self) -> FusionSeries:
-        return record_acquisition(self.flight, choose_faults(self.robots))
-
-    @cached_property
-    def ticks(self) -> FusionSeries:
-        return record_ticks(self._mission, choose_faults(self.robots), _JOINING_TICKS)
+        return record_acquisition(self.flight)
 
     @property
     def search(self) -> Sequence[KernelCall]:
@@ -84,11 +63,13 @@ _Measure = Callable[[TimedSwarm], tuple[float, float]]
 
 def measure_speed(plan: Plan) -> Iterator[Row]:
     """Time the flights of the first seed. A row whose tool is missing has dashes."""
-    swarms = [TimedSwarm(robots, plan.seeds[0]) for robots in SIZES]
+    seed = plan.seeds[0]
+    find_mission = cache(partial(TimedMission, seed=seed))
+    swarms = [TimedSwarm(find_mission(robots), seed) for robots in SIZES]
     rows = {
         name: partial(_measure_row, titles, measure, swarms)
         for name, titles, measure in _list_rows()
-    } | list_tracking_rows(plan.seeds[0])
+    } | list_tracking_rows(find_mission)
     for name in plan.select(rows):
         yield {"work": name, **rows[name]()}
 
@@ -104,6 +85,9 @@ def _list_rows() -> Iterator[tuple[str, _Titles, _Measure]]:
         yield f"`{name}` ties", ("C, {}, MHz", "LM, {}, MHz"), partial(_find_ties, config)
     for name, config in configs.items():
         yield f"`{name}` holds", ("acquire {}, %", "track {}, %"), partial(_find_shares, config)
+    costs = "tick of {}, exchanges", "tick of {}, 1,000 cycles"
+    for name, config in configs.items():
+        yield f"`{name}` spends", costs, partial(_count_tick, config)
 
 
 def _list_computers() -> dict[str, Callable[[FusionSeries], float]]:
@@ -129,13 +113,11 @@ _PEERS: dict[str, _Measure] = {
     "search alone: `model`": lambda swarm: (sum(call.seconds for call in swarm.search), math.nan),
     "search alone: float32 C": lambda swarm: (swarm.float_seconds, math.nan),
     "search alone: Levenberg–Marquardt": lambda swarm: (swarm.marquardt_seconds, math.nan),
-    "from the truth: EKF": lambda swarm: (
-        math.nan,
-        peer_times.time_ekf_update(swarm.tracked_flight),
-    ),
+    "from the truth: EKF": lambda swarm: (math.nan, swarm.mission.ekf_seconds),
+    "from the truth: bank of 32 EKFs": lambda swarm: (math.nan, swarm.mission.bank_seconds),
     "from the truth: GTSAM": lambda swarm: (
         peer_times.time_gtsam_batch(swarm.flight),
-        peer_times.time_gtsam_update(swarm.tracked_flight),
+        peer_times.time_gtsam_update(swarm.mission.tracked_flight),
     ),
 }
 
@@ -161,7 +143,7 @@ def _to_milliseconds(measure: _Measure, swarm: TimedSwarm) -> tuple[float, float
 def _time_fusions(
     time_series: Callable[[FusionSeries], float], swarm: TimedSwarm
 ) -> tuple[float, float]:
-    return time_series(swarm.acquisition), time_series(swarm.ticks) / len(swarm.ticks.fusions)
+    return time_series(swarm.acquisition), time_series(swarm.mission.series) / swarm.mission.ticks
 
 
 def _estimate_model(host: ArmHost, series: FusionSeries, *, threaded: bool) -> float:
@@ -184,4 +166,10 @@ def _find_shares(config: CoreConfig, swarm: TimedSwarm) -> tuple[float, float]:
         left_over = sum(call.steps for call in series.count_engine(config)[1].left_over)
         return 100 - 100 * left_over / sum(call.steps for call in series.time_model(1).calls)
 
-    return find_share(swarm.acquisition), find_share(swarm.ticks)
+    return find_share(swarm.acquisition), find_share(swarm.mission.series)
+
+
+def _count_tick(config: CoreConfig, swarm: TimedSwarm) -> tuple[float, float]:
+    """Return the exchanges and the thousands of cycles of a mean tick on an engine."""
+    _, engine = swarm.mission.series.count_engine(config)
+    return engine.exchanges / swarm.mission.ticks, engine.cycles / swarm.mission.ticks / 1e3

@@ -7,7 +7,6 @@ from collections.abc import Callable, Iterator
 from typing import Any, TypeVar
 
 from tmesh.core.devices import open_device
-from tmesh.core.isa.relax import HYPOTHESES
 from tmesh.fusion.trails.kind import TrailKind
 
 T = TypeVar("T")
@@ -21,20 +20,18 @@ def time_call(call: Callable[[], T]) -> tuple[float, T]:
 
 
 @contextlib.contextmanager
-def time_commands() -> Iterator[tuple[Any, list[tuple[float, int]]]]:
-    """Open a `model` that lists its calls of `run_*`, with their seconds and steps of RELAX."""
-    calls = list[tuple[float, int]]()
+def time_commands() -> Iterator[tuple[Any, list[float]]]:
+    """Open a `model` that lists the seconds of its calls of `run_*`."""
+    calls = list[float]()
 
-    def run_timed(name: str, command: Callable[..., T], *operands: Any, **options: Any) -> T:
+    def run_timed(command: Callable[..., T], *operands: Any, **options: Any) -> T:
         known = len(calls)
         seconds, reply = time_call(functools.partial(command, *operands, **options))
-        steps = HYPOTHESES * len(operands[0].rows) * len(operands[3]) if name == "run_relax" else 0
-        steps += sum(inner for _, inner in calls[known:])
-        calls[known:] = [(seconds, steps)]  # replaces the commands that this one has called
+        calls[known:] = [seconds]  # replaces the commands that this one has called
         return reply
 
     with open_device("model", TrailKind.config) as device:
         for name in dir(device):
             if name.startswith("run_"):
-                setattr(device, name, functools.partial(run_timed, name, getattr(device, name)))
+                setattr(device, name, functools.partial(run_timed, getattr(device, name)))
         yield device, calls

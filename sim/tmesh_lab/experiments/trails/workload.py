@@ -1,9 +1,7 @@
 """The cost of an acquisition or a tick: measured on `model`, and counted for the engines."""
 
-import copy
 import dataclasses
 import functools
-import itertools
 import os
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
@@ -12,13 +10,14 @@ from unittest import mock
 from tmesh.core.config import CoreConfig
 from tmesh.core.devices import Device
 from tmesh.core.devices.model import ModelDevice
+from tmesh.core.devices.relax import count_room
 from tmesh.core.devices.relax_operands import Operands
 from tmesh.core.devices.requests import Script
 from tmesh.core.isa.relax import HYPOTHESES, RelaxReply
 from tmesh.fusion import fuse
 from tmesh.fusion.trails.kind import TrailKind
 from tmesh.simulation.swarm.flights import Flight
-from tmesh.simulation.swarm.missions import FIRST_KEYFRAME
+from tmesh_lab.experiments.trails.cases import LARGE
 from tmesh_lab.experiments.trails.stopwatch import time_call
 from tmesh_sim.engine_cycles import CountingDevice
 
@@ -63,7 +62,7 @@ class ReplayedEngine(CountingDevice):
 
     def _run_relax(self, operands: Operands) -> RelaxReply:
         call = next(self._calls)
-        if self.fallbacks["capacity"] > len(self.left_over):
+        if not count_room(self.config, operands[0]):
             self.left_over.append(call)
         self.cycles_after.append(self.cycles)
         return call.reply
@@ -88,15 +87,15 @@ class HostWork:
 class FusionSeries:
     """Fusions that can run again on any device. Each measurement is made once, and kept."""
 
-    def __init__(self, fusions: Sequence[Callable[[Device], object]]) -> None:
-        self.fusions = fusions
+    def __init__(self, fusions: Sequence[Callable[[Device], object]], turns: int = TURNS) -> None:
+        self.fusions, self._turns = fusions, turns
         self.time_model = functools.cache(self._time_model)
         self.count_engine = functools.cache(self._count_engine)
 
     def _time_model(self, threads: int) -> HostWork:
         turns = []
         with mock.patch.dict(os.environ, TMESH_THREADS=str(threads)):
-            for _ in range(TURNS):
+            for _ in range(self._turns):
                 seconds = self._time_fusions(model := TimedModel())
                 in_kernel = sum(call.seconds for call in model.calls)
                 turns.append(HostWork(seconds - in_kernel, model.calls))
@@ -104,7 +103,7 @@ class FusionSeries:
 
     def _count_engine(self, config: CoreConfig) -> tuple[HostWork, ReplayedEngine]:
         turns = []
-        for _ in range(TURNS):
+        for _ in range(self._turns):
             engine = ReplayedEngine(config, self.time_model(1).calls)
             turns.append(self._time_fusions(engine) - engine.counting_seconds)
         return HostWork(min(turns), engine.left_over), engine
@@ -113,17 +112,13 @@ class FusionSeries:
         return sum(time_call(functools.partial(fusion, device))[0] for fusion in self.fusions)
 
 
-def record_acquisition(flight: Flight, faults: int) -> FusionSeries:
-    """Return the fusion of a flight's trails from nothing."""
-    return FusionSeries([functools.partial(fuse, flight.to_trails(), faults)])
+def choose_faults(robots: int) -> int:
+    """Return how many liars a timed swarm tolerates."""
+    return 9 if robots >= LARGE else min((robots - 1) // 3, 3)
 
 
-def record_ticks(flight: Flight, faults: int, skipped: int) -> FusionSeries:
-    """Return a tick for each keyframe after a flight's first map, but for the first `skipped`."""
-    replay, ticks = itertools.islice(flight.replay(), FIRST_KEYFRAME, None), []
-    fused = fuse(next(replay), faults)
-    for trails in replay:
-        previous, fused = fused, fuse(trails, faults, previous=fused)
-        # Each trail now holds its report, which a shallow copy keeps while the trail records on.
-        ticks.append(functools.partial(fuse, [*map(copy.copy, trails)], faults, previous=previous))
-    return FusionSeries(ticks[skipped:])
+def record_acquisition(flight: Flight) -> FusionSeries:
+    """Return the fusion of a flight's trails from nothing. A huge one is timed only once."""
+    robots = len(flight.truth)
+    fusion = functools.partial(fuse, flight.to_trails(), choose_faults(robots))
+    return FusionSeries([fusion], 1 if robots > LARGE else TURNS)
