@@ -29,11 +29,12 @@ class Shares:
 
     def find_wait(self, key: Hashable, now: float) -> float:
         """Return the time until an account has paid its debt, or 0. The rate must be positive."""
-        return max(0.0, -self.find_balance(key, now) / self._rate)
+        debt = self._find_spent(key, now) - self._burst
+        return debt / self._rate if debt > 0 else 0.0
 
     def allows(self, key: Hashable, now: float) -> bool:
         """Tell whether an account has anything left."""
-        return self.find_balance(key, now) > 0
+        return self._find_spent(key, now) < self._burst
 
     def charge(self, key: Hashable, cost: float, now: float) -> None:
         """Take `cost` from an account, which may go into debt."""
@@ -53,8 +54,12 @@ class Shares:
         return is_allowed
 
     def _find_spent(self, key: Hashable, now: float) -> float:
-        spent, charged_at = self._spent.get(key, (0.0, now))
-        return max(0.0, spent - max(0.0, now - charged_at) * self._rate)
+        if key not in self._spent:
+            return 0.0
+        spent, charged_at = self._spent[key]
+        if now > charged_at:  # a node comes here ten times for each message, and `max` is slow
+            spent -= (now - charged_at) * self._rate
+        return spent if spent > 0 else 0.0
 
 
 class Turns:
@@ -69,7 +74,9 @@ class Turns:
 
     def choose(self, keys: Iterable[_Key]) -> _Key:
         """Return the key with the least debt, and the first of several. Its turn starts."""
-        key = min(keys, key=lambda key: self._shares.find_wait(key, self._clock))
+        key, *others = keys
+        if others:
+            key = min(key, *others, key=lambda key: self._shares.find_wait(key, self._clock))
         self._clock += self._shares.find_wait(key, self._clock)
         return key
 

@@ -4,7 +4,7 @@ import asyncio
 import logging
 import threading
 import time
-from collections import deque
+from collections import defaultdict, deque
 from collections.abc import Callable, Iterable
 from concurrent.futures import Future
 from functools import partial
@@ -33,7 +33,7 @@ READING = 0.005
 #: save up. Less would slow down catch-up, in which two nodes work by turns.
 SHARE, SAVED = 1 / 2, 0.25
 
-#: The seconds that a message and each of its bytes cost at least. They are charged before reading.
+#: The seconds that a message and each of its bytes cost at least.
 MESSAGE_COST, BYTE_COST = 2e-5, 1e-8
 
 #: The most seconds that a message costs. Beyond them, the node itself was probably suspended.
@@ -118,7 +118,7 @@ class Unread:
         #: The number of messages that have ever arrived.
         self.arrivals = 0
         self._messages: dict[int, deque[_Message]] = {}
-        self._held = Shares(rate=0, burst=UNREAD)
+        self._bytes = defaultdict[int, int](int)
         self._turns, self._time = Turns(), Shares(SHARE, SAVED)
 
     def __bool__(self) -> bool:
@@ -129,8 +129,8 @@ class Unread:
         message = _Message(self.arrivals, min(max(size, LEAST_BYTES), LARGEST), read)
         self._messages.setdefault(sender, deque()).append(message)
         self.arrivals += 1
-        self._held.charge(sender, message.size, now=0)
-        while self._held.find_balance(sender, now=0) < 0:
+        self._bytes[sender] += message.size
+        while self._bytes[sender] > UNREAD:
             self._pop(sender)
 
     def add_rest(self, sender: int, read: Callable[[], None]) -> None:
@@ -157,19 +157,17 @@ class Unread:
         if not senders:
             return False
         message = self._pop(sender := self._turns.choose(senders))
-
-        def charge(seconds: float) -> None:
+        try:
+            message.read()
+        finally:
+            seconds = max(MESSAGE_COST + BYTE_COST * message.size, min(clock() - start, MAX_COST))
             self._turns.charge(sender, seconds)
             self._time.charge(sender, seconds if is_limited else 0, start)
-
-        charge(estimate := MESSAGE_COST + BYTE_COST * message.size)
-        message.read()
-        charge(max(0.0, min(clock() - start, MAX_COST) - estimate))
         return True
 
     def _pop(self, sender: int) -> _Message:
         message = self._messages[sender].popleft()
-        self._held.charge(sender, -message.size, now=0)
+        self._bytes[sender] -= message.size
         if not self._messages[sender]:
             del self._messages[sender]
         return message
@@ -274,7 +272,7 @@ class Messenger:
         try:
             while is_paid := self._unread.read(clock, is_limited=len(self.answering) > 1):
                 self._run_callbacks()
-                if time.perf_counter() > end:
+                if not self._unread or time.perf_counter() > end:
                     break
         finally:  # an exception in the reader must not leave the node deaf
             self._reading = is_paid and bool(self._unread)
