@@ -96,7 +96,7 @@ class Peer:
 
     def is_answering(self, now: float) -> bool:
         """Tell whether the peer was heard in the last `SILENCE` seconds."""
-        return self.measure_silence(now) <= SILENCE
+        return self.heard is not None and now - self.heard <= SILENCE
 
     def needs_hello(self, now: float) -> bool:
         """Tell whether the peer is due for a hello, a handshake datagram that asks for an answer.
@@ -164,6 +164,8 @@ class Exchange:
         self.arrived: list[tuple[int, bytes]] = []
         #: The peers that were heard in the last `SILENCE` seconds, as of the last `tick`.
         self.answering: set[int] = set()
+        #: `tick` has no work before this time. `receive` may lower it.
+        self.idle_until = -math.inf
 
     def send(self, to: int, message: bytes, now: float) -> list[Datagram]:
         """Encrypt `message` for the agent `to`, and return the datagrams to transmit.
@@ -204,7 +206,7 @@ class Exchange:
     def tick(self, now: float) -> list[Datagram]:
         """Run the timers, and return the datagrams to send: keep-alives and requests to resend.
 
-        Call it ten times a second, and more often while `is_urgent` returns true.
+        From `idle_until` on, call it ten times a second, and more often while `is_urgent`.
         """
         datagrams = list[Datagram]()
         peers = [self.peers[number] for number in sorted(self.answering)]
@@ -215,6 +217,10 @@ class Exchange:
                 self.answering.discard(peer.number)
             datagrams += self._send_due_hellos(peer, now)
             datagrams += _seal_contents(peer, peer.receiver.questions(now))
+        self.idle_until = -math.inf
+        if len(self.answering) == len(self.peers) and not self.is_urgent():
+            silence = max((peer.measure_silence(now) for peer in peers), default=0)
+            self.idle_until = now + QUIET - silence
         return datagrams
 
     def is_urgent(self) -> bool:
@@ -228,8 +234,9 @@ class Exchange:
 
     def _may_send(self, peer: Peer, size: int, now: float) -> bool:
         """Charge `size` bytes to a peer if its share has `HEADROOM`, and tell whether it has."""
-        has_room = self._outgoing.find_balance(peer.number, now) >= HEADROOM * size
-        return has_room and self._outgoing.take(peer.number, size, now)
+        if has_room := self._outgoing.find_balance(peer.number, now) >= HEADROOM * size:
+            self._outgoing.charge(peer.number, size, now)
+        return has_room
 
     def _mark_heard(self, peer: Peer, now: float) -> None:
         peer.returned |= not peer.is_answering(now)
@@ -301,6 +308,7 @@ class Exchange:
             self.arrived.append((peer.number, message))
         if not peer.receiver.is_waiting:
             return hellos
+        self.idle_until = -math.inf
         return hellos + _seal_contents(peer, peer.receiver.questions(now))
 
 

@@ -2,6 +2,7 @@
 
 import asyncio
 import logging
+import math
 import threading
 import time
 from collections import defaultdict, deque
@@ -23,7 +24,8 @@ log = logging.getLogger("tmesh.node")
 #: Seconds between two checks for overdue datagrams.
 TICK = 0.02
 
-#: Seconds between these checks while no part is missing and no peer is about to be lost.
+#: Seconds between these checks while no part is missing and no peer is about to be lost. They pause
+#: while all peers keep talking.
 IDLE_TICK = 0.1
 
 #: Seconds of reading messages in one turn. Their answers share one write to the journal.
@@ -189,6 +191,8 @@ class Messenger:
         self._wire, self._read = wire, read
         self._unread, self._reading = Unread(), False
         self._alarm: asyncio.TimerHandle | None = None
+        #: The end of the pause in the checks for overdue datagrams.
+        self._idle_until = -math.inf
         # The callbacks of `call_in_turn`, each with the arrivals before it and the senders to skip.
         self._in_turn = deque[tuple[int, int, Callable[[], None]]]()
         #: The peers that were heard in the last `SILENCE` seconds.
@@ -209,6 +213,7 @@ class Messenger:
 
     async def __aexit__(self, *exception: object) -> None:
         self._ticking.cancel()
+        self._idle_until = -math.inf  # a last datagram must not start the checks again
         self._wire.close()
         self._unread = Unread()  # the reader's files are about to close
 
@@ -245,7 +250,11 @@ class Messenger:
 
     def _receive(self, datagrams: Iterable[tuple[bytes, Address]]) -> None:
         for data, source in datagrams:
-            self._transmit(self.exchange.receive(data, source, self._loop.time()))
+            if replies := self.exchange.receive(data, source, self._loop.time()):
+                self._transmit(replies)
+        if self.exchange.idle_until < self._idle_until:
+            self._ticking.cancel()
+            self._plan_tick(self._loop.time() + IDLE_TICK)
         if self.exchange.answering != self.answering:
             self._announce_change()
         arrived, self.exchange.arrived = self.exchange.arrived, []
@@ -287,12 +296,17 @@ class Messenger:
     def _tick(self) -> None:
         now = self._loop.time()
         pause = TICK if self.exchange.is_urgent() else IDLE_TICK
-        self._ticking = self._loop.call_at(now + pause, self._tick)
-        self._transmit(self.exchange.tick(now))
+        datagrams = self.exchange.tick(now)
+        self._plan_tick(now + pause)
+        self._transmit(datagrams)
         if self.exchange.answering != self.answering:
             self._announce_change()
         if now - self._opened > SILENCE:  # peers get time to start before the log complains
             self._log_silent_peers()
+
+    def _plan_tick(self, earliest: float) -> None:
+        self._idle_until = self.exchange.idle_until
+        self._ticking = self._loop.call_at(max(earliest, self._idle_until), self._tick)
 
     def _announce_change(self) -> None:
         before, self.answering = self.answering, frozenset(self.exchange.answering)
