@@ -1,7 +1,6 @@
 """The command `track` of the control socket: evidence comes in, and ticks go out."""
 
 import asyncio
-import json
 from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Any
@@ -9,14 +8,12 @@ from typing import Any
 from tmesh.consensus.streams import TickCertificate
 from tmesh.fusion.plain import parse_evidence
 from tmesh.fusion.trails.plain import TrailLines
-from tmesh.node.streams.lines import describe_certificate, describe_drop, describe_estimate
+from tmesh.node.streams.lines import encode_end, encode_estimate
 from tmesh.node.streams.stream import Stream, Tick
 from tmesh.support.errors import InvalidInput, TMeshError
 
 #: Parses a line of evidence, and raises `InvalidInput` for a missing or misspelt key.
 LineParser = Callable[[bytes], Mapping[str, Any]]
-
-_ENCODER = json.JSONEncoder(ensure_ascii=False, check_circular=False)
 
 
 async def serve_stream(
@@ -35,9 +32,9 @@ async def serve_stream(
     if "evidence" in first:
         stream.update(parse_evidence(first, lines), first.get("time"))
 
-    def write(fields: Mapping[str, Any]) -> None:
+    def write(line: bytes) -> None:
         if not writer.is_closing():
-            writer.write(_ENCODER.encode(fields).encode() + b"\n")
+            writer.write(line)
 
     async def read_evidence() -> None:
         try:
@@ -50,17 +47,14 @@ async def serve_stream(
             stream.close()
 
     def report_end(tick: Tick, certificate: TickCertificate | None) -> None:
-        if certificate is not None:
-            write(describe_certificate(certificate))
-        else:
-            write(describe_drop(tick.generation, tick.estimate))
+        write(encode_end(tick.generation, tick.estimate, certificate))
 
     stream.patience = 0  # after a change of members, the caller connects again
     reading = asyncio.create_task(read_evidence())
     try:
-        write({})
+        write(b"{}\n")
         async for tick in stream:
-            write(describe_estimate(tick.generation, tick.estimate))
+            write(encode_estimate(tick.generation, tick.estimate))
             tick.call_at_end(partial(report_end, tick))
             await writer.drain()
     finally:

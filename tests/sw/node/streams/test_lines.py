@@ -7,6 +7,8 @@ from tmesh.node.streams.lines import (
     describe_certificate,
     describe_drop,
     describe_estimate,
+    encode_end,
+    encode_estimate,
     parse_estimate,
 )
 
@@ -37,3 +39,15 @@ def test_a_final_line_has_the_certificate_or_none():
     assert describe_certificate(certificate).items() >= (TICK | VALUE | own).items()
     dropped = describe_drop(2, make_estimate(count=5))
     assert dropped == TICK | {"count": 5, "final": True, "certificate": None}
+
+
+def test_the_lines_are_the_json_of_the_objects():
+    estimate, certificate = make_estimate(), make_certificate()
+    later = dataclasses.replace(estimate, time=13.5)
+    for line, fields in [
+        (encode_estimate(2, estimate), describe_estimate(2, estimate)),
+        (encode_estimate(2, later), describe_estimate(2, later)),
+        (encode_end(2, estimate, certificate), describe_certificate(certificate)),
+        (encode_end(2, estimate, None), describe_drop(2, estimate)),
+    ]:
+        assert line.decode() == json.dumps(fields) + "\n"
