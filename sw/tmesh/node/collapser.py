@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+from collections import defaultdict
 from collections.abc import Callable, Collection, Hashable, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
@@ -71,7 +72,8 @@ class Collapser:
         self._model, self._loop = open_model(rules), asyncio.get_running_loop()
         # Each lane runs one job, and may have left another one behind on a hung device.
         self._threads = ThreadPoolExecutor(4, "collapse")
-        self._lanes = set[CollapseQueue]()
+        #: A model for each lane, since the lanes compute at the same time.
+        self._lanes = defaultdict[CollapseQueue, Device](partial(open_model, rules))
         self._overdue = set[asyncio.Future[Value]]()
         stack.push_async_callback(self._close)
 
@@ -83,9 +85,8 @@ class Collapser:
             self.kernels.call_when_ready(partial(self.submit, lane, key, job))
         else:
             lane.jobs[key] = job
-            self._lanes.add(lane)
             if lane.worker is None or lane.worker.done():
-                lane.worker = self._loop.create_task(self._work(lane))
+                lane.worker = self._loop.create_task(self._work(lane, self._lanes[lane]))
 
     def awaits_kernels(self, reports: Mapping[int, bytes]) -> bool:
         """Tell whether the collapse of `reports` must wait until the node can fuse trails."""
@@ -98,9 +99,9 @@ class Collapser:
             return "model"
         return device.name
 
-    async def _work(self, lane: CollapseQueue) -> None:
+    async def _work(self, lane: CollapseQueue, model: Device) -> None:
         while True:
-            first_jobs = dict[Hashable, bytes]()
+            first_jobs: dict[Hashable, bytes] = {}
             for key, job in list(lane.jobs.items()):
                 if not (payers := lane.list_payers(job)):
                     del lane.jobs[key]
@@ -111,14 +112,13 @@ class Collapser:
             payer, started = lane.turns.choose(first_jobs), self._loop.time()
             lane.turns.charge(payer, _LEAST_COST)
             job = lane.jobs.pop(first_jobs[payer])
-            outcome = await self._compute(job, lane.patience)
+            outcome = await self._compute(job, model, lane.patience)
             lane.turns.charge(payer, self._loop.time() - started)
             self._run(partial(_deliver, lane, job, outcome))
 
-    async def _compute(self, job: Collapse, patience: float) -> asyncio.Future[Value]:
+    async def _compute(self, job: Collapse, model: Device, patience: float) -> asyncio.Future[Value]:
         """Return the finished future of a job. While the device hangs, the model computes it."""
         start = partial(self._loop.run_in_executor, self._threads)
-        on_model = partial(_fuse, job, open_model(self._rules))
         if self._accelerator.is_wanted:
             if not self._overdue:
                 outcome = start(self._fuse_on_device, job)
@@ -128,7 +128,7 @@ class Collapser:
                 self._overdue.add(outcome)
                 outcome.add_done_callback(self._overdue.remove)
             self._accelerator.count_fallback("outage", "is late with a job")
-        outcome = start(on_model)
+        outcome = start(partial(_fuse, job, model))
         await asyncio.wait([outcome])
         return outcome
 

@@ -175,7 +175,7 @@ class StreamAgent:
     def _hear(self, message: TickMessage, source: int) -> None:
         stream = message.stream
         members = self.genesis.find_deciders(stream.resource).members
-        if source == self.me or not all(members >> agent & 1 for agent in (source, self.me)):
+        if source == self.me or not members >> source & members >> self.me & 1:
             raise InvalidInput("message: it is not between two deciders of its stream")
         message = self._fetcher.screen(message, source)
         if stream.id not in self.relays and not self._charge_stream(message, source, members):

@@ -29,8 +29,9 @@ class _Constructors(UserDict[str, Any]):
     """Classes by name. One given as ``module:Class`` is imported when it is looked up."""
 
     def __getitem__(self, name: str) -> Callable[..., Device]:
-        entry = self.data[name]
-        return pkgutil.resolve_name(f"{__name__}.{entry}") if isinstance(entry, str) else entry
+        if isinstance(entry := self.data[name], str):
+            entry = self.data[name] = pkgutil.resolve_name(f"{__name__}.{entry}")
+        return entry
 
 
 #: The devices' classes by name. `open_device` also takes ``netlist:VENDOR``, ``serial:PATH``,

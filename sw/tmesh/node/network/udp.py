@@ -206,11 +206,8 @@ def _find_family(address: Address) -> socket.AddressFamily:
 
 def _from_socket_address(address: tuple[Any, ...]) -> Address:
     """Convert a socket address to host and port. A link-local host keeps its scope: `fe80::1%3`."""
-    match address:
-        case (host, port, _, interface) if interface:
-            return f"{host}%{interface}", port
-        case _:
-            return address[0], address[1]
+    interface = address[3] if len(address) > 3 else 0
+    return f"{address[0]}%{interface}" if interface else address[0], address[1]
 
 
 def _to_socket_address(address: Address) -> tuple[Any, ...]:

@@ -121,7 +121,7 @@ class StreamHost:
                 self.agent.stop(stream)
 
     def _act(self, effects: Iterable[StreamEffect]) -> None:
-        jobs = list[Collapse]()
+        jobs: list[Collapse] = []
         for effect in effects:
             match effect:
                 case Send(to, message):
