@@ -116,7 +116,9 @@ class Collapser:
             lane.turns.charge(payer, self._loop.time() - started)
             self._run(partial(_deliver, lane, job, outcome))
 
-    async def _compute(self, job: Collapse, model: Device, patience: float) -> asyncio.Future[Value]:
+    async def _compute(
+        self, job: Collapse, model: Device, patience: float
+    ) -> asyncio.Future[Value]:
         """Return the finished future of a job. While the device hangs, the model computes it."""
         start = partial(self._loop.run_in_executor, self._threads)
         if self._accelerator.is_wanted:

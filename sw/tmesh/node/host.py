@@ -9,7 +9,7 @@ import reprlib
 from collections import deque
 from collections.abc import AsyncGenerator, Callable, Iterable, Iterator, Mapping
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from tmesh.consensus.finality import Certificate, ValueCertificate
 from tmesh.consensus.finality.labels import check_labels
@@ -46,6 +46,8 @@ BUSY_PERIODS = 5
 
 #: The most labels that a certificate takes over from another member's report or certificate.
 FOREIGN_LABELS = 16
+
+_Part = TypeVar("_Part")
 
 
 class Host(abc.ABC):
@@ -98,7 +100,7 @@ class Host(abc.ABC):
 
     def read(self, station: int, message: bytes) -> None:
         """Handle a message from the node `station`. If it is invalid, add 1 to `self.refused`."""
-        self._run_untrusted(partial(self._dispatch, station, message))
+        self._run(partial(self._try_handling, self._dispatch, station, message))
 
     def act(self, effects: Iterable[object]) -> None:
         """Carry out the effects that the agent returned, such as sending or setting a timer."""
@@ -215,24 +217,22 @@ class Host(abc.ABC):
         except Exception as error:
             self.stop(error)
 
-    def _run_untrusted(self, handle: Callable[[], None]) -> None:
+    def _try_handling(
+        self, handle: Callable[[int, _Part], None], station: int, part: _Part
+    ) -> None:
         """Run the handler of a message. An invalid message is counted, and stops nothing."""
-
-        def try_handling() -> None:
-            try:
-                handle()
-            except InvalidInput:
-                self.refused += 1
-
-        self._run(try_handling)
+        try:
+            handle(station, part)
+        except InvalidInput:
+            self.refused += 1
 
     def _work_off(self, station: int, steps: Iterator[object]) -> None:
         """Take the `steps` of a long message from `station`, in as many of its turns as needed."""
         end = self._loop.time() + READING
         for _ in steps:
             if self._loop.time() > end:
-                rest = partial(self._work_off, station, steps)
-                self.messenger.resume_later(station, partial(self._run_untrusted, rest))
+                rest = partial(self._try_handling, self._work_off, station, steps)
+                self.messenger.resume_later(station, partial(self._run, rest))
                 return
 
     def _carry_out(self, effect: object) -> None:

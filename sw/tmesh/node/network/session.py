@@ -35,6 +35,12 @@ CONTENT_BYTES = DATAGRAM_BYTES - HEAD.size - COUNTER.size - TAG_BYTES
 
 _NOTHING = bytes(QUESTION_BYTES)
 
+#: The nonce of a data datagram is these zeros and its counter.
+_NONCE_PAD = bytes(NONCE_BYTES - COUNTER.size)
+
+#: The bytes of a hello and of a data datagram before their encrypted parts.
+_HELLO_START, _DATA_START = HEAD.size + NONCE_BYTES, HEAD.size + COUNTER.size
+
 
 class Greeting(NamedTuple):
     """The result of handling a *hello*, the handshake datagram of an encrypted session.
@@ -87,7 +93,7 @@ class Session:
         Set `known` if an earlier handshake has proved that. The reply then asks for a new proof
         only if the peer has restarted.
         """
-        nonce, sealed = _split_body(data, NONCE_BYTES)
+        nonce, sealed = data[HEAD.size : _HELLO_START], data[_HELLO_START:]
         opened = _decrypt(self._hellos, nonce, sealed, data[: HEAD.size])
         if opened is None or len(opened) != RUN_BYTES + 2 * QUESTION_BYTES:
             return None
@@ -108,17 +114,14 @@ class Session:
         self._sent += 1
         head = HEAD.pack(VERSION, DATA, self._me)
         counter = COUNTER.pack(self._sent)
-        return head + counter + self._sending.encrypt(_make_nonce(counter), content, head)
+        return head + counter + self._sending.encrypt(_NONCE_PAD + counter, content, head)
 
     def open(self, data: bytes) -> bytes | None:
         """Decrypt a datagram. Return None if it is forged, replayed or of another session."""
-        counter, sealed = _split_body(data, COUNTER.size)
-        if not self._theirs or len(counter) < COUNTER.size:
+        counter, sealed = data[HEAD.size : _DATA_START], data[_DATA_START:]
+        if not self._theirs or not self._window.is_fresh(number := int.from_bytes(counter)):
             return None
-        (number,) = COUNTER.unpack(counter)
-        if not self._window.is_fresh(number):
-            return None
-        content = _decrypt(self._receiving, _make_nonce(counter), sealed, data[: HEAD.size])
+        content = _decrypt(self._receiving, _NONCE_PAD + counter, sealed, data[: HEAD.size])
         if content is not None:
             self._window.mark_used(number)
         return content
@@ -144,15 +147,6 @@ class Session:
     def _derive_cipher(self, purpose: bytes) -> ChaCha20Poly1305:
         mixed = hashlib.blake2b(self._swarm + purpose, digest_size=32, key=self._secret)
         return ChaCha20Poly1305(mixed.digest())
-
-
-def _split_body(data: bytes, size: int) -> tuple[bytes, bytes]:
-    """Skip a datagram's header; return the next `size` bytes, and the bytes after those."""
-    return data[HEAD.size : HEAD.size + size], data[HEAD.size + size :]
-
-
-def _make_nonce(counter: bytes) -> bytes:
-    return counter.rjust(NONCE_BYTES, b"\0")
 
 
 def _decrypt(cipher: ChaCha20Poly1305, nonce: bytes, sealed: bytes, head: bytes) -> bytes | None:

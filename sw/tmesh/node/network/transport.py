@@ -264,7 +264,7 @@ class Messenger:
         """Queue authenticated (sender, message) pairs, and start passing them to the node."""
         for sender, message in messages:
             self._unread.add(sender, partial(self._read, sender, message), len(message))
-        if self._unread and not self._reading:
+        if not self._reading and self._unread:
             self._hand_over()
 
     def resume_later(self, sender: int, read: Callable[[], None]) -> None:
@@ -280,7 +280,8 @@ class Messenger:
         end, is_paid = time.perf_counter() + READING, True
         try:
             while is_paid := self._unread.read(clock, is_limited=len(self.answering) > 1):
-                self._run_callbacks()
+                if self._in_turn:
+                    self._run_callbacks()
                 if not self._unread or time.perf_counter() > end:
                     break
         finally:  # an exception in the reader must not leave the node deaf
