@@ -193,3 +193,37 @@ def test_a_timer_waits_for_earlier_messages_but_not_for_those_of_f_neighbours(
         messenger._hand_over()
     before = events[: events.index("timer")]
     assert {sender for sender in (1, 2, 3) if (sender, b"last") in before} == read_before
+
+
+async def chatter(link: Link, seconds: int) -> None:
+    for _ in range(5 * seconds):
+        link.first.send(SECOND, b"news")
+        link.second.send(FIRST, b"news")
+        await asyncio.sleep(0.2)
+
+
+def test_the_checks_pause_while_all_peers_talk_and_still_greet_one_that_stops(link: Link) -> None:
+    async def story() -> None:
+        await chatter(link, 3)
+        with mock.patch.object(link.first.exchange, "tick", wraps=link.first.exchange.tick) as tick:
+            await chatter(link, 10)
+        assert tick.call_count <= 10
+        heard = link.peer.heard
+        await link.pass_time(1.6, loss=1)
+        assert 1.5 <= link.peer.greeted - heard <= 1.61
+
+    link.run_story(story)
+
+
+@pytest.mark.parametrize("phase", [0.0, 0.3, 0.6, 0.9, 1.2])
+def test_a_lost_part_ends_the_pause_of_the_checks(link: Link, phase: float) -> None:
+    async def story() -> None:
+        await chatter(link, 3)
+        await asyncio.sleep(phase)
+        now, message = asyncio.get_running_loop().time(), bytes(2000)
+        first_part, _ = link.second.exchange.send(FIRST, message, now)
+        link.radios[1].put(first_part)
+        await asyncio.sleep(0.17)
+        assert link.events[-1] == message
+
+    link.run_story(story)

@@ -254,7 +254,7 @@ class Messenger:
                 self._transmit(replies)
         if self.exchange.idle_until < self._idle_until:
             self._ticking.cancel()
-            self._plan_tick(self._loop.time() + IDLE_TICK)
+            self._plan_tick(min(self._ticking.when(), self._loop.time() + IDLE_TICK))
         if self.exchange.answering != self.answering:
             self._announce_change()
         arrived, self.exchange.arrived = self.exchange.arrived, []
