@@ -4,7 +4,7 @@ import dataclasses
 import hashlib
 import struct
 from collections.abc import Iterable
-from functools import cached_property
+from functools import cached_property, lru_cache
 from typing import NamedTuple, Self
 
 import cbor2
@@ -49,6 +49,9 @@ NUMBER_BYTES = 8
 
 #: A reference to an opening: its author, and the hash of its body. A proposal's body joins them.
 REFERENCE = struct.Struct(f">I{DIGEST_BYTES}s")
+
+#: Each step of a tick reads and names its openings again. So many are cached, in at most 7 MB.
+_CACHED_OPENINGS = 256
 
 
 @dataclasses.dataclass(frozen=True)
@@ -124,6 +127,7 @@ class Opening(NamedTuple):
         return OPENING_HEAD.pack(self.repeats, self.time) + statement + self.report
 
     @staticmethod
+    @lru_cache(maxsize=_CACHED_OPENINGS)
     def decode(body: bytes) -> "Opening":
         """Split a body of a legal length into its fields, without checking them."""
         (count, time), rest = OPENING_HEAD.unpack_from(body), body[OPENING_HEAD.size :]
@@ -157,6 +161,7 @@ def encode_time(seconds: float) -> int:
     return round(seconds * MICROSECONDS)
 
 
+@lru_cache(maxsize=_CACHED_OPENINGS)
 def refer_to(opening: TickItem) -> bytes:
     """Return the bytes by which proposals and requests name an opening."""
     return REFERENCE.pack(opening.author, hash_body(opening.body))

@@ -56,6 +56,10 @@ _ITEM_TYPES: list[type] = [int, int, bytes, bytes]
 #: The CBOR values of the fullest message: its array, its fields, three bitmasks and the items.
 _MAX_VALUES = 1 + len(_MESSAGE_TYPES) + 3 + MAX_ITEMS * (1 + len(_ITEM_TYPES))
 
+#: Any shallow CBOR of this length decodes in less time than a signature's check takes. Its values
+#: are not counted first, which is slower than decoding them.
+_SHORT_BYTES = 1200
+
 _read_held = functools.partial(unpacked, "held")
 
 # The messages of a stream share one object, which hashes its id once.
@@ -85,7 +89,9 @@ class TickMessage(NamedTuple):
     @staticmethod
     def decode(data: bytes, max_bytes: int = MAX_BYTES) -> "TickMessage":
         """Decode a message, without verifying its items. Raises `InvalidInput` if malformed."""
-        fields = _check_types("message", loaded(data, max_bytes, _MAX_VALUES), _MESSAGE_TYPES)
+        values = _MAX_VALUES if len(data) > _SHORT_BYTES else None
+        decoded = loaded(data, max_bytes, values, max_depth=3, allow_indefinite=False)
+        fields = _check_types("message", decoded, _MESSAGE_TYPES)
         version, resource, period, tick, distant, items, held, wanted = fields
         if version != VERSION or not 1 <= tick < LIMIT:
             raise InvalidInput("message: another version, or no such tick")

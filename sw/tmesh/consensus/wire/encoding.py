@@ -61,17 +61,18 @@ def array(name: str, value: Any, count: int | None = None) -> list[Any]:
     return list(value)
 
 
-def loaded(data: Any, most: int, fields: int | None = None) -> Any:
+def loaded(data: Any, most: int, fields: int | None = None, **limits: Any) -> Any:
     """Decode untrusted CBOR of at most `most` bytes. Raises `InvalidInput` for bad data.
 
     `fields` bounds the number of its values at all depths, arrays included. Long strings decode
-    quickly, but a megabyte of empty arrays takes a thousand times as long.
+    quickly, but a megabyte of empty arrays takes a thousand times as long. `limits` are further
+    arguments of `cbor2.loads`.
     """
     data = octets("message", data, most=most)
     if fields is not None and len(data) > fields:
         _check_fields(data, fields)
     try:
-        return cbor2.loads(data, semantic_decoders=_REFUSED)
+        return cbor2.loads(data, semantic_decoders=_REFUSED, **limits)
     except (cbor2.CBORDecodeError, ValueError, TypeError, RecursionError) as error:
         reason = (str(error) or type(error).__name__).splitlines()[0].partition(" (")[0][:80]
         raise InvalidInput(f"no CBOR: {reason}") from None

@@ -70,6 +70,14 @@ def test_the_fullest_message_passes_and_one_of_many_tiny_values_is_not_decoded(m
         TickMessage.decode(encode_with(items=5000 * [[]]))
 
 
+@pytest.mark.parametrize(
+    "data", [encode_with(items=[[[[0]]]]), b"\x9f" + encode_with()[1:] + b"\xff"]
+)
+def test_a_short_message_is_not_decoded_if_it_is_deep_or_has_no_definite_length(data):
+    with pytest.raises(InvalidInput, match="no CBOR"):
+        TickMessage.decode(data)
+
+
 def name_authors(*authors):
     return b"".join(author.to_bytes(4) + bytes(32) for author in authors)
 
