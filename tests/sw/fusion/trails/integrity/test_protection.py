@@ -1,19 +1,17 @@
 """The check of subfilters, their alignment and the terms of a level, on inputs made by hand."""
 
 import itertools
-import math
 
 import numpy as np
 import pytest
 
+from tests.sw.fusion.trails.oracles import STEPS
 from tests.sw.fusion.trails.worlds import turn
 from tmesh.fusion.trails.integrity.alignment import align_states
 from tmesh.fusion.trails.integrity.bank_check import check_subfilters
-from tmesh.fusion.trails.integrity.protection import measure_noise, raise_peaks
+from tmesh.fusion.trails.integrity.protection import bound_errors, measure_noise, raise_peaks
 from tmesh.fusion.trails.messages.checkpoint import EDGE
 from tmesh.fusion.trails.recipe import RECIPE
-
-STEPS = (1 << 14) / math.tau  # of a heading, in a radian
 
 
 def check(residuals):
@@ -83,3 +81,44 @@ def test_the_errors_of_a_loose_node_and_of_the_whole_swarm_count_with_their_peak
     later = raise_peaks(peaks, 0 * twins, 0 * twins, robots, loose)
     assert later[:, 2, 7] == pytest.approx([0, 0.2, 0, 0.3])
     assert np.count_nonzero(later) == 2
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_the_check_of_each_subfilter_follows_the_manual_s_two_rules(seed):
+    rng, floor = np.random.default_rng(seed), 8
+    pairs = [pair for pair in itertools.combinations(range(9), 2) if rng.random() < 0.6]
+    edges, active = np.zeros(len(pairs), EDGE), rng.random((9, 32)) < 0.7
+    edges["ends"], edges["age"] = pairs, rng.integers(4, size=len(pairs))
+    edges["residuals"] = rng.normal(22, 33, (len(pairs), 31)).clip(-124, 124)
+    _, counting, _, degrees = check_subfilters(edges, active, floor, RECIPE)
+    for node, h in itertools.product(range(9), range(1, 32)):
+        among = {node, *np.flatnonzero(active[:, h])}
+        sigmas = np.array(
+            [edge["residuals"][h - 1] / 31 for edge in edges if {*edge["ends"]} <= among]
+        )
+        assert counting[node, h] == (
+            (sigmas >= -1.5).all() and 4 * (sigmas > 1.5).sum() <= len(sigmas)
+        )
+        fresh = [{*ends} for ends in edges["ends"][edges["age"] <= 1] if floor not in ends]
+        assert degrees[node, h] == sum(node in ends and ends <= among for ends in fresh)
+    assert 0 < counting.mean() < 0.9
+
+
+def test_a_level_is_the_greatest_distance_plus_k_sigmas_of_the_subfilters_that_count():
+    rng, multiples = np.random.default_rng(0), (3.0, 5.0, 4.0)
+    distances, sigmas, peaks = rng.random((3, 4, 3, 32)) * np.reshape([3, 1, 0.5], (3, 1, 1, 1))
+    counting, covariances = rng.random((4, 32)) < 0.2, np.tile(np.eye(4) / 8, (4, 1, 1))
+    counting[:, 0] = counting[2] = False
+    levels = bound_errors(
+        distances**2, sigmas**2, peaks, counting, 1.44, multiples, 2.5, covariances
+    )
+
+    sigmas = 1.2 * np.maximum(sigmas, np.maximum(peaks, peaks[-1]))
+    sigmas = np.maximum(sigmas, np.sqrt([[2 / 8], [1 / 8], [1 / 8]]))
+    bounds = np.where(counting[:, None], distances + np.c_[[*multiples]] * sigmas, np.nan)
+    np.testing.assert_allclose(levels, np.fmax.reduce(bounds, axis=2))
+    widths = ((distances / 3 + sigmas) * (counting[:, None] & (distances > 2.5 * sigmas))).max(
+        axis=2
+    )
+    expected = np.maximum(widths[:, [0, 0, 1, 2]] ** 2, 1 / 8)
+    np.testing.assert_allclose(covariances, expected[..., None] * np.eye(4))

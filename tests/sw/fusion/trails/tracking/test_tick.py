@@ -7,6 +7,7 @@ import pytest
 import tmesh
 from tests.sw.fusion.trails.worlds import World
 from tmesh.fusion.trails.tracking import tick
+from tmesh_sim.engine_cycles import CountingDevice
 
 STEPS = ("predict", "build_graph", "update", "assess", "drop_contradicted", "join_nodes")
 
@@ -33,3 +34,34 @@ def test_no_step_changes_its_arguments(sensors, monkeypatch):
         fused = tmesh.fuse(trails, previous=fused)
     assert called == set(STEPS)
     assert len(fused.value.poses) == world.robots
+
+
+def test_a_tick_gives_the_same_bits_whatever_ran_before():
+    """Ticks share the unpacked checkpoint, the random signs, the noise and the backbone."""
+    world, results, seen = World(1, sensors=("ranges", "heights"), steps=45), [None], []
+    for _, trails, _ in world.replay(range(29, 45, 2)):
+        seen.append([trail.to_report() for trail in trails])
+        results.append(tmesh.fuse(seen[-1], previous=results[-1]))
+    for n in [*range(1, len(seen)), 1, 4, 1, 2, 2, 7, 4]:
+        again, expected = tmesh.fuse(seen[n], previous=results[n]), results[n + 1]
+        assert (again.verdict, again.checkpoint) == (expected.verdict, expected.checkpoint)
+
+
+def test_a_tick_takes_two_exchanges_and_sends_each_measured_row_once(monkeypatch):
+    engine, batches = CountingDevice("ecpix5-trail"), []
+    run_batch = engine.run_relax_batch
+    monkeypatch.setattr(
+        engine, "run_relax_batch", lambda calls: batches.append(calls) or run_batch(calls)
+    )
+    ticks = World(2, sensors=("ranges", "heights"), steps=45).replay(range(29, 45))
+    fused = tmesh.fuse(next(ticks)[1])
+    for _, trails, _ in ticks:
+        before, fused = engine.exchanges, tmesh.fuse(trails, None, engine, previous=fused)
+        assert engine.exchanges - before == 2
+    advancing = [calls for calls in batches if len(calls) == 3]
+    assert len(advancing) == 3
+    for own, bank, twins in advancing:
+        measured = own.framework.links["rows"][~own.exempt].sum()
+        assert measured > 30
+        assert (own.framework.rows[:measured] == bank.framework.rows[:measured]).all()
+        assert twins.framework is bank.framework
