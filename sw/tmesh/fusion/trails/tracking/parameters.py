@@ -38,7 +38,7 @@ class TrackingParams(AcquisitionParams):
 
     # The bank's start from a window, which is coarser than the estimate's refinement
     bank_pieces: int = 2  #: the bodies of a trail
-    bank_rows: int = 48  #: each keeps at least this many residuals of a sort
+    bank_rows: int = 80  #: each keeps at least this many residuals of a sort
 
     # Audit
     audit_period: int = 6  #: the checkpoints between two audits of a lasting doubt
