@@ -47,21 +47,25 @@ def compiled(function: Callable[P, R], *, nogil: bool = False) -> Callable[P, R]
         import numba
 
         from tmesh.support.kernel_cache import attach_cache
+        from tmesh.support.kernel_compiler import KernelCompiler
 
         while _new_helpers:
             numba.extending.register_jitable(**_HELPER_OPTIONS)(_new_helpers.pop())
-        kernel = numba.njit(nogil=nogil, **_OPTIONS)(function)
+        kernel = numba.njit(nogil=nogil, pipeline_class=KernelCompiler, **_OPTIONS)(function)
         attach_cache(kernel, function)
         return kernel
 
-    @functools.cache
-    def share_kernel() -> Callable[..., R]:
+    def call_first(*arguments: Any, **named: Any) -> R:
+        nonlocal target
         # Threads miss a `functools.cache` together, and each would compile a kernel of its own.
         with _lock:
-            return build_kernel()
+            target = build_kernel()
+        return target(*arguments, **named)
+
+    target: Callable[..., R] = call_first
 
     @functools.wraps(function)
     def call(*arguments: P.args, **named: P.kwargs) -> R:
-        return share_kernel()(*arguments, **named)
+        return target(*arguments, **named) if named else target(*arguments)
 
     return call

@@ -19,3 +19,15 @@ def collect_seldom() -> Iterator[None]:
         yield
     finally:
         gc.set_threshold(*before)
+
+
+@contextlib.contextmanager
+def pause_collector() -> Iterator[None]:
+    """Stop Python's garbage collector inside a `with` block, such as a compiler's run."""
+    enabled = gc.isenabled()
+    gc.disable()
+    try:
+        yield
+    finally:
+        if enabled:
+            gc.enable()

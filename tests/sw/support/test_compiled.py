@@ -1,6 +1,7 @@
 """A compiled function may call helpers, and its cache notices when they change."""
 
 import errno
+import gc
 import importlib
 import os
 import sys
@@ -8,9 +9,12 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
+import numba
+import numpy as np
 import pytest
+from numba.core import codegen
 
-from tmesh.support.compiled import compiled
+from tmesh.support.compiled import compiled, inlined
 
 KERNEL = """
 from . import helpers
@@ -103,3 +107,27 @@ def test_threads_that_make_the_first_call_together_compile_one_kernel(monkeypatc
     with ThreadPoolExecutor(4) as pool:
         assert list(pool.map(compiled(lambda x: 2 * x), range(4))) == [0, 2, 4, 6]
     attached.assert_called_once()
+
+
+@inlined
+def halve(x):
+    if x % 2:
+        raise ValueError("odd")
+    return x // 2
+
+
+def test_only_the_kernel_becomes_machine_code_and_its_helper_can_raise(monkeypatch):
+    monkeypatch.setattr("tmesh.support.kernel_cache.attach_cache", mock.Mock())
+    library, generated = codegen.JITCodeLibrary, []
+    generate = library._finalize_specific
+    monkeypatch.setattr(
+        library, "_finalize_specific", lambda self: generated.append(self.name) or generate(self)
+    )
+    kernel = compiled(lambda x: np.zeros(halve(x), np.int8))
+    assert kernel(x=6).tolist() == [0, 0, 0]
+    assert [name.rpartition(".")[2] for name in generated if name != "nrt"] == ["<lambda>"]
+    with pytest.raises(ValueError, match="odd"):
+        kernel(7)
+    # A user's own function may link the same callees.
+    assert numba.njit(lambda x: np.zeros(halve(x), np.int8))(4).tolist() == [0, 0]
+    assert gc.isenabled()
