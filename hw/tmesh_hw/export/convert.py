@@ -1,10 +1,7 @@
 """Conversion of components to RTLIL and Verilog."""
 
-import contextlib
-import gc
 import hashlib
 import re
-from collections.abc import Iterator
 from typing import Any
 
 from amaranth import Elaboratable
@@ -12,7 +9,9 @@ from amaranth.back import rtlil
 from amaranth.lib import wiring
 
 from tmesh.support.deprecation import warn_deprecated
+from tmesh.support.garbage import pause_collector
 from tmesh_hw import yosys
+from tmesh_hw.export.memory_contents import write_memories_by_word
 from tmesh_hw.export.packets import Packets
 from tmesh_hw.export.portable_verilog import portable_verilog
 from tmesh_hw.export.simplify_verilog import simplify_verilog
@@ -25,29 +24,14 @@ TOP = "tmesh"
 _SIMULATION = Simulation()
 
 
-@contextlib.contextmanager
-def _without_garbage_collection() -> Iterator[None]:
-    """Pause Python's garbage collector during a ``with`` block that converts a design.
-
-    Amaranth creates millions of long-lived objects, and scanning them would take a third of the
-    time.
-    """
-    enabled = gc.isenabled()
-    gc.disable()
-    try:
-        yield
-    finally:
-        if enabled:
-            gc.enable()
-
-
 def convert(top: Elaboratable, platform: Any = None, **options: Any) -> str:
     """Convert the Amaranth design `top` to RTLIL, Yosys's netlist format.
 
     The constant `TOP` holds the name of the top module. Further keyword arguments are passed to
     `amaranth.back.rtlil.convert`.
     """
-    with _without_garbage_collection():
+    # Amaranth creates millions of lasting objects. Scanning them would take a third of the time.
+    with pause_collector(), write_memories_by_word():
         return rtlil.convert(top, platform=platform, name=TOP, emit_src=False, **options)
 
 
