@@ -9,6 +9,7 @@ from amaranth.lib.wiring import In, Out
 from tmesh_hw.blocks.block_memory import BlockMemory
 from tmesh_hw.numbers import onehot_mux
 from tmesh_hw.numbers.pipeline import add_delays
+from tmesh_hw.vendor import vendor_of
 
 #: The address bits of a bank, and the bits of a column. Two block RAMs of 18 kbit hold their words.
 BANK_BITS, COLUMN_BITS = 11, 18
@@ -45,25 +46,29 @@ class DeepMemory(wiring.Component):
         m.d.sync += write.eq(self.write)
         with m.If(~self.write.valid):
             m.d.sync += write.address.eq(self.address)
-        size = self.width if self.dense else COLUMN_BITS
+        splits = vendor_of(platform).splits_memories
+        size = COLUMN_BITS if splits and not self.dense else self.width
+        bank_bits = BANK_BITS if splits else len(self.address)
         for start in range(0, self.width, size):
             bits = slice(start, start + size)
-            chosen = self._add_column(m, write.address, write.value[bits], write.valid)
+            chosen = self._add_column(m, write.address, write.value[bits], write.valid, bank_bits)
             m.d.comb += self.value[bits].eq(add_delays(m, chosen, 1, reset_less=True)[-1])
         return m
 
-    def _add_column(self, m: Module, address: Value, value: Value, writes: Value) -> Value:
+    def _add_column(
+        self, m: Module, address: Value, value: Value, writes: Value, bank_bits: int
+    ) -> Value:
         """Add the banks of some bits of each word, and return a register with the chosen one's."""
-        addresses = add_delays(m, address[:BANK_BITS], 1, reset_less=True, keep=1)
-        numbers = add_delays(m, address[BANK_BITS:], BlockMemory.latency, reset_less=True)
-        starts = range(0, self.depth, 1 << BANK_BITS)
+        addresses = add_delays(m, address[:bank_bits], 1, reset_less=True, keep=1)
+        numbers = add_delays(m, address[bank_bits:], BlockMemory.latency, reset_less=True)
+        starts = range(0, self.depth, 1 << bank_bits)
         # One-hot, since that choice takes fewer levels of logic.
         turns = Cat(numbers[-1] == number for number in range(len(starts)))
         turns = add_delays(m, turns, 1, reset_less=True, keep=1)[-1]
         written = add_delays(m, value, 1, reset_less=True)[-1]
         banks: list[BlockMemory] = []
         for start in starts:
-            depth = min(self.depth - start, 1 << BANK_BITS)
+            depth = min(self.depth - start, 1 << bank_bits)
             bank = BlockMemory(width=len(value), depth=depth, dense=self.dense)
             is_written = Signal(reset_less=True, attrs={"keep": 1})
             m.d.sync += is_written.eq(writes & (numbers[0] == len(banks)))

@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from amaranth import Module, Signal
+from amaranth import ClockDomain, ClockSignal, DomainRenamer, Module, ResetSignal, Signal
 from amaranth.lib import wiring
 from amaranth.lib.wiring import In, Out
 
@@ -12,6 +12,7 @@ from tmesh_hw.numbers.pipeline import add_delays
 from tmesh_hw.relax.formats import STATE, count_cluster_lanes, is_compact, struct
 from tmesh_hw.relax.link_pipeline import LinkPipeline
 from tmesh_hw.relax.slot_memory import SlotMemory
+from tmesh_hw.vendor import vendor_of
 
 
 class Cluster(wiring.Component):
@@ -25,6 +26,7 @@ class Cluster(wiring.Component):
     i: ``{feed, read, write}``, the inputs of both parts
     o: ``{state, loss, overflows, finishes: 1}``. `overflows` has a bit for each lane. `finishes` is
        a pulse after a sweep; a `read` in the next cycle gets the final momenta.
+    awake: only for a simulator, which skips the pipeline while this is low
     """
 
     def __init__(self, *, config: CoreConfig) -> None:
@@ -35,11 +37,12 @@ class Cluster(wiring.Component):
         slots, pipeline = self._slots, self._pipeline
         i = struct(feed=pipeline.i.shape(), read=slots.read.shape(), write=slots.write.shape())
         o = struct(state=STATE, loss=pipeline.loss.shape(), overflows=lanes, finishes=1)
-        super().__init__({"i": In(i), "o": Out(o)})
+        super().__init__({"i": In(i), "o": Out(o), "awake": In(1, init=1)})
 
     def elaborate(self, platform: Any) -> Module:
         m, o, hop = Module(), Signal.like(self.o), self._hop
-        m.submodules.pipeline = pipeline = self._pipeline
+        pipeline, is_gated = self._pipeline, hop and vendor_of(platform).stops_idle_links
+        m.submodules.pipeline = DomainRenamer("links")(pipeline) if is_gated else pipeline
         m.submodules.slots = slots = self._slots
         # Synthesis would merge the inputs' registers with those of the other clusters.
         i = add_delays(m, self.i, hop, reset_less=True, keep=1)[-1]
@@ -64,4 +67,19 @@ class Cluster(wiring.Component):
             (self.o.finishes, pipeline.finishes, PUSH_CYCLES - 2 - hop),
         ):
             m.d.comb += late.eq(add_delays(m, pulse, cycles, keep=1)[-1])
+        if is_gated:
+            m.d.comb += pipeline.i.eq(self._gate_feed(m))
         return m
+
+    def _gate_feed(self, m: Module) -> Any:
+        """Add the domain `links`, whose clock runs only if `awake`; return its copy of the feed.
+
+        A rise of `awake` adds a clock edge, which an empty pipeline does not notice.
+        """
+        m.domains.links = links = ClockDomain(local=True)
+        resets, feed = ResetSignal(), Signal.like(self.i.feed, reset_less=True)
+        m.d.comb += [links.clk.eq(ClockSignal() & (self.awake | resets)), links.rst.eq(resets)]
+        m.d.links += feed.eq(self.i.feed)
+        with m.If(resets):
+            m.d.links += [feed.issues.eq(0), feed.ends_link.eq(0)]
+        return feed

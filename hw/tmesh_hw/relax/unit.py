@@ -86,6 +86,8 @@ class RelaxUnit(wiring.Component):
         wiring.connect(m, wiring.flipped(self.i), self._sequencer.i)
         self._write_tables(m)
         self._feed_clusters(m, platform)
+        if vendor_of(platform).stops_idle_links:
+            self._wake_clusters(m)
         states = self._read_slots(m)
         for index, state in enumerate(states):
             self._write_slots(m, index, state)
@@ -141,6 +143,12 @@ class RelaxUnit(wiring.Component):
                 fed.narrowing.eq(narrowing),
                 fed.measures.eq(sequencer.measures),
             ]
+
+    def _wake_clusters(self, m: Module) -> None:
+        """Tell the clusters when a sweep's links run, from some cycles before its first one."""
+        sequencer, awake = self._sequencer, Signal(init=1)
+        m.d.sync += awake.eq(sequencer.starts | (awake & ~sequencer.finishes))
+        m.d.comb += [cluster.awake.eq(awake) for cluster in self._clusters]
 
     def _split_slot(self, slot: Value) -> tuple[Value, Value]:
         """Return the cluster of a `slot`, and its number in that cluster."""
