@@ -40,7 +40,7 @@ PATIENCE = 50_000
 _STOPPED = -2
 
 _SOURCE = Path(__file__).with_name("harness.cpp")
-_SHARED_HEADER = Path(__file__).with_name("simulation.h")
+_HEADERS = [Path(__file__).with_name(name) for name in ("simulation.h", "signed.h")]
 _FLAGS = (
     "-O3",
     "--x-assign",
@@ -55,12 +55,15 @@ _FLAGS = (
     "-Werror-USERERROR",
 )
 #: All in one C++ file, since headers take a second or two. Code that seldom runs comes last, and
-#: is not optimised.
+#: is not optimised. Unlimited, GCC's alias analysis takes seconds on such long functions.
 _RULE = """\
 library: all.o $(VK_GLOBAL_OBJS)
 \t$(CXX) $(CXXFLAGS) $(LDFLAGS) -shared -o $@ $^ $(LOADLIBES) $(LDLIBS)
+all.o: CXXFLAGS += --param sccvn-max-alias-queries-per-access=30
+all.o: CXXFLAGS += --param dse-max-alias-queries-per-store=20
 all.cpp: $(addsuffix .cpp,$(VM_FAST) driver $(VM_SLOW))
-\tprintf '#include "%s.cpp"\\n' $(VM_FAST) driver > $@
+\tprintf '#include "signed.h"\\n' > $@
+\tprintf '#include "%s.cpp"\\n' $(VM_FAST) driver >> $@
 \tprintf '#pragma GCC optimize "O0"\\n' >> $@
 \tprintf '#include "%s.cpp"\\n' $(VM_SLOW) >> $@
 """
@@ -134,7 +137,7 @@ def shared_library(
         flags += ["-v", str(source.library), f"-I{source.library.parent}"]
     cxxflags = RUNTIME_FLAGS + defines
     compiled = [*flags, cxxflags, _RULE]
-    texts = [header, driver.read_text(), _SHARED_HEADER.read_text()]
+    texts = [header, driver.read_text(), *(path.read_text() for path in _HEADERS)]
     inputs = [source.key, *texts, compiled, tool_versions()]
     digest = hashlib.sha256(json.dumps(inputs).encode()).hexdigest()[:24]
     target = cache_folder() / f"{digest}.so"
@@ -149,7 +152,8 @@ def shared_library(
             (folder / "tmesh.v").write_text(source.make())
         (folder / "ports.h").write_text(header)
         shutil.copy(driver, folder / "driver.cpp")
-        shutil.copy(_SHARED_HEADER, folder)
+        for path in _HEADERS:
+            shutil.copy(path, folder)
         flags += ["--top-module", "tmesh", "-CFLAGS", cxxflags]
         try:
             variables = shared.result() if shared else []
