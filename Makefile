@@ -23,17 +23,22 @@ help:
 # Runs two targets on two cores. Under `make -j`, they share its jobs instead.
 SIDE_BY_SIDE = --no-print-directory $(if $(findstring -j,$(MAKEFLAGS)),,-j2)
 
-run: $(VENV)/.run ## the protocol on density matrices, then a mission of drones, on the simulated core
-	@$(MAKE) $(SIDE_BY_SIDE) gossip simulator
+run: $(VENV)/.run ## the protocol on density matrices and a mission of drones, on the simulated core
+	@$(MAKE) $(SIDE_BY_SIDE) beside-mission mission
+
+GOSSIP := $(TMESH) run gossip --picture build/gossip.svg --json build/gossip.json
+gossip: $(VENV)/.run ## only the protocol: five agents agree on their frames
+	$(GOSSIP)
+
+mission: $(VENV)/.run ## only the mission: eight drones keep track, and two of them lie
 	$(TMESH) run mission --picture build/run.svg --json build/run.json
 
-gossip: $(VENV)/.run ## only the protocol: five agents agree on their frames
-	$(TMESH) run gossip --picture build/gossip.svg --json build/gossip.json
-
-# Builds the mission's simulator, and compiles its kernels. The mission reports any error itself.
-simulator: $(VENV)/.run
-	@$(RUN) $(BIN)/python -c 'import tmesh; from tmesh.fusion.samples import SAMPLES; \
-	  SAMPLES["trail"].compute_digest(tmesh.open_device("verilator", "ecpix5-trail"))' 2>/dev/null || true
+# The work of the second core. While the mission builds its simulator, a few ticks on `model` compile
+# the host's kernels into the cache. The gossip prints in one piece, clear of the mission's bar.
+.PHONY: beside-mission
+beside-mission: $(VENV)/.run
+	@$(TMESH) run mission --device model --set seconds=12 >/dev/null 2>&1 || true
+	@text=$$($(GOSSIP) 2>&1); status=$$?; printf '\n%s\n\n' "$$text"; exit $$status
 
 test: setup ## the tests of the main job; `make slow` has those of older code and the lab
 	$(PYTEST) -m "not slow"
@@ -67,7 +72,11 @@ clean: ## remove all that the targets made
 
 # Prints a line for a step, with its seconds.
 step = @start=$$(date +%s); printf '%s ... ' "$(1)"; { $(2); } && echo "$$(($$(date +%s) - start)) s"
-PIP := $(BIN)/python -m pip install --quiet --disable-pip-version-check
+PIP_INSTALL := install --quiet --disable-pip-version-check
+PIP := $(BIN)/python -m pip $(PIP_INSTALL)
+# A pip from 22.3 on can fill the virtual environment from outside, which saves `venv` five seconds.
+OUTER_PIP := $(PYTHON) -m pip --python $(BIN)/python
+HAS_PIP = $(shell $(PYTHON) -c 'import pip; print(1 if tuple(map(int, pip.__version__.split(".")[:2])) >= (22, 3) else "")' 2>/dev/null)
 # uv is several times as fast as pip, but does not know the mirrors in pip's settings. The two
 # variables would break the build of PYNQ's package.
 install = unset BOARD PYNQ_JUPYTER_NOTEBOOKS; $(BIN)/uv pip install --quiet --link-mode copy --python $(BIN)/python $(1) || $(PIP) $(1)
@@ -77,9 +86,9 @@ $(VENV)/.uv: requirements/uv.lock
 	  || { echo "tmesh: $(PYTHON) is older than 3.11; set PYTHON=/path/to/python3.11"; exit 2; }
 	@for tool in g++ perl; do command -v $$tool >/dev/null \
 	  || { echo "tmesh: $$tool not found; install it (Debian: apt-get install g++ perl)"; exit 2; }; done
-	@$(PYTHON) -m venv $(VENV) \
+	@$(PYTHON) -m venv $(if $(HAS_PIP),--without-pip) $(VENV) \
 	  || { echo "tmesh: $(PYTHON) cannot make a virtual environment (Debian: apt-get install python3-venv)"; exit 2; }
-	$(call step,installing uv,$(PIP) --require-hashes -r $<)
+	$(call step,installing uv and pip,$(if $(HAS_PIP),$(OUTER_PIP),$(BIN)/python -m pip) $(PIP_INSTALL) --no-compile --require-hashes -r $<)
 	@touch $@
 
 $(VENV)/.run: requirements/run.lock pyproject.toml $(VENV)/.uv
@@ -119,7 +128,7 @@ check: lint test docs slow ## lint, test, docs and slow
 COMPILE := $(BIN)/uv pip compile --quiet --universal --python-version 3.11 --generate-hashes \
   --no-emit-index-url --no-emit-find-links --no-header --no-annotate
 lock: $(VENV)/.uv ## pin the versions in requirements/ after a change of pyproject.toml
-	echo uv | $(COMPILE) - -o requirements/uv.lock
+	printf 'pip\nuv\n' | $(COMPILE) - -o requirements/uv.lock
 	$(COMPILE) pyproject.toml --extra dev -o requirements/dev.lock
 	for extra in run $(filter-out dev,$(EXTRAS)); do \
 	  $(COMPILE) pyproject.toml --extra $$extra -c requirements/dev.lock -o requirements/$$extra.lock || exit; done
