@@ -16,13 +16,13 @@ _HELPER_OPTIONS = _OPTIONS | {"forceinline": True, "_nrt": False}
 
 _lock = threading.Lock()
 
-#: The functions that `inlined` has marked, until Numba knows them.
-_new_helpers: list[Callable[..., Any]] = []
+#: What kernels may call, until Numba knows it: the object of each name, its code, and its options.
+_new_callees: list[tuple[Callable[..., Any], Callable[..., Any], dict[str, Any]]] = []
 
 
 def inlined(function: Callable[P, R]) -> Callable[P, R]:
     """Let `compiled` functions call `function` too. It must not allocate arrays."""
-    _new_helpers.append(function)
+    _new_callees.append((function, function, _HELPER_OPTIONS))
     return function
 
 
@@ -40,6 +40,8 @@ def compiled(function: Callable[P, R], *, nogil: bool = False) -> Callable[P, R]
     Numba's own ``njit(cache=True)`` makes the import of a module fail if no cache folder is
     writable. This decorator instead waits for the first call, and caches in
     `tmesh.support.kernel_cache`. Importing Numba takes a second, so that waits too.
+
+    One kernel may call another. Each call from Python costs some microseconds instead.
     """
 
     @functools.cache
@@ -49,8 +51,9 @@ def compiled(function: Callable[P, R], *, nogil: bool = False) -> Callable[P, R]
         from tmesh.support.kernel_cache import attach_cache
         from tmesh.support.kernel_compiler import KernelCompiler
 
-        while _new_helpers:
-            numba.extending.register_jitable(**_HELPER_OPTIONS)(_new_helpers.pop())
+        while _new_callees:
+            named, code, options = _new_callees.pop()
+            numba.extending.overload(named, options, strict=False)(_offer(code))
         kernel = numba.njit(nogil=nogil, pipeline_class=KernelCompiler, **_OPTIONS)(function)
         attach_cache(kernel, function)
         return kernel
@@ -68,4 +71,10 @@ def compiled(function: Callable[P, R], *, nogil: bool = False) -> Callable[P, R]
     def call(*arguments: P.args, **named: P.kwargs) -> R:
         return target(*arguments, **named) if named else target(*arguments)
 
+    _new_callees.append((call, function, _OPTIONS))
     return call
+
+
+def _offer(code: Callable[..., Any]) -> Callable[..., Any]:
+    """Return the function by which Numba learns that `code` serves for operands of any type."""
+    return lambda *_, **__: code

@@ -34,8 +34,8 @@ def find_backbone(neighbours: Sequence[int], members: int, faults: int, spare: i
 def _find_clique(neighbours: Sequence[int], members: int, start: int, size: int) -> int:
     """Pick `size` authors that are all linked with each other, from `start` on; 0 if that fails."""
     clique, candidates = 1 << start, neighbours[start] & members
-    while clique.bit_count() < size:
-        if not (candidates := candidates & ~clique):
+    while (missing := size - clique.bit_count()) > 0:
+        if (candidates := candidates & ~clique).bit_count() < missing:
             return 0
         _, best = max(((neighbours[i] & candidates).bit_count(), i) for i in _list(candidates))
         clique, candidates = clique | 1 << best, candidates & neighbours[best]

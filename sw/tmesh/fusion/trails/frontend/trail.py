@@ -117,6 +117,7 @@ class Trail:
             keyframes, measured = ([column[field] for column in columns] for field in (0, 1))
             self._table, self._carried = KeyframeTable(self._setup, keyframes, measured), math.inf
             self._table.stale = vars(self).pop("_stale")
+            self._report = None  # its arrays need not be contiguous
 
     @property
     def has_odometry(self) -> bool:

@@ -87,15 +87,14 @@ def build_factor_graph(window: Window, known: Known, params: GraphParams) -> Fac
     unit, fits = choose_unit(window, known, residuals, usable, scales)
 
     order = pair_nodes(*residuals.ends).argsort(kind="stable")
-    ends, edges, counted = _find_edges(residuals.table, order, usable, fits, scales.reach)
-    linked = _count_edges(ends, counted & window.is_physical[ends[:, 1]], window.nodes) > 0
-    group = mark_largest_group(window, ends, counted, known.nodes)
-    counted &= group[ends[:, 0]]
-    fits &= counted[edges]
-
-    stays = thin_residuals(residuals, edges, fits, group[: window.robots], window.faults, params)
-    ends, edges = ends.compress(counted, axis=0), (counted.cumsum() - 1)[edges[stays]]
-    factors = residuals.select(stays), edges, ends, *_share_votes(window, ends, known)
+    nodes = known.nodes, window.robots, window.faults
+    ends, edges, linked, group = _find_edges(
+        residuals.table, order, usable, fits, scales.reach, *nodes
+    )
+    stays = thin_residuals(
+        residuals, edges, edges >= 0, group[: window.robots], window.faults, params
+    )
+    factors = residuals.select(stays), edges[stays], ends, *_share_votes(window, ends, known)
     lengths = unit, scales.sigma, scales.length
     return FactorGraph(window, known, *factors, linked, group, *lengths, origin, level)
 
@@ -123,6 +122,39 @@ def _share_votes(window: Window, ends: IntArray, known: Known) -> tuple[FloatArr
 
 @compiled
 def _find_edges(
+    residuals: Any,
+    order: IntArray,
+    usable: BoolArray,
+    fits: BoolArray,
+    reach: float,
+    known: BoolArray,
+    robots: int,
+    faults: int,
+) -> tuple[IntArray, IntArray, BoolArray, BoolArray]:
+    """Return the fields `ends`, `edge_of_residual`, `linked` and `group`, with −1 for no edge."""
+    ends, edges, counted = _pair_residuals(residuals, order, usable, fits, reach)
+    group, linked = (
+        mark_largest_group(ends, counted, known, robots, faults),
+        np.zeros(len(known), np.bool_),
+    )
+    numbers, count = np.empty(len(ends), np.int64), 0
+    for edge in range(len(ends)):
+        i, j, is_kept = ends[edge, 0], ends[edge, 1], counted[edge] and group[ends[edge, 0]]
+        if counted[edge] and j < len(known) - 2:
+            linked[i] = linked[j] = True
+        numbers[edge], ends[count, 0], ends[count, 1], count = (
+            count if is_kept else -1,
+            i,
+            j,
+            count + is_kept,
+        )
+    for n in range(len(edges)):
+        edges[n] = numbers[edges[n]] if fits[n] else -1
+    return ends[:count], edges, linked, group
+
+
+@compiled
+def _pair_residuals(
     residuals: Any, order: IntArray, usable: BoolArray, fits: BoolArray, reach: float
 ) -> tuple[IntArray, IntArray, BoolArray]:
     """Return the ends of the edges, the edge of each residual, and the edges that count.

@@ -3,26 +3,19 @@
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, IntArray
-from tmesh.fusion.trails.graph.window import Window
 from tmesh.support.compiled import compiled, inlined
 
 
+@compiled
 def mark_largest_group(
-    window: Window, ends: IntArray, counted: BoolArray, known: BoolArray
+    ends: IntArray, counted: BoolArray, known: BoolArray, robots: int, faults: int
 ) -> BoolArray:
     """Mark the robots and landmarks of the group with most robots that the `counted` edges join.
 
     The frame joins the groups in which more than f robots have an edge to it. The floor joins
     none, and a lone node is no group. The `known` nodes form one, which wins if any is a robot.
     """
-    return _mark_largest_group(ends, counted, known, window.robots, window.faults)
-
-
-@compiled
-def _mark_largest_group(
-    ends: IntArray, counted: BoolArray, known: BoolArray, robots: int, faults: int
-) -> BoolArray:
-    """Union-find, in which the lowest node of a group is its root."""
+    # Union-find, in which the lowest node of a group is its root
     floor, first_known, first_anchored = len(known) - 2, -1, -1
     parents, receivers = np.zeros(floor, np.int64), np.zeros(floor, np.int64)
     for node in range(floor):

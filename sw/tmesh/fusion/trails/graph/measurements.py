@@ -77,7 +77,8 @@ def _stack(window: Window, field: str, column: int) -> tuple[IntArray, IntArray]
     """Return the authors and the lines of a table whose keyframe, in `column`, counts."""
     if not np.count_nonzero(sizes := window.trails[field]):
         return np.zeros(0, np.int64), getattr(window.reports[0], field)
-    authors, lines = np.arange(len(sizes)).repeat(sizes), window.join_column(field)
+    authors = np.arange(len(sizes)).repeat(sizes)
+    lines = window.join_column(field).reshape(len(authors), -1)
     counted = (lines[:, column] >= window.firsts.take(authors)).nonzero()[0]
     return authors.take(counted), lines.take(counted, axis=0)
 

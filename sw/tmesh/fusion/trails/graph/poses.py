@@ -47,14 +47,6 @@ def subtract_states(a: FloatArray, b: FloatArray) -> FloatArray:
     return difference
 
 
-def square_distances(a: FloatArray, b: FloatArray) -> FloatArray:
-    """Return the squared horizontal, vertical and heading differences (nodes, 3, h) of poses.
-
-    `b` may have one hypothesis. The heading is in radians.
-    """
-    return _square_distances(to_plain(a), to_plain(b))
-
-
 def move_into(states: FloatArray, frame: FloatArray) -> FloatArray:
     """Return `states` relative to the pose `frame` (coordinates, h or 1), with whole headings."""
     moved = states.copy()
@@ -131,7 +123,11 @@ def square_offset(x: float, y: float, z: float, angle: float) -> tuple[float, fl
 
 
 @compiled
-def _square_distances(a: FloatArray, b: FloatArray) -> FloatArray:
+def square_distances(a: FloatArray, b: FloatArray) -> FloatArray:
+    """Return the squared horizontal, vertical and heading differences (nodes, 3, h) of poses.
+
+    Both are contiguous, and `b` may have one hypothesis. The heading is in radians.
+    """
     squares = np.empty((len(a), 3, a.shape[2]))
     for n in range(len(a)):
         for h in range(a.shape[2]):

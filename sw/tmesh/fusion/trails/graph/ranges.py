@@ -28,12 +28,11 @@ STATED_RANGE = define_record(
 
 def list_ranges(window: Window) -> Table:
     """List the ranges that the other end confirms, as `STATED_RANGE`, author after author."""
-    reports, peers, trails = window.reports, window.targets.copy(), window.trails
+    peers, trails = window.targets.copy(), window.trails
     for author in (trails["peers"] < trails["targets"]).nonzero()[0]:
-        own = reports[author]
+        own = window.reports[author]
         peers[author, [k for k, key in enumerate(own.targets) if key not in own.peers]] = -1
-    millimetres = np.concatenate([report.ranges.ravel() for report in reports])
-    delays = np.concatenate([report.delays.ravel() for report in reports])
+    millimetres, delays = window.join_column("ranges"), window.join_column("delays")
     ranges = np.empty(trails["targets"].dot(window.lengths - window.firsts), STATED_RANGE)
     known = trails, window.keyframes, window.firsts, window.noise
     return ranges[: _list_ranges(peers, millimetres, delays, *known, ranges)]

@@ -53,8 +53,8 @@ def measure_scales(
         ranges = join_tables(ranges, stated)
         ranges = ranges.take(ranges["author"].argsort(kind="stable"))
     counts, limits = window.lengths - window.firsts, (params.reach_ratio, params.max_reach)
-    ranked = _rank_lengths(ranges, known.since, counts, window.robots, window.faults)
-    return Scales(*_rank_authors(ranked, window.faults, *map(float, limits)))
+    authors = known.since, counts, window.robots, window.faults
+    return Scales(*_rank_authors(ranges, *authors, *map(float, limits)))
 
 
 def choose_unit(
@@ -100,9 +100,16 @@ def _rank_lengths(
 
 @compiled
 def _rank_authors(
-    ranked: FloatArray, faults: int, reach_ratio: float, max_reach: float
+    stated: Any,
+    since: IntArray,
+    keyframes: IntArray,
+    robots: int,
+    faults: int,
+    reach_ratio: float,
+    max_reach: float,
 ) -> tuple[float, float, FloatArray, float]:
-    """Turn the rows of `_rank_lengths` into the fields of `Scales`."""
+    """Return the fields of `Scales`."""
+    ranked = _rank_lengths(stated, since, keyframes, robots, faults)
     count = len(ranked)
     lengths, sigmas, reaches, medians = (
         np.empty(count),

@@ -23,13 +23,9 @@ def mark_usable(
     It is always an inlier, and lets its nodes wander. That σ includes the biases of both ends, and
     their drift during a block of keyframes. `sigmas` has each author's median σ.
     """
-    trails = window.trails, window.keyframes, window.noise
-    drifts, usual = _measure_drifts(*trails, sigmas, window.faults, params.block)
-    least = max(
-        params.vague_noise * params.vague_noise * usual, params.limit_metres * params.limit_metres
-    )
-    nodes = known.since, known.nodes & known.frozen, drifts, window.noise
-    return _mark_usable(residuals.table, *nodes, float(least), float(params.limit_share))
+    trails = window.trails, window.keyframes, window.noise, sigmas, window.faults, params.block
+    limits = map(float, (params.vague_noise, params.limit_metres, params.limit_share))
+    return _mark_usable(residuals.table, known.since, known.nodes & known.frozen, *trails, *limits)
 
 
 def thin_residuals(
@@ -110,12 +106,18 @@ def _mark_usable(
     residuals: Any,
     since: IntArray,
     frozen: BoolArray,
-    drifts: FloatArray,
+    trails: Any,
+    keyframes: Any,
     noise: Any,
-    least: float,
+    sigmas: FloatArray,
+    faults: int,
+    block: int,
+    ratio: float,
+    metres: float,
     share: float,
 ) -> BoolArray:
-    usable = np.empty(len(residuals), np.bool_)
+    drifts, usual = _measure_drifts(trails, keyframes, noise, sigmas, faults, block)
+    usable, least = np.empty(len(residuals), np.bool_), max(ratio * ratio * usual, metres * metres)
     for n in range(len(residuals)):
         residual = residuals[n]
         i, j, limit = residual.ends[0], residual.ends[1], share * residual.length

@@ -9,6 +9,7 @@ import functools
 import itertools
 import math
 import operator
+import struct
 from collections.abc import Mapping
 from typing import Any, TypeAlias
 
@@ -16,7 +17,6 @@ import numpy as np
 
 from tmesh.core.isa.relax import Table
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
-from tmesh.core.tuned.helpers import to_plain
 from tmesh.fusion.maps.sightings import Key
 from tmesh.fusion.trails.graph.parameters import GraphParams
 from tmesh.fusion.trails.graph.ranks import find_supported, select_supported
@@ -58,7 +58,8 @@ TRAIL = define_record(
     odometer=(int, 2),
     **dict.fromkeys(["targets", "peers", "sightings", "heights", "positions"], int),  # how many
 )
-_NO_TRAIL = (1, 1, 0, -NEVER, -NEVER, 0, 0, 0, 0, 0, 0, 0)
+_TRAIL_FIELDS = struct.Struct("12q")
+_NO_TRAIL = _TRAIL_FIELDS.pack(1, 1, 0, -NEVER, -NEVER, *[0] * 7)
 
 KEYFRAME = define_record(
     time=int,
@@ -88,12 +89,14 @@ class Window:
         self.robots, self.floor = len(reports), len(self.keys)
         self.frame, self.nodes = self.floor + 1, self.floor + 2
         #: Whether each node is a robot, and whether it is a robot or a landmark.
-        self.is_robot, self.is_physical = np.arange(self.nodes) < [[self.robots], [self.floor]]
+        self.is_robot, self.is_physical = (
+            (nodes := np.arange(self.nodes)) < self.robots,
+            nodes < self.floor,
+        )
         self.noise = _read_noise(tuple(map(_get_noise, reports)), faults)  #: by robot
 
-        numbers = itertools.chain.from_iterable(map(_describe_trail, reports))
-        others = _NO_TRAIL * (self.nodes - self.robots)
-        self.trails: Table = np.array([*numbers, *others], np.int64).view(TRAIL)
+        trails = [*map(_pack_trail, reports), _NO_TRAIL * (self.nodes - self.robots)]
+        self.trails: Table = np.frombuffer(bytearray().join(trails), TRAIL)
         self.keyframes: Table = np.zeros((self.nodes, MAX_KEYFRAMES), KEYFRAME)
         self.latest: Table = np.empty(self.robots, KEYFRAME)  #: each robot's newest keyframe
         columns = map(self.join_column, ("times", "points", "antennas", "ways", "turns"))
@@ -128,8 +131,9 @@ class Window:
     yaw_drift = property(lambda self: self.keyframes["yaw_drift"])
 
     def join_column(self, field: str) -> IntArray:
-        """Join one array of all reports along its first axis."""
-        return to_plain(np.concatenate([*map(operator.attrgetter(field), self.reports)]))
+        """Join one array of all reports, which are contiguous, into a flat one."""
+        arrays = map(operator.attrgetter(field), self.reports)
+        return np.frombuffer(bytearray().join(arrays), np.int64)
 
     def count_keyframes(self, times: IntArray) -> IntArray:
         """Count each robot's keyframes from its entry in `times` on, without its newest pose."""
@@ -205,10 +209,17 @@ def find_slot(own: Any, other: Any, time: int) -> int:
     return int(((time + step // 2) // step + (1 << SLOT_BITS - 1)) & ((1 << SLOT_BITS) - 1))
 
 
-def _describe_trail(own: TrailReport) -> tuple[int, ...]:
-    """Return the fields of `TRAIL`, with a step that is still unknown."""
-    sizes = map(len, (own.targets, own.peers, own.sightings, own.heights, own.positions))
-    return len(own.times), 1, own.flat, own.started, own.resumed, *own.odometer, *sizes
+def _pack_trail(own: TrailReport) -> bytes:
+    """Return a record of `TRAIL`, with a step that is still unknown."""
+    head = len(own.times), 1, own.flat, own.started, own.resumed, *own.odometer
+    sizes = (
+        len(own.targets),
+        len(own.peers),
+        len(own.sightings),
+        len(own.heights),
+        len(own.positions),
+    )
+    return _TRAIL_FIELDS.pack(*head, *sizes)
 
 
 @functools.lru_cache(maxsize=4)
@@ -245,11 +256,11 @@ def _fill_keyframes(
             key, span = keyframes[robot, n - start], times[n] - times[max(n - 1, start)]
             for axis in range(3):
                 offset, key.odometry[axis] = (
-                    points[n, axis] - points[end - 1, axis],
-                    points[n, axis],
+                    points[3 * n + axis] - points[3 * (end - 1) + axis],
+                    points[3 * n + axis],
                 )
                 key.point[axis] = offset / MILLI
-                key.antenna[axis] = (offset + antennas[n, axis]) / MILLI
+                key.antenna[axis] = (offset + antennas[3 * n + axis]) / MILLI
             way, turn, key.time, key.travelled = (
                 way + ways[n],
                 turn + turns[n],

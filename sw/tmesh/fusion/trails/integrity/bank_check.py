@@ -38,8 +38,9 @@ def check_subfilters(
     One edge that is too short refutes it, since no obstacle explains that. So do many long ones.
     """
     limit = int(params.max_residual * RESIDUAL_STEPS)
-    counts = _count_marks(edges, active, floor, limit)
-    return BankCheck(active, *_judge_counts(counts, active, float(params.max_long)))
+    return BankCheck(
+        active, *_judge_subfilters(edges, active, floor, limit, float(params.max_long))
+    )
 
 
 @compiled
@@ -57,11 +58,11 @@ def _count_marks(edges: Any, active: BoolArray, floor: int, limit: int) -> IntAr
 
 
 @compiled
-def _judge_counts(
-    counts: IntArray, active: BoolArray, max_long: float
+def _judge_subfilters(
+    edges: Any, active: BoolArray, floor: int, limit: int, max_long: float
 ) -> tuple[BoolArray, BoolArray, IntArray]:
     counting, vouching = np.zeros(active.shape, np.bool_), np.zeros(active.shape, np.bool_)
-    degrees = np.zeros(active.shape, np.int64)
+    counts, degrees = _count_marks(edges, active, floor, limit), np.zeros(active.shape, np.int64)
     for h in range(1, HYPOTHESES):
         total = short = long = 0  # an edge among the active nodes counts at both of its ends
         for n in range(len(active)):

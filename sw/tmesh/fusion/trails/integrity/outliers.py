@@ -50,7 +50,7 @@ def judge_edges(
             _mark_members(graph, inliers, group),
         )
         return GraphFit(*edges, group, members, nobody, nobody, nobody[: window.robots])
-    group = mark_largest_group(window, graph.ends, inliers, graph.known.nodes)
+    group = mark_largest_group(graph.ends, inliers, graph.known.nodes, window.robots, window.faults)
     outliers = ~inliers & ~blocked & graph.votes
     blaming = _mark_blaming(graph, inliers[:, None])[:, 0] & ~blocked
     failures = np.where(window.is_robot, graph.count_edges(blaming), graph.count_edges(outliers))

@@ -18,16 +18,28 @@ from tmesh.support.compiled import compiled
 _HORIZONTAL, _VERTICAL = range(2)
 
 
-def measure_noise(
-    subfilters: FloatArray, twins: FloatArray, active: BoolArray, degrees: IntArray
+@compiled
+def measure_levels(
+    estimate: FloatArray,
+    subfilters: FloatArray,
+    twins: FloatArray,
+    peaks: FloatArray,
+    active: BoolArray,
+    loose: BoolArray,
+    counting: BoolArray,
+    degrees: IntArray,
+    misfit: float,
+    multiples: tuple[float, float, float],
+    explained: float,
+    covariances: FloatArray,
 ) -> FloatArray:
-    """Return the mean square (nodes, 3, h) of each subfilter's error, if that one is clean.
-
-    It is a node's spread over all twins. But liars can make all subfilters seem precise that trust
-    them. So it grows as far as a subfilter's own twin strays at its `active` (nodes, h) robots, or
-    as the node's `degrees` there fall short of those in the others.
-    """
-    return _scale_spreads(square_distances(twins, subfilters), active, degrees)
+    """Return the levels (nodes, 3). The three steps below explain the operands."""
+    raise_peaks(peaks, subfilters, twins, active, loose)
+    noise, squares = (
+        measure_noise(subfilters, twins, active, degrees),
+        square_distances(subfilters, estimate),
+    )
+    return bound_errors(squares, noise, peaks, counting, misfit, multiples, explained, covariances)
 
 
 @compiled
@@ -37,13 +49,12 @@ def raise_peaks(
     twins: FloatArray,
     active: BoolArray,
     loose: BoolArray,
-) -> FloatArray:
+) -> None:
     """Raise `peaks` (nodes, 3, h) to the offsets of the twins, for errors that no others sample.
 
     Such are the errors of the `loose` nodes (nodes, h), and the error that all `active` robots
     share, which is the last node's. One sample may be small by chance, but its peak is not.
     """
-    raised = np.zeros(peaks.shape)
     for h in range(1, HYPOTHESES):
         count, xs, ys, zs, angles = 0, 0.0, 0.0, 0.0, 0.0
         for n in range(len(peaks)):
@@ -57,17 +68,24 @@ def raise_peaks(
             if n == len(peaks) - 1:
                 share = 1 / max(count, 1)
                 x, y, z, angle = xs * share, ys * share, zs * share, angles * share
-            elif not loose[n, h]:
-                continue
-            squares = square_offset(x, y, z, angle)
+            squares, counts = square_offset(x, y, z, angle), loose[n, h] or n == len(peaks) - 1
             for level in range(3):
-                raised[n, level, h] = max(np.sqrt(squares[level]), peaks[n, level, h])
-    return raised
+                peaks[n, level, h] = (
+                    max(np.sqrt(squares[level]), peaks[n, level, h]) if counts else 0
+                )
 
 
 @compiled
-def _scale_spreads(strays: FloatArray, active: BoolArray, degrees: IntArray) -> FloatArray:
-    """Do `measure_noise`, given each twin's squared distances from its subfilter."""
+def measure_noise(
+    subfilters: FloatArray, twins: FloatArray, active: BoolArray, degrees: IntArray
+) -> FloatArray:
+    """Return the mean square (nodes, 3, h) of each subfilter's error, if that one is clean.
+
+    It is a node's spread over all twins. But liars can make all subfilters seem precise that trust
+    them. So it grows as far as a subfilter's own twin strays at its `active` (nodes, h) robots, or
+    as the node's `degrees` there fall short of those in the others.
+    """
+    strays = square_distances(twins, subfilters)
     spreads, factors = np.zeros((len(strays), 3)), np.zeros((3, HYPOTHESES))
     counts, noise = np.zeros(HYPOTHESES), np.zeros(strays.shape)
     for n in range(len(strays)):

@@ -61,7 +61,7 @@ def find_rivals(
     """Compare the `candidates`, which must lie in one frame, with the best one."""
     metres, radians = get_limits(graph, params)
     level, vertical, angles = square_distances(
-        candidates.poses, candidates.poses[..., :1]
+        to_plain(candidates.poses), candidates.poses[..., :1].copy()
     ).swapaxes(0, 1)
     squares, is_muted = level + vertical, candidates.muted.any(axis=0)
     shifted = (squares > np.square(params.rival_limits * metres)) & fit.group[:, None]

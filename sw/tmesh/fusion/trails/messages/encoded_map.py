@@ -158,7 +158,7 @@ class TrailMap(Map):
         )
 
 
-@dataclasses.dataclass(frozen=True)
+@dataclasses.dataclass(unsafe_hash=True)  # a frozen one takes four times as long to make
 class Fix:
     """All that a robot's pose and correction need, besides its position in the encoded map."""
 

@@ -103,6 +103,9 @@ class TrailReport:
         object.__setattr__(self, "resumed", max(min(self.resumed, self.times.item(-1)), started))
         if self.delays.shape != self.ranges.shape and not self.delays.any():
             object.__setattr__(self, "delays", np.zeros_like(self.ranges))
+        for name, field in vars(self).items():
+            if isinstance(field, np.ndarray):  # a window joins the arrays as bytes
+                vars(self)[name] = np.ascontiguousarray(field)
 
     @classmethod
     def from_fields(cls, fields: dict[str, Any]) -> "TrailReport":

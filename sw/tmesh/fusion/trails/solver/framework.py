@@ -60,10 +60,11 @@ def build_framework(
     gain = GAIN * max(graph.sigma / unit, MIN_UNITS)
     rows, links = np.empty(len(table), relax.ROW), np.empty(len(table), relax.LINK)
     bodies, sums = np.empty(count, relax.BODY), np.zeros(count, _SUMS)
-    order = np.lexsort((keys, colours))
-    _round_rows(table, ends, order, radios, centres, unit, rows, sums)
-    owners = _group_rows(table, ends, edges, order, radios, gain, rows, links)
-    levers = _weigh_bodies(sums, biases / unit, frozen, _FULL_PULL * gain, bodies)
+    measured, tables = (
+        (table, ends, edges, np.lexsort((keys, colours))),
+        (sums, bodies, links, rows),
+    )
+    owners, levers = _fill_tables(*measured, radios, centres, biases, frozen, unit, gain, *tables)
     return Rounded(Framework(bodies, links[: len(owners)], rows), centres, levers, owners, unit)
 
 
@@ -117,6 +118,29 @@ def _find_centres(residuals: Any, ends: IntArray, bodies: int, unit: float) -> F
         for axis in range(3):
             centres[body, axis] = np.rint(centres[body, axis] / (masses[body] * unit))
     return centres
+
+
+@compiled
+def _fill_tables(
+    residuals: Any,
+    ends: IntArray,
+    edges: IntArray,
+    order: IntArray,
+    radios: IntArray,
+    centres: FloatArray,
+    biases: FloatArray,
+    frozen: BoolArray,
+    unit: float,
+    gain: float,
+    sums: Any,
+    bodies: Any,
+    links: Any,
+    rows: Any,
+) -> tuple[IntArray, FloatArray]:
+    """Write `bodies`, `links` and `rows`. Return each link's edge, and each body's lever."""
+    _round_rows(residuals, ends, order, radios, centres, unit, rows, sums)
+    owners = _group_rows(residuals, ends, edges, order, radios, gain, rows, links)
+    return owners, _weigh_bodies(sums, biases, unit, frozen, _FULL_PULL * gain, bodies)
 
 
 @compiled
@@ -176,15 +200,16 @@ def _group_rows(
 
 @compiled
 def _weigh_bodies(
-    sums: Any, biases: FloatArray, frozen: BoolArray, force: float, bodies: Any
+    sums: Any, biases: FloatArray, unit: float, frozen: BoolArray, force: float, bodies: Any
 ) -> FloatArray:
-    """Write the `bodies`, and return their levers. Lengths are in units.
+    """Write the `bodies`, and return their levers.
 
     A momentum gains `force` from a pull of one width, by a row whose σ is one unit.
     """
     levers = np.empty(len(bodies))
     for n in range(len(bodies)):
-        own, body, prior = sums[n], bodies[n], 1 / (max(biases[n], 1) * max(biases[n], 1))
+        own, body, bias = sums[n], bodies[n], biases[n] / unit
+        prior = 1 / (max(bias, 1) * max(bias, 1))
         body.lever_shift = max(math.frexp(np.sqrt(own.longest) / _MAX_LEVER)[1], 0)
         body.spring = take_logarithm(force * prior / FRACTION)
         radian = (_MAX_LEVER + 1) / math.tau * (1 << body.lever_shift + relax.HEADING_BITS)
@@ -192,7 +217,7 @@ def _weigh_bodies(
             step, mass = float(FRACTION), own.stiffness + prior if axis == BIAS else own.mass
             if axis == HEADING:
                 step, mass = radian, own.inertia + own.mass
-            is_off = frozen[n, axis] or (axis == BIAS and biases[n] < 1)
+            is_off = frozen[n, axis] or (axis == BIAS and bias < 1)
             body.mobility[axis] = OFF if is_off else take_logarithm(step / (force * mass))
         levers[n] = np.sqrt(own.inertia / own.rows)
     return levers

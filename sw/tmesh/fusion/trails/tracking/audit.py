@@ -7,6 +7,7 @@ The one exception is a first anchoring, for which their receivers may complete t
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray
+from tmesh.core.tuned.helpers import to_plain
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.fusion.trails.graph.poses import round_poses, square_distances
@@ -102,9 +103,9 @@ def _measure_distances(
 
     A subfilter that has no active robot with a pose gets NaN.
     """
-    states, poses = ensemble.layers, acquired.poses[..., :1]
+    states, poses = ensemble.layers, acquired.poses[..., :1].copy()
     noise = average(square_distances(states[TWINS], states[BANK]))
-    noise += average(square_distances(acquired.poses, poses))
+    noise += average(square_distances(to_plain(acquired.poses), poses))
     limits = np.square(ensemble.params.audit_sigmas) * noise
     active = members[:, None] & ~mark_silent(ensemble)
     squares = square_distances(align_states(subfilters, poses, active), poses)

@@ -13,7 +13,6 @@ from tmesh.fusion.core import CountingCore
 from tmesh.fusion.trails.graph.poses import (
     move_into,
     round_poses,
-    square_distances,
     subtract_states,
 )
 from tmesh.fusion.trails.graph.ranks import find_median
@@ -21,7 +20,7 @@ from tmesh.fusion.trails.graph.residuals import RANGE, evaluate_hypotheses, to_f
 from tmesh.fusion.trails.graph.window import NEVER
 from tmesh.fusion.trails.integrity.alignment import align_in_place
 from tmesh.fusion.trails.integrity.estimate import Grants, SwarmEstimate
-from tmesh.fusion.trails.integrity.protection import bound_errors, measure_noise, raise_peaks
+from tmesh.fusion.trails.integrity.protection import measure_levels
 from tmesh.fusion.trails.integrity.rivals import list_two_sided
 from tmesh.fusion.trails.messages.checkpoint import FULL_POSE, LOST, RESIDUAL_STEPS, SCALE
 from tmesh.fusion.trails.solver.bodies import Bodies
@@ -105,46 +104,47 @@ def protect_poses(ensemble: Ensemble, grants: Grants, covariances: FloatArray) -
     window, params, states = ensemble.window, ensemble.params, ensemble.states
     own, bank, twins = states[ENSEMBLE, ..., :1].copy(), states[BANK], states[TWINS]
     active, counting, vouching, degrees = check_bank(ensemble)
-    onto_estimate, onto_bank, sampled = _weigh_nodes(active, counting, vouching, *grants[:2])
-    if not np.count_nonzero(ensemble.anchors):
-        align_in_place(bank, own, onto_estimate)
-        align_in_place(twins, bank, onto_bank)
-    present = slice(window.nodes)
+    is_free, present = not np.count_nonzero(ensemble.anchors), slice(window.nodes)
+    sampled = _align_bank(own, bank, twins, active, counting, vouching, *grants[:2], is_free)
     own, bank, twins, degrees = own[present], bank[present], twins[present], degrees[present]
     if ensemble.anchored:  # the levels then include the error of the anchoring
         own, bank, twins = (move_into(each, each[window.frame]) for each in (own, bank, twins))
-    peaks = raise_peaks(
-        ensemble.peaks[present], bank, twins, sampled, degrees < (2 if window.faults else 0)
-    )
-    ensemble.peaks = np.concatenate([peaks, ensemble.peaks[window.nodes :]])
-    squares, noise = square_distances(bank, own), measure_noise(bank, twins, sampled, degrees)
+    loose, ensemble.peaks = degrees < (2 if window.faults else 0), ensemble.peaks.copy()
     factors = max(ensemble.misfit, 1.0), params.level_sigmas, float(params.explained_sigmas)
-    return bound_errors(squares, noise, peaks, counting, *factors, covariances)
+    marks = sampled, loose, counting, degrees
+    return measure_levels(own, bank, twins, ensemble.peaks[present], *marks, *factors, covariances)
 
 
 @compiled
-def _weigh_nodes(
+def _align_bank(
+    estimate: FloatArray,
+    subfilters: FloatArray,
+    twins: FloatArray,
     active: BoolArray,
     counting: BoolArray,
     vouching: BoolArray,
     has_position: BoolArray,
     has_pose: BoolArray,
-) -> tuple[FloatArray, FloatArray, BoolArray]:
-    """Return the weights that align the subfilters and the twins, and the robots that sample noise.
+    is_free: bool,
+) -> BoolArray:
+    """Align the subfilters and their twins if no anchors hold them. Mark the active robots' poses.
 
     No subfilter is `counting` any longer for a node that all of them silence.
     """
-    subfilters, twins = np.zeros(active.shape), np.zeros(active.shape)
+    weights, shares = np.zeros(active.shape), np.zeros(active.shape)
     sampled = np.empty((len(has_pose), HYPOTHESES), np.bool_)
     for n in range(len(has_pose)):
         is_covered = False
         for h in range(HYPOTHESES):
-            subfilters[n, h] = has_position[n] * max(active[n, h], vouching[n, h] / 10)
-            twins[n, h], sampled[n, h] = has_position[n] & active[n, h], has_pose[n] & active[n, h]
+            weights[n, h] = has_position[n] * max(active[n, h], vouching[n, h] / 10)
+            shares[n, h], sampled[n, h] = has_position[n] & active[n, h], has_pose[n] & active[n, h]
             is_covered |= active[n, h]
         for h in range(HYPOTHESES):
             counting[n, h] &= is_covered
-    return subfilters, twins, sampled
+    if is_free:
+        align_in_place(subfilters, estimate, weights)
+        align_in_place(twins, subfilters, shares)
+    return sampled
 
 
 @compiled

@@ -35,21 +35,13 @@ class Priors(NamedTuple):
 
 def tie_poses(ensemble: Ensemble, block: Block, layers: Filter) -> Priors:
     """Return the priors at the middles of the trails, with the spread of the `layers`."""
-    window, graph, nodes, states = ensemble.window, block.graph, block.nodes, ensemble.states
-    points, ends, has_heading, sharing = _describe_nodes(
-        nodes, block.middles, window.keyframes, ensemble.nodes, window.robots
-    )
-    estimates, least = (
-        to_plain(layers.get_estimates(states)),
-        ensemble.params.min_prior * graph.sigma,
-    )
-    errors = _sample_errors(states[layers.samples], estimates, nodes, points, has_heading)
-    if layers == FILTER and np.count_nonzero(window.noise["bias"]):
-        _remove_offset(errors)
-    if np.count_nonzero(sharing) > 1:
-        _remove_shared_error(errors, sharing, graph.length, least * least)
-    pivots, variances, *spreads = _fit_priors(
-        errors, estimates, nodes, points, has_heading, least * least
+    window, graph, states = ensemble.window, block.graph, ensemble.states
+    hypotheses = states[layers.samples], to_plain(layers.get_estimates(states)), ensemble.nodes
+    trails = block.nodes, block.middles, window.keyframes, window.robots
+    has_offset = layers == FILTER and bool(np.count_nonzero(window.noise["bias"]))
+    lengths = graph.length, ensemble.params.min_prior * graph.sigma
+    ends, (pivots, variances, *spreads) = _measure_priors(
+        *hypotheses, *trails, has_offset, *lengths
     )
     return Priors(tie_bodies(graph, ends, pivots, variances), *spreads)
 
@@ -57,6 +49,27 @@ def tie_poses(ensemble: Ensemble, block: Block, layers: Filter) -> Priors:
 def average(products: FloatArray) -> FloatArray:
     """Average products of deviations from hypothesis 0 over the other hypotheses."""
     return np.asarray(sum_all(products) / _SAMPLES)
+
+
+@compiled
+def _measure_priors(
+    samples: FloatArray,
+    estimates: FloatArray,
+    records: Any,
+    nodes: IntArray,
+    middles: IntArray,
+    keyframes: Any,
+    robots: int,
+    has_offset: bool,
+    lever: float,
+    least: float,
+) -> tuple[IntArray, tuple[FloatArray, FloatArray, FloatArray, FloatArray]]:
+    points, ends, has_heading, sharing = _describe_nodes(nodes, middles, keyframes, records, robots)
+    errors = _sample_errors(samples, estimates, nodes, points, has_heading)
+    if has_offset:
+        _remove_offset(errors)
+    _remove_shared_error(errors, sharing, lever, least * least)
+    return ends, _fit_priors(errors, estimates, nodes, points, has_heading, least * least)
 
 
 @compiled
@@ -130,6 +143,7 @@ def _remove_shared_error(
 ) -> None:
     """Remove the weighted mean of the `sharing` nodes. No edge observes it, so it only weakens."""
     weights, mean, total = np.empty(len(errors)), np.zeros((BIAS, HYPOTHESES)), 0.0
+    count = 0
     for n in range(len(errors)):
         squares = 0.0
         for h in range(HYPOTHESES):
@@ -141,7 +155,9 @@ def _remove_shared_error(
             )
             squares += x * x + y * y + z * z + arc * arc
         weights[n] = sharing[n] / (squares / _SAMPLES + least)
-        total += weights[n]
+        total, count = total + weights[n], count + sharing[n]
+    if count < 2:
+        return
     for n in range(len(errors)):
         for axis in range(BIAS):
             for h in range(HYPOTHESES):

@@ -1,6 +1,5 @@
 """The kernels of poses, residuals and groups agree with trigonometry and with NetworkX."""
 
-from types import SimpleNamespace
 
 import networkx as nx
 import numpy as np
@@ -28,7 +27,7 @@ def test_poses_move_into_a_frame_and_keep_their_distances(hypotheses):
         moved, ((level - origin) / turn, z - height, rotation / turn), strict=True
     ):
         np.testing.assert_allclose(found, expected, atol=0.005)
-    squares = geometry.square_distances(poses[1:], poses[:-1, :, :hypotheses])
+    squares = geometry.square_distances(poses[1:], poses[:-1, :, :hypotheses].copy())
     (level, z, rotation), (others, heights, turns) = (
         to_complex(poses[1:]),
         to_complex(poses[:-1, :, :hypotheses]),
@@ -75,5 +74,4 @@ def test_the_largest_group_is_a_component_with_most_robots_or_that_of_the_known_
     expected = min(groups, key=lambda own: (-len(own & {*range(robots)}), min(own)), default=set())
     if known[:robots].any():
         expected = nx.node_connected_component(graph, tied[0])
-    window = SimpleNamespace(robots=robots, faults=faults)
-    assert {*np.flatnonzero(mark_largest_group(window, ends, counted, known))} == expected
+    assert {*np.flatnonzero(mark_largest_group(ends, counted, known, robots, faults))} == expected

@@ -77,8 +77,8 @@ def test_the_errors_of_a_loose_node_and_of_the_whole_swarm_count_with_their_peak
     twins, robots = np.zeros((4, 5, 32)), np.tile(np.arange(4)[:, None] < 3, 32)
     twins[:3, 3, 7], loose = np.array([0.1, 0.2, 0.6]) * STEPS, ~EVERY
     loose[1] = True
-    peaks = raise_peaks(np.zeros((4, 3, 32)), 0 * twins, twins, robots, loose)
-    later = raise_peaks(peaks, 0 * twins, 0 * twins, robots, loose)
+    raise_peaks(later := np.zeros((4, 3, 32)), 0 * twins, twins, robots, loose)
+    raise_peaks(later, 0 * twins, 0 * twins, robots, loose)
     assert later[:, 2, 7] == pytest.approx([0, 0.2, 0, 0.3])
     assert np.count_nonzero(later) == 2
 
