@@ -61,17 +61,13 @@ def list_diagnostics(estimate: SwarmEstimate, checkpoint: bytes) -> Diagnostics:
     graph, window, fit = estimate.graph, estimate.graph.window, estimate.fit
     is_anchored = estimate.anchored and estimate.grants.has_position[: window.robots].any()
     keys, others = np.array(window.keys, object), graph.ends[:, 1]
-    pruned, links = (
-        (fit.outliers | fit.blocked) & (others < window.floor),
-        fit.kept & (others < window.robots),
-    )
-    pruned, links = (
-        zip(*keys.take(graph.ends.compress(own, axis=0).T).tolist(), strict=True)
-        for own in (pruned, links)
-    )
+
+    def name_edges(chosen: BoolArray) -> tuple[Any, ...]:
+        return tuple(zip(*keys.take(graph.ends.compress(chosen, axis=0).T).tolist(), strict=True))
+
     return Diagnostics(
-        pruned=tuple(pruned),
-        links=tuple(links),
+        pruned=name_edges((fit.outliers | fit.blocked) & (others < window.floor)),
+        links=name_edges(fit.kept & (others < window.robots)),
         entropy=estimate.entropy,
         spoofed=list_spoofed(estimate) if is_anchored else (),
         hypotheses=estimate.stages,

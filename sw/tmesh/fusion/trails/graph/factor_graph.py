@@ -133,21 +133,17 @@ def _find_edges(
 ) -> tuple[IntArray, IntArray, BoolArray, BoolArray]:
     """Return the fields `ends`, `edge_of_residual`, `linked` and `group`, with −1 for no edge."""
     ends, edges, counted = _pair_residuals(residuals, order, usable, fits, reach)
-    group, linked = (
-        mark_largest_group(ends, counted, known, robots, faults),
-        np.zeros(len(known), np.bool_),
-    )
+    group = mark_largest_group(ends, counted, known, robots, faults)
+    linked = np.zeros(len(known), np.bool_)
     numbers, count = np.empty(len(ends), np.int64), 0
     for edge in range(len(ends)):
         i, j, is_kept = ends[edge, 0], ends[edge, 1], counted[edge] and group[ends[edge, 0]]
         if counted[edge] and j < len(known) - 2:
             linked[i] = linked[j] = True
-        numbers[edge], ends[count, 0], ends[count, 1], count = (
-            count if is_kept else -1,
-            i,
-            j,
-            count + is_kept,
-        )
+        numbers[edge] = count if is_kept else -1
+        ends[count, 0] = i
+        ends[count, 1] = j
+        count = count + is_kept
     for n in range(len(edges)):
         edges[n] = numbers[edges[n]] if fits[n] else -1
     return ends[:count], edges, linked, group

@@ -40,10 +40,8 @@ def mark_largest_group(
     for node in range(robots):
         if sizes[node] > 1 and (best < 0 or members[node] > members[best]):
             best = node
-    best, group = (
-        parents[first_known] if 0 <= first_known < robots else best,
-        np.zeros(len(known), np.bool_),
-    )
+    best = parents[first_known] if 0 <= first_known < robots else best
+    group = np.zeros(len(known), np.bool_)
     for node in range(floor):
         group[node] = parents[node] == best
     return group

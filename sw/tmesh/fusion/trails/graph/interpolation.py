@@ -58,10 +58,8 @@ def _follow_curve(residual: Any, side: int, keys: Any, k: int, last: int, share:
             inner = third + 1 if third < k else third - 1
             if _MAX_RATIO * abs(keys[third].time - keys[inner].time) > span:
                 first, second = (third, -1) if first < 0 else (first, third)
-    near, far = (
-        (keys[max(first, 0)].time - start) / span,
-        (keys[max(second, 0)].time - start) / span,
-    )
+    near = (keys[max(first, 0)].time - start) / span
+    far = (keys[max(second, 0)].time - start) / span
     bulge, variance, chord = share * (1 - share), 0.0, 0.0
     for axis in range(3):
         origin = _read_point(residual, keys[k], axis)

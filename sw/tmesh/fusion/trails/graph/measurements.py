@@ -109,11 +109,9 @@ def _aim_sightings(
         along, across = own.metres + own.range_share * length, own.across + own.bearing * length
         for axis in range(3):
             residual = tables[axis, n]
-            residual.source, residual.ends[0], residual.ends[1] = (
-                SIGHTING + axis,
-                authors[n],
-                others[n],
-            )
+            residual.source = SIGHTING + axis
+            residual.ends[0] = authors[n]
+            residual.ends[1] = others[n]
             residual.keyframes[0], residual.time = lines[n, 1], key.time + lines[n, 2]
             residual.length, residual.variance = length, to_variance(across if axis else along)
             for k in range(3):

@@ -99,10 +99,8 @@ def _merge_ranges(ranges: Any, order: IntArray, max_sigmas: float, residuals: An
         if own.key >> 1 != before >> 1:
             residual, count = residuals[count], count + 1
             # A range has no direction, so the lower node is always the first.
-            residual.ends[0], residual.ends[1] = (
-                min(own.author, own.other),
-                max(own.author, own.other),
-            )
+            residual.ends[0] = min(own.author, own.other)
+            residual.ends[1] = max(own.author, own.other)
             residual.length, residual.variance, residual.time = own.length, own.variance, own.time
             rate = own.rate
         elif own.key != before:  # only an author's newest range counts in a slot

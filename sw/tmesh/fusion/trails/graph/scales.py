@@ -78,10 +78,8 @@ def _rank_lengths(
     for n in range(len(stated)):
         own = stated[n]
         lengths[count], variances[count] = own.length, own.variance
-        count, to_robots = (
-            count + (own.other < robots or since[own.other] < NEVER),
-            to_robots + (own.other < robots),
-        )
+        count = count + (own.other < robots or since[own.other] < NEVER)
+        to_robots = to_robots + (own.other < robots)
         if count and (n + 1 == len(stated) or stated[n + 1].author != own.author):
             # A robot's reach is its longest edge but for f, which liars may have faked. It skips at
             # most half of its edges to robots, and each edge that it rarely measures.
@@ -111,12 +109,10 @@ def _rank_authors(
     """Return the fields of `Scales`."""
     ranked = _rank_lengths(stated, since, keyframes, robots, faults)
     count = len(ranked)
-    lengths, sigmas, reaches, medians = (
-        np.empty(count),
-        np.empty(count),
-        np.empty(count),
-        np.ones(3),
-    )
+    lengths = np.empty(count)
+    sigmas = np.empty(count)
+    reaches = np.empty(count)
+    medians = np.ones(3)
     for n in range(count):
         lengths[n], sigmas[n], reaches[n] = ranked[n, 0], ranked[n, 1], ranked[n, 2]
     for k in range(3 if count else 0):

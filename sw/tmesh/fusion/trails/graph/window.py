@@ -71,6 +71,7 @@ KEYFRAME = define_record(
     drift=float,  # the variance along an axis that has gathered since the first keyframe
     yaw_drift=float,  # likewise of the heading
 )
+_COLUMNS = "times", "points", "antennas", "ways", "turns"
 
 
 class Window:
@@ -89,18 +90,18 @@ class Window:
         self.robots, self.floor = len(reports), len(self.keys)
         self.frame, self.nodes = self.floor + 1, self.floor + 2
         #: Whether each node is a robot, and whether it is a robot or a landmark.
-        self.is_robot, self.is_physical = (
-            (nodes := np.arange(self.nodes)) < self.robots,
-            nodes < self.floor,
-        )
+        self.is_robot = (nodes := np.arange(self.nodes)) < self.robots
+        self.is_physical = nodes < self.floor
         self.noise = _read_noise(tuple(map(_get_noise, reports)), faults)  #: by robot
 
         trails = [*map(_pack_trail, reports), _NO_TRAIL * (self.nodes - self.robots)]
         self.trails: Table = np.frombuffer(bytearray().join(trails), TRAIL)
         self.keyframes: Table = np.zeros((self.nodes, MAX_KEYFRAMES), KEYFRAME)
         self.latest: Table = np.empty(self.robots, KEYFRAME)  #: each robot's newest keyframe
-        columns = map(self.join_column, ("times", "points", "antennas", "ways", "turns"))
-        _fill_keyframes(*columns, self.noise, self.trails, self.keyframes)
+        times, points, antennas, ways, turns = map(self.join_column, _COLUMNS)
+        _fill_keyframes(
+            times, points, antennas, ways, turns, self.noise, self.trails, self.keyframes
+        )
         found = np.fromiter(map(self.index.get, named, itertools.repeat(-1)), np.int64, len(named))
         summary = _summarise_trails(self.trails, self.keyframes, found, self.latest)
         #: The nodes that each report names; −1 for an agent without a report.
@@ -113,7 +114,7 @@ class Window:
         #: Each node's first keyframe whose measurements count.
         self.firsts: IntArray = np.zeros(self.nodes, np.int64)
 
-        self.receivers = np.count_nonzero(self.trails["positions"])  #: the robots with GPS
+        self.receivers = int(np.count_nonzero(self.trails["positions"]))  #: the robots with GPS
         #: Whether each robot says that it is flat, and so measures no z.
         self.rovers: BoolArray = self.trails["flat"][: self.robots] > 0
         #: Whether all nodes have z = 0. A track that began in space passes `flat` = False.
@@ -255,18 +256,14 @@ def _fill_keyframes(
         for n in range(start, end):
             key, span = keyframes[robot, n - start], times[n] - times[max(n - 1, start)]
             for axis in range(3):
-                offset, key.odometry[axis] = (
-                    points[3 * n + axis] - points[3 * (end - 1) + axis],
-                    points[3 * n + axis],
-                )
+                offset = points[3 * n + axis] - points[3 * (end - 1) + axis]
+                key.odometry[axis] = points[3 * n + axis]
                 key.point[axis] = offset / MILLI
                 key.antenna[axis] = (offset + antennas[3 * n + axis]) / MILLI
-            way, turn, key.time, key.travelled = (
-                way + ways[n],
-                turn + turns[n],
-                times[n],
-                ways[n] / MILLI,
-            )
+            way = way + ways[n]
+            turn = turn + turns[n]
+            key.time = times[n]
+            key.travelled = ways[n] / MILLI
             along, about = compute_drift(
                 noise[robot], key.travelled, turns[n] / MILLI, span / MILLI
             )
@@ -288,10 +285,8 @@ def _summarise_trails(
         last = newest[node] = trail.length - 1
         resumed[node] = trail.resumed if trail.resumed > keys[0].time else -NEVER
         if node < len(latest):
-            latest[node], spans[node] = (
-                keys[last],
-                keys[last - 1].time - keys[last - 2].time if last > 1 else 0,
-            )
+            latest[node] = keys[last]
+            spans[node] = keys[last - 1].time - keys[last - 2].time if last > 1 else 0
             for k in range(MAX_TARGETS):
                 targets[node, k] = named[start + k] if k < trail.targets else -1
             start += trail.targets

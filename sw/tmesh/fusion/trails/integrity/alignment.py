@@ -65,26 +65,20 @@ def align_in_place(states: FloatArray, onto: FloatArray, weights: FloatArray) ->
         px = py = pz = qx = qy = qz = dot = cross = 0.0
         for n in range(len(states)):
             w, total = weights[n, h], total + weights[n, h]
-            px, py, pz = (
-                px + w * states[n, X, h],
-                py + w * states[n, Y, h],
-                pz + w * states[n, Z, h],
-            )
+            px = px + w * states[n, X, h]
+            py = py + w * states[n, Y, h]
+            pz = pz + w * states[n, Z, h]
             qx, qy, qz = qx + w * onto[n, X, k], qy + w * onto[n, Y, k], qz + w * onto[n, Z, k]
         if total == 0:
             continue
         px, py, qx, qy, rise = px / total, py / total, qx / total, qy / total, (qz - pz) / total
         for n in range(len(states)):
-            x, y, u, v = (
-                states[n, X, h] - px,
-                states[n, Y, h] - py,
-                onto[n, X, k] - qx,
-                onto[n, Y, k] - qy,
-            )
-            dot, cross = (
-                dot + weights[n, h] * (x * u + y * v),
-                cross + weights[n, h] * (x * v - y * u),
-            )
+            x = states[n, X, h] - px
+            y = states[n, Y, h] - py
+            u = onto[n, X, k] - qx
+            v = onto[n, Y, k] - qy
+            dot = dot + weights[n, h] * (x * u + y * v)
+            cross = cross + weights[n, h] * (x * v - y * u)
         dot, cross = dot / total + 1e-5, cross / total  # a lone node fixes no rotation
         norm = max(np.sqrt(dot * dot + cross * cross), 1e-30)
         cos, sin, angle = dot / norm, cross / norm, to_angle(dot, cross)

@@ -18,11 +18,9 @@ def find_backing(graph: FactorGraph, fit: GraphFit, grants: Grants) -> tuple[Boo
     A backbone may leave out f robots, since liars can always stay aside. Honest robots that
     colluders have folded away look the same, so those outside are withheld if they have an outlier.
     """
-    window, faults, cut_off = (
-        graph.window,
-        graph.window.faults,
-        np.zeros(graph.window.nodes, np.bool_),
-    )
+    window = graph.window
+    faults = graph.window.faults
+    cut_off = np.zeros(graph.window.nodes, np.bool_)
     ends = graph.ends.compress(fit.kept & ~graph.height_edges, axis=0).tobytes()
     members = _to_bitmask(grants.has_position[: window.robots] & ~fit.suspects)
     neighbours, backbone, outside = _find_outside(ends, window.robots, members, faults)

@@ -67,11 +67,9 @@ def _judge_subfilters(
         total = short = long = 0  # an edge among the active nodes counts at both of its ends
         for n in range(len(active)):
             own = counts[n, h] * active[n, h]
-            total, short, long = (
-                total + _read(own, _ALL),
-                short + _read(own, _SHORT),
-                long + _read(own, _LONG),
-            )
+            total = total + _read(own, _ALL)
+            short = short + _read(own, _SHORT)
+            long = long + _read(own, _LONG)
         for n in range(len(active)):
             own, twice = counts[n, h], 2 - 2 * active[n, h]
             has_none_short = short + twice * _read(own, _SHORT) == 0

@@ -103,10 +103,8 @@ def _find_ages(
             own, other = residuals[n].ends[side], residuals[n].ends[1 - side]
             age = min(newest[own] - residuals[n].keyframes[side], count)
             ages[size, int(own > other)] = age if own < robots and firm[other] else count
-        chosen[size], size = (
-            n,
-            size + (kept[edges[n]] and min(ages[size, 0], ages[size, 1]) < count),
-        )
+        chosen[size] = n
+        size = size + (kept[edges[n]] and min(ages[size, 0], ages[size, 1]) < count)
     return chosen[:size], ages[:size]
 
 

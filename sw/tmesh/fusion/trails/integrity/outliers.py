@@ -45,10 +45,8 @@ def judge_edges(
     window, inliers, group = graph.window, (losses < params.max_loss) & ~blocked, graph.group
     if np.count_nonzero(inliers) == len(inliers):
         none, nobody = ~inliers, np.zeros(window.nodes, np.bool_)
-        edges, members = (
-            (losses, inliers, none, none, none, inliers),
-            _mark_members(graph, inliers, group),
-        )
+        edges = losses, inliers, none, none, none, inliers
+        members = _mark_members(graph, inliers, group)
         return GraphFit(*edges, group, members, nobody, nobody, nobody[: window.robots])
     group = mark_largest_group(graph.ends, inliers, graph.known.nodes, window.robots, window.faults)
     outliers = ~inliers & ~blocked & graph.votes

@@ -35,10 +35,8 @@ def measure_levels(
 ) -> FloatArray:
     """Return the levels (nodes, 3). The three steps below explain the operands."""
     raise_peaks(peaks, subfilters, twins, active, loose)
-    noise, squares = (
-        measure_noise(subfilters, twins, active, degrees),
-        square_distances(subfilters, estimate),
-    )
+    noise = measure_noise(subfilters, twins, active, degrees)
+    squares = square_distances(subfilters, estimate)
     return bound_errors(squares, noise, peaks, counting, misfit, multiples, explained, covariances)
 
 
@@ -59,10 +57,8 @@ def raise_peaks(
         count, xs, ys, zs, angles = 0, 0.0, 0.0, 0.0, 0.0
         for n in range(len(peaks)):
             x, y = twins[n, X, h] - subfilters[n, X, h], twins[n, Y, h] - subfilters[n, Y, h]
-            z, angle = (
-                twins[n, Z, h] - subfilters[n, Z, h],
-                wrap_angle(twins[n, HEADING, h] - subfilters[n, HEADING, h]),
-            )
+            z = twins[n, Z, h] - subfilters[n, Z, h]
+            angle = wrap_angle(twins[n, HEADING, h] - subfilters[n, HEADING, h])
             if active[n, h]:
                 count, xs, ys, zs, angles = count + 1, xs + x, ys + y, zs + z, angles + angle
             if n == len(peaks) - 1:
@@ -135,10 +131,8 @@ def bound_errors(
             bound, width = -1.0, 0.0
             for h in range(1, HYPOTHESES):
                 if counting[n, h]:
-                    distance, peak = (
-                        np.sqrt(squares[n, level, h]),
-                        max(peaks[n, level, h], peaks[-1, level, h]),
-                    )
+                    distance = np.sqrt(squares[n, level, h])
+                    peak = max(peaks[n, level, h], peaks[-1, level, h])
                     sigma = np.sqrt(
                         max(max(noise[n, level, h], peak * peak) * misfit, least[level])
                     )

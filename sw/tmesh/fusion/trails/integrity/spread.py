@@ -42,10 +42,8 @@ def judge_spread(
     """
     (metres, radians), nodes, one = limits, chosen.nonzero()[0], 2.0**core.f
     mixtures, lengths = _mix_hypotheses(poses, nodes, float(LIMITS_PER_STATE * metres), one)
-    entropies, (positions, headings) = (
-        core.measure_entropies(mixtures),
-        np.zeros((2, len(chosen)), np.bool_),
-    )
+    entropies = core.measure_entropies(mixtures)
+    positions, headings = np.zeros((2, len(chosen)), np.bool_)
     positions[nodes] = entropies[:-1] <= entropies[-1]
     headings[nodes] = lengths >= 1 - radians * radians / 2
     return Sharpness(positions, headings, sum(entropies[:-1].tolist()) / one / max(len(nodes), 1))
@@ -106,10 +104,8 @@ def _mix_hypotheses(
             for j in range(4):
                 mixtures[n, i, j, 0] = np.rint(sums[n, i, j] / count * one)
     outside = 1 / (1 + LIMITS_PER_STATE * LIMITS_PER_STATE)
-    mixtures[-1, 0, 0, 0], mixtures[-1, 1, 1, 0] = (
-        np.rint((1 - outside) * one),
-        np.rint(outside * one),
-    )
+    mixtures[-1, 0, 0, 0] = np.rint((1 - outside) * one)
+    mixtures[-1, 1, 1, 0] = np.rint(outside * one)
     return mixtures, lengths
 
 

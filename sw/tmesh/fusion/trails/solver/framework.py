@@ -60,10 +60,8 @@ def build_framework(
     gain = GAIN * max(graph.sigma / unit, MIN_UNITS)
     rows, links = np.empty(len(table), relax.ROW), np.empty(len(table), relax.LINK)
     bodies, sums = np.empty(count, relax.BODY), np.zeros(count, _SUMS)
-    measured, tables = (
-        (table, ends, edges, np.lexsort((keys, colours))),
-        (sums, bodies, links, rows),
-    )
+    measured = table, ends, edges, np.lexsort((keys, colours))
+    tables = sums, bodies, links, rows
     owners, levers = _fill_tables(*measured, radios, centres, biases, frozen, unit, gain, *tables)
     return Rounded(Framework(bodies, links[: len(owners)], rows), centres, levers, owners, unit)
 

@@ -50,5 +50,5 @@ class SolverParams(GraphParams):
     tolerance: float = 2.0  #: such a phase repeats if it moved most nodes by this many σ
     max_rounds: int = 3  #: it runs at most this often, and S doubles each time
     settle: Phase = Phase(0.25, (10, 30), (5, 2.5), (5, 2), min_damping=(0.005, 0.04))
-    refine: Phase = Phase(0.25, (18, 36), (3, 3), (4, 4))
-    restart: Phase = Phase(0.2, (14, 28), (15, 3), (15, 4))  #: of a subfilter from the estimate
+    refine: Phase = Phase(0.3, (14, 28), (3, 3), (4, 4))
+    restart: Phase = Phase(0.4, (14, 28), (15, 3), (15, 4))  #: of a subfilter from another start

@@ -96,10 +96,8 @@ def _add_changes(
     changes = np.empty((len(nodes), COORDINATES, HYPOTHESES))
     for n in range(len(nodes)):
         for h in range(HYPOTHESES):
-            old, new = (
-                _read_pose(start[n], h, centres[n], unit),
-                _read_pose(end[n], h, centres[n], unit),
-            )
+            old = _read_pose(start[n], h, centres[n], unit)
+            new = _read_pose(end[n], h, centres[n], unit)
             for axis in range(COORDINATES):
                 change = new[axis] - old[axis]
                 changes[n, axis, h] = wrap_angle(change) if axis == HEADING else change

@@ -20,10 +20,8 @@ def tie_bodies(
     The pose has `variances` (m, 3) along x and y, along z, and about `pivots` (m, 3). Two residuals
     hold y at the ends of a lever, which also holds the heading. The others hold x and z.
     """
-    bound, table = (
-        MAX_POINT_UNITS * graph.unit,
-        np.zeros((4 - graph.window.flat, len(ends)), RESIDUAL),
-    )
+    bound = MAX_POINT_UNITS * graph.unit
+    table = np.zeros((4 - graph.window.flat, len(ends)), RESIDUAL)
     _fill_ties(
         ends, pivots, variances, min(max(graph.length, graph.sigma), bound / 2), bound, table
     )

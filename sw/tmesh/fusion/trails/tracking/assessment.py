@@ -25,12 +25,10 @@ def assess(
 ) -> tuple[Ensemble, SwarmEstimate]:
     """Return the aligned ensemble, and its estimate with covariances."""
     window, params, anchored = posterior.window, posterior.params, posterior.anchored
-    aligned, nodes, status, is_free = (
-        posterior.copy(),
-        posterior.present,
-        posterior.status,
-        ~posterior.anchors,
-    )
+    aligned = posterior.copy()
+    nodes = posterior.present
+    status = posterior.status
+    is_free = ~posterior.anchors
     fit = _judge_smoothed_edges(posterior, graph)
     misfit = measure_misfit(graph, fit.kept, fit.losses, params) or posterior.misfit
     tracked = (status > LOST) & window.is_physical & is_free
@@ -61,10 +59,8 @@ def assess(
     if np.count_nonzero(nodes["doubt"]):
         covariances[:, [X, Y], [X, Y]] += np.square(nodes["doubt"] / (2 * MILLI))[:, None]
     aligned.misfit, aligned.backed = misfit, backed
-    levels, errors = (
-        protect_poses(aligned, grants, covariances),
-        (covariances, samples, sharpness.entropy),
-    )
+    levels = protect_poses(aligned, grants, covariances)
+    errors = covariances, samples, sharpness.entropy
     return aligned, SwarmEstimate(
         graph, fit, poses, grants, *errors, anchored, backed, True, levels
     )

@@ -3,6 +3,7 @@
 Liars can steer the estimate, and with it the outlier test. So no verdict on an edge applies here.
 """
 
+import dataclasses
 from typing import Any
 
 import numpy as np
@@ -60,7 +61,8 @@ def start_nodes(
 
     bodies, silent = Bodies(graph, edges, params.bank_pieces, params), mark_silent(started)
     bodies.keep_rows(params.bank_rows)
-    poses = bodies.converge(round_poses(states[BANK]), params.restart, core, silent).poses
+    phase = dataclasses.replace(params.restart, length=params.bank_share * params.restart.length)
+    poses = bodies.converge(round_poses(states[BANK]), phase, core, silent).poses
     # A twin keeps the error that it starts with where the window observes nothing.
     states[TWINS, solved] += subtract_states(poses, states[BANK])[solved]
     states[BANK, solved] = poses[solved]
@@ -70,7 +72,7 @@ def start_nodes(
         started.draw_signs(START)[robots, BIAS] * window.noise["bias"][robots, None]
     )
     bodies.release_biases()
-    twins = bodies.converge(start, params.restart, core, silent, noisy=True).poses
+    twins = bodies.converge(start, phase, core, silent, noisy=True).poses
     states[TWINS, solved] = twins[solved]
     started.add_unseen_yaw(acquired, solved, TWINS)
 
@@ -155,11 +157,9 @@ def _smooth_residuals(
     sums, values = np.zeros((len(edges), HYPOTHESES)), np.empty(HYPOTHESES)
     for n in range(len(residuals)):
         evaluate_hypotheses(residuals[n], frames, values)
-        scale, is_range, own = (
-            1 / np.sqrt(residuals[n].variance),
-            residuals[n].source == RANGE,
-            sums[owners[n]],
-        )
+        scale = 1 / np.sqrt(residuals[n].variance)
+        is_range = residuals[n].source == RANGE
+        own = sums[owners[n]]
         for h in range(HYPOTHESES):
             error = (-values[h] if is_range else abs(values[h])) * scale
             own[h] += min(max(error, -_MAX_SIGMAS), _MAX_SIGMAS)

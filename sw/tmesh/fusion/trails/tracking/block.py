@@ -28,11 +28,9 @@ class Block(NamedTuple):
     @classmethod
     def select(cls, graph: FactorGraph, motion: Table, fresh: BoolArray) -> "Block":
         """Take the `fresh` residuals of `graph`."""
-        window, table, edges = (
-            graph.window,
-            graph.residuals.table.compress(fresh),
-            graph.edge_of_residual[fresh],
-        )
+        window = graph.window
+        table = graph.residuals.table.compress(fresh)
+        edges = graph.edge_of_residual[fresh]
         add_drift_in_place(table, window.newest.take(table["ends"]), window.keyframes)
         indices = _index_residuals(table, edges, len(graph.ends), window.newest)
         return cls(graph, motion, Residuals(table), edges, *indices)

@@ -33,10 +33,8 @@ def save_state(state: Ensemble, track: str) -> Checkpoint:
     marked, window, robots = state.copy(), state.window, np.arange(state.window.robots)
     marks = np.maximum(window.newest[robots] - MARK_AGE, 0)
     nodes = marked.nodes[: window.robots]
-    nodes["started"], nodes["mark"][:, 0] = (
-        window.trails["started"][robots],
-        window.times[robots, marks],
-    )
+    nodes["started"] = window.trails["started"][robots]
+    nodes["mark"][:, 0] = window.times[robots, marks]
     nodes["mark"][:, 1:] = window.keyframes["odometry"][robots, marks]
     return marked.to_checkpoint(track)
 

@@ -94,11 +94,9 @@ def plan_correction(
     )
     schedule = plan_sweeps(phase, params.tick_sweeps, graph.window.flat)
     seed, exempt = 1 + prior.count % _SEEDS, np.arange(len(framework.links)) >= measured
-    judged, bodies, calls = (
-        1 if layers == FILTER else HYPOTHESES,
-        np.concatenate([nodes, nodes]),
-        {},
-    )
+    judged = 1 if layers == FILTER else HYPOTHESES
+    bodies = np.concatenate([nodes, nodes])
+    calls = {}
     for layer in layers[layers == FILTER :]:
         start = rounded.to_coordinates(prior.states[layer], bodies, len(mute) - 2 * size)
         start[size : 2 * size, BIAS] *= -1  # as `tie_biases` needs it
@@ -141,19 +139,15 @@ def _tie_block(
     centres: FloatArray | None,
 ) -> tuple[Rounded, Framework]:
     """Return the framework without the priors of the biases, and with them."""
-    graph, nodes, size, tied = (
-        block.graph,
-        block.nodes,
-        len(block.nodes),
-        priors.residuals.table["ends"],
-    )
+    graph = block.graph
+    nodes = block.nodes
+    size = len(block.nodes)
+    tied = priors.residuals.table["ends"]
     frozen = np.ones((2 * size, COORDINATES), np.bool_)
     frozen[:size, :BIAS], frozen[:size, BIAS] = prior.anchors[nodes, None], False
     frozen[:size, Z] |= graph.window.grounded[nodes]
-    residuals, vague = (
-        join_residuals(block.residuals, priors.residuals),
-        MAX_RANGE_UNITS * graph.unit,
-    )
+    residuals = join_residuals(block.residuals, priors.residuals)
+    vague = MAX_RANGE_UNITS * graph.unit
     if blocked is not None:
         residuals.variances[blocked.nonzero()] = vague * vague
     rounded = build_framework(

@@ -64,10 +64,8 @@ class Ensemble:
         self.count, self.misfit, self.anchored, self.backed = 0, 1.0, False, False
         self.displacement = NO_DISPLACEMENT  #: by the lasting errors of GPS
         if checkpoint:
-            self.count, self.misfit = (
-                min(checkpoint.count + 1, _MAX_COUNT),
-                checkpoint.misfit / MILLI,
-            )
+            self.count = min(checkpoint.count + 1, _MAX_COUNT)
+            self.misfit = checkpoint.misfit / MILLI
             self.anchored, self.backed = checkpoint.anchored, checkpoint.backed
             self.displacement = checkpoint.displacement.astype(np.float64)
 

@@ -82,10 +82,8 @@ def unpack_checkpoint(checkpoint: Checkpoint | None, present: tuple[Key, ...]) -
         edges = np.zeros(len(checkpoint.edges), EDGE)
         _to_bytes(edges)[:, : checkpoint.edges.itemsize] = _to_bytes(checkpoint.edges)
         edges = sort_edges(renumber_edges(edges, index))
-    tracked, (states, peaks) = (
-        records[_FIELDS].astype(TRACKED),
-        _unpack_states(records.view(_NODE_BITS)),
-    )
+    tracked = records[_FIELDS].astype(TRACKED)
+    states, peaks = _unpack_states(records.view(_NODE_BITS))
     tracked["point"] = np.minimum(np.maximum(tracked["point"], -_MAX_POINT), _MAX_POINT)
     if checkpoint and not checkpoint.has_bank:
         states = seed_bank(states[ENSEMBLE])
@@ -167,10 +165,8 @@ def _pack_states(states: FloatArray, peaks: FloatArray, records: Any) -> None:
             for k in range(SUBFILTERS):
                 steps = np.rint(offsets[ENSEMBLE, k] * _RESOLUTION[c] / step)
                 node.offsets[c, k] = min(max(steps, -_MAX_OFFSET), _MAX_OFFSET)
-                node.bank[0, c, k], node.bank[1, c, k] = (
-                    _to_half(offsets[BANK, k]),
-                    _to_half(offsets[TWINS, k]),
-                )
+                node.bank[0, c, k] = _to_half(offsets[BANK, k])
+                node.bank[1, c, k] = _to_half(offsets[TWINS, k])
         for level in range(3):
             for k in range(SUBFILTERS):
                 node.peaks[level, k] = _to_half(peaks[n, level, k + 1])

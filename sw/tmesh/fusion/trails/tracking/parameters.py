@@ -37,6 +37,7 @@ class TrackingParams(AcquisitionParams):
     max_surprise: float = 50.0  #: of one correction
 
     # The bank's start from a window, which is coarser than the estimate's refinement
+    bank_share: float = 0.5  #: of the length of `restart`
     bank_pieces: int = 2  #: the bodies of a trail
     bank_rows: int = 80  #: each keeps at least this many residuals of a sort
 

@@ -89,10 +89,8 @@ def _move_robots(nodes: Any, latest: Any, noise: Any, states: FloatArray, motion
         for axis in range(3):
             own.chord[axis] = (key.odometry[axis] - node.point[axis]) / MILLI
         own.seconds = (key.time - node.time) / MILLI
-        metres, radians = (
-            abs(key.odometer[0] - node.odometer[0]),
-            abs(key.odometer[1] - node.odometer[1]),
-        )
+        metres = abs(key.odometer[0] - node.odometer[0])
+        radians = abs(key.odometer[1] - node.odometer[1])
         own.drift, own.yaw_drift = compute_drift(
             noise[robot], metres / MILLI, radians / MILLI, own.seconds
         )
@@ -153,10 +151,8 @@ def _add_drift(
             drift, yaw, x, y = own.drift - drift, own.yaw_drift - yaw, -own.chord[X], -own.chord[Y]
         dx, dy = middle.point[X] - x, middle.point[Y] - y
         x, y = (middle.point[X] + x) / 2, (middle.point[Y] + y) / 2
-        level, vertical = (
-            np.sqrt(drift + yaw * (dx * dx + dy * dy) / 24),
-            np.sqrt(drift) * (not grounded[robot]),
-        )
+        level = np.sqrt(drift + yaw * (dx * dx + dy * dy) / 24)
+        vertical = np.sqrt(drift) * (not grounded[robot])
         angle, share = np.sqrt(yaw * (RADIAN * RADIAN)), creep * np.sqrt(own.seconds)
         for layer in ENSEMBLE, TWINS:
             state = states[layer, robot]

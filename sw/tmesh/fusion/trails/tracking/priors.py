@@ -36,12 +36,17 @@ class Priors(NamedTuple):
 def tie_poses(ensemble: Ensemble, block: Block, layers: Filter) -> Priors:
     """Return the priors at the middles of the trails, with the spread of the `layers`."""
     window, graph, states = ensemble.window, block.graph, ensemble.states
-    hypotheses = states[layers.samples], to_plain(layers.get_estimates(states)), ensemble.nodes
-    trails = block.nodes, block.middles, window.keyframes, window.robots
-    has_offset = layers == FILTER and bool(np.count_nonzero(window.noise["bias"]))
-    lengths = graph.length, ensemble.params.min_prior * graph.sigma
     ends, (pivots, variances, *spreads) = _measure_priors(
-        *hypotheses, *trails, has_offset, *lengths
+        states[layers.samples],
+        to_plain(layers.get_estimates(states)),
+        ensemble.nodes,
+        block.nodes,
+        block.middles,
+        window.keyframes,
+        window.robots,
+        layers == FILTER and bool(np.count_nonzero(window.noise["bias"])),
+        graph.length,
+        ensemble.params.min_prior * graph.sigma,
     )
     return Priors(tie_bodies(graph, ends, pivots, variances), *spreads)
 
@@ -77,11 +82,9 @@ def _describe_nodes(
     nodes: IntArray, middles: IntArray, keyframes: Any, records: Any, robots: int
 ) -> tuple[FloatArray, IntArray, BoolArray, BoolArray]:
     """Return each node's middle and two bodies, whether it has a heading, and shares the error."""
-    points, ends, floor = (
-        np.empty((len(nodes), 3)),
-        np.empty((len(nodes), 2), np.int64),
-        len(middles) - 2,
-    )
+    points = np.empty((len(nodes), 3))
+    ends = np.empty((len(nodes), 2), np.int64)
+    floor = len(middles) - 2
     has_heading, sharing = np.empty(len(nodes), np.bool_), np.empty(len(nodes), np.bool_)
     for n in range(len(nodes)):
         node, ends[n, 0], ends[n, 1] = nodes[n], len(nodes) + n, n
@@ -108,14 +111,10 @@ def _sample_errors(
             k = min(h, best.shape[1] - 1)
             x, y = rotate_by(own[HEADING, h], points[n, X], points[n, Y])
             u, v = rotate_by(best[HEADING, k], points[n, X], points[n, Y])
-            errors[n, X, h], errors[n, Y, h] = (
-                own[X, h] - best[X, k] + (x - u),
-                own[Y, h] - best[Y, k] + (y - v),
-            )
-            errors[n, Z, h], errors[n, BIAS, h] = (
-                own[Z, h] - best[Z, k],
-                own[BIAS, h] - best[BIAS, k],
-            )
+            errors[n, X, h] = own[X, h] - best[X, k] + (x - u)
+            errors[n, Y, h] = own[Y, h] - best[Y, k] + (y - v)
+            errors[n, Z, h] = own[Z, h] - best[Z, k]
+            errors[n, BIAS, h] = own[BIAS, h] - best[BIAS, k]
             errors[n, HEADING, h] = wrap_angle(own[HEADING, h] - best[HEADING, k]) * (
                 has_heading[n] / RADIAN
             )
@@ -147,12 +146,10 @@ def _remove_shared_error(
     for n in range(len(errors)):
         squares = 0.0
         for h in range(HYPOTHESES):
-            x, y, z, arc = (
-                errors[n, X, h],
-                errors[n, Y, h],
-                errors[n, Z, h],
-                errors[n, HEADING, h] * lever,
-            )
+            x = errors[n, X, h]
+            y = errors[n, Y, h]
+            z = errors[n, Z, h]
+            arc = errors[n, HEADING, h] * lever
             squares += x * x + y * y + z * z + arc * arc
         weights[n] = sharing[n] / (squares / _SAMPLES + least)
         total, count = total + weights[n], count + sharing[n]
@@ -189,24 +186,18 @@ def _fit_priors(
         for h in range(HYPOTHESES):
             heading = estimates[nodes[n], HEADING, min(h, estimates.shape[2] - 1)]
             x, y = rotate_by(-heading, errors[n, X, h], errors[n, Y, h])
-            z, angle, bias = (
-                errors[n, Z, h],
-                errors[n, HEADING, h] * has_heading[n],
-                errors[n, BIAS, h],
-            )
+            z = errors[n, Z, h]
+            angle = errors[n, HEADING, h] * has_heading[n]
+            bias = errors[n, BIAS, h]
             xx, zz, bb = xx + (x * x + y * y) / 2, zz + z * z, bb + bias * bias
             aa, xa, ya = aa + angle * angle, xa + x * angle, ya + y * angle
         xa, ya, yaw = xa / _SAMPLES, ya / _SAMPLES, aa / _SAMPLES + 1 / (RADIAN * RADIAN)
         spreads[n], biases[n] = xx / _SAMPLES, np.sqrt(bb / _SAMPLES)
-        pivots[n, X], pivots[n, Y], pivots[n, Z] = (
-            points[n, X] - ya / yaw,
-            points[n, Y] + xa / yaw,
-            points[n, Z],
-        )
+        pivots[n, X] = points[n, X] - ya / yaw
+        pivots[n, Y] = points[n, Y] + xa / yaw
+        pivots[n, Z] = points[n, Z]
         level = max(spreads[n] - (xa * xa + ya * ya) / (2 * yaw), 0)
-        variances[n, 0], variances[n, 1], variances[n, 2] = (
-            level + least,
-            zz / _SAMPLES + least,
-            yaw,
-        )
+        variances[n, 0] = level + least
+        variances[n, 1] = zz / _SAMPLES + least
+        variances[n, 2] = yaw
     return pivots, variances, spreads, biases

@@ -39,10 +39,8 @@ class RangeSteps(NamedTuple):
     def measure(cls, prior: Ensemble, block: Block, edges: Table) -> "RangeSteps":
         """Compare the ranges with `prior`. `edges` has the record of each edge of the graph."""
         params, window, table = prior.params, block.graph.window, block.residuals.table
-        width, frames = (
-            params.wall_sigmas * math.sqrt(max(prior.misfit, 1)),
-            to_frames(prior.layers[ENSEMBLE]),
-        )
+        width = params.wall_sigmas * math.sqrt(max(prior.misfit, 1))
+        frames = to_frames(prior.layers[ENSEMBLE])
         metres, scores, is_newest = _measure_steps(table, block.edges, block.newest, frames, width)
         limits = params.max_loss * MILLI, _RECENT_BLOCKS * params.block * window.step
         is_long = _mark_long(table, block.edges, metres, scores, edges, window.nodes, *limits)
@@ -51,12 +49,10 @@ class RangeSteps(NamedTuple):
 
 def find_blocked(block: Block, edges: Table, steps: RangeSteps) -> tuple[BoolArray, Table]:
     """Mark the blocked residuals of `block`. Also return each edge's new excess in millimetres."""
-    graph, owners, was_blocked, is_long = (
-        block.graph,
-        block.edges,
-        edges["excess"] > 0,
-        steps.is_long,
-    )
+    graph = block.graph
+    owners = block.edges
+    was_blocked = edges["excess"] > 0
+    is_long = steps.is_long
 
     def mark_walled(long: BoolArray) -> BoolArray:
         return _mark_walled(graph.ends, long, was_blocked, graph.window.nodes)

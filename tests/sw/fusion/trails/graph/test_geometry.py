@@ -1,6 +1,5 @@
 """The kernels of poses, residuals and groups agree with trigonometry and with NetworkX."""
 
-
 import networkx as nx
 import numpy as np
 import pytest
@@ -28,10 +27,8 @@ def test_poses_move_into_a_frame_and_keep_their_distances(hypotheses):
     ):
         np.testing.assert_allclose(found, expected, atol=0.005)
     squares = geometry.square_distances(poses[1:], poses[:-1, :, :hypotheses].copy())
-    (level, z, rotation), (others, heights, turns) = (
-        to_complex(poses[1:]),
-        to_complex(poses[:-1, :, :hypotheses]),
-    )
+    level, z, rotation = to_complex(poses[1:])
+    others, heights, turns = to_complex(poses[:-1, :, :hypotheses])
     expected = abs(level - others), z - heights, np.angle(rotation / turns)
     np.testing.assert_allclose(squares.swapaxes(0, 1), np.square(expected), atol=1e-9)
 

@@ -35,11 +35,9 @@ def test_two_misplaced_nodes_do_not_drag_the_others(nodes):
     level = to_complex(poses)[0] * np.exp(1j * (angles := rng.uniform(-3, 3, 32))) + rng.normal(
         0, 9, 32
     )
-    poses[:, 0], poses[:, 1], poses[:, 3] = (
-        level.real,
-        level.imag,
-        np.rint(poses[:, 3] + angles * STEPS) % (1 << 14),
-    )
+    poses[:, 0] = level.real
+    poses[:, 1] = level.imag
+    poses[:, 3] = np.rint(poses[:, 3] + angles * STEPS) % (1 << 14)
     poses[:2, :3, 1:] += rng.normal(0, 20, (2, 3, 31))
     aligned = remove_gauge(poses, np.ones(nodes, bool), 0.02)
     assert (aligned[..., 0] == poses[..., 0]).all()
