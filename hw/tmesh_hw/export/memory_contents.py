@@ -5,11 +5,10 @@ from collections.abc import Iterator
 from typing import Any
 
 from amaranth.back import rtlil
+from amaranth.back.rtlil import ModuleEmitter
 
-_AmaranthEmitter = rtlil.ModuleEmitter
 
-
-class _Emitter(_AmaranthEmitter):
+class _Emitter(ModuleEmitter):
     def emit_memory(self, cell_idx: int, cell: Any) -> None:
         width, mask = cell.width, (1 << cell.width) - 1
         if not width * cell.depth:
@@ -32,4 +31,4 @@ def write_memories_by_word() -> Iterator[None]:
     try:
         yield
     finally:
-        rtlil.ModuleEmitter = _AmaranthEmitter
+        rtlil.ModuleEmitter = ModuleEmitter

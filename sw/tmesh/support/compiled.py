@@ -43,6 +43,7 @@ def compiled(function: Callable[P, R], *, nogil: bool = False) -> Callable[P, R]
 
     One kernel may call another. Each call from Python costs some microseconds instead.
     """
+    target: Callable[..., R]
 
     @functools.cache
     def build_kernel() -> Callable[..., R]:
@@ -65,7 +66,7 @@ def compiled(function: Callable[P, R], *, nogil: bool = False) -> Callable[P, R]
             target = build_kernel()
         return target(*arguments, **named)
 
-    target: Callable[..., R] = call_first
+    target = call_first
 
     @functools.wraps(function)
     def call(*arguments: P.args, **named: P.kwargs) -> R:
