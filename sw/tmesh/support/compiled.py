@@ -17,7 +17,7 @@ _HELPER_OPTIONS = _OPTIONS | {"forceinline": True, "_nrt": False}
 _lock = threading.Lock()
 
 #: What kernels may call, until Numba knows it: the object of each name, its code, and its options.
-_new_callees: list[tuple[Callable[..., Any], Callable[..., Any], dict[str, Any]]] = []
+_new_callees: list[tuple[Callable[..., Any], Callable[..., Any], Any]] = []
 
 
 def inlined(function: Callable[P, R]) -> Callable[P, R]:

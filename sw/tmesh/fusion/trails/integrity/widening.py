@@ -41,6 +41,20 @@ def widen_hypotheses(
     return round_poses(widened)
 
 
+def widen_newcomers(graph: FactorGraph, poses: FloatArray) -> FloatArray:
+    """Add the known robots' median variance of z to each newcomer whose z only ranges fix.
+
+    Its height errs as theirs do. But its hypotheses hardly follow theirs, and would seem certain.
+    """
+    window, known, widened = graph.window, graph.known.nodes, poses.copy()
+    errors = poses[:, Z] - poses[:, Z, :1]
+    squares = np.maximum(sum_all(np.square(errors)), 1e-12)
+    ranged = window.is_robot & ~known & ~_mark_measured_heights(window, graph.residuals)
+    factors = np.sqrt(1 + find_median(squares[known & window.is_robot]) / squares[ranged])
+    widened[ranged, Z] += errors[ranged] * (factors[:, None] - 1)
+    return widened
+
+
 def widen_heights(graph: FactorGraph, has_position: BoolArray, errors: FloatArray) -> None:
     """Widen the `errors` (nodes, h) of z in place, so that none from ranges alone is sharp.
 

@@ -12,6 +12,7 @@ from tmesh.fusion.trails.graph.ranks import find_upper_median
 from tmesh.fusion.trails.integrity.estimate import SwarmEstimate
 from tmesh.fusion.trails.integrity.gps_errors import follow_gps_errors
 from tmesh.fusion.trails.integrity.outliers import blame_robots
+from tmesh.fusion.trails.integrity.widening import widen_newcomers
 from tmesh.fusion.trails.messages.checkpoint import LOST, POSITION_ONLY, SCALE
 from tmesh.fusion.trails.tracking.assessment import assess
 from tmesh.fusion.trails.tracking.bank import protect_poses, start_nodes
@@ -92,7 +93,8 @@ def join_nodes(
     joined = ensemble.copy()
     joined.note_reasons(acquired, wanted)
     if solved.any():
-        joined = start_nodes(joined, acquired, solved, core)
+        poses = widen_newcomers(acquired.graph, acquired.poses)
+        joined = start_nodes(joined, dataclasses.replace(acquired, poses=poses), solved, core)
         joined, track = assess(joined, build_graph(joined), core)
     return dataclasses.replace(track, rivals=acquired.rivals), joined
 
