@@ -9,7 +9,7 @@ from tmesh.fusion.kinds import KINDS, Evidence, check_device
 from tmesh.fusion.maps.kind import MapKind
 from tmesh.fusion.reports import Decoded, round_evidence
 from tmesh.fusion.section import Fused, check_swarm, collapse_decoded
-from tmesh.fusion.trails.messages.checkpoint import FLOOR, decode_checkpoint
+from tmesh.fusion.trails.messages.checkpoint import decode_checkpoint
 from tmesh.fusion.trails.messages.report import MILLI
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput, NotSupported
@@ -122,17 +122,15 @@ def _check_previous(previous: object, reports: Decoded, agents: int) -> bytes | 
         if previous.kind not in ("", "trail"):
             raise InvalidInput(f"previous must be a result of trails, not of a {previous.kind}")
         return None
-    state = decode_checkpoint(previous.checkpoint)
-    stored = zip(state.keys[:FLOOR], state.nodes["time"].tolist(), strict=False)
-    times = {key: time for key, time in stored if isinstance(key, int)}
+    times = decode_checkpoint(previous.checkpoint).times
     if max(times) >= agents:
         raise InvalidInput(
             f"previous has agent {max(times)}, but the evidence has {agents} entries; "
             "give None for an absent robot"
         )
-    leads = [times[i] - trail.times.item(-1) for i, trail in trails.items() if i in times]
-    if leads and min(leads) > 0:
-        raise InvalidInput(f"previous is {min(leads) / MILLI:g} s newer than the trails")
+    leads = (times[i] - trail.times.item(-1) for i, trail in trails.items() if i in times)
+    if (first := next(leads, 0)) > 0 and (lead := min([first, *leads])) > 0:
+        raise InvalidInput(f"previous is {lead / MILLI:g} s newer than the trails")
     return previous.checkpoint
 
 

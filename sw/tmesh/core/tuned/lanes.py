@@ -10,6 +10,7 @@ A processor may fuse a product of floats with a sum. A kernel must therefore kee
 exact, or its bits would depend on the processor.
 """
 
+import ctypes
 import math
 import operator
 from collections.abc import Callable
@@ -31,7 +32,8 @@ INTEGERS, FLOATS = 32, 4
 def allocate_aligned(shape: tuple[int, ...], dtype: npt.DTypeLike) -> npt.NDArray[Any]:
     """Return an empty array in which no vector straddles two lines of the processor's cache."""
     memory = np.empty(math.prod(shape) * np.dtype(dtype).itemsize + 64, dtype=np.uint8)
-    return np.ndarray(shape, dtype, memory, -memory.ctypes.data % 64)
+    address = ctypes.addressof(ctypes.c_char.from_buffer(memory))  # `memory.ctypes` is slower
+    return np.ndarray(shape, dtype, memory, -address % 64)
 
 
 def copy_aligned(rows: npt.NDArray[Any]) -> npt.NDArray[Any]:

@@ -8,7 +8,7 @@ from tmesh.core.isa.relax import Table
 from tmesh.core.numeric import IntArray
 from tmesh.fusion.trails.graph.interpolation import interpolate_ends
 from tmesh.fusion.trails.graph.parameters import GraphParams
-from tmesh.fusion.trails.graph.residuals import PAIR_BASE, RESIDUAL, Residuals, to_variance
+from tmesh.fusion.trails.graph.residuals import PAIR_BASE, RANGE, RESIDUAL, Residuals, to_variance
 from tmesh.fusion.trails.graph.tables import define_record
 from tmesh.fusion.trails.graph.window import SLOT_BITS, Window, find_slot
 from tmesh.fusion.trails.messages.report import CLOCK_ERROR, MILLI, NO_RANGE
@@ -43,7 +43,7 @@ def merge_ranges(window: Window, ranges: Table, params: GraphParams) -> Residual
 
     The tolerance grows with the range's rate. Both ends' lower rate counts, so no liar widens it.
     """
-    table, order = np.zeros(len(ranges), RESIDUAL), ranges["key"].argsort(kind="stable")
+    table, order = np.empty(len(ranges), RESIDUAL), ranges["key"].argsort(kind="stable")
     table = table[: _merge_ranges(ranges, order, float(params.max_disagreement), table)]
     inside = interpolate_ends(table, window.trails, window.keyframes, window.robots)
     return Residuals(table).select(inside)
@@ -102,7 +102,8 @@ def _merge_ranges(ranges: Any, order: IntArray, max_sigmas: float, residuals: An
             residual.ends[0] = min(own.author, own.other)
             residual.ends[1] = max(own.author, own.other)
             residual.length, residual.variance, residual.time = own.length, own.variance, own.time
-            rate = own.rate
+            residual.normal[0] = residual.normal[1] = residual.normal[2] = 0
+            residual.source, rate = RANGE, own.rate
         elif own.key != before:  # only an author's newest range counts in a slot
             residual = residuals[count - 1]
             apart = own.time - residual.time

@@ -1,7 +1,6 @@
 """Residuals as a table, and their values on the host, for tests that need more than a loss."""
 
-import dataclasses
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -47,8 +46,7 @@ RESIDUAL = define_record(
 _FRAME = define_record(**dict.fromkeys(["x", "y", "z", "cos", "sin", "bias"], (float, HYPOTHESES)))
 
 
-@dataclasses.dataclass(frozen=True)
-class Residuals:
+class Residuals(NamedTuple):
     """A `table` of `RESIDUAL`, with views of its columns. Their last axis is the residual."""
 
     table: Table

@@ -43,18 +43,25 @@ def judge_edges(
     """Sort the edges and the nodes by the edges' mean `losses`."""
     blocked = np.zeros(len(losses), np.bool_) if blocked is None else blocked
     window, inliers, group = graph.window, (losses < params.max_loss) & ~blocked, graph.group
-    if np.count_nonzero(inliers) == len(inliers):
-        none, nobody = ~inliers, np.zeros(window.nodes, np.bool_)
-        edges = losses, inliers, none, none, none, inliers
-        members = _mark_members(graph, inliers, group)
-        return GraphFit(*edges, group, members, nobody, nobody, nobody[: window.robots])
-    group = mark_largest_group(graph.ends, inliers, graph.known.nodes, window.robots, window.faults)
-    outliers = ~inliers & ~blocked & graph.votes
-    blaming = _mark_blaming(graph, inliers[:, None])[:, 0] & ~blocked
-    failures = np.where(window.is_robot, graph.count_edges(blaming), graph.count_edges(outliers))
-    # A liar can sight any robot, so f such outliers contradict nobody.
-    excused = np.minimum(_count_sighted(graph, outliers), window.faults)
-    charges = np.maximum(failures, _count_blocked(graph, blocked))
+    failed, disputed = ~(inliers | blocked), np.zeros(window.nodes, np.bool_)
+    outliers = blaming = failed
+    contradicted, charges = disputed, np.zeros(window.nodes, np.int64)
+    if np.count_nonzero(inliers) < len(inliers):
+        known = graph.known.nodes
+        group = mark_largest_group(graph.ends, inliers, known, window.robots, window.faults)
+        charges = _count_blocked(graph, blocked)
+    if np.count_nonzero(failed):
+        outliers, blaming = (
+            failed & graph.votes,
+            _mark_blaming(graph, inliers[:, None])[:, 0] & failed,
+        )
+        failures = np.where(
+            window.is_robot, graph.count_edges(blaming), graph.count_edges(outliers)
+        )
+        # A liar can sight any robot, so f such outliers contradict nobody.
+        excused = np.minimum(_count_sighted(graph, outliers), window.faults)
+        disputed, charges = failures > excused, np.maximum(failures, charges)
+        contradicted = graph.count_edges(inliers) < params.majority * (failures - excused)
     return GraphFit(
         losses,
         inliers,
@@ -63,9 +70,9 @@ def judge_edges(
         blocked,
         kept=inliers & group[graph.ends[:, 0]],
         group=group,
-        members=_mark_members(graph, inliers, group),
-        disputed=failures > excused,
-        contradicted=graph.count_edges(inliers) < params.majority * (failures - excused),
+        members=group & (window.is_robot | (graph.count_edges(inliers & graph.firm) > 0)),
+        disputed=disputed,
+        contradicted=contradicted,
         suspects=charges[: window.robots] > window.faults,
     )
 
@@ -89,10 +96,6 @@ def blame_robots(graph: FactorGraph, inliers: BoolArray, params: IntegrityParams
     failures = np.bincount(ends.ravel())[ends]
     blames = np.bincount(ends[failures >= failures[:, ::-1]], minlength=math.prod(shape))
     return blames.reshape(shape) * graph.window.is_robot[:, None] >= params.blames
-
-
-def _mark_members(graph: FactorGraph, inliers: BoolArray, group: BoolArray) -> BoolArray:
-    return group & (graph.window.is_robot | (graph.count_edges(inliers & graph.firm) > 0))
 
 
 def _mark_blaming(graph: FactorGraph, inliers: BoolArray) -> BoolArray:

@@ -104,6 +104,12 @@ class Checkpoint:
         """Whether the records have the bank's fields, which those of version 0 lack."""
         return bool(self.nodes.dtype == NODE)
 
+    @functools.cached_property
+    def times(self) -> dict[int, int]:
+        """The time of each robot's state, in milliseconds."""
+        stored = zip(self.keys[:FLOOR], self.nodes["time"].tolist(), strict=False)
+        return {key: time for key, time in stored if isinstance(key, int)}
+
     def encode(self) -> bytes:
         """Return the bytes that a value carries."""
         agents = [key for key in self.keys[:FLOOR] if isinstance(key, int)]

@@ -35,12 +35,12 @@ def replay_blocks(
     The newest block is left to the tick. So are audits and joins, which need longer trails.
     """
     span, most = params.block * window.step, max(2 * window.faults, window.robots // 2)
-    times = _read_times(checkpoint)
-    lags = window.latest["time"] - [times[agent] for agent in window.agents]
+    times = checkpoint.times  # a newcomer has nothing to replay
+    lags = window.latest["time"] - [times.get(agent, NEVER) for agent in window.agents]
     if not span or np.count_nonzero(lags >= _MIN_BLOCKS * span) <= most:
         return checkpoint
     for end, reports in sorted(_index_reports(window, span).items()):
-        missed = {agent: own for agent, own in reports.items() if times[agent] < end}
+        missed = {agent: own for agent, own in reports.items() if times.get(agent, NEVER) < end}
         if len(missed) > most:
             blocks = {agent: _cut_block(own, times[agent], end) for agent, own in missed.items()}
             past = Window(blocks, window.faults, window.members, checkpoint.flat)
@@ -48,14 +48,8 @@ def replay_blocks(
             prior, motion = predict(load_state(past, checkpoint, params))
             graph = build_graph(prior)
             posterior, _ = assess(update(prior, motion, graph, True, core), graph, core)
-            times = _read_times(checkpoint := save_state(posterior, checkpoint.track))
+            times = (checkpoint := save_state(posterior, checkpoint.track)).times
     return checkpoint
-
-
-def _read_times(checkpoint: Checkpoint) -> dict[int | str, int]:
-    """Return the time of each robot's state. A newcomer has nothing to replay."""
-    times = zip(checkpoint.keys, checkpoint.nodes["time"].tolist(), strict=True)
-    return defaultdict(lambda: NEVER, times)
 
 
 def _index_reports(window: Window, span: int) -> dict[int, dict[int, TrailReport]]:
