@@ -36,7 +36,7 @@ class Fused(Diagnostics):
     verdict: Value  #: the value that agents vote on
     witnesses: int  #: the number of authors with evidence for the winning question
     #: The commands that passed through each block of the core. For trails, the keys `mac`,
-    #: `kronecker` and `partial_trace` count the real-valued stages of RELAX and ALIGN instead.
+    #: `kronecker` and `partial_trace` count the real-valued stages of RELAX instead.
     operations: dict[str, int]
     #: Those among `operations` that the host computed, because the device could not.
     host_operations: dict[str, int] = dataclasses.field(

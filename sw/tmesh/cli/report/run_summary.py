@@ -36,7 +36,7 @@ _UNITS = {
     "entropy": "entropy",
 }
 
-#: The same for trails. Their other two keys only count further stages of RELAX and ALIGN.
+#: The same for trails. Their other two keys only count further stages of RELAX.
 _TRAIL_UNITS = {"mac": "RELAX", "jacobi": "Jacobi solver", "entropy": "entropy"}
 
 
