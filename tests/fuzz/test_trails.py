@@ -131,6 +131,7 @@ def distort_checkpoint(checkpoint: Checkpoint, rng: np.random.Generator) -> byte
 @example(8, False, 0)  # the robots' odometry is far beyond its range
 @example(18, False, 1)  # and so is the floor's level
 @example(4, False, 0)  # the checkpoint has the last number
+@example(12, False, 1)  # the difference of two odometers overflows
 @given(st.integers(0, 1 << 32), st.booleans(), st.integers(0, 1))
 def test_ticks_from_any_checkpoint_that_decodes_give_values_without_a_warning(
     seed: int, is_anchored: bool, faults: int

@@ -143,7 +143,7 @@ def _find_edges(
         numbers[edge] = count if is_kept else -1
         ends[count, 0] = i
         ends[count, 1] = j
-        count = count + is_kept
+        count += is_kept
     for n in range(len(edges)):
         edges[n] = numbers[edges[n]] if fits[n] else -1
     return ends[:count], edges, linked, group

@@ -67,9 +67,6 @@ def to_signs(words: npt.NDArray[np.uint64]) -> FloatArray:
     return np.asarray(1.0 - 2.0 * np.unpackbits(words.astype("<u4").view(np.uint8), axis=-1))
 
 
-# Kernels call the remaining functions for one number. Python may pass arrays to the first three.
-
-
 @inlined
 def to_headings(angles: Any) -> tuple[Any, Any]:
     """Return the core's cosines and sines of whole `angles`."""

@@ -36,17 +36,17 @@ def select_supported(values: FloatArray, count: int, faults: int) -> float:
         # A partition without branches, first of the lesser values and then of the equal ones
         pivot, border = values[(low + high) // 2], low
         for k in range(low, high):
-            values[k], values[border], border = (
-                values[border],
-                values[k],
-                border + (values[k] < pivot),
-            )
+            value = values[k]
+            values[k], values[border] = values[border], value
+            border += value < pivot
         if rank < border:
             high = border
             continue
         low = border
         for k in range(border, high):
-            values[k], values[low], low = values[low], values[k], low + (not values[k] > pivot)
+            value = values[k]
+            values[k], values[low] = values[low], value
+            low += not value > pivot
     return pivot
 
 

@@ -64,11 +64,6 @@ class Residuals(NamedTuple):
         """Whether each residual has a normal."""
         return np.asarray(self.table["source"] != RANGE)
 
-    @property
-    def sides(self) -> BoolArray:
-        """(2, m): whether each end is the higher node, and so the second end of its edge."""
-        return np.asarray(self.ends > self.ends[::-1])
-
     def find_authors(self, robots: int) -> IntArray:
         """Return the robot that states each residual. Of a range's two, that is the first."""
         return np.where(self.ends[0] < robots, self.ends[0], self.ends[1])

@@ -78,20 +78,18 @@ def _rank_lengths(
     for n in range(len(stated)):
         own = stated[n]
         lengths[count], variances[count] = own.length, own.variance
-        count = count + (own.other < robots or since[own.other] < NEVER)
-        to_robots = to_robots + (own.other < robots)
+        count += own.other < robots or since[own.other] < NEVER
+        to_robots += own.other < robots
         if count and (n + 1 == len(stated) or stated[n + 1].author != own.author):
             # A robot's reach is its longest edge but for f, which liars may have faked. It skips at
             # most half of its edges to robots, and each edge that it rarely measures.
-            skipped = max(
-                min(faults * keyframes[own.author], to_robots // 2), keyframes[own.author] // 2
-            )
+            per_edge, middle = keyframes[own.author], count // 2
+            skipped = max(min(faults * per_edge, to_robots // 2), per_edge // 2)
+            ranked[authors, 0] = select_supported(lengths, count, middle)
+            ranked[authors, 1] = np.sqrt(select_supported(variances, count, middle))
+            ranked[authors, 2] = select_supported(lengths, count, min(skipped, middle))
             for k in range(3):
-                rank = min(skipped, count // 2) if k == 2 else count // 2
-                value = select_supported(variances if k == 1 else lengths, count, rank)
-                ranked[authors, k] = (
-                    np.rint((np.sqrt(value) if k == 1 else value) * _STEPS) / _STEPS
-                )
+                ranked[authors, k] = np.rint(ranked[authors, k] * _STEPS) / _STEPS
             authors, count, to_robots = authors + 1, 0, 0
     return ranked[:authors]
 

@@ -42,7 +42,7 @@ def thin_residuals(
     its axes or none. A range between two robots costs each a half.
     """
     authors, partners, halves = _charge_robots(residuals.table, counted, len(members))
-    if halves[halves.argmax()] <= 2 * params.min_rows:
+    if halves.max() <= 2 * params.min_rows:
         return counted
     quota = max(_find_quota(halves[members], faults, params.row_slack), 2 * params.min_rows)
     runs = np.where(counted, (edges * PAIR_BASE + authors) * TIE + residuals.table["source"], -1)

@@ -260,8 +260,8 @@ def _fill_keyframes(
                 key.odometry[axis] = points[3 * n + axis]
                 key.point[axis] = offset / MILLI
                 key.antenna[axis] = (offset + antennas[3 * n + axis]) / MILLI
-            way = way + ways[n]
-            turn = turn + turns[n]
+            way += ways[n]
+            turn += turns[n]
             key.time = times[n]
             key.travelled = ways[n] / MILLI
             along, about = compute_drift(

@@ -64,11 +64,14 @@ def align_in_place(states: FloatArray, onto: FloatArray, weights: FloatArray) ->
         k, total = min(h, onto.shape[2] - 1), 0.0
         px = py = pz = qx = qy = qz = dot = cross = 0.0
         for n in range(len(states)):
-            w, total = weights[n, h], total + weights[n, h]
-            px = px + w * states[n, X, h]
-            py = py + w * states[n, Y, h]
-            pz = pz + w * states[n, Z, h]
-            qx, qy, qz = qx + w * onto[n, X, k], qy + w * onto[n, Y, k], qz + w * onto[n, Z, k]
+            w = weights[n, h]
+            total += w
+            px += w * states[n, X, h]
+            py += w * states[n, Y, h]
+            pz += w * states[n, Z, h]
+            qx += w * onto[n, X, k]
+            qy += w * onto[n, Y, k]
+            qz += w * onto[n, Z, k]
         if total == 0:
             continue
         px, py, qx, qy, rise = px / total, py / total, qx / total, qy / total, (qz - pz) / total
@@ -77,8 +80,8 @@ def align_in_place(states: FloatArray, onto: FloatArray, weights: FloatArray) ->
             y = states[n, Y, h] - py
             u = onto[n, X, k] - qx
             v = onto[n, Y, k] - qy
-            dot = dot + weights[n, h] * (x * u + y * v)
-            cross = cross + weights[n, h] * (x * v - y * u)
+            dot += weights[n, h] * (x * u + y * v)
+            cross += weights[n, h] * (x * v - y * u)
         dot, cross = dot / total + 1e-5, cross / total  # a lone node fixes no rotation
         norm = max(np.sqrt(dot * dot + cross * cross), 1e-30)
         cos, sin, angle = dot / norm, cross / norm, to_angle(dot, cross)
@@ -108,9 +111,8 @@ def _weigh_members(poses: FloatArray, members: IntArray, least: float, most: int
             level, rise = _relate_positions(own, other, 0)
             for h in range(size):
                 distance, height = _relate_positions(own, other, h)
-                squares[k, h] = (distance - level) * (distance - level) + (height - rise) * (
-                    height - rise
-                )
+                stretch, lift = distance - level, height - rise
+                squares[k, h] = stretch * stretch + lift * lift
         sort_columns(squares)
         for h in range(1, size):
             weights[node, h] = squares[count // 2, h]

@@ -67,15 +67,14 @@ def _judge_subfilters(
         total = short = long = 0  # an edge among the active nodes counts at both of its ends
         for n in range(len(active)):
             own = counts[n, h] * active[n, h]
-            total = total + _read(own, _ALL)
-            short = short + _read(own, _SHORT)
-            long = long + _read(own, _LONG)
+            total += _read(own, _ALL)
+            short += _read(own, _SHORT)
+            long += _read(own, _LONG)
         for n in range(len(active)):
             own, twice = counts[n, h], 2 - 2 * active[n, h]
             has_none_short = short + twice * _read(own, _SHORT) == 0
-            has_few_long = long + twice * _read(own, _LONG) <= max_long * (
-                total + twice * _read(own, _ALL)
-            )
+            allowed = max_long * (total + twice * _read(own, _ALL))
+            has_few_long = long + twice * _read(own, _LONG) <= allowed
             counting[n, h], degrees[n, h] = has_none_short & has_few_long, _read(own, _FRESH)
             vouching[n, h] = counting[n, h] & (2 * _read(own, _LOOSE) <= _read(own, _ALL))
     return counting, vouching, degrees

@@ -104,7 +104,7 @@ def _find_ages(
             age = min(newest[own] - residuals[n].keyframes[side], count)
             ages[size, int(own > other)] = age if own < robots and firm[other] else count
         chosen[size] = n
-        size = size + (kept[edges[n]] and min(ages[size, 0], ages[size, 1]) < count)
+        size += kept[edges[n]] and min(ages[size, 0], ages[size, 1]) < count
     return chosen[:size], ages[:size]
 
 

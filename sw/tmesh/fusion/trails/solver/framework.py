@@ -57,7 +57,7 @@ def build_framework(
     table, unit, count = residuals.table, graph.unit, len(radios)
     colours, keys = _sort_rows(table, ends, edges, count, len(graph.ends), graph.window.nodes)
     centres = _find_centres(table, ends, count, unit) if centres is None else centres
-    gain = GAIN * max(graph.sigma / unit, MIN_UNITS)
+    gain = float(GAIN * max(graph.sigma / unit, MIN_UNITS))
     rows, links = np.empty(len(table), relax.ROW), np.empty(len(table), relax.LINK)
     bodies, sums = np.empty(count, relax.BODY), np.zeros(count, _SUMS)
     measured = table, ends, edges, np.lexsort((keys, colours))

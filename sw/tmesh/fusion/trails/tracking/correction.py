@@ -97,7 +97,8 @@ def plan_correction(
     judged = 1 if layers == FILTER else HYPOTHESES
     bodies = np.concatenate([nodes, nodes])
     calls = {}
-    for layer in layers[layers == FILTER :]:
+    # The estimate is hypothesis 0 of the ensemble, so the filter's layers need only one call.
+    for layer in [layers.samples] if layers == FILTER else layers:
         start = rounded.to_coordinates(prior.states[layer], bodies, len(mute) - 2 * size)
         start[size : 2 * size, BIAS] *= -1  # as `tie_biases` needs it
         noisy = layer == layers.samples

@@ -27,7 +27,7 @@ from tmesh.fusion.trails.messages.checkpoint import (
 )
 from tmesh.fusion.trails.messages.encoded_map import REASONS
 from tmesh.fusion.trails.messages.report import MILLI
-from tmesh.fusion.trails.tracking.layers import ENSEMBLE, IS_SAMPLED, seed_bank
+from tmesh.fusion.trails.tracking.layers import ENSEMBLE, IS_SAMPLED, TWINS, seed_bank
 from tmesh.fusion.trails.tracking.packing import (
     pack_nodes,
     renumber_edges,
@@ -123,7 +123,7 @@ class Ensemble:
     def find_edges(self, ends: IntArray) -> Table:
         """Return the record of each edge between `ends` (m, 2). A new edge has the typical loss."""
         edges = np.zeros(len(ends), EDGE)
-        _find_edges(self.edges, self.nodes, ends, self.params.max_edge_age, edges)
+        _look_up_edges(self.edges, self.nodes, ends, self.params.max_edge_age, edges)
         return edges
 
     def store_edges(self, edges: Table) -> None:
@@ -161,9 +161,13 @@ class Ensemble:
         self.store_edges(sort_edges(edges[is_tracked & chosen[graph.ends].any(axis=1)]))
 
     def add_unseen_yaw(self, estimate: SwarmEstimate, chosen: BoolArray, layer: int) -> None:
-        """Add each heading's drift since the middle of its newest body, which no sample shows."""
+        """Add each heading's drift since the middle of its newest body, which no sample shows.
+
+        The twins have fewer bodies than `estimate`, and so longer ones.
+        """
         nodes, signs = np.flatnonzero(chosen), self.draw_signs(START)[:, HEADING]
-        unseen = estimate.covariances - estimate_covariances(estimate.samples)
+        length = self.params.pieces / self.params.bank_pieces if layer == TWINS else 1
+        unseen = length * (estimate.covariances - estimate_covariances(estimate.samples))
         sigmas = np.sqrt(unseen[nodes, HEADING, HEADING])
         self.states[layer, nodes, HEADING] += signs[nodes] * sigmas[:, None] * RADIAN
 
@@ -236,7 +240,7 @@ def _draw_signs(count: int, purpose: int, nodes: int) -> FloatArray:
 
 
 @compiled
-def _find_edges(stored: Any, nodes: Any, ends: IntArray, age: int, edges: Any) -> None:
+def _look_up_edges(stored: Any, nodes: Any, ends: IntArray, age: int, edges: Any) -> None:
     for n in range(len(ends)):
         i, j, edge, low, high = ends[n, 0], ends[n, 1], edges[n], 0, len(stored)
         edge.ends[0], edge.ends[1], edge.loss, edge.age = i, j, MILLI, age

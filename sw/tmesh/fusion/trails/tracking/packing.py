@@ -76,9 +76,8 @@ def unpack_checkpoint(checkpoint: Checkpoint | None, present: tuple[Key, ...]) -
         nodes = {key: node for node, key in enumerate(keys)}
         index = np.array([nodes.get(key, -1) for key in checkpoint.keys])
         # An old version has fewer fields, which are the first of today's.
-        _to_bytes(records)[index[index >= 0], : checkpoint.nodes.itemsize] = _to_bytes(
-            checkpoint.nodes
-        )[index >= 0]
+        kept = _to_bytes(checkpoint.nodes)[index >= 0]
+        _to_bytes(records)[index[index >= 0], : checkpoint.nodes.itemsize] = kept
         edges = np.zeros(len(checkpoint.edges), EDGE)
         _to_bytes(edges)[:, : checkpoint.edges.itemsize] = _to_bytes(checkpoint.edges)
         edges = sort_edges(renumber_edges(edges, index))
@@ -190,7 +189,7 @@ def _read_half(bits: int) -> float:
 @inlined
 def _to_half(number: float) -> int:
     """Return the bits of the nearest finite float16. A zero gets no sign."""
-    size = min(abs(number), _MAX_HALF)
+    size = abs(number) if abs(number) < _MAX_HALF else _MAX_HALF  # NaN too
     exponent = max(int(np.float64(size).view(np.int64) >> 52) - (1023 - 15), 1)
     bits = ((exponent - 1) << _HALF_BITS) + int(np.rint(size / _HALF_STEPS[exponent]))
     return bits + _HALF_SIGN * ((number < 0) & (bits > 0))

@@ -89,8 +89,8 @@ def _move_robots(nodes: Any, latest: Any, noise: Any, states: FloatArray, motion
         for axis in range(3):
             own.chord[axis] = (key.odometry[axis] - node.point[axis]) / MILLI
         own.seconds = (key.time - node.time) / MILLI
-        metres = abs(key.odometer[0] - node.odometer[0])
-        radians = abs(key.odometer[1] - node.odometer[1])
+        metres = abs(float(key.odometer[0] - node.odometer[0]))
+        radians = abs(float(key.odometer[1] - node.odometer[1]))
         own.drift, own.yaw_drift = compute_drift(
             noise[robot], metres / MILLI, radians / MILLI, own.seconds
         )

@@ -1,4 +1,4 @@
-"""One *tick* of the ensemble filter. No step changes its arguments."""
+"""One *tick* of the ensemble filter. No step that `run_tick` calls changes its arguments."""
 
 import numpy as np
 
