@@ -101,5 +101,9 @@ def test_a_pickled_map_keeps_its_poses_and_their_correlations(old):
 
 
 def test_pickled_settings_equal_new_ones(old):
-    changed = dataclasses.replace(RECIPE, pieces=3)
+    """A recipe keeps the values that it was stored with, where the defaults have changed since."""
+    replace = dataclasses.replace
+    correct = replace(RECIPE.correct, frictions=(10.5, 10.5))
+    stored = {"refine": replace(RECIPE.refine, length=0.4), "correct": correct, "tick_sweeps": 30}
+    changed = replace(RECIPE, pieces=3, **stored)
     assert old["settings"] == (tmesh.Drift(0.02), Reason.APART, changed)

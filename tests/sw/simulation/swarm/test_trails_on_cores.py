@@ -11,12 +11,12 @@ import pytest
 import tmesh
 from tests.sw.simulation.swarm.faulty_cores import open_faulty_core
 from tmesh.core.devices.model import GoldenDevice
-from tmesh.core.golden import entropy, real_jacobi, relax
+from tmesh.core.golden import entropy, jacobi, relax
 from tmesh.fusion import collapse
 from tmesh.simulation import streams
 from tmesh.simulation.swarm import Scenario, SectionResult
 from tmesh_hw.eigen.entropy import Entropy
-from tmesh_hw.geometry.horn_solver import HornSolver
+from tmesh_hw.eigen.solver import HermitianJacobi
 from tmesh_hw.relax.kronecker import RowKronecker
 from tmesh_hw.relax.mac import RowMac
 from tmesh_hw.relax.partial_trace import LinkTrace
@@ -93,12 +93,13 @@ def test_the_golden_models_give_the_poses_of_the_tuned_ones(
 
 
 #: For each block, its model and a damage of its output. In RELAX, bit 0 stuck at 1 suffices.
-#: An entropy is only compared with that of a limit, so its fault must change their order.
+#: An entropy is only compared with that of a limit, so its fault must change their order. The
+#: eigenvalues serve only the entropy, so their bits below 1/4 are inverted.
 MODEL_FAULTS = {
     "mac": (relax, "mac", lambda out: dataclasses.replace(out, force=out.force | 1)),
     "kronecker": (relax, "kronecker", lambda out: out | 1),
     "partial trace": (relax, "partial_trace", lambda out: out | 1),
-    "jacobi": (real_jacobi, "solve_dominant", lambda out: (out[0], [x | 1 << 21 for x in out[1]])),
+    "jacobi": (jacobi, "eigh", lambda out: dataclasses.replace(out, values=out.values ^ 0xFFFFF)),
     "entropy": (entropy, "entropy", lambda out: out ^ 0xFFFF),
 }
 
@@ -117,10 +118,10 @@ def test_a_fault_in_the_model_of_any_block_changes_the_poses(
     def run_with_fault(method: Callable[..., Any], *operands: Any, **options: Any) -> Any:
         # The fault is active only inside the device, as the host uses these functions too.
         with pytest.MonkeyPatch.context() as patch:
-            patch.setattr(module, name, lambda *args: damage(block(*args)))
+            patch.setattr(module, name, lambda *args, **named: damage(block(*args, **named)))
             return method(*operands, **options)
 
-    for method in ("run_command", "run_align", "run_relax"):
+    for method in ("run_command", "run_relax"):
         setattr(device, method, partial(run_with_fault, getattr(device, method)))
     if module is not relax:  # the golden RELAX takes seconds
         device.run_relax = tmesh.open_device("model", DRONES.config).run_relax
@@ -133,7 +134,11 @@ GATEWARE_FAULTS = {
     "mac": (RowMac, "o", lambda out: out | 1),
     "kronecker": (RowKronecker, "o", lambda out: out | 1),
     "partial trace": (LinkTrace, "o", lambda out: out | 1),
-    "jacobi": (HornSolver, "o.payload", lambda out: out | 1 << 15),
+    "jacobi": (
+        HermitianJacobi,
+        "o.payload",
+        lambda out: out ^ sum(0xFFFFF << 26 * k for k in range(4)),
+    ),
     "entropy": (Entropy, "o.payload", lambda out: out ^ 0xFFFF),
 }
 
