@@ -129,16 +129,15 @@ def test_a_fault_in_the_model_of_any_block_changes_the_poses(
     assert collapse_again(expected, device) != expected.certificates[0].verdict.digest
 
 
+#: The bits below 1/4 of the eigensolver's four values.
+LOW_BITS = sum(0xFFFFF << 26 * k for k in range(4))
+
 #: For each block, its component, an output, and a damage as in `MODEL_FAULTS`.
 GATEWARE_FAULTS = {
     "mac": (RowMac, "o", lambda out: out | 1),
     "kronecker": (RowKronecker, "o", lambda out: out | 1),
     "partial trace": (LinkTrace, "o", lambda out: out | 1),
-    "jacobi": (
-        HermitianJacobi,
-        "o.payload",
-        lambda out: out ^ sum(0xFFFFF << 26 * k for k in range(4)),
-    ),
+    "jacobi": (HermitianJacobi, "o.payload", lambda out: out ^ LOW_BITS),
     "entropy": (Entropy, "o.payload", lambda out: out ^ 0xFFFF),
 }
 
