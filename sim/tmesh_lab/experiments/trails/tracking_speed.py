@@ -124,7 +124,7 @@ def list_tracking_rows(find_mission: Callable[..., TimedMission]) -> dict[str, C
     """Return the function that measures each row, by the row's name."""
 
     def measure_growth(drones: int) -> Row:
-        return _compare_sizes(find_mission(drones, FEW_TICKS), find_mission(LARGE, FEW_TICKS))
+        return _compare_sizes(find_mission(drones), find_mission(LARGE))
 
     works: list[tuple[str, Callable[[int], Row], tuple[int, ...]]] = [
         ("a mission", lambda drones: _describe_ticks(find_mission(drones)), SIZES),
