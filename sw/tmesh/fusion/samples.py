@@ -103,5 +103,5 @@ SAMPLES = {
     "anchored map": SampleSwarm(
         partial(_state_sightings, anchored=True), 3 * ("4eed4bf42c98a495",)
     ),
-    "trail": SampleSwarm(record_sample, 3 * ("46cd4d4c48c0d581",), partial(record_sample, 18)),
+    "trail": SampleSwarm(record_sample, 3 * ("1c01191f26d2b5e6",), partial(record_sample, 18)),
 }

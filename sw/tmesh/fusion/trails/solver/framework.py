@@ -46,17 +46,15 @@ def build_framework(
     radios: IntArray,
     biases: FloatArray,
     frozen: BoolArray,
-    centres: FloatArray | None = None,
 ) -> Rounded:
     """Round `residuals` that join the bodies `ends` (m, 2), and belong to the given `edges`.
 
     For each body, `radios` has the body that holds its bias, `biases` the σ of that bias, and
-    `frozen` the coordinates that stay. With the `centres` of another framework, a residual that
-    both have becomes the same row.
+    `frozen` the coordinates that stay.
     """
     table, unit, count = residuals.table, graph.unit, len(radios)
     colours, keys = _sort_rows(table, ends, edges, count, len(graph.ends), graph.window.nodes)
-    centres = _find_centres(table, ends, count, unit) if centres is None else centres
+    centres = _find_centres(table, ends, count, unit)
     gain = float(GAIN * max(graph.sigma / unit, MIN_UNITS))
     rows, links = np.empty(len(table), relax.ROW), np.empty(len(table), relax.LINK)
     bodies, sums = np.empty(count, relax.BODY), np.zeros(count, _SUMS)

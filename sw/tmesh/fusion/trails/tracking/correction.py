@@ -70,17 +70,16 @@ def plan_correction(
     silenced: BoolArray,
     weights: FloatArray | None = None,
     blocked: BoolArray | None = None,
-    centres: FloatArray | None = None,
 ) -> Correction:
     """Prepare to fit the hypotheses of `layers` to `block`.
 
     The `silenced` nodes (nodes, h) follow the others, but move nobody. `weights` scales each edge,
-    and the `blocked` residuals get the greatest σ. They stay in place, so that an engine needs the
-    rows only once if another correction by this block lends its `centres`.
+    and the `blocked` residuals get the greatest σ. Each filter has rows of its own: its priors set
+    the bodies' centres, and a correction about other centres converges too slowly.
     """
     graph, params, nodes, size = block.graph, prior.params, block.nodes, len(block.nodes)
     priors, free = tie_poses(prior, block, layers), np.arange(size)
-    rounded, framework = _tie_block(prior, block, priors, blocked, centres)
+    rounded, framework = _tie_block(prior, block, priors, blocked)
     measured = np.count_nonzero(rounded.edges < len(graph.ends))
     if weights is not None:
         framework.links["gain"][:measured] += to_logarithm(weights[rounded.edges[:measured]])
@@ -133,11 +132,7 @@ def apply_correction(
 
 
 def _tie_block(
-    prior: Ensemble,
-    block: Block,
-    priors: Priors,
-    blocked: BoolArray | None,
-    centres: FloatArray | None,
+    prior: Ensemble, block: Block, priors: Priors, blocked: BoolArray | None
 ) -> tuple[Rounded, Framework]:
     """Return the framework without the priors of the biases, and with them."""
     graph = block.graph
@@ -159,7 +154,6 @@ def _tie_block(
         radios=np.arange(2 * size),
         biases=np.concatenate([priors.biases, priors.biases]),
         frozen=frozen,
-        centres=centres,
     )
     bodies = rounded.framework.bodies
     bodies["spring"], [radios] = OFF, (bodies["mobility"][:size, BIAS] != OFF).nonzero()

@@ -89,8 +89,7 @@ def _correct(
     """
     params, block, plans = ensemble.params, own.block, [own]
     if with_bank:
-        silent, centres = mark_silent(ensemble), own.rounded.centres
-        plans.append(plan_correction(ensemble, SUBFILTERS, block, silent, centres=centres))
+        plans.append(plan_correction(ensemble, SUBFILTERS, block, mark_silent(ensemble)))
     replies = iter(core.relax_batch([call for plan in plans for call in plan.calls.values()]))
     [(changes, losses)] = apply_correction(ensemble, own, replies)
     judged = block.nodes, block.graph.count_edges(counts > 0), changes, block.graph.unit
