@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 
 from tests.public_data import find_data
-from tmesh_lab.experiments.trails.calibrated import read_recording
+from tmesh_lab.experiments.trails.calibrated import measure_calibrated, read_recording
 from tmesh_lab.experiments.trails.cases import Case, CaseRuns, Plan
 from tmesh_lab.experiments.trails.recorded_missions import UWB_NOISE, to_mission
 from tmesh_lab.experiments.trails.recordings import read_raw_tracks
@@ -76,3 +76,11 @@ def test_the_default_noise_gives_few_wrong_poses_on_real_robots():
     assert len(errors) > 2000
     assert max(wrong, (errors > 1).sum()) <= 0.02 * len(errors)
     assert np.nanmax(scores[0].errors) < 1
+
+
+def test_a_pair_with_precise_odometry_gets_useful_levels():
+    """Twins that fail to converge give a heading the level of half a turn."""
+    _, levels = measure_calibrated(find_data("uwb-robots").parent, ["brussels-2, calibrated"])
+    assert int(levels["broken"]) == 0
+    assert float(levels["heading, °"]) < 120
+    assert float(levels["horizontal, m"]) < 2
