@@ -32,7 +32,7 @@ INTEGERS, FLOATS = 32, 4
 def allocate_aligned(shape: tuple[int, ...], dtype: npt.DTypeLike) -> npt.NDArray[Any]:
     """Return an empty array in which no vector straddles two lines of the processor's cache."""
     memory = np.empty(math.prod(shape) * np.dtype(dtype).itemsize + 64, dtype=np.uint8)
-    address = ctypes.addressof(ctypes.c_char.from_buffer(memory))  # `memory.ctypes` is slower
+    address = ctypes.addressof(ctypes.c_char.from_buffer(memory.data))  # `memory.ctypes` is slower
     return np.ndarray(shape, dtype, memory, -address % 64)
 
 

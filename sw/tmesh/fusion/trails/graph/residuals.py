@@ -1,6 +1,7 @@
 """Residuals as a table, and their values on the host, for tests that need more than a loss."""
 
-from typing import Any, NamedTuple
+import dataclasses
+from typing import Any
 
 import numpy as np
 
@@ -46,7 +47,8 @@ RESIDUAL = define_record(
 _FRAME = define_record(**dict.fromkeys(["x", "y", "z", "cos", "sin", "bias"], (float, HYPOTHESES)))
 
 
-class Residuals(NamedTuple):
+@dataclasses.dataclass(frozen=True, eq=False)
+class Residuals:
     """A `table` of `RESIDUAL`, with views of its columns. Their last axis is the residual."""
 
     table: Table
