@@ -47,7 +47,7 @@ def test_a_tick_gives_the_same_bits_whatever_ran_before():
         assert (again.verdict, again.checkpoint) == (expected.verdict, expected.checkpoint)
 
 
-def test_a_tick_takes_two_exchanges_and_sends_each_measured_row_once(monkeypatch):
+def test_a_tick_takes_two_exchanges_and_the_twins_share_the_rows_of_the_bank(monkeypatch):
     engine, batches = CountingDevice("ecpix5-trail"), []
     run_batch = engine.run_relax_batch
     monkeypatch.setattr(
@@ -60,8 +60,5 @@ def test_a_tick_takes_two_exchanges_and_sends_each_measured_row_once(monkeypatch
         assert engine.exchanges - before == 2
     advancing = [calls for calls in batches if len(calls) == 3]
     assert len(advancing) == 3
-    for own, bank, twins in advancing:
-        measured = own.framework.links["rows"][~own.exempt].sum()
-        assert measured > 30
-        assert (own.framework.rows[:measured] == bank.framework.rows[:measured]).all()
+    for _, bank, twins in advancing:
         assert twins.framework is bank.framework
