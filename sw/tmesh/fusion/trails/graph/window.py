@@ -102,8 +102,8 @@ class Window:
         _fill_keyframes(
             times, points, antennas, ways, turns, self.noise, self.trails, self.keyframes
         )
-        found = np.fromiter(map(self.index.get, named, itertools.repeat(-1)), np.int64, len(named))
-        summary = _summarise_trails(self.trails, self.keyframes, found, self.latest)
+        ends = np.fromiter(map(self.index.get, named, itertools.repeat(-1)), np.int64, len(named))
+        summary = _summarise_trails(self.trails, self.keyframes, ends, self.latest)
         #: The nodes that each report names; −1 for an agent without a report.
         self.targets: IntArray = summary[0]
         self.newest: IntArray = summary[1]  #: each node's last keyframe

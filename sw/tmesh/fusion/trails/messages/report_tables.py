@@ -74,12 +74,12 @@ def read_tables(
     _fill_tables(differences, used, mask, has_antenna, extremes, *fields.values())
     for name in "times", "ways", "turns":
         fields[name] = fields[name].ravel()
-    found = extremes.tolist()
-    _check_extremes(found, _RANGE, _STEP)
-    if has_antenna and not any(found[_ANTENNA]):
+    extremes = extremes.tolist()
+    _check_extremes(extremes, _RANGE, _STEP)
+    if has_antenna and not any(extremes[_ANTENNA]):
         raise InvalidInput("the antenna of a trail is stated, but zero")
-    _check_extremes(found, _STEP, _TIME)
-    return [is_peer >> i & 1 for i in reversed(range(size))], fields, found
+    _check_extremes(extremes, _STEP, _TIME)
+    return [is_peer >> i & 1 for i in reversed(range(size))], fields, extremes
 
 
 def check_tables(trail: TrailReport, extremes: Sequence[Sequence[int]]) -> None:

@@ -12,8 +12,8 @@ from tmesh.fusion.trails.graph.groups import mark_largest_group
 
 def test_the_angle_of_a_direction_is_its_nearest_step():
     for angle in np.random.default_rng(0).uniform(-3.14, 3.14, 300):
-        found = geometry.to_angle(7 * np.cos(angle), 7 * np.sin(angle))
-        assert found == pytest.approx(angle * STEPS, abs=0.8)
+        steps = geometry.to_angle(7 * np.cos(angle), 7 * np.sin(angle))
+        assert steps == pytest.approx(angle * STEPS, abs=0.8)
 
 
 @pytest.mark.parametrize("hypotheses", [1, 32])

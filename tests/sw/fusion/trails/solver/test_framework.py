@@ -58,9 +58,9 @@ def test_the_rows_have_the_values_and_deviations_of_the_residuals(rounded):
     lengths = (rows[name] * graph.unit for name in ("a", "b", "range"))
     columns = *lengths, rows["normal"] / 127, 2 ** (rows["deviation"] / 32) * graph.unit
     owners = np.arange(len(links)).repeat(links["rows"])
-    found = sum_by_edge(rounded.edges[owners], centres, links["ends"][owners], *columns)
-    np.testing.assert_allclose(found[0], values, atol=0.05)
-    np.testing.assert_allclose(found[1], sigmas, atol=0.02)
+    sums = sum_by_edge(rounded.edges[owners], centres, links["ends"][owners], *columns)
+    np.testing.assert_allclose(sums[0], values, atol=0.05)
+    np.testing.assert_allclose(sums[1], sigmas, atol=0.02)
     assert (links["planar"][owners] == rows["normal"].any(axis=1)).all()
     assert np.argwhere(bodies["mobility"] == OFF).tolist() == [[1, 2]]
 
