@@ -18,8 +18,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from tmesh.formats import EdgeOptions, ReadOptions, read_edges, read_questions
-from tmesh.formats.beliefs import parse_beliefs
-from tmesh.formats.k7 import read_delivery
+from tmesh.formats.evidence.beliefs import parse_beliefs
+from tmesh.formats.surveys.k7 import read_delivery
 from tmesh.formats.text import read_text
 from tmesh.fusion import check_report, encode_evidence
 from tmesh.support.errors import InvalidInput

@@ -1,29 +1,25 @@
-"""Readers for users' tables. Column names in the header determine how each column is read.
+"""Readers for users' tables, graphs and logs. Column names determine how each column is read.
 
-`sources` opens files and folders, and applies the `options`. A file is first parsed: `text` decodes
-it, with the help of `workbook`. Then `delimited`, `optional_header` or `g2o` turns the text into a
-`table`. For them, `records` splits JSON, `missing_header` supplies titles, and `comments` and
-`odd_rows` leave out lines. `flags` finds invalid rows. `numbers`, `ids` and `times` read cells.
+`sources` opens files and folders, and applies the `options`. `text` decodes a file, with the help
+of `workbook`, and `tables` parses it. Three packages interpret the result:
 
-Three modules interpret a parsed table:
+- `trails` reads logs of odometry and ranges, also from the recordings in `bags`.
+- `evidence` reads the measurements of all other kinds. `logs` replays them, cut into `instants`.
+- `surveys` reads the links of a mesh.
 
-- `evidence` reads the measurements in `parsed_files`. `layouts` gives the columns their roles, and
-  knows robots' titles through `quantities`, `exports` and `units`. `choices`, `measurements` or
-  `links` turns the rows into evidence. For a map, `sighting_columns` and `sightings` do so.
-- `edges` reads a mesh, with the help of `edge_formats`, `edge_columns` and `delivery`.
-- `beliefs` reads each agent's probabilities for a scenario.
-
-`npz` reads meshes and probabilities from NumPy archives instead. `logs` replays stamped tables
-and the recordings in `bags`, which `instants` cuts by time. `trails` reads logs of odometry and
-ranges. `clocks` chooses between stamps and times of receipt.
-
-A bad or ambiguous file raises `InvalidInput` with its line, the cause and the fix. Whenever a
-reader has to guess, it records a note for the user.
+`npz` reads meshes and probabilities from NumPy archives. `clocks` chooses between stamps and times
+of receipt. A bad or ambiguous file raises `InvalidInput` with its line, the cause and the fix.
+Whenever a reader has to guess, it records a note for the user.
 """
 
-from tmesh.formats.edges import EdgeList, EdgeOptions, read_edges
-from tmesh.formats.evidence import EvidenceTable, ReadOptions, read_evidence, read_questions
+from tmesh.formats.evidence.questions import (
+    EvidenceTable,
+    ReadOptions,
+    read_evidence,
+    read_questions,
+)
 from tmesh.formats.logs import read_log
+from tmesh.formats.surveys.edges import EdgeList, EdgeOptions, read_edges
 from tmesh.formats.trails.files import read_trails
 from tmesh.formats.trails.log import TrailLog
 

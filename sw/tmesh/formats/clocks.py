@@ -7,8 +7,8 @@ Times are whole nanoseconds here. A *lag* is a time of receipt minus its stamp.
 import statistics
 from collections.abc import Mapping, Sequence
 
-from tmesh.formats.ids import sort_ids
 from tmesh.formats.messages import list_names
+from tmesh.formats.tables.ids import sort_ids
 
 #: Sources share a clock if their lags differ by no more than this.
 MAX_LAG_SPREAD = 10**9

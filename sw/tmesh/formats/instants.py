@@ -10,11 +10,11 @@ from itertools import groupby
 from operator import itemgetter
 from pathlib import Path
 
+from tmesh.formats.evidence.sighting_columns import find_ends
 from tmesh.formats.messages import blame_file
-from tmesh.formats.numbers import NO_NUMBER, read_number
-from tmesh.formats.sighting_columns import find_ends
-from tmesh.formats.table import Column, Row, Table, list_titles
-from tmesh.formats.times import TIME_KEYS, read_stamps
+from tmesh.formats.tables.numbers import NO_NUMBER, read_number
+from tmesh.formats.tables.table import Column, Row, Table, list_titles
+from tmesh.formats.tables.times import TIME_KEYS, read_stamps
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 

@@ -9,7 +9,8 @@ from pathlib import Path
 from tmesh.formats.bags.files import is_bag
 from tmesh.formats.bags.replay import read_bags
 from tmesh.formats.bags.trails import list_bag_options
-from tmesh.formats.evidence import (
+from tmesh.formats.evidence.parsed_files import ParsedFile, find_layout, is_one_file, open_files
+from tmesh.formats.evidence.questions import (
     EvidenceTable,
     ReadOptions,
     holds_map,
@@ -17,16 +18,15 @@ from tmesh.formats.evidence import (
     read_maps,
     read_other,
 )
-from tmesh.formats.ids import ROWS_AS_AGENTS, sort_ids
+from tmesh.formats.evidence.sighting_columns import find_ends, find_orientation, name_columns
 from tmesh.formats.instants import TIME, check_size, find_instant, format_instant, to_period
 from tmesh.formats.messages import blame_file, list_names
-from tmesh.formats.numbers import MISSING
-from tmesh.formats.parsed_files import ParsedFile, find_layout, is_one_file, open_files
-from tmesh.formats.quantities import list_places
-from tmesh.formats.sighting_columns import find_ends, find_orientation, name_columns
 from tmesh.formats.sources import merge_notes
-from tmesh.formats.table import Column
-from tmesh.formats.times import parse_time
+from tmesh.formats.tables.ids import ROWS_AS_AGENTS, sort_ids
+from tmesh.formats.tables.numbers import MISSING
+from tmesh.formats.tables.quantities import list_places
+from tmesh.formats.tables.table import Column
+from tmesh.formats.tables.times import parse_time
 from tmesh.fusion import Evidence, Frames, Sightings
 from tmesh.fusion.encoding import MAX_AGENTS
 from tmesh.support.errors import InvalidInput

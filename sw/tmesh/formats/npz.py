@@ -12,9 +12,9 @@ import numpy as np
 import numpy.typing as npt
 
 from tmesh.core.numeric import BoolArray, FloatArray
-from tmesh.formats.beliefs import BeliefTable
-from tmesh.formats.edges import EdgeList, EdgeOptions
-from tmesh.formats.times import align_times
+from tmesh.formats.evidence.beliefs import BeliefTable
+from tmesh.formats.surveys.edges import EdgeList, EdgeOptions
+from tmesh.formats.tables.times import align_times
 from tmesh.support.errors import InvalidInput
 from tmesh.support.files import read_at_most
 

@@ -4,8 +4,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from tmesh.formats.layouts import KINDS
-from tmesh.formats.rotations import ANGLE_UNITS
+from tmesh.formats.evidence.layouts import KINDS
+from tmesh.formats.evidence.rotations import ANGLE_UNITS
 from tmesh.fusion import Sensor
 from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES, check_tolerance
 from tmesh.fusion.trails.messages.drift import Drift

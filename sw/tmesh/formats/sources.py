@@ -7,14 +7,14 @@ from dataclasses import replace
 from fnmatch import fnmatchcase
 from pathlib import Path
 
-from tmesh.formats.exports import apply_conventions
-from tmesh.formats.flags import find_flags
 from tmesh.formats.messages import EmptyTable, blame_file, list_names
 from tmesh.formats.options import ReadOptions
-from tmesh.formats.quantities import list_altitudes
-from tmesh.formats.table import Column, Table
+from tmesh.formats.tables.exports import apply_conventions
+from tmesh.formats.tables.flags import find_flags
+from tmesh.formats.tables.quantities import list_altitudes
+from tmesh.formats.tables.table import Column, Table
+from tmesh.formats.tables.times import has_times
 from tmesh.formats.text import read_text
-from tmesh.formats.times import has_times
 from tmesh.support.errors import InvalidInput
 from tmesh.support.files import named
 

@@ -79,6 +79,28 @@ _TRAIL_NAMES = {
     "tracking:locate_trails": "pipeline:locate_trails",
 }
 
+_FORMATS = "tmesh.formats"
+
+#: The modules that moved from the top of `_FORMATS` into each of its folders.
+_READERS = {
+    "tables": "comments delimited exports flags ids missing_header numbers odd_rows "
+    "optional_header quantities records table times units",
+    "surveys": "delivery edge_columns edge_formats edges k7",
+    "evidence": "beliefs choices g2o g2o_records layouts links longitudes measurements "
+    "parsed_files rotations sighting_columns sightings",
+}
+
+#: The names that left a module of `_FORMATS`, or changed, with their present place.
+_READER_NAMES = {
+    **_move_names("EvidenceTable ReadOptions list_paths", "evidence", "evidence.questions"),
+    **_move_names("read_evidence read_questions", "evidence", "evidence.questions"),
+    **_move_names("holds_map read_maps read_other", "evidence", "evidence.questions"),
+    "beliefs:Beliefs": "evidence.beliefs:BeliefTable",
+    "g2o_records:Records": "evidence.g2o_records:G2oRecords",
+    "layouts:Form": "evidence.layouts:Notation",
+    "layouts:Layout": "evidence.layouts:TableLayout",
+}
+
 #: The classes that took another name within their module.
 _RENAMED = {
     "tmesh.cli.findings:Finding": "ToolFinding",
@@ -88,10 +110,6 @@ _RENAMED = {
     "tmesh.core.tuned.programs:Program": "VectorProgram",
     "tmesh.core.tuned.programs:Recorder": "ProgramRecorder",
     "tmesh.core.tuned.programs:Word": "ProgramWord",
-    "tmesh.formats.beliefs:Beliefs": "BeliefTable",
-    "tmesh.formats.g2o_records:Records": "G2oRecords",
-    "tmesh.formats.layouts:Form": "Notation",
-    "tmesh.formats.layouts:Layout": "TableLayout",
     "tmesh.fusion.density.gossip:Gossip": "FrameGossip",
     "tmesh.fusion.maps.survey:Survey": "MapSurvey",
     "tmesh.node.catch_up:Kind": "MessageKind",
@@ -303,6 +321,18 @@ MOVED = {
     **_move_names("PackedInstant", f"{_TRAILS}.rounding", "tmesh.legacy.packed_instant"),
     **_move_names("Rehearsal", "tmesh.consensus.streams", "tmesh.legacy.rehearsal"),
     **_move_names("Rehearsal", "tmesh.consensus.streams.effects", "tmesh.legacy.rehearsal"),
+    # Readers, which also were in `tmesh.tables`
+    **{
+        f"{package}.{name}": f"{_FORMATS}.{folder}.{name}"
+        for package in (_FORMATS, "tmesh.tables")
+        for folder, names in _READERS.items()
+        for name in names.split()
+    },
+    **{
+        f"{package}.{old}": f"{_FORMATS}.{new}"
+        for package in (_FORMATS, "tmesh.tables")
+        for old, new in _READER_NAMES.items()
+    },
     # The lab
     **_move("experiments protocols", "tmesh", "tmesh_lab"),
     "tmesh.network.ether": "tmesh_lab.experiments.ether",

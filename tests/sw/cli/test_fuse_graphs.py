@@ -11,7 +11,8 @@ from scipy.spatial.transform import RigidTransform, Rotation
 
 from tmesh import InvalidInput, Sensor
 from tmesh.cli import main
-from tmesh.formats import ReadOptions, g2o, read_questions
+from tmesh.formats import ReadOptions, read_questions
+from tmesh.formats.evidence import g2o
 
 
 @pytest.fixture(autouse=True)

@@ -5,7 +5,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from tmesh.formats.beliefs import parse_beliefs
+from tmesh.formats.evidence.beliefs import parse_beliefs
 from tmesh.support.errors import InvalidInput
 
 PLAIN = "0,1\n0.9,0.1\n0.25,0.75\n"

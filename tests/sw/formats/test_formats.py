@@ -126,6 +126,6 @@ def test_an_oversized_file_is_refused_with_the_limit(tmp_path: Path, limit: str)
 
 
 def test_cells_count_across_rows(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("tmesh.formats.delimited.MEASUREMENT_LIMITS", Limits(99, 9, cells=8))
+    monkeypatch.setattr("tmesh.formats.tables.delimited.MEASUREMENT_LIMITS", Limits(99, 9, cells=8))
     with pytest.raises(InvalidInput, match="line 3: the limit is 8 cells"):
         read_evidence(write_table(tmp_path, PLAIN))

@@ -4,7 +4,7 @@ import networkx as nx
 import pytest
 
 from tests.public_data import find_data
-from tmesh.formats.k7 import read_delivery
+from tmesh.formats.surveys.k7 import read_delivery
 from tmesh.support.errors import InvalidInput
 from tmesh_lab.legacy.experiments.hops import find_good_links, read_well_connected
 

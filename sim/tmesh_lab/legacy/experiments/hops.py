@@ -16,7 +16,7 @@ import numpy as np
 from tmesh.consensus.finality import ValueCertificate
 from tmesh.consensus.genesis import SectionRules
 from tmesh.consensus.sections import Provisional
-from tmesh.formats.k7 import read_delivery
+from tmesh.formats.surveys.k7 import read_delivery
 from tmesh.fusion import Point
 from tmesh.node.client import Client
 from tmesh.node.testnet import folders, running

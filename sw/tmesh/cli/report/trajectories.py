@@ -13,7 +13,7 @@ from tmesh.core.numeric import FloatArray
 from tmesh.formats import EvidenceTable
 from tmesh.formats.instants import TIME
 from tmesh.formats.messages import list_names
-from tmesh.formats.quantities import find_position
+from tmesh.formats.tables.quantities import find_position
 from tmesh.fusion import Fused
 from tmesh.support.errors import InvalidInput
 

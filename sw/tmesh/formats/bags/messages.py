@@ -8,7 +8,7 @@ from typing import Any
 
 from scipy.spatial.transform import Rotation
 
-from tmesh.formats.numbers import is_unit_length
+from tmesh.formats.tables.numbers import is_unit_length
 from tmesh.fusion import Attitude, Choice, Direction, Evidence, Point
 from tmesh.support.errors import InvalidInput
 

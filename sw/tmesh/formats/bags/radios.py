@@ -12,7 +12,7 @@ from tmesh.formats.bags.messages import RANGE
 from tmesh.formats.bags.recordings import ChannelMessages, Recordings
 from tmesh.formats.bags.robots import RecordedRobots
 from tmesh.formats.bags.topics import choose_streams, list_streams, matches
-from tmesh.formats.evidence import ReadOptions
+from tmesh.formats.evidence.questions import ReadOptions
 from tmesh.formats.ros.ranges import RangeRules, Ranging
 from tmesh.formats.ros.transforms import read_frame
 from tmesh.formats.trails.entries import FAILED, Entry

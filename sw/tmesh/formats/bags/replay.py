@@ -10,11 +10,11 @@ from typing import Any
 from tmesh.formats.bags import messages, transforms
 from tmesh.formats.bags.recordings import ChannelMessages, Recordings
 from tmesh.formats.bags.topics import choose_topics, list_topics, note_other_topics
-from tmesh.formats.evidence import EvidenceTable, ReadOptions
-from tmesh.formats.ids import sort_ids
+from tmesh.formats.evidence.longitudes import unwrap_longitudes
+from tmesh.formats.evidence.questions import EvidenceTable, ReadOptions
 from tmesh.formats.instants import TIME, check_size, find_instant, format_instant
-from tmesh.formats.longitudes import unwrap_longitudes
 from tmesh.formats.messages import list_names
+from tmesh.formats.tables.ids import sort_ids
 from tmesh.fusion import Evidence, Point
 from tmesh.support.errors import InvalidInput
 

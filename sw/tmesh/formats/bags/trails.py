@@ -14,12 +14,12 @@ from tmesh.formats.bags.messages import ODOMETRY, POINT, POSES, RANGE, TRANSFORM
 from tmesh.formats.bags.radios import RangeReader
 from tmesh.formats.bags.recordings import ChannelMessages, Recordings
 from tmesh.formats.bags.topics import choose_streams, list_streams, matches
-from tmesh.formats.evidence import ReadOptions
-from tmesh.formats.ids import sort_ids
+from tmesh.formats.evidence.questions import ReadOptions
 from tmesh.formats.instants import MAX_ENTRIES
 from tmesh.formats.messages import list_names, quote_cell
 from tmesh.formats.ros.trails import TrailReader
 from tmesh.formats.ros.transforms import TransformBuffer, read_frame
+from tmesh.formats.tables.ids import sort_ids
 from tmesh.formats.trails.assembly import build_log
 from tmesh.formats.trails.entries import INVALID, Entry
 from tmesh.formats.trails.log import TrailLog

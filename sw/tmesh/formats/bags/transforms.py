@@ -12,11 +12,11 @@ from scipy.spatial.transform import RigidTransform
 
 from tmesh.formats.bags.messages import INVALID, convert_quaternion, list_components
 from tmesh.formats.bags.recordings import ChannelMessages, Recordings
-from tmesh.formats.evidence import ReadOptions
-from tmesh.formats.ids import sort_ids
+from tmesh.formats.evidence.questions import ReadOptions
 from tmesh.formats.instants import check_size
 from tmesh.formats.messages import list_names, quote_cell
-from tmesh.formats.numbers import is_unit_length
+from tmesh.formats.tables.ids import sort_ids
+from tmesh.formats.tables.numbers import is_unit_length
 from tmesh.fusion import Evidence, Frames, Point, Sightings
 from tmesh.fusion.maps.sightings import MAX_METRES, MAX_SIGHTINGS
 from tmesh.support.errors import InvalidInput

@@ -11,8 +11,8 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from tmesh.formats.ros.transforms import read_frame
+from tmesh.formats.tables.units import METRES, split_length_unit
 from tmesh.formats.trails.roster import PEER_KEYS, RADIO_KEYS, RANGE_KEYS
-from tmesh.formats.units import METRES, split_length_unit
 from tmesh.support.errors import InvalidInput
 
 _ROLES = ("peer", "range", "radio", "unit")

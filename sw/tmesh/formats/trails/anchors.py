@@ -2,14 +2,14 @@
 
 from pathlib import Path
 
-from tmesh.formats.delimited import parse_delimited
-from tmesh.formats.ids import read_name
-from tmesh.formats.layouts import AGENT_KEYS
+from tmesh.formats.evidence.layouts import AGENT_KEYS
+from tmesh.formats.evidence.sighting_columns import match_notation, name_columns, settle_quantities
+from tmesh.formats.evidence.sightings import read_quantity
 from tmesh.formats.messages import quote_cell
-from tmesh.formats.numbers import check_decimal_marks, remove_digit_groups
-from tmesh.formats.sighting_columns import match_notation, name_columns, settle_quantities
-from tmesh.formats.sightings import read_quantity
-from tmesh.formats.table import list_titles
+from tmesh.formats.tables.delimited import parse_delimited
+from tmesh.formats.tables.ids import read_name
+from tmesh.formats.tables.numbers import check_decimal_marks, remove_digit_groups
+from tmesh.formats.tables.table import list_titles
 from tmesh.formats.text import read_text
 from tmesh.fusion import Trail
 

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import numpy as np
 
-from tmesh.formats.ids import sort_ids
 from tmesh.formats.messages import SkipCounter, blame_file, blame_line, list_names, quote_cell
+from tmesh.formats.tables.ids import sort_ids
 from tmesh.formats.trails.entries import FAILED, INVALID, Entry, choose_origin
 from tmesh.formats.trails.log import TrailLog
 from tmesh.formats.trails.roster import admit_entry

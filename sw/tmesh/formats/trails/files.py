@@ -7,16 +7,16 @@ from functools import partial
 from pathlib import Path
 
 from tmesh.formats.bags.trails import read_bag_trails
-from tmesh.formats.delimited import parse_delimited
-from tmesh.formats.evidence import ReadOptions, list_paths
-from tmesh.formats.g2o import is_g2o, is_pyfg
-from tmesh.formats.ids import sort_ids
-from tmesh.formats.layouts import KNOWN_KEYS
+from tmesh.formats.evidence.g2o import is_g2o, is_pyfg
+from tmesh.formats.evidence.layouts import KNOWN_KEYS
+from tmesh.formats.evidence.parsed_files import is_one_file
+from tmesh.formats.evidence.questions import ReadOptions, list_paths
 from tmesh.formats.logs import are_bags
 from tmesh.formats.messages import blame_file, list_names
-from tmesh.formats.parsed_files import is_one_file
 from tmesh.formats.sources import open_tables
-from tmesh.formats.table import Table
+from tmesh.formats.tables.delimited import parse_delimited
+from tmesh.formats.tables.ids import sort_ids
+from tmesh.formats.tables.table import Table
 from tmesh.formats.trails.anchors import read_anchors
 from tmesh.formats.trails.log import TrailLog
 from tmesh.formats.trails.pyfg import parse_pyfg

@@ -18,9 +18,9 @@ from typing import NamedTuple
 import numpy as np
 from scipy.spatial.transform import Rotation
 
-from tmesh.formats.g2o_records import Shape, list_diagonal, read_records
+from tmesh.formats.evidence.g2o_records import Shape, list_diagonal, read_records
 from tmesh.formats.messages import SkipCounter, blame_file, blame_line, list_names, quote_cell
-from tmesh.formats.numbers import is_unit_length, parse_number
+from tmesh.formats.tables.numbers import is_unit_length, parse_number
 from tmesh.formats.text import list_notes
 from tmesh.formats.trails.assembly import build_log
 from tmesh.formats.trails.entries import INVALID, Entry, Sort, to_quaternion

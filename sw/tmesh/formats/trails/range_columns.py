@@ -6,11 +6,11 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import NamedTuple
 
-from tmesh.formats.ids import normalise_id
-from tmesh.formats.sighting_columns import find_ends
-from tmesh.formats.table import Column, Row, Table
+from tmesh.formats.evidence.sighting_columns import find_ends
+from tmesh.formats.tables.ids import normalise_id
+from tmesh.formats.tables.table import Column, Row, Table
+from tmesh.formats.tables.units import split_length_unit
 from tmesh.formats.trails.roster import PEER_KEYS, RADIO_KEYS, RANGE_KEYS
-from tmesh.formats.units import split_length_unit
 
 #: Titles that name their peer, such as ``range_r2``, ``dis_arr[3]``, ``d0`` and ``A1_dist``.
 _PEER_TITLE = re.compile(

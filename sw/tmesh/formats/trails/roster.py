@@ -3,8 +3,8 @@
 import re
 from collections.abc import Callable, Collection, Container, Iterator, Mapping
 
-from tmesh.formats.ids import sort_ids
 from tmesh.formats.messages import list_names, quote_cell
+from tmesh.formats.tables.ids import sort_ids
 from tmesh.formats.trails.entries import Entry
 from tmesh.support.errors import InvalidInput
 

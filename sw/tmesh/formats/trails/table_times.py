@@ -11,9 +11,9 @@ import numpy as np
 from tmesh.core.numeric import FloatArray
 from tmesh.formats.clocks import LogClock
 from tmesh.formats.instants import CLOCK_KEYS
-from tmesh.formats.numbers import parse_number, remove_digit_groups
-from tmesh.formats.table import Column, Table, list_titles
-from tmesh.formats.times import is_time, read_stamps
+from tmesh.formats.tables.numbers import parse_number, remove_digit_groups
+from tmesh.formats.tables.table import Column, Table, list_titles
+from tmesh.formats.tables.times import is_time, read_stamps
 
 _STAMP = re.compile(r"(?i)(.*header[./_ ](time)?)?stamp([./_ ](secs?|[mun]?s))?|(.*[./])?sec")
 _NANOSECONDS = re.compile(r"(?i)(.*[./_ ])?(nanosec|nsecs?)")

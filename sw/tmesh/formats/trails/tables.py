@@ -10,14 +10,9 @@ from collections.abc import Collection, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from tmesh.formats.ids import note_hidden_agents, note_similar_names, read_name
-from tmesh.formats.layouts import AGENT_KEYS, Notation, TableLayout
-from tmesh.formats.messages import SkipCounter, blame_file, quote_cell
-from tmesh.formats.numbers import MISSING, NO_NUMBER, check_decimal_marks, remove_digit_groups
-from tmesh.formats.options import ReadOptions
-from tmesh.formats.quantities import Quantity, find_quantity, list_altitudes
-from tmesh.formats.rotations import read_rotation
-from tmesh.formats.sighting_columns import (
+from tmesh.formats.evidence.layouts import AGENT_KEYS, Notation, TableLayout
+from tmesh.formats.evidence.rotations import read_rotation
+from tmesh.formats.evidence.sighting_columns import (
     ANGLE_KEYS,
     find_ends,
     find_orientation,
@@ -25,9 +20,20 @@ from tmesh.formats.sighting_columns import (
     name_columns,
     settle_quantities,
 )
-from tmesh.formats.sightings import convert_polar, read_quantity
+from tmesh.formats.evidence.sightings import convert_polar, read_quantity
+from tmesh.formats.messages import SkipCounter, blame_file, quote_cell
+from tmesh.formats.options import ReadOptions
 from tmesh.formats.sources import merge_notes, name_robots
-from tmesh.formats.table import Column, Row, Table, list_titles
+from tmesh.formats.tables.ids import note_hidden_agents, note_similar_names, read_name
+from tmesh.formats.tables.numbers import (
+    MISSING,
+    NO_NUMBER,
+    check_decimal_marks,
+    remove_digit_groups,
+)
+from tmesh.formats.tables.quantities import Quantity, find_quantity, list_altitudes
+from tmesh.formats.tables.table import Column, Row, Table, list_titles
+from tmesh.formats.tables.units import split_length_unit
 from tmesh.formats.trails.assembly import build_log
 from tmesh.formats.trails.entries import INVALID, Entry, Sort
 from tmesh.formats.trails.log import TrailLog
@@ -40,7 +46,6 @@ from tmesh.formats.trails.range_columns import (
 from tmesh.formats.trails.roster import Roster
 from tmesh.formats.trails.table_times import find_time_columns, read_row_times
 from tmesh.formats.trails.yaw_unit import infer_yaw_unit
-from tmesh.formats.units import split_length_unit
 from tmesh.support.errors import InvalidInput
 
 #: The required and the optional keys of each quantity but the orientation.

@@ -8,9 +8,9 @@ import numpy as np
 import numpy.typing as npt
 
 from tmesh.core.numeric import FloatArray
-from tmesh.formats.numbers import parse_number
-from tmesh.formats.rotations import FULL_TURN
-from tmesh.formats.table import Column, Row, Table, list_titles
+from tmesh.formats.evidence.rotations import FULL_TURN
+from tmesh.formats.tables.numbers import parse_number
+from tmesh.formats.tables.table import Column, Row, Table, list_titles
 
 #: A unit wins if its headings miss the direction of travel so many times less than any others.
 _MARGIN = 3

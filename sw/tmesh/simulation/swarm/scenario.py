@@ -15,7 +15,7 @@ from tmesh.core.config import core_config
 from tmesh.core.devices import device_name
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.formats import EdgeList, EdgeOptions
-from tmesh.formats.ids import check_same_ids
+from tmesh.formats.tables.ids import check_same_ids
 from tmesh.fusion import ARITHMETIC, KINDS
 from tmesh.simulation.network import PROFILES, Channel, Partition, RadioChannel, Topology
 from tmesh.simulation.network.network import Agents

@@ -4,9 +4,9 @@ import functools
 from pathlib import Path
 
 from tmesh.core.numeric import FloatArray, IntArray
-from tmesh.formats.beliefs import BeliefTable, parse_beliefs
-from tmesh.formats.edges import EdgeList, EdgeOptions, parse_edges
+from tmesh.formats.evidence.beliefs import BeliefTable, parse_beliefs
 from tmesh.formats.npz import read_belief_array, read_edge_array
+from tmesh.formats.surveys.edges import EdgeList, EdgeOptions, parse_edges
 from tmesh.formats.text import SCENARIO_LIMITS, read_text
 
 # Each decision and each seed asks again. The text is part of the key, so no result is stale.

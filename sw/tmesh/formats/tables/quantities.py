@@ -10,9 +10,9 @@ from collections.abc import Iterable, Mapping, Sequence
 from enum import Enum, auto
 from itertools import zip_longest
 
-from tmesh.formats.numbers import is_unit_length, parse_number
-from tmesh.formats.table import Column, Table, list_titles
-from tmesh.formats.units import METRES, UNIT_WORDS
+from tmesh.formats.tables.numbers import is_unit_length, parse_number
+from tmesh.formats.tables.table import Column, Table, list_titles
+from tmesh.formats.tables.units import METRES, UNIT_WORDS
 
 #: A word ends at a separator, a digit or a capital, as in ``pos_x``, ``q0`` and ``GyrX``.
 _WORD = re.compile(r"(?i:dege7)|\d+|[A-Z]+(?![a-z])|[A-Z]?[^\W\dA-Z_]+|°")

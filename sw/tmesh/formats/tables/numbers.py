@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from tmesh.formats.messages import quote_cell
-from tmesh.formats.table import Column, Row, Table, list_titles
+from tmesh.formats.tables.table import Column, Row, Table, list_titles
 from tmesh.fusion.rays import LENGTH_SLACK
 
 #: The ways in which spreadsheets, R, pandas and databases write a missing value.

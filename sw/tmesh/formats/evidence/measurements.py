@@ -3,14 +3,14 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
-from tmesh.formats.ids import assign_rows
-from tmesh.formats.layouts import Notation, TableLayout
-from tmesh.formats.longitudes import unwrap_longitudes
+from tmesh.formats.evidence.layouts import Notation, TableLayout
+from tmesh.formats.evidence.longitudes import unwrap_longitudes
+from tmesh.formats.evidence.rotations import read_rotation
 from tmesh.formats.messages import list_names
-from tmesh.formats.numbers import parse_number, read_numbers
-from tmesh.formats.rotations import read_rotation
-from tmesh.formats.table import Row, Table, list_titles
-from tmesh.formats.units import METRES, RADIANS, UNIT_WORDS
+from tmesh.formats.tables.ids import assign_rows
+from tmesh.formats.tables.numbers import parse_number, read_numbers
+from tmesh.formats.tables.table import Row, Table, list_titles
+from tmesh.formats.tables.units import METRES, RADIANS, UNIT_WORDS
 from tmesh.fusion import Attitude, Direction, Evidence, Point
 
 

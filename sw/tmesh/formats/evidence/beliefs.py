@@ -7,13 +7,13 @@ from typing import NamedTuple
 import numpy as np
 
 from tmesh.core.numeric import FloatArray
-from tmesh.formats.choices import read_probabilities
-from tmesh.formats.ids import read_name, sort_ids
-from tmesh.formats.layouts import AGENT_KEYS
+from tmesh.formats.evidence.choices import read_probabilities
+from tmesh.formats.evidence.layouts import AGENT_KEYS
 from tmesh.formats.messages import list_names, quote_cell
-from tmesh.formats.numbers import parse_share
-from tmesh.formats.optional_header import is_counting, parse_grid
-from tmesh.formats.table import Column, Row, Table, list_titles
+from tmesh.formats.tables.ids import read_name, sort_ids
+from tmesh.formats.tables.numbers import parse_share
+from tmesh.formats.tables.optional_header import is_counting, parse_grid
+from tmesh.formats.tables.table import Column, Row, Table, list_titles
 from tmesh.formats.text import list_notes
 
 

@@ -4,13 +4,13 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from tmesh.formats.delivery import DELIVERY_KEYS
-from tmesh.formats.ids import read_ids
-from tmesh.formats.layouts import LINK_KEYS
-from tmesh.formats.numbers import MISSING, parse_number
-from tmesh.formats.optional_header import is_counting
-from tmesh.formats.table import Column, Table, list_titles
-from tmesh.formats.times import EARLIEST_UNIX_TIME, TIME_KEYS, is_time, parse_time
+from tmesh.formats.evidence.layouts import LINK_KEYS
+from tmesh.formats.surveys.delivery import DELIVERY_KEYS
+from tmesh.formats.tables.ids import read_ids
+from tmesh.formats.tables.numbers import MISSING, parse_number
+from tmesh.formats.tables.optional_header import is_counting
+from tmesh.formats.tables.table import Column, Table, list_titles
+from tmesh.formats.tables.times import EARLIEST_UNIX_TIME, TIME_KEYS, is_time, parse_time
 
 _END_KEYS = (
     *(

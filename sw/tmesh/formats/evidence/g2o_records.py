@@ -14,7 +14,7 @@ from typing import NamedTuple, TypeVar
 from scipy.spatial.transform import Rotation
 
 from tmesh.formats.messages import blame_line, quote_cell
-from tmesh.formats.numbers import is_unit_length, parse_number
+from tmesh.formats.tables.numbers import is_unit_length, parse_number
 from tmesh.formats.text import describe_cut
 from tmesh.support.errors import InvalidInput
 

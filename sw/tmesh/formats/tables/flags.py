@@ -14,9 +14,9 @@ import math
 import re
 from collections.abc import Sequence
 
-from tmesh.formats.numbers import parse_number
-from tmesh.formats.quantities import list_places, list_words
-from tmesh.formats.table import Column, Flag, Table
+from tmesh.formats.tables.numbers import parse_number
+from tmesh.formats.tables.quantities import list_places, list_words
+from tmesh.formats.tables.table import Column, Flag, Table
 
 _NO = re.compile(r"(?i)false|no|none|[nfv]|void|invalid|bad|error|fail(ed)?|lost|timeout|.*no.?fix")
 

@@ -10,10 +10,10 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tmesh.formats.g2o_records import LANDMARK_EDGES, Edge, G2oRecords, read_records
+from tmesh.formats.evidence.g2o_records import LANDMARK_EDGES, Edge, G2oRecords, read_records
 from tmesh.formats.messages import blame_line, list_lines, list_names
-from tmesh.formats.numbers import parse_number
-from tmesh.formats.table import Column, Row, Table
+from tmesh.formats.tables.numbers import parse_number
+from tmesh.formats.tables.table import Column, Row, Table
 from tmesh.formats.text import list_notes
 from tmesh.fusion import Sensor
 from tmesh.fusion.encoding import MAX_AGENTS

@@ -4,12 +4,12 @@ import re
 from collections.abc import Iterable, Mapping, Sequence, Set
 from dataclasses import dataclass, replace
 
-from tmesh.formats.layouts import AGENT_KEYS, Notation, TableLayout, find_link_ends
+from tmesh.formats.evidence.layouts import AGENT_KEYS, Notation, TableLayout, find_link_ends
+from tmesh.formats.evidence.rotations import settle_angle_unit
 from tmesh.formats.messages import quote_cell
-from tmesh.formats.quantities import Quantity, complete_angles, find_quantity
-from tmesh.formats.rotations import settle_angle_unit
-from tmesh.formats.table import Column, Table, list_titles
-from tmesh.formats.units import METRES
+from tmesh.formats.tables.quantities import Quantity, complete_angles, find_quantity
+from tmesh.formats.tables.table import Column, Table, list_titles
+from tmesh.formats.tables.units import METRES
 
 #: The notations of each quantity, as required and optional keys. The first that fits is used.
 _NOTATIONS = {

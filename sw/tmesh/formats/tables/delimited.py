@@ -15,9 +15,9 @@ from dataclasses import replace
 from itertools import islice, pairwise, zip_longest
 from pathlib import Path
 
-from tmesh.formats.comments import split_comments, strip_comments
 from tmesh.formats.messages import blame_emptiness, blame_line
-from tmesh.formats.missing_header import (
+from tmesh.formats.tables.comments import split_comments, strip_comments
+from tmesh.formats.tables.missing_header import (
     TRAJECTORY_TITLES,
     apply_titles,
     blame_missing_header,
@@ -25,12 +25,12 @@ from tmesh.formats.missing_header import (
     is_header,
     is_trajectory,
 )
-from tmesh.formats.numbers import parse_share
-from tmesh.formats.odd_rows import fit_rows
-from tmesh.formats.records import is_json, split_records
-from tmesh.formats.table import Column, Row, Table, measure_width
+from tmesh.formats.tables.numbers import parse_share
+from tmesh.formats.tables.odd_rows import fit_rows
+from tmesh.formats.tables.records import is_json, split_records
+from tmesh.formats.tables.table import Column, Row, Table, measure_width
+from tmesh.formats.tables.times import has_times
 from tmesh.formats.text import MEASUREMENT_LIMITS, Limits, clean_cell, describe_cut, list_notes
-from tmesh.formats.times import has_times
 from tmesh.support.errors import InvalidInput
 
 MAX_COLUMNS, MAX_CELL_LETTERS = 4096, 4096

@@ -2,8 +2,8 @@
 
 from pathlib import Path
 
-from tmesh.formats.edges import EdgeOptions, read_edges
 from tmesh.formats.messages import blame_line
+from tmesh.formats.surveys.edges import EdgeOptions, read_edges
 
 
 def read_delivery(path: Path | str, channel: int) -> dict[tuple[str, str], float]:

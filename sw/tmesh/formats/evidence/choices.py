@@ -4,10 +4,10 @@ from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
 
-from tmesh.formats.ids import SPLIT_THE_ROWS, assign_rows, note_similar_names, read_name
-from tmesh.formats.layouts import Notation, TableLayout
+from tmesh.formats.evidence.layouts import Notation, TableLayout
 from tmesh.formats.messages import blame_line, quote_cell
-from tmesh.formats.numbers import (
+from tmesh.formats.tables.ids import SPLIT_THE_ROWS, assign_rows, note_similar_names, read_name
+from tmesh.formats.tables.numbers import (
     MISSING,
     NO_NUMBER,
     check_decimal_marks,
@@ -15,8 +15,8 @@ from tmesh.formats.numbers import (
     parse_share,
     read_number,
 )
-from tmesh.formats.quantities import has_vector, list_measured
-from tmesh.formats.table import Column, Row, Table, list_titles
+from tmesh.formats.tables.quantities import has_vector, list_measured
+from tmesh.formats.tables.table import Column, Row, Table, list_titles
 from tmesh.fusion.encoding import MAX_LABEL_BYTES
 
 #: Each agent's weights by label, or None if it abstains.

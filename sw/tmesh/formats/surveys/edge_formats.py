@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from tmesh.formats.messages import blame_line
-from tmesh.formats.records import is_json
+from tmesh.formats.tables.records import is_json
 
 _MATRIX_MARKET = re.compile(r"\s*%%?MatrixMarket\b(.*)", re.IGNORECASE)
 _KONECT = re.compile(r"\s*% *(sym|asym|bip)\b")

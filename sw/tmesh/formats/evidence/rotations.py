@@ -6,11 +6,11 @@ from dataclasses import replace
 
 from scipy.spatial.transform import Rotation
 
-from tmesh.formats.layouts import Notation, TableLayout
+from tmesh.formats.evidence.layouts import Notation, TableLayout
 from tmesh.formats.messages import quote_cell
-from tmesh.formats.numbers import is_unit_length, parse_number, read_numbers
-from tmesh.formats.table import Row, Table, list_titles
-from tmesh.formats.units import RADIANS
+from tmesh.formats.tables.numbers import is_unit_length, parse_number, read_numbers
+from tmesh.formats.tables.table import Row, Table, list_titles
+from tmesh.formats.tables.units import RADIANS
 
 ANGLE_UNITS = ("degrees", "radians")
 

@@ -3,8 +3,8 @@
 import re
 from collections.abc import Iterator
 
-from tmesh.formats.ids import SPREADSHEET_ERROR
-from tmesh.formats.table import Row
+from tmesh.formats.tables.ids import SPREADSHEET_ERROR
+from tmesh.formats.tables.table import Row
 from tmesh.formats.text import clean_cell
 
 #: A spreadsheet's error starts like a comment, and its row must not vanish.

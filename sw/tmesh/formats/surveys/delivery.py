@@ -5,8 +5,8 @@ from collections import Counter, defaultdict
 from collections.abc import Sequence
 
 from tmesh.formats.messages import quote_cell
-from tmesh.formats.numbers import parse_share
-from tmesh.formats.table import Column, Table
+from tmesh.formats.tables.numbers import parse_share
+from tmesh.formats.tables.table import Column, Table
 
 #: The share of delivered frames, by the numbers of sender and receiver.
 Delivery = dict[tuple[int, int], float]

@@ -8,14 +8,14 @@ from typing import Any, NamedTuple
 
 from scipy.spatial.transform import RigidTransform
 
-from tmesh.formats.ids import SPLIT_THE_ROWS, normalise_id, read_name, sort_ids
-from tmesh.formats.layouts import Notation, TableLayout
+from tmesh.formats.evidence.layouts import Notation, TableLayout
+from tmesh.formats.evidence.rotations import read_rotation
+from tmesh.formats.evidence.sighting_columns import SightingColumns
 from tmesh.formats.messages import list_names, quote_cell
-from tmesh.formats.numbers import MISSING, NO_NUMBER, read_numbers
-from tmesh.formats.rotations import read_rotation
-from tmesh.formats.sighting_columns import SightingColumns
-from tmesh.formats.table import Column, Row, Table
-from tmesh.formats.units import METRES, RADIANS
+from tmesh.formats.tables.ids import SPLIT_THE_ROWS, normalise_id, read_name, sort_ids
+from tmesh.formats.tables.numbers import MISSING, NO_NUMBER, read_numbers
+from tmesh.formats.tables.table import Column, Row, Table
+from tmesh.formats.tables.units import METRES, RADIANS
 from tmesh.fusion import Sensor, Sightings
 from tmesh.fusion.maps.sightings import MAX_SIGHTINGS
 

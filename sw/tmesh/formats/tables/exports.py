@@ -16,9 +16,9 @@ import re
 from collections.abc import Sequence
 from dataclasses import replace
 
-from tmesh.formats.numbers import NO_NUMBER, parse_number
-from tmesh.formats.quantities import list_altitudes, list_places
-from tmesh.formats.table import Column, Row, Table, list_titles
+from tmesh.formats.tables.numbers import NO_NUMBER, parse_number
+from tmesh.formats.tables.quantities import list_altitudes, list_places
+from tmesh.formats.tables.table import Column, Row, Table, list_titles
 
 _CLOCKS = {"%time": "ns", "__time": "s"}
 

@@ -4,11 +4,11 @@ import math
 
 from scipy.spatial.transform import Rotation
 
-from tmesh.formats.ids import SPLIT_THE_ROWS, read_name, sort_ids
-from tmesh.formats.layouts import TableLayout
+from tmesh.formats.evidence.layouts import TableLayout
+from tmesh.formats.evidence.rotations import read_rotation
 from tmesh.formats.messages import quote_cell
-from tmesh.formats.rotations import read_rotation
-from tmesh.formats.table import Row, Table
+from tmesh.formats.tables.ids import SPLIT_THE_ROWS, read_name, sort_ids
+from tmesh.formats.tables.table import Row, Table
 from tmesh.fusion import Frames
 
 #: The rows that state one link from one end, each with its rotation.

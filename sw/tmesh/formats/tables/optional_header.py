@@ -6,8 +6,9 @@ from itertools import islice
 from pathlib import Path
 from typing import Self
 
-from tmesh.formats.comments import split_comments, strip_comments
-from tmesh.formats.delimited import (
+from tmesh.formats.messages import blame_line
+from tmesh.formats.tables.comments import split_comments, strip_comments
+from tmesh.formats.tables.delimited import (
     INDEX_SKIPPED,
     build_table,
     count_known,
@@ -16,10 +17,9 @@ from tmesh.formats.delimited import (
     is_open,
     split_table,
 )
-from tmesh.formats.messages import blame_line
-from tmesh.formats.numbers import MISSING, parse_share
-from tmesh.formats.records import is_json
-from tmesh.formats.table import Column, Row, Table, measure_width
+from tmesh.formats.tables.numbers import MISSING, parse_share
+from tmesh.formats.tables.records import is_json
+from tmesh.formats.tables.table import Column, Row, Table, measure_width
 from tmesh.formats.text import SCENARIO_LIMITS
 
 #: The most title rows among which a header is sought.

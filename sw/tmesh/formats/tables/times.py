@@ -10,8 +10,8 @@ import numpy as np
 
 from tmesh.core.numeric import FloatArray
 from tmesh.formats.messages import quote_cell
-from tmesh.formats.numbers import check_decimal_marks, parse_number, remove_digit_groups
-from tmesh.formats.table import Column, Table
+from tmesh.formats.tables.numbers import check_decimal_marks, parse_number, remove_digit_groups
+from tmesh.formats.tables.table import Column, Table
 
 #: A time in 1973. No simulated run starts that late.
 EARLIEST_UNIX_TIME = 1e8

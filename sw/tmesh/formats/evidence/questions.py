@@ -5,18 +5,11 @@ from dataclasses import dataclass, field, replace
 from os import PathLike
 from pathlib import Path
 
-from tmesh.formats.choices import read_choices
-from tmesh.formats.ids import (
-    SPLIT_THE_ROWS,
-    note_similar_names,
-    sort_ids,
-)
-from tmesh.formats.layouts import Notation, TableLayout
-from tmesh.formats.links import read_links
-from tmesh.formats.measurements import read_measurements, settle_units
-from tmesh.formats.numbers import MISSING, check_decimal_marks, remove_digit_groups
-from tmesh.formats.options import ReadOptions as ReadOptions
-from tmesh.formats.parsed_files import (
+from tmesh.formats.evidence.choices import read_choices
+from tmesh.formats.evidence.layouts import Notation, TableLayout
+from tmesh.formats.evidence.links import read_links
+from tmesh.formats.evidence.measurements import read_measurements, settle_units
+from tmesh.formats.evidence.parsed_files import (
     ParsedFile,
     find_layout,
     is_one_file,
@@ -24,16 +17,23 @@ from tmesh.formats.parsed_files import (
     name_observers,
     open_files,
 )
-from tmesh.formats.rotations import settle_angle_unit
-from tmesh.formats.sighting_columns import (
+from tmesh.formats.evidence.rotations import settle_angle_unit
+from tmesh.formats.evidence.sighting_columns import (
     SightingColumns,
     find_ends,
     find_sighting_columns,
     has_sighting_columns,
 )
-from tmesh.formats.sightings import find_robots, note_roles, read_sightings
+from tmesh.formats.evidence.sightings import find_robots, note_roles, read_sightings
+from tmesh.formats.options import ReadOptions as ReadOptions
 from tmesh.formats.sources import merge_notes
-from tmesh.formats.table import Column, Table, list_titles
+from tmesh.formats.tables.ids import (
+    SPLIT_THE_ROWS,
+    note_similar_names,
+    sort_ids,
+)
+from tmesh.formats.tables.numbers import MISSING, check_decimal_marks, remove_digit_groups
+from tmesh.formats.tables.table import Column, Table, list_titles
 from tmesh.fusion import Evidence, Sensor
 from tmesh.fusion.encoding import MAX_AGENTS
 from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES

@@ -4,10 +4,10 @@ from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
 
-from tmesh.formats.comments import MARKED_LINE
 from tmesh.formats.messages import blame_emptiness, list_lines, quote_cell
-from tmesh.formats.numbers import parse_number
-from tmesh.formats.table import Row, Table, measure_width
+from tmesh.formats.tables.comments import MARKED_LINE
+from tmesh.formats.tables.numbers import parse_number
+from tmesh.formats.tables.table import Row, Table, measure_width
 from tmesh.formats.text import describe_cut
 
 _TOTALS = {"total", "totals", "grand total", "sum", "average"}

@@ -7,23 +7,23 @@ from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
-from tmesh.formats.delimited import parse_delimited
-from tmesh.formats.g2o import is_g2o, is_pyfg, parse_g2o, parse_pose_graph
-from tmesh.formats.ids import (
+from tmesh.formats.evidence.g2o import is_g2o, is_pyfg, parse_g2o, parse_pose_graph
+from tmesh.formats.evidence.layouts import KNOWN_KEYS, Notation, TableLayout, choose_layout
+from tmesh.formats.evidence.measurements import is_placeholder
+from tmesh.formats.evidence.sighting_columns import (
+    find_ends,
+)
+from tmesh.formats.instants import sample_instants
+from tmesh.formats.messages import blame_file, quote_cell
+from tmesh.formats.options import ReadOptions
+from tmesh.formats.sources import name_robots, open_tables
+from tmesh.formats.tables.delimited import parse_delimited
+from tmesh.formats.tables.ids import (
     normalise_id,
     note_hidden_agents,
 )
-from tmesh.formats.instants import sample_instants
-from tmesh.formats.layouts import KNOWN_KEYS, Notation, TableLayout, choose_layout
-from tmesh.formats.measurements import is_placeholder
-from tmesh.formats.messages import blame_file, quote_cell
-from tmesh.formats.numbers import NO_NUMBER
-from tmesh.formats.options import ReadOptions
-from tmesh.formats.sighting_columns import (
-    find_ends,
-)
-from tmesh.formats.sources import name_robots, open_tables
-from tmesh.formats.table import Column, Row, Table
+from tmesh.formats.tables.numbers import NO_NUMBER
+from tmesh.formats.tables.table import Column, Row, Table
 from tmesh.fusion import Sensor
 from tmesh.support.errors import InvalidInput
 

@@ -6,14 +6,14 @@ from itertools import dropwhile
 from pathlib import Path
 
 from tmesh.formats.messages import blame_line
-from tmesh.formats.numbers import (
+from tmesh.formats.tables.numbers import (
     NO_NUMBER,
     is_distribution,
     is_unit_length,
     parse_number,
     parse_share,
 )
-from tmesh.formats.table import Column, Row
+from tmesh.formats.tables.table import Column, Row
 from tmesh.formats.text import clean_cell
 from tmesh.support.errors import InvalidInput
 

@@ -10,21 +10,21 @@ from typing import NamedTuple
 import numpy as np
 
 from tmesh.core.numeric import FloatArray, IntArray
-from tmesh.formats.delivery import (
+from tmesh.formats.messages import list_names, quote_cell
+from tmesh.formats.surveys.delivery import (
     Delivery,
     find_delivery_columns,
     find_survey_channel,
     measure_delivery,
 )
-from tmesh.formats.edge_columns import EDGE_KEYS, EdgeColumns, choose_edge_columns
-from tmesh.formats.edge_formats import simplify_format
-from tmesh.formats.flags import find_flags
-from tmesh.formats.ids import note_similar_names, read_ids, sort_ids
-from tmesh.formats.messages import list_names, quote_cell
-from tmesh.formats.optional_header import Grid, parse_grid
-from tmesh.formats.table import Table
+from tmesh.formats.surveys.edge_columns import EDGE_KEYS, EdgeColumns, choose_edge_columns
+from tmesh.formats.surveys.edge_formats import simplify_format
+from tmesh.formats.tables.flags import find_flags
+from tmesh.formats.tables.ids import note_similar_names, read_ids, sort_ids
+from tmesh.formats.tables.optional_header import Grid, parse_grid
+from tmesh.formats.tables.table import Table
+from tmesh.formats.tables.times import read_times
 from tmesh.formats.text import SCENARIO_LIMITS, list_notes, read_text
-from tmesh.formats.times import read_times
 
 
 class EdgeOptions(NamedTuple):

@@ -9,8 +9,8 @@ import unicodedata
 from collections.abc import Iterable, Mapping, Sequence, Set
 
 from tmesh.formats.messages import list_names, quote_cell
-from tmesh.formats.numbers import MISSING, parse_number
-from tmesh.formats.table import Column, Row, Table
+from tmesh.formats.tables.numbers import MISSING, parse_number
+from tmesh.formats.tables.table import Column, Row, Table
 from tmesh.support.errors import InvalidInput
 
 #: The fix for a table that holds several questions.

@@ -8,16 +8,16 @@ from enum import Enum, auto
 from typing import NamedTuple
 
 from tmesh.formats.messages import quote_cell
-from tmesh.formats.missing_header import blame_missing_header
-from tmesh.formats.numbers import NO_NUMBER, parse_share
-from tmesh.formats.quantities import (
+from tmesh.formats.tables.missing_header import blame_missing_header
+from tmesh.formats.tables.numbers import NO_NUMBER, parse_share
+from tmesh.formats.tables.quantities import (
     Quantity,
     complete_angles,
     find_quantity,
     list_altitudes,
     list_words,
 )
-from tmesh.formats.table import Column, Row, Table, list_titles
+from tmesh.formats.tables.table import Column, Row, Table, list_titles
 from tmesh.fusion.point import MAX_DIMENSION
 
 KINDS = ("choice", "point", "direction", "attitude", "frames", "map", "trail")
