@@ -110,7 +110,8 @@ def test_the_calibrated_noise_is_within_half_of_the_true_one(drive: Drive) -> No
     assert sensor["range_scale"] == pytest.approx(drive.range_scale, abs=0.01)
     assert sensor["range_offset"] == pytest.approx(drive.range_offset, abs=0.15)
     assert drift["known_scale"] == pytest.approx(drive.odometry_scale, abs=0.03)
-    if not drive.outliers:  # with outliers, even the true noise loses poses at some ticks
+    # In those two, even the true noise loses poses at some ticks. Further tests compare with it.
+    if not drive.outliers and drive != DRIVES["rough"]:
         counts = [len(tick["deviations"]) for tick in document["results"][-5:]]
         assert np.median(counts) == drive.robots - drive.parked
 
@@ -194,6 +195,18 @@ def test_outliers_cost_calibration_hardly_more_poses_than_the_true_noise() -> No
         for o in ("--calibrate", true)
     )
     assert np.mean(own) >= max(0.95 * np.mean(best), 0.8 * drive.robots)
+
+
+@pytest.mark.slow
+def test_rough_sensors_cost_calibration_few_more_poses_than_the_true_noise() -> None:
+    """Their headings lie at the limit of publication, so a single drive proves nothing."""
+    logs = [DRIVES["rough"].to_rows(seed) for seed in range(20, 28)]
+    true = "--sensor metres=0.35,range_share=0,bias_metres=0 --drift metres=0.2,degrees=10"
+    own, best = (
+        [len(tick["deviations"]) for rows in logs for tick in fuse(rows, options)["results"]]
+        for options in ("--calibrate --every 10", f"{true} --every 10")
+    )
+    assert np.mean(own) >= max(0.8 * np.mean(best), 0.6 * DRIVES["rough"].robots)
 
 
 def test_the_printed_options_and_python_reproduce_the_calibration(capsys) -> None:
