@@ -307,8 +307,9 @@ def fuse(
         _check_picture(picture, [], is_log)
         inputs = [file for path in [*files, anchors] if path for file in list_files(path)]
         outputs["--tum"] = tum
+        core_options = device, config, arithmetic
         job = Job(
-            inputs, every, faults, frame, device, config, arithmetic, outputs, calibrate, step
+            inputs, every, faults, frame, *core_options, outputs, calibrate, step, options.radios
         )
         return fuse_trails(questions, job, _note_idle_options("trail", tolerance, frame, options))
     kind, components = questions[0].kind, name_components(questions[0])

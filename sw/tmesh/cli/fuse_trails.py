@@ -3,13 +3,16 @@
 import itertools
 import statistics
 from collections.abc import Mapping, Sequence, Set
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
 from tmesh.cli.fuse_calibration import apply_settings, calibrate_log, refutes_defaults
+from tmesh.cli.fuse_doubts import doubt_frame, doubt_noise
 from tmesh.cli.fuse_replay import track_log
 from tmesh.cli.options import console, print_file_notes, write_json
+from tmesh.cli.options import notes as error_console
 from tmesh.cli.outputs import check_files
 from tmesh.cli.report.corrected_odometry import format_odometry
 from tmesh.cli.report.fused_calibration import describe_calibration, format_calibration
@@ -19,21 +22,20 @@ from tmesh.cli.report.fused_trails import COMPONENTS, FusedTick, build_record, f
 from tmesh.cli.report.fused_trails_summary import format_summary, state_result
 from tmesh.cli.report.host_work import note_host
 from tmesh.cli.report.trajectories import plan_folder
+from tmesh.cli.report.understood_log import format_reading
 from tmesh.core.devices import Device, open_device
 from tmesh.formats import TrailLog
 from tmesh.formats.messages import list_names, quote_cell
-from tmesh.fusion.calibration.graph import MIN_PAIRS
 from tmesh.fusion.offline import choose_config
 from tmesh.fusion.section import check_swarm
 from tmesh.support.errors import InvalidInput
 from tmesh.support.files import write_text
 
-#: Above this median loss of the edges, in squared σ, the residuals contradict the stated noise.
-_MAX_MISFIT = 1.2
+#: No odometry drifts by more degrees for each radian that it turns.
+_MAX_DEGREES = 30
 
-#: So they do if this share of the edges are outliers in any tick. A wrong scale spoils only the
-#: long edges, and those vanish once the tracker has given up their anchors.
-_MAX_OUTLIERS = 0.2
+#: The table of what was understood replaces the notes with these words.
+_TABULATED = ("columns not used: ", "surveyed anchors: ", "are fixed landmarks: ")
 
 _UNASKED = (
     "the log refutes the default noise, so it was calibrated; --sensor or --drift prevents that"
@@ -53,6 +55,7 @@ class Job(NamedTuple):
     outputs: Mapping[str, Path | None]  #: by their options
     calibrate: bool
     step: float | None  #: if the user states it
+    radios: Mapping[str, str]
 
 
 def fuse_trails(log: TrailLog, job: Job, notes: Sequence[str]) -> None:
@@ -65,16 +68,17 @@ def fuse_trails(log: TrailLog, job: Job, notes: Sequence[str]) -> None:
     trajectories = plan_folder(tum, names) if tum else {}
     wanted = {f"--tum {name}": path for name, path in trajectories.items()}
     check_files({**outputs, "--tum": None, **wanted}, job.files)
-    print_file_notes(notes)
+    error_console.out(format_reading(log, job.radios))
+    print_file_notes(note for note in notes if not any(words in note for words in _TABULATED))
 
     faults = (len(names) - 1) // 3 if job.faults is None else job.faults
     check_swarm(len(names), faults)
     document: Record = {"kind": "trail", "components": COMPONENTS}
     core = choose_config("trail", job.config, job.arithmetic, job.device)
-    unasked = list[str]()
+    unasked, failure = list[str](), ""
     with open_device(job.device, core) as device:
         if job.calibrate:
-            log, document["calibration"] = _apply_calibration(log, faults, job.step)
+            log, document["calibration"], failure = _apply_calibration(log, faults, job.step)
         times = {*log.list_ticks(log.step if tum and every is None else every)}
         track = partial(_replay_log, times=times, whole=bool(picture), device=device, faults=faults)
         replay, doubt, has_poses = track(log)
@@ -99,15 +103,18 @@ def fuse_trails(log: TrailLog, job: Job, notes: Sequence[str]) -> None:
     if doubt and "calibration" not in document:
         doubt = f"{doubt}, so the deviations may be too small"
         remarks.append(f"{doubt}; --calibrate estimates the noise from the log")
-    elif job.calibrate and not document["calibration"]:
-        remarks.append("--calibrate found too few poses to fit, so the noise stays as stated")
+    elif failure:
+        remarks.append(f"--calibrate found {failure}, so the noise stays as stated")
+    log = replace(log, doubts=[*log.doubts, *(unanchored := [*doubt_frame(log, ticks[-1])])])
+    remarks += unanchored
     remarks += _note_tracks(ticks)
     if strays := sum(tick.fused.value is not None and not tick.has_frame(frame) for tick in ticks):
         remarks.append(f"results in another frame, as their key 'frame' tells: {strays:,}")
     remarks += _note_old_poses(log, ticks[-1])
     remarks += note_host([tick.fused for tick in ticks], job.device, device.fallbacks)
     print_file_notes(remarks)
-    write_json(outputs["--json"], document | {"notes": notes + remarks, "results": records})
+    document |= {"notes": notes + remarks, "doubts": log.doubts, "results": records}
+    write_json(outputs["--json"], document)
     if table := outputs["--output"]:
         write_text(table, format_csv(records))
     for name, path in trajectories.items():
@@ -123,10 +130,13 @@ def fuse_trails(log: TrailLog, job: Job, notes: Sequence[str]) -> None:
 
 def _apply_calibration(
     log: TrailLog, faults: int, step: float | None
-) -> tuple[TrailLog, Record | None]:
+) -> tuple[TrailLog, Record | None, str]:
+    """Return the log with its noise and the record of that, or else the cause of the failure."""
     if not (calibration := calibrate_log(log, faults, step)):
-        return log, None
-    return apply_settings(log, calibration), describe_calibration(calibration, log)
+        return log, None, "too few poses to fit"
+    if (degrees := calibration.drift.degrees) > _MAX_DEGREES:
+        return log, None, f"a drift of {degrees:g}°, which rather means mirrored axes or wrong ids"
+    return apply_settings(log, calibration), describe_calibration(calibration, log), ""
 
 
 def _replay_log(
@@ -140,7 +150,7 @@ def _replay_log(
         has_poses |= bool(fused.verdict.answer.fixes)
         if whole or time in times:
             replay.append(FusedTick(time, fused, faults))
-    return replay, _doubt_noise(log, misfits, outliers), has_poses
+    return replay, doubt_noise(log, misfits, outliers), has_poses
 
 
 def _note_tracks(ticks: Sequence[FusedTick]) -> list[str]:
@@ -154,18 +164,6 @@ def _note_tracks(ticks: Sequence[FusedTick]) -> list[str]:
         len(changes) > MAX_ROWS
     )
     return [f"the robots were acquired again, and the key 'track' changes, at {times}"]
-
-
-def _doubt_noise(log: TrailLog, misfits: Sequence[float], outliers: Sequence[int]) -> str:
-    """Tell why the log's noise may be greater than stated, if anything suggests it."""
-    pairs = {frozenset((e.robot, e.target)) for e in log.entries if e.sort == "range"}
-    if statistics.median([misfit for misfit in misfits if misfit] or [0]) > _MAX_MISFIT:
-        return "the residuals exceed the stated noise"
-    if pairs and max(outliers) > _MAX_OUTLIERS * len(pairs):
-        return "many edges were outliers"
-    if 0 < len(pairs) < MIN_PAIRS and not (log.sensor or log.drift):  # the fit absorbs all errors
-        return "so few radios cannot check the default noise"
-    return ""
 
 
 def _note_old_poses(log: TrailLog, tick: FusedTick) -> list[str]:

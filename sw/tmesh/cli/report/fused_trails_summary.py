@@ -3,6 +3,7 @@
 import dataclasses
 import math
 import statistics
+from collections import Counter
 from collections.abc import Sequence
 
 from scipy.spatial.transform import Rotation
@@ -13,6 +14,7 @@ from tmesh.cli.report.levels import format_level, name_threat
 from tmesh.cli.report.plurals import format_count
 from tmesh.formats import TrailLog
 from tmesh.formats.instants import TIME
+from tmesh.formats.trails.checks.motion import is_level
 from tmesh.fusion.maps.sightings import ALL_SENSOR_LIMITS, Sensor
 from tmesh.fusion.trails.frontend.odometry import KEPT_KEYFRAMES
 from tmesh.fusion.trails.messages.encoded_map import Reason
@@ -34,6 +36,9 @@ _ADVICE: dict[str, str] = {
     Reason.TOO_FEW_LINKS: "Its pose rests on at most {faults}, which may lie. It needs more "
     "neighbours or motion, or a smaller --faults, down to 0.",
 }
+
+#: A robot on a floor gets these reasons if its height is unknown.
+_VAGUE = {Reason.TOO_LITTLE_MOTION, Reason.TWO_PLACES_FIT, Reason.TOO_FEW_LINKS}
 
 _UNANCHORED = (
     "after one rotation and shift of the whole map. So a horizontal distance errs by at most the "
@@ -66,10 +71,19 @@ def format_summary(records: Sequence[Record], log: TrailLog, calibrated: bool) -
     lines = [state_result(last), "", *align_rows(_list_facts(last)), *_list_places(last, log.names)]
     if len(records) > 1:
         lines += _summarise_ticks(records, log.names)
-    advice = _explain_levels(last) + _list_advice(last, log)
-    if not calibrated and {Reason.CONTRADICTED, Reason.NO_LINK} & {*last["reasons"].values()}:
-        advice.append("--calibrate estimates the noise and the step from the log.")
+    advice = [*_list_cures(last, log, calibrated), *_list_advice(last, log), *_explain_levels(last)]
     return "\n".join(map(escape_controls, lines + [""] * bool(advice) + advice))
+
+
+def _list_cures(record: Record, log: TrailLog, calibrated: bool) -> list[str]:
+    """Return the cures that concern the whole log. They are likelier than those for one robot."""
+    cures = [f"warning: {doubt[0].upper()}{doubt[1:]}." for doubt in log.doubts]
+    reasons = {*record["reasons"].values()}
+    if not log.flat and reasons & _VAGUE and is_level(log.entries):
+        cures.append("No robot climbs. If they share one floor, give --flat.")
+    if not calibrated and reasons & {Reason.CONTRADICTED, Reason.NO_LINK}:
+        cures.append("--calibrate estimates the noise and the step from the log.")
+    return cures
 
 
 def _explain_levels(record: Record) -> list[str]:
@@ -97,8 +111,9 @@ def _list_advice(record: Record, log: TrailLog) -> list[str]:
         "noisier": _format_noisier(log),
         "faults": format_count(record["faults"], "other robot"),
     }
-    given = record["reasons"].values()
-    lines = [f"{reason}: {advice}" for reason, advice in _ADVICE.items() if reason in given]
+    counts = Counter(record["reasons"].values())
+    reasons = sorted(filter(counts.get, _ADVICE), key=lambda reason: -counts[reason])
+    lines = [f"{reason}: {_ADVICE[reason]}" for reason in reasons]
     if record["deviations"] and record["faults"] and not record["backed"]:
         lines.append(_UNBACKED)
     return [line.format(**facts) for line in lines]

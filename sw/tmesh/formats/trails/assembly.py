@@ -11,6 +11,7 @@ import numpy as np
 
 from tmesh.formats.messages import SkipCounter, blame_file, blame_line, list_names, quote_cell
 from tmesh.formats.tables.ids import sort_ids
+from tmesh.formats.trails.checks.motion import doubt_pace
 from tmesh.formats.trails.entries import FAILED, INVALID, Entry, choose_origin
 from tmesh.formats.trails.log import TrailLog
 from tmesh.formats.trails.roster import admit_entry
@@ -46,20 +47,25 @@ def build_log(
         (by_robot[entry.robot] if entry.sort == "odometry" else others).append(entry)
     if len(by_robot) > MAX_AGENTS:
         raise blame_file(path, f"the limit is {MAX_AGENTS:,} agents; split the log")
+    doubts = [*doubt_pace(by_robot.values())]
     tracks = {r: kept for r, own in by_robot.items() if (kept := _clean_track(own, notes, skips))}
     if not tracks:
         fix = "a trail needs rows of time,x,y,yaw without a target, in this table or another"
-        raise blame_file(path, f"no robot has odometry; {skips.describe(INVALID) or fix}")
+        cause = "".join(doubts) or skips.describe(INVALID) or fix
+        raise blame_file(path, f"no robot has odometry; {cause}")
     _check_clashes(odometry := sorted(itertools.chain(*tracks.values())))
     anchors = _collect_anchors(e for e in others if e.sort == "position" and e.robot not in tracks)
     others = [entry for entry in others if entry.sort != "position" or entry.robot in tracks]
     measured = _keep_timely(_admit_all(others, tracks, skips), tracks, skips)
     if not measured and (cause := skips.describe(INVALID) or skips.describe(_AMONG_FIXED)):
-        raise blame_file(path, f"only odometry is left; {cause}")
-    notes += [*skips.list_notes(), *_list_doubts(tracks, measured)]
+        raise blame_file(path, f"only odometry is left; {''.join(doubts) or cause}")
+    if landmarks := sort_ids({entry.target for entry in measured} - {"", *tracks}):
+        notes.append(f"targets without odometry are fixed landmarks: {list_names(landmarks)}")
+    doubts += _doubt_clocks(tracks)
+    notes += [*skips.list_notes(), *_note_long_ranges(measured), *doubts]
     kept = sorted(odometry + measured)
     flat = not any(map(_leaves_plane, kept))
-    return TrailLog(sort_ids(tracks), kept, notes, flat=flat, anchors=anchors)
+    return TrailLog(sort_ids(tracks), kept, notes, flat=flat, anchors=anchors, doubts=doubts)
 
 
 def _admit_all(
@@ -153,13 +159,14 @@ def _keep_timely(
     return kept
 
 
-def _list_doubts(tracks: Mapping[str, Sequence[Entry]], measured: Sequence[Entry]) -> Iterator[str]:
+def _doubt_clocks(tracks: Mapping[str, Sequence[Entry]]) -> Iterator[str]:
     end, start = min(own[-1] for own in tracks.values()), max(own[0] for own in tracks.values())
     if end.time < start.time:
         order = f"{quote_cell(end.robot)} ends before that of {quote_cell(start.robot)} starts"
         yield f"the odometry of {order}; all robots need one clock"
-    if landmarks := sort_ids({entry.target for entry in measured} - {"", *tracks}):
-        yield f"targets without odometry are fixed landmarks: {list_names(landmarks)}"
+
+
+def _note_long_ranges(measured: Sequence[Entry]) -> Iterator[str]:
     ranges = [entry.numbers[0] for entry in measured if entry.sort == "range"]
     if ranges and (median := statistics.median(ranges)) > _UWB_METRES:
         fix = "a title like range_mm" if measured[0].line else "--range-fields unit=mm"

@@ -52,6 +52,18 @@ class Entry(NamedTuple):
         position = (a - b for a, b in zip(self.numbers[:3], origin, strict=True))
         return self._replace(numbers=(*position, *self.numbers[3:]))
 
+    def swap_axes(self) -> Self:
+        """Convert north-east-down to east-north-up, and a body's right-down to left-up, or back."""
+        if self.sort not in ("odometry", "sighting"):
+            return self
+        x, y, z, *turn = self.numbers
+        if self.sort == "sighting":
+            return self._replace(numbers=(x, -y, -z))
+        if len(turn) == 1:
+            return self._replace(numbers=(y, x, -z, math.pi / 2 - turn[0]))
+        i, j, k, w = (part * math.sqrt(0.5) for part in turn)
+        return self._replace(numbers=(y, x, -z, i + j, i - j, w - k, w + k))
+
     def add_to(self, trail: Trail, target: Key) -> None:
         """Record this measurement. `target` is its target's agent number, or else its name."""
         time, numbers = self.time, self.numbers

@@ -18,6 +18,7 @@ from tmesh.formats.tables.delimited import parse_delimited
 from tmesh.formats.tables.ids import sort_ids
 from tmesh.formats.tables.table import Table
 from tmesh.formats.trails.anchors import read_anchors
+from tmesh.formats.trails.checks.reconcile import reconcile_log
 from tmesh.formats.trails.log import TrailLog
 from tmesh.formats.trails.pyfg import parse_pyfg
 from tmesh.formats.trails.roster import name_fixed_radio
@@ -121,7 +122,7 @@ def _read_log(
 ) -> TrailLog:
     """Call a source's reader with the ids of the anchors, and apply the options to its log."""
     if options.anchors is None:
-        return _apply_options(read(options, ()), options)
+        return reconcile_log(_apply_options(read(options, ()), options))
     anchors, notes = read_anchors(path := Path(options.anchors))
     log = read(options, anchors)
     if robots := sort_ids(name for name in anchors.keys() & log.names if not name.isdigit()):
@@ -134,7 +135,7 @@ def _read_log(
     # The table may lie in the log's folder, whose reader skips it.
     earlier = [note for note in log.notes if not note.startswith(f"not read: {path}:")]
     log = replace(log, anchors={**log.anchors, **anchors}, notes=earlier + notes)
-    return _apply_options(log, options)
+    return reconcile_log(_apply_options(log, options))
 
 
 def _apply_options(log: TrailLog, options: ReadOptions) -> TrailLog:

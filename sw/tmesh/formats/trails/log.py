@@ -4,6 +4,7 @@ import itertools
 import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from pathlib import Path
 
 import numpy as np
 from scipy.spatial.transform import RigidTransform, Rotation
@@ -16,10 +17,13 @@ from tmesh.fusion.trails.frontend.trail import Trail
 from tmesh.fusion.trails.messages.drift import Drift
 from tmesh.fusion.trails.messages.report import MAX_TARGETS
 
+#: The unit of the quantity ``axes``, if a reader has converted such odometry.
+NORTH_EAST_DOWN = "north-east-down"
+
 
 @dataclass(frozen=True)
 class TrailLog:
-    """All that a swarm's robots measured. The fields from `sensor` on go to each `Trail`."""
+    """All that a swarm's robots measured. The fields `sensor` to `antennas` go to each `Trail`."""
 
     #: The ids of the robots, which are those with odometry. An agent's number is its place here.
     names: Sequence[str]
@@ -36,6 +40,14 @@ class TrailLog:
     anchors: Mapping[str, Sequence[float]] = field(default_factory=dict)
     #: The robots whose antennas differ from `antenna`, as a bag's TF tells.
     antennas: Mapping[str, Sequence[float]] = field(default_factory=dict)
+    #: The `notes` which tell that the log contradicts the way it was read. Results may be wrong.
+    doubts: Sequence[str] = ()
+    #: The units in the files, by quantity. The `entries` have metres, seconds and radians.
+    units: Mapping[str, str] = field(default_factory=dict)
+    #: The titles of the columns that are not read.
+    unused: Sequence[str] = ()
+    #: By file and target: the titles, such as ``d1``, that are the only sign of a range.
+    titled: Mapping[tuple[Path, str], str] = field(default_factory=dict, repr=False)
 
     def replay(
         self, times: Iterable[float], start: float = -math.inf

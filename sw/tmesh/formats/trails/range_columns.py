@@ -2,7 +2,7 @@
 
 import re
 from collections import defaultdict
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
@@ -27,6 +27,10 @@ _NO_PEER = re.compile(
 
 #: Small numbers may be ids by chance, unless their title has one of these words.
 _ID_TITLE = re.compile(r"(?i)id\b|id[_\d]|mac|addr|node|robot|uav|drone|radio")
+
+_SAMPLE_ROWS = 200
+
+_NUMBERED = re.compile(r"(.*?)(\d+)(\D*)")
 
 _ARRAY = re.compile(r"[(\[](.*)[)\]]")
 
@@ -53,12 +57,47 @@ def find_range_columns(table: Table, has_pose: bool) -> tuple[Column | None, lis
 
 def list_id_columns(table: Table, is_known: Callable[[str], bool]) -> Iterator[Column]:
     """Yield the columns in which most cells are known ids."""
-    rows = table.rows[:: 1 + len(table.rows) // 200]
+    rows = table.rows[:: 1 + len(table.rows) // _SAMPLE_ROWS]
     for column in table.columns:
         ids = [normalise_id(row.cells[column.position]) for row in rows]
         ids = [name for name in ids if not name.isdecimal() or _ID_TITLE.search(column.title)]
         if 2 * sum(map(is_known, ids)) > len(rows):
             yield column
+
+
+def prefer_ids(
+    unused: Table, ranges: Sequence[RangeColumn], is_known: Callable[[str], bool]
+) -> Sequence[RangeColumn]:
+    """Let `unused` columns such as ``addr0,addr1`` name the peers, in place of an index."""
+    families = defaultdict[str, dict[str, Column]](dict)
+    for column in unused.columns:
+        if match := _NUMBERED.fullmatch(column.title):
+            families[match[1] + match[3]][match[2]] = column
+    matches = (_NUMBERED.fullmatch(peer) if isinstance(peer, str) else None for _, peer in ranges)
+    numbers = [match[2] if match else "" for match in matches]
+    for family, columns in families.items():
+        if len(numbers) > 1 and columns.keys() >= {*numbers}:
+            peers = [columns[number] for number in numbers]
+            if _hold_ids(unused, peers, is_known, bool(_ID_TITLE.search(family))):
+                return [
+                    RangeColumn(own.column, ids) for own, ids in zip(ranges, peers, strict=True)
+                ]
+    return ranges
+
+
+def _hold_ids(
+    table: Table, columns: Sequence[Column], is_known: Callable[[str], bool], has_title: bool
+) -> bool:
+    """Tell whether `columns` differ within a row, and hold known ids or change under a title."""
+    sample = table.rows[:: 1 + len(table.rows) // _SAMPLE_ROWS]
+    rows = [tuple(normalise_id(row.cells[c.position]) for c in columns) for row in sample]
+    # Drivers fill an empty slot with nothing, 0 or −1.
+    filled = [[name for name in row if name not in ("", "0", "-1")] for row in rows]
+    cells = [name for row in filled for name in row]
+    if 10 * sum(len({*row}) < len(row) for row in filled) > len(rows) or len({*cells}) < 2:
+        return False
+    known = sum(map(is_known, cells)) / len(cells)
+    return known == 1 or (has_title and (known > 0.5 or len({*rows}) > 1))
 
 
 def spread_arrays(table: Table) -> Table:

@@ -1,10 +1,11 @@
 """Names the robot or the fixed radio at each end of a measurement."""
 
 import re
-from collections.abc import Callable, Collection, Container, Iterator, Mapping
+from collections.abc import Callable, Collection, Container, Iterator, Mapping, Sequence
 
 from tmesh.formats.messages import list_names, quote_cell
 from tmesh.formats.tables.ids import sort_ids
+from tmesh.formats.trails.aliases import list_false_aliases
 from tmesh.formats.trails.entries import Entry
 from tmesh.support.errors import InvalidInput
 
@@ -47,9 +48,37 @@ class Roster:
         self.robots, self._anchors, self._find_robot = robots, anchors, find_robot
         self._radios = {radio: self._name_carrier(robot) for radio, robot in radios.items()}
         self._ids = dict.fromkeys([*robots, *radios, *anchors])
-        self._spellings = {_simplify_id(name): name for name in self._ids}
+        self._spellings = {
+            spelling: name for name in self._ids for spelling in _list_spellings(name)[1:]
+        } | {_simplify_id(name): name for name in self._ids}
         #: Each id of a range so far, with the spelling under which it counts.
         self._heard: dict[str, str] = {}
+        #: The ids that look like another's, but name radios of their own.
+        self._apart = set[str]()
+
+    def check_aliases(self, ranges: Sequence[tuple[Entry, str]]) -> None:
+        """Keep look-alikes apart if a whole log refutes them. Call this before `name_ends`.
+
+        The `ranges` have that method's arguments. One refuted alias of a robot refutes all others.
+        """
+        written = sort_ids({end for entry, radio in ranges for end in (entry.target, radio) if end})
+        names = {name: self.name_end(name) for name in written}
+        aliases = {
+            name: own for name, own in names.items() if name != own and name not in self._ids
+        }
+        ends = (
+            (e.time, names.get(own, e.robot), other, aliases.get(other, other), e.numbers[0])
+            for e, radio in ranges
+            for own, other in [(radio, e.target), (e.target, radio)][: 1 + bool(radio)]
+        )
+        false = {*list_false_aliases(ends if aliases else ())}
+        false |= {*self.robots} if false & {*self.robots} else set()
+        self._apart = {
+            name
+            for name, own in aliases.items()
+            if own in false and self._respell(name) not in self._radios
+        }
+        self._heard.update((name, name) for name in self._apart)
 
     def name_ends(self, entry: Entry, radio: str = "") -> Entry:
         """Replace the ids of a range by robots and fixed radios.
@@ -63,7 +92,8 @@ class Roster:
 
     def name_end(self, radio: str, may_be_anchor: bool = True) -> str:
         """Return the robot that carries a radio, or else the radio's name as a landmark."""
-        radio = self._respell(radio)
+        if (radio := self._respell(radio)) in self._apart:
+            return radio
         is_anchor = may_be_anchor and radio in self._anchors
         if radio in self._radios and not is_anchor:
             return self._radios[radio]
@@ -79,6 +109,8 @@ class Roster:
         """Tell which ids were merged, and which of the user's radios never occurred."""
         if merged := sort_ids(f"{a}={b}" for a, b in self._heard.items() if a != b):
             yield f"ids that differ only in spelling count as one: {list_names(merged)}"
+        if apart := sort_ids(self._apart):
+            yield f"their ranges keep these ids apart from similar ones: {list_names(apart)}"
         if silent := sort_ids(self._radios.keys() - self._heard.values()):
             yield f"--radios names radios that no range has: {list_names(silent)}"
         fixed = {*map(self.name_end, [*self._heard.values()])} - {*self.robots}
@@ -94,7 +126,9 @@ class Roster:
 
     def _respell(self, name: str) -> str:
         if name not in self._heard and len(self._heard) < _MAX_IDS:
-            first = self._spellings.setdefault(_simplify_id(name), name)
+            known = (self._spellings.get(spelling) for spelling in _list_spellings(name))
+            first = next((each for each in known if each in self._ids), None)
+            first = first or self._spellings.setdefault(_simplify_id(name), name)
             self._heard[name] = name if name in self._ids else first
         return self._heard.get(name, name)
 
@@ -122,6 +156,15 @@ def admit_entry(entry: Entry, robots: Container[str]) -> Entry | None:
         raise InvalidInput(f"{quote_cell(entry.robot)} is its own target{fix}")
     entry.check()
     return entry
+
+
+def _list_spellings(name: str) -> list[str]:
+    """Return an id's simplest spelling, and its value if its digits can be hexadecimal too.
+
+    Only a letter or four digits suggest that. Short numbers would meet by chance.
+    """
+    is_bare = re.fullmatch(r"(?i)\d{4,16}|\d[a-f]", name)
+    return [_simplify_id(name), *([str(int(name, 16))] if is_bare else [])]
 
 
 def _simplify_id(name: str) -> str:

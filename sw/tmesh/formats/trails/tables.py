@@ -21,7 +21,7 @@ from tmesh.formats.evidence.sighting_columns import (
     settle_quantities,
 )
 from tmesh.formats.evidence.sightings import convert_polar, read_quantity
-from tmesh.formats.messages import SkipCounter, blame_file, quote_cell
+from tmesh.formats.messages import SkipCounter, blame_file, list_names, quote_cell
 from tmesh.formats.options import ReadOptions
 from tmesh.formats.sources import merge_notes, name_robots
 from tmesh.formats.tables.ids import note_hidden_agents, note_similar_names, read_name
@@ -36,11 +36,13 @@ from tmesh.formats.tables.table import Column, Row, Table, list_titles
 from tmesh.formats.tables.units import split_length_unit
 from tmesh.formats.trails.assembly import build_log
 from tmesh.formats.trails.entries import INVALID, Entry, Sort
-from tmesh.formats.trails.log import TrailLog
+from tmesh.formats.trails.log import NORTH_EAST_DOWN, TrailLog
+from tmesh.formats.trails.pose_columns import find_down_mark, suggest_pose_titles
 from tmesh.formats.trails.range_columns import (
     RangeColumn,
     find_range_columns,
     list_id_columns,
+    prefer_ids,
     spread_arrays,
 )
 from tmesh.formats.trails.roster import Roster
@@ -76,10 +78,25 @@ class _Sheet:
     ranges: Sequence[RangeColumn]
     #: Whether the table writes its robots' own poses beside their ranges.
     is_beside: bool = False
+    #: The title that marks the odometry as north-east-down, if any.
+    down_mark: str = ""
 
     @property
     def numbers(self) -> list[Column]:
         return [*itertools.chain(*self.quantities.values()), *(each.column for each in self.ranges)]
+
+    @property
+    def unused(self) -> Table:
+        peers = [peer for _, peer in self.ranges if isinstance(peer, Column)]
+        return self.table.drop_columns(
+            filter(None, [self.robot, self.target, *peers, *self.numbers])
+        )
+
+    @property
+    def spare(self) -> Sequence[Column]:
+        """The unused columns that hold neither times nor flags."""
+        others = [*find_time_columns(self.table), *(flag.column for flag in self.table.flags)]
+        return self.unused.drop_columns(filter(None, others)).columns
 
     def has(self, row: Row, quantity: str) -> bool:
         return any(row.cells[c.position] not in NO_NUMBER for c in self.quantities[quantity])
@@ -117,7 +134,7 @@ def holds_trails(tables: Sequence[Table], options: ReadOptions) -> bool:
 
 def has_measurements(table: Table) -> bool:
     """Tell whether a table has a column that a trail can use."""
-    return bool(_find_columns(spread_arrays(table)).numbers)
+    return bool(_find_columns(spread_arrays(table)).numbers or suggest_pose_titles(table))
 
 
 def read_tables(
@@ -126,23 +143,58 @@ def read_tables(
     """Read the rows of all `tables` together. `anchors` are the ids of the surveyed anchors."""
     sheets, skips, entries = _find_sheets(tables, options), SkipCounter(), list[Entry]()
     sheets = _find_ends_by_ids(sheets, options.radios, anchors)
-    for sheet, times in zip(
-        sheets, read_row_times([(s.table, s.robot) for s in sheets]), strict=True
-    ):
-        _check_columns(sheet)
-        entries += _read_rows(_settle_units(sheet, times, options.angles), times, skips)
-    entries = _assign_robots(entries, tables, options.radios)
+    _check_pose(sheets)
+    for index, times in enumerate(read_row_times([(s.table, s.robot) for s in sheets])):
+        _check_columns(sheets[index])
+        sheets[index] = _settle_units(sheets[index], times, options.angles)
+        entries += _read_rows(sheets[index], times, skips)
+    entries = _turn_up(_assign_robots(entries, tables, options.radios), sheets)
     robots = {entry.robot for entry in entries if entry.sort == "odometry"}
     roster = _build_roster(robots, options.radios if robots else {}, anchors)
-    # A robot and a radio may have one number. The title tells which of them a column means.
-    of_robots = {s.table.path for s in sheets if not s.robot or s.robot.key in AGENT_KEYS}
-    for index, entry in enumerate(entries):
-        if entry.sort == "range":
-            has_robot = entry.path in of_robots and entry.robot in robots
-            entries[index] = roster.name_ends(entry, "" if has_robot else entry.robot)
+    entries = _name_ends(entries, sheets, roster)
     note_similar_names(tables[0], "ids", {*robots, *(e.target for e in entries if e.target)})
     notes = [*merge_notes({table.path: table.notes for table in tables}), *roster.list_notes()]
-    return build_log(tables[0].path, entries, notes, skips)
+    titled = {
+        (sheet.table.path, roster.name_end(peer)): column.title
+        for sheet in sheets
+        for column, peer in sheet.ranges
+        if isinstance(peer, str) and (peer.isdigit() or not roster.knows(peer))
+    }
+    unused = [column.title for sheet in sheets for column in sheet.spare]
+    log = build_log(tables[0].path, entries, notes, skips)
+    return replace(log, units=_list_units(sheets), unused=unused, titled=titled)
+
+
+def _name_ends(entries: Sequence[Entry], sheets: Sequence[_Sheet], roster: Roster) -> list[Entry]:
+    # A robot and a radio may have one number. The title tells which of them a column means.
+    of_robots = {s.table.path for s in sheets if not s.robot or s.robot.key in AGENT_KEYS}
+    ranges = [
+        (entry, "" if entry.path in of_robots and entry.robot in roster.robots else entry.robot)
+        for entry in entries
+        if entry.sort == "range"
+    ]
+    roster.check_aliases(ranges)
+    return [e for e in entries if e.sort != "range"] + [roster.name_ends(*pair) for pair in ranges]
+
+
+def _turn_up(entries: list[Entry], sheets: Sequence[_Sheet]) -> list[Entry]:
+    """Convert the odometry and the sightings of robots whose tables are marked north-east-down."""
+    paths = {sheet.table.path for sheet in sheets if sheet.down_mark}
+    robots = {e.robot for e in entries if paths and e.sort == "odometry" and e.path in paths}
+    return [e.swap_axes() if e.robot in robots else e for e in entries] if robots else entries
+
+
+def _list_units(sheets: Sequence[_Sheet]) -> dict[str, str]:
+    units = defaultdict[str, set[str]](set)
+    for sheet in sheets:
+        for column in sheet.numbers:
+            if column.key in ANGLE_KEYS:
+                units["angles"].add(column.unit)
+            elif not column.key.startswith("q"):
+                units["ranges" if column.key == "range" else "coordinates"].add(column.unit or "m")
+        if sheet.down_mark:
+            units["axes"].add(NORTH_EAST_DOWN)
+    return {quantity: " and ".join(sorted(own)) for quantity, own in units.items()}
 
 
 def _build_roster(robots: Set[str], radios: Mapping[str, str], anchors: Collection[str]) -> Roster:
@@ -163,13 +215,24 @@ def _find_ends_by_ids(
         titles = {} if sheet.ranges or sheet.quantities["point"] else _suggest_titles(sheet, roster)
         for old, new in titles.items():
             sheet.table.add_note(f"column {quote_cell(old)} is read as {new}, as its ids are known")
-        completed.append(_find_columns(sheet.table.rename_columns(titles)) if titles else sheet)
+        sheet = _rename(sheet, titles)
+        ranges = prefer_ids(sheet.unused, sheet.ranges, roster.knows)
+        if ranges != sheet.ranges:
+            peers = list_titles(peer for _, peer in ranges if isinstance(peer, Column))
+            sheet.table.add_note(f"{peers} name the peers of the ranges, as they hold ids")
+        completed.append(replace(sheet, ranges=ranges))
     return completed
+
+
+def _rename(sheet: _Sheet, titles: Mapping[str, str]) -> _Sheet:
+    if not titles:
+        return sheet
+    return replace(_find_columns(sheet.table.rename_columns(titles)), down_mark=sheet.down_mark)
 
 
 def _suggest_titles(sheet: _Sheet, roster: Roster) -> dict[str, str]:
     """Map the titles of unused columns to usual ones, if they are ids or their cells are."""
-    unused = sheet.table.drop_columns(filter(None, [sheet.robot, sheet.target, *sheet.numbers]))
+    unused = sheet.unused
     peers = [c.title for c in unused.columns if roster.knows(split_length_unit(c.title)[0])]
     if peers and not sheet.target:
         return {title: f"range_{title}" for title in peers}
@@ -211,7 +274,10 @@ def _check_owners(entries: Sequence[Entry], owners: Mapping[Path, str]) -> None:
 
 
 def _find_sheets(tables: Sequence[Table], options: ReadOptions) -> list[_Sheet]:
-    sheets = [_find_columns(spread_arrays(table)) for table in tables]
+    tables = [spread_arrays(table) for table in tables]
+    # Beside plain odometry, a pose with a prefix is rather the ground truth or a setpoint.
+    has_odometry = any(map(_has_plain_pose, tables))
+    sheets = [_find_sheet(t, {} if has_odometry else suggest_pose_titles(t)) for t in tables]
     if "target" not in options.rename.values() or any(
         s.is_odometry(row) for s in sheets for row in s.table.rows
     ):
@@ -227,6 +293,21 @@ def _find_sheets(tables: Sequence[Table], options: ReadOptions) -> list[_Sheet]:
         else s
         for s in sheets
     ]
+
+
+def _has_plain_pose(table: Table) -> bool:
+    quantities = _find_columns(table).quantities
+    return bool(quantities["point"] and quantities["orientation"])
+
+
+def _find_sheet(table: Table, titles: Mapping[str, str]) -> _Sheet:
+    """Find the roles of the columns, of which some get the new `titles` of a pose."""
+    sheet = _find_columns(table.rename_columns(titles))
+    if not (sheet.quantities["point"] and sheet.quantities["orientation"]):
+        return sheet
+    if titles:
+        table.add_note(f"the odometry is read from {list_names([*titles])}")
+    return replace(sheet, down_mark=find_down_mark(table, sheet.quantities["point"][0].position))
 
 
 def _find_columns(table: Table) -> _Sheet:
@@ -250,6 +331,15 @@ def _find_columns(table: Table) -> _Sheet:
     return replace(sheet, is_beside=bool(sheet.list_ranged_points()))
 
 
+def _check_pose(sheets: Sequence[_Sheet]) -> None:
+    """Refuse tables without the columns of odometry, and list those that might hold it."""
+    if not any(sheet.quantities["point"] for sheet in sheets):
+        sheet = max(sheets, key=lambda sheet: len(sheet.spare))
+        if len(sheet.spare) > 1:
+            fix = f"if {list_titles(sheet.spare)} hold it, give --rename OLD=x,OLD=y,OLD=yaw"
+            raise sheet.table.blame_header("no robot has odometry", fix)
+
+
 def _check_columns(sheet: _Sheet) -> None:
     """Refuse a table that lacks a column, and note the columns that it has to spare."""
     table, quantities = sheet.table, sheet.quantities
@@ -261,10 +351,11 @@ def _check_columns(sheet: _Sheet) -> None:
         raise table.blame_header(cause, f"name it with --rename '{table.path.name}:OLD=target'")
     if [column.title.casefold()[:7] for column in quantities["orientation"]] == ["heading"]:
         table.add_note("the heading is read as a yaw, from x towards y")
-    peers = [peer for _, peer in sheet.ranges if isinstance(peer, Column)]
-    used = [*find_time_columns(table), sheet.robot, sheet.target, *peers, *sheet.numbers]
-    table.note_unused(used)
-    unused = table.drop_columns(filter(None, used)).columns
+    if sheet.down_mark:
+        cause = f"{quote_cell(sheet.down_mark)} marks the odometry as north-east-down"
+        table.add_note(f"{cause}, so it is converted to east-north-up")
+    if unused := sheet.spare:
+        table.add_note(f"columns not used: {list_titles(unused)}")
     if not sheet.robot:
         note_hidden_agents(table, unused)
     if not quantities["height"] and (heights := list_altitudes(unused)):

@@ -5,21 +5,14 @@ from collections import defaultdict
 from collections.abc import Sequence
 
 import numpy as np
-import numpy.typing as npt
 
-from tmesh.core.numeric import FloatArray
 from tmesh.formats.evidence.rotations import FULL_TURN
 from tmesh.formats.tables.numbers import parse_number
 from tmesh.formats.tables.table import Column, Row, Table, list_titles
-
-#: A unit wins if its headings miss the direction of travel so many times less than any others.
-_MARGIN = 3
+from tmesh.formats.trails.checks.motion import MIN_STEPS, SLIP_MARGIN, measure_slip
 
 #: No robot keeps turning at more radians a second.
 _MAX_TURN_RATE = 3.0
-
-#: Fewer steps prove nothing.
-_MIN_STEPS = 10
 
 
 def infer_yaw_unit(
@@ -27,24 +20,24 @@ def infer_yaw_unit(
 ) -> str | None:
     """Return the unit of the yaw among the `pose`'s x, y and yaw, or None if its size may decide.
 
-    `rows` has the odometry, with its times. Raises `InvalidInput` if both units are plausible.
+    `rows` has the odometry, with its times.
     """
     samples = defaultdict[str, list[list[float]]](list)
     for time, (_, cells) in rows:
         numbers = [time, *(parse_number(cells[column.position]) for column in pose)]
         if len(sample := [n for n in numbers if n is not None and abs(n) < 1e12]) == len(numbers):
             samples[cells[robot.position] if robot else ""].append(sample)
-    tracks = [np.array(sorted(own)).T for own in samples.values() if len(own) > _MIN_STEPS]
+    tracks = [np.array(sorted(own)).T for own in samples.values() if len(own) > MIN_STEPS]
     if not tracks:
         return None
     factors = {"radians": 1.0, "degrees": math.pi / 180, "": 0.0}  # the last ignores the yaw
     (least, unit), (rival, _), _ = sorted(
-        (sum(_measure_slip(x + 1j * y, factor * yaw) for _, x, y, yaw in tracks), unit)
+        (sum(measure_slip(x + 1j * y, factor * yaw) for _, x, y, yaw in tracks), unit)
         for unit, factor in factors.items()
     )
     sizes = np.abs(np.hstack(tracks)[3])
     seconds, _, _, turns = np.abs(np.hstack([np.diff(track) for track in tracks]))
-    if unit and _MARGIN * least + 1e-6 < rival:
+    if unit and SLIP_MARGIN * least + 1e-6 < rival:
         reason = "they then fit the direction of travel"
     elif sizes.max() <= FULL_TURN or max(np.ptp(track[3]) for track in tracks) < 1:
         return None
@@ -54,13 +47,7 @@ def infer_yaw_unit(
         unit, reason = "degrees", "the robots would spin otherwise"
     else:
         cause = f"{list_titles(pose[2:])} may be degrees, or radians that add up over several turns"
-        raise table.blame_header(cause, "give --angles degrees or --angles radians")
+        table.add_note(f"{cause}; it is read as degrees, and --angles radians overrides that")
+        return "degrees"
     table.add_note(f"angles are read as {unit}, as {reason}; --angles overrides that")
     return unit
-
-
-def _measure_slip(points: npt.NDArray[np.complex128], headings: FloatArray) -> float:
-    """Return the metres that a robot moves off its body's best axis, in either direction."""
-    steps = np.diff(points)
-    lengths = np.minimum(abs(steps), np.quantile(abs(steps), 0.95))  # a jump counts as one step
-    return float(lengths.sum() - abs(lengths @ np.exp(2j * (np.angle(steps) - headings[1:]))))

@@ -1,0 +1,68 @@
+"""Measures how well a window's odometry explains its measurements, in floating point.
+
+Each window gets the rotation about z and the shift that fit best. No noise needs to be stated.
+"""
+
+import numpy as np
+
+from tmesh.core.numeric import FloatArray
+
+#: The yaws from which the search starts. Each starts on both sides of the path.
+_YAWS = np.repeat(np.linspace(0, 2 * np.pi, 10, endpoint=False), 2)
+
+_ITERATIONS = 10
+
+#: Keeps divisions finite, in metres.
+_TINY = 1e-3
+
+
+def fit_motions(
+    points: FloatArray, others: FloatArray, metres: FloatArray
+) -> tuple[FloatArray, FloatArray]:
+    """Move the `points` until they lie `metres` from the `others`.
+
+    The points are (windows, samples, 2 or 3). Returns the residuals (windows, samples), and where
+    the centre of the `others` lies in the frame of the `points`.
+    """
+    centres = points.mean(axis=1)
+    points, others = (each[:, None] - each.mean(axis=1)[:, None, None] for each in (points, others))
+    yaws, metres = np.tile(_YAWS, (len(points), 1)), metres[:, None]
+    shifts = _guess_shifts(_rotate(points, yaws) - others, metres)
+    for _ in range(_ITERATIONS):  # Gauss–Newton, with Cauchy weights at the median residual
+        rotated = _rotate(points, yaws)
+        gaps = rotated + shifts[:, :, None] - others
+        lengths = np.linalg.norm(gaps, axis=-1)
+        residuals, units = lengths - metres, gaps / (lengths[..., None] + _TINY)
+        turning = rotated[..., 0] * units[..., 1] - rotated[..., 1] * units[..., 0]
+        jacobian = np.concatenate([units, turning[..., None]], axis=-1)
+        scale = 2 * np.median(abs(residuals), axis=-1, keepdims=True) + _TINY
+        weighted = (jacobian / (1 + (residuals / scale) ** 2)[..., None]).swapaxes(-1, -2)
+        normal = weighted @ jacobian
+        normal += np.eye(normal.shape[-1]) * (1e-3 * normal + 1e-2)
+        steps = np.linalg.solve(normal, weighted @ residuals[..., None])[..., 0]
+        shifts, yaws = shifts - steps[..., :-1], yaws - steps[..., -1]
+    best = (
+        np.arange(len(points)),
+        np.log1p(abs(residuals) / scale.min(1)[:, None]).sum(-1).argmin(1),
+    )
+    return residuals[best], centres - _rotate(shifts[:, :, None], -yaws)[best][:, 0]
+
+
+def _guess_shifts(gaps: FloatArray, metres: FloatArray) -> FloatArray:
+    """Solve the squared distances, which are linear in the shift and in its squared length.
+
+    The `gaps` hardly vary along their least axis, so the length gives that part up to its sign.
+    """
+    variances, axes = np.linalg.eigh(gaps.swapaxes(-1, -2) @ gaps)
+    squares = metres**2 - (gaps**2).sum(axis=-1)
+    parts = (squares[:, :, None] @ gaps @ axes)[:, :, 0] / 2
+    parts /= variances + 1e-3 * variances[..., -1:] + _TINY
+    rest = squares.mean(axis=-1) - (parts[..., 1:] ** 2).sum(axis=-1)
+    parts[..., 0] = np.sqrt(rest.clip(0)) * np.resize([1, -1], len(_YAWS))
+    return np.asarray(axes @ parts[..., None])[..., 0]
+
+
+def _rotate(points: FloatArray, yaws: FloatArray) -> FloatArray:
+    plane = (points[..., 0] + 1j * points[..., 1]) * np.exp(1j * yaws)[..., None]
+    heights = np.broadcast_to(points[..., 2:], (*plane.shape, points.shape[-1] - 2))
+    return np.concatenate([plane.real[..., None], plane.imag[..., None], heights], axis=-1)
