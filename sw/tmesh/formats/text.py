@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from tmesh.formats.messages import blame_line
+from tmesh.formats.messages import blame_file, blame_line
 from tmesh.formats.workbook import convert_workbook
 from tmesh.support.errors import InvalidInput
 from tmesh.support.files import decode_text, read_at_most
@@ -26,8 +26,8 @@ class Limits(NamedTuple):
     cells: int
 
 
-#: Each row of measurements becomes an object, whereas a scenario's numbers go into arrays.
-MEASUREMENT_LIMITS = Limits(32 << 20, 500_000, 4_000_000)
+#: An hour of ROS odometry at 50 Hz has 16,000,000 cells, and up to 350 MB with full covariances.
+MEASUREMENT_LIMITS = Limits(512 << 20, 2_000_000, 24_000_000)
 SCENARIO_LIMITS = Limits(256 << 20, 2_000_000, 8_000_000)
 
 _GZIP_MAGIC, _ZIP_MAGIC = b"\x1f\x8b", b"PK\x03\x04"
@@ -150,10 +150,10 @@ def _decompress_gzip(path: Path, data: bytes, max_bytes: int) -> tuple[bytes, bo
                     content += block
         except (OSError, EOFError, zlib.error) as error:
             failure = error
-        if failure is None and len(content) <= max_bytes:
+        if len(content) > max_bytes:
+            raise blame_file(path, f"over {max_bytes:,} bytes once decompressed; split the file")
+        if failure is None:
             return bytes(content), False
-    if len(content) > max_bytes:
-        raise InvalidInput(f"{path}: over {max_bytes:,} bytes once decompressed; split the file")
     if isinstance(failure, EOFError) and b"\n" in content:
         return bytes(content), True
     raise InvalidInput(f"{path}: damaged gzip data ({failure}); copy the file again")

@@ -73,10 +73,10 @@ REFUSALS = {
 
 #: Each file is a header, then a piece that repeats.
 OVERSIZED = {
-    "33,554,432 bytes once decompressed": (b"1", 1 << 25),
-    "500,000 lines": (b"\n", 500_000),
-    "4,096 columns": (b"1,", 4096),
-    "4,096 characters in a cell": (b"1", 4097),
+    "536,870,912 bytes once decompressed": (b"1" * (1 << 20), 512),
+    "2,000,000 lines": (b"\n" * 1000, 2000),
+    "4,096 columns": (b"1," * 4096, 1),
+    "4,096 characters in a cell": (b"1" * 4097, 1),
 }
 
 
@@ -120,9 +120,15 @@ def test_a_bad_file_is_refused_with_its_line_and_cause(tmp_path: Path, message: 
 @pytest.mark.parametrize("limit", OVERSIZED)
 def test_an_oversized_file_is_refused_with_the_limit(tmp_path: Path, limit: str) -> None:
     piece, repeats = OVERSIZED[limit]
-    content = gzip.compress(b"x,y\n" + piece * repeats, compresslevel=1)
+    content = gzip.compress(b"x,y\n") + gzip.compress(piece) * repeats
     with pytest.raises(InvalidInput, match=limit):
         read_evidence(write_table(tmp_path, content))
+
+
+def test_an_endless_line_is_refused_before_it_is_split_whole(tmp_path: Path) -> None:
+    path = write_table(tmp_path, "x,y\n" + "1," * 9_000_000 + '"a"b\n')  # its bad end stays unread
+    with pytest.raises(InvalidInput, match="line 2: the limit is 4,096 columns"):
+        read_evidence(path)
 
 
 def test_cells_count_across_rows(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

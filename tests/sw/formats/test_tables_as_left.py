@@ -14,6 +14,8 @@ import pytest
 from tmesh import InvalidInput, Point
 from tmesh.cli import main
 from tmesh.formats import ReadOptions, read_evidence, read_log, read_trails
+from tmesh.formats.tables.delimited import parse_delimited
+from tmesh.formats.text import read_text
 
 
 @pytest.fixture(autouse=True)
@@ -90,7 +92,10 @@ def test_a_log_cut_at_any_byte_gives_its_whole_rows_and_a_note(name: str, paddin
     for end in range(1, len(last.encode()) - 1):
         data = "".join([head, *rows]).encode() + last.encode()[:end] + padding
         numbers, notes = LOGS[name][0](write("log", data))
-        if numbers != NUMBERS:  # the cut may spare all that is read
+        if numbers[-1] in (1, 15, 15.1, 15.12) and not padding:  # a readable part of 15.125
+            assert numbers[:-1] == NUMBERS[:-1]
+            assert "check that its last cell is whole" in notes, data
+        elif numbers != NUMBERS:  # the cut may spare all that is read
             assert numbers == NUMBERS[:-1]
             assert "cut short" in notes, data
 
@@ -257,6 +262,65 @@ def test_a_folder_of_trails_may_hold_a_table_of_other_things() -> None:
     log = read_trails("run")
     assert list(log.names) == ["a", "b"]
     assert sum("battery.csv: it has no odometry" in note for note in log.notes) == 1
+
+
+@pytest.mark.parametrize("cell", ["7", "7.5", "7.", "0.5e1", "10.1"])
+@pytest.mark.parametrize("name", ["CSV", "rostopic", "trails"])
+def test_a_short_last_number_is_read_with_a_warning(name: str, cell: str) -> None:
+    head, rows = format_log(name)
+    numbers, notes = LOGS[name][0](write("log", "".join([head, *rows]).replace("15.125\n", cell)))
+    assert numbers == [*NUMBERS[:-1], float(cell)]
+    assert "line 7 has no line end" in notes
+
+
+@pytest.mark.parametrize("stub", ["", "-", "+", ".", "-.", "1e", "1.5e-"])
+@pytest.mark.parametrize("name", ["CSV", "rostopic", "trails"])
+def test_the_stub_of_a_last_number_is_a_cut(name: str, stub: str) -> None:
+    head, rows = format_log(name)
+    numbers, notes = LOGS[name][0](write("log", "".join([head, *rows]).replace("15.125\n", stub)))
+    assert (numbers, "cut short in line 7" in notes) == (NUMBERS[:-1], True)
+
+
+@pytest.mark.parametrize(
+    ("title", "cells", "rows"),
+    [
+        ("tag", ["A10", "A11", "A1"], 3),
+        ("mode", ["going", "going", "go"], 3),
+        ("rssi", ["-", "-71", "-"], 3),
+        ("rssi", ["", *["-71"] * 30, ""], 32),
+        ("date", ["2024-01-31 12:00:01", "2024-01-31 12:00:02", "2024-01-31 12:0"], 2),
+    ],
+)
+def test_a_last_cell_is_judged_by_its_column(title: str, cells: list[str], rows: int) -> None:
+    text = f"time,x,y,{title}" + "".join(f"\n{k},1,{k},{cell}" for k, cell in enumerate(cells))
+    options = ReadOptions(kind="point", every=1, columns=["x", "y"])
+    assert len(read_log(write("log", text), options)) == rows
+
+
+@pytest.mark.parametrize(("end", "rows"), [("0.6 0.8", 6), ("0 1", 6), ("0.600000 0.", 5)])
+def test_a_short_last_quaternion_counts_if_it_has_length_one(end: str, rows: int) -> None:
+    text = "".join(format_log("TUM")[1]).removesuffix("0.600000 0.800000\n") + end
+    assert len(read_log(write("log", text), ReadOptions(kind="attitude", every=1))) == rows
+
+
+@pytest.mark.parametrize("title", ["room", "time"])
+@pytest.mark.parametrize(("end", "anchor"), [("b,0,12.25,3", [12.25, 3, 0]), ("b,0,12.2", None)])
+def test_a_last_anchor_needs_its_cells_but_no_line_end(title: str, end: str, anchor) -> None:
+    head, rows = format_log("trails")
+    write(
+        "anchors.csv", f"id,{title},x,y\npad,0,1.125,2.125\nd,0,5.125,4.125\nc,0,1.125,9.125\n{end}"
+    )
+    log = read_trails(write("log", "".join([head, *rows])), ReadOptions(anchors="anchors.csv"))
+    assert log.anchors.get("b") == anchor
+    assert ("cut short in line 5" in " ".join(log.notes)) == (anchor is None)
+
+
+@pytest.mark.slow
+def test_an_hour_of_rostopic_fits_the_limits() -> None:
+    titles = ["%time", *(f"field.covariance{k}" for k in range(89))]
+    rows = (f"{10**18 + k * 20_000_000}{',0.0012' * 89}\n" for k in range(180_000))
+    path = Path(write("odom.csv", ",".join(titles) + "\n" + "".join(rows)))
+    assert len(parse_delimited(path, read_text(path), set()).rows) == 180_000
 
 
 def test_a_cut_name_is_no_further_agent() -> None:

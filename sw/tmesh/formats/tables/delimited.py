@@ -35,7 +35,8 @@ from tmesh.support.errors import InvalidInput
 
 MAX_COLUMNS, MAX_CELL_LETTERS = 4096, 4096
 
-_LINE = re.compile(r".*\n|.+")
+#: A longer line exceeds one of those limits. It is split in parts, before it fills the memory.
+_LINE = re.compile(rf".{{1,{MAX_COLUMNS * MAX_CELL_LETTERS}}}\n?|\n")
 
 #: The earlier separator wins a tie, as the later ones also occur within cells.
 _SEPARATORS = "\t;|, "
@@ -149,7 +150,8 @@ def split_table(
 
 def _tidy_text(text: str) -> str:
     """Remove the lines that wrap a table, and the tabs that separate no cells."""
-    text = _WRAPPING.sub("", text)
+    if "```" in text or text.startswith("{"):
+        text = _WRAPPING.sub("", text)
     if ",\t" in text:  # after a number and a comma, a tab only aligns
         text = re.sub(r"(?<=\d) *,\t+", ", ", text)
     if "\t" in text and _SPACED_NUMBERS.search(text) and not _NOT_A_NUMBER.search(text):

@@ -77,6 +77,8 @@ def read_numbers(table: Table, row: Row, columns: Sequence[Column]) -> list[floa
     ``NA``. In a log, one missing or infinite number suffices. Any other cell that is no number
     raises `InvalidInput`.
     """
+    if not columns:
+        return None
     cells = [row.cells[column.position] for column in columns]
     if NO_NUMBER.issuperset(cells) or table.is_flagged(row, columns):
         return None
@@ -124,7 +126,7 @@ def check_decimal_marks(table: Table, columns: Sequence[Column]) -> None:
         for column in columns:
             cell = row.cells[column.position]
             mark = "," if "," in cell else "."
-            if mark in cell and _NUMBER.fullmatch(cell):
+            if mark in cell and not (proven and mark in first_uses) and _NUMBER.fullmatch(cell):
                 first_uses.setdefault(mark, (row, cell))
                 proven = proven or mark == usual_mark or not _THOUSANDS.fullmatch(cell)
     if len(first_uses) == 2:

@@ -1,18 +1,22 @@
 """Deals with the rows that do not fit their table's header, such as one that a power loss cut."""
 
+import re
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
 
 from tmesh.formats.messages import blame_emptiness, list_lines, quote_cell
 from tmesh.formats.tables.comments import MARKED_LINE
-from tmesh.formats.tables.numbers import parse_number
+from tmesh.formats.tables.numbers import is_unit_length, parse_number
 from tmesh.formats.tables.table import Row, Table, measure_width
+from tmesh.formats.tables.times import is_time
 from tmesh.formats.text import describe_cut
 
 _TOTALS = {"total", "totals", "grand total", "sum", "average"}
 
-#: The rows that show how long the last number of a log should be.
+_NUMBERED = re.compile(r"\D+\d+")
+
+#: The rows that show how long the last cell of a log should be.
 _RECENT_ROWS = 20
 
 
@@ -28,6 +32,8 @@ def fit_rows(table: Table, titles: Sequence[str], is_open: bool) -> Table:
     width, rows = measure_width(Row(table.header_line, titles)), [*table.rows]
     if is_open and (len(rows) > 1 or table.is_log) and _is_cut(table, width):
         table.add_note(describe_cut(rows.pop().line))
+    elif is_open and table.is_log and _is_short(table, width):
+        table.add_note(f"line {rows[-1].line} has no line end; check that its last cell is whole")
     if table.is_log and {len(row.cells) < width for row in rows} == {True, False}:
         # Some programs leave out the empty cells at a row's end. A torn row ends anywhere.
         ends = Counter(len(row.cells) for row in rows)
@@ -61,17 +67,27 @@ def fit_rows(table: Table, titles: Sequence[str], is_open: bool) -> Table:
 
 
 def _is_cut(table: Table, width: int) -> bool:
-    """Tell whether the last row lacks cells, or ends a log with a short number or name."""
-    *above, last = (row.cells for row in table.rows[-_RECENT_ROWS:])
+    """Tell whether the last row lacks cells, or ends a log with a stub that cannot be read."""
+    *above, last = (row.cells for row in table.rows)
     if len(last) != width or not table.is_log:
         return len(last) < width
-    cells = [row[width - 1] for row in above if len(row) >= width]
-    numbers = [cell.lstrip("-") for cell in cells if parse_number(cell) is not None]
-    cell = last[-1].lstrip("-")
-    if cell and not numbers and all(row.cells[width - 1 :] != last[-1:] for row in table.rows[:-1]):
-        return any(name.startswith(cell) for name in cells)
-    if not last[-1] or not numbers or cell.isalpha():
-        return not last[-1] and len(numbers) == len(above) > 0
-    is_stub = not cell[-1:].isdecimal() and parse_number(f"{cell}0") is not None
-    enough = 3 if "." in cell or "." not in numbers[-1] else 2
-    return is_stub or (len(numbers) >= enough and len(cell) < min(map(len, numbers)))
+    cell, column = last[-1], {row[width - 1] for row in above if len(row) >= width}
+    if cell in column or is_time(cell):  # a number is one too
+        is_turn = bool(above) and all(map(_ends_in_quaternion, above[-_RECENT_ROWS:]))
+        return is_turn and _is_short(table, width) and not _ends_in_quaternion(last)
+    if any(parse_number(other) is not None for other in column):
+        return parse_number(f"{cell}0") is not None
+    # A part of a date, or a name such as uav7 without its number.
+    wholes = [other for other in column if cell and other.startswith(cell)]
+    return any(is_time(whole) or _NUMBERED.fullmatch(whole, len(cell) - 1) for whole in wholes)
+
+
+def _is_short(table: Table, width: int) -> bool:
+    """Tell whether the last row ends with a shorter cell than all rows just above it."""
+    cells = (row.cells[width - 1] for row in table.rows[-_RECENT_ROWS:] if len(row.cells) >= width)
+    *lengths, last = [len(cell.lstrip("-")) for cell in cells] or [0]
+    return 0 < last < min(filter(None, lengths), default=0)
+
+
+def _ends_in_quaternion(cells: Sequence[str]) -> bool:
+    return is_unit_length([parse_number(cell) or 0 for cell in cells[-4:]])

@@ -10,8 +10,11 @@ from pathlib import Path
 from typing import Any
 
 from tmesh.formats.messages import blame_line, list_lines, quote_cell
-from tmesh.formats.text import MEASUREMENT_LIMITS, describe_cut
+from tmesh.formats.text import Limits, describe_cut
 from tmesh.support.errors import InvalidInput
+
+#: The decoder needs many times as much memory as a table's text does.
+_LIMITS = Limits(64 << 20, 2_000_000, 8_000_000)
 
 #: A comment, or the code fence of Markdown.
 _REMARK = r"(?:(?://|#).*|```\w*)$"
@@ -49,8 +52,8 @@ def split_records(path: Path, text: str, notes: list[str]) -> Iterator[tuple[int
     A text that is cut short gives its whole records, and adds to `notes`. Raises `InvalidInput` if
     the text is no JSON, or holds no table.
     """
-    if len(text) > MEASUREMENT_LIMITS.bytes:  # the decoder needs many times as much memory
-        cause = f"the limit for JSON is {MEASUREMENT_LIMITS.bytes:,} characters"
+    if len(text) > _LIMITS.bytes:
+        cause = f"the limit for JSON is {_LIMITS.bytes:,} characters"
         raise blame_line(path, 1, cause, "save the table as CSV")
     try:
         bare = re.sub(f"(?m)^[ \t]*{_REMARK}", "", text)
@@ -81,7 +84,7 @@ def _decode_values(path: Path, text: str, is_list: bool, torn: list[int]) -> Ite
         object_pairs_hook=build_object, parse_float=str, parse_int=str, parse_constant=str
     )
     position, end = text.index("[") + 1 if is_list else 0, len(text.rstrip())
-    for _ in range(MEASUREMENT_LIMITS.lines + 1):
+    for _ in range(_LIMITS.lines + 1):
         if gap := _GAP.match(text, position):
             position = gap.end()
         if (position == end - 1 and text[position] == "]") if is_list else position >= end:
@@ -97,7 +100,7 @@ def _decode_values(path: Path, text: str, is_list: bool, torn: list[int]) -> Ite
             position = rest.end()
         else:
             yield line, value
-    cause = f"the limit is {MEASUREMENT_LIMITS.lines:,} records"
+    cause = f"the limit is {_LIMITS.lines:,} records"
     raise blame_line(path, line, cause, "split the file")
 
 
@@ -123,8 +126,8 @@ def _find_records(path: Path, text: str, notes: list[str]) -> list[_Located]:
         return values
     [(line, document)] = values
     records = _unwrap(document)
-    if records is None or len(records) > MEASUREMENT_LIMITS.lines:
-        cause = f"the JSON holds no single list of up to {MEASUREMENT_LIMITS.lines:,} records"
+    if records is None or len(records) > _LIMITS.lines:
+        cause = f"the JSON holds no single list of up to {_LIMITS.lines:,} records"
         raise blame_line(path, line, cause, _WRITE_RECORDS)
     return [(line, record) for record in records]
 
@@ -164,8 +167,8 @@ def _tabulate(path: Path, records: Sequence[_Located]) -> Iterator[tuple[int, li
             raise blame_line(path, line, str(error), "correct the record") from None
         rows.append((line, cells))
         cell_count += len(cells)
-        if cell_count > MEASUREMENT_LIMITS.cells:
-            cause = f"the limit is {MEASUREMENT_LIMITS.cells:,} cells"
+        if cell_count > _LIMITS.cells:
+            cause = f"the limit is {_LIMITS.cells:,} cells"
             raise blame_line(path, line, cause, "split the file")
     titles = list(dict.fromkeys(title for _, cells in rows for title in cells))
     if rows and isinstance(records[0][1], dict):
