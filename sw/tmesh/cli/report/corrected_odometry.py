@@ -1,6 +1,7 @@
 """Whole trajectories from trails: each pose of the odometry, corrected by the nearest ticks."""
 
 from collections.abc import Iterator, Mapping, Sequence
+from typing import NamedTuple
 
 import numpy as np
 from scipy.spatial.transform import RigidTransform, Rotation
@@ -11,7 +12,29 @@ from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.formats import TrailLog
 from tmesh.formats.instants import format_instant
 from tmesh.formats.messages import list_names, quote_cell
-from tmesh.fusion.trails.frontend.odometry import KEPT_KEYFRAMES, SAMPLES_PER_STEP, Odometry
+from tmesh.fusion.trails.frontend.odometry import (
+    KEPT_KEYFRAMES,
+    MAX_GAP,
+    SAMPLES_PER_STEP,
+    Odometry,
+)
+
+
+class Course(NamedTuple):
+    """A robot's odometry as its `Trail` takes it: flat if the log is, and at the true scale."""
+
+    times: FloatArray  #: they differ even in whole microseconds
+    poses: RigidTransform
+    excess: FloatArray  #: the metres that the known scale takes off each position
+    cuts: IntArray  #: the indices of the poses that follow a jump
+
+
+class Stretch(NamedTuple):
+    """The corrected poses between two jumps."""
+
+    times: FloatArray
+    poses: RigidTransform
+    fixed: IntArray  #: the indices of the poses that a tick has published
 
 
 def format_odometry(log: TrailLog, ticks: Sequence[FusedTick], frame: int | None) -> Trajectories:
@@ -20,20 +43,23 @@ def format_odometry(log: TrailLog, ticks: Sequence[FusedTick], frame: int | None
     owner = "" if frame is None else quote_cell(log.names[frame])
     where = f"odometry frame of {owner}" if owner else "shared frame"
     texts, notes, lacking, stale = {}, [f"the trajectories are in the {where}"], [], []
-    for agent, (times, poses) in enumerate(log.collect_odometry()):
+    courses = list_courses(log)
+    jumps = [] if frame is None else courses[frame].times[courses[frame].cuts].tolist()
+    if jumps:
+        notes.append(f"that frame jumps at {jumps[0]:.15g} s; --frame picks another")
+    for agent, course in enumerate(courses):
         name, lines = log.names[agent], list[str]()
         fixes = {
             t: value.corrections[agent] for t, value in maps if value and agent in value.corrections
         }
-        cuts = find_jumps(times, poses, log.step)
-        if agent == frame and len(cuts):
-            notes.append(f"that frame jumps at {times[cuts[0]]:.15g} s; --frame picks another")
-        for span, corrected in correct_odometry(log, times, poses, cuts, fixes):
-            lines += _format_lines(span, corrected)
-            known = [time for time in fixes if span[0] <= time <= span[-1]]
-            if np.diff([span[0], *known, span[-1]]).max() > 2 * KEPT_KEYFRAMES * log.step:
+        # A blend across a jump of the frame would lie in neither frame.
+        cuts = np.union1d(course.cuts, course.times.searchsorted(jumps))
+        for times, poses, fixed in correct_odometry(course._replace(cuts=cuts), fixes):
+            lines += _format_lines(times, poses)
+            driven = np.diff(times, prepend=times[0]).clip(max=MAX_GAP * log.step).cumsum()
+            if np.diff(driven[[0, *fixed, -1]]).max() > 2 * KEPT_KEYFRAMES * log.step:
                 stale.append(name)
-        lacking += [name] * (len(lines) < len(times))
+        lacking += [name] * (len(lines) < len(course.times))
         texts[name] = "".join(lines)
     if lacking:
         notes.append(
@@ -45,29 +71,39 @@ def format_odometry(log: TrailLog, ticks: Sequence[FusedTick], frame: int | None
     return texts, notes
 
 
-def correct_odometry(
-    log: TrailLog,
-    times: FloatArray,
-    poses: RigidTransform,
-    cuts: IntArray,
-    fixes: Mapping[float, RigidTransform],
-) -> Iterator[tuple[FloatArray, RigidTransform]]:
-    """Yield the times and corrected poses between each two jumps, if `fixes` has a tick there."""
-    points = poses.translation / (log.drift.known_scale if log.drift else 1)
-    scaled, excess = (
-        RigidTransform.from_components(points, poses.rotation),
-        poses.translation - points,
-    )
+def list_courses(log: TrailLog) -> list[Course]:
+    """Return the course of each robot. Of several poses at one time, the last counts."""
+    courses = []
+    for stamps, raw in log.collect_odometry():
+        firsts = np.unique(np.round(stamps * 1e6), return_index=True)[1]
+        lasts = np.append(firsts[1:], len(stamps)) - 1
+        times, points = stamps[firsts], raw.translation[lasts] * [1, 1, not log.flat]
+        scaled = points / (log.drift.known_scale if log.drift else 1)
+        poses = RigidTransform.from_components(scaled, raw.rotation[lasts])
+        courses.append(Course(times, poses, points - scaled, _find_jumps(times, poses, log.step)))
+    return courses
+
+
+def correct_odometry(course: Course, fixes: Mapping[float, RigidTransform]) -> Iterator[Stretch]:
+    """Yield each stretch that has a correction in `fixes`, whose keys are the ascending ticks.
+
+    A tick publishes the newest pose, which thus gets exactly that tick's correction. If several
+    ticks publish one pose, the first counts.
+    """
+    times, poses, excess, cuts = course
+    newest = times.searchsorted([*fixes], "right") - 1
+    by_pose = dict(zip(newest[::-1].tolist(), reversed([*fixes.values()]), strict=True))
+    newest = np.unique(newest)
     for start, end in zip([0, *cuts], [*cuts, len(times)], strict=True):
-        span, limit = times[start:end], times[end] if end < len(times) else np.inf
-        if ticks := [time for time in fixes if times[start] <= time < limit]:
-            # A correction fits the raw pose at its tick.
-            to_raw = RigidTransform.from_translation(excess[times.searchsorted(ticks, "right") - 1])
-            corrections = RigidTransform.concatenate([fixes[time] for time in ticks]) * to_raw
-            yield span, _correct(span, scaled[start:end], ticks, corrections)
+        if len(fixed := newest[(start <= newest) & (newest < end)]):
+            # A correction fits the pose at the odometry's own scale.
+            to_raw = RigidTransform.from_translation(excess[fixed])
+            corrections = RigidTransform.concatenate([by_pose[k] for k in fixed]) * to_raw
+            corrected = _correct(times[start:end], poses[start:end], times[fixed], corrections)
+            yield Stretch(times[start:end], corrected, fixed - start)
 
 
-def find_jumps(times: FloatArray, poses: RigidTransform, step: float) -> IntArray:
+def _find_jumps(times: FloatArray, poses: RigidTransform, step: float) -> IntArray:
     """Return the indices of the poses at which a `Trail` finds a jump."""
     rows = np.hstack([poses.translation, poses.rotation.as_quat(scalar_first=True)])
     odometry, steps, starts = Odometry(step, KEPT_KEYFRAMES), times / step, set()
@@ -87,7 +123,7 @@ def find_jumps(times: FloatArray, poses: RigidTransform, step: float) -> IntArra
 
 
 def _correct(
-    times: FloatArray, poses: RigidTransform, ticks: Sequence[float], corrections: RigidTransform
+    times: FloatArray, poses: RigidTransform, ticks: FloatArray, corrections: RigidTransform
 ) -> RigidTransform:
     """Correct each pose by the ticks before and after it, and blend the two by their nearness."""
     index = np.interp(times, ticks, range(len(ticks)))

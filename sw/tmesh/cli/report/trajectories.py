@@ -77,9 +77,12 @@ def format_trajectories(
     times, notes = names, []
     if len(poses) < len(names):
         notes.append(f"--tum skips the agents without a pose: {len(names) - len(poses):,}")
-    if max(map(int, names)) > 1 << 53:  # as the keys of GTSAM, which collide as floats
+    ids = [*map(int, names)]
+    is_large = max(ids) > 1 << 53  # as the keys of GTSAM, which collide as floats
+    if is_large or ids != sorted({*ids}):  # 7 and 07 are two agents, but one time
         times = [str(number) for number in range(len(names))]
-        notes.append("the ids are too large for times, so --tum counts them from 0 in their order")
+        cause = "the ids are too large for times" if is_large else "some ids are equal as times"
+        notes.append(f"{cause}, so --tum counts them from 0 in their order")
     return {"": "".join(_format_line(times[n], *pose.as_components()) for n, pose in poses)}, notes
 
 

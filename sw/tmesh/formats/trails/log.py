@@ -13,6 +13,7 @@ from tmesh.core.numeric import FloatArray
 from tmesh.formats.instants import check_size, format_instant, to_period
 from tmesh.formats.trails.entries import Entry, to_quaternion
 from tmesh.fusion.maps.sightings import Sensor
+from tmesh.fusion.trails.frontend.odometry import KEPT_KEYFRAMES
 from tmesh.fusion.trails.frontend.trail import Trail
 from tmesh.fusion.trails.messages.drift import Drift
 from tmesh.fusion.trails.messages.report import MAX_TARGETS
@@ -81,14 +82,22 @@ class TrailLog:
             yield list(evidence)
 
     def list_ticks(self, every: float | None = None) -> list[float]:
-        """Return the multiples of `every` seconds within the odometry, and then its last time."""
+        """Return the multiples of `every` seconds within the odometry, and then its last time.
+
+        If all odometry pauses for over 30 steps, the ticks that would repeat a result are left out.
+        """
         times = [entry.time for entry in self.entries if entry.sort == "odometry"]
         if every is None:
             return times[-1:]
-        period = to_period(every)
-        first, last = (round(time * 1e6) for time in (times[0], times[-1]))
-        check_size(self.entries[0].path, entries=(last - first) // period * len(self.names))
-        ticks = range((first // period + 1) * period, last, period)
+        period, stamps = to_period(every), [round(time * 1e6) for time in times]
+        runs, start = [], stamps[0] // period + 1  # a run counts in periods
+        for before, after in itertools.pairwise(stamps):
+            if after - before > KEPT_KEYFRAMES * self.step * 1e6:
+                runs.append(range(start, stop := -(-before // period) + 1))
+                start = max(stop, -(-after // period))
+        runs.append(range(start, -(-stamps[-1] // period)))
+        check_size(self.entries[0].path, entries=sum(map(len, runs)) * len(self.names))
+        ticks = (n * period for run in runs for n in run if n * period < stamps[-1])
         return [*(float(format_instant(tick)) for tick in ticks), times[-1]]
 
     def collect_odometry(self) -> list[tuple[FloatArray, RigidTransform]]:
