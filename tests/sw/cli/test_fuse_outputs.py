@@ -31,6 +31,19 @@ def drive(robot: int, times: np.ndarray, tilt: float) -> RigidTransform:
     return RigidTransform.from_components(points, Rotation.from_euler("xyz", angles))
 
 
+def load_trajectory(name: str, results: list[dict], frame: str | None) -> np.ndarray:
+    """Return the lines of a robot's file, which must have its pose of most `results`."""
+    lines = np.loadtxt(f"poses/{name}.txt")
+    placed = [r["value"] for r in results if name in r["deviations"] and r["frame"] == frame]
+    assert len(placed) > len(results) / 2
+    for value in placed:
+        [line], pose = lines[abs(lines[:, 0] - value["times"][name]) < 0.002], value["agents"][name]
+        assert line[1:4] == pytest.approx(pose[:3], abs=0.002)
+        turn = Rotation.from_quat(pose[3:], scalar_first=True)
+        assert turn.approx_equal(Rotation.from_quat(line[4:]), 0.001)
+    return lines
+
+
 @pytest.mark.parametrize(
     "seed", [*range(3), *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(3, 16))]
 )
@@ -62,18 +75,9 @@ def test_a_trajectory_equals_the_result_at_each_tick(seed: int) -> None:
     results = fuse(rows, f"{options} --faults 0 --every {random.choice([1, 2.5])} --tum poses")
 
     for robot, times in enumerate(clocks):
-        name, compared = f"r{robot}", 0
-        lines = np.loadtxt(f"poses/{name}.txt")
+        lines = load_trajectory(f"r{robot}", results, "r1" if framed else None)
         assert lines[:, 0] - start == pytest.approx(times, abs=1e-6)
         assert not lines[:, 3].any()
-        for result in results:
-            if name in result["deviations"] and result["frame"] == ("r1" if framed else None):
-                [line] = lines[abs(lines[:, 0] - result["value"]["times"][name]) < 0.002]
-                pose, compared = result["value"]["agents"][name], compared + 1
-                assert line[1:4] == pytest.approx(pose[:3], abs=0.002)
-                turn = Rotation.from_quat(pose[3:], scalar_first=True)
-                assert turn.approx_equal(Rotation.from_quat(line[4:]), 0.001)
-        assert compared > len(results) / 2
         truth = drive(robot, times, tilt)
         if framed:  # that frame follows the jump and the scale of r1's odometry
             leaps = [jump if t >= clocks[1][68] else RigidTransform.identity() for t in times]
@@ -83,6 +87,13 @@ def test_a_trajectory_equals_the_result_at_each_tick(seed: int) -> None:
         late = times > 8
         assert lines[late, 1:4] == pytest.approx(truth.translation[late], abs=0.3)
         assert Rotation.from_quat(lines[late, 4:]).approx_equal(truth.rotation[late], 0.1).all()
+
+
+def test_the_trajectories_of_drifting_drones_equal_ticks_between_their_poses() -> None:
+    journey = make_journey(5, is_flat=False, noise=0.05)
+    results = fuse(list_rows(journey), "--every 1.3 --frame r2 --tum poses")
+    for name in journey.names:
+        assert np.ptp(load_trajectory(name, results, "r2")[:, 3]) > 2
 
 
 def test_agents_whose_ids_are_equal_numbers_get_distinct_times() -> None:
