@@ -280,8 +280,8 @@ def _draw_timeline(
     axes.set(xlim=times[[0, -1]], ylim=(len(log.names) - 0.5, -0.5))
     since = f" since {clock.zero:.15g}" * bool(clock.zero)
     axes.set_xlabel(f"time{since}{' without pauses' * bool(clock.pauses)}, s")
-    for start, length in clock.pauses:
-        axes.axvline(place := float(clock.convert(np.array(start))), color="black", linewidth=0.8)
+    for begin, length in clock.pauses:
+        axes.axvline(place := float(clock.convert(np.array(begin))), color="black", linewidth=0.8)
         if len(clock.pauses) <= _MAX_PAUSES:
             text, top = f"pause of {timedelta(seconds=round(length))}", axes.get_xaxis_transform()
             axes.text(place, 1, text, transform=top, ha="center", va="bottom", fontsize=8)
