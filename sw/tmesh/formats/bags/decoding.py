@@ -1,5 +1,6 @@
 """Decodes the bytes of messages with `rosbags`, by the standard definitions or a bag's own."""
 
+import contextlib
 import functools
 import re
 from collections.abc import Callable, Sequence
@@ -8,7 +9,7 @@ from typing import Any
 
 from tmesh.formats.bags.compression import DamageError, detect_codec, load_codec
 from tmesh.formats.bags.containers import BagChannel
-from tmesh.formats.bags.messages import TRANSFORMS
+from tmesh.formats.bags.messages import RANGE, TRANSFORMS
 from tmesh.formats.messages import quote_cell
 from tmesh.support.errors import InvalidInput
 from tmesh.support.files import named
@@ -18,6 +19,9 @@ MAX_MESSAGE_BYTES = 1 << 20
 
 #: `rosbags` writes a line of code for each element of a fixed array.
 _LONG_ARRAY = re.compile(r"\[\s*\d{5,}\s*\]")
+
+#: CDR pads a message with at most this many bytes.
+_MAX_PADDING = 3
 
 _TYPE_NAME = re.compile(r"[A-Za-z]\w*/msg/[A-Za-z]\w*", re.ASCII)
 
@@ -50,31 +54,44 @@ def compose_definition(name: str, paths: Sequence[Path]) -> str:
 
 
 @functools.lru_cache(maxsize=64)
-def build_decoder(name: str, encoding: str, definition: str) -> Callable[[bytes], Any]:
-    """Return the function that decodes a type. Both raise `InvalidInput` if they cannot."""
+def build_decoder(name: str, encoding: str, *definitions: str) -> Callable[[bytes], Any]:
+    """Return the function that decodes a type. Both raise `InvalidInput` if they cannot.
+
+    It prefers the first of the `definitions` that uses all bytes, with either layout of `Range`.
+    """
     if encoding not in ("ros1", "cdr"):
         raise InvalidInput(f"the encoding {quote_cell(encoding)} is none of ROS")
-    try:
-        types = load_types(name, encoding, definition)
-        layout = types.get_msgdef(name)
-    except KeyError as error:
-        raise InvalidInput(
-            f"the definition of {quote_cell(str(error.args[0]))} is missing"
-        ) from None
-    except Exception:  # the parser's own errors, and those of the code that it writes
-        raise InvalidInput(f"the definition of {quote_cell(name)} is not valid") from None
+    layouts, cause = [], ""
+    for definition in definitions:
+        try:
+            for swaps_range in (False, True)[: 1 + ("Range" in definition)]:
+                types = load_types(name, encoding, definition, swaps_range)
+                layouts.append((types.get_msgdef(name), types))
+        except KeyError as error:
+            cause = f"the definition of {quote_cell(str(error.args[0]))} is missing"
+        except Exception:  # the parser's own errors, and those of the code that it writes
+            cause = f"the definition of {quote_cell(name)} is not valid"
+    if not layouts:
+        raise InvalidInput(cause)
 
     def decode(data: bytes) -> Any:
-        # As in ROS, bytes after the last field are ignored: padding, or a later release's fields.
-        try:
-            if encoding == "ros1":
-                return layout.deserialize_ros1(data, 0, layout.cls, types)[0]
-            if detect_codec(data) == "zstd":
-                data = load_codec("zstd").ZstdDecompressor().decompress(data, MAX_MESSAGE_BYTES)
-            read = {b"\0\0": layout.deserialize_cdr_be, b"\0\1": layout.deserialize_cdr_le}
-            return read[data[:2]](data[4:], 0, layout.cls, types)[0]
-        except Exception:  # of the generated code and the codec
-            raise InvalidInput(f"the bytes are no {quote_cell(name)}") from None
+        messages = []
+        for layout, types in layouts:
+            with contextlib.suppress(Exception):  # of the generated code and the codec
+                read, body = layout.deserialize_ros1, data
+                if encoding == "cdr":
+                    if detect_codec(body) == "zstd":
+                        unpacker = load_codec("zstd").ZstdDecompressor()
+                        body = unpacker.decompress(body, MAX_MESSAGE_BYTES)
+                    orders = layout.deserialize_cdr_be, layout.deserialize_cdr_le
+                    read, body = orders[int.from_bytes(body[:2])], body[4:]
+                message, end = read(body, 0, layout.cls, types)
+                if len(body) - end <= _MAX_PADDING:
+                    return message
+                messages.append(message)
+        if not messages:
+            raise InvalidInput(f"the bytes are no {quote_cell(name)}")
+        return messages[0]  # as in ROS, bytes after the last field are a later release's fields
 
     return decode
 
@@ -89,8 +106,11 @@ def _load_standard_types(is_ros1: bool) -> Any:
     return types
 
 
-def load_types(name: str, encoding: str, definition: str) -> Any:
-    """Return a store of `rosbags` that has a type. `build_decoder` explains its errors."""
+def load_types(name: str, encoding: str, definition: str, swaps_range: bool = False) -> Any:
+    """Return a store of `rosbags` that has a type. `build_decoder` explains its errors.
+
+    `Range` ends in a variance since Iron. `swaps_range` adds or removes that field.
+    """
     from rosbags.typesys import Stores, get_types_from_idl, get_types_from_msg, get_typestore
 
     if name in (standard := _load_standard_types(encoding == "ros1")).types:
@@ -106,6 +126,10 @@ def load_types(name: str, encoding: str, definition: str) -> Any:
     types = get_typestore(Stores.EMPTY)
     types.fielddefs, types.types = dict(standard.fielddefs), dict(standard.types)
     own = own or get_types_from_msg(definition, name)
+    if swaps_range:
+        constants, fields = own.get(RANGE, standard.fielddefs[RANGE])
+        common = [field for field in fields if field[0] != "variance"]
+        own[RANGE] = constants, common + [("variance", fields[-1][1])] * (common == fields)
     for each in own.keys() & standard.types.keys():  # the recorder's release knows best
         del types.fielddefs[each], types.types[each]
     types.register(own)

@@ -8,15 +8,17 @@ from typing import Any
 from cyclonedds.idl import make_idl_struct, types
 
 from tmesh.formats.bags.decoding import build_decoder, compose_definition, load_types
+from tmesh.formats.bags.messages import RANGE
 from tmesh.support.errors import InvalidInput
 from tmesh.support.extras import require_package
 
 _PRIMITIVES = {"string": str, "wstring": str, "bool": bool, "char": types.uint8}
 
 
-def build_type(name: str, paths: Sequence[Path]) -> Any:
+def build_type(name: str, paths: Sequence[Path], *, is_humble: bool = False) -> Any:
     """Return the type `name`, as defined in the files or folders `paths`, or else by ROS 2.
 
+    It decodes both layouts of a nested `Range`, and announces that of Iron unless `is_humble`.
     Raises `InvalidInput` without a valid definition, and `NotSupported` without `rosbags`.
     """
     require_package("rosbags", "bags", f"reading {name}")
@@ -25,6 +27,8 @@ def build_type(name: str, paths: Sequence[Path]) -> Any:
     except InvalidInput as error:
         raise InvalidInput(f"{error}; give the folder of its .msg files with --msg") from None
     store = load_types(name, "cdr", definition)
+    if ("variance" in dict(store.fielddefs[RANGE][1])) == is_humble:
+        store = load_types(name, "cdr", definition, swaps_range=True)
 
     @functools.cache
     def convert_struct(name: str) -> Any:

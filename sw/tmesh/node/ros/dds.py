@@ -60,7 +60,7 @@ DEPTH = 64
 SHARED_DEPTH = 1024
 
 #: The policies in which the endpoints of ROS 2 can disagree, by their numbers in DDS.
-_POLICIES = {2: "durability", 4: "deadline", 8: "liveliness", 11: "reliability"}
+_POLICIES = {2: "durability", 4: "deadline", 8: "liveliness", 11: "reliability", 24: "type"}
 
 _RELIABLE = Policy.Reliability.Reliable(duration(seconds=1))
 
@@ -95,6 +95,8 @@ class Participant:
         self._type_names: dict[str, str] = {}
         #: The type of each topic for which `find_mismatches` has met a publisher.
         self.published: dict[str, str] = {}
+        #: The topics on which it has met a peer whose type has the same name, but other fields.
+        self.misfits = set[str]()
 
     def create_writer(self, topic: str, message_type: type, *, latched: bool = True) -> DataWriter:
         """Return a reliable writer. If `latched`, it keeps its last message for later readers."""
@@ -151,6 +153,8 @@ class Participant:
         for topic, role, get_status in self._endpoints:
             if (status := get_status()).total_count_change:
                 policy = _POLICIES.get(status.last_policy_id, status.last_policy_id)
+                if policy == "type":
+                    self.misfits.add(topic)
                 yield topic, f"a {role} is not connected, as its QoS differs in {policy}"
         for role, reader in self._announcements.items():
             for peer in reader.take(SHARED_DEPTH):
