@@ -12,7 +12,13 @@ from typing import Any
 
 from tmesh.formats.bags.compression import DamageError
 from tmesh.formats.bags.containers import BagChannel, Container
-from tmesh.formats.bags.decoding import MAX_MESSAGE_BYTES, build_decoder, name_type
+from tmesh.formats.bags.decoding import (
+    MAX_MESSAGE_BYTES,
+    build_decoder,
+    compose_definition,
+    is_standard,
+    name_type,
+)
 from tmesh.formats.bags.files import find_bags, open_container, strip_endings
 from tmesh.formats.bags.messages import TRANSFORMS
 from tmesh.formats.clocks import LogClock
@@ -47,6 +53,8 @@ class ChannelMessages:
     ends: Sequence[tuple[int, bytes]]
     #: The name of its recording, if each recording is a robot's own.
     recording: str = ""
+    #: The user's definition of its type, if any. The bag's own comes first.
+    given: Sequence[str] = ()
 
     @property
     def is_static(self) -> bool:
@@ -60,7 +68,7 @@ class ChannelMessages:
     def decode(self, data: bytes) -> Any:
         """Return a message, or raise `InvalidInput`."""
         channel = self.channel
-        return build_decoder(channel.type, channel.encoding, channel.definition)(data)
+        return build_decoder(channel.type, channel.encoding, channel.definition, *self.given)(data)
 
 
 class Recordings:
@@ -86,7 +94,7 @@ class Recordings:
     def choose(self, streams: Sequence[ChannelMessages], finds_steps: bool = False) -> None:
         """Find the clock of the streams that are to be read, and set their `recording`.
 
-        A stream's first and last stamps tell its clock. `finds_steps` reads all of them.
+        A stream's first and last stamps tell a steady clock. `finds_steps` reads all of them.
         """
         moving = [stream for stream in streams if not stream.is_static] or streams
         names = _name_recordings(self.streams, moving, self._named)
@@ -95,26 +103,36 @@ class Recordings:
             self.add_note("bags with the same topics follow each other, so they are one recording")
         for stream in streams:
             stream.recording = names.get(stream.path, "")
-        sources = defaultdict[str, list[tuple[int, int]]](list)
-        messages = self.read(moving, counts_failures=False) if finds_steps else _read_ends(moving)
-        for stream, recorded, message in messages:
-            for part in stream.split(message):
-                # A localiser dates its transform to the odometry ahead.
-                if not (
-                    finds_steps
-                    and stream.channel.type == TRANSFORMS
-                    and part.child_frame_id.endswith("odom")
-                ):
-                    sources[_name_source(stream, part)].append((recorded, read_stamp(part)))
-        self._clock = LogClock(sources)
+        if not finds_steps:
+            self._clock = LogClock(_collect_stamps(_read_ends(moving), False))
+        if finds_steps or not self._clock.is_steady:
+            messages = self.read(moving, counts_failures=False)
+            self._clock = LogClock(_collect_stamps(messages, finds_steps))
         self._notes += self._clock.notes
+
+    def define(self, stream: ChannelMessages, folders: Iterable[Path | str]) -> Any:
+        """Give a custom type the user's .msg files, and refuse it unless its first message decodes.
+
+        Return that message, or None if it is a damaged one of a standard type.
+        """
+        channel, paths = stream.channel, [*map(Path, folders)]
+        if not is_standard(channel) and (own := compose_definition(channel.type, paths)):
+            stream.given = [own]
+        try:
+            return stream.decode(stream.ends[0][1])
+        except InvalidInput as error:
+            if is_standard(channel):
+                return None
+            fix = "give the folder of its .msg files with --msg"
+            raise self.blame(f"{channel.topic}: {error}; {fix}") from None
 
     def read(
         self, streams: Iterable[ChannelMessages], counts_failures: bool = True
     ) -> Iterator[tuple[ChannelMessages, int, Any]]:
         """Yield each message that decodes, after its stream and its time of recording."""
         chosen = defaultdict[Path, dict[int, ChannelMessages]](dict)
-        for stream in sorted(streams, key=lambda each: each.span):  # part 10 follows part 9
+        # Part 10 follows part 9, although both may repeat the static transforms with old times.
+        for stream in sorted(streams, key=lambda each: (each.is_static, each.span)):
             chosen[stream.path][stream.number] = stream
         for path, by_number in chosen.items():
             with named(path):
@@ -226,6 +244,19 @@ def _read_ends(streams: Iterable[ChannelMessages]) -> Iterator[tuple[ChannelMess
         for recorded, data in stream.ends:
             with contextlib.suppress(InvalidInput):
                 yield stream, recorded, stream.decode(data)
+
+
+def _collect_stamps(
+    messages: Iterable[tuple[ChannelMessages, int, Any]], skips_localisers: bool
+) -> dict[str, list[tuple[int, int]]]:
+    """Return each source's times of receipt and stamps. A localiser dates its transforms ahead."""
+    sources = defaultdict[str, list[tuple[int, int]]](list)
+    for stream, recorded, message in messages:
+        may_skip = skips_localisers and stream.channel.type == TRANSFORMS
+        for part in stream.split(message):
+            if not (may_skip and part.child_frame_id.endswith("odom")):
+                sources[_name_source(stream, part)].append((recorded, read_stamp(part)))
+    return sources
 
 
 def _name_source(stream: ChannelMessages, part: Any) -> str:
