@@ -17,6 +17,10 @@ START = 1_700_000_000
 #: The fields of a radio's own messages.
 CUSTOM = {"Node": "uint8 id\nuint32 mm", "Nodes": "std_msgs/Header header\nuint8 id\nNode[] nodes"}
 CUSTOM["Tag"] = "uint8 id\nfloat64[3] dis_arr"
+CUSTOM["Slot"] = "uint8 status\nuint16 hop\nuint16 node\nfloat32 distance"
+CUSTOM["Slots"] = "std_msgs/Header header\nSlot[] slots"
+
+PX4_ODOMETRY = "uint64 timestamp\nuint8 pose_frame\nfloat64[3] position\nfloat64[4] q"
 
 
 class Message(NamedTuple):
@@ -65,6 +69,7 @@ def load_types(is_ros1: bool):
     types.register(get_types_from_msg("float32 secret", "own_msgs/msg/Secret"))
     for name, fields in CUSTOM.items():
         types.register(get_types_from_msg(fields, f"uwb_msgs/msg/{name}"))
+    types.register(get_types_from_msg(PX4_ODOMETRY, "px4_msgs/msg/VehicleOdometry"))
     transforms = "geometry_msgs/TransformStamped[] transforms"
     for name in ("tf2_msgs/msg/TFMessage", "tf/msg/tfMessage"):
         types.register(get_types_from_msg(transforms, name))

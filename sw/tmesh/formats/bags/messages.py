@@ -19,6 +19,7 @@ POINT = "geometry_msgs/msg/PointStamped"
 
 #: The types that can be odometry.
 POSES = (ODOMETRY, "geometry_msgs/msg/PoseStamped", "geometry_msgs/msg/PoseWithCovarianceStamped")
+PX4_ODOMETRY = "px4_msgs/msg/VehicleOdometry"
 
 #: The words of the note that counts invalid messages.
 INVALID = "samples without valid evidence"

@@ -4,15 +4,15 @@ import functools
 import re
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
-from pathlib import Path
 from typing import Any
 
-from tmesh.formats.bags.decoding import compose_definition, is_standard
+from tmesh.formats.bags.decoding import is_standard
 from tmesh.formats.bags.messages import RANGE
 from tmesh.formats.bags.recordings import ChannelMessages, Recordings
 from tmesh.formats.bags.robots import RecordedRobots
 from tmesh.formats.bags.topics import choose_streams, list_streams, matches
 from tmesh.formats.evidence.questions import ReadOptions
+from tmesh.formats.ros.peers import PeerChooser, name_peer
 from tmesh.formats.ros.ranges import RangeRules, Ranging
 from tmesh.formats.ros.transforms import read_frame
 from tmesh.formats.trails.entries import FAILED, Entry
@@ -45,6 +45,7 @@ class RangeReader:
         fields = {} if has_custom else options.range_fields
         self._standard = RangeRules(options.ranges or usual, fields)
         self._rangings = defaultdict[ChannelMessages, list[tuple[float, Ranging]]](list)
+        self._choosers = defaultdict[str, PeerChooser](PeerChooser)  # for each type
         self._frames = defaultdict[ChannelMessages, set[str]](set)
         #: The frames of the ranges that each robot measures, once `list_entries` has run.
         self.frames = defaultdict[str, set[str]](set)
@@ -58,6 +59,7 @@ class RangeReader:
             if not (rangings := self._read(stream, message)):
                 self._bags.skips.add(FAILED, f"on {topic} at {time} s", "no reading is valid")
             self._rangings[stream] += [(time, ranging) for ranging in rangings]
+            self._choosers[stream.channel.type].observe(ranging.peer for ranging in rangings)
             self._frames[stream].add(frame)
 
     def list_entries(self, swarm: RecordedRobots, anchors: Collection[str]) -> Iterator[Entry]:
@@ -69,6 +71,8 @@ class RangeReader:
         )
         roster, known = build_roster(), {*swarm.robots, *anchors}
         for stream in self._rangings:
+            if note := self._choosers[stream.channel.type].explain(roster.knows):
+                bags.add_note(f"in {stream.channel.type}, {note}")
             if not (self._options.ranges or matches(stream.channel.topic, _BRIDGE)):
                 trial = self._name_ends(swarm, build_roster(), stream)
                 if not any(e.target in known and e.robot not in ("", e.target) for e in trial):
@@ -102,21 +106,17 @@ class RangeReader:
         return choose_streams(bags, streams, "--ranges", templates, types) or self._present
 
     def _check_stream(self, stream: ChannelMessages) -> None:
-        """Give a custom type the user's definition, and refuse options that fit no message."""
-        channel, folders = stream.channel, [*map(Path, self._options.msg)]
-        if not is_standard(channel) and (own := compose_definition(channel.type, folders)):
-            stream.channel = channel._replace(definition=own)
-        fix = "give the folder of its .msg files with --msg"
-        try:
-            message = stream.decode(stream.ends[0][1])
-        except InvalidInput as error:
-            if is_standard(channel):
-                return  # its reading counts the damage
-            raise self._bags.blame(f"{channel.topic}: {error}; {fix}") from None
+        """Refuse options that fit no message."""
+        channel, message = stream.channel, self._bags.define(stream, self._options.msg)
+        if message is None:
+            return  # its reading counts the damage
         try:
             self._read(stream, message)
         except InvalidInput as error:
-            raise self._bags.blame(f"{channel.topic}: {error}") from None
+            if not (stream.given and channel.definition):
+                raise self._bags.blame(f"{channel.topic}: {error}") from None
+            stream.channel = channel._replace(definition="")  # the user's files may rename fields
+            self._check_stream(stream)
 
     def _read(self, stream: ChannelMessages, message: Any) -> list[Ranging]:
         rules = self._standard if stream.channel.type == RANGE else self._custom
@@ -126,8 +126,9 @@ class RangeReader:
         self, swarm: RecordedRobots, roster: Roster, stream: ChannelMessages
     ) -> Iterator[Entry]:
         find_owner = functools.cache(functools.partial(self._find_owner, swarm, stream))
-        for time, (radio, peer, metres) in self._rangings[stream]:
-            own = find_owner(radio, peer)
+        path = self._choosers[stream.channel.type].choose(roster.knows)
+        for time, (radio, index, metres) in self._rangings[stream]:
+            own = find_owner(radio, peer := name_peer(index, path))
             yield roster.name_ends(Entry(time, own, "range", peer, (metres,)), "" if own else radio)
 
     def _find_owner(

@@ -12,6 +12,7 @@ from tmesh.formats.bags.files import strip_endings
 from tmesh.formats.bags.recordings import ChannelMessages, Recordings
 from tmesh.formats.bags.topics import list_streams
 from tmesh.formats.bags.transforms import name_tree
+from tmesh.formats.ros.axes import MARK
 from tmesh.formats.ros.ranges import match_template
 from tmesh.formats.ros.transforms import read_frame
 from tmesh.support.errors import InvalidInput
@@ -117,15 +118,18 @@ def find_by_frames(
     for stream, own in parents.items():
         space = name_tree(stream).removeprefix(f"{stream.recording}:").rstrip("/")
         for child, odom in own.items() if not stream.is_static else ():
-            for template in [agent_frame] if agent_frame else _ODOM_FRAMES:
-                if (hole := match_template(template, odom)) is not None:
-                    name, label = (
-                        (hole[0], _fill_part(template, hole[0])) if hole else (space, space)
-                    )
-                    usual = odom.removesuffix("odom") + "base_link"
-                    body = (body_frame or (usual if usual in known else child)).replace("{}", name)
-                    robots.append(Robot(name, label, odom, body, [], {stream.recording}))
-    return _merge(bags, robots)
+            for template, hole in match_odometry(odom, agent_frame):
+                name, label = (hole[0], _fill_part(template, hole[0])) if hole else (space, space)
+                usual = MARK.sub("", odom).removesuffix("odom") + "base_link"
+                body = (body_frame or (usual if usual in known else child)).replace("{}", name)
+                robots.append(Robot(name, label, odom, body, [], {stream.recording}))
+    return _merge(bags, sorted(robots, key=lambda robot: bool(MARK.search(robot.odom))))
+
+
+def match_odometry(frame: str, agent_frame: str | None) -> list[tuple[str, tuple[str, ...]]]:
+    """Return the templates of odometry that a frame fits, each with the text at its {}."""
+    templates, name = ([agent_frame], frame) if agent_frame else (_ODOM_FRAMES, MARK.sub("", frame))
+    return [(each, hole) for each in templates if (hole := match_template(each, name)) is not None]
 
 
 def _merge(bags: Recordings, robots: Sequence[Robot]) -> RecordedRobots:

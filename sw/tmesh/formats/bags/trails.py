@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from tmesh.formats.bags import robots
-from tmesh.formats.bags.messages import ODOMETRY, POINT, POSES, RANGE, TRANSFORMS
+from tmesh.formats.bags.messages import ODOMETRY, POINT, POSES, PX4_ODOMETRY, RANGE, TRANSFORMS
 from tmesh.formats.bags.radios import RangeReader
 from tmesh.formats.bags.recordings import ChannelMessages, Recordings
 from tmesh.formats.bags.topics import choose_streams, list_streams, matches
@@ -27,6 +27,8 @@ from tmesh.support.errors import InvalidInput
 
 #: The children on `/tf` that `tmesh ros` takes for sightings.
 _SEEN = "/seen/"
+
+_POSES = (*POSES, PX4_ODOMETRY)
 
 _OPTIONS = (
     "odometry",
@@ -77,7 +79,11 @@ class _Collector:
             ]
 
         choose = functools.partial(choose_streams, bags, streams)
-        self._odometry = choose("--odometry", options.odometry, [[ODOMETRY], POSES])
+        self._odometry = choose("--odometry", options.odometry, [[ODOMETRY], _POSES])
+        for stream in self._odometry:
+            if stream.channel.type == PX4_ODOMETRY:
+                bags.define(stream, options.msg)
+                bags.add_note("PX4's odometry is turned so that z points up, as in east-north-up")
         if not (options.odometry or options.agent_frame):
             self._odometry = select(ODOMETRY, "*")
         self._heights = choose("--heights", options.heights, [[RANGE]]) or select(RANGE, "*/height")
@@ -92,7 +98,8 @@ class _Collector:
         #: On each stream of TF: each frame's parent, and its static or first transform with a time.
         self._parents = {stream: dict[str, str]() for stream in self._trees}
         self._seeds = defaultdict[ChannelMessages, dict[str, tuple[float, Any]]](dict)
-        self._survey_trees()
+        #: The frames that change their parent, or that are both static and moving.
+        self._relinked = self._survey_trees()
         self._swarm = self._find_robots()
         self._buffers = defaultdict[ChannelMessages, list[TransformBuffer]](list)
         self._readers = self._build_readers()
@@ -104,6 +111,10 @@ class _Collector:
         """Read all messages. `anchors` are the ids of the surveyed anchors."""
         bags = self._bags
         self._read_messages()
+        for reader in self._readers.values():
+            self._keep(reader.take_heights(math.inf))
+            for note in reader.list_notes():
+                bags.add_note(note)
         sorts = {
             "sightings": self._detectors,
             "heights": self._heights,
@@ -134,8 +145,18 @@ class _Collector:
         bags, taken, last = self._bags, -math.inf, -math.inf
         owners = {s: name for name, robot in self._swarm.robots.items() for s in robot.streams}
         places = {*self._heights, *self._positions}
-        for stream, recorded, message in bags.read(s for s in self._chosen if not s.is_static):
+        links: dict[str, tuple[bool, str]] = {}
+        for stream, recorded, message in bags.read(self._chosen):
             for part in stream.split(message):
+                child = part.child_frame_id.removeprefix("/") if stream in self._parents else ""
+                if child in self._relinked:
+                    if links.get(child) != (link := (stream.is_static, read_frame(part))):
+                        self._take(last)  # the odometry up to here may need the former link
+                    links[child] = link
+                if stream.is_static:  # the buffers have it from the start, unless it was replaced
+                    for buffer in self._buffers[stream] if child in self._relinked else ():
+                        buffer.add(part, is_static=True)
+                    continue
                 time = bags.find_time(stream, recorded, part) / 1e6
                 try:
                     if stream in owners:
@@ -154,16 +175,26 @@ class _Collector:
                 last = time
         self._take(math.inf)
 
-    def _survey_trees(self) -> None:
+    def _survey_trees(self) -> set[str]:
+        links = defaultdict[tuple[str, str, str], set[tuple[bool, str]]](set)
+        is_odom = functools.cache(lambda f: robots.match_odometry(f, self._options.agent_frame))
         for stream, recorded, message in self._bags.read(self._trees, counts_failures=False):
+            parents, space = self._parents[stream], stream.channel.topic.rpartition("/")[0]
             for each in message.transforms:
                 if (child := each.child_frame_id.removeprefix("/")) and read_frame(each):
-                    self._parents[stream][child] = read_frame(each)
+                    links[stream.recording, space, child].add((stream.is_static, read_frame(each)))
+                    if is_odom(read_frame(each)) or not is_odom(parents.get(child, "")):
+                        parents[child] = read_frame(each)
                     if stream.is_static or not (
                         child in self._seeds[stream] or self._name_target(child)
                     ):
                         time = self._bags.find_time(stream, recorded, each) / 1e6
                         self._seeds[stream][child] = time, each
+        changing = (key[-1] for key, own in links.items() if len(own) > 1 and not min(own)[0])
+        if relinked := {child for child in changing if not self._name_target(child)}:
+            cause = f"the frames {list_names(sort_ids(relinked))} have several links in TF"
+            self._bags.add_note(f"{cause}; as in tf2, each transform replaces the earlier ones")
+        return relinked
 
     def _find_robots(self) -> robots.RecordedRobots:
         bags, options = self._bags, self._options
@@ -182,7 +213,7 @@ class _Collector:
             fixes = [
                 f"name its frame with --agent-frame, among {list_names(sort_ids(tops))}"
             ] * bool(tops)
-            if poses := sorted({s.channel.topic for s in bags.streams if s.channel.type in POSES}):
+            if poses := sorted({s.channel.topic for s in bags.streams if s.channel.type in _POSES}):
                 fixes.append(
                     f"take it from poses with --odometry '{robots.suggest_template(poses)}'"
                 )

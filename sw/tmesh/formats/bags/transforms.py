@@ -78,7 +78,12 @@ class TransformReader:
         ends = self._name_frames(instants)
         views = {t: {ends[edge]: n for edge, n in view.items()} for t, view in instants.items()}
         moving = {pair for view in views.values() for pair in view}
-        lasting = self._join_bodies({ends[edge]: n for edge, n in self._static.items()}, moving)
+        static = {ends[edge]: numbers for edge, numbers in self._static.items()}
+        for view in views.values():  # as in tf2, a transform that moves replaces a static one
+            for pair in view.keys() & static.keys():
+                if view[pair] != static[pair]:
+                    del static[pair]
+        lasting = self._join_bodies(static, moving)
         views = {time: lasting | view for time, view in views.items()}
         agents = {self._find_body(parent) for parent, _ in [*moving, *lasting]}
         check_size(self._bags.path, entries=len(views) * len(agents))

@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
+from tmesh.formats.ros.peers import ArrayIndex
 from tmesh.formats.ros.transforms import read_frame
 from tmesh.formats.tables.units import METRES, split_length_unit
 from tmesh.formats.trails.roster import PEER_KEYS, RADIO_KEYS, RANGE_KEYS
@@ -35,6 +36,7 @@ class RangeRules:
     """Where messages have a range and its ends. Raises `InvalidInput` for a bad rule.
 
     The peer is in a field, or else an array's index, the topic's last {}, or the message's frame.
+    The field `index` asks for the index, which is otherwise only a guess for `PeerChooser`.
     """
 
     #: Templates of topics. One {} stands for the peer; two for the measuring end and the peer.
@@ -59,7 +61,7 @@ class RangeRules:
         return max((holes for holes in matches if holes is not None), key=bool, default=None)
 
     def read(self, topic: str, message: Any) -> list[Ranging]:
-        """Return a message's ranges, without those that failed or lie beyond its own bounds.
+        """Return a message's ranges, without those that failed or reach their own bounds.
 
         Raises `InvalidInput` if the message lacks a field, or names no peer.
         """
@@ -69,17 +71,22 @@ class RangeRules:
             return []
         unit = METRES[self.fields.get("unit") or split_length_unit(paths["range"])[1]]
         holes, rangings = self.match(topic) or (), []
+        parts = paths["range"].split(".")  # the nearest bounds count, such as a nested `Range`'s
+        prefixes = [".".join([*parts[:depth], ""]) for depth in reversed(range(len(parts)))]
+        prefix = next((each for each in prefixes if f"{each}max_range" in leaves), "")
         for index, value in leaves[paths["range"]].items():
             if not isinstance(value, numbers.Real):
                 raise InvalidInput(f"the field {paths['range']!r} holds no numbers")
-            if not (
-                is_valid_range(message, float(value))
-                and leaves.get(paths["valid"], {}).get(index, True)
-            ):
+            low, high = (_look_up(leaves, f"{prefix}{end}_range", index) for end in ("min", "max"))
+            is_valid = leaves.get(paths["valid"], {}).get(index, True)
+            if not (is_valid and is_valid_range(float(value), low, high)):
                 continue
             radio, peer = (_read_id(leaves, paths[role], index) for role in ("radio", "peer"))
             ends = [*holes]
-            if not peer:
+            if not peer and index and "peer" not in self.fields:
+                peer = ArrayIndex(index[-1])
+                peer.ids = _list_ids(leaves, paths["range"], index)
+            elif not peer:
                 peer = str(index[-1]) if index else ends.pop() if ends else read_frame(message)
             if not peer:
                 fix = "put it in the frame_id, or give --ranges a {} or --range-fields a peer"
@@ -94,6 +101,8 @@ class RangeRules:
         paths = {
             role: path.replace("[]", "") for role, path in self.fields.items() if role != "unit"
         }
+        if is_indexed := paths.get("peer") == "index" and "index" not in leaves:
+            del paths["peer"]
         filled = tuple(path for path in leaves if leaves[path])
         path = paths.setdefault("range", _find_path(filled, (*RANGE_KEYS, "data")) or "range")
         for stated in paths.values():
@@ -106,18 +115,20 @@ class RangeRules:
                     f"the message has no field {stated!r}, but {', '.join(filled)}; {fix}"
                 )
         alike = tuple(other for other in filled if leaves[other].keys() == leaves[path].keys())
-        if "peer" not in paths:  # outside an array, a bare id is the radio's own
+        if is_indexed:
+            paths["peer"] = ""
+        elif "peer" not in paths:  # outside an array, a bare id is the radio's own
             of_element = () if () in leaves[path] else ("id", "ids", "address", "frameid")
             paths["peer"] = _find_path(alike, (*PEER_KEYS, *of_element))
             paths.setdefault("radio", paths["peer"] and _find_path(filled, RADIO_KEYS))
         return {"radio": "", "valid": _find_path(alike, ("valid", "isvalid"))} | paths
 
 
-def is_valid_range(message: Any, value: float) -> bool:
-    """Tell whether one of a message's readings succeeded, and lies within its bounds."""
-    # REP 117 discards readings beyond the bounds, but many drivers leave both at zero.
-    low, high = getattr(message, "min_range", 0), getattr(message, "max_range", 0)
-    return 0 < value < math.inf and (low <= value <= high or not high > low)
+def is_valid_range(value: float, low: Any, high: Any) -> bool:
+    """Tell whether a reading succeeded, and lies between its bounds, if it has any."""
+    # REP 117 discards readings beyond the bounds. Many drivers clamp those, or leave both at zero.
+    low, high = (float(each) if isinstance(each, numbers.Real) else 0 for each in (low, high))
+    return 0 < value < math.inf and (low < value < high or not high > low)
 
 
 def match_template(template: str, name: str) -> tuple[str, ...] | None:
@@ -163,12 +174,22 @@ def _find_path(paths: tuple[str, ...], keys: tuple[str, ...]) -> str:
     return next((paths[own.index(key)] for key in keys if key in own), "")
 
 
+def _look_up(leaves: _Leaves, path: str, index: tuple[int, ...]) -> Any:
+    """Return the value at `path` that belongs to the range at `index`, or None."""
+    values, keys = leaves.get(path, {}), (index[:depth] for depth in range(len(index) + 1))
+    return next((values[key] for key in keys if key in values), None)
+
+
+def _list_ids(leaves: _Leaves, own: str, index: tuple[int, ...]) -> dict[str, str]:
+    """Return the texts and whole numbers beside the range at the path `own`, without stamps."""
+    beside = {p: v.get(index) for p, v in leaves.items() if p != own and ".stamp." not in p}
+    ids = {p: v for p, v in beside.items() if isinstance(v, str | numbers.Integral)}
+    return {path: str(name) for path, name in ids.items() if not isinstance(name, bool)}
+
+
 def _read_id(leaves: _Leaves, path: str, index: tuple[int, ...]) -> str:
     """Return the id at `path` that belongs to the range at `index`, or "" without a path."""
-    ids = leaves.get(path, {(): ""})
-    name = next(
-        (ids[index[:depth]] for depth in range(len(index) + 1) if index[:depth] in ids), None
-    )
+    name = _look_up(leaves, path, index) if path else ""
     if not isinstance(name, str | numbers.Integral):
         raise InvalidInput(f"the field {path!r} needs text or a whole number for each range")
     return str(name)

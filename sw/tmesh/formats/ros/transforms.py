@@ -21,7 +21,7 @@ NORM_TOLERANCE = 0.01
 #: The most samples of one frame, in case the clock stands still.
 MAX_SAMPLES = 10_000
 
-#: The most transforms between two frames. It ends the walk round a loop.
+#: The most transforms between two frames.
 MAX_DEPTH = 100
 
 #: The most measurements that wait for TF.
@@ -36,20 +36,30 @@ ResultT = TypeVar("ResultT")
 
 
 class _Sample(NamedTuple):
-    time: float
+    time: float  #: −∞ for a static transform
     parent: str
     transform: Any
 
 
+#: The transforms that lead from frames to their parents.
+_Links = dict[str, list[_Sample]]
+
+
 class TransformBuffer:
-    """Keeps the transforms of `/tf` and `/tf_static`, and interpolates them as tf2 does."""
+    """Keeps the transforms of `/tf` and `/tf_static`, and interpolates them as tf2 does.
+
+    A frame's newest transform replaces its others, whether it is static or moves. Unlike in tf2, a
+    replaced static transform still joins frames that would otherwise lie apart.
+    """
 
     def __init__(self) -> None:
-        self._static: dict[str, _Sample] = {}
-        self._moving: dict[str, list[_Sample]] = {}
+        self._static: _Links = {}
+        self._moving: _Links = {}
+        #: The frames whose newest transform moves.
+        self._replaced = set[str]()
 
     def add(self, stamped: Any, *, is_static: bool = False, time: float | None = None) -> None:
-        """Keep a `TransformStamped`. A static one holds for ever, and `time` replaces the stamp.
+        """Keep a `TransformStamped`. `time` replaces its stamp.
 
         Only a lookup checks the numbers, as most are never needed.
         """
@@ -57,10 +67,12 @@ class TransformBuffer:
         parent, child = read_frame(stamped), stamped.child_frame_id.removeprefix("/")
         if not parent or child in ("", parent):  # tf2 ignores these too
             return
-        sample = _Sample(time, parent, stamped.transform)
+        sample, static = _Sample(time, parent, stamped.transform), self._static.get(child)
         if is_static:
-            self._static[child] = sample
-        else:
+            self._static[child] = [sample._replace(time=-math.inf)]
+            self._replaced.discard(child)
+        elif not static or child in self._replaced or static[0][1:] != sample[1:]:
+            self._replaced.add(child)
             samples = self._moving.setdefault(child, [])
             bisect.insort(samples, sample, key=_BY_TIME)
             del samples[:-MAX_SAMPLES]
@@ -72,6 +84,7 @@ class TransformBuffer:
             del samples[: bisect.bisect_left(samples, first, key=_BY_TIME)]
             if not samples:
                 del self._moving[child]
+                self._replaced.discard(child)
 
     def has_parent(self, frame: str) -> bool:
         """Tell whether a kept transform has `frame` as its child."""
@@ -92,22 +105,22 @@ class TransformBuffer:
         """
         down, up = self._find_path(target, source, time)
         motion = np.eye(4)
-        for child in up:
-            motion = self._interpolate(child, time) @ motion
-        for child in reversed(down):
-            motion = np.linalg.inv(self._interpolate(child, time)) @ motion
+        for child, samples in up.items():
+            motion = _interpolate(child, samples, time) @ motion
+        for child, samples in reversed(down.items()):
+            motion = np.linalg.inv(_interpolate(child, samples, time)) @ motion
         return motion
 
     def find_mount(self, body: str, frame: str) -> FloatArray | None:
-        """Return the newest position on the `body` of a sensor's frame, or None if it is none."""
+        """Return the newest motion from a sensor's frame into the `body`, or None if it is none."""
         try:
             down, up = self._find_path(body, frame, math.inf)
-            times = [self._moving[child][-1].time for child in up if child not in self._static]
-            mount = self.look_up(body, frame, min(times, default=math.inf))[:3, 3]
+            times = [samples[-1].time for samples in _list_moving(up)]
+            mount = self.look_up(body, frame, min(times, default=math.inf))
         except InvalidInput:
             return None
-        is_rigid = up and self._static.keys() >= {*down}
-        return mount if is_rigid and math.hypot(*mount) <= MAX_MOUNT_METRES else None
+        is_rigid = up and not _list_moving(down)
+        return mount if is_rigid and math.hypot(*mount[:3, 3]) <= MAX_MOUNT_METRES else None
 
     def list_times(self, target: str, source: str, after: float) -> list[float]:
         """List the later stamps of the transforms between two frames, as far as all of them reach.
@@ -115,45 +128,35 @@ class TransformBuffer:
         Raises `InvalidInput` if the frames are not in one tree.
         """
         down, up = self._find_path(target, source, math.inf)
-        moving = [self._moving[child] for child in down + up if child not in self._static]
+        moving = _list_moving(down | up)
         last = min((samples[-1].time for samples in moving), default=after)
         recent = (samples[bisect.bisect(samples, after, key=_BY_TIME) :] for samples in moving)
         return sorted({each.time for samples in recent for each in samples if each.time <= last})
 
-    def _find_path(self, target: str, source: str, time: float) -> tuple[list[str], list[str]]:
-        """Return each frame with its ancestors, up to the first common one but without it."""
-        down, up = self._list_ancestors(target, time), self._list_ancestors(source, time)
-        for height, frame in enumerate(up):
-            if frame in down:
-                return down[: down.index(frame)], up[:height]
+    def _find_path(self, target: str, source: str, time: float) -> tuple[_Links, _Links]:
+        """Return the links from each frame up to their first common ancestor."""
+        for prefers_static in False, True:
+            down, up = (self._climb(each, time, prefers_static) for each in (target, source))
+            if common := [frame for frame in up if frame in down]:
+                a, b = ([*line.items()][: [*line].index(common[0])] for line in (down, up))
+                return dict(a), dict(b)
         for frame, line in ((source, up), (target, down)):
-            if self.has_parent(line[-1]):
+            if all(line.values()):
                 raise InvalidInput(f"TF has a loop above {frame!r}")
         raise InvalidInput(f"TF has no path from {target!r} to {source!r}")
 
-    def _list_ancestors(self, frame: str, time: float) -> list[str]:
-        line = [frame.removeprefix("/")]
-        while self.has_parent(child := line[-1]) and len(line) <= MAX_DEPTH:
-            samples = [self._static[child]] if child in self._static else self._moving[child]
-            index = min(bisect.bisect_left(samples, time, key=_BY_TIME), len(samples) - 1)
-            line.append(samples[index].parent)
+    def _climb(self, frame: str, time: float, prefers_static: bool) -> _Links:
+        """Return the links above a frame at `time`. That of the root is empty."""
+        line, frame = _Links(), frame.removeprefix("/")
+        while frame not in line and len(line) < MAX_DEPTH:
+            samples = self._moving.get(frame, [])
+            moves = samples and samples[0].time <= time and not prefers_static
+            if not (moves and (frame in self._replaced or time <= samples[-1].time)):
+                samples = self._static.get(frame, samples)
+            line[frame] = samples
+            if samples:
+                frame = samples[max(bisect.bisect(samples, time, key=_BY_TIME) - 1, 0)].parent
         return line
-
-    def _interpolate(self, child: str, time: float) -> FloatArray:
-        if static := self._static.get(child):
-            return read_motion(static.transform)
-        samples = self._moving[child]
-        index = bisect.bisect_left(samples, time, key=_BY_TIME)
-        if index < len(samples) and samples[index].time == time:
-            return read_motion(samples[index].transform)
-        if not 0 < index < len(samples) or samples[index - 1].parent != samples[index].parent:
-            raise InvalidInput(f"TF has no transform of {child!r} at {time:.3f} s")
-        before, after = samples[index - 1 : index + 1]
-        share = (time - before.time) / (after.time - before.time)
-        first, second = _read_numbers(before.transform), _read_numbers(after.transform)
-        if first[3:] @ second[3:] < 0:  # q and -q are one rotation
-            second[3:] *= -1
-        return _build_motion(first + share * (second - first))
 
 
 class TransformQueue(Generic[ResultT]):
@@ -224,6 +227,26 @@ def read_point(point: Any) -> list[float]:
     if not math.hypot(*shift) < 1e9:
         raise InvalidInput(f"the translation {shift} is not a place on Earth")
     return shift
+
+
+def _list_moving(links: _Links) -> list[list[_Sample]]:
+    return [samples for samples in links.values() if samples[0].time > -math.inf]
+
+
+def _interpolate(child: str, samples: list[_Sample], time: float) -> FloatArray:
+    index = bisect.bisect(samples, time, key=_BY_TIME)
+    if index and samples[index - 1].time in (time, -math.inf):
+        return read_motion(samples[index - 1].transform)
+    if not 0 < index < len(samples):
+        raise InvalidInput(f"TF has no transform of {child!r} at {time:.3f} s")
+    before, after = samples[index - 1 : index + 1]
+    if before.parent != after.parent:
+        return read_motion(before.transform)
+    share = (time - before.time) / (after.time - before.time)
+    first, second = _read_numbers(before.transform), _read_numbers(after.transform)
+    if first[3:] @ second[3:] < 0:  # q and -q are one rotation
+        second[3:] *= -1
+    return _build_motion(first + share * (second - first))
 
 
 def _read_numbers(transform: Any) -> FloatArray:

@@ -1,12 +1,16 @@
 """Recording a robot's ROS 2 messages in its trail, without any I/O."""
 
 import dataclasses
+import logging
 import math
+from collections import defaultdict
 from collections.abc import Callable
 from typing import Any
 
 from scipy.spatial.transform import RigidTransform
 
+from tmesh.formats.ros.axes import MARK
+from tmesh.formats.ros.peers import PeerChooser, name_peer
 from tmesh.formats.ros.ranges import match_template
 from tmesh.formats.ros.trails import TrailReader
 from tmesh.formats.ros.transforms import TransformBuffer, read_frame
@@ -15,10 +19,11 @@ from tmesh.formats.trails.roster import Roster, admit_entry
 from tmesh.fusion import TrailMap
 from tmesh.node.ros import messages
 from tmesh.node.ros.problems import log
+from tmesh.node.ros.repeats import RepeatFilter
 from tmesh.node.ros.settings import BridgeSettings, is_agent_number
 from tmesh.support.errors import InvalidInput
 
-#: The most fixed radios that the log names.
+#: The most fixed radios and assumptions that the log names.
 MAX_NAMED = 64
 
 
@@ -53,9 +58,11 @@ class TrailRecorder:
             transforms,
             warn,
             uses_tf=not self.odometry_topic,
+            turns_up=not MARK.search(settings.world_frame),
             patience=settings.max_age,
         )
-        self._fixed_radios = set[str]()
+        self._choosers, self._repeats = defaultdict[str, PeerChooser](PeerChooser), RepeatFilter()
+        self._announced = set[str]()
         #: The trail's body frame, its antenna from TF, and the origin of its odometry.
         self._body, self._mount, self._origin = self._reader.body, tuple[float, ...](), [0.0] * 3
 
@@ -81,11 +88,20 @@ class TrailRecorder:
     def add_range(self, topic: str, message: Any, now: float) -> None:
         """Take a message's ranges that have this robot at either end."""
         time = self._settings.choose_time(message, now)
-        for radio, peer, metres in self.rules.read(topic, message):
+        rangings, chooser = self.rules.read(topic, message), self._choosers[topic]
+        chooser.observe(ranging.peer for ranging in rangings)
+        path = chooser.choose(self._knows)
+        if note := chooser.explain(self._knows):
+            self._announce(f"on {topic}, {note}", logging.INFO if path else logging.WARNING)
+        for radio, index, metres in rangings:
+            peer = name_peer(index, path)
             entry = self._roster.name_ends(Entry(time, self._name, "range", peer, (metres,)), radio)
             for end in (entry.robot, entry.target):
-                self._announce_radio(end)
-            if self._record(entry, now):
+                if not (end in self._settings.anchors or end.startswith("robot")):
+                    self._announce(f"{end!r} counts as a fixed radio; --radios gives it to a robot")
+            if self._repeats.is_held((topic, radio, peer), metres):
+                self._warn(f"{topic} repeats its last range to {peer!r}, although the robot moves")
+            elif self._record(entry, now):
                 self._reader.add_antenna(read_frame(message))
 
     def add_height(self, message: messages.Range, now: float) -> None:
@@ -100,8 +116,10 @@ class TrailRecorder:
 
     def catch_up(self, now: float) -> None:
         """Move the measurements that TF covers by now into the trail."""
-        for entry in self._reader.take(now):
+        for entry in self._reader.take(now) + self._reader.take_heights(now):
             self._record(entry, now)
+        for note in self._reader.list_notes():
+            self._announce(note)
         body, given = self._reader.body, self._settings.name_frames(self._agent)[1]
         mount = () if self._settings.antenna else self._reader.locate_antenna()
         if mount != self._mount or self._body != body == given:  # TF came after the first poses
@@ -117,6 +135,7 @@ class TrailRecorder:
     def restore_origin(self, atlas: TrailMap) -> TrailMap:
         """Return a map whose correction of this robot fits the odometry as it is published."""
         own = atlas.corrections[self._agent] * RigidTransform.from_translation(self._origin).inv()
+        own = own * RigidTransform.from_matrix(self._reader.odom_axes)
         return dataclasses.replace(atlas, corrections={**atlas.corrections, self._agent: own})
 
     def explain_silence(self) -> str:
@@ -146,7 +165,7 @@ class TrailRecorder:
             self._warn(str(error))
             return False
         if entry.sort == "odometry":
-            self.newest = max(self.newest, entry.time)
+            self.newest, self._repeats.position = max(self.newest, entry.time), entry.numbers[:3]
         return True
 
     def _find_robot(self, name: str) -> str | None:
@@ -161,8 +180,12 @@ class TrailRecorder:
                     return f"robot{int(holes[0])}"
         return self._name if name == self._reader.body else None
 
-    def _announce_radio(self, name: str) -> None:
-        is_known = name in self._fixed_radios or name in self._settings.anchors
-        if not (is_known or name.startswith("robot")) and len(self._fixed_radios) < MAX_NAMED:
-            self._fixed_radios.add(name)
-            log.info("%r counts as a fixed radio; --radios gives it to a robot", name)
+    def _knows(self, name: str) -> bool:
+        """Tell whether an id is that of a member, of a radio on one, or of an anchor."""
+        end = self._roster.name_end(name)
+        return end in self._roster.robots or end in self._settings.anchors
+
+    def _announce(self, note: str, level: int = logging.INFO) -> None:
+        if note not in self._announced and len(self._announced) < MAX_NAMED:
+            self._announced.add(note)
+            log.log(level, "%s", note)

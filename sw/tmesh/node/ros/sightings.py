@@ -10,6 +10,7 @@ import numpy as np
 from scipy.spatial.transform import RigidTransform
 
 from tmesh.core.numeric import FloatArray
+from tmesh.formats.ros.axes import find_axes
 from tmesh.formats.ros.transforms import (
     NORM_TOLERANCE,
     TransformBuffer,
@@ -102,7 +103,7 @@ class SightingBuffer:
             seen[target.key] = RigidTransform(motion) if target.has_pose else motion[:3, 3]
             if target.time < newest.time:
                 extra[target.key] = METRES_PER_SECOND * (newest.time - target.time)
-        up = into_body[:3, 2] if has_odometry else None
+        up = (into_body @ find_axes(self._odom))[:3, 2] if has_odometry else None
         return Snapshot(newest.time, Sightings(seen, self._settings.sensor, up, None, extra), body)
 
     def _keep(self, target: _Target, body: FloatArray) -> bool:

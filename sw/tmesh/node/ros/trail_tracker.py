@@ -6,7 +6,7 @@ from functools import partial
 from typing import Any
 
 from tmesh.consensus.streams import TickCertificate
-from tmesh.formats.bags.messages import POSES, RANGE
+from tmesh.formats.bags.messages import POSES, PX4_ODOMETRY, RANGE
 from tmesh.fusion.trails.messages.encoded_map import Reason
 from tmesh.node.client import Client
 from tmesh.node.ros import messages
@@ -53,6 +53,8 @@ class TrailTracker(BridgeTracker):
         #: The readers and writers that appear as they are needed, by topic.
         self._readers: dict[str, Any] = {}
         self._writers: dict[str, Any] = {}
+        #: The custom type of each topic for which Humble's layout has not been tried.
+        self._custom: dict[str, str] = {}
         self._has_pose = False
         self._track_writer = dds.create_writer(f"{self._topics}/track", messages.String)
         self._track: str | None = None
@@ -104,16 +106,25 @@ class TrailTracker(BridgeTracker):
                     self._readers[topic] = self._subscribe(
                         topic, self._find_type(type_name, is_odometry)
                     )
+                    if not is_odometry and type_name != RANGE:
+                        self._custom[topic] = type_name
                     log.info("%s: reading %s", topic, "odometry" if is_odometry else "ranges")
                 except TMeshError as error:
                     log.warning("%s: left out: %s", topic, error)
+        for topic in [*self._custom]:
+            is_misfit = self._settings.remaps.get(topic, topic) in self._dds.misfits
+            if is_misfit and not self._readers[topic].get_matched_publications():
+                log.info("%s: trying the layout of Humble", topic)
+                with self._problems.catch(f"{topic}: left out"):
+                    older = build_type(self._custom.pop(topic), self._settings.msg, is_humble=True)
+                    self._readers[topic] = self._subscribe(topic, older)
 
     def _find_type(self, name: str, is_odometry: bool) -> Any:
-        if is_odometry and name not in POSES:
-            raise InvalidInput(f"its type is {name}, and --odometry takes {', '.join(POSES)}")
+        if is_odometry and name not in (types := (*POSES, PX4_ODOMETRY)):
+            raise InvalidInput(f"its type is {name}, and --odometry takes {', '.join(types)}")
         if not is_odometry and len(self._readers) > MAX_TOPICS:
             raise InvalidInput(f"{MAX_TOPICS} topics have ranges already")
-        if is_odometry or name == RANGE:
+        if name == RANGE or (is_odometry and name in POSES):
             return getattr(messages, name.rpartition("/")[2])
         return build_type(name, self._settings.msg)
 

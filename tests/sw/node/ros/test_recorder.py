@@ -1,8 +1,11 @@
 """A robot's messages reach its trail, whichever way they name their peers."""
 
+import dataclasses
 import math
+from dataclasses import make_dataclass
 from typing import Any
 
+import numpy as np
 import pytest
 
 import tmesh
@@ -171,3 +174,65 @@ def test_publishers_that_take_turns_are_named_but_a_restarted_one_is_not(
     assert not caplog.messages
     problems.check_publisher("base_link", 2)
     assert "several programs publish 'base_link'" in caplog.text
+
+
+def fly_and_range(measure: Any, **options: Any) -> tuple[TrailRecorder, list[str]]:
+    """Record 4 s of flight at 1 m/s. `measure` gives the recorder a time's measurements."""
+    settings, warnings = BridgeSettings({"where": "trail"}, odometry="/odom", **options), []
+    recorder = TrailRecorder(settings, "/t", 1, 4, TransformBuffer(), warnings.append)
+    for time in np.arange(1, 5.01, 0.125):
+        measure(recorder, time)
+        recorder.catch_up(time)
+        recorder.add_odometry(build_odometry("", "", time, find_body(1, time)), time)
+        recorder.catch_up(time)
+    return recorder, warnings
+
+
+@pytest.mark.parametrize(
+    ("radio", "count"),
+    [
+        (lambda time: 5 + 0.02 * min(time, 3), 15),
+        (lambda time: round(5 + 0.1 * time, 1), 0),
+        (lambda time: 2.0, 0),
+    ],
+    ids=["held", "coarse", "circling"],
+)
+def test_only_a_fine_radios_repeats_are_dropped_as_its_robot_moves(radio: Any, count: int) -> None:
+    def measure(recorder: TrailRecorder, time: float) -> None:
+        recorder.add_range("/t/ranges", build_range("mast", time, radio(time)), time)
+
+    recorder, warnings = fly_and_range(measure)
+    assert sum("repeats its last range" in warning for warning in warnings) == count
+    assert (recorder.trail.to_report().ranges[0, -1] > 0) == (not count)
+
+
+def test_a_field_of_known_ids_names_the_peers_of_an_array() -> None:
+    ranges, anchors = {"2": 3.0, "0": 4.0, "1": 5.0}, {name: [0, 0, 0] for name in "012"}
+    message = make_dataclass("Radio", ["nodes", "ranges"])([*map(int, ranges)], [*ranges.values()])
+    recorder, _ = fly_and_range(lambda r, t: r.add_range("/t/ranges", message, t), anchors=anchors)
+    report = recorder.trail.to_report()
+    assert dict(zip(report.targets, report.ranges[:, 1] / 1000, strict=True)) == ranges
+
+
+def test_a_rangefinders_heights_wait_for_the_attitude() -> None:
+    def measure(recorder: TrailRecorder, time: float) -> None:
+        body = find_body(1, time)
+        message = build_range("", time, body.translation[2] / body.rotation.as_matrix()[2, 2])
+        recorder.add_height(dataclasses.replace(message, max_range=9), time)
+
+    assert {*fly_and_range(measure)[0].trail.to_report().heights[:, 1].tolist()} == {1000}
+
+
+@pytest.mark.parametrize("world", ["map", "map_ned"])
+def test_odometry_with_z_down_is_turned_up_and_results_are_turned_back(world: str) -> None:
+    recorder = make_recorder(odometry="/odom", world_frame=world)
+    into_ned = build_pose([0, 0, 0], np.array([1, 1, 0]) * math.pi / 2**0.5)
+    for time in (1, 2, 3):
+        stated = into_ned * find_body(1, time) * build_pose([0, 0, 0], [math.pi, 0, 0])
+        recorder.add_odometry(build_odometry("odom_ned", "base_frd", time, stated), time)
+        recorder.catch_up(time)
+    point = (find_body(1, 3) if world == "map" else stated).translation
+    assert recorder.trail.to_report().points[-1] == pytest.approx(1000 * point, abs=1)
+    atlas = make_dataclass("Atlas", ["corrections"])({1: build_pose([0, 0, 0], [0, 0, 0])})
+    correction = recorder.restore_origin(atlas).corrections[1]
+    assert correction.apply(stated.translation) == pytest.approx(point)

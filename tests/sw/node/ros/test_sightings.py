@@ -173,3 +173,29 @@ def test_any_two_frames_of_a_tree_are_related_without_the_frames_above_them() ->
     for target, source in itertools.product(frames, repeat=2):
         truth = (poses[target].inv() * poses[source]).as_matrix()
         assert transforms.look_up(target, source, 5) == pytest.approx(truth, abs=1e-9)
+
+
+def test_a_frames_newest_transform_replaces_its_others() -> None:
+    transforms = TransformBuffer()
+
+    def add(parent: str, time: float, x: float, is_static: bool = False) -> None:
+        pose = build_pose([x, 0, 0], [0, 0, 0])
+        transforms.add(stamp_pose(parent, "arm", time, pose), is_static=is_static)
+
+    add("base", 0, 7, is_static=True)
+    add("base", 1, 7)  # a copy on /tf needs no successor
+    assert transforms.look_up("base", "arm", 9)[0, 3] == 7
+    for link in [("base", 2, 1), ("base", 3, 2), ("rail", 4, 5)]:
+        add(*link)
+    assert [transforms.look_up("base", "arm", t)[0, 3] for t in (1, 2.5, 3.5)] == [7, 1.5, 2]
+    with pytest.raises(tmesh.InvalidInput, match="no transform"):
+        transforms.look_up("rail", "arm", 5)
+    add("rail", 0, 8, is_static=True)
+    assert [transforms.look_up("rail", "arm", t)[0, 3] for t in (4, 5)] == [5, 8]
+
+
+def test_up_is_against_the_z_of_odometry_in_north_east_down() -> None:
+    robot = Robot(agent_frame="odom_ned")
+    robot.transforms.add(stamp_pose("odom_ned", BODY, 5, build_pose([0, 0, 0], [math.pi, 0, 0])))
+    robot.see("pad", 5)
+    assert robot.buffer.take_snapshot(5).sightings.up == pytest.approx([0, 0, 1])
