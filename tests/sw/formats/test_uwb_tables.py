@@ -312,14 +312,15 @@ def test_the_direction_of_travel_tells_the_unit_of_the_yaw(unit, pace: float, la
     check_log(read(write_odometry(lambda t, r: pose(t, r, unit)), write_ranges()), pose=pose)
 
 
-def test_a_drone_that_flies_sideways_is_asked_for_its_unit_only_if_both_fit() -> None:
+def test_a_drone_that_flies_sideways_gets_degrees_and_a_note_if_both_units_fit() -> None:
     def write_flight(yaw) -> tuple[Path, Path]:
         return write_odometry(lambda t, r: (t, r, yaw(0.3 * t))), write_ranges()
 
     for unit in (float, math.degrees):
         check_log(read(*write_flight(unit)), pose=lambda t, r: (t, r, 0.3 * t))
-    with pytest.raises(InvalidInput, match="--angles radians"):
-        read(*(paths := write_flight(lambda yaw: 20 + yaw)))
+    paths = write_flight(lambda yaw: 20 + yaw)
+    notes = check_log(read(*paths), pose=lambda t, r: (t, r, math.radians(20 + 0.3 * t)))
+    assert "--angles radians" in notes
     check_log(read(*paths, angles="radians"), pose=lambda t, r: (t, r, 20 + 0.3 * t))
 
 

@@ -1,6 +1,7 @@
 """Chooses a recording's topics of ranges, and tells which robot has each."""
 
 import functools
+import itertools
 import re
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
@@ -74,11 +75,16 @@ class RangeReader:
             if note := self._choosers[stream.channel.type].explain(roster.knows):
                 bags.add_note(f"in {stream.channel.type}, {note}")
             if not (self._options.ranges or matches(stream.channel.topic, _BRIDGE)):
-                trial = self._name_ends(swarm, build_roster(), stream)
+                trial = itertools.starmap(
+                    build_roster().name_ends, self._list_ranges(swarm, roster, stream)
+                )
                 if not any(e.target in known and e.robot not in ("", e.target) for e in trial):
                     continue
             used.append(stream)
-            for entry in self._name_ends(swarm, roster, stream):
+        ranges = {stream: [*self._list_ranges(swarm, roster, stream)] for stream in used}
+        roster.check_aliases([pair for pairs in ranges.values() for pair in pairs])
+        for stream, pairs in ranges.items():
+            for entry in itertools.starmap(roster.name_ends, pairs):
                 if not entry.robot:
                     cause = f"nothing in {stream.channel.topic} names the robot that measures"
                     raise bags.blame(f"{cause}, as a single {{}} is the peer; {_NAME_THE_ROBOT}")
@@ -122,14 +128,15 @@ class RangeReader:
         rules = self._standard if stream.channel.type == RANGE else self._custom
         return rules.read(stream.channel.topic, message)
 
-    def _name_ends(
+    def _list_ranges(
         self, swarm: RecordedRobots, roster: Roster, stream: ChannelMessages
-    ) -> Iterator[Entry]:
+    ) -> Iterator[tuple[Entry, str]]:
+        """Yield each range with its ids as written, and its radio unless its robot is known."""
         find_owner = functools.cache(functools.partial(self._find_owner, swarm, stream))
         path = self._choosers[stream.channel.type].choose(roster.knows)
         for time, (radio, index, metres) in self._rangings[stream]:
             own = find_owner(radio, peer := name_peer(index, path))
-            yield roster.name_ends(Entry(time, own, "range", peer, (metres,)), "" if own else radio)
+            yield Entry(time, own, "range", peer, (metres,)), "" if own else radio
 
     def _find_owner(
         self, swarm: RecordedRobots, stream: ChannelMessages, radio: str, peer: str

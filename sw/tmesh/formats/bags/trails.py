@@ -22,7 +22,7 @@ from tmesh.formats.ros.transforms import TransformBuffer, read_frame
 from tmesh.formats.tables.ids import sort_ids
 from tmesh.formats.trails.assembly import build_log
 from tmesh.formats.trails.entries import INVALID, Entry
-from tmesh.formats.trails.log import TrailLog
+from tmesh.formats.trails.log import NORTH_EAST_DOWN, TrailLog
 from tmesh.support.errors import InvalidInput
 
 #: The children on `/tf` that `tmesh ros` takes for sightings.
@@ -137,9 +137,10 @@ class _Collector:
         if not any(entry.target for entry in entries):
             bags.add_note("no robot has ranges or sightings; see --ranges and --sightings")
         antennas = self._locate_antennas() if self._options.antenna is None else {}
-        return replace(
-            build_log(bags.path, entries, bags.list_notes(), bags.skips), antennas=antennas
-        )
+        is_turned = any(reader.odom_axes[2, 2] < 0 for reader in self._readers.values())
+        is_turned |= any(stream.channel.type == PX4_ODOMETRY for stream in self._odometry)
+        log = build_log(bags.path, entries, bags.list_notes(), bags.skips)
+        return replace(log, antennas=antennas, units={"axes": NORTH_EAST_DOWN} if is_turned else {})
 
     def _read_messages(self) -> None:
         bags, taken, last = self._bags, -math.inf, -math.inf

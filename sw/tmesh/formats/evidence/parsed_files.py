@@ -13,7 +13,7 @@ from tmesh.formats.evidence.measurements import is_placeholder
 from tmesh.formats.evidence.sighting_columns import (
     find_ends,
 )
-from tmesh.formats.instants import sample_instants
+from tmesh.formats.instants import MAX_SAMPLES, sample_instants
 from tmesh.formats.messages import blame_file, quote_cell
 from tmesh.formats.options import ReadOptions
 from tmesh.formats.sources import name_robots, open_tables
@@ -47,6 +47,9 @@ class ParsedFile(NamedTuple):
         table = self.table
         for column, cell in self.filters.items():
             table = table.keep_rows(column, cell)
+        if self.grouping and len(table.rows) > MAX_SAMPLES:
+            cause = f"the limit is {MAX_SAMPLES:,} rows for --by"
+            raise blame_file(table.path, f"{cause}; split the file, or pick rows with --where")
         return table.group_rows(self.grouping)
 
     def name_group(self, cells: Sequence[str]) -> dict[str, str]:

@@ -7,7 +7,7 @@
 | ``status`` | below 0, as in ``NavSatFix``; words such as ``V`` | the place; a word, all |
 | ``valid``, ``healthy`` | 0, false | all, or what the title names, as in ``xy_valid`` |
 | ``orientation_covariance[0]`` | −1 | the orientation |
-| ``range`` | beyond ``min_range`` and ``max_range`` | itself |
+| ``range`` | at or beyond ``min_range`` and ``max_range`` | itself |
 """
 
 import math
@@ -74,7 +74,7 @@ def _interpret(table: Table, column: Column) -> tuple[Sequence[Column], float, f
         bounds = (each for each in table.columns if each.key in ("minrange", "maxrange"))
         cells = {each.key: table.rows[0].cells[each.position] for each in bounds}
         low, high = (parse_number(cells.get(key, "")) or 0 for key in ("minrange", "maxrange"))
-        return [column] * (low < high), low, high
+        return [column] * (low < high), math.nextafter(low, high), math.nextafter(high, low)
     return [], 0, 0
 
 

@@ -155,8 +155,8 @@ class Table:
         renamed = {self.require_column(old): new for old, new in titles.items()}
         columns = []
         for old in self.columns:
-            new = Column.from_title(old.position, renamed.get(old, old.title))
-            is_index = old in renamed and old.unit.isdecimal()  # as in q[0]
+            new = Column.from_title(old.position, renamed[old]) if old in renamed else old
+            is_index = old.unit.isdecimal()  # as in q[0]
             columns.append(new if is_index else new._replace(unit=new.unit or old.unit))
         return replace(self, columns=columns)
 

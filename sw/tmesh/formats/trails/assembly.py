@@ -22,8 +22,8 @@ from tmesh.support.errors import InvalidInput
 #: A stamp is wild if it lies so many seconds, and so many periods, from all other odometry.
 _WILD_SECONDS, _WILD_PERIODS = 5.0, 20
 
-#: So is one this far from the median, such as that of a computer whose clock is not yet set.
-_MONTH = 30 * 86_400
+#: So are a few that lie a month from the median, and all from a clock that is not yet set.
+_MONTH, _DECADE = 30 * 86_400, 3650 * 86_400
 
 #: A pose has diverged if the detour to it exceeds so many metres, and so many direct steps.
 _DETOUR_METRES, _DETOUR_STEPS = 50.0, 100
@@ -99,7 +99,9 @@ def _clean_track(poses: list[Entry], notes: list[str], skips: SkipCounter) -> li
     times = np.unique([pose.time for pose in poses])
     gaps = np.diff(times, prepend=-np.inf, append=np.inf)
     is_lone = np.minimum(gaps[1:], gaps[:-1]) > max(_WILD_SECONDS, _WILD_PERIODS * np.median(gaps))
-    wild_times = set(times[is_lone | (abs(times - times[len(times) // 2]) > _MONTH)].tolist())
+    offsets = abs(times - times[len(times) // 2])
+    is_far = offsets > (_MONTH if np.mean(offsets > _MONTH) < 0.1 else _DECADE)
+    wild_times = set(times[is_lone | is_far].tolist())
     track, kept = sorted(poses), []
     for before, pose, after in zip(track[:1] + track, track, track[1:] + track[-1:], strict=False):
         a, b, c = (each.numbers[:3] for each in (before, pose, after))

@@ -22,7 +22,7 @@ from tmesh.formats.trails.checks.reconcile import reconcile_log
 from tmesh.formats.trails.log import TrailLog
 from tmesh.formats.trails.pyfg import parse_pyfg
 from tmesh.formats.trails.roster import name_fixed_radio
-from tmesh.formats.trails.tables import has_measurements, holds_trails, read_tables
+from tmesh.formats.trails.tables import holds_trails, mark_measuring, read_tables
 from tmesh.support.errors import InvalidInput
 from tmesh.support.garbage import collect_seldom
 
@@ -83,9 +83,8 @@ def _open_files(paths: Sequence[Path], options: ReadOptions) -> tuple[Path, str]
             raise blame_file(path, "a pose graph has no times; give --kind map")
         if options.titles and not is_one_file(paths):  # a table with a usable header keeps it
             with contextlib.suppress(InvalidInput):
-                if (table := parse_delimited(path, text, KNOWN_KEYS)).is_log and has_measurements(
-                    table
-                ):
+                table = parse_delimited(path, text, KNOWN_KEYS)
+                if table.is_log and all(mark_measuring([table])):
                     return table
         return parse_delimited(path, text, KNOWN_KEYS, options.titles)
 
@@ -99,7 +98,10 @@ def _open_files(paths: Sequence[Path], options: ReadOptions) -> tuple[Path, str]
 
 def _drop_other_tables(tables: list[Table], named: Sequence[Path]) -> list[Table]:
     """Leave out a folder's tables of other things, such as a battery's voltage, with a note."""
-    kept = [table for table in tables if table.path in named or has_measurements(table)]
+    if all(table.path in named for table in tables):
+        return tables
+    marks = zip(tables, mark_measuring(tables), strict=True)
+    kept = [table for table, is_measuring in marks if table.path in named or is_measuring]
     for path in sorted({table.path for table in tables} - {table.path for table in kept}):
         for table in kept:
             table.add_note(f"not read: {path}: it has no odometry or measurement (see --rename)")

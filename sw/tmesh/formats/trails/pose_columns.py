@@ -17,7 +17,7 @@ _PART = re.compile(
 #: The suffix of REP 105 for a frame, or the words that mark a title.
 _NED = re.compile(r"(?i)(?<![a-z])(ned|north)(?![a-z])")
 
-#: PX4's exports of its local position and of its odometry have these keys.
+#: PX4's exports of its local position and of its odometry have these keys, and a timestamp.
 _PX4_KEYS = ("xyvalid", "xyresetcounter", "poseframe")
 
 
@@ -39,12 +39,13 @@ def suggest_pose_titles(table: Table) -> dict[str, str]:
 
 def find_down_mark(table: Table, x: int) -> str:
     """Return the title that marks odometry as north-east-down, or "". Its x is in column `x`."""
+    px4 = _PX4_KEYS if any(column.key == "timestamp" for column in table.columns) else ()
     for column in table.columns:
         cells = {row.cells[column.position] for row in table.rows[:100]}
         is_frame = column.key.endswith(("frame", "frameid")) and any(map(_NED.search, cells))
         if (
             is_frame
-            or column.key in _PX4_KEYS
+            or column.key in px4
             or (column.position == x and _NED.search(column.title))
         ):
             return column.title

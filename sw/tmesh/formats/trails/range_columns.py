@@ -7,8 +7,9 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from tmesh.formats.evidence.sighting_columns import find_ends
+from tmesh.formats.instants import MAX_ENTRIES
 from tmesh.formats.tables.ids import normalise_id
-from tmesh.formats.tables.table import Column, Row, Table
+from tmesh.formats.tables.table import Column, Row, Table, list_titles
 from tmesh.formats.tables.units import split_length_unit
 from tmesh.formats.trails.roster import PEER_KEYS, RADIO_KEYS, RANGE_KEYS
 
@@ -109,6 +110,9 @@ def spread_arrays(table: Table) -> Table:
         if 2 * sum(map(bool, matches)) > len(matches):
             arrays = [re.findall(r"[^\s,;'\"]+", match[1]) if match else [] for match in matches]
             start, size = max(len(row.cells) for row in table.rows), max(map(len, arrays))
+            if size * len(arrays) > MAX_ENTRIES:
+                cause = f"the lists in {list_titles([column])} need over {MAX_ENTRIES:,} cells"
+                raise table.blame_header(cause, "split the log")
             rows = [
                 Row(line, [*cells, *[""] * (start - len(cells)), *own, *[""] * (size - len(own))])
                 for (line, cells), own in zip(table.rows, arrays, strict=True)

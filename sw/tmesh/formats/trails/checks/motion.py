@@ -75,7 +75,8 @@ def doubt_yaws(tracks: Mapping[str, Track]) -> Iterator[str]:
             if best and SLIP_MARGIN * slips[best] < slips.get("", 1):
                 robots[best].append(robot)
     for cause, names in robots.items():
-        yield f"the yaw of {list_names(sort_ids(names))} fits the direction of travel only if {cause}"
+        subject = f"the yaw of {list_names(sort_ids(names))}"
+        yield f"{subject} fits the direction of travel only if {cause}"
 
 
 def doubt_heights(entries: Sequence[Entry], tracks: Mapping[str, Track]) -> Iterator[str]:

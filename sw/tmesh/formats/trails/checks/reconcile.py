@@ -29,6 +29,7 @@ from tmesh.formats.trails.checks.repeats import list_repeats
 from tmesh.formats.trails.checks.windows import Track, WindowCutter, Windows, collect_tracks
 from tmesh.formats.trails.entries import Entry, Sort
 from tmesh.formats.trails.log import NORTH_EAST_DOWN, TrailLog
+from tmesh.fusion import Trail
 
 #: Misfits below so many metres, or this share of the ranges, may stem from uncalibrated radios.
 _OFFSET_METRES, _SCALE_SHARE = 0.3, 0.1
@@ -43,6 +44,7 @@ def reconcile_log(log: TrailLog) -> TrailLog:
 
     Raises `InvalidInput` if nothing but odometry is left.
     """
+    Trail(antenna=log.antenna, step=log.step)  # refuses bad options before they are used
     tracks = collect_tracks(log.entries)
     log = _skip_repeats(log, tracks)
     log = _drop_false_columns(log, tracks)
@@ -185,7 +187,8 @@ def _restore_axes(log: TrailLog) -> TrailLog:
     note = "the shared frame has z downwards too, so all results stay in north-east-down"
     entries = [entry.swap_axes() for entry in log.entries]
     units = {**log.units, "axes": f"{NORTH_EAST_DOWN}, kept"}
-    return replace(log, entries=entries, units=units, notes=[*log.notes, note])
+    antennas = {robot: (x, -y, -z) for robot, (x, y, z) in log.antennas.items()}
+    return replace(log, entries=entries, antennas=antennas, units=units, notes=[*log.notes, note])
 
 
 def _add_doubts(log: TrailLog, *doubts: str) -> TrailLog:

@@ -90,10 +90,13 @@ def _align(
     poses = change_frame(graph, fit.members, poses, anchored)
     if anchored and (graph.known.anchors & fit.group).any():  # these hold all hypotheses
         return poses, candidates, True
-    poses = remove_gauge(poses, fit.members, graph.sigma)
+    # Anchors that only f robots measure follow those robots, and must not outvote the others.
+    is_loose = graph.known.anchors & (graph.count_edges(fit.inliers) <= graph.window.faults)
+    members = fit.members & ~is_loose
+    poses = remove_gauge(poses, members, graph.sigma)
     # A node without any inlier may lie anywhere in a rival, and must not seem to move the rest.
     astray = np.column_stack([graph.count_edges(inliers) == 0 for inliers in candidates.inliers.T])
-    aligned = remove_gauge(candidates.poses, fit.members, graph.sigma, astray)
+    aligned = remove_gauge(candidates.poses, members, graph.sigma, astray)
     return poses, candidates._replace(poses=aligned), anchored
 
 
