@@ -39,14 +39,10 @@ def suggest_pose_titles(table: Table) -> dict[str, str]:
 
 def find_down_mark(table: Table, x: int) -> str:
     """Return the title that marks odometry as north-east-down, or "". Its x is in column `x`."""
-    px4 = _PX4_KEYS if any(column.key == "timestamp" for column in table.columns) else ()
+    px4 = _PX4_KEYS if any(column.key.startswith("timestamp") for column in table.columns) else ()
     for column in table.columns:
         cells = {row.cells[column.position] for row in table.rows[:100]}
         is_frame = column.key.endswith(("frame", "frameid")) and any(map(_NED.search, cells))
-        if (
-            is_frame
-            or column.key in px4
-            or (column.position == x and _NED.search(column.title))
-        ):
+        if is_frame or column.key in px4 or (column.position == x and _NED.search(column.title)):
             return column.title
     return ""

@@ -36,7 +36,7 @@ from tmesh.formats.trails.table_times import read_row_times
 
 
 def holds_trails(tables: Sequence[Table], options: ReadOptions) -> bool:
-    """Tell whether tables have rows that can only be odometry, and something besides."""
+    """Tell whether tables have odometry and something besides, or a range to each peer."""
     sheets = find_sheets(tables, options)
     has_ranges = any(
         s.ranges or (s.quantities["range"] and not s.quantities["ray"]) for s in sheets
@@ -51,6 +51,8 @@ def holds_trails(tables: Sequence[Table], options: ReadOptions) -> bool:
         for sheet in sheets
         for row in sheet.table.rows
     )
+    if any(len(sheet.ranges) > 1 and sheet.table.is_log for sheet in sheets):
+        return True  # so the refusal can name the columns that may hold the odometry
     return poses > 1 and (has_ranges or any(sheet.target or not sheet.numbers for sheet in sheets))
 
 

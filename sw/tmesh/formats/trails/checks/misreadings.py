@@ -32,6 +32,8 @@ _MOTION_GAIN = 1.5
 #: The matchings of radios and anchors that are tried for each window.
 _MATCHINGS = 3
 
+_SMALL_SURVEY = 8
+
 _SAME = np.eye(3)
 _UNITS = {unit: METRES[unit] for unit in ("mm", "cm", "in", "ft")}
 
@@ -72,12 +74,17 @@ class Misreading(NamedTuple):
         """Whether the log refutes its present reading."""
         return self.gain > MARGIN
 
+    @property
+    def likeliest(self) -> list[Reading]:
+        """The first unit or axes that fit, if any, and the fewest changes of ids."""
+        renamings = [each for each in self.readings if each.moved]
+        renamings.sort(key=lambda each: (len(each.moved), each.cause))
+        return [each for each in self.readings if not each.moved][:1] + renamings[:1]
+
     def describe(self) -> str:
-        """Name the first unit or axes that fit, and the fewest changes of ids."""
-        renamings = sorted((len(each.moved), each.cause) for each in self.readings if each.moved)
-        causes = [each.cause for each in self.readings if not each.moved][:1]
-        causes += [cause for _, cause in renamings[:1]]
-        return f"the log fits {self.gain:,.1f} times better if {', or if '.join(causes)}"
+        """Name the likeliest causes."""
+        causes = ", or if ".join(reading.cause for reading in self.likeliest)
+        return f"the log fits {self.gain:,.1f} times better if {causes}"
 
 
 def measure_misfits(windows: Windows, reading: Reading | None = None, axes: int = 3) -> FloatArray:
@@ -146,23 +153,27 @@ def list_mixups(subject: str, *fields: str) -> Iterator[Reading]:
 def list_range_units() -> Iterator[Reading]:
     """Yield other units of the ranges. Misfits stay in that unit, so all else grows."""
     for unit, metres in _UNITS.items():
-        yield Reading(f"the ranges are in {unit}", *[_SAME / metres] * 3)
+        scale = _SAME / metres
+        yield Reading(f"the ranges are in {unit}", odometry=scale, peers=scale, levers=scale)
 
 
 def list_renamings(
     edges: Iterable[Windows], anchors: Mapping[str, Sequence[float]]
 ) -> Iterator[Reading]:
-    """Yield other ids of the `anchors`. The `edges` of one robot and time locate its radios."""
-    orders = set[tuple[tuple[str, str], ...]]()
+    """Yield other ids of the `anchors`. The `edges` of one robot and time locate its radios.
+
+    Sparse ranges locate none, so a small survey also has each two ids exchanged.
+    """
+    pairs = itertools.combinations(sort_ids(anchors) if len(anchors) <= _SMALL_SURVEY else (), 2)
+    orders: list[tuple[tuple[str, str], ...]] = [((a, b), (b, a)) for a, b in pairs]
     for own in edges:
         places = fit_motions(own.points, own.others, own.metres)[1]
         radios = dict(zip(own.targets[:, 0].tolist(), places[:, :2] @ [1, 1j], strict=True))
-        for order in _match_radios(radios, {n: complex(*p[:2]) for n, p in anchors.items()}):
-            if order and order not in orders:
-                orders.add(order)
-                pairs = list_names([f"{radio}={anchor}" for radio, anchor in order])
-                cause = f"the ids are mixed up, so that log=survey is {pairs}"
-                yield Reading(cause, moved={radio: anchors[anchor] for radio, anchor in order})
+        orders += _match_radios(radios, {name: complex(*p[:2]) for name, p in anchors.items()})
+    for order in filter(None, dict.fromkeys(orders)):
+        changes = list_names([f"{radio}={anchor}" for radio, anchor in order])
+        cause = f"the ids are mixed up, so that log=survey is {changes}"
+        yield Reading(cause, moved={radio: anchors[anchor] for radio, anchor in order})
 
 
 def _match_radios(

@@ -68,7 +68,7 @@ def doubt_yaws(tracks: Mapping[str, Track]) -> Iterator[str]:
         if len(kept) > MIN_STEPS and np.ptp(ahead, axis=0).max() > 1:  # it turns by 60° or more
             yaws, slips = np.angle(ahead @ _PLANES[""]), {}
             for cause, plane in _PLANES.items():
-                path = points[kept] @ plane
+                path = np.asarray(points[kept] @ plane, np.complex128)
                 if (length := abs(np.diff(path)).sum()) > 1:
                     slips[cause] = measure_slip(path, yaws) / length + 0.01
             best = min(slips, key=slips.__getitem__, default="")

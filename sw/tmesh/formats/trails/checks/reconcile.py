@@ -67,17 +67,20 @@ def _skip_repeats(log: TrailLog, tracks: Mapping[str, Track]) -> TrailLog:
 
 def _drop_false_columns(log: TrailLog, tracks: Mapping[str, Track]) -> TrailLog:
     """Leave out a column that only its title calls a range, if it fits far worse than the rest."""
-    series = defaultdict[tuple[Path, str] | None, list[Entry]](list)
-    for entry in log.entries if log.titled else ():
+    if not log.titled:
+        return log
+    cutter, series = WindowCutter(log, tracks), defaultdict[tuple[Path, str], list[Entry]](list)
+    for entry in log.entries:
         if entry.target:
-            series[key if (key := (entry.path, entry.target)) in log.titled else None].append(entry)
-    cutter, false = WindowCutter(log, tracks), set[tuple[Path, str] | None]()
-    if stated := cutter.cut_edges(series.pop(None, [])):
-        limit, axes = max(MARGIN * average_misfit(stated), _OFFSET_METRES), 3 - log.flat
-        for key, entries in series.items():
-            own, is_constant = cutter.cut_edges(entries), len({e.numbers for e in entries}) == 1
-            if is_constant or (own and average_misfit(own, axes=axes) > limit):
-                false.add(key)
+            series[entry.path, entry.target].append(entry)
+    others = (entry for key, own in series.items() if key not in log.titled for entry in own)
+    if not (stated := cutter.cut_edges(others)):
+        return log
+    limit, false = max(MARGIN * average_misfit(stated), _OFFSET_METRES), set[tuple[Path, str]]()
+    for key in log.titled.keys() & series.keys():
+        own, is_constant = cutter.cut_edges(series[key]), len({e.numbers for e in series[key]}) == 1
+        if is_constant or (own and average_misfit(own, axes=3 - log.flat) > limit):
+            false.add(key)
     if not false:
         return log
     titles = [title for key, title in log.titled.items() if key in false]
@@ -173,7 +176,7 @@ def _drop_anchors(log: TrailLog, found: Misreading) -> TrailLog:
     """Turn refuted anchors into landmarks. A few wrong ids leave the other anchors in use."""
     if not found.is_sure:
         return _add_doubts(log, f"{found.describe()}; check the survey and the odometry's axes")
-    wrong = {name for reading in found.readings for name in reading.moved or log.anchors}
+    wrong = {name for reading in found.likeliest for name in reading.moved or log.anchors}
     measured = log.anchors.keys() & {entry.target for entry in log.entries}
     kept = {n: p for n, p in log.anchors.items() if n not in wrong}
     kept = kept if 2 * len(wrong & measured) < len(measured) else {}

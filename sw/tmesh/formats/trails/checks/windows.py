@@ -107,10 +107,10 @@ class WindowCutter:
         self, groups: Sequence[Sequence[Entry]], anchors: Mapping[str, Sequence[float]]
     ) -> Windows | None:
         rng = np.random.default_rng(0)  # even steps could miss targets that take turns
-        samples = [
-            self._sample([own[k] for k in np.resize(rng.permutation(len(own)), _SAMPLES)], anchors)
-            for own in groups
-        ]
+        samples = []
+        for own in groups:
+            drawn = np.resize(rng.permutation(len(own)), _SAMPLES).tolist()
+            samples.append(self._sample([own[k] for k in drawn], anchors))
         return Windows._make(map(np.array, zip(*samples, strict=True))) if samples else None
 
     def _measure_curve(self, entries: Sequence[Entry]) -> float:
