@@ -160,10 +160,7 @@ class CountingCore:
     ) -> RelaxReply:
         """Sweep over the links of all hypotheses, as `tmesh.Device.run_relax` does."""
         operands = framework, coordinates, silenced, schedule
-        with self._count_relax([RelaxCall(*operands, noisy, seed, exempt, judged, bodies)]):
-            return self._device.run_relax(
-                *operands, noisy=noisy, seed=seed, exempt=exempt, judged=judged, bodies=bodies
-            )
+        return self.relax_batch([RelaxCall(*operands, noisy, seed, exempt, judged, bodies)])[0]
 
     def relax_batch(self, calls: Sequence[RelaxCall]) -> list[RelaxReply]:
         """Run independent `calls` of `relax`. An engine gets them in one exchange."""

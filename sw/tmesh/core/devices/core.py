@@ -110,9 +110,7 @@ class CoreDevice(Device):
         return list(map(self._relax_on_host, calls))
 
     def _relax_on_host(self, call: relax_operands.CheckedCall) -> RelaxReply:
-        reply = self._run_relax(call.operands)
-        coordinates, losses = reply.coordinates[call.bodies], reply.losses[:, : call.judged]
-        return RelaxReply(coordinates.astype(np.int64), losses.astype(np.int64), reply.saturated)
+        return call.select_results(self._run_relax(call.operands))
 
     def _solve_horn(
         self, a: FloatArray, b: FloatArray, weights: FloatArray

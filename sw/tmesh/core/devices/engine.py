@@ -2,6 +2,7 @@
 
 import abc
 from collections.abc import Sequence
+from types import MethodType
 
 import numpy as np
 import numpy.typing as npt
@@ -24,6 +25,8 @@ from tmesh.core.isa.packets import Counter
 from tmesh.core.isa.relax import RelaxCall, RelaxReply
 from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray, IntArray
 
+_UNWRAPPED = CoreDevice.run_relax  # a program may patch the class too
+
 
 class RelaxingDevice(CoreDevice):
     """A device that sends RELAX through a `RelaxClient`, and leaves other calls to the host."""
@@ -33,7 +36,9 @@ class RelaxingDevice(CoreDevice):
         """Return the client of the engine's unit for RELAX, if it has one."""
 
     def run_relax_batch(self, calls: Sequence[RelaxCall]) -> list[RelaxReply]:
-        return self._run_calls(calls) if len(calls) > 1 else super().run_relax_batch(calls)
+        if len(calls) > 1 and self.run_relax == MethodType(_UNWRAPPED, self):
+            return self._run_calls(calls)
+        return super().run_relax_batch(calls)
 
     def find_relax_fallback(self, call: RelaxCall) -> str | None:
         return self._find_obstacle(check_call(call))

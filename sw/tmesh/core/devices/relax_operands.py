@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 import numpy as np
 import numpy.typing as npt
 
+from tmesh.core.devices.wrappers import SeededFramework
 from tmesh.core.isa import relax
 from tmesh.core.isa.relax import (
     COORDINATES,
@@ -53,9 +54,18 @@ class CheckedCall(NamedTuple):
         noisy = ~self.exempt if self.is_noisy else np.zeros(len(self.exempt), np.bool_)
         return self.framework, self.coordinates, self.silenced, self.schedule, noisy, self.seed
 
+    def select_results(self, reply: relax.RelaxReply) -> relax.RelaxReply:
+        """Return the bodies and the losses of a whole `reply` that the caller wants."""
+        coordinates, losses = reply.coordinates[self.bodies], reply.losses[:, : self.judged]
+        return relax.RelaxReply(
+            coordinates.astype(np.int64), losses.astype(np.int64), reply.saturated
+        )
+
 
 def check_call(call: RelaxCall) -> CheckedCall:
     """Return `call` as the kernels need it, or raise `InvalidInput`."""
+    if isinstance(call.framework, SeededFramework):
+        call = call.framework.restore_errors(call)
     framework = _check_framework(call.framework)
     schedule = _check_table("schedule", call.schedule, relax.SWEEP)
     coordinates = _check_coordinates(call.coordinates, len(framework.bodies))

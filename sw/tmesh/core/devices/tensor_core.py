@@ -2,12 +2,12 @@
 
 from collections import Counter
 from collections.abc import Sequence
-from typing import Any
 
 import numpy as np
 
 from tmesh.core.config import CoreConfig, core_config
 from tmesh.core.devices import operands
+from tmesh.core.devices.wrappers import call_relax
 from tmesh.core.golden import fixed
 from tmesh.core.golden.align import AlignReply
 from tmesh.core.golden.sweeps import ColouredLinks, build_exchanges, build_operators
@@ -165,16 +165,21 @@ class TensorCore:
     def run_relax_batch(self, calls: Sequence[RelaxCall]) -> list[RelaxReply]:
         """Return the reply of `run_relax` for each of several independent `calls`.
 
-        An engine gets two or more calls in one exchange, and not through `run_relax`. Each sends
-        only the bodies, links and rows that differ from those at the same index in the call before.
+        An engine gets all calls in one exchange, unless `run_relax` is wrapped or overridden. Each
+        sends only the bodies, links and rows that differ from those at the same index in the call
+        before.
         """
-        return [self.run_relax(*call[:4], **_name_options(call)) for call in calls]
+        return [call_relax(self.run_relax, call) or self._stand_in(call) for call in calls]
 
     def find_relax_fallback(self, call: RelaxCall) -> str | None:
         """Return the key of `fallbacks` if the host computes `call` in the device's place."""
         return None
 
+    def _stand_in(self, call: RelaxCall) -> RelaxReply:
+        """Stand in for a program's own RELAX, which has no seed."""
+        from tmesh.core.devices.relax_operands import check_call
+        from tmesh.core.tuned.relax import relax
 
-def _name_options(call: RelaxCall) -> dict[str, Any]:
-    """Return the keyword arguments of `run_relax`. Its wrappers expect the others by position."""
-    return dict(zip(call._fields[4:], call[4:], strict=True))
+        self.fallbacks["unsupported"] += 1
+        checked = check_call(call)
+        return checked.select_results(relax(*checked.operands))

@@ -183,11 +183,11 @@ def test_a_smaller_framework_leaves_the_end_of_a_larger_one_in_the_unit():
 
 @pytest.mark.parametrize("count", [0, 1, 3])
 @pytest.mark.parametrize("is_engine", [False, True])
-def test_a_wrapper_of_run_relax_sees_all_calls_but_an_engines_longer_batches(is_engine, count):
+def test_a_wrapper_of_run_relax_sees_all_calls_of_a_batch(is_engine, count):
     device = ModelledEngine(BOARD) if is_engine else tmesh.open_device("model", BOARD)
     with mock.patch.object(device, "run_relax", wraps=device.run_relax) as wrapper:
         compare_batch(device, draw_tick()[:count])
-    assert wrapper.call_count == (0 if is_engine and count > 1 else count)
+    assert wrapper.call_count == count
 
 
 @pytest.mark.parametrize("cause", ["capacity", "unsupported"])
