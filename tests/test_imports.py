@@ -61,9 +61,10 @@ REACH_LEGACY = {
     "tmesh.cli.journal",
     "tmesh.cli.run",
     "tmesh.cli.verify",
-    # Classes with released attributes
+    # Classes with released attributes or pickles
     "tmesh.consensus.finality.certificate",
     "tmesh.consensus.genesis.genesis",
+    "tmesh.fusion.trails.frontend.trail",
     "tmesh.simulation.swarm.released",
     # Classes with calls on resident states, or on the older sweep unit
     "tmesh.core.devices.client",

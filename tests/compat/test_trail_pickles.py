@@ -1,6 +1,6 @@
-"""The objects of trails that the release 0.5.0 pickled still load, and work.
+"""The objects of trails that the releases 0.5.0 and 0.4.0 pickled still load, and work.
 
-That release wrote the file with `write_pickle`.
+They wrote the files with `write_pickle` and `write_older_pickle`.
 """
 
 import dataclasses
@@ -19,6 +19,7 @@ from tmesh.fusion.trails.recipe import RECIPE
 pytestmark = pytest.mark.filterwarnings("ignore::tmesh.support.deprecation.Deprecated")
 
 PATH = Path(__file__).parent / "pickles" / "trails.pickle.gz"
+OLDER_PATH = PATH.with_name("trails_0.4.0.pickle.gz")
 ROBOTS, PICKLED, LATER = 4, range(20), range(20, 26)
 
 
@@ -65,6 +66,34 @@ def write_pickle():
     PATH.write_bytes(gzip.compress(pickle.dumps(objects), mtime=0))
 
 
+def record_older(times, trails=None):
+    """Record all that 0.4.0 knows, twice a step. Only the lower end of a pair gets its ranges."""
+    trails = trails or [tmesh.Trail(SENSOR, antenna=(0, 0, 0.2), step=0.5) for _ in range(ROBOTS)]
+    for time in np.arange(times.start, times.stop, 0.25).tolist():
+        for robot, trail in enumerate(trails):
+            position = find_position(robot, time)
+            trail.add_odometry(time, (*position, 0.0))
+            trail.add_sighting(time, "pad", -position)
+            trail.add_height(time, position[2])
+            trail.add_position(time, position)
+            for peer in range(robot):
+                trail.add_peer(peer)
+            for peer in range(robot + 1, ROBOTS):
+                trail.add_range(time, peer, math.dist(position, find_position(peer, time)))
+    return trails
+
+
+def write_older_pickle():
+    trails = record_older(PICKLED)
+    objects = {"trails": trails, "reports": [trail.to_report() for trail in trails]}
+    OLDER_PATH.write_bytes(gzip.compress(pickle.dumps(objects), mtime=0))
+
+
+@pytest.fixture
+def older():
+    return pickle.loads(gzip.decompress(OLDER_PATH.read_bytes()))
+
+
 @pytest.fixture
 def old():
     return pickle.loads(gzip.decompress(PATH.read_bytes()))
@@ -79,6 +108,18 @@ def test_a_pickled_trail_records_on_as_a_new_one_does(old):
     continued, whole = record(LATER, old["trails"]), record([*PICKLED, *LATER])
     assert continued[0].reset_time == 7
     assert tmesh.fuse(continued).verdict.encoded == tmesh.fuse(whole).verdict.encoded
+
+
+@pytest.mark.parametrize("later", [range(20, 20), LATER])
+def test_a_trail_of_0_4_0_records_on_as_a_new_one_does(older, later):
+    copies = pickle.loads(pickle.dumps(older["trails"]))
+    continued, whole = record_older(later, copies), record_older(range(later.stop))
+    assert tmesh.fuse(continued).verdict.encoded == tmesh.fuse(whole).verdict.encoded
+
+
+@pytest.mark.parametrize("name", ["trails", "reports"])
+def test_the_evidence_of_0_4_0_gives_the_true_positions(older, name):
+    check_positions(tmesh.fuse(older[name]).value, 19.75)
 
 
 def test_pickled_reports_fuse(old):

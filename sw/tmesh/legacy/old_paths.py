@@ -19,7 +19,7 @@ _OLD_REPORTS = "arena bench claims exclusions growth outage reality scale start 
 _OLD_COMMANDS = f"{_OLD_REPORTS} hops overload traces"
 _OLD_LAB = f"{_OLD_COMMANDS} groups kernels tracks"
 
-_TRAILS = "tmesh.fusion.trails"
+_TRAILS, _TRAIL_PICKLES = "tmesh.fusion.trails", "tmesh.legacy.trail_pickles"
 
 #: The modules of `_TRAILS` that took another name.
 _TRAIL_MODULES = {
@@ -55,11 +55,11 @@ _TRAIL_NAMES = {
     "hearsay:mark_hearsay": "integrity.one_sided:mark_one_sided",
     "hearsay:mute_hearsay": "integrity.one_sided:plan_silence",
     "locating:Solution": "integrity.estimate:SwarmEstimate",
-    "odometry:Instant": "frontend.odometry:Keyframe",
     "odometry:KEPT_INSTANTS": "frontend.odometry:KEPT_KEYFRAMES",
     "odometry:RESTING_INSTANTS": "frontend.odometry:RESTING_KEYFRAMES",
     "odometry:rotate": "messages.report:rotate",
     "paths:Paths": "graph.window:Window",
+    "paths:drop_stale": "graph.window:drop_ended",
     "paths:find_median": "graph.ranks:find_median",
     "poses:turn_points": "graph.poses:rotate_points",
     "refinement:mark_slipped": "integrity.gaps:mark_slipped",
@@ -318,7 +318,9 @@ MOVED = {
         f"{_TRAILS}.{old}": f"{_TRAILS}.{new}"
         for old, new in (_TRAIL_MODULES | _TRAIL_NAMES).items()
     },
-    **_move_names("PackedInstant", f"{_TRAILS}.rounding", "tmesh.legacy.packed_instant"),
+    **_move_names("Cell", f"{_TRAILS}.cells", _TRAIL_PICKLES),
+    **_move_names("Instant Sample", f"{_TRAILS}.odometry", _TRAIL_PICKLES),
+    **_move_names("PackedInstant", f"{_TRAILS}.rounding", _TRAIL_PICKLES),
     **_move_names("Rehearsal", "tmesh.consensus.streams", "tmesh.legacy.rehearsal"),
     **_move_names("Rehearsal", "tmesh.consensus.streams.effects", "tmesh.legacy.rehearsal"),
     # Readers, which also were in `tmesh.tables`

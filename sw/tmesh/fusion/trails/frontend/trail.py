@@ -111,13 +111,11 @@ class Trail:
 
     def __setstate__(self, state: dict[str, Any]) -> None:
         """Load a pickle. That of an earlier release has columns in place of the table."""
-        vars(self).update(state)
         if "_columns" in state:
-            columns = vars(self).pop("_columns").values()
-            keyframes, measured = ([column[field] for column in columns] for field in (0, 1))
-            self._table, self._carried = KeyframeTable(self._setup, keyframes, measured), math.inf
-            self._table.stale = vars(self).pop("_stale")
-            self._report = None  # its arrays need not be contiguous
+            from tmesh.legacy.trail_pickles import convert_state
+
+            state = convert_state(state)
+        vars(self).update(state)
 
     @property
     def has_odometry(self) -> bool:
