@@ -12,31 +12,27 @@ import itertools
 
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.kind import Diagnostics, Testimony
-from tmesh.fusion.trails.acquisition.stages import acquire_swarm
-from tmesh.fusion.trails.graph.window import Readings, Window, drop_stale
+from tmesh.fusion.trails.graph.level import is_level
+from tmesh.fusion.trails.graph.window import drop_ended
 from tmesh.fusion.trails.integrity.estimate import SwarmEstimate
+from tmesh.fusion.trails.integrity.ground import list_airborne, list_unstated_rovers, widen_presumed
 from tmesh.fusion.trails.messages.checkpoint import (
+    POSITION_ONLY,
     Checkpoint,
     decode_checkpoint,
     hash_checkpoint,
     name_track,
 )
-from tmesh.fusion.trails.messages.encoded_map import MAX_PROTECTED, Chart
+from tmesh.fusion.trails.messages.encoded_map import Chart
 from tmesh.fusion.trails.messages.map_bytes import encode_chart
 from tmesh.fusion.trails.messages.report import TrailReport
 from tmesh.fusion.trails.recipe import RECIPE, TrailRecipe
 from tmesh.fusion.trails.results import list_diagnostics, round_estimate
-from tmesh.fusion.trails.tracking.continuity import load_state, save_state
-from tmesh.fusion.trails.tracking.joins import can_track, start_track
-from tmesh.fusion.trails.tracking.replay import replay_blocks
-from tmesh.fusion.trails.tracking.tick import run_tick
+from tmesh.fusion.trails.task import FusionTask, Outcome
+from tmesh.fusion.trails.tracking.continuity import save_state
 
 #: Only this many reports count, those of the lowest agents. Their bodies then fit RELAX's numbers.
 MAX_REPORTS = 2048
-
-#: In a group of at most 2f, the closest pair sets the longest edge that counts. So that may be this
-#: many times as long as usual.
-_SMALL_GROUP_REACH = 4
 
 
 def locate_trails(
@@ -44,18 +40,11 @@ def locate_trails(
 ) -> tuple[Chart, Diagnostics]:
     """Fuse the robots' trails into an encoded map, from the checkpoint if there is one."""
     readings = dict(itertools.islice(testimony.readings.items(), MAX_REPORTS))
-    recent = drop_stale(readings, testimony.faults, recipe)
     start = decode_checkpoint(testimony.checkpoint) if testimony.checkpoint else None
-    window = _open_window(recent, testimony, start)
-    if start and start.private and window.robots <= 2 * testimony.faults:
-        recipe = dataclasses.replace(recipe, max_reach=_SMALL_GROUP_REACH * recipe.max_reach)
-    if start:
-        replayed = replay_blocks(start, window, core, recipe)
-        estimate, state = run_tick(load_state(window, replayed, recipe), testimony.audit, core)
-    else:
-        estimate, state = acquire_swarm(window, core, recipe, traced=testimony.traced), None
-        if can_track(estimate):
-            estimate, state = start_track(estimate, None, core, recipe)
+    running = drop_ended(readings, testimony.faults, recipe)
+    task = FusionTask(testimony, readings, running, start, recipe)
+    estimate, state = _locate_with_rovers(task, core)
+    estimate, window = widen_presumed(estimate, recipe), estimate.graph.window
     chart = _name_track(estimate, testimony, start)
     if window.faults < testimony.faults:
         protected = min(chart.protected, window.faults)
@@ -66,15 +55,24 @@ def locate_trails(
     return chart, list_diagnostics(estimate, advanced)
 
 
-def _open_window(
-    readings: Readings, testimony: Testimony[TrailReport], start: Checkpoint | None
-) -> Window:
-    """Unpack the reports. A private group includes the robot that computes, which is no liar."""
-    faults = testimony.faults
-    liars = min(faults, len(readings) - 1) if start and start.private else faults
-    window = Window(readings, liars, testimony.agents, start.flat if start else True)
-    window.protected = min(faults, MAX_PROTECTED)  # another covering would restart the bank
-    return window
+def _locate_with_rovers(task: FusionTask, core: CountingCore) -> Outcome:
+    """Locate the robots, and presume those flat that stay level and get no pose in space."""
+    readings, recipe, held = task.readings, task.recipe, task.start.presumed if task.start else ()
+    presumed = frozenset(i for i in held if i in readings and is_level(readings[i], recipe))
+    estimate, state = task.locate(presumed, core)
+    if estimate.tracked and not state:
+        return estimate, state
+    if presumed and state and recipe.is_audit_due(state.count - 1):  # longer trails may show more
+        airborne = list_airborne(task.locate(frozenset(), core)[0], recipe)
+        if presumed & airborne:
+            return task.locate(presumed - airborne, core)
+    failed = state.status <= POSITION_ONLY if state else ~estimate.grants.has_pose
+    if wanted := estimate.graph.window.name_robots(failed):
+        rovers = list_unstated_rovers(estimate, recipe).intersection(wanted)
+        trial = task.locate(presumed | rovers, core) if rovers else (estimate, state)
+        if trial[0].posed > estimate.posed:
+            return trial
+    return estimate, state
 
 
 def _name_track(

@@ -15,7 +15,7 @@ class GraphParams:
     row_slack: float = 1.3
     min_rows: int = 96  #: a robot with at most this many residuals keeps them all
     vague_noise: float = 10.0  #: a residual with this many times the team's σ does not count
-    max_lag: float = 15.0  #: a report that ends this many seconds before the others does not count
+    max_lag: float = 15.0  #: a report has *ended* if it lags this many seconds behind the others
     max_scale_error: float = 0.2  #: a greater `Drift.scale` would let its robot wander
     limit_metres: float = 0.5  #: the greatest spread of a position, unless the next limit is more
     limit_share: float = 0.025  #: of the median length of an edge

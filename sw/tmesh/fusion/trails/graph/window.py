@@ -18,6 +18,7 @@ import numpy as np
 from tmesh.core.isa.relax import Table
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.maps.sightings import Key
+from tmesh.fusion.trails.graph.level import flatten_report
 from tmesh.fusion.trails.graph.parameters import GraphParams
 from tmesh.fusion.trails.graph.ranks import find_supported, select_supported
 from tmesh.fusion.trails.graph.residuals import pair_nodes
@@ -78,8 +79,17 @@ class Window:
     """Holds an entry for each node and keyframe. Those beyond a node's `lengths` mean nothing."""
 
     def __init__(
-        self, readings: Readings, faults: int, members: int = 0, flat: bool = True
+        self,
+        readings: Readings,
+        faults: int,
+        members: int = 0,
+        flat: bool = True,
+        presumed: frozenset[int] = frozenset(),
     ) -> None:
+        #: The agents that count as flat, although they do not state it.
+        self.presumed = presumed = presumed and presumed.intersection(readings)
+        if presumed:
+            readings = {**readings, **{i: flatten_report(readings[i]) for i in presumed}}
         self.reports = reports = list(readings.values())
         named = list(itertools.chain.from_iterable([report.targets for report in reports]))
         self.agents, self.faults = list(readings), faults
@@ -130,6 +140,14 @@ class Window:
     travelled = property(lambda self: self.keyframes["travelled"])
     drift = property(lambda self: self.keyframes["drift"])
     yaw_drift = property(lambda self: self.keyframes["yaw_drift"])
+
+    @property
+    def is_presumed(self) -> BoolArray:
+        """Whether each node is a robot that is `presumed` flat."""
+        marked = np.zeros(self.nodes, np.bool_)
+        for agent in self.presumed:
+            marked[self.index[agent]] = True
+        return marked
 
     def join_column(self, field: str) -> IntArray:
         """Join one array of all reports, which are contiguous, into a flat one."""
@@ -186,7 +204,7 @@ class Window:
         return np.append(self.rovers, ((rovers > 0) & (drones <= self.faults))[self.robots :])
 
 
-def drop_stale(readings: Readings, faults: int, params: GraphParams) -> Readings:
+def drop_ended(readings: Readings, faults: int, params: GraphParams) -> Readings:
     """Leave out the reports that ended long before those of over f robots, and of at least two."""
     newest = [report.times.item(-1) for report in readings.values()]
     oldest = int(find_supported(np.array(newest), max(faults, 1))) - params.max_lag * MILLI

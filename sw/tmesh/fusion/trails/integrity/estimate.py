@@ -35,4 +35,10 @@ class SwarmEstimate:
     #: (nodes, 3): the horizontal, vertical and heading protection levels; NaN stands for none.
     levels: FloatArray | None = None
     rivals: dict[Key, FloatArray] = dataclasses.field(default_factory=dict)  #: for `Diagnostics`
+    search: "SwarmEstimate | None" = None  #: of a tick, for the nodes that it did not publish
     stages: tuple[tuple[str, FloatArray], ...] = ()  #: as `Diagnostics.hypotheses`
+
+    @property
+    def posed(self) -> set[int]:
+        """The agents that get a pose."""
+        return set(self.graph.window.name_robots(self.grants.has_pose))

@@ -34,6 +34,8 @@ class IntegrityParams(SolverParams):
     min_change: float = 2.0  #: ranges that stay within this many σ show too little motion
     min_lever: float = 1.0  #: a heading needs levers of this many σ (root mean square)
     gap_lever: float = 3.0  #: likewise for the residuals that confirm a pose after a gap
+    #: A robot may be presumed flat if its height adds at most this many σ to the median range.
+    hidden_sigmas: float = 1.8
     #: GPS counts while all but f robots give this share of its information on the map's heading.
     min_leverage: float = 0.05
 

@@ -98,6 +98,7 @@ class Checkpoint:
     displacement: Table = dataclasses.field(default_factory=lambda: _NO_DISPLACEMENT)
     track: str = bytes(TRACK_BYTES).hex()  #: as in `TrailMap`
     private: bool = False  #: whether a group without a quorum starts a tick from it
+    presumed: frozenset[int] = frozenset()  #: the agents that count as flat without stating it
 
     @property
     def has_bank(self) -> bool:
@@ -114,6 +115,7 @@ class Checkpoint:
         """Return the bytes that a value carries."""
         agents = [key for key in self.keys[:FLOOR] if isinstance(key, int)]
         names = [key for key in self.keys if isinstance(key, str)]
+        presumed = sorted(self.presumed)
         return b"".join(
             [
                 _HEAD.pack(self.count, self.misfit),
@@ -124,6 +126,7 @@ class Checkpoint:
                 self.nodes.tobytes(),
                 self.edges.tobytes(),
                 self.displacement.tobytes() if self.anchored and self.has_bank else b"",
+                *map(encode_varint, [len(presumed), *presumed] if presumed else []),
             ]
         )
 
@@ -150,6 +153,7 @@ def decode_checkpoint(encoded: bytes) -> Checkpoint:
     if version and anchored:
         stored = reader.read_bytes("the displacement", displacement.nbytes)
         displacement = np.frombuffer(stored, "<f2").reshape(displacement.shape)
+    presumed = _read_presumed(reader, agents) if version else frozenset[int]()
     reader.check_end()
     if nodes["status"].max() > FULL_POSE or nodes["reason"].max() >= len(Reason):
         raise InvalidInput("a node of a checkpoint has an unknown status or reason")
@@ -160,7 +164,17 @@ def decode_checkpoint(encoded: bytes) -> Checkpoint:
     if not np.isfinite(displacement).all():
         raise InvalidInput("the displacement of a checkpoint is not finite")
     flags = bool(flat), anchored, backed
-    return Checkpoint(count, misfit, *flags, keys, nodes, edges, displacement, track, private)
+    tables = nodes, edges, displacement
+    return Checkpoint(count, misfit, *flags, keys, *tables, track, private, presumed)
+
+
+def _read_presumed(reader: Reader, agents: list[int]) -> frozenset[int]:
+    count = 0 if reader.at_end else reader.read_varint("the presumed agents", 1, len(agents))
+    presumed = [reader.read_varint("an agent", 0, MAX_AGENTS - 1) for _ in range(count)]
+    check_ascending("agents", presumed)
+    if not {*agents}.issuperset(presumed):
+        raise InvalidInput("a presumed agent of a checkpoint has no node")
+    return frozenset(presumed)
 
 
 def mark_private(encoded: bytes) -> bytes:

@@ -63,7 +63,9 @@ class Ensemble:
         self.anchors = np.zeros(window.nodes, np.bool_)
         self.count, self.misfit, self.anchored, self.backed = 0, 1.0, False, False
         self.displacement = NO_DISPLACEMENT  #: by the lasting errors of GPS
+        self.presumed = window.presumed  #: as in the window, but with the absent agents
         if checkpoint:
+            self.presumed |= checkpoint.presumed and checkpoint.presumed - {*window.agents}
             self.count = min(checkpoint.count + 1, _MAX_COUNT)
             self.misfit = checkpoint.misfit / MILLI
             self.anchored, self.backed = checkpoint.anchored, checkpoint.backed
@@ -222,7 +224,9 @@ class Ensemble:
         edges = renumber_edges(edges.compress(edges["age"] <= self.params.max_edge_age), index)
         flags, keys = (window.flat, self.anchored, self.backed), [self.keys[node] for node in order]
         tables = records.take(order), edges, round_halves(self.displacement)
-        return Checkpoint(self.count, round(self.misfit * MILLI), *flags, keys, *tables, track)
+        presumed = frozenset(i for i in self.presumed if nodes["status"][self.keys.index(i)] > LOST)
+        misfit = round(self.misfit * MILLI)
+        return Checkpoint(self.count, misfit, *flags, keys, *tables, track, presumed=presumed)
 
 
 def find_newest(graph: FactorGraph) -> IntArray:

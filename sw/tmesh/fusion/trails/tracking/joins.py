@@ -76,7 +76,7 @@ def join_nodes(
     published[window.floor :] = track.graph.known.nodes[window.floor :]
     published = (published & (ensemble.status > LOST)) | ensemble.anchors
     # A robot that all subfilters silence may have a rival, and is tried until it has none.
-    published &= ~(ensemble.present["silent"].all(axis=1) & window.is_robot)
+    published &= ~(ensemble.present["silent"].all(axis=1) & window.is_robot) | window.is_presumed
     wanted = ~published
     wanted[window.floor :] &= [any(len(report.heights) for report in window.reports), False]
     if not wanted.any():
@@ -96,7 +96,7 @@ def join_nodes(
         poses = widen_newcomers(acquired.graph, acquired.poses)
         joined = start_nodes(joined, dataclasses.replace(acquired, poses=poses), solved, core)
         joined, track = assess(joined, build_graph(joined), core)
-    return dataclasses.replace(track, rivals=acquired.rivals), joined
+    return dataclasses.replace(track, rivals=acquired.rivals, search=acquired), joined
 
 
 def _mark_references(ensemble: Ensemble, track: SwarmEstimate) -> BoolArray:

@@ -43,7 +43,7 @@ def replay_blocks(
         missed = {agent: own for agent, own in reports.items() if times.get(agent, NEVER) < end}
         if len(missed) > most:
             blocks = {agent: _cut_block(own, times[agent], end) for agent, own in missed.items()}
-            past = Window(blocks, window.faults, window.members, checkpoint.flat)
+            past = Window(blocks, window.faults, window.members, checkpoint.flat, window.presumed)
             past.protected, past.step = window.protected, window.step
             prior, motion = predict(load_state(past, checkpoint, params))
             graph = build_graph(prior)

@@ -49,6 +49,7 @@ def silence_newcomers(ensemble: Ensemble, new: BoolArray, ends: IntArray) -> Non
     window, silent = ensemble.window, ensemble.present["silent"]
     robots = np.flatnonzero(new & window.is_robot)
     silent[robots] = cover_robots(window.members, window.protected)[window.agents][robots]
+    silent[new & window.is_presumed] = True
     unseen, placed = np.ones_like(silent), new & ~window.is_robot & ~ensemble.anchors
     np.minimum.at(unseen, ends[:, 1], silent[ends[:, 0]])
     silent[placed] = unseen[placed]
@@ -73,6 +74,7 @@ def renew_covering(ensemble: Ensemble) -> None:
         return
     is_covered = (ensemble.nodes["status"][robots] > LOST) & ~silent[robots].all(axis=1)
     if differs[is_covered].any():
+        planned[[agent in ensemble.presumed for agent in agents]] = True
         silent[robots], ensemble.states = planned, seed_bank(ensemble.states[ENSEMBLE])
         ensemble.edges = join_tables(ensemble.edges)
         ensemble.edges["residuals"] = 0

@@ -198,7 +198,7 @@ def test_a_dead_majority_leaves_the_map_to_the_living(seconds):
     team.record(seconds)
     for previous in None, before:
         fused = fuse(team.trails, 1, previous=previous)
-        assert fused.reasons == dict.fromkeys(range(3, 7), "no link")
+        assert fused.reasons == dict.fromkeys(range(3, 7) if seconds > 30 else (), "no link")
         assert team.measure_error(fused, range(3)) < 0.5
 
 
