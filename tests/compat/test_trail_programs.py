@@ -102,6 +102,13 @@ def test_level_robots_join_a_flat_majority_on_the_ground(robots, stating):
     assert fused.value.tracked
 
 
+def test_a_level_robot_gets_its_pose_although_its_log_has_ended():
+    team = make_rovers(5, 3)
+    team.record(31)
+    team.active = range(4)
+    check_poses(team, tmesh.fuse(team.record(17), 1), range(5))
+
+
 def test_a_level_robot_joins_a_flat_track():
     team = make_rovers(5, 4)
     team.active = range(4)

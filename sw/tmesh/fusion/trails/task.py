@@ -68,7 +68,7 @@ class FusionTask(NamedTuple):
         }
 
     def _acquire(self, presumed: frozenset[int], core: CountingCore) -> Outcome:
-        """Acquire the running robots. The ended ones count if that adds poses, and costs none.
+        """Acquire the running robots. The ended ones count if they fit, and cost these no pose.
 
         They could otherwise form the largest group, or hold a track that nobody can join.
         """
@@ -80,7 +80,8 @@ class FusionTask(NamedTuple):
         def rate(own: SwarmEstimate) -> tuple[int, ...]:
             located = self.running.keys() & own.graph.window.name_robots(own.grants.has_position)
             posed = own.posed
-            return len(located & posed), len(located), own.backed, own.anchored, len(posed)
+            sizes = len(posed), int(np.count_nonzero(own.fit.group & own.graph.window.is_robot))
+            return len(located & posed), len(located), own.backed, own.anchored, *sizes
 
         estimate = acquire(self.running)
         if has_ended := len(self.running) < len(self.readings):
