@@ -22,7 +22,7 @@ _NOISE_METRES = 0.01
 _EVIDENCE = 9
 
 
-class Reading(NamedTuple):
+class HeightSample(NamedTuple):
     """A reading, with the height of the odometry and the direction of up in the body's frame."""
 
     time: float
@@ -39,7 +39,7 @@ class Altimeter:
         self._is_hinted, self._count = has_bounds, 0
         #: The squared misfits to the odometry's climbs, if the readings are vertical or lean.
         self._vertical = self._leaning = _NOISE_METRES**2
-        self._last: Reading | None = None
+        self._last: HeightSample | None = None
 
     @property
     def leans(self) -> bool:
@@ -47,13 +47,13 @@ class Altimeter:
         evidence = self._count * math.log(self._vertical / self._leaning)
         return evidence > (-_EVIDENCE if self._is_hinted else _EVIDENCE)
 
-    def convert(self, readings: Sequence[Reading]) -> list[float]:
+    def convert(self, readings: Sequence[HeightSample]) -> list[float]:
         """Return the body's heights, with NaN wherever the beam leans too far."""
         for reading in readings:
             self._compare(reading)
         return [*map(_correct_tilt if self.leans else _subtract_mount, readings)]
 
-    def _compare(self, new: Reading) -> None:
+    def _compare(self, new: HeightSample) -> None:
         self._is_hinted |= _looks_down(new)
         old = self._last
         if math.isnan(_correct_tilt(new)) or (old and abs(new.time - old.time) < _SPAN):
@@ -69,20 +69,20 @@ class Altimeter:
         self._last = new
 
 
-def _subtract_mount(reading: Reading) -> float:
+def _subtract_mount(reading: HeightSample) -> float:
     return reading.metres - float(reading.mount[2, 3])
 
 
-def _correct_tilt(reading: Reading) -> float:
+def _correct_tilt(reading: HeightSample) -> float:
     return reading.metres * _find_cosine(reading) - float(reading.up @ reading.mount[:3, 3])
 
 
-def _looks_down(reading: Reading) -> bool:
+def _looks_down(reading: HeightSample) -> bool:
     """Tell whether the frame's x, along which a `Range` measures, points down from the body."""
     return bool(reading.mount[2, 0] < -0.5)
 
 
-def _find_cosine(reading: Reading) -> float:
+def _find_cosine(reading: HeightSample) -> float:
     """Return the cosine of the beam's tilt, or NaN if that is too large."""
     cosine = -reading.up @ reading.mount[:3, 0] if _looks_down(reading) else reading.up[2]
     return float(cosine) if cosine >= math.cos(math.radians(MAX_TILT_DEGREES)) else math.nan

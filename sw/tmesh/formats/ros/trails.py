@@ -11,7 +11,7 @@ from scipy.spatial.transform import Rotation
 from tmesh.core.numeric import FloatArray
 from tmesh.formats.messages import quote_cell
 from tmesh.formats.ros.axes import MARK, choose_axes, find_axes, read_px4_pose
-from tmesh.formats.ros.heights import MAX_TILT_DEGREES, Altimeter, Reading
+from tmesh.formats.ros.heights import MAX_TILT_DEGREES, Altimeter, HeightSample
 from tmesh.formats.ros.ranges import is_valid_range
 from tmesh.formats.ros.transforms import (
     MAX_PENDING,
@@ -149,7 +149,9 @@ class TrailReader:
             times = [time for time, *_ in ready]
             states = np.array([np.interp(times, attitudes[:, 0], a) for a in attitudes.T[1:]]).T
             readings = [
-                Reading(time, metres, np.eye(4) if m is None else self._body_axes @ m, s[0], s[1:])
+                HeightSample(
+                    time, metres, np.eye(4) if m is None else self._body_axes @ m, s[0], s[1:]
+                )
                 for (time, metres, m), s in zip(ready, states, strict=True)
             ]
             for time, metres in zip(times, self._altimeters[frame].convert(readings), strict=True):
