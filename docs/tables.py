@@ -1,14 +1,16 @@
 """Measured tables of the pages: `make tables` measures them again.
 
 In a page, an indented command such as `tmesh measure area` stands directly before a table with
-rows that it prints. The page chooses the rows and the titles. docs/tables.json stores the rows of
+rows that it prints. The page chooses the rows and the titles. docs/tables.json stores all rows of
 each command with the commit that was measured. A test fails while a page shows other rows.
 
-Each argument selects commands: `area` all tables of `tmesh measure area`, `"tmesh measure area"`
+Each selector chooses commands: `area` all tables of `tmesh measure area`, `"tmesh measure area"`
 exactly that command, and any other text the commands that contain it. Commands on public data read
-the folder that the environment variable TMESH_DATA names.
+the folder that the environment variable TMESH_DATA names. Several processes may measure at once.
 """
 
+import argparse
+import fcntl
 import json
 import os
 import re
@@ -16,7 +18,9 @@ import shlex
 import subprocess
 import sys
 from collections.abc import Collection, Iterator, Sequence
+from contextlib import contextmanager
 from pathlib import Path
+from typing import TypedDict
 
 from tmesh.cli.entry import guarded
 from tmesh.support.errors import InvalidInput, ToolError
@@ -25,17 +29,26 @@ from tmesh.support.files import write_text
 DOCS = Path(__file__).parent
 STORE = "tables.json"
 
-#: A table with its command, which may have several lines.
+#: A table with its command. A line of the command that ends in a backslash continues.
 TABLE = re.compile(
-    r"^    (?P<command>tmesh (?:[^\\\n]|\\\n)+)\n\n(?P<table>(?:\|.*(?:\n|\Z))+)", re.MULTILINE
+    r"^    (?P<command>(?:tmesh|python -m) (?:.*\\\n)*.+)\n\n(?P<table>(?:\|.*(?:\n|\Z))+)",
+    re.MULTILINE,
 )
 
 
+class Measurement(TypedDict):
+    """What the store keeps of one command."""
+
+    commit: str
+    rows: list[str]
+
+
 def run_command(command: str, folder: Path) -> str:
-    """Return the output of a command. `tmesh` is the one beside this interpreter."""
+    """Return the output of a command. `python` and `tmesh` are those of this interpreter."""
     name, *arguments = map(os.path.expandvars, shlex.split(command))
-    tool = Path(sys.executable).with_name(name) if name == "tmesh" else name
-    process = subprocess.run([tool, *arguments], cwd=folder, stdout=subprocess.PIPE)
+    tools = {"python": Path(sys.executable), "tmesh": Path(sys.executable).with_name("tmesh")}
+    words = [tools.get(name, name), *arguments]
+    process = subprocess.run(words, cwd=folder, stdout=subprocess.PIPE)
     if process.returncode:
         raise ToolError(f"`{command}` failed with status {process.returncode}")
     return process.stdout.decode()
@@ -44,12 +57,12 @@ def run_command(command: str, folder: Path) -> str:
 def describe_commit(root: Path) -> str:
     """Name the present commit, with a + if the measured code has uncommitted changes."""
     commit = run_command("git rev-parse --short=10 HEAD", root).strip()
-    return commit + ("+" if run_command("git status --porcelain -- hw sim sw", root) else "")
+    return commit + ("+" if run_command("git status --porcelain -- hw sim sw tests", root) else "")
 
 
 def strip_figures(row: str) -> str:
     """Return the label of a row: the row without the figures at its end, but with their bars."""
-    return re.sub(r"(\| [\d,.–−]+ )+\|$", lambda figures: "|" * figures[0].count("|"), row)
+    return re.sub(r"(\| ([\d,.–−]+|inf) )+\|$", lambda figures: "|" * figures[0].count("|"), row)
 
 
 def list_pages(docs: Path) -> Iterator[Path]:
@@ -64,31 +77,34 @@ def join_command(table: re.Match[str]) -> str:
     return " ".join(table["command"].replace("\\\n", " ").split())
 
 
-def collect_labels(docs: Path) -> dict[str, set[str]]:
-    """Return the labels of the rows that the pages show, by command."""
-    labels: dict[str, set[str]] = {}
-    for page in list_pages(docs):
-        for table in TABLE.finditer(page.read_text(encoding="utf-8")):
-            rows = table["table"].splitlines()[2:]
-            labels.setdefault(join_command(table), set()).update(map(strip_figures, rows))
-    return labels
+def list_commands(docs: Path) -> list[str]:
+    """Return the command of each table once, in the order of the pages."""
+    texts = (page.read_text(encoding="utf-8") for page in list_pages(docs))
+    return [*{join_command(table): 0 for text in texts for table in TABLE.finditer(text)}]
+
+
+def find_row(shown: str, rows: Sequence[str], owner: str) -> str:
+    """Return the one of `rows` that has the label of `shown`, or raise `InvalidInput`."""
+    matches = [row for row in rows if strip_figures(row) == strip_figures(shown)]
+    if len(matches) != 1:
+        count = f"{len(matches)} rows" if matches else "no row"
+        raise InvalidInput(f"{owner} has {count} like {shown}")
+    return matches[0]
 
 
 def replace_rows(text: str, rows: dict[str, list[str]]) -> str:
     """Return a page with the figures of `rows`, which are given by command.
 
-    Raises `InvalidInput` if the page shows a row that its command does not have.
+    Raises `InvalidInput` unless each label occurs once in its table, and once in its command.
     """
 
     def replace_table(table: re.Match[str]) -> str:
-        command, (titles, line, *old_rows) = join_command(table), table["table"].splitlines()
+        command, (titles, line, *shown) = join_command(table), table["table"].splitlines()
         if command not in rows:
             return table[0]
-        by_label = {strip_figures(row): row for row in rows[command]}
-        for row in old_rows:
-            if strip_figures(row) not in by_label:
-                raise InvalidInput(f"`{command}` has no row like {row}")
-        new_rows = (by_label[strip_figures(row)] for row in old_rows)
+        for row in shown:
+            find_row(row, shown, f"the table of `{command}`")
+        new_rows = (find_row(row, rows[command], f"`{command}`") for row in shown)
         return "\n".join([f"    {table['command']}\n", titles, line, *new_rows, ""])
 
     return TABLE.sub(replace_table, text)
@@ -113,23 +129,64 @@ def select_commands(commands: Collection[str], selectors: Sequence[str]) -> list
     return [command for command in commands if command in selected or not selectors]
 
 
-def measure_tables(docs: Path, selectors: Sequence[str]) -> None:
-    """Run the selected commands, and write the rows of each to the store and the pages."""
-    labels, store = collect_labels(docs), docs / STORE
-    for command in select_commands(labels, selectors):
-        commit = describe_commit(docs.parent)
-        lines = run_command(command, docs.parent).splitlines()
-        rows = [line for line in lines if strip_figures(line) in labels[command]]
-        # A command may run for an hour, while pages and other tables change. So read them now.
-        tables = json.loads(store.read_text(encoding="utf-8")) if store.exists() else {}
-        tables[command] = {"commit": commit, "rows": rows}
-        shown = {name: tables[name] for name in collect_labels(docs) if name in tables}
-        write_text(store, json.dumps(shown, indent=1, ensure_ascii=False) + "\n")
+def read_store(path: Path) -> dict[str, Measurement]:
+    """Return the measurements of a store, by command."""
+    return dict(json.loads(path.read_text(encoding="utf-8")))
+
+
+@contextmanager
+def lock_folder(folder: Path) -> Iterator[None]:
+    """Make other processes that record measurements in `folder` wait."""
+    descriptor = os.open(folder, os.O_RDONLY)
+    try:
+        fcntl.flock(descriptor, fcntl.LOCK_EX)
+        yield
+    finally:
+        os.close(descriptor)
+
+
+def record_measurements(docs: Path, measurements: dict[str, Measurement]) -> None:
+    """Write measurements to the store, and then to the pages. A refused row thus loses none."""
+    rows = {command: measurement["rows"] for command, measurement in measurements.items()}
+    with lock_folder(docs):
+        stored = read_store(docs / STORE) | measurements
+        shown = {command: stored[command] for command in list_commands(docs) if command in stored}
+        write_text(docs / STORE, json.dumps(shown, indent=1, ensure_ascii=False) + "\n")
         for page in list_pages(docs):
             old_text = page.read_text(encoding="utf-8")
-            if (new_text := replace_rows(old_text, {command: rows})) != old_text:
+            if (new_text := replace_rows(old_text, rows)) != old_text:
                 write_text(page, new_text)
 
 
+def measure_tables(docs: Path, selectors: Sequence[str]) -> None:
+    """Run the selected commands, and record the rows of each as soon as it ends."""
+    for command in select_commands(list_commands(docs), selectors):
+        commit = describe_commit(docs.parent)
+        lines = run_command(command, docs.parent).splitlines()
+        rows = [line for line in lines if line.startswith("| ")]
+        record_measurements(docs, {command: {"commit": commit, "rows": rows}})
+
+
+def copy_tables(docs: Path, selectors: Sequence[str], store: Path) -> None:
+    """Record what `store` holds of the selected commands, and run none."""
+    stored, commands = read_store(store), select_commands(list_commands(docs), selectors)
+    record_measurements(docs, {name: stored[name] for name in commands if name in stored})
+    if missing := [name for name in commands if name not in stored]:
+        raise InvalidInput(f"{store} lacks `{'`, `'.join(missing)}`")
+
+
+def main() -> None:
+    """Measure the tables that the arguments select, or copy them from a store."""
+    parser = argparse.ArgumentParser(description=__doc__, allow_abbrev=False)
+    parser.add_argument("selectors", nargs="*")
+    parser.add_argument("--stored", type=Path, help="take the rows from this tables.json")
+    # A selector may be an option of a measured command, such as `--soc`.
+    arguments, options = parser.parse_known_args()
+    if arguments.stored:
+        copy_tables(DOCS, arguments.selectors + options, arguments.stored)
+    else:
+        measure_tables(DOCS, arguments.selectors + options)
+
+
 if __name__ == "__main__":
-    sys.exit(guarded(lambda: measure_tables(DOCS, sys.argv[1:])))
+    sys.exit(guarded(main))

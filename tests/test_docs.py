@@ -119,7 +119,7 @@ def test_reference_pages_are_those_of_the_code() -> None:
 def test_pages_show_the_stored_rows_of_measured_tables() -> None:
     """`make tables` measures them."""
     stored = json.loads((ROOT / "docs/tables.json").read_text(encoding="utf-8"))
-    assert stored.keys() == TABLES["collect_labels"](ROOT / "docs").keys()
+    assert stored.keys() == {*TABLES["list_commands"](ROOT / "docs")}
     rows = {command: table["rows"] for command, table in stored.items()}
     for page in TABLES["list_pages"](ROOT / "docs"):
         text = page.read_text(encoding="utf-8")
@@ -160,7 +160,7 @@ def test_a_measurement_stores_its_rows_and_commit_and_spares_other_tables(
     store.write_text(json.dumps(old), encoding="utf-8")
     measure_tables(tmp_path, ["new"])
     assert page.read_text(encoding="utf-8") == table("old", 1) + table("new", 7)
-    new = {"tmesh new": {"commit": "0123456789+", "rows": ["| shown | 7 |"]}}
+    new = {"tmesh new": {"commit": "0123456789+", "rows": ["| shown | 7 |", "| hidden | 8 |"]}}
     assert json.loads(store.read_text(encoding="utf-8")) == old | new
     outputs["tmesh new"] = "| renamed | 7 |\n"
     with pytest.raises(InvalidInput, match=r"`tmesh new` has no row like \| shown"):

@@ -88,8 +88,10 @@ def test_each_sort_of_row_is_measured(monkeypatch, tmp_path):
     assert event["runs without recovery"] == 0
     assert tracked["mission"] == "single file, straight"
     assert [float(row["relative: within 3σ, %"]) > 80 for row in rows[8:11]] == [True] * 3
-    assert [row["broken"] for row in rows[11:]] == [0] * 7
-    assert f"{sum(row['poses with levels'] for row in rows[11:]):,} poses" in picture.read_text()
+    assert [row["broken"] for row in rows[11:]] == [0] * 8
+    *counts, total = (row["poses with levels"] for row in rows[11:])
+    assert total == sum(counts)
+    assert f"{total:,} poses" in picture.read_text()
 
 
 def test_pairs_break_their_levels_by_their_geometry_and_not_by_their_frame():

@@ -1,7 +1,7 @@
 """`tmesh measure fusion`: accuracy and cost of fusing evidence."""
 
 import functools
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 from typing import TYPE_CHECKING, Annotated
 
 import typer
@@ -54,15 +54,19 @@ def fusion(
     write_json(json_path, print_tables(measure_rows(range(seed, seed + runs))))
 
 
-def print_tables(rows: Iterable["Row"]) -> list["Row"]:
-    """Print each row as it comes, and return all. A row with other titles starts a new table."""
+def print_tables(rows: Iterable["Row"], hidden: Collection[str] = ()) -> list["Row"]:
+    """Print each row as it comes, without the `hidden` columns, and return all rows whole.
+
+    A row with other titles starts a new table.
+    """
     printed: list[Row] = []
     for row in rows:
+        titles = [title for title in row if title not in hidden]
         if not printed or row.keys() != printed[-1].keys():
             print(end="\n" if printed else "")
-            _print_cells(row.keys())
-            print("|---|" + "--:|" * (len(row) - 1))
-        _print_cells(row.values())
+            _print_cells(titles)
+            print("|---|" + "--:|" * (len(titles) - 1))
+        _print_cells(row[title] for title in titles)
         printed.append(row)
     return printed
 

@@ -19,6 +19,9 @@ _TABLES = {
     **{name: name for name in ("ablations", "speed", "floods", "stream", "partitions")},
 }
 
+#: These columns nearly repeat others, so only `--json` has them.
+_HIDDEN = "runs with a pose off", "mean tick, ms"
+
 
 def trail(
     table: Annotated[str, typer.Argument(help=f"The table: {', '.join(_TABLES)}.")],
@@ -49,4 +52,4 @@ def trail(
         raise InvalidInput("--picture: only the table tracking has one")
     measure_rows = pkgutil.resolve_name(f"tmesh_lab.experiments.trails.{module}:measure_{table}")
     plan = Plan(range(first_seed, first_seed + seeds), only, data, mrclam, picture)
-    write_json(json_path, print_tables(measure_rows(plan)))
+    write_json(json_path, print_tables(measure_rows(plan), _HIDDEN))

@@ -52,9 +52,10 @@ def measure_calibrated(data: Path, names: Iterable[str]) -> Iterator[Row]:
     for name in names:
         folder, noise = CALIBRATED[name]
         score = score_command(data, folder, noise)
+        label = f"{name}, anchored" if _has_anchors(folder) else name
         off, count = score.errors > OFF_METRES, max(len(score.errors), 1)
         yield {
-            "recording": name,
+            "recording": label,
             "published, %": format_share(score.published),
             "median error, m": format_figure(compute_median(score.errors.flat)),
             "inside the 99 % ellipse, %": format_share(score.inside.mean() if off.size else np.nan),
@@ -62,7 +63,7 @@ def measure_calibrated(data: Path, names: Iterable[str]) -> Iterator[Row]:
             "wrong, %": format_share((off & ~score.inside).sum() / count),
         }
         if score.calibration and noise == "calibrated":
-            levels.append(judge_levels(name, _run_mission(data, folder, score.calibration)))
+            levels.append(judge_levels(label, _run_mission(data, folder, score.calibration)))
     yield from levels
 
 
@@ -90,8 +91,12 @@ def score_command(data: Path, name: str, noise: str) -> PrintedScore:
 
 def read_recording(data: Path, name: str) -> Dataset:
     """Read a recording of `uwb-robots` with its anchors, and the reference noise."""
-    flat, anchored = not name.startswith("miluv"), not name.startswith("brussels")
+    flat, anchored = not name.startswith("miluv"), _has_anchors(name)
     return read_uwb_robots(data, name, *UWB_NOISE[name], flat=flat, anchored=anchored)
+
+
+def _has_anchors(name: str) -> bool:
+    return not name.startswith("brussels")
 
 
 def _judge_document(recording: Dataset, document: dict[str, Any]) -> PrintedScore:

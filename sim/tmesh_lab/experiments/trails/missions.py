@@ -152,15 +152,17 @@ def compute_excess(numbers: FloatArray, limit: float) -> float:
     return float(np.mean(known > limit)) if known.size else math.nan
 
 
-def judge_levels(name: str, score: MissionScore) -> Row:
-    """Return the row of the protection levels, with their medians."""
-    count = int(np.isfinite(score.levels[..., 0]).sum())
-    horizontal, vertical, heading = (compute_median(axis.flat) for axis in score.levels.T)
+def judge_levels(name: str, *scores: MissionScore) -> Row:
+    """Return the row of the protection levels, with their medians over all `scores`."""
+    levels = np.concatenate([score.levels.reshape(-1, 3) for score in scores])
+    count = int(np.isfinite(levels[:, 0]).sum())
+    published = sum(int(np.isfinite(score.errors).sum()) for score in scores)
+    horizontal, vertical, heading = map(compute_median, levels.T)
     return {
         "mission": f"levels: {name}",  # tables in the docs find a row by its label
         "poses with levels": count,
-        "of those published, %": format_share(count / max(np.isfinite(score.errors).sum(), 1)),
-        "broken": int(score.broken.sum()),
+        "of those published, %": format_share(count / max(published, 1)),
+        "broken": sum(int(score.broken.sum()) for score in scores),
         "horizontal, m": format_figure(horizontal, 2),
         "vertical, m": format_figure(vertical, 2),
         "heading, °": format_figure(math.degrees(heading), 0),

@@ -44,6 +44,7 @@ def measure_tracking(plan: Plan) -> Iterator[Row]:
             covariances.append(judge_covariances(name, score))
     yield from covariances
     yield from (judge_levels(name, score) for name, score in judged.items())
+    yield judge_levels("all missions of the command", *judged.values())
     if plan.picture:
         covered = [score for name, score in judged.items() if SETUPS[name].is_covered]
         draw_stanford(plan.picture, [(score.bounded, score.levels) for score in covered])
@@ -89,7 +90,7 @@ def summarise(name: str, seeds: Sequence[int], scores: Sequence[MissionScore]) -
 
 def judge_covariances(name: str, score: MissionScore) -> Row:
     """Return how well the stated σ fit. Each figure is the lowest among x, y, z and yaw."""
-    row: Row = {"covariances": name}
+    row: Row = {"covariances": f"covariances: {name}"}  # a label that no other table has
     for prefix, sigmas in ("", score.sigmas), ("relative: ", score.relative_sigmas):
         beyond = max(compute_excess(axis, 3) for axis in sigmas.T)
         median = min(compute_median(axis.flat) for axis in sigmas.T)

@@ -1,6 +1,6 @@
 """Random whole missions: a published pose is right, whatever the swarm and its faulty members do.
 
-python -m tests.sw.fusion.trails.random_missions FIRST_SEED MISSIONS [hostile]
+python -m tests.sw.fusion.trails.random_missions FIRST_SEED MISSIONS [MISSIONS_WITH_FURTHER_MEMBERS]
 """
 
 import dataclasses
@@ -12,6 +12,7 @@ import numpy as np
 import tmesh
 from tests.sw.fusion.trails.test_hostile import draw_report
 from tests.sw.fusion.trails.worlds import MISHAPS, MOTIONS, World, mark_wrong
+from tmesh_lab.commands.fusion import print_tables
 
 
 def draw_mission(seed, flawed=True):
@@ -105,12 +106,24 @@ def _draw_lie(rng, honest, author, agents):
     return report
 
 
+def summarise_missions(members, seeds):
+    """Return a row of the manual's table. Each mission with a failure goes to standard error."""
+    total = Counter()
+    for seed in seeds:
+        total.update(counts := count_poses(seed, members))
+        if counts["wrong"] or counts["broken"]:
+            print(dict(counts), *draw_mission(seed), file=sys.stderr)
+    return {
+        "further members": members or "none",
+        "missions": len(seeds),
+        "published, %": f"{100 * total['published'] / total['wanted']:.1f}",
+        "wrong poses": total["wrong"],
+        "poses with levels": total["protected"],
+        "broken": total["broken"],
+    }
+
+
 if __name__ == "__main__":
-    first, missions = map(int, sys.argv[1:3])
-    for members in ("silent", "hostile") if sys.argv[3:] else ("",):
-        total = Counter()
-        for seed in range(first, first + missions):
-            total.update(counts := count_poses(seed, members))
-            if counts["wrong"] or counts["broken"]:
-                print(dict(counts), *draw_mission(seed), flush=True)
-        print(members or "honest", dict(total))
+    first, missions, *further = map(int, sys.argv[1:])
+    sizes = [("", missions), *((members, n) for n in further for members in ("silent", "hostile"))]
+    print_tables(summarise_missions(members, range(first, first + n)) for members, n in sizes)
