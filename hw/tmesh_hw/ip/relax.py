@@ -64,6 +64,8 @@ def get_record(command: Command) -> Record:
 class RelaxBlock(wiring.Component):
     """A `RelaxUnit` whose records have a word for each number, and which answers every packet.
 
+    `RelaxUnit` states its *Numerics* and *Resources*.
+
     Parameters
     ----------
     lanes: hypotheses that run at once. bodies, links, rows: the capacities.

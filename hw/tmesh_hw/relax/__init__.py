@@ -4,6 +4,8 @@
 `RowKronecker`. Four lanes form a `Cluster`, and share the serial parts, which serve one lane in
 each cycle: `MotionPipeline` before the lanes, and `LinkForces` with the stage `LinkTrace` behind
 them. After a sweep, a `Mover` updates the bodies of one cluster or of several.
+
+The blocks' *Resources* count an ECP5's multipliers of 18 × 18 bits and block RAMs of 18 kbit.
 """
 
 from .unit import RelaxUnit

@@ -22,6 +22,10 @@ class BodyTable(wiring.Component):
     lever_shifts: those of the ends, from `shift_latency` cycles after the pulse until the next
     address: at other times, a body
     body: its record, `latency` cycles later
+
+    Resources
+    ---------
+    A `BODY` for each body, which takes 5 block RAMs in `ecpix5-trail`.
     """
 
     latency = DeepMemory.latency

@@ -27,6 +27,10 @@ class Cluster(wiring.Component):
     o: ``{state, loss, overflows, finishes: 1}``. `overflows` has a bit for each lane. `finishes` is
        a pulse after a sweep; a `read` in the next cycle gets the final momenta.
     awake: only for a simulator, which skips the pipeline while this is low
+
+    Resources
+    ---------
+    68 multipliers and 34 block RAMs in `ecpix5-trail`.
     """
 
     def __init__(self, *, config: CoreConfig) -> None:

@@ -17,8 +17,6 @@ from tmesh_hw.vendor import MULTIPLY_LATENCY
 class RowKronecker(wiring.Component):
     """Adds one row's `tmesh.core.golden.relax.kronecker`, pull and loss to the sums in each cycle.
 
-    The sums of 128 rows cannot overflow.
-
     Parameters
     ----------
     compact: whether the four products lie in LUTs, and no other lane shares the rows.
@@ -28,6 +26,15 @@ class RowKronecker(wiring.Component):
     i: ``{pulls: PULLS, levers: LEVERS}``; `levers` comes with the row, and `pulls` as `RowMac`
        gives them
     o: `SUMS` up to and including that row, at the time `latency`, straight from the adders
+
+    Numerics
+    --------
+    A lever is a point divided by a power of two. It rounds half up, and saturates at 8 bits without
+    a flag. That is the only error: products and sums are exact, and 128 rows cannot overflow.
+
+    Resources
+    ---------
+    4 multipliers, or 0 if compact.
     """
 
     latency = RowMac.latency + MULTIPLY_LATENCY

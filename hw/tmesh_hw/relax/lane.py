@@ -32,6 +32,10 @@ class Lane(wiring.Component):
     unloads: high with a link's last row
     i_sums, o_sums: one stage of the shift register of sums. It has the link's in the cycle after
        the time `latency`.
+
+    Resources
+    ---------
+    13 multipliers, or 7 if compact.
     """
 
     latency = RowKronecker.latency

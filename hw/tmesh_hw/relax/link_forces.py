@@ -32,11 +32,27 @@ _WEIGHING, _SCALING = 13, 6
 class LinkForces(wiring.Component):
     """Reduces one link's sums in each cycle, and scales them as `golden.relax.weigh_links` says.
 
+    The factor is the link's gain times the Geman–McClure weight 1 / (1 + L/W²)². L is the mean of
+    the rows' losses, and W the link width, both scaled to the row width. Obstacles only lengthen
+    ranges, so a link with a negative pull has half of W.
+
     Members
     -------
     i: a lane's `sums`; the other operands of `LinkTrace`; the link's `last_row` and `gain`; and
        `narrowing`, the sweep's row width minus its link width
     o: `FORCES`, `latency` cycles later
+
+    Numerics
+    --------
+    The factor is a logarithm in 32nds of an octave, and stays below 32. Its operands saturate at 18
+    bits without a flag, so the results fit 24 bits. They round half up.
+
+    Measured: the factor is 0.85 to 1.45 times the exact one. All results of a link share it, so its
+    error changes no direction.
+
+    Resources
+    ---------
+    12 multipliers: one for each of the six results, and those of `LinkTrace`.
     """
 
     latency, narrowing = _WEIGHING + _SCALING, signed(10)

@@ -75,6 +75,10 @@ class LinkPipeline(wiring.Component):
     pair, ends, biases, push, forces: to and from `SlotMemory`
     loss: ``{value, valid: 1}``, for each link and lane of a sweep that `measures`
     finishes: a pulse in the cycle after the sweep's last `push`
+
+    Resources
+    ---------
+    68 multipliers and 4 block RAMs with four lanes. Only the lanes' share depends on their number.
     """
 
     def __init__(self, *, config: CoreConfig) -> None:

@@ -41,6 +41,10 @@ class LinkScheduler(wiring.Component):
     may_issue: no link begins two cycles after this is low
     link, issues: the current link, see `issued_layout`, and a pulse in its first cycle
     order: a `ROW_ORDER` for each cycle, one cycle late
+
+    Resources
+    ---------
+    A `link_layout` for each link, which takes 12 block RAMs in `ecpix5-trail`.
     """
 
     def __init__(self, *, config: CoreConfig) -> None:

@@ -27,6 +27,10 @@ class LossQueue(wiring.Component):
     has_room: while low, no further loss leaves
     o: ``{value, valid: 1}``, at most every other cycle
     is_paid: high once all promised losses have left
+
+    Resources
+    ---------
+    One `Queue`, with 16 losses for each lane.
     """
 
     def __init__(self, *, config: CoreConfig) -> None:

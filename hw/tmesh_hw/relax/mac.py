@@ -42,8 +42,10 @@ _NORMAL_FRACTION = _DIRECTION_FRACTION + 2
 class RowMac(wiring.Component):
     """Computes one row's force and loss in each cycle, like `tmesh.core.golden.relax.mac`.
 
-    Each line shows the numbers that are ready in that cycle, with their bits in brackets. The
-    residual z counts the sweep's row width, so the force has the size z / (1 + z²)::
+    The residual z counts the sweep's row width. The force is z times the Cauchy weight
+    1 / (1 + z²), and so descends ln(1 + z²). The output `loss` is z² times the same weight.
+
+    Each line shows the numbers that are ready in that cycle, with their bits in brackets::
 
          0   point b [16], cos and sin [16]              range [15], random error, bias
                 │ rotate                                    │ add and clip
@@ -63,13 +65,9 @@ class RowMac(wiring.Component):
                 │ multiply ◄────────────────────┘
         33   force [13], pull [13], loss [11] ──► RowKronecker
 
-    Three multipliers turn the point b, and four square the offset and the range. A plane row uses
-    those four for its normal and its error. Two more give x and y of the force, and the other
-    narrow products lie in LUTs.
-
     Parameters
     ----------
-    compact: whether those two lie in LUTs too, and no other lane shares the rows.
+    compact: whether all products of the force lie in LUTs, and no other lane shares the rows.
 
     Members
     -------
@@ -78,6 +76,21 @@ class RowMac(wiring.Component):
     o: `PULLS`, with `turned` at `turned_time`, and the rest at `latency`
 
     These are times in a lane's `Dataflow`. Each number passes when it is needed, and saves a delay.
+
+    Numerics
+    --------
+    Lengths are whole units. A force of 4096 and a loss of 1024 stand for 1, and the row's
+    `vagueness` weakens the force. The turned point and the force round half up; squares, logarithms
+    and powers round down. The offset and the stated range saturate without a flag.
+
+    Measured for a given offset: the force is within 25 %, and the loss within 30 %. That holds for
+    ⅛ ≤ |z| ≤ 8, if the row width and the distance are at least 16 units.
+
+    Resources
+    ---------
+    9 multipliers, or 7 if compact. Three turn the point b, and four square the offset and the
+    range. A plane row uses those four for its normal and its error. The last two give x and y of
+    the force.
     """
 
     shift_time, turned_time, latency = 4, 5, 33

@@ -27,6 +27,17 @@ class MotionPipeline(wiring.Component):
     i: the link's two `ends`, the `biases` of its radios, and whether it is `planar`
     o: `latency` cycles later, its `motion`, and `own`, the `TURN` of its first body. The motion of
        a planar link has no bias.
+
+    Numerics
+    --------
+    Headings are truncated to 14 bits. The difference of the places and the sum of the biases round
+    half up to whole units. They saturate at 17 and 18 bits, without a flag.
+
+    Derived: each coordinate of the shift is within 1.3 units plus 0.06 % of its length.
+
+    Resources
+    ---------
+    4 multipliers turn the shift, and two `SineTable` take 4 block RAMs.
     """
 
     latency = SineTable.latency + _TURNING

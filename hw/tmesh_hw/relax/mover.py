@@ -26,12 +26,23 @@ _RESULTS = struct(pose=POSE, momenta=MOMENTA, saturated=1)
 class Mover(wiring.Component):
     """Computes `tmesh.core.golden.relax.move_bodies` for one body and lane in each cycle.
 
-    All products have a mantissa of six bits, and lie in LUTs.
-
     Members
     -------
     i: the body's `pose` and `momenta`, its record `body`, and the `sweep`
     o: the new `pose` and `momenta`, and whether one `saturated`, `latency` cycles later
+
+    Numerics
+    --------
+    Places and biases have 22 bits, of which 4 are a fraction, and momenta have 24. They saturate
+    and set `saturated`. A heading has 20 bits and wraps; its step is limited to an eighth of a
+    turn.
+
+    Each factor is a logarithm with a mantissa of six bits, and stays below 32. Derived: it is up to
+    6.2 % too large. Products round half up.
+
+    Resources
+    ---------
+    Twelve products by a mantissa, all in LUTs.
     """
 
     latency, interval = 20, 1
@@ -70,6 +81,14 @@ class FoldedMover(wiring.Component):
     i: as for `Mover`, and the one-hot `turn` of each coordinate, in their order. The other operands
        must last for all five turns.
     o: as for `Mover`, `latency` cycles after the last turn
+
+    Numerics
+    --------
+    The results equal those of `Mover` bit for bit.
+
+    Resources
+    ---------
+    Four products by a mantissa, all in LUTs.
     """
 
     latency, interval = 27, COORDINATES

@@ -31,6 +31,10 @@ class PairedMemory(wiring.Component):
     values: their words, `latency` cycles later
     writes: two of ``{slot, valid: 1}``
     written: their words, one cycle later
+
+    Resources
+    ---------
+    `width` × `slots` bits of `BlockMemory`, since no word is stored twice.
     """
 
     latency = BlockMemory.latency + 2

@@ -24,6 +24,18 @@ class LinkTrace(wiring.Component):
     i: `force` and `moments` of `SUMS`, the link's `frame` and `lever_shifts`, and whether it is
        `planar`
     o: the force in the map's frame, and its torques about both bodies, `latency` cycles later
+
+    Numerics
+    --------
+    Forces and torques round half up, and saturate at 18 bits without a flag. A torque is a
+    difference of two moments, divided by 128. The sines are rounded to 12 fraction bits.
+
+    Derived: x and y of the force are within ½ plus 0.07 % of its length, and z is exact. A torque
+    is within ½, except a planar link's first, which inherits the rounding of its arm.
+
+    Resources
+    ---------
+    6 multipliers: four turn the force, and two carry the torque.
     """
 
     latency = 11

@@ -45,6 +45,15 @@ class RowFeed(wiring.Component):
     i: a `ROW_ORDER`
     lever_shifts: those of the link's ends, `DeepMemory.latency` cycles after the order
     row, noise, levers: the operands of the lanes, `latency` cycles after the order
+
+    Numerics
+    --------
+    A random error is ±σ ± σ/2 in whole units, rounded down. Derived: σ comes from its logarithm,
+    and is up to 6.2 % too large. The lever of a is rounded as `RowKronecker` states.
+
+    Resources
+    ---------
+    A `STORED_ROW` for each row, which takes 91 block RAMs in `ecpix5-trail`.
     """
 
     latency = DeepMemory.latency + _PREPARING

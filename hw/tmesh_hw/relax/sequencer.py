@@ -43,6 +43,10 @@ class Sequencer(wiring.Component):
     turn: one-hot, the cycle of a slot's `interval`
     peeks: high if `read` serves READ_SLOTS
     has_moved: a pulse in the cycle after a sweep's last `write`
+
+    Resources
+    ---------
+    Only LUTs and flip-flops.
     """
 
     def __init__(self, *, config: CoreConfig, interval: int, latency: int) -> None:

@@ -22,13 +22,20 @@ _REST_BITS = 9
 class SineTable(wiring.Component):
     """Gives `tmesh.core.golden.logarithms.sine` and `cosine` of one angle in each cycle.
 
-    By symmetry, an eighth of a turn suffices. LUTs hold a coarse value for each 64 angles, and two
-    block RAMs the rest.
-
     Members
     -------
     i: the angle
     o: its `TURN`, `latency` cycles later
+
+    Numerics
+    --------
+    A turn has 2¹⁴ angles. Both results have 14 fraction bits, and hold ±1 without overflow.
+    Measured over all angles: they are within 1.5 · 2⁻¹⁴.
+
+    Resources
+    ---------
+    By symmetry, an eighth of a turn suffices. LUTs hold a coarse value for each 64 angles, and
+    2 block RAMs the rest.
     """
 
     latency = BlockMemory.latency + 4

@@ -53,6 +53,14 @@ class SlotMemory(wiring.Component):
     read: ``{slot, valid: 1}``
     state: that slot's `STATE`, `read_latency` cycles later
     write: ``{slot, state, valid: 1}``; the slot can be read two cycles later
+
+    Numerics
+    --------
+    Sums are exact. After each link, a momentum saturates at 24 bits and sets `overflow`.
+
+    Resources
+    ---------
+    A `STATE` for each body and lane, which takes 30 block RAMs in `ecpix5-trail`.
     """
 
     read_latency = PairedMemory.latency

@@ -58,6 +58,20 @@ class RelaxUnit(wiring.Component):
     ------
     A sweep takes the cycles of its links, which `LinkScheduler` states, one for each slot of a
     mover or five if compact, and about 130 more. Any other record takes four cycles.
+
+    Numerics
+    --------
+    The formats are fixed, so the number of lanes changes no bit. `RowMac` gives each row its Cauchy
+    weight, and `LinkForces` each link its Geman–McClure weight. Both weights may be coarse, since
+    each only scales a whole force. Each block that computes states its rounding and its error.
+
+    A place, bias or momentum that overflows saturates, and sets its lane's bit in the sweep's
+    result. Other numbers saturate without a flag.
+
+    Resources
+    ---------
+    136 multipliers and 176 block RAMs in `ecpix5-trail`. `tmesh measure area` counts the LUTs and
+    flip-flops of each whole engine.
     """
 
     def __init__(self, *, config: CoreConfig) -> None:
