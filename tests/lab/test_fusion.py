@@ -1,8 +1,6 @@
 """The tools that measure fusion: sensors, lies, the reference solver and `tmesh fusion`."""
 
-import json
 import sys
-from pathlib import Path
 
 import networkx as nx
 import numpy as np
@@ -57,19 +55,8 @@ def test_least_squares_spreads_the_gap_of_a_ring_evenly() -> None:
         assert (frames[i].inv() * link * frames[j]).magnitude() == pytest.approx(gap / 4, rel=1e-4)
 
 
-def test_each_table_yields_a_row() -> None:
-    seeds = range(1)
-    assert next(experiments.measure_honest(seeds))["runs contested"] == 0
-    assert next(experiments.measure_frames(seeds))["T-MESH: runs off"] == 0
-    assert next(experiments.measure_warnings(seeds))["honest agents without a frame"] == 0
-    assert next(experiments.measure_cost(seeds))["gossip steps"] < 40_000
-
-
-def test_the_command_prints_and_stores_its_rows(tmp_path: Path, capsys) -> None:
-    assert main(["fusion", "attitude", "--runs", "1", "--json", str(tmp_path / "rows.json")]) == 0
-    assert "| 60° | 0." in capsys.readouterr().out
-    rows = json.loads((tmp_path / "rows.json").read_text(encoding="utf-8"))
-    assert max(row["largest distance from SciPy, °"] for row in rows) < 0.02
+def test_the_table_of_frames_yields_a_row() -> None:
+    assert next(experiments.measure_frames(range(1)))["T-MESH: runs off"] == 0
 
 
 def test_a_missing_gtsam_gets_an_install_hint(monkeypatch: pytest.MonkeyPatch, capsys) -> None:

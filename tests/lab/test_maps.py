@@ -5,11 +5,6 @@ import pytest
 from tmesh_lab.experiments import maps
 
 
-def test_each_step_of_the_collapse_lowers_the_error_of_a_radio_map():
-    *_, row = maps.measure_steps(range(3), sizes=(64,))
-    assert row["search, m"] > row["gossip and positions, m"] > 2 * row["final, m"]
-
-
 def test_gtsam_finds_the_same_best_solution():
     pytest.importorskip("gtsam", reason="the extra gtsam is in no lock")
     for row in maps.measure_honest(range(3), sizes=(7,)):

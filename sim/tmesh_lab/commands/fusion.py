@@ -34,16 +34,17 @@ def fusion(
     from tmesh.support import checks
     from tmesh_lab.experiments import fusion as experiments
     from tmesh_lab.experiments.gossip_runs import measure_gossip
+    from tmesh_lab.legacy.experiments import fusion_tables
 
     tables: dict[str, Callable[[range], Iterable[Row]]] = {
         "frames": functools.partial(
             experiments.measure_frames, with_gtsam=gtsam, arithmetic=arithmetic
         ),
         "gossip": measure_gossip,
-        "warnings": functools.partial(experiments.measure_warnings, arithmetic=arithmetic),
-        "honest": functools.partial(experiments.measure_honest, arithmetic=arithmetic),
-        "attitude": experiments.measure_attitude,
-        "cost": functools.partial(experiments.measure_cost, arithmetic=arithmetic),
+        "warnings": functools.partial(fusion_tables.measure_warnings, arithmetic=arithmetic),
+        "honest": functools.partial(fusion_tables.measure_honest, arithmetic=arithmetic),
+        "attitude": fusion_tables.measure_attitude,
+        "cost": functools.partial(fusion_tables.measure_cost, arithmetic=arithmetic),
     }
     measure_rows = tables[checks.choice("table", table, list(tables))]
     if gtsam and table != "frames":

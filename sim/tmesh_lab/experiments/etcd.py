@@ -1,4 +1,4 @@
-"""Runs etcd, a crash-tolerant store, as a baseline for `tmesh measure live`.
+"""Runs etcd, a crash-tolerant store, as a baseline for `tmesh measure streams`.
 
 The cluster's members are local processes. TCP relays between them add a network delay.
 """

@@ -1,6 +1,6 @@
 """`tmesh measure streams`: times the ticks of real nodes, beside their slots and etcd's writes.
 
-The swarms are those of `tmesh measure live`. One thread feeds all nodes over their control sockets.
+The swarms are those of the module `live`. One thread feeds all nodes over their control sockets.
 A latency runs from a node's opening of a tick until that thread reads the result.
 """
 

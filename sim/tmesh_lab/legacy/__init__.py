@@ -1,1 +1,1 @@
-"""Measurements of earlier releases, whose figures no page shows. Their commands still work."""
+"""Measurements of earlier releases, whose tables no page shows. Their commands still work."""

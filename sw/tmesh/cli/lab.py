@@ -11,17 +11,18 @@ from typer.core import TyperGroup
 #: The commands of each group. `tmesh_lab.commands` has a module and a function of each name.
 GROUPS = {
     "measure": (
-        *("trail", "map", "fusion", "streams", "live", "radio", "votes", "speedup"),
-        *("accuracy", "convergence", "area", "timing", "boards", "asic"),
+        *("trail", "map", "fusion", "streams", "radio", "speedup"),
+        *("accuracy", "convergence", "area", "boards", "asic"),
     ),
     "check": ("board", "sim", "exports", "link", "oracles"),
 }
 
-#: Further commands, in `tmesh_lab.legacy.commands`. Help omits them, as no page has their figures.
+#: Further commands, in `tmesh_lab.legacy.commands`. Help omits them, as no page has their tables.
 HIDDEN = {
     "measure": (
         *("arena", "swarms", "exclusions", "ties", "scale", "reality", "growth", "bench"),
         *("kernels", "start", "groups", "traces", "tracks", "overload", "hops", "outage"),
+        *("live", "votes", "timing"),
     ),
     "check": ("claims", "vectors"),
 }

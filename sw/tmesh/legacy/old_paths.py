@@ -16,8 +16,16 @@ def _move_names(names: str, old: str, new: str) -> dict[str, str]:
 
 #: The modules of `tmesh_lab.legacy`: those that were in `tmesh.report`, in `tmesh.cli`, and all.
 _OLD_REPORTS = "arena bench claims exclusions growth outage reality scale start swarms ties vectors"
-_OLD_COMMANDS = f"{_OLD_REPORTS} hops overload traces"
+_OLD_COMMANDS = f"{_OLD_REPORTS} hops overload traces votes"
 _OLD_LAB = f"{_OLD_COMMANDS} groups kernels tracks"
+_OLD_EXPERIMENTS = "tmesh_lab.legacy.experiments"
+
+#: The names that left an experiment for `tmesh_lab.legacy`, with their present module.
+_OLD_TABLES = (
+    ("live", "CASES KINDS measure read_costs report", "slot_latency"),
+    ("fusion", "measure_attitude measure_cost measure_honest measure_warnings", "fusion_tables"),
+    ("maps", "measure_cost measure_probing measure_steps", "map_tables"),
+)
 
 _TRAILS, _TRAIL_PICKLES = "tmesh.fusion.trails", "tmesh.legacy.trail_pickles"
 
@@ -340,12 +348,19 @@ MOVED = {
     "tmesh.network.ether": "tmesh_lab.experiments.ether",
     **_move("accuracy convergence", "tmesh_sim", "tmesh_lab.experiments"),
     **_move("accuracy area asic boards convergence exports", "tmesh.cli", "tmesh_lab.commands"),
-    **_move("fusion link live oracles radio sim", "tmesh.cli", "tmesh_lab.commands"),
-    **_move("speedup timing votes", "tmesh.cli", "tmesh_lab.commands"),
+    **_move("fusion link oracles radio sim speedup", "tmesh.cli", "tmesh_lab.commands"),
+    **_move("live timing", "tmesh.cli", "tmesh_lab.legacy.commands"),
+    **_move("live timing", "tmesh_lab.commands", "tmesh_lab.legacy.commands"),
     **_move(_OLD_COMMANDS, "tmesh.cli", "tmesh_lab.legacy.commands"),
     **_move(_OLD_LAB, "tmesh_lab.commands", "tmesh_lab.legacy.commands"),
-    **_move(_OLD_LAB, "tmesh.experiments", "tmesh_lab.legacy.experiments"),
-    **_move(_OLD_LAB, "tmesh_lab.experiments", "tmesh_lab.legacy.experiments"),
+    **_move(f"{_OLD_LAB} map_ablations raft", "tmesh.experiments", _OLD_EXPERIMENTS),
+    **_move(f"{_OLD_LAB} map_ablations raft", "tmesh_lab.experiments", _OLD_EXPERIMENTS),
+    **{
+        f"{package}.{old}:{name}": f"{_OLD_EXPERIMENTS}.{new}:{name}"
+        for package in ("tmesh.experiments", "tmesh_lab.experiments")
+        for old, names, new in _OLD_TABLES
+        for name in names.split()
+    },
     # Numbers, commands and models
     "tmesh.blocks": "tmesh_hw.catalogue",
     "tmesh.devices.checks": "tmesh.core.devices.operands",
@@ -400,8 +415,9 @@ MOVED = {
     "tmesh.report.study": "tmesh.simulation.studies.study",
     "tmesh.report.study:Steps": "tmesh.simulation.studies.variation:Steps",
     "tmesh.report.study:check_picture": "tmesh.cli.report.bands:check_picture",
-    **_move("etcd live oracles protocols raft relays", "tmesh.report", "tmesh_lab.experiments"),
-    **_move(_OLD_REPORTS, "tmesh.report", "tmesh_lab.legacy.experiments"),
+    **_move("etcd live oracles protocols relays", "tmesh.report", "tmesh_lab.experiments"),
+    **_move(f"{_OLD_REPORTS} raft", "tmesh.report", _OLD_EXPERIMENTS),
+    **_move_names(_OLD_TABLES[0][1], "tmesh.report.live", f"{_OLD_EXPERIMENTS}.slot_latency"),
     # The swarm
     "tmesh.finality.coin": "tmesh.legacy.first_release.coin",
     "tmesh.finality:Coin": "tmesh.legacy.first_release.coin:Coin",

@@ -24,7 +24,6 @@ from tmesh.legacy.rounds.decision import Decision
 from tmesh.legacy.rounds.rules import RULES
 from tmesh.node.testnet import folders
 from tmesh.support.errors import InvalidInput
-from tmesh_lab.experiments.live import DELAY, LiveCase
 
 TMESH = [sys.executable, "-m", "tmesh"]
 
@@ -100,21 +99,6 @@ def test_cards_become_a_swarm_file(tmp_path: Path) -> None:
     shown = call("genesis", *cards, "--output", output, "--rules", tmp_path / "rules.toml")
     assert "4 members, 1 may be Byzantine" in shown
     assert json.loads(output.read_text())["rules"]["beat"] == 0.2
-
-
-@pytest.mark.slow
-def test_live_measures_honest_and_byzantine_swarms(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    cases = (LiveCase(nodes=4, loss=0.1), LiveCase(nodes=4, byzantine="loud", rounds=True))
-    monkeypatch.setattr("tmesh_lab.experiments.live.CASES", cases)
-    call("live", "--decisions", 2, "--json", tmp_path / "live.json")
-    lossy, loud, *_ = json.loads((tmp_path / "live.json").read_text())
-    assert (lossy["excluded"], loud["excluded"]) == (0, 1)
-    for one in (lossy, loud):
-        # Three messages in a row are the least for a certificate.
-        assert min(one["seconds"]) > 3 * DELAY
-        assert one["kb_sent"] > 1
 
 
 @pytest.mark.parametrize(

@@ -378,7 +378,8 @@ def _list_routed(work: str, kind: str, batch: int, base: float) -> Iterator[Benc
     Nothing is run. The time per operation follows from the design's clock rate after place and
     route, which is stored in routed.json. `base` is the time to compare it with, in nanoseconds.
     """
-    for routed in json.loads((files("tmesh_lab.experiments") / "routed.json").read_text("utf-8")):
+    stored = files("tmesh_lab.legacy.experiments") / "routed.json"
+    for routed in json.loads(stored.read_text("utf-8")):
         if routed["design"].startswith(kind):
             ns = routed["interval"] / routed["mhz_median"] * 1e3
             at = f"{routed['interval']:.3g} cycles at {routed['mhz_median']:g} MHz"

@@ -14,7 +14,8 @@ from typing import Any
 import numpy as np
 
 from tmesh.node.client import Client
-from tmesh_lab.experiments.live import LiveCase, read_costs, run_case
+from tmesh_lab.experiments.live import LiveCase, run_case
+from tmesh_lab.legacy.experiments.slot_latency import read_costs
 
 PORT = 26_000
 

@@ -18,7 +18,8 @@ from tmesh.legacy.rounds.swarm.simulation import Simulation
 from tmesh.node.home import Home
 from tmesh.node.testnet import folders
 from tmesh.simulation.network import GilbertElliott, Mesh, Network, Topology
-from tmesh_lab.experiments.live import EVIDENCE, NODES, ROUNDS_RULES, LiveCase, measure
+from tmesh_lab.experiments.live import EVIDENCE, NODES, ROUNDS_RULES, LiveCase
+from tmesh_lab.legacy.experiments.slot_latency import measure
 
 DELAY, PORT = 0.05, 27_000
 

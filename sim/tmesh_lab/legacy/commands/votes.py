@@ -18,7 +18,11 @@ def votes(
 
     This command needs the optional packages of `tmesh[bls]`.
     """
-    from tmesh_lab.experiments.votes import measure_certificates, measure_choice, measure_prices
+    from tmesh_lab.legacy.experiments.votes import (
+        measure_certificates,
+        measure_choice,
+        measure_prices,
+    )
 
     ed25519, bls = measure_prices()
     print("| certificate of | Ed25519, bytes | BLS, bytes | Ed25519, ms | BLS, ms | speed-up |")

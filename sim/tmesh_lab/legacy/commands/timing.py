@@ -22,7 +22,7 @@ def timing(
         bool, typer.Option("--missing", help="Route only the designs that the report lacks.")
     ] = False,
     report: Annotated[Path, typer.Option(help="JSON file of results to update.")] = Path(
-        "sim/tmesh_lab/experiments/routed.json"
+        "sim/tmesh_lab/legacy/experiments/routed.json"
     ),
     picture: Annotated[Path, typer.Option(help="Picture to write.")] = Path("build/routed.svg"),
 ) -> None:

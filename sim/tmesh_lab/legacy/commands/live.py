@@ -20,7 +20,7 @@ def live(
 
     For comparison, it also times writes to etcd and PySyncObj, if they are installed.
     """
-    from tmesh_lab.experiments.live import report
+    from tmesh_lab.legacy.experiments.slot_latency import report
 
     check_outputs(json_path)
     write_json(json_path, report(decisions, only))
