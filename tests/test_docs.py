@@ -1,5 +1,6 @@
 """The documentation runs, and names only things that exist."""
 
+import doctest
 import importlib
 import json
 import re
@@ -12,6 +13,7 @@ from typer.testing import CliRunner
 
 from tests.waiting import run_patiently
 from tmesh.cli import app
+from tmesh.consensus.sections import agent
 from tmesh.legacy.importer import find_moved_module
 from tmesh.legacy.old_paths import MOVED
 from tmesh.support.errors import InvalidInput
@@ -29,13 +31,42 @@ BLOCKS = [
     for block in re.findall(r"```python\n(.*?)```", text, re.DOTALL)
 ]
 
+#: The tables whose numbers are chosen, and not measured.
+SPECIFIED = {
+    ("arithmetic", "number"),
+    ("arithmetic", "version"),
+    ("engine", "configuration"),
+    ("errors", "status"),
+    ("formats", "bit"),
+    ("fusion", "kind"),
+    ("ip", "class"),
+    *(("link", title) for title in ("header", "`kind`", "kind", "field")),
+    ("swarm", "profile"),
+    ("trails", "field"),
+}
 
-@pytest.mark.slow_cases(page=["docs/boards.md", "docs/fusion.md", "docs/ip.md", "docs/link.md"])
+#: The tables that other tests compare with docs/boards.json and docs/mutants.json.
+STORED_APART = {("boards", "board"), ("verification", "subject")}
+
+#: The README's numerals that no command prints: targets of links, names, the design's constants,
+#: and the times of make's targets.
+NO_FIGURE = re.compile(
+    r"\]\(.*?\)|Pi 5|ROS 2|Python ≥ 3\.11|License 2\.0|2×2|4×4|32 random|31 filters|\d+ minutes"
+)
+
+
+@pytest.mark.slow_cases(page=["docs/fusion.md", "docs/ip.md", "docs/link.md"])
 @pytest.mark.parametrize(("page", "block"), BLOCKS)
 def test_block_runs(page: str, block: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr("asyncio.run", run_patiently)
     exec(compile(block, page, "exec"), {"__name__": "__main__"})
+
+
+def test_the_example_of_a_host_runs() -> None:
+    failed, attempted = doctest.testmod(agent)
+    assert attempted
+    assert not failed
 
 
 def exists(name: str) -> bool:
@@ -128,6 +159,71 @@ def test_pages_show_the_stored_rows_of_measured_tables() -> None:
         assert re.fullmatch(r"[0-9a-f]{10,}\+?", table["commit"]), command
 
 
+def test_only_listed_tables_have_figures_without_a_command() -> None:
+    """A column of figures is aligned to the right. A table is named by its page and first title."""
+    unmeasured = {
+        (Path(page).stem, title)
+        for page, text in TEXTS.items()
+        if Path(page).parent.name == "docs"
+        for title in re.findall(r"^\| (.*?) \|.*\n.*--:", TABLES["TABLE"].sub("", text), re.M)
+    }
+    assert unmeasured <= SPECIFIED | STORED_APART
+
+
+def list_numerals(text: str) -> set[str]:
+    return set(re.findall(r"(?<![\w.])\d+(?:[.,]\d+)*", text))
+
+
+def find_unstored_figures(text: str, pages: dict[str, str]) -> list[str]:
+    """List the numerals of prose that no measured table has in a section that their line links."""
+    unstored = []
+    for line in re.sub(r"(?s:```.*?```)|^    .*|`[^`\n]*`", "", text, flags=re.M).splitlines():
+        stored = set()
+        for page, anchor in re.findall(r"\]\(([\w/.-]+)#([\w-]+)\)", line):
+            for section in re.split(r"^#+ ", pages[page], flags=re.M):
+                if to_anchor(section.partition("\n")[0]) == anchor:
+                    for table in TABLES["TABLE"].finditer(section):
+                        stored |= list_numerals(table["table"])
+        unstored += sorted(list_numerals(NO_FIGURE.sub("", line)) - stored)
+    return unstored
+
+
+def test_each_figure_of_the_readme_is_in_a_measured_table_that_it_links() -> None:
+    table = "# {}\n\n    tmesh measure it\n\n| row | m |\n|---|--:|\n| one | {} |\n\n".format
+    pages = {"a.md": table("Near", "1,204.5") + "It was 7.5 m.\n" + table("Far", 8)}
+    sample = "[It](a.md#near) has 1,204.5 m, not 204.5, 7.5 or 8 m.\nIt has 1,204.5 m."
+    assert find_unstored_figures(sample, pages) == ["204.5", "7.5", "8", "1,204.5"]
+    assert not find_unstored_figures(TEXTS["README.md"], TEXTS)
+
+
+def test_a_command_may_have_backslashes_and_several_lines() -> None:
+    page = "    tmesh it '\\d+' \\\n      --all\n\n| row | s |\n|---|--:|\n| one | {} |\n".format
+    assert TABLES["replace_rows"](page(1), {r"tmesh it '\d+' --all": ["| one | inf |"]}) == page(
+        "inf"
+    )
+
+
+def test_two_rows_with_one_label_are_refused() -> None:
+    page, rows = "    tmesh it\n\n| row | s |\n|---|--:|\n| a | 1 |\n", ["| a | 2 |", "| a | 3 |"]
+    with pytest.raises(InvalidInput, match=r"^`tmesh it` has 2 rows like \| a"):
+        TABLES["replace_rows"](page, {"tmesh it": rows})
+    with pytest.raises(InvalidInput, match=r"^the table of `tmesh it` has 2 rows like \| a"):
+        TABLES["replace_rows"](page + "| a | 4 |\n", {"tmesh it": rows[:1]})
+
+
+def test_a_page_gets_the_rows_of_another_store_without_a_measurement(tmp_path: Path) -> None:
+    table = "    tmesh {}\n\n| row | count |\n|---|---|\n| b | {} |\n\n".format
+    page, store, other = (tmp_path / name for name in ("page.md", "tables.json", "other.json"))
+    measured = {"tmesh one": {"commit": "aaaaaaaaaa", "rows": ["| a | 1 |", "| b | 2 |"]}}
+    page.write_text(table("one", 0) + table("two", 0), encoding="utf-8")
+    store.write_text("{}", encoding="utf-8")
+    other.write_text(json.dumps(measured), encoding="utf-8")
+    with pytest.raises(InvalidInput, match=r"other\.json lacks `tmesh two`"):
+        TABLES["copy_tables"](tmp_path, [], other)
+    assert page.read_text(encoding="utf-8") == table("one", 2) + table("two", 0)
+    assert json.loads(store.read_text(encoding="utf-8")) == measured
+
+
 def test_a_name_or_a_part_of_a_command_selects_its_table() -> None:
     commands = ["tmesh measure start", "tmesh measure start --cold", "tmesh run --restart 3"]
     select_commands = TABLES["select_commands"]
@@ -204,9 +300,12 @@ def test_sources_name_only_pages_that_exist() -> None:
     assert not missing
 
 
+def to_anchor(title: str) -> str:
+    return re.sub(r"[^\w -]", "", title.lower()).replace(" ", "-")
+
+
 def list_anchors(page: Path) -> set[str]:
-    titles = re.findall(r"^#+ (.+)", page.read_text(encoding="utf-8"), re.MULTILINE)
-    return {re.sub(r"[^\w -]", "", title.lower()).replace(" ", "-") for title in titles}
+    return set(map(to_anchor, re.findall(r"^#+ (.+)", page.read_text(encoding="utf-8"), re.M)))
 
 
 def test_relative_links_lead_somewhere() -> None:

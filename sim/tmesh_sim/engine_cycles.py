@@ -2,6 +2,10 @@
 
 Verilator takes minutes for one large fusion. The latencies here are measured with it, and a test
 compares whole ticks. The link is ideal: it moves a word in each cycle of the slow clock.
+
+Each keyframe since the checkpoint adds one row to a link, so the early ticks have short links that
+leave the lanes idle. The host cannot merge those, since each link has its own motion and robust
+loss.
 """
 
 from collections import Counter

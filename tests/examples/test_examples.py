@@ -200,7 +200,7 @@ def test_real_scans_lose_most_false_matches(run_example):
     }
     pruned = set(example.fused.pruned)
     assert len(pruned & false) > 0.8 * max(len(pruned), len(false))
-    assert example.printed in (ROOT / "docs/real-data.md").read_text(encoding="utf-8")
+    assert example.printed in (ROOT / "examples/README.md").read_text(encoding="utf-8")
 
 
 @pytest.mark.parametrize("content", [None, "0 1 55\n1 0 0", "scan,pose", ""])
@@ -225,7 +225,7 @@ def test_the_aircraft_certify_a_point_among_the_honest_ones(run_example):
     start = example.places[0]
     pairs = itertools.combinations(range(len(start)), 2)
     assert set(result.links) >= {(i, j) for i, j in pairs if math.dist(start[i], start[j]) < 120}
-    assert example.printed in (ROOT / "docs/real-data.md").read_text(encoding="utf-8")
+    assert example.printed in (ROOT / "examples/README.md").read_text(encoding="utf-8")
 
 
 def test_the_core_prints_the_figures_of_quantum_mechanics(run_example):

@@ -1,6 +1,15 @@
 """`tmesh fuse` on public measurements, judged by pandas, NumPy and SciPy alone.
 
-docs/files.md credits the data.
+The tables were converted from these repositories on GitHub:
+
+- Intel and MIT, by Hähnel, and by Bosse and Leonard, with graphs by Carlone and Censi: mit-acl/dpgo
+  (MIT)
+- nickel, by Ames Laboratory; Bingham, Lograsso and Laabs; Stanfill, Genschel and Hofmann:
+  cran/rotations (MIT)
+- quadrotor, by Hurwitz and Klein: ansfl/Quadrotor-Dead-Reckoning-with-Multiple-Inertial-Sensors (CC
+  BY 4.0)
+- noisy images, by Geirhos et al.: rgeirhos/generalisation-humans-DNNs (CC BY 4.0)
+- bluebirds, by Welinder, Branson, Belongie and Perona: welinder/cubam (Clear BSD)
 """
 
 import json

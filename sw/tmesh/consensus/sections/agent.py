@@ -63,6 +63,29 @@ class SectionAgent:
         The open slots that the agent holds, by slot id.
     refused
         The number of received messages that were invalid.
+
+    Examples
+    --------
+    A unanimous choice on perfect links needs only `Send`:
+
+    >>> from tmesh.consensus.genesis import Genesis, SectionRules
+    >>> from tmesh.consensus.seam import Send
+    >>> from tmesh.consensus.sections import SectionAgent, Slot
+    >>> from tmesh.consensus.wire import KeySet
+    >>> keys, signers = KeySet.simulated(4, seed=0)
+    >>> genesis = Genesis(keys, faults=1, sections=SectionRules())
+    >>> agents = [SectionAgent(genesis, signer) for signer in signers]
+    >>> slot = Slot("pad")
+    >>> queue = [(agent.me, agent.start()) for agent in agents]
+    >>> queue += [(agent.me, agent.open(slot, {"east": 0.7, "west": 0.3})) for agent in agents]
+    >>> for source, effects in queue:
+    ...     for effect in effects:
+    ...         if isinstance(effect, Send):
+    ...             queue.append((effect.to, agents[effect.to].receive(effect.message, source)))
+    >>> certificate = agents[0].find_certificate(slot)
+    >>> certificate.verify(genesis)
+    >>> certificate.value
+    'east'
     """
 
     #: The class of an open slot. A baseline may replace it.

@@ -8,6 +8,10 @@ The first agent whose sum reaches a quorum spreads that sum through the tree. If
 certificate in time, the agents build another. After `TREES` failed trees, they relay each vote
 separately. An agent skips a tree that does not reach it, as its root is probably faulty, and
 returns if it hears of a route after all.
+
+An agent's parent is the neighbour that is nearest to the root and is not a dropper. A parent
+ignores a child whose sum is false. A tree has 2Δ and eight beats, and the preceding proposer then
+becomes the root.
 """
 
 from collections import defaultdict

@@ -8,6 +8,9 @@ While nothing changes, it repeats that list after pauses that double, as in Tric
 Trickle, a node skips a transmission if it overhears the same from a neighbour. A liar could abuse
 that rule to silence an agent, by sending copies that the requester cannot hear. An agent here
 therefore always sends a requested item.
+
+A neighbour counts as a *dropper* if it has failed three orders, and was never heard to relay
+anything. When single votes stop arriving, an agent asks a neighbour of higher rank for its lock.
 """
 
 from collections.abc import Iterable

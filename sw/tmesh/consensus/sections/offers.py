@@ -7,6 +7,10 @@ slot with the oldest offer.
 
 An agent must remember an opening that it signed, even after the slot is evicted. Such an opening is
 a debt of the member that asked for it, until the slot ends.
+
+An agent therefore asks its host for evidence in only 64 slots whose window has not started, for
+each member and resource. A member's signed offers have a separate allowance of 64, which no liar
+can use up. Once a slot needs no offer, a signed offer for it cannot be evicted.
 """
 
 import itertools

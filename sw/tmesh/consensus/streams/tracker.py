@@ -1,4 +1,9 @@
-"""An agent's own steps in a stream that its user started: open, estimate, propose and attest."""
+"""An agent's own steps in a stream that its user started: open, estimate, propose and attest.
+
+After a slow acquisition, a node waits for the others as long as it took itself. A certificate that
+arrives even later still starts the tracking. A node that runs far ahead of the others cuts its lead
+at once to a sixth of the period.
+"""
 
 import dataclasses
 import math

@@ -3,6 +3,9 @@
 U is a partial swap that also converts between the two agents' frames; `tmesh.core.golden.sweeps`
 has its formula. Repeated steps spread the measurement error around each cycle of the mesh evenly
 over the cycle's links. Every agent replays the steps of the whole swarm on its own core.
+
+With m edges, the degrees dᵢ and the diameter D, a pass has S = max(12, min(⌊mean of ⌊32 D / dᵢ⌋⌋,
+⌊2²³ / 3m⌋)) sweeps. Their coupling tan² η falls geometrically from S/16 to 1/64.
 """
 
 import dataclasses

@@ -1,6 +1,10 @@
 """The record of one traced run of the protocol, and the figures that describe its stages.
 
 Agents do not vote on these figures, so they are computed in floating point.
+
+The recorded Bloch vectors are those that the device returned after each sweep. Their common frame
+is that of the first guess, until the collapse turns it into the lowest agent's. From sweep 64 on,
+only every 32nd is recorded.
 """
 
 import dataclasses

@@ -1,4 +1,9 @@
-"""An acquisition's descents, or *gossip*: a search with rigid trails, and then a refinement."""
+"""An acquisition's descents, or *gossip*: a search with rigid trails, and then a refinement.
+
+The search uses only a sample of the residuals, and at first lets even flat robots pass over each
+other. Its last phase and the refinement end with a test of convergence. If most nodes have still
+moved by over 2σ, the phase repeats with twice the sweeps, at most twice.
+"""
 
 import numpy as np
 

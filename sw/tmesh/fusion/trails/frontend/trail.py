@@ -51,7 +51,7 @@ class Trail:
     antenna
         Where the ranges start, in the body's frame.
     step
-        The seconds between two keyframes, in whole milliseconds, and equal for all robots. Odometry
+        The seconds between two keyframes, in whole milliseconds. Robots may differ in it. Odometry
         must come at least every second step.
 
     Raises

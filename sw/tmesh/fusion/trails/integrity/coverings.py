@@ -2,6 +2,13 @@
 
 The sets form a *covering design*. Each robot has a point of a finite geometry, and each subfilter
 a *block* of its points. Any g points lie in one block.
+
+If there are at most 31 sets of g robots, those are the blocks. Otherwise:
+
+- g = 1: the index modulo 31
+- g = 2: the 31 lines of the projective plane of order 5, which each silence a fifth
+- g = 3: the 30 circles of the inversive plane on ten points, which each silence two fifths
+- g = 4: the 31 hyperplanes of PG(4, 2), which each silence half
 """
 
 import functools

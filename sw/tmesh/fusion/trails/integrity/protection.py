@@ -5,6 +5,13 @@ at most its distance from that subfilter, plus that noise. Nobody knows which su
 level covers each one that the measurements do not refute.
 
 The three *levels* are horizontal, vertical and heading. Hypothesis 0 is no subfilter.
+
+The noise also grows for a subfilter in which the robot has fewer neighbours. An error gives only
+one sample if the whole swarm shares it, or if its robot has under two active neighbours. The twin's
+fading *peak* then counts.
+
+If a subfilter lies over `explained_sigmas` from the estimate, the published σ grows to that σ plus
+a third of the distance. The covariances thus stay nearly true under most attacks.
 """
 
 import numpy as np

@@ -1,4 +1,14 @@
-"""The checkpoint: the filter's state in integers, and its bytes. docs/formats.md has the layout."""
+"""The checkpoint: the filter's state in integers, and its bytes.
+
+`Checkpoint.encode` shows the layout, whose fixed fields are little-endian. A hypothesis has x, y
+and z in millimetres from the frame's point, the heading in 16,384ths of a turn, the bias in 0.1 mm,
+and the scale's error in 10,000ths. The differences of subfilters and twins count metres, 16,384ths
+of a turn, and 1 for the scale's error. Peaks and displacements count metres and radians. All floats
+are finite.
+
+A checkpoint of version 0 names its track by the start of its SHA-256. Each subfilter then starts
+from hypothesis 0, and each twin from one of the other hypotheses.
+"""
 
 import dataclasses
 import functools

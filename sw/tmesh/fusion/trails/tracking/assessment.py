@@ -1,4 +1,8 @@
-"""Assess: judges the edges, aligns the corrected hypotheses, and decides what is published."""
+"""Assess: judges the edges, aligns the corrected hypotheses, and decides what is published.
+
+The ensemble samples only a few tilts of the swarm, so a height that only ranges fix gets at least
+the median variance of such heights.
+"""
 
 import dataclasses
 

@@ -2,6 +2,11 @@
 
 Liars can cause the doubt, but no reset: the clean subfilter still fits, and so defends the track.
 The one exception is a first anchoring, for which their receivers may complete the number.
+
+An acquisition replaces the track if it differs from each subfilter, is better anchored, or has
+twice the poses that the track and its subfilters hold. A subfilter that differs from it, but fits
+its own robots' edges about as well, prevents that. If the acquisition agrees with a subfilter while
+outliers withhold most poses, the estimate continues from it, with the same frame and bank.
 """
 
 import numpy as np

@@ -1,6 +1,9 @@
 """The bank of subfilters and their twins: its start from a window, its correction, and its levels.
 
 Liars can steer the estimate, and with it the outlier test. So no verdict on an edge applies here.
+
+Liars can force a join, so a subfilter that still fits a robot starts from its own pose. A landmark
+is silent wherever all robots that placed it are.
 """
 
 import dataclasses

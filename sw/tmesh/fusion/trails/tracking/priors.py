@@ -1,6 +1,9 @@
 """The priors of a correction: residuals that tie each free body to its frozen prediction.
 
 Of 2n bodies, the first n are free, and the others are their predictions in the same order.
+
+A prior has its node's variance in the ensemble, less the error that all nodes share and that of the
+radios' common offset.
 """
 
 from typing import Any, NamedTuple

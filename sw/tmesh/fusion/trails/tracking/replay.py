@@ -2,6 +2,9 @@
 
 Each block of them is one more step of the filter and its bank. No private result enters, and most
 authors of a block are honest, as in any other tick.
+
+A tick replays if most robots are four or more blocks ahead of the checkpoint. A block counts if
+most of the reporting robots have it, and more than 2f.
 """
 
 import contextlib

@@ -4,6 +4,11 @@ Moving both sides apart would fit such ranges, so their losses cannot expose the
 step against the prediction does. The filter therefore remembers each edge's *excess*, and leaves
 its ranges out until they fall again. A wall before a single robot looks like a slip of its
 odometry, and only widens its covariance.
+
+A range is *long* if it exceeds its prediction by `wall_sigmas`, while its edge fitted just before,
+and neither end has an outlier edge that is too short. Long edges are *blocked* if both ends of each
+have another. So are other edges between both sides, from half that step on. If most edges of one
+robot are long, and more than f, that robot keeps half of the step as a fading horizontal σ.
 """
 
 import math
