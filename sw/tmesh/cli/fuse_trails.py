@@ -83,7 +83,8 @@ def fuse_trails(log: TrailLog, job: Job, notes: Sequence[str]) -> None:
         track = partial(_replay_log, times=times, whole=bool(picture), device=device, faults=faults)
         replay, doubt, has_poses = track(log)
         # Calibration could make a misread log fit, so the default noise must have given some pose.
-        is_open = doubt and has_poses and not (job.calibrate or log.sensor or log.drift)
+        is_stated = log.sensor or log.drift
+        is_open = doubt and has_poses and not (job.calibrate or is_stated or log.doubts)
         if is_open and (found := calibrate_log(log, faults, log.step)) and refutes_defaults(found):
             log, document["calibration"] = (
                 apply_settings(log, found),
@@ -160,7 +161,7 @@ def _note_tracks(ticks: Sequence[FusedTick]) -> list[str]:
     changes = [time for (_, old), (time, new) in itertools.pairwise(maps) if new != old]
     if not changes:
         return []
-    times = ", ".join(f"{time:g} s" for time in changes[:MAX_ROWS]) + ", …" * (
+    times = ", ".join(f"{time:.15g} s" for time in changes[:MAX_ROWS]) + ", …" * (
         len(changes) > MAX_ROWS
     )
     return [f"the robots were acquired again, and the key 'track' changes, at {times}"]

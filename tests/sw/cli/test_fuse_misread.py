@@ -230,7 +230,7 @@ def test_a_compass_heading_and_an_unmarked_depth_are_doubted() -> None:
         "r0.csv", "time,height", zip(site.times, site.truth[0, :, 2], strict=True)
     )
     doubts = read_doubts(site.write_odometry(), heights)
-    assert re.search("the yaw of 'r0' .* clockwise.* the z of 'r0' .*north-east-down", doubts)
+    assert re.search("the yaw of 'r0' .* clockwise.* the heights of 'r0' .*north-east-down", doubts)
 
 
 def test_one_robots_unit_is_named_but_left_to_the_tracker(fuse) -> None:
@@ -332,7 +332,7 @@ def test_a_crazyflies_log_is_read_and_a_second_pose_needs_a_choice(fuse) -> None
     site.anchors = dict(enumerate(site.anchors.values(), 1))
     poses = site.odometry[0] * [1, 1, 1, 180 / np.pi]
     rows = np.column_stack([site.times, poses, *site.ranges.values(), poses])
-    titles = ["time", *(f"stateEstimate.{part}" for part in ("x", "y", "z", "yaw"))]
+    titles = ["time", *(f"stateEstimate.{part}" for part in "xyz"), "stabilizer.yaw"]
     titles += [f"ranging.distance{k}" for k in site.anchors]
     anchors = "--anchors", site.write_anchors()
     check_poses(site, fuse(write_table("r0.csv", ",".join(titles), rows[:, :9]), *anchors)[0])
@@ -421,3 +421,94 @@ def test_a_pause_of_a_year_loses_no_run() -> None:
     site = make_site(24)
     site.times[70:] += 365 * 86_400
     assert len(read_trails(site.write()[:2]).entries) == 121 * 5
+
+
+# Right data that only look wrong
+
+
+@pytest.mark.parametrize("factor", [100, 1000])
+def test_one_liars_odometry_refutes_no_log(factor: int) -> None:
+    site = make_site(25, robots=4)
+    site.odometry[3, :, :3] *= factor
+    log = read_trails(site.write()[:2], ReadOptions(anchors="anchors.csv"))
+    assert log.anchors.keys() == site.anchors.keys()
+    assert sum(entry.sort == "range" for entry in log.entries) == 121 * len(site.ranges)
+
+
+def test_frames_stay_their_robots_despite_speed_and_a_liar() -> None:
+    site = make_site(26, robots=4, anchors=0)
+    site.times /= 8
+    site.ranges["r3", "r3"] = np.linspace(1, 9, 121)
+    site.ranges = {(a, f"{b}/uwb"): metres for (a, b), metres in site.ranges.items()}
+    targets = {entry.target for entry in read_trails(site.write()).entries}
+    assert targets == {"", "r0", "r1", "r2"}
+
+
+def test_signal_strengths_and_a_hall_in_the_north_change_nothing() -> None:
+    site, rng = make_site(27, anchors=2), np.random.default_rng(0)
+    rows = np.c_[site.times, site.odometry[0], *site.ranges.values(), rng.normal(60, 3, (121, 2))]
+    header = "time,x,y,z,yaw,range_node0,range_node1,power_node0,power_node1,frame_id"
+    log = read_trails(write_table("r.csv", header, ([*row, "north_hall/odom"] for row in rows)))
+    assert {entry.target for entry in log.entries} == {"", "node0", "node1"}
+    poses = [entry.numbers for entry in log.entries if entry.sort == "odometry"]
+    np.testing.assert_allclose(poses, site.odometry[0])
+
+
+def test_a_robot_that_is_only_sighted_and_a_diverged_pose_raise_no_warning() -> None:
+    site = make_site(28, robots=2, anchors=0)
+    site.odometry[0, 50, 0] = 1e200
+    rows = ((time, "r1", "r0", 1, 2) for time in site.times)
+    assert (
+        read_doubts(site.write_odometry(), write_table("seen.csv", "time,agent,target,x,y", rows))
+        == ""
+    )
+
+
+# Further faults
+
+
+def test_a_long_wait_hides_no_mirror() -> None:
+    site, rng = make_site(29), np.random.default_rng(0)
+    index = np.arange(-900, 121).clip(0)
+    site.times, site.odometry = np.arange(len(index)) / 2, site.odometry[:, index]
+    site.ranges = {ends: rng.normal(metres[index], 0.02) for ends, metres in site.ranges.items()}
+    site.anchors = {name: point[[1, 0, 2]] for name, point in site.anchors.items()}
+    [doubt] = read_trails(site.write()[:2], ReadOptions(anchors="anchors.csv")).doubts
+    assert re.search("are not used: .* mirrored", doubt)
+
+
+def test_late_ranges_are_doubted_and_not_calibrated_away(fuse) -> None:
+    site = make_site(30, robots=2)
+    site.ranges = {ends: np.r_[metres[:4], metres[:-4]] for ends, metres in site.ranges.items()}
+    document, _ = fuse(*site.write())
+    assert "about 2 s late" in " ".join(document["doubts"])
+    assert "calibration" not in document
+
+
+@pytest.mark.parametrize(
+    ("factor", "offset", "words"), [(1, 0, "^$"), (1, -1.5, "survey's z = 0"), (3.28, 0, "in ft")]
+)
+def test_heights_are_held_against_the_anchors(factor: float, offset: float, words: str) -> None:
+    site = make_site(31, anchors=6, flies=True)
+    heights = zip(site.times, factor * site.truth[0, :, 2] + offset, strict=True)
+    paths = [*site.write()[:2], write_table("r0.csv", "time,height", heights)]
+    assert re.search(words, " ".join(read_trails(paths, ReadOptions(anchors="anchors.csv")).doubts))
+
+
+@pytest.mark.parametrize("form", ["list", "titles"])
+def test_anchors_ids_may_be_a_list_or_the_titles_beside_the_pose(form: str) -> None:
+    site = make_site(32, anchors=2)
+    titles, cells = {
+        "list": ("responders,ranges", '"[A1, A0]","[{1}, {0}]"'),
+        "titles": ("A0,A1", "{},{}"),
+    }[form]
+    ranges = map(cells.format, *site.ranges.values())
+    rows = (
+        [t, *pose, own] for t, pose, own in zip(site.times, site.odometry[0], ranges, strict=True)
+    )
+    survey = [(name, y, x) for name, (x, y, _) in site.anchors.items()]
+    options = ReadOptions(anchors=write_table("anchors.csv", "id,northing,easting", survey))
+    log = read_trails(write_table("r.csv", f"time,x,y,z,yaw,{titles}", rows), options)
+    for name, point in site.anchors.items():
+        assert log.anchors[name] == [*point]
+        assert [e.numbers[0] for e in log.entries if e.target == name] == [*site.ranges["r0", name]]

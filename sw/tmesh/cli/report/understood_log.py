@@ -1,8 +1,9 @@
 """The table in which `tmesh fuse` tells how it understood a log of trails."""
 
-import statistics
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
+
+import numpy as np
 
 from tmesh.cli.report.fused_summary import align_rows, list_briefly
 from tmesh.formats import TrailLog
@@ -48,6 +49,6 @@ def _describe_rate(series: Mapping[tuple[str, str], Sequence[float]]) -> str:
     if not series:
         return ""
     count = f"{sum(map(len, series.values())):,}"
-    rates = [(len(own) - 1) / span for own in series.values() if (span := own[-1] - own[0])]
+    periods = [np.median(gaps) for own in series.values() if len(gaps := np.diff(np.unique(own)))]
     subject = "robot and target" if any(target for _, target in series) else "robot"
-    return f"{count}, at {statistics.median(rates):.3g} Hz for each {subject}" if rates else count
+    return f"{count}, at {1 / np.median(periods):.3g} Hz for each {subject}" if periods else count

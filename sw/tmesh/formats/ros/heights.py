@@ -12,6 +12,9 @@ from tmesh.core.numeric import FloatArray
 #: A beam that leans further hits walls, or ground that is far away.
 MAX_TILT_DEGREES = 45
 
+#: A sensor that states a longer reach is no rangefinder.
+MAX_BEAM_METRES = 200
+
 #: Readings are compared over this many seconds, in which the odometry hardly drifts.
 _SPAN = 0.5
 

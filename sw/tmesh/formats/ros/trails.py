@@ -11,7 +11,7 @@ from scipy.spatial.transform import Rotation
 from tmesh.core.numeric import FloatArray
 from tmesh.formats.messages import quote_cell
 from tmesh.formats.ros.axes import MARK, choose_axes, find_axes, read_px4_pose
-from tmesh.formats.ros.heights import MAX_TILT_DEGREES, Altimeter, HeightSample
+from tmesh.formats.ros.heights import MAX_BEAM_METRES, MAX_TILT_DEGREES, Altimeter, HeightSample
 from tmesh.formats.ros.ranges import is_valid_range
 from tmesh.formats.ros.transforms import (
     MAX_PENDING,
@@ -98,7 +98,8 @@ class TrailReader:
         if (frame := read_frame(message)) not in self._altimeters:
             if len(self._altimeters) >= _MAX_FRAMES:
                 raise InvalidInput(f"the heights have over {_MAX_FRAMES} frames")
-            self._altimeters[frame] = Altimeter(message.max_range > message.min_range)
+            has_bounds = message.min_range < message.max_range <= MAX_BEAM_METRES
+            self._altimeters[frame] = Altimeter(has_bounds)
         mount = self._transforms.find_mount(self.body, frame)
         self._heights[frame].append((time, float(message.range), mount))
 

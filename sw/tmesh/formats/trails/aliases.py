@@ -23,13 +23,15 @@ def list_false_aliases(ranges: Iterable[tuple[float, str, str, str, float]]) -> 
         if metres > 0:
             series[robot, meant].setdefault(written, []).append((time, metres))
     for (robot, meant), spellings in series.items():
-        first = np.array(sorted(spellings.get(meant) or next(iter(spellings.values())))).T
+        usual = meant if meant in spellings else min(spellings)
+        known_times, known_metres = np.array(sorted(spellings[usual])).T
         for written, rows in spellings.items():
             times, metres = np.array(rows).T
             if written == meant or len(rows) < _MIN_RANGES:
                 continue
-            nearest = first[0].searchsorted(times - _SECONDS).clip(max=len(first[0]) - 1)
-            gaps = abs(metres - first[1, nearest])[abs(times - first[0, nearest]) <= _SECONDS]
+            later = known_times.searchsorted(times - _SECONDS).clip(max=len(known_times) - 1)
+            gaps = abs(metres - np.interp(times, known_times, known_metres))
+            gaps = gaps[abs(times - known_times[later]) <= _SECONDS]
             moves = robot == meant and np.ptp(np.quantile(metres, [0.1, 0.9])) > _METRES / 2
             if moves or (len(gaps) >= _MIN_RANGES and np.median(gaps) > _METRES):
                 yield meant

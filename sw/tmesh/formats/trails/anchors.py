@@ -16,12 +16,15 @@ from tmesh.fusion import Trail
 _NOUNS = ("anchor", "beacon", "radio", "tag", "landmark", "target")
 _ID_KEYS = (*(noun + end for noun in _NOUNS for end in ("", "id")), *AGENT_KEYS)
 _NOTATIONS = [("x y z", ""), ("x y", "height"), ("positionx positiony", "positionz")]
+_MAP = {"easting": "x", "northing": "y"}
 _AXIS_KEYS = {key for notation in _NOTATIONS for key in " ".join(notation).split()}
 
 
 def read_anchors(path: Path) -> tuple[dict[str, list[float]], list[str]]:
     """Return each anchor's x, y and z in metres, and the reader's notes. Raises `InvalidInput`."""
-    table = parse_delimited(path, read_text(path), {*_ID_KEYS, *_AXIS_KEYS})
+    table = parse_delimited(path, read_text(path), {*_ID_KEYS, *_AXIS_KEYS, *_MAP})
+    if not table.find_column(["x"]):
+        table = table.rename_columns({c.title: _MAP[c.key] for c in table.columns if c.key in _MAP})
     ids = table.find_column(_ID_KEYS)
     columns = match_notation(name_columns(table, _AXIS_KEYS), _NOTATIONS)
     if not ids or not columns:

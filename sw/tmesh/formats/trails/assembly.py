@@ -35,10 +35,15 @@ _AMONG_FIXED = "ranges among fixed radios"
 
 
 def build_log(
-    path: Path, entries: Iterable[Entry], notes: Iterable[str], skips: SkipCounter | None = None
+    path: Path,
+    entries: Iterable[Entry],
+    notes: Iterable[str],
+    skips: SkipCounter | None = None,
+    clocks: Sequence[str] = (),
 ) -> TrailLog:
     """Tell robots from landmarks, and sort the entries. `skips` has those that the source left out.
 
+    `clocks` are the titles of the times that state no unit.
     Raises `InvalidInput` if no odometry is left, or if all other measurements are invalid.
     """
     notes, skips = list(notes), skips or SkipCounter()
@@ -47,7 +52,7 @@ def build_log(
         (by_robot[entry.robot] if entry.sort == "odometry" else others).append(entry)
     if len(by_robot) > MAX_AGENTS:
         raise blame_file(path, f"the limit is {MAX_AGENTS:,} agents; split the log")
-    doubts = [*doubt_pace(by_robot.values())]
+    doubts = [*doubt_pace(by_robot.values(), clocks)]
     tracks = {r: kept for r, own in by_robot.items() if (kept := _clean_track(own, notes, skips))}
     if not tracks:
         fix = "a trail needs rows of time,x,y,yaw without a target, in this table or another"

@@ -18,6 +18,7 @@ from tmesh.formats.tables.delimited import parse_delimited
 from tmesh.formats.tables.ids import sort_ids
 from tmesh.formats.tables.table import Table
 from tmesh.formats.trails.anchors import read_anchors
+from tmesh.formats.trails.checks.motion import is_level
 from tmesh.formats.trails.checks.reconcile import reconcile_log
 from tmesh.formats.trails.log import TrailLog
 from tmesh.formats.trails.pyfg import parse_pyfg
@@ -133,6 +134,10 @@ def _read_log(
     targets = {entry.target for entry in log.entries} - {"", *log.names}
     if targets.isdisjoint(anchors):
         fix = f"use the ids {list_names(sort_ids(targets))}" if targets else "leave out --anchors"
+        if not log.entries[0].line:
+            fix += ", or see --ranges and --range-fields peer=FIELD"
+        elif log.unused:
+            fix += f", or --rename the ranges or their targets among {list_names(log.unused)}"
         raise blame_file(path, f"no robot measures any of these anchors; {fix}")
     # The table may lie in the log's folder, whose reader skips it.
     earlier = [note for note in log.notes if not note.startswith(f"not read: {path}:")]
@@ -144,7 +149,7 @@ def _apply_options(log: TrailLog, options: ReadOptions) -> TrailLog:
     notes = list(log.notes)
     if log.anchors:
         notes.append(f"surveyed anchors: {list_names(sort_ids(log.anchors))}")
-    if any(z for _, _, z in log.anchors.values()):
+    if are_raised := any(z for _, _, z in log.anchors.values()):
         if options.flat:
             notes.append("with --flat, the robots drive at z = 0; --antenna raises their radios")
         elif log.flat and options.flat is None:
@@ -158,5 +163,7 @@ def _apply_options(log: TrailLog, options: ReadOptions) -> TrailLog:
         notes.append(f"the file's covariances give --drift {fields}")
     if log.flat and options.flat is None:
         notes.append("nothing has a height, so all lies in one plane; if not, use --no-flat")
+    elif options.flat is None and not are_raised and is_level(log.entries):
+        notes.append("no robot climbs; if they share one floor, use --flat")
     stated = {name: getattr(options, name) for name in _TRAIL_OPTIONS}
     return replace(log, notes=notes, **{k: v for k, v in stated.items() if v is not None})

@@ -3,8 +3,9 @@
 import itertools
 import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
+from typing import Self
 
 import numpy as np
 from scipy.spatial.transform import RigidTransform, Rotation
@@ -49,6 +50,10 @@ class TrailLog:
     unused: Sequence[str] = ()
     #: By file and target: the titles, such as ``d1``, that are the only sign of a range.
     titled: Mapping[tuple[Path, str], str] = field(default_factory=dict, repr=False)
+
+    def add_doubts(self, *doubts: str) -> Self:
+        """Return the log with further `doubts`, which are notes too."""
+        return replace(self, notes=[*self.notes, *doubts], doubts=[*self.doubts, *doubts])
 
     def replay(
         self, times: Iterable[float], start: float = -math.inf

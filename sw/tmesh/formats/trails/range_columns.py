@@ -23,11 +23,13 @@ _PEER_TITLE = re.compile(
 #: A title with one of these words describes a range or a wheel, and names no peer.
 _NO_PEER = re.compile(
     r"(?i)(?<![a-z])(min|max|std|stddev|sigma|var|variance|cov|err|error|bias|rate|raw|gt|true"
-    r"|truth|filtered|total|travell?ed|valid|status|quality|rssi|left|right)(?![a-z])"
+    r"|truth|filtered|total|travell?ed|valid|status|quality|rssi|left|right|zrange)(?![a-z])"
 )
 
 #: Small numbers may be ids by chance, unless their title has one of these words.
 _ID_TITLE = re.compile(r"(?i)id\b|id[_\d]|mac|addr|node|robot|uav|drone|radio")
+
+_ADDRESS = re.compile(r"(?i)(?<![a-z])(ids?|addr|address|mac)(?![a-z])")
 
 _SAMPLE_ROWS = 200
 
@@ -72,17 +74,19 @@ def prefer_ids(
     """Let `unused` columns such as ``addr0,addr1`` name the peers, in place of an index."""
     families = defaultdict[str, dict[str, Column]](dict)
     for column in unused.columns:
-        if match := _NUMBERED.fullmatch(column.title):
+        if (match := _NUMBERED.fullmatch(column.title)) and not _NO_PEER.search(column.title):
             families[match[1] + match[3]][match[2]] = column
-    matches = (_NUMBERED.fullmatch(peer) if isinstance(peer, str) else None for _, peer in ranges)
+    # A title that has a robot's or an anchor's name is no index.
+    peers = [
+        p if isinstance(p, str) and (p.isdigit() or not is_known(p)) else "" for _, p in ranges
+    ]
+    matches = map(_NUMBERED.fullmatch, peers)
     numbers = [match[2] if match else "" for match in matches]
     for family, columns in families.items():
         if len(numbers) > 1 and columns.keys() >= {*numbers}:
-            peers = [columns[number] for number in numbers]
-            if _hold_ids(unused, peers, is_known, bool(_ID_TITLE.search(family))):
-                return [
-                    RangeColumn(own.column, ids) for own, ids in zip(ranges, peers, strict=True)
-                ]
+            ends = [columns[number] for number in numbers]
+            if _hold_ids(unused, ends, is_known, bool(_ADDRESS.search(family))):
+                return [RangeColumn(own.column, ids) for own, ids in zip(ranges, ends, strict=True)]
     return ranges
 
 
@@ -102,9 +106,12 @@ def _hold_ids(
 
 
 def spread_arrays(table: Table) -> Table:
-    """Give each element a column, where cells of ranges or peers are lists like ``[4.1, 0]``."""
+    """Give each element a column, where cells in a table of ranges are lists like ``[4.1, 0]``."""
+    has_ranges = any(_name_field(column) in RANGE_KEYS for column in table.columns)
     for column in table.columns:
-        if _name_field(column) not in (*RANGE_KEYS, *PEER_KEYS, "ids"):
+        is_list = any(row.cells[column.position][:1] in ("(", "[") for row in table.rows[:10])
+        is_wanted = has_ranges and is_list and "cov" not in column.key
+        if not (is_wanted or _name_field(column) in (*RANGE_KEYS, *PEER_KEYS, "ids")):
             continue
         matches = [_ARRAY.fullmatch(row.cells[column.position]) for row in table.rows]
         if 2 * sum(map(bool, matches)) > len(matches):

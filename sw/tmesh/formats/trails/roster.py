@@ -27,6 +27,8 @@ PEER_KEYS = _join_words(
 )
 RADIO_KEYS = _join_words("from,tag,initiator,requester,source,src", _ENDINGS)
 
+_HEXADECIMAL = re.compile(r"(?i)0x[0-9a-f]{1,16}|(?=.*[a-f])([0-9a-f]{2}:?[0-9a-f]{2}:?){1,4}")
+
 #: The most ids that a roster remembers, since a live topic may name any number.
 _MAX_IDS = 4096
 
@@ -59,7 +61,8 @@ class Roster:
     def check_aliases(self, ranges: Sequence[tuple[Entry, str]]) -> None:
         """Keep look-alikes apart if a whole log refutes them. Call this before `name_ends`.
 
-        The `ranges` have that method's arguments. One refuted alias of a robot refutes all others.
+        The `ranges` have that method's arguments. The robots' aliases stand or fall together, and
+        fall only if more of them are refuted than may lie.
         """
         written = sort_ids({end for entry, radio in ranges for end in (entry.target, radio) if end})
         names = {name: self.name_end(name) for name in written}
@@ -72,12 +75,16 @@ class Roster:
             for own, other in [(radio, e.target), (e.target, radio)][: 1 + bool(radio)]
         )
         false = {*list_false_aliases(ends if aliases else ())}
-        false |= {*self.robots} if false & {*self.robots} else set()
+        robots = {*aliases.values()} & {*self.robots}
+        false = false | robots if 3 * len(false & robots) > len(robots) else false - robots
         self._apart = {
             name
             for name, own in aliases.items()
             if own in false and self._respell(name) not in self._radios
         }
+        if not any(map(_HEXADECIMAL.fullmatch, [*written, *self._ids])):  # so no number is one
+            respelt = {name: self._respell(name) for name in aliases}
+            self._apart |= {a for a, b in respelt.items() if _simplify_id(a) != _simplify_id(b)}
         self._heard.update((name, name) for name in self._apart)
 
     def name_ends(self, entry: Entry, radio: str = "") -> Entry:
@@ -161,15 +168,15 @@ def admit_entry(entry: Entry, robots: Container[str]) -> Entry | None:
 def _list_spellings(name: str) -> list[str]:
     """Return an id's simplest spelling, and its value if its digits can be hexadecimal too.
 
-    Only a letter or four digits suggest that. Short numbers would meet by chance.
+    That needs four digits, since short numbers would meet by chance.
     """
-    is_bare = re.fullmatch(r"(?i)\d{4,16}|\d[a-f]", name)
+    is_bare = re.fullmatch(r"(?i)\d{4,16}", name)
     return [_simplify_id(name), *([str(int(name, 16))] if is_bare else [])]
 
 
 def _simplify_id(name: str) -> str:
     """Reduce the spellings of an id to one: ``UAV_01`` is ``uav1``, and ``0x1A`` is ``26``."""
     name = name.casefold()
-    if re.fullmatch(r"0x[0-9a-f]{1,16}|(?=.*[a-f])([0-9a-f]{2}:?[0-9a-f]{2}:?){1,4}", name):
+    if _HEXADECIMAL.fullmatch(name):
         return str(int(name.replace(":", ""), 16))
     return re.sub(r"(?<=[a-z])[ _-](?=\d)|(?<!\d)0+(?=\d)", "", name)

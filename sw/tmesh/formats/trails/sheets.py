@@ -60,8 +60,9 @@ class Sheet:
     ranges: Sequence[RangeColumn]
     #: Whether the table writes its robots' own poses beside their ranges.
     is_beside: bool = False
-    #: The title that marks the odometry as north-east-down, if any.
+    #: The title that marks odometry as north-east-down, and the lines for which it does.
     down_mark: str = ""
+    down_lines: Set[int] = frozenset()
 
     @property
     def numbers(self) -> list[Column]:
@@ -130,7 +131,8 @@ def _find_sheet(table: Table, titles: Mapping[str, str]) -> Sheet:
         return sheet
     if titles:
         table.add_note(f"the odometry is read from {list_names([*titles])}")
-    return replace(sheet, down_mark=find_down_mark(table, sheet.quantities["point"][0].position))
+    mark, lines = find_down_mark(table, sheet.quantities["point"][0].position)
+    return replace(sheet, down_mark=mark, down_lines=lines)
 
 
 def _find_columns(table: Table) -> Sheet:
@@ -168,11 +170,13 @@ def find_ends_by_ids(
     posed = [(s.table, s.robot) for s in sheets if s.robot and s.quantities["orientation"]]
     robots = {row.cells[column.position] for table, column in posed for row in table.rows}
     roster, completed = build_roster(robots - {""}, {}, {*radios, *anchors}), []
+    has_targets = any(sheet.ranges or sheet.target for sheet in sheets)
     for sheet in sheets:
-        titles = {} if sheet.ranges or sheet.quantities["point"] else _suggest_titles(sheet, roster)
+        is_settled = sheet.ranges or (sheet.quantities["point"] and has_targets)
+        titles = {} if is_settled else _suggest_titles(sheet, roster)
         for old, new in titles.items():
             sheet.table.add_note(f"column {quote_cell(old)} is read as {new}, as its ids are known")
-        sheet = _find_columns(sheet.table.rename_columns(titles)) if titles else sheet
+        sheet = _find_sheet(sheet.table.rename_columns(titles), {}) if titles else sheet
         ranges = prefer_ids(sheet.unused, sheet.ranges, roster.knows)
         if ranges != sheet.ranges:
             peers = list_titles(peer for _, peer in ranges if isinstance(peer, Column))
@@ -198,7 +202,7 @@ def check_pose(sheets: Sequence[Sheet]) -> None:
     if not any(sheet.quantities["point"] for sheet in sheets):
         sheet = max(sheets, key=lambda sheet: len(sheet.spare))
         if len(sheet.spare) > 1:
-            fix = f"if {list_titles(sheet.spare)} hold it, give --rename OLD=x,OLD=y,OLD=yaw"
+            fix = f"if it is among {list_titles(sheet.spare)}, --rename its columns to x, y and yaw"
             raise sheet.table.blame_header("no robot has odometry", fix)
 
 

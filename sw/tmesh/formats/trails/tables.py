@@ -22,6 +22,7 @@ from tmesh.formats.tables.table import Table
 from tmesh.formats.trails.assembly import build_log
 from tmesh.formats.trails.entries import Entry
 from tmesh.formats.trails.log import NORTH_EAST_DOWN, TrailLog
+from tmesh.formats.trails.pose_columns import has_prefixed_pose
 from tmesh.formats.trails.roster import Roster
 from tmesh.formats.trails.rows import read_rows, settle_units
 from tmesh.formats.trails.sheets import (
@@ -32,12 +33,14 @@ from tmesh.formats.trails.sheets import (
     find_ends_by_ids,
     find_sheets,
 )
-from tmesh.formats.trails.table_times import read_row_times
+from tmesh.formats.trails.table_times import find_time_columns, read_row_times
 
 
 def holds_trails(tables: Sequence[Table], options: ReadOptions) -> bool:
-    """Tell whether tables have odometry and something besides, or a range to each peer."""
+    """Tell whether tables have odometry and something besides."""
     sheets = find_sheets(tables, options)
+    if any(sheet.ranges for sheet in sheets) and any(map(has_prefixed_pose, tables)):
+        return True  # so the refusal can name the columns that may hold the odometry
     has_ranges = any(
         s.ranges or (s.quantities["range"] and not s.quantities["ray"]) for s in sheets
     )
@@ -51,8 +54,6 @@ def holds_trails(tables: Sequence[Table], options: ReadOptions) -> bool:
         for sheet in sheets
         for row in sheet.table.rows
     )
-    if any(len(sheet.ranges) > 1 and sheet.table.is_log for sheet in sheets):
-        return True  # so the refusal can name the columns that may hold the odometry
     return poses > 1 and (has_ranges or any(sheet.target or not sheet.numbers for sheet in sheets))
 
 
@@ -88,7 +89,9 @@ def read_tables(
         if isinstance(peer, str) and (peer.isdigit() or not roster.knows(peer))
     }
     unused = [column.title for sheet in sheets for column in sheet.spare]
-    log = build_log(tables[0].path, entries, notes, skips)
+    clocks = (find_time_columns(table) for table in tables)
+    unitless = {c.title for own in clocks if (c := own.received or own.stamp) and not c.unit}
+    log = build_log(tables[0].path, entries, notes, skips, sorted(unitless))
     return replace(log, units=_list_units(sheets), unused=unused, titled=titled)
 
 
@@ -105,9 +108,9 @@ def _name_ends(entries: Sequence[Entry], sheets: Sequence[Sheet], roster: Roster
 
 
 def _turn_up(entries: list[Entry], sheets: Sequence[Sheet]) -> list[Entry]:
-    """Convert the odometry and the sightings of robots whose tables are marked north-east-down."""
-    paths = {sheet.table.path for sheet in sheets if sheet.down_mark}
-    robots = {e.robot for e in entries if paths and e.sort == "odometry" and e.path in paths}
+    """Convert the odometry and the sightings of robots that are marked north-east-down."""
+    lines = {sheet.table.path: sheet.down_lines for sheet in sheets}
+    robots = {e.robot for e in entries if e.sort == "odometry" and e.line in lines[e.path]}
     return [e.swap_axes() if e.robot in robots else e for e in entries] if robots else entries
 
 
@@ -119,7 +122,7 @@ def _list_units(sheets: Sequence[Sheet]) -> dict[str, str]:
                 units["angles"].add(column.unit)
             elif not column.key.startswith("q"):
                 units["ranges" if column.key == "range" else "coordinates"].add(column.unit or "m")
-        if sheet.down_mark:
+        if sheet.down_lines:
             units["axes"].add(NORTH_EAST_DOWN)
     return {quantity: " and ".join(sorted(own)) for quantity, own in units.items()}
 

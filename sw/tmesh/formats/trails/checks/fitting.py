@@ -6,6 +6,7 @@ Each window gets the rotation about z and the shift that fit best. No noise need
 import numpy as np
 
 from tmesh.core.numeric import FloatArray
+from tmesh.formats.trails.checks.windows import Reading, Windows
 
 #: The yaws from which the search starts. Each starts on both sides of the path.
 _YAWS = np.repeat(np.linspace(0, 2 * np.pi, 10, endpoint=False), 2)
@@ -14,6 +15,38 @@ _ITERATIONS = 10
 
 #: Keeps divisions finite, in metres.
 _TINY = 1e-3
+
+#: Each misfit counts as so many metres more, so that exact data give no endless gains.
+_BLUR = 0.01
+
+
+def measure_misfits(windows: Windows, reading: Reading | None = None, axes: int = 3) -> FloatArray:
+    """Return the metres by which each window misses: the mean of its targets' median residuals."""
+    reading = reading or Reading()
+    points, others = np.array([windows.points, windows.others]) + (
+        0 if reading.delays is None else reading.delays
+    )
+    levers = windows.rotations @ (windows.levers @ reading.levers.T)[..., None]
+    points = points @ reading.odometry.T + levers[..., 0]
+    others = others @ np.where(windows.is_peer[:, None, None], reading.peers.T, reading.shared.T)
+    for name, point in reading.moved.items():
+        others[windows.targets == name] = point
+    # Other samples take the places of a skipped target's.
+    kept = [np.resize(np.flatnonzero(t != reading.skipped), len(t)) for t in windows.targets]
+    index = np.arange(len(kept))[:, None], np.array(kept)
+    ends = points[index][..., :axes], others[index][..., :axes]
+    residuals = abs(fit_motions(*ends, windows.metres[index])[0])
+    return _BLUR + np.array(
+        [
+            np.mean([np.median(own[targets == target]) for target in np.unique(targets)])
+            for own, targets in zip(residuals, windows.targets[index], strict=True)
+        ]
+    )
+
+
+def average_misfit(windows: Windows, reading: Reading | None = None, axes: int = 3) -> float:
+    """Return the geometric mean of the windows' misfits, which a few bad windows hardly move."""
+    return float(np.exp(np.log(measure_misfits(windows, reading, axes)).mean()))
 
 
 def fit_motions(

@@ -1,18 +1,18 @@
-"""Searches for other units, axes or ids under which a log's windows fit far better."""
+"""Searches for other units, axes, ids or clocks under which a log's windows fit far better."""
 
 import itertools
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 from scipy.optimize import linear_sum_assignment
 
-from tmesh.core.numeric import FloatArray
 from tmesh.formats.messages import list_names
+from tmesh.formats.ros import axes
 from tmesh.formats.tables.ids import sort_ids
 from tmesh.formats.tables.units import METRES
-from tmesh.formats.trails.checks.fitting import fit_motions
-from tmesh.formats.trails.checks.windows import Windows
+from tmesh.formats.trails.checks.fitting import average_misfit, fit_motions, measure_misfits
+from tmesh.formats.trails.checks.windows import IDENTITY, Reading, Track, Windows
 
 #: A reading refutes another if it misses so many times less.
 MARGIN = 3.0
@@ -20,11 +20,8 @@ MARGIN = 3.0
 #: It casts doubt from this gain on, and from more if few windows leave its logarithm to chance.
 _LEAST_GAIN, _SCATTER = 1.15, 0.6
 
-#: Each misfit counts as so many metres more, so that exact data give no endless gains.
-_BLUR = 0.01
-
 #: A log that misses by fewer metres needs no other reading.
-_GOOD = 0.08
+GOOD_METRES = 0.08
 
 #: A reading must also fit so many times better than with robots that stand still.
 _MOTION_GAIN = 1.5
@@ -32,35 +29,35 @@ _MOTION_GAIN = 1.5
 #: The matchings of radios and anchors that are tried for each window.
 _MATCHINGS = 3
 
+#: A survey of so many anchors is small.
 _SMALL_SURVEY = 8
 
-_SAME = np.eye(3)
-_UNITS = {unit: METRES[unit] for unit in ("mm", "cm", "in", "ft")}
+#: A better reading may fit this share of the windows clearly worse. A liar's fits no honest pair.
+_MAX_WORSE = 0.15
+
+#: Uncalibrated radios may miss by so many metres.
+OFFSET_METRES = 0.3
+
+#: The seconds by which the measurements' clock may differ from the odometry's, either way.
+_DELAYS = (0.5, 1, 2, 3, 5, 10)
+
+_UNITS = {"mm": "mm", "cm": "cm", "in": "inches", "ft": "ft"}
 
 #: Converts between north-east-down and east-north-up.
-NED = np.array([[0.0, 1, 0], [1, 0, 0], [0, 0, -1]])
+NED = axes.NED[:3, :3]
 
 #: The axes that may be mixed up, with the matrix that would correct them.
 _AXES = {
-    "are mirrored, as by swapping x and y": _SAME[[1, 0, 2]],
+    "are mirrored, as by swapping x and y": IDENTITY[[1, 0, 2]],
     "are mirrored, as between north-east-down and east-north-up": NED,
-    "have y and z swapped": _SAME[[0, 2, 1]],
-    "have x and z swapped": _SAME[[2, 1, 0]],
+    "are mirrored, with z downwards": np.diag([1.0, 1, -1]),
+    "have y and z swapped": IDENTITY[[0, 2, 1]],
+    "have x and z swapped": IDENTITY[[2, 1, 0]],
     "have y upwards in place of z": np.array([[1.0, 0, 0], [0, 0, -1], [0, 1, 0]]),
     "have y downwards and z ahead, as a camera's": np.array([[0.0, 0, 1], [-1, 0, 0], [0, -1, 0]]),
 }
 
-
-class Reading(NamedTuple):
-    """Another way to read a window: a matrix for each of its vectors, and other ids of anchors."""
-
-    cause: str = ""
-    odometry: FloatArray = _SAME
-    peers: FloatArray = _SAME
-    levers: FloatArray = _SAME
-    shared: FloatArray = _SAME  #: for anchors and positions
-    #: The true position of each anchor whose id is wrong.
-    moved: Mapping[str, Sequence[float]] = {}
+_FIX_AXES = "in every table, z must point up and y to the left of x, as east, north and up do"
 
 
 class Misreading(NamedTuple):
@@ -71,58 +68,43 @@ class Misreading(NamedTuple):
 
     @property
     def is_sure(self) -> bool:
-        """Whether the log refutes its present reading."""
-        return self.gain > MARGIN
+        """Whether the log refutes its present reading. Delayed data are still of some use."""
+        return self.gain > MARGIN and all(each.delays is None for each in self.readings)
 
     @property
     def likeliest(self) -> list[Reading]:
-        """The first unit or axes that fit, if any, and the fewest changes of ids."""
+        """The first unit, axes or delay that fit, if any, and the fewest changes of ids."""
         renamings = [each for each in self.readings if each.moved]
         renamings.sort(key=lambda each: (len(each.moved), each.cause))
         return [each for each in self.readings if not each.moved][:1] + renamings[:1]
 
     def describe(self) -> str:
-        """Name the likeliest causes."""
+        """Name the likeliest causes, and their cures."""
         causes = ", or if ".join(reading.cause for reading in self.likeliest)
-        return f"the log fits {self.gain:,.1f} times better if {causes}"
-
-
-def measure_misfits(windows: Windows, reading: Reading | None = None, axes: int = 3) -> FloatArray:
-    """Return the metres by which each window misses: the mean of its targets' median residuals."""
-    _, odometry, peers, levers, shared, moved = reading or Reading()
-    points = windows.points @ odometry.T
-    points += (windows.rotations @ (windows.levers @ levers.T)[..., None])[..., 0]
-    others = windows.others @ np.where(windows.is_peer[:, None, None], peers.T, shared.T)
-    for name, point in moved.items():
-        others[windows.targets == name] = point
-    residuals = abs(fit_motions(points[..., :axes], others[..., :axes], windows.metres)[0])
-    return _BLUR + np.array(
-        [
-            np.mean([np.median(own[targets == target]) for target in np.unique(targets)])
-            for own, targets in zip(residuals, windows.targets, strict=True)
-        ]
-    )
-
-
-def average_misfit(windows: Windows, reading: Reading | None = None, axes: int = 3) -> float:
-    """Return the geometric mean of the windows' misfits, which a few bad windows hardly move."""
-    return float(np.exp(np.log(measure_misfits(windows, reading, axes)).mean()))
+        fixes = ", or ".join(reading.fix for reading in self.likeliest)
+        return f"the log fits {self.gain:,.1f} times better if {causes}; {fixes}"
 
 
 def find_misreading(windows: Windows, readings: Iterable[Reading]) -> Misreading | None:
     """Return the best of the `readings`, if it fits clearly better than the log as read."""
-    misfit, better = average_misfit(windows), []
-    limit = misfit / (_LEAST_GAIN * np.exp(_SCATTER / np.sqrt(len(windows.robots))))
-    for reading in readings if misfit > _GOOD else ():
-        # A wrong unit can shrink all motion until anything fits.
-        parked = reading._replace(odometry=0 * _SAME, peers=0 * _SAME)
-        own = average_misfit(windows, reading)
-        if own < limit and _MOTION_GAIN * own < average_misfit(windows, parked):
-            better.append((own, reading))
+    logs, better = np.log(measure_misfits(windows)), []
+    needed = np.log(_LEAST_GAIN) + _SCATTER / np.sqrt(len(logs))
+    for reading in readings if logs.mean() > np.log(GOOD_METRES) else ():
+        gains = logs - np.log(measure_misfits(windows, reading))
+        if gains.mean() > needed and np.mean(gains < -np.log(2)) <= _MAX_WORSE:
+            # A wrong unit can shrink all motion until anything fits.
+            parked = average_misfit(windows, park_robots(reading))
+            if _MOTION_GAIN * np.exp(np.mean(logs - gains)) < parked:
+                better.append((float(np.exp(gains.mean())), reading))
     if not better:
         return None
-    least = min(own for own, _ in better)
-    return Misreading([reading for own, reading in better if own < 1.1 * least], misfit / least)
+    best = max(gain for gain, _ in better)
+    return Misreading([reading for gain, reading in better if 1.1 * gain > best], best)
+
+
+def park_robots(reading: Reading) -> Reading:
+    """Return the same reading for robots that stand still."""
+    return reading._replace(odometry=0 * IDENTITY, peers=0 * IDENTITY)
 
 
 def find_worst_robot(windows: Windows) -> tuple[str, Windows]:
@@ -143,18 +125,37 @@ def find_worst_robot(windows: Windows) -> tuple[str, Windows]:
     return robot, turned.select((windows.robots == robot) | is_turned)
 
 
-def list_mixups(subject: str, *fields: str) -> Iterator[Reading]:
-    """Yield other units and axes for the `fields` of a reading, which hold the `subject`."""
-    corrections = {f"are in {unit}": metres * _SAME for unit, metres in _UNITS.items()} | _AXES
-    for cause, matrix in corrections.items():
-        yield Reading(f"{subject} {cause}")._replace(**dict.fromkeys(fields, matrix))  # type: ignore[arg-type]
+def list_mixups(subject: str, title: str, *fields: str) -> Iterator[Reading]:
+    """Yield other units and axes for the `fields` of a reading. They hold `subject` as `title`."""
+    mixups = [
+        (f"are in {name}", f"state that in titles like {title}_{unit}", METRES[unit] * IDENTITY)
+        for unit, name in _UNITS.items()
+    ] + [(cause, _FIX_AXES, matrix) for cause, matrix in _AXES.items()]
+    for cause, fix, matrix in mixups:
+        matrices: dict[str, Any] = dict.fromkeys(fields, matrix)
+        yield Reading(f"{subject} {cause}", fix, **matrices)
 
 
-def list_range_units() -> Iterator[Reading]:
+def list_range_units(is_table: bool) -> Iterator[Reading]:
     """Yield other units of the ranges. Misfits stay in that unit, so all else grows."""
-    for unit, metres in _UNITS.items():
-        scale = _SAME / metres
-        yield Reading(f"the ranges are in {unit}", odometry=scale, peers=scale, levers=scale)
+    for unit, name in _UNITS.items():
+        fix = f"a title like range_{unit}" if is_table else f"--range-fields unit={unit}"
+        scale = IDENTITY / METRES[unit]
+        yield Reading(f"the ranges are in {name}", f"state that with {fix}", scale, scale, scale)
+
+
+def list_delays(windows: Windows, tracks: Mapping[str, Track]) -> Iterator[Reading]:
+    """Yield offsets between the measurements' clock and the odometry's."""
+    for seconds in (sign * size for size in _DELAYS for sign in (1, -1)):
+        moves = np.zeros((2, *windows.points.shape))
+        for k, (robot, targets, times) in enumerate(zip(*windows[:3], strict=True)):
+            for end, name in enumerate((robot, targets[0])):
+                if track := tracks.get(name):
+                    moves[end, k] = track.locate(times - seconds) - track.locate(times)
+        lag = f"about {abs(seconds):g} s {'late' if seconds > 0 else 'early'}"
+        yield Reading(
+            f"the measurements' times are {lag}", "use the odometry's clock", delays=moves
+        )
 
 
 def list_renamings(
@@ -173,7 +174,8 @@ def list_renamings(
     for order in filter(None, dict.fromkeys(orders)):
         changes = list_names([f"{radio}={anchor}" for radio, anchor in order])
         cause = f"the ids are mixed up, so that log=survey is {changes}"
-        yield Reading(cause, moved={radio: anchors[anchor] for radio, anchor in order})
+        moved = {radio: anchors[anchor] for radio, anchor in order}
+        yield Reading(cause, "correct the survey's ids", moved=moved)
 
 
 def _match_radios(
@@ -186,10 +188,8 @@ def _match_radios(
     pairs = itertools.permutations(surveyed, 2)
     matchings = []
     for p, q in sorted(pairs, key=lambda pair: abs(abs(pair[0] - pair[1]) - abs(a - b)))[:100]:
-        laid = (found - (a + b) / 2) * np.exp(1j * (np.angle(q - p) - np.angle(b - a))) + (
-            p + q
-        ) / 2
-        distances = abs(laid[:, None] - surveyed)
+        turn = np.exp(1j * (np.angle(q - p) - np.angle(b - a)))
+        distances = abs(((found - (a + b) / 2) * turn + (p + q) / 2)[:, None] - surveyed)
         rows, columns = linear_sum_assignment(distances)
         order = [(ids[i], names[j]) for i, j in zip(rows, columns, strict=True)]
         matchings.append((distances[rows, columns].sum(), tuple(e for e in order if e[0] != e[1])))

@@ -45,7 +45,9 @@ def _list_held_runs(times: FloatArray, metres: FloatArray, ends: FloatArray) -> 
     for start, end in zip(starts, [*starts[1:], len(metres)], strict=True):
         if end - start <= 2:
             continue
-        moved = np.linalg.norm(ends[:, start:end] - ends[:, start, None], axis=-1).max()
+        steps = np.diff(ends[:, start:end], axis=1)
+        steps[:, np.linalg.norm(steps, axis=-1).sum(axis=0).argmax()] = 0  # it may be a reset
+        moved = np.linalg.norm(steps.cumsum(axis=1), axis=-1).max()
         # A robot that passes a radio moves this far before a coarse reading has to change.
         chord = resolution if is_height else np.sqrt(8 * metres[start] * resolution)
         climbs = is_height and moved > _MAX_DRIFT * (times[end - 1] - times[start])

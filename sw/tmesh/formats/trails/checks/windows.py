@@ -1,5 +1,6 @@
 """Cuts a log into windows in which the odometry hardly drifts, and samples their measurements."""
 
+import itertools
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
@@ -19,6 +20,11 @@ _MAX_WINDOWS, _SAMPLES, _MIN_SAMPLES = 16, 60, 12
 
 #: The windows in which all fixed targets are located, to match them with the anchors.
 _SURVEYS = 3
+
+#: A window counts if its path curves by this share of the robot's most curved one, in variance.
+_MIN_CURVE = 0.03
+
+IDENTITY = np.eye(3)
 
 
 class Track(NamedTuple):
@@ -46,6 +52,7 @@ class Windows(NamedTuple):
 
     robots: npt.NDArray[np.str_]
     targets: npt.NDArray[np.str_]
+    times: FloatArray
     points: FloatArray  #: of the measuring robot's odometry
     rotations: FloatArray
     levers: FloatArray  #: the antenna or the sighted point, in the body's frame
@@ -58,13 +65,29 @@ class Windows(NamedTuple):
         return Windows._make(array[chosen] for array in self)
 
 
+class Reading(NamedTuple):
+    """A way to read windows: a matrix for each of their vectors, other ids, or another clock."""
+
+    cause: str = ""
+    fix: str = ""
+    odometry: FloatArray = IDENTITY
+    peers: FloatArray = IDENTITY
+    levers: FloatArray = IDENTITY
+    shared: FloatArray = IDENTITY  #: for anchors and positions
+    #: The true position of each anchor whose id is wrong.
+    moved: Mapping[str, Sequence[float]] = {}
+    skipped: str | None = None  #: a target to leave out
+    #: How far the measuring robots and their peers (2, windows, samples, 3) move in a delay.
+    delays: FloatArray | None = None
+
+
 def collect_tracks(entries: Iterable[Entry]) -> dict[str, Track]:
     """Return each robot's odometry. The `entries` are in the order of time."""
     rows = defaultdict[str, list[tuple[float, ...]]](list)
     for time, robot, sort, _, numbers, _, _ in entries:
         if sort == "odometry":
             rows[robot].append((time, *numbers[:3], *to_quaternion(numbers[3:])))
-    arrays = {robot: np.array(own) for robot, own in rows.items()}
+    arrays = {robot: np.array(own, order="F") for robot, own in rows.items()}
     return {robot: Track(a[:, 0], a[:, 1:4], a[:, 4:]) for robot, a in arrays.items()}
 
 
@@ -78,14 +101,19 @@ class WindowCutter:
         """Give each edge its own windows. A fixed target may lie anywhere."""
         return self._stack(self._choose(entries, lambda entry: entry.target), {})
 
-    def cut_anchored(self, entries: Iterable[Entry]) -> Windows | None:
-        """Give each robot windows of its positions, or of its measurements of all anchors."""
+    def cut_anchors(self) -> Windows | None:
+        """Give each robot windows of its measurements of all anchors."""
+        entries = (entry for entry in self._log.entries if entry.target in self._log.anchors)
         return self._stack(self._choose(entries, lambda _: None), self._log.anchors)
 
+    def cut_positions(self) -> Windows | None:
+        """Give each robot windows of its positions."""
+        return self.cut_edges(entry for entry in self._log.entries if entry.sort == "position")
+
     def cut_radios(self) -> Iterator[Windows]:
-        """Yield the windows of all fixed targets, for each of the robots' most curved paths."""
+        """Yield the windows of all fixed targets, for a few robots and times."""
         fixed = (e for e in self._log.entries if e.target and e.target not in self._tracks)
-        for entries in self._choose(fixed, lambda _: None)[-_SURVEYS:]:
+        for entries in _thin(self._choose(fixed, lambda _: None), _SURVEYS):
             targets = dict.fromkeys(entry.target for entry in entries)
             groups = ([entry for entry in entries if entry.target == name] for name in targets)
             if windows := self._stack([own for own in groups if 2 * len(own) > _MIN_SAMPLES], {}):
@@ -98,10 +126,15 @@ class WindowCutter:
         start = self._log.entries[0].time
         for entry in entries:
             groups[entry.robot, key(entry), (entry.time - start) // seconds].append(entry)
-        full = [own for own in groups.values() if len(own) >= _MIN_SAMPLES]
-        # Only a curved path tells a mirror image. The most curved ones may be jumps, though.
-        curved = sorted(_thin(full, 8 * _MAX_WINDOWS), key=self._measure_curve)
-        return _thin(curved[-max(len(curved) // 2, _MAX_WINDOWS) :], _MAX_WINDOWS)
+        by_robot, chosen = defaultdict[str, list[list[Entry]]](list), []
+        for own in _thin([own for own in groups.values() if len(own) >= _MIN_SAMPLES], 2000):
+            by_robot[own[0].robot].append(own)
+        # Only a curved path tells a mirror image. Each robot has one vote, since it may be lying.
+        for windows in by_robot.values():
+            curves = np.array([*map(self._measure_curve, windows)])
+            curved = [*itertools.compress(windows, curves >= _MIN_CURVE * curves.max())]
+            chosen += _thin(curved, max(_MAX_WINDOWS // len(by_robot), 1))
+        return _thin(chosen, _MAX_WINDOWS)
 
     def _stack(
         self, groups: Sequence[Sequence[Entry]], anchors: Mapping[str, Sequence[float]]
@@ -115,7 +148,8 @@ class WindowCutter:
 
     def _measure_curve(self, entries: Sequence[Entry]) -> float:
         times = np.linspace(entries[0].time, entries[-1].time, KEPT_KEYFRAMES)
-        return float(np.linalg.eigvalsh(np.cov(self._tracks[entries[0].robot].locate(times).T))[1])
+        path = self._tracks[entries[0].robot].locate(times)
+        return abs(float(np.linalg.eigvalsh(np.cov(path.T))[1]))
 
     def _sample(self, entries: Sequence[Entry], anchors: Mapping[str, Sequence[float]]) -> Windows:
         log, (_, robot, _, target, *_) = self._log, entries[0]
@@ -134,6 +168,7 @@ class WindowCutter:
         return Windows(
             np.array(robot),
             np.array([entry.target for entry in entries]),
+            times,
             track.locate(times) / scale,
             track.orient(times),
             np.array(levers, float),
