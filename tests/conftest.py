@@ -1,5 +1,7 @@
 """Settings of all tests."""
 
+import functools
+import gc
 import math
 import os
 from collections.abc import Iterator
@@ -7,7 +9,10 @@ from pathlib import Path
 from unittest import mock
 
 import pytest
+import typer
 from hypothesis import HealthCheck, settings
+
+from tmesh.support.garbage import COLLECT_AFTER
 
 # Examples are the same in each run, except in `make fuzz`, and a busy machine fails no test.
 settings.register_profile(
@@ -22,8 +27,11 @@ settings.load_profile("tests")
 #: All tests below a folder of these names are slow, so `make test` spends its time on the product.
 SLOW_FOLDERS = {"compat", "lab", "legacy"}
 
-# The workers already fill the cores.
+# The workers already fill the cores, and idle threads of OpenBLAS spin.
 os.environ.setdefault("TMESH_THREADS", "1")
+os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
+
+gc.set_threshold(COLLECT_AFTER)
 
 
 @pytest.fixture(autouse=True, scope="session")
@@ -33,12 +41,31 @@ def _no_progress_lines() -> Iterator[None]:
         yield
 
 
+@pytest.fixture(autouse=True, scope="session")
+def _build_commands_once() -> Iterator[None]:
+    """Typer would build all commands again for each call of `tmesh`, in 25 ms."""
+    build = functools.cache(typer.main.get_command_from_info)
+    with mock.patch("typer.main.get_command_from_info", build):
+        yield
+
+
 @pytest.fixture(scope="session")
 def pdk() -> None:
     """Skip a test without the files of the ASIC process."""
     folder = os.environ.get("PDK_ROOT", "")
     if not (folder and Path(folder, "ihp-sg13g2").exists()):
         pytest.skip("PDK_ROOT names no checkout of IHP-Open-PDK")
+
+
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    """Spare `make test` the imports of `SLOW_FOLDERS`. None leaves the decision to pytest."""
+    is_unwanted = config.option.markexpr == "not slow" and collection_path.name in SLOW_FOLDERS
+    return is_unwanted or None
+
+
+def pytest_collection_finish() -> None:
+    """Hide the modules and the tests from the garbage collector, whose scan would take a second."""
+    gc.freeze()
 
 
 @pytest.hookimpl(tryfirst=True)  # before `-m` selects

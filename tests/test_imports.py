@@ -21,14 +21,19 @@ MODULES = {
 }
 
 
+def walk_statements(node: ast.AST) -> Iterator[ast.AST]:
+    """Yield the statements at all depths, except those that only a type checker reads."""
+    yield node
+    is_typing = isinstance(node, ast.If) and "TYPE_CHECKING" in ast.unparse(node.test)
+    for child in node.orelse if is_typing else ast.iter_child_nodes(node):
+        if not isinstance(child, ast.expr):
+            yield from walk_statements(child)
+
+
 def imported(name: str, path: Path) -> Iterator[str]:
     """Modules of ours that a module imports, also inside of functions."""
     package = name.split(".") if path.name == "__init__.py" else name.split(".")[:-1]
-    tree = ast.parse(path.read_text(encoding="utf-8"))
-    for branch in [node for node in ast.walk(tree) if isinstance(node, ast.If)]:
-        if "TYPE_CHECKING" in ast.unparse(branch.test):
-            branch.body = [ast.Pass()]
-    for node in ast.walk(tree):
+    for node in walk_statements(ast.parse(path.read_text(encoding="utf-8"))):
         if isinstance(node, ast.Import):
             yield from (one.name for one in node.names)
         elif isinstance(node, ast.ImportFrom):

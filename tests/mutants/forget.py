@@ -10,6 +10,7 @@ from tmesh.consensus.wire import keys
 def pytest_sessionstart() -> None:
     """Called by pytest."""
     keys._verdicts.clear()
+    gc.unfreeze()  # `get_objects` omits frozen objects
     for one in gc.get_objects():
         if isinstance(one, functools._lru_cache_wrapper):
             one.cache_clear()
