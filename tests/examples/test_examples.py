@@ -251,6 +251,7 @@ def test_the_exported_module_finds_the_eigenvalues_of_a_noisy_bell_state(run_exa
     assert eigenvalues == ["0.0500", "0.0500", "0.0500", "0.8500"]  # 0.2/4, and 0.8 more
 
 
+@pytest.mark.slow
 def test_rounds_follows_the_majority_and_convicts_both_turncoats():
     printed = run_plugin_example("13_rounds.py")
     assert read_numbers(printed, "chose outcome") == [0]

@@ -134,6 +134,7 @@ DELIVERIES = {
 PAIRING = ("genesis with vote keys", "agent's note")
 
 
+@pytest.mark.slow_cases(name=["signed proposal", "named exhibit"])
 @pytest.mark.parametrize("name", PARSERS | DELIVERIES)
 def test_hostile_bytes_raise_only_declared_errors(name: str) -> None:
     declared = [InvalidInput] if name in PARSERS else []

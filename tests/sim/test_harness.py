@@ -21,14 +21,17 @@ TEXT = simulation_verilog(DUT)
 PORTS = [fields(layout) for layout in ports(DUT)]
 
 
-def test_a_batch_and_its_cycles(tmp_path: Path) -> None:
+@pytest.mark.slow_cases(is_traced=[True])  # a trace shares no compiled part with other simulators
+@pytest.mark.parametrize("is_traced", [False, True])
+def test_a_batch_and_its_cycles(is_traced: bool, tmp_path: Path) -> None:
+    trace = tmp_path / "waves" / "core.vcd" if is_traced else None
     inputs, expected = vectors("complex_multiply", DUT, 50, seed=1)
-    with VerilatedCore(ports(DUT), TEXT, trace=tmp_path / "waves" / "core.vcd") as core:
+    with VerilatedCore(ports(DUT), TEXT, trace=trace) as core:
         replies, cycles = core.run(inputs)
     np.testing.assert_array_equal(replies, expected)
     # The last reply is seen `latency` cycles after the last input, in the cycle of its transfer.
     assert cycles == 50 + DUT.latency
-    assert (tmp_path / "waves" / "core.vcd").stat().st_size > 1000
+    assert trace is None or trace.stat().st_size > 1000
 
 
 def test_only_what_changed_is_built_again(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

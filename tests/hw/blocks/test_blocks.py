@@ -63,6 +63,7 @@ def test_whole_matrices_follow_each_other_at_the_interval(name: str, lanes: int)
     assert (received[-1] - received[7]) / (len(received) - 8) <= interval
 
 
+@pytest.mark.slow_cases(lanes=[16])
 @pytest.mark.parametrize("lanes", [4, 16])
 def test_what_is_not_used_does_not_saturate(lanes: int) -> None:
     """Below the diagonal of a Hermitian result nothing counts that is computed there."""

@@ -51,7 +51,7 @@ def test_other_tools_take_it_without_a_word(name: str) -> None:
     assert complaints.icarus == ""
 
 
-@pytest.mark.slow_cases(name=["engine", "microcoded engine"])
+@pytest.mark.slow_cases(name=["engine", "microcoded engine", "solver", "iterative solver"])
 @pytest.mark.parametrize("name", EXPORTS)
 def test_it_is_one_module_and_has_no_wires_of_no_width(name: str) -> None:
     text = export(name)

@@ -37,6 +37,7 @@ def fusesoc(command: str, folder: Path) -> subprocess.CompletedProcess[str]:
     )
 
 
+@pytest.mark.slow
 def test_the_documented_command_lints_the_package(tmp_path: Path) -> None:
     """As written, after the documented export; and a fault would be noticed."""
     export, command = (

@@ -63,6 +63,7 @@ def test_every_sheet_is_checked() -> None:
     assert {*PLAIN, "eigensolver", "gossip", "registration", "relax"} == blocks().keys()
 
 
+@pytest.mark.slow_cases(f=[8])
 @pytest.mark.parametrize("f", [8, 16])
 @pytest.mark.parametrize("name", PLAIN.values())
 def test_a_sheet_gives_the_bits_of_the_model(name: str, f: int) -> None:
@@ -131,7 +132,7 @@ def run_relax(made, sheet, operand):
     ]
 
 
-@pytest.mark.slow_cases(lanes=[8])
+@pytest.mark.slow_cases(lanes=[1, 8])
 @pytest.mark.parametrize("scene", range(4))
 @pytest.mark.parametrize("lanes", [1, 2, 8])
 def test_the_sheet_of_relax_gives_the_bits_of_the_model(lanes: int, scene: int) -> None:
@@ -143,6 +144,7 @@ def test_the_sheet_of_relax_gives_the_bits_of_the_model(lanes: int, scene: int) 
             assert (results or [[0] * 6]) == expected.tolist()
 
 
+@pytest.mark.slow_cases(seed=[1, 2])
 @pytest.mark.parametrize("seed", range(3))
 def test_the_first_problem_of_relax_finds_its_bodies(seed: int) -> None:
     """Four bodies in a square of 20 m measure ranges to 10 cm. They start 2 m and 17° off."""
@@ -205,6 +207,7 @@ def measure_angle(p, q):
     return (p * q.inv()).magnitude()
 
 
+@pytest.mark.slow_cases(seed=[1, 2])
 @pytest.mark.parametrize("f", [14, 16])
 @pytest.mark.parametrize("seed", range(3))
 def test_registration_keeps_the_bounds_of_its_sheet(f: int, seed: int) -> None:
@@ -234,6 +237,7 @@ def test_registration_keeps_the_bounds_of_its_sheet(f: int, seed: int) -> None:
 SHAPES = {"ball": (1, 1, 1), "disc": (1, 1, 0), "rod": (1, 0.2, 0.2), "needle": (1, 0.01, 0.01)}
 
 
+@pytest.mark.slow_cases(f=[12], shape=["disc", "rod"])
 @pytest.mark.filterwarnings("ignore:Optimal rotation is not uniquely")
 @pytest.mark.parametrize("shape", SHAPES)
 @pytest.mark.parametrize("f", [12, 16])

@@ -116,6 +116,7 @@ def test_importing_writes_nothing() -> None:
     assert done.stdout == ""
 
 
+@pytest.mark.slow
 def test_compiled_functions_work_without_a_place_to_keep_them() -> None:
     program = (
         "import numpy as np\nfrom tmesh.core.golden import levels\n"

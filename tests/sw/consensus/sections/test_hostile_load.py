@@ -102,6 +102,7 @@ def test_a_siege_exposes_a_caller_that_signs_no_offer_in_a_full_quota(monkeypatc
         run_sieges(20, 1)
 
 
+@pytest.mark.slow_cases(junk=[63])
 @pytest.mark.parametrize("junk", [4, 63])
 def test_junk_slots_at_each_proposer_do_not_delay_a_split_decision(junk):
     def decide(count: int) -> float:

@@ -87,6 +87,7 @@ def test_an_author_that_cannot_be_placed_costs_the_others_no_sighting():
     assert pruned <= 2  # of 700 sightings, noise alone prunes 0.3
 
 
+@pytest.mark.slow_cases(lie=["none", "landmarks", "slide", "turn", "fold-quietly"])
 @pytest.mark.parametrize("lie", LIES)
 def test_nine_colluders_rarely_move_an_honest_robot_and_never_unnoticed(lie):
     off = 0

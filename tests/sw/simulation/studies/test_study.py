@@ -51,6 +51,7 @@ def test_each_combination_has_a_scenario(file: Path) -> None:
     }
 
 
+@pytest.mark.slow
 def test_the_command_writes_a_line_for_each_run(file: Path) -> None:
     picture = file.with_suffix(".svg")
     done = CliRunner().invoke(app, ["campaign", str(file), "--picture", str(picture)])

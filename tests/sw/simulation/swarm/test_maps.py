@@ -47,6 +47,7 @@ def test_an_honest_swarm_certifies_the_true_map(sensor: str) -> None:
 LIARS = ["evidence", "equivocate", *(name for name, kind in COLLUDERS.items() if kind.map_lie)]
 
 
+@pytest.mark.slow_cases(colluder=["landmarks", "bend", "slide", "fold-quietly"])
 @pytest.mark.parametrize("colluder", LIARS)
 def test_no_lie_spoils_the_map(colluder: str) -> None:
     result = run_swarm({"measures": ["up", "orientations"]}, byzantine={colluder: 2})

@@ -67,6 +67,7 @@ def test_the_netlist_gives_a_small_map_of_the_model(config: str) -> None:
     assert (verdict.digest, called) == (result.certificates[0].verdict.digest, methods)
 
 
+@pytest.mark.slow
 def test_the_golden_models_give_the_map_of_the_tuned_ones(expected: SectionResult) -> None:
     digest = collapse_again(expected, GoldenDevice(DRONES.config))
     assert digest == expected.certificates[0].verdict.digest

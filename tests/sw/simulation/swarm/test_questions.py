@@ -49,6 +49,7 @@ def test_the_value_is_near_the_truth_despite_liars(kind: str, measure_distance: 
     assert json.loads(result.to_json())["answers"][0]["backed"]
 
 
+@pytest.mark.slow_cases(colluder=set(COLLUDERS) - {"equivocate", "evidence", "deceive", "turn"})
 @pytest.mark.parametrize("colluder", COLLUDERS)
 def test_no_colluder_spoils_the_frames_or_the_direction_in_them(colluder: str) -> None:
     result = run_swarm({"kind": "frames", "then": {"kind": "direction"}}, byzantine={colluder: 2})

@@ -72,6 +72,7 @@ def test_killed_agents_come_back_and_never_certify_a_second_value():
     assert result.disagreements == 0
 
 
+@pytest.mark.slow_cases(kind=set(LIARS) - {"equivocate", "evidence", "mute", "selective", "shift"})
 @pytest.mark.parametrize("kind", sorted(LIARS))
 def test_one_liar_in_four_neither_moves_the_point_nor_stops_the_stream(kind):
     result = simulate(byzantine={kind: [2]}, seconds=2)

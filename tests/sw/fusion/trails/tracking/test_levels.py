@@ -78,6 +78,7 @@ def test_levels_grow_with_the_error_that_creeping_liars_cause(seed):
     assert max(levels) > 1.5 * min(levels)
 
 
+@pytest.mark.slow_cases(seed=[2, 3])
 @pytest.mark.parametrize("seed", range(4))
 def test_liars_do_not_shrink_the_level_of_a_robot_by_confirming_its_dead_reckoning(seed):
     """From step 40 on, only the liars measure robot 0, and find it where its odometry has it."""
