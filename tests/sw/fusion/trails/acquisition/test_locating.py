@@ -1,7 +1,6 @@
 """The collapse of trails, against the truth from which the measurements were made."""
 
 import dataclasses
-import functools
 import math
 
 import numpy as np
@@ -22,7 +21,6 @@ LANDMARKS = {"gate": np.array([9.0, -2, 1]), "pad": np.array([3.0, 9, 0])}
 UTM = np.array([500_000, 6_700_000, 30])
 
 
-@functools.cache
 def find_pose(robot, t):
     """Return the true pose of a drone that flies a tilted loop of its own."""
     phase = (0.3 + 0.05 * robot) * t + robot

@@ -101,6 +101,7 @@ def test_a_far_robot_whose_ranges_all_lengthen_soon_has_a_pose_within_its_covari
         assert all(0 in fused.value.poses for fused in results[-7:])
 
 
+@pytest.mark.slow_cases(offset=[0])
 @pytest.mark.parametrize("offset", [-0.58, 0, 0.71])
 @pytest.mark.parametrize(("robots", "sensors"), [(1, ("anchors",)), (5, ("ranges",))])
 def test_a_sensor_without_stated_noise_allows_for_an_offset(offset, robots, sensors):
