@@ -27,7 +27,7 @@ from tmesh_hw.vendor import Ice40
 
 pytestmark = [
     pytest.mark.long_cases(
-        device=["netlist", "netlist:sg13g2"],
+        device=["netlist", "netlist:ice40", "netlist:sg13g2"],
         name=["netlist", "netlist:sg13g2", "ulx3s-85f-gossip", "ulx3s-25f", "three-lanes"],
     ),
 ]
