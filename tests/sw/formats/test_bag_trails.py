@@ -1,6 +1,7 @@
 """A swarm's bags give the odometry, ranges and sightings that were recorded, under any layout."""
 
 import contextlib
+import functools
 import gzip
 import itertools
 import json
@@ -43,6 +44,7 @@ def enter_scratch_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Non
     monkeypatch.chdir(tmp_path)
 
 
+@functools.cache
 def locate(n: int, t: float) -> RigidTransform:
     """Return the true pose of a robot."""
     turn = (0.2 + 0.1 * n) * t
@@ -50,6 +52,7 @@ def locate(n: int, t: float) -> RigidTransform:
     return RigidTransform.from_components(point, Rotation.from_euler("z", n + 0.3 * turn))
 
 
+@functools.cache
 def drive(n: int, t: float) -> RigidTransform:
     return locate(n, 0).inv() * locate(n, t)
 
