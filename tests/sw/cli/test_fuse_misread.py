@@ -237,7 +237,7 @@ def test_one_robots_unit_is_named_but_left_to_the_tracker(fuse) -> None:
     site = make_site(9, robots=5, anchors=0)
     site.odometry[4, :, :3] /= 0.3048
     document, _ = fuse(*site.write())
-    assert "the coordinates of 'r4' are in ft" in document["doubts"][0]
+    assert re.match("unless 'r4' is faulty.* its coordinates are in ft", document["doubts"][0])
     assert document["results"][-1]["reasons"].keys() == {"r4"}
 
 

@@ -116,6 +116,6 @@ def _doubt_worst_robot(windows: Windows) -> Iterator[str]:
     """Try other readings for a single robot. It may be a liar, so the tracker judges it."""
     if len({*windows.robots, *windows.targets[windows.is_peer, 0]}) > 1:
         robot, own = find_worst_robot(windows)
-        readings = list_mixups(f"the coordinates of {quote_cell(robot)}", "x", "odometry")
+        readings = list_mixups("its coordinates", "x", "odometry")
         if len(own.robots) and (found := find_misreading(own, readings)) and found.is_sure:
-            yield f"{found.describe()}, unless that robot is faulty"
+            yield f"unless {quote_cell(robot)} is faulty, {found.describe()}"
