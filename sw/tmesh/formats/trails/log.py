@@ -49,7 +49,10 @@ class TrailLog:
     #: The titles of the columns that are not read.
     unused: Sequence[str] = ()
     #: By file and target: the titles, such as ``d1``, that are the only sign of a range.
-    titled: Mapping[tuple[Path, str], str] = field(default_factory=dict, repr=False)
+    guessed_columns: Mapping[tuple[Path, str], str] = field(default_factory=dict, repr=False)
+
+    def __setstate__(self, state: dict[str, object]) -> None:
+        vars(self).update(vars(TrailLog((), (), ())) | state)  # older pickles lack some fields
 
     def add_doubts(self, *doubts: str) -> Self:
         """Return the log with further `doubts`, which are notes too."""

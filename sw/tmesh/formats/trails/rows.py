@@ -6,17 +6,11 @@ from dataclasses import replace
 
 from tmesh.formats.evidence.layouts import Notation, TableLayout
 from tmesh.formats.evidence.rotations import read_rotation
-from tmesh.formats.evidence.sighting_columns import (
-    ANGLE_KEYS,
-    settle_quantities,
-)
+from tmesh.formats.evidence.sighting_columns import ANGLE_KEYS, settle_quantities
 from tmesh.formats.evidence.sightings import convert_polar, read_quantity
 from tmesh.formats.messages import SkipCounter
 from tmesh.formats.tables.ids import read_name
-from tmesh.formats.tables.numbers import (
-    check_decimal_marks,
-    remove_digit_groups,
-)
+from tmesh.formats.tables.numbers import check_decimal_marks, remove_digit_groups
 from tmesh.formats.tables.table import Column, Row
 from tmesh.formats.trails.entries import INVALID, Entry, Sort
 from tmesh.formats.trails.sheets import NOTATIONS, Sheet
@@ -78,8 +72,7 @@ def _read_row(
     """Yield the sort, the target and the numbers of each measurement in a row."""
     table = sheet.table
     point, distance, ray, height, position = (
-        read_quantity(table, row, columns) if (columns := sheet.quantities[name]) else None
-        for name in NOTATIONS
+        read_quantity(table, row, sheet.quantities[name]) for name in NOTATIONS
     )
     if point and sheet.is_odometry(row):
         if turn := _read_turn(sheet, row):

@@ -14,10 +14,7 @@ from tmesh.formats.evidence.sighting_columns import (
 from tmesh.formats.messages import list_names, quote_cell
 from tmesh.formats.options import ReadOptions
 from tmesh.formats.tables.ids import note_hidden_agents
-from tmesh.formats.tables.numbers import (
-    MISSING,
-    NO_NUMBER,
-)
+from tmesh.formats.tables.numbers import MISSING, NO_NUMBER
 from tmesh.formats.tables.quantities import Quantity, find_quantity, list_altitudes
 from tmesh.formats.tables.table import Column, Row, Table, list_titles
 from tmesh.formats.tables.units import split_length_unit
@@ -40,10 +37,7 @@ NOTATIONS = {
     "height": ("height", ""),
     "position": ("positionx positiony", "positionz"),
 }
-
-
 _KEYS = {key for notation in NOTATIONS.values() for key in " ".join(notation).split()}
-
 
 _NEEDED = "x,y,yaw, or target,range, or a column range_NAME for each peer"
 

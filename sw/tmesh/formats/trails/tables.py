@@ -10,9 +10,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from tmesh.formats.evidence.layouts import AGENT_KEYS
-from tmesh.formats.evidence.sighting_columns import (
-    ANGLE_KEYS,
-)
+from tmesh.formats.evidence.sighting_columns import ANGLE_KEYS
 from tmesh.formats.instants import MAX_ENTRIES
 from tmesh.formats.messages import SkipCounter, blame_file, quote_cell
 from tmesh.formats.options import ReadOptions
@@ -82,7 +80,7 @@ def read_tables(
     entries = _name_ends(entries, sheets, roster)
     note_similar_names(tables[0], "ids", {*robots, *(e.target for e in entries if e.target)})
     notes = [*merge_notes({table.path: table.notes for table in tables}), *roster.list_notes()]
-    titled = {
+    guessed = {
         (sheet.table.path, roster.name_end(peer)): column.title
         for sheet in sheets
         for column, peer in sheet.ranges
@@ -92,7 +90,7 @@ def read_tables(
     clocks = (find_time_columns(table) for table in tables)
     unitless = {c.title for own in clocks if (c := own.received or own.stamp) and not c.unit}
     log = build_log(tables[0].path, entries, notes, skips, sorted(unitless))
-    return replace(log, units=_list_units(sheets), unused=unused, titled=titled)
+    return replace(log, units=_list_units(sheets), unused=unused, guessed_columns=guessed)
 
 
 def _name_ends(entries: Sequence[Entry], sheets: Sequence[Sheet], roster: Roster) -> list[Entry]:

@@ -65,17 +65,19 @@ def _skip_repeats(log: TrailLog, tracks: Mapping[str, Track]) -> TrailLog:
 
 def _drop_false_columns(log: TrailLog, tracks: Mapping[str, Track]) -> TrailLog:
     """Leave out a column that only its title calls a range, if it fits far worse than the rest."""
-    if not log.titled:
+    if not log.guessed_columns:
         return log
     cutter, series = WindowCutter(log, tracks), defaultdict[tuple[Path, str], list[Entry]](list)
     for entry in log.entries:
         if entry.target:
             series[entry.path, entry.target].append(entry)
-    others = (entry for key, own in series.items() if key not in log.titled for entry in own)
+    others = (
+        entry for key, own in series.items() if key not in log.guessed_columns for entry in own
+    )
     if not (stated := cutter.cut_edges(others)):
         return log
     limit, false = max(MARGIN * average_misfit(stated), OFFSET_METRES), set[tuple[Path, str]]()
-    for key in log.titled.keys() & series.keys():
+    for key in log.guessed_columns.keys() & series.keys():
         if len({entry.numbers for entry in series[key]}) == 1:
             false.add(key)
         elif own := cutter.cut_edges(series[key]):  # noisy ranges would still follow the motion
@@ -84,7 +86,7 @@ def _drop_false_columns(log: TrailLog, tracks: Mapping[str, Track]) -> TrailLog:
                 false.add(key)
     if not false:
         return log
-    titles = [title for key, title in log.titled.items() if key in false]
+    titles = [title for key, title in log.guessed_columns.items() if key in false]
     note = f"columns not used, since no radio could give such ranges: {list_names(titles)}"
     entries = [entry for entry in log.entries if (entry.path, entry.target) not in false]
     return replace(log, entries=entries, notes=[*log.notes, note], unused=[*log.unused, *titles])
