@@ -79,7 +79,7 @@ DELIVERIES = {
 }
 
 
-@pytest.mark.slow_cases(name=["signed proposal", "signed attestation"])
+@pytest.mark.slow_cases(name=["signed opening", "signed proposal", "signed attestation"])
 @pytest.mark.parametrize("name", PARSERS | DELIVERIES)
 def test_hostile_bytes_raise_only_declared_errors(name: str) -> None:
     declared = [InvalidInput] if name in PARSERS else []

@@ -36,6 +36,7 @@ print(*sorted(name for name in sys.modules if ".legacy." in name))
 """
 
 
+@pytest.mark.slow
 def test_the_tensor_engine_computes_without_legacy_code() -> None:
     """`import tmesh` always loads the table of old paths."""
     loaded = subprocess.check_output([sys.executable, "-c", USE], text=True).split()

@@ -53,7 +53,7 @@ def draw_site(seed: int) -> tuple[Site, np.random.Generator]:
     return make_site(seed, robots, anchors, rng.random() < 0.5, rng.choice([0.03, 0.1])), rng
 
 
-SEEDS = [*range(1000, 1004), *(pytest.param(n, marks=pytest.mark.slow) for n in range(1004, 1016))]
+SEEDS = [1000, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1001, 1016))]
 
 
 @pytest.mark.parametrize("seed", SEEDS)
@@ -273,6 +273,7 @@ def count_entries(site: Site, *more: str) -> int:
     )
 
 
+@pytest.mark.slow_cases(noise=[0.1])
 @pytest.mark.parametrize(("noise", "end"), [(0.03, 100), (0, 100), (0.1, 121)])
 def test_a_repeated_range_is_skipped(noise: float, end: int, fuse) -> None:
     site = make_site(12, noise=noise)
@@ -318,6 +319,7 @@ def test_a_constant_z_gets_the_advice_that_works_first(fuse, capsys) -> None:
     check_poses(site, fuse(*site.write(), *re.findall(r"--\w+", first))[0])
 
 
+@pytest.mark.slow_cases(factor=[1e6, 1e9])
 @pytest.mark.parametrize("factor", [1e3, 1e6, 1e9])
 def test_times_in_another_unit_get_the_advice_that_works(factor: float, fuse) -> None:
     site = make_site(16)
@@ -374,6 +376,7 @@ def test_the_command_tabulates_what_it_understood(capsys) -> None:
 # Logs that 0.4.0 read
 
 
+@pytest.mark.slow_cases(form=["r0{}"])
 @pytest.mark.parametrize("form", ["R{}", "dock/r{}", "r0{}"])
 def test_fixed_radios_that_are_named_like_robots_stay_apart(form: str, fuse) -> None:
     site = make_site(20, robots=4, anchors=3)
@@ -426,6 +429,7 @@ def test_a_pause_of_a_year_loses_no_run() -> None:
 # Right data that only look wrong
 
 
+@pytest.mark.slow_cases(factor=[1000])
 @pytest.mark.parametrize("factor", [100, 1000])
 def test_one_liars_odometry_refutes_no_log(factor: int) -> None:
     site = make_site(25, robots=4)

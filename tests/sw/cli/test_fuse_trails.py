@@ -216,6 +216,7 @@ def make_noisy_log(key: str, metres: float) -> list[dict]:
     return rows
 
 
+@pytest.mark.slow_cases(key=["range"])
 @pytest.mark.parametrize(
     ("key", "reason"), [("range", "no link"), ("x", "contradicted")], ids=["ranges", "sightings"]
 )

@@ -106,6 +106,7 @@ def test_size_liars_partition_and_seed_can_be_varied(run_gossip):
     assert "the rotations of 27 links" in text
 
 
+@pytest.mark.slow_cases(phrase=["No frame for the honest agent 0.", "inconclusive"])
 @pytest.mark.slow_cases(phrase=["The frames are wrong", "yet each link fits the frames"])
 @pytest.mark.slow_cases(phrase=["pruned no link", "1 excluded by a fraud proof"])
 @pytest.mark.parametrize(

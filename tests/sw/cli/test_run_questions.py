@@ -92,6 +92,7 @@ OUTCOMES = {
 }
 
 
+@pytest.mark.slow_cases(lines=[lines for lines, _ in OUTCOMES.values()][2:])
 @pytest.mark.parametrize(("lines", "pattern"), OUTCOMES.values(), ids=OUTCOMES)
 def test_a_poor_outcome_is_explained(lines: list[str], pattern: str, run_command: Command) -> None:
     write_swarm(*lines)

@@ -5,6 +5,8 @@ import builtins
 import inspect
 from pathlib import Path
 
+import pytest
+
 from tmesh.support import errors
 
 ROOT = Path(__file__).parents[3]
@@ -17,6 +19,7 @@ OTHERS = {"AssertionError", "AttributeError", "KeyError", "SystemExit", "TypeErr
 CAUGHT = {("sw/tmesh/node/storage/journal.py", "OSError")}
 
 
+@pytest.mark.slow
 def test_no_file_raises_a_bare_built_in_exception() -> None:
     found = {
         (path.relative_to(ROOT).as_posix(), node.exc.func.id)

@@ -22,6 +22,7 @@ def draw(label: str, suffix: str) -> tuple[bytes, str]:
     return render(figure, suffix)
 
 
+@pytest.mark.slow
 def test_a_letter_comes_from_another_font_if_one_has_it() -> None:
     """The default font has no kana, and STIX has only the first of these two."""
     assert draw("Ωж", "png")[1] == ""

@@ -61,6 +61,7 @@ def test_adversarial_schedules_keep_every_promise_on_a_radio() -> None:
     assert counts["restart"] >= 3
 
 
+@pytest.mark.slow_cases(bug=["any proposal covers"])
 @pytest.mark.parametrize("bug", BUGS)
 def test_the_oracle_catches_a_planted_bug(bug: str, monkeypatch: pytest.MonkeyPatch) -> None:
     owner, name, replacement, complaint = BUGS[bug]

@@ -40,6 +40,7 @@ def measure_scores(errors, sigmas):
     return np.sqrt(np.mean(np.square(errors[:, :2] / sigmas[:, :2])))
 
 
+@pytest.mark.slow_cases(motion=["hover"])
 @pytest.mark.parametrize(
     ("robots", "motion", "seconds"), [(7, "lines", 120), (4, "hover", 600), (2, "lines", 60)]
 )
