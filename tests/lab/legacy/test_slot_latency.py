@@ -17,7 +17,7 @@ def test_live_measures_honest_and_byzantine_swarms(
     assert main(["live", "--decisions", "2", "--json", str(tmp_path / "live.json")]) == 0
     lossy, loud, *_ = json.loads((tmp_path / "live.json").read_text())
     assert (lossy["excluded"], loud["excluded"]) == (0, 1)
-    for one in (lossy, loud):
+    for latencies in (lossy, loud):
         # Three messages in a row are the least for a certificate.
-        assert min(one["seconds"]) > 3 * DELAY
-        assert one["kb_sent"] > 1
+        assert min(latencies["seconds"]) > 3 * DELAY
+        assert latencies["kb_sent"] > 1

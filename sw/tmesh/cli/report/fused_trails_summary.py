@@ -14,7 +14,7 @@ from tmesh.cli.report.levels import format_level, name_threat
 from tmesh.cli.report.plurals import format_count
 from tmesh.formats import TrailLog
 from tmesh.formats.instants import TIME
-from tmesh.formats.trails.checks.motion import is_level
+from tmesh.formats.trails.checks.motion import stays_level
 from tmesh.fusion.maps.sightings import ALL_SENSOR_LIMITS, Sensor
 from tmesh.fusion.trails.frontend.odometry import KEPT_KEYFRAMES
 from tmesh.fusion.trails.messages.encoded_map import Reason
@@ -79,7 +79,7 @@ def _list_cures(record: Record, log: TrailLog, calibrated: bool) -> list[str]:
     """Return the cures that concern the whole log. They are likelier than those for one robot."""
     cures = [f"warning: {doubt[0].upper()}{doubt[1:]}." for doubt in log.doubts]
     reasons = {*record["reasons"].values()}
-    if not log.flat and reasons & _VAGUE and is_level(log.entries):
+    if not log.flat and reasons & _VAGUE and stays_level(log.entries):
         cures.append("No robot climbs. If they share one floor, give --flat.")
     if not calibrated and reasons & {Reason.CONTRADICTED, Reason.NO_LINK}:
         cures.append("--calibrate estimates the noise and the step from the log.")

@@ -18,7 +18,7 @@ from tmesh.formats.tables.delimited import parse_delimited
 from tmesh.formats.tables.ids import sort_ids
 from tmesh.formats.tables.table import Table
 from tmesh.formats.trails.anchors import read_anchors
-from tmesh.formats.trails.checks.motion import is_level
+from tmesh.formats.trails.checks.motion import stays_level
 from tmesh.formats.trails.checks.reconcile import reconcile_log
 from tmesh.formats.trails.log import TrailLog
 from tmesh.formats.trails.pyfg import parse_pyfg
@@ -163,7 +163,7 @@ def _apply_options(log: TrailLog, options: ReadOptions) -> TrailLog:
         notes.append(f"the file's covariances give --drift {fields}")
     if log.flat and options.flat is None:
         notes.append("nothing has a height, so all lies in one plane; if not, use --no-flat")
-    elif options.flat is None and not are_raised and is_level(log.entries):
+    elif options.flat is None and not are_raised and stays_level(log.entries):
         notes.append("no robot climbs; if they share one floor, use --flat")
     stated = {name: getattr(options, name) for name in _TRAIL_OPTIONS}
     return replace(log, notes=notes, **{k: v for k, v in stated.items() if v is not None})

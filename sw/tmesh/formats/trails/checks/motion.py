@@ -112,7 +112,7 @@ def doubt_heights(entries: Sequence[Entry], tracks: Mapping[str, Track]) -> Iter
         yield f"the heights of {list_names(sort_ids(names))} follow the odometry only if {cause}"
 
 
-def is_level(entries: Sequence[Entry]) -> bool:
+def stays_level(entries: Sequence[Entry]) -> bool:
     """Tell whether no robot's odometry climbs, and nothing else has a height."""
     heights = defaultdict[str, list[float]](list)
     for entry in entries:
