@@ -10,7 +10,6 @@ from scipy.spatial.transform import Rotation
 from tmesh.cli import main
 from tmesh.simulation.adversaries.false_links import LINK_LIES
 from tmesh.simulation.swarm.sensors import draw_noise, frame_errors, measure_links
-from tmesh_lab.experiments import fusion as experiments
 from tmesh_lab.experiments.meshes import measure_graph
 from tmesh_lab.experiments.solvers import average_ends, solve_least_squares
 
@@ -53,10 +52,6 @@ def test_least_squares_spreads_the_gap_of_a_ring_evenly() -> None:
     frames = solve_least_squares(links)
     for (i, j), link in links.items():
         assert (frames[i].inv() * link * frames[j]).magnitude() == pytest.approx(gap / 4, rel=1e-4)
-
-
-def test_the_table_of_frames_yields_a_row() -> None:
-    assert next(experiments.measure_frames(range(1)))["T-MESH: runs off"] == 0
 
 
 def test_a_missing_gtsam_gets_an_install_hint(monkeypatch: pytest.MonkeyPatch, capsys) -> None:

@@ -15,8 +15,8 @@ from tmesh.simulation.swarm.scores import score_places
 from tmesh_lab.experiments.trails import recordings
 from tmesh_lab.experiments.trails.cases import to_graph
 from tmesh_lab.experiments.trails.peers import FloatRelaxation, GtsamGraph
-from tmesh_lab.experiments.trails.reasons import derive_reasons
 from tmesh_lab.experiments.trails.smoother import CAUCHY_WIDTH, smooth
+from tmesh_lab.legacy.experiments.trail_reasons import derive_reasons
 
 
 def measure_worst(places, truth):

@@ -13,8 +13,9 @@ from tests.sw.node.ros.ports import find_free_ports
 from tmesh.cli.main import app
 from tmesh.support.errors import InvalidInput
 from tmesh_lab.experiments import live
-from tmesh_lab.experiments.trails import ablations, accuracy, floods, stream
+from tmesh_lab.experiments.trails import ablations, accuracy, stream
 from tmesh_lab.experiments.trails.cases import CaseRun, CaseRuns, Plan, SwarmSetup
+from tmesh_lab.legacy.experiments import trail_tables
 
 
 def measure(table, only):
@@ -33,9 +34,9 @@ def test_the_command_prints_the_chosen_rows_and_stores_them(tmp_path):
 
 def test_a_table_refuses_rows_that_it_lacks():
     with pytest.raises(InvalidInput, match="in none of 7 drones"):
-        measure(accuracy.measure_honest, "8 drones")
+        measure(trail_tables.measure_honest, "8 drones")
     with pytest.raises(InvalidInput, match="needs the folder --data"):
-        measure(accuracy.measure_real, "")
+        measure(trail_tables.measure_real, "")
 
 
 def test_the_figures_count_only_honest_robots_and_tell_poses_from_positions():
@@ -61,32 +62,10 @@ def test_the_total_of_the_lies_sums_their_runs():
     assert (total["colluders, lie"], total["runs"]) == ("2 of 7, all lies", 16)
 
 
-def test_an_honest_dense_swarm_counts_as_backed():
-    (row,) = measure(accuracy.measure_backed, "^7")
-    assert (row["runs"], row["backed"], row["backed and off"]) == (2, 2, 0)
-
-
-def test_a_flood_costs_more_steps_than_the_same_flight_without_liars():
-    (row,) = measure(floods.measure_floods, "2 of 7")
-    assert row["runs"] == 8
-    assert 1 < float(row["most steps, honest = 1"]) < 3
-
-
-def test_two_groups_withhold_at_least_the_smaller_for_a_true_reason():
-    row, *_ = measure(accuracy.measure_motions, "two groups, 7")
-    assert row["drones withheld"] >= row["with a true reason"] >= 2 * 2
-
-
 def test_the_hard_cases_include_spoofed_positions():
     blocked, spoofed = measure(accuracy.measure_hard, "(blocked links|spoofed), 7")
     assert blocked["runs"] == spoofed["runs"] == 2
     assert spoofed["both found"] > 0
-
-
-def test_the_covariances_have_a_row_for_each_coordinate():
-    rows = measure(accuracy.measure_covariances, "^7")
-    assert len(rows) == 4
-    assert all(0.1 < float(row["median, deviations"]) < 3 for row in rows)
 
 
 @pytest.mark.slow

@@ -32,13 +32,12 @@ def fusion(
     These are least squares, SciPy's mean of rotations, and GTSAM's robust solver.
     """
     from tmesh.support import checks
-    from tmesh_lab.experiments import fusion as experiments
     from tmesh_lab.experiments.gossip_runs import measure_gossip
     from tmesh_lab.legacy.experiments import fusion_tables
 
     tables: dict[str, Callable[[range], Iterable[Row]]] = {
         "frames": functools.partial(
-            experiments.measure_frames, with_gtsam=gtsam, arithmetic=arithmetic
+            fusion_tables.measure_frames, with_gtsam=gtsam, arithmetic=arithmetic
         ),
         "gossip": measure_gossip,
         "warnings": functools.partial(fusion_tables.measure_warnings, arithmetic=arithmetic),

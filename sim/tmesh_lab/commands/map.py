@@ -29,8 +29,8 @@ def map(
 ) -> None:
     """Measure the accuracy, speed and memory of maps. Most tables compare them with GTSAM."""
     from tmesh.support import checks
-    from tmesh_lab.experiments import map_floods, maps, public_maps
-    from tmesh_lab.legacy.experiments import map_ablations, map_tables
+    from tmesh_lab.experiments import maps, public_maps
+    from tmesh_lab.legacy.experiments import map_ablations, map_floods, map_tables
 
     checks.choice("table", table, _SIMULATED + _PUBLIC)
     if (table in _PUBLIC) != (data is not None):
@@ -39,6 +39,6 @@ def map(
         )
     check_outputs(json_path)
     modules = {"ablations": map_ablations, "floods": map_floods}
-    modules |= dict.fromkeys(("probing", "steps", "cost"), map_tables)
+    modules |= dict.fromkeys(("probing", "steps", "cost", "speed", "graphs"), map_tables)
     measure_rows = getattr(modules.get(table, public_maps if data else maps), f"measure_{table}")
     write_json(json_path, print_tables(measure_rows(data or range(seed, seed + runs))))

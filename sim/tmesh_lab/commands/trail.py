@@ -10,13 +10,18 @@ from tmesh.cli.options import JsonPath, check_outputs, write_json
 from tmesh.support.errors import InvalidInput
 from tmesh_lab.commands.fusion import print_tables
 
-#: The module of `tmesh_lab.experiments.trails` that measures each table.
+#: The module of `tmesh_lab` that measures each table.
 _TABLES = {
+    **dict.fromkeys(("tracking", "recorded"), "experiments.trails.tracking"),
+    **dict.fromkeys(("lies", "hard"), "experiments.trails.accuracy"),
+    **{
+        name: f"experiments.trails.{name}"
+        for name in ("ablations", "speed", "stream", "partitions")
+    },
     **dict.fromkeys(
-        ("real", "honest", "lies", "backed", "hard", "motions", "covariances"), "accuracy"
+        ("real", "honest", "backed", "motions", "covariances"), "legacy.experiments.trail_tables"
     ),
-    **dict.fromkeys(("tracking", "recorded"), "tracking"),
-    **{name: name for name in ("ablations", "speed", "floods", "stream", "partitions")},
+    "floods": "legacy.experiments.trail_floods",
 }
 
 #: These columns nearly repeat others, so only `--json` has them.
@@ -50,6 +55,6 @@ def trail(
     check_outputs(json_path, picture)
     if picture and table != "tracking":
         raise InvalidInput("--picture: only the table tracking has one")
-    measure_rows = pkgutil.resolve_name(f"tmesh_lab.experiments.trails.{module}:measure_{table}")
+    measure_rows = pkgutil.resolve_name(f"tmesh_lab.{module}:measure_{table}")
     plan = Plan(range(first_seed, first_seed + seeds), only, data, mrclam, picture)
     write_json(json_path, print_tables(measure_rows(plan), _HIDDEN))

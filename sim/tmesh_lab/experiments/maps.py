@@ -1,12 +1,10 @@
-"""`tmesh measure map`: accuracy and cost of maps in random worlds, beside GTSAM.
+"""`tmesh measure map`: the accuracy of maps in random worlds, beside GTSAM.
 
 Each `measure_*` function yields rows of tables, as dicts from column title to value.
 """
 
-import functools
 import itertools
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 
 import networkx as nx
 import numpy as np
@@ -113,35 +111,9 @@ def measure_backing(seeds: range) -> Iterator[Row]:
         }
 
 
-def measure_speed(seeds: range) -> Iterator[Row]:
-    """Time the whole of `fuse` under the turn, beside GTSAM's optimisers on a finished graph."""
-    fuse(draw_attack(64, 0, "turn").evidence)  # compiles
-    for agents, robust in ((64, True), (250, True), (64, False), (250, False), (1000, False)):
-        runs = []
-        for seed in seeds if agents == 64 else seeds[::6]:
-            world = draw_attack(agents, seed, "turn")
-            problem = Problem.from_world(world)
-            ours = time_call(lambda: fuse(world.evidence).value)  # noqa: B023
-            runs.append([ours, time_call(functools.partial(problem.solve, robust=robust))])
-        ours, peer = np.median(runs, axis=0).tolist()
-        yield {
-            "robots, peer": f"{agents:,}, {'GNC' if robust else 'Levenberg–Marquardt'}",
-            "runs": len(runs),
-            "T-MESH, s": ours,
-            "GTSAM, s": peer,
-            "speed, GTSAM = 1": f"{peer / ours:.1f}",
-        }
-
-
 def draw_attack(agents: int, seed: int, lie: str, liars: int | None = None) -> World:
     liars = round(0.14 * agents) if liars is None else liars
     return draw_world(agents, seed, "round", liars, lie, WRONG_IDENTITIES)
-
-
-def time_call(call: Callable[[], object]) -> float:
-    start = time.perf_counter()
-    call()
-    return time.perf_counter() - start
 
 
 def _score_peer(world: World, fused: Fused, *, robust: bool) -> FloatArray:

@@ -1,14 +1,12 @@
-"""`tmesh measure map scans` and `graphs`: maps from public data sets of relative poses."""
+"""`tmesh measure map scans`: maps from public data sets of relative poses, and their judges."""
 
 import math
-import time
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 import numpy as np
 from scipy.spatial.transform import RigidTransform, Rotation
 
-from tmesh.formats import read_evidence
 from tmesh.formats.text import read_text
 from tmesh.fusion import Sensor, Sightings, fuse
 from tmesh_lab.experiments.fusion import Row
@@ -48,27 +46,6 @@ def measure_scans(folder: Path) -> Iterator[Row]:
         totals += counts
         yield {"scene": scene, **dict(zip(titles, counts, strict=True))}
     yield {"scene": "all", **dict(zip(titles, totals.tolist(), strict=True))}
-
-
-def measure_graphs(folder: Path) -> Iterator[Row]:
-    """Measure SE-Sync's cost and the time of maps from two standard pose graphs."""
-    for name, least in LEAST_COSTS.items():
-        path = folder / f"{name}.g2o.gz"
-        question = read_evidence(path, "map")
-        fuse([Sightings({1: RigidTransform.identity()}), Sightings({})])  # compiles
-        start = time.perf_counter()
-        poses = fuse(question.evidence).value.poses
-        seconds = time.perf_counter() - start
-        cost = compute_cost(
-            path, {int(question.names[agent]): pose for agent, pose in poses.items()}
-        )
-        yield {
-            "graph": name,
-            "poses placed": len(poses),
-            "cost": f"{cost:,.1f}",
-            "least cost": f"{least:,.1f}",
-            "time, s": f"{seconds:.1f}",
-        }
 
 
 def read_scene(folder: Path, scene: str) -> tuple[list[Sightings], Poses]:

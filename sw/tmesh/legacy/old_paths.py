@@ -24,7 +24,11 @@ _OLD_EXPERIMENTS = "tmesh_lab.legacy.experiments"
 _OLD_TABLES = (
     ("live", "CASES KINDS measure read_costs report", "slot_latency"),
     ("fusion", "measure_attitude measure_cost measure_honest measure_warnings", "fusion_tables"),
-    ("maps", "measure_cost measure_probing measure_steps", "map_tables"),
+    ("fusion", "AGENTS ATTACKS FAULTS is_off measure_frames", "fusion_tables"),
+    ("maps", "measure_cost measure_probing measure_speed measure_steps time_call", "map_tables"),
+    ("public_maps", "measure_graphs", "map_tables"),
+    ("trails.accuracy", "HONEST MOTIONS measure_backed measure_covariances", "trail_tables"),
+    ("trails.accuracy", "measure_honest measure_motions measure_real", "trail_tables"),
 )
 
 _TRAILS, _TRAIL_PICKLES = "tmesh.fusion.trails", "tmesh.legacy.trail_pickles"
@@ -353,8 +357,11 @@ MOVED = {
     **_move("live timing", "tmesh_lab.commands", "tmesh_lab.legacy.commands"),
     **_move(_OLD_COMMANDS, "tmesh.cli", "tmesh_lab.legacy.commands"),
     **_move(_OLD_LAB, "tmesh_lab.commands", "tmesh_lab.legacy.commands"),
-    **_move(f"{_OLD_LAB} map_ablations raft", "tmesh.experiments", _OLD_EXPERIMENTS),
-    **_move(f"{_OLD_LAB} map_ablations raft", "tmesh_lab.experiments", _OLD_EXPERIMENTS),
+    **{
+        f"{package}.{old}": f"{_OLD_EXPERIMENTS}.{old.replace('trails.', 'trail_')}"
+        for package in ("tmesh.experiments", "tmesh_lab.experiments")
+        for old in f"{_OLD_LAB} map_ablations map_floods raft trails.floods trails.reasons".split()
+    },
     **{
         f"{package}.{old}:{name}": f"{_OLD_EXPERIMENTS}.{new}:{name}"
         for package in ("tmesh.experiments", "tmesh_lab.experiments")

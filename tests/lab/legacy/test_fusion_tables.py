@@ -19,3 +19,7 @@ def test_the_command_prints_and_stores_its_rows(tmp_path: Path, capsys) -> None:
     assert "| 60° | 0." in capsys.readouterr().out
     rows = json.loads((tmp_path / "rows.json").read_text(encoding="utf-8"))
     assert max(row["largest distance from SciPy, °"] for row in rows) < 0.02
+
+
+def test_the_table_of_frames_yields_a_row() -> None:
+    assert next(fusion_tables.measure_frames(range(1)))["T-MESH: runs off"] == 0

@@ -1,7 +1,8 @@
-"""The tables honest, warnings, attitude and cost of `tmesh measure fusion`."""
+"""The tables frames, honest, warnings, attitude and cost of `tmesh measure fusion`."""
 
 import time
 import tracemalloc
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
 import networkx as nx
@@ -12,10 +13,18 @@ from tmesh.core.config import CoreConfig
 from tmesh.core.devices import open_device
 from tmesh.core.numeric import FloatArray
 from tmesh.fusion import Attitude, collapse, encode_evidence, fuse
+from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES
+from tmesh.simulation.adversaries.false_links import LINK_LIES
 from tmesh.simulation.swarm.sensors import draw_noise, frame_errors
 from tmesh_lab.experiments import solvers
-from tmesh_lab.experiments.fusion import AGENTS, ATTACKS, FAULTS, Row, compute_rms, is_off
-from tmesh_lab.experiments.meshes import NOISE_DEGREES, FramesCase, draw_mesh, measure_graph
+from tmesh_lab.experiments.fusion import Row, compute_rms
+from tmesh_lab.experiments.meshes import MUTE, NOISE_DEGREES, FramesCase, draw_mesh, measure_graph
+
+AGENTS, FAULTS = 64, 21
+
+
+#: Pairs of the number of colluders and their lie.
+ATTACKS = [(liars, lie) for liars in (9, FAULTS) for lie in (MUTE, *LINK_LIES)]
 
 
 def measure_honest(seeds: range, arithmetic: int = 1) -> Iterator[Row]:
@@ -166,3 +175,46 @@ def _profile_collapse(mesh: FramesCase, arithmetic: int) -> tuple[int, int, floa
     _, peak_bytes = tracemalloc.get_traced_memory()
     tracemalloc.stop()
     return len(fused.links), fused.operations["partial_trace"], seconds, peak_bytes
+
+
+def measure_frames(seeds: range, with_gtsam: bool = False, arithmetic: int = 1) -> Iterator[Row]:
+    """Compare the error of fused frames with that of plain least squares, in swarms with liars.
+
+    Yields a table row for each entry of `ATTACKS`: a number of colluding agents and their lie, such
+    as inventing links. `with_gtsam` adds GTSAM's robust solver to the comparison.
+    """
+    for liars, lie in ATTACKS:
+        errors: dict[str, list[FloatArray]] = defaultdict(list)
+        for seed in seeds:
+            mesh = draw_mesh(AGENTS, seed, liars, lie)
+            for method, frames in _solve_mesh(mesh, with_gtsam, arithmetic).items():
+                errors[method].append(frame_errors(frames, mesh.truth, mesh.honest))
+        row: Row = {"colluders": f"{liars} {lie}"}
+        for method, runs in errors.items():
+            row[f"{method}: error, °"] = float(np.median([compute_rms(run) for run in runs]))
+            row[f"{method}: runs off"] = sum(map(is_off, runs))
+        yield row
+
+
+def _solve_mesh(
+    mesh: FramesCase, with_gtsam: bool, arithmetic: int
+) -> dict[str, dict[int, Rotation]]:
+    """Estimate a mesh's frames with T-MESH, plain least squares and optionally GTSAM.
+
+    Returns a dict from each solver's name to its rotation for each agent.
+    """
+    links = solvers.average_ends(mesh.links)
+    unchecked = solvers.solve_least_squares(links)
+    solutions = {
+        "T-MESH": fuse(mesh.to_evidence(), arithmetic=arithmetic).value,
+        "unchecked": unchecked,
+    }
+    if with_gtsam:
+        tolerance = DEFAULT_TOLERANCE_DEGREES
+        solutions["GTSAM"] = solvers.solve_gtsam(links, unchecked, NOISE_DEGREES, tolerance)
+    return solutions
+
+
+def is_off(errors: FloatArray) -> bool:
+    """Tell whether any of these frame errors, in degrees, exceeds fusion's default tolerance."""
+    return bool(errors.max() > DEFAULT_TOLERANCE_DEGREES)

@@ -1,4 +1,4 @@
-"""The tables probing, steps and cost of `tmesh measure map`."""
+"""The tables probing, steps, cost, speed and graphs of `tmesh measure map`."""
 
 import functools
 import itertools
@@ -6,13 +6,17 @@ import os
 import subprocess
 import sys
 import tempfile
+import time
 import tracemalloc
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from pathlib import Path
 
 import numpy as np
+from scipy.spatial.transform import RigidTransform
 
 from tmesh.core.devices import open_device
-from tmesh.fusion import fuse
+from tmesh.formats import read_evidence
+from tmesh.fusion import Sightings, fuse
 from tmesh.fusion.averaging import average_rotations
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.maps.gluing import Layout
@@ -22,7 +26,9 @@ from tmesh.fusion.maps.survey import MapSurvey
 from tmesh.fusion.maps.view import round_sightings
 from tmesh.fusion.sheaf.links import Poses
 from tmesh_lab.experiments.fusion import Row, compute_rms
-from tmesh_lab.experiments.maps import OFF_METRES, draw_attack, time_call
+from tmesh_lab.experiments.map_peers import Problem
+from tmesh_lab.experiments.maps import OFF_METRES, draw_attack
+from tmesh_lab.experiments.public_maps import LEAST_COSTS, compute_cost
 from tmesh_lab.experiments.worlds import LIES, World, draw_world
 
 
@@ -114,3 +120,50 @@ def _score_steps(world: World) -> list[float]:
         layout.settle(soft=False)
         final.append(score(layout.poses))
     return [score(finding.poses), *solved, *reversed(final)]
+
+
+def measure_speed(seeds: range) -> Iterator[Row]:
+    """Time the whole of `fuse` under the turn, beside GTSAM's optimisers on a finished graph."""
+    fuse(draw_attack(64, 0, "turn").evidence)  # compiles
+    for agents, robust in ((64, True), (250, True), (64, False), (250, False), (1000, False)):
+        runs = []
+        for seed in seeds if agents == 64 else seeds[::6]:
+            world = draw_attack(agents, seed, "turn")
+            problem = Problem.from_world(world)
+            ours = time_call(lambda: fuse(world.evidence).value)  # noqa: B023
+            runs.append([ours, time_call(functools.partial(problem.solve, robust=robust))])
+        ours, peer = np.median(runs, axis=0).tolist()
+        yield {
+            "robots, peer": f"{agents:,}, {'GNC' if robust else 'Levenberg–Marquardt'}",
+            "runs": len(runs),
+            "T-MESH, s": ours,
+            "GTSAM, s": peer,
+            "speed, GTSAM = 1": f"{peer / ours:.1f}",
+        }
+
+
+def time_call(call: Callable[[], object]) -> float:
+    start = time.perf_counter()
+    call()
+    return time.perf_counter() - start
+
+
+def measure_graphs(folder: Path) -> Iterator[Row]:
+    """Measure SE-Sync's cost and the time of maps from the pose graphs by Hähnel and by Kaess."""
+    for name, least in LEAST_COSTS.items():
+        path = folder / f"{name}.g2o.gz"
+        question = read_evidence(path, "map")
+        fuse([Sightings({1: RigidTransform.identity()}), Sightings({})])  # compiles
+        start = time.perf_counter()
+        poses = fuse(question.evidence).value.poses
+        seconds = time.perf_counter() - start
+        cost = compute_cost(
+            path, {int(question.names[agent]): pose for agent, pose in poses.items()}
+        )
+        yield {
+            "graph": name,
+            "poses placed": len(poses),
+            "cost": f"{cost:,.1f}",
+            "least cost": f"{least:,.1f}",
+            "time, s": f"{seconds:.1f}",
+        }
