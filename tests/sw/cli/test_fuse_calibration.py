@@ -5,6 +5,7 @@ import json
 import shlex
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
@@ -309,6 +310,16 @@ def test_a_log_that_refutes_the_default_noise_is_calibrated_unasked(capsys) -> N
     errors, inside = judge_positions(drive, document)
     assert errors.max() < 0.5 < 0.9 < inside.mean()
     assert "calibration" not in fuse(rows, "--drift metres=0.04")
+
+
+def test_a_calibration_with_an_absurd_drift_changes_no_result(monkeypatch, capsys) -> None:
+    rows = Drive(2, 40, metres=0.05, drift=0.03, degrees=1).to_rows()
+    absurd = SimpleNamespace(drift=tmesh.Drift(degrees=88))
+    monkeypatch.setattr("tmesh.cli.fuse_trails.calibrate_log", lambda *_: absurd)
+    document = fuse(rows)
+    assert "a drift of 88°, which rather means mirrored axes" in capsys.readouterr().err
+    assert document["calibration"] is None
+    assert document["results"] == fuse(rows, "--sensor bias_metres=0.5")["results"]
 
 
 @pytest.mark.parametrize("robots", [2, 4])
