@@ -40,8 +40,8 @@ beside-mission: $(VENV)/.run
 	@$(TMESH) run mission --device model --set seconds=12 >/dev/null 2>&1 || true
 	@text=$$($(GOSSIP) 2>&1); status=$$?; printf '\n%s\n\n' "$$text"; exit $$status
 
-test: setup ## the tests of the main job; `make slow` has those of older code and the lab
-	$(PYTEST) -m "not slow"
+test: setup ## the tests of the main job, the four blocks, RELAX and the promises to releases
+	$(PYTEST) -m "not slow and not peripheral"
 
 sim: setup ## the cocotb benches of all blocks; ONLY=relax for those with that word
 	$(TMESH) check sim $(if $(ONLY),--only "$(ONLY)") $(ARGS)
@@ -117,8 +117,8 @@ docs: $(VENV)/.docs ## the manual as a site in build/site
 	$(RUN) $(BIN)/python docs/reference.py
 	$(RUN) $(BIN)/sphinx-build --quiet --fail-on-warning --keep-going docs build/site
 
-slow: setup ## the slower tests, and all those of older code and the lab
-	$(PYTEST) -m "slow and not long"
+slow: setup ## further cases, and the tests of boards, exports, maps, campaigns, older code and the lab
+	$(PYTEST) -m "(slow or peripheral) and not long"
 
 synthesis: setup fpga ## synthesise the two designs of `make bitstream` without routing, and check that they fit
 	$(RUN) $(BIN)/python -m pytest -q -rP tests/hw/synthesis/test_trail_board.py

@@ -14,14 +14,13 @@ from tmesh_sim.benches import rate, runner
 from tmesh_sim.benches.runner import BENCHES, run
 from tmesh_sim.engine_packets import engine_config
 
-#: The bench of `make test`: RELAX with two clusters and movers. tests/hw checks every block without
-#: cocotb.
-QUICK = ("soc_relax_unit",)
+#: The bench of `make test`: the whole unit of RELAX. tests/hw checks every block without cocotb.
+QUICK = ("relax_unit",)
 
 #: The benches that `make slow` adds: the standalone blocks, and the engine's other units.
 CHECKED = ("kronecker", "operator_mac", "partial_trace_0", "partial_trace_1", "jacobi_4")
 CHECKED += ("real_jacobi", "geometry", "ip", "spectra_port", "soc_align")
-CHECKED += ("registration_ip", "gossip_ip", "relax_ip", "relax_unit", "soc_ip")
+CHECKED += ("registration_ip", "gossip_ip", "relax_ip", "soc_relax_unit", "soc_ip")
 CHECKED += ("entrywise_kronecker", "tensor_engine", "jacobi_2")
 
 #: Each block once, but the whole core. `tmesh check sim` runs all benches.

@@ -26,6 +26,8 @@ CASES = [
 @pytest.mark.slow_cases(name=["folded_align", "folded_pauli_sweeps", "relax_unit"])
 @pytest.mark.slow_cases(name=["auditor", "pauli_lane", "quotient", "soc_align", "soc_relax_unit"])
 @pytest.mark.slow_cases(name=["compact_jacobi_4", "tensor_engine"])
+@pytest.mark.slow_cases(name=["compact_kronecker", "compact_mac", "row_kronecker", "row_mac"])
+@pytest.mark.slow_cases(name=["block_queue", "compose", "folded_mover", "spectra_port"])
 @pytest.mark.long_cases(name=["relax_geometry"])
 @pytest.mark.long_cases(lanes=[16], name=["align", "folded_geometry", "geometry", "pauli_sweeps"])
 @pytest.mark.parametrize(("name", "f", "lanes"), CASES)

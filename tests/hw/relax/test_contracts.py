@@ -48,6 +48,7 @@ def read_count(pattern, block):
     return int(match[1]) if match else 0
 
 
+@pytest.mark.slow_cases(name=["ecpix5-trail"])
 @pytest.mark.parametrize("name", ["ecpix5-trail", "ulx3s-25f-trail"])
 def test_each_block_states_its_numerics_and_the_cells_that_it_takes(name):
     blocks = {}

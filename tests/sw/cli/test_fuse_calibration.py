@@ -251,12 +251,14 @@ def test_two_robots_with_the_default_noise_get_the_same_hint(options, is_hinted,
     assert ("--calibrate" in capsys.readouterr().err) == is_hinted
 
 
+@pytest.mark.slow
 def test_a_wrong_scale_that_spoils_only_the_long_edges_points_to_calibration(capsys) -> None:
     rows = Drive(seconds=60, anchored=True, drift=0.03, degrees=1, range_scale=1.06).to_rows()
     fuse(rows, "--sensor metres=0.2,range_share=0")
     assert "many edges were outliers" in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_a_short_log_says_what_it_cannot_tell_and_keeps_a_stated_step() -> None:
     short, long = (
         fuse(Drive(seconds=seconds).to_rows(), "--calibrate --step 0.75")["calibration"]
@@ -302,6 +304,7 @@ def test_a_real_recording_needs_no_stated_noise(name: str) -> None:
     assert np.mean((score.errors > 1) & ~score.inside) <= (0.03 if name == "brussels-1" else 0.02)
 
 
+@pytest.mark.slow
 def test_a_log_that_refutes_the_default_noise_is_calibrated_unasked(capsys) -> None:
     drive = Drive(seconds=60, anchored=True, metres=0.05, drift=0.03, degrees=1, range_scale=1.08)
     document = fuse(rows := drive.to_rows(), "--every 5")
@@ -322,6 +325,7 @@ def test_a_calibration_with_an_absurd_drift_changes_no_result(monkeypatch, capsy
     assert document["results"] == fuse(rows, "--sensor bias_metres=0.5")["results"]
 
 
+@pytest.mark.slow_cases(robots=[4])
 @pytest.mark.parametrize("robots", [2, 4])
 def test_a_good_log_keeps_the_default_noise(robots: int) -> None:
     rows = Drive(robots, 60, metres=0.05, drift=0.03, degrees=1).to_rows()

@@ -45,7 +45,7 @@ def load_trajectory(name: str, results: list[dict], frame: str | None) -> np.nda
 
 
 @pytest.mark.parametrize(
-    "seed", [*range(3), *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(3, 16))]
+    "seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, 16))]
 )
 def test_a_trajectory_equals_the_result_at_each_tick(seed: int) -> None:
     random = np.random.default_rng(seed)
@@ -143,6 +143,7 @@ def test_weeks_of_a_pause_cost_no_ticks_and_no_room(capsys) -> None:
     assert "<!-- pause of 28 days, 23:59:48 -->" in Path("out.svg").read_text()
 
 
+@pytest.mark.slow_cases(is_flat=[True])
 @pytest.mark.parametrize("is_flat", [True, False])
 def test_the_picture_has_heights_for_drones_and_no_room_for_a_brief_doubt(is_flat: bool) -> None:
     results = fuse(list_rows(make_journey(5, 30, is_flat=is_flat)), "--every 1 --picture out.svg")

@@ -157,6 +157,7 @@ LAYOUTS = {
 }
 
 
+@pytest.mark.slow_cases(form=["ros1"])
 @pytest.mark.parametrize("form", ["ros1", "mcap"])
 @pytest.mark.parametrize("layout", LAYOUTS)
 def test_each_layout_gives_the_recorded_trails(layout: str, form: str) -> None:

@@ -82,6 +82,7 @@ def pack_mcap(messages, *, encoding="cdr", checksums=False, closed=True) -> byte
     return data + closed * (pack_record(15, bytes(4)) + pack_record(2, bytes(20)) + magic)
 
 
+@pytest.mark.slow_cases(form=["sqlite3 file", "sqlite3 message", "mcap file", "mcap message"])
 @pytest.mark.parametrize("form", [*FORMS[1:], "ros1 gzip"])
 def test_a_cut_bag_gives_its_intact_part_with_a_note(form: str) -> None:
     file = write_file("cut", walk(), form.removesuffix(" gzip"))

@@ -117,6 +117,7 @@ def test_a_bad_file_is_refused_with_its_line_and_cause(tmp_path: Path, message: 
     assert f"table.csv: {message}" in str(refusal.value)
 
 
+@pytest.mark.slow_cases(limit=["536,870,912 bytes once decompressed"])
 @pytest.mark.parametrize("limit", OVERSIZED)
 def test_an_oversized_file_is_refused_with_the_limit(tmp_path: Path, limit: str) -> None:
     piece, repeats = OVERSIZED[limit]

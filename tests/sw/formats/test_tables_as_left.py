@@ -85,6 +85,7 @@ def format_log(name: str) -> tuple[str, list[str]]:
     return head, [row.format(k=k, j=k + 1, n=n) + "\n" for k, n in enumerate(NUMBERS)]
 
 
+@pytest.mark.slow_cases(padding=[b"\0" * 512, b"\xff" * 512])
 @pytest.mark.parametrize("padding", [b"", b"\0" * 512, b"\xff" * 512], ids=["", "NUL", "flash"])
 @pytest.mark.parametrize("name", LOGS)
 def test_a_log_cut_at_any_byte_gives_its_whole_rows_and_a_note(name: str, padding: bytes) -> None:

@@ -243,6 +243,7 @@ CLOCKS = {
 }
 
 
+@pytest.mark.slow_cases(titles=[*EXPORTS][1:])
 @pytest.mark.parametrize("clock", CLOCKS)
 @pytest.mark.parametrize("titles", EXPORTS)
 def test_a_stamp_beats_the_receipt_if_it_shares_the_clock(titles: str, clock: str) -> None:

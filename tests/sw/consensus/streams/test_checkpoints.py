@@ -270,6 +270,7 @@ def test_a_caller_waits_only_eight_periods_for_a_long_lived_tick():
     )
 
 
+@pytest.mark.slow_cases(seconds=[0])
 @pytest.mark.parametrize(("size", "liars"), [(1, {}), (4, {}), (4, {3: LIARS["mute"]})])
 @pytest.mark.parametrize("seconds", [0, 1.23])
 @pytest.mark.parametrize("wins", [False, True])

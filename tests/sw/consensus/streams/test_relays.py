@@ -28,6 +28,7 @@ def name_streams(prefix, count, hertz=10):
     return [StreamName.of(f"{prefix} {number}", hertz) for number in range(count)]
 
 
+@pytest.mark.slow_cases(count=[30])
 @pytest.mark.parametrize("robots", [[0], SIGNERS])
 @pytest.mark.parametrize("count", [8, 30])
 def test_short_streams_do_not_cut_robots_out_of_their_long_one(robots, count):

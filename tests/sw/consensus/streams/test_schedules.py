@@ -79,6 +79,7 @@ TRACKING_FAULTS = {
 
 
 @pytest.mark.slow_cases(name=["claims by time", "one receipt", "no receipts", "starts add up"])
+@pytest.mark.slow_cases(name=["any start", "any checkpoint"])
 @pytest.mark.parametrize("name", FAULTS | TRACKING_FAULTS)
 def test_a_planted_fault_breaks_a_promise(name, monkeypatch):
     patches, breach = (FAULTS | TRACKING_FAULTS)[name]

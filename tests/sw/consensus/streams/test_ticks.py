@@ -37,6 +37,7 @@ def test_an_estimate_takes_two_delays_and_a_certificate_four_at_ten_hertz():
             assert now - 0.15 < certificate.time == pytest.approx(certificate.value[1], abs=1e-6)
 
 
+@pytest.mark.slow_cases(delay=[0.001, 0.008])
 @pytest.mark.parametrize("delay", [0.001, 0.008, 0.014])
 @pytest.mark.parametrize("liars", [{}, dict.fromkeys((2, 5), STREAM_LIARS["selective"])])
 def test_a_timely_network_holds_the_rate(delay, liars):

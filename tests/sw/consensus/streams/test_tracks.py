@@ -80,7 +80,7 @@ def fly(motion, robots=7, hertz=0.25, seed=0, **options):
     return TrailSwarm(world, hertz, **options)
 
 
-@pytest.mark.slow_cases(motion=["wander"])
+@pytest.mark.slow_cases(larger=[4], motion=["wander"])
 @pytest.mark.parametrize("larger", [4, 5])
 @pytest.mark.parametrize("motion", ["formation", "wander"])
 def test_both_sides_keep_their_poses_and_all_are_certified_soon_after_the_healing(motion, larger):

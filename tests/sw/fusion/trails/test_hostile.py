@@ -105,7 +105,7 @@ def test_two_authors_of_any_reports_leave_the_others_their_poses(seed):
     assert set(fused.value.suspects) <= {5, 6}
 
 
-@pytest.mark.slow_cases(agents=[64])
+@pytest.mark.slow_cases(agents=[16, 64])
 @pytest.mark.parametrize("flood", FLOODS)
 @pytest.mark.parametrize("agents", [7, 16, 64])
 def test_colluders_with_full_reports_cause_less_than_three_times_the_steps(agents, flood):

@@ -3,6 +3,8 @@
 import subprocess
 import sys
 
+import pytest
+
 #: Prints the kernels that missions need beyond those of the sample, or with other types.
 PROGRAM = """
 import dataclasses, gc, tmesh
@@ -28,6 +30,7 @@ print(len(warm), *(kernel.__name__ for kernel, _ in list_signatures() - warm))
 """
 
 
+@pytest.mark.slow
 def test_missions_need_only_the_kernels_of_the_sample():
     count, *further = subprocess.check_output([sys.executable, "-c", PROGRAM], text=True).split()
     assert int(count) > 40

@@ -43,6 +43,7 @@ def core() -> Iterator[VerilatorDevice]:
         yield device
 
 
+@pytest.mark.slow
 def test_a_fault_in_the_gateware_of_any_block_changes_the_certified_value(
     core: VerilatorDevice, expected: SectionResult
 ) -> None:

@@ -46,6 +46,7 @@ def test_drones_thirty_metres_apart_are_acquired_without_heights():
     assert sum(count_right_poses(fuse(record(truth)), truth) for truth in flights) >= 0.85 * 84
 
 
+@pytest.mark.slow_cases(spacing=[100])
 @pytest.mark.parametrize("spacing", [50, 100])
 def test_three_distant_drones_get_right_heights_or_none(spacing):
     """Climbs of 1.2 m leave the heights vaguer than a pose may be, and those of 4 m do not."""

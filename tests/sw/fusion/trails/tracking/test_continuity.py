@@ -74,7 +74,7 @@ VARIANTS = {
 }
 
 
-@pytest.mark.slow_cases(motion=["circles"])
+@pytest.mark.slow_cases(motion=["wander", "circles"])
 @pytest.mark.parametrize("variant", VARIANTS)
 @pytest.mark.parametrize("motion", ["wander", "formation", "circles"])
 def test_trails_in_ever_new_frames_give_right_poses_or_none(variant, motion):

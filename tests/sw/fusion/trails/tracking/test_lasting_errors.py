@@ -40,7 +40,7 @@ def measure_scores(errors, sigmas):
     return np.sqrt(np.mean(np.square(errors[:, :2] / sigmas[:, :2])))
 
 
-@pytest.mark.slow_cases(motion=["hover"])
+@pytest.mark.slow_cases(robots=[7], motion=["hover"])
 @pytest.mark.parametrize(
     ("robots", "motion", "seconds"), [(7, "lines", 120), (4, "hover", 600), (2, "lines", 60)]
 )
@@ -71,6 +71,7 @@ def test_an_error_that_all_receivers_share_leaves_the_relative_covariances_narro
     assert fused.value.relative_covariance(0, 1)[2, 2] < 0.15**2
 
 
+@pytest.mark.slow_cases(robots=[4, 7])
 @pytest.mark.parametrize(("robots", "behind", "metres"), [(8, 3, 1.5), (4, 2, 2), (7, 2, 3)])
 def test_a_wall_between_two_groups_moves_neither_and_takes_no_pose(robots, behind, metres):
     wall = {"wall": metres, "behind": behind, "wall_span": (53, 102)}
@@ -102,7 +103,7 @@ def test_a_far_robot_whose_ranges_all_lengthen_soon_has_a_pose_within_its_covari
         assert all(0 in fused.value.poses for fused in results[-7:])
 
 
-@pytest.mark.slow_cases(offset=[0])
+@pytest.mark.slow_cases(offset=[0, 0.71])
 @pytest.mark.parametrize("offset", [-0.58, 0, 0.71])
 @pytest.mark.parametrize(("robots", "sensors"), [(1, ("anchors",)), (5, ("ranges",))])
 def test_a_sensor_without_stated_noise_allows_for_an_offset(offset, robots, sensors):

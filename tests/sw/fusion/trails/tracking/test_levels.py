@@ -63,6 +63,7 @@ def test_honest_robots_get_levels_of_under_a_metre_from_the_first_map_on(robots,
     assert max(map(np.median, levels.values())) < 1
 
 
+@pytest.mark.slow_cases(seed=[1, 2])
 @pytest.mark.parametrize("seed", range(3))
 def test_levels_grow_with_the_error_that_creeping_liars_cause(seed):
     world, errors, levels = World(seed, 7, sensors=("ranges",), motion="level", steps=130), [], []
@@ -78,7 +79,7 @@ def test_levels_grow_with_the_error_that_creeping_liars_cause(seed):
     assert max(levels) > 1.5 * min(levels)
 
 
-@pytest.mark.slow_cases(seed=[2, 3])
+@pytest.mark.slow_cases(seed=[1, 2, 3])
 @pytest.mark.parametrize("seed", range(4))
 def test_liars_do_not_shrink_the_level_of_a_robot_by_confirming_its_dead_reckoning(seed):
     """From step 40 on, only the liars measure robot 0, and find it where its odometry has it."""
@@ -125,6 +126,7 @@ class LineWorld(World):
         return truth
 
 
+@pytest.mark.slow_cases(seed=[1, 2])
 @pytest.mark.parametrize("seed", range(3))
 def test_a_newcomer_that_liars_put_on_the_wrong_side_of_a_line_gets_no_levels(seed):
     world = LineWorld(
@@ -153,6 +155,7 @@ def test_a_lone_robot_is_protected_against_an_anchor_that_moves(speed):
     assert (silent.sum(axis=1).tolist(), silent.sum(axis=0).max()) == (5 * [6], 1)
 
 
+@pytest.mark.slow_cases(seed=[1])
 @pytest.mark.parametrize("seed", range(2))
 def test_liars_that_mirror_their_odometry_do_not_replace_the_track_even_in_an_audit(seed):
     world, checkpoint = World(seed, 7, flat=True, sensors=("ranges",), steps=100), b""

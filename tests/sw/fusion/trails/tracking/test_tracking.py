@@ -362,6 +362,7 @@ def test_random_missions_publish_no_wrong_pose():
     assert counts["published"] > counts["wanted"] / 2
 
 
+@pytest.mark.slow
 def test_members_with_arbitrary_reports_take_few_poses_in_random_missions():
     silent, hostile = (
         sum((count_poses(seed, members) for seed in range(25, 35)), Counter())
