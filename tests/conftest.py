@@ -33,8 +33,9 @@ PERIPHERAL = {
     ".": "fuzz proofs test_imports.py",
     "hw": "asic boards engine/test_imports.py ethernet export ip link synthesis vendor",
     "sim": "test_cells.py test_harness.py test_signed.py",
-    "sw": "core/link fusion/maps support",
-    "sw/cli": "test_campaign_files.py test_run_questions.py",
+    "sw": "core/devices/test_arguments.py core/link fusion/maps support",
+    "sw/cli": "test_campaign_files.py test_fuse_graphs.py test_fuse_maps.py test_node.py "
+    "test_run_questions.py",
     "sw/consensus/sections": "test_aggregation.py test_hostile_load.py test_memory.py",
     "sw/node": "handover test_aggregate_nodes.py test_long_messages.py test_maps.py "
     "test_perturbations.py test_start_and_stop.py test_warm_up.py",

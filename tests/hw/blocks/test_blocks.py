@@ -28,6 +28,7 @@ CASES = [
 @pytest.mark.slow_cases(name=["compact_jacobi_4", "tensor_engine"])
 @pytest.mark.slow_cases(name=["compact_kronecker", "compact_mac", "row_kronecker", "row_mac"])
 @pytest.mark.slow_cases(name=["block_queue", "compose", "folded_mover", "spectra_port"])
+@pytest.mark.slow_cases(name=["entrywise_kronecker", "partial_trace_1", "partial_traces"])
 @pytest.mark.long_cases(name=["relax_geometry"])
 @pytest.mark.long_cases(lanes=[16], name=["align", "folded_geometry", "geometry", "pauli_sweeps"])
 @pytest.mark.parametrize(("name", "f", "lanes"), CASES)

@@ -141,6 +141,7 @@ LIARS = STREAM_LIARS | {
 }
 
 
+@pytest.mark.slow_cases(lie=["mute", "selective", "states none"])
 @pytest.mark.parametrize("lie", LIARS)
 def test_two_liars_neither_reset_nor_roll_back_nor_stall_the_track(lie):
     swarm = Swarm(liars=dict.fromkeys((2, 5), LIARS[lie])).launch().run(2.58)

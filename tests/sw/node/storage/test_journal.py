@@ -93,6 +93,7 @@ def test_what_looks_like_a_record_in_a_torn_one_is_none(path: Path) -> None:
     assert path.read_bytes() == whole
 
 
+@pytest.mark.slow
 def test_a_torn_record_is_searched_once_whatever_it_holds(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

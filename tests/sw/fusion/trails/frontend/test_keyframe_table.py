@@ -47,6 +47,7 @@ def replay(trail, calls):
     return trail
 
 
+@pytest.mark.slow_cases(seed=range(4, 12))
 @pytest.mark.parametrize("seed", range(12))
 def test_a_trail_asked_at_every_tick_reports_like_one_asked_only_at_the_end(seed):
     ticks, trail = draw_ticks(seed), Trail(flat=seed % 5 == 4)

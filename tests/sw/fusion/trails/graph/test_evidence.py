@@ -264,6 +264,7 @@ def hide_jump(team, shift, angle):
     team.odometry = odometry
 
 
+@pytest.mark.slow_cases(angle=[1])
 @pytest.mark.parametrize("tracking", [False, True])
 @pytest.mark.parametrize(("shift", "angle", "wait"), [(0, 0, 4), (2, 0, 25), (0, 1, 25)])
 def test_a_jump_hidden_in_a_gap_gives_no_wrong_pose(shift, angle, wait, tracking):
