@@ -150,11 +150,12 @@ def test_reference_pages_are_those_of_the_code() -> None:
 def test_pages_show_the_stored_rows_of_measured_tables() -> None:
     """`make tables` measures them."""
     stored = json.loads((ROOT / "docs/tables.json").read_text(encoding="utf-8"))
-    assert stored.keys() == {*TABLES["list_commands"](ROOT / "docs")}
+    assert stored.keys() == {*TABLES["list_commands"](ROOT / "docs")}, "run make tables ONLY=…"
     rows = {command: table["rows"] for command, table in stored.items()}
     for page in TABLES["list_pages"](ROOT / "docs"):
         text = page.read_text(encoding="utf-8")
-        assert text == TABLES["replace_rows"](text, rows), page.name
+        advice = f"{page.name} differs: run make tables ONLY='--stored docs/tables.json'"
+        assert text == TABLES["replace_rows"](text, rows), advice
     for command, table in stored.items():
         assert re.fullmatch(r"[0-9a-f]{10,}\+?", table["commit"]), command
 
