@@ -117,7 +117,7 @@ docs: $(VENV)/.docs ## the manual as a site in build/site
 	$(RUN) $(BIN)/python docs/reference.py
 	$(RUN) $(BIN)/sphinx-build --quiet --fail-on-warning --keep-going docs build/site
 
-slow: setup ## further cases, and the tests of boards, exports, maps, campaigns, older code and the lab
+slow: setup ## further cases, and the other tests, such as those of boards, maps, older code and the lab
 	$(PYTEST) -m "(slow or peripheral) and not long"
 
 synthesis: setup fpga ## synthesise the two designs of `make bitstream` without routing, and check that they fit

@@ -30,7 +30,7 @@ SLOW_FOLDERS = {"compat", "lab", "legacy"}
 #: The tests of what surrounds the main job, by their folder. `make slow` runs them. Unlike slow
 #: tests, they are quick enough to run against each mutant.
 PERIPHERAL = {
-    ".": "fuzz proofs test_imports.py",
+    ".": "fuzz proofs",
     "hw": "asic boards engine/test_imports.py ethernet export ip link synthesis vendor",
     "sim": "test_cells.py test_harness.py test_signed.py",
     "sw": "core/devices/test_arguments.py core/link fusion/maps support",

@@ -165,7 +165,7 @@ def test_only_listed_tables_have_figures_without_a_command() -> None:
     unmeasured = {
         (Path(page).stem, title)
         for page, text in TEXTS.items()
-        if Path(page).parent.name == "docs"
+        if Path(page).parent.name in ("docs", "examples")
         for title in re.findall(r"^\| (.*?) \|.*\n.*--:", TABLES["TABLE"].sub("", text), re.M)
     }
     assert unmeasured <= SPECIFIED | STORED_APART
@@ -194,7 +194,8 @@ def test_each_figure_of_the_readme_is_in_a_measured_table_that_it_links() -> Non
     pages = {"a.md": table("Near", "1,204.5") + "It was 7.5 m.\n" + table("Far", 8)}
     sample = "[It](a.md#near) has 1,204.5 m, not 204.5, 7.5 or 8 m.\nIt has 1,204.5 m."
     assert find_unstored_figures(sample, pages) == ["204.5", "7.5", "8", "1,204.5"]
-    assert not find_unstored_figures(TEXTS["README.md"], TEXTS)
+    unstored = find_unstored_figures(TEXTS["README.md"], TEXTS)
+    assert not unstored, "their lines in README.md link to no measured table that has them"
 
 
 def test_a_command_may_have_backslashes_and_several_lines() -> None:

@@ -225,6 +225,7 @@ for name in {PRODUCT}:
 }
 
 
+@pytest.mark.slow
 @pytest.mark.slow_cases(name=["fuse", "run", "trail", "node"])
 @pytest.mark.parametrize("name", PROGRAMS)
 def test_the_product_loads_only_the_table_of_old_paths_from_legacy(name, tmp_path, monkeypatch):

@@ -14,7 +14,7 @@ from tmesh_sim.benches import rate, runner
 from tmesh_sim.benches.runner import BENCHES, run
 from tmesh_sim.engine_packets import engine_config
 
-#: The bench of `make test`: the whole unit of RELAX. tests/hw checks every block without cocotb.
+#: The bench of `make test`: RELAX with one lane. tests/hw checks every block without cocotb.
 QUICK = ("relax_unit",)
 
 #: The benches that `make slow` adds: the standalone blocks, and the engine's other units.

@@ -152,8 +152,7 @@ def test_a_liar_cannot_coarsen_the_unit_through_a_robot_that_has_no_other_link()
     assert (len(score.placed), score.worst < 0.4) == (5, True)
 
 
-@pytest.mark.slow_cases(seed=range(2, 6))
-@pytest.mark.slow_cases(seed=range(6, 30))
+@pytest.mark.slow_cases(seed=range(2, 30))
 @pytest.mark.parametrize("seed", range(30))
 def test_a_backed_map_has_no_robot_that_five_colluders_of_16_have_folded_away(seed):
     liars = np.random.default_rng(seed).permutation(16)[:5].tolist()
