@@ -78,7 +78,7 @@ def test_a_host_delays_a_call_only_where_the_board_waits_for_it():
     assert 0 < measure_delay(read=4e-6) < 4e-6 * len(recording.answers) / 2
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_the_command_times_board_and_host(tmp_path, monkeypatch, capsys):
     monkeypatch.setattr(speedup, "SETS", 20)
     command = ["measure", "speedup", "--part=maps", "--agents", "12", "--matrices", "300", "--json"]

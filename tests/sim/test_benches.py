@@ -19,7 +19,7 @@ QUICK = ("relax_unit",)
 
 #: The benches that `make slow` adds: the standalone blocks, and the engine's other units.
 CHECKED = ("kronecker", "operator_mac", "partial_trace_0", "partial_trace_1", "jacobi_4")
-CHECKED += ("real_jacobi", "geometry", "ip", "spectra_port", "soc_align")
+CHECKED += ("real_jacobi", "ip", "spectra_port", "soc_align")
 CHECKED += ("registration_ip", "gossip_ip", "relax_ip", "soc_relax_unit", "soc_ip")
 CHECKED += ("entrywise_kronecker", "tensor_engine", "jacobi_2")
 

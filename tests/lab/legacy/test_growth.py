@@ -2,9 +2,12 @@
 
 from pathlib import Path
 
+import pytest
+
 from tmesh_lab.legacy.experiments import growth
 
 
+@pytest.mark.long
 def test_points_become_a_picture(tmp_path: Path) -> None:
     measured = [growth._point("model", 1, agents, growth.EVENTS[0], seed=1) for agents in (10, 100)]
     measured.append(growth._point("verilator", 1, 4096, 2000, seed=1))

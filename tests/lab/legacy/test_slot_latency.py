@@ -9,6 +9,7 @@ from tmesh.cli import main
 from tmesh_lab.experiments.live import DELAY, LiveCase
 
 
+@pytest.mark.long
 def test_live_measures_honest_and_byzantine_swarms(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -77,6 +77,7 @@ def test_verilator_gives_the_certificates_of_the_model(config: str, arithmetic: 
     assert result.cycles > result.operations["mac"] > 0
 
 
+@pytest.mark.long
 def test_the_simulated_board_gives_the_certificates_of_the_model() -> None:
     swarm = SWARM.varied(config="board", rules={"arithmetic": 1})
     expected = tmesh.run(swarm.varied(device="model"))
@@ -85,6 +86,7 @@ def test_the_simulated_board_gives_the_certificates_of_the_model() -> None:
     assert list_certificates(result) == list_certificates(expected)
 
 
+@pytest.mark.long
 def test_the_ethernet_board_gives_the_certificates_of_the_model(expected: SectionResult) -> None:
     with SimulatedEthernetBoard() as board, tmesh.open_device(board.device) as device:
         assert list_certificates(tmesh.run(SWARM, device)) == list_certificates(expected)

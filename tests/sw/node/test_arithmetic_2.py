@@ -97,7 +97,7 @@ async def test_a_node_fuses_in_the_arithmetic_of_its_genesis_whatever_its_board_
     assert (warning in caplog.text) == (of_board != of_genesis)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @simulated
 async def test_a_verilated_board_of_version_2_serves_a_scenario_and_a_node(
     expected, tmp_path, caplog

@@ -88,6 +88,7 @@ def test_run_writes_table_json_and_picture(tmp_path: Path) -> None:
     assert picture.read_text().lstrip().startswith("<?xml")
 
 
+@pytest.mark.long
 def test_arena_prints_shares_and_writes_rows(tmp_path: Path) -> None:
     """The keys are those that others build on."""
     path = tmp_path / "arena.json"

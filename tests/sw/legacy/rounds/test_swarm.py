@@ -235,6 +235,7 @@ def test_many_decisions_with_many_outcomes_run_together() -> None:
     assert np.all(result.outcomes == 0)
 
 
+@pytest.mark.long
 def test_decisions_one_after_another_cost_the_same_and_leave_nothing_behind() -> None:
     """Certificates stand for all before them, and agents that were excluded stay excluded. There
     are more decisions than an agent may have open."""
