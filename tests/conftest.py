@@ -82,7 +82,8 @@ def pdk() -> None:
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
     """Spare `make test` the imports of what it leaves out. None leaves the decision to pytest."""
     is_left_out = collection_path.name in SLOW_FOLDERS or collection_path in PERIPHERAL_PATHS
-    return (is_left_out and config.option.markexpr == "not slow and not peripheral") or None
+    is_make_test = config.option.markexpr == "not slow and not peripheral"
+    return (is_left_out and is_make_test) or None
 
 
 def pytest_collection_finish() -> None:

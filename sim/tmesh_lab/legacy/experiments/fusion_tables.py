@@ -22,7 +22,6 @@ from tmesh_lab.experiments.meshes import MUTE, NOISE_DEGREES, FramesCase, draw_m
 
 AGENTS, FAULTS = 64, 21
 
-
 #: Pairs of the number of colluders and their lie.
 ATTACKS = [(liars, lie) for liars in (9, FAULTS) for lie in (MUTE, *LINK_LIES)]
 

@@ -30,7 +30,6 @@ HONEST = {
     for swarm in itertools.starmap(SwarmSetup, [(7, 2), (16, 5), (16, 3), (64, 21), (64, 9)])
 }
 
-
 MOTIONS = {
     **name_swarms("parked", USUAL_SIZES, motion="parked"),
     **name_swarms("take-off", USUAL_SIZES, motion="take-off"),
