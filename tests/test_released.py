@@ -116,7 +116,10 @@ def accepts_released_calls(signature: inspect.Signature, released: str) -> bool:
         return True
     before_star = released.partition("*")[0].replace("=", "").split()
     positional = [each.name for each in parameters if each.kind is Parameter.POSITIONAL_OR_KEYWORD]
-    every_name = [word.strip("*=") for word in words if word != "*"]
+    every_name = [word.strip("*=") for word in words if word.count("*") != 1]
+    was_variadic = any(re.fullmatch(r"\*\w+", word) for word in words)
+    if was_variadic and all(each.kind is not Parameter.VAR_POSITIONAL for each in parameters):
+        return False
     try:
         signature.bind(**dict.fromkeys(every_name))
         signature.bind(**dict.fromkeys(filter(str.isidentifier, words)))

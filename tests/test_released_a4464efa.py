@@ -89,19 +89,21 @@ def check_result(result: Any, truth: str, tracked: bool) -> None:
     check_map(result["value"], TRUTH[truth])
 
 
-def check_levels(value: TrailMap, truth: Any) -> None:
-    """Check that each robot has levels, which cover its error once the map fits the truth."""
-    assert (list(value.protection), value.protected) == ([*map(int, truth["poses"])], 1)
+def check_levels(value: TrailMap, truth: Any) -> tuple[Any, Any]:
+    """Check that the robots' levels cover their errors once the map fits the truth. Return both."""
+    robots = [*map(int, truth["poses"])]
+    assert value.protected == 1
     true = [to_transform(pose) for pose in truth["poses"].values()]
     ours, theirs = (
         np.array([[*pose.translation, pose.rotation.as_euler("ZYX")[0]] for pose in poses])
-        for poses in (value.poses.values(), true)
+        for poses in ([value.poses[robot] for robot in robots], true)
     )
     errors = (ours if truth["anchored"] else align_poses(ours[None], theirs[None])[0]) - theirs
     errors[:, 3] = np.angle(np.exp(1j * errors[:, 3]))
-    levels = np.array(list(value.protection.values()))
+    levels = np.array([value.protection[robot] for robot in robots])
     assert (split_errors(errors) <= levels).all()
     assert levels[:, 0].max() < 5  # the robots are about that far apart
+    return levels, errors
 
 
 def check_track(world: str, times: list[int], fused: tmesh.Fused | None = None) -> None:
@@ -248,6 +250,11 @@ def test_the_released_client_streams_and_records_its_trail(folders: list[Path]) 
 
 @pytest.mark.slow
 def test_the_socket_tracks_under_its_released_keys(folders: list[Path]) -> None:
+    check_socket_track(folders, SURFACE, TRUTH["mission 1029"])
+
+
+def check_socket_track(folders: list[Path], surface: Any, truth: Any) -> None:
+    """Stream the start of the mission, and check the keys and the map of both stages of a tick."""
     trails = read_trails("mission", 1029)
     update = {"kind": "trail", "evidence": trails[0], "time": time.time()}
 
@@ -263,8 +270,8 @@ def test_the_socket_tracks_under_its_released_keys(folders: list[Path]) -> None:
                 # A tick may be dropped, or close before every robot has opened it.
                 if line.get("backed") and len(line["value"]["corrections"]) == len(trails):
                     stage = "final" if line["final"] else "estimate"
-                    check_keys(f"socket track, {stage}", line, SURFACE)
-                    check_map(line["value"], TRUTH["mission 1029"])
+                    check_keys(f"socket track, {stage}", line, surface)
+                    check_map(line["value"], truth)
                     missing.discard(stage)
 
     run_patiently(work())
@@ -273,8 +280,8 @@ def test_the_socket_tracks_under_its_released_keys(folders: list[Path]) -> None:
 # Stored data
 
 
-def collapse_stored(name: str, checkpoint: bytes | None) -> tmesh.Fused:
-    reports = dict(enumerate(map(bytes.fromhex, REPORTS[name])))
+def collapse_reports(stored: list[str], checkpoint: bytes | None) -> tmesh.Fused:
+    reports = dict(enumerate(map(bytes.fromhex, stored)))
     with tmesh.open_device("model") as device:
         return collapse(reports, len(reports), 1, device, checkpoint=checkpoint)
 
@@ -283,7 +290,7 @@ def collapse_stored(name: str, checkpoint: bytes | None) -> tmesh.Fused:
 def test_released_reports_acquire_and_track_the_truth(world: str) -> None:
     checkpoint = b""
     for name in (name for name in REPORTS if name.startswith(world)):
-        fused = collapse_stored(name, checkpoint)
+        fused = collapse_reports(REPORTS[name], checkpoint)
         check_result(describe_value(fused.verdict), name, tracked=bool(checkpoint))
         checkpoint = fused.checkpoint
 
@@ -300,14 +307,17 @@ def test_released_checkpoints_continue_their_tracks(file: str) -> None:
 def test_released_checkpoints_and_reports_continue_a_track_together() -> None:
     in_value = bytes.fromhex(VALUES["mission 1064"]["checkpoint"])
     for checkpoint in (Path("checkpoints/mission.bin").read_bytes(), in_value):
-        verdict = collapse_stored("mission 1069", checkpoint).verdict
+        verdict = collapse_reports(REPORTS["mission 1069"], checkpoint).verdict
         check_result(describe_value(verdict), "mission 1069", tracked=True)
         check_levels(verdict.result, TRUTH["mission 1069"])
 
 
 @pytest.mark.parametrize("name", VALUES)
 def test_released_values_keep_their_meaning(name: str) -> None:
-    released = dict(VALUES[name])
+    check_value(dict(VALUES[name]))
+
+
+def check_value(released: dict[str, Any]) -> None:
     value = Value.decode(bytes.fromhex(released["encoded"]))
     assert value.checkpoint.hex() == released.pop("checkpoint")
     for pair, covariance in released.pop("relative covariances").items():
@@ -336,7 +346,7 @@ def test_the_released_recording_keeps_its_checkpoints() -> None:
     lines = Path("certificates/where.ticks").read_text(encoding="utf-8").split()
     checkpoints = [TickCertificate.decode(bytes.fromhex(line)).verdict.checkpoint for line in lines]
     assert [*map(len, checkpoints)] == EXPECTED["checkpoint bytes"]
-    verdict = collapse_stored("mission 1069", checkpoints[-1]).verdict
+    verdict = collapse_reports(REPORTS["mission 1069"], checkpoints[-1]).verdict
     check_result(describe_value(verdict), "mission 1069", tracked=True)
 
 

@@ -367,9 +367,17 @@ def test_each_released_node_has_its_map_and_bounds_without_help_from_others(
 
 
 def check_stored_nodes(
-    folders: list[Path], expected: Any, site: Any, open_nodes: list[str], hertz: dict[str, float]
+    folders: list[Path],
+    expected: Any,
+    site: Any,
+    open_nodes: list[str],
+    hertz: dict[str, float],
+    exact: bool = True,
 ) -> None:
-    """Start each node alone, and check its certificate `site`, its open slot and its bounds."""
+    """Start each node alone, and check its certificate `site`, its open slot and its bounds.
+
+    Unless the record's bounds are `exact`, the nodes may have stored higher ones.
+    """
 
     async def check_node(folder: Path, stored: list[bytes]) -> None:
         async with run_nodes([folder]) as (node,):
@@ -389,7 +397,8 @@ def check_stored_nodes(
             for resource, bound in expected["bounds"][folder.name].items():
                 with node.stream(resource, hertz[resource]) as stream:
                     stream.update(tmesh.Point([1, 2]))
-                    assert (await anext(aiter(stream))).number == bound + 1
+                    number = (await anext(aiter(stream))).number
+                    assert number == bound + 1 if exact else number > bound
 
     for folder in folders:
         stored = sorted(read_archive(folder))
