@@ -28,7 +28,7 @@ from tmesh.support.errors import EngineError, NotSupported, WrongWordSize
 #: compute, so it never waits for the one before.
 DISTANCE = 1
 
-#: The default seconds without progress before a device gives up, and of silence before it resends.
+#: The default seconds without an answer before a device gives up, and before it resends.
 TIMEOUT, PATIENCE = 5.0, 0.25
 
 #: The words of a serial frame to a board for trails. Its line sets its pace, and the headers of the
@@ -140,7 +140,7 @@ class LinkDevice(BoardDevice[Link]):
     - path: a label for the board in error messages and in `info`.
     - transport: a function that opens the serial port or socket.
     - config: the core's configuration, which must be that of the board; None asks the board.
-    - timeout: seconds without progress before the device gives up.
+    - timeout: seconds without an answer before the device gives up; see `Link`.
     - patience: seconds of silence before it asks the board to resend. The default suits `timeout`.
     - clock: a function that returns the time in seconds.
     - draw: a function that returns a random integer below its argument, for session numbers.

@@ -3,6 +3,7 @@
 The board has no timer, so the host handles all timeouts.
 """
 
+import math
 import secrets
 import time
 from collections.abc import Callable, Iterator
@@ -46,7 +47,8 @@ class Link:
     - name: the board's name in error messages.
     - transport: a function that opens the serial port or socket, and returns it as a `Transport`.
     - bits: the word size.
-    - timeout: seconds without progress before the link gives up.
+    - timeout: seconds without an answer before the link asks a last time, and then gives up. A
+      board that answers may compute for 12 times as long.
     - patience: seconds of silence before the link asks the board to resend. This wait doubles with
       each failed request, up to a maximum of 4 times `patience`. If bytes arrive but bring no
       progress, the link waits for that maximum before it asks.
@@ -147,9 +149,9 @@ class Link:
 
     def _reset(self, transport: Transport) -> None:
         deadline = self._clock() + self._timeout
+        self._draw_session()
+        # Retries keep the session, so that an answer counts however long it took.
         while self._clock() < deadline:
-            # Avoid session 0, which a board has after power-up.
-            self._begin(1 + (self._session + self._draw(_TURN - 2)) % (_TURN - 1))
             # The leading zero ends any partial frame at the board.
             transport.write(b"\0" + encode_burst(self._header(Kind.RESET), *self._nothing, 1))
             for header in self._await_resets(transport):
@@ -160,7 +162,12 @@ class Link:
                 if header.position == header.acknowledged == 0:
                     self._limit = header.limit
                     return
+                self._draw_session()
         raise LinkError(f"{self.name}: no answer within {self._timeout:g} s")
+
+    def _draw_session(self) -> None:
+        """Begin a random session other than the present one, and than 0, a board's at power-up."""
+        self._begin(1 + (self._session + self._draw(self._turn - 2)) % (self._turn - 1))
 
     def _await_resets(self, transport: Transport) -> Iterator[Header]:
         """Listen for the board's answer to a reset, and yield the header of each RESET frame.
@@ -197,7 +204,9 @@ class Link:
         base, wanted = self._end, self._expected + answers
         self._end = end = base + len(words)
         received: list[bytes] = []
-        heard = answered = moved = told = self._clock()
+        now = heard = moved = told = self._clock()
+        # The deadline runs from the oldest frame that the board owes an answer to.
+        deadline, is_last_call = math.inf, False
         patience = self._patience
         # Ask for missing words, and resend words that the board lacks, only once each until
         # there is progress.
@@ -210,6 +219,7 @@ class Link:
                 header = self._header(Kind.AGAIN if ask else Kind.DATA)
                 self._send(transport, header, words[here], last[here])
                 self._sent, ask = base + here.stop, False
+                deadline = min(deadline, now + self._timeout)
             if self._expected - self._told >= self._window // 4:
                 self._send(transport, self._header(Kind.DATA), *self._nothing)
             data = transport.read()
@@ -219,7 +229,7 @@ class Link:
                     ask = ask or not asked
                 elif content[0].session == self._session and content[0].kind != Kind.RESET:
                     lacks, missing = self._take(*content, received)
-                    answered = now
+                    deadline, is_last_call = math.inf, False
                     if lacks and not went_back:
                         self._go_back()
                         went_back = True
@@ -235,10 +245,16 @@ class Link:
                 self._window = min(self._widest, self._window + self._expected - before[1])
             if data:
                 heard = now
-            longest = self._timeout * (LONGEST_COMMAND if now - answered <= self._timeout else 1)
-            if now - moved > longest:
-                raise self._explain_stall(longest)
-            if now - heard > patience or now - max(moved, told) > PATIENCE * self._patience:
+            if now - moved > LONGEST_COMMAND * self._timeout:
+                raise self._explain_stall(LONGEST_COMMAND * self._timeout)
+            if now > deadline:
+                if is_last_call:
+                    raise self._explain_stall(self._timeout)
+                # An outage may have ended since the last retry, or this process was suspended.
+                self._send(transport, self._header(Kind.AGAIN), *self._nothing)
+                deadline, is_last_call = now + min(self._patience, self._timeout), True
+            is_late = now - heard > patience or now - max(moved, told) > PATIENCE * self._patience
+            if is_late and not is_last_call:
                 heard = told = now
                 ask = True
                 patience = min(2 * patience, PATIENCE * self._patience)

@@ -115,9 +115,9 @@ class DatagramLink(Link):
         self._begin(0)
         while self._clock() < deadline:
             if self._session == replaced:
-                self._begin(1 + (replaced + self._draw(_TURN - 2)) % (_TURN - 1))
+                self._draw_session()
             reset = self._header(Kind.RESET)._replace(acknowledged=replaced)
-            self._send(transport, reset, *self._nothing)
+            transport.write(*encode_datagrams(reset, *self._nothing))
             if (answer := next(self._await_resets(transport), None)) is None:
                 continue
             self._check_board(answer)
@@ -126,6 +126,8 @@ class DatagramLink(Link):
                 # The board keeps its replies in as long a queue, until they are acknowledged.
                 self._window = self._widest = min(self._choose_sizes()[2], answer.limit)
                 return
+            if answer.session and not replaced:  # a late first answer leaves time for the second
+                deadline = self._clock() + self._timeout
             replaced = answer.session
         raise LinkError(f"{self.name}: no answer within {self._timeout:g} s")
 
@@ -136,7 +138,8 @@ class DatagramLink(Link):
         """
         with contextlib.suppress(OSError), contextlib.closing(self._open()) as transport:
             # No board obeys a RESET that would replace a session by itself.
-            self._send(transport, Header(Kind.RESET, 0, 0, 0, 0, self.bits), *self._nothing)
+            question = Header(Kind.RESET, 0, 0, 0, 0, self.bits)
+            transport.write(*encode_datagrams(question, *self._nothing))
             return next(self._await_resets(transport), None)
         return None
 

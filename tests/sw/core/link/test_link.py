@@ -380,6 +380,64 @@ def test_a_board_that_answers_may_compute_for_a_minute() -> None:
         link.exchange(np.zeros((0, 2), np.uint32), np.ones(0, np.bool_), 1)
 
 
+class SlowBoard(Script):
+    """A board that echoes one word at the time `ready`, and is cut off during the `outage`.
+
+    Each read takes 10 ms of the simulated time `now`, and each answer takes `delay`.
+    """
+
+    def __init__(self, ready: float = 0, outage: tuple[float, float] = (0, 0), delay: float = 0):
+        super().__init__(self._take)
+        self.now, self._ready, self._outage, self._delay = 0.0, ready, outage, delay
+        self._due, self._taken = list[tuple[float, bytes]](), 0
+
+    def _take(self, frame: Frame) -> bytes:
+        if not self._outage[0] <= self.now < self._outage[1]:
+            self._taken |= len(frame.words)
+            count = self._taken * (self.now >= self._ready)
+            kind = Kind.RESET if frame.kind == Kind.RESET else Kind.DATA
+            echo = FRAME.words[:count], FRAME.last[:count]
+            answer = Frame(kind, frame.session, 0, self._taken, 9, *echo, 64)
+            self._due.append((self.now + self._delay, encode(answer)))
+        return b""
+
+    def read(self) -> bytes:
+        self.now += 0.01
+        return self._due.pop(0)[1] if self._due and self._due[0][0] <= self.now else b""
+
+    def echo(self, **options: float) -> None:
+        link = Link("board", lambda: self, 64, clock=lambda: self.now, **options)
+        link.connect()
+        assert len(link.exchange(FRAME.words[:1], FRAME.last[:1], 1)) == 1
+
+
+@pytest.mark.parametrize("start", [0.01, 0.3, 10.1, 10.4, 10.7, 11])
+def test_the_link_outlasts_an_outage_below_five_seconds_and_no_much_longer_one(start) -> None:
+    SlowBoard(ready=20, outage=(start, start + 4.95)).echo()
+    board = SlowBoard(ready=20, outage=(start, 100))
+    with pytest.raises(LinkError, match="no progress for 5 s"):
+        board.echo()
+    assert 5 < board.now - start < 6.5
+
+
+@pytest.mark.parametrize("timeout", [0.1, 0.5, 5])
+def test_a_board_may_compute_for_twelve_timeouts_however_rarely_it_is_asked(timeout) -> None:
+    SlowBoard(ready=9 * timeout).echo(timeout=timeout, patience=min(0.25, timeout / 2))
+
+
+def test_answers_may_take_seconds() -> None:
+    SlowBoard(delay=4).echo()
+
+
+def test_a_suspended_host_asks_again_before_it_gives_up() -> None:
+    class Suspended(SlowBoard):
+        def read(self) -> bytes:
+            self.now += 30 * (0.1 < self.now < 1)
+            return super().read()
+
+    Suspended(outage=(0.01, 0.1)).echo()
+
+
 @pytest.mark.parametrize("missing", range(1, 9))
 def test_a_frame_with_a_part_of_a_word_is_none_whatever_its_crc(missing: int) -> None:
     content = cobs.decode(encode(FRAME)[:-1])[: -frames.CRC_BYTES]
