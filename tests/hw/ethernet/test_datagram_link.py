@@ -1,6 +1,8 @@
 """Both ends of the link over UDP: the host's code against the Verilated gateware."""
 
+import errno
 import functools
+import os
 import random
 
 import numpy as np
@@ -13,7 +15,7 @@ from tmesh.core.link.framing import Header, append_crc
 from tmesh.core.link.udp import decode_datagram, encode_datagrams
 from tmesh.support.errors import LinkError
 from tmesh_hw.export import pins_verilog
-from tmesh_sim.bad_network import HOST, BadNetwork
+from tmesh_sim.bad_network import HOST, LONGEST_DELAY, BadNetwork
 from tmesh_sim.bad_wire import looped_back, packets
 from tmesh_sim.ethernet_board import VerilatedDatagrams
 from tmesh_sim.loopback import DatagramLoopback
@@ -35,9 +37,9 @@ def board(request):
     core.close()
 
 
-def connect(network, link=64, seed=0):
+def connect(network, link=64, seed=0, timeout=0.1, patience=2e-4):
     draw = random.Random(seed).randrange
-    end = DatagramLink("board", lambda: network, link, 0.1, 2e-4, lambda: network.now, draw)
+    end = DatagramLink("board", lambda: network, link, timeout, patience, lambda: network.now, draw)
     end.connect()
     return end
 
@@ -72,6 +74,113 @@ def test_a_clean_network_carries_full_datagrams_at_the_rate_of_the_wire(board):
     assert len(network.received) < 410
     headers = [decode_datagram(datagram, 64)[0] for datagram in network.received]
     assert all(0 <= header.limit - header.acknowledged <= 4096 for header in headers)
+
+
+class NarrowPath(BadNetwork):
+    """A network that drops the IP packets beyond an MTU in each direction.
+
+    With an `error`, the host's socket refuses those instead.
+    """
+
+    outward = inward = 1500
+    error = 0
+
+    def write(self, data):
+        if len(data) + 28 <= self.outward:
+            super().write(data)
+        elif self.error:
+            raise OSError(self.error, os.strerror(self.error))
+
+    def read(self):
+        data = super().read()
+        return data if len(data) + 28 <= self.inward else b""
+
+
+@pytest.mark.long_cases(link=[128])
+@pytest.mark.parametrize(("board", "link"), [(64, 64), (128, 128)], indirect=["board"])
+@pytest.mark.parametrize("error", [0, errno.EMSGSIZE])
+@pytest.mark.parametrize("mtu", [1483, 1420, 1280, 1279, 576])
+def test_a_small_mtu_in_both_directions_costs_no_timeout(board, link, error, mtu):
+    path = NarrowPath(board, HERTZ, 0, seed=0)
+    path.outward, path.inward, path.error = mtu, mtu, error
+    end = connect(path, link, patience=0.05)
+    for count in (1, 20, 1000, 1, 176, 3000):
+        carry(end, count)
+    assert path.now < 0.05
+    assert max(map(len, path.sent)) > (1100 if mtu >= 1280 else 400)
+
+
+@pytest.mark.parametrize("mtu", [1420, 576])
+def test_a_small_mtu_and_a_bad_network_together_change_no_word(board, mtu):
+    path = NarrowPath(board, HERTZ, 0.1, seed=mtu)
+    path.outward = path.inward = mtu
+    for session in range(4):
+        end = connect(path, seed=session)
+        for count in (1, 175, 2, 176, 177, 1, 1000):
+            carry(end, count, session)
+
+
+@pytest.mark.parametrize("error", [0, errno.EMSGSIZE])
+@pytest.mark.parametrize("mtu", [1420, 576])
+def test_the_host_follows_an_mtu_that_falls_and_rises_within_a_session(board, mtu, error):
+    """The board's datagrams still pass, as they do in fragments."""
+    path = NarrowPath(board, HERTZ, 0, seed=0)
+    end, path.error = connect(path, timeout=4e-3), error
+    for path.outward in (1500, mtu, mtu, 1500):
+        path.sent.clear()
+        carry(end, 1000)
+    assert max(map(len, path.sent)) == 1456
+
+
+def test_short_commands_suffice_to_open_the_window(board):
+    network = BadNetwork(board, HERTZ, 0, seed=0)
+    end = connect(network)
+    for seed in range(20):
+        carry(end, 10, seed)
+    header, _ = decode_datagram(network.sent[-1], 64)
+    assert header.limit - header.acknowledged == 4096
+
+
+def test_plain_loss_leaves_the_next_exchange_at_the_rate_of_the_wire(board):
+    network = BadNetwork(board, HERTZ, 0.4, seed=0)
+    end = connect(network)
+    carry(end, 2000)
+    network._rate = 0
+    network.wait(LONGEST_DELAY)
+    start = network.now
+    carry(end, 400 * 176)
+    assert 400 * 1408 / (network.now - start) > 110e6
+
+
+@pytest.mark.parametrize(("outward", "inward"), [(300, 300), (1500, 1420)])
+def test_the_error_names_the_mtu_if_no_length_helps(board, outward, inward):
+    path = NarrowPath(board, HERTZ, 0, seed=0)
+    path.outward, path.inward = outward, inward
+    end = connect(path, timeout=4e-3)
+    carry(end, 10)
+    with pytest.raises(LinkError, match=r"no progress .* check the MTU$"):
+        carry(end, 1000)
+
+
+def test_the_error_does_not_name_the_mtu_if_the_board_has_no_reply(board):
+    end = connect(BadNetwork(board, HERTZ, 0, seed=0), timeout=4e-3)
+    with pytest.raises(LinkError, match=r"no progress for 0\.048 s$"):
+        end.exchange(*packets(np.random.default_rng(0), 64, 300), 301)
+
+
+@pytest.mark.parametrize("error", [errno.ENETUNREACH, errno.ECONNREFUSED])
+def test_an_error_of_the_socket_ends_the_link_only_if_it_lasts(board, error):
+    class Unplugged(NarrowPath):
+        until = 0
+        outward = property(lambda path: 1500 * (path.now >= path.until))
+
+    path = Unplugged(board, HERTZ, 0, seed=0)
+    end = connect(path, timeout=4e-3)
+    path.until, path.error = path.now + 3.9e-3, error
+    carry(end, 1000)
+    path.until = 1
+    with pytest.raises(LinkError, match=rf"no progress for 0\.004 s: {os.strerror(error)}$"):
+        carry(end, 1000)
 
 
 def test_the_board_answers_a_host_at_any_address_and_port(board):

@@ -210,8 +210,7 @@ class Link:
         patience = self._patience
         # Ask for missing words, and resend words that the board lacks, only once each until
         # there is progress.
-        asked = went_back = False
-        ask = False
+        ask = asked = self._went_back = False
         while self._kept < end or self._expected < wanted:
             stop = self._choose_stop()
             if ask or self._sent < stop:
@@ -222,7 +221,7 @@ class Link:
                 deadline = min(deadline, now + self._timeout)
             if self._expected - self._told >= self._window // 4:
                 self._send(transport, self._header(Kind.DATA), *self._nothing)
-            data = transport.read()
+            data = self._read(transport)
             before, now = (self._kept, self._expected), self._clock()
             for content in self._receive(data):
                 if content is None:
@@ -230,9 +229,9 @@ class Link:
                 elif content[0].session == self._session and content[0].kind != Kind.RESET:
                     lacks, missing = self._take(*content, received)
                     deadline, is_last_call = math.inf, False
-                    if lacks and not went_back:
-                        self._go_back()
-                        went_back = True
+                    if lacks and not self._went_back:
+                        self._went_back = True
+                        self._go_back(timed_out=False)
                     ask = ask or (missing and not asked)
                     if self._expected > wanted:  # before more of them take memory
                         more = self._expected - wanted
@@ -240,9 +239,8 @@ class Link:
                             f"{self.name}: {more} words of replies that were not requested"
                         )
             if (self._kept, self._expected) != before:
-                moved, patience, asked, went_back = now, self._patience, False, False
-                self._flight = min(self._max_flight, self._flight + self._kept - before[0])
-                self._window = min(self._widest, self._window + self._expected - before[1])
+                moved, patience, asked, self._went_back = now, self._patience, False, False
+                self._widen_windows(self._kept - before[0], self._expected - before[1])
             if data:
                 heard = now
             if now - moved > LONGEST_COMMAND * self._timeout:
@@ -258,7 +256,7 @@ class Link:
                 heard = told = now
                 ask = True
                 patience = min(2 * patience, PATIENCE * self._patience)
-                self._go_back()
+                self._go_back(timed_out=True)
             if ask:
                 asked = True
                 self._window = max(self._most, self._window // 2)
@@ -271,7 +269,13 @@ class Link:
         """
         return min(self._end, self._limit, self._kept + self._flight)
 
-    def _go_back(self) -> None:
+    def _widen_windows(self, delivered: int, received: int) -> None:
+        """Let more words be in flight, after so many have arrived in each direction."""
+        self._flight = min(self._max_flight, self._flight + delivered)
+        self._window = min(self._widest, self._window + received)
+
+    def _go_back(self, *, timed_out: bool) -> None:
+        """Return to the first unacknowledged word, at the board's request or after a timeout."""
         self._flight = max(self._most, (self._sent - self._kept) // 2)
         self._sent = self._kept
 
@@ -318,6 +322,10 @@ class Link:
         If `words` is empty, one frame is still sent, to carry the `header`.
         """
         transport.write(encode_burst(header, words, last, self.frame_words))
+
+    def _read(self, transport: Transport) -> bytes:
+        """Return the next bytes from the board, or none after a short wait."""
+        return transport.read()
 
     def _receive(self, data: bytes) -> list[Content | None]:
         """Pass the received bytes `data` to the decoder, and return the frames that are now whole.

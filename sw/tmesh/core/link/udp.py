@@ -37,16 +37,32 @@ _LONGEST = 2048
 #: Linux's option UDP_SEGMENT, which Python's `socket` does not name.
 _UDP_SEGMENT = 103
 
+#: The most datagrams that all versions of Linux take in one call.
+_MAX_SEGMENTS = 64
 
-def encode_datagrams(header: Header, words: Words, last: Bools) -> list[bytes]:
+#: The bytes of IP's and UDP's headers, and of a datagram's own header and CRC.
+_OVERHEAD = 20 + 8 + _HEADER.size + frames.CRC_BYTES
+
+#: The MTUs that the host sizes its datagrams for: Ethernet's, and the least of IPv6 and of IPv4.
+_MTUS = (1500, 1280, 576)
+
+#: The socket's errors that cost a datagram, but may pass: it was too long, or the path is down.
+_LOSSES = frozenset(
+    getattr(errno, f"E{name}")
+    for name in ("MSGSIZE", "CONNREFUSED", "HOSTDOWN", "HOSTUNREACH", "NETDOWN", "NETUNREACH")
+)
+
+
+def encode_datagrams(header: Header, words: Words, last: Bools, most: int = 0) -> list[bytes]:
     """Split `words` into UDP datagrams for a board, and encode them.
 
     `last` has a flag for each word, which is true if the word ends a packet. The first datagram has
     the kind given in `header`, and any further ones have the kind DATA. If `words` is empty, the
-    result is one datagram without payload.
+    result is one datagram without payload. `most`, a multiple of 8, shortens the datagrams to so
+    many words.
     """
     kind, session, position, acknowledged, limit, link, version = header
-    most, size = datagrams.words_per_datagram(link), link // 8
+    most, size = most or datagrams.words_per_datagram(link), link // 8
     body = np.ascontiguousarray(words, dtype="<u4").ravel().view(np.uint8).data
     # A full datagram has whole bytes of marks, so one call packs those of all.
     marks, encoded = np.packbits(last, bitorder="little").tobytes(), []
@@ -94,12 +110,28 @@ def decode_datagram(datagram: bytes, link: int) -> Content | None:
 
 
 class DatagramLink(Link):
-    """A reliable link to a board over a transport of datagrams, which may arrive in any order."""
+    """A reliable link to a board over a transport of datagrams, which may arrive in any order.
+
+    A path may drop long datagrams. The board's are as long as the host's limit allows, and a limit
+    never falls. A session therefore starts with short datagrams and as narrow a window. An exchange
+    then begins with a *trial*, one longer datagram, until the board has acknowledged a full one.
+    """
 
     _turn = _TURN
 
     #: A quarter of the board's queue. The board reports whenever it has freed that many words.
     _burst = 0
+
+    #: The lengths in words that this exchange has yet to try, longest first.
+    _trials: tuple[int, ...] = ()
+
+    #: The socket's last error since the last progress.
+    _error: OSError | None = None
+
+    @functools.cached_property
+    def _lengths(self) -> list[int]:
+        """The words in a datagram for each of `_MTUS`. Their marks fill whole bytes."""
+        return [min(mtu - _OVERHEAD, datagrams.PAYLOAD) // self.bits * 8 for mtu in _MTUS]
 
     def _choose_sizes(self) -> tuple[int, int, int]:
         size = checks.choice("config: bits of a word over UDP", self.bits, datagrams.LINKS) // 8
@@ -112,6 +144,7 @@ class DatagramLink(Link):
         host quotes a wrong number, the board answers with the right one, and the host tries again.
         """
         deadline, replaced = self._clock() + self._timeout, 0
+        self._most = self._widest = self._lengths[-1]
         self._begin(0)
         while self._clock() < deadline:
             if self._session == replaced:
@@ -124,7 +157,8 @@ class DatagramLink(Link):
             if (answer.session, answer.position, answer.acknowledged) == (self._session, 0, 0):
                 self._limit, self._burst = answer.limit, answer.limit // 4
                 # The board keeps its replies in as long a queue, until they are acknowledged.
-                self._window = self._widest = min(self._choose_sizes()[2], answer.limit)
+                self._full_window = min(self._choose_sizes()[2], answer.limit)
+                self._window = self._widest = min(self._most, self._full_window)
                 return
             if answer.session and not replaced:  # a late first answer leaves time for the second
                 deadline = self._clock() + self._timeout
@@ -145,11 +179,43 @@ class DatagramLink(Link):
 
     def _explain_stall(self, seconds: float) -> LinkError:
         answer = self.probe()
-        if answer is None or answer.session == self._session:
-            return super()._explain_stall(seconds)
+        stall = super()._explain_stall(seconds)
+        if answer is None:
+            return LinkError(f"{stall}: {self._error.strerror}") if self._error else stall
         if answer.session == 0:
             return LinkError(f"{self.name}: the board has restarted")
-        return TakenOver(f"{self.name}: another host has taken the board over")
+        if answer.session != self._session:
+            return TakenOver(f"{self.name}: another host has taken the board over")
+        if (answer.acknowledged, answer.position) == (self._sent % _TURN, self._expected % _TURN):
+            return stall
+        return LinkError(f"{stall}: short datagrams pass, but long ones do not; check the MTU")
+
+    def _exchange(self, transport: Transport, words: Words, last: Bools, answers: int) -> Words:
+        self._trials = ()
+        if self._most < self._lengths[0] and len(words):
+            # The longest comes twice, so that one plain loss does not slow a whole exchange.
+            lengths = self._lengths[0], *self._lengths
+            available = min(self._end + len(words), self._limit)
+            self._trials = tuple(each for each in lengths if self._most < each <= available)
+        return super()._exchange(transport, words, last, answers)
+
+    def _widen_windows(self, delivered: int, received: int) -> None:
+        if delivered and self._trials:
+            self._most, self._trials = self._trials[0], ()
+            # A wider window would let the board send full datagrams.
+            window = self._full_window if self._most == self._lengths[0] else self._most
+            self._window = self._widest = max(self._widest, min(window, self._full_window))
+        self._error = None
+        super()._widen_windows(delivered, received)
+
+    def _go_back(self, *, timed_out: bool) -> None:
+        if self._trials:
+            self._trials, self._sent, self._went_back = self._trials[1:], self._kept, False
+            return
+        if timed_out:  # the route may have changed; if not, the next trial restores the length
+            shorter = min(self._most, self._sent - self._kept)
+            self._most = next((each for each in self._lengths if each < shorter), self._most)
+        super()._go_back(timed_out=timed_out)
 
     def _choose_stop(self) -> int:
         """Return the position in the outgoing word stream up to which the host should send now.
@@ -158,6 +224,8 @@ class DatagramLink(Link):
         a full one.
         """
         stop = super()._choose_stop()
+        if self._trials:  # a trial travels alone, so that an acknowledgement proves its arrival
+            return min(stop, self._kept + self._trials[0]) if self._sent == self._kept else 0
         if stop == self._end:
             return stop
         if self._limit - self._sent < self._burst:
@@ -166,11 +234,41 @@ class DatagramLink(Link):
         return stop - count % self._most if count > self._most else stop
 
     def _send(self, transport: Transport, header: Header, words: Words, last: Bools) -> None:
-        burst = encode_datagrams(header, words, last)
-        if len(burst) > 1 and isinstance(transport, UdpTransport) and transport.offload(burst):
-            return
+        if self._trials and len(words):
+            burst = self._encode_trial(header, words, last)
+        else:
+            burst = encode_datagrams(header, words, last, self._most)
+            if len(burst) > 1 and isinstance(transport, UdpTransport) and transport.offload(burst):
+                return
         for datagram in burst:
-            transport.write(datagram)
+            try:
+                transport.write(datagram)
+            except OSError as error:
+                self._count_as_loss(error)
+
+    def _encode_trial(self, header: Header, words: Words, last: Bools) -> list[bytes]:
+        """Encode one datagram of the length on trial, and an AGAIN that reveals its loss at once.
+
+        Zeros pad the front, at positions that the board has passed and therefore ignores.
+        """
+        padding = self._trials[0] - len(words)
+        trial = header._replace(position=header.position - padding)
+        question = header._replace(kind=Kind.AGAIN, position=header.position + len(words))
+        padded = np.pad(words, [(padding, 0), (0, 0)]), np.pad(last, (padding, 0))
+        return encode_datagrams(trial, *padded) + encode_datagrams(question, *self._nothing)
+
+    def _read(self, transport: Transport) -> bytes:
+        try:
+            return transport.read()
+        except OSError as error:
+            self._count_as_loss(error)
+            return b""
+
+    def _count_as_loss(self, error: OSError) -> None:
+        """Leave a passing `error` of the socket to the timeouts, and raise any other."""
+        if error.errno not in _LOSSES:
+            raise error
+        self._error = error
 
     def _receive(self, data: bytes) -> list[Content | None]:
         return [decode_datagram(data, self.bits)] if data else []
@@ -246,7 +344,8 @@ class UdpTransport:
         then has to `write` each.
         """
         # A subclass with its own `write` must see every datagram.
-        if not self._segments or type(self).write is not UdpTransport.write:
+        is_plain = type(self).write is UdpTransport.write
+        if not (self._segments and is_plain and len(burst) <= _MAX_SEGMENTS):
             return False
         option = socket.IPPROTO_UDP, _UDP_SEGMENT, struct.pack("H", len(burst[0]))
         try:
@@ -254,7 +353,7 @@ class UdpTransport:
         except OSError as error:
             if error.errno in (errno.EIO, errno.EINVAL, errno.EMSGSIZE):
                 self._segments = False  # the network card or the route cannot do it
-            elif error.errno not in (errno.EAGAIN, errno.ENOBUFS):
+            elif error.errno not in (errno.EAGAIN, errno.ENOBUFS, *_LOSSES):
                 raise
             return False
         return True
