@@ -76,6 +76,35 @@ def test_a_clean_network_carries_full_datagrams_at_the_rate_of_the_wire(board):
     assert all(0 <= header.limit - header.acknowledged <= 4096 for header in headers)
 
 
+@pytest.mark.parametrize(
+    "offset", [0, 2, 4, 8, None], ids=["kind", "count", "session", "position", "crc"]
+)
+def test_a_wrong_datagram_within_a_clean_stream_changes_no_word(board, offset):
+    """It precedes the right one, and has other words."""
+
+    class Forging(BadNetwork):
+        held = b""
+
+        def read(self):
+            held, self.held = self.held, b""
+            data = held or super().read()
+            if held or not data or len(self.received) != 10:
+                return data
+            self.held, wrong = data, bytearray(data[:44] + bytes(len(data) - 48))
+            if offset is None:
+                return bytes(wrong) + data[-4:]
+            wrong[offset] += 3
+            return append_crc(bytes(wrong))
+
+    carry(connect(Forging(board, HERTZ, 0, seed=0)), 3000)
+
+
+def test_replies_beyond_the_requested_ones_end_a_clean_stream(board):
+    end = connect(BadNetwork(board, HERTZ, 0, seed=0))
+    with pytest.raises(LinkError, match="words of replies that were not requested"):
+        end.exchange(*packets(np.random.default_rng(0), 64, 3000), 2000)
+
+
 class NarrowPath(BadNetwork):
     """A network that drops the IP packets beyond an MTU in each direction.
 

@@ -64,6 +64,7 @@ class BoardDevice(EngineDevice, Generic[AnyLink]):
         super().__init__(config)
         self.link = self._make_link(config.link)
         self._clock = self._counter_packet(Counter.CYCLES)
+        self._clock_marks = np.arange(len(self._clock)) == len(self._clock) - 1
         self._client = EngineClient(config, DISTANCE, self._exchange)
 
     @property
@@ -112,8 +113,7 @@ class BoardDevice(EngineDevice, Generic[AnyLink]):
         wait for. The board's cycle counter is read before and after, and the difference is added to
         this device's total of cycles.
         """
-        mark = np.arange(len(self._clock)) == len(self._clock) - 1
-        size = -(-8 * packets.REPLY.itemsize // self.config.link)
+        mark, size = self._clock_marks, -(-8 * packets.REPLY.itemsize // self.config.link)
         replies = self.link.exchange(
             np.concatenate([self._clock, words, self._clock]),
             np.concatenate([mark, last, mark]),

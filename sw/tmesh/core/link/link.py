@@ -142,8 +142,8 @@ class Link:
         self._session = session
         # Outgoing words since the reset: queued, acknowledged, sent, and allowed by the board.
         self._end = self._kept = self._sent = self._limit = 0
-        # Incoming words since the reset: received, acknowledged, and the highest limit granted.
-        self._expected = self._told = self._allowed = 0
+        # Incoming words since the reset: requested, received, acknowledged, and allowed.
+        self._wanted = self._expected = self._told = self._allowed = 0
         # Words that may be in flight, both ways: fewer after each loss, more as they arrive.
         self._flight, self._window = self._max_flight, self._widest
 
@@ -201,9 +201,8 @@ class Link:
         return LinkError(f"{self.name}: no progress for {seconds:g} s")
 
     def _exchange(self, transport: Transport, words: Words, last: Bools, answers: int) -> Words:
-        base, wanted = self._end, self._expected + answers
-        self._end = end = base + len(words)
-        received: list[bytes] = []
+        self._end, self._wanted = self._end + len(words), self._expected + answers
+        replies = np.empty(answers * self._word_bytes, np.uint8).data
         now = heard = moved = told = self._clock()
         # The deadline runs from the oldest frame that the board owes an answer to.
         deadline, is_last_call = math.inf, False
@@ -211,35 +210,25 @@ class Link:
         # Ask for missing words, and resend words that the board lacks, only once each until
         # there is progress.
         ask = asked = self._went_back = False
-        while self._kept < end or self._expected < wanted:
-            stop = self._choose_stop()
-            if ask or self._sent < stop:
-                here = slice(self._sent - base, max(stop, self._sent) - base)
-                header = self._header(Kind.AGAIN if ask else Kind.DATA)
-                self._send(transport, header, words[here], last[here])
-                self._sent, ask = base + here.stop, False
+        while self._kept < self._end or self._expected < self._wanted:
+            if self._send_due(transport, words, last, ask):
                 deadline = min(deadline, now + self._timeout)
-            if self._expected - self._told >= self._window // 4:
-                self._send(transport, self._header(Kind.DATA), *self._nothing)
-            data = self._read(transport)
-            before, now = (self._kept, self._expected), self._clock()
+            ask, before = False, (self._kept, self._expected)
+            data, now = self._read(transport, words, last, replies), self._clock()
             for content in self._receive(data):
                 if content is None:
                     ask = ask or not asked
                 elif content[0].session == self._session and content[0].kind != Kind.RESET:
-                    lacks, missing = self._take(*content, received)
+                    lacks, missing = self._take(*content, replies)
                     deadline, is_last_call = math.inf, False
                     if lacks and not self._went_back:
                         self._went_back = True
                         self._go_back(timed_out=False)
                     ask = ask or (missing and not asked)
-                    if self._expected > wanted:  # before more of them take memory
-                        more = self._expected - wanted
-                        raise LinkError(
-                            f"{self.name}: {more} words of replies that were not requested"
-                        )
             if (self._kept, self._expected) != before:
-                moved, patience, asked, self._went_back = now, self._patience, False, False
+                heard = moved = now
+                deadline, patience = math.inf, self._patience
+                asked = is_last_call = self._went_back = False
                 self._widen_windows(self._kept - before[0], self._expected - before[1])
             if data:
                 heard = now
@@ -260,7 +249,20 @@ class Link:
             if ask:
                 asked = True
                 self._window = max(self._most, self._window // 2)
-        return self._join(received)
+        return self._unpack_words(replies)
+
+    def _send_due(self, transport: Transport, words: Words, last: Bools, ask: bool) -> bool:
+        """Send those of the exchange's `words` that may go now, or else a due acknowledgement.
+
+        With `ask`, send an AGAIN in any case. Returns whether the board now owes an answer.
+        """
+        count = max(self._choose_stop() - self._sent, 0)
+        if ask or count or self._expected - self._told >= self._window // 4:
+            start = len(words) - (self._end - self._sent)
+            header = self._header(Kind.AGAIN if ask else Kind.DATA)
+            self._send(transport, header, words[start : start + count], last[start : start + count])
+            self._sent += count
+        return ask or count > 0
 
     def _choose_stop(self) -> int:
         """Return the position in the outgoing word stream up to which the host may send now.
@@ -279,8 +281,8 @@ class Link:
         self._flight = max(self._most, (self._sent - self._kept) // 2)
         self._sent = self._kept
 
-    def _take(self, header: Header, body: bytes, received: list[bytes]) -> tuple[bool, bool]:
-        """Process a frame from the board: note its acknowledgement, add new words to `received`.
+    def _take(self, header: Header, body: bytes, replies: memoryview) -> tuple[bool, bool]:
+        """Process a frame from the board: note its acknowledgement, put new words into `replies`.
 
         Returns two flags. The first says that the board asks for a retransmission. The second says
         that this frame reveals a gap: earlier words from the board were lost.
@@ -293,9 +295,16 @@ class Link:
         first = self._nearest(self._expected, header.position)
         fresh, count = self._expected - first, len(body) // self._word_bytes
         if 0 <= fresh < count:
-            received.append(body[fresh * self._word_bytes :])
+            if (more := first + count - self._wanted) > 0:
+                raise LinkError(f"{self.name}: {more} words of replies that were not requested")
+            start, new = self._find_offset(replies), body[fresh * self._word_bytes :]
+            replies[start : start + len(new)] = new
             self._expected = first + count
         return header.kind == Kind.AGAIN, fresh < 0
+
+    def _find_offset(self, replies: memoryview) -> int:
+        """Return the number of bytes of this exchange's `replies` that have arrived."""
+        return len(replies) - (self._wanted - self._expected) * self._word_bytes
 
     def _nearest(self, reference: int, position: int) -> int:
         """Recover a full word count from `position`, a frame's counter that wraps around.
@@ -323,8 +332,11 @@ class Link:
         """
         transport.write(encode_burst(header, words, last, self.frame_words))
 
-    def _read(self, transport: Transport) -> bytes:
-        """Return the next bytes from the board, or none after a short wait."""
+    def _read(self, transport: Transport, words: Words, last: Bools, replies: memoryview) -> bytes:
+        """Return the next bytes from the board, or none after a short wait.
+
+        A subclass may carry on with the exchange until a frame needs a decision.
+        """
         return transport.read()
 
     def _receive(self, data: bytes) -> list[Content | None]:
@@ -334,6 +346,6 @@ class Link:
         """
         return [read_content(piece, self.bits) for piece in self._decoder.split(data)]
 
-    def _join(self, bodies: list[bytes]) -> Words:
-        """Concatenate the payloads of received frames, and return them as an array of words."""
-        return split_words(b"".join(bodies), self.bits)[0]
+    def _unpack_words(self, payload: memoryview) -> Words:
+        """Convert the joined payloads of received frames to an array of words."""
+        return split_words(bytes(payload), self.bits)[0]

@@ -7,7 +7,6 @@ import selectors
 import socket
 import struct
 import sys
-import zlib
 
 import numpy as np
 
@@ -18,6 +17,7 @@ from tmesh.core.link.framing import (
     Content,
     Header,
     Words,
+    append_crc,
     has_good_crc,
     read_first_byte,
 )
@@ -28,6 +28,9 @@ from tmesh.support.errors import InvalidInput, LinkError, TakenOver
 
 #: `datagrams.HEADER`, for `struct`.
 _HEADER = struct.Struct("<BxHIIII24s")
+
+#: A datagram's words, and the number of its other bytes.
+_BODY, _FRAMING = slice(_HEADER.size, -frames.CRC_BYTES), _HEADER.size + frames.CRC_BYTES
 
 _TURN = 1 << datagrams.POSITION_BITS
 
@@ -40,8 +43,8 @@ _UDP_SEGMENT = 103
 #: The most datagrams that all versions of Linux take in one call.
 _MAX_SEGMENTS = 64
 
-#: The bytes of IP's and UDP's headers, and of a datagram's own header and CRC.
-_OVERHEAD = 20 + 8 + _HEADER.size + frames.CRC_BYTES
+#: The bytes of IP's and UDP's headers.
+_IP_HEADERS = 20 + 8
 
 #: The MTUs that the host sizes its datagrams for: Ethernet's, and the least of IPv6 and of IPv4.
 _MTUS = (1500, 1280, 576)
@@ -62,12 +65,16 @@ def encode_datagrams(header: Header, words: Words, last: Bools, most: int = 0) -
     many words.
     """
     kind, session, position, acknowledged, limit, link, version = header
-    most, size = most or datagrams.words_per_datagram(link), link // 8
-    body = np.ascontiguousarray(words, dtype="<u4").ravel().view(np.uint8).data
-    # A full datagram has whole bytes of marks, so one call packs those of all.
-    marks, encoded = np.packbits(last, bitorder="little").tobytes(), []
     first, following = _encode_first_bytes(kind, link, version)
-    for start in range(0, len(words) or 1, most):
+    if not len(words):
+        return [
+            append_crc(_HEADER.pack(first, 0, session, position % _TURN, acknowledged, limit, b""))
+        ]
+    most, size = most or datagrams.words_per_datagram(link), link // 8
+    body, encoded = words.astype("<u4", copy=False).tobytes(), []
+    # A full datagram has whole bytes of marks, so one call packs those of all.
+    marks = np.packbits(last, bitorder="little").tobytes()
+    for start in range(0, len(words), most):
         part = body[start * size : (start + most) * size]
         head = _HEADER.pack(
             following if start else first,
@@ -78,8 +85,7 @@ def encode_datagrams(header: Header, words: Words, last: Bools, most: int = 0) -
             limit,
             marks[start // 8 : (start + most) // 8],
         )
-        crc = zlib.crc32(part, zlib.crc32(head)).to_bytes(frames.CRC_BYTES, "little")
-        encoded.append(b"".join((head, part, crc)))
+        encoded.append(append_crc(head + part))
     return encoded
 
 
@@ -99,10 +105,10 @@ def decode_datagram(datagram: bytes, link: int) -> Content | None:
     Returns None if the datagram is damaged or its kind is unknown. Also returns None if its word
     size is not `link` or its protocol version is not `frames.VERSION`, unless it is a RESET.
     """
-    if len(datagram) < _HEADER.size + frames.CRC_BYTES or not has_good_crc(datagram):
+    if len(datagram) < _FRAMING or not has_good_crc(datagram):
         return None
     first, count, session, position, acknowledged, limit, _ = _HEADER.unpack_from(datagram)
-    known, body = read_first_byte(first, link), datagram[_HEADER.size : -frames.CRC_BYTES]
+    known, body = read_first_byte(first, link), datagram[_BODY]
     if known is None or len(body) != count * link // 8:
         return None
     kind, bits, version = known
@@ -131,7 +137,8 @@ class DatagramLink(Link):
     @functools.cached_property
     def _lengths(self) -> list[int]:
         """The words in a datagram for each of `_MTUS`. Their marks fill whole bytes."""
-        return [min(mtu - _OVERHEAD, datagrams.PAYLOAD) // self.bits * 8 for mtu in _MTUS]
+        payloads = (min(mtu - _IP_HEADERS - _FRAMING, datagrams.PAYLOAD) for mtu in _MTUS)
+        return [payload // self.bits * 8 for payload in payloads]
 
     def _choose_sizes(self) -> tuple[int, int, int]:
         size = checks.choice("config: bits of a word over UDP", self.bits, datagrams.LINKS) // 8
@@ -257,12 +264,47 @@ class DatagramLink(Link):
         padded = np.pad(words, [(padding, 0), (0, 0)]), np.pad(last, (padding, 0))
         return encode_datagrams(trial, *padded) + encode_datagrams(question, *self._nothing)
 
-    def _read(self, transport: Transport) -> bytes:
+    def _read(self, transport: Transport, words: Words, last: Bools, replies: memoryview) -> bytes:
         try:
-            return transport.read()
+            if self._trials or (self._flight, self._window) != (self._max_flight, self._widest):
+                return transport.read()
+            return self._stream(transport, words, last, replies)
         except OSError as error:
             self._count_as_loss(error)
             return b""
+
+    def _stream(
+        self, transport: Transport, words: Words, last: Bools, replies: memoryview
+    ) -> bytes:
+        """Carry on with the exchange while each datagram is the next one, and brings progress.
+
+        Returns the first other datagram, or no bytes. This short cut needs open windows. It skips
+        the timers and the rules for losses, which cost more than the datagram's system call.
+        """
+        size, session, end, wanted = self._word_bytes, self._session, self._end, self._wanted
+        plain = _encode_first_bytes(Kind.DATA, self.bits, frames.VERSION)[0]
+        expected, start, quarter = self._expected, self._find_offset(replies), self._window // 4
+        while len(data := transport.read()) >= _FRAMING:
+            first, count, number, position, acknowledged, limit, _ = _HEADER.unpack_from(data)
+            kept, stop = self._kept + (acknowledged - self._kept) % _TURN, start + count * size
+            if not (
+                (first, number, position) == (plain, session, expected % _TURN)
+                and (count or kept > self._kept)
+                and kept <= self._sent
+                and expected + count <= wanted
+                and len(data) == _FRAMING + count * size
+                and has_good_crc(data)
+            ):
+                break
+            replies[start:stop] = data[_BODY]
+            self._expected = expected = expected + count
+            self._kept, start = kept, stop
+            self._limit = max(self._limit, kept + (limit - acknowledged) % _TURN)
+            if expected == wanted and kept == end:
+                return b""
+            if self._sent < end or expected - self._told >= quarter:
+                self._send_due(transport, words, last, ask=False)
+        return data
 
     def _count_as_loss(self, error: OSError) -> None:
         """Leave a passing `error` of the socket to the timeouts, and raise any other."""
@@ -273,8 +315,8 @@ class DatagramLink(Link):
     def _receive(self, data: bytes) -> list[Content | None]:
         return [decode_datagram(data, self.bits)] if data else []
 
-    def _join(self, bodies: list[bytes]) -> Words:
-        return np.frombuffer(bytearray().join(bodies), dtype="<u4").reshape(-1, self.bits // 32)
+    def _unpack_words(self, payload: memoryview) -> Words:
+        return np.frombuffer(payload, "<u4").reshape(-1, self.bits // 32)
 
 
 def split_address(address: str) -> tuple[str, int]:
