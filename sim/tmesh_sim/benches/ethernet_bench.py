@@ -29,15 +29,30 @@ async def plugged_in(dut: Any) -> EthernetHost:
     return host
 
 
-async def carry(host: EthernetHost, count: int, patience: float = 5e-5) -> float:
-    """Send `count` random words to the board, and check that it echoes them.
-
-    The host resends after `patience` seconds. Returns the simulated seconds of the exchange.
-    """
-    words, last = packets(np.random.default_rng(count), CONFIG.link, count)
-    draw = random.Random(count).randrange
+async def connect_link(host: EthernetHost, seed: int, patience: float = 5e-5) -> DatagramLink:
+    """Start a session, in which the host resends after `patience` seconds."""
+    draw = random.Random(seed).randrange
     link = DatagramLink("pins", lambda: host, CONFIG.link, 3e-4, patience, lambda: host.now, draw)
     await bridge(link.connect)()
+    return link
+
+
+async def open_window(host: EthernetHost) -> DatagramLink:
+    """Start a session, and let its first full datagram prove the MTU."""
+    link = await connect_link(host, 0)
+    await carry(host, datagrams.words_per_datagram(CONFIG.link), link)
+    while await host.receive(5) is not None:
+        pass
+    return link
+
+
+async def carry(host: EthernetHost, count: int, link: DatagramLink | None = None) -> float:
+    """Send `count` random words to the board, by default in a new session, and check their echo.
+
+    Returns the simulated seconds of the exchange.
+    """
+    words, last = packets(np.random.default_rng(count), CONFIG.link, count)
+    link = link or await connect_link(host, count)
     start = host.now
     replies = await bridge(link.exchange)(words, last, count)
     np.testing.assert_array_equal(replies, looped_back(words, last))
@@ -70,7 +85,8 @@ async def full_datagrams_pass_at_the_rate_of_the_wire(dut: Any) -> None:
     than one datagram time for the board's latency.
     """
     host, count = await plugged_in(dut), 10
-    seconds = await carry(host, count * datagrams.words_per_datagram(CONFIG.link))
+    link = await open_window(host)
+    seconds = await carry(host, count * datagrams.words_per_datagram(CONFIG.link), link)
     on_wire = datagrams.PAYLOAD + datagrams.HEADER.itemsize + 4 + datagrams.WIRE_OVERHEAD
     dut._log.info(f"{seconds * datagrams.WIRE_RATE / on_wire:.2f} datagrams' time for {count}")
     assert seconds < (count + 2) * on_wire / datagrams.WIRE_RATE
@@ -99,7 +115,7 @@ async def traffic_in_any_order_costs_no_datagram(dut: Any) -> None:
     host = await plugged_in(dut)
     host.crowd = 12
     host.send_other_traffic(30)
-    await carry(host, 1000, patience=1.0)
+    await carry(host, 1000, await connect_link(host, 1000, patience=1.0))
     assert host.overheard
 
 
@@ -108,7 +124,8 @@ async def requests_wait_while_the_board_sends(dut: Any) -> None:
     """The board has room for two requests of each kind. The others must leave no trace."""
     host = await plugged_in(dut)
     askers = [LanStation.numbered(number) for number in range(100, 104)]
-    exchange = cocotb.start_soon(carry(host, datagrams.words_per_datagram(CONFIG.link)))
+    link = await open_window(host)
+    exchange = cocotb.start_soon(carry(host, datagrams.words_per_datagram(CONFIG.link), link))
     while host.source.current_frame is None or len(host.source.current_frame) < datagrams.PAYLOAD:
         await Timer(1, "us")
     await dut.tx_ctl.rising_edge  # the echo of the full datagram

@@ -128,13 +128,14 @@ class NarrowPath(BadNetwork):
 @pytest.mark.long_cases(link=[128])
 @pytest.mark.parametrize(("board", "link"), [(64, 64), (128, 128)], indirect=["board"])
 @pytest.mark.parametrize("error", [0, errno.EMSGSIZE])
-@pytest.mark.parametrize("mtu", [1483, 1420, 1280, 1279, 576])
-def test_a_small_mtu_in_both_directions_costs_no_timeout(board, link, error, mtu):
+@pytest.mark.parametrize("mtu", [1500, 1483, 1420, 1280, 1279, 576])
+def test_any_mtu_in_both_directions_costs_no_timeout(board, link, error, mtu):
     path = NarrowPath(board, HERTZ, 0, seed=0)
     path.outward, path.inward, path.error = mtu, mtu, error
-    end = connect(path, link, patience=0.05)
-    for count in (1, 20, 1000, 1, 176, 3000):
-        carry(end, count)
+    for seed, counts in enumerate([(176,), (144,), (100, 100), (1, 20, 1000, 1, 176, 3000)]):
+        end = connect(path, link, seed, patience=0.05)
+        for count in counts:
+            carry(end, count)
     assert path.now < 0.05
     assert max(map(len, path.sent)) > (1100 if mtu >= 1280 else 400)
 

@@ -212,6 +212,7 @@ class DatagramLink(Link):
             # A wider window would let the board send full datagrams.
             window = self._full_window if self._most == self._lengths[0] else self._most
             self._window = self._widest = max(self._widest, min(window, self._full_window))
+            self._told -= self._window  # makes a frame due, which tells the board of the new room
         self._error = None
         super()._widen_windows(delivered, received)
 
@@ -266,7 +267,8 @@ class DatagramLink(Link):
 
     def _read(self, transport: Transport, words: Words, last: Bools, replies: memoryview) -> bytes:
         try:
-            if self._trials or (self._flight, self._window) != (self._max_flight, self._widest):
+            is_held_back = self._sent < self._end and self._flight < self._full_window
+            if self._trials or is_held_back or self._window < self._widest:
                 return transport.read()
             return self._stream(transport, words, last, replies)
         except OSError as error:
