@@ -30,6 +30,8 @@ WAIVED = {
     "PROCASSINIT": "registers have a value at power-up and another when clocked",
     "DECLFILENAME": "a file may have another name than its module",
     "UNUSEDSIGNAL": "carries and rounded bits that arithmetic drops, byte addresses of registers",
+    "SYNCASYNCNET": "between two clocks, a reset's synchroniser takes it at once",
+    "TIMESCALEMOD": "the module has no delays, and a timescale would leak into the next file",
 }
 
 #: A name in Verilog that needs no backslash.

@@ -66,7 +66,8 @@ def write(design: Design, folder: str | Path) -> list[Path]:
 
 def _verilog(design: Design) -> str:
     head = [
-        f"{design.name}: {design.made_of}",
+        # Verilator would read a comment that starts with its own name as a directive.
+        f"Module {design.name}: {design.made_of}",
         "Copyright T-MESH contributors. SPDX-License-Identifier: Apache-2.0",
         f"SHA-256 of the text below, its first half: {design.digest}",
     ]

@@ -1,7 +1,10 @@
 """Exported Verilog under other people's tools, and the rules of AXI in its structure."""
 
 import functools
+import itertools
 import re
+import shutil
+import subprocess
 from pathlib import Path
 from typing import Any
 
@@ -14,9 +17,10 @@ from tmesh_hw.eigen import HermitianJacobi
 from tmesh_hw.engine import component
 from tmesh_hw.export import simulation_verilog, verilog
 from tmesh_hw.export.portable_verilog import WAIVED
-from tmesh_hw.ip import block_design, package
+from tmesh_hw.ip import block_design, package, write
 from tmesh_hw.legacy.resident import PauliLane
 from tmesh_sim.exports import exports, findings, icarus, lint, paths
+from tmesh_sim.toolchain import verilator_environment, verilator_program
 from tmesh_sim.vectors import build
 
 #: All blocks, and little of each.
@@ -31,6 +35,9 @@ EXPORTS = {
     "queue": lambda: verilog(build("queue", 14, 1)),
     "packets": lambda: block_design(block("cordic f=8"), "a CORDIC", beat=32).verilog,
 }
+
+
+TIMED_MODULE = "`timescale 1ns / 1ps\nmodule timed; endmodule\n"
 
 
 @functools.cache
@@ -62,15 +69,46 @@ def test_it_is_one_module_and_has_no_wires_of_no_width(name: str) -> None:
     assert name != "microcoded engine" or "for (n = 0; n < 65536; n = n + 1)" in text
 
 
+def wrap_in_top(text: str) -> str:
+    """Return a user's module `top`, which has the ports of an export and instantiates it."""
+    (module,) = re.findall(r"^module (\w+)", text, re.MULTILINE)
+    ports = re.findall(r"^  (input|output) (\[\d+:0\] )?(\w+);", text, re.MULTILINE)
+    declared = ", ".join(f"{way} wire {bits}{name}" for way, bits, name in ports)
+    wired = ", ".join(f".{name}({name})" for _, _, name in ports)
+    return f"module top({declared});\n  {module} inner({wired});\nendmodule\n"
+
+
+@pytest.mark.slow_cases(name=["microcoded engine", "solver", "iterative solver", "packets"])
+@pytest.mark.long_cases(name=["engine", "soc"])
+@pytest.mark.parametrize("name", [*EXPORTS, "soc"])
+def test_it_fits_a_design_with_any_directives_in_either_order(name: str, tmp_path: Path) -> None:
+    text = dict(exports())["zynq7020-trail"]() if name == "soc" else export(name)
+    assert set(re.findall(r"`(\w+)", text)) <= {"ifndef", "endif"}
+    (tmp_path / "export.v").write_text(text)
+    tools = [[verilator_program(), "--lint-only", "-Wall", "--top", "top"]]
+    tools += [["iverilog", "-g2005", "-t", "null"]] * bool(shutil.which("iverilog"))
+    for directives in ("", "`timescale 1ns / 1ps\n`default_nettype none\n"):
+        (tmp_path / "top.v").write_text(directives + wrap_in_top(text))
+        for tool, files in itertools.product(tools, itertools.permutations(["export.v", "top.v"])):
+            options = {"cwd": tmp_path, "env": verilator_environment(), "capture_output": True}
+            done = subprocess.run([*tool, *files], **options)
+            assert (done.returncode, done.stderr) == (0, b""), (directives, tool, files)
+
+
+def test_a_module_may_be_named_after_verilator(tmp_path: Path) -> None:
+    source, *_ = write(block_design(block("cordic f=8"), "a CORDIC", "verilator_top", 32), tmp_path)
+    assert lint(source) == ""
+
+
 @pytest.mark.slow
 def test_each_waiver_is_needed(tmp_path: Path) -> None:
     """By one of the exports; and none hides what it is not for."""
     warned = set()
     for name in ("engine", "iterative solver", "queue"):
         source = tmp_path / "export.v"
-        source.write_text(export(name).replace("// verilator lint_off", "//"))
+        source.write_text(export(name).replace("// verilator lint_off", "//") + TIMED_MODULE)
         warned |= set(re.findall(r"^%Warning-(\w+):", lint(source), re.MULTILINE))
-    assert warned == set(WAIVED)
+    assert warned - {"MULTITOP"} == set(WAIVED) - {"SYNCASYNCNET"}  # which only a SoC needs
     after = tmp_path / "two.v"
     after.write_text(
         export("queue") + "module two(input a, output [1:0] b); assign b = a; endmodule"

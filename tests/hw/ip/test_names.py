@@ -29,4 +29,4 @@ def test_each_language_gets_a_name_that_it_allows(tmp_path, name, in_vhdl, in_py
     )
     assert ast.parse(files[".py"]).body[-1].name == in_python
     assert f"  component {in_vhdl} is\n" in files[".vhd"]
-    assert files[".v"].startswith(f"// {name}: cordic f=16 end\n")
+    assert files[".v"].startswith(f"// Module {name}: cordic f=16 end\n")
