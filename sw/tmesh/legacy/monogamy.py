@@ -23,7 +23,7 @@ def concurrence(device: Device, rho: npt.ArrayLike) -> FloatArray:
     Here ρ̃ = (σ_y⊗σ_y) ρ* (σ_y⊗σ_y) (Wootters, Phys. Rev. Lett. 80, 2245, 1998). An error ε in an
     eigenvalue moves λ by up to √ε, so at Q(2, 16) a separable state may show about 0.02.
     """
-    state = operands.density_matrix("rho", rho, device.config.q, 4)
+    state = operands.read("rho", rho, device.config.q, operands.check_state, 4).check()
     values, vectors = device.eigh(state)
     root = vectors * np.sqrt(np.clip(values, 0, 1))[..., None, :] @ vectors.conj().swapaxes(-2, -1)
     # Rounding of the vectors must not make an operator of more than norm 1.

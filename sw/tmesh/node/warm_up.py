@@ -121,7 +121,8 @@ def _check_kernels(kind: str) -> None:
 
 def _check_frame_kernels() -> None:
     """Compare the commands that only a large swarm's frames run in compiled code."""
-    from tmesh.core.devices.model import FEW_MATRICES, GoldenDevice
+    from tmesh.core.devices.core import FEW_MATRICES
+    from tmesh.core.devices.model import GoldenDevice
     from tmesh.core.devices.self_test import list_checks
 
     golden = GoldenDevice()

@@ -161,15 +161,30 @@ def complexes(name: str, value: object) -> npt.NDArray[np.complex128]:
     return _cast_finite(name, _to_array(name, value, "complex numbers"), np.dtype(np.complex128))
 
 
+def complexes_or_nan(name: str, value: object) -> npt.NDArray[np.complex128]:
+    """Return `value` as a complex128 array of any shape, allowing NaN and infinity."""
+    if type(value) is np.ndarray and value.dtype == np.complex128:
+        return value
+    with np.errstate(over="ignore"):
+        return _to_array(name, value, "complex numbers").astype(np.complex128, copy=False)
+
+
 def matrices(name: str, value: object, *sizes: int) -> npt.NDArray[np.complex128]:
     """Return `value` as finite complex128 matrices (..., n, n), where n is one of `sizes`."""
-    array = complexes(name, value)
+    return square(name, complexes(name, value), sizes)
+
+
+def square(
+    name: str, array: npt.NDArray[np.complex128], sizes: Sequence[int], remedy: str = ""
+) -> npt.NDArray[np.complex128]:
+    """Return `array` if it is (..., n, n) with n one of `sizes`. An error ends with `remedy`."""
     if array.ndim < 2 or array.shape[-1] not in sizes or array.shape[-2] != array.shape[-1]:
         n = str(sizes[0])
         shape = f"(..., {n}, {n})"
         if len(sizes) > 1:
             shape = f"(..., n, n) with n {' or '.join(map(str, sizes))}"
-        raise InvalidInput(f"{name} must have shape {shape}, not {array.shape}")
+        advice = f": {remedy}" if remedy else ""
+        raise InvalidInput(f"{name} must have shape {shape}, not {array.shape}{advice}")
     return array
 
 

@@ -6,9 +6,13 @@ from collections.abc import Sequence
 import numpy as np
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.devices import integer_operands, operands, registration, relax_operands
+from tmesh.core.devices import integer_operands, registration, relax_operands, triangles
 from tmesh.core.devices.interface import Device, DeviceInfo
-from tmesh.core.devices.matrices import check_weight
+from tmesh.core.devices.matrices import refuse_vanished
+from tmesh.core.devices.operands import Operand
+from tmesh.core.devices.results import convert_matrices
+from tmesh.core.devices.rounding import Rounding
+from tmesh.core.devices.triangles import Spectra
 from tmesh.core.golden import align, compose, fixed, pauli_sweeps, relax
 from tmesh.core.golden.align import AlignReply
 from tmesh.core.golden.sweeps import ColouredLinks
@@ -16,6 +20,9 @@ from tmesh.core.isa.opcodes import SPECTRAL, Opcode
 from tmesh.core.isa.relax import HYPOTHESES, Framework, RelaxCall, RelaxReply, Table
 from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray, IntArray
 from tmesh.support.errors import NotSupported
+
+#: So few matrices stay with NumPy. They take 1 to 2 ms, and importing Numba takes a second.
+FEW_MATRICES = 128
 
 
 def device_info(device: str, config: CoreConfig, clock_hz: float | None, digest: str) -> DeviceInfo:
@@ -39,8 +46,19 @@ class CoreDevice(Device):
     def _execute(self, opcode: Opcode, u: IntArray, x: IntArray) -> fixed.Reply:
         """Run the matrix operation `opcode` on n pairs of operands `u` and `x`.
 
-        Both hold complex 4×4 matrices as integers (n, 4, 4, 2) in Q(2, f).
+        Both hold complex 4×4 matrices as integers (n, 4, 4, 2) in Q(2, f). A shared or missing
+        operator comes as a read-only view whose first stride is 0.
         """
+
+    def _solve_spectra(self, x: IntArray, *, values: bool, vectors: bool, entropy: bool) -> Spectra:
+        """Run the eigensolver on checked `tmesh.core.devices.triangles` `x`, (m, 4) or (m, 16).
+
+        The flags tell which results the caller will read. The caller counts the saturations.
+        """
+        n, matrices = triangles.get_order(x), triangles.expand(x, 4)
+        opcode = triangles.choose_opcode(n, vectors=vectors)
+        reply = self._execute(opcode, np.broadcast_to(np.int64(0), matrices.shape), matrices)
+        return Spectra(reply.saturated, reply.values[:, :n], reply.y[:, :n, :n], reply.entropy)
 
     def has_command(self, opcode: Opcode) -> bool:
         # A trail needs these few eigenvalues. The host solves them for a core without the room.
@@ -48,10 +66,9 @@ class CoreDevice(Device):
         return opcode.available(self.config) or is_for_trails
 
     def run_command(self, opcode: Opcode, u: IntArray | None, x: IntArray) -> fixed.Reply:
-        if not self.has_command(opcode):
-            raise NotSupported(f"this configuration has no {self._name_missing_block(opcode)}")
+        self._require_command(opcode)
         if u is None:
-            u = np.zeros_like(x)
+            u = np.broadcast_to(np.int64(0), np.shape(x))
         reply = self._execute(opcode, u, x)
         self.saturations += int(np.count_nonzero(reply.saturated))
         return reply
@@ -138,71 +155,82 @@ class CoreDevice(Device):
     def _run_relax(self, operands: relax_operands.Operands) -> RelaxReply:
         return relax.relax(*operands)
 
-    def _name_missing_block(self, opcode: Opcode) -> str:
-        if opcode not in SPECTRAL:
-            return "matrices (lanes = 0)"
-        return "eigenvectors" if self.config.cordics else "eigensolver (cordics = 0)"
+    def _require_command(self, opcode: Opcode) -> None:
+        if not self.has_command(opcode):
+            solver = "eigenvectors" if self.config.cordics else "eigensolver (cordics = 0)"
+            block = solver if opcode in SPECTRAL else "matrices (lanes = 0)"
+            raise NotSupported(f"this configuration has no {block}")
 
-    def _grid(self, x: ComplexArray) -> IntArray:
-        return operands.integers(x, self._q)
+    def _choose_rounding(self, opcode: Opcode, rows: int) -> Rounding:
+        """Return the code that checks, rounds and converts a batch of `rows` for `opcode`."""
+        if not self._is_worth_compiling(opcode, rows):
+            return Rounding(self._q)
+        from tmesh.core.tuned.rounding import CompiledRounding
 
-    def _value(self, n: IntArray) -> ComplexArray:
-        parts = self.config.q.value(n)
-        return np.asarray(parts[..., 0] + 1j * parts[..., 1], dtype=np.complex128)
+        return CompiledRounding(self._q)
 
-    def _kron(self, a: ComplexArray, b: ComplexArray) -> ComplexArray:
-        x = fixed.block_diagonal(self._grid(a), self._grid(b))
-        return self._value(self.run_command(Opcode.KRON, None, x).y)
+    def _is_worth_compiling(self, opcode: Opcode, rows: int) -> bool:
+        return rows > FEW_MATRICES
 
-    def _conjugate(self, u: ComplexArray, x: ComplexArray) -> ComplexArray:
-        return self._value(self.run_command(Opcode.CONJUGATE, self._grid(u), self._grid(x)).y)
+    def _kron(self, a: Operand, b: Operand) -> ComplexArray:
+        x = self._choose_rounding(Opcode.KRON, a.rows).round_factors(a, b)
+        return convert_matrices(self.run_command(Opcode.KRON, None, x).y, self._q)
 
-    def _partial_trace(self, x: ComplexArray, keep: int) -> ComplexArray:
-        y = self.run_command(Opcode.PARTIAL_TRACE, None, self._grid(x)).y
-        return self._value(y[:, :2, :2] if keep == 0 else y[:, 2:, 2:])
+    def _conjugate(self, u: Operand, x: Operand) -> ComplexArray:
+        rounding = self._choose_rounding(Opcode.CONJUGATE, x.rows)
+        rounded = rounding.round_operators(u), rounding.round_joints(x, None)
+        return convert_matrices(self.run_command(Opcode.CONJUGATE, *rounded).y, self._q)
+
+    def _partial_trace(self, x: Operand, keep: int) -> ComplexArray:
+        rounded = self._choose_rounding(Opcode.PARTIAL_TRACE, x.rows).round_joints(x, keep)
+        y = self.run_command(Opcode.PARTIAL_TRACE, None, rounded).y
+        return convert_matrices(y[:, :2, :2] if keep == 0 else y[:, 2:, 2:], self._q)
 
     def _evolve(
-        self, u: ComplexArray, a: ComplexArray, b: ComplexArray
+        self, u: Operand, a: Operand, b: Operand
     ) -> tuple[ComplexArray, ComplexArray, FloatArray]:
-        x = fixed.block_diagonal(self._grid(a), self._grid(b))
-        reply = self.run_command(Opcode.EVOLVE, self._grid(u), x)
-        weight = self.config.q.value(reply.weight)
-        check_weight(np.where(reply.vanished, 0.0, weight)[reply.vanished])
-        return self._value(reply.y[:, :2, :2]), self._value(reply.y[:, 2:, 2:]), weight
+        rounding = self._choose_rounding(Opcode.EVOLVE, u.rows)
+        rounded = rounding.round_operators(u), rounding.round_states(a, b)
+        reply = self.run_command(Opcode.EVOLVE, *rounded)
+        p, vanished = self._q.value(reply.weight), np.flatnonzero(reply.vanished)
+        refuse_vanished(p[vanished], vanished, u.lead, self._q)
+        first, second = map(rounding.convert_states, (reply.y[:, :2, :2], reply.y[:, 2:, 2:]))
+        return first, second, p
 
-    def _purify(self, a: ComplexArray, kappa: int) -> ComplexArray:
-        state = self._grid(a)
-        while kappa > 1:
-            x = fixed.block_diagonal(state, np.zeros_like(state))
-            state = self.run_command(Opcode.SQUARE, None, x).y[:, :2, :2]
-            kappa //= 2
-        return self._value(state)
+    def _purify(self, a: Operand, kappa: int) -> ComplexArray:
+        rounding = self._choose_rounding(Opcode.SQUARE, a.rows)
+        x = rounding.round_states(a, a)  # SQUARE ignores the second state
+        for _ in range(kappa.bit_length() - 1):
+            x = self.run_command(Opcode.SQUARE, None, x).y
+        return rounding.convert_states(x[:, :2, :2])
 
-    def _purity(self, a: ComplexArray) -> FloatArray:
-        state = self._grid(a)
-        x = fixed.block_diagonal(state, np.zeros_like(state))
-        return self.config.q.value(self.run_command(Opcode.SQUARE, None, x).weight)
+    def _purity(self, a: Operand) -> FloatArray:
+        x = self._choose_rounding(Opcode.SQUARE, a.rows).round_states(a, a)
+        return self._q.value(self.run_command(Opcode.SQUARE, None, x).weight)
 
-    def _spectrum(self, x: ComplexArray, *, vectors: bool) -> fixed.Reply:
-        """Run the core's eigensolver on the matrices `x` (m, n, n), where n is 2 or 4.
+    def _eigvalsh(self, x: Operand) -> FloatArray:
+        spectra = self._run_spectra(self._round_triangles(x), values=True)
+        return np.multiply(spectra.values, self._q.lsb, order="C")
 
-        The reply's arrays are always sized for 4×4 matrices. For n = 2, use only the first two
-        eigenvalues and the leading 2×2 block of the eigenvectors.
-        """
-        n = x.shape[-1]
-        operands = np.zeros((len(x), 4, 4, 2), dtype=np.int64)
-        operands[:, :n, :n] = self._grid(x)
-        kind = "EIGENVECTORS" if vectors else "EIGENVALUES"
-        return self.run_command(Opcode[f"{kind}_{n}"], None, operands)
+    def _eigh(self, x: Operand) -> tuple[FloatArray, ComplexArray]:
+        spectra = self._run_spectra(self._round_triangles(x), values=True, vectors=True)
+        values = np.multiply(spectra.values, self._q.lsb, order="C")
+        return values, convert_matrices(spectra.vectors, self._q)
 
-    def _eigvalsh(self, x: ComplexArray) -> FloatArray:
-        values = self._spectrum(x, vectors=False).values[:, : x.shape[-1]]
-        return self.config.q.value(values)
+    def _entropy(self, x: Operand, diagonal: bool) -> FloatArray:
+        rounded = self._round_triangles(x)
+        if diagonal:
+            rounded[:, x.order :] = 0
+        return self._q.value(self._run_spectra(rounded, entropy=True).entropy)
 
-    def _eigh(self, x: ComplexArray) -> tuple[FloatArray, ComplexArray]:
-        n = x.shape[-1]
-        reply = self._spectrum(x, vectors=True)
-        return self.config.q.value(reply.values[:, :n]), self._value(reply.y[:, :n, :n])
+    def _round_triangles(self, x: Operand) -> IntArray:
+        opcode = triangles.choose_opcode(x.order, vectors=False)
+        return self._choose_rounding(opcode, x.rows).round_triangles(x)
 
-    def _entropy(self, x: ComplexArray) -> FloatArray:
-        return self.config.q.value(self._spectrum(x, vectors=False).entropy)
+    def _run_spectra(
+        self, x: IntArray, *, values: bool = False, vectors: bool = False, entropy: bool = False
+    ) -> Spectra:
+        self._require_command(triangles.choose_opcode(triangles.get_order(x), vectors=vectors))
+        spectra = self._solve_spectra(x, values=values, vectors=vectors, entropy=entropy)
+        self.saturations += int(np.count_nonzero(spectra.saturated))
+        return spectra

@@ -5,7 +5,6 @@ from collections.abc import Sequence
 from types import MethodType
 
 import numpy as np
-import numpy.typing as npt
 
 from tmesh.core.config import CoreConfig
 from tmesh.core.devices.client import EngineClient
@@ -15,15 +14,15 @@ from tmesh.core.devices.relax import RelaxClient
 from tmesh.core.devices.relax_operands import CheckedCall, Operands, check_call
 from tmesh.core.devices.requests import Request
 from tmesh.core.devices.spectra import SpectraClient
+from tmesh.core.devices.triangles import Spectra
 from tmesh.core.golden import fixed
 from tmesh.core.golden.align import AlignReply
-from tmesh.core.golden.spectra import Records
 from tmesh.core.golden.sweeps import ColouredLinks
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.isa.packets import Counter
 from tmesh.core.isa.relax import RelaxCall, RelaxReply
-from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray, IntArray
+from tmesh.core.numeric import BoolArray, IntArray
 
 _UNWRAPPED = CoreDevice.run_relax  # a program may patch the class too
 
@@ -96,25 +95,10 @@ class EngineDevice(RelaxingDevice):
         self._client.send_requests([Request(Command.RESET, np.zeros(1, dtype=np.int64))])
         self._cycles, self._saturations_read = cycles, None
 
-    def eigvalsh(self, x: npt.ArrayLike) -> FloatArray:
-        # A plainly valid batch needs no other check than the one on its way into the packets.
-        is_batch = type(x) is np.ndarray and x.shape[-2:] == (4, 4) and x.dtype in (complex, float)
-        if is_batch and (unit := self._get_spectra()):
-            batch = np.asarray(x)
-            records, is_plain = unit.pack_matrices(batch.reshape(-1, 4, 4))
-            if is_plain:
-                return self._solve_records(unit, records).reshape(batch.shape[:-1])
-        return super().eigvalsh(x)
-
-    def _eigvalsh(self, x: ComplexArray) -> FloatArray:
-        if x.shape[-1] == 4 and (unit := self._get_spectra()):
-            return self._solve_records(unit, unit.pack_matrices(x)[0])
-        return super()._eigvalsh(x)
-
-    def _solve_records(self, unit: SpectraClient, records: Records) -> FloatArray:
-        numbers = unit.solve_records(records)
-        self.saturations += int(np.count_nonzero(numbers[:, -1]))
-        return np.multiply(numbers[:, :4], self.config.q.lsb, dtype=np.float64)
+    def _solve_spectra(self, x: IntArray, *, values: bool, vectors: bool, entropy: bool) -> Spectra:
+        if x.shape[1] == 16 and not vectors and (unit := self._get_spectra()):
+            return unit.solve_triangles(x)
+        return super()._solve_spectra(x, values=values, vectors=vectors, entropy=entropy)
 
     def _get_spectra(self) -> SpectraClient | None:
         return self._client.spectra if self.config.has_engine else None  # or a bare core

@@ -1,18 +1,19 @@
 """A device's operations on matrices: validated and vectorised, with floating-point operands."""
 
 import abc
+import functools
 from typing import Literal, overload
 
 import numpy as np
 import numpy.typing as npt
 
-from tmesh.core.devices import norms, operands, registration, results
-from tmesh.core.devices.operands import KAPPAS
+from tmesh.core.devices import operands, registration
+from tmesh.core.devices.operands import KAPPAS, Operand
 from tmesh.core.devices.registration import Registration
 from tmesh.core.devices.tensor_core import TensorCore
 from tmesh.core.golden.reference import SYMMETRIC
 from tmesh.core.isa.packets import WEIGHT_BITS
-from tmesh.core.numeric import ComplexArray, FloatArray
+from tmesh.core.numeric import ComplexArray, FloatArray, IntArray, Q
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 
@@ -25,31 +26,26 @@ class MatrixOperations(TensorCore, abc.ABC):
 
     def kron(self, a: npt.ArrayLike, b: npt.ArrayLike) -> ComplexArray:
         """Return the Kronecker products (..., 4, 4) of matrices (..., 2, 2) with ‖a‖‖b‖ < 2."""
-        left = operands.bounded("a", operands.matrices("a", a, 2), self._q)
-        right = operands.bounded("b", operands.matrices("b", b, 2), self._q)
-        (left, right), lead = operands.broadcast(left, right)
-        first, second = (norms.spectral_2x2(operands.on_grid(x, self._q)) for x in (left, right))
-        largest = float(np.max(first * second, initial=0.0))
-        if not largest < 2:
-            raise InvalidInput(f"a ⊗ b must have a spectral norm below 2, not {largest:.6g}")
-        return self._kron(left, right).reshape(*lead, 4, 4)
+        left, right = operands.broadcast(
+            operands.read("a", a, self._q, operands.check_factor, 2),
+            operands.read("b", b, self._q, operands.check_factor, 2),
+        )
+        return self._kron(left, right).reshape(*left.lead, 4, 4)
 
     def conjugate(self, u: npt.ArrayLike, x: npt.ArrayLike) -> ComplexArray:
         """Return U X U† for matrices (..., 4, 4). X is Hermitian with ‖X‖₂ < 2, and ‖U‖₂ ≤ 1."""
-        operator = operands.contraction("u", u, self._q)
-        joint = self._check_joint("x", x)
-        (operator, joint), lead = operands.broadcast(operator, joint)
-        return self._conjugate(operator, joint).reshape(*lead, 4, 4)
+        operator, joint = operands.broadcast(self._read_operator(u), self._read_hermitian(x, 4))
+        return self._conjugate(operator, joint).reshape(*joint.lead, 4, 4)
 
     def partial_trace(self, x: npt.ArrayLike, keep: int = 0) -> ComplexArray:
         """Return the reduced matrices (..., 2, 2) of qubit `keep` (0 or 1) of X (..., 4, 4).
 
         X must be Hermitian. Both X and the result must have a spectral norm below 2.
         """
-        keep, joint = checks.choice("keep", keep, (0, 1)), self._check_joint("x", x)
-        operands.check_reduced("x", joint, keep, self._q)
-        (joint,), lead = operands.broadcast(joint)
-        return self._partial_trace(joint, keep).reshape(*lead, 2, 2)
+        keep = checks.choice("keep", keep, (0, 1))
+        rule = functools.partial(operands.check_reducible, keep=keep)
+        joint = operands.read("x", x, self._q, rule, 4)
+        return self._partial_trace(joint, keep).reshape(*joint.lead, 2, 2)
 
     @overload
     def evolve(
@@ -79,21 +75,14 @@ class MatrixOperations(TensorCore, abc.ABC):
         below 2⁻⁸.
         """
         weighed = checks.flag("weight", weight)
-        first, second, p = self._check_and_evolve(u, a, b)
-        return (first, second, p) if weighed else (first, second)
-
-    def _check_and_evolve(
-        self, u: npt.ArrayLike, a: npt.ArrayLike, b: npt.ArrayLike
-    ) -> tuple[ComplexArray, ComplexArray, FloatArray]:
-        operator = operands.contraction("u", u, self._q)
-        first = operands.density_matrix("a", a, self._q, 2)
-        second = operands.density_matrix("b", b, self._q, 2)
-        (operator, first, second), lead = operands.broadcast(operator, first, second)
-        *evolved, p = self._evolve(operator, first, second)
-        new_first, new_second = (
-            results.states(state, self._q).reshape(*lead, 2, 2) for state in evolved
+        operator, first, second = operands.broadcast(
+            self._read_operator(u), self._read_state("a", a, 2), self._read_state("b", b, 2)
         )
-        return new_first, new_second, np.maximum(p, MINIMUM_WEIGHT).reshape(lead)
+        *evolved, p = self._evolve(operator, first, second)
+        new_a, new_b = (state.reshape(*first.lead, 2, 2) for state in evolved)
+        if weighed:
+            return new_a, new_b, np.maximum(p, MINIMUM_WEIGHT).reshape(first.lead)
+        return new_a, new_b
 
     def interfere(self, a: npt.ArrayLike, b: npt.ArrayLike) -> tuple[ComplexArray, FloatArray]:
         """Merge the density matrices `a` and `b` (..., 2, 2) by a swap test that succeeds.
@@ -113,22 +102,21 @@ class MatrixOperations(TensorCore, abc.ABC):
 
         The Bloch vector keeps its direction, and its length grows from r to tanh(κ·artanh r).
         """
-        order = checks.choice("kappa", kappa, KAPPAS)
-        (flat,), lead = operands.broadcast(operands.density_matrix("a", a, self._q, 2))
-        return results.states(self._purify(flat, order), self._q).reshape(*lead, 2, 2)
+        exponent, state = checks.choice("kappa", kappa, KAPPAS), self._read_state("a", a, 2)
+        return self._purify(state, exponent).reshape(state.array.shape)
 
     def purity(self, a: npt.ArrayLike) -> FloatArray:
         """Return the purity Tr ρ² of density matrices (..., 2, 2)."""
-        (flat,), lead = operands.broadcast(operands.density_matrix("a", a, self._q, 2))
-        return np.clip(self._purity(flat), 0.5, 1).reshape(lead)
+        state = self._read_state("a", a, 2)
+        return np.clip(self._purity(state), 0.5, 1).reshape(state.lead)
 
     def eigvalsh(self, x: npt.ArrayLike) -> FloatArray:
         """Return the ascending eigenvalues (..., n) of Hermitian matrices (..., n, n).
 
         n is 2 or 4, and ‖X‖₂ must be below 2.
         """
-        (flat,), lead = self._check_spectral(x)
-        return self._eigvalsh(flat).reshape(*lead, flat.shape[-1])
+        matrices = self._read_hermitian(x, 2, 4)
+        return self._eigvalsh(matrices).reshape(matrices.array.shape[:-1])
 
     def eigh(self, x: npt.ArrayLike) -> tuple[FloatArray, ComplexArray]:
         """Return the eigenvalues and eigenvectors of Hermitian matrices `x` (..., n, n).
@@ -137,10 +125,9 @@ class MatrixOperations(TensorCore, abc.ABC):
         eigenvectors are the columns of the second result (..., n, n), and their phases are
         arbitrary.
         """
-        (flat,), lead = self._check_spectral(x)
-        n = flat.shape[-1]
-        values, vectors = self._eigh(flat)
-        return values.reshape(*lead, n), vectors.reshape(*lead, n, n)
+        matrices = self._read_hermitian(x, 2, 4)
+        (values, vectors), shape = self._eigh(matrices), matrices.array.shape
+        return values.reshape(shape[:-1]), vectors.reshape(shape)
 
     def entropy(self, x: npt.ArrayLike, *, diagonal: bool = False) -> FloatArray:
         """Return the von Neumann entropy in nats of density matrices (..., n, n), n = 2 or 4.
@@ -148,11 +135,8 @@ class MatrixOperations(TensorCore, abc.ABC):
         With ``diagonal``, return the Shannon entropy of each matrix's diagonal instead. The
         diagonal holds the probabilities of a measurement in the standard basis.
         """
-        state = operands.density_matrix("x", x, self._q, 2, 4)
-        if checks.flag("diagonal", diagonal):
-            state = state * np.eye(state.shape[-1])
-        (flat,), lead = operands.broadcast(state)
-        return self._entropy(flat).reshape(lead)
+        state = self._read_state("x", x, 2, 4)
+        return self._entropy(state, checks.flag("diagonal", diagonal)).reshape(state.lead)
 
     def align_points(
         self, a: npt.ArrayLike, b: npt.ArrayLike, weights: npt.ArrayLike | None = None
@@ -177,50 +161,68 @@ class MatrixOperations(TensorCore, abc.ABC):
         """Find the rotations of centred and scaled sets; see `registration.Solver`."""
         return registration.solve_float(a, b, weights)
 
-    def _check_spectral(self, x: npt.ArrayLike) -> tuple[tuple[ComplexArray, ...], tuple[int, ...]]:
-        array = operands.hermitian("x", operands.matrices("x", x, 2, 4), self._q)
-        return operands.broadcast(operands.bounded("x", array, self._q))
+    def _read_operator(self, u: npt.ArrayLike) -> Operand:
+        return operands.read("u", u, self._q, operands.check_operator, 4)
 
-    def _check_joint(self, name: str, x: npt.ArrayLike) -> ComplexArray:
-        array = operands.hermitian(name, operands.matrices(name, x, 4), self._q)
-        return operands.bounded(name, array, self._q)
+    def _read_hermitian(self, x: npt.ArrayLike, *sizes: int) -> Operand:
+        return operands.read("x", x, self._q, operands.check_hermitian, *sizes)
 
-    @abc.abstractmethod
-    def _kron(self, a: ComplexArray, b: ComplexArray) -> ComplexArray: ...
+    def _read_state(self, name: str, value: npt.ArrayLike, *sizes: int) -> Operand:
+        return operands.read(name, value, self._q, operands.check_state, *sizes)
 
-    @abc.abstractmethod
-    def _conjugate(self, u: ComplexArray, x: ComplexArray) -> ComplexArray: ...
+    # A device checks the numbers of these operands, and returns a result for each row of the batch.
 
     @abc.abstractmethod
-    def _partial_trace(self, x: ComplexArray, keep: int) -> ComplexArray: ...
+    def _kron(self, a: Operand, b: Operand) -> ComplexArray: ...
+
+    @abc.abstractmethod
+    def _conjugate(self, u: Operand, x: Operand) -> ComplexArray: ...
+
+    @abc.abstractmethod
+    def _partial_trace(self, x: Operand, keep: int) -> ComplexArray: ...
 
     @abc.abstractmethod
     def _evolve(
-        self, u: ComplexArray, a: ComplexArray, b: ComplexArray
+        self, u: Operand, a: Operand, b: Operand
     ) -> tuple[ComplexArray, ComplexArray, FloatArray]: ...
 
     @abc.abstractmethod
-    def _purify(self, a: ComplexArray, kappa: int) -> ComplexArray: ...
+    def _purify(self, a: Operand, kappa: int) -> ComplexArray: ...
 
     @abc.abstractmethod
-    def _purity(self, a: ComplexArray) -> FloatArray: ...
+    def _purity(self, a: Operand) -> FloatArray: ...
 
     @abc.abstractmethod
-    def _eigvalsh(self, x: ComplexArray) -> FloatArray: ...
+    def _eigvalsh(self, x: Operand) -> FloatArray: ...
 
     @abc.abstractmethod
-    def _eigh(self, x: ComplexArray) -> tuple[FloatArray, ComplexArray]: ...
+    def _eigh(self, x: Operand) -> tuple[FloatArray, ComplexArray]: ...
 
     @abc.abstractmethod
-    def _entropy(self, x: ComplexArray) -> FloatArray: ...
+    def _entropy(self, x: Operand, diagonal: bool) -> FloatArray: ...
 
 
 def check_weight(p: FloatArray) -> FloatArray:
     """Return the traces `p` of evolved two-qubit states, if they are large enough to divide by.
 
-    Normalising a state divides it by its trace. Raises `InvalidInput` if a trace is below 2⁻⁸.
+    Raises `InvalidInput` with the index of the first trace below 2⁻⁸.
     """
-    lowest = float(np.min(p, initial=1.0))
-    if not lowest >= MINIMUM_WEIGHT:
-        raise InvalidInput(f"u: the weight {lowest:.6g} is below 2⁻⁸")
+    if (faults := ~(p >= MINIMUM_WEIGHT)).any():
+        index = np.argwhere(faults)[0].tolist()
+        place = f" of pair {index}" if index else ""
+        raise InvalidInput(
+            f"u: the weight {p[faults][0]:.6g}{place} is below 2⁻⁸: "
+            "U leaves too little of these states to normalise"
+        )
     return p
+
+
+def refuse_vanished(weights: FloatArray, vanished: IntArray, lead: tuple[int, ...], q: Q) -> None:
+    """Raise the error of `check_weight` if the core reports `vanished` rows of a batch.
+
+    The batch has the shape `lead`, and `weights` has an entry for each vanished row.
+    """
+    if len(vanished):
+        p = np.ones(lead)
+        p.flat[vanished] = np.minimum(weights, MINIMUM_WEIGHT - q.lsb)  # rounding can reach 2⁻⁸
+        check_weight(p)

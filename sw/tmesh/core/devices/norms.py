@@ -47,14 +47,22 @@ def is_positive_definite(array: ComplexArray) -> BoolArray:
     return positive.reshape(array.shape[:-2])
 
 
-def largest_beyond(array: ComplexArray, limit: float) -> float:
-    """Return the largest spectral norm of matrices (..., n, n), if it reaches `limit`.
+def measure_beyond(array: ComplexArray, limit: float) -> FloatArray:
+    """Return the spectral norm of each matrix (..., n, n), or 0 if it is clearly below `limit`."""
+    norms = np.zeros(array.shape[:-2])
+    doubtful = np.asarray(~(frobenius(array) < limit * (1 - MARGIN)))
+    if len(large := array[doubtful]):
+        room = np.eye(array.shape[-1]) - dagger(large) @ large * limit**-2
+        doubtful[doubtful.copy()] = ~is_positive_definite(room)
+    if doubtful.any():
+        norms[doubtful] = np.linalg.norm(array[doubtful], ord=2, axis=(-2, -1))
+    return norms
 
-    Otherwise return any number below `limit`. Showing that all norms are below a limit is much
-    cheaper than computing them.
-    """
-    doubtful = array[~(frobenius(array) < limit * (1 - MARGIN))]
-    if len(doubtful):
-        room = np.eye(array.shape[-1]) - dagger(doubtful) @ doubtful * limit**-2
-        doubtful = doubtful[~is_positive_definite(room)]
-    return float(np.linalg.norm(doubtful, ord=2, axis=(-2, -1)).max()) if len(doubtful) else 0.0
+
+def find_below(array: ComplexArray, limit: float) -> FloatArray:
+    """Return each Hermitian matrix's lowest eigenvalue, or 0 if it is clearly above `limit`."""
+    lowest = np.zeros(array.shape[:-2])
+    doubtful = ~is_positive_definite(array - limit * np.eye(array.shape[-1]))
+    if doubtful.any():
+        lowest[doubtful] = np.linalg.eigvalsh(array[doubtful])[:, 0]
+    return lowest

@@ -2,11 +2,12 @@
 
 import numpy as np
 
-from tmesh.core.devices import operands
+from tmesh.core.devices import operands, results
 from tmesh.core.devices.interface import Device, DeviceInfo
-from tmesh.core.devices.matrices import MINIMUM_WEIGHT, check_weight
+from tmesh.core.devices.matrices import MINIMUM_WEIGHT, refuse_vanished
+from tmesh.core.devices.operands import Operand
 from tmesh.core.golden import bounds, fixed, reference
-from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray, Q
+from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray, IntArray, Q
 
 
 class ReferenceDevice(Device):
@@ -18,42 +19,61 @@ class ReferenceDevice(Device):
     def info(self) -> DeviceInfo:
         return DeviceInfo(self.name, self.config, "float64", 0, self.config.capacity, None, "")
 
-    def _kron(self, a: ComplexArray, b: ComplexArray) -> ComplexArray:
-        return reference.kron(a, b)
+    def _kron(self, a: Operand, b: Operand) -> ComplexArray:
+        factors = _accept(a), _accept(b)
+        operands.check_product(a, b)
+        return reference.kron(*factors)
 
-    def _conjugate(self, u: ComplexArray, x: ComplexArray) -> ComplexArray:
-        return reference.conjugate(u, x)
+    def _conjugate(self, u: Operand, x: Operand) -> ComplexArray:
+        return reference.conjugate(_accept(u), _accept(x))
 
-    def _partial_trace(self, x: ComplexArray, keep: int) -> ComplexArray:
-        return reference.partial_trace(x, keep)
+    def _partial_trace(self, x: Operand, keep: int) -> ComplexArray:
+        return reference.partial_trace(_accept(x), keep)
 
     def _evolve(
-        self, u: ComplexArray, a: ComplexArray, b: ComplexArray
+        self, u: Operand, a: Operand, b: Operand
     ) -> tuple[ComplexArray, ComplexArray, FloatArray]:
-        p = reference.weight(u, a, b)
-        near = mark_borderline(p, self._q)
+        return self._step(_accept(u), _accept(a), _accept(b), np.arange(u.rows), u.lead)
+
+    def _step(
+        self,
+        u: ComplexArray,
+        a: ComplexArray,
+        b: ComplexArray,
+        rows: IntArray,
+        lead: tuple[int, ...],
+    ) -> tuple[ComplexArray, ComplexArray, FloatArray]:
+        """Evolve checked matrices, which are the `rows` of a batch of the shape `lead`."""
+        q, p = self._q, reference.weight(u, a, b)
+        vanished, near = p < MINIMUM_WEIGHT, mark_borderline(p, q)
         if np.any(near):
-            u_near, a_near, b_near = (operands.integers(x[near], self._q) for x in (u, a, b))
-            core = fixed.evolve(u_near, a_near, b_near, self._q.f)
-            p[near] = np.where(core.vanished, 0.0, np.maximum(p[near], MINIMUM_WEIGHT))
-        check_weight(p)
-        return reference.evolve(u, a, b)
+            u_near, a_near, b_near = (operands.integers(x[near], q) for x in (u, a, b))
+            vanished[near] = fixed.evolve(u_near, a_near, b_near, q.f).vanished
+        refuse_vanished(p[vanished], rows[vanished], lead, q)
+        first, second, p = reference.evolve(u, a, b)
+        return results.states(first, q), results.states(second, q), p
 
-    def _purify(self, a: ComplexArray, kappa: int) -> ComplexArray:
-        return reference.purify(a, kappa)
+    def _purify(self, a: Operand, kappa: int) -> ComplexArray:
+        return results.states(reference.purify(_accept(a), kappa), self._q)
 
-    def _purity(self, a: ComplexArray) -> FloatArray:
-        return reference.trace(a @ a).real
+    def _purity(self, a: Operand) -> FloatArray:
+        state = _accept(a)
+        return reference.trace(state @ state).real
 
-    def _eigvalsh(self, x: ComplexArray) -> FloatArray:
-        return np.asarray(np.linalg.eigvalsh(x), dtype=np.float64)
+    def _eigvalsh(self, x: Operand) -> FloatArray:
+        return np.asarray(np.linalg.eigvalsh(_accept(x)), dtype=np.float64)
 
-    def _eigh(self, x: ComplexArray) -> tuple[FloatArray, ComplexArray]:
-        values, vectors = np.linalg.eigh(x)
+    def _eigh(self, x: Operand) -> tuple[FloatArray, ComplexArray]:
+        values, vectors = np.linalg.eigh(_accept(x))
         return np.asarray(values, dtype=np.float64), vectors
 
-    def _entropy(self, x: ComplexArray) -> FloatArray:
-        return reference.entropy(x)
+    def _entropy(self, x: Operand, diagonal: bool) -> FloatArray:
+        state = _accept(x)
+        return reference.entropy(state * np.eye(x.order) if diagonal else state)
+
+
+def _accept(x: Operand) -> ComplexArray:
+    return x.flatten(x.check())
 
 
 def mark_borderline(p: FloatArray, q: Q) -> BoolArray:

@@ -1,30 +1,35 @@
-"""Clean-up of computed density matrices, so that a device returns only valid states."""
+"""Conversion and clean-up of results, so that a device returns only valid states."""
 
 import numpy as np
 
 from tmesh.core.devices.operands import TOLERANCE, length, lowest_eigenvalue, on_grid
-from tmesh.core.numeric import ComplexArray, FloatArray, Q
+from tmesh.core.numeric import ComplexArray, FloatArray, IntArray, Q
+
+
+def convert_matrices(y: IntArray, q: Q) -> ComplexArray:
+    """Convert integers (..., 2) of the format `q` to complex numbers (...)."""
+    return np.multiply(y, q.lsb, order="C").view(np.complex128)[..., 0]
 
 
 def states(rho: ComplexArray, q: Q) -> ComplexArray:
-    """Correct computed density matrices `rho` (..., 2, 2) for rounding, so that they are valid.
+    """Correct computed density matrices `rho` (m, 2, 2) for rounding, so that they are valid.
 
-    The results have trace 1 and a diagonal between 0 and 1. A Bloch vector that is too long for a
-    device's operand is scaled to length 1, rounding towards zero in the format `q`.
+    The results have trace 1 and a diagonal between 0 and 1. If an eigenvalue lies over `TOLERANCE`
+    LSB below 0, the Bloch vector is scaled to length 1, rounding towards zero in the format `q`.
     """
     half = (rho[..., 0, 0].real - rho[..., 1, 1].real) / 2
     across, long, limit = rho[..., 0, 1], length(rho), TOLERANCE * q.lsb
     result = _assemble(half, across)
-    # A device judges an operand after rounding it, and rounding can lengthen the vector.
+    # Rounding to the format can lengthen the vector.
     outside = (long > 1 + 2 * limit) | (lowest_eigenvalue(on_grid(result, q)) < -limit)
-    if not np.any(outside):
-        return result
-    scale = 1 / np.maximum(long, 1)
-
-    def shorten(part: FloatArray) -> FloatArray:
-        return np.where(outside, np.trunc(part * scale * 2.0**q.f) * q.lsb, part)
-
-    return _assemble(shorten(half), shorten(across.real) + 1j * shorten(across.imag))
+    if outside.any():
+        scale = 1 / np.maximum(long[outside], 1)
+        z, re, im = (
+            np.trunc(part[outside] * scale * 2.0**q.f) * q.lsb
+            for part in (half, across.real, across.imag)
+        )
+        result[outside] = _assemble(z, re + 1j * im)
+    return result
 
 
 def _assemble(half: FloatArray, across: ComplexArray) -> ComplexArray:

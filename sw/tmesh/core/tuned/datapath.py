@@ -1,4 +1,4 @@
-"""The commands KRON, CONJUGATE, PARTIAL_TRACE and EVOLVE of `golden.fixed`, on raw integers."""
+"""The two-body datapath's commands of `golden.fixed`, on raw integers."""
 
 import numpy as np
 
@@ -23,14 +23,15 @@ from tmesh.support.compiled import compiled
 def execute(opcode: Opcode, u: IntArray, x: IntArray, f: int) -> fixed.Reply:
     """Answer a command for the operands `u` and `x`. Both are (m, 4, 4, 2), and within Q(2, f)."""
     y, notes = np.empty(x.shape, dtype=np.int64), np.empty((len(x), 3), dtype=np.int64)
-    _KERNELS[opcode](2.0**f, *(to_plain(table).reshape(-1, 32) for table in (u, x, y)), notes)
+    tables = (u, x, y) if opcode in (Opcode.CONJUGATE, Opcode.EVOLVE) else (x, y)
+    _KERNELS[opcode](2.0**f, *(to_plain(table).reshape(-1, 32) for table in tables), notes)
     weight, saturated, vanished = notes.T
     values, entropy = np.zeros((len(x), 4), dtype=np.int64), np.zeros_like(weight)
     return fixed.Reply(y, weight.copy(), values, entropy, saturated != 0, vanished != 0)
 
 
 @for_each_row
-def _kron(one: Real, u: BatchRow, x: BatchRow, y: BatchRow, notes: BatchRow) -> Real:
+def _kron(one: Real, x: BatchRow, y: BatchRow, notes: BatchRow) -> Real:
     a, b = _read_blocks(x)
     return _reply(y, notes, *narrow(formulas.kron(scale(a, 1 / one), b), one))
 
@@ -42,7 +43,7 @@ def _conjugate(one: Real, u: BatchRow, x: BatchRow, y: BatchRow, notes: BatchRow
 
 
 @for_each_row
-def _partial_trace(one: Real, u: BatchRow, x: BatchRow, y: BatchRow, notes: BatchRow) -> Real:
+def _partial_trace(one: Real, x: BatchRow, y: BatchRow, notes: BatchRow) -> Real:
     traces = block_diagonal(*formulas.partial_traces(read_matrix(x, 4)))
     return _reply(y, notes, *narrow(traces, one))
 
@@ -53,6 +54,12 @@ def _evolve(one: Real, u: BatchRow, x: BatchRow, y: BatchRow, notes: BatchRow) -
     states, weight, saturated, vanished = formulas.evolve(
         scale(read_matrix(u, 4), 1 / one), a, b, one
     )
+    return _reply(y, notes, block_diagonal(*states), saturated, weight, vanished)
+
+
+@for_each_row
+def _square(one: Real, x: BatchRow, y: BatchRow, notes: BatchRow) -> Real:
+    states, weight, saturated, vanished = formulas.square(_read_blocks(x)[0], one)
     return _reply(y, notes, block_diagonal(*states), saturated, weight, vanished)
 
 
@@ -97,9 +104,15 @@ def _run_evolve(one: float, *tables: IntArray) -> int:
     return _evolve(one, *tables)
 
 
+@compiled
+def _run_square(one: float, *tables: IntArray) -> int:
+    return _square(one, *tables)
+
+
 _KERNELS = {
     Opcode.KRON: _run_kron,
     Opcode.CONJUGATE: _run_conjugate,
     Opcode.PARTIAL_TRACE: _run_partial_trace,
     Opcode.EVOLVE: _run_evolve,
+    Opcode.SQUARE: _run_square,
 }

@@ -147,8 +147,12 @@ def narrow(x: Matrix, one: Real, slack: int = 0) -> tuple[Matrix, Real]:
 def operator_mac(u: Matrix, x: Matrix, one: Real) -> tuple[Matrix, Real]:
     """Return the Hermitian Y = U X U† unrounded, and whether T = U X overflowed."""
     end_stage(x[0][0].re)
-    t, saturated = narrow(matmul(u, x), one, SLACK)
-    return mirror(matmul(t, dagger(u))), saturated
+    rows, flags = [], []
+    for row in u:  # one row of T at a time fits the processor's registers
+        t, flag = narrow([[dot(row, column) for column in zip(*x, strict=True)]], one, SLACK)
+        rows.append([dot(t[0], [*map(conjugate_number, other)]) for other in u])
+        flags.append(flag)
+    return mirror(rows), functools.reduce(np.bitwise_or, flags)
 
 
 def conjugate(u: Matrix, x: Matrix, one: Real) -> tuple[Matrix, Real]:
@@ -188,3 +192,13 @@ def evolve(u: Matrix, a: Matrix, b: Matrix, one: Real) -> NormalisedLanes:
     y, t_flag = operator_mac(u, k, one)
     result = normalise(partial_traces(y), one)
     return result._replace(saturated=result.saturated | k_flag | t_flag)
+
+
+def square(a: Matrix, one: Real) -> NormalisedLanes:
+    """Return ρ²/Tr ρ² for ρ = `a`, and the state |0⟩⟨0| that the core computes beside it."""
+    k, k_flag = narrow(scale(a, 2.0), one, SLACK)
+    y = mirror(matmul(k, dagger(scale(a, 1 / one))))
+    nothing = ComplexLanes(0 * one, 0 * one)
+    beside = [[ComplexLanes(y[0][0].re + y[1][1].re), nothing], [nothing, nothing]]
+    result = normalise([y, beside], one)
+    return result._replace(saturated=result.saturated | k_flag)

@@ -1,110 +1,87 @@
 """`kron`, `conjugate`, `partial_trace` and `evolve` for floating-point matrices, each in one pass.
 
-A pass checks and rounds the operands, computes, and converts the results. As in
-`tmesh.core.tuned.hermitian`, the checks only accept. Each function returns None if an operand is
-doubtful, or if a result overflows or needs a correction. The caller then takes the exact path.
-
-Operands are contiguous complex128 (m, n, n). An operator may also be one matrix (4, 4) for all.
+A pass screens the operands as in `tmesh.core.tuned.screening`, computes, and converts the results.
+Each function also returns the number of rows that saturated.
 """
 
-from collections.abc import Sequence
+from typing import Any
 
 import numpy as np
 
-from tmesh.core.devices.operands import TOLERANCE
-from tmesh.core.numeric import ComplexArray, FloatArray
-from tmesh.core.tuned import formulas
-from tmesh.core.tuned.formulas import (
-    ZERO,
-    ComplexLanes,
-    Matrix,
-    add_products,
-    build_matrix,
-    conjugate_number,
-    dagger,
-    dot,
-    list_parts,
-    map_parts,
-    matmul,
-    mirror,
-    narrow,
-    read_matrix,
-    scale,
-)
+from tmesh.core.devices.operands import Operand
+from tmesh.core.golden.fixed import SLACK
+from tmesh.core.numeric import ComplexArray, FloatArray, IntArray
+from tmesh.core.tuned import formulas, screening
+from tmesh.core.tuned.formulas import ComplexLanes, list_parts, map_parts, mirror, narrow, scale
+from tmesh.core.tuned.screening import convert_steps, mark_row, run_pass
 from tmesh.core.tuned.tracing import BatchRow, Real, for_each_row
 from tmesh.support.compiled import compiled
 
-#: The share of a limit that a check leaves for the rounding errors of float64.
-MARGIN = 1e-9
 
-
-def kron(f: int, a: ComplexArray, b: ComplexArray) -> ComplexArray | None:
+def kron(a: Operand, b: Operand) -> tuple[ComplexArray, int]:
     """Return the products a ⊗ b."""
-    y = np.empty((len(a), 4, 4), dtype=np.complex128)
-    return None if _run_kron(2.0**f, *map(_to_table, (a, b, y))) else y
+    y = np.empty((a.rows, 4, 4), dtype=np.complex128)
+    doubted, saturated = run_pass(_run_kron, [1 / a.q.lsb], [a, b], [y], flags=2)
+    screening.check_products(a, b, doubted)
+    return y, len(saturated)
 
 
-def conjugate(f: int, u: ComplexArray, x: ComplexArray) -> ComplexArray | None:
+def conjugate(u: Operand, x: Operand) -> tuple[ComplexArray, int]:
     """Return the matrices U X U†."""
-    y = np.empty_like(x)
-    return None if _run_conjugate(2.0**f, *map(_to_table, (u, x, y))) else y
+    y = np.empty((x.rows, 4, 4), dtype=np.complex128)
+    [saturated] = run_pass(_run_conjugate, [1 / x.q.lsb], [u, x], [y], flags=1)
+    return y, len(saturated)
 
 
-def partial_trace(f: int, keep: int, x: ComplexArray) -> ComplexArray | None:
+def partial_trace(x: Operand, keep: int) -> tuple[ComplexArray, int]:
     """Return the reduced matrices of the qubit `keep`."""
-    y = np.empty((len(x), 2, 2), dtype=np.complex128)
-    return None if _run_partial_trace(2.0**f, float(keep), _to_table(x), _to_table(y)) else y
+    y = np.empty((x.rows, 2, 2), dtype=np.complex128)
+    [saturated] = run_pass(_run_partial_trace, [1 / x.q.lsb, float(keep)], [x], [y], flags=1)
+    return y, len(saturated)
 
 
 def evolve(
-    f: int, u: ComplexArray, a: ComplexArray, b: ComplexArray
-) -> tuple[ComplexArray, ComplexArray, FloatArray] | None:
-    """Return both new states, and the weights."""
+    u: Operand, a: Operand, b: Operand
+) -> tuple[ComplexArray, ComplexArray, FloatArray, int, IntArray]:
+    """Return both new states and the weights. The last result lists the rows that vanished."""
     # The allocator would hand two separate blocks back to the system, and fault them in each time.
-    first, second = np.empty((2, *a.shape), dtype=np.complex128)
-    weights = np.empty((len(a), 1))
-    doubts = _run_evolve(2.0**f, *map(_to_table, (u, a, b, first, second)), weights)
-    return None if doubts else (first, second, weights[:, 0])
-
-
-def _to_table(x: ComplexArray) -> FloatArray:
-    """View each matrix as a row of its real and imaginary parts."""
-    return x.reshape(*x.shape[:-2], x.shape[-1] ** 2).view(np.float64)
-
-
-# Each formula returns whether its row needs the exact path.
-
-
-@for_each_row
-def _kron(one: Real, a_row: BatchRow, b_row: BatchRow, y_row: BatchRow) -> Real:
-    a, b = (scale(_round(read_matrix(row, 2), one), 1 / one) for row in (a_row, b_row))
-    y, saturated = narrow(formulas.kron(scale(a, one), b), one)
-    y_row.write(list_parts(_to_values(y, one)))
-    first, second, limit = _square_norm(a), _square_norm(b), 4 * (1 - MARGIN)
-    return saturated | ~((first < limit) & (second < limit) & (first * second < limit))
-
-
-@for_each_row
-def _conjugate(one: Real, u_row: BatchRow, x_row: BatchRow, y_row: BatchRow) -> Real:
-    u, is_contraction = _read_operator(u_row, one)
-    x, is_hermitian = _read_hermitian(x_row, 4, one)
-    is_valid = is_contraction & is_hermitian & _has_norm_below(x, 2 * one)
-    y, saturated = formulas.conjugate(u, x, one)
-    y_row.write(list_parts(_to_values(y, one)))
-    return saturated | ~is_valid
-
-
-@for_each_row
-def _partial_trace(one: Real, keep: Real, x_row: BatchRow, y_row: BatchRow) -> Real:
-    x, is_hermitian = _read_hermitian(x_row, 4, one)
-    (first, first_flag), (second, second_flag) = (
-        narrow(reduced, one) for reduced in formulas.partial_traces(x)
+    (first, second), p = np.empty((2, u.rows, 2, 2), dtype=np.complex128), np.empty(u.rows)
+    *marked, saturated, vanished = run_pass(
+        _run_evolve, [1 / u.q.lsb], [u, a, b], [first, second, p], flags=4
     )
-    shares = [ComplexLanes(1 - keep), ComplexLanes(keep)]
-    y = mirror(build_matrix(2, lambda i, j: dot(shares, [first[i][j], second[i][j]])))
-    y_row.write(list_parts(_to_values(y, one)))
-    is_valid = is_hermitian & _has_norm_below(x, 2 * one) & _has_norm_below(y, 2 * one)
-    return first_flag | second_flag | ~is_valid
+    for states, rows in zip((first, second), marked, strict=True):
+        screening.correct_states(states, rows, u.q)
+    return first, second, p, len(saturated), vanished
+
+
+@for_each_row
+def _kron(one: Real, a_row: BatchRow, b_row: BatchRow, y_row: BatchRow, marks: BatchRow) -> Real:
+    (a, b), doubts = screening.read_factors([a_row, b_row], one)
+    y, saturated = narrow(formulas.kron(scale(a, 1 / one), b), one)
+    y_row.write(list_parts(convert_steps(y, one)))
+    return mark_row(marks, *doubts, saturated)
+
+
+@for_each_row
+def _conjugate(
+    one: Real, u_row: BatchRow, x_row: BatchRow, y_row: BatchRow, marks: BatchRow
+) -> Real:
+    u, u_doubt = screening.read_operator(u_row, one)
+    x, x_doubt = screening.read_hermitian(x_row, 4, one)
+    y, saturated = formulas.conjugate(u, x, one)
+    y_row.write(list_parts(convert_steps(y, one)))
+    return mark_row(marks, u_doubt, x_doubt, saturated)
+
+
+@for_each_row
+def _partial_trace(
+    one: Real, keep: Real, x_row: BatchRow, y_row: BatchRow, marks: BatchRow
+) -> Real:
+    x, y, doubt = screening.read_reducible(x_row, keep, one)
+    y_row.write(list_parts(convert_steps(y, one)))
+    # The core computes both reduced matrices, and flags an overflow of either.
+    _, saturated = narrow(formulas.block_diagonal(*formulas.partial_traces(x)), one)
+    return mark_row(marks, doubt, saturated)
 
 
 @for_each_row
@@ -116,114 +93,41 @@ def _evolve(
     first: BatchRow,
     second: BatchRow,
     weight: BatchRow,
+    marks: BatchRow,
 ) -> Real:
-    u, is_contraction = _read_operator(u_row, one)
-    (a, is_a_state), (b, is_b_state) = (_read_state(row, one) for row in (a_row, b_row))
-    is_valid = is_contraction & is_a_state & is_b_state
+    u, u_doubt = screening.read_operator(u_row, one)
+    (a, a_doubt), (b, b_doubt) = (screening.read_state(row, 2, one) for row in (a_row, b_row))
     # With valid operands, K can exceed its format only on its diagonal. It thus stays Hermitian.
-    # Neither K nor U K can exceed the slack.
     k = [list(row) for row in map_parts(np.rint, formulas.kron(scale(a, 2 / one), b))]
+    [diagonal], k_flag = narrow([[ComplexLanes(k[i][i].re) for i in range(4)]], one, SLACK)
     for i in range(4):
-        k[i][i] = ComplexLanes(np.minimum(k[i][i].re, 2 * one - 1))
-    y, _ = formulas.operator_mac(u, mirror(k), one)
+        k[i][i] = diagonal[i]
+    y, t_flag = formulas.operator_mac(u, mirror(k), one)
     result = formulas.normalise(formulas.partial_traces(y), one)
-    for row, state in zip((first, second), result.states, strict=True):
-        is_valid = is_valid & _is_nearly_positive(state)  # or `results.states` would shorten it
-        (top, across), _ = _to_values(state, one)
-        upper = formulas.clip(top.re, 0, 1)
-        row.write([upper, ZERO, *across, *conjugate_number(across), 1 - upper, ZERO])
-    weight.write([result.weight * (1 / one)])
-    return result.saturated | result.vanished | ~is_valid
-
-
-@compiled
-def _run_kron(one: float, a: FloatArray, b: FloatArray, y: FloatArray) -> int:
-    return _kron(one, a, b, y)
-
-
-@compiled
-def _run_conjugate(one: float, u: FloatArray, x: FloatArray, y: FloatArray) -> int:
-    return _conjugate(one, u, x, y)
-
-
-@compiled
-def _run_partial_trace(one: float, keep: float, x: FloatArray, y: FloatArray) -> int:
-    return _partial_trace(one, keep, x, y)
-
-
-@compiled
-def _run_evolve(one: float, *arrays: FloatArray) -> int:
-    return _evolve(one, *arrays)
-
-
-def _round(x: Matrix, one: Real) -> Matrix:
-    return map_parts(lambda part: np.rint(part * one), x)
-
-
-def _to_values(x: Matrix, one: Real) -> Matrix:
-    """Convert steps of Q(2, f) to numbers. An integer has no −0, and adding 0 removes it."""
-    return map_parts(lambda part: part * (1 / one) + 0.0, x)
-
-
-def _read_operator(row: BatchRow, one: Real) -> tuple[Matrix, Real]:
-    """Return the rounded U, and whether `operands.contraction` surely accepts it."""
-    u = scale(_round(read_matrix(row, 4), one), 1 / one)
-    return u, _has_norm_below(u, 1 + TOLERANCE / one)
-
-
-def _read_hermitian(row: BatchRow, n: int, one: Real) -> tuple[Matrix, Real]:
-    """Return (X + X†)/2 in steps of Q(2, f), and whether `operands.hermitian` surely accepts X."""
-    x = read_matrix(row, n)
-
-    def round_mean(i: int, j: int) -> ComplexLanes:
-        if i == j:
-            return ComplexLanes(np.rint(x[i][i].re * one))
-        sums = x[i][j].re + x[j][i].re, x[i][j].im - x[j][i].im
-        return ComplexLanes(*(np.rint(part * (one / 2)) for part in sums))
-
-    # The squares of the entries of X − X†, on and below its diagonal
-    skews = [
-        skew
-        for i in range(n)
-        for j in range(i)
-        for skew in (x[i][j].re - x[j][i].re, x[i][j].im + x[j][i].im)
+    are_long = [
+        screening.write_state(row, state, one)
+        for row, state in zip((first, second), result.states, strict=True)
     ]
-    distance = 4 * _add_squares([x[i][i].im for i in range(n)]) + _add_squares(skews)
-    return mirror(build_matrix(n, round_mean)), distance < (1 - MARGIN) / (4 * one * one)
+    weight.write([result.weight * (1 / one)])
+    saturated = result.saturated | k_flag | t_flag
+    return mark_row(marks, u_doubt, a_doubt, b_doubt, *are_long, saturated, result.vanished)
 
 
-def _read_state(row: BatchRow, one: Real) -> tuple[Matrix, Real]:
-    """Return ρ in steps of Q(2, f), and whether `operands.density_matrix` surely accepts it."""
-    rho, is_hermitian = _read_hermitian(row, 2, one)
-    has_trace = abs(rho[0][0].re + rho[1][1].re - one) <= TOLERANCE
-    return rho, is_hermitian & has_trace & _is_nearly_positive(rho)
+@compiled
+def _run_kron(*arguments: Any) -> int:
+    return _kron(*arguments)
 
 
-def _is_nearly_positive(rho: Matrix) -> Real:
-    """Tell whether the eigenvalues of a 2×2 matrix of trace 1 lie above −`TOLERANCE` steps."""
-    return _add_squares(rho[0][1]) < (rho[0][0].re + TOLERANCE) * (rho[1][1].re + TOLERANCE)
+@compiled
+def _run_conjugate(*arguments: Any) -> int:
+    return _conjugate(*arguments)
 
 
-def _square_norm(x: Matrix) -> Real:
-    """Return the square of a 2×2 matrix's spectral norm, the larger eigenvalue of X†X."""
-    (top, across), (_, bottom) = matmul(dagger(x), x)
-    half = (top.re - bottom.re) * 0.5
-    return top.re - half + np.sqrt(_add_squares([half, *across]))
+@compiled
+def _run_partial_trace(*arguments: Any) -> int:
+    return _partial_trace(*arguments)
 
 
-def _has_norm_below(x: Matrix, limit: Real) -> Real:
-    """Tell whether ‖X‖₂ is clearly below `limit`: all pivots of X†X − limit² I are negative."""
-    n, shift = len(x), limit * limit * (1 - MARGIN)
-    rest, is_below = [list(row) for row in matmul(dagger(x), x)], limit > 0
-    for k in range(n):
-        pivot = shift - rest[k][k].re
-        is_below, inverse = is_below & (pivot > 0), 1 / pivot
-        for i in range(k + 1, n):
-            factor = ComplexLanes(rest[k][i].re * inverse, -rest[k][i].im * inverse)
-            for j in range(i, n):
-                rest[i][j] = dot([ComplexLanes(1.0), factor], [rest[i][j], rest[k][j]])
-    return is_below
-
-
-def _add_squares(parts: Sequence[Real]) -> Real:
-    return add_products((part, part) for part in parts)
+@compiled
+def _run_evolve(*arguments: Any) -> int:
+    return _evolve(*arguments)

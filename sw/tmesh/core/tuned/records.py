@@ -13,7 +13,7 @@ from tmesh.core.golden.spectra import Records
 from tmesh.core.isa.spectra import count_integers
 from tmesh.core.numeric import IntArray
 from tmesh.core.tuned.helpers import to_plain
-from tmesh.support.compiled import compiled, inlined
+from tmesh.support.compiled import compiled
 
 
 def pack_records(blocks: Sequence[IntArray], config: CoreConfig) -> Records:
@@ -33,19 +33,6 @@ def unpack_records(records: Records, count: int, config: CoreConfig) -> IntArray
     numbers = np.empty((len(records), count), np.int64)
     _unpack(np.ascontiguousarray(records), config.f + 2, numbers)
     return numbers
-
-
-@inlined
-def pack_record(numbers: IntArray, width: int, record: Records) -> None:
-    """Write `numbers` (k,) of `width` bits each to the start of `record`."""
-    bits, filled, place = 0, 0, 0
-    for k in range(len(numbers)):
-        bits, filled = bits | (numbers[k] & ((1 << width) - 1)) << filled, filled + width
-        if filled >= 32:
-            record[place] = bits & 0xFFFF_FFFF
-            bits, filled, place = bits >> 32, filled - 32, place + 1
-    if filled:
-        record[place] = bits
 
 
 @compiled

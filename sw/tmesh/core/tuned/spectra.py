@@ -7,10 +7,13 @@ the mathematics.
 
 import functools
 import itertools
+import math
 from collections.abc import Sequence
 
 import numpy as np
 
+from tmesh.core.config import CoreConfig
+from tmesh.core.devices.triangles import Spectra, get_order, list_entries
 from tmesh.core.golden import entropy, fixed, jacobi, real_jacobi
 from tmesh.core.golden.cordic import CordicFormat
 from tmesh.core.numeric import IntArray
@@ -24,11 +27,10 @@ Triangle = dict[tuple[int, int, int], ProgramWord]
 Eigenpair = list[ProgramWord]
 
 
-def solve(
-    x: IntArray, n: int, f: int, arithmetic: int, *, vectors: bool, entropies: bool = True
-) -> fixed.Reply:
+def solve(x: IntArray, n: int, f: int, arithmetic: int, *, vectors: bool) -> fixed.Reply:
     """Answer an eigensolver's command for the leading n×n blocks of `x` (m, 4, 4, 2)."""
-    results = _record_command(n, f, arithmetic, vectors, entropies).run(x.reshape(-1, 32))
+    columns = tuple(8 * i + 2 * j + part for i, j, part in list_entries(n))
+    results = _record_command(columns, f, arithmetic, vectors, True).run(x.reshape(-1, 32))
     return fixed.Reply(
         y=results[:, 6:].reshape(x.shape) if vectors else np.zeros(x.shape, dtype=np.int64),
         weight=np.zeros(len(x), dtype=np.int64),
@@ -39,15 +41,26 @@ def solve(
     )
 
 
+def solve_triangles(x: IntArray, config: CoreConfig, *, vectors: bool, entropy: bool) -> Spectra:
+    """Return the eigenvalues of `tmesh.core.devices.triangles`, and the other results if wanted."""
+    n, columns = get_order(x), tuple(range(x.shape[1]))
+    results = _record_command(columns, config.f, config.arithmetic, vectors, entropy).run(x)
+    y = results[:, 6:].reshape(-1, 4, 4, 2)[:, :n, :n]  # empty without `vectors`
+    return Spectra(results[:, 5] != 0, results[:, :n], y, results[:, 4])
+
+
 @functools.cache
 def _record_command(
-    n: int, f: int, arithmetic: int, vectors: bool, entropies: bool
+    columns: tuple[int, ...], f: int, arithmetic: int, vectors: bool, entropies: bool
 ) -> VectorProgram:
-    """Record a command. Its results are four eigenvalues, entropy, flag, and perhaps Y."""
-    solver = Solver(f)
+    """Record a command. Its results are four eigenvalues, entropy, flag, and perhaps Y.
+
+    `columns` tells where a row of the operands has each integer of a triangle.
+    """
+    n, solver = math.isqrt(len(columns)), Solver(f)
     matrix = {
-        (i, j, part): solver.read(8 * i + 2 * j + part) << solver.extra_bits
-        for i, j, part in real_jacobi.list_entries(n)
+        entry: solver.read(column) << solver.extra_bits
+        for entry, column in zip(list_entries(n), columns, strict=True)
     }
     pairs = solver.diagonalise(matrix, n, arithmetic, vectors=vectors)
     values = [solver.clip(solver.round(pair[0]), f) for pair in pairs] + [solver.zero] * (4 - n)

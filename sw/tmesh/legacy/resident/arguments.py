@@ -22,7 +22,8 @@ def is_unitary(array: ComplexArray, lsb: float) -> bool:
     """Tell whether all matrices U in `array` are unitary up to rounding: ‖U†U − I‖₂ ≤ 8 LSB."""
     excess, limit = dagger(array) @ array - np.eye(array.shape[-1]), 2 * TOLERANCE * lsb
     # The spectral norm is at least the largest entry.
-    return bool(np.all(np.abs(excess) <= limit)) and norms.largest_beyond(excess, limit) <= limit
+    is_small = np.all(np.abs(excess) <= limit)
+    return bool(is_small and np.all(norms.measure_beyond(excess, limit) <= limit))
 
 
 def bloch_vectors(name: str, value: object, q: Q) -> FloatArray:

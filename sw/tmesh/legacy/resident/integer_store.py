@@ -2,6 +2,7 @@
 
 import numpy as np
 
+from tmesh.core.devices import operands, results
 from tmesh.core.devices.core import CoreDevice
 from tmesh.core.golden import fixed
 from tmesh.core.isa.opcodes import Opcode
@@ -18,10 +19,10 @@ class IntegerStore(StateStore):
         self._device = device
 
     def _joint_state(self, u: ComplexArray, a: ComplexArray, b: ComplexArray) -> ComplexArray:
-        x = fixed.block_diagonal(self._device._grid(a), self._device._grid(b))
-        return self._device._value(
-            self._device.run_command(Opcode.JOINT, self._device._grid(u), x).y
-        )
+        operator, first, second = (operands.integers(x, self._q) for x in (u, a, b))
+        x = fixed.block_diagonal(first, second)
+        reply = self._device.run_command(Opcode.JOINT, operator, x)
+        return results.convert_matrices(reply.y, self._q)
 
     def _observation(self, seen: fractions.Observation) -> Observation:
         q = self.config.q

@@ -234,8 +234,7 @@ class StateStore(abc.ABC):
         self._capacity()
         meetings, operator = operands.pairs("pairs", pairs, self._resident), self._check_operator(u)
         rho = density(self._read(meetings.reshape(-1))).reshape(-1, 2, 2, 2)
-        (operator, a, b), _ = operands.broadcast(operator, rho[:, 0], rho[:, 1])
-        return self._joint_state(operator, a, b)
+        return self._joint_state(np.broadcast_to(operator, (len(rho), 4, 4)), rho[:, 0], rho[:, 1])
 
     def observe(self, agents: npt.ArrayLike) -> Observation:
         """Return the eigenvalues, entropy, purity and diagonal of each agent's stored state.
@@ -252,7 +251,7 @@ class StateStore(abc.ABC):
         )
 
     def _check_operator(self, u: npt.ArrayLike) -> ComplexArray:
-        operator = operands.contraction("u", u, self._q)
+        operator = operands.read("u", u, self._q, operands.check_operator, 4).check()
         if operator.ndim != 2:
             raise InvalidInput(f"u must be one operator, not of shape {operator.shape}")
         return operator

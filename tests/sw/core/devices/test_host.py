@@ -35,9 +35,9 @@ def test_definiteness_agrees_with_lapack_close_to_the_limit(n, offset):
 def test_one_matrix_beyond_the_limit_is_found_among_many(n):
     x = random_matrices(500, n)
     x *= (2 - 1e-9) / np.linalg.norm(x, ord=2, axis=(1, 2), keepdims=True)
-    assert norms.largest_beyond(x, 2) < 2
+    assert np.all(norms.measure_beyond(x, 2) < 2)
     x[123] *= 1 + 1e-9
-    assert norms.largest_beyond(x, 2) == pytest.approx(2 + 1e-9, abs=1e-13)
+    assert norms.measure_beyond(x, 2)[123] == pytest.approx(2 + 1e-9, abs=1e-13)
 
 
 def test_the_closed_form_gives_the_spectral_norm():

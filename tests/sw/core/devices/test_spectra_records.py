@@ -22,14 +22,18 @@ def test_numbers_follow_each_other_without_gaps(f, link):
     bits = sum(number % (1 << width) << width * k for k, number in enumerate(numbers))
     expected = bits.to_bytes(-(-16 * width // link) * link // 8, "little")
 
+    sent = []
+
     def echo(requests):
         [request] = requests
+        sent.append(request.records.tobytes())
         return [(None, request.records[:, : request.result_size])]
 
-    client = SpectraClient(echo, config)
-    records, _ = client.pack_matrices(x[None] / 2**f)
-    assert records.tobytes() == pack_records(np.array([numbers]), config).tobytes() == expected
-    assert client.solve_records(records).tolist() == [numbers[:6]]
+    rows, columns = [0, 2, 0, 1, 0, 1], [1, 3, 2, 3, 3, 2]
+    triangle = np.append(x.diagonal().real, x[rows, columns].view(float)).astype(int)
+    spectra = SpectraClient(echo, config).solve_triangles(triangle[None])
+    assert sent == [pack_records(np.array([numbers]), config).tobytes()] == [expected]
+    assert [*spectra.values[0], *spectra.entropy] == numbers[:5]
 
 
 @pytest.mark.parametrize(("f", "link"), list(itertools.product((14, 15, 16), (32, 64, 128))))

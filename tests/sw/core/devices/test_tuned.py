@@ -13,7 +13,6 @@ from tmesh.core.devices.model import GoldenDevice, ModelDevice
 from tmesh.core.golden.sweeps import ColouredLinks
 from tmesh.core.isa.opcodes import SPECTRAL, Opcode
 from tmesh.core.isa.packets import MAX_PAIRS
-from tmesh.core.tuned.hermitian import CHUNK
 from tmesh.legacy.sweeps.unit_model import unpack_qubits
 from tmesh.support.errors import InvalidInput, NotSupported
 
@@ -104,7 +103,7 @@ def test_the_eigensolver_refuses_numbers_beyond_its_format(number):
 @pytest.mark.parametrize("name", ["eigh", "eigvalsh"])
 def test_eigh_and_eigvalsh_give_the_golden_numbers(name, n, config):
     rng = np.random.default_rng(n)
-    x = draw_hermitian(rng, CHUNK + 6, n, rng.uniform(0, 1.9, (CHUNK + 6, 1, 1)))
+    x = draw_hermitian(rng, 301, n, rng.uniform(0, 1.9, (301, 1, 1)))
     skewed = x + rng.uniform(-1, 1, x.shape) * 2.0**-22
     ties = np.rint(x[:40] * 2**13) / 2**17
     batches = [x, skewed, ties, x[:9].real, x[:6].reshape(2, 3, n, n), x[0], x[:0], x[:9].mT]

@@ -1,8 +1,10 @@
 """The vector code for matrices gives the bits, flags and errors of the golden model."""
 
+import contextlib
 import os
 import subprocess
 import sys
+from collections import Counter
 from unittest import mock
 
 import numba
@@ -11,9 +13,13 @@ import pytest
 
 from tmesh import density
 from tmesh.core.config import CoreConfig
-from tmesh.core.devices.model import DATAPATH, FEW_MATRICES, GoldenDevice, ModelDevice
+from tmesh.core.devices import results
+from tmesh.core.devices.core import FEW_MATRICES, CoreDevice
+from tmesh.core.devices.model import DATAPATH, GoldenDevice, ModelDevice
+from tmesh.core.devices.operands import Operand, integers
 from tmesh.core.golden import fixed
 from tmesh.core.isa.opcodes import Opcode
+from tmesh.core.numeric import Q
 from tmesh.core.tuned import datapath, formulas, matrices, tracing
 from tmesh.support.errors import InvalidInput, NotSupported
 from tmesh.support.kernel_cache import _hash_dependencies
@@ -42,30 +48,58 @@ def draw_commands(rng, f):
     u, x = (rng.permutation(draw_operands(rng, f, 200, 4, 4, 2)) for _ in range(2))
     operators = draw_unitaries(rng, 1001) * 2 ** rng.uniform(-5, 0.8, (1001, 1, 1))
     operators[:50] = np.eye(4) * np.repeat(2.0 ** np.arange(-4, 1), 10)[:, None, None]
-    on_grid = GoldenDevice(CoreConfig(f=f))._grid
-    states = fixed.block_diagonal(*on_grid(draw_states(rng, 2, 1001)))
-    return np.concatenate([u, on_grid(operators)]), np.concatenate([x, states])
+    states = fixed.block_diagonal(*integers(draw_states(rng, 2, 1001), Q(2, f)))
+    return np.concatenate([u, integers(operators, Q(2, f))]), np.concatenate([x, states])
 
 
 def attempt(device, name, *operands, **options):
     """Return all that a caller can see of a call. Bytes also tell −0 from 0."""
     before = device.saturations
     try:
-        results = getattr(device, name)(*operands, **options)
+        answer = getattr(device, name)(*operands, **options)
     except InvalidInput as error:
         return str(error), device.saturations - before
-    arrays = results if isinstance(results, tuple) else (results,)
+    arrays = answer if isinstance(answer, tuple) else (answer,)
     seen = [(type(x), x.dtype, x.shape, x.flags.carray, x.tobytes()) for x in arrays]
     return seen, device.saturations - before
 
 
+class StagedDevice(ModelDevice):
+    """Rounds, computes and converts in separate steps, as a device with an engine does."""
+
+    _kron, _conjugate = CoreDevice._kron, CoreDevice._conjugate
+    _partial_trace, _evolve = CoreDevice._partial_trace, CoreDevice._evolve
+    _solve_spectra = CoreDevice._solve_spectra
+
+
+@contextlib.contextmanager
+def count_slow_rows():
+    """Count the matrices that NumPy checks, and those that it corrects."""
+    rows, check, correct = Counter(), Operand.check, results.states
+
+    def count_checks(x):
+        rows["checked"] += x.array.size // x.order**2
+        return check(x)
+
+    def count_corrections(rho, q):
+        rows["corrected"] += len(rho)
+        return correct(rho, q)
+
+    with (
+        mock.patch.object(Operand, "check", count_checks),
+        mock.patch.object(results, "states", count_corrections),
+    ):
+        yield rows
+
+
 def compare_call(f, name, *operands, is_quick=False, **options):
-    """Assert that both devices answer alike. If `is_quick`, `model` must take the one pass."""
-    golden, tuned = GoldenDevice(CoreConfig(f=f)), ModelDevice(CoreConfig(f=f))
-    expected = attempt(golden, name, *operands, **options)
-    with mock.patch.object(tuned, "run_command", wraps=tuned.run_command) as exact_path:
-        assert attempt(tuned, name, *operands, **options) == expected
-    assert not (is_quick and (exact_path.called or isinstance(expected[0], str)))
+    """Assert that all three ways answer alike. If `is_quick`, NumPy checks at most a shared U."""
+    config = CoreConfig(f=f)
+    expected = attempt(GoldenDevice(config), name, *operands, **options)
+    for device in (ModelDevice(config), StagedDevice(config)):
+        with count_slow_rows() as rows:
+            assert attempt(device, name, *operands, **options) == expected
+        assert not (is_quick and (rows["checked"] > 1 or isinstance(expected[0], str)))
     return expected
 
 
@@ -111,6 +145,27 @@ def test_valid_matrices_take_one_pass_and_get_the_golden_bits(f):
     compare_call(f, "kron", 1.9 * x[:, :2, 2:], b, is_quick=True)
     for keep in (0, 1):
         compare_call(f, "partial_trace", x + skew, keep, is_quick=True)
+    for kappa in (1, 8):
+        compare_call(f, "purify", a + skew[:, :2, :2], kappa, is_quick=True)
+    compare_call(f, "purity", a, is_quick=True)
+
+
+@pytest.mark.parametrize("f", [8, 16])
+def test_drifted_states_take_one_pass_and_get_the_golden_bits(f):
+    rng, drift = np.random.default_rng(f), 2.0**-7
+    u = draw_unitaries(rng, COUNT) * (1 + 2**-11)
+    a, b = draw_states(rng, 2, COUNT, length=1 + rng.uniform(-1, 0.7, (2, COUNT, 1)) * drift)
+    a[:9], b[:9], u[:9] = np.diag([1.002, -0.002]), np.diag([1, 0]), SWAP * (1 + 2**-11 * 1.5)
+    a = a * (1 + rng.uniform(-0.7, 0.7, (COUNT, 1, 1)) * drift)
+    joint = np.einsum("nij,nkl->nikjl", a, b).reshape(-1, 4, 4)
+    assert compare_call(f, "evolve", u, a, b, weight=True, is_quick=True)[1] or f == 8
+    for kappa in (1, 2):
+        compare_call(f, "purify", a, kappa, is_quick=True)
+    for x in (a, joint):
+        compare_call(f, "entropy", x, is_quick=True)
+        compare_call(f, "entropy", x, diagonal=True, is_quick=True)
+        compare_call(f, "eigvalsh", x, is_quick=True)
+        compare_call(f, "eigh", x, is_quick=True)
 
 
 def test_matrices_of_any_layout_and_type_get_the_golden_bits():
@@ -134,6 +189,7 @@ def test_matrices_of_any_layout_and_type_get_the_golden_bits():
     compare_call(16, "evolve", u, a[0], b[:1], is_quick=True)
     compare_call(16, "evolve", u[:1, None], a, b, is_quick=True)
     compare_call(16, "conjugate", SWAP.astype(int).tolist(), x, is_quick=True)
+    compare_call(16, "conjugate", u, x[0], is_quick=True)
     compare_call(16, "interfere", a, b, is_quick=True)
     compare_call(16, "evolve", u[:0, None], a, b, weight=True)
 
@@ -153,7 +209,8 @@ def draw_doubtful(rng, name, lsb):
         return list(spoiled)
 
     u, rho, x = draw_unitaries(rng), draw_states(rng, length=0.5), draw_hermitian(rng, 1, 4, 0.5)[0]
-    operators = [*spoil(u), *draw_unitaries(rng, 20) * spread(20, 1 + 4 * lsb, 2)]
+    gain, drift = 1 + max(2**-10, 4 * lsb), max(2**-7, 4 * lsb)
+    operators = [*spoil(u), *draw_unitaries(rng, 20) * spread(20, gain, 2), SWAP * gain]
     joints = [*spoil(x), *draw_hermitian(rng, 20, 4, spread(20, 2, 2)), np.eye(4)]
     if name == "kron":
         bases = np.linalg.qr(draw_unitaries(rng, 40)[:, :2, :2]).Q
@@ -164,14 +221,23 @@ def draw_doubtful(rng, name, lsb):
     if name == "partial_trace":
         blocks = np.kron(draw_hermitian(rng, 20, 2, spread(20, 1, 2)), np.eye(2))
         return [x], [[*joints, *blocks, np.diag([1.5, -1.5, 1.5, -1.5])]]
-    states = [*spoil(rho), *rho * spread(20, 1, 7)]
-    states += [*draw_states(rng, 30, length=spread(30, 1 + 8 * lsb, 4)[:, 0])]
+    if name == "eigvalsh":
+        return [x], [joints]
+    if name == "entropy":
+        bases, lowest = draw_unitaries(rng, 20), spread(20, -drift, 2)
+        edges = bases * ([0.5, 0.5, 0, 0] + lowest * [-1, 0, 0, 1]) @ bases.conj().mT
+        joint = np.kron(rho, rho)
+        return [joint], [[*spoil(joint), *joint * spread(10, 1 - drift, 3), *edges]]
+    states = [*spoil(rho), *rho * spread(20, 1 + drift, 3), np.diag([1 + drift, -drift])]
+    states += [*draw_states(rng, 30, length=spread(30, 1 + 2 * drift, 4)[:, 0])]
     faint = draw_unitaries(rng, 20) * 2 ** rng.uniform(-4.1, -3.9, (20, 1, 1))
     return [u, rho, rho], [[*operators, *faint, 0 * u], states, states]
 
 
 @pytest.mark.parametrize("f", [8, 16])
-@pytest.mark.parametrize("name", ["kron", "conjugate", "partial_trace", "evolve"])
+@pytest.mark.parametrize(
+    "name", ["kron", "conjugate", "partial_trace", "evolve", "eigvalsh", "entropy"]
+)
 def test_one_doubtful_matrix_gets_the_verdict_of_the_exact_checks(name, f):
     rng = np.random.default_rng(f)
     valid, doubtful = draw_doubtful(rng, name, 2.0**-f)
@@ -184,6 +250,41 @@ def test_one_doubtful_matrix_gets_the_verdict_of_the_exact_checks(name, f):
                 operands[0] = candidate
             refusals += isinstance(compare_call(f, name, *operands)[0], str)
         assert 6 < refusals < len(candidates) - 6
+
+
+@pytest.mark.parametrize("kind", [ModelDevice, StagedDevice])
+def test_numpy_checks_only_the_matrix_that_lies_on_a_limit(kind):
+    a = draw_states(np.random.default_rng(0), COUNT, length=0.5)
+    x = np.array([np.kron(rho, rho) for rho in a])
+    a[7], x[7] = np.diag([1 + 2**-7, -(2**-7)]), np.diag([1 + 2**-7, 0, 0, -(2**-7)])
+    edge, device = SWAP * (1 + 2**-10), kind()
+    for name, *operands in [("entropy", x), ("purity", a), ("conjugate", edge, x)]:
+        with count_slow_rows() as rows:
+            getattr(device, name)(*operands)
+        assert rows["checked"] <= 2
+    with count_slow_rows() as rows:
+        device.evolve(edge, a, a[0])
+    assert rows == {"checked": 2, "corrected": 1}
+
+
+@pytest.mark.parametrize("kind", [ModelDevice, StagedDevice])
+def test_a_loop_on_pure_states_stays_in_compiled_code(kind):
+    rng, device = np.random.default_rng(0), kind()
+    gate = np.kron(*np.linalg.qr(draw_unitaries(rng, 2)[:, :2, :2]).Q)
+    a, b = draw_states(rng, 2, 500, length=1)
+    with count_slow_rows() as rows:
+        for _ in range(100):
+            a, b = device.evolve(gate, a, b)
+    assert rows["checked"] <= 100
+    assert 0 < rows["corrected"] < 0.03 * 100 * 2 * 500
+
+
+def test_an_engine_gets_no_copies_of_a_shared_or_missing_operator():
+    a, device = draw_states(np.random.default_rng(0), 2, COUNT), StagedDevice()
+    with mock.patch.object(device, "_execute", wraps=device._execute) as execute:
+        device.eigh(device.kron(*device.evolve(SWAP, a, a)))
+    operators = [call.args[1] for call in execute.call_args_list]
+    assert [(u.shape, u.strides[0]) for u in operators] == [((2 * COUNT, 4, 4, 2), 0)] * 3
 
 
 @pytest.mark.parametrize("f", [8, 16])
@@ -225,7 +326,7 @@ def test_a_few_matrices_need_no_compiler():
     program = f"""
 import sys, numpy as np, tmesh
 device, a = tmesh.open_device("model"), [np.eye(2) / 2] * {FEW_MATRICES}
-device.evolve(np.eye(4), a, a)
+device.evolve(np.eye(4), a, device.purify(a, 2))
 device.partial_trace(device.conjugate(np.eye(4), device.kron(a, a)))
 assert "numba" not in sys.modules
 """
@@ -248,7 +349,7 @@ def test_the_loops_for_other_processors_and_plain_python_give_the_golden_bits(
 @pytest.mark.parametrize("rows", [0, 1, 3, 5, tracing.BLOCK, tracing.BLOCK + 1])
 def test_a_kernel_counts_each_row_once_and_writes_no_other(rows):
     a, y = np.full((rows, 8), np.nan), np.full((rows + 8, 32), 7.0)
-    assert matrices._run_kron(256.0, a, a, y[:rows]) == rows
+    assert matrices._run_kron(256.0, a, a, y[:rows], np.empty((rows, 1), int)) == rows
     assert np.all(y[rows:] == 7)
 
 

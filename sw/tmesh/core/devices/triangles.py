@@ -1,0 +1,52 @@
+"""Triangles: Hermitian n×n matrices as rows of n² integers, which is all that the solver reads."""
+
+import math
+from typing import NamedTuple
+
+import numpy as np
+
+from tmesh.core.isa.opcodes import Opcode
+from tmesh.core.numeric import BoolArray, IntArray
+
+_UNWANTED = np.empty(0, dtype=np.int64)
+
+
+class Spectra(NamedTuple):
+    """The eigensolver's results in Q(2, f). Those that the caller does not want may be missing."""
+
+    saturated: BoolArray  #: (m,)
+    values: IntArray = _UNWANTED  #: (m, n), ascending
+    vectors: IntArray = _UNWANTED  #: (m, n, n, 2), in columns, with real and imaginary parts last
+    entropy: IntArray = _UNWANTED  #: (m,), in nats
+
+
+def list_entries(n: int) -> list[tuple[int, int, int]]:
+    """List the row, column and part (1 is imaginary) of each integer of an n×n triangle."""
+    above = [(0, 1)] if n == 2 else [(0, 1), (2, 3), (0, 2), (1, 3), (0, 3), (1, 2)]
+    return [(i, i, 0) for i in range(n)] + [(i, j, part) for i, j in above for part in range(2)]
+
+
+def get_order(x: IntArray) -> int:
+    """Return the n of the triangles `x` (m, n²)."""
+    return math.isqrt(x.shape[1])
+
+
+def choose_opcode(n: int, *, vectors: bool) -> Opcode:
+    """Return the eigensolver's command for n×n matrices."""
+    return Opcode[f"EIGENVECTORS_{n}" if vectors else f"EIGENVALUES_{n}"]
+
+
+def compress(matrices: IntArray) -> IntArray:
+    """Return the triangles (m, n²) of Hermitian `matrices` (m, n, n, 2)."""
+    return np.ascontiguousarray(matrices[:, *np.transpose(list_entries(matrices.shape[1]))])
+
+
+def expand(x: IntArray, size: int) -> IntArray:
+    """Return matrices (m, size, size, 2) with the triangles `x` as their leading blocks."""
+    sources, signs = np.zeros((2, size, size, 2), dtype=np.int64)
+    for source, (i, j, part) in enumerate(list_entries(get_order(x))):
+        sources[i, j, part] = sources[j, i, part] = source
+        signs[i, j, part], signs[j, i, part] = 1, 1 - 2 * part
+    matrices = x.take(sources, axis=1)
+    matrices *= signs
+    return matrices

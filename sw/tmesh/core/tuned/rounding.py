@@ -1,0 +1,185 @@
+"""`tmesh.core.devices.rounding` for long batches, with one compiled pass over each operand."""
+
+from collections.abc import Callable
+from typing import Any
+
+import numpy as np
+
+from tmesh.core.devices.operands import Operand, Rule, check_hermitian, check_state
+from tmesh.core.devices.rounding import Rounding
+from tmesh.core.devices.triangles import list_entries
+from tmesh.core.numeric import ComplexArray, IntArray
+from tmesh.core.tuned import screening
+from tmesh.core.tuned.formulas import Matrix, block_diagonal, list_parts, read_matrix, scale
+from tmesh.core.tuned.helpers import to_plain
+from tmesh.core.tuned.screening import mark_row, run_pass
+from tmesh.core.tuned.tracing import BatchRow, Real, for_each_row
+from tmesh.support.compiled import compiled
+
+
+class CompiledRounding(Rounding):
+    """Gives the bits and errors of `Rounding`, and runs its checks only on doubtful rows."""
+
+    def round_operators(self, u: Operand) -> IntArray:
+        if u.is_shared:
+            return super().round_operators(u)
+        return self._fill(_run_operators, [u], (4, 4, 2))
+
+    def round_joints(self, x: Operand, keep: int | None) -> IntArray:
+        if keep is None:
+            return self._fill(_run_joints, [x], (4, 4, 2))
+        return self._fill(_run_reducible, [x], (4, 4, 2), float(keep))
+
+    def round_factors(self, a: Operand, b: Operand) -> IntArray:
+        x = np.empty((a.rows, 4, 4, 2), dtype=np.int64)
+        [doubted] = run_pass(_run_factors, [1 / self.q.lsb], [a, b], [x], flags=1)
+        screening.check_products(a, b, doubted)
+        return x
+
+    def round_states(self, a: Operand, b: Operand) -> IntArray:
+        return self._fill(_run_states, [a, b], (4, 4, 2))
+
+    def round_triangles(self, x: Operand) -> IntArray:
+        return self._fill(_TRIANGLE_KERNELS[x.rule, x.order], [x], (x.order**2,))
+
+    def convert_states(self, y: IntArray) -> ComplexArray:
+        states = np.empty((len(y), 2, 2), dtype=np.complex128)
+        [marked] = run_pass(_run_results, [1 / self.q.lsb], [], [to_plain(y), states], flags=1)
+        screening.correct_states(states, marked, self.q)
+        return states
+
+    def _fill(
+        self,
+        kernel: Callable[..., int],
+        operands: list[Operand],
+        shape: tuple[int, ...],
+        *options: float,
+    ) -> IntArray:
+        rounded = np.empty((operands[0].rows, *shape), dtype=np.int64)
+        run_pass(kernel, [1 / self.q.lsb, *options], operands, [rounded])
+        return rounded
+
+
+@for_each_row
+def _operators(one: Real, u: BatchRow, rounded: BatchRow, marks: BatchRow) -> Real:
+    operator, doubt = screening.read_operator(u, one)
+    return _write_matrix(rounded, marks, scale(operator, one), doubt)
+
+
+@for_each_row
+def _joints(one: Real, x: BatchRow, rounded: BatchRow, marks: BatchRow) -> Real:
+    return _write_matrix(rounded, marks, *screening.read_hermitian(x, 4, one))
+
+
+@for_each_row
+def _reducible(one: Real, keep: Real, x: BatchRow, rounded: BatchRow, marks: BatchRow) -> Real:
+    joint, _, doubt = screening.read_reducible(x, keep, one)
+    return _write_matrix(rounded, marks, joint, doubt)
+
+
+@for_each_row
+def _factors(one: Real, a: BatchRow, b: BatchRow, rounded: BatchRow, marks: BatchRow) -> Real:
+    factors, doubts = screening.read_factors([a, b], one)
+    return _write_matrix(rounded, marks, block_diagonal(*factors), *doubts)
+
+
+@for_each_row
+def _states(one: Real, a: BatchRow, b: BatchRow, rounded: BatchRow, marks: BatchRow) -> Real:
+    states, doubts = zip(*(screening.read_state(row, 2, one) for row in (a, b)), strict=True)
+    return _write_matrix(rounded, marks, block_diagonal(*states), *doubts)
+
+
+@for_each_row
+def _hermitian_2(one: Real, x: BatchRow, rounded: BatchRow, marks: BatchRow) -> Real:
+    return _write_triangle(rounded, marks, *screening.read_hermitian(x, 2, one))
+
+
+@for_each_row
+def _hermitian_4(one: Real, x: BatchRow, rounded: BatchRow, marks: BatchRow) -> Real:
+    return _write_triangle(rounded, marks, *screening.read_hermitian(x, 4, one))
+
+
+@for_each_row
+def _state_2(one: Real, x: BatchRow, rounded: BatchRow, marks: BatchRow) -> Real:
+    return _write_triangle(rounded, marks, *screening.read_state(x, 2, one))
+
+
+@for_each_row
+def _state_4(one: Real, x: BatchRow, rounded: BatchRow, marks: BatchRow) -> Real:
+    return _write_triangle(rounded, marks, *screening.read_state(x, 4, one))
+
+
+@for_each_row
+def _results(one: Real, y: BatchRow, state: BatchRow, marks: BatchRow) -> Real:
+    return mark_row(marks, screening.write_state(state, read_matrix(y, 2), one))
+
+
+def _write_matrix(row: BatchRow, marks: BatchRow, x: Matrix, *doubts: Real) -> Real:
+    row.write(list_parts(x))
+    return mark_row(marks, *doubts)
+
+
+def _write_triangle(row: BatchRow, marks: BatchRow, x: Matrix, doubt: Real) -> Real:
+    row.write([x[i][j][part] for i, j, part in list_entries(len(x))])
+    return mark_row(marks, doubt)
+
+
+# Each formula has a kernel of its own, so that a program compiles only those that it uses.
+
+
+@compiled
+def _run_operators(*arguments: Any) -> int:
+    return _operators(*arguments)
+
+
+@compiled
+def _run_joints(*arguments: Any) -> int:
+    return _joints(*arguments)
+
+
+@compiled
+def _run_reducible(*arguments: Any) -> int:
+    return _reducible(*arguments)
+
+
+@compiled
+def _run_factors(*arguments: Any) -> int:
+    return _factors(*arguments)
+
+
+@compiled
+def _run_states(*arguments: Any) -> int:
+    return _states(*arguments)
+
+
+@compiled
+def _run_hermitian_2(*arguments: Any) -> int:
+    return _hermitian_2(*arguments)
+
+
+@compiled
+def _run_hermitian_4(*arguments: Any) -> int:
+    return _hermitian_4(*arguments)
+
+
+@compiled
+def _run_state_2(*arguments: Any) -> int:
+    return _state_2(*arguments)
+
+
+@compiled
+def _run_state_4(*arguments: Any) -> int:
+    return _state_4(*arguments)
+
+
+@compiled
+def _run_results(*arguments: Any) -> int:
+    return _results(*arguments)
+
+
+_TRIANGLE_KERNELS: dict[tuple[Rule, int], Callable[..., int]] = {
+    (check_hermitian, 2): _run_hermitian_2,
+    (check_hermitian, 4): _run_hermitian_4,
+    (check_state, 2): _run_state_2,
+    (check_state, 4): _run_state_4,
+}
