@@ -5,6 +5,7 @@ NumPy's scalars are accepted wherever Python's are. A value that conversion woul
 strings, dates and other non-numbers, booleans as numbers, floats as indices, complex numbers as
 reals, and ragged lists. So are subclasses of `numpy.ndarray` other than `numpy.memmap`. Conversion
 would drop their extra meaning, such as a mask, a physical unit, or `*` as the matrix product.
+QuTiP's ``Qobj`` counts as its matrix.
 
 Each check raises `InvalidInput`, and uses `name` for the argument in its message.
 """
@@ -232,12 +233,14 @@ def numbered(
     return array
 
 
-def different(name: str, pairs: npt.NDArray[np.int64]) -> npt.NDArray[np.int64]:
-    """Return `pairs` (m, 2) of agents, if no agent is paired with itself."""
+def different(
+    name: str, pairs: npt.NDArray[np.int64], thing: str = "agent"
+) -> npt.NDArray[np.int64]:
+    """Return `pairs` (m, 2) of indices, if no `thing` is paired with itself."""
     alone = pairs[:, 0] == pairs[:, 1]
     if np.any(alone):
         row = int(np.argmax(alone))
-        raise InvalidInput(f"{name}: row {row} pairs agent {pairs[row, 0]} with itself")
+        raise InvalidInput(f"{name}: row {row} pairs {thing} {pairs[row, 0]} with itself")
     return pairs
 
 
@@ -269,8 +272,8 @@ def _to_array(name: str, value: object, kind: str, form: str = "") -> npt.NDArra
     describes the expected shape in error messages.
     """
     try:
-        _check_leaves(name, value, kind, form)
-        array = np.asarray(value)
+        has_qobj = any(map(_is_qobj, _check_leaves(name, value, kind, form)))
+        array = np.asarray(_unwrap_qobj(value) if has_qobj else value)
     except InvalidInput:
         raise
     except (TypeError, ValueError, RuntimeError, OverflowError) as error:
@@ -283,20 +286,35 @@ def _to_array(name: str, value: object, kind: str, form: str = "") -> npt.NDArra
     return array
 
 
-def _check_leaves(name: str, value: object, kind: str, form: str) -> None:
+def _is_qobj(one: type) -> bool:
+    """Return whether a type is QuTiP's ``Qobj``, which NumPy cannot read."""
+    return hasattr(one, "full") and any(base.__name__ == "Qobj" for base in one.__mro__)
+
+
+def _unwrap_qobj(value: Any) -> Any:
+    """Replace each ``Qobj`` in nested lists by its array."""
+    if isinstance(value, list | tuple):
+        return list(map(_unwrap_qobj, value))
+    return value.full() if _is_qobj(type(value)) else value
+
+
+def _check_leaves(name: str, value: object, kind: str, form: str) -> set[type]:
     """Raise `InvalidInput` if NumPy would silently misread `value` or an entry of its nested lists.
 
     For example, NumPy reads `[True, 2]` as `[1, 2]`. Lists over `MOST_AXES` deep are refused too.
     `kind` names the numbers allowed, such as "integers". `form` describes the shape in errors.
+
+    Returns the types that occur, except Python's numbers.
     """
-    level = [value]
+    level, found = [value], set[type]()
     for _ in range(MOST_AXES + 1):
         # Level by level and type by type: a look at every entry would take longer than NumPy does.
         types = set(map(type, level))
         for entry_type in types - _NUMBERS:
             _check_type(name, level, entry_type, kind, form)
+            found.add(entry_type)
         if not any(issubclass(entry_type, list | tuple) for entry_type in types):
-            return
+            return found
         lists = [entry for entry in level if isinstance(entry, list | tuple)]
         # Visit each list once: a list that contains itself twice would double at every level.
         level = list(chain.from_iterable({id(entry): entry for entry in lists}.values()))
@@ -316,7 +334,8 @@ def _check_type(name: str, level: list[Any], one: type, kind: str, form: str) ->
                 continue
             if one not in _PLAIN:
                 what = f"{one.__name__} {entry.dtype} {entry.shape}"
-                raise InvalidInput(f"{name} must be a plain array, not {what}")
+                remedy = ": pass np.asarray of it" if issubclass(one, np.matrix) else ""
+                raise InvalidInput(f"{name} must be a plain array, not {what}{remedy}")
             if entry.dtype.kind not in _KINDS[kind]:
                 raise _build_dtype_error(name, entry, kind, form)
     elif issubclass(one, bool) or (
@@ -326,8 +345,10 @@ def _check_type(name: str, level: list[Any], one: type, kind: str, form: str) ->
         raise _build_dtype_error(name, np.asarray(refused), kind, form)
     elif not issubclass(one, _SEQUENCES) and hasattr(one, "__len__") and not _is_array(one):
         # NumPy reads the numbers of other containers, too, and bytes as numbers.
+        remedy = ": pass its .toarray()" if hasattr(one, "toarray") else ""
         raise InvalidInput(
-            f"{name} must be {kind}{form} in a list, a tuple or an array, not {one.__name__}"
+            f"{name} must be {kind}{form} in a list, a tuple or an array, "
+            f"not {one.__name__}{remedy}"
         )
 
 
@@ -341,6 +362,8 @@ def _build_dtype_error(name: str, array: npt.NDArray[Any], kind: str, form: str)
     if array.dtype.kind in "SU":  # NumPy's name for text, such as <U1, tells a user nothing
         return InvalidInput(f"{name} must be {kind}{form}, not text")
     entries, changed = array.reshape(-1), np.zeros(array.size, dtype=np.bool_)
+    if entries.size and _is_qobj(type(entries[0])):
+        return InvalidInput(f"{name} must be {kind}{form}, not an array of Qobj: pass a list")
     if array.dtype.kind == "c":
         changed = np.asarray(entries.imag != 0)
     elif array.dtype.kind == "f":

@@ -41,6 +41,10 @@ class Device(MatrixOperations, ResidentStates):
     Arguments are array-like. Matrices broadcast over leading axes like NumPy; calls on resident
     states take agents by number. Results are complex128 or float64. Bad input raises ``ValueError``
     naming the argument, and the device stays usable.
+
+    A matrix may also be a QuTiP ``Qobj`` or a Qiskit operator. Qubit 0 is the left factor of a ⊗ b,
+    as in QuTiP; Qiskit's is the right one. Rounding may have moved a density matrix's trace and
+    eigenvalues by up to 2⁻⁷, so that a device accepts the results of long circuits.
     """
 
     @property
