@@ -1,6 +1,8 @@
 """The base of all devices with the core's fixed-point arithmetic."""
 
 import abc
+import functools
+import logging
 from collections.abc import Sequence
 
 import numpy as np
@@ -9,7 +11,8 @@ from tmesh.core.config import CoreConfig
 from tmesh.core.devices import integer_operands, registration, relax_operands, triangles
 from tmesh.core.devices.interface import Device, DeviceInfo
 from tmesh.core.devices.matrices import refuse_vanished
-from tmesh.core.devices.operands import Operand
+from tmesh.core.devices.operands import MatrixOperand
+from tmesh.core.devices.pairs import mark_strays, refuse_pair, run_pairs
 from tmesh.core.devices.results import convert_matrices
 from tmesh.core.devices.rounding import Rounding
 from tmesh.core.devices.triangles import Spectra
@@ -19,7 +22,10 @@ from tmesh.core.golden.sweeps import ColouredLinks
 from tmesh.core.isa.opcodes import SPECTRAL, Opcode
 from tmesh.core.isa.relax import HYPOTHESES, Framework, RelaxCall, RelaxReply, Table
 from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray, IntArray
+from tmesh.core.tuned.helpers import to_plain
 from tmesh.support.errors import NotSupported
+
+log = logging.getLogger("tmesh")
 
 #: So few matrices stay with NumPy. They take 1 to 2 ms, and importing Numba takes a second.
 FEW_MATRICES = 128
@@ -59,6 +65,34 @@ class CoreDevice(Device):
         opcode = triangles.choose_opcode(n, vectors=vectors)
         reply = self._execute(opcode, np.broadcast_to(np.int64(0), matrices.shape), matrices)
         return Spectra(reply.saturated, reply.values[:, :n], reply.y[:, :n, :n], reply.entropy)
+
+    def _run_pairs(
+        self, operators: IntArray, states: IntArray, pairs: IntArray, repeats: int
+    ) -> tuple[IntArray, int, int]:
+        """Apply `fixed.evolve` to each of `pairs` (m, 2) in turn, `repeats` times over.
+
+        `operators` (1 or m, 4, 4, 2) and the Hermitian `states` (n, 2, 2, 2) are in Q(2, f). All
+        arrays are checked and contiguous, and must not be changed. There is at least one step.
+
+        Returns the new states, and the numbers of steps that saturated and that vanished. The
+        caller counts these.
+        """
+        if not self.has_command(Opcode.EVOLVE):
+            self.fallbacks["unsupported"] += 1
+            return self._run_pairs_on_host(operators, states, pairs, repeats)
+        evolve = functools.partial(self.run_command, Opcode.EVOLVE)
+        return run_pairs(evolve, operators, states, pairs, repeats)
+
+    def _run_pairs_on_host(
+        self, operators: IntArray, states: IntArray, pairs: IntArray, repeats: int
+    ) -> tuple[IntArray, int, int]:
+        """Do the work of `_run_pairs` on the host, with the same bits."""
+        if len(pairs) * repeats <= FEW_MATRICES:
+            evolve = functools.partial(fixed.execute, Opcode.EVOLVE, f=self.config.f)
+            return run_pairs(evolve, operators, states, pairs, repeats)
+        from tmesh.core.tuned import pairs as tuned
+
+        return tuned.run_pairs(operators, states, pairs, repeats, self.config.f)
 
     def has_command(self, opcode: Opcode) -> bool:
         # A trail needs these few eigenvalues. The host solves them for a core without the room.
@@ -172,22 +206,22 @@ class CoreDevice(Device):
     def _is_worth_compiling(self, opcode: Opcode, rows: int) -> bool:
         return rows > FEW_MATRICES
 
-    def _kron(self, a: Operand, b: Operand) -> ComplexArray:
+    def _kron(self, a: MatrixOperand, b: MatrixOperand) -> ComplexArray:
         x = self._choose_rounding(Opcode.KRON, a.rows).round_factors(a, b)
         return convert_matrices(self.run_command(Opcode.KRON, None, x).y, self._q)
 
-    def _conjugate(self, u: Operand, x: Operand) -> ComplexArray:
+    def _conjugate(self, u: MatrixOperand, x: MatrixOperand) -> ComplexArray:
         rounding = self._choose_rounding(Opcode.CONJUGATE, x.rows)
         rounded = rounding.round_operators(u), rounding.round_joints(x, None)
         return convert_matrices(self.run_command(Opcode.CONJUGATE, *rounded).y, self._q)
 
-    def _partial_trace(self, x: Operand, keep: int) -> ComplexArray:
+    def _partial_trace(self, x: MatrixOperand, keep: int) -> ComplexArray:
         rounded = self._choose_rounding(Opcode.PARTIAL_TRACE, x.rows).round_joints(x, keep)
         y = self.run_command(Opcode.PARTIAL_TRACE, None, rounded).y
         return convert_matrices(y[:, :2, :2] if keep == 0 else y[:, 2:, 2:], self._q)
 
     def _evolve(
-        self, u: Operand, a: Operand, b: Operand
+        self, u: MatrixOperand, a: MatrixOperand, b: MatrixOperand
     ) -> tuple[ComplexArray, ComplexArray, FloatArray]:
         rounding = self._choose_rounding(Opcode.EVOLVE, u.rows)
         rounded = rounding.round_operators(u), rounding.round_states(a, b)
@@ -197,33 +231,53 @@ class CoreDevice(Device):
         first, second = map(rounding.convert_states, (reply.y[:, :2, :2], reply.y[:, 2:, 2:]))
         return first, second, p
 
-    def _purify(self, a: Operand, kappa: int) -> ComplexArray:
+    def _evolve_pairs(
+        self, u: MatrixOperand, states: MatrixOperand, pairs: IntArray, repeats: int
+    ) -> ComplexArray:
+        operators = to_plain(self._choose_rounding(Opcode.EVOLVE, u.rows).round_operators(u))
+        rounding = self._choose_rounding(Opcode.EVOLVE, states.rows)
+        qubits = triangles.expand(rounding.round_triangles(states), 2)
+        if repeats:
+            work, before = (operators, qubits, to_plain(pairs), repeats), self.saturations
+            qubits, saturated, vanished = self._run_pairs(*work)
+            overflows = saturated + int(np.count_nonzero(mark_strays(qubits, self._q)))
+            self.saturations = before + overflows  # `run_command` may have counted some
+            if vanished:
+                refuse_pair(self._run_pairs_on_host, *work, self._q)
+            if overflows or vanished:
+                log.warning(
+                    "evolve_pairs: rounding drove states far outside the Bloch ball, so results "
+                    "may be wrong: ask for fewer repeats in each call"
+                )
+        return rounding.convert_states(qubits)
+
+    def _purify(self, a: MatrixOperand, kappa: int) -> ComplexArray:
         rounding = self._choose_rounding(Opcode.SQUARE, a.rows)
         x = rounding.round_states(a, a)  # SQUARE ignores the second state
         for _ in range(kappa.bit_length() - 1):
             x = self.run_command(Opcode.SQUARE, None, x).y
         return rounding.convert_states(x[:, :2, :2])
 
-    def _purity(self, a: Operand) -> FloatArray:
+    def _purity(self, a: MatrixOperand) -> FloatArray:
         x = self._choose_rounding(Opcode.SQUARE, a.rows).round_states(a, a)
         return self._q.value(self.run_command(Opcode.SQUARE, None, x).weight)
 
-    def _eigvalsh(self, x: Operand) -> FloatArray:
+    def _eigvalsh(self, x: MatrixOperand) -> FloatArray:
         spectra = self._run_spectra(self._round_triangles(x), values=True)
         return np.multiply(spectra.values, self._q.lsb, order="C")
 
-    def _eigh(self, x: Operand) -> tuple[FloatArray, ComplexArray]:
+    def _eigh(self, x: MatrixOperand) -> tuple[FloatArray, ComplexArray]:
         spectra = self._run_spectra(self._round_triangles(x), values=True, vectors=True)
         values = np.multiply(spectra.values, self._q.lsb, order="C")
         return values, convert_matrices(spectra.vectors, self._q)
 
-    def _entropy(self, x: Operand, diagonal: bool) -> FloatArray:
+    def _entropy(self, x: MatrixOperand, diagonal: bool) -> FloatArray:
         rounded = self._round_triangles(x)
         if diagonal:
             rounded[:, x.order :] = 0
         return self._q.value(self._run_spectra(rounded, entropy=True).entropy)
 
-    def _round_triangles(self, x: Operand) -> IntArray:
+    def _round_triangles(self, x: MatrixOperand) -> IntArray:
         opcode = triangles.choose_opcode(x.order, vectors=False)
         return self._choose_rounding(opcode, x.rows).round_triangles(x)
 

@@ -8,7 +8,7 @@ import numpy as np
 import numpy.typing as npt
 
 from tmesh.core.devices import operands, registration
-from tmesh.core.devices.operands import KAPPAS, Operand
+from tmesh.core.devices.operands import KAPPAS, MatrixOperand
 from tmesh.core.devices.registration import Registration
 from tmesh.core.devices.tensor_core import TensorCore
 from tmesh.core.golden.reference import SYMMETRIC
@@ -25,7 +25,10 @@ class MatrixOperations(TensorCore, abc.ABC):
     """The calls of a `Device` that take their operands from the host, and keep nothing."""
 
     def kron(self, a: npt.ArrayLike, b: npt.ArrayLike) -> ComplexArray:
-        """Return the Kronecker products (..., 4, 4) of matrices (..., 2, 2) with ‖a‖‖b‖ < 2."""
+        """Return the Kronecker products a ⊗ b (..., 4, 4) of matrices (..., 2, 2) with ‖a‖‖b‖ < 2.
+
+        As in NumPy and QuTiP, `a` becomes qubit 0, the left factor. In Qiskit, `b` is qubit 0.
+        """
         left, right = operands.broadcast(
             operands.read("a", a, self._q, operands.check_factor, 2),
             operands.read("b", b, self._q, operands.check_factor, 2),
@@ -33,12 +36,19 @@ class MatrixOperations(TensorCore, abc.ABC):
         return self._kron(left, right).reshape(*left.lead, 4, 4)
 
     def conjugate(self, u: npt.ArrayLike, x: npt.ArrayLike) -> ComplexArray:
-        """Return U X U† for matrices (..., 4, 4). X is Hermitian with ‖X‖₂ < 2, and ‖U‖₂ ≤ 1."""
+        """Return U X U† for matrices (..., 4, 4). X is Hermitian with ‖X‖₂ < 2, and ‖U‖₂ ≤ 1.
+
+        The basis is |00⟩, |01⟩, |10⟩, |11⟩, with qubit 0 as the left factor. Qiskit's is the right
+        one. The result is not normalised, so a U that is not unitary lowers a state's trace.
+        """
         operator, joint = operands.broadcast(self._read_operator(u), self._read_hermitian(x, 4))
         return self._conjugate(operator, joint).reshape(*joint.lead, 4, 4)
 
     def partial_trace(self, x: npt.ArrayLike, keep: int = 0) -> ComplexArray:
         """Return the reduced matrices (..., 2, 2) of qubit `keep` (0 or 1) of X (..., 4, 4).
+
+        As in QuTiP, ``keep=0`` keeps the left factor a of a ⊗ b. Qiskit numbers the qubits the
+        other way, so ``keep=0`` gives its qubit 1.
 
         X must be Hermitian. Both X and the result must have a spectral norm below 2.
         """
@@ -67,11 +77,11 @@ class MatrixOperations(TensorCore, abc.ABC):
     ) -> tuple[ComplexArray, ComplexArray] | tuple[ComplexArray, ComplexArray, FloatArray]:
         """Apply U (..., 4, 4) to the states `a` and `b` (..., 2, 2); return both new states.
 
-        The new states are the two partial traces of U(a⊗b)U†, divided by its trace p. With
-        ``weight``, p is returned as a third result. It is a probability, but rounding may lift it
-        slightly above 1.
+        The new states are the two partial traces of U(a⊗b)U†, divided by its trace p. So `a` is
+        qubit 0, the left factor; a gate from Qiskit takes `b` as its qubit 0. With ``weight``, p is
+        returned as a third result. It is a probability, but rounding may lift it slightly above 1.
 
-        Raises ``ValueError`` if the spectral norm of U exceeds 1 by more than 4 LSB, or if p is
+        Raises ``ValueError`` if the spectral norm of U exceeds 1 by more than 2⁻¹⁰, or if p is
         below 2⁻⁸.
         """
         weighed = checks.flag("weight", weight)
@@ -83,6 +93,58 @@ class MatrixOperations(TensorCore, abc.ABC):
         if weighed:
             return new_a, new_b, np.maximum(p, MINIMUM_WEIGHT).reshape(first.lead)
         return new_a, new_b
+
+    def evolve_pairs(
+        self, u: npt.ArrayLike, states: npt.ArrayLike, pairs: npt.ArrayLike, repeats: int = 1
+    ) -> ComplexArray:
+        """Apply `evolve` to each pair of states in turn, `repeats` times over.
+
+        Each step sees the results of the earlier steps, and has the bits of `evolve`. Only the
+        shortening of a Bloch vector that rounding has made too long waits until the end.
+
+        Parameters
+        ----------
+        u : array_like, (4, 4) or (m, 4, 4)
+            One operator for all pairs, or one for each. For the pair (i, j), it acts on
+            ``states[i] ⊗ states[j]``. So i is qubit 0, the left factor; Qiskit's is the right one.
+        states : array_like, (n, 2, 2)
+            Density matrices. The call does not change them.
+        pairs : array_like of int, (m, 2)
+            Indices of two different states. A state may occur in any number of pairs.
+        repeats : int
+            The number of passes over `pairs`. It may be 0.
+
+        Returns
+        -------
+        ndarray, (n, 2, 2)
+            The new states. One that no step touches comes back as from ``purify(state, 1)``: it is
+            rounded to the device's format, and has trace 1.
+
+        Raises
+        ------
+        ValueError
+            For a `u` or a state that `evolve` refuses, an index outside `states`, a pair that
+            names one state twice, or a step whose weight is below 2⁻⁸.
+
+        Notes
+        -----
+        Rounding errors add up over the steps. If they drive a state far outside the Bloch ball, an
+        exact device logs a warning and counts `saturations`. Its results are still valid states.
+        """
+        operators, qubits = self._read_operator(u), self._read_state("states", states, 2)
+        if len(qubits.lead) != 1:
+            raise InvalidInput(f"states must have shape (n, 2, 2), not {qubits.array.shape}")
+        rows = checks.rows("pairs", pairs, 2)
+        for row in np.flatnonzero((rows < 0) | (rows >= qubits.rows))[:1] // 2:
+            checks.numbered(f"pairs[{row}]", rows[row], qubits.rows, "states")
+        checks.different("pairs", rows, "state")
+        if operators.lead not in ((), (1,), (len(rows),)):
+            raise InvalidInput(
+                f"u must have shape (4, 4), or ({len(rows)}, 4, 4) with one for each pair, "
+                f"not {operators.array.shape}"
+            )
+        repeats = checks.integer("repeats", repeats, least=0)
+        return self._evolve_pairs(operators, qubits, rows, repeats if len(rows) else 0)
 
     def interfere(self, a: npt.ArrayLike, b: npt.ArrayLike) -> tuple[ComplexArray, FloatArray]:
         """Merge the density matrices `a` and `b` (..., 2, 2) by a swap test that succeeds.
@@ -122,8 +184,8 @@ class MatrixOperations(TensorCore, abc.ABC):
         """Return the eigenvalues and eigenvectors of Hermitian matrices `x` (..., n, n).
 
         n is 2 or 4, and the spectral norms must be below 2. The eigenvalues (..., n) ascend. The
-        eigenvectors are the columns of the second result (..., n, n), and their phases are
-        arbitrary.
+        eigenvectors are the columns of the second result (..., n, n), as in NumPy, and their phases
+        are arbitrary.
         """
         matrices = self._read_hermitian(x, 2, 4)
         (values, vectors), shape = self._eigh(matrices), matrices.array.shape
@@ -131,6 +193,8 @@ class MatrixOperations(TensorCore, abc.ABC):
 
     def entropy(self, x: npt.ArrayLike, *, diagonal: bool = False) -> FloatArray:
         """Return the von Neumann entropy in nats of density matrices (..., n, n), n = 2 or 4.
+
+        Divide it by ln 2 to get bits, which Qiskit returns by default.
 
         With ``diagonal``, return the Shannon entropy of each matrix's diagonal instead. The
         diagonal holds the probabilities of a measurement in the standard basis.
@@ -161,45 +225,50 @@ class MatrixOperations(TensorCore, abc.ABC):
         """Find the rotations of centred and scaled sets; see `registration.Solver`."""
         return registration.solve_float(a, b, weights)
 
-    def _read_operator(self, u: npt.ArrayLike) -> Operand:
+    def _read_operator(self, u: npt.ArrayLike) -> MatrixOperand:
         return operands.read("u", u, self._q, operands.check_operator, 4)
 
-    def _read_hermitian(self, x: npt.ArrayLike, *sizes: int) -> Operand:
+    def _read_hermitian(self, x: npt.ArrayLike, *sizes: int) -> MatrixOperand:
         return operands.read("x", x, self._q, operands.check_hermitian, *sizes)
 
-    def _read_state(self, name: str, value: npt.ArrayLike, *sizes: int) -> Operand:
+    def _read_state(self, name: str, value: npt.ArrayLike, *sizes: int) -> MatrixOperand:
         return operands.read(name, value, self._q, operands.check_state, *sizes)
 
     # A device checks the numbers of these operands, and returns a result for each row of the batch.
 
     @abc.abstractmethod
-    def _kron(self, a: Operand, b: Operand) -> ComplexArray: ...
+    def _kron(self, a: MatrixOperand, b: MatrixOperand) -> ComplexArray: ...
 
     @abc.abstractmethod
-    def _conjugate(self, u: Operand, x: Operand) -> ComplexArray: ...
+    def _conjugate(self, u: MatrixOperand, x: MatrixOperand) -> ComplexArray: ...
 
     @abc.abstractmethod
-    def _partial_trace(self, x: Operand, keep: int) -> ComplexArray: ...
+    def _partial_trace(self, x: MatrixOperand, keep: int) -> ComplexArray: ...
 
     @abc.abstractmethod
     def _evolve(
-        self, u: Operand, a: Operand, b: Operand
+        self, u: MatrixOperand, a: MatrixOperand, b: MatrixOperand
     ) -> tuple[ComplexArray, ComplexArray, FloatArray]: ...
 
     @abc.abstractmethod
-    def _purify(self, a: Operand, kappa: int) -> ComplexArray: ...
+    def _evolve_pairs(
+        self, u: MatrixOperand, states: MatrixOperand, pairs: IntArray, repeats: int
+    ) -> ComplexArray: ...
 
     @abc.abstractmethod
-    def _purity(self, a: Operand) -> FloatArray: ...
+    def _purify(self, a: MatrixOperand, kappa: int) -> ComplexArray: ...
 
     @abc.abstractmethod
-    def _eigvalsh(self, x: Operand) -> FloatArray: ...
+    def _purity(self, a: MatrixOperand) -> FloatArray: ...
 
     @abc.abstractmethod
-    def _eigh(self, x: Operand) -> tuple[FloatArray, ComplexArray]: ...
+    def _eigvalsh(self, x: MatrixOperand) -> FloatArray: ...
 
     @abc.abstractmethod
-    def _entropy(self, x: Operand, diagonal: bool) -> FloatArray: ...
+    def _eigh(self, x: MatrixOperand) -> tuple[FloatArray, ComplexArray]: ...
+
+    @abc.abstractmethod
+    def _entropy(self, x: MatrixOperand, diagonal: bool) -> FloatArray: ...
 
 
 def check_weight(p: FloatArray) -> FloatArray:

@@ -5,7 +5,7 @@ import numpy as np
 from tmesh.core.devices.core import FEW_MATRICES, CoreDevice, device_info
 from tmesh.core.devices.interface import DeviceInfo
 from tmesh.core.devices.matrices import refuse_vanished
-from tmesh.core.devices.operands import Operand
+from tmesh.core.devices.operands import MatrixOperand
 from tmesh.core.devices.relax_operands import Operands
 from tmesh.core.devices.triangles import Spectra
 from tmesh.core.golden import fixed
@@ -50,7 +50,7 @@ class ModelDevice(GoldenDevice):
 
     # These four calls compute so little that separate passes for rounding would dominate them.
 
-    def _kron(self, a: Operand, b: Operand) -> ComplexArray:
+    def _kron(self, a: MatrixOperand, b: MatrixOperand) -> ComplexArray:
         if not self._is_worth_compiling(Opcode.KRON, a.rows):
             return super()._kron(a, b)
         from tmesh.core.tuned import matrices
@@ -59,7 +59,7 @@ class ModelDevice(GoldenDevice):
         self.saturations += saturations
         return y
 
-    def _conjugate(self, u: Operand, x: Operand) -> ComplexArray:
+    def _conjugate(self, u: MatrixOperand, x: MatrixOperand) -> ComplexArray:
         if not self._is_worth_compiling(Opcode.CONJUGATE, x.rows):
             return super()._conjugate(u, x)
         from tmesh.core.tuned import matrices
@@ -68,7 +68,7 @@ class ModelDevice(GoldenDevice):
         self.saturations += saturations
         return y
 
-    def _partial_trace(self, x: Operand, keep: int) -> ComplexArray:
+    def _partial_trace(self, x: MatrixOperand, keep: int) -> ComplexArray:
         if not self._is_worth_compiling(Opcode.PARTIAL_TRACE, x.rows):
             return super()._partial_trace(x, keep)
         from tmesh.core.tuned import matrices
@@ -78,7 +78,7 @@ class ModelDevice(GoldenDevice):
         return y
 
     def _evolve(
-        self, u: Operand, a: Operand, b: Operand
+        self, u: MatrixOperand, a: MatrixOperand, b: MatrixOperand
     ) -> tuple[ComplexArray, ComplexArray, FloatArray]:
         if not self._is_worth_compiling(Opcode.EVOLVE, u.rows):
             return super()._evolve(u, a, b)
@@ -109,7 +109,16 @@ class ModelDevice(GoldenDevice):
         vectors = opcode in (Opcode.EIGENVECTORS_2, Opcode.EIGENVECTORS_4)
         return spectra.solve(x, n, self.config.f, self.config.arithmetic, vectors=vectors)
 
+    def _run_pairs(
+        self, operators: IntArray, states: IntArray, pairs: IntArray, repeats: int
+    ) -> tuple[IntArray, int, int]:
+        if not self.has_command(Opcode.EVOLVE):
+            return super()._run_pairs(operators, states, pairs, repeats)
+        return self._run_pairs_on_host(operators, states, pairs, repeats)
+
     def _run_sweeps(self, states: IntArray, links: ColouredLinks, couplings: IntArray) -> IntArray:
+        if not np.array_equal(states, fixed.dagger(states)):
+            return super()._run_sweeps(states, links, couplings)
         from tmesh.core.tuned.sweeps import run_sweeps
 
         states, saturations = run_sweeps(states, links, couplings, self.config.f)

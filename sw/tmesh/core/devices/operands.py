@@ -38,7 +38,7 @@ _NORMALISE = "normalise it by dividing by its trace"
 _SHRINK = "divide it by its norm, or take the nearest unitary"
 
 
-class Operand(NamedTuple):
+class MatrixOperand(NamedTuple):
     """An argument's matrices, of the right type and shape. Their numbers are not checked yet."""
 
     name: str
@@ -77,7 +77,7 @@ class Operand(NamedTuple):
             array = np.broadcast_to(array, self.lead + entry)
         return array.reshape(-1, *entry)
 
-    def select(self, rows: IntArray) -> "Operand":
+    def select(self, rows: IntArray) -> "MatrixOperand":
         """Return the matrices of some `rows` of the batch. Errors still name their old indices."""
         rows = rows[:1] if self.is_shared else rows
         origins = self._undo_broadcast(np.stack(np.unravel_index(rows, (1, *self.lead)), axis=-1))
@@ -97,15 +97,15 @@ class Operand(NamedTuple):
 
 
 #: A function that checks the numbers of an operand, and returns the matrices to compute with.
-Rule = Callable[[Operand], ComplexArray]
+Rule = Callable[[MatrixOperand], ComplexArray]
 
 
-def read(name: str, value: object, q: Q, rule: Rule, *sizes: int) -> Operand:
+def read(name: str, value: object, q: Q, rule: Rule, *sizes: int) -> MatrixOperand:
     """Check that `value` holds matrices (..., n, n) with n one of `sizes`, and attach a `rule`."""
     array = checks.complexes_or_nan(name, value)
     if array.shape[-2:] not in [(n, n) for n in sizes]:
         checks.square(name, array, sizes, _suggest_shape(array.shape, rule, sizes))
-    return Operand(name, array, q, rule, array.shape[:-2])
+    return MatrixOperand(name, array, q, rule, array.shape[:-2])
 
 
 def _suggest_shape(shape: tuple[int, ...], rule: Rule, sizes: tuple[int, ...]) -> str:
@@ -125,7 +125,7 @@ def _suggest_shape(shape: tuple[int, ...], rule: Rule, sizes: tuple[int, ...]) -
     return "the density matrix of a ket ψ is np.outer(ψ, ψ.conj())" if is_ket else ""
 
 
-def broadcast(*arguments: Operand) -> list[Operand]:
+def broadcast(*arguments: MatrixOperand) -> list[MatrixOperand]:
     """Give all `arguments` of a call the leading axes to which they broadcast."""
     try:
         lead = np.broadcast_shapes(*(x.lead for x in arguments))
@@ -135,7 +135,7 @@ def broadcast(*arguments: Operand) -> list[Operand]:
     return [x._replace(lead=lead) for x in arguments]
 
 
-def check_operator(u: Operand) -> ComplexArray:
+def check_operator(u: MatrixOperand) -> ComplexArray:
     """Accept operators whose spectral norm exceeds 1 by at most `OPERATOR_DRIFT`."""
     _check_parts(u, _SHRINK)
     limit = 1 + max(OPERATOR_DRIFT, TOLERANCE * u.q.lsb)
@@ -144,14 +144,14 @@ def check_operator(u: Operand) -> ComplexArray:
     return u.array
 
 
-def check_factor(x: Operand) -> ComplexArray:
+def check_factor(x: MatrixOperand) -> ComplexArray:
     """Accept matrices with a spectral norm below 2, which guarantees that they fit the format."""
     _check_parts(x, _SCALE)
     _check_norm(x, on_grid(x.array, x.q))
     return x.array
 
 
-def check_product(a: Operand, b: Operand) -> None:
+def check_product(a: MatrixOperand, b: MatrixOperand) -> None:
     """Raise `InvalidInput` unless a ⊗ b has a spectral norm below 2. Check the factors first."""
     first, second = (norms.spectral_2x2(on_grid(x.array, x.q)) for x in (a, b))
     norm = np.asarray(first * second)
@@ -162,14 +162,14 @@ def check_product(a: Operand, b: Operand) -> None:
         )
 
 
-def check_hermitian(x: Operand) -> ComplexArray:
+def check_hermitian(x: MatrixOperand) -> ComplexArray:
     """Accept Hermitian matrices with a spectral norm below 2, and return (X + X†)/2."""
     array = _symmetrise(x, _SCALE)
     _check_norm(x, on_grid(array, x.q))
     return array
 
 
-def check_reducible(x: Operand, keep: int) -> ComplexArray:
+def check_reducible(x: MatrixOperand, keep: int) -> ComplexArray:
     """Apply `check_hermitian` to 4×4 matrices, and to their reductions to the qubit `keep`."""
     array = check_hermitian(x)
     reduced = partial_trace(on_grid(array, x.q), keep)
@@ -177,13 +177,13 @@ def check_reducible(x: Operand, keep: int) -> ComplexArray:
     return array
 
 
-def check_state(x: Operand) -> ComplexArray:
+def check_state(x: MatrixOperand) -> ComplexArray:
     """Accept density matrices whose trace and eigenvalues are off by at most `STATE_DRIFT`.
 
     Returns (X + X†)/2. That is divided by its trace if the trace misses 1 by over `TOLERANCE` LSB.
     """
     q, array = x.q, _symmetrise(x, _NORMALISE)
-    rounded, limit = on_grid(array, q), max(STATE_DRIFT, TOLERANCE * q.lsb)
+    rounded, limit = on_grid(array, q), find_state_limit(q)
     traces = trace(rounded).real
     _require(np.abs(traces - 1) <= limit, x, "must have trace 1, not", traces, _NORMALISE)
     if (drifted := np.abs(traces - 1) > TOLERANCE * q.lsb).any():
@@ -197,14 +197,21 @@ def check_state(x: Operand) -> ComplexArray:
     return array
 
 
-def _require(is_met: BoolArray, x: Operand, demand: str, values: FloatArray, remedy: str) -> None:
+def find_state_limit(q: Q) -> float:
+    """Return how far a state's trace and eigenvalues may be off in the format `q`."""
+    return max(STATE_DRIFT, TOLERANCE * q.lsb)
+
+
+def _require(
+    is_met: BoolArray, x: MatrixOperand, demand: str, values: FloatArray, remedy: str
+) -> None:
     """Raise `InvalidInput` for the first matrix of `x` that fails a demand, with its value."""
     if not is_met.all():
         faults = ~is_met
         raise InvalidInput(f"{x.name_first(faults)} {demand} {values[faults][0]:.6g}: {remedy}")
 
 
-def _check_parts(x: Operand, remedy: str) -> None:
+def _check_parts(x: MatrixOperand, remedy: str) -> None:
     """Refuse real and imaginary parts beyond ±2. Huge ones would overflow in the later checks."""
     parts = _parts(x.array)
     if not (parts.min(initial=0) >= -2 and parts.max(initial=0) <= 2):
@@ -215,12 +222,12 @@ def _check_parts(x: Operand, remedy: str) -> None:
         raise InvalidInput(f"{name} must have parts from −2 to 2, not {part:.6g}: {remedy}")
 
 
-def _check_norm(x: Operand, rounded: ComplexArray) -> None:
+def _check_norm(x: MatrixOperand, rounded: ComplexArray) -> None:
     norm = norms.measure_beyond(rounded, 2)
     _require(norm < 2, x, "must have a spectral norm below 2, not", norm, _SCALE)
 
 
-def _symmetrise(x: Operand, remedy: str) -> ComplexArray:
+def _symmetrise(x: MatrixOperand, remedy: str) -> ComplexArray:
     """Return (X + X†)/2; refuse a matrix X that differs from X† by over half an LSB."""
     _check_parts(x, remedy)
     scratch = np.conj(np.swapaxes(x.array, -1, -2), order="C")

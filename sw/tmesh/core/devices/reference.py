@@ -5,7 +5,8 @@ import numpy as np
 from tmesh.core.devices import operands, results
 from tmesh.core.devices.interface import Device, DeviceInfo
 from tmesh.core.devices.matrices import MINIMUM_WEIGHT, refuse_vanished
-from tmesh.core.devices.operands import Operand
+from tmesh.core.devices.operands import MatrixOperand
+from tmesh.core.devices.pairs import split_levels
 from tmesh.core.golden import bounds, fixed, reference
 from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray, IntArray, Q
 
@@ -19,21 +20,32 @@ class ReferenceDevice(Device):
     def info(self) -> DeviceInfo:
         return DeviceInfo(self.name, self.config, "float64", 0, self.config.capacity, None, "")
 
-    def _kron(self, a: Operand, b: Operand) -> ComplexArray:
+    def _kron(self, a: MatrixOperand, b: MatrixOperand) -> ComplexArray:
         factors = _accept(a), _accept(b)
         operands.check_product(a, b)
         return reference.kron(*factors)
 
-    def _conjugate(self, u: Operand, x: Operand) -> ComplexArray:
+    def _conjugate(self, u: MatrixOperand, x: MatrixOperand) -> ComplexArray:
         return reference.conjugate(_accept(u), _accept(x))
 
-    def _partial_trace(self, x: Operand, keep: int) -> ComplexArray:
+    def _partial_trace(self, x: MatrixOperand, keep: int) -> ComplexArray:
         return reference.partial_trace(_accept(x), keep)
 
     def _evolve(
-        self, u: Operand, a: Operand, b: Operand
+        self, u: MatrixOperand, a: MatrixOperand, b: MatrixOperand
     ) -> tuple[ComplexArray, ComplexArray, FloatArray]:
         return self._step(_accept(u), _accept(a), _accept(b), np.arange(u.rows), u.lead)
+
+    def _evolve_pairs(
+        self, u: MatrixOperand, states: MatrixOperand, pairs: IntArray, repeats: int
+    ) -> ComplexArray:
+        operators = np.broadcast_to(_accept(u), (len(pairs), 4, 4))
+        rho, levels = _accept(states), split_levels(pairs, states.rows)
+        for _ in range(repeats):
+            for rows in levels:
+                i, j = pairs[rows].T
+                rho[i], rho[j], _ = self._step(operators[rows], rho[i], rho[j], rows, (len(pairs),))
+        return results.states(rho, self._q)
 
     def _step(
         self,
@@ -53,26 +65,26 @@ class ReferenceDevice(Device):
         first, second, p = reference.evolve(u, a, b)
         return results.states(first, q), results.states(second, q), p
 
-    def _purify(self, a: Operand, kappa: int) -> ComplexArray:
+    def _purify(self, a: MatrixOperand, kappa: int) -> ComplexArray:
         return results.states(reference.purify(_accept(a), kappa), self._q)
 
-    def _purity(self, a: Operand) -> FloatArray:
+    def _purity(self, a: MatrixOperand) -> FloatArray:
         state = _accept(a)
         return reference.trace(state @ state).real
 
-    def _eigvalsh(self, x: Operand) -> FloatArray:
+    def _eigvalsh(self, x: MatrixOperand) -> FloatArray:
         return np.asarray(np.linalg.eigvalsh(_accept(x)), dtype=np.float64)
 
-    def _eigh(self, x: Operand) -> tuple[FloatArray, ComplexArray]:
+    def _eigh(self, x: MatrixOperand) -> tuple[FloatArray, ComplexArray]:
         values, vectors = np.linalg.eigh(_accept(x))
         return np.asarray(values, dtype=np.float64), vectors
 
-    def _entropy(self, x: Operand, diagonal: bool) -> FloatArray:
+    def _entropy(self, x: MatrixOperand, diagonal: bool) -> FloatArray:
         state = _accept(x)
         return reference.entropy(state * np.eye(x.order) if diagonal else state)
 
 
-def _accept(x: Operand) -> ComplexArray:
+def _accept(x: MatrixOperand) -> ComplexArray:
     return x.flatten(x.check())
 
 

@@ -1,7 +1,7 @@
 """The way from floating-point operands to a command's integers, and back, in plain NumPy."""
 
 from tmesh.core.devices import operands, results, triangles
-from tmesh.core.devices.operands import Operand
+from tmesh.core.devices.operands import MatrixOperand
 from tmesh.core.golden import fixed
 from tmesh.core.numeric import ComplexArray, IntArray, Q
 
@@ -15,26 +15,26 @@ class Rounding:
     def __init__(self, q: Q) -> None:
         self.q = q
 
-    def round_operators(self, u: Operand) -> IntArray:
+    def round_operators(self, u: MatrixOperand) -> IntArray:
         """Return operators (m, 4, 4, 2). A shared one has a first stride of 0."""
         return self._round(u)
 
-    def round_joints(self, x: Operand, keep: int | None) -> IntArray:
+    def round_joints(self, x: MatrixOperand, keep: int | None) -> IntArray:
         """Return Hermitian matrices (m, 4, 4, 2). `keep` is the qubit of a partial trace."""
         return self._round(x)
 
-    def round_factors(self, a: Operand, b: Operand) -> IntArray:
+    def round_factors(self, a: MatrixOperand, b: MatrixOperand) -> IntArray:
         """Return the factors of Kronecker products, as the diagonal blocks of (m, 4, 4, 2)."""
         x = fixed.block_diagonal(self._round(a), self._round(b))
         operands.check_product(a, b)
         return x
 
-    def round_states(self, a: Operand, b: Operand) -> IntArray:
+    def round_states(self, a: MatrixOperand, b: MatrixOperand) -> IntArray:
         """Return the states of two qubits, as the diagonal blocks of (m, 4, 4, 2)."""
         first = self._round(a)
         return fixed.block_diagonal(first, first if b is a else self._round(b))
 
-    def round_triangles(self, x: Operand) -> IntArray:
+    def round_triangles(self, x: MatrixOperand) -> IntArray:
         """Return Hermitian matrices or states as `tmesh.core.devices.triangles`."""
         return triangles.compress(self._round(x))
 
@@ -42,5 +42,5 @@ class Rounding:
         """Convert computed states (m, 2, 2, 2) to valid density matrices (m, 2, 2)."""
         return results.states(results.convert_matrices(y, self.q), self.q)
 
-    def _round(self, x: Operand) -> IntArray:
+    def _round(self, x: MatrixOperand) -> IntArray:
         return x.flatten(operands.integers(x.check(), self.q))

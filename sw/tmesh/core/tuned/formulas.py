@@ -146,9 +146,9 @@ def narrow(x: Matrix, one: Real, slack: int = 0) -> tuple[Matrix, Real]:
 
 def operator_mac(u: Matrix, x: Matrix, one: Real) -> tuple[Matrix, Real]:
     """Return the Hermitian Y = U X U† unrounded, and whether T = U X overflowed."""
-    end_stage(x[0][0].re)
     rows, flags = [], []
-    for row in u:  # one row of T at a time fits the processor's registers
+    for row in u:
+        end_stage(x[0][0].re)  # one row of T fits the processor's registers
         t, flag = narrow([[dot(row, column) for column in zip(*x, strict=True)]], one, SLACK)
         rows.append([dot(t[0], [*map(conjugate_number, other)]) for other in u])
         flags.append(flag)
@@ -186,9 +186,15 @@ def normalise(y: Sequence[Matrix], one: Real) -> NormalisedLanes:
     return NormalisedLanes(states, weight, saturated, p < least)
 
 
-def evolve(u: Matrix, a: Matrix, b: Matrix, one: Real) -> NormalisedLanes:
-    """Return both partial traces of U (a ⊗ b) U†, divided by its trace."""
-    k, k_flag = narrow(kron(scale(a, 2 / one), b), one, SLACK)
+def evolve(
+    u: Matrix, a: Matrix, b: Matrix, one: Real, *, is_hermitian: bool = False
+) -> NormalisedLanes:
+    """Return both partial traces of U (a ⊗ b) U†, divided by its trace.
+
+    If a and b are Hermitian, `is_hermitian` saves the products below the diagonal of a ⊗ b.
+    """
+    product = kron(scale(a, 2 / one), b)
+    k, k_flag = narrow(mirror(product) if is_hermitian else product, one, SLACK)
     y, t_flag = operator_mac(u, k, one)
     result = normalise(partial_traces(y), one)
     return result._replace(saturated=result.saturated | k_flag | t_flag)

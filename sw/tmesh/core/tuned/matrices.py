@@ -8,7 +8,7 @@ from typing import Any
 
 import numpy as np
 
-from tmesh.core.devices.operands import Operand
+from tmesh.core.devices.operands import MatrixOperand
 from tmesh.core.golden.fixed import SLACK
 from tmesh.core.numeric import ComplexArray, FloatArray, IntArray
 from tmesh.core.tuned import formulas, screening
@@ -18,7 +18,7 @@ from tmesh.core.tuned.tracing import BatchRow, Real, for_each_row
 from tmesh.support.compiled import compiled
 
 
-def kron(a: Operand, b: Operand) -> tuple[ComplexArray, int]:
+def kron(a: MatrixOperand, b: MatrixOperand) -> tuple[ComplexArray, int]:
     """Return the products a ⊗ b."""
     y = np.empty((a.rows, 4, 4), dtype=np.complex128)
     doubted, saturated = run_pass(_run_kron, [1 / a.q.lsb], [a, b], [y], flags=2)
@@ -26,14 +26,14 @@ def kron(a: Operand, b: Operand) -> tuple[ComplexArray, int]:
     return y, len(saturated)
 
 
-def conjugate(u: Operand, x: Operand) -> tuple[ComplexArray, int]:
+def conjugate(u: MatrixOperand, x: MatrixOperand) -> tuple[ComplexArray, int]:
     """Return the matrices U X U†."""
     y = np.empty((x.rows, 4, 4), dtype=np.complex128)
     [saturated] = run_pass(_run_conjugate, [1 / x.q.lsb], [u, x], [y], flags=1)
     return y, len(saturated)
 
 
-def partial_trace(x: Operand, keep: int) -> tuple[ComplexArray, int]:
+def partial_trace(x: MatrixOperand, keep: int) -> tuple[ComplexArray, int]:
     """Return the reduced matrices of the qubit `keep`."""
     y = np.empty((x.rows, 2, 2), dtype=np.complex128)
     [saturated] = run_pass(_run_partial_trace, [1 / x.q.lsb, float(keep)], [x], [y], flags=1)
@@ -41,7 +41,7 @@ def partial_trace(x: Operand, keep: int) -> tuple[ComplexArray, int]:
 
 
 def evolve(
-    u: Operand, a: Operand, b: Operand
+    u: MatrixOperand, a: MatrixOperand, b: MatrixOperand
 ) -> tuple[ComplexArray, ComplexArray, FloatArray, int, IntArray]:
     """Return both new states and the weights. The last result lists the rows that vanished."""
     # The allocator would hand two separate blocks back to the system, and fault them in each time.

@@ -5,7 +5,7 @@ from typing import Any
 
 import numpy as np
 
-from tmesh.core.devices.operands import Operand, Rule, check_hermitian, check_state
+from tmesh.core.devices.operands import MatrixOperand, Rule, check_hermitian, check_state
 from tmesh.core.devices.rounding import Rounding
 from tmesh.core.devices.triangles import list_entries
 from tmesh.core.numeric import ComplexArray, IntArray
@@ -20,26 +20,26 @@ from tmesh.support.compiled import compiled
 class CompiledRounding(Rounding):
     """Gives the bits and errors of `Rounding`, and runs its checks only on doubtful rows."""
 
-    def round_operators(self, u: Operand) -> IntArray:
+    def round_operators(self, u: MatrixOperand) -> IntArray:
         if u.is_shared:
             return super().round_operators(u)
         return self._fill(_run_operators, [u], (4, 4, 2))
 
-    def round_joints(self, x: Operand, keep: int | None) -> IntArray:
+    def round_joints(self, x: MatrixOperand, keep: int | None) -> IntArray:
         if keep is None:
             return self._fill(_run_joints, [x], (4, 4, 2))
         return self._fill(_run_reducible, [x], (4, 4, 2), float(keep))
 
-    def round_factors(self, a: Operand, b: Operand) -> IntArray:
+    def round_factors(self, a: MatrixOperand, b: MatrixOperand) -> IntArray:
         x = np.empty((a.rows, 4, 4, 2), dtype=np.int64)
         [doubted] = run_pass(_run_factors, [1 / self.q.lsb], [a, b], [x], flags=1)
         screening.check_products(a, b, doubted)
         return x
 
-    def round_states(self, a: Operand, b: Operand) -> IntArray:
+    def round_states(self, a: MatrixOperand, b: MatrixOperand) -> IntArray:
         return self._fill(_run_states, [a, b], (4, 4, 2))
 
-    def round_triangles(self, x: Operand) -> IntArray:
+    def round_triangles(self, x: MatrixOperand) -> IntArray:
         return self._fill(_TRIANGLE_KERNELS[x.rule, x.order], [x], (x.order**2,))
 
     def convert_states(self, y: IntArray) -> ComplexArray:
@@ -51,7 +51,7 @@ class CompiledRounding(Rounding):
     def _fill(
         self,
         kernel: Callable[..., int],
-        operands: list[Operand],
+        operands: list[MatrixOperand],
         shape: tuple[int, ...],
         *options: float,
     ) -> IntArray:

@@ -23,7 +23,7 @@ from tmesh.core.devices.operands import (
     OPERATOR_DRIFT,
     STATE_DRIFT,
     TOLERANCE,
-    Operand,
+    MatrixOperand,
     check_product,
 )
 from tmesh.core.numeric import ComplexArray, IntArray, Q
@@ -55,7 +55,7 @@ _NO_ROWS = np.empty(0, dtype=np.int64)
 def run_pass(
     kernel: Callable[..., int],
     numbers: Sequence[float],
-    operands: Sequence[Operand],
+    operands: Sequence[MatrixOperand],
     arrays: Sequence[npt.NDArray[Any]],
     flags: int = 0,
 ) -> list[IntArray]:
@@ -76,7 +76,7 @@ def run_pass(
     return marked[len(operands) :]
 
 
-def check_products(a: Operand, b: Operand, rows: IntArray) -> None:
+def check_products(a: MatrixOperand, b: MatrixOperand, rows: IntArray) -> None:
     """Apply the exact check of a ⊗ b to the `rows` that `read_factors` doubts."""
     if len(rows):
         check_product(a.select(rows), b.select(rows))
@@ -88,7 +88,7 @@ def correct_states(states: ComplexArray, rows: IntArray, q: Q) -> None:
         states[rows] = results.states(states[rows], q)
 
 
-def _tabulate_operand(x: Operand) -> npt.NDArray[Any]:
+def _tabulate_operand(x: MatrixOperand) -> npt.NDArray[Any]:
     """Return an operand's table. A shared 4×4 matrix is one row, which a pass checks once."""
     if x.is_shared and x.order == 4 and x.rows > 1:
         return to_plain(x.array).reshape(16).view(np.float64)

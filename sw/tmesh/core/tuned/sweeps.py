@@ -1,13 +1,12 @@
-"""The gossip of `golden.sweeps`, with up to four qubits of an agent in one vector of floats."""
-
-import functools
+"""The gossip of `golden.sweeps`, by the steps of `tmesh.core.tuned.pairs`."""
 
 import numpy as np
 
 from tmesh.core.golden.sweeps import ColouredLinks, build_exchanges
 from tmesh.core.numeric import FloatArray, IntArray
-from tmesh.core.tuned.formulas import evolve, list_parts, read_matrix
-from tmesh.core.tuned.tracing import BatchRow, Real, for_each_row
+from tmesh.core.tuned.lanes import allocate_aligned
+from tmesh.core.tuned.pairs import pack_states, plan_schedule, run_level, unpack_states
+from tmesh.core.tuned.tracing import COUNT_BITS, GROUP
 from tmesh.support.compiled import compiled
 
 _IDENTITY = np.eye(4, dtype=np.complex128).view(np.float64).ravel()
@@ -16,14 +15,16 @@ _IDENTITY = np.eye(4, dtype=np.complex128).view(np.float64).ravel()
 def run_sweeps(
     states: IntArray, links: ColouredLinks, couplings: IntArray, f: int
 ) -> tuple[IntArray, int]:
-    """Run the sweeps of `tmesh.Device.run_sweeps`; also return how many steps saturated."""
-    exchanges = build_exchanges(links.rotations, f)
-    turned = (exchanges[..., ::-1] * [2.0**-f, -(2.0**-f)]).reshape(-1, 32).copy()  # −iG
-    qubits = states.astype(np.float64, order="C").reshape(*states.shape[:2], 8)
-    pairs, u, saturations = np.array(links.pairs, np.int64, order="C"), np.empty(32), 0
+    """Run `tmesh.Device.run_sweeps` on Hermitian `states`; also count the steps that saturate."""
+    schedule = plan_schedule(np.asarray(links.pairs, dtype=np.int64), len(states))
+    exchanges = build_exchanges(links.rotations, f)[..., ::-1] * [2.0**-f, -(2.0**-f)]
+    turned = schedule.arrange(exchanges.reshape(-1, 32))  # −iG
+    qubits, u = pack_states(states.swapaxes(0, 1)), allocate_aligned(turned.shape, np.float64)
+    saturations = 0
     for cosine, sine in couplings.astype(np.float64).tolist():
-        saturations += _sweep(2.0**f, cosine, sine, turned, u, pairs, qubits)
-    return qubits.astype(states.dtype).reshape(states.shape), saturations
+        counts = _sweep(2.0**f, cosine, sine, turned, u, schedule.ends, schedule.spans, qubits)
+        saturations += counts % (1 << COUNT_BITS)
+    return unpack_states(qubits.swapaxes(0, 1)).astype(states.dtype), saturations
 
 
 @compiled
@@ -33,22 +34,21 @@ def _sweep(
     sine: float,
     turned: FloatArray,
     u: FloatArray,
-    pairs: IntArray,
+    ends: IntArray,
+    spans: IntArray,
     qubits: FloatArray,
 ) -> int:
-    """Run one sweep on `qubits` in place, and count the steps that saturate. `u` is scratch."""
-    lsb, saturations = 1 / one, 0
-    for link in range(len(pairs)):
-        # U = cos η · I − i sin η · G
-        for n in range(32):
-            u[n] = (np.rint(turned[link, n] * sine) + _IDENTITY[n] * cosine) * lsb
-        saturations += _step(one, u, qubits[pairs[link, 0]], qubits[pairs[link, 1]])
-    return saturations
-
-
-@functools.partial(for_each_row, is_short=True)
-def _step(one: Real, u: BatchRow, first: BatchRow, second: BatchRow) -> Real:
-    result = evolve(read_matrix(u, 4), read_matrix(first, 2), read_matrix(second, 2), one)
-    for row, state in zip((first, second), result.states, strict=True):
-        row.write(list_parts(state))
-    return result.saturated
+    """Run one sweep on `qubits` (k, agents, 4) in place, and count as `run_level` does."""
+    lsb, counts = 1 / one, 0
+    for level in range(len(spans)):
+        start, stop = spans[level, 0], spans[level, 1]
+        first = start // GROUP
+        for group in range((stop - start + GROUP - 1) // GROUP):
+            # U = cos η · I − i sin η · G
+            for n in range(32):
+                for lane in range(GROUP):
+                    scaled = np.rint(turned[first + group, n, lane] * sine)
+                    u[group, n, lane] = (scaled + _IDENTITY[n] * cosine) * lsb
+        for k in range(len(qubits)):
+            counts += run_level(one, u, ends, start, stop, qubits[k])
+    return counts

@@ -27,6 +27,12 @@ Real = Any
 #: The rows that pass a stage before the next stage begins. Their numbers fit the first cache.
 BLOCK = 32
 
+#: The rows of a group, whose numbers lie side by side. Each width of a vector divides it.
+GROUP = 8
+
+#: The bits of each count, where a formula has several results.
+COUNT_BITS = 32
+
 _INDEX, _WORD, _FLOAT = ir.IntType(32), ir.IntType(64), ir.DoubleType()
 
 #: Adding a small integer to this float adds it to its bits. AVX2 has no instruction to convert.
@@ -44,32 +50,40 @@ class BatchRow:
     """A formula's row of a table. This class serves plain Python, and takes all rows at once."""
 
     table: npt.NDArray[Any]
+    rows: Any = dataclasses.field(default_factory=lambda: slice(None))
 
     def read(self, count: int) -> list[Real]:
         """Return all numbers of the row as floats. Their `count` must be even."""
-        return list(self.table.reshape(-1, count).T.astype(np.float64))
+        return list(self.table.reshape(-1, count)[self.rows].T.astype(np.float64))
 
     def write(self, numbers: Sequence[Real]) -> None:
         """Set all numbers of the row."""
         for column, number in enumerate(numbers):
-            self.table[:, column] = number
+            self.table[self.rows, column] = number
 
 
-def for_each_row(formula: Callable[..., Real], *, is_short: bool = False) -> Callable[..., int]:
+def for_each_row(formula: Callable[..., Real]) -> Callable[..., int]:
     """Let `compiled` functions run `formula` on all rows of tables, and count its true results.
 
     The arguments are floats, and C-contiguous arrays of float64 or int64. The formula gets a
-    `BatchRow` for each array. Tables (m, k) must have equally many rows, and the last argument must
-    be a table. An array (k,) is a row that all share. It is only read, and work on it is done once.
+    `BatchRow` for each of these:
 
-    `is_short` says that the tables have only a few rows. Wide vectors and stages are then a loss.
+    - A table (m, k).
+    - A tuple of a table and the indices (m,) of its rows. No row may occur twice.
+    - A row (k,) that all share. It is only read, and work on it is done once.
+    - Groups (m / `GROUP`, k, `GROUP`), which are only read. They need no transposition. Behind row
+      m − 1, the last group must repeat that row.
+
+    The last argument must be of the first two kinds. If the formula returns a tuple, each further
+    count lies `COUNT_BITS` higher in the result.
     """
 
     @functools.wraps(formula)
     def run(*arguments: Any) -> int:
-        rows = [BatchRow(x) if isinstance(x, np.ndarray) else x for x in arguments]
+        rows = len(arguments[-1][1] if isinstance(arguments[-1], tuple) else arguments[-1])
         with np.errstate(all="ignore"):
-            return int(np.count_nonzero(formula(*rows)))
+            results = _list_results(formula(*(_wrap_plain(x, rows) for x in arguments)))
+        return sum(int(np.count_nonzero(x)) << COUNT_BITS * n for n, x in enumerate(results))
 
     @functools.wraps(formula)
     def infer(*kinds: Any) -> Any:
@@ -77,9 +91,21 @@ def for_each_row(formula: Callable[..., Real], *, is_short: bool = False) -> Cal
         return types.int64 if is_plain else None
 
     extending.type_callable(run)(lambda _: infer)
-    emit = functools.partial(_emit_loops, formula, is_short)
+    emit = functools.partial(_emit_loops, formula)
     extending.lower_builtin(run, types.VarArg(types.Any))(emit)
     return run
+
+
+def _wrap_plain(x: Any, rows: int) -> Any:
+    if isinstance(x, tuple):
+        return BatchRow(*x)
+    if np.ndim(x) == 3:
+        return BatchRow(x[: -(-rows // GROUP)].swapaxes(1, 2), slice(rows))
+    return BatchRow(x) if isinstance(x, np.ndarray) else x
+
+
+def _list_results(results: Any) -> Sequence[Real]:
+    return results if isinstance(results, tuple) else [results]
 
 
 def end_stage(result: Real) -> None:
@@ -87,7 +113,7 @@ def end_stage(result: Real) -> None:
 
     A processor overlaps the turns of a short loop. In a long one, it would wait for each division.
     """
-    if isinstance(result, TracedLanes) and not result.loops.is_short:
+    if isinstance(result, TracedLanes):
         result.loops.begin_stage()
 
 
@@ -112,18 +138,33 @@ class TracedLanes(np.lib.mixins.NDArrayOperatorsMixin):
             return TracedLanes(loops, loops.emit_ufunc(ufunc, vectors))
 
 
+class _StoredLanes(TracedLanes):
+    """A vector of a group. Each stage loads it from there, so none needs to save it."""
+
+    def __init__(self, loops: "_Loops", data: Any, column: int, width: int) -> None:
+        super().__init__(loops, None, stage=True)
+        self._data, self._column, self._width = data, column, width
+
+    def load(self) -> Any:
+        loops, builder = self.loops, self.loops.builder
+        lane = builder.and_(loops.row, _WORD(GROUP - 1))
+        start = builder.add(builder.mul(builder.sub(loops.row, lane), _WORD(self._width)), lane)
+        address = builder.gep(builder.gep(self._data, [start]), [_WORD(self._column * GROUP)])
+        return builder.load(builder.bitcast(address, loops.floats.as_pointer()), align=8)
+
+
 class _Loops(contextlib.ExitStack):
     """Emits a loop over blocks of `rows`, with an inner loop over vectors for each stage."""
 
-    def __init__(self, builder: Any, rows: Any, features: Sequence[str], is_short: bool) -> None:
+    def __init__(self, builder: Any, rows: Any, features: Sequence[str]) -> None:
         super().__init__()
-        self.builder, self.rows, self.is_short = builder, rows, is_short
-        self.lanes = 2 * FLOATS if "+avx512f" in features and not is_short else FLOATS
+        self.builder, self.rows = builder, rows
+        self.lanes = 2 * FLOATS if "+avx512f" in features else FLOATS
         self.floats, self.words = (ir.VectorType(kind, self.lanes) for kind in (_FLOAT, _WORD))
         # A vector on the stack makes LLVM align it, so that no spill straddles two cache lines.
         spare = cgutils.alloca_once(builder, self.floats)
         builder.asm(ir.FunctionType(ir.VoidType(), [spare.type]), "", "r", [spare], True)
-        self.prologue, size = builder.block, _WORD(self.lanes if is_short else BLOCK)
+        self.prologue, size = builder.block, _WORD(BLOCK)
         self._first, _ = self.enter_context(cgutils.for_range_slice(builder, _WORD(0), rows, size))
         left = _emit_minimum(builder, builder.sub(rows, self._first), size)
         self._vectors = builder.udiv(builder.add(left, _WORD(self.lanes - 1)), _WORD(self.lanes))
@@ -144,6 +185,8 @@ class _Loops(contextlib.ExitStack):
         builder = self.builder
         if not isinstance(x, TracedLanes):
             return self.floats(float(x))
+        if isinstance(x, _StoredLanes):
+            return x.load()
         if x.stage is None or x.stage is self._stage:
             return x.vector
         x.saved = x.saved or self._save(x)
@@ -215,6 +258,17 @@ class _SharedRow:
 
 
 @dataclasses.dataclass(frozen=True)
+class _GroupRow:
+    """The `BatchRow` of compiled code for groups of float64 at the address `data`."""
+
+    loops: _Loops
+    data: Any
+
+    def read(self, count: int) -> list[Real]:
+        return [_StoredLanes(self.loops, self.data, column, count) for column in range(count)]
+
+
+@dataclasses.dataclass(frozen=True)
 class _TableRow:
     """The `BatchRow` of compiled code for a table at `data`. Lanes beyond it repeat its last row.
 
@@ -223,6 +277,7 @@ class _TableRow:
 
     loops: _Loops
     data: Any
+    indices: Any = None  #: the address of the rows' indices, if they do not simply count up
 
     def read(self, count: int) -> list[Real]:
         vectors = []
@@ -248,8 +303,10 @@ class _TableRow:
         loops, builder = self.loops, self.loops.builder
         kind, last = ir.VectorType(self.data.type.pointee, size), builder.sub(loops.rows, _WORD(1))
         wanted = [builder.add(loops.row, _WORD(lane)) for lane in range(loops.lanes)]
-        offsets = [builder.mul(_emit_minimum(builder, n, last), _WORD(width)) for n in wanted]
-        rows = [builder.gep(self.data, [offset]) for offset in offsets]
+        indices = [_emit_minimum(builder, n, last) for n in wanted]
+        if self.indices is not None:
+            indices = [builder.load(builder.gep(self.indices, [n])) for n in indices]
+        rows = [builder.gep(self.data, [builder.mul(n, _WORD(width))]) for n in indices]
         return [
             [builder.bitcast(builder.gep(row, [_WORD(column)]), kind.as_pointer()) for row in rows]
             for column in range(0, width, size)
@@ -271,30 +328,33 @@ class _TableRow:
         return self.loops.builder.shuffle_vector(a, b, ir.VectorType(_INDEX, len(lanes))([*lanes]))
 
 
-def _emit_loops(
-    formula: Any, is_short: bool, context: Any, builder: Any, signature: Any, arguments: Any
-) -> Any:
+def _emit_loops(formula: Any, context: Any, builder: Any, signature: Any, arguments: Any) -> Any:
+    def unpack(kind: Any, value: Any) -> Any:
+        """Return a number as it is, and the arrays of any other argument as a list."""
+        if isinstance(kind, types.Tuple):
+            parts = zip(kind.types, cgutils.unpack_tuple(builder, value), strict=True)
+            return [unpack(*part)[0] for part in parts]
+        is_array = isinstance(kind, types.Array)
+        return [context.make_array(kind)(context, builder, value)] if is_array else value
+
     def trace(kind: Any, operand: Any) -> Any:
         with builder.goto_block(loops.prologue):
-            if isinstance(kind, types.Array):
-                return (_TableRow if kind.ndim == 2 else _SharedRow)(loops, operand.data)
-            return TracedLanes(loops, emit_broadcast(builder, operand, loops.lanes))
+            if isinstance(kind, types.Number):
+                return TracedLanes(loops, emit_broadcast(builder, operand, loops.lanes))
+            row = {1: _SharedRow, 2: _TableRow, 3: _GroupRow}[getattr(kind, "ndim", 2)]
+            return row(loops, *(array.data for array in operand))
 
-    operands = [
-        context.make_array(kind)(context, builder, value)
-        if isinstance(kind, types.Array)
-        else value
-        for kind, value in zip(signature.args, arguments, strict=True)
-    ]
-    rows = builder.extract_value(operands[-1].shape, 0)
+    operands = list(map(unpack, signature.args, arguments))
+    rows = builder.extract_value(operands[-1][-1].shape, 0)
     total = cgutils.alloca_once_value(builder, _WORD(0))
-    with _Loops(builder, rows, list_features(context), is_short) as loops:
-        result = loops.fetch(formula(*map(trace, signature.args, operands)))
+    with _Loops(builder, rows, list_features(context)) as loops:
+        results = _list_results(formula(*map(trace, signature.args, operands)))
         left = emit_broadcast(builder, builder.sub(rows, loops.row), loops.lanes)
         is_inside = builder.icmp_signed("<", loops.words([*range(loops.lanes)]), left)
-        bits = builder.bitcast(builder.and_(result, is_inside), ir.IntType(loops.lanes))
-        count = builder.ctpop(builder.zext(bits, _WORD))
-        builder.store(builder.add(builder.load(total), count), total)
+        for n, result in enumerate(map(loops.fetch, results)):
+            bits = builder.bitcast(builder.and_(result, is_inside), ir.IntType(loops.lanes))
+            count = builder.shl(builder.ctpop(builder.zext(bits, _WORD)), _WORD(COUNT_BITS * n))
+            builder.store(builder.add(builder.load(total), count), total)
     return builder.load(total)
 
 

@@ -131,6 +131,7 @@ def same_bits(one: Device, other: Device, n: int = 400) -> None:
     joint = grid(reference.kron(a, b) * 1.9)
     for call in (
         lambda d: d.evolve(u, a, b, weight=True),
+        lambda d: [d.evolve_pairs(u[:3], a, [[0, 1], [2, 1], [3, 4]], repeats=2)],
         lambda d: d.interfere(a, b),
         lambda d: [d.purify(a, kappa) for kappa in (2, 4, 8)],
         lambda d: [d.kron(a, b)],

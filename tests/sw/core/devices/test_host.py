@@ -62,9 +62,9 @@ def test_valid_operands_reach_no_lapack(monkeypatch):
 class CountingDevice(EngineDevice):
     """The model of the engine behind packets; counts round trips."""
 
-    def __init__(self):
-        super().__init__("default")
-        self.engine, self.round_trips = EngineModel(core_config("default"), 0), 0
+    def __init__(self, config="default"):
+        super().__init__(config)
+        self.engine, self.round_trips = EngineModel(core_config(config), 0), 0
         self._client = EngineClient(self.config, 1, self._exchange)
 
     @property
@@ -85,6 +85,18 @@ def test_a_round_without_saturation_takes_one_round_trip():
     for _ in range(10):
         dev.update([0], [[1]])
     assert dev.round_trips - before == 10
+
+
+def test_an_engine_with_the_command_spectra_gets_the_triangles():
+    dev, model = CountingDevice("ecpix5-map"), tmesh.open_device("model", "ecpix5-map")
+    dev._client.identify()
+    x = random_matrices(150, 4)
+    x = x @ dagger(x) / np.sum(np.abs(x) ** 2, axis=(1, 2), keepdims=True)
+    before = dev.round_trips
+    assert np.array_equal(dev.eigvalsh(x), model.eigvalsh(x))
+    assert np.array_equal(dev.entropy(x), model.entropy(x))
+    assert dev.eigvalsh(x[:0]).shape == (0, 4)
+    assert dev.round_trips - before == 2
 
 
 def test_saturations_are_counted_like_the_model_does():

@@ -149,6 +149,13 @@ def test_sweeps_of_density_matrices_give_the_golden_bits(length, f, qubits):
     assert saturations or length <= 1
 
 
+def test_sweeps_of_matrices_that_are_not_hermitian_give_the_golden_bits():
+    rng = np.random.default_rng(0)
+    links = draw_links(rng, 10, 2, lambda count: draw_units(rng, 16, count, 4))
+    states, couplings = rng.integers(0, 1 << 15, (10, 3, 2, 2, 2)), draw_units(rng, 16, 2, 2)
+    compare("default", lambda device: device.run_sweeps(states, links, couplings))
+
+
 @pytest.mark.parametrize("f", [8, 14, 16])
 def test_sweeps_of_unit_axes_give_the_golden_bits(f):
     rng = np.random.default_rng(f)

@@ -16,7 +16,7 @@ from tmesh.core.config import CoreConfig
 from tmesh.core.devices import results
 from tmesh.core.devices.core import FEW_MATRICES, CoreDevice
 from tmesh.core.devices.model import DATAPATH, GoldenDevice, ModelDevice
-from tmesh.core.devices.operands import Operand, integers
+from tmesh.core.devices.operands import MatrixOperand, integers
 from tmesh.core.golden import fixed
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import Q
@@ -75,7 +75,7 @@ class StagedDevice(ModelDevice):
 @contextlib.contextmanager
 def count_slow_rows():
     """Count the matrices that NumPy checks, and those that it corrects."""
-    rows, check, correct = Counter(), Operand.check, results.states
+    rows, check, correct = Counter(), MatrixOperand.check, results.states
 
     def count_checks(x):
         rows["checked"] += x.array.size // x.order**2
@@ -86,7 +86,7 @@ def count_slow_rows():
         return correct(rho, q)
 
     with (
-        mock.patch.object(Operand, "check", count_checks),
+        mock.patch.object(MatrixOperand, "check", count_checks),
         mock.patch.object(results, "states", count_corrections),
     ):
         yield rows

@@ -1,0 +1,91 @@
+"""The order in which `Device.evolve_pairs` runs its steps, and its plain version on integers.
+
+A step must wait only for the earlier pairs that share one of its states. Its *level* is the length
+of the longest such chain. The pairs of one level are independent, so they can run as one batch.
+"""
+
+import itertools
+from collections.abc import Callable
+
+import numpy as np
+
+from tmesh.core.devices.matrices import refuse_vanished
+from tmesh.core.devices.operands import find_state_limit
+from tmesh.core.devices.triangles import list_entries
+from tmesh.core.golden import fixed
+from tmesh.core.numeric import BoolArray, IntArray, Q
+
+#: The signature of `CoreDevice._run_pairs`.
+PairRunner = Callable[[IntArray, IntArray, IntArray, int], tuple[IntArray, int, int]]
+
+
+def find_levels(pairs: IntArray, states: int) -> IntArray:
+    """Return the level of each of `pairs` (m, 2) among so many `states`, counted from 0."""
+    ready, levels = [0] * states, []
+    for first, second in zip(*pairs.T.tolist(), strict=True):
+        level = ready[first] if ready[first] > ready[second] else ready[second]  # `max` is slow
+        ready[first] = ready[second] = level + 1
+        levels.append(level)
+    return np.array(levels, dtype=np.int64)
+
+
+def split_levels(pairs: IntArray, states: int) -> list[IntArray]:
+    """Return the rows of `pairs` in each level, from the first level to the last."""
+    levels = find_levels(pairs, states)
+    order, ends = np.argsort(levels, kind="stable"), np.cumsum(np.bincount(levels))
+    return [order[start:end] for start, end in itertools.pairwise([0, *ends])]
+
+
+def run_pairs(
+    evolve: Callable[[IntArray, IntArray], fixed.Reply],
+    operators: IntArray,
+    states: IntArray,
+    pairs: IntArray,
+    repeats: int,
+) -> tuple[IntArray, int, int]:
+    """Do the work of `CoreDevice._run_pairs`, with one command `evolve` for each level."""
+    states, saturated, vanished = states.copy(), 0, 0
+    batches = [
+        (np.broadcast_to(_select(operators, rows), (len(rows), 4, 4, 2)), *pairs[rows].T)
+        for rows in split_levels(pairs, len(states))
+    ]
+    for _ in range(repeats):
+        for u, first, second in batches:
+            reply = evolve(u, fixed.block_diagonal(states[first], states[second]))
+            states[first], states[second] = reply.y[:, :2, :2], reply.y[:, 2:, 2:]
+            saturated += int(np.count_nonzero(reply.saturated))
+            vanished += int(np.count_nonzero(reply.vanished))
+    return states, saturated, vanished
+
+
+def refuse_pair(
+    run: PairRunner, operators: IntArray, states: IntArray, pairs: IntArray, repeats: int, q: Q
+) -> None:
+    """Find the first step whose weight vanishes, and raise the error that names its pair.
+
+    A device reports only the number of such steps, so `run` repeats the work to bisect the repeats.
+    No error is raised if that step's states had strayed, since U is then not at fault.
+    """
+    while repeats > 1:
+        later, _, vanished = run(operators, states, pairs, repeats // 2)
+        states, repeats = (states, repeats // 2) if vanished else (later, repeats - repeats // 2)
+    states = states.copy()
+    for rows in split_levels(pairs, len(states)):
+        first, second = pairs[rows].T
+        step = fixed.evolve(_select(operators, rows), states[first], states[second], q.f)
+        if step.vanished.any():
+            is_lost = step.vanished & ~mark_strays(states[pairs[rows]], q).any(axis=1)
+            refuse_vanished(q.value(step.weight[is_lost]), rows[is_lost], (len(pairs),), q)
+            return
+        states[first], states[second] = step.states[:, 0], step.states[:, 1]
+
+
+def mark_strays(states: IntArray, q: Q) -> BoolArray:
+    """Mark the `states` (..., 2, 2, 2) that lie too far outside the Bloch ball for an operand."""
+    top, bottom, re, im = (states[..., i, j, part] for i, j, part in list_entries(2))
+    limit = find_state_limit(q) / q.lsb
+    return np.asarray((top + limit) * (bottom + limit) < re * re + im * im)
+
+
+def _select(operators: IntArray, rows: IntArray) -> IntArray:
+    return operators if len(operators) == 1 else operators[rows]
