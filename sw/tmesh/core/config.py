@@ -58,6 +58,12 @@ class CoreConfig:
     for every four lanes.
     matrix_engine: whether a core of matrix commands alone has an engine, which takes them as
     packets; it has no gossip lanes, rounds, links or RELAX, and saves registers for small FPGAs.
+    tensor_interval: the cycles of a gossip step in a tensor engine, 2, 4 or 16, or 0 for any other
+    core. That engine has Q(2, 16), arithmetic 2 or later, `cordics` solver lanes, and no other
+    unit.
+    tensor_states: how many qubits a tensor engine stores, a power of two.
+    tensor_operators: how many operators it stores, a power of two; eight rotations fit in each.
+    tensor_links: how many links it stores, a power of two.
     """
 
     f: int = 16
@@ -80,6 +86,10 @@ class CoreConfig:
     relax_rows: int = 0
     relax_movers: int = 1
     matrix_engine: bool = False
+    tensor_interval: int = 0
+    tensor_states: int = 0
+    tensor_operators: int = 0
+    tensor_links: int = 0
 
     def __post_init__(self) -> None:
         # Equal configurations are one circuit. The digest of a build is made of their text, so each
@@ -98,6 +108,7 @@ class CoreConfig:
         checks.integer("links", self.links, 0, 1 << 16)
         checks.choice("arithmetic", self.arithmetic, ARITHMETICS)
         self._check_relax_unit()
+        self._check_tensor_unit()
         self._check_together()
         if self.links:
             self._check_sweep_unit()
@@ -107,15 +118,16 @@ class CoreConfig:
         shown = (
             f"{name}={value!r}"
             for name, value in dataclasses.asdict(self).items()
-            if not name.startswith(("relax_", "matrix_")) or value != getattr(CoreConfig, name)
+            if not name.startswith(("relax_", "matrix_", "tensor_"))
+            or value != getattr(CoreConfig, name)
         )
         return f"{type(self).__qualname__}({', '.join(shown)})"
 
     def _check_together(self) -> None:
         """Raise `InvalidInput` for a combination of fields that no core can have."""
-        if not (self.lanes or self.gossip_lanes or self.folded):
+        if not (self.lanes or self.gossip_lanes or self.folded or self.tensor_interval):
             raise InvalidInput("one of lanes and gossip_lanes must not be 0")
-        if self.cordics and not (self.lanes or self.folded):
+        if self.cordics and not (self.lanes or self.folded or self.tensor_interval):
             raise InvalidInput(
                 f"cordics must be 0 in a core without matrices (lanes = 0), not {self.cordics!r}"
             )
@@ -180,11 +192,34 @@ class CoreConfig:
                 f"rounds must be 0 in a core with RELAX but no gossip_lanes, not {self.rounds!r}"
             )
 
+    def _check_tensor_unit(self) -> None:
+        interval = checks.choice("tensor_interval", self.tensor_interval, (0, 2, 4, 16))
+        for name, most in (("states", 14), ("operators", 12), ("links", 14)):
+            sizes = [1 << bits for bits in range(2, most + 1)] if interval else [0]
+            name = f"tensor_{name}"
+            checks.choice(f"{name} of tensor_interval {interval}", getattr(self, name), sizes)
+        if not interval:
+            return
+        others = ("lanes", "gossip_lanes", "rounds", "links", "relax_lanes")
+        allowed: dict[str, tuple[object, ...]] = {
+            **dict.fromkeys(others, (0,)),
+            **dict.fromkeys(("iterative", "microcoded", "matrix_engine"), (False,)),
+            "f": (16,),
+            "link": (32, 64),
+            "cordics": (1, 2, 4, 8),
+            "eigenvectors": (True,),
+            "arithmetic": ARITHMETICS[1:],
+        }
+        for name, values in allowed.items():
+            if (value := getattr(self, name)) not in values:
+                wanted = " or ".join(map(str, values))
+                raise InvalidInput(f"{name} must be {wanted} in a tensor engine, not {value}")
+
     def with_arithmetic(self, version: int) -> Self:
         """Return a copy that uses the given `version` of the arithmetic.
 
         Returns `self` if the core has no eigensolver. Raises `NotSupported` if this release does
-        not know the version, or a core that is folded or has RELAX lacks it.
+        not know the version, or this kind of core lacks it.
         """
         if version not in ARITHMETICS:
             raise NotSupported(f"this release lacks arithmetic {version}")
@@ -192,6 +227,8 @@ class CoreConfig:
             raise NotSupported(f"a folded core has arithmetic 3, not {version}")
         if self.relax_lanes and version < 3:
             raise NotSupported(f"a core with RELAX has arithmetic 3, not {version}")
+        if self.tensor_interval and version < 2:
+            raise NotSupported(f"a tensor engine has arithmetic 2 or later, not {version}")
         return dataclasses.replace(self, arithmetic=version) if self.cordics else self
 
     def has(self, operation: Any) -> bool:
@@ -205,7 +242,13 @@ class CoreConfig:
 
         A core without one takes its operands on wide parallel ports.
         """
-        return self.matrix_engine or self.gossip_lanes + self.links + self.relax_lanes > 0
+        sizes = self.gossip_lanes, self.links, self.relax_lanes, self.tensor_interval
+        return self.matrix_engine or any(sizes)
+
+    @property
+    def has_fast_unit(self) -> bool:
+        """Whether a tensor unit or RELAX alone takes a board's fast clock."""
+        return self.tensor_interval + self.relax_lanes > 0
 
     @property
     def folded(self) -> bool:
@@ -249,6 +292,11 @@ def _size_soc_engine(*, lanes: int, movers: int, bodies: int, rows: int) -> Core
     )
 
 
+def _size_tensor_engine(**sizes: Any) -> CoreConfig:
+    """Return a tensor engine with the given `sizes`."""
+    return CoreConfig(lanes=0, rounds=0, iterative=False, arithmetic=2, **sizes)
+
+
 #: Configurations by name.
 CONFIGS = {
     "default": CoreConfig(gossip_lanes=1),
@@ -288,6 +336,22 @@ CONFIGS = {
     # It stores no operator. IDENTIFY reports their number, which tells this board from all others.
     "ulx3s-tensor": CoreConfig(
         lanes=1, operators=1, rounds=0, link=32, clock_hz=60e6, matrix_engine=True
+    ),
+    "ecpix5-tensor": _size_tensor_engine(
+        tensor_interval=2,
+        tensor_states=8192,
+        tensor_operators=1024,
+        tensor_links=8192,
+        cordics=4,
+        clock_hz=180e6,
+    ),
+    "ulx3s-25f-tensor": _size_tensor_engine(
+        tensor_interval=16,
+        tensor_states=2048,
+        tensor_operators=256,
+        tensor_links=2048,
+        link=32,
+        clock_hz=100e6,
     ),
     "ulx3s-25f-trail": CoreConfig(
         lanes=0,

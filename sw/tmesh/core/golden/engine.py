@@ -12,13 +12,16 @@ import numpy.typing as npt
 from tmesh.core.config import CoreConfig
 from tmesh.core.golden import fixed
 from tmesh.core.golden.geometry_unit import GeometryModel
+from tmesh.core.golden.quads import decode_quads, encode_quads
 from tmesh.core.golden.relax_unit import RelaxModel
 from tmesh.core.golden.spectra import pack_records, solve_triangles, unpack_records
-from tmesh.core.isa import packets, relax_records, spectra
+from tmesh.core.golden.tensor_unit import TensorModel
+from tmesh.core.isa import packets, relax_records, spectra, tensor
 from tmesh.core.isa.commands import GEOMETRY, RELAXATION, SWEEPS, Command
-from tmesh.core.isa.identity import describe_relax, identity
+from tmesh.core.isa.identity import describe_units, identity
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.isa.packets import Counter, Status
+from tmesh.core.isa.tensor import QuadSpec
 from tmesh.core.numeric import IntArray
 from tmesh.support.errors import InvalidInput
 
@@ -44,6 +47,7 @@ class EngineModel:
         self.config, self.digest = config, digest
         self.geometry = GeometryModel(config)
         self.relax = RelaxModel(config)
+        self.tensor = TensorModel(config)
         self.counters = dict.fromkeys(Counter, 0)
         self._saturated, self._results = False, np.zeros(0, dtype=np.int64)
 
@@ -115,8 +119,10 @@ class EngineModel:
         spec = command.spec
         if spec.has_body != (body.size > 0):
             return Status.BAD_LENGTH
-        if not spec.argument.exists(argument, self.config):
+        if not spec.accepts(argument, self.config):
             return Status.BAD_ADDRESS
+        if spec.quads:
+            return self._run_quads(command, spec.quads, argument, body)
         if command == Command.SPECTRA:
             return self._solve_spectra(argument + 1, body)
         if command in GEOMETRY:
@@ -137,7 +143,7 @@ class EngineModel:
             case Command.IDENTIFY:
                 parts = np.array(identity(self.config, self.digest)[argument], dtype=np.uint32)
                 reply["identity"] = parts.view(np.int32)
-                reply["relax"] = np.uint32(describe_relax(self.config)[argument]).view(np.int32)
+                reply["relax"] = np.uint32(describe_units(self.config)[argument]).view(np.int32)
             case Command.RESET:
                 self.counters.update(dict.fromkeys(Counter, 0))
             case Command.COUNTER:
@@ -171,6 +177,17 @@ class EngineModel:
         self._results = pack_records(results, config).reshape(-1).astype(np.int64)
         self._saturated = bool(results[:, -1].any())
         return Status.OK
+
+    def _run_quads(self, command: Command, spec: QuadSpec, argument: int, body: Words) -> Status:
+        """Execute a command of the tensor engine on the quads in `body`."""
+        (records, options, _), link = tensor.split_argument(argument), self.config.link
+        count = records * spec.count_operands(options)
+        if packets.INTEGER * body.size != link * tensor.count_words(count, link):
+            return Status.BAD_LENGTH
+        status, results = self.tensor.execute(command, argument, decode_quads(body.view(np.uint8)))
+        data = encode_quads(results)
+        self._results = np.pad(data, (0, -len(data) % (link // 8))).view(np.uint32).astype(np.int64)
+        return status
 
     def _run_records(self, command: Command, count: int, body: Words) -> Status:
         """Execute a command of the geometry unit on the `count` records in `body`."""

@@ -12,6 +12,7 @@ from tmesh.core.config import CoreConfig
 from tmesh.core.isa import identity, packets, relax_records, spectra
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.isa.packets import Counter
+from tmesh.core.isa.tensor import Option, QuadSpec
 
 #: A structured dtype that names the 32-bit integers of a body or a reply.
 Layout = np.dtype[np.void]
@@ -37,6 +38,7 @@ class Argument(enum.Enum):
     SWEEP = "sweep"
     LAST_MATRIX = "matrices − 1"
     LAST_RECORD = "records − 1"
+    RECORDS_AT = "records − 1, options, address"
 
     @property
     def selects(self) -> bool:
@@ -44,7 +46,7 @@ class Argument(enum.Enum):
 
         An index must be in range. For the other kinds, every value is legal.
         """
-        return self not in (Argument.NONE, Argument.ROUND)
+        return self not in (Argument.NONE, Argument.ROUND, Argument.RECORDS_AT)
 
     def count(self, config: CoreConfig) -> int:
         """Return how many objects, such as counters, this kind of command argument can select.
@@ -100,13 +102,15 @@ class BodyKind(enum.Enum):
     OPINIONS = "own z, cited z, claimed z"
     TRIANGLES = "packed upper triangles"
     RECORDS = "records"
+    QUADS = "quads"
 
 
 class Unit(enum.Enum):
     """The hardware units of an engine; each command is executed by one of them.
 
-    The units `ROUNDS`, `MATRICES`, `GEOMETRY`, `ALIGN` and `RELAX` are pipelined, so consecutive
-    commands for the same one overlap. Any other command waits until earlier ones have finished.
+    The units `TENSOR`, `ROUNDS`, `MATRICES`, `GEOMETRY`, `ALIGN` and `RELAX` are pipelined, so
+    consecutive commands for the same one overlap. Any other command waits until earlier ones have
+    finished.
     """
 
     CONTROL = enum.auto()
@@ -118,13 +122,15 @@ class Unit(enum.Enum):
     GEOMETRY = enum.auto()
     RELAX = enum.auto()
     ALIGN = enum.auto()
+    TENSOR = enum.auto()
 
     def available(self, config: CoreConfig) -> bool:
         """Tell whether an engine of this configuration has the unit."""
         sizes = {
             Unit.CONTROL: 1,
             Unit.ROUNDS: config.rounds,
-            Unit.MATRICES: config.lanes or config.cordics,
+            Unit.TENSOR: config.tensor_interval,
+            Unit.MATRICES: config.lanes or config.cordics * (not config.tensor_interval),
             Unit.STATES: config.gossip_lanes,
             Unit.SWEEPS: config.links * (config.arithmetic < 3),
             Unit.SPECTRA: (config.links or config.relax_lanes) * config.cordics,
@@ -173,6 +179,7 @@ class CommandSpec:
        They are packed as `tmesh.core.isa.spectra` describes.
     packed_record, packed_result: the same for RELAX, whose fields differ in width. They are packed
        as `tmesh.core.isa.relax_records` describes.
+    quads: the records of a command of the tensor engine; see `tmesh.core.isa.tensor`.
     """
 
     code: int
@@ -186,6 +193,13 @@ class CommandSpec:
     result: Layout = NO_BODY
     packed_record: relax_records.Record = dataclasses.field(default_factory=dict, hash=False)
     packed_result: relax_records.Record = dataclasses.field(default_factory=dict, hash=False)
+    quads: QuadSpec | None = None
+
+    def accepts(self, argument: Any, config: CoreConfig) -> Any:
+        """Tell whether a header's `argument`, an integer or an Amaranth value, is valid."""
+        if self.quads:
+            return self.quads.accepts(argument, config)
+        return self.argument.exists(argument, config)
 
     @property
     def integers(self) -> int:
@@ -253,6 +267,14 @@ def _relaxing(
         unit=Unit.RELAX,
         packed_record=record,
         packed_result=result or {},
+    )
+
+
+def _on_quads(code: int, effect: str, quads: QuadSpec) -> CommandSpec:
+    """Define a command of the tensor engine."""
+    stream = BodyKind.QUADS if quads.operands else None
+    return CommandSpec(
+        code, effect, Argument.RECORDS_AT, stream=stream, unit=Unit.TENSOR, quads=quads
     )
 
 
@@ -442,12 +464,51 @@ class Command(enum.IntEnum):
         relax_records.SWEEP,
         relax_records.LOSS,
     )
+    PUT_STATES = _on_quads(0x70, "store qubits", QuadSpec(1, 0, "states", advances=True))
+    GET_STATES = _on_quads(0x71, "read qubits", QuadSpec(0, 1, "states", advances=True))
+    PUT_OPERATORS = _on_quads(
+        0x72, "store quads of operators, or rotations", QuadSpec(1, 0, "quads", advances=True)
+    )
+    PUT_LINKS = _on_quads(0x73, "store links", QuadSpec(1, 0, "links", advances=True))
+    SWEEP_OPERATORS = _on_quads(
+        0x74,
+        "step along the links up to the address, once more often than the record's first number",
+        QuadSpec(1, 1, "links"),
+    )
+    SWEEP_ROTATIONS = _on_quads(
+        0x75,
+        "step along those links once, on three pairs each, with the record's couplings",
+        QuadSpec(4, 1, "links"),
+    )
+    STEP = _on_quads(
+        0x76,
+        "both new qubits of a step on two given ones",
+        QuadSpec(2, 3, "operators", options=Option.EACH),
+    )
+    KRON = _on_quads(0x77, "a row of a ⊗ b, from a row of a and a row of b", QuadSpec(2, 3))
+    CONJUGATE = _on_quads(0x78, "U X U†", QuadSpec(4, 5, "operators", options=Option.EACH))
+    PARTIAL_TRACE = _on_quads(
+        0x79, "Tr₂ and Tr₁ of U X U†", QuadSpec(4, 3, "operators", options=Option.EACH)
+    )
+    SOLVE = _on_quads(
+        0x7A,
+        "the entropy of X, and perhaps its eigenvalues and eigenvectors",
+        QuadSpec(4, 1, options=Option.SMALL | Option.VALUES | Option.VECTORS),
+    )
+    SOLVE_STATES = _on_quads(
+        0x7B,
+        "the same of stored qubits",
+        QuadSpec(0, 1, "states", advances=True, options=Option.VALUES | Option.VECTORS),
+    )
 
     @classmethod
     def of(cls, config: CoreConfig) -> "list[Command]":
         """List the commands that an engine of this configuration supports."""
         return [command for command in cls if command.spec.unit.available(config)]
 
+
+#: The commands of `Unit.TENSOR`.
+TENSOR = tuple(command for command in Command if command.spec.unit == Unit.TENSOR)
 
 #: The commands of `Unit.ROUNDS`.
 ROUNDS = tuple(command for command in Command if command.spec.unit == Unit.ROUNDS)

@@ -18,6 +18,10 @@ RELAX_FIELDS = ("relax_lanes", "relax_bodies", "relax_links", "relax_rows")
 #: A flag in the field `relax` of the last part: the unit reads a link's `exempt` and `mixed_seed`.
 RELAX_HAS_SEED = 1
 
+#: The fields of a configuration that describe its tensor unit. All are powers of two. From bit 8 of
+#: the last part's field `relax` on, each has four bits for its exponent plus one.
+TENSOR_FIELDS = ("tensor_interval", "tensor_states", "tensor_operators", "tensor_links", "cordics")
+
 #: From this bit on, the field `f` holds the version of the arithmetic minus one. Version 1 thus
 #: answers with plain f, and a host that knows no other version refuses the others.
 ARITHMETIC_SHIFT = 16
@@ -46,6 +50,20 @@ def describe_relax(config: CoreConfig) -> list[int]:
     """
     lanes, bodies, links, rows = (getattr(config, name) for name in RELAX_FIELDS)
     return [lanes | bodies << 16, links | rows << 16, RELAX_HAS_SEED if lanes else 0]
+
+
+def describe_units(config: CoreConfig) -> list[int]:
+    """Return the field `relax` of each reply to IDENTIFY, which describes a tensor unit too."""
+    *sizes, flags = describe_relax(config)
+    for n, name in enumerate(TENSOR_FIELDS if config.tensor_interval else ()):
+        flags |= getattr(config, name).bit_length() << 8 + 4 * n
+    return [*sizes, flags]
+
+
+def read_tensor(flags: int) -> dict[str, int]:
+    """Return `TENSOR_FIELDS` by name from the last part's field `relax`, or none if it has none."""
+    exponents = {name: flags >> 8 + 4 * n & 0xF for n, name in enumerate(TENSOR_FIELDS)}
+    return {name: 1 << exponent - 1 for name, exponent in exponents.items() if exponent}
 
 
 def read_relax(values: Sequence[int]) -> dict[str, int]:

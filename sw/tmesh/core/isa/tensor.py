@@ -1,0 +1,135 @@
+"""The data formats of the tensor engine's commands.
+
+All operands and results are *quads*: four numbers of Q(2,16) in nine bytes, the first number in the
+lowest bits. A body has its quads without gaps, and zeros pad its last word. So do the results that
+follow a reply.
+
+==================  =====  ===================================================================
+object              quads  numbers
+==================  =====  ===================================================================
+qubit               1      ρ₀₀, ρ₁₁, Re ρ₀₁, Im ρ₀₁
+Hermitian 4×4       4      the diagonal; X₀₁, X₂₃; X₀₂, X₁₃; X₀₃, X₁₂
+operator            8      by rows, each real part before its imaginary part
+row of a 2×2        1      likewise
+rotation            1      the unit quaternion w, x, y, z
+link                1      unsigned: both states, the quad of its operator or rotation, its weight
+couplings           4      cos η and sin η for each of the eight weights
+eigenvectors        7      row 0, which is real; then the real and the imaginary parts of each row
+notes               1      the weight Tr Y, the entropy, the steps that saturated, and that vanished
+==================  =====  ===================================================================
+"""
+
+import dataclasses
+import enum
+from typing import Any
+
+from tmesh.core.config import CoreConfig
+
+#: Fraction bits and all bits of a number, and the bytes of a quad.
+FRACTION, WIDTH, QUAD_BYTES = 16, 18, 9
+
+#: Fields of a header's argument, lowest first. A packet has ``last + 1`` records.
+ARGUMENT = {"last": 8, "options": 8, "address": 16}
+
+#: The most records of a packet.
+MAX_RECORDS = 1 << ARGUMENT["last"]
+
+#: The quads of an operator. A rotation takes one quad of the same memory.
+OPERATOR_QUADS = 8
+
+#: The weights that a link may have. Each sweep states a coupling for each of them.
+WEIGHTS = 8
+
+#: Row, column and part (1 is imaginary) of each number of a packed Hermitian matrix, by its size.
+#: The partial traces of a 4×4 matrix need only its first three quads.
+PACKED = {
+    n: (
+        *((i, i, 0) for i in range(n)),
+        *((i, i ^ k, part) for k in range(1, n) for i in range(n) if i < i ^ k for part in (0, 1)),
+    )
+    for n in (2, 4)
+}
+
+
+class Option(enum.IntFlag):
+    """The bits of a header's field `options`."""
+
+    EACH = 1  #: each record takes the next operator
+    SMALL = 2  #: the matrices are 2×2
+    VALUES = 4  #: send the eigenvalues
+    VECTORS = 8  #: send the eigenvectors
+
+
+class Notes(enum.IntEnum):
+    """The numbers of the quad that ends each computed result. Counts are modulo 2¹⁸."""
+
+    WEIGHT = 0
+    ENTROPY = 1
+    SATURATED = 2
+    VANISHED = 3
+
+
+@dataclasses.dataclass(frozen=True)
+class QuadSpec:
+    """The records of one of the tensor engine's commands.
+
+    operands, results: the quads of a record in the body, and behind the reply, without options.
+    memory: what the header's address counts: states, operators, their quads, links, or nothing.
+    advances: whether each record has the next address, even without the option EACH.
+    options: the options that the command takes.
+    """
+
+    operands: int = 0
+    results: int = 0
+    memory: str = ""
+    advances: bool = False
+    options: Option = Option(0)  # noqa: RUF009 (flags are immutable)
+
+    def count_operands(self, options: int) -> int:
+        """Count the quads of a record in the body."""
+        return 1 if options & Option.SMALL else self.operands
+
+    def count_results(self, options: int) -> int:
+        """Count the quads that answer a record. The eigenvectors of a 2×2 matrix take three."""
+        size = 2 if options & Option.SMALL or self.memory == "states" else 4
+        vectors = 2 * size - 1 if options & Option.VECTORS else 0
+        return self.results + bool(options & Option.VALUES) + vectors
+
+    def accepts(self, argument: Any, config: CoreConfig) -> Any:
+        """Tell whether a header's `argument`, an integer or an Amaranth value, is valid."""
+        (_, options, address), last = split_argument(argument), argument & 0xFF
+        end = address + (last if self.advances else last * (options & Option.EACH.value))
+        has_options = options & (0xFF ^ self.options.value) == 0
+        return has_options & (end < list_capacities(config)[self.memory])
+
+
+def list_capacities(config: CoreConfig) -> dict[str, int]:
+    """Return the number of addresses for each `QuadSpec.memory`."""
+    return {
+        "": 1,
+        "states": config.tensor_states,
+        "operators": config.tensor_operators,
+        "quads": config.tensor_operators * OPERATOR_QUADS,
+        "links": config.tensor_links,
+    }
+
+
+def list_link_limits(config: CoreConfig) -> tuple[int, ...]:
+    """Return the exclusive limit of each number of a link."""
+    capacities = list_capacities(config)
+    return capacities["states"], capacities["states"], capacities["quads"], WEIGHTS
+
+
+def build_argument(records: int, options: int = 0, address: int = 0) -> int:
+    """Return the argument of a packet with that many `records`."""
+    return records - 1 | options << 8 | address << 16
+
+
+def split_argument(argument: Any) -> tuple[Any, Any, Any]:
+    """Return the number of records, the options and the address that `argument` holds."""
+    return (argument & 0xFF) + 1, argument >> 8 & 0xFF, argument >> 16
+
+
+def count_words(quads: int, link: int) -> int:
+    """Count the words of `link` bits that hold that many `quads`."""
+    return -(-8 * QUAD_BYTES * quads // link)
