@@ -10,6 +10,11 @@ from tmesh.core.isa import packets
 TAG = 8 * packets.HEADER["tag"].itemsize
 
 
+def struct(**members: ShapeLike) -> data.StructLayout:
+    """Return a layout with the given members, lowest first."""
+    return data.StructLayout(members)
+
+
 def pulses(shape: ShapeLike) -> stream.Signature:
     """Return the signature of a stream without back pressure: its receiver is always ready."""
     return stream.Signature(shape, always_ready=True)

@@ -9,9 +9,10 @@ from amaranth.lib.wiring import In, Out
 
 from tmesh_hw.blocks import Queue
 from tmesh_hw.blocks.crossing import ClockCrossing
+from tmesh_hw.layouts import struct
 from tmesh_hw.numbers.dataflow import Dataflow
 from tmesh_hw.numbers.pipeline import delay_pulse, hold
-from tmesh_hw.relax.formats import assign, struct
+from tmesh_hw.relax.formats import assign
 from tmesh_hw.relax.kronecker import RowKronecker
 from tmesh_hw.relax.mac import RowMac
 from tmesh_hw.relax.mover import FoldedMover

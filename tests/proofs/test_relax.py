@@ -19,9 +19,10 @@ from tmesh.core.config import CoreConfig
 from tmesh.core.isa.relax import BIAS, COORDINATES
 from tmesh.core.isa.relax_records import MIN_LINK_CYCLES, PUSH_CYCLES
 from tmesh_hw.blocks import Queue
+from tmesh_hw.layouts import struct
 from tmesh_hw.numbers.pipeline import add_delays, delay_pulse, hold
 from tmesh_hw.relax import cluster, link_scheduler, slot_memory, unit
-from tmesh_hw.relax.formats import POSE, issued_layout, struct, vector
+from tmesh_hw.relax.formats import POSE, issued_layout, vector
 from tmesh_hw.relax.link_pipeline import LinkPipeline
 from tmesh_hw.relax.link_scheduler import LinkScheduler
 from tmesh_hw.relax.loss_queue import LossQueue

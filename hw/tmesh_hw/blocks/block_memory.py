@@ -21,7 +21,7 @@ class BlockMemory(wiring.Component):
     ----------
     width: bits of a word. depth: number of words.
     table: unsigned initial contents, for a memory that is only read.
-    dense: whether to take fewer RAMs for a shallow memory, even if a read is then slower.
+    dense: whether to take fewer RAMs for a shallow memory, even if their pins are then crowded.
 
     Members
     -------

@@ -13,6 +13,15 @@ from tmesh.core.numeric import IntArray
 from tmesh_hw.vendor import vendor_of
 
 
+def count_stages(fmt: CordicFormat) -> int:
+    """Count the cycles of an operation of a `Cordic`.
+
+    Two cycles load the input and bring it into the range in which CORDIC converges. Each CORDIC
+    iteration then takes one cycle, and the final correction of the vector's length takes three.
+    """
+    return 2 + fmt.iterations + 3
+
+
 class Cordic(wiring.Component):
     """A CORDIC unit: rotates a vector (x, y) by the angle z, or finds its length and angle.
 
@@ -53,12 +62,8 @@ class Cordic(wiring.Component):
 
     @property
     def latency(self) -> int:
-        """The clock cycles from input to result.
-
-        Two cycles load the input and bring it into the range in which CORDIC converges. Each CORDIC
-        iteration then takes one cycle, and the final correction of the vector's length takes three.
-        """
-        return 2 + self.format.iterations + 3
+        """The clock cycles from input to result."""
+        return count_stages(self.format)
 
     @property
     def interval(self) -> int:

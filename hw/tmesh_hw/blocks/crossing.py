@@ -3,10 +3,11 @@
 import functools
 from typing import Any
 
-from amaranth import ClockDomain, ClockSignal, DomainRenamer, Module, Shape, Signal
+from amaranth import Cat, ClockDomain, ClockSignal, DomainRenamer, Module, Shape, Signal, Value
 from amaranth.lib import wiring
 from amaranth.lib.cdc import FFSynchronizer
 from amaranth.lib.fifo import AsyncFIFO
+from amaranth.lib.memory import Memory
 from amaranth.lib.wiring import In, Out
 
 from tmesh_hw.blocks.stream_register import StreamRegister
@@ -26,8 +27,7 @@ class Mailbox(wiring.Component):
 
     def __init__(self, *, width: int, w_domain: str, r_domain: str) -> None:
         self._domains = w_domain, r_domain
-        writing = {"w_data": In(width), "w_en": In(1), "w_rdy": Out(1)}
-        super().__init__({**writing, "r_data": Out(width), "r_en": In(1), "r_rdy": Out(1)})
+        super().__init__(_list_fifo_members(width))
 
     def elaborate(self, platform: Any) -> Module:
         m, (writer, reader) = Module(), self._domains
@@ -46,11 +46,61 @@ class Mailbox(wiring.Component):
         return m
 
 
+class PacedFifo(wiring.Component):
+    """An ``AsyncFIFO`` of 16 words whose side in the domain ``fast`` waits a cycle after each word.
+
+    That side's handshake and data then come straight from registers, which allows a much faster
+    clock. The other side moves a word in every cycle. Both domains must be reset together.
+    """
+
+    def __init__(self, *, width: int, w_domain: str, r_domain: str) -> None:
+        self._domains = w_domain, r_domain
+        super().__init__(_list_fifo_members(width))
+
+    def elaborate(self, platform: Any) -> Module:
+        m, (writer, reader) = Module(), self._domains
+        m.submodules.words = words = Memory(
+            shape=len(self.w_data), depth=16, init=[], attrs={"ram_style": "distributed"}
+        )
+        write, read = words.write_port(domain=writer), words.read_port(domain="comb")
+        writes, reads = self.w_en & self.w_rdy, self.r_en & self.r_rdy
+        tail, sent, arrived = _count_words(m, writes, writer, reader)
+        head, taken, freed = _count_words(m, reads, reader, writer)
+        # In a Gray code, a count that is 16 ahead differs in its two upper bits.
+        has_room, has_word = sent != freed ^ 0b11000, taken != arrived
+        m.d.comb += [write.addr.eq(tail), write.data.eq(self.w_data), write.en.eq(self.w_rdy)]
+        m.d.comb += read.addr.eq(head)
+        if writer == "fast":
+            m.d.fast += self.w_rdy.eq(has_room & ~writes)
+            m.d.comb += [self.r_rdy.eq(has_word), self.r_data.eq(read.data)]
+        else:
+            word = Signal.like(self.r_data, reset_less=True)
+            m.d.fast += [self.r_rdy.eq(has_word & ~reads), word.eq(read.data)]
+            m.d.comb += [self.w_rdy.eq(has_room), self.r_data.eq(word)]
+        return m
+
+
+def _list_fifo_members(width: int) -> dict[str, Any]:
+    writing = {"w_data": In(width), "w_en": In(1), "w_rdy": Out(1)}
+    return {**writing, "r_data": Out(width), "r_en": In(1), "r_rdy": Out(1)}
+
+
+def _count_words(m: Module, moves: Value, domain: str, other: str) -> tuple[Signal, ...]:
+    """Count `moves` modulo 32. Return the count, its Gray code, and that code in `other`."""
+    count, code, far = (Signal(5, name=name) for name in ("count", "code", "far"))
+    following = Cat(bit ^ count[:n].all() for n, bit in enumerate(count))  # without a carry chain
+    with m.If(moves):
+        m.d[domain] += [count.eq(following), code.eq(following ^ following[1:])]
+    m.submodules += FFSynchronizer(code, far, o_domain=other, reset_less=False)
+    return count, code, far
+
+
 class ClockCrossing(wiring.Component):
     """Runs `engine` on the input `clock`, which must be no slower than this component's own.
 
     With `one_by_one`, a `Mailbox` replaces each FIFO. That is smaller and allows a faster clock,
-    but a payload takes about four cycles of the slow one.
+    but a payload takes about four cycles of the slow one. With `paced`, a `PacedFifo` does. It
+    is as fast, and keeps the slow clock's rate if the other is at least twice as high.
 
     Members
     -------
@@ -58,8 +108,11 @@ class ClockCrossing(wiring.Component):
     reset: a pulse restarts the engine, and drops all words on their way
     """
 
-    def __init__(self, engine: wiring.Component, *, one_by_one: bool = False) -> None:
-        self._engine, self._one_by_one = engine, one_by_one
+    def __init__(
+        self, engine: wiring.Component, *, one_by_one: bool = False, paced: bool = False
+    ) -> None:
+        self._engine, plain = engine, functools.partial(AsyncFIFO, depth=16)
+        self._fifo: Any = Mailbox if one_by_one else PacedFifo if paced else plain
         streams = {"i": In(engine.i.signature.flip()), "o": Out(engine.o.signature)}
         super().__init__({"clock": In(1), "reset": In(1), **streams})
 
@@ -80,9 +133,8 @@ class ClockCrossing(wiring.Component):
             fast.clk.eq(self.clock),
             fast.rst.eq(vendor_of(platform).global_net(m, far_resets)),
         ]
-        make = Mailbox if self._one_by_one else functools.partial(AsyncFIFO, depth=16)
-        into = make(width=Shape.cast(layouts[0]).width, w_domain="slow", r_domain="fast")
-        out_of = make(width=Shape.cast(layouts[1]).width, w_domain="fast", r_domain="slow")
+        into = self._fifo(width=Shape.cast(layouts[0]).width, w_domain="slow", r_domain="fast")
+        out_of = self._fifo(width=Shape.cast(layouts[1]).width, w_domain="fast", r_domain="slow")
         m.submodules.async_into, m.submodules.async_out_of = into, out_of
         # The engine may be far from the link on the chip.
         commands, replies = map(StreamRegister, layouts)

@@ -21,22 +21,12 @@ from tmesh.core.golden.entropy import (
 from tmesh.core.numeric import IntArray
 from tmesh_hw.blocks.checks import check_choice
 from tmesh_hw.numbers import round_shift
+from tmesh_hw.numbers.leading_zeros import count_leading_zeros
 from tmesh_hw.numbers.pipeline import add_delays
 from tmesh_hw.vendor import vendor_of
 
 #: Matrices that may be in flight: enough for full rate even with one eigenvalue each.
 _ROOM = 16
-
-
-def _count_leading_zeros(value: Value) -> tuple[Value, Value]:
-    """Return whether `value` has a set bit, and the number of its leading zeros."""
-    if len(value) == 1:
-        return value, C(0, 0)
-    half = 1 << ((len(value) - 1).bit_length() - 1)
-    (some, high), (more, low) = (
-        _count_leading_zeros(part) for part in (value[-half:], value[:-half])
-    )
-    return some | more, Cat(Mux(some, high, low), ~some)
 
 
 def _add_stage_registers(
@@ -130,7 +120,7 @@ class Entropy(wiring.Component):
         )
         shifts = _add_stage_registers(m, tags, "shift", range(fraction + 1), 1, 9)
         is_zero = _add_stage_registers(m, tags, "is_zero", 1, 1, 8)
-        _, shift = _count_leading_zeros(u)
+        _, shift = count_leading_zeros(u)
         with m.If(tags[0].valid):
             m.d.sync += u.eq(Mux(value < 0, 0, value))
             with m.If((value >= 0) & value[fraction:].any()):

@@ -48,7 +48,8 @@ class OperationList:
     """The list of CORDIC and adder operations that diagonalise one n×n matrix.
 
     The constructor runs the algorithm `tmesh.core.golden.real_jacobi` with this object in place of
-    the arithmetic units. Each call to a unit is recorded instead of computed.
+    the arithmetic units. Each call to a unit is recorded instead of computed. The matrix's numbers
+    arrive in the given `order`, by default that of `real_jacobi.list_entries`.
 
     Attributes
     ----------
@@ -60,11 +61,13 @@ class OperationList:
 
     zero, one = Operand("zero"), Operand("one")
 
-    def __init__(self, n: int, vectors: bool) -> None:
+    def __init__(self, n: int, vectors: bool, order: Sequence[tuple[int, int, int]] = ()) -> None:
         self.operations: list[UnitOperation] = []
         self.inputs = [Operand("input", number) for number in range(n * n)]
+        wanted = real_jacobi.list_entries(n)
+        entries = [self.inputs[(order or wanted).index(entry)] for entry in wanted]
         self.values, self.columns = real_jacobi.solve(
-            self, self.inputs, n, real_jacobi.STEPS[n][vectors], vectors=vectors
+            self, entries, n, real_jacobi.STEPS[n][vectors], vectors=vectors
         )
 
     def vector(self, x: Operand, y: Operand) -> tuple[Operand, Operand]:

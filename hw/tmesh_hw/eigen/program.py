@@ -24,7 +24,7 @@ PORTS = {"x": 0, "y": 0, "phi": 1, "psi": 1, "a": 0, "b": 0}
 BANKS = ("input", "x", "y", "z", "sum", "difference")
 
 #: Ticks before a port has its word: an offset is in the control word, the bank is read, and the
-#: port chooses among the banks.
+#: port chooses among the banks. A bank with an output register takes a tick more for the first two.
 ADDRESSED, READ, CHOSEN = 3, 2, 1
 
 #: A long program leaves one of this many ticks free. Otherwise its last operations would wait most
@@ -43,7 +43,8 @@ class Program:
 
     The operations come from an `OperationList`, and run on one CORDIC and one adder. Time is
     counted in ticks, the cycles in which that datapath is enabled; the CORDIC takes `latency`
-    ticks. Several matrices are in flight at once (modulo scheduling).
+    ticks. Several matrices are in flight at once (modulo scheduling). `registered` says that the
+    banks have output registers.
 
     Attributes
     ----------
@@ -52,9 +53,11 @@ class Program:
     written: The tick in which each intermediate value is written to memory.
     claim, done: The first and last tick in which a matrix's result occupies the output register.
        They are less than `interval` apart.
+    parts: The column, and the place in it, of each operand that is part of an eigenvector.
     """
 
-    def __init__(self, recording: OperationList, latency: int) -> None:
+    def __init__(self, recording: OperationList, latency: int, *, registered: bool = False) -> None:
+        self._read, self._addressed = READ + registered, ADDRESSED + registered
         self._recording, self._latencies = recording, {"cordic": latency, "adder": 1}
         busiest = max(collections.Counter(o.unit for o in recording.operations).values())
         # The next matrix needs three ticks to replace the one whose entries were just loaded.
@@ -90,13 +93,13 @@ class Program:
         """
         recording = self._recording
         values = [UnitOperation("value", {"a": word}, {}) for word in recording.values]
-        self._parts = {
+        self.parts = {
             word: (column, part)
             for column, entries in enumerate(recording.columns)
             for part, word in enumerate(itertools.chain(*entries))
             if word != recording.zero
         }
-        entries = [UnitOperation("entry", {"a": word}, {}) for word in self._parts]
+        entries = [UnitOperation("entry", {"a": word}, {}) for word in self.parts]
         stores = values + sorted(entries, key=self._find_earliest)
         if len(taken) + len(stores) > self.interval:
             return False
@@ -118,7 +121,7 @@ class Program:
         By then, all its operands must have been written to memory and read back.
         """
         return max(
-            self.written.get((word.source, word.number), 0) + 1 + READ + PORTS[port]
+            self.written.get((word.source, word.number), 0) + 1 + self._read + PORTS[port]
             for port, word in operation.operands.items()
         )
 
@@ -150,7 +153,7 @@ class Program:
         for tick, _, word in sorted(self.list_reads(), key=lambda read: read[0]):
             if word.source == bank:
                 key = bank, word.number
-                lifetimes[key] = tick - READ - self.written[key] + 1
+                lifetimes[key] = tick - self._read - self.written[key] + 1
         circle, used, addresses = depth * self.interval, 0, {}
         for key in sorted(lifetimes, key=lambda key: -lifetimes[key]):
             if lifetimes[key] > circle:
@@ -190,7 +193,7 @@ class Program:
             put(self.written[key], f"write_{key[0]}")
         for tick, port, word in self.list_reads():
             if word.source in BANKS:
-                put_address(tick - ADDRESSED, f"{port}_offset", (word.source, word.number))
+                put_address(tick - self._addressed, f"{port}_offset", (word.source, word.number))
             if word.source != "zero":
                 put(tick - CHOSEN, f"{port}_from_{word.source}")
             put(tick - CHOSEN, f"{port}_inverted", word.inverted)
@@ -201,7 +204,7 @@ class Program:
                 put(tick - 1, "store_value")  # ahead, like all that steers the output register
             elif operation.unit == "entry":
                 # An entry is rounded in this tick, and stored in the next.
-                column, part = self._parts[operation.operands["a"]]
+                column, part = self.parts[operation.operands["a"]]
                 put(tick, "store_entry")
                 put(tick, "column", column)
                 put(tick, "part", part)

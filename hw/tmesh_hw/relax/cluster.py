@@ -8,8 +8,9 @@ from amaranth.lib.wiring import In, Out
 
 from tmesh.core.config import CoreConfig
 from tmesh.core.isa.relax_records import PUSH_CYCLES
+from tmesh_hw.layouts import struct
 from tmesh_hw.numbers.pipeline import add_delays
-from tmesh_hw.relax.formats import STATE, count_cluster_lanes, is_compact, struct
+from tmesh_hw.relax.formats import STATE, count_cluster_lanes, is_compact
 from tmesh_hw.relax.link_pipeline import LinkPipeline
 from tmesh_hw.relax.slot_memory import SlotMemory
 from tmesh_hw.vendor import vendor_of

@@ -13,11 +13,7 @@ from tmesh.core.isa import relax_records
 from tmesh.core.isa.commands import RELAXATION
 from tmesh.core.isa.relax import BIAS, COORDINATES
 from tmesh_hw.geometry.formats import kind_layout
-
-
-def struct(**members: ShapeLike) -> data.StructLayout:
-    """Return a layout with the given members, lowest first."""
-    return data.StructLayout(members)
+from tmesh_hw.layouts import struct
 
 
 def vector(width: int, length: int) -> data.ArrayLayout:

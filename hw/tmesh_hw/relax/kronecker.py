@@ -7,9 +7,10 @@ from amaranth.lib import wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.golden.relax import LEVER_BITS
+from tmesh_hw.layouts import struct
 from tmesh_hw.numbers.dataflow import Dataflow
 from tmesh_hw.relax.arithmetic import shorten
-from tmesh_hw.relax.formats import LEVERS, PULLS, SUMS, struct
+from tmesh_hw.relax.formats import LEVERS, PULLS, SUMS
 from tmesh_hw.relax.mac import RowMac
 from tmesh_hw.vendor import MULTIPLY_LATENCY
 

@@ -9,6 +9,7 @@ from amaranth.lib.wiring import In, Out
 
 from tmesh.core.golden.relax import LOSS_SCALE, SUM_BITS
 from tmesh.core.isa.relax import OCTAVE
+from tmesh_hw.layouts import struct
 from tmesh_hw.numbers.dataflow import Dataflow, Tap
 from tmesh_hw.relax.arithmetic import limit, log, log_one_plus, scale, split_factor
 from tmesh_hw.relax.formats import (
@@ -20,7 +21,6 @@ from tmesh_hw.relax.formats import (
     SUMS,
     WRENCH_WIDTH,
     assign,
-    struct,
 )
 from tmesh_hw.relax.partial_trace import LinkTrace
 from tmesh_hw.vendor import vendor_of

@@ -10,11 +10,12 @@ from amaranth.lib.wiring import In, Out
 from tmesh.core.config import CoreConfig
 from tmesh.core.isa.relax import PLACE_BITS
 from tmesh_hw.blocks import Queue
+from tmesh_hw.layouts import struct
 from tmesh_hw.numbers.dataflow import Dataflow
 from tmesh_hw.numbers.pipeline import add_delays, delay_pulse, hold
 from tmesh_hw.relax import formats
 from tmesh_hw.relax.body_table import BodyTable
-from tmesh_hw.relax.formats import assign, count_cluster_lanes, slots_layout, struct, vector
+from tmesh_hw.relax.formats import assign, count_cluster_lanes, slots_layout, vector
 from tmesh_hw.relax.lane import Lane
 from tmesh_hw.relax.link_forces import LinkForces
 from tmesh_hw.relax.mac import RowMac

@@ -10,16 +10,9 @@ from tmesh.core.config import CoreConfig
 from tmesh.core.isa.relax_records import MIN_LINK_CYCLES, PUSH_CYCLES
 from tmesh_hw.blocks import Queue
 from tmesh_hw.blocks.deep_memory import DeepMemory
+from tmesh_hw.layouts import struct
 from tmesh_hw.numbers.pipeline import add_delays, delay_pulse, hold
-from tmesh_hw.relax.formats import (
-    ROW_BITS,
-    SWEEP,
-    assign,
-    is_compact,
-    issued_layout,
-    link_layout,
-    struct,
-)
+from tmesh_hw.relax.formats import ROW_BITS, SWEEP, assign, is_compact, issued_layout, link_layout
 from tmesh_hw.relax.row_feed import ROW_ORDER
 
 #: Links are fetched while fewer than these wait. As many more may be on their way.

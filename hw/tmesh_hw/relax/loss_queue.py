@@ -8,7 +8,8 @@ from amaranth.lib.wiring import In, Out
 
 from tmesh.core.config import CoreConfig
 from tmesh_hw.blocks import Queue
-from tmesh_hw.relax.formats import LOSS, count_cluster_lanes, struct
+from tmesh_hw.layouts import struct
+from tmesh_hw.relax.formats import LOSS, count_cluster_lanes
 
 #: The links that the queue has room for, and how many may be owed when a further one may begin.
 _LINKS, _MAX_OWED = 16, 11

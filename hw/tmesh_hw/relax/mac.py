@@ -11,6 +11,7 @@ from tmesh.core.golden.logarithms import SINE_BITS
 from tmesh.core.golden.relax import LOSS_SCALE, OFFSET_BITS, PULL_SCALE
 from tmesh.core.isa.relax import OCTAVE
 from tmesh.core.numeric import MULTIPLIER_WIDTH
+from tmesh_hw.layouts import struct
 from tmesh_hw.numbers.dataflow import Dataflow, Tap
 from tmesh_hw.relax.arithmetic import exp, halve, limit, log, log_one_plus, round_shift, shift_by
 from tmesh_hw.relax.formats import (
@@ -23,7 +24,6 @@ from tmesh_hw.relax.formats import (
     ROW,
     ROW_LOSS_WIDTH,
     TURNED_WIDTH,
-    struct,
 )
 
 #: The signed bits of an offset or a range before it is clipped, and of a quartered square.

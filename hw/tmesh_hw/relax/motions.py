@@ -10,9 +10,10 @@ from amaranth.lib.wiring import In, Out
 from tmesh.core.golden.logarithms import ANGLE_BITS, SINE_BITS
 from tmesh.core.golden.relax import SHIFT_BITS
 from tmesh.core.isa.relax import FRACTION_BITS, PLACE_BITS
+from tmesh_hw.layouts import struct
 from tmesh_hw.numbers.dataflow import Dataflow, Tap
 from tmesh_hw.relax.arithmetic import limit, rotate, round_shift
-from tmesh_hw.relax.formats import END, MOTION, TURN, struct, vector
+from tmesh_hw.relax.formats import END, MOTION, TURN, vector
 from tmesh_hw.relax.sine_table import SineTable
 
 #: The cycles of a rotation.

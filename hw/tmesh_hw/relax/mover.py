@@ -9,12 +9,13 @@ from amaranth.lib.wiring import In, Out
 
 from tmesh.core.golden.relax import MOMENTUM_BITS, TURN_BITS
 from tmesh.core.isa.relax import BIAS, COORDINATES, HEADING, OFF, PLACE_BITS, Z
+from tmesh_hw.layouts import struct
 from tmesh_hw.numbers import onehot_mux, saturate
 from tmesh_hw.numbers.dataflow import Dataflow, Tap
 from tmesh_hw.numbers.pipeline import add_delays
 from tmesh_hw.numbers.rounding import exceeds
 from tmesh_hw.relax.arithmetic import limit, scale, split_factor
-from tmesh_hw.relax.formats import BODY, MOMENTA, POSE, SWEEP, struct
+from tmesh_hw.relax.formats import BODY, MOMENTA, POSE, SWEEP
 
 #: The bits that the greatest factor adds to a number.
 _GROWTH = 5

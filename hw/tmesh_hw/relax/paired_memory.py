@@ -7,8 +7,8 @@ from amaranth.lib import wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh_hw.blocks import BlockMemory
+from tmesh_hw.layouts import struct
 from tmesh_hw.numbers.pipeline import add_delays
-from tmesh_hw.relax.formats import struct
 
 
 class PairedMemory(wiring.Component):

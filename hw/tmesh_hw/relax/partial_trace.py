@@ -9,9 +9,10 @@ from amaranth.lib.wiring import In, Out
 
 from tmesh.core.golden.logarithms import SINE_BITS
 from tmesh.core.golden.relax import ARM_BITS, SUM_BITS
+from tmesh_hw.layouts import struct
 from tmesh_hw.numbers.dataflow import Dataflow, Tap
 from tmesh_hw.relax.arithmetic import limit, rotate, round_shift, shift_by, shorten
-from tmesh_hw.relax.formats import FRAME, LEVER_SHIFTS, SINE_WIDTH, SUMS, struct, vector
+from tmesh_hw.relax.formats import FRAME, LEVER_SHIFTS, SINE_WIDTH, SUMS, vector
 
 
 class LinkTrace(wiring.Component):

@@ -11,6 +11,7 @@ from tmesh.core.config import CoreConfig
 from tmesh.core.golden.relax import LEVER_BITS, seed_generators
 from tmesh.core.isa.relax import HYPOTHESES, SEED_BITS
 from tmesh_hw.blocks.deep_memory import DeepMemory
+from tmesh_hw.layouts import struct
 from tmesh_hw.numbers.dataflow import Dataflow, Tap
 from tmesh_hw.numbers.pipeline import add_delays
 from tmesh_hw.relax.arithmetic import exp, shorten
@@ -22,7 +23,6 @@ from tmesh_hw.relax.formats import (
     STORED_ROW,
     SWEEP,
     is_compact,
-    struct,
     vector,
 )
 

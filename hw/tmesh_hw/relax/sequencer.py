@@ -10,8 +10,9 @@ from amaranth.utils import exact_log2
 from tmesh.core.config import CoreConfig
 from tmesh.core.isa import relax_records
 from tmesh_hw.blocks import StreamRegister
+from tmesh_hw.layouts import struct
 from tmesh_hw.numbers.pipeline import add_delays, delay_pulse
-from tmesh_hw.relax.formats import ORDER, SWEEP, struct, view_record
+from tmesh_hw.relax.formats import ORDER, SWEEP, view_record
 
 #: The registers on the way to the mover's results, which may lie across the chip.
 _HOPS = 2

@@ -10,6 +10,7 @@ from amaranth.lib.wiring import In, Out
 from tmesh.core.config import CoreConfig
 from tmesh.core.golden.relax import MOMENTUM_BITS
 from tmesh.core.isa.relax import BIAS, PLACE_BITS
+from tmesh_hw.layouts import struct
 from tmesh_hw.numbers import saturate
 from tmesh_hw.numbers.pipeline import add_delays
 from tmesh_hw.relax.formats import (
@@ -19,7 +20,6 @@ from tmesh_hw.relax.formats import (
     assign,
     count_cluster_lanes,
     slots_layout,
-    struct,
     vector,
 )
 from tmesh_hw.relax.paired_memory import PairedMemory

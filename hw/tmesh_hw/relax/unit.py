@@ -12,6 +12,7 @@ from tmesh.core.isa import relax_records
 from tmesh.support.errors import InvalidInput
 from tmesh_hw.blocks import Queue
 from tmesh_hw.blocks.deep_memory import DeepMemory
+from tmesh_hw.layouts import struct
 from tmesh_hw.numbers import onehot_mux
 from tmesh_hw.numbers.pipeline import add_delays, delay_pulse
 from tmesh_hw.relax.body_table import BodyTable
@@ -23,7 +24,6 @@ from tmesh_hw.relax.formats import (
     assign,
     count_cluster_lanes,
     is_compact,
-    struct,
     view_record,
 )
 from tmesh_hw.relax.link_pipeline import count_row_lag

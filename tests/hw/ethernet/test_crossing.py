@@ -13,14 +13,13 @@ from tmesh_hw.ethernet import DatagramEngine
 from tmesh_hw.layouts import word_layout
 
 
-@pytest.mark.parametrize("one_by_one", [False, True])
+@pytest.mark.parametrize("kind", ["plain", "one_by_one", "paced"])
 @pytest.mark.parametrize("ratio", [1.0, 1.37, 3.0])
-def test_each_session_gets_its_own_words_back_in_order(ratio: float, one_by_one: bool) -> None:
+def test_each_session_gets_its_own_words_back_in_order(ratio: float, kind: str) -> None:
     m, rng = Module(), random.Random(0)
     m.domains.other = other = ClockDomain()
-    m.submodules.crossing = dut = ClockCrossing(
-        Queue(word_layout(16), depth=4), one_by_one=one_by_one
-    )
+    options = {} if kind == "plain" else {kind: True}
+    m.submodules.crossing = dut = ClockCrossing(Queue(word_layout(16), depth=4), **options)
     m.d.comb += dut.clock.eq(other.clk)
 
     async def run_sessions(ctx) -> None:
@@ -39,7 +38,7 @@ def test_each_session_gets_its_own_words_back_in_order(ratio: float, one_by_one:
                 received += [word] * (takes and valid)
             count = sent if session % 2 else len(received)
             assert received == [session << 8 | n for n in range(count)]
-            assert sent > (5 if one_by_one else 30) or cycles < 120
+            assert sent > (5 if kind == "one_by_one" else 30) or cycles < 120
             ctx.set(dut.i.valid, 0)
             ctx.set(dut.reset, 1)
             await ctx.tick()
