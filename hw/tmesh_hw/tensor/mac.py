@@ -1,0 +1,221 @@
+"""The 4×4 multiply-accumulate unit, which computes Y = U X U†."""
+
+import operator
+from collections.abc import Sequence
+from typing import Any
+
+from amaranth import Cat, Module, Mux, Signal, Value, signed
+from amaranth.lib import data, wiring
+from amaranth.lib.wiring import In, Out
+
+from tmesh.core.golden import fixed
+from tmesh.core.golden.quads import pack_hermitian
+from tmesh.core.isa.tensor import FRACTION, WIDTH
+from tmesh.core.numeric import BoolArray, IntArray
+from tmesh_hw.blocks.checks import check_choice
+from tmesh_hw.layouts import pulses, struct
+from tmesh_hw.numbers import Complex, matrix
+from tmesh_hw.numbers.dataflow import Dataflow, Tap
+from tmesh_hw.tensor.arithmetic import (
+    Addend,
+    add_up,
+    clip_number,
+    join_flags,
+    multiply_wide,
+    round_even,
+)
+from tmesh_hw.tensor.formats import INTERVALS, JOINT, JOINT_WIDTH, ROW, count_rows
+from tmesh_hw.tensor.timetable import Timetable
+from tmesh_hw.vendor import vendor_of
+
+#: The cycles from an entry's operands to that entry of T, and from there to its terms of Y.
+_FIRST_STAGE, _SECOND_STAGE = 11, 5
+
+
+class TensorMac(wiring.Component):
+    """Computes those entries of Y = U X U† that the partial traces need, for a Hermitian X.
+
+    X rests in registers, and U streams past it row by row. Each *lane* computes one entry of
+    T = U X in a cycle. It always has X's real diagonal entry on the same two multipliers, and takes
+    three real products for each of the other terms (Gauss)::
+
+        k = a (x + y)        (a + ib)(x + iy) = k − y (a + b) + i (k + x (b − a))
+
+    The lane then adds that entry's terms to two entries of Y: to the diagonal of its row, and to
+    one of Y₀₁, Y₀₂, Y₁₃ and Y₂₃. A matrix thus takes 176 + 96 real products instead of 512, and
+    every multiplier works in every cycle. To get Y₀₃ and Y₁₂, exchange U's last two rows: they then
+    come in the place of Y₀₂ and Y₁₃.
+
+    Parameters
+    ----------
+    interval: the least cycles between two matrices: 2, 4 or 16. The block has 16 / interval lanes.
+
+    Members
+    -------
+    i: pulses of ``{x: 4×4 Complex(18), saturated: 1}``. The imaginary parts of X's diagonal count
+       as zero, and `saturated` is passed on.
+    u: two rows of U at an interval of 2, and otherwise one
+    o: pulses of `JOINT`. The payload holds until the next matrix's first row is done.
+
+    Timing
+    ------
+    U follows X by `rows_lag` cycles, and takes `interval` cycles. At an interval of 2::
+
+        cycle    0     1     2     3     4     5     …     22    23    24
+        i        X           X′
+        u[0]                 U₀    U₂    U′₀   U′₂
+        u[1]                 U₁    U₃    U′₁   U′₃
+        o                                                  Y           Y′
+
+    The latency is 22 cycles at that interval, 24 at 4, and 34 at 16. The block never stalls.
+
+    Numerics
+    --------
+    The bits are those of `tmesh.core.golden.fixed.operator_mac`, for any operands: U is in Q(2,16),
+    and X in any format of 18 bits. T is rounded once, half to even, to the format of X. It clips,
+    and sets `saturated` beyond `fixed.SLACK` steps. Y is exact, with 16 more fraction bits than X.
+
+    Resources
+    ---------
+    Each lane has 17 multipliers. On an ECP5, one lane takes 2,600 LUTs and 3,700 flip-flops, and
+    eight take 10,600 and 14,200.
+    """
+
+    def __init__(self, *, interval: int) -> None:
+        self.interval = check_choice("interval", interval, INTERVALS)
+        self._lanes = 16 // interval
+        #: The cycles from `i` to the first row on `u`.
+        self.rows_lag = 1 if self._lanes == 1 else 2
+        self._terms_cycle = self.rows_lag + _FIRST_STAGE + _SECOND_STAGE
+        # One lane sums a row in an accumulator, and four lanes in a tree of two levels.
+        self.latency = self._terms_cycle + (1 if self._lanes == 1 else 2) + interval
+        super().__init__(
+            {
+                "i": In(pulses(struct(x=matrix(4, WIDTH), saturated=1))),
+                "u": In(data.ArrayLayout(ROW, count_rows(interval))),
+                "o": Out(pulses(JOINT)),
+            }
+        )
+
+    def model(self, u: IntArray, x: IntArray) -> tuple[IntArray, BoolArray]:
+        """Return `y` (..., 12) and `saturated` for the matrices `u` and `x` (..., 4, 4, 2)."""
+        y, saturated = fixed.operator_mac(u, x, u, FRACTION, hermitian=True)
+        return pack_hermitian(y)[..., :12], saturated
+
+    def elaborate(self, platform: Any) -> Module:
+        m, o = Module(), self.o.payload
+        times, vendor = Timetable(m, self.i.valid, self.latency), vendor_of(platform)
+        operands = times.hold_input(self.i.payload, is_staged=self.rows_lag > 1)
+
+        u, t, saturated = self._compute_t(m, platform, times, operands)
+        terms = self._compute_terms(m, platform, times, u, t)
+        diagonal, beside = self._sum_rows(m, platform, times, terms)
+        y01, y02, y13, y23 = beside
+        cycles = range(self.latency - self.interval, self.latency)
+        saturated = vendor.delay_line(m, saturated, cycles[0] - self.rows_lag - _FIRST_STAGE - 1)
+        m.d.comb += [
+            o.y.eq(Cat(diagonal, y01, y23, y02, y13)),
+            o.saturated.eq(times.accumulate(cycles, saturated)),
+            self.o.valid.eq(times[self.latency]),
+        ]
+        return m
+
+    def _list_entries(self, lane: int) -> list[tuple[int, int]]:
+        """List the row and column of the entry of T that a `lane` computes in each cycle."""
+        return [divmod(entry, 4) for entry in range(lane, 16, self._lanes)]
+
+    def _compute_t(
+        self, m: Module, platform: Any, times: Timetable, operands: Any
+    ) -> tuple[list[Any], list[Any], Value]:
+        """Return each lane's entry of U, and its entry of T; and a flag, one cycle after those."""
+        flow, x, flags = Dataflow(m, platform), operands.x, []
+        own, t = [], [Signal(Complex(WIDTH), name=f"t{lane}") for lane in range(self._lanes)]
+        for lane, entry in enumerate(t):
+            row, columns = self.u[lane // 4], [column for _, column in self._list_entries(lane)]
+            # Term k of column c is U[c ⊕ k] · X[c ⊕ k, c], so term 0 always has the diagonal.
+            us = ([row[c ^ k] for c in range(4)] for k in range(4))
+            xs = ([x[c ^ k][c] for c in range(4)] for k in range(4))
+            left = [times.choose(self.rows_lag, columns, options) for options in us]
+            right = [times.choose(self.rows_lag, columns, options) for options in xs]
+            own.append(left[0])
+            for part, total in zip((entry.re, entry.im), _dot(flow, left, right), strict=True):
+                number, flag = clip_number(flow, round_even(flow, total, FRACTION), fixed.SLACK)
+                flow.leave(_FIRST_STAGE, [(part, number)])
+                flags.append(flag)
+        saturated = Signal()
+        flags += flow.enter(operands.saturated)
+        flow.leave(_FIRST_STAGE + 1, [(saturated, join_flags(flow, flags))])
+        return own, t, saturated
+
+    def _compute_terms(
+        self, m: Module, platform: Any, times: Timetable, u: list[Any], t: list[Any]
+    ) -> list[list[Value]]:
+        """Return each lane's term of a diagonal entry of Y, and both parts of its other term.
+
+        Row 0 of T pairs with row 1 of U. Rows 1 and 2 pair the row of T before them with the row of
+        U after them. Row 3 pairs the row of T before it with its own row of U.
+        """
+        flow, vendor, start = Dataflow(m, platform), vendor_of(platform), self.rows_lag
+        lead = -(-4 // self._lanes)  # the cycles by which the next row may be ahead
+
+        def delay(entry: Any, cycles: int) -> Any:
+            return data.View(entry.shape(), vendor.long_delay(m, entry, cycles))
+
+        early = [delay(entry, _FIRST_STAGE - lead) for entry in u]
+        u, terms = [delay(entry, lead) for entry in early], []
+        for lane in range(self._lanes):
+            rows = [row for row, _ in self._list_entries(lane)]
+            (behind, before), (ahead, after) = (divmod(lane + n, self._lanes) for n in (-4, 4))
+            t_choices = t[lane], delay(t[before], -behind)
+            u_choices = u[lane], (early if ahead else u)[after]
+            left = times.choose(start + _FIRST_STAGE, [row > 0 for row in rows], t_choices)
+            right = times.choose(start + _FIRST_STAGE, [row < 3 for row in rows], u_choices)
+            taps = _multiply_conjugate(flow, t[lane], u[lane])[:1]
+            taps += _multiply_conjugate(flow, left, right, imaginary=True)
+            terms.append([Signal(tap.value.shape(), name="term") for tap in taps])
+            flow.leave(_SECOND_STAGE, zip(terms[-1], taps, strict=True))
+        return terms
+
+    def _sum_rows(
+        self, m: Module, platform: Any, times: Timetable, terms: list[list[Value]]
+    ) -> tuple[list[Value], list[Value]]:
+        """Sum the `terms` of each row. Return Y's diagonal, and the other entry of each row."""
+        flow, groups = Dataflow(m, platform), []
+        for first in range(0, self._lanes, 4):
+            sums = [Signal(signed(JOINT_WIDTH), name="sum", reset_less=True) for _ in range(3)]
+            for total, parts in zip(sums, zip(*terms[first : first + 4], strict=True), strict=True):
+                if self._lanes == 1:
+                    restarts = times.during(range(self._terms_cycle, self._terms_cycle + 16, 4))
+                    m.d.sync += total.eq(Mux(restarts, 0, total) + parts[0])
+                else:
+                    tree = add_up(flow, map(Addend, flow.enter(*parts)), JOINT_WIDTH)
+                    flow.leave(2, [(total, tree)])
+            groups.append(sums)
+        spacing = self.interval * len(groups) // 4
+        cycles = range(self.latency - self.interval + spacing - 1, self.latency, spacing)
+        held = [times.gather(cycles, Cat(sums)) for sums in groups]
+        rows = [row for beat in zip(*held, strict=True) for row in beat]
+        return [row[:JOINT_WIDTH] for row in rows], [row[JOINT_WIDTH:] for row in rows]
+
+
+def _dot(flow: Dataflow, u: Sequence[Any], x: Sequence[Any]) -> list[Tap]:
+    """Return both parts of Σ uₖ xₖ, unrounded. x₀ must be real."""
+    a, b, diagonal = map(flow.register, flow.enter(u[0].re, u[0].im, x[0].re))
+    re, im = [Addend(flow.multiply(a, diagonal))], [Addend(flow.multiply(b, diagonal))]
+    shared = []
+    for left, right in zip(u[1:], x[1:], strict=True):
+        a, b, xr, xi = flow.enter(left.re, left.im, right.re, right.im)
+        shared += multiply_wide(flow, flow.stage(operator.add, xr, xi), flow.register(a))
+        re += multiply_wide(flow, flow.stage(operator.add, a, b), flow.register(xi), -1)
+        im += multiply_wide(flow, flow.stage(operator.sub, b, a), flow.register(xr))
+    k = Addend(add_up(flow, shared, JOINT_WIDTH - 1))
+    return [add_up(flow, [k, *addends], JOINT_WIDTH - 1) for addends in (re, im)]
+
+
+def _multiply_conjugate(flow: Dataflow, t: Any, u: Any, *, imaginary: bool = False) -> list[Tap]:
+    """Return the real part of t u*, and perhaps its `imaginary` part."""
+    tr, ti, ur, ui = map(flow.register, flow.enter(t.re, t.im, u.re, u.im))
+    parts = [flow.stage(operator.add, flow.multiply(tr, ur), flow.multiply(ti, ui))]
+    if imaginary:
+        parts.append(flow.stage(operator.sub, flow.multiply(ti, ur), flow.multiply(tr, ui)))
+    return parts

@@ -1,0 +1,172 @@
+"""The division of both partial traces by the full trace, which ends a step."""
+
+import operator
+from typing import Any
+
+from amaranth import C, Cat, Module, Mux, Signal, Value, signed
+from amaranth.lib import data, wiring
+from amaranth.lib.wiring import In, Out
+
+from tmesh.core.golden import fixed
+from tmesh.core.golden.quads import unpack_hermitian
+from tmesh.core.isa.packets import WEIGHT_BITS
+from tmesh.core.isa.tensor import FRACTION, WIDTH
+from tmesh.core.numeric import IntArray
+from tmesh_hw.blocks.checks import check_choice
+from tmesh_hw.layouts import pulses, struct
+from tmesh_hw.numbers.dataflow import Dataflow, Tap
+from tmesh_hw.numbers.leading_zeros import count_leading_zeros
+from tmesh_hw.tensor.arithmetic import clip_number, join_flags, round_even, shift_by
+from tmesh_hw.tensor.formats import INTERVALS, NUMBER, STEPPED, TRACE_WIDTH, TRACES
+from tmesh_hw.tensor.timetable import Timetable
+
+#: The bits of a trace below 2, of the divisor that is cut from it, and of its reciprocal.
+_TRACE_BITS, _DIVISOR_BITS, _RECIPROCAL_BITS = 2 * FRACTION + 2, FRACTION + 5, FRACTION + 3
+
+#: The cycle in which the first components start, and the cycles that a component takes.
+_START, _COMPONENT = 2, 29
+
+
+class TensorNormalise(wiring.Component):
+    """Divides two Hermitian 2×2 matrices by their common trace p, which gives density matrices.
+
+    A shift brings p into [½, 1), and a divider finds one bit of 1/p in each stage. The six Bloch
+    components get the same shift, and are then multiplied by that reciprocal, a few in each cycle.
+
+    Parameters
+    ----------
+    interval: the least cycles between two pairs: 2, 4 or 16.
+
+    Members
+    -------
+    i: pulses of `TRACES`, with 33 fraction bits; its flag `saturated` is passed on
+    o: pulses of `STEPPED`. The payload holds until the next pair's first components are done.
+
+    Timing
+    ------
+    The latency is 34, 35 or 38 cycles, at an interval of 2, 4 or 16. The block never stalls.
+
+    Numerics
+    --------
+    The bits are those of `tmesh.core.golden.fixed.normalise`. Both states have a trace of exactly
+    1. If p < 2⁻⁸, `vanished` is set and both are I/2. A p of 2 or more sets `saturated`, and so
+    does a component that exceeds the shifted p's range by more than `fixed.SLACK` steps.
+
+    Resources
+    ---------
+    On an ECP5, an interval of 2 takes 3 multipliers, 2,000 LUTs and 3,300 flip-flops. An interval
+    of 16 takes 1, 1,400 and 2,500.
+    """
+
+    def __init__(self, *, interval: int) -> None:
+        self.interval = check_choice("interval", interval, INTERVALS)
+        self._units = -(-6 // interval)
+        self.latency = _START + _COMPONENT + 6 // self._units + 1
+        super().__init__({"i": In(pulses(TRACES)), "o": Out(pulses(STEPPED))})
+
+    def model(self, traces: IntArray) -> fixed.Normalised:
+        """Return the result for pairs of packed matrices, `traces` (..., 2, 4)."""
+        return fixed.normalise(unpack_hermitian(traces), FRACTION)
+
+    def elaborate(self, platform: Any) -> Module:
+        m, result = Module(), Signal(STEPPED, reset_less=True)
+        times, flow = Timetable(m, self.i.valid, self.latency), Dataflow(m, platform)
+        operands = times.hold_input(self._split_operands(m), is_staged=self.interval < 16)
+        p, saturated = flow.enter(operands.p, operands.saturated)
+        shift, vanished, overflow = _measure_trace(flow, p)
+        reciprocal = _divide(flow, shift_by(flow, p, shift, _TRACE_BITS, left=True), overflow)
+
+        done, halves, flags = range(_START + _COMPONENT, self.latency - 1), dict[int, Any](), []
+        for unit in range(self._units):
+            places = range(unit, 6, self._units)
+            (component,) = flow.enter(times.choose(_START, places, list(operands.components)))
+            scaled, flag = _scale_component(flow, component, shift, vanished)
+            half = Signal(NUMBER)
+            flow.leave(_COMPONENT, [(half, _multiply(flow, scaled, reciprocal))])
+            halves |= dict(zip(places, times.gather(done, half), strict=True))
+            flags.append(flag)
+
+        weight, _ = clip_number(flow, round_even(flow, p, FRACTION + 1))
+        notes = Signal(struct(weight=NUMBER, saturated=1, vanished=1))
+        taps = weight, join_flags(flow, [saturated, overflow, *flags]), vanished
+        flow.leave(
+            _COMPONENT, zip((notes.weight, notes.saturated, notes.vanished), taps, strict=True)
+        )
+        held, middle = times.hold(done[-1], notes), 1 << FRACTION - 1
+        for first, state in zip((0, 3), result.states, strict=True):
+            z, re, im = (halves[first + axis] for axis in range(3))
+            m.d.sync += state.eq(Cat((middle + z)[:WIDTH], (middle - z)[:WIDTH], re, im))
+        m.d.sync += [
+            result.weight.eq(held.weight),
+            result.vanished.eq(held.vanished),
+            result.saturated.eq(times.accumulate(done, notes.saturated)),
+        ]
+        m.d.comb += [self.o.payload.eq(result), self.o.valid.eq(times[self.latency])]
+        return m
+
+    def _split_operands(self, m: Module) -> Any:
+        """Return the input's trace, and the Bloch components of both matrices."""
+        number, traces = signed(TRACE_WIDTH + 1), self.i.payload.traces
+        layout = struct(p=number, components=data.ArrayLayout(number, 6), saturated=1)
+        split = Signal(layout)
+        bloch = [x for top, bottom, re, im in traces for x in (top - bottom, re << 1, im << 1)]
+        m.d.comb += [
+            split.p.eq(traces[0][0] + traces[0][1]),
+            *(part.eq(x) for part, x in zip(split.components, bloch, strict=True)),
+            split.saturated.eq(self.i.payload.saturated),
+        ]
+        return split
+
+
+def _measure_trace(flow: Dataflow, p: Tap) -> tuple[Tap, Tap, Tap]:
+    """Return the shift that brings `p` into [½, 1), and whether p is below 2⁻⁸, or 2 or more."""
+    lowest = _TRACE_BITS - 1 - WEIGHT_BITS
+
+    def count_zeros(p: Value) -> Value:
+        return count_leading_zeros(Cat(p[lowest : _TRACE_BITS - 1], p[_TRACE_BITS - 1 : -1].any()))[
+            1
+        ]
+
+    return (
+        flow.stage(count_zeros, p),
+        flow.stage(lambda p: p[-1] | ~p[lowest:-1].any(), p),
+        flow.stage(lambda p: ~p[-1] & p[_TRACE_BITS:-1].any(), p),
+    )
+
+
+def _divide(flow: Dataflow, shifted: Tap, overflow: Tap) -> Tap:
+    """Return `fixed.reciprocal` of the `shifted` trace, by non-restoring division.
+
+    The remainder starts at ½, so the quotient 2 of p = ½ comes out as all ones: it clips for free.
+    """
+
+    def cut_divisor(p: Value, overflow: Value) -> Value:
+        return Cat(p[-_DIVISOR_BITS:-1] | overflow.replicate(_DIVISOR_BITS - 1), C(1, 1))
+
+    negated = flow.stage(operator.neg, flow.stage(cut_divisor, shifted, overflow))
+    remainder = flow.wire(lambda x: Cat(x[:-1], C(0, 1)), negated)  # 1 − p
+    quotient = flow.wire(lambda _: C(1, 1), remainder)
+    for _ in range(_RECIPROCAL_BITS - 1):
+        doubled, is_negative = (
+            flow.wire(f, remainder) for f in (lambda r: r << 1, lambda r: r[-1])
+        )
+        remainder = flow.add_subtract(doubled, negated, is_negative, _DIVISOR_BITS + 1)
+        quotient = flow.wire(lambda r, bits: Cat(~r[-1], bits), remainder, quotient)
+    return quotient
+
+
+def _scale_component(flow: Dataflow, component: Tap, shift: Tap, vanished: Tap) -> tuple[Tap, Tap]:
+    """Return a Bloch component times 2^`shift` in Q(1,17), or 0 if `vanished`; and its flag."""
+    shifted = shift_by(flow, component, shift, len(component.value) + WEIGHT_BITS, left=True)
+    number, flag = clip_number(flow, round_even(flow, shifted, FRACTION + 1), fixed.SLACK)
+    return (
+        flow.stage(lambda x, vanished: Mux(vanished, 0, x), number, vanished, shape=NUMBER),
+        flow.stage(lambda flag, vanished: flag & ~vanished, flag, vanished),
+    )
+
+
+def _multiply(flow: Dataflow, scaled: Tap, reciprocal: Tap) -> Tap:
+    """Return half of `scaled` · `reciprocal` in Q(2,16). The reciprocal's top bit is always set."""
+    fraction = flow.wire(lambda g: g[:WIDTH], reciprocal)
+    product = flow.stage(lambda x, y: x + (y << WIDTH), flow.multiply(scaled, fraction), scaled)
+    return round_even(flow, product, FRACTION + 4)

@@ -1,0 +1,102 @@
+"""Runs sweeps: all that lies between the links and the arithmetic of their steps."""
+
+from typing import Any
+
+from amaranth import Module, Signal
+from amaranth.lib import wiring
+from amaranth.lib.wiring import In, Out
+
+from tmesh.core.config import CoreConfig
+from tmesh.core.isa.tensor import WEIGHTS, Notes
+from tmesh_hw.layouts import pulses, struct
+from tmesh_hw.numbers.pipeline import add_delays
+from tmesh_hw.tensor.formats import QUAD, STEPPED, step_layout
+from tmesh_hw.tensor.link_reader import LinkReader
+from tmesh_hw.tensor.scheduler import StepScheduler
+
+
+class Sweeper(wiring.Component):
+    """Executes the records of SWEEP_OPERATORS and SWEEP_ROTATIONS, and counts their flags.
+
+    A record's sweeps follow each other without a pause. The next record waits until all their steps
+    have finished.
+
+    Parameters
+    ----------
+    config: the core configuration. window: see `StepScheduler`.
+
+    Members
+    -------
+    write: pulses of ``{quad, address}``, which store a link
+    rotates: the command is SWEEP_ROTATIONS
+    i: pulses of ``{quad, address}``: a quad of a record, and the last link; only while `idle`
+    steps: pulses of the launched steps
+    results: pulses of their results. finished: see `StepScheduler`.
+    o: pulses of each record's notes
+    """
+
+    def __init__(self, *, config: CoreConfig, window: int) -> None:
+        self.config, self._window = config, window
+        self._layout = step_layout(config.tensor_states, config.tensor_operators)
+        addressed = pulses(struct(quad=QUAD, address=range(config.tensor_links)))
+        super().__init__(
+            {
+                "write": In(addressed),
+                "rotates": In(1),
+                "i": In(addressed),
+                "idle": Out(1, init=1),
+                "steps": Out(pulses(self._layout)),
+                "results": In(pulses(STEPPED)),
+                "finished": In(1),
+                "o": Out(pulses(QUAD)),
+            }
+        )
+
+    def elaborate(self, platform: Any) -> Module:
+        m, interval = Module(), self.config.tensor_interval
+        m.submodules.links = links = LinkReader(config=self.config)
+        scheduler = StepScheduler(layout=self._layout, interval=interval, window=self._window)
+        m.submodules.scheduler = scheduler
+        wiring.connect(m, wiring.flipped(self.write), links.write)
+        wiring.connect(m, links.o, scheduler.i)
+        wiring.connect(m, scheduler.o, wiring.flipped(self.steps))
+        finished = add_delays(m, self.finished, 1)[-1]
+        m.d.comb += [links.room.eq(scheduler.room), scheduler.finished.eq(finished)]
+
+        # A record of couplings has several quads, and is one sweep.
+        quads, start = (
+            Signal(range(WEIGHTS // 2)),
+            Signal.like(links.start.payload, reset_less=True),
+        )
+        starts = self.i.valid & (~self.rotates | quads.all())
+        m.d.sync += [
+            quads.eq(quads + (self.i.valid & self.rotates)),
+            start.last_link.eq(self.i.payload.address),
+            start.last_sweep.eq(
+                self.i.payload.quad[0] & ~self.rotates.replicate(len(start.last_sweep))
+            ),
+            links.start.valid.eq(starts),
+            links.rotates.eq(self.rotates),
+        ]
+        m.d.comb += links.start.payload.eq(start)
+
+        unfinished, has_ended = Signal(range(2 * (self._window + 32))), Signal()
+        m.d.sync += [
+            unfinished.eq(unfinished + links.o.valid - finished),
+            has_ended.eq(~self.idle & ~links.start.valid & ~links.running & (unfinished == 0)),
+            self.o.valid.eq(has_ended & ~self.idle),
+        ]
+        with m.If(starts | has_ended):
+            m.d.sync += self.idle.eq(~starts)
+        self._count_flags(m, links.start.valid)
+        return m
+
+    def _count_flags(self, m: Module, clears: Signal) -> None:
+        """Count, in the notes, the steps that saturate and those that vanish."""
+        notes = Signal(QUAD, reset_less=True)
+        for name, place in (("saturated", Notes.SATURATED), ("vanished", Notes.VANISHED)):
+            flag = add_delays(m, self.results.valid & self.results.payload[name], 2)[-1]
+            m.d.sync += notes[place].eq(notes[place] + flag)
+        with m.If(clears):
+            m.d.sync += notes.eq(0)
+        m.d.comb += self.o.payload.eq(notes)

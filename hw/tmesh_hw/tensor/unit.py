@@ -1,0 +1,219 @@
+"""The tensor unit: the gossip equation as one pipeline, between its memories."""
+
+from typing import Any
+
+from amaranth import Cat, Module, Signal, Value
+from amaranth.lib import stream, wiring
+from amaranth.lib.wiring import In, Out
+
+from tmesh.core.config import CoreConfig
+from tmesh.core.isa.commands import TENSOR
+from tmesh_hw.blocks import Queue
+from tmesh_hw.numbers import onehot_mux
+from tmesh_hw.numbers.pipeline import add_delays, delay_pulse
+from tmesh_hw.tensor.dispatcher import Dispatcher
+from tmesh_hw.tensor.entropy import SpectrumWriter
+from tmesh_hw.tensor.formats import ORDER, QUAD
+from tmesh_hw.tensor.jacobi import TensorJacobi
+from tmesh_hw.tensor.kronecker import TensorKronecker
+from tmesh_hw.tensor.mac import TensorMac
+from tmesh_hw.tensor.normalise import TensorNormalise
+from tmesh_hw.tensor.operator_memory import OperatorMemory
+from tmesh_hw.tensor.partial_trace import TensorPartialTrace
+from tmesh_hw.tensor.state_memory import StateMemory
+from tmesh_hw.tensor.streamer import STREAMED, Streamer
+from tmesh_hw.tensor.sweeper import Sweeper
+from tmesh_hw.tensor.timetable import copy_bit, switch
+from tmesh_hw.vendor import vendor_of
+
+#: New work starts while fewer results wait. The rest of their queue is for the work in flight.
+_WAITING_RESULTS = 8
+
+#: The cycles from a step's result until the scheduler may launch a step that reads it.
+_WRITE_BACK = 5
+
+
+class TensorUnit(wiring.Component):
+    """Executes the commands of `tmesh.core.isa.commands.TENSOR` on quads.
+
+    A *step* is ρᵢ′ = Trⱼ(U (ρᵢ ⊗ ρⱼ) U†), for both of two resident qubits. Its pipeline never
+    stalls, and takes a step every `config.tensor_interval` cycles::
+
+        Sweeper ─┬─ StateMemory ─ Kronecker ─ MAC ─ partial trace ─ normalise ─ StateMemory
+                 └─ OperatorMemory ────────────┘
+
+        packet or StateMemory ─ Jacobi ─ SpectrumWriter
+
+    The `Streamer` puts a packet's operands into the same pipeline, and taps it behind any block.
+    `tmesh.core.golden.tensor_unit` defines the bits.
+
+    Members
+    -------
+    i: stream of `ORDER`
+    o: stream of the quads of all results
+    """
+
+    def __init__(self, *, config: CoreConfig) -> None:
+        self.config = config
+        super().__init__({"i": In(stream.Signature(ORDER)), "o": Out(stream.Signature(QUAD))})
+
+    def elaborate(self, platform: Any) -> Module:
+        m, parts = Module(), _Parts(self.config)
+        orders, room = parts.dispatcher, Signal()
+        is_solving = copy_bit(m, _any_of(orders.command, "SOLVE"))
+        for name, part in vars(parts).items():
+            if part in (parts.kronecker, parts.mac, parts.normalise):
+                part = vendor_of(platform).gate_in_simulation(part, ~is_solving)
+            elif part in (parts.jacobi, parts.spectra):
+                part = vendor_of(platform).gate_in_simulation(part, is_solving)
+            m.submodules[name] = part
+        wiring.connect(m, wiring.flipped(self.i), orders.i)
+        wiring.connect(m, parts.results.o, wiring.flipped(self.o))
+        m.d.sync += room.eq(parts.results.level < _WAITING_RESULTS)
+        _connect_orders(m, parts, room)
+        _connect_step(m, parts)
+        _connect_solver(m, parts, room)
+        _connect_results(m, parts)
+        return m
+
+
+class _Parts:
+    """The submodules of a `TensorUnit`."""
+
+    def __init__(self, config: CoreConfig) -> None:
+        interval, operators = config.tensor_interval, config.tensor_operators
+        self.dispatcher = Dispatcher()
+        self.kronecker = TensorKronecker(interval=interval)
+        self.mac = TensorMac(interval=interval)
+        self.partial_trace = TensorPartialTrace()
+        self.normalise = TensorNormalise(interval=interval)
+        self.jacobi = TensorJacobi(lanes=config.cordics)
+        self.spectra = SpectrumWriter()
+        self.operators = OperatorMemory(operators=operators, interval=interval)
+        # U takes longer to reach the MAC than the states do, so it sets the time.
+        lead = OperatorMemory.latency - self.mac.rows_lag
+        blocks = self.mac, self.partial_trace, self.normalise
+        window = (1 + lead + sum(block.latency for block in blocks) + _WRITE_BACK) // interval
+        self.sweeper = Sweeper(config=config, window=window)
+        in_flight = 1 << (window + 3).bit_length()
+        self.states = StateMemory(shape=QUAD, depth=config.tensor_states, in_flight=in_flight)
+        self.streamer = Streamer(operators=operators, lead=1 + lead)
+        self.results = Queue(QUAD, depth=32, in_luts=True)
+
+
+def _any_of(bits: Any, *prefixes: str) -> Value:
+    """Return the OR of those `bits` whose commands' names start with one of `prefixes`."""
+    return Cat(bits[command.name] for command in TENSOR if command.name.startswith(prefixes)).any()
+
+
+def _connect_orders(m: Module, parts: _Parts, room: Value) -> None:
+    """Give each command's orders to the part that executes it."""
+    orders, sweeper, streamer = parts.dispatcher, parts.sweeper, parts.streamer
+    command, accepts, streamed = orders.command, orders.accepts, tuple(STREAMED.members)
+    for port, commands in (
+        (parts.states.write, ["PUT_STATES"]),
+        (parts.operators.write, ["PUT_OPERATORS"]),
+        (parts.operators.couplings, ["SWEEP_ROTATIONS"]),
+        (sweeper.write, ["PUT_LINKS"]),
+        (sweeper.i, ["SWEEP"]),
+        (streamer.i, streamed),
+    ):
+        m.d.comb += [port.payload.eq(orders.o), port.valid.eq(_any_of(orders.delivers, *commands))]
+    m.d.comb += [
+        parts.states.read.payload.eq(orders.o.address),
+        parts.states.read.valid.eq(_any_of(orders.delivers, "GET_STATES", "SOLVE_STATES")),
+        *(accepts[name].eq(1) for name in ("PUT_STATES", "PUT_OPERATORS", "PUT_LINKS")),
+        *(accepts[name].eq(room & sweeper.idle) for name in ("SWEEP_OPERATORS", "SWEEP_ROTATIONS")),
+        *(accepts[name].eq(room & streamer.accepts) for name in streamed),
+        *(accepts[name].eq(parts.jacobi.accepts) for name in ("SOLVE", "SOLVE_STATES")),
+        accepts.GET_STATES.eq(room),
+    ]
+    m.d.sync += [
+        orders.is_strict.eq(_any_of(command, "SWEEP", *streamed)),
+        orders.idle.eq(sweeper.idle & streamer.idle & parts.jacobi.idle),
+        *(streamer.command[name].eq(command[name]) for name in streamed),
+    ]
+    for part in (sweeper, parts.operators):
+        m.d.comb += part.rotates.eq(copy_bit(m, command.SWEEP_ROTATIONS))
+
+
+def _connect_step(m: Module, parts: _Parts) -> None:
+    """Chain the blocks of a step, between the memories or the streamer."""
+    sweeper, streamer, states = parts.sweeper, parts.streamer, parts.states
+    kronecker, mac, trace, normalise = (
+        parts.kronecker,
+        parts.mac,
+        parts.partial_trace,
+        parts.normalise,
+    )
+
+    def during(*commands: str) -> Value:
+        return copy_bit(m, _any_of(parts.dispatcher.command, *commands))
+
+    step, fetch = sweeper.steps, Signal.like(parts.operators.i.payload, reset_less=True)
+    m.d.sync += [
+        fetch.eq(switch(m, during("SWEEP"), step.payload.fetch, streamer.fetch.payload)),
+        parts.operators.i.valid.eq(step.valid | streamer.fetch.valid),
+    ]
+    start = OperatorMemory.latency - mac.rows_lag - kronecker.latency
+    wait = 1 + start - StateMemory.latency
+    qubits = switch(m, during("SWEEP"), states.operands.payload, Cat(streamer.a, streamer.b))
+    product = Cat(kronecker.o.payload.k, kronecker.o.payload.saturated)
+    m.d.comb += [
+        parts.operators.i.payload.eq(fetch),
+        states.steps.payload.eq(add_delays(m, step.payload.states, wait, reset_less=True)[-1]),
+        states.steps.valid.eq(delay_pulse(m, step.valid, wait)[-1]),
+        kronecker.i.payload.eq(Cat(qubits, during("KRON"))),
+        kronecker.i.valid.eq(delay_pulse(m, parts.operators.i.valid, start)[-1]),
+        mac.i.payload.eq(switch(m, during("SWEEP", "STEP"), product, Cat(streamer.x, 0))),
+        mac.i.valid.eq(kronecker.o.valid & ~during("KRON")),
+        mac.u.eq(parts.operators.u),
+        trace.i.payload.eq(mac.o.payload),
+        trace.i.valid.eq(mac.o.valid),
+        normalise.i.payload.eq(trace.o.payload),
+        normalise.i.valid.eq(trace.o.valid & during("SWEEP", "STEP")),
+        states.results.payload.eq(normalise.o.payload.states),
+        states.results.valid.eq(normalise.o.valid & during("SWEEP")),
+        sweeper.finished.eq(states.finished),
+    ]
+    wiring.connect(m, normalise.o, sweeper.results)
+    wiring.connect(m, normalise.o, streamer.stepped)
+    wiring.connect(m, kronecker.o, streamer.product)
+    wiring.connect(m, mac.o, streamer.joint)
+    wiring.connect(m, trace.o, streamer.traces)
+
+
+def _connect_solver(m: Module, parts: _Parts, room: Value) -> None:
+    """Feed the eigensolver from the packet or from the states, and its results to the entropy."""
+    orders, jacobi, states = parts.dispatcher, parts.jacobi, parts.states
+    is_resident, quad = orders.command.SOLVE_STATES, Signal(QUAD, reset_less=True)
+    m.d.sync += [
+        jacobi.task.small.eq(orders.options.SMALL | is_resident),
+        jacobi.task.vectors.eq(orders.options.VECTORS),
+        jacobi.room.eq(room),
+        jacobi.i.valid.eq(orders.delivers.SOLVE | (states.o.valid & is_resident)),
+        quad.eq(switch(m, is_resident, states.o.payload, orders.o.quad)),
+        parts.spectra.values.eq(orders.options.VALUES),
+    ]
+    m.d.comb += jacobi.i.payload.eq(quad)
+    wiring.connect(m, jacobi.o, parts.spectra.i)
+
+
+def _connect_results(m: Module, parts: _Parts) -> None:
+    """Queue the quads of whichever part executes the command."""
+    command, quad = parts.dispatcher.command, Signal(QUAD, reset_less=True)
+    sources = (
+        (parts.states.o, ["GET_STATES"]),
+        (parts.sweeper.o, ["SWEEP"]),
+        (parts.streamer.o, STREAMED.members),
+        (parts.spectra.o, ["SOLVE"]),
+    )
+    turns = [copy_bit(m, _any_of(command, *commands)) for _, commands in sources]
+    # Each source has a register for the way.
+    quads = [add_delays(m, source.payload, 1, reset_less=True)[-1] for source, _ in sources]
+    valids = Cat(add_delays(m, source.valid, 1)[-1] for source, _ in sources)
+    m.d.sync += [
+        quad.eq(onehot_mux(turns, quads)),
+        parts.results.i.valid.eq((valids & Cat(turns)).any()),
+    ]
+    m.d.comb += parts.results.i.payload.eq(quad)
