@@ -1,6 +1,7 @@
 """The boards that bitstreams are made for."""
 
 import dataclasses
+import pkgutil
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any
 
@@ -163,10 +164,8 @@ def _ulx3s(size: str) -> Callable[[], Any]:
     return platform
 
 
-def _list_trail_strips() -> "Sequence[Strip]":
-    from tmesh_hw.boards.trail_floorplan import list_strips
-
-    return list_strips()
+def _import_strips(function: str) -> Callable[[], "Sequence[Strip]"]:
+    return lambda: pkgutil.resolve_name(f"tmesh_hw.boards.{function}")()
 
 
 _LOADER = "openFPGALoader -b ulx3s -f"
@@ -208,6 +207,15 @@ BOARDS = {
             placer="static",
             wide_luts=False,
         ),
+        Board(
+            "ulx3s-25f-tensor",
+            "ULX3S 25F, tensor engine",
+            "LFE5U-25F",
+            _ulx3s("25F"),
+            _LOADER,
+            wide_luts=False,
+            strips=_import_strips("tensor_floorplan:list_25f_strips"),
+        ),
         _ULX3S_85F,
         dataclasses.replace(_ULX3S_85F, name="ulx3s-85f-gossip", title="ULX3S 85F, three lanes"),
         _ECPIX5,
@@ -217,7 +225,14 @@ BOARDS = {
             name="ecpix5-trail",
             title="ECPIX-5 85F, trails",
             wide_luts=False,
-            strips=_list_trail_strips,
+            strips=_import_strips("trail_floorplan:list_strips"),
+        ),
+        dataclasses.replace(
+            _ECPIX5,
+            name="ecpix5-tensor",
+            title="ECPIX-5 85F, tensor engine",
+            wide_luts=False,
+            strips=_import_strips("tensor_floorplan:list_85f_strips"),
         ),
     )
 }

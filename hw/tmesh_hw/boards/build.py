@@ -112,8 +112,8 @@ def build(board: Board, root: Path) -> Bitstream:
             build_plan.extract(folder)
             for command in commands:
                 _run(command, folder)
-                if board.pins and command[0] == "yosys":
-                    _place_macros(board, folder / "top.json", board.pins)
+                if (board.pins or board.strips) and command[0] == "yosys":
+                    _place_macros(board, folder / "top.json")
             done.touch()
     file = next(path for path in (folder / "top.bin", folder / "top.bit") if path.exists())
     report = read_report(folder / "report.json", board.vendor)
@@ -121,12 +121,12 @@ def build(board: Board, root: Path) -> Bitstream:
     return Bitstream(board, folder, file, digest, report)
 
 
-def _place_macros(board: Board, netlist: Path, pins: tuple[int, int]) -> None:
+def _place_macros(board: Board, netlist: Path) -> None:
     try:
         if board.strips:
-            strips.place_on_strips(netlist, board.strips())
+            strips.place_on_strips(netlist, board.strips(), board.device.rpartition("-")[2])
         else:
-            board.vendor.place_macros(netlist, pins)
+            board.vendor.place_macros(netlist, board.pins)
     except ValueError as error:
         raise ToolError(f"{board.title}: {error}") from None
 

@@ -17,10 +17,10 @@ from tmesh_hw.engine import Engine, component
 def find_clock_ratio(config: CoreConfig) -> int:
     """Return the cycles of `config.clock_hz` in one cycle of the link, on the engine's board.
 
-    A named configuration keeps its board or SoC at another clock rate. Any other engine with RELAX
-    counts as one for Ethernet, unless it has the words of a serial link.
+    A named configuration keeps its board or SoC at another clock rate. Any other tensor engine, or
+    engine with RELAX, counts as one for Ethernet, unless it has the words of a serial link.
     """
-    has_ethernet = config.relax_lanes > 0 and config.link > packets.INTEGER
+    has_ethernet = config.has_fast_unit and config.link > packets.INTEGER
     for name, named in CONFIGS.items():
         if dataclasses.replace(config, clock_hz=named.clock_hz) == named:
             if name in BOARDS:
@@ -39,7 +39,8 @@ def build_clocked_core(config: CoreConfig, digest: int) -> Any:
 class TwoClockEngine(wiring.Component):
     """An engine whose link has this component's clock, divided by `ratio`.
 
-    As on the boards, RELAX alone has the fast clock. An engine without RELAX has it as a whole.
+    As on the boards, a tensor unit or RELAX alone has the fast clock. Any other engine has it as a
+    whole.
 
     Members
     -------
@@ -49,9 +50,9 @@ class TwoClockEngine(wiring.Component):
     def __init__(self, config: CoreConfig, digest: int, ratio: int) -> None:
         self._ratio = ratio
         self._engine: Any
-        if config.relax_lanes:
+        if config.has_fast_unit:
             self._fast = Signal()
-            self._engine = Engine(config=config, digest=digest, relax_clock=self._fast)
+            self._engine = Engine(config=config, digest=digest, fast_clock=self._fast)
         else:
             self._engine = ClockCrossing(component(config, digest))
             self._fast = self._engine.clock

@@ -124,7 +124,7 @@ class PacketDecoder(wiring.Component):
             for verb in ("is", "names")
         )
         for command in known:
-            argument = command.spec.argument.exists(header.argument, config)
+            argument = command.spec.accepts(header.argument, config)
             m.d.sync += [
                 is_it[command].eq(header.command == command),
                 exists[command].eq(argument),

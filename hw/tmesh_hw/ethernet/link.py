@@ -246,7 +246,7 @@ class DatagramEngine(wiring.Component):
     ----------
     config: the core configuration.
     digest: a 128-bit number that identifies the build to the host.
-    two_clocks: whether the engine has its own clock. In an engine with RELAX, only that unit does.
+    two_clocks: whether the engine has its own clock. A tensor unit or RELAX has it alone.
 
     Members
     -------
@@ -261,20 +261,20 @@ class DatagramEngine(wiring.Component):
             raise InvalidInput("config has no engine (matrix_engine = False)")
         clock = {"engine_clock": In(1)} if two_clocks else {}
         super().__init__({"socket": Out(SOCKET), "busy": Out(1), "reset": In(1), **clock})
-        self._crosses = two_clocks and not config.relax_lanes
+        self._crosses = two_clocks and not config.has_fast_unit
         if config.relax_lanes:
             # RELAX needs nearly all block RAMs. A sweep has one word of reply, which can wait.
             depth = 2 * datagrams.WINDOW // config.link
             self._link = BoardDatagramLink(
                 link=config.link, depth=depth, linger=16 * batcher.LINGER
             )
-            relax_clock = self.engine_clock if two_clocks else None
-            self._engine = Engine(config=config, digest=digest, relax_clock=relax_clock)
         else:
-            self._link, self._engine = (
-                BoardDatagramLink(link=config.link),
-                component(config, digest),
-            )
+            self._link = BoardDatagramLink(link=config.link)
+        if config.has_fast_unit:
+            fast_clock = self.engine_clock if two_clocks else None
+            self._engine = Engine(config=config, digest=digest, fast_clock=fast_clock)
+        else:
+            self._engine = component(config, digest)
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()

@@ -55,7 +55,7 @@ def convert_engine(config: CoreConfig, part: str, digest: int = 0) -> str:
     if not config.relax_lanes:
         raise InvalidInput("an engine for a SoC has RELAX: relax_lanes must not be 0")
     clock = Signal(name=RELAX_CLOCK)
-    top = IpTop(Engine(config=config, digest=digest, relax_clock=clock), clock)
+    top = IpTop(Engine(config=config, digest=digest, fast_clock=clock), clock)
     return convert(top, Xilinx(PARTS[part].family), ports=list(top.signals.values()))
 
 

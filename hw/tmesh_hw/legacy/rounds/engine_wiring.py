@@ -1,43 +1,53 @@
 """Connects the unit `Rounds` to the engine's decoder, control FSM and replies."""
 
-from __future__ import annotations
+from typing import Any
 
-from typing import TYPE_CHECKING, Any
-
-from amaranth import Module, Signal
+from amaranth import Module, Signal, Value
 
 from tmesh.core.config import CoreConfig
 from tmesh.core.isa.commands import ROUNDS
+from tmesh.core.isa.packets import Counter
+from tmesh_hw.engine.interface import Bus, UnitWiring
+from tmesh_hw.legacy.resident.engine_wiring import StateWiring
 from tmesh_hw.legacy.rounds.rounds import Rounds
 from tmesh_hw.vendor import vendor_of
 
-if TYPE_CHECKING:
-    from tmesh_hw.engine.engine import Parts
-    from tmesh_hw.legacy.resident.engine_wiring import StateWiring
 
+class RoundWiring(UnitWiring):
+    """An engine's pipelined unit for UPDATE and related commands, on the memories of `states`."""
 
-class RoundWiring:
-    """An engine's pipelined unit for UPDATE and related commands. Consecutive ones overlap."""
+    commands = streamed = ROUNDS
+    writes_replies = True
 
-    def __init__(self, config: CoreConfig) -> None:
-        self.unit = Rounds(config=config)
+    def __init__(self, config: CoreConfig, states: StateWiring) -> None:
+        self.unit, self._states = Rounds(config=config), states
+        self.idle = self.unit.idle
 
-    def add_submodules(self, m: Module, parts: Parts, platform: Any) -> None:
-        """Add the unit to the engine's module."""
-        # No round is in progress while bundles stream.
-        awake = Signal(init=1)
-        m.d.sync += awake.eq(~parts.streams)
-        m.submodules.rounds = vendor_of(platform).gate_in_simulation(self.unit, awake)
+    def count_events(self) -> dict[Counter, Value]:
+        unit = self.unit
+        return {
+            Counter.ROUNDS: unit.counts,
+            Counter.WAITED: unit.waits,
+            Counter.SATURATIONS: unit.saturates,
+        }
 
-    def connect(self, m: Module, parts: Parts, states: StateWiring) -> None:
+    def connect(self, m: Module, bus: Bus, platform: Any) -> None:
         """Connect the unit to the packets, the states and the replies.
 
         While the unit is busy, it controls the read address of the memory of operators, and it is
         the source of the engine's replies.
         """
-        header, replies, rounds = parts.decoder.o.payload, parts.replies, self.unit
+        # No round is in progress while bundles stream.
+        states, awake = self._states, Signal(init=1)
+        m.d.sync += awake.eq(~states.streams)
+        m.submodules.rounds = vendor_of(platform).gate_in_simulation(self.unit, awake)
+        with m.If(~states.reads):
+            m.d.comb += states.resident.read.eq(self.unit.read)
+        with m.If(~states.writes):
+            m.d.comb += states.resident.write.eq(self.unit.write)
+        header, replies, rounds = bus.header, bus.replies, self.unit
         m.d.comb += [
-            rounds.i.payload.eq(parts.decoder.body.payload),
+            rounds.i.payload.eq(bus.decoder.body.payload),
             *(rounds.start.payload.kind[c.name].eq(header.command[c.name]) for c in ROUNDS),
             rounds.start.payload.tag.eq(header.tag),
             rounds.start.payload.argument.eq(header.argument),
@@ -53,16 +63,16 @@ class RoundWiring:
                 rounds.o.ready.eq(replies.i.ready),
             ]
 
-    def dispatch(self, m: Module, parts: Parts) -> None:
+    def dispatch(self, m: Module, bus: Bus) -> None:
         """Hand a command's header to the unit."""
-        header, rounds = parts.decoder.o, self.unit
+        header, rounds = bus.decoder.o, self.unit
         m.d.comb += [rounds.start.valid.eq(1), header.ready.eq(rounds.start.ready)]
         with m.If(rounds.start.ready & ~header.payload.ended):
             m.next = "ROUND"
 
-    def add_fsm_states(self, m: Module, parts: Parts) -> None:
+    def add_states(self, m: Module, bus: Bus) -> None:
         """Add the control FSM's state that passes a packet's body to the unit."""
-        words = parts.decoder.body
+        words = bus.decoder.body
         with m.State("ROUND"):
             m.d.comb += [
                 self.unit.i.valid.eq(words.valid),

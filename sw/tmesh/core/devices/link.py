@@ -199,8 +199,8 @@ class DatagramDevice(LinkDevice):
     _link_type = DatagramLink
 
     def _find_clock_ratio(self) -> int:
-        # Beside RELAX, the rest of the engine has the link's slower clock.
-        return count_engine_cycles(self.config.clock_hz) if self.config.relax_lanes else 1
+        # Beside a fast unit, the rest of the engine has the link's slower clock.
+        return count_engine_cycles(self.config.clock_hz) if self.config.has_fast_unit else 1
 
 
 class UdpDevice(DatagramDevice):

@@ -1,0 +1,206 @@
+"""The `UnitWiring` of each unit, and the choice of units for a configuration.
+
+An older unit brings its own wiring, and is imported only for a configuration that has it.
+"""
+
+from typing import Any
+
+from amaranth import Cat, Const, Module, Mux, Signal, Value
+from amaranth.lib import wiring
+from amaranth.lib.wiring import PureInterface
+
+from tmesh.core.config import CoreConfig
+from tmesh.core.isa import packets
+from tmesh.core.isa.commands import TENSOR, Command, Unit
+from tmesh.core.isa.opcodes import Opcode
+from tmesh.core.isa.packets import Counter, Status
+from tmesh.core.isa.spectra import TRIANGLE
+from tmesh_hw.engine.geometry_port import GeometryPort
+from tmesh_hw.engine.interface import Answer, Bus, UnitWiring
+from tmesh_hw.engine.matrix_port import MatrixPort
+from tmesh_hw.engine.record_reader import list_commands
+from tmesh_hw.engine.spectra_port import SpectraPort
+from tmesh_hw.engine.tensor_port import TensorPort
+from tmesh_hw.geometry.folded_datapath import FoldedDatapath
+from tmesh_hw.geometry.link_datapath import LinkDatapath
+from tmesh_hw.matrix import EntrywiseMac
+
+
+def list_units(config: CoreConfig, fast_clock: Value | None) -> list[UnitWiring]:
+    """Return the units of an engine. `fast_clock` is that of the tensor unit, or of RELAX."""
+    units: list[UnitWiring] = []
+    if config.gossip_lanes:
+        from tmesh_hw.legacy.resident.engine_wiring import StateWiring
+        from tmesh_hw.legacy.rounds.engine_wiring import RoundWiring
+
+        states = StateWiring(config)
+        units += [states, RoundWiring(config, states)] if config.rounds else [states]
+    if Unit.MATRICES.available(config):
+        matrices = MatrixWiring(config)
+        units += [matrices]
+        units += [SpectraWiring(config, matrices)] if Unit.SPECTRA.available(config) else []
+    if Unit.SWEEPS.available(config):
+        from tmesh_hw.legacy.sweeps.engine_wiring import SweepWiring
+
+        units.append(SweepWiring(config))
+    if commands := list_commands(config):
+        port = GeometryPort(config=config, relax_clock=fast_clock)
+        units.append(BatchWiring("geometry", port, commands))
+    if Unit.TENSOR.available(config):
+        units.append(BatchWiring("tensor", TensorPort(config=config, clock=fast_clock), TENSOR))
+    return units
+
+
+def find_interval(config: CoreConfig) -> float:
+    """Return `Engine.interval`, which is that of the unit that gossips."""
+    if config.tensor_interval:
+        return config.tensor_interval
+    if config.gossip_lanes:
+        return 1 / config.gossip_lanes
+    if config.relax_lanes and not config.links:
+        return 1 / config.relax_lanes
+    if not config.links:
+        return EntrywiseMac.cycles(config.lanes, hermitian=True)
+    if Unit.GEOMETRY.available(config):
+        return (FoldedDatapath if config.folded else LinkDatapath).interval
+    from tmesh_hw.legacy.sweeps import SweepUnit
+
+    return SweepUnit.interval
+
+
+class BatchWiring(UnitWiring):
+    """A `port` that checks a whole packet of records, and executes it while the next one arrives.
+
+    The reply leaves as soon as the packet is checked, and the port appends the results.
+    """
+
+    def __init__(
+        self, name: str, port: TensorPort | GeometryPort, commands: tuple[Command, ...]
+    ) -> None:
+        self._name, self._port, self.idle = name, port, port.idle
+        self.commands = self.streamed = commands
+
+    def dispatch(self, m: Module, bus: Bus) -> None:
+        m.d.comb += self._port.start.valid.eq(1)
+        m.next = "RECORDS"
+
+    def add_states(self, m: Module, bus: Bus) -> None:
+        with m.State("RECORDS"):
+            m.d.comb += bus.decoder.body.ready.eq(self._port.i.ready)
+            with m.If(self._port.verdict.valid):
+                m.d.sync += bus.status.eq(self._port.verdict.payload)
+                m.next = "REPLY"
+
+    def connect(self, m: Module, bus: Bus, platform: Any) -> None:
+        m.submodules[self._name] = port = self._port
+        kind = Cat(bus.header.command[command.name] for command in self.commands)
+        m.d.comb += [
+            port.start.payload.eq(Cat(kind, bus.header.argument)),
+            port.i.valid.eq(bus.decoder.body.valid),
+            port.i.payload.eq(bus.decoder.body.payload),
+            port.queued.eq(bus.replies.i.valid & bus.replies.i.ready),
+        ]
+
+    def append_results(self, m: Module, replies: PureInterface) -> PureInterface:
+        wiring.connect(m, replies, self._port.i_replies)
+        return self._port.o
+
+
+class MatrixWiring(UnitWiring):
+    """The unit for MATRIX. It is only handed a command, and replies later."""
+
+    commands, writes_replies = (Command.MATRIX,), True
+
+    def __init__(self, config: CoreConfig) -> None:
+        self.port, self._asks = MatrixPort(config=config), Signal(name="asks")
+        self.idle = self.port.idle
+        #: High while another unit has borrowed the eigensolver.
+        self.is_lent: Value = Const(0)
+
+    def execute(self, m: Module, bus: Bus) -> None:
+        # Asked for a cycle later, when the body is complete.
+        with m.If(bus.is_one_of(self.commands)):
+            m.d.sync += self._asks.eq(1)
+            with m.If(self._asks & self.port.i.ready):
+                m.d.sync += self._asks.eq(0)
+                m.d.comb += bus.decoder.o.ready.eq(1)
+                m.next = "START"
+
+    def count_events(self) -> dict[Counter, Value]:
+        # A refused SPECTRA must change nothing, so its results carry their flags alone.
+        return {Counter.SATURATIONS: self.port.saturates & ~self.is_lent}
+
+    def connect(self, m: Module, bus: Bus, platform: Any) -> None:
+        m.submodules.matrices = port = self.port
+        replies, command = bus.replies, port.i.payload
+        m.d.comb += [
+            port.i.valid.eq(self._asks),
+            command.tag.eq(bus.header.tag),
+            command.command.opcode.eq(bus.header.argument),
+            Cat(command.command.u, command.command.x).eq(bus.body.integers.as_value()),
+            replies.i.payload.results.eq(port.o.payload.results),
+        ]
+        with m.If(~(port.idle | self.is_lent)):
+            m.d.comb += [
+                replies.i.payload.reply.eq(port.o.payload.reply),
+                replies.i.payload.long.eq(1),
+                replies.i.valid.eq(port.o.valid),
+                port.o.ready.eq(replies.i.ready),
+            ]
+
+
+class SpectraWiring(UnitWiring):
+    """The unit for SPECTRA, which borrows the eigensolver of `matrices` for a whole packet."""
+
+    commands = streamed = (Command.SPECTRA,)
+
+    def __init__(self, config: CoreConfig, matrices: MatrixWiring) -> None:
+        self._port, self._matrices = SpectraPort(config=config), matrices.port
+        matrices.is_lent = self._port.busy
+
+    def dispatch(self, m: Module, bus: Bus) -> None:
+        m.next = "SPECTRA"
+
+    def add_states(self, m: Module, bus: Bus) -> None:
+        verdict = self._port.o_verdict
+        with m.State("SPECTRA"):
+            m.d.comb += [bus.decoder.body.ready.eq(self._port.i.ready), verdict.ready.eq(1)]
+            with m.If(verdict.valid):
+                m.d.sync += bus.status.eq(Mux(verdict.payload.whole, Status.OK, Status.BAD_LENGTH))
+                m.next = "REPLY"
+
+    def answer(self, m: Module, bus: Bus) -> Answer:
+        is_answered = bus.is_one_of(self.commands) & (bus.status == Status.OK)
+        saturated = self._port.o_verdict.payload.saturated
+        return Answer(flags=Mux(is_answered & saturated, packets.SATURATED, 0))
+
+    def connect(self, m: Module, bus: Bus, platform: Any) -> None:
+        m.submodules.spectra = port = self._port
+        matrices, words, result = self._matrices, bus.decoder.body, port.i_results.payload
+        command, answer = matrices.i.payload.command, matrices.o.payload
+        entropy = answer.reply.body[1][: port.config.f + 2]
+        m.d.sync += port.start.valid.eq(bus.accepts(Command.SPECTRA))
+        m.d.comb += [
+            port.start.last.eq(bus.header.argument),
+            port.i.valid.eq(words.valid),
+            port.i.payload.eq(words.payload),
+            port.queued.eq(bus.replies.i.valid & bus.replies.i.ready),
+            port.o_matrices.ready.eq(matrices.i.ready),
+            port.i_results.valid.eq(matrices.o.valid & port.busy),
+            result.numbers.eq(Cat(answer.results[:4], entropy)),
+            result.saturated.eq(answer.reply.flags == packets.SATURATED),
+        ]
+        with m.If(port.busy):
+            m.d.comb += [
+                matrices.i.valid.eq(port.o_matrices.valid),
+                matrices.o.ready.eq(port.i_results.ready),
+                command.opcode.eq(Opcode.EIGENVALUES_4),
+            ]
+            # The solver reads no other number of X.
+            for number, (row, column, part) in enumerate(TRIANGLE):
+                entry = command.x[row][column]["im" if part else "re"]
+                m.d.comb += entry.eq(port.o_matrices.payload[number])
+
+    def append_results(self, m: Module, replies: PureInterface) -> PureInterface:
+        wiring.connect(m, replies, self._port.i_replies)
+        return self._port.o
