@@ -50,7 +50,9 @@ ENGINES = {
 COMMANDED = (
     "core",
     "engine",
+    "matrix_engine",
     "tensor_engine",
+    "tensor_jacobi",
     "microcoded_engine",
     "sweep_unit",
     "spectra_port",
@@ -149,11 +151,13 @@ def _find_boundaries(rows: IntArray, name: str) -> IntArray:
 def _count_setup_packets(inputs: IntArray, ends: IntArray) -> int:
     """Count the packets at the start of an engine's test `inputs` that load states and operators.
 
-    These are all packets before the first GOSSIP or MATRIX command. `ends` holds the packets'
+    These are all packets before the first GOSSIP, MATRIX or SOLVE. `ends` holds the packets'
     boundaries: the row of `inputs` at which each one starts, and finally the total number of rows.
     """
     commands = inputs[ends[:-1], 0] & 0xFF
-    return int(np.flatnonzero(np.isin(commands, (Command.GOSSIP, Command.MATRIX)))[0])
+    return int(
+        np.flatnonzero(np.isin(commands, (Command.GOSSIP, Command.MATRIX, Command.SOLVE)))[0]
+    )
 
 
 def check_clocks(core: VerilatedCore, name: str, dut: Any, patience: int = PATIENCE) -> None:

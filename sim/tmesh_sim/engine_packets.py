@@ -294,7 +294,7 @@ def sections(config: CoreConfig, rng: np.random.Generator, count: int) -> tuple[
     drawn = (
         _draw_section(config, rng, max(3, count // section_count)) for _ in range(section_count)
     )
-    return _answer_packets(config, itertools.chain.from_iterable(drawn))
+    return answer_packets(config, itertools.chain.from_iterable(drawn))
 
 
 def draw_matrix_sections(
@@ -319,10 +319,10 @@ def draw_matrix_sections(
         flow.append(packet(config, Command.RESET, 0))
         flow += [mixed[n] for n in rng.permutation(len(mixed))]
         flow.append(packet(config, Command.COUNTER, Counter.SATURATIONS))
-    return _answer_packets(config, flow)
+    return answer_packets(config, flow)
 
 
-def _answer_packets(config: CoreConfig, commands: Iterable[Words]) -> tuple[IntArray, IntArray]:
+def answer_packets(config: CoreConfig, commands: Iterable[Words]) -> tuple[IntArray, IntArray]:
     """Return the words of `commands`, and of the model's replies, each with a column `last`."""
     model = EngineModel(config, DIGEST)
     sent: list[IntArray] = []

@@ -16,7 +16,7 @@ from tmesh_lab.experiments.convergence import (
     residuals,
     sampled,
 )
-from tmesh_sim.vectors import spectra
+from tmesh_sim.operands import spectra
 
 
 def start(n: int, count: int, seed: int) -> IntArray:

@@ -36,6 +36,7 @@ from tmesh_sim.harness import Source, VerilatedCore
 from tmesh_sim.loopback import DatagramLoopback, Loopback
 from tmesh_sim.payload_rows import ports
 from tmesh_sim.solver import holds
+from tmesh_sim.tensor_vectors import BLOCKS as TENSOR_BLOCKS
 from tmesh_sim.vectors import BLOCKS as WITH_VECTORS
 from tmesh_sim.vectors import build, vectors
 
@@ -63,6 +64,7 @@ OUTSIDE_PIPELINES = r"(?!.*\b(mac|kronecker|motions|forces|mover\d)\.)"
 PARTS = {
     **dict.fromkeys(("relax_unit", "relax_clusters"), ("relax_unit", OUTSIDE_PIPELINES)),
     "relax_control": ("relax_unit", r"(?!.*\bentry\.).*\b(sequencer|scheduler|losses)\."),
+    "tensor_engine": ("tensor_engine", r"(?!.*\b(kronecker|mac|normalise|jacobi|counters)\.)"),
     "interlock": ("engine", r".*\binterlock\."),
     "spectra_port": ("spectra_port", r".*\bport\."),
     **{name: (name, r"(?!.*\bcordic\.)") for name in ("align", "folded_align")},
@@ -82,6 +84,7 @@ LINKS = {"gateware_link": functools.partial(Loopback, depth=32), "datagram_link"
 
 #: Everything that can be measured. Of the engines for maps, only `geometry_port` is not a block.
 BLOCKS = (
+    *TENSOR_BLOCKS,
     *(name for name in WITH_VECTORS if not name.endswith("geometry")),
     *("geometry_port", "interlock", "relax_clusters", "relax_control", *LINKS, "axi_top"),
 )

@@ -14,20 +14,20 @@ from tmesh_sim.benches import rate, runner
 from tmesh_sim.benches.runner import BENCHES, run
 from tmesh_sim.engine_packets import engine_config
 
-#: The bench of `make test`: RELAX with one lane. tests/hw checks every block without cocotb.
-QUICK = ("relax_unit",)
+#: The benches of `make test`: the tensor engine's four blocks, and RELAX with one lane. tests/hw
+#: checks every block without cocotb.
+QUICK = ("tensor_kronecker", "tensor_mac", "tensor_partial_trace", "tensor_jacobi", "relax_unit")
 
 #: The benches that `make slow` adds: the standalone blocks, and the engine's other units.
-CHECKED = ("kronecker", "operator_mac", "partial_trace_0", "partial_trace_1", "jacobi_4")
+CHECKED = ("tensor_engine", "kronecker", "operator_mac", "partial_trace_0", "jacobi_4")
 CHECKED += ("real_jacobi", "ip", "spectra_port", "soc_align")
 CHECKED += ("registration_ip", "gossip_ip", "relax_ip", "soc_relax_unit", "soc_ip")
-CHECKED += ("entrywise_kronecker", "tensor_engine", "jacobi_2")
 
 #: Each block once, but the whole core. `tmesh check sim` runs all benches.
 SOME = [
     (name, f, lanes)
     for name, f, lanes in BENCHES
-    if (f, lanes) == (16 if name == "tensor_engine" else 14, 1) and name != "core"
+    if (f, lanes) == (16 if name.startswith(("tensor_", "matrix_")) else 14, 1) and name != "core"
 ]
 
 

@@ -23,8 +23,8 @@ from tmesh_hw.legacy.rounds import Auditor
 from tmesh_hw.matrix import TwoBodyDatapath
 from tmesh_sim.geometry_packets import draw_units
 from tmesh_sim.harness import VerilatedCore
+from tmesh_sim.operands import operators, spectra, states
 from tmesh_sim.payload_rows import fields, ports, rows
-from tmesh_sim.vectors import operators, spectra, states
 
 #: Pairs of points in a set of the registration's workload.
 PAIRS = 10

@@ -19,7 +19,7 @@ from tmesh.core.numeric import ComplexArray, FloatArray, IntArray, Q
 from tmesh.legacy.resident import floats, fractions, pauli
 from tmesh_lab.experiments.convergence import eigenvalue_errors, vector_errors
 from tmesh_lab.experiments.geometry_accuracy import measure_align, measure_compose, measure_step
-from tmesh_sim.vectors import operators, spectra, states
+from tmesh_sim.operands import operators, spectra, states
 
 #: Cases computed at a time.
 CHUNK = 50_000

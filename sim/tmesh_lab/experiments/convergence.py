@@ -16,7 +16,7 @@ from tmesh.core.golden.cordic import CordicFormat
 from tmesh.core.golden.reference import dagger
 from tmesh.core.numeric import ComplexArray, FloatArray, IntArray
 from tmesh.support import checks
-from tmesh_sim.vectors import hermitian, spectra
+from tmesh_sim.operands import hermitian, spectra
 
 #: Matrices that survive a generation, and perturbed copies of each.
 SURVIVORS, COPIES = 100, 40

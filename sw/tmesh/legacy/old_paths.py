@@ -170,6 +170,9 @@ _RENAMED = {
 #: its names and submodules, unless these have their own rows.
 MOVED = {
     **{old: f"{old.partition(':')[0]}:{name}" for old, name in _RENAMED.items()},
+    **_move_names(
+        "eigenvalues hermitian highest spectra", "tmesh_sim.vectors", "tmesh_sim.operands"
+    ),
     # Packages and modules that moved into rooms
     **_move("checks compiled errors extras figures files", "tmesh", "tmesh.support"),
     **_move("plugins settings text user_code", "tmesh", "tmesh.support"),

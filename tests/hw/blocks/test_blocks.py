@@ -19,13 +19,17 @@ CASES = [
 ]
 
 
+@pytest.mark.slow_cases(name=["tensor_jacobi", "tensor_normalise"], lanes=[1, 4])
+@pytest.mark.slow_cases(name=["tensor_kronecker", "tensor_mac"], lanes=[1, 4])
+@pytest.mark.slow_cases(name=["tensor_engine"], lanes=[8])
+@pytest.mark.long_cases(name=["tensor_engine"], lanes=[1, 4])
 @pytest.mark.slow_cases(
     f=[16],
     name=["core", "engine", "gossip", "jacobi_4", "microcoded_engine", "real_jacobi", "sweep_unit"],
 )
 @pytest.mark.slow_cases(name=["folded_align", "folded_pauli_sweeps", "relax_unit"])
 @pytest.mark.slow_cases(name=["auditor", "pauli_lane", "quotient", "soc_align", "soc_relax_unit"])
-@pytest.mark.slow_cases(name=["compact_jacobi_4", "tensor_engine"])
+@pytest.mark.slow_cases(name=["compact_jacobi_4", "matrix_engine"])
 @pytest.mark.slow_cases(name=["compact_kronecker", "compact_mac", "folded_mover"])
 @pytest.mark.slow_cases(name=["block_queue", "compose", "spectra_port"])
 @pytest.mark.slow_cases(name=["entrywise_kronecker", "partial_trace_1", "partial_traces"])

@@ -9,8 +9,9 @@ from tmesh.core.golden import jacobi
 from tmesh_hw.eigen import HermitianJacobi
 from tmesh_hw.eigen.schedule import Schedule, operations
 from tmesh_sim.batches import check, check_clocks, verilated
+from tmesh_sim.operands import spectra
 from tmesh_sim.payload_rows import rows
-from tmesh_sim.vectors import build, spectra, vectors
+from tmesh_sim.vectors import build, vectors
 
 
 def test_every_pair_meets_once_in_a_sweep() -> None:

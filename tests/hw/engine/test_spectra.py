@@ -13,8 +13,8 @@ from tmesh.core.isa.packets import Counter
 from tmesh.core.isa.spectra import BATCH, TRIANGLE
 from tmesh_sim.batches import STALLS
 from tmesh_sim.engine_packets import packet
+from tmesh_sim.operands import spectra
 from tmesh_sim.spectra_packets import draw_bodies
-from tmesh_sim.vectors import spectra
 
 pytestmark = pytest.mark.slow  # it builds the simulator of an older engine
 

@@ -10,8 +10,9 @@ from tmesh_hw.catalogue import block as named_block
 from tmesh_hw.eigen import HermitianJacobi, TriangleJacobi
 from tmesh_hw.export import Packets, simulation_verilog
 from tmesh_sim.harness import VerilatedCore
+from tmesh_sim.operands import spectra
 from tmesh_sim.payload_rows import PayloadField, fields, ports, rows
-from tmesh_sim.vectors import build, spectra, vectors
+from tmesh_sim.vectors import build, vectors
 
 
 def packets(values: IntArray, layout: list[PayloadField], beat: int) -> list[IntArray]:

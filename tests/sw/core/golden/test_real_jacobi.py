@@ -6,7 +6,7 @@ import pytest
 from tmesh.core.golden import bounds, jacobi
 from tmesh.support.errors import InvalidInput
 from tmesh_lab.experiments.convergence import climb, sampled, searches
-from tmesh_sim.vectors import integers, spectra
+from tmesh_sim.operands import integers, spectra
 
 
 @pytest.mark.parametrize("f", [16, 14, 9, 4])

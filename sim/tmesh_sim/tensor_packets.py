@@ -1,0 +1,159 @@
+"""Test packets for the tensor engine: every command, many hazards, and each kind of bad packet."""
+
+import dataclasses
+import itertools
+from collections.abc import Iterator
+
+import numpy as np
+
+from tmesh.core.config import CONFIGS, CoreConfig
+from tmesh.core.golden.engine import Words
+from tmesh.core.golden.quads import encode_quads, pack_hermitian
+from tmesh.core.isa import packets, tensor
+from tmesh.core.isa.commands import TENSOR, Command
+from tmesh.core.isa.identity import PARTS
+from tmesh.core.isa.tensor import FRACTION, MAX_RECORDS, WIDTH, Option
+from tmesh.core.numeric import IntArray
+from tmesh_sim import operands
+from tmesh_sim.engine_packets import answer_packets, packet
+
+_ONE = 1 << FRACTION
+
+
+def choose_config(lanes: int) -> CoreConfig:
+    """Return an engine with that many lanes in its MAC, and memories that a test can fill."""
+    return dataclasses.replace(
+        CONFIGS["ulx3s-25f-tensor"],
+        tensor_interval=16 // lanes,
+        tensor_states=128,
+        tensor_operators=16,
+        tensor_links=64,
+        cordics=max(1, lanes // 2),
+        link=32 if lanes == 1 else 64,
+    )
+
+
+def build_packet(
+    config: CoreConfig, command: Command, records: IntArray, options: int = 0, address: int = 0
+) -> Words:
+    """Build a packet with a record for each row of `records`, whose numbers form its quads."""
+    data = encode_quads(records)
+    body = np.pad(data, (0, -len(data) % 4)).view(np.uint32)
+    return packet(config, command, tensor.build_argument(len(records), options, address), body)
+
+
+def draw_sections(
+    config: CoreConfig, rng: np.random.Generator, n: int
+) -> tuple[IntArray, IntArray]:
+    """Return the words of four runs of packets with about `n` records in all, and of their replies.
+
+    Each run fills all memories first. All runs have the same lengths.
+    """
+    flow, count = [], int(np.clip(n // 40, 2, config.tensor_operators))
+    for _ in range(4):
+        flow += _fill_memories(config, rng)
+        mixed = [*_draw_streamed(config, rng, count), *_draw_refused(config, rng)]
+        mixed += [packet(config, Command.IDENTIFY, part) for part in range(PARTS)]
+        groups = [*([words] for words in mixed), *_draw_sweeps(config, rng, count)]
+        flow += itertools.chain(*(groups[k] for k in rng.permutation(len(groups))))
+        flow += _read_states(config, Command.GET_STATES, config.tensor_states)
+    for words in flow:
+        words.reshape(-1)[0] |= rng.integers(1 << 16) << 16  # the tag
+    return answer_packets(config, flow)
+
+
+def _mix(rng: np.random.Generator, ordinary: IntArray, share: float = 0.15) -> IntArray:
+    """Flatten each of `ordinary` into a record, and replace a `share` of them by any numbers."""
+    records = ordinary.reshape(len(ordinary), -1)
+    wild = operands.integers(rng, records.shape, WIDTH)
+    return np.where(rng.random((len(records), 1)) < share, wild, records)
+
+
+def _draw_states(rng: np.random.Generator, count: int) -> IntArray:
+    return _mix(rng, pack_hermitian(operands.states(rng, count, FRACTION)))
+
+
+def _store(config: CoreConfig, command: Command, quads: IntArray, first: int = 0) -> list[Words]:
+    starts = range(0, len(quads), MAX_RECORDS)
+    return [build_packet(config, command, quads[n : n + MAX_RECORDS], 0, first + n) for n in starts]
+
+
+def _read_states(config: CoreConfig, command: Command, count: int, options: int = 0) -> list[Words]:
+    """Ask for the last `count` states."""
+    starts = range(config.tensor_states - count, config.tensor_states, MAX_RECORDS)
+    sizes = ((min(MAX_RECORDS, config.tensor_states - start), start) for start in starts)
+    return [packet(config, command, tensor.build_argument(n, options, at)) for n, at in sizes]
+
+
+def _fill_memories(config: CoreConfig, rng: np.random.Generator) -> list[Words]:
+    """Store states, operators in one half of their memory, rotations in the other, and links."""
+    half = config.tensor_operators // 2
+    units = rng.normal(size=(half * tensor.OPERATOR_QUADS, 4))
+    lengths = np.linalg.norm(units, axis=1) / rng.choice([1, 1, 1, 1.118, 1.3], len(units))
+    rotations = _mix(rng, np.rint(units * _ONE / lengths[:, None]).astype(np.int64), 0.05)
+    operators = _mix(rng, operands.operators(rng, half, FRACTION)).reshape(-1, 4)
+    links = rng.integers(0, tensor.list_link_limits(config), (config.tensor_links, 4))
+    return [
+        *_store(config, Command.PUT_STATES, _draw_states(rng, config.tensor_states)),
+        *_store(config, Command.PUT_OPERATORS, np.concatenate([operators, rotations])),
+        *_store(config, Command.PUT_LINKS, links),
+    ]
+
+
+def _draw_sweeps(config: CoreConfig, rng: np.random.Generator, count: int) -> Iterator[list[Words]]:
+    """Yield runs of packets that sweep over few states, so that steps wait, and over many."""
+    states, quads = config.tensor_states, config.tensor_operators * tensor.OPERATOR_QUADS
+    for crowd, is_rotating in itertools.product((4, states), (False, True)):
+        length = min(config.tensor_links, count if crowd == 4 else 6 * count)
+        links = rng.integers(0, [crowd, crowd, quads // 2, tensor.WEIGHTS], (length, 4))
+        links += [states - crowd, states - crowd, is_rotating * quads // 2, 0]
+        if is_rotating:
+            angles = rng.uniform(-np.pi, np.pi, (2, tensor.WEIGHTS))
+            couplings = np.rint(np.stack([np.cos(angles), np.sin(angles)], -1) * _ONE)
+            records = _mix(rng, couplings.reshape(-1, 2).astype(np.int64)).reshape(2, -1)
+        else:
+            records = np.column_stack([[2, 0], operands.integers(rng, (2, 3), WIDTH)])
+        command = Command.SWEEP_ROTATIONS if is_rotating else Command.SWEEP_OPERATORS
+        sweep = build_packet(config, command, records, 0, length - 1)
+        yield [*_store(config, Command.PUT_LINKS, links), sweep]
+
+
+def _draw_streamed(config: CoreConfig, rng: np.random.Generator, count: int) -> Iterator[Words]:
+    """Yield packets of `count` records for each command with results, and each of its options."""
+
+    def draw_matrices(n: int) -> IntArray:
+        return pack_hermitian(operands.draw_solver_inputs(rng, count, n, FRACTION))
+
+    for options, address in ((0, int(rng.integers(config.tensor_operators))), (Option.EACH, 0)):
+        pairs = _draw_states(rng, 2 * count).reshape(count, 8)
+        yield build_packet(config, Command.STEP, pairs, options, address)
+        for command in (Command.CONJUGATE, Command.PARTIAL_TRACE):
+            yield build_packet(config, command, draw_matrices(4), options, address)
+    yield build_packet(config, Command.KRON, operands.integers(rng, (count, 8), WIDTH))
+    for options in range(0, 1 << len(Option), Option.SMALL):
+        yield build_packet(config, Command.SOLVE, draw_matrices(4 >> (options >> 1 & 1)), options)
+    for options in (0, Option.VALUES | Option.VECTORS):
+        yield from _read_states(config, Command.SOLVE_STATES, count, options)
+
+
+def _draw_refused(config: CoreConfig, rng: np.random.Generator) -> Iterator[Words]:
+    """Yield bad packets of each command, none of which may change anything."""
+    capacities = tensor.list_capacities(config)
+    for command in TENSOR:
+        spec = command.spec.quads
+        assert spec is not None
+        records = rng.integers(0, 4, (2, 4 * spec.operands))
+        whole = build_packet(config, command, records)
+        yield np.concatenate([whole, whole[-1:]])
+        yield whole[:-1] if spec.operands else build_packet(config, command, records, 0x80)
+        options, last = spec.options & Option.EACH, capacities[spec.memory]
+        yield build_packet(config, command, records, options, last - (spec.advances | options))
+        yield build_packet(config, command, records, int(rng.choice([0x10, 0x80])))
+    for place, limit in enumerate(tensor.list_link_limits(config)):
+        links = np.zeros((3, 4), dtype=np.int64)
+        links[rng.integers(3), place] = limit << rng.integers(WIDTH + 1 - limit.bit_length())
+        yield build_packet(config, Command.PUT_LINKS, links)
+    yield packet(config, Command.PUT_STATES, 0)
+    yield packet(config, Command.PUT_STATES, 0, rng.integers(1 << 32, size=60))
+    yield packet(config, Command.MATRIX, 0, np.zeros(64))
+    yield packet(config, Command.GET_STATES, 0, version=packets.VERSION + 1)
