@@ -104,9 +104,9 @@ class CountingCore:
         sine of an angle that sets how strongly it mixes. `tmesh.Device.run_sweeps` lists the shapes
         and formats.
         """
-        for block in _PATHS[Opcode.EVOLVE]:
-            self.operations[block] += len(couplings) * len(links.pairs) * qubits.shape[1]
-        return self._device.run_sweeps(qubits, links, couplings)
+        steps = len(couplings) * len(links.pairs) * qubits.shape[1]
+        with self._count_call(**dict.fromkeys(_PATHS[Opcode.EVOLVE], steps)):
+            return self._device.run_sweeps(qubits, links, couplings)
 
     def quantise(self, batch: FloatArray) -> IntArray:
         """Round a batch of numbers to Q(2, f) with clipping, and move its first axis last."""

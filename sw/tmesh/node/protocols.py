@@ -92,7 +92,7 @@ class Sections(NodeProtocol):
         await compile_fusion(self._rules)
 
     def accepts_device(self, config: CoreConfig) -> bool:
-        return config.f == self.f or not (config.lanes or config.folded)
+        return config.f == self.f or not (config.lanes or config.folded or config.tensor_interval)
 
     def name_slot(self, resource: str, number: int) -> Slot:
         return Slot(resource, number)

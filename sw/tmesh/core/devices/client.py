@@ -13,6 +13,8 @@ from tmesh.core.devices.geometry import GeometryClient
 from tmesh.core.devices.relax import RelaxClient
 from tmesh.core.devices.requests import Batch, Replies, Request, Script, Words
 from tmesh.core.devices.spectra import SpectraClient
+from tmesh.core.devices.tensor_matrices import StreamerClient
+from tmesh.core.devices.tensor_sweeps import SweeperClient
 from tmesh.core.golden import fixed
 from tmesh.core.isa import packets
 from tmesh.core.isa.commands import Command
@@ -23,6 +25,7 @@ from tmesh.core.isa.identity import (
     RELAX_HAS_SEED,
     identity,
     read_relax,
+    read_tensor,
 )
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.isa.packets import Counter, Status
@@ -65,6 +68,9 @@ class EngineClient:
         self.spectra: SpectraClient | None = None
         #: The unit for RELAX, if `identify` found one.
         self.relax: RelaxClient | None = None
+        #: The two sides of the tensor unit, if `identify` found one.
+        self.streamer: StreamerClient | None = None
+        self.sweeper: SweeperClient | None = None
 
     def identify(self, digest: int | None = None, *, any_arithmetic: bool = False) -> int:
         """Check the engine's identity, and return the digest of its build.
@@ -76,6 +82,9 @@ class EngineClient:
         replies = self._send(Command.IDENTIFY, np.arange(PARTS), None)
         *stated, build = replies["identity"]
         arithmetic = 1 + (int(stated[0][FIELDS.index("f")]) >> ARITHMETIC_SHIFT)
+        tensor_sizes = read_tensor(int(replies["relax"][-1]))
+        if bool(tensor_sizes) != bool(self.config.tensor_interval):
+            raise EngineError(f"the engine has {'a' if tensor_sizes else 'no'} tensor unit")
         if any_arithmetic and arithmetic in ARITHMETICS and not _needs_arithmetic_3(self.config):
             self.config = self.config.with_arithmetic(arithmetic)
         if arithmetic != self.config.arithmetic:
@@ -105,6 +114,9 @@ class EngineClient:
         if sizes["relax_lanes"]:
             has_seed = bool(replies["relax"][-1] & RELAX_HAS_SEED)
             self.relax = RelaxClient(self.send_requests, _resize(self.config, sizes), has_seed)
+        if tensor_sizes:
+            unit = self.send_requests, _resize(self.config, tensor_sizes)
+            self.streamer, self.sweeper = StreamerClient(*unit), SweeperClient(*unit)
         return built
 
     def recognise(self) -> CoreConfig:
@@ -113,14 +125,17 @@ class EngineClient:
         The arithmetic may differ. Raises `EngineError` if none fits. Some configurations share an
         identity. The last in `CONFIGS` wins, since designs for boards follow those for simulation.
         """
-        replies = self._send(Command.IDENTIFY, np.arange(PARTS - 1), None)
-        stated, sizes = replies["identity"].ravel(), read_relax(replies["relax"].tolist())
+        replies = self._send(Command.IDENTIFY, np.arange(PARTS), None)
+        stated, sizes = replies["identity"][:-1].ravel(), read_relax(replies["relax"].tolist())
+        tensor_sizes = read_tensor(int(replies["relax"][-1]))
         arithmetic = 1 + (int(stated[FIELDS.index("f")]) >> ARITHMETIC_SHIFT)
         fitting = {}
         for config in CONFIGS.values():
             if _needs_arithmetic_3(config) and config.arithmetic != arithmetic:
                 continue
             if config.relax_lanes and not sizes["relax_lanes"]:
+                continue
+            if bool(config.tensor_interval) != bool(tensor_sizes):
                 continue
             matches = stated == np.ravel(identity(config.with_arithmetic(arithmetic), 0)[:-1])
             if config.has_engine and matches[: len(FIELDS)].all():
@@ -130,7 +145,7 @@ class EngineClient:
         if not fitting:
             raise EngineError("the engine has none of the named configurations")
         config, (agents, links) = fitting[max(fitting)], stated[len(FIELDS) :].tolist()
-        sizes = sizes if config.arithmetic >= 3 else {}
+        sizes = sizes if config.arithmetic >= 3 else tensor_sizes
         if links and (config.links or config.relax_lanes):
             sizes |= {"agents": agents, "links": links}
         return _resize(config, sizes)

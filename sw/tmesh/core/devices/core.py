@@ -33,9 +33,10 @@ FEW_MATRICES = 128
 
 def device_info(device: str, config: CoreConfig, clock_hz: float | None, digest: str) -> DeviceInfo:
     """Build the `DeviceInfo` that describes a fixed-point core with the configuration `config`."""
-    kinds = {"pauli": config.gossip_lanes or config.folded, "matrix": config.lanes}
+    matrix_lanes = 16 // config.tensor_interval if config.tensor_interval else config.lanes
+    kinds = {"pauli": config.gossip_lanes or config.folded, "matrix": matrix_lanes}
     arithmetic = "+".join(kind for kind, lanes in kinds.items() if lanes)
-    lanes, capacity = config.gossip_lanes or config.lanes, config.capacity
+    lanes, capacity = config.gossip_lanes or matrix_lanes, config.capacity
     return DeviceInfo(device, config, arithmetic, lanes, capacity, clock_hz, digest)
 
 

@@ -10,17 +10,20 @@ from tmesh.core.config import CoreConfig
 from tmesh.core.devices.client import EngineClient
 from tmesh.core.devices.core import CoreDevice
 from tmesh.core.devices.geometry import GeometryClient
+from tmesh.core.devices.model import ModelDevice, is_batch
 from tmesh.core.devices.relax import RelaxClient
 from tmesh.core.devices.relax_operands import CheckedCall, Operands, check_call
 from tmesh.core.devices.requests import Request
 from tmesh.core.devices.spectra import SpectraClient
+from tmesh.core.devices.tensor_matrices import StreamerClient
+from tmesh.core.devices.tensor_sweeps import SweeperClient
 from tmesh.core.devices.triangles import Spectra
 from tmesh.core.golden import fixed
 from tmesh.core.golden.align import AlignReply
 from tmesh.core.golden.sweeps import ColouredLinks
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.opcodes import Opcode
-from tmesh.core.isa.packets import Counter
+from tmesh.core.isa.packets import AXES, Counter
 from tmesh.core.isa.relax import RelaxCall, RelaxReply
 from tmesh.core.numeric import BoolArray, IntArray
 
@@ -96,6 +99,8 @@ class EngineDevice(RelaxingDevice):
         self._cycles, self._saturations_read = cycles, None
 
     def _solve_spectra(self, x: IntArray, *, values: bool, vectors: bool, entropy: bool) -> Spectra:
+        if streamer := self._get_streamer():
+            return streamer.solve_triangles(x, values=values, vectors=vectors)
         if x.shape[1] == 16 and not vectors and (unit := self._get_spectra()):
             return unit.solve_triangles(x)
         return super()._solve_spectra(x, values=values, vectors=vectors, entropy=entropy)
@@ -103,7 +108,19 @@ class EngineDevice(RelaxingDevice):
     def _get_spectra(self) -> SpectraClient | None:
         return self._client.spectra if self.config.has_engine else None  # or a bare core
 
+    def _get_streamer(self) -> StreamerClient | None:
+        return self._client.streamer if self.config.tensor_interval else None
+
+    def _get_sweeper(self) -> SweeperClient | None:
+        return self._client.sweeper if self.config.tensor_interval else None
+
     def _execute(self, opcode: Opcode, u: IntArray, x: IntArray) -> fixed.Reply:
+        if streamer := self._get_streamer():
+            is_valid = is_batch(u, self._q) and is_batch(x, self._q) and len(u) == len(x)
+            if not (is_valid and (reply := streamer.run_command(opcode, u, x))):
+                reply = ModelDevice(self.config).run_command(opcode, u, x)
+                self.fallbacks["capacity"] += 1
+            return reply
         # The engine's counter leaves out the saturations of a SPECTRA.
         if opcode == Opcode.EIGENVALUES_4 and len(x) and (unit := self._get_spectra()):
             return unit.run_command(x)
@@ -117,11 +134,34 @@ class EngineDevice(RelaxingDevice):
             self._saturations_read += int(np.count_nonzero(reply.saturated))
         return reply
 
+    def _run_pairs(
+        self, operators: IntArray, states: IntArray, pairs: IntArray, repeats: int
+    ) -> tuple[IntArray, int, int]:
+        if not (sweeper := self._get_sweeper()):
+            return super()._run_pairs(operators, states, pairs, repeats)
+        if swept := sweeper.run_pairs(operators, states, pairs, repeats):
+            return swept
+        self.fallbacks["capacity"] += 1
+        return self._run_pairs_on_host(operators, states, pairs, repeats)
+
     def _run_sweeps(self, states: IntArray, links: ColouredLinks, couplings: IntArray) -> IntArray:
+        has_steps = len(links.pairs) > 0 and len(couplings) > 0
+        if (sweeper := self._get_sweeper()) and has_steps and states.shape[1] == AXES:
+            return self._sweep_rotations(sweeper, states, links, couplings)
         unit = self._client.sweep_unit if self.config.has_engine else None  # or a bare core
         swept = unit.run_sweeps(states, links, couplings) if unit else None
         self.declined_sweeps += unit is not None and swept is None
         return super()._run_sweeps(states, links, couplings) if swept is None else swept
+
+    def _sweep_rotations(
+        self, sweeper: SweeperClient, states: IntArray, links: ColouredLinks, couplings: IntArray
+    ) -> IntArray:
+        if not (swept := sweeper.run_sweeps(states, links, couplings)):
+            model = ModelDevice(self.config)
+            swept = model.run_sweeps(states, links, couplings), model.saturations
+            self.fallbacks["capacity"] += 1
+        self.saturations += swept[1]
+        return swept[0]
 
     def _get_align(self) -> GeometryClient | None:
         return self._client.geometry if self.config.has_engine else None  # or a bare core

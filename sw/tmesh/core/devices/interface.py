@@ -17,7 +17,7 @@ class DeviceInfo:
       core's datapath for 4×4 matrices, ``pauli`` its datapath for Bloch vectors, and
       ``pauli+matrix`` means both.
     - lanes: the number of parallel datapaths for Bloch vectors. A core without these reports the
-      number of multipliers in its matrix datapath, which is 0 if it is folded.
+      number of lanes in its matrix datapath, which is 0 if it is folded.
     - capacity: the most states that the device can store.
     - clock_hz: the clock rate for converting cycles into time; None without a core.
     - digest: the digest of the core's build; empty without a core.

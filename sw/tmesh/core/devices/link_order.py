@@ -6,6 +6,7 @@ common agent commute exactly, so the host may send them in any order that keeps 
 
 import numpy as np
 
+from tmesh.core.devices.pairs import find_levels
 from tmesh.core.golden.sweeps import ColouredLinks
 from tmesh.core.numeric import IntArray
 from tmesh.support.compiled import compiled
@@ -26,14 +27,32 @@ def order_links(links: ColouredLinks, agents: int) -> IntArray:
     gaps, order = LATENCY * colours, np.arange(len(links.pairs))
     moved = order[-2 * gaps :]
     cycles = np.full(len(moved) + gaps, -1)
-    _fill_cycles(links.pairs, moved, np.zeros(agents, np.int64), np.arange(len(cycles)), cycles)
+    ready = np.zeros(agents, np.int64)
+    _fill_cycles(links.pairs, moved, LATENCY, ready, np.arange(len(cycles)), cycles)
     moved[::-1] = cycles[cycles >= 0]
     return order
 
 
+def order_pairs(pairs: IntArray, states: int, latency: int) -> IntArray:
+    """Return a permutation of checked `pairs` with `latency` others between two of one state.
+
+    They come closer only where no other pair can fill the gap.
+    """
+    levels = find_levels(pairs, states)
+    cycles = np.full(len(pairs) + latency * (levels.max() + 1), -1)
+    ranked, ready = np.argsort(levels, kind="stable"), np.zeros(states, np.int64)
+    _fill_cycles(pairs, ranked, latency, ready, np.arange(len(cycles)), cycles)
+    return cycles[cycles >= 0][::-1]
+
+
 @compiled
 def _fill_cycles(
-    pairs: IntArray, links: IntArray, ready: IntArray, skips: IntArray, cycles: IntArray
+    pairs: IntArray,
+    links: IntArray,
+    latency: int,
+    ready: IntArray,
+    skips: IntArray,
+    cycles: IntArray,
 ) -> None:
     """Write `links`, from the last, into the first free `cycles` in which their agents are `ready`.
 
@@ -46,4 +65,4 @@ def _fill_cycles(
             skips[cycle] = skips[skips[cycle]]
             cycle = skips[cycle]
         cycles[cycle], skips[cycle] = link, cycle + 1
-        ready[i] = ready[j] = cycle + LATENCY
+        ready[i] = ready[j] = cycle + latency

@@ -13,13 +13,20 @@ from tmesh.core.golden.align import AlignReply
 from tmesh.core.golden.sweeps import ColouredLinks
 from tmesh.core.isa.opcodes import SPECTRAL, Opcode
 from tmesh.core.isa.relax import HYPOTHESES, RelaxReply
-from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray, IntArray
+from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray, IntArray, Q
 
 #: So few 2×2 matrices, as for a direction, stay with the golden model, which compiles faster.
 FEW_QUBITS = 16
 
 #: The commands of `tmesh.core.tuned.datapath`.
 DATAPATH = (Opcode.KRON, Opcode.CONJUGATE, Opcode.PARTIAL_TRACE, Opcode.EVOLVE, Opcode.SQUARE)
+
+
+def is_batch(x: IntArray, q: Q) -> bool:
+    """Tell whether `x` holds valid operands (m, 4, 4, 2). The golden model handles all else."""
+    if not (type(x) is np.ndarray and x.dtype == np.int64 and x.shape[1:] == (4, 4, 2)):
+        return False
+    return q.holds(x if x.strides[0] else x[:1])
 
 
 class GoldenDevice(CoreDevice):
@@ -96,7 +103,7 @@ class ModelDevice(GoldenDevice):
 
     def _execute(self, opcode: Opcode, u: IntArray, x: IntArray) -> fixed.Reply:
         n = 2 if opcode in (Opcode.EIGENVALUES_2, Opcode.EIGENVECTORS_2) else 4
-        is_valid = self._is_batch(x) and self._is_batch(u) and len(u) == len(x)
+        is_valid = is_batch(x, self._q) and is_batch(u, self._q) and len(u) == len(x)
         is_tuned = is_valid and self._is_worth_compiling(opcode, len(x))
         if not is_tuned or (n == 2 and len(x) <= FEW_QUBITS):
             return super()._execute(opcode, u, x)
@@ -148,15 +155,6 @@ class ModelDevice(GoldenDevice):
         from tmesh.core.tuned.relax import relax
 
         return relax(*operands)
-
-    def _is_batch(self, x: IntArray) -> bool:
-        """Tell whether `x` holds valid operands (m, 4, 4, 2). The golden model handles all else."""
-        if not (type(x) is np.ndarray and x.dtype == np.int64 and x.shape[1:] == (4, 4, 2)):
-            return False
-        distinct = x if x.strides[0] else x[:1]
-        return bool(
-            self._q.min <= distinct.min(initial=0) and distinct.max(initial=0) <= self._q.max
-        )
 
 
 class ThreadedDevice(ModelDevice):

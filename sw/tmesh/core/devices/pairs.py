@@ -11,8 +11,8 @@ import numpy as np
 
 from tmesh.core.devices.matrices import refuse_vanished
 from tmesh.core.devices.operands import find_state_limit
-from tmesh.core.devices.triangles import list_entries
 from tmesh.core.golden import fixed
+from tmesh.core.isa.tensor import PACKED
 from tmesh.core.numeric import BoolArray, IntArray, Q
 
 #: The signature of `CoreDevice._run_pairs`.
@@ -82,7 +82,7 @@ def refuse_pair(
 
 def mark_strays(states: IntArray, q: Q) -> BoolArray:
     """Mark the `states` (..., 2, 2, 2) that lie too far outside the Bloch ball for an operand."""
-    top, bottom, re, im = (states[..., i, j, part] for i, j, part in list_entries(2))
+    top, bottom, re, im = (states[..., i, j, part] for i, j, part in PACKED[2])
     limit = find_state_limit(q) / q.lsb
     return np.asarray((top + limit) * (bottom + limit) < re * re + im * im)
 

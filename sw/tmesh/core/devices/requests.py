@@ -139,17 +139,20 @@ class Script(NamedTuple):
     """Packets of several commands, which cost the host far less than a `Batch` for each.
 
     An entry of `packets` has a command, its packed records, and the number of 32-bit integers that
-    follow its reply. The methods are those of a `Request`.
+    follow its reply. A header holds the number of its last record, unless `arguments` are given.
+    The methods are those of a `Request`.
     """
 
     packets: list[tuple[Command, Words, int]]
+    arguments: Sequence[int] = ()
 
     def encode_packets(self, parts: int) -> tuple[Words, BoolArray]:
         """Encode the packets as words, and mark the words that end one."""
         start, pieces, ends, integers = max(_HEADER, parts), list[Any](), [], 0
         pack, padding = _PACKER.pack, bytes(4 * (start - _HEADER))
+        arguments = self.arguments or [len(records) - 1 for _, records, _ in self.packets]
         for tag, (command, records, _) in enumerate(self.packets):
-            header = pack(command, packets.VERSION, tag & 0xFFFF, len(records) - 1)
+            header = pack(command, packets.VERSION, tag & 0xFFFF, arguments[tag])
             pieces += header + padding, records
             integers += start + records.size
             ends.append(integers // parts - 1)

@@ -17,7 +17,8 @@ from tmesh.core.golden.sweeps import ColouredLinks
 from tmesh.core.isa import relax
 from tmesh.core.isa.commands import Unit
 from tmesh.core.isa.opcodes import Opcode
-from tmesh.core.isa.packets import Counter
+from tmesh.core.isa.packets import AXES, Counter
+from tmesh.core.isa.tensor import OPERATOR_QUADS
 from tmesh.core.numeric import ComplexArray, FloatArray, IntArray
 from tmesh.core.numeric.states import density
 from tmesh.support.errors import EngineError, InvalidInput
@@ -104,6 +105,7 @@ def list_checks(config: CoreConfig) -> list[Check]:
         if opcode.available(config):
             is_batched = opcode == Opcode.EIGENVALUES_4 and Unit.SPECTRA.available(config)
             name = "SPECTRA" if is_batched else f"MATRIX {opcode.name}"
+            name = opcode.name if config.tensor_interval else name
             checks.append(Check(name, "matrices", functools.partial(_draw_matrices, opcode)))
     for unit, more in _CHECKS.items():
         if config.has_engine and unit.available(config):
@@ -187,7 +189,9 @@ def _draw_audits(rng: Rng, config: CoreConfig, size: int) -> _Batch:
 
 
 def _draw_sweeps(rng: Rng, config: CoreConfig, size: int) -> _Batch:
-    q, half = config.q, max(1, min(size, config.agents, 2 * config.links // _COLOURS) // 2)
+    agents = config.tensor_states // AXES or config.agents
+    room = min(config.tensor_links, config.tensor_operators * OPERATOR_QUADS) or config.links
+    q, half = config.q, max(1, min(size, agents, 2 * room // _COLOURS) // 2)
     pairs = np.concatenate([rng.permutation(2 * half) for _ in range(_COLOURS)]).reshape(-1, 2)
     rotations = q.quantise(_draw_directions(rng, len(pairs), 4))
     links = ColouredLinks(pairs, rotations, np.repeat(np.arange(_COLOURS), half))
@@ -200,6 +204,14 @@ def _draw_sweeps(rng: Rng, config: CoreConfig, size: int) -> _Batch:
         return _Batch(steps, lambda device: device.run_pauli_sweeps(axes, links, couplings))
     qubits = operands.integers(density(vectors), q)
     return _Batch(steps, lambda device: device.run_sweeps(qubits, links, couplings))
+
+
+def _draw_pairs(rng: Rng, config: CoreConfig, size: int) -> _Batch:
+    agents = min(size, config.tensor_states)
+    count = min(size, config.tensor_operators, config.tensor_links)
+    pairs = np.cumsum(rng.integers([0, 1], agents, (count, 2)), axis=1) % agents
+    u, states = _draw_unitaries(rng, count), density(_draw_points(rng, agents))
+    return _Batch(_SWEEPS * count, lambda device: device.evolve_pairs(u, states, pairs, _SWEEPS))
 
 
 def _draw_sets(rng: Rng, config: CoreConfig, size: int) -> _Batch:
@@ -270,6 +282,10 @@ def _draw_resets(rng: Rng, config: CoreConfig, size: int) -> _Batch:
 
 
 _CHECKS = {
+    Unit.TENSOR: [
+        Check("SWEEP_OPERATORS", "steps", _draw_pairs),
+        Check("SWEEP_ROTATIONS", "steps", _draw_sweeps),
+    ],
     Unit.STATES: [
         Check("WRITE_STATE, READ_STATE", "states", _draw_states),
         _check_groups("GOSSIP", lambda device, rows, u: device.gossip(rows[:, :2], u, "both")),

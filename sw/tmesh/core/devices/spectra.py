@@ -4,16 +4,17 @@ import numpy as np
 
 from tmesh.core.config import CoreConfig
 from tmesh.core.devices.requests import Batch, Send, cut_evenly
-from tmesh.core.devices.triangles import Spectra, list_entries
+from tmesh.core.devices.triangles import Spectra
 from tmesh.core.golden import fixed
 from tmesh.core.golden.spectra import Records
 from tmesh.core.isa import spectra
 from tmesh.core.isa.commands import Command
+from tmesh.core.isa.tensor import PACKED
 from tmesh.core.numeric import IntArray
 from tmesh.core.tuned.records import pack_records, unpack_records
 
 _TRIANGLE = np.array(spectra.TRIANGLE)
-_COLUMNS = [list_entries(4).index(entry) for entry in spectra.TRIANGLE]
+_COLUMNS = [PACKED[4].index(entry) for entry in spectra.TRIANGLE]
 
 
 class SpectraClient:

@@ -1,11 +1,13 @@
-"""Triangles: Hermitian n×n matrices as rows of n² integers, which is all that the solver reads."""
+"""Triangles: Hermitian n×n matrices as rows of n² integers, in the order of `isa.tensor.PACKED`."""
 
 import math
 from typing import NamedTuple
 
 import numpy as np
 
+from tmesh.core.golden.quads import pack_hermitian
 from tmesh.core.isa.opcodes import Opcode
+from tmesh.core.isa.tensor import PACKED
 from tmesh.core.numeric import BoolArray, IntArray
 
 _UNWANTED = np.empty(0, dtype=np.int64)
@@ -20,12 +22,6 @@ class Spectra(NamedTuple):
     entropy: IntArray = _UNWANTED  #: (m,), in nats
 
 
-def list_entries(n: int) -> list[tuple[int, int, int]]:
-    """List the row, column and part (1 is imaginary) of each integer of an n×n triangle."""
-    above = [(0, 1)] if n == 2 else [(0, 1), (2, 3), (0, 2), (1, 3), (0, 3), (1, 2)]
-    return [(i, i, 0) for i in range(n)] + [(i, j, part) for i, j in above for part in range(2)]
-
-
 def get_order(x: IntArray) -> int:
     """Return the n of the triangles `x` (m, n²)."""
     return math.isqrt(x.shape[1])
@@ -38,13 +34,13 @@ def choose_opcode(n: int, *, vectors: bool) -> Opcode:
 
 def compress(matrices: IntArray) -> IntArray:
     """Return the triangles (m, n²) of Hermitian `matrices` (m, n, n, 2)."""
-    return np.ascontiguousarray(matrices[:, *np.transpose(list_entries(matrices.shape[1]))])
+    return np.ascontiguousarray(pack_hermitian(matrices))
 
 
 def expand(x: IntArray, size: int) -> IntArray:
     """Return matrices (m, size, size, 2) with the triangles `x` as their leading blocks."""
     sources, signs = np.zeros((2, size, size, 2), dtype=np.int64)
-    for source, (i, j, part) in enumerate(list_entries(get_order(x))):
+    for source, (i, j, part) in enumerate(PACKED[get_order(x)]):
         sources[i, j, part] = sources[j, i, part] = source
         signs[i, j, part], signs[j, i, part] = 1, 1 - 2 * part
     matrices = x.take(sources, axis=1)

@@ -73,6 +73,10 @@ class Q:
             raise InvalidInput(f"x holds {values[outside].flat[0]}, which does not fit {self}")
         return scaled.astype(np.int64)
 
+    def holds(self, n: IntArray) -> bool:
+        """Tell whether all integers `n` are within this format's range."""
+        return bool(self.min <= n.min(initial=0) and n.max(initial=0) <= self.max)
+
     def fitting(self, name: str, value: npt.ArrayLike, form: str = "") -> IntArray:
         """Check that the integers `value` are within this format's range; return them as int64.
 
@@ -80,7 +84,7 @@ class Q:
         it calls the value, and `form` is the expected shape as text.
         """
         array = checks.integers(name, value, form)
-        if array.min(initial=0) < self.min or array.max(initial=0) > self.max:
+        if not self.holds(array):
             outside = (array < self.min) | (array > self.max)
             raise InvalidInput(f"{name} holds {array[outside].flat[0]}, which does not fit {self}")
         return array

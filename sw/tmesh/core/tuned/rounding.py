@@ -7,7 +7,7 @@ import numpy as np
 
 from tmesh.core.devices.operands import MatrixOperand, Rule, check_hermitian, check_state
 from tmesh.core.devices.rounding import Rounding
-from tmesh.core.devices.triangles import list_entries
+from tmesh.core.isa.tensor import PACKED
 from tmesh.core.numeric import ComplexArray, IntArray
 from tmesh.core.tuned import screening
 from tmesh.core.tuned.formulas import Matrix, block_diagonal, list_parts, read_matrix, scale
@@ -120,7 +120,7 @@ def _write_matrix(row: BatchRow, marks: BatchRow, x: Matrix, *doubts: Real) -> R
 
 
 def _write_triangle(row: BatchRow, marks: BatchRow, x: Matrix, doubt: Real) -> Real:
-    row.write([x[i][j][part] for i, j, part in list_entries(len(x))])
+    row.write([x[i][j][part] for i, j, part in PACKED[len(x)]])
     return mark_row(marks, doubt)
 
 

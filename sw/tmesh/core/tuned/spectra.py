@@ -13,9 +13,10 @@ from collections.abc import Sequence
 import numpy as np
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.devices.triangles import Spectra, get_order, list_entries
+from tmesh.core.devices.triangles import Spectra, get_order
 from tmesh.core.golden import entropy, fixed, jacobi, real_jacobi
 from tmesh.core.golden.cordic import CordicFormat
+from tmesh.core.isa.tensor import PACKED
 from tmesh.core.numeric import IntArray
 from tmesh.core.tuned.helpers import round_even
 from tmesh.core.tuned.programs import ProgramRecorder, ProgramWord, VectorProgram
@@ -29,7 +30,7 @@ Eigenpair = list[ProgramWord]
 
 def solve(x: IntArray, n: int, f: int, arithmetic: int, *, vectors: bool) -> fixed.Reply:
     """Answer an eigensolver's command for the leading n×n blocks of `x` (m, 4, 4, 2)."""
-    columns = tuple(8 * i + 2 * j + part for i, j, part in list_entries(n))
+    columns = tuple(8 * i + 2 * j + part for i, j, part in PACKED[n])
     results = _record_command(columns, f, arithmetic, vectors, True).run(x.reshape(-1, 32))
     return fixed.Reply(
         y=results[:, 6:].reshape(x.shape) if vectors else np.zeros(x.shape, dtype=np.int64),
@@ -60,7 +61,7 @@ def _record_command(
     n, solver = math.isqrt(len(columns)), Solver(f)
     matrix = {
         entry: solver.read(column) << solver.extra_bits
-        for entry, column in zip(list_entries(n), columns, strict=True)
+        for entry, column in zip(PACKED[n], columns, strict=True)
     }
     pairs = solver.diagonalise(matrix, n, arithmetic, vectors=vectors)
     values = [solver.clip(solver.round(pair[0]), f) for pair in pairs] + [solver.zero] * (4 - n)

@@ -5,7 +5,7 @@ import itertools
 import numpy as np
 import pytest
 
-from tmesh.core.devices.link_order import order_links
+from tmesh.core.devices.link_order import order_links, order_pairs
 from tmesh.core.golden.sweeps import ColouredLinks
 from tmesh.fusion.sheaf.graph import Graph
 
@@ -58,3 +58,16 @@ def test_the_order_saves_most_of_the_avoidable_waits(name):
     pairs, order = order_mesh(name)
     least = max(len(pairs), PIPELINE * (np.bincount(pairs.ravel()).max() - 1))
     assert count_cycles(pairs[order]) - least < (count_cycles(pairs) - least) / 2
+
+
+@pytest.mark.parametrize("name", MESHES)
+def test_pairs_in_any_order_keep_it_at_each_state_and_hardly_wait(name):
+    """No order beats one pair a cycle, or the longest chain of pairs that wait for each other."""
+    pairs = np.random.default_rng(1).permutation(MESHES[name])
+    order, depths = order_pairs(pairs, pairs.max() + 1, PIPELINE), np.zeros(pairs.max() + 1, int)
+    for state in np.unique(pairs):
+        own = (pairs == state).any(axis=1)
+        assert order[own[order]].tolist() == np.flatnonzero(own).tolist()
+    for pair in pairs:
+        depths[pair] = depths[pair].max() + 1
+    assert count_cycles(pairs[order]) <= 1.1 * max(len(pairs), PIPELINE * depths.max())

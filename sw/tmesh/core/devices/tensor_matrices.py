@@ -1,0 +1,141 @@
+"""The host's client for the tensor engine's commands on matrices that it streams through."""
+
+from collections.abc import Iterator
+
+import numpy as np
+
+from tmesh.core.config import CoreConfig
+from tmesh.core.devices import triangles
+from tmesh.core.devices.requests import Send
+from tmesh.core.devices.tensor_packets import Packet, cut_packets, exchange_packets
+from tmesh.core.devices.triangles import Spectra
+from tmesh.core.golden import fixed
+from tmesh.core.isa.commands import Command
+from tmesh.core.isa.opcodes import SPECTRAL, Opcode
+from tmesh.core.isa.tensor import FRACTION, MAX_RECORDS, Notes, Option
+from tmesh.core.numeric import IntArray
+
+#: The step on ½[[1, 1], [1, −1]] and I, whose U has the rows of (ρ ρ) as rows 0 and 2, squares ρ.
+_SQUARED_PAIR = np.array([1, -1, 1, 0, 2, 2, 0, 0]) << FRACTION - 1
+
+
+class StreamerClient:
+    """A client that gives the bits of `tmesh.core.golden.fixed.execute` on a tensor engine."""
+
+    def __init__(self, send: Send, config: CoreConfig) -> None:
+        self._send, self._config = send, config
+
+    def solve_triangles(self, x: IntArray, *, values: bool, vectors: bool) -> Spectra:
+        """Return the entropy of `tmesh.core.devices.triangles` `x`, and what else is wanted."""
+        n = triangles.get_order(x)
+        options = Option.SMALL * (n == 2) | Option.VALUES * values | Option.VECTORS * vectors
+        size = 1 + values + vectors * (2 * n - 1)
+        quads = self._exchange(cut_packets(Command.SOLVE, x, options)).reshape(len(x), size, 4)
+        notes = quads[:, -1]
+        spectra = Spectra(notes[:, Notes.SATURATED] != 0, entropy=notes[:, Notes.ENTROPY])
+        if values:
+            spectra = spectra._replace(values=quads[:, 0, :n])
+        if vectors:
+            spectra = spectra._replace(vectors=_unpack_vectors(quads[:, int(values) : -1], n))
+        return spectra
+
+    def run_command(self, opcode: Opcode, u: IntArray, x: IntArray) -> fixed.Reply | None:
+        """Run `opcode` on operands (m, 4, 4, 2) of the format. A shared `u` has a stride of 0.
+
+        Returns None unless packed triangles can hold all of the operands and results. Raw integers
+        may not be Hermitian, and a clipped number may differ from its mirror image.
+        """
+        if opcode in SPECTRAL:
+            return self._solve(opcode, x)
+        a, b = x[:, :2, :2], x[:, 2:, 2:]
+        match opcode:
+            case Opcode.KRON:
+                return self._multiply_factors(a, b)
+            case Opcode.SQUARE:
+                rows = np.zeros_like(x)
+                rows[:, ::2, :2] = rows[:, ::2, 2:] = a
+                return self._step(rows, np.tile(_SQUARED_PAIR, (len(x), 1)))
+            case Opcode.EVOLVE:
+                first, second = pack_triangles(a), pack_triangles(b)
+                if first is None or second is None:
+                    return None
+                return self._step(u, np.hstack([first, second]))
+            case Opcode.JOINT:
+                product = self._multiply_factors(a, b)
+                if reply := self._conjugate(Command.CONJUGATE, u, product.y):
+                    reply.saturated[product.saturated] = True
+                return reply
+            case Opcode.PARTIAL_TRACE:
+                identities = np.broadcast_to(fixed.identity(4, FRACTION), x.shape)
+                return self._conjugate(Command.PARTIAL_TRACE, identities, x)
+            case _:
+                return self._conjugate(Command.CONJUGATE, u, x)
+
+    def _solve(self, opcode: Opcode, x: IntArray) -> fixed.Reply:
+        n, vectors = int(opcode.name[-1]), "VECTORS" in opcode.name
+        packed = triangles.compress(x[:, :n, :n])
+        spectra = self.solve_triangles(packed, values=True, vectors=vectors)
+        y, values = np.zeros_like(x), np.zeros((len(x), 4), dtype=np.int64)
+        values[:, :n] = spectra.values
+        if vectors:
+            y[:, :n, :n] = spectra.vectors
+        zeros = np.zeros(len(x), dtype=np.int64)
+        return fixed.Reply(y, zeros, values, spectra.entropy, spectra.saturated, zeros != 0)
+
+    def _multiply_factors(self, a: IntArray, b: IntArray) -> fixed.Reply:
+        rows = np.empty((len(a), 2, 2, 2, 2, 2), dtype=np.int64)
+        rows[:, :, :, 0], rows[:, :, :, 1] = a[:, :, None], b[:, None]
+        quads = self._exchange(cut_packets(Command.KRON, rows.reshape(-1, 8))).reshape(-1, 4, 3, 4)
+        return _build_reply(quads[:, :, :2].reshape(-1, 4, 4, 2), quads[:, :, 2].sum(axis=1))
+
+    def _step(self, u: IntArray, pairs: IntArray) -> fixed.Reply:
+        quads = self._exchange(self._plan_packets(Command.STEP, u, pairs)).reshape(-1, 3, 4)
+        return _build_reply(_join_qubits(quads), quads[:, 2])
+
+    def _conjugate(self, command: Command, u: IntArray, x: IntArray) -> fixed.Reply | None:
+        if (packed := pack_triangles(x)) is None:
+            return None
+        is_whole = command == Command.CONJUGATE
+        quads = self._exchange(self._plan_packets(command, u, packed))
+        quads = quads.reshape(len(x), 5 if is_whole else 3, 4)
+        y = triangles.expand(quads[:, :4].reshape(-1, 16), 4) if is_whole else _join_qubits(quads)
+        is_clipped = y[..., 1].max(initial=0) >= self._config.q.max
+        return None if is_clipped else _build_reply(y, quads[:, -1])
+
+    def _plan_packets(self, command: Command, u: IntArray, records: IntArray) -> Iterator[Packet]:
+        """Yield the packets of `records`, each behind those that store its operators."""
+        if not u.strides[0]:
+            yield from cut_packets(Command.PUT_OPERATORS, u[:1].reshape(-1, 4))
+            yield from cut_packets(command, records)
+            return
+        size = min(self._config.tensor_operators, MAX_RECORDS)
+        for n, packet in enumerate(cut_packets(command, records, Option.EACH, size=size)):
+            yield from cut_packets(Command.PUT_OPERATORS, u[n * size :][:size].reshape(-1, 4))
+            yield packet
+
+    def _exchange(self, packets: Iterator[Packet]) -> IntArray:
+        return exchange_packets(self._send, self._config.link, packets)
+
+
+def pack_triangles(x: IntArray) -> IntArray | None:
+    """Return the triangles of matrices `x` (m, n, n, 2), or None unless all are Hermitian."""
+    packed = triangles.compress(x)
+    return packed if np.array_equal(triangles.expand(packed, x.shape[1]), x) else None
+
+
+def _join_qubits(quads: IntArray) -> IntArray:
+    """Return the first two of each record's `quads` (m, k, 4) as diagonal blocks."""
+    return fixed.block_diagonal(*(triangles.expand(quads[:, n], 2) for n in (0, 1)))
+
+
+def _unpack_vectors(quads: IntArray, n: int) -> IntArray:
+    """Reverse `tmesh.core.golden.quads.pack_vectors`."""
+    parts = np.empty((len(quads), 2 * n, n), dtype=np.int64)
+    parts[:, 0], parts[:, 1], parts[:, 2:] = quads[:, 0, :n], 0, quads[:, 1:, :n]
+    return parts.reshape(-1, n, 2, n).swapaxes(2, 3)
+
+
+def _build_reply(y: IntArray, notes: IntArray) -> fixed.Reply:
+    values = np.zeros((len(y), 4), dtype=np.int64)
+    flags = notes[:, Notes.SATURATED] != 0, notes[:, Notes.VANISHED] != 0
+    return fixed.Reply(y, notes[:, Notes.WEIGHT], values, notes[:, Notes.ENTROPY], *flags)
