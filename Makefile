@@ -47,14 +47,14 @@ sim: setup ## the cocotb benches of all blocks; ONLY=relax for those with that w
 	$(TMESH) check sim $(if $(ONLY),--only "$(ONLY)") $(ARGS)
 
 # SEED=4 places the design otherwise, and ADDRESS is the IPv4 address of an ECPIX-5. Missed timing fails.
-bitstream: fpga ## bitstreams of ulx3s-tensor and ulx3s-25f-trail, or of one BOARD=ecpix5-trail; see docs/boards.md
-	@$(MAKE) $(SIDE_BY_SIDE) $(addprefix bitstream-,$(or $(BOARD),ulx3s-tensor ulx3s-25f-trail))
+bitstream: fpga ## bitstreams of ulx3s-25f-tensor and ulx3s-25f-trail, or of one BOARD=ecpix5-tensor; see docs/boards.md
+	@$(MAKE) $(SIDE_BY_SIDE) $(addprefix bitstream-,$(or $(BOARD),ulx3s-25f-tensor ulx3s-25f-trail))
 
 bitstream-%: fpga
 	PYTHONHASHSEED=0 $(TMESH) bitstream "$*" $(if $(SEED),--seed $(SEED)) $(if $(ADDRESS),--address "$(ADDRESS)")
 
 # BLOCK="cordic f=16" exports a block, with options in ARGS.
-verilog: $(VENV)/.run ## the engine as Verilog with AXI ports; CONFIG=ulx3s-tensor or ecpix5-trail picks one
+verilog: $(VENV)/.run ## the engine as Verilog with AXI ports; CONFIG=ecpix5-tensor or ecpix5-trail picks one
 	$(TMESH) verilog $(if $(BLOCK),"$(BLOCK)",$(if $(CONFIG),--config $(CONFIG))) $(ARGS)
 
 ##@ Install

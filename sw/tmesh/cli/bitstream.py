@@ -14,9 +14,9 @@ def bitstream(
         str,
         typer.Argument(
             metavar="BOARD",
-            help="ulx3s-tensor for the four complex blocks; ecpix5-trail or ulx3s-25f-trail for "
-            "trails; ecpix5-map or ulx3s-25f-map for maps; ecpix5, ulx3s-85f, ulx3s-85f-gossip, "
-            "ulx3s-25f or icebreaker for older units.",
+            help="ecpix5-tensor or ulx3s-25f-tensor for the tensor engine; ecpix5-trail or "
+            "ulx3s-25f-trail for trails; ecpix5-map or ulx3s-25f-map for maps; ulx3s-tensor, "
+            "ecpix5, ulx3s-85f, ulx3s-85f-gossip, ulx3s-25f or icebreaker for older units.",
         ),
     ],
     root: Annotated[Path, typer.Option(help="Folder for the build files of all boards.")] = Path(

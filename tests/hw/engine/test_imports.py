@@ -17,7 +17,13 @@ print(*{name.split(".")[2] for name in sys.modules if name.startswith("tmesh_hw.
 
 @pytest.mark.parametrize(
     ("config", "units"),
-    [("ulx3s-tensor", []), ("ulx3s-25f-trail", []), ("ecpix5-map", []), ("ecpix5", ["sweeps"])],
+    [
+        ("ecpix5-tensor", []),
+        ("ulx3s-tensor", []),
+        ("ulx3s-25f-trail", []),
+        ("ecpix5-map", []),
+        ("ecpix5", ["sweeps"]),
+    ],
 )
 def test_an_engine_imports_only_the_legacy_units_that_it_has(config: str, units: list[str]) -> None:
     command = [sys.executable, "-W", "ignore", "-c", PROGRAM, config]
@@ -29,7 +35,7 @@ import sys
 import tmesh
 from tmesh.core.devices.self_test import list_checks
 
-with tmesh.open_device("verilator", "ulx3s-tensor") as device:
+with tmesh.open_device("verilator", "ulx3s-25f-tensor") as device:
     assert all(check.run(device).is_right for check in list_checks(device.config))
     assert tmesh.fuse([tmesh.Direction([0, 3, 4])] * 4, 1, device).value is not None
 print(*sorted(name for name in sys.modules if ".legacy." in name))

@@ -42,4 +42,4 @@ def run(
         with open_device(scenario.device, config) as opened:
             return run(scenario, opened, seed, progress)
     with collect_seldom():
-        return scenario.protocol.run(device, seed, progress)
+        return scenario.follow_core(device.config).protocol.run(device, seed, progress)

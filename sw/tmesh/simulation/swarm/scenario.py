@@ -11,7 +11,7 @@ from pydantic import Field, SerializeAsAny, model_validator
 from tmesh.consensus.finality import quorum, tolerated
 from tmesh.consensus.genesis import SectionRules
 from tmesh.consensus.streams.items import MAX_HERTZ, MIN_HERTZ
-from tmesh.core.config import core_config
+from tmesh.core.config import CoreConfig, core_config
 from tmesh.core.devices import device_name
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.formats import EdgeList, EdgeOptions
@@ -205,10 +205,21 @@ class Scenario(Settings, ReleasedMembers):
 
     @property
     def _default_arithmetic(self) -> int:
-        """The least version of the arithmetic that the kinds of all questions accept."""
+        """The least version of the arithmetic that the core and all kinds of question accept."""
         chain = self.question.chain if self.question else []
         configs = [KINDS[question.kind].config for question in chain]
+        if core_config(self.config).tensor_interval:
+            configs.append(self.config)
         return max((core_config(name).arithmetic for name in configs if name), default=ARITHMETIC)
+
+    def follow_core(self, core: CoreConfig) -> Self:
+        """Return the scenario for a device with that `core`, in place of its own `config`.
+
+        Only the default arithmetic depends on that: a tensor engine lacks arithmetic 1.
+        """
+        if bool(core.tensor_interval) == bool(core_config(self.config).tensor_interval):
+            return self
+        return self.varied(config="ulx3s-25f-tensor" if core.tensor_interval else "default")
 
     def section_rules(self, f: int, diameter: int, degree: float = 1) -> SectionRules:
         """Return the rules of *sections*, for `f` fraction bits and a mesh of `diameter` hops.

@@ -11,22 +11,22 @@ from tmesh.cli import main
 from tmesh.core.config import CONFIGS
 from tmesh.core.devices.verilator import VerilatorDevice
 from tmesh.simulation.swarm import Scenario, SectionResult
-from tmesh_hw.eigen.entropy import Entropy
-from tmesh_hw.eigen.solver import HermitianJacobi
-from tmesh_hw.matrix import EntrywiseKronecker, EntrywiseMac, EntrywisePartialTrace
+from tmesh_hw.tensor import TensorJacobi, TensorKronecker, TensorMac, TensorPartialTrace
+from tmesh_hw.tensor.entropy import SpectrumWriter
+from tmesh_hw.tensor.normalise import TensorNormalise
 from tmesh_sim.board import SimulatedBoard
 
 GOSSIP = Scenario.find("gossip")
 
-#: One output bit of each block is stuck at 1. It has the weight 2⁻⁸ in a real part, and in the
-#: eigensolver it lies in the last eigenvector. The entropy is only compared with a limit, so its
-#: bit has the weight 1.
+#: One output bit of each block is stuck at 1, with the weight 2⁻⁸ in a real part. The entropy is
+#: only compared with a limit, so its bit has the weight 1.
 FAULTS = {
-    "kronecker": (EntrywiseKronecker, "o", lambda out: out | 1 << 9),
-    "mac": (EntrywiseMac, "o", lambda out: out | 1 << 25),
-    "partial trace": (EntrywisePartialTrace, "o.payload", lambda out: out | 1 << 25),
-    "jacobi": (HermitianJacobi, "o.payload", lambda out: out | 1 << 4 * 26 + 3 * 36 + 8),
-    "entropy": (Entropy, "o.payload", lambda out: out | 1 << 16),
+    "kronecker": (TensorKronecker, "o.payload", lambda out: out | 1 << 9),
+    "mac": (TensorMac, "o.payload", lambda out: out | 1 << 25),
+    "partial trace": (TensorPartialTrace, "o.payload", lambda out: out | 1 << 25),
+    "normalise": (TensorNormalise, "o.payload", lambda out: out | 1 << 8),
+    "jacobi": (TensorJacobi, "o.payload", lambda out: out | 1 << 14),
+    "entropy": (SpectrumWriter, "o.payload", lambda out: out | 1 << 18 + 16),
 }
 
 
@@ -73,8 +73,21 @@ def test_a_serial_board_passes_its_check_and_gives_the_certificate_of_the_model(
 ) -> None:
     with SimulatedBoard(GOSSIP.config) as board:
         with tmesh.open_device(board.device, timeout=PATIENCE) as device:
-            assert device.config == CONFIGS["ulx3s-tensor"]
+            assert device.config == CONFIGS["ulx3s-25f-tensor"]
             result = tmesh.run(GOSSIP, device)
         assert main(["check", "board", board.device]) == 0
     assert result.certificates[0].encoded == expected.certificates[0].encoded
     assert not any(result.host_operations.values())
+
+
+@pytest.mark.parametrize(("config", "arithmetic"), [("ulx3s-tensor", 1), ("ecpix5-tensor", 2)])
+@pytest.mark.parametrize("named", ["ulx3s-25f-tensor", "default"])
+def test_the_arithmetic_follows_the_device(named: str, config: str, arithmetic: int) -> None:
+    result = tmesh.run(GOSSIP.varied(config=named), tmesh.open_device("model", config))
+    assert (result.rules.arithmetic, result.answers[0].right) == (arithmetic, True)
+
+
+def test_the_older_engine_stands_in_for_arithmetic_1() -> None:
+    result = tmesh.run(GOSSIP.varied(device="model", rules={"arithmetic": 1}))
+    older = tmesh.run(GOSSIP.varied(device="model", config="ulx3s-tensor"))
+    assert result.certificates[0].verdict == older.certificates[0].verdict
