@@ -311,3 +311,13 @@ def test_each_program_has_a_test_and_a_row_in_the_readme():
         assert f'"{program.name}"' in tests
         assert f"]({program.name})" in readme
     assert all((EXAMPLES / link).exists() for link in re.findall(r"\]\(([^)#]+)\)", readme))
+
+
+def test_heat_spreads_along_the_chain_as_by_diffusion(run_example):
+    """A partial swap of two diagonal states moves sin² of its angle of their difference."""
+    example = run_example("19_evolve_pairs.py")
+    excited = example.states[:, 1, 1].copy()
+    for i, j in example.pairs * 300:
+        excited[[i, j]] += np.sin(example.ANGLE) ** 2 * (excited[[j, i]] - excited[[i, j]])
+    assert example.excited == pytest.approx(excited, abs=1e-3)
+    assert Path("chain.svg").stat().st_size
