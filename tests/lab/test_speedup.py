@@ -10,7 +10,14 @@ from scipy.spatial.transform import Rotation
 from tmesh import open_device
 from tmesh.cli.main import main
 from tmesh.support.errors import SimulationError
-from tmesh_lab.experiments import matrix_peers, matrix_speed, peers, speedup, workloads
+from tmesh_lab.experiments import (
+    engine_speed,
+    matrix_peers,
+    matrix_speed,
+    peers,
+    speedup,
+    workloads,
+)
 from tmesh_lab.experiments.speedup import ADDED, BOARD, CHIP, HOST, OVERLAPPED
 from tmesh_sim.board_time import HostTime, record_call, time_call
 
@@ -123,6 +130,27 @@ def test_the_command_times_matrix_operations_and_counts_their_cycles(tmp_path, c
     path = tmp_path / "out.json"
     assert main(["measure", "speedup", "--part=matrices", "--matrices=9", f"--json={path}"]) == 0
     rows = json.loads(path.read_text(encoding="utf-8"))["operations"]
-    # The chip takes one 32-bit number a cycle, and a 4×4 matrix has 32 of them.
-    assert all(row["cycles"] >= 32 and row["model"] > 0 for row in rows)
+    # The chip takes a quad in three cycles, and each operation has at least two.
+    assert all(row["cycles"] >= 6 and row["model"] > 0 for row in rows)
     assert "| `partial_trace` |" in capsys.readouterr().out
+
+
+def test_the_peers_of_the_tensor_engine_agree_with_the_float64_device():
+    for call in engine_speed.list_calls(30, 21, 0):
+        expected = call.repeat(2).run(open_device("reference"))
+        for name, peer in call.repeat(2).plan_peers():
+            result = peer.convert(peer.run())
+            if call.method == "eigh":
+                values, vectors = result
+                result, expected = vectors * values[:, None] @ vectors.conj().mT, call.operands[0]
+            assert result == pytest.approx(expected, abs=2e-5), (call.title, name)
+
+
+@pytest.mark.long
+def test_the_command_times_the_tensor_engine_and_draws_its_roofline(tmp_path):
+    options = f"--agents=20 --matrices=40 --json={tmp_path}/out.json --picture={tmp_path}/roof.svg"
+    assert main(["measure", "speedup", "--part=engine", *options.split()]) == 0
+    rows = json.loads((tmp_path / "out.json").read_text(encoding="utf-8"))["engine"]
+    # A step takes two cycles of 180 MHz.
+    assert all(row["board"] > row["chip"] > 2 / 0.18 for row in rows.values())
+    assert "Gigabit Ethernet" in (tmp_path / "roof.svg").read_text(encoding="utf-8")

@@ -3,6 +3,7 @@
 import dataclasses
 import math
 from collections.abc import Iterable, Mapping, Sequence
+from pathlib import Path
 from typing import Annotated, Any
 
 import typer
@@ -10,7 +11,7 @@ import typer
 from tmesh.cli.options import JsonPath, Seed, check_outputs, write_json
 from tmesh.support.errors import ToolError
 
-_PARTS = ("all", "trails", "maps", "matrices")
+_PARTS = ("all", "engine", "trails", "maps", "matrices")
 
 _ROBOTS = (8, 16, 64)
 
@@ -26,7 +27,7 @@ def speedup(
         ),
     ] = None,
     agents: Annotated[
-        int, typer.Option(min=2, max=1024, help="Number of agents of gossip and map.")
+        int, typer.Option(min=2, max=1024, help="Number of agents of gossip and map, and of pairs.")
     ] = 1000,
     matrices: Annotated[
         int,
@@ -34,16 +35,25 @@ def speedup(
     ] = 20_000,
     seed: Seed = 0,
     json_path: JsonPath = None,
+    picture: Annotated[
+        Path | None, typer.Option(help="Draw the tensor engine's roofline into this file.")
+    ] = None,
 ) -> None:
-    """Time trails, maps and matrix operations, on simulated boards and in tuned software.
+    """Time the tensor engine, trails and maps, on simulated boards and in tuned software.
 
     The simulations of trails take some minutes.
     """
     from tmesh.support import checks
+    from tmesh.support.figures import check_suffix
 
     checks.choice("--part", part, _PARTS)
-    check_outputs(json_path)
+    check_outputs(json_path, picture)
     result: dict[str, Any] = {}
+    if picture:
+        checks.choice("--part with --picture", part, ("all", "engine"))
+        check_suffix(picture)
+    if part in ("all", "engine"):
+        result["engine"] = _measure_engine(agents, matrices, seed, picture)
     if part in ("all", "trails"):
         result["trails"] = _measure_trails(sorted(set(robots or _ROBOTS)), seed)
     if part in ("all", "maps"):
@@ -51,6 +61,33 @@ def speedup(
     if part in ("all", "matrices"):
         result["operations"] = _measure_operations(matrices, seed)
     write_json(json_path, result)
+
+
+def _measure_engine(agents: int, matrices: int, seed: int, picture: Path | None) -> dict[str, Any]:
+    from tmesh_lab.experiments import engine_speed as speed
+    from tmesh_lab.experiments.roofline import draw_roofline
+
+    times, blas = speed.compare_calls(agents, matrices, seed)
+    print(f"`ecpix5-tensor`: {agents:,} pairs with a U for each, {speed.REPEATS} times over;")
+    print(f"and {matrices:,} matrices. Software has one thread, with {blas}.\n")
+    titles = [f"{name}, ns" for name in speed.METHODS] + [
+        f"{name} / board" for name in speed.RIVALS
+    ]
+    rows = {
+        title: [
+            *(row[name] for name in speed.METHODS),
+            *(row[name] / row[speed.BOARD] for name in speed.RIVALS),
+        ]
+        for title, row in times.items()
+    }
+    _print_table(titles, rows)
+    megahertz = speed.CONFIG.clock_hz / 1e6
+    print(f"No real board ran: the chip's time is simulated cycles at {megahertz:g} MHz.")
+    print("The board's time adds the simulated link of 1 Gb/s, and the host's measured time.\n")
+    if picture:
+        call = speed.list_calls(agents, 1, seed)[0]
+        draw_roofline(call, times[call.title], picture)
+    return times
 
 
 def _measure_trails(sizes: Sequence[int], seed: int) -> dict[str, Any]:

@@ -19,14 +19,14 @@ from tmesh_lab.experiments.blas import call_with_best_blas, name_blas
 from tmesh_lab.experiments.matrix_peers import Form
 from tmesh_lab.experiments.workloads import AGREEMENT, draw_density_matrices, time_call
 
-CONFIG = "ulx3s-tensor"
+CONFIG = "ecpix5-tensor"
 
 #: Turns of which the fastest counts. After the first, a form that is over twice as slow as the best
 #: of its precision drops out.
 REPEATS = 15
 
 #: QuTiP and the simulated chip are slow, and get only so many matrices.
-FEW = 200
+FEW, SIMULATED = 200, 5000
 
 DOUBLE, SINGLE = "float64", "float32"
 
@@ -64,7 +64,7 @@ def compare_operations(count: int, seed: int) -> tuple[list[OperationTimes], str
 
     Raises `SimulationError` if the chip's bits differ from the model's, or a peer disagrees.
     """
-    cycles = list(_count_cycles(min(count, FEW), seed))
+    cycles = list(_count_cycles(min(count, SIMULATED), seed))
     times, blas = call_with_best_blas(time_software, count, seed)
     return [dataclasses.replace(row, cycles=n) for row, n in zip(times, cycles, strict=True)], blas
 

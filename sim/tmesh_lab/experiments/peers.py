@@ -63,7 +63,7 @@ class FloatGossip:
 
 def compile_c(source: Path) -> ctypes.CDLL:
     """Compile and load a C file with all instructions of this processor, such as AVX2 and FMA."""
-    flags = ["-O3", "-march=native", "-ffp-contract=fast", "-shared", "-fPIC"]
+    flags = ["-O3", "-march=native", "-ffp-contract=fast", "-fno-math-errno", "-shared", "-fPIC"]
     with tempfile.TemporaryDirectory() as folder:
         library = Path(folder) / f"{source.stem}.so"
         try:

@@ -1,0 +1,105 @@
+/* The C peers of engine_peers.py, as one would write them for speed. They compute in float32, and
+ * neither check, round nor clip. The vector types are an extension of GCC and Clang. */
+
+#include <math.h>
+#include <stdint.h>
+#include <string.h>
+
+typedef float both __attribute__((vector_size(32), aligned(4)));
+
+/* Steps on Bloch vectors. transfers[n][i][j] holds the shares of a_i b_j in both new vectors, where
+ * a_0 = b_0 = 1. It has six numbers, so each load takes two spare ones. */
+void run_pairs(float (*bloch)[4], int32_t count, const int32_t (*restrict pairs)[2],
+               const float (*restrict transfers)[4][4][6], int32_t repeats)
+{
+    for (int32_t repeat = 0; repeat < repeats; repeat++)
+        for (int32_t n = 0; n < count; n++) {
+            float *a = bloch[pairs[n][0]], *b = bloch[pairs[n][1]];
+            both rows[4];
+            for (int i = 0; i < 4; i++) {
+                rows[i] = *(const both *)transfers[n][i][0];
+                for (int j = 1; j < 4; j++)
+                    rows[i] += *(const both *)transfers[n][i][j] * b[j - 1];
+            }
+            const both y = (rows[0] + rows[1] * a[0]) + (rows[2] * a[1] + rows[3] * a[2]);
+            const float first[4] = {y[0], y[1], y[2], y[3]}, second[4] = {y[3], y[4], y[5], y[6]};
+            memcpy(a, first, sizeof first);
+            memcpy(b, second, sizeof second);
+        }
+}
+
+/* Each lane holds one matrix. */
+#ifdef __AVX512F__
+enum { LANES = 16, SWEEPS = 3 };
+#else
+enum { LANES = 8, SWEEPS = 3 };
+#endif
+const int32_t lane_count = LANES;
+typedef float lanes __attribute__((vector_size(4 * LANES), aligned(4)));
+typedef struct { lanes re, im; } entry;
+
+#define EACH_LANE for (int l = 0; l < LANES; l++)
+#define UNROLLED _Pragma("GCC unroll 16")
+
+static inline void turn(entry *p, entry *q, const lanes *c, const entry *s)
+{
+    const entry x = *p, y = *q;
+    *p = (entry){*c * x.re - s->re * y.re - s->im * y.im, *c * x.im - s->re * y.im + s->im * y.re};
+    *q = (entry){*c * y.re + s->re * x.re - s->im * x.im, *c * y.im + s->re * x.im + s->im * x.re};
+}
+
+/* One Jacobi rotation, which clears x[p][q]. The eigenvectors v may be null. */
+static inline __attribute__((always_inline)) void rotate(entry x[4][4], entry v[4][4], int p, int q)
+{
+    const entry z = x[p][q];
+    const lanes d = (x[q][q].re - x[p][p].re) * 0.5f, square = z.re * z.re + z.im * z.im;
+    lanes t, c;
+    EACH_LANE {
+        t[l] = 1 / (d[l] + copysignf(sqrtf(d[l] * d[l] + square[l] + 1e-30f), d[l]));
+        c[l] = 1 / sqrtf(1 + t[l] * t[l] * square[l]);
+    }
+    const entry s = {c * t * z.re, c * t * z.im};
+    x[p][p].re -= t * square;
+    x[q][q].re += t * square;
+    x[p][q] = x[q][p] = (entry){{0}, {0}};
+    UNROLLED for (int k = 0; k < 4; k++) {
+        if (k != p && k != q) {
+            turn(&x[k][p], &x[k][q], &c, &s);
+            x[p][k] = (entry){x[k][p].re, -x[k][p].im};
+            x[q][k] = (entry){x[k][q].re, -x[k][q].im};
+        }
+        if (v)
+            turn(&v[k][p], &v[k][q], &c, &s);
+    }
+}
+
+static inline __attribute__((always_inline)) void solve(const entry given[4][4], lanes values[4],
+                                                        entry v[4][4])
+{
+    static const int order[6][2] = {{0, 1}, {2, 3}, {0, 2}, {1, 3}, {0, 3}, {1, 2}};
+    entry x[4][4];
+    memcpy(x, given, sizeof x);
+    for (int sweep = 0; sweep < SWEEPS; sweep++)
+        UNROLLED for (int n = 0; n < 6; n++)
+            rotate(x, v, order[n][0], order[n][1]);
+    for (int k = 0; k < 4; k++)
+        values[k] = x[k][k].re;
+}
+
+/* The eigenvalues stay unsorted. */
+void find_values(int32_t groups, const entry (*x)[4][4], lanes (*values)[4])
+{
+    for (int32_t n = 0; n < groups; n++)
+        solve(x[n], values[n], 0);
+}
+
+void find_vectors(int32_t groups, const entry (*x)[4][4], lanes (*values)[4], entry (*vectors)[4][4])
+{
+    for (int32_t n = 0; n < groups; n++) {
+        entry v[4][4] = {0};
+        for (int k = 0; k < 4; k++)
+            v[k][k].re += 1;
+        solve(x[n], values[n], v);
+        memcpy(vectors[n], v, sizeof v);
+    }
+}

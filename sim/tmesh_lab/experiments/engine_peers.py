@@ -1,0 +1,146 @@
+"""The work of the tensor engine as a skilled user would write it in NumPy, QuTiP and C.
+
+Each function prepares its operands, and returns a `Peer`. Only that one's `run` is timed, so a peer
+gets its layout of the data, its transfer matrices and its schedule for nothing.
+"""
+
+import ctypes
+import functools
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import numpy as np
+
+from tmesh.core.devices.pairs import split_levels
+from tmesh.core.golden.reference import dagger
+from tmesh.core.numeric import ComplexArray, FloatArray, IntArray
+from tmesh.core.numeric.states import bloch, density
+from tmesh_lab.experiments.matrix_peers import evolve_by_planes, kron_by_broadcasting
+from tmesh_lab.experiments.peers import compile_c
+
+_PAULIS = np.array([[[1, 0], [0, 1]], [[0, 1], [1, 0]], [[0, -1j], [1j, 0]], [[1, 0], [0, -1]]])
+
+
+class Peer(NamedTuple):
+    """A computation, and the function that turns its result into that of a device's call."""
+
+    run: Callable[[], Any]
+    convert: Callable[[Any], Any] = lambda result: result
+
+
+def build_transfers(u: ComplexArray) -> FloatArray:
+    """Return the Pauli transfer matrices (m, 16, 6) of unitaries, from aᵢbⱼ to both new vectors."""
+    products = kron_by_broadcasting(_PAULIS[:, None], _PAULIS)
+    observed = dagger(u)[:, None] @ products[[4, 8, 12, 1, 2, 3]] @ u[:, None]
+    return np.asarray(np.einsum("pij,mkji->mpk", products, observed).real / 4)
+
+
+def plan_pairs_by_transfers(
+    u: ComplexArray, states: ComplexArray, pairs: IntArray, repeats: int
+) -> Peer:
+    """Apply real transfer matrices in float32, to all independent pairs at once."""
+    transfers, levels = build_transfers(u).T.astype(np.float32), _list_levels(pairs, len(states))
+    batches = [(np.ascontiguousarray(transfers[..., rows]), *ends) for rows, *ends in levels]
+    start = np.vstack([np.ones(len(states)), bloch(states).T]).astype(np.float32, order="C")
+
+    def run() -> Any:
+        r = start.copy()
+        for _ in range(repeats):
+            for matrices, first, second in batches:
+                a, b = _select(r, first), _select(r, second)
+                y = np.einsum("kpn,pn->kn", matrices, (a[:, None] * b).reshape(16, -1))
+                r[1:, first], r[1:, second] = y[:3], y[3:]
+        return r
+
+    return Peer(run, lambda r: density(r[1:].T))
+
+
+def plan_pairs_by_planes(
+    u: ComplexArray, states: ComplexArray, pairs: IntArray, repeats: int
+) -> Peer:
+    """Multiply the complex matrices in float32, for all independent pairs at once."""
+    levels = _list_levels(pairs, len(states))
+    batches = [(_to_planes(u[rows]), *ends) for rows, *ends in levels]
+
+    def run() -> Any:
+        rho = _to_planes(states)
+        for _ in range(repeats):
+            for operators, first, second in batches:
+                a, b = _select(rho, first), _select(rho, second)
+                rho[..., first], rho[..., second] = evolve_by_planes(operators, a, b)
+        return rho
+
+    return Peer(run, lambda rho: np.moveaxis(rho, -1, 0))
+
+
+def plan_pairs_in_c(u: ComplexArray, states: ComplexArray, pairs: IntArray, repeats: int) -> Peer:
+    """Apply real transfer matrices pair by pair, level after level."""
+    order = np.concatenate(split_levels(pairs, len(states)))
+    transfers = np.append(build_transfers(u[order]), [0, 0]).astype(np.float32)
+    start, ends = np.pad(bloch(states), [(0, 0), (0, 1)]), pairs[order].astype(np.int32, order="C")
+
+    def run() -> Any:
+        r = start.astype(np.float32, order="C")
+        _load_c().run_pairs(r.ctypes, len(ends), ends.ctypes, transfers.ctypes, repeats)
+        return r
+
+    return Peer(run, lambda r: density(r[:, :3]))
+
+
+def plan_spectra_by_lapack(method: str, x: ComplexArray) -> Peer:
+    """Call ``numpy.linalg``, which computes in float64 for any input."""
+    if method == "entropy":
+        return Peer(lambda: _sum_entropy(np.linalg.eigvalsh(x)))
+    return Peer(functools.partial(getattr(np.linalg, method), x))
+
+
+def plan_spectra_in_c(method: str, x: ComplexArray) -> Peer:
+    """Run three sweeps of Jacobi rotations on vectors of matrices. NumPy takes the logarithms."""
+    lanes = ctypes.c_int32.in_dll(_load_c(), "lane_count").value
+    padded = np.resize(x, (-(-len(x) // lanes), lanes, 4, 4))
+    planes = np.moveaxis(padded[..., None].view(np.float64), 1, -1).astype(np.float32, order="C")
+    values, vectors = np.empty((len(planes), 4, lanes), np.float32), np.empty_like(planes)
+
+    def run() -> Any:
+        if method == "eigh":
+            return _load_c().find_vectors(len(planes), planes.ctypes, values.ctypes, vectors.ctypes)
+        _load_c().find_values(len(planes), planes.ctypes, values.ctypes)
+        return _sum_entropy(values) if method == "entropy" else None
+
+    def list_rows(array: Any) -> Any:
+        return np.moveaxis(array, -1, 1).reshape(-1, *array.shape[1:-1])[: len(x)]
+
+    conversions: dict[str, Callable[[Any], Any]] = {
+        "eigvalsh": lambda _: np.sort(list_rows(values)),
+        "entropy": list_rows,
+        "eigh": lambda _: (list_rows(values), list_rows(vectors) @ [1, 1j]),
+    }
+    return Peer(run, conversions[method])
+
+
+def _sum_entropy(values: Any) -> Any:
+    return -(values * np.log(np.maximum(values, 1e-30))).sum(axis=1)
+
+
+def _list_levels(pairs: IntArray, states: int) -> list[tuple[IntArray, Any, Any]]:
+    """List each level's rows, with its first and its second states: as slices, if possible."""
+
+    def shorten(ends: IntArray) -> Any:
+        return slice(ends[0], ends[-1] + 1) if np.all(np.diff(ends) == 1) else ends.copy()
+
+    levels = split_levels(pairs, states)
+    return [(rows, shorten(pairs[rows, 0]), shorten(pairs[rows, 1])) for rows in levels]
+
+
+def _select(planes: Any, ends: Any) -> Any:
+    return planes[..., ends] if isinstance(ends, slice) else planes.take(ends, axis=-1)
+
+
+def _to_planes(x: ComplexArray) -> Any:
+    return np.moveaxis(x, 0, -1).astype(np.complex64, order="C")
+
+
+@functools.cache
+def _load_c() -> ctypes.CDLL:
+    return compile_c(Path(__file__).with_suffix(".c"))
