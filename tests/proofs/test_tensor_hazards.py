@@ -19,6 +19,12 @@ from tmesh_sim.solver import proven
 STATES, WINDOW = 2, 3
 
 
+@pytest.fixture(autouse=True)
+def _split_the_window(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A real window spans several groups of comparators."""
+    monkeypatch.setattr("tmesh_hw.tensor.scheduler._GROUP", 2)
+
+
 class Steps(Elaboratable):
     """A scheduler that is offered any steps in any cycles, and whose steps take any time."""
 

@@ -153,8 +153,8 @@ class IpTop(Elaboratable):
             "identity": MAGIC,
             "version": packets.VERSION,
             "format": c.f | c.gossip_lanes << 8 | c.lanes << 16 | c.cordics << 24,
-            "states": c.capacity,
-            "operators": c.operators,
+            "states": c.tensor_states or c.capacity,
+            "operators": c.tensor_operators or c.operators,
             **{f"build{n}": engine.digest >> 32 * n & 0xFFFF_FFFF for n in range(4)},
         }
         for name, value in constants.items():

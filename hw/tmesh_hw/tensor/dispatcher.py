@@ -11,6 +11,7 @@ from tmesh.core.isa.tensor import Option
 from tmesh_hw.blocks import StreamRegister
 from tmesh_hw.layouts import struct
 from tmesh_hw.numbers.pipeline import delay_pulse
+from tmesh_hw.tensor.entropy import SpectrumWriter
 from tmesh_hw.tensor.formats import ORDER, QUAD
 
 #: A bit for each command, and one for each option.
@@ -19,7 +20,7 @@ OPTIONS = data.StructLayout({str(option.name): 1 for option in Option})
 
 #: The cycles for which all parts must be idle before the command changes, so that the last results
 #: have left their pipelines. And the cycles that the new command takes to reach all parts.
-_DRAINING, _SETTLING = 24, 6
+_DRAINING, _SETTLING = SpectrumWriter.latency + 5, 6
 
 
 class Dispatcher(wiring.Component):

@@ -79,7 +79,7 @@ class SpectrumWriter(wiring.Component):
         flow.leave(_TERM, outputs)
         arrives = delay_pulse(m, self.i.valid, _TERM)[-1]
 
-        total, notes = Signal.like(term), Signal(QUAD, reset_less=True)
+        total, notes = Signal.like(term), Signal(QUAD)
         flag, quad, ends = Signal(), Signal(QUAD.size, reset_less=True), Signal()
         sends_notes = add_delays(m, ends, 1)[-1]
         with m.If(arrives & is_value):

@@ -98,6 +98,9 @@ class TensorJacobi(wiring.Component):
         m.submodules.sequencer = sequencer = JacobiSequencer()
         lanes = [JacobiLane() for _ in range(self.lanes)]
         control = add_delays(m, sequencer.o, 1, reset_less=True)[-1]
+        # A stop takes some cycles to reach the lanes. No matrix may enter a pass that it cuts off.
+        keeps_running = delay_pulse(m, sequencer.runs, sequencer.latency).all()
+        m.d.sync += control.row.admit.eq(sequencer.o.row.admit & keeps_running)
         for number, lane in enumerate(lanes):
             m.submodules[f"lane{number}"] = lane
             m.d.comb += lane.control.eq(control)

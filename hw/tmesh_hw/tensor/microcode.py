@@ -125,7 +125,7 @@ class JacobiSequencer(wiring.Component):
             Signal(range(max(microcode.depths.values()))),
         )
         m.d.sync += [
-            passes.eq(passes + row.wrap),
+            passes.eq(passes + (row.wrap & control.runs)),
             control.row.eq(row),
             control.task.eq(self.task),
             control.runs.eq(add_delays(m, self.runs, self.latency - 1)[-1]),

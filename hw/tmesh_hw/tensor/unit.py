@@ -26,8 +26,10 @@ from tmesh_hw.tensor.sweeper import Sweeper
 from tmesh_hw.tensor.timetable import copy_bit, switch
 from tmesh_hw.vendor import vendor_of
 
-#: New work starts while fewer results wait. The rest of their queue is for the work in flight.
-_WAITING_RESULTS = 8
+#: New work starts while fewer quads of results wait. The rest of their queue is for the work in
+#: flight: at most a result of nine quads, and a quad for every four cycles on its way.
+_WAITING_RESULTS, _RESULTS = 8, 32
+assert _WAITING_RESULTS + 9 + (SpectrumWriter.latency + 16) // 4 <= _RESULTS
 
 #: The cycles from a step's result until the scheduler may launch a step that reads it.
 _WRITE_BACK = 5
@@ -98,7 +100,7 @@ class _Parts:
         in_flight = 1 << (window + 3).bit_length()
         self.states = StateMemory(shape=QUAD, depth=config.tensor_states, in_flight=in_flight)
         self.streamer = Streamer(operators=operators, lead=1 + lead)
-        self.results = Queue(QUAD, depth=32, in_luts=True)
+        self.results = Queue(QUAD, depth=_RESULTS, in_luts=True)
 
 
 def _any_of(bits: Any, *prefixes: str) -> Value:

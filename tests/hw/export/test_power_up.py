@@ -42,6 +42,7 @@ BLOCKS = [
     ("pauli_lane", 1),
     ("quotient", 1),
     ("square_root", 1),
+    ("tensor_engine", 1),
 ]
 
 
@@ -80,7 +81,7 @@ def collect_replies(
     return re.findall(r"reply 0*(\w+)", said)
 
 
-@pytest.mark.long_cases(name=["engine", "geometry", "jacobi_4"])
+@pytest.mark.long_cases(name=["engine", "geometry", "jacobi_4", "tensor_engine"])
 @pytest.mark.slow
 @pytest.mark.parametrize(("name", "lanes"), BLOCKS)
 def test_a_reset_suffices_after_power_up(name: str, lanes: int, tmp_path: Path) -> None:
