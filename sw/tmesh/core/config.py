@@ -351,7 +351,7 @@ CONFIGS = {
         tensor_operators=256,
         tensor_links=2048,
         link=32,
-        clock_hz=100e6,
+        clock_hz=87.5e6,
     ),
     "ulx3s-25f-trail": CoreConfig(
         lanes=0,
