@@ -13,6 +13,7 @@ from typing import Self
 import numpy as np
 
 from tmesh.core.config import CoreConfig, core_config
+from tmesh.core.devices.tensor_sweeps import find_longest_silence
 from tmesh.support.errors import InvalidInput
 from tmesh_hw.boards import BOARDS
 from tmesh_hw.digest import build_digest
@@ -169,6 +170,7 @@ class SimulatedBoard(ServedBoard):
         source = Source(lambda: pins_verilog(top), f"{self.digest} board {divisor} {depth}")
         has_sweeps = self.config.links or self.config.relax_lanes
         self._longest_silence = SWEEP_IDLE if has_sweeps else IDLE
+        self._longest_silence += find_longest_silence(self.config)
         self.core = VerilatedBytes(source, divisor, None if trace is None else Path(trace))
         # Both ends stay open, so that the terminal outlives the programs that use it.
         self._terminal, self._other = os.openpty()

@@ -69,13 +69,9 @@ def choose_config(name: str, config: str, arithmetic: int) -> str | CoreConfig |
     `arithmetic` is the version of the core's arithmetic that the swarm uses. A simulated device
     gets `config` changed to that version. A board's version is fixed by its bitstream, so it gets
     `config` unchanged. In place of ``default`` it gets None, and tells its own configuration.
-
-    The tensor engine lacks arithmetic 1, so the older engine for the ULX3S stands in for its own.
     """
     if is_board(name):
         return None if config == "default" else config
-    if (config, arithmetic) == ("ulx3s-25f-tensor", 1):
-        config = "ulx3s-tensor"
     return core_config(config).with_arithmetic(arithmetic)
 
 

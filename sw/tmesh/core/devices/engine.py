@@ -116,11 +116,7 @@ class EngineDevice(RelaxingDevice):
 
     def _execute(self, opcode: Opcode, u: IntArray, x: IntArray) -> fixed.Reply:
         if streamer := self._get_streamer():
-            is_valid = is_batch(u, self._q) and is_batch(x, self._q) and len(u) == len(x)
-            if not (is_valid and (reply := streamer.run_command(opcode, u, x))):
-                reply = ModelDevice(self.config).run_command(opcode, u, x)
-                self.fallbacks["capacity"] += 1
-            return reply
+            return self._stream_matrices(streamer, opcode, u, x)
         # The engine's counter leaves out the saturations of a SPECTRA.
         if opcode == Opcode.EIGENVALUES_4 and len(x) and (unit := self._get_spectra()):
             return unit.run_command(x)
@@ -132,6 +128,18 @@ class EngineDevice(RelaxingDevice):
         reply = self._client.matrix(opcode, u, x)
         if self._saturations_read is not None:  # `run_command` counts these by their flags
             self._saturations_read += int(np.count_nonzero(reply.saturated))
+        return reply
+
+    def _stream_matrices(
+        self, streamer: StreamerClient, opcode: Opcode, u: IntArray, x: IntArray
+    ) -> fixed.Reply:
+        if not (is_batch(u, self._q) and is_batch(x, self._q) and len(u) == len(x)):
+            u, x = fixed.check_operand("u", u, self._q.f), fixed.check_operand("x", x, self._q.f)
+            u = np.broadcast_to(u, x.shape) if u.size == 32 and u.ndim <= x.ndim else u
+        if x.ndim == 4 and u.shape == x.shape and (reply := streamer.run_command(opcode, u, x)):
+            return reply
+        reply = ModelDevice(self.config).run_command(opcode, u, x)
+        self.fallbacks["capacity"] += 1
         return reply
 
     def _run_pairs(

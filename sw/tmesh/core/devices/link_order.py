@@ -6,7 +6,6 @@ common agent commute exactly, so the host may send them in any order that keeps 
 
 import numpy as np
 
-from tmesh.core.devices.pairs import find_levels
 from tmesh.core.golden.sweeps import ColouredLinks
 from tmesh.core.numeric import IntArray
 from tmesh.support.compiled import compiled
@@ -38,11 +37,22 @@ def order_pairs(pairs: IntArray, states: int, latency: int) -> IntArray:
 
     They come closer only where no other pair can fill the gap.
     """
-    levels = find_levels(pairs, states)
+    levels = _find_levels(pairs, np.zeros(states, np.int64))
     cycles = np.full(len(pairs) + latency * (levels.max() + 1), -1)
     ranked, ready = np.argsort(levels, kind="stable"), np.zeros(states, np.int64)
     _fill_cycles(pairs, ranked, latency, ready, np.arange(len(cycles)), cycles)
     return cycles[cycles >= 0][::-1]
+
+
+@compiled
+def _find_levels(pairs: IntArray, ready: IntArray) -> IntArray:
+    """Return `tmesh.core.devices.pairs.find_levels`, given zeros for all states."""
+    levels = np.empty(len(pairs), np.int64)
+    for n in range(len(pairs)):
+        i, j = pairs[n, 0], pairs[n, 1]
+        levels[n] = max(ready[i], ready[j])
+        ready[i] = ready[j] = levels[n] + 1
+    return levels
 
 
 @compiled

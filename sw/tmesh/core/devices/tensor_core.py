@@ -1,5 +1,6 @@
 """`TensorCore`, the part of a device that fusion needs: the core's commands on raw integers."""
 
+import dataclasses
 from collections import Counter
 from collections.abc import Sequence
 
@@ -72,7 +73,8 @@ class TensorCore:
         # Compiled code would write beyond its arrays.
         if states.shape[2:] != (2, 2, 2):
             raise InvalidInput(f"states must have shape (n, k, 2, 2, 2), not {states.shape}")
-        shape = (len(operands.pairs("links", links.pairs, len(states))), 4)
+        links = dataclasses.replace(links, pairs=operands.pairs("links", links.pairs, len(states)))
+        shape = (len(links.pairs), 4)
         if links.rotations.shape != shape:
             raise InvalidInput(f"rotations must have shape {shape}, not {links.rotations.shape}")
         return self._run_sweeps(states, links, couplings)

@@ -36,7 +36,7 @@ class StreamerClient:
         if values:
             spectra = spectra._replace(values=quads[:, 0, :n])
         if vectors:
-            spectra = spectra._replace(vectors=_unpack_vectors(quads[:, int(values) : -1], n))
+            spectra = spectra._replace(vectors=_unpack_vectors(quads, n))
         return spectra
 
     def run_command(self, opcode: Opcode, u: IntArray, x: IntArray) -> fixed.Reply | None:
@@ -129,10 +129,12 @@ def _join_qubits(quads: IntArray) -> IntArray:
 
 
 def _unpack_vectors(quads: IntArray, n: int) -> IntArray:
-    """Reverse `tmesh.core.golden.quads.pack_vectors`."""
-    parts = np.empty((len(quads), 2 * n, n), dtype=np.int64)
-    parts[:, 0], parts[:, 1], parts[:, 2:] = quads[:, 0, :n], 0, quads[:, 1:, :n]
-    return parts.reshape(-1, n, 2, n).swapaxes(2, 3)
+    """Return the eigenvectors (m, n, n, 2) that precede the notes among a solver's `quads`."""
+    count, size, _ = quads.shape
+    rows, columns, parts = np.indices((n, n, 2))
+    places = 4 * (size - 2 * n + np.maximum(2 * rows + parts - 1, 0)) + columns
+    places[0, :, 1] = 4 * (size - 1) + Notes.WEIGHT  # row 0 is real, and a solver's weight is 0
+    return quads.reshape(count, 4 * size).take(places, axis=1)
 
 
 def _build_reply(y: IntArray, notes: IntArray) -> fixed.Reply:

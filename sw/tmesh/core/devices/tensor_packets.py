@@ -13,8 +13,8 @@ from tmesh.core.isa.commands import Command
 from tmesh.core.isa.tensor import MAX_RECORDS, QUAD_BYTES, build_argument, count_words
 from tmesh.core.numeric import IntArray
 
-#: So few quads stay with NumPy. They take about a millisecond, and importing Numba takes a second.
-FEW_QUADS = 2048
+#: So few quads stay with NumPy, since importing Numba takes a second.
+FEW_QUADS = 512
 
 #: This many packets bound the memory of an exchange.
 PACKETS_PER_EXCHANGE = 4096

@@ -27,6 +27,12 @@ STEPS_PER_PACKET = 1 << 15
 LATENCY = 128
 
 
+def find_longest_silence(config: CoreConfig) -> int:
+    """Return the most cycles that a packet of sweeps takes, or 0 without a tensor engine."""
+    steps = max(STEPS_PER_PACKET, AXES * config.tensor_links)
+    return LATENCY * steps if config.tensor_interval else 0
+
+
 class SweeperClient:
     """A client that stores states, operators and links once, and reads the states back at the end.
 
@@ -52,18 +58,20 @@ class SweeperClient:
         self, states: IntArray, links: ColouredLinks, couplings: IntArray
     ) -> tuple[IntArray, int] | None:
         """Run `tmesh.Device.run_sweeps` for three qubits each; also count the saturations."""
-        count, qubits = len(links.pairs), pack_triangles(states.reshape(-1, 2, 2, 2))
-        if qubits is None or not self._has_room(len(qubits), count, count):
+        given = states.reshape(-1, 2, 2, 2), links.rotations, couplings
+        if couplings.shape[1:] != (2,) or not all(map(self._config.q.holds, given)):
             return None
-        if not all(map(self._config.q.holds, (states, links.rotations, couplings))):
+        matrices, rotations, couplings = (each.astype(np.int64, copy=False) for each in given)
+        count, qubits = len(links.pairs), pack_triangles(matrices)
+        if qubits is None or not self._has_room(len(qubits), count, count):
             return None
         stored = self._build_links(AXES * links.pairs, np.arange(count), len(qubits), steps=AXES)
         size = min(max(STEPS_PER_PACKET // (AXES * count), 1), tensor.MAX_RECORDS)
         records = np.tile(couplings, tensor.WEIGHTS)
         sweeps = cut_packets(Command.SWEEP_ROTATIONS, records, address=count - 1, size=size)
-        swept, saturated, vanished = self._sweep(qubits, links.rotations, stored, sweeps)
+        swept, saturated, vanished = self._sweep(qubits, rotations, stored, sweeps)
         # The chip builds no operator from a rotation that is far too long, and its steps vanish.
-        return None if vanished else (swept.reshape(states.shape), saturated)
+        return None if vanished else (swept.reshape(states.shape).astype(states.dtype), saturated)
 
     def _has_room(self, states: int, quads: int, links: int) -> bool:
         room = tensor.list_capacities(self._config)

@@ -13,10 +13,9 @@ from tmesh.core.devices.engine import EngineDevice
 from tmesh.core.devices.geometry import LINKS_PER_COMMAND
 from tmesh.core.devices.interface import DeviceInfo
 from tmesh.core.devices.requests import Words
-from tmesh.core.devices.tensor_sweeps import LATENCY, STEPS_PER_PACKET
+from tmesh.core.devices.tensor_sweeps import find_longest_silence
 from tmesh.core.golden import fixed
 from tmesh.core.isa.opcodes import Opcode
-from tmesh.core.isa.packets import AXES
 from tmesh.core.numeric import IntArray
 
 if TYPE_CHECKING:
@@ -56,9 +55,7 @@ class VerilatorDevice(EngineDevice):
         self._patience = PATIENCE + 64 * (LINKS_PER_COMMAND + self.config.links)
         # A sweep of RELAX replies after all its links, each of at most 128 rows, and all its slots.
         self._patience += 128 * self.config.relax_links + 5 * self.config.relax_slots
-        # A step of the tensor engine takes at most `LATENCY` cycles, even if it waits.
-        if self.config.tensor_interval:
-            self._patience += LATENCY * (STEPS_PER_PACKET + AXES * self.config.tensor_links)
+        self._patience += find_longest_silence(self.config)
         self._patience *= find_clock_ratio(self.config)
         if self.config.has_engine:
             self._client = EngineClient(self.config, self._find_distance(), self._exchange)

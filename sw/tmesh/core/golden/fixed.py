@@ -249,7 +249,7 @@ def execute(opcode: Opcode, u: IntArray, x: IntArray, f: int, arithmetic: int = 
 
     Raises ``ValueError`` for operands that are not integers of Q(2, f).
     """
-    u, x = _check_operand("u", u, f), _check_operand("x", x, f)
+    u, x = check_operand("u", u, f), check_operand("x", x, f)
     a, b = x[..., :2, :2, :], x[..., 2:, 2:, :]
     zeros = np.zeros(x.shape[:-3], dtype=np.int64)
     blank = Reply(
@@ -286,7 +286,8 @@ def execute(opcode: Opcode, u: IntArray, x: IntArray, f: int, arithmetic: int = 
     return dataclasses.replace(blank, y=y, saturated=saturated)
 
 
-def _check_operand(name: str, value: IntArray, f: int) -> IntArray:
+def check_operand(name: str, value: IntArray, f: int) -> IntArray:
+    """Return the matrices `value` (..., 4, 4, 2) of Q(2, f) as int64, or raise ``ValueError``."""
     array = Q(2, f).fitting(name, value, " (..., 4, 4, 2)")
     if array.ndim < 3 or array.shape[-3:] != (4, 4, 2):
         raise InvalidInput(f"{name} must be integers (..., 4, 4, 2), not of shape {array.shape}")

@@ -304,7 +304,8 @@ class DatagramLink(Link):
             self._limit = max(self._limit, kept + (limit - acknowledged) % _TURN)
             if expected == wanted and kept == end:
                 return b""
-            if self._sent < end or expected - self._told >= quarter:
+            has_room = self._sent < end and self._limit >= min(end, self._sent + self._burst)
+            if has_room or expected - self._told >= quarter:
                 self._send_due(transport, words, last, ask=False)
         return data
 

@@ -74,8 +74,10 @@ class Q:
         return scaled.astype(np.int64)
 
     def holds(self, n: IntArray) -> bool:
-        """Tell whether all integers `n` are within this format's range."""
-        return bool(self.min <= n.min(initial=0) and n.max(initial=0) <= self.max)
+        """Tell whether all of `n` are integers within this format's range."""
+        return n.dtype.kind in "iu" and bool(
+            self.min <= n.min(initial=0) and n.max(initial=0) <= self.max
+        )
 
     def fitting(self, name: str, value: npt.ArrayLike, form: str = "") -> IntArray:
         """Check that the integers `value` are within this format's range; return them as int64.

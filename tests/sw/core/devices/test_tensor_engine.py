@@ -167,6 +167,23 @@ def test_odd_sweeps_have_the_golden_bits_and_counts(engine, fault):
     assert engine.fallbacks.total() == (fault in ("long rotation", "no conjugate"))
 
 
+@pytest.mark.parametrize("kind", [np.uint8, np.int8, np.uint64])
+def test_integers_of_any_type_run_on_the_chip(engine, kind):
+    rng = np.random.default_rng(6)
+    states, links, couplings = draw_sweeps(rng, 120, draw_pairs(rng, 5, 120), 2)
+    narrow = ColouredLinks(
+        links.pairs.astype(kind), links.rotations.astype(np.int32), links.colours
+    )
+    swept = engine.run_sweeps(states.astype(np.int32), narrow, couplings.astype(np.int32))
+    assert_equal(swept, GOLDEN.run_sweeps(states, links, couplings))
+    u, x = rng.integers(100, size=(1, 4, 4, 2)), fixed.block_diagonal(states[:, 0], states[:, 1])
+    reply = engine.run_command(Opcode.EVOLVE, u.astype(kind), x.astype(np.int32))
+    assert_equal(reply, fixed.execute(Opcode.EVOLVE, u, x, 16))
+    assert not engine.fallbacks
+    with pytest.raises(ValueError, match="values to unpack"):
+        engine.run_sweeps(states, links, couplings[:, :1])
+
+
 @pytest.mark.parametrize(
     ("states", "operators", "count", "fits"),
     [(16, 4, 4, True), (16, 1, 8, True), (17, 1, 8, False), (16, 5, 5, False), (16, 1, 9, False)],
