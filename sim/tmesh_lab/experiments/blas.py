@@ -9,6 +9,8 @@ from concurrent.futures import ProcessPoolExecutor
 from typing import Any, TypeVar
 from unittest import mock
 
+import numpy as np
+
 T = TypeVar("T")
 
 #: These variables force OpenBLAS onto slow kernels.
@@ -23,6 +25,11 @@ def call_with_best_blas(function: Callable[..., T], *arguments: Any) -> T:
         ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as pool,
     ):
         return pool.submit(function, *arguments).result()
+
+
+def keep_large_blocks() -> None:
+    """Make glibc keep freed blocks. It would otherwise fault in NumPy's temporaries anew."""
+    np.empty(30 << 20, dtype=np.uint8)
 
 
 def name_blas() -> str:

@@ -15,7 +15,7 @@ from tmesh.core.golden.reference import dagger
 from tmesh.core.numeric.states import density
 from tmesh.support.errors import SimulationError
 from tmesh_lab.experiments import engine_peers as peers
-from tmesh_lab.experiments.blas import call_with_best_blas, name_blas
+from tmesh_lab.experiments.blas import call_with_best_blas, keep_large_blocks, name_blas
 from tmesh_lab.experiments.engine_peers import Peer
 from tmesh_lab.experiments.matrix_peers import evolve_in_qutip, to_objects
 from tmesh_lab.experiments.workloads import AGREEMENT, draw_density_matrices, time_call
@@ -107,6 +107,7 @@ def compare_calls(agents: int, matrices: int, seed: int) -> tuple[dict[str, dict
 
 def time_board(call: EngineCall) -> float:
     """Return the nanoseconds for an operation, with the simulated link and the measured host."""
+    keep_large_blocks()
     result, recording = board_time.record_call(CONFIG, call.run)
     _require_bits(call, result)
     hosts = (board_time.measure_host(recording, call.run) for _ in range(2 * TURNS))
@@ -116,8 +117,7 @@ def time_board(call: EngineCall) -> float:
 
 def time_software(agents: int, matrices: int, seed: int) -> tuple[dict[str, dict[str, float]], str]:
     """Time each call on `model`, in NumPy, QuTiP and C, and name NumPy's BLAS."""
-    # After this, glibc keeps large blocks. It would otherwise fault in NumPy's temporaries anew.
-    np.empty(30 << 20, dtype=np.uint8)
+    keep_large_blocks()
     return {
         call.title: _time_methods(call) for call in list_calls(agents, matrices, seed)
     }, name_blas()

@@ -15,7 +15,7 @@ from tmesh.core.numeric import ComplexArray
 from tmesh.core.numeric.states import density
 from tmesh.support.errors import SimulationError
 from tmesh_lab.experiments import matrix_peers as peers
-from tmesh_lab.experiments.blas import call_with_best_blas, name_blas
+from tmesh_lab.experiments.blas import call_with_best_blas, keep_large_blocks, name_blas
 from tmesh_lab.experiments.matrix_peers import Form
 from tmesh_lab.experiments.workloads import AGREEMENT, draw_density_matrices, time_call
 
@@ -71,8 +71,7 @@ def compare_operations(count: int, seed: int) -> tuple[list[OperationTimes], str
 
 def time_software(count: int, seed: int) -> tuple[list[OperationTimes], str]:
     """Time each operation on `model`, in NumPy and in QuTiP, and name NumPy's BLAS."""
-    # After this, glibc keeps large blocks. It would otherwise fault in NumPy's temporaries anew.
-    np.empty(30 << 20, dtype=np.uint8)
+    keep_large_blocks()
     return [_time_operation(each, count) for each in list_operations(count, seed)], name_blas()
 
 

@@ -176,7 +176,7 @@ def _simulate(
     """
     from tmesh.cli.report.plurals import format_count
     from tmesh.cli.report.watch import run_note, watched
-    from tmesh.core.devices import choose_config, open_device
+    from tmesh.core.devices import open_device
     from tmesh.simulation import swarm
 
     if scenario.faulty > scenario.declared:
@@ -184,9 +184,8 @@ def _simulate(
             f"tmesh: {format_count(scenario.faulty, 'Byzantine agent')}, "
             f"but the quorum tolerates {scenario.declared}: conflicting certificates are possible"
         )
-    core = choose_config(scenario.device, scenario.config, scenario.arithmetic)
     with (
-        open_device(scenario.device, core) as opened,
+        open_device(scenario.device, scenario.choose_core()) as opened,
         watched(title, 1.0) as show,
         _catch_first_interrupt() as stopped,
     ):

@@ -12,7 +12,7 @@ from tmesh.consensus.finality import quorum, tolerated
 from tmesh.consensus.genesis import SectionRules
 from tmesh.consensus.streams.items import MAX_HERTZ, MIN_HERTZ
 from tmesh.core.config import CoreConfig, core_config
-from tmesh.core.devices import device_name
+from tmesh.core.devices import choose_config, device_name, is_board
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.formats import EdgeList, EdgeOptions
 from tmesh.formats.tables.ids import check_same_ids
@@ -33,6 +33,8 @@ from tmesh.support.settings import Settings, read_toml, within
 
 #: A number of rounds, messages or kills.
 Count = Annotated[int, Field(ge=0, le=1 << 31)]
+
+_TENSOR_ENGINE = "ulx3s-25f-tensor"
 
 #: The default beat, in mean delays of the channel.
 BEAT = 4
@@ -69,7 +71,7 @@ class Scenario(Settings, ReleasedMembers):
     rules: Annotated[dict[str, Any], Field(strict=False)] = Field(default={})
     """Rules of the swarm's protocol, without `f`, which the device sets. `beat` is four mean delays
     of the channel by default; on a shared radio, it grows with the number of neighbours. With a
-    trail or a map, `arithmetic` is 3 by default."""
+    trail or a map, `arithmetic` is 3 by default, and otherwise 2 on a tensor engine."""
     outcomes: Annotated[int, Field(ge=2, le=1024)] = 2
     """Number of possible outcomes of each decision."""
     majority: Share = 0.6
@@ -212,14 +214,28 @@ class Scenario(Settings, ReleasedMembers):
             configs.append(self.config)
         return max((core_config(name).arithmetic for name in configs if name), default=ARITHMETIC)
 
+    def choose_core(self) -> str | CoreConfig | None:
+        """Return the configuration with which to open the scenario's `device`.
+
+        The older engine for the ULX3S may stand in for `ulx3s-25f-tensor`: on a board, which tells
+        its own configuration, and in arithmetic 1, which a tensor engine lacks.
+        """
+        config = self.config
+        if config == _TENSOR_ENGINE and is_board(self.device):
+            config = "default"
+        elif config == _TENSOR_ENGINE and self.arithmetic == 1:
+            config = "ulx3s-tensor"
+        return choose_config(self.device, config, self.arithmetic)
+
     def follow_core(self, core: CoreConfig) -> Self:
         """Return the scenario for a device with that `core`, in place of its own `config`.
 
         Only the default arithmetic depends on that: a tensor engine lacks arithmetic 1.
         """
-        if bool(core.tensor_interval) == bool(core_config(self.config).tensor_interval):
+        is_same_kind = bool(core.tensor_interval) == bool(core_config(self.config).tensor_interval)
+        if is_same_kind or core.arithmetic == self.arithmetic:
             return self
-        return self.varied(config="ulx3s-25f-tensor" if core.tensor_interval else "default")
+        return self.varied(config=_TENSOR_ENGINE if core.tensor_interval else "default")
 
     def section_rules(self, f: int, diameter: int, degree: float = 1) -> SectionRules:
         """Return the rules of *sections*, for `f` fraction bits and a mesh of `diameter` hops.

@@ -5,6 +5,7 @@ from collections.abc import Iterator
 import pytest
 
 import tmesh
+from tests.sw.modelled_board import ModelledBoard
 from tests.sw.simulation.swarm.faulty_cores import open_switched_core, switch_faults
 from tests.waiting import PATIENCE
 from tmesh.cli import main
@@ -91,3 +92,15 @@ def test_the_older_engine_stands_in_for_arithmetic_1() -> None:
     result = tmesh.run(GOSSIP.varied(device="model", rules={"arithmetic": 1}))
     older = tmesh.run(GOSSIP.varied(device="model", config="ulx3s-tensor"))
     assert result.certificates[0].verdict == older.certificates[0].verdict
+
+
+def test_any_core_with_the_scenario_s_arithmetic_gives_its_value(expected: SectionResult) -> None:
+    core = tmesh.open_device("model", tmesh.CoreConfig(arithmetic=GOSSIP.arithmetic))
+    assert tmesh.run(GOSSIP, core).certificates[0].verdict == expected.certificates[0].verdict
+
+
+@pytest.mark.parametrize("config", ["ecpix5-tensor", "ecpix5"])
+def test_the_gossip_runs_on_any_board_with_its_blocks(config: str) -> None:
+    with ModelledBoard(CONFIGS[config].with_arithmetic(1 + config.endswith("tensor"))) as board:
+        result = tmesh.run(GOSSIP.varied(device=board.device))
+    assert (result.rules.arithmetic, result.answers[0].right) == (board.config.arithmetic, True)
