@@ -156,10 +156,10 @@ def test_only_commands_reach_the_lab(graph) -> None:
     assert list_importers(graph, "tmesh_lab") == {"tmesh.cli.protocols"}
 
 
-def test_only_the_engine_and_the_lists_of_units_reach_the_legacy_gateware(graph) -> None:
+def test_only_the_lists_of_units_reach_the_legacy_gateware(graph) -> None:
     importers = list_importers(graph, "tmesh_hw.legacy", "tmesh.legacy", "tmesh_lab", "tmesh_sim")
     assert importers == {
-        *("tmesh_hw.engine", "tmesh_hw.engine.engine", "tmesh.core.devices.verilator"),
+        *("tmesh_hw.engine", "tmesh_hw.engine.wirings", "tmesh.core.devices.verilator"),
         *("tmesh_hw.catalogue", "tmesh_hw.ip.pace"),
         *("tmesh_hw.asic.operands", "tmesh_hw.synthesis.timing"),
     }

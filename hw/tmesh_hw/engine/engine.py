@@ -17,7 +17,7 @@ from tmesh.support.errors import InvalidInput
 from tmesh_hw.engine.body import BodyReader
 from tmesh_hw.engine.counters import Counters
 from tmesh_hw.engine.decoder import PacketDecoder
-from tmesh_hw.engine.interface import Answer, Bus, UnitWiring
+from tmesh_hw.engine.interface import Bus, UnitAnswer, UnitWiring
 from tmesh_hw.engine.packet_io import ReplyWriter
 from tmesh_hw.engine.wirings import find_interval, list_units
 from tmesh_hw.layouts import word_layout
@@ -153,7 +153,7 @@ def _dispatch(m: Module, bus: Bus, units: Sequence[UnitWiring]) -> None:
         m.next = "BODY"
 
 
-def _write_reply(m: Module, bus: Bus, answers: Sequence[Answer]) -> None:
+def _write_reply(m: Module, bus: Bus, answers: Sequence[UnitAnswer]) -> None:
     """Drive the fields of the reply that the control FSM sends, from the units' `answers`."""
     bodies = {command: body for answer in answers for command, body in answer.bodies.items()}
     turns = [Signal(name=f"answers_{each.name.lower()}", attrs={"keep": 1}) for each in bodies]
@@ -185,7 +185,7 @@ class _ControlWiring(UnitWiring):
         with m.If(bus.is_one_of(self.commands)):
             m.next = "REPLY"
 
-    def answer(self, m: Module, bus: Bus) -> Answer:
+    def answer(self, m: Module, bus: Bus) -> UnitAnswer:
         part, groups = bus.header.argument[:2], identity(self._config, self._digest)
         is_asked = bus.is_one_of([Command.IDENTIFY]) & (bus.header.status == Status.OK)
         description, sizes = Signal(4 * INTEGER, reset_less=True), Signal(INTEGER)
@@ -194,7 +194,7 @@ class _ControlWiring(UnitWiring):
             sizes.eq(Mux(is_asked, Array(describe_units(self._config))[part], 0)),
         ]
         bodies = {Command.IDENTIFY: description, Command.COUNTER: self.counters.count}
-        return Answer(value=sizes, bodies=bodies)
+        return UnitAnswer(value=sizes, bodies=bodies)
 
     def count_events(self) -> dict[Counter, Value]:
         return {Counter.CYCLES: Const(1)}

@@ -48,7 +48,7 @@ class Bus:
         return self.starts & self.is_one_of([command]) & (self.header.status == Status.OK)
 
 
-class Answer(NamedTuple):
+class UnitAnswer(NamedTuple):
     """A unit's share of a reply that the control FSM sends. It is zero for other commands."""
 
     flags: ValueLike = 0
@@ -85,9 +85,9 @@ class UnitWiring:
     def execute(self, m: Module, bus: Bus) -> None:
         """Add what the state EXECUTE does for the unit's other commands."""
 
-    def answer(self, m: Module, bus: Bus) -> Answer:
+    def answer(self, m: Module, bus: Bus) -> UnitAnswer:
         """Return the unit's share of the FSM's replies."""
-        return Answer()
+        return UnitAnswer()
 
     def count_events(self) -> dict[Counter, Value]:
         """Return what the unit adds to each performance counter in this cycle."""

@@ -16,7 +16,7 @@ from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.isa.packets import Counter, Status
 from tmesh.core.isa.spectra import TRIANGLE
 from tmesh_hw.engine.geometry_port import GeometryPort
-from tmesh_hw.engine.interface import Answer, Bus, UnitWiring
+from tmesh_hw.engine.interface import Bus, UnitAnswer, UnitWiring
 from tmesh_hw.engine.matrix_port import MatrixPort
 from tmesh_hw.engine.record_reader import list_commands
 from tmesh_hw.engine.spectra_port import SpectraPort
@@ -169,10 +169,10 @@ class SpectraWiring(UnitWiring):
                 m.d.sync += bus.status.eq(Mux(verdict.payload.whole, Status.OK, Status.BAD_LENGTH))
                 m.next = "REPLY"
 
-    def answer(self, m: Module, bus: Bus) -> Answer:
+    def answer(self, m: Module, bus: Bus) -> UnitAnswer:
         is_answered = bus.is_one_of(self.commands) & (bus.status == Status.OK)
         saturated = self._port.o_verdict.payload.saturated
-        return Answer(flags=Mux(is_answered & saturated, packets.SATURATED, 0))
+        return UnitAnswer(flags=Mux(is_answered & saturated, packets.SATURATED, 0))
 
     def connect(self, m: Module, bus: Bus, platform: Any) -> None:
         m.submodules.spectra = port = self._port

@@ -1,7 +1,7 @@
 """The work of the tensor engine as a skilled user would write it in NumPy, QuTiP and C.
 
-Each function prepares its operands, and returns a `Peer`. Only that one's `run` is timed, so a peer
-gets its layout of the data, its transfer matrices and its schedule for nothing.
+Each function prepares its operands, and returns a `PlannedPeer`. Only that one's `run` is timed, so
+a peer gets its layout of the data, its transfer matrices and its schedule for nothing.
 """
 
 import ctypes
@@ -22,7 +22,7 @@ from tmesh_lab.experiments.peers import compile_c
 _PAULIS = np.array([[[1, 0], [0, 1]], [[0, 1], [1, 0]], [[0, -1j], [1j, 0]], [[1, 0], [0, -1]]])
 
 
-class Peer(NamedTuple):
+class PlannedPeer(NamedTuple):
     """A computation, and the function that turns its result into that of a device's call."""
 
     run: Callable[[], Any]
@@ -38,7 +38,7 @@ def build_transfers(u: ComplexArray) -> FloatArray:
 
 def plan_pairs_by_transfers(
     u: ComplexArray, states: ComplexArray, pairs: IntArray, repeats: int
-) -> Peer:
+) -> PlannedPeer:
     """Apply real transfer matrices in float32, to all independent pairs at once."""
     transfers, levels = build_transfers(u).T.astype(np.float32), _list_levels(pairs, len(states))
     batches = [(np.ascontiguousarray(transfers[..., rows]), *ends) for rows, *ends in levels]
@@ -53,12 +53,12 @@ def plan_pairs_by_transfers(
                 r[1:, first], r[1:, second] = y[:3], y[3:]
         return r
 
-    return Peer(run, lambda r: density(r[1:].T))
+    return PlannedPeer(run, lambda r: density(r[1:].T))
 
 
 def plan_pairs_by_planes(
     u: ComplexArray, states: ComplexArray, pairs: IntArray, repeats: int
-) -> Peer:
+) -> PlannedPeer:
     """Multiply the complex matrices in float32, for all independent pairs at once."""
     levels = _list_levels(pairs, len(states))
     batches = [(_to_planes(u[rows]), *ends) for rows, *ends in levels]
@@ -71,10 +71,12 @@ def plan_pairs_by_planes(
                 rho[..., first], rho[..., second] = evolve_by_planes(operators, a, b)
         return rho
 
-    return Peer(run, lambda rho: np.moveaxis(rho, -1, 0))
+    return PlannedPeer(run, lambda rho: np.moveaxis(rho, -1, 0))
 
 
-def plan_pairs_in_c(u: ComplexArray, states: ComplexArray, pairs: IntArray, repeats: int) -> Peer:
+def plan_pairs_in_c(
+    u: ComplexArray, states: ComplexArray, pairs: IntArray, repeats: int
+) -> PlannedPeer:
     """Apply real transfer matrices pair by pair, level after level."""
     order = np.concatenate(split_levels(pairs, len(states)))
     transfers = np.append(build_transfers(u[order]), [0, 0]).astype(np.float32)
@@ -85,17 +87,17 @@ def plan_pairs_in_c(u: ComplexArray, states: ComplexArray, pairs: IntArray, repe
         _load_c().run_pairs(r.ctypes, len(ends), ends.ctypes, transfers.ctypes, repeats)
         return r
 
-    return Peer(run, lambda r: density(r[:, :3]))
+    return PlannedPeer(run, lambda r: density(r[:, :3]))
 
 
-def plan_spectra_by_lapack(method: str, x: ComplexArray) -> Peer:
+def plan_spectra_by_lapack(method: str, x: ComplexArray) -> PlannedPeer:
     """Call ``numpy.linalg``, which computes in float64 for any input."""
     if method == "entropy":
-        return Peer(lambda: _sum_entropy(np.linalg.eigvalsh(x)))
-    return Peer(functools.partial(getattr(np.linalg, method), x))
+        return PlannedPeer(lambda: _sum_entropy(np.linalg.eigvalsh(x)))
+    return PlannedPeer(functools.partial(getattr(np.linalg, method), x))
 
 
-def plan_spectra_in_c(method: str, x: ComplexArray) -> Peer:
+def plan_spectra_in_c(method: str, x: ComplexArray) -> PlannedPeer:
     """Run three sweeps of Jacobi rotations on vectors of matrices. NumPy takes the logarithms."""
     lanes = ctypes.c_int32.in_dll(_load_c(), "lane_count").value
     padded = np.resize(x, (-(-len(x) // lanes), lanes, 4, 4))
@@ -116,7 +118,7 @@ def plan_spectra_in_c(method: str, x: ComplexArray) -> Peer:
         "entropy": list_rows,
         "eigh": lambda _: (list_rows(values), list_rows(vectors) @ [1, 1j]),
     }
-    return Peer(run, conversions[method])
+    return PlannedPeer(run, conversions[method])
 
 
 def _sum_entropy(values: Any) -> Any:

@@ -16,7 +16,7 @@ from tmesh.core.numeric.states import density
 from tmesh.support.errors import SimulationError
 from tmesh_lab.experiments import engine_peers as peers
 from tmesh_lab.experiments.blas import call_with_best_blas, keep_large_blocks, name_blas
-from tmesh_lab.experiments.engine_peers import Peer
+from tmesh_lab.experiments.engine_peers import PlannedPeer
 from tmesh_lab.experiments.matrix_peers import evolve_in_qutip, to_objects
 from tmesh_lab.experiments.workloads import AGREEMENT, draw_density_matrices, time_call
 from tmesh_sim import board_time
@@ -60,9 +60,9 @@ class EngineCall:
         operands = *self.operands[:-1], repeats
         return EngineCall(self.title, self.method, operands, repeats * len(self.operands[2]))
 
-    def plan_peers(self) -> list[tuple[str, Peer]]:
+    def plan_peers(self) -> list[tuple[str, PlannedPeer]]:
         """Return each form of NumPy, and the C."""
-        plans: list[tuple[str, Callable[..., Peer]]] = [
+        plans: list[tuple[str, Callable[..., PlannedPeer]]] = [
             (NUMPY, partial(peers.plan_spectra_by_lapack, self.method)),
             (C, partial(peers.plan_spectra_in_c, self.method)),
         ]

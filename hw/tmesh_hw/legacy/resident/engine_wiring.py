@@ -9,7 +9,7 @@ from tmesh.core.config import CoreConfig
 from tmesh.core.isa import packets
 from tmesh.core.isa.commands import Command, Unit
 from tmesh.core.isa.packets import INTEGER, Counter
-from tmesh_hw.engine.interface import Answer, Bus, UnitWiring
+from tmesh_hw.engine.interface import Bus, UnitAnswer, UnitWiring
 from tmesh_hw.legacy.resident.bundle_reader import BundleReader
 from tmesh_hw.legacy.resident.operators import Operators
 from tmesh_hw.legacy.resident.resident import Resident, read_latency
@@ -129,7 +129,7 @@ class StateWiring(UnitWiring):
             with m.If(self.operators.last):
                 m.next = "REPLY"
 
-    def answer(self, m: Module, bus: Bus) -> Answer:
+    def answer(self, m: Module, bus: Bus) -> UnitAnswer:
         """Return the flags and count of a reply to GOSSIP, and the body of one to READ_STATE."""
         header, answer = bus.header, bus.replies.i.payload.reply
         size = 4 * INTEGER
@@ -142,4 +142,4 @@ class StateWiring(UnitWiring):
         count = Mux(gossip, self.bundles.count, 0)
         state = data.View(answer.body.shape(), Signal(size, name="state", reset_less=True))
         m.d.sync += [state[n].eq(self.resident.r[n] if n < 3 else 0) for n in range(4)]
-        return Answer(flags, count, {Command.READ_STATE: state.as_value()})
+        return UnitAnswer(flags, count, {Command.READ_STATE: state.as_value()})

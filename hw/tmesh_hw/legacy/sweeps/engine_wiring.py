@@ -7,7 +7,7 @@ from amaranth import Cat, Module, Signal
 from tmesh.core.config import CoreConfig
 from tmesh.core.isa.commands import SWEEPS, Command
 from tmesh.core.isa.packets import INTEGER
-from tmesh_hw.engine.interface import Answer, Bus, UnitWiring
+from tmesh_hw.engine.interface import Bus, UnitAnswer, UnitWiring
 from tmesh_hw.legacy.sweeps.formats import QUBIT
 from tmesh_hw.legacy.sweeps.unit import SweepUnit
 
@@ -52,9 +52,9 @@ class SweepWiring(UnitWiring):
             ]
             m.next = "REPLY"
 
-    def answer(self, m: Module, bus: Bus) -> Answer:
+    def answer(self, m: Module, bus: Bus) -> UnitAnswer:
         """Return the steps that a SWEEP skipped, and the body of a reply to READ_QUBIT."""
         answer = bus.replies.i.payload.reply
         qubit, stored = Signal(answer.body.shape()), self.unit.o.payload.qubit
         m.d.comb += [qubit[n].eq(stored[name]) for n, name in enumerate(QUBIT)]
-        return Answer(value=self._skipped, bodies={Command.READ_QUBIT: qubit.as_value()})
+        return UnitAnswer(value=self._skipped, bodies={Command.READ_QUBIT: qubit.as_value()})
