@@ -112,7 +112,7 @@ def build(board: Board, root: Path) -> Bitstream:
             build_plan.extract(folder)
             for command in commands:
                 _run(command, folder)
-                if (board.pins or board.strips) and command[0] == "yosys":
+                if command[0] == "yosys":
                     _place_macros(board, folder / "top.json")
             done.touch()
     file = next(path for path in (folder / "top.bin", folder / "top.bit") if path.exists())
@@ -125,7 +125,7 @@ def _place_macros(board: Board, netlist: Path) -> None:
     try:
         if board.strips:
             strips.place_on_strips(netlist, board.strips(), board.device.rpartition("-")[2])
-        else:
+        elif board.pins:
             board.vendor.place_macros(netlist, board.pins)
     except ValueError as error:
         raise ToolError(f"{board.title}: {error}") from None

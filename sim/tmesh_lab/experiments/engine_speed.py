@@ -129,7 +129,8 @@ def _time_methods(call: EngineCall) -> dict[str, float]:
     for name, peer in short.plan_peers():
         if not abs(_to_array(peer.convert(peer.run())) - expected).max() <= AGREEMENT:
             raise SimulationError(f"{name} and the model disagree on {call.title}")
-    methods = [(MODEL, partial(call.run, model)), *((name, p.run) for name, p in call.plan_peers())]
+    methods = [(name, peer.run) for name, peer in call.plan_peers()]
+    methods.append((MODEL, partial(call.run, model)))
     times = dict.fromkeys(RIVALS, math.inf)
     # The methods take turns, so that a change of the machine's load affects all of them.
     for name, run in methods * TURNS:

@@ -57,7 +57,13 @@ def of_frames() -> Iterator[str]:
     )
 
 
+def _describe_quads(count: int) -> str:
+    return f"records of {count} quad{'s' * (count > 1)}" if count else "none"
+
+
 def _describe_body(spec: CommandSpec) -> str:
+    if spec.quads:
+        return _describe_quads(spec.quads.operands)
     if spec.packed_record:
         return _describe_record(spec.packed_record)
     if spec.record.names:
@@ -67,6 +73,8 @@ def _describe_body(spec: CommandSpec) -> str:
 
 def _describe_reply(spec: CommandSpec) -> str:
     """List the fields of a command's reply, without the fields that all replies share."""
+    if spec.quads:
+        return _describe_quads(spec.quads.results)
     if spec.packed_result:
         return _describe_record(spec.packed_result)
     if spec.result.names:
