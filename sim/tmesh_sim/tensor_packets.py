@@ -47,11 +47,11 @@ def draw_sections(
 ) -> tuple[IntArray, IntArray]:
     """Return the words of four runs of packets with about `n` records in all, and of their replies.
 
-    Each run fills all memories first. All runs have the same lengths.
+    Each run identifies the engine, and fills all memories first. All runs have the same lengths.
     """
     flow, count = [], int(np.clip(n // 40, 2, config.tensor_operators))
     for _ in range(4):
-        flow += _fill_memories(config, rng)
+        flow += [packet(config, Command.IDENTIFY, 0), *_fill_memories(config, rng)]
         mixed = [*_draw_streamed(config, rng, count), *_draw_refused(config, rng)]
         mixed += [packet(config, Command.IDENTIFY, part) for part in range(PARTS)]
         groups = [*([words] for words in mixed), *_draw_sweeps(config, rng, count)]

@@ -89,7 +89,7 @@ class TensorPort(wiring.Component):
         finishes = self._append_results(m, unit.o, owed.o)
         # Each reply is owed the results of its packet, which are none for other units' commands.
         is_good = self.verdict.valid & (self.verdict.payload == Status.OK)
-        due, unfinished = Signal.like(results), Signal(range(MAX_REPLIES))
+        due, unfinished = Signal(results.shape()), Signal(range(MAX_REPLIES))
         with m.If(is_good | self.queued):
             m.d.sync += due.eq(Mux(is_good, results, 0))
         m.d.comb += [owed.i.payload.eq(due), owed.i.valid.eq(self.queued)]
