@@ -16,7 +16,7 @@ struct Core : Simulation {
     // A $fatal must not end the process that the library is part of.
     Core() { context.fatalOnError(false); }
     void reset() {
-        top.aresetn = 0;
+        top.aresetn = top.s_axis_tvalid = 0;
         for (int clk : {0, 1, 0, 1, 0}) half(clk);
         top.aresetn = 1;
         for (int clk : {1, 0, 1}) half(clk);
@@ -76,20 +76,27 @@ int tmesh_wait(void* handle, int64_t clocks) {
 
 void tmesh_close(void* handle) { close_driver<Core>(handle); }
 
+// The counts of a run, which goes on over several calls.
+struct Progress {
+    int64_t sent, received, cycles, quiet;
+};
+
 // Sends `n` rows and collects `answers` replies. Each cycle delays the next row with probability
 // `late_in`, and the next reply with `late_out`. Returns the clock cycles from the first input to
-// the last reply, -1 when nothing moved for `patience` cycles, or -2 after a $fatal.
+// the last reply, -1 when nothing moved for `patience` cycles, or -2 after a $fatal. Returns
+// -3 now and then, so that Python can take a Ctrl-C; the same call then goes on from `progress`.
 int64_t tmesh_run(void* handle, int64_t n, const int64_t* in, int64_t answers, int64_t* out,
-                  int64_t patience, double late_in, double late_out, uint32_t seed) {
+                  int64_t patience, double late_in, double late_out, uint32_t seed,
+                  Progress* progress) {
     auto& core = *static_cast<Core*>(handle);
     auto& top = core.top;
     const int64_t in_fields = sizeof(I_WIDTHS) / sizeof(*I_WIDTHS);
     const int64_t out_fields = sizeof(O_WIDTHS) / sizeof(*O_WIDTHS);
     uint32_t words[I_WORDS > O_WORDS ? I_WORDS : O_WORDS] = {};
-    int64_t sent = 0, received = 0, cycles = 0, quiet = 0;
-    std::minstd_rand random(seed);
+    auto [sent, received, cycles, quiet] = *progress;
+    std::minstd_rand random(seed + cycles);
     auto late = [&](double chance) { return chance > 0 && random() < chance * random.max(); };
-    top.s_axis_tvalid = 0;
+    if (cycles == 0) top.s_axis_tvalid = 0;
     while (received < answers || sent < n) {
         if (!top.s_axis_tvalid && sent < n && !late(late_in)) {
             pack(in + sent * in_fields, words);
@@ -113,6 +120,10 @@ int64_t tmesh_run(void* handle, int64_t n, const int64_t* in, int64_t answers, i
         if (quiet > patience) return -1;
         // To ask takes a lock.
         if (cycles % 1024 == 0 && core.context.gotError()) return -2;
+        if (cycles % 16384 == 0) {
+            *progress = {sent, received, cycles, quiet};
+            return -3;
+        }
     }
     return core.context.gotError() ? -2 : cycles;
 }

@@ -36,8 +36,8 @@ from tmesh_sim.toolchain import (
 #: eigenvectors on an iterative CORDIC, takes 10 000.
 PATIENCE = 50_000
 
-#: The result of `tmesh_run` if the Verilog stops.
-_STOPPED = -2
+#: The result of `tmesh_run` if the Verilog stops, and if the run only pauses.
+_STOPPED, _PAUSED = -2, -3
 
 _SOURCE = Path(__file__).with_name("harness.cpp")
 _HEADERS = [Path(__file__).with_name(name) for name in ("simulation.h", "signed.h")]
@@ -193,8 +193,8 @@ class VerilatedCore:
         library.tmesh_run.restype = ctypes.c_int64
         count = ctypes.c_int64
         rows = np.ctypeslib.ndpointer(dtype=np.int64, ndim=2, flags="C_CONTIGUOUS")
-        stalls = (ctypes.c_double, ctypes.c_double, ctypes.c_uint32)
-        library.tmesh_run.argtypes = (ctypes.c_void_p, count, rows, count, rows, count, *stalls)
+        others = (ctypes.c_double, ctypes.c_double, ctypes.c_uint32, ctypes.POINTER(count))
+        library.tmesh_run.argtypes = (ctypes.c_void_p, count, rows, count, rows, count, *others)
         self._library = library
         if trace is not None:
             trace.parent.mkdir(parents=True, exist_ok=True)
@@ -218,16 +218,20 @@ class VerilatedCore:
         loses stalled replies.
 
         Raises `SimulationError` after `patience` cycles without a transfer, or on a ``$fatal`` in
-        the Verilog. The core is then reset.
+        the Verilog. The core is then reset, as it is after a Ctrl-C.
         """
         rows = self._rows(inputs)
         count = len(rows) if answers is None else checks.integer("answers", answers, least=0)
         patience = checks.integer("patience", patience, least=1)
         replies = np.zeros((count, len(self._o)), dtype=np.int64)
-        handle = self._opened()
-        cycles = self._library.tmesh_run(
-            handle, len(rows), rows, count, replies, patience, *stalls, seed
-        )
+        arguments = self._opened(), len(rows), rows, count, replies, patience, *stalls, seed
+        cycles, progress = _PAUSED, (ctypes.c_int64 * 4)()
+        try:
+            while cycles == _PAUSED:
+                cycles = self._library.tmesh_run(*arguments, progress)
+        except BaseException:
+            self.reset()
+            raise
         if cycles < 0:
             self.close()
             self._handle = self._library.tmesh_open(self._trace)

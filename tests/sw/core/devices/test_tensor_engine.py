@@ -1,6 +1,8 @@
 """Every call of a device runs on the tensor engine, with the golden model's bits and in time."""
 
+import _thread
 import dataclasses
+import threading
 
 import numpy as np
 import pytest
@@ -9,6 +11,7 @@ from scipy.spatial.transform import Rotation
 import tmesh
 from tests.sw.core.devices.test_boards import connect
 from tests.sw.modelled_board import ModelledBoard
+from tests.waiting import PATIENCE
 from tmesh.core.config import CONFIGS
 from tmesh.core.devices import tensor_packets, tensor_sweeps
 from tmesh.core.devices.model import GoldenDevice
@@ -20,6 +23,7 @@ from tmesh.core.tuned import quads as tuned_quads
 from tmesh.fusion.sheaf.graph import Graph
 from tmesh.support.errors import EngineError
 from tmesh_sim import operands
+from tmesh_sim.board import SimulatedBoard
 
 SMALL, LARGE = "ulx3s-25f-tensor", "ecpix5-tensor"
 GOLDEN, ONE = GoldenDevice(SMALL), 1 << 16
@@ -265,3 +269,36 @@ def test_a_busy_engine_keeps_its_pace(config, step, values, vectors):
         assert count_further_cycles(lambda n: device.entropy(x[: 300 * n])) < 300 * (values + 1)
         assert count_further_cycles(lambda n: device.eigh(x[: 300 * n])) < 300 * (vectors + 1)
         assert not device.fallbacks
+
+
+@pytest.mark.slow
+def test_a_board_serves_again_after_an_interrupt_in_a_long_sweep(monkeypatch):
+    """The board's queues are full of sweeps when the new session resets it."""
+    work = np.eye(4)[[0, 2, 1, 3]], draw_states(np.random.default_rng(7), 2), [[0, 1]]
+    with (
+        SimulatedBoard(SMALL) as board,
+        tmesh.open_device(board.device, timeout=PATIENCE) as device,
+    ):
+        end, read = board.core.cycles + 200_000, device.link._read
+
+        def read_until_interrupted(*arguments):
+            if board.core.cycles > end:
+                raise KeyboardInterrupt
+            return read(*arguments)
+
+        with monkeypatch.context() as patch:
+            patch.setattr(device.link, "_read", read_until_interrupted)
+            with pytest.raises(KeyboardInterrupt):
+                device.evolve_pairs(*work, 10**7)
+        with pytest.raises(tmesh.LinkError, match=r"not connected; reconnect\(\)"):
+            device.evolve_pairs(*work)
+        device.reconnect()
+        assert_equal(device.evolve_pairs(*work), GOLDEN.evolve_pairs(*work))
+
+
+def test_an_interrupt_ends_a_long_call_of_the_simulator_and_leaves_it_usable(engine):
+    work = np.eye(4)[[0, 2, 1, 3]], draw_states(np.random.default_rng(7), 2), [[0, 1]]
+    threading.Timer(0.5, _thread.interrupt_main).start()
+    with pytest.raises(KeyboardInterrupt):
+        engine.evolve_pairs(*work, 10**9)
+    assert_equal(engine.evolve_pairs(*work), GOLDEN.evolve_pairs(*work))
