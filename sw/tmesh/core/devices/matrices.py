@@ -38,8 +38,8 @@ class MatrixOperations(TensorCore, abc.ABC):
     def conjugate(self, u: npt.ArrayLike, x: npt.ArrayLike) -> ComplexArray:
         """Return U X U† for matrices (..., 4, 4). X is Hermitian with ‖X‖₂ < 2, and ‖U‖₂ ≤ 1.
 
-        The basis is |00⟩, |01⟩, |10⟩, |11⟩, with qubit 0 as the left factor. Qiskit's is the right
-        one. The result is not normalised, so a U that is not unitary lowers a state's trace.
+        The basis is 00, 01, 10, 11, with qubit 0 as the left factor. Qiskit's is the right one.
+        The result is not normalised, so a U that is not unitary lowers a state's trace.
         """
         operator, joint = operands.broadcast(self._read_operator(u), self._read_hermitian(x, 4))
         return self._conjugate(operator, joint).reshape(*joint.lead, 4, 4)
@@ -101,6 +101,8 @@ class MatrixOperations(TensorCore, abc.ABC):
 
         Each step sees the results of the earlier steps, and has the bits of `evolve`. Only the
         shortening of a Bloch vector that rounding has made too long waits until the end.
+
+        Each step drops the entanglement that U made, as in a mean-field or collision model.
 
         Parameters
         ----------

@@ -79,7 +79,7 @@ class DmaLink:
         or is short. The DMA and the engine are then reset, so the next exchange starts afresh.
         """
         if self._dma is None:
-            raise LinkError(f"{self.name}: not connected")
+            raise LinkError(f"{self.name}: not connected; reconnect() opens the link again")
         try:
             return self._exchange(words, last, answers)
         except BaseException as error:

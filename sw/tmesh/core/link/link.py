@@ -102,7 +102,7 @@ class Link:
         `LinkError` and closes the link if the board is gone or makes no progress.
         """
         if self._transport is None:
-            raise LinkError(f"{self.name}: not connected")
+            raise LinkError(f"{self.name}: not connected; reconnect() opens the link again")
         try:
             return self._exchange(self._transport, words, last, answers)
         except OSError as error:

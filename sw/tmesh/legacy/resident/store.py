@@ -258,7 +258,10 @@ class StateStore(abc.ABC):
 
     def _capacity(self) -> int:
         if not self.config.gossip_lanes:
-            raise NotSupported("this configuration has no resident states (gossip_lanes = 0)")
+            raise NotSupported(
+                "this configuration has no resident states of Bloch vectors (gossip_lanes = 0); "
+                "evolve_pairs takes steps on any"
+            )
         return self.config.capacity
 
     def _need_rounds(self) -> None:
