@@ -11,6 +11,7 @@ QUBITS, ANGLE = 100, 0.5
 SWAP = np.eye(4)[[0, 2, 1, 3]]
 
 u = np.cos(ANGLE) * np.eye(4) - 1j * np.sin(ANGLE) * SWAP  # a partial swap
+# Even pairs come before odd ones, so that no step waits for the one before.
 pairs = [(n, n + 1) for first in (0, 1) for n in range(first, QUBITS - 1, 2)]
 states = np.tile(np.diag([1.0, 0.0]), (QUBITS, 1, 1))
 states[45:55] = np.diag([0.0, 1.0])  # ten excited qubits in the middle

@@ -200,7 +200,7 @@ BOARDS = {
         ),
         Board(
             "ulx3s-tensor",
-            "ULX3S 25F, tensor core",
+            "ULX3S 25F, entrywise blocks",
             "LFE5U-25F",
             _ulx3s("25F"),
             _LOADER,
