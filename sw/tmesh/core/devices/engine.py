@@ -157,7 +157,9 @@ class EngineDevice(RelaxingDevice):
         if (sweeper := self._get_sweeper()) and has_steps and states.shape[1] == AXES:
             return self._sweep_rotations(sweeper, states, links, couplings)
         unit = self._client.sweep_unit if self.config.has_engine else None  # or a bare core
-        swept = unit.run_sweeps(states, links, couplings) if unit else None
+        swept = (
+            unit.run_sweeps(states, links, couplings) if unit and links.weights is None else None
+        )
         self.declined_sweeps += unit is not None and swept is None
         return super()._run_sweeps(states, links, couplings) if swept is None else swept
 

@@ -14,6 +14,7 @@ from tmesh.core.golden.align import AlignReply
 from tmesh.core.golden.sweeps import ColouredLinks, build_exchanges, build_operators
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.isa.relax import HYPOTHESES, Framework, RelaxCall, RelaxReply, Table
+from tmesh.core.isa.tensor import WEIGHTS
 from tmesh.core.numeric import BoolArray, IntArray
 from tmesh.support.errors import InvalidInput, NotSupported
 
@@ -63,7 +64,8 @@ class TensorCore:
         `states` (agents, qubits, 2, 2, 2) holds 2×2 density matrices as real and imaginary parts.
         `couplings` (sweeps, 2) holds cos η and sin η for each sweep. Both arrays are in Q(2, f).
         The caller must ensure that the states are valid, and that the rotations are unit
-        quaternions.
+        quaternions. If the links have `weights`, `couplings` is (sweeps, 8, 2) with one angle for
+        each weight.
 
         Returns the new states. Raises `NotSupported` unless the device has the command EVOLVE, and
         `InvalidInput` for a wrong shape or an unknown agent.
@@ -77,6 +79,8 @@ class TensorCore:
         shape = (len(links.pairs), 4)
         if links.rotations.shape != shape:
             raise InvalidInput(f"rotations must have shape {shape}, not {links.rotations.shape}")
+        if links.weights is not None:
+            _check_weights(links.weights, len(links.pairs), couplings)
         return self._run_sweeps(states, links, couplings)
 
     def _run_sweeps(self, states: IntArray, links: ColouredLinks, couplings: IntArray) -> IntArray:
@@ -89,7 +93,8 @@ class TensorCore:
         states, f = states.copy(), self.config.f
         exchanges = build_exchanges(links.rotations, f)
         batches = [np.flatnonzero(links.colours == colour) for colour in np.unique(links.colours)]
-        for cosine, sine in couplings.tolist():
+        for sweep in couplings:
+            cosine, sine = links.select_couplings(sweep).T
             operators = build_operators(exchanges, cosine, sine, f)
             for batch in batches:
                 first, second = links.pairs[batch].T
@@ -185,3 +190,11 @@ class TensorCore:
         self.fallbacks["unsupported"] += 1
         checked = check_call(call)
         return checked.select_results(relax(*checked.operands))
+
+
+def _check_weights(weights: IntArray, links: int, couplings: IntArray) -> None:
+    if couplings.shape[1:] != (WEIGHTS, 2):
+        raise InvalidInput(f"couplings must have shape (n, {WEIGHTS}, 2), not {couplings.shape}")
+    is_integer = np.issubdtype(weights.dtype, np.integer)
+    if weights.shape != (links,) or not is_integer or np.any((weights < 0) | (weights >= WEIGHTS)):
+        raise InvalidInput(f"weights must be {links} integers from 0 to {WEIGHTS - 1}")

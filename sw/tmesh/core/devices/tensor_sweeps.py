@@ -50,7 +50,8 @@ class SweeperClient:
         if not self._has_room(len(states), len(quads), len(pairs)):
             return None
         places = np.arange(len(pairs)) % len(operators) * tensor.OPERATOR_QUADS
-        links = self._build_links(pairs, places, len(states), steps=1)
+        rows = np.column_stack([pairs, places, np.zeros_like(places)])
+        links = self._order_links(rows, len(states), steps=1)
         sweeps = _plan_repeats(len(links), repeats)
         return self._sweep(triangles.compress(states), quads, links, sweeps)
 
@@ -58,16 +59,19 @@ class SweeperClient:
         self, states: IntArray, links: ColouredLinks, couplings: IntArray
     ) -> tuple[IntArray, int] | None:
         """Run `tmesh.Device.run_sweeps` for three qubits each; also count the saturations."""
+        is_plain = links.weights is None
         given = states.reshape(-1, 2, 2, 2), links.rotations, couplings
-        if couplings.shape[1:] != (2,) or not all(map(self._config.q.holds, given)):
+        if (is_plain and couplings.shape[1:] != (2,)) or not all(map(self._config.q.holds, given)):
             return None
         matrices, rotations, couplings = (each.astype(np.int64, copy=False) for each in given)
         count, qubits = len(links.pairs), pack_triangles(matrices)
         if qubits is None or not self._has_room(len(qubits), count, count):
             return None
-        stored = self._build_links(AXES * links.pairs, np.arange(count), len(qubits), steps=AXES)
+        weights = np.zeros(count, np.int64) if links.weights is None else links.weights
+        rows = np.column_stack([AXES * links.pairs, np.arange(count), weights]).astype(np.int64)
+        stored = self._order_links(rows, len(qubits), steps=AXES)
         size = min(max(STEPS_PER_PACKET // (AXES * count), 1), tensor.MAX_RECORDS)
-        records = np.tile(couplings, tensor.WEIGHTS)
+        records = np.tile(couplings, tensor.WEIGHTS if is_plain else 1).reshape(len(couplings), -1)
         sweeps = cut_packets(Command.SWEEP_ROTATIONS, records, address=count - 1, size=size)
         swept, saturated, vanished = self._sweep(qubits, rotations, stored, sweeps)
         # The chip builds no operator from a rotation that is far too long, and its steps vanish.
@@ -77,13 +81,12 @@ class SweeperClient:
         room = tensor.list_capacities(self._config)
         return states <= room["states"] and quads <= room["quads"] and links <= room["links"]
 
-    def _build_links(self, pairs: IntArray, places: IntArray, states: int, steps: int) -> IntArray:
-        """Return links of that many `steps` each, in an order in which the engine seldom waits."""
-        links = np.column_stack([pairs, places, np.zeros_like(places)])
+    def _order_links(self, links: IntArray, states: int, steps: int) -> IntArray:
+        """Return `links` of that many `steps` each, in an order in which the engine seldom waits."""
         if len(links) <= FEW_MATRICES:
             return links
         latency = -(-LATENCY // (steps * self._config.tensor_interval))
-        return links[order_pairs(pairs, states, latency)]
+        return links[order_pairs(links[:, :2].copy(), states, latency)]
 
     def _sweep(
         self, qubits: IntArray, quads: IntArray, links: IntArray, sweeps: Iterable[Packet]

@@ -30,6 +30,14 @@ class ColouredLinks:
     pairs: IntArray  #: (m, 2): the agents i and j
     rotations: IntArray  #: (m, 4): unit quaternions in Q(2, f), from j's frame into i's
     colours: IntArray  #: (m,), ascending: links of one colour share no agent
+    #: (m,): if a sweep has several couplings, the one that each link takes
+    weights: IntArray | None = None
+
+    def select_couplings(self, couplings: IntArray) -> IntArray:
+        """Return each link's cos η and sin η, (m, 2), from the `couplings` of one sweep."""
+        if self.weights is None:
+            return np.broadcast_to(couplings, (len(self.pairs), 2))
+        return couplings[self.weights]
 
 
 def build_exchanges(rotations: IntArray, f: int) -> IntArray:
@@ -45,11 +53,14 @@ def build_exchanges(rotations: IntArray, f: int) -> IntArray:
     return product[:, :, [0, 2, 1, 3]]
 
 
-def build_operators(exchanges: IntArray, cosine: int, sine: int, f: int) -> IntArray:
+def build_operators(
+    exchanges: IntArray, cosine: int | IntArray, sine: int | IntArray, f: int
+) -> IntArray:
     """Build each link's partial swap U = cos η · I − i sin η · G, (m, 4, 4, 2), in Q(2, f).
 
     G is the link's full swap operator in `exchanges`. The angle η, given by its `cosine` and
-    `sine`, sets how strongly U mixes the qubits at the link's two ends.
+    `sine`, sets how strongly U mixes the qubits at the link's two ends. Each may be an array (m,).
     """
-    scaled = round_shift(sine * exchanges, f)
-    return np.stack([cosine * np.eye(4, dtype=np.int64) + scaled[..., 1], -scaled[..., 0]], axis=-1)
+    scaled = round_shift(np.asarray(sine)[..., None, None, None] * exchanges, f)
+    diagonal = np.asarray(cosine)[..., None, None] * np.eye(4, dtype=np.int64)
+    return np.stack([diagonal + scaled[..., 1], -scaled[..., 0]], axis=-1)

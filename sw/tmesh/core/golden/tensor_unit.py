@@ -26,11 +26,8 @@ def build_partial_swaps(rotations: IntArray, couplings: IntArray) -> IntArray:
     exchanges = sweeps.build_exchanges(rotations, FRACTION)
     sizes = np.column_stack([exchanges[:, 0, 0, 0], exchanges[:, 1, 1, 0], couplings[:, 1]])
     fits = np.all((sizes >= -SWAP_LIMIT) & (sizes < SWAP_LIMIT), axis=1)
-    swaps = [
-        sweeps.build_operators(exchange, cosine, sine, FRACTION)
-        for exchange, (cosine, sine) in zip(exchanges, couplings.tolist(), strict=True)
-    ]
-    return np.array(swaps) * fits[:, None, None, None]
+    swaps = sweeps.build_operators(exchanges, couplings[:, 0], couplings[:, 1], FRACTION)
+    return swaps * fits[:, None, None, None]
 
 
 class TensorModel:
