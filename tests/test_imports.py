@@ -66,6 +66,8 @@ REACH_LEGACY = {
     "tmesh.cli.journal",
     "tmesh.cli.run",
     "tmesh.cli.verify",
+    # Frames in arithmetic 1 and 2
+    "tmesh.fusion.frames",
     # Classes with released attributes or pickles
     "tmesh.consensus.finality.certificate",
     "tmesh.consensus.genesis.genesis",

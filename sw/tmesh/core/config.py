@@ -11,7 +11,8 @@ from tmesh.support.errors import InvalidInput, NotSupported
 
 #: The versions of the arithmetic. Version 2 changes the last bits of eigenvalues and eigenvectors.
 #: Version 3 keeps those, gossips in the Pauli basis, and adds the commands ALIGN and COMPOSE.
-ARITHMETICS = (1, 2, 3)
+#: Version 4 has the commands of version 2, and its gossip finds frames from random states.
+ARITHMETICS = (1, 2, 3, 4)
 
 #: In an engine for a SoC, the cycles of RELAX for each cycle of the other units and the DMA.
 SOC_CLOCK_RATIO = 2
@@ -47,7 +48,7 @@ class CoreConfig:
     build measures it.
     links: how many mesh links the core stores, or 0 for a core without sweeps; a sweep gossips
     along all links, with three qubits for each agent.
-    arithmetic: version of the arithmetic, 1, 2 or 3; from version 2 on the eigensolver takes half
+    arithmetic: version of the arithmetic, 1 to 4; from version 2 on the eigensolver takes half
     the cycles, and version 3 gives a core with links the commands for maps.
     relax_lanes: hypotheses that RELAX, the command for trails, computes at once, 1, 2, 4, 8, 16 or
     32, or 0 for a core without it; it needs arithmetic 3. With an eigensolver, it brings ALIGN.
@@ -294,7 +295,7 @@ def _size_soc_engine(*, lanes: int, movers: int, bodies: int, rows: int) -> Core
 
 def _size_tensor_engine(**sizes: Any) -> CoreConfig:
     """Return a tensor engine with the given `sizes`."""
-    return CoreConfig(lanes=0, rounds=0, iterative=False, arithmetic=2, **sizes)
+    return CoreConfig(lanes=0, rounds=0, iterative=False, arithmetic=4, **sizes)
 
 
 #: Configurations by name.

@@ -1,7 +1,8 @@
 """The kind *frames*: each agent's rotation relative to one common coordinate frame.
 
 This module defines the evidence, and the byte encodings of reports and results. The fusion itself
-is in `tmesh.fusion.density`, and for arithmetic 3 in `tmesh.fusion.synchronisation`.
+is in `tmesh.fusion.density`, for arithmetic 3 in `tmesh.fusion.synchronisation`, and for 1 and 2
+in `tmesh.legacy.frames`.
 """
 
 import dataclasses
@@ -14,17 +15,22 @@ from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.fusion import rays
 from tmesh.fusion.core import CountingCore
-from tmesh.fusion.density.protocol import align_frames
+from tmesh.fusion.density.protocol import find_frames
 from tmesh.fusion.encoding import MAX_AGENTS, Reader, encode_varint
+from tmesh.fusion.frame_mesh import Alignment, RotationTable, build_mesh
 from tmesh.fusion.kind import Diagnostics, Kind, Link, Report, Testimony
-from tmesh.fusion.synchronisation import Alignment, RotationTable, synchronise_frames
+from tmesh.fusion.synchronisation import synchronise_frames
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 
 if TYPE_CHECKING:
     from scipy.spatial.transform import Rotation
 
+#: The most neighbours in a signed report.
 MAX_NEIGHBOURS = 32
+
+#: In arithmetic 4, `tmesh.fuse` takes so many rotations in all, however few the agents are.
+MAX_ROTATIONS = 1 << 19
 
 
 @dataclasses.dataclass(frozen=True)
@@ -34,8 +40,9 @@ class Frames:
     Parameters
     ----------
     links
-        Maps the agent numbers of at most 32 neighbours to SciPy rotations. Each turns vectors from
-        the neighbour's frame into this agent's. All are measured for one agreed instant.
+        Maps the agent numbers of neighbours to SciPy rotations. Each turns vectors from the
+        neighbour's frame into this agent's. All are measured for one agreed instant. A signed
+        report holds at most 32, and `tmesh.fuse` takes more.
     tolerance_degrees
         The angle by which two honest measurements of a link may differ, from 0.01 to 180.
     one_sided
@@ -45,7 +52,7 @@ class Frames:
     Raises
     ------
     InvalidInput
-        For too many links, a bad agent number, a bad rotation or a bad option.
+        For a bad agent number, a bad rotation or a bad option.
     """
 
     links: Mapping[int, "Rotation"]
@@ -57,7 +64,6 @@ class Frames:
             raise InvalidInput(
                 f"links must map neighbours to rotations, not be a {type(self.links).__name__}"
             )
-        checks.integer("the number of neighbours", len(self.links), 0, MAX_NEIGHBOURS)
         links, quaternions = {}, {}
         for key, rotation in self.links.items():
             neighbour = checks.integer("a neighbour", key, 0, MAX_AGENTS - 1)
@@ -97,6 +103,7 @@ class FramesKind(Kind[Frames, RotationTable, Alignment]):
     )
 
     def encode_report(self, evidence: Frames, author: int) -> bytes:
+        checks.integer("the number of neighbours", len(evidence.links), 0, MAX_NEIGHBOURS)
         (report,) = self.round_batch([evidence])
         return report.options + report.tolerance.to_bytes(2) + _encode_table(report.reading)
 
@@ -125,8 +132,18 @@ class FramesKind(Kind[Frames, RotationTable, Alignment]):
         self, testimony: Testimony[RotationTable], core: CountingCore
     ) -> tuple[Alignment, Diagnostics]:
         (one_sided,) = testimony.options
-        align = synchronise_frames if core.arithmetic == 3 else align_frames
-        return align(testimony, bool(one_sided), core)
+        if core.arithmetic < 3:
+            from tmesh.legacy.frames.protocol import align_frames
+
+            return align_frames(testimony, bool(one_sided), core)
+        if not any(testimony.readings.values()):
+            return Alignment({}), Diagnostics()
+        mesh = build_mesh(testimony, bool(one_sided), core)
+        if not len(mesh.links):
+            return Alignment({}), Diagnostics(unmatched=mesh.unmatched)
+        if core.arithmetic == 3:
+            return synchronise_frames(mesh, testimony, core)
+        return find_frames(mesh.drop_unlinked(), testimony, core)
 
     def is_backed(self, answer: Alignment, testimony: Testimony[RotationTable]) -> bool:
         return super().is_backed(answer, testimony) and not answer.ambiguous
@@ -154,6 +171,20 @@ class FramesKind(Kind[Frames, RotationTable, Alignment]):
         if agent not in answer.frames:
             raise InvalidInput(f"frames: agent {agent} has no frame")
         return rays.to_units([answer.frames[agent]])[0]
+
+
+def check_size(rotations: int, agents: int, arithmetic: int) -> None:
+    """Refuse more `rotations` among so many `agents` than an `arithmetic` fuses in bounded time."""
+    if rotations > MAX_ROTATIONS and rotations > MAX_NEIGHBOURS * agents:
+        raise InvalidInput(
+            f"frames take at most {MAX_ROTATIONS:,} rotations, or {MAX_NEIGHBOURS} for each agent, "
+            f"not {rotations:,}; keep each agent's best links"
+        )
+    if arithmetic < 4 and rotations > MAX_NEIGHBOURS * agents:
+        raise InvalidInput(
+            f"arithmetic {arithmetic} takes {MAX_NEIGHBOURS} rotations for each agent, not "
+            f"{rotations:,} for {agents:,}; use arithmetic 4"
+        )
 
 
 def _encode_table(table: RotationTable) -> bytes:

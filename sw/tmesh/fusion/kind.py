@@ -99,7 +99,10 @@ class Diagnostics:
     rivals: Mapping[int | str, FloatArray] = dataclasses.field(
         default_factory=dict, compare=False, repr=False
     )
-    #: For traced frames in arithmetic 1 and 2, the states, cycles and entropies on the way.
+    #: For frames in arithmetic 1 to 3, whether most agents hang on links that pruned ones dispute.
+    #: The value of those versions does not say so, but `Fused.backed` and `Fused.ambiguous` do.
+    unconfirmed: bool = dataclasses.field(default=False, repr=False)
+    #: For traced frames in all arithmetics but 3, the states, cycles and entropies on the way.
     stages: "Stages | None" = dataclasses.field(default=None, compare=False, repr=False)
 
 

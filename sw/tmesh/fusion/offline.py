@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from tmesh.core.config import ARITHMETICS, CoreConfig, core_config
+from tmesh.fusion.frames import MAX_NEIGHBOURS, Frames, check_size
 from tmesh.fusion.kinds import KINDS, Evidence, check_device
 from tmesh.fusion.maps.kind import MapKind
 from tmesh.fusion.reports import Decoded, round_evidence
@@ -46,9 +47,10 @@ def fuse(
         Whether to record in `Fused.trace` how the entropy, a measure of disagreement, changes
         during the fusion.
     arithmetic
-        The version of the arithmetic, in place of the configuration's. Version 3 gives frames a
-        better and faster search. Maps and trails always use it, by default in the configurations
-        ``ecpix5-map`` and ``ecpix5-trail``.
+        The version of the arithmetic, in place of the configuration's. Version 4 is the best for
+        frames, and uses ``ecpix5-tensor`` by default. Frames use version 1 otherwise, unless an
+        agent has over 32 links. Maps and trails always use version 3, by default in the
+        configurations ``ecpix5-map`` and ``ecpix5-trail``.
     previous
         For trails, the last result of the same robots. The fusion then tracks from it, which is
         much faster, and works in any motion. Without a track in it, the fusion acquires one.
@@ -71,6 +73,8 @@ def fuse(
     if not entries:
         raise InvalidInput("evidence must have one entry for each agent, but is empty")
     _, faults = check_swarm(len(entries), (len(entries) - 1) // 3 if faults is None else faults)
+    degrees = [len(entry.links) for entry in entries if isinstance(entry, Frames)]
+    check_size(sum(degrees), len(entries), ARITHMETICS[-1])  # before the slow rounding
     reports = round_evidence(entries)
     names = {kind.name for kind, _ in reports.values()}
     kind = names.pop() if len(names) == 1 else None
@@ -78,24 +82,30 @@ def fuse(
     with contextlib.ExitStack() as stack:
         if not isinstance(device, TensorCore):
             name = "model" if device is None else device
-            chosen = choose_config(kind, config, arithmetic, name)
+            chosen = choose_config(kind, config, arithmetic, name, max(degrees, default=0))
             device = stack.enter_context(open_device(name, chosen))
         elif config is not None:
             raise InvalidInput("config: an open device has its own configuration")
         wanted = _check_arithmetic(kind, arithmetic)
         if config is None and wanted not in (None, device.config.arithmetic):
             raise NotSupported(f"this {device.name} device lacks arithmetic {arithmetic}")
+        check_size(sum(degrees), len(entries), device.config.arithmetic)
         if kind and KINDS[kind].config and device.name != "model":
             check_device(kind, device)  # the collapse would bypass it in silence
         return collapse_decoded(reports, len(entries), faults, device, trace, checkpoint)
 
 
 def choose_config(
-    kind: str | None, config: str | CoreConfig | None, arithmetic: int | None, device: str = "model"
+    kind: str | None,
+    config: str | CoreConfig | None,
+    arithmetic: int | None,
+    device: str = "model",
+    neighbours: int = 0,
 ) -> str | CoreConfig | None:
     """Return the configuration that `fuse` opens `device` with; None for the device's own.
 
-    `kind` names the kind of all evidence, and is None for a mixture.
+    `kind` names the kind of all evidence, and is None for a mixture. `neighbours` is the most that
+    one agent states in frames.
     """
     from tmesh.core.devices import is_board
 
@@ -106,6 +116,8 @@ def choose_config(
         return KINDS[kind].config
     if config is None and arithmetic == 3:
         return MapKind.config
+    if config is None and (arithmetic == 4 or (arithmetic is None and neighbours > MAX_NEIGHBOURS)):
+        return "ecpix5-tensor"
     if arithmetic is None:
         return config
     return core_config("default" if config is None else config).with_arithmetic(arithmetic)

@@ -43,7 +43,7 @@ def plan_couplings(graph: Graph, f: int) -> IntArray:
     mesh quickly. Late sweeps have a small η, so that an agent's last link does not outweigh its
     others. From sweep to sweep, tan² η falls by a constant factor.
     """
-    return _plan_sweeps(_count_sweeps(graph), f).copy()
+    return _plan_sweeps(count_sweeps(graph), f).copy()
 
 
 @functools.lru_cache(maxsize=16)  # the ticks of a stream have much the same graph
@@ -60,7 +60,8 @@ def _plan_sweeps(sweeps: int, f: int) -> IntArray:
     return round_shift(np.array(couplings), quaternions.BITS - f)
 
 
-def _count_sweeps(graph: Graph) -> int:
+def count_sweeps(graph: Graph) -> int:
+    """Return the number of sweeps in which a difference crosses the mesh, and settles."""
     part = graph.find_largest_part()
     diameter = graph.estimate_diameter(part[0])
     # An agent meets all its neighbours in each sweep, so dense meshes need fewer sweeps. The

@@ -70,7 +70,7 @@ class Fused(Diagnostics):
     @property
     def backed(self) -> bool:
         """Whether the evidence suffices for the kind's promise. See `spread` for its agreement."""
-        return self.verdict.backed
+        return self.verdict.backed and not self.unconfirmed
 
     @property
     def contested(self) -> bool:
@@ -80,7 +80,7 @@ class Fused(Diagnostics):
     @property
     def ambiguous(self) -> bool:
         """Whether a grossly different map or set of frames explains the evidence nearly as well."""
-        return self.verdict.ambiguous
+        return self.verdict.ambiguous or self.unconfirmed
 
 
 def collapse(

@@ -31,6 +31,16 @@ _OLD_TABLES = (
     ("trails.accuracy", "measure_honest measure_motions measure_real", "trail_tables"),
 )
 
+_DENSITY, _FRAMES = "tmesh.fusion.density", "tmesh.legacy.frames"
+
+#: The names that left each module of `_DENSITY` for its namesake in `_FRAMES`.
+_FRAME_NAMES = {
+    "collapse": "CollapsedFrames collapse_frames measure_disagreement",
+    "gossip": "FrameGossip GossipSnapshot",
+    "protocol": "align_frames",
+    "qubits": "fit_frames prepare_qubits",
+}
+
 _TRAILS, _TRAIL_PICKLES = "tmesh.fusion.trails", "tmesh.legacy.trail_pickles"
 
 #: The modules of `_TRAILS` that took another name.
@@ -122,7 +132,7 @@ _RENAMED = {
     "tmesh.core.tuned.programs:Program": "VectorProgram",
     "tmesh.core.tuned.programs:Recorder": "ProgramRecorder",
     "tmesh.core.tuned.programs:Word": "ProgramWord",
-    "tmesh.fusion.density.gossip:Gossip": "FrameGossip",
+    "tmesh.legacy.frames.gossip:Gossip": "FrameGossip",
     "tmesh.fusion.maps.survey:Survey": "MapSurvey",
     "tmesh.node.catch_up:Kind": "MessageKind",
     "tmesh.node.network.transport:Transport": "NodeTransport",
@@ -303,18 +313,27 @@ MOVED = {
     "tmesh_hw.engine.operators": "tmesh_hw.legacy.resident.operators",
     "tmesh_hw.engine.packet_io:BundleReader": "tmesh_hw.legacy.resident.bundle_reader:BundleReader",
     # Frames in arithmetic 1 and 2
-    "tmesh.fusion.older_frames": "tmesh.fusion.density",
-    "tmesh.fusion.gossip": "tmesh.fusion.density.gossip",
-    "tmesh.fusion.alignment": "tmesh.fusion.density.protocol",
-    "tmesh.fusion.older_frames.alignment": "tmesh.fusion.density.protocol",
-    **_move("cocycle search", "tmesh.sheaf", "tmesh.fusion.density"),
+    "tmesh.fusion.older_frames": _FRAMES,
+    "tmesh.fusion.older_frames.cocycle": "tmesh.fusion.density.cocycle",
+    **_move("search sheaf_check", _DENSITY, _FRAMES),
+    **{
+        f"{_DENSITY}.{module}:{name}": f"{_FRAMES}.{module}:{name}"
+        for module, names in _FRAME_NAMES.items()
+        for name in names.split()
+    },
+    f"{_DENSITY}.gossip:Gossip": f"{_FRAMES}.gossip:FrameGossip",
+    "tmesh.fusion.gossip": "tmesh.legacy.frames.gossip",
+    "tmesh.fusion.alignment": "tmesh.legacy.frames.protocol",
+    "tmesh.fusion.older_frames.alignment": "tmesh.legacy.frames.protocol",
+    "tmesh.sheaf.cocycle": "tmesh.fusion.density.cocycle",
+    "tmesh.sheaf.search": "tmesh.legacy.frames.search",
     "tmesh.fusion.sheaf.cocycle": "tmesh.fusion.density.cocycle",
     **dict.fromkeys(
         ("tmesh.sheaf.cycles", "tmesh.fusion.sheaf.cycles", "tmesh.fusion.older_frames.cycles"),
-        "tmesh.fusion.density.sheaf_check",
+        "tmesh.legacy.frames.sheaf_check",
     ),
     **_move_names(
-        "FrameSearch MAX_PROPOSALS", "tmesh.fusion.sheaf.search", "tmesh.fusion.density.search"
+        "FrameSearch MAX_PROPOSALS", "tmesh.fusion.sheaf.search", "tmesh.legacy.frames.search"
     ),
     "tmesh.fusion.sheaf.attempts": "tmesh.fusion.sheaf.search",
     # Trails

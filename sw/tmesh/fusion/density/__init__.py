@@ -1,12 +1,14 @@
-"""The protocol on density matrices, by which agents find a common frame.
+"""The protocol on density matrices, by which agents find a common frame from random states.
 
-`protocol.align_frames` runs its four stages, and each stage has a module:
+`protocol.find_frames` runs its six stages, and each stage has a module:
 
-1. `qubits`: each agent holds the three axes of a common frame as qubits ρ.
-2. `gossip`: neighbours mix their qubits by the step ρᵢ′ = Trⱼ(U (ρᵢ ⊗ ρⱼ) U†).
-3. `sheaf_check`: true rotations cancel around every cycle, so links that break this are pruned.
-4. `collapse`: an agent gets its frame if its neighbours' predictions of it have a low entropy.
+1. `qubits`: each agent holds three axes as qubits ρ, at first in a random frame.
+2. `triangles`: the sheaf check trusts a link by the share of its triangles that close.
+3. `gossip`: neighbours mix their qubits by the step ρᵢ′ = Trⱼ(U (ρᵢ ⊗ ρⱼ) U†).
+4. `interference`: links whose ends still disagree fade, and are pruned.
+5. `rivals`: in doubt, the frames of a search compete with those of the gossip.
+6. `collapse`: an agent gets its frame if its neighbours' predictions of it have a low entropy.
 
-`tmesh.consensus` then certifies the result. This is the default for frames, in arithmetic 1 and 2.
-Arithmetic 3 takes the same stages in the Pauli basis, in `tmesh.fusion.synchronisation`.
+`tmesh.consensus` then certifies the result. This is arithmetic 4. Frames are batches (4, n) of
+`tmesh.fusion.sheaf.motions`, from each agent's frame into the common one.
 """

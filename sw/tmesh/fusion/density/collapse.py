@@ -9,55 +9,26 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tmesh.core.golden import quaternions
-from tmesh.core.numeric import IntArray
-from tmesh.fusion import rays
+from tmesh.core.numeric import BoolArray, IntArray
+from tmesh.fusion.averaging import measure_entropies
 from tmesh.fusion.core import CountingCore
-from tmesh.fusion.density.cocycle import Cocycle
-from tmesh.fusion.synchronisation import RotationTable
+from tmesh.fusion.density.interference import Candidate
+from tmesh.fusion.sheaf.doubt import mark_firm
+from tmesh.fusion.sheaf.links import Links
 
 
-class CollapsedFrames(NamedTuple):
-    """The result of the collapse, by agent number."""
+class Collapse(NamedTuple):
+    """The result of the collapse, for n agents."""
 
-    frames: RotationTable  #: of the agents whose entropy is below the limit
-    entropies: dict[int, int]  #: in Q(2, f), of all agents in the largest connected component
-
-
-def collapse_frames(
-    cocycle: Cocycle, frames: IntArray, limit: int, core: CountingCore
-) -> CollapsedFrames:
-    """Keep the `frames` (n, 4) of the agents whose entropy is below `limit`, in Q(2, f).
-
-    Only the largest connected component of the links in `cocycle` takes part.
-    """
-    if not len(cocycle.pairs):
-        return CollapsedFrames({}, {})
-    part = cocycle.graph.find_largest_part()
-    cocycle, frames = cocycle.select_agents(part), frames[part]
-    entropies = measure_disagreement(cocycle, frames, core)
-    # No link is pruned here, since that would cascade from agent to agent.
-    granted = entropies < limit
-
-    # The lowest agent with a frame defines the common frame.
-    relative = quaternions.multiply(frames[granted], quaternions.invert(frames[granted][:1]))
-    # Qubits precess a little out of their plane. Links that all turn about z justify no tilt.
-    if not cocycle.rotations[:, 1:3].any():
-        relative[:, 1:3] = 0
-    table = dict(zip(cocycle.agents[granted].tolist(), rays.to_rays(relative), strict=True))
-    return CollapsedFrames(table, dict(np.column_stack([cocycle.agents, entropies]).tolist()))
+    firm: BoolArray  #: (n,): the largest part that undisputed links hold together
+    entropies: IntArray  #: (n,), in Q(2, f)
+    granted: BoolArray  #: (n,): the firm agents whose entropy is below the limit
 
 
-def measure_disagreement(cocycle: Cocycle, frames: IntArray, core: CountingCore) -> IntArray:
-    """Return the entropy of each agent's mixture of predictions, (n,) in Q(2, f).
-
-    `frames` has a quaternion for each agent, (n, 4). An agent without links gets 0.
-    """
-    low, high = cocycle.pairs.T
-    totals = np.zeros((len(frames), 4, 4, 2), dtype=np.int64)
-    inverses = quaternions.invert(cocycle.rotations)
-    np.add.at(totals, low, core.carry_rotations(cocycle.rotations, frames[high]))
-    np.add.at(totals, high, core.carry_rotations(inverses, frames[low]))
-    degrees = np.bincount(cocycle.pairs.ravel(), minlength=len(frames))
-    mixtures = quaternions.divide_nearest(totals, np.maximum(degrees, 1)[:, None, None, None])
-    return core.measure_entropies(mixtures)
+def collapse_mixtures(
+    links: Links, winner: Candidate, doubtful: BoolArray, limit: int, core: CountingCore
+) -> Collapse:
+    """Decide which agents get their frame. The `doubtful` (n,) get none; `limit` is in Q(2, f)."""
+    firm = mark_firm(links, winner.kept, doubtful)
+    entropies = measure_entropies(links.select(winner.kept), winner.frames, core)
+    return Collapse(firm, entropies, firm & (entropies < limit))

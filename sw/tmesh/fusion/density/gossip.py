@@ -1,90 +1,112 @@
 """The gossip: neighbours mix their qubits, by the step ρᵢ′ = Trⱼ(U (ρᵢ ⊗ ρⱼ) U†).
 
 U is a partial swap that also converts between the two agents' frames; `tmesh.core.golden.sweeps`
-has its formula. Repeated steps spread the measurement error around each cycle of the mesh evenly
-over the cycle's links. Every agent replays the steps of the whole swarm on its own core.
-
-With m edges, the degrees dᵢ and the diameter D, a pass has S = max(12, min(⌊mean of ⌊32 D / dᵢ⌋⌋,
-⌊2²³ / 3m⌋)) sweeps. Their coupling tan² η falls geometrically from S/16 to 1/64.
+has its formula. Whatever contradicts the mesh interferes and decays, so one common frame survives.
+Every agent replays the steps of the whole swarm on its own core.
 """
 
-import dataclasses
+import itertools
+from typing import NamedTuple
 
 import numpy as np
 
-from tmesh.core.golden import quaternions
+from tmesh.core.golden import series
 from tmesh.core.golden.sweeps import ColouredLinks
-from tmesh.core.numeric import IntArray, round_shift
+from tmesh.core.isa.tensor import WEIGHTS
+from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.fusion.core import CountingCore
-from tmesh.fusion.density.cocycle import Cocycle
-from tmesh.fusion.density.collapse import measure_disagreement
-from tmesh.fusion.density.qubits import fit_frames, prepare_qubits
-from tmesh.fusion.schedule import SWEEPS_PER_PROJECTION, plan_couplings
+from tmesh.fusion.density.qubits import encode_frames, read_frames, rescale_qubits
+from tmesh.fusion.schedule import count_sweeps
+from tmesh.fusion.sheaf.graph import Graph
+from tmesh.fusion.sheaf.links import Links
+
+SWEEPS_PER_RESCALE = 16
+
+#: The weights that the core knows. Each scales sin² η, and is half of the one before.
+LEVELS = 1 / (1 << np.arange(WEIGHTS))
+
+#: A traced gossip records about so many moments.
+_MOMENTS = 64
 
 
-@dataclasses.dataclass(frozen=True)
-class GossipSnapshot:
-    """The states of n agents after some sweeps of gossip, in Q(2, f)."""
+class Moment(NamedTuple):
+    """The qubits after a number of sweeps, and the weights (m,) of the links in the last one."""
 
     sweep: int
-    qubits: IntArray  #: (n, 3, 2, 2, 2), as the device returned them
-    entropies: IntArray  #: (n,): those that a collapse would find at this moment
+    qubits: IntArray
+    weights: FloatArray
 
 
-class FrameGossip:
-    """Refines the agents' frames by gossip on a core.
+class QubitGossip:
+    """Runs sweeps on a core. A sweep takes one step on each link, for each of the three axes."""
 
-    The work proceeds in sweeps, each of which takes one step on every link. If `traced` is set, the
-    list `snapshots` records the states on the way.
-    """
+    def __init__(self, links: Links, core: CountingCore, traced: bool) -> None:
+        graph = Graph(links.agents, links.ends.T)
+        self._core, self._ends, self._colours = core, links.ends, graph.colour_links()
+        self._order = np.argsort(self._colours, kind="stable")
+        self._rotations, self._sweeps = core.quantise(links.rotations), count_sweeps(graph)
+        self._stride = -(-4 * self._sweeps // _MOMENTS) if traced else 0
+        self._moments: list[Moment] = []
 
-    def __init__(self, core: CountingCore, traced: bool) -> None:
-        self._core = core
-        # A software core measures the snapshots, so that they add no operations to the device's.
-        self._observer = core.open_model() if traced else None
-        self._sweeps_done = 0
-        self.snapshots: list[GossipSnapshot] = []
+    def settle_qubits(self, qubits: IntArray, trust: FloatArray) -> FloatArray:
+        """Let random `qubits` agree, with each link weighted by its `trust`; return the frames."""
+        # Near-swaps carry a difference across the mesh in a time linear in the distance.
+        tangents = _plan_tangents(3 * self._sweeps / 32, 1, 3 * self._sweeps // 4)
+        weights = self.balance_weights(trust)
+        for batch in 2 * np.array_split(tangents, -(-len(tangents) // SWEEPS_PER_RESCALE)):
+            qubits = rescale_qubits(self._run_sweeps(qubits, weights, batch), self._core.f)
+        return read_frames(qubits, self._core)
 
-    @property
-    def trace(self) -> list[tuple[int, float]]:
-        """The number of each snapshot's sweep, with the agents' mean entropy in nats."""
-        one = 2**self._core.f
-        return [(shot.sweep, float(shot.entropies.mean()) / one) for shot in self.snapshots]
+    def adjust_frames(self, frames: FloatArray, weights: FloatArray) -> FloatArray:
+        """Return the frames after a short gossip with new `weights` (m,)."""
+        tangents = _plan_tangents(max(self._sweeps / 32, 1), 1 / 4, max(self._sweeps // 3, 6))
+        return self._mix_frames(frames, self.balance_weights(weights), tangents)
 
-    def refine_frames(self, cocycle: Cocycle, frames: IntArray) -> IntArray:
-        """Gossip along the links of `cocycle`, and return the agents' new frames (n, 4).
+    def polish_frames(self, frames: FloatArray, weights: FloatArray) -> FloatArray:
+        """Return the frames after a long gossip, which spreads each cycle's noise over its links."""
+        # The coupling ends weak, so that an agent's last link does not outweigh its others.
+        tangents = _plan_tangents(self._sweeps / 16, 1 / 64, self._sweeps)
+        return self._mix_frames(frames, weights, tangents)
 
-        The qubits start from `frames`, which are quaternions too.
-        """
-        if not len(cocycle.pairs):
-            return frames
-        core = self._core
-        links, couplings = _order_links(cocycle, core.f), plan_couplings(cocycle.graph, core.f)
-        for batch in _split_sweeps(couplings, SWEEPS_PER_PROJECTION):
-            qubits = prepare_qubits(frames, core.f)
-            if not self._sweeps_done:
-                self._take_snapshot(cocycle, qubits)
-            # A snapshot costs more than its sweep, so long runs get one for each projection.
-            is_watched = self._observer and self._sweeps_done < 2 * SWEEPS_PER_PROJECTION
-            for sweeps in _split_sweeps(batch, 1 if is_watched else len(batch)):
-                qubits = core.run_sweeps(qubits, links, sweeps)
-                self._sweeps_done += len(sweeps)
-                self._take_snapshot(cocycle, qubits)
-            frames = fit_frames(qubits, core)
-        return frames
+    def end_trace(self) -> list[Moment]:
+        """Stop recording, and return the moments so far; none unless the gossip is `traced`."""
+        self._stride = 0
+        return self._moments
 
-    def _take_snapshot(self, cocycle: Cocycle, qubits: IntArray) -> None:
-        if observer := self._observer:
-            entropies = measure_disagreement(cocycle, fit_frames(qubits, observer), observer)
-            self.snapshots.append(GossipSnapshot(self._sweeps_done, qubits, entropies))
+    def balance_weights(self, weights: FloatArray) -> FloatArray:
+        """Divide each weight by the greatest at its ends, so that each agent keeps a strong link."""
+        best = np.zeros(self._ends.max() + 1)
+        np.maximum.at(best, self._ends.ravel(), np.tile(weights, 2))
+        return weights / np.sqrt(best[self._ends[0]] * best[self._ends[1]])
+
+    def _mix_frames(
+        self, frames: FloatArray, weights: FloatArray, tangents: FloatArray
+    ) -> FloatArray:
+        qubits = self._run_sweeps(encode_frames(frames, self._core.f), weights, tangents)
+        return read_frames(qubits, self._core)
+
+    def _run_sweeps(self, qubits: IntArray, weights: FloatArray, tangents: FloatArray) -> IntArray:
+        """Run one sweep for each tan² η in `tangents`, with the `weights` rounded to `LEVELS`."""
+        levels = np.searchsorted(-LEVELS * np.sqrt(0.5), -weights)
+        used = self._order[levels[self._order] < WEIGHTS]
+        parts = self._ends.T, self._rotations, self._colours, levels
+        links = ColouredLinks(*(part[used] for part in parts))
+        squares = np.outer(LEVELS, tangents / (1 + tangents))
+        couplings = self._core.quantise(np.sqrt([1 - squares, squares])).swapaxes(0, 1)
+        if not self._stride:
+            return self._core.run_sweeps(qubits, links, couplings)
+        rounded = np.append(LEVELS, 0)[levels]
+        self._moments = self._moments or [Moment(0, qubits, rounded)]
+        for start, end in itertools.pairwise(
+            [*range(0, len(tangents), self._stride), len(tangents)]
+        ):
+            qubits = self._core.run_sweeps(qubits, links, couplings[start:end])
+            self._moments.append(Moment(self._moments[-1].sweep + end - start, qubits, rounded))
+        return qubits
 
 
-def _split_sweeps(couplings: IntArray, length: int) -> list[IntArray]:
-    return [couplings[start : start + length] for start in range(0, len(couplings), length)]
-
-
-def _order_links(cocycle: Cocycle, f: int) -> ColouredLinks:
-    colours = cocycle.graph.colour_links()
-    order = np.argsort(colours, kind="stable")
-    rotations = round_shift(cocycle.rotations[order], quaternions.BITS - f)
-    return ColouredLinks(cocycle.pairs[order], rotations, colours[order])
+def _plan_tangents(first: float, last: float, count: int) -> FloatArray:
+    """Return `count` numbers from `first` to `last` with a constant ratio, without libm's bits."""
+    start, end = (series.log(round(number * series.ONE)) for number in (first, last))
+    ratio = series.exp(abs(start - end) // (count - 1)) / series.ONE
+    return np.multiply.accumulate([first, *[1 / ratio if first > last else ratio] * (count - 1)])

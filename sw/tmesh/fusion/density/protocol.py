@@ -1,93 +1,47 @@
-"""Runs the four stages in turn: from the rotations of links to a frame for each agent."""
+"""Runs the six stages in turn: from the rotations of links to a frame for each agent."""
 
-import statistics
+import dataclasses
 
-import numpy as np
-
-from tmesh.fusion import rays, states
+from tmesh.fusion import states
 from tmesh.fusion.core import CountingCore
-from tmesh.fusion.density.cocycle import Cocycle, match_ends
-from tmesh.fusion.density.collapse import collapse_frames
-from tmesh.fusion.density.gossip import FrameGossip
-from tmesh.fusion.density.sheaf_check import check_cycles
-from tmesh.fusion.density.stages import Stages
-from tmesh.fusion.kind import Diagnostics, Link, Testimony
-from tmesh.fusion.synchronisation import MAX_PASSES, Alignment, RotationTable
+from tmesh.fusion.density.collapse import collapse_mixtures
+from tmesh.fusion.density.gossip import QubitGossip
+from tmesh.fusion.density.interference import fade_links, prune_links
+from tmesh.fusion.density.qubits import draw_qubits
+from tmesh.fusion.density.recording import record_stages
+from tmesh.fusion.density.rivals import Jury
+from tmesh.fusion.density.triangles import check_triangles
+from tmesh.fusion.frame_mesh import Alignment, FrameMesh, RotationTable
+from tmesh.fusion.kind import Diagnostics, Testimony
+from tmesh.fusion.sheaf.doubt import is_unconfirmed
 
 
-def align_frames(
-    testimony: Testimony[RotationTable], one_sided: bool, core: CountingCore
+def find_frames(
+    mesh: FrameMesh, testimony: Testimony[RotationTable], core: CountingCore
 ) -> tuple[Alignment, Diagnostics]:
-    """Compute each agent's rotation against a common frame, from rotations between neighbours.
+    """Compute each agent's rotation against a common frame, from rotations between neighbours."""
+    links, gossip = mesh.links, QubitGossip(mesh.links, core, testimony.traced)
+    limit = states.compute_entropy_limit(testimony.tolerance, 4, core.f)
+    # 1. States
+    qubits = draw_qubits(links, core)
+    # 2. Sheaf check
+    triangles = check_triangles(links, core)
+    # 3. Gossip
+    frames = gossip.settle_qubits(qubits, triangles.trust)
+    # 4. Interference
+    own = prune_links(gossip, links, fade_links(gossip, links, frames, triangles.trust))
+    moments = gossip.end_trace()
+    # 5. Rivals, only in doubt
+    jury = Jury(links, triangles.noise, testimony.faults)
+    contest = jury.hold_contest(own, gossip, core)
+    winner, doubtful = contest.winner, jury.mark_doubtful(contest)
+    # 6. Collapse
+    collapse = collapse_mixtures(links, winner, doubtful, limit, core)
 
-    Links that contradict each other are pruned, and gossip averages the noise of the others. With
-    `one_sided`, a link counts even if only one of its ends reports it.
-    """
-    tolerance, one = testimony.tolerance, 2**core.f
-    links, unmatched = _restrict_links(testimony, one_sided, core)
-    if links is None:
-        return Alignment({}), Diagnostics(unmatched=unmatched)
-
-    # 1. States. Gossip would average a lie like noise, so it starts from frames that most links
-    # fit, and leaves the other links out.
-    frames, gossiped = check_cycles(links, tolerance, core.compose_rotations)
-
-    gossip, kept = FrameGossip(core, testimony.traced), gossiped
-    for _ in range(MAX_PASSES):
-        # 2. Gossip.
-        frames = gossip.refine_frames(links.select_links(kept), frames)
-        # 3. Sheaf check. The refined frames judge all links again.
-        before, kept = kept, links.mark_explained(frames, tolerance, core.compose_rotations)
-        if np.array_equal(before, kept):
-            break
-    consistent, pruned = links.select_links(kept), links.select_links(~kept).list_links()
-
-    # 4. Collapse.
-    limit = states.compute_entropy_limit(tolerance, 4, core.f)
-    granted, entropies = collapse_frames(consistent, frames, limit, core)
-
-    stages = Stages(
-        links=links,
-        gossiped=gossiped,
-        kept=kept,
-        snapshots=gossip.snapshots,
-        frames=frames,
-        final_entropies={agent: entropy / one for agent, entropy in entropies.items()},
-        entropy_limit=limit / one,
-        tolerance_degrees=tolerance / 100,
-        f=core.f,
-    )
-    return Alignment(granted, pruned), Diagnostics(
-        pruned=pruned,
-        entropy=statistics.fmean(entropies.values() or [0]) / one,
-        links=consistent.list_links(),
-        unmatched=unmatched,
-        trace=tuple(gossip.trace),
-        stages=stages if testimony.traced else None,
-    )
-
-
-def _restrict_links(
-    testimony: Testimony[RotationTable], one_sided: bool, core: CountingCore
-) -> tuple[Cocycle | None, tuple[Link, ...]]:
-    """Drop the links whose two ends do not report the same rotation, within the tolerance.
-
-    Returns the largest connected component of the remaining links, or None if none remain, and the
-    links that did not match. With `one_sided`, a link that only one end reports is kept.
-    """
-    statements = {
-        (author, neighbour): ray
-        for author, reading in testimony.readings.items()
-        for neighbour, ray in reading.items()
-    }
-    if not statements:
-        return None, ()
-    rotations = rays.to_units(list(statements.values()))
-    stated, matched = match_ends(
-        list(statements), rotations, testimony.tolerance, one_sided, core.compose_rotations
-    )
-    unmatched = stated.select_links(~matched).list_links()
-    if not matched.any():
-        return None, unmatched
-    cocycle = stated.select_links(matched)
-    return cocycle.select_agents(cocycle.graph.find_largest_part()), unmatched
+    is_ambiguous = is_unconfirmed(links, winner.kept, doubtful)
+    answer = mesh.build_alignment(winner.frames, collapse.granted, winner.kept, is_ambiguous)
+    details = mesh.build_diagnostics(answer, winner.kept, collapse.entropies[collapse.firm], core.f)
+    if testimony.traced:
+        stages = record_stages(mesh, triangles, moments, contest, collapse, testimony, core)
+        details = dataclasses.replace(details, trace=stages.trace, stages=stages)
+    return answer, details

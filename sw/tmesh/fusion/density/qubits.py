@@ -5,44 +5,73 @@ Qubits are 2×2 complex density matrices in Q(2, f). An array (n, 3, 2, 2, 2) ho
 agents, and its last index selects the real or imaginary part.
 """
 
+import hashlib
+
 import numpy as np
 
-from tmesh.core.golden import quaternions
 from tmesh.core.isa.packets import AXES
-from tmesh.core.numeric import IntArray, round_shift
+from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.fusion import states
 from tmesh.fusion.core import CountingCore
+from tmesh.fusion.sheaf import motions
+from tmesh.fusion.sheaf.links import Links
 
-_UNIT_AXES = np.eye(AXES, dtype=np.int64) * quaternions.ONE
-
-
-def prepare_qubits(frames: IntArray, f: int) -> IntArray:
-    """Convert each agent's frame, a quaternion in `frames` (n, 4), into three qubits."""
-    # The length is ½: pure qubits would precess about each other instead of converging.
-    return states.to_qubits(quaternions.rotate_vectors(frames[:, None], _UNIT_AXES // 2), f)
+#: The length of a Bloch vector. Pure qubits would precess about each other instead of converging.
+LENGTH = 0.5
 
 
-def fit_frames(qubits: IntArray, core: CountingCore) -> IntArray:
-    """Fit a rotation to each agent's three qubits, and return the quaternions (n, 4).
+def draw_qubits(links: Links, core: CountingCore) -> IntArray:
+    """Give each agent the qubits of a random frame. All draw the same, by a hash of `links`."""
+    stream = hashlib.shake_128(core.quantise(links.rotations).astype(">i4").tobytes())
+    draws = np.frombuffer(stream.digest(8 * links.agents), ">i2").reshape(4, -1) + 0.5
+    return encode_frames(np.array(motions.normalise(draws)), core.f)
 
-    The best rotation takes the unit axes closest to the Bloch vectors (Wahba's problem). The core
-    finds it as the dominant eigenvector of a 4×4 matrix.
+
+def encode_frames(frames: FloatArray, f: int) -> IntArray:
+    """Convert each agent's frame into three qubits."""
+    axes = motions.rotate(motions.invert(frames[:, :, None]), LENGTH * np.eye(AXES)[:, None])
+    return _encode_vectors(np.array(axes), f)
+
+
+def rescale_qubits(qubits: IntArray, f: int) -> IntArray:
+    """Lengthen all Bloch vectors by one factor, since contradictions shorten them down to zero."""
+    vectors = _read_vectors(qubits)
+    return _encode_vectors(
+        vectors * LENGTH / np.sqrt(max(motions.dot(vectors, vectors).max(), 1)), f
+    )
+
+
+def read_frames(qubits: IntArray, core: CountingCore) -> FloatArray:
+    """Return the rotation that takes each agent's Bloch vectors closest to the unit axes.
+
+    That is Wahba's problem. The core solves it as the dominant eigenvector of Davenport's matrix.
     """
-    # Let eₖ be the unit axes, aₖ their estimates, and ρ(a) the qubit with Bloch vector a. Read the
-    # 2×2 unitary of a rotation R as a vector v. For M = Σ ρ(±aₖ) ⊗ ρ(±eₖ)*, the form v† M v grows
-    # with Σ aₖ · R eₖ. So the dominant eigenvector of M gives the best R.
-    identity = states.to_complex(np.eye(2, dtype=np.int64) << core.f)
-    signed_axes = np.concatenate([qubits, identity - qubits], axis=1)
-    signed_units = states.to_qubits(np.concatenate([_UNIT_AXES, -_UNIT_AXES]), core.f)
-    products = core.join_qubits(signed_axes, signed_units * np.array([1, -1]))
-    # M/2 has the eigenvectors of the mean M/6, but uses more of the format's bits.
-    kets, _ = core.find_dominant(round_shift(products.sum(axis=1), 1))
+    (xx, xy, xz), (yx, yy, yz), (zx, zy, zz) = _read_vectors(qubits).swapaxes(1, 2)
+    matrices = np.array(
+        [
+            [xx + yy + zz, yz - zy, zx - xz, xy - yx],
+            [yz - zy, xx - yy - zz, xy + yx, zx + xz],
+            [zx - xz, xy + yx, yy - xx - zz, yz + zy],
+            [xy - yx, zx + xz, yz + zy, zz - xx - yy],
+        ]
+    )
+    # With the Frobenius norm 1, short vectors use as many of the format's bits as long ones.
+    squares = motions.sum_all(np.square(matrices).reshape(16, -1).T)
+    scaled = core.quantise(matrices / np.sqrt(np.maximum(squares, 1))).swapaxes(0, 1)
+    kets, _ = core.find_dominant(states.to_complex(scaled))
+    # A real eigenvector comes with a complex phase, which its largest component shows best.
+    largest = kets[np.arange(len(kets)), np.square(kets).sum(axis=-1).argmax(axis=1)]
+    return np.array(motions.normalise((kets * largest[:, None]).sum(axis=-1).T.astype(np.float64)))
 
-    # Up to a phase, the unitary is w I − i (x σx + y σy + z σz).
-    u00, u01, u10, u11 = np.moveaxis(kets, 1, 0)
-    components = [u00 + u11, _multiply_by_i(u01 + u10), u10 - u01, _multiply_by_i(u00 - u11)]
-    return states.to_rotations(np.stack(components, axis=1))
+
+def _read_vectors(qubits: IntArray) -> FloatArray:
+    """Return the Bloch vectors (3, n, 3), in steps of the format."""
+    x, y = 2.0 * np.moveaxis(qubits[..., 1, 0, :], -1, 0)
+    return np.array([x, y, qubits[..., 0, 0, 0] - qubits[..., 1, 1, 0]])
 
 
-def _multiply_by_i(numbers: IntArray) -> IntArray:
-    return np.stack([-numbers[..., 1], numbers[..., 0]], axis=-1)
+def _encode_vectors(vectors: FloatArray, f: int) -> IntArray:
+    half = 1 << f - 1
+    x, y, z = np.rint(vectors * half).astype(np.int64)
+    entries = [half + z, 0 * x, x, -y, x, y, half - z, 0 * x]
+    return np.stack(entries, axis=-1).reshape(*x.shape, 2, 2, 2)

@@ -17,10 +17,20 @@ import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.density.cocycle import Cocycle
-from tmesh.fusion.density.gossip import GossipSnapshot
+from tmesh.fusion.density.triangles import Triangles
 
 if TYPE_CHECKING:
     from scipy.spatial.transform import Rotation
+
+
+@dataclasses.dataclass(frozen=True)
+class GossipSnapshot:
+    """The states of n agents after some sweeps of gossip, in Q(2, f)."""
+
+    sweep: int
+    qubits: IntArray  #: (n, 3, 2, 2, 2), as the device returned them
+    entropies: IntArray  #: (n,): those that a collapse would find at this moment
+    weights: FloatArray | None = None  #: (m,): in arithmetic 4, of each link in the last sweep
 
 
 class Cycle(NamedTuple):
@@ -47,6 +57,15 @@ class Stages:
     entropy_limit: float  #: ε, in nats
     tolerance_degrees: float
     f: int
+    triangles: Triangles | None = None  #: the sheaf check; it and the rest need arithmetic 4
+    misses: FloatArray | None = None  #: (m,): the degrees by which each link misses `frames`
+    rivals: int = 0  #: the attempts of the search; none if the gossip raised no doubt
+    by_gossip: bool = True  #: whether `frames` are the gossip's, and not a rival's
+
+    @property
+    def trace(self) -> tuple[tuple[int, float], ...]:
+        """The number of each snapshot's sweep, with the agents' mean entropy in nats."""
+        return tuple(zip(self.sweeps, self.read_entropies().mean(axis=1).tolist(), strict=True))
 
     @property
     def sweeps(self) -> list[int]:

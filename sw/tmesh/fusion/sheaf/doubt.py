@@ -5,6 +5,7 @@ import numpy as np
 from tmesh.core.numeric import BoolArray, IntArray
 from tmesh.fusion.sheaf.links import Links, Poses
 from tmesh.fusion.sheaf.search import hash_numbers
+from tmesh.fusion.sheaf.walks import Forest
 
 
 def weigh_doubt(
@@ -39,9 +40,38 @@ def weigh_doubt(
     return ambiguous, doubtful
 
 
+def mark_firm(links: Links, kept: BoolArray, doubtful: BoolArray | None = None) -> BoolArray:
+    """Mark the largest part that `kept` links hold together, without the `doubtful` agents.
+
+    A link holds nothing if it alone stands against a pruned link, since no cycle tells which of the
+    two is false. A lone agent is no part.
+    """
+    forest = links.adjacency.span_forest(kept)
+    usable = kept.copy() if doubtful is None else kept & ~doubtful[links.ends].any(axis=0)
+    usable[forest.links[_mark_disputed_bridges(links, kept, forest)]] = False
+    return links.mark_largest_part(usable) & usable.any()
+
+
+def is_unconfirmed(links: Links, kept: BoolArray, doubtful: BoolArray | None = None) -> bool:
+    """Tell whether doubt or disputed links cost the `kept` links' largest part half its agents."""
+    if kept.all():
+        return False
+    held, firm = links.mark_largest_part(kept), mark_firm(links, kept, doubtful)
+    return bool(2 * np.count_nonzero(firm) <= np.count_nonzero(held))
+
+
 def _rests_on_disputed_bridge(links: Links, kept: BoolArray, faults: int) -> bool:
     """Tell whether one kept link alone holds over f agents, against a link that was pruned."""
     forest = links.adjacency.span_forest(kept)
+    if not (disputed := _mark_disputed_bridges(links, kept, forest)).any():
+        return False
+    inside = forest.mark_largest_part()
+    sizes = forest.sum_subtrees(inside.astype(np.int64))
+    return bool((disputed & (np.minimum(sizes, np.count_nonzero(inside) - sizes) > faults)).any())
+
+
+def _mark_disputed_bridges(links: Links, kept: BoolArray, forest: Forest) -> BoolArray:
+    """Mark the agents (n,) whose link to their parent is a bridge, which a pruned link bypasses."""
     inside = forest.mark_largest_part()
     labels = (hash_numbers(np.arange(len(links))) >> 28).astype(np.int64) + 1
 
@@ -54,8 +84,4 @@ def _rests_on_disputed_bridge(links: Links, kept: BoolArray, faults: int) -> boo
         return np.abs(forest.sum_subtrees(sums))
 
     bridges = inside & (forest.parents >= 0) & (sum_crossings(kept) == labels[forest.links])
-    if not bridges.any():
-        return False
-    sizes = forest.sum_subtrees(inside.astype(np.int64))
-    held = np.minimum(sizes, np.count_nonzero(inside) - sizes)
-    return bool((bridges & (held > faults) & (sum_crossings(~kept) != 0)).any())
+    return bridges & (sum_crossings(~kept) != 0) if bridges.any() else bridges

@@ -55,6 +55,16 @@ class Links:
         """The links at each agent."""
         return Adjacency.from_ends(self.agents, self.ends)
 
+    @property
+    def limit(self) -> float:
+        """For links of frames, which share one variance, the tolerance as a squared chord."""
+        return RECIPE.link_limit * self.turn_variances.item(0)
+
+    def measure_misses(self, rotations: FloatArray) -> FloatArray:
+        """Return the squared chord (m,) by which each link misses the agents' `rotations`."""
+        first, second = (rotations.take(end, axis=1) for end in self.ends)
+        return np.asarray(motions.measure_chord(motions.multiply(first, self.rotations), second))
+
     def select(self, selected: BoolArray) -> Self:
         """Return the links in a mask."""
         fields = dataclasses.fields(self)[1:]
@@ -71,8 +81,7 @@ class Links:
         Poses from a spanning tree leave all noise of a cycle in its last link. With `along_cycles`,
         an unexplained link therefore gets half the variance of its shortest cycle.
         """
-        first, second = (poses.rotations.take(end, axis=1) for end in self.ends)
-        turns = motions.measure_chord(motions.multiply(first, self.rotations), second)
+        turns = self.measure_misses(poses.rotations)
         here = gaps = self.anchors[0]
         if self.anchors.any():
             here = poses.to_common(self.ends[0], self.anchors[0])

@@ -8,7 +8,7 @@ agents.
 
 import dataclasses
 import itertools
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 import numpy as np
@@ -39,13 +39,8 @@ def search_poses(links: Links, trusts: Sequence[FloatArray], blame: Blame) -> Fi
     Each of the `trusts` (m,) is a positive trust in each link, by what the caller knows. They take
     turns, so that a lie has to deceive all of them.
     """
-    # Chance weakens whole agents, since a liar's links are false together.
-    draws = _draw_fractions(RECIPE.attempts * len(trusts) * links.agents)
-    chances = np.square(draws).reshape(-1, links.agents)
-    chances[0] = 1
     attempts: list[tuple[FloatArray, Poses]] = []
-    for chance, trust in zip(chances, itertools.cycle(trusts), strict=False):
-        poses = join_groups(links, trust * chance[links.ends[0]] * chance[links.ends[1]])
+    for poses in attempt_poses(links, trusts):
         if not attempts and (explained := links.mark_explained(poses)).all():
             return Finding(poses, explained, [])
         attempts.append((blame(poses), poses))
@@ -54,6 +49,16 @@ def search_poses(links: Links, trusts: Sequence[FloatArray], blame: Blame) -> Fi
     (least, poses), *others = attempts
     rivals = [rival for blames, rival in others if _is_nearly_as_good(blames, least)]
     return Finding(poses, links.mark_explained(poses, along_cycles=True), rivals)
+
+
+def attempt_poses(links: Links, trusts: Sequence[FloatArray]) -> Iterator[Poses]:
+    """Yield the rough poses of each attempt of `search_poses`."""
+    # Chance weakens whole agents, since a liar's links are false together.
+    draws = _draw_fractions(RECIPE.attempts * len(trusts) * links.agents)
+    chances = np.square(draws).reshape(-1, links.agents)
+    chances[0] = 1
+    for chance, trust in zip(chances, itertools.cycle(trusts), strict=False):
+        yield join_groups(links, trust * chance[links.ends[0]] * chance[links.ends[1]])
 
 
 def share_trust(links: Links, prior: FloatArray) -> FloatArray:

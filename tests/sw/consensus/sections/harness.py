@@ -19,7 +19,7 @@ from tmesh.consensus.wire.bitmasks import bits
 from tmesh.consensus.wire.bls import Scheme
 from tmesh.consensus.wire.vote_keys import VoteKeys
 from tmesh.fusion import KINDS, Value, collapse, encode_evidence
-from tmesh.fusion.synchronisation import Alignment
+from tmesh.fusion.frame_mesh import Alignment
 from tmesh.simulation.swarm.stand_in import StandIn
 
 PAD = Slot("pad")

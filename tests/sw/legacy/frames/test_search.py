@@ -5,7 +5,7 @@ import numpy as np
 import pytest
 
 from tests.sw.fusion.builders import make_cocycle, to_degrees
-from tmesh.fusion.density.search import FrameSearch
+from tmesh.legacy.frames.search import FrameSearch
 
 
 def grow(yaws, root=0):

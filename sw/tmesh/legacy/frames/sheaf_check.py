@@ -21,7 +21,7 @@ import numpy as np
 from tmesh.core.golden import quaternions
 from tmesh.core.numeric import BoolArray, IntArray
 from tmesh.fusion.density.cocycle import Cocycle, Compose
-from tmesh.fusion.density.search import FrameSearch
+from tmesh.legacy.frames.search import FrameSearch
 
 #: Attempts of each of the two searches.
 ATTEMPTS = 4

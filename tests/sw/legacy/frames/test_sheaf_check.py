@@ -9,8 +9,8 @@ import pytest
 
 from tests.sw.fusion.builders import list_marked, make_cocycle, to_degrees, to_quaternions
 from tmesh.core.golden.quaternions import multiply
-from tmesh.fusion.density.search import FrameSearch
-from tmesh.fusion.density.sheaf_check import check_cycles
+from tmesh.legacy.frames.search import FrameSearch
+from tmesh.legacy.frames.sheaf_check import check_cycles
 
 
 @pytest.fixture

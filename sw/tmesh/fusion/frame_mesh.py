@@ -1,0 +1,118 @@
+"""From reports of frames to a mesh of links, and from its frames to an answer.
+
+Arithmetic 3 and 4 share these two steps, and differ in how they find the frames.
+"""
+
+import dataclasses
+import itertools
+from collections.abc import Mapping
+
+import numpy as np
+
+from tmesh.core.golden import quaternions
+from tmesh.core.numeric import BoolArray, FloatArray, IntArray
+from tmesh.fusion import rays
+from tmesh.fusion.core import CountingCore
+from tmesh.fusion.kind import Diagnostics, Link, Testimony
+from tmesh.fusion.rays import Ray
+from tmesh.fusion.sheaf import motions
+from tmesh.fusion.sheaf.links import Links
+from tmesh.fusion.sheaf.recipe import RECIPE
+
+#: Rotations by agent, in ascending order.
+RotationTable = Mapping[int, Ray]
+
+
+@dataclasses.dataclass(frozen=True)
+class Alignment:
+    """The answer of the kind *frames*: each agent's rotation, and the links that were pruned."""
+
+    frames: RotationTable  #: from the common frame into each agent's; empty if inconclusive
+    pruned: tuple[Link, ...] = ()  #: in ascending order
+    ambiguous: bool = False  #: only from arithmetic 3 on
+
+
+@dataclasses.dataclass(frozen=True)
+class FrameMesh:
+    """The largest connected part of the links whose two ends report the same rotation."""
+
+    agents: IntArray  #: (n,), ascending: the number in the swarm of each agent of `links`
+    links: Links
+    unmatched: tuple[Link, ...]  #: the links that an end omits or contradicts
+
+    def drop_unlinked(self) -> "FrameMesh":
+        """Return the mesh without the agents that have no link in it."""
+        linked = np.bincount(self.links.ends.ravel(), minlength=len(self.agents)) > 0
+        ends = (np.cumsum(linked) - 1)[self.links.ends]
+        links = dataclasses.replace(self.links, agents=int(linked.sum()), ends=ends)
+        return FrameMesh(self.agents[linked], links, self.unmatched)
+
+    def build_alignment(
+        self, rotations: FloatArray, granted: BoolArray, kept: BoolArray, ambiguous: bool
+    ) -> Alignment:
+        """Return the answer in which the `granted` agents (n,) get their `rotations` (4, n)."""
+        # The lowest agent with a frame defines the common frame.
+        frames = rotations[:, granted]
+        frames = np.array(motions.multiply(motions.invert(frames), frames[:, :1]))
+        # Qubits precess a little out of their plane. Links that all turn about z justify no tilt.
+        if not self.links.rotations[1:3, kept].any():
+            frames[1:3] = 0
+        stated = rays.quantise_rotations(frames.T)
+        table = dict(zip(self.agents[granted].tolist(), stated, strict=True))
+        return Alignment(table, _list_links(self.agents, self.links.ends[:, ~kept]), ambiguous)
+
+    def build_diagnostics(
+        self, answer: Alignment, kept: BoolArray, entropies: IntArray, f: int
+    ) -> Diagnostics:
+        """Return the details of `answer`, given the `entropies` of the agents that took part."""
+        return Diagnostics(
+            pruned=answer.pruned,
+            entropy=float(entropies.sum() / max(len(entropies), 1)) / 2**f,
+            links=_list_links(self.agents, self.links.ends[:, kept]),
+            unmatched=self.unmatched,
+        )
+
+
+def build_mesh(
+    testimony: Testimony[RotationTable], one_sided: bool, core: CountingCore
+) -> FrameMesh:
+    """Merge the two reports of each link. With `one_sided`, one report suffices.
+
+    `testimony` must state a link.
+    """
+    agents, stated, matched = _match_ends(testimony, one_sided, core)
+    links = stated.select(matched & stated.mark_largest_part(matched)[stated.ends[0]])
+    return FrameMesh(agents, links, _list_links(agents, stated.ends[:, ~matched]))
+
+
+def _list_links(agents: IntArray, ends: IntArray) -> tuple[Link, ...]:
+    return tuple(zip(*agents[ends].tolist(), strict=True))
+
+
+def _match_ends(
+    testimony: Testimony[RotationTable], one_sided: bool, core: CountingCore
+) -> tuple[IntArray, Links, BoolArray]:
+    """Merge each link's statements. Return agents, links, and a mask of the links that count."""
+    tables = testimony.readings.values()
+    authors = np.repeat(list(testimony.readings), [len(table) for table in tables])
+    neighbours = np.fromiter(itertools.chain.from_iterable(tables), np.int64)
+    stated = itertools.chain.from_iterable(ray for table in tables for ray in table.values())
+    rotations = np.array(motions.normalise(np.fromiter(stated, np.float64).reshape(-1, 4).T))
+    rotations[0, authors > neighbours] *= -1  # now all lead from the higher agent to the lower
+    agents, ends = np.unique(np.sort([authors, neighbours], axis=0), return_inverse=True)
+    keys = ends[0] * len(agents) + ends[1]
+    order = np.argsort(keys, kind="stable")
+    _, starts, counts = np.unique(keys[order], return_index=True, return_counts=True)
+    first, last = (rotations.take(order[rows], axis=1) for rows in (starts, starts + counts - 1))
+
+    cosine = quaternions.to_overlap(testimony.tolerance) / quaternions.ONE**2
+    chord = 4 * (1 - cosine * cosine)
+    round_trips = core.compose(first, np.array(motions.invert(last)))[1:]
+    matched = np.where(counts == 2, 4 * motions.dot(round_trips, round_trips) <= chord, one_sided)
+    means = np.array(
+        motions.normalise(first + np.where(motions.overlap(first, last) < 0, -1, 1) * last)
+    )
+    count = len(starts)
+    variances = np.full(count, chord / RECIPE.link_limit), np.ones(count)
+    ends = ends.take(order[starts], axis=1)
+    return agents, Links(len(agents), ends, means, np.zeros((2, 3, count)), *variances), matched
