@@ -58,7 +58,7 @@ def run(
         Path | None,
         typer.Option(
             "--picture",
-            help="Draw the run to this file (.svg, .png). For trails, a .gif is an animation.",
+            help="Draw the run to this file (.svg, .png). A .gif animates trails or stages.",
         ),
     ] = None,
     report: Annotated[

@@ -1,15 +1,19 @@
 """`tmesh run gossip`: the protocol on density matrices, on the engine of the four blocks."""
 
+import itertools
 import json
 import re
 from pathlib import Path
 
 import numpy as np
 import pytest
+from PIL import Image
 from scipy.spatial.transform import Rotation
+from scipy.stats import entropy
 
 import tmesh
 from tmesh.cli.main import main
+from tmesh.fusion.density.interference import SOFTNESS
 from tmesh.simulation.swarm.sensors import frame_errors
 from tmesh_lab.experiments.solvers import average_ends, solve_least_squares
 
@@ -27,17 +31,24 @@ def run_gossip(tmp_path, monkeypatch, capsys):
     return run
 
 
+def list_titles(text):
+    return ", ".join(re.findall(r"^\d\. ([\w ]+):", text, re.MULTILINE))
+
+
 def test_the_verilated_engine_runs_all_stages_and_gives_the_models_certificate(run_gossip):
     text, result = run_gossip(options="--device verilator")
     _, modelled = run_gossip()
     assert result["answers"] == modelled["answers"]
     assert result["answers"][0]["certificate"]
     assert result["cycles"] > 0
-    assert not any(result["host_operations"].values())
-    titles = re.findall(r"^\d\. ([\w ]+):", text, re.MULTILINE)
-    assert titles == ["States", "Gossip", "Sheaf check", "Collapse", "Certificate"]
+    # The engine lacks COMPOSE. The host composes each of the ten triangles once for each link.
+    assert [block for block, count in result["host_operations"].items() if count] == ["mac"]
+    assert result["host_operations"]["mac"] >= 30
+    assert "composed by      the host, in place of verilator" in text
+    stages = "States, Sheaf check, Gossip, Interference, Rivals, Collapse, Certificate"
+    assert list_titles(text) == stages
     assert "ρᵢ′ = Trⱼ(U (ρᵢ ⊗ ρⱼ) U†)" in text
-    counts = dict(re.findall(r"^(\S.*?) +([\d,]+)  operations on verilator$", text, re.MULTILINE))
+    counts = dict(re.findall(r"^(\S.*?) +([\d,]+)  operations on verilator", text, re.MULTILINE))
     assert list(counts) == [
         "Kronecker product",
         "4×4 MAC",
@@ -45,9 +56,9 @@ def test_the_verilated_engine_runs_all_stages_and_gives_the_models_certificate(r
         "Jacobi solver",
         "entropy",
     ]
-    # A sweep takes a step for each of three qubits on each kept link.
-    answer = result["answers"][0]
-    steps = answer["stages"]["sweeps"][-1] * 3 * (10 - len(answer["pruned"]))
+    # A sweep takes a step for each of three qubits on each link that has a weight.
+    stages = result["answers"][0]["stages"]
+    steps = 3 * np.diff(stages["sweeps"]) @ np.count_nonzero(stages["weights"][1:], axis=1)
     assert counts["partial trace"] == f"{steps:,}"
 
 
@@ -69,26 +80,81 @@ def test_the_swarm_prunes_the_false_links_and_fits_the_others_after_the_partitio
     assert pruned == false != set()
     fitted = solve_least_squares({ends: links[ends] for ends in links.keys() - pruned})
     best = Rotation.concatenate(list(fitted.values()))
-    assert frame_errors(answer.value, best, range(5)).max() < 0.1
+    assert frame_errors(answer.value, best, range(5)).max() < 0.5  # the weights are soft
 
 
-def test_the_text_and_the_picture_show_the_figures_of_the_run(run_gossip):
-    text, result = run_gossip(options="--device model --picture run.svg --report run.html")
-    (answer,), picture = result["answers"], Path("run.svg").read_text(encoding="utf-8")
-    stages, pruned = answer["stages"], answer["pruned"]
-    obstructing = sum(cycle["obstructs"] for cycle in stages["cycles_before"])
-    assert obstructing == len(pruned) == 1
+def test_the_gossip_itself_finds_the_certified_frames(run_gossip):
+    (answer,) = run_gossip()[1]["answers"]
+    stages = answer["stages"]
+    assert stages["by_gossip"]
+    assert stages["coherence"][0] < 0.7
+    assert stages["coherence"][-1] > 0.999
+    assert max(stages["entropies"][-1]) < stages["entropy_limit"] < min(stages["entropies"][0])
+    (false,) = map(stages["links"].index, answer["pruned"])
+    assert stages["trust"][false] < 0.05 < 0.5 < min(np.delete(stages["trust"], false))
+    assert stages["weights"][-1][false] == 0 < min(np.delete(stages["weights"][-1], false))
+
+
+def test_the_printed_figures_follow_from_the_reports_and_the_qubits(run_gossip):
+    text, _ = run_gossip(options="--device model --picture run.svg --report run.html")
+    (answer,) = tmesh.run(tmesh.Scenario.shipped("gossip").varied(device="model")).answers
+    links = average_ends([answer.evidence[agent].links for agent in range(5)])
+    frames, stages, (false,) = answer.value, answer.fused.stages, answer.fused.pruned
+
+    def read(pattern):
+        return [float(number) for number in re.search(pattern, text).groups()]
+
+    gaps = [
+        np.degrees((links[i, j] * links[j, k] * links[i, k].inv()).magnitude())
+        for i, j, k in itertools.combinations(range(5), 3)
+    ]
+    triangles = f"{sum(gap < 8 for gap in gaps)} of 10 triangles close"
+    misses = {
+        (i, j): np.degrees((link * frames[j] * frames[i].inv()).magnitude())
+        for (i, j), link in links.items()
+    }
+    expected = pytest.approx([*false, misses.pop(false), max(misses.values())], abs=0.1)
+    assert read(r"(?s)(\d)–(\d) misses by (\S+)°.*the worst misses by (\S+)°") == expected
+
+    coherence, worst = [], []
+    for vectors in stages.read_bloch_vectors(common=False)[[0, -1]]:
+        units = vectors / np.linalg.norm(vectors, axis=-1, keepdims=True)
+        mean = np.mean([frames[i].inv().apply(units[i]) for i in range(5)], axis=0)
+        coherence.append(np.linalg.norm(mean, axis=-1).mean())
+        held = [Rotation.align_vectors(axes, np.eye(3))[0] for axes in vectors]
+        mixtures = np.zeros((5, 4, 4))
+        for (i, j), miss in misses.items():
+            weight = 1 / (1 + miss**2 / (SOFTNESS * np.median([*misses.values()]) ** 2))
+            for agent, guess in (i, links[i, j] * held[j]), (j, links[i, j].inv() * held[i]):
+                mixtures[agent] += weight * np.outer(guess.as_quat(), guess.as_quat())
+        worst.append(entropy(np.linalg.eigvalsh(mixtures).clip(0), axis=1).max())
+    assert read(r"coherence +(\S+) → (\S+),") == pytest.approx(coherence, abs=1e-3)
+    assert read(r"worst entropy +(\S+) → (\S+) ") == pytest.approx(worst, rel=0.05, abs=4e-4)
+    assert read(r"at most (\S+) nat") == read(r"→ (\S+) nat")
+
+    picture = Path("run.svg").read_text(encoding="utf-8")
+    for figure in triangles, re.search(r"\S+ → 1.000", text).group():
+        assert figure in text
+        assert figure in picture
+    assert "2. Sheaf check" in Path("run.html").read_text(encoding="utf-8")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("change", "frames"), [("agents=5", range(40, 80)), ("seconds=0.5", [1])])
+def test_a_gif_animates_the_stages_if_there_are_any(run_gossip, change, frames):
+    run_gossip(change, options="--device model --picture run.gif")
+    with Image.open("run.gif") as animation:
+        assert animation.n_frames in frames
+    assert Path("run.gif").stat().st_size < 1e6
+
+
+@pytest.mark.parametrize("change", ["config=ulx3s-tensor", "rules.arithmetic=2"])
+def test_an_older_arithmetic_tells_its_own_stages(run_gossip, change):
+    text, result = run_gossip(change, options="--device model --picture run.svg")
+    assert list_titles(text) == "States, Gossip, Sheaf check, Collapse, Certificate"
+    assert "from the host's first guess" in text
     assert "1 of 6 cycles obstructs" in text
-    assert "0 of 5 cycles obstruct" in text
-    assert all(f"{i}–{j}" in text for i, j in pruned)
-    worst, limit = max(stages["entropies"][-1]), stages["entropy_limit"]
-    assert f"at most {worst:.6f} nat" in text
-    assert worst < limit < max(stages["unpruned_entropies"])
-    coherence = f"{stages['coherence'][0]:.6f} → {stages['coherence'][-1]:.6f}"
-    assert coherence in text
-    assert coherence in picture
-    assert f"obstructing cycles: {obstructing} → 0" in picture
-    assert "3. Sheaf check" in Path("run.html").read_text(encoding="utf-8")
+    assert "by_gossip" not in result["answers"][0]["stages"]
 
 
 def test_size_liars_partition_and_seed_can_be_varied(run_gossip):
@@ -107,18 +173,18 @@ def test_size_liars_partition_and_seed_can_be_varied(run_gossip):
 
 
 @pytest.mark.slow_cases(phrase=["No frame for the honest agent 0.", "inconclusive"])
-@pytest.mark.slow_cases(phrase=["The frames are wrong", "yet each link fits the frames"])
+@pytest.mark.slow_cases(phrase=["The frames are wrong", "mean weight"])
 @pytest.mark.slow_cases(phrase=["pruned no link", "1 excluded by a fraud proof"])
 @pytest.mark.parametrize(
     ("changes", "phrase"),
     [
-        (["agents=2", "byzantine.deceive-one=0"], "the mesh has no cycle"),
+        (["agents=2", "byzantine.deceive-one=0"], "the mesh has no triangle"),
         (["byzantine.deceive-one=0", "partitions=[]"], "pruned no link"),
         (["question.tolerance_degrees=0.1"], "inconclusive"),
         (["seconds=0.5"], "No honest agent has a certificate"),
         (["byzantine={equivocate=[0]}"], "1 excluded by a fraud proof"),
         (["agents=8", "topology.kind=ring"], "The frames are wrong"),
-        (["agents=13", "byzantine={bias=4}"], "yet each link fits the frames"),
+        (["agents=13", "byzantine={deceive=3}"], "mean weight"),
         (["partitions.0.groups=[[0]]", "partitions.0.end=10"], "No frame for the honest agent 0."),
     ],
 )

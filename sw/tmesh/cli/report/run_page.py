@@ -30,8 +30,6 @@ _SYMBOL_CAPTIONS = {
     "certified point": "The black star is the certified point.",
     "agent to its point": "A dotted line joins each agent to its point.",
     "link": "Pale lines are links.",
-    "after the last sweep": "Each Bloch vector's path ends at a black dot.",
-    "kept link": "The blue links passed the sheaf check.",
     "sighting": "Each ray is a sighting, in the frame of the agent at its start.",
     "pruned sighting": "The collapse pruned the sightings in red.",
     "true place": "Grey rings are the true places.",

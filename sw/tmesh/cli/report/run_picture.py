@@ -20,7 +20,7 @@ from matplotlib.ticker import FixedLocator, MaxNLocator, PercentFormatter
 from tmesh.cli.options import print_warning
 from tmesh.cli.report.map_panels import list_map_panels
 from tmesh.cli.report.run_arrows import Arrows, aim_arrows
-from tmesh.cli.report.run_stage_panels import list_stage_panels
+from tmesh.cli.report.run_stage_panels import StageScene
 from tmesh.cli.report.run_summary import state_outcome
 from tmesh.cli.report.run_trail_panels import list_trail_panels
 from tmesh.cli.report.symbols import (
@@ -58,27 +58,32 @@ _STYLE: Any = {
 
 def save_picture(result: SectionResult, path: Path) -> None:
     """Write the picture of a run. The suffix chooses the format, such as .svg or .png."""
+    with apply_style():
+        save_figure(draw_picture(result), path)
+
+
+def draw_picture(result: SectionResult) -> Figure:
+    """Draw the picture of a run. Call it inside `apply_style`."""
     rows = list[list[Panel]]()
     for answer in result.answers:
         panels = list_panels(result, answer)
         rows += [panels[:3], panels[3:]] if len(panels) > _MAX_COLUMNS else [panels]
     columns = max(3, *map(len, rows))
     size = 3 * PANEL_INCHES, len(rows) * 3 * PANEL_INCHES / columns + 1.3
-    with apply_style():
-        figure = Figure(size, layout=ConstrainedLayoutEngine(h_pad=0.08, w_pad=0.08))
-        grid = figure.add_gridspec(len(rows), columns)
-        for row, panels in enumerate(rows):
-            # A choice or a point has no entropy, which leaves room for the progress.
-            panels.append(partial(draw_progress, result))
-            for column, draw_panel in enumerate(panels[:columns]):
-                draw_panel(figure.add_subplot(grid[row, column]))
-        title = textwrap.fill(state_outcome(result), 85, max_lines=3)
-        figure.suptitle(title, fontsize=13, fontweight="bold")
-        legend = [Line2D([], [], label=name, **SYMBOLS[name]) for name in list_symbols(figure)]
-        if lines := math.ceil(len(legend) / _LEGEND_COLUMNS):
-            per_line = math.ceil(len(legend) / lines)
-            figure.legend(handles=legend, loc="outside lower center", ncols=per_line)
-        save_figure(figure, path)
+    figure = Figure(size, layout=ConstrainedLayoutEngine(h_pad=0.08, w_pad=0.08))
+    grid = figure.add_gridspec(len(rows), columns)
+    for row, panels in enumerate(rows):
+        # A choice or a point has no entropy, which leaves room for the progress.
+        panels.append(partial(draw_progress, result))
+        for column, draw_panel in enumerate(panels[:columns]):
+            draw_panel(figure.add_subplot(grid[row, column]))
+    title = textwrap.fill(state_outcome(result), 85, max_lines=3)
+    figure.suptitle(title, fontsize=13, fontweight="bold")
+    legend = [Line2D([], [], label=name, **SYMBOLS[name]) for name in list_symbols(figure)]
+    if lines := math.ceil(len(legend) / _LEGEND_COLUMNS):
+        per_line = math.ceil(len(legend) / lines)
+        figure.legend(handles=legend, loc="outside lower center", ncols=per_line)
+    return figure
 
 
 def save_figure(figure: Figure, path: Path) -> None:
@@ -106,8 +111,8 @@ def list_panels(result: SectionResult, answer: Answer) -> list[Panel]:
         return list_trail_panels(result, answer)
     if answer.question.kind == "map":
         return list_map_panels(result, answer)
-    if answer.fused and (stages := answer.fused.stages) and stages.snapshots:
-        return list_stage_panels(result, answer, stages)
+    if scene := StageScene.collect(result, answer):
+        return scene.list_panels()
     before, after = aim_arrows(result, answer)
     panels: list[Panel] = [
         partial(_draw_before, result, answer, before),
@@ -121,18 +126,18 @@ def list_panels(result: SectionResult, answer: Answer) -> list[Panel]:
 def draw_progress(result: SectionResult, axes: Axes) -> None:
     """Plot the progress of a run over time, as two curves from 0 to 100 %.
 
-    One shows how many of the openings the honest agents hold, and the other how many of the
+    One shows how many of the signed reports the honest agents hold, and the other how many of the
     certificates. Partitions of the mesh are shaded.
     """
     times = [row["time"] for row in result.history]
-    for key, label, colour in (("openings", "openings", GREY), ("decided", "certificates", BLUE)):
+    for key, label, colour in (("openings", "reports", GREY), ("decided", "certificates", BLUE)):
         axes.plot(times, [row[key] for row in result.history], color=colour, label=label)
     spans = [(start, min(end, times[-1])) for start, end in result.partitions if start < times[-1]]
     for number, span in enumerate(spans):
         axes.axvspan(*span, color="0.92", label=None if number else "partition")
-    has_stages = any(answer.fused and answer.fused.stages for answer in result.answers)
+    has_stages = any(StageScene.collect(result, answer) for answer in result.answers)
     axes.set_title(
-        f"{'5. Certificates: held' if has_stages else 'Held'} by the honest agents", pad=20
+        f"{'7. Certificates: held' if has_stages else 'Held'} by the honest agents", pad=20
     )
     axes.set_xlim(left=0)
     axes.xaxis.set_major_locator(MaxNLocator(4, steps=[1, 2, 5, 10]))

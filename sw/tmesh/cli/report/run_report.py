@@ -8,8 +8,9 @@ from tmesh.simulation.swarm import Question, Scenario, SectionResult
 
 
 def is_animated(question: Question | None, path: Path) -> bool:
-    """Tell whether a picture is an animation: a GIF, if the first question has a flight."""
-    return question is not None and question.has_flight and path.suffix.lower() == ".gif"
+    """Tell whether a picture is an animation: a GIF of the first question's flight or stages."""
+    moves = question is not None and (question.has_flight or question.stages)
+    return moves and path.suffix.lower() == ".gif"
 
 
 class SectionReport:
@@ -27,13 +28,17 @@ class SectionReport:
         from tmesh.cli.report.run_picture import save_picture
 
         answer = result.answers[0]
-        if is_animated(answer.question, path):
+        if not is_animated(answer.question, path):
+            save_picture(result, path)
+        elif answer.question.has_flight:
             from tmesh.cli.report.run_animation import save_animation
             from tmesh.cli.report.run_trail_panels import TrailScene
 
             save_animation(TrailScene.collect(result, answer), path)
         else:
-            save_picture(result, path)
+            from tmesh.cli.report.run_stage_animation import save_stage_animation
+
+            save_stage_animation(result, path)
 
     def save_page(self, result: SectionResult, scenario: Scenario, path: Path) -> None:
         from tmesh.cli.report.run_page import save_page

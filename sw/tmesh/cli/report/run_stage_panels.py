@@ -1,137 +1,177 @@
 """Draws the stages of the protocol on density matrices, for a question with `stages = true`."""
 
-from functools import partial
+import dataclasses
+from typing import Self
 
 import numpy as np
 from matplotlib.axes import Axes
-from matplotlib.ticker import MaxNLocator
+from matplotlib.collections import LineCollection
 
 from tmesh.cli.report.plurals import format_count
-from tmesh.cli.report.run_stages import STEP
-from tmesh.cli.report.symbols import BLUE, GREY, ORANGE, RED, Panel, draw_links, draw_symbols
-from tmesh.core.numeric import FloatArray
-from tmesh.fusion.density.stages import Stages
+from tmesh.cli.report.run_stages import describe_contest, describe_triangles, name_links
+from tmesh.cli.report.symbols import BLUE, GREEN, GREY, RED, SYMBOLS, Panel, draw_links
+from tmesh.core.numeric import BoolArray, FloatArray
+from tmesh.fusion.density.stages import STEP, Stages
 from tmesh.simulation.swarm.result import Answer, SectionResult
 
-#: The most agents that get their names in a panel.
+#: The most agents, and the most links, that get labels in a panel.
 _MAX_NAMED = 12
 
 #: The rows are the directions to the right, upwards and towards the viewer of the Bloch sphere.
 _VIEW = np.array([[-0.5, 0.866, 0.0], [-0.296, -0.171, 0.94], [0.814, 0.47, 0.342]])
 
-
-def list_stage_panels(result: SectionResult, answer: Answer, stages: Stages) -> list[Panel]:
-    """Return one drawing function for each plot. `stages` must have snapshots."""
-    return [
-        partial(_draw_sphere, result, answer, stages),
-        partial(_draw_approach, result, answer, stages),
-        partial(_draw_coherence, stages),
-        partial(_draw_mesh, result, answer, stages),
-        partial(_draw_entropy, stages),
-    ]
+#: The colours of the qubits for the x, y and z axes.
+_AXES = ("#cc79a7", GREEN, "#332288")
 
 
-def _draw_sphere(result: SectionResult, answer: Answer, stages: Stages, axes: Axes) -> None:
-    """Draw each agent's first qubit in its own frame, before the gossip."""
-    angles = np.linspace(0, 2 * np.pi, 97)
-    circle = np.column_stack([np.cos(angles), np.sin(angles), 0 * angles])
-    axes.plot(*circle.T[:2], color=GREY, linewidth=0.8)
-    equator = circle @ _VIEW.T
-    axes.plot(*equator.T[:2], color=GREY, linewidth=0.6, linestyle=":")
-    axes.plot(*np.where(equator[:, 2:] > 0, equator, np.nan).T[:2], color=GREY, linewidth=0.6)
-    for name, (x, y, _) in zip("xyz", _VIEW.T, strict=True):
-        axes.plot([0, x], [0, y], color="0.75", linewidth=0.6)
-        axes.text(1.18 * x, 1.18 * y, name, color=GREY, ha="center", va="center")
-    tips = _normalise(stages.read_bloch_vectors(common=False)[0, :, 0]) @ _VIEW[:2].T
-    for tip, colour in zip(tips, _list_colours(result, stages), strict=True):
-        axes.plot([0, tip[0]], [0, tip[1]], color=colour, linewidth=1.2)
-    _draw_agents(axes, result, answer, stages.links.agents.tolist(), tips)
-    axes.set(xlim=(-1.2, 1.2), ylim=(-1.2, 1.2), aspect="equal")
-    axes.set_title(
-        "1. States: each agent's unit Bloch vector\nfor one common axis, in its own frame"
-    )
-    axes.set_axis_off()
+@dataclasses.dataclass(frozen=True)
+class StageScene:
+    """The record of a fusion of frames in arithmetic 4, ready to draw at any of its s snapshots."""
+
+    result: SectionResult
+    answer: Answer
+    stages: Stages
+    vectors: FloatArray  #: (s, n, 3, 3): the Bloch vectors in the common frame
+    coherence: FloatArray  #: (s,)
+    entropies: FloatArray  #: (s,): of the worst agent
+
+    @classmethod
+    def collect(cls, result: SectionResult, answer: Answer) -> Self | None:
+        """Return the scene of `answer`, or None if it has no such record."""
+        if not (answer.fused and (stages := answer.fused.stages) and stages.triangles):
+            return None
+        readings = stages.read_bloch_vectors(common=True), stages.measure_coherence()
+        return cls(result, answer, stages, *readings, stages.read_entropies().max(axis=1))
+
+    def list_panels(self) -> list[Panel]:
+        """Return one drawing function for each plot of the still picture."""
+        return [
+            self._draw_states,
+            self._draw_triangles,
+            self._draw_gossip,
+            self._draw_misses,
+            self._draw_collapse,
+        ]
+
+    def draw_sphere(self, axes: Axes, vectors: FloatArray) -> None:
+        """Draw the directions of Bloch `vectors` (n, 3, 3), with a colour for each qubit."""
+        angles = np.linspace(0, 2 * np.pi, 97)
+        circle = np.column_stack([np.cos(angles), np.sin(angles), 0 * angles])
+        axes.plot(*circle.T[:2], color=GREY, linewidth=0.8)
+        equator = circle @ _VIEW.T
+        axes.plot(*equator.T[:2], color=GREY, linewidth=0.6, linestyle=":")
+        axes.plot(*np.where(equator[:, 2:] > 0, equator, np.nan).T[:2], color=GREY, linewidth=0.6)
+        lengths = np.maximum(np.linalg.norm(vectors, axis=-1, keepdims=True), 1e-9)
+        tips = (vectors / lengths @ _VIEW[:2].T).swapaxes(0, 1)
+        for name, colour, (x, y, _), ends in zip("xyz", _AXES, _VIEW.T, tips, strict=True):
+            axes.add_collection(LineCollection([[(0, 0), end] for end in ends], colors=colour))
+            reach = 1 + 0.22 / np.hypot(x, y)
+            axes.text(reach * x, reach * y, name, color=colour, size=11, ha="center", va="center")
+            _draw_agents(axes, ends, self.result.byzantine[self.stages.links.agents], size=4)
+        axes.set(xlim=(-1.2, 1.2), ylim=(-1.15, 1.25), aspect="equal")
+        axes.set_axis_off()
+
+    def draw_mesh(
+        self, axes: Axes, weights: FloatArray, *, pruned: BoolArray | None = None
+    ) -> None:
+        """Draw each link as strong as its weight, and mark those that are `pruned`."""
+        places, links = self.result.positions, self.stages.links
+        draw_links(axes, places, links.list_links(), "link")
+        width, ends = min(3, 10 / np.sqrt(len(weights))), list(places[links.agents[links.pairs]])
+        colours = [(BLUE, 0.6 * weight) for weight in weights]
+        axes.add_collection(LineCollection(ends, colors=colours, linewidths=width, zorder=1.2))
+        if pruned is not None:
+            draw_links(axes, places, links.select_links(pruned).list_links(), "pruned link")
+        _draw_agents(axes, places, self.result.byzantine, size=2 * max(width, 1.5))
+        if len(places) <= _MAX_NAMED:
+            outwards = (places - 0.5) / np.maximum(np.hypot(*(places - 0.5).T), 1e-9)[:, None]
+            for name, (x, y) in zip(self.answer.table.names, places + 0.08 * outwards, strict=True):
+                axes.text(x, y, name, ha="center", va="center")
+        axes.set(xlim=(-0.1, 1.15), ylim=(-0.12, 1.13), aspect="equal")
+        axes.set_axis_off()
+
+    def label_links(self, axes: Axes, numbers: FloatArray) -> None:
+        """Write a number on each link of the mesh, if the links are few."""
+        links, box = self.stages.links, {"fc": "white", "ec": "none", "pad": 1}
+        if len(numbers) <= _MAX_NAMED:
+            middles = self.result.positions[links.agents[links.pairs]].mean(axis=1)
+            for (x, y), number in zip(middles, numbers, strict=True):
+                colour = RED if number < 0.25 else GREY
+                axes.text(
+                    x, y, f"{number:.2f}", c=colour, size=8, ha="center", va="center", bbox=box
+                )
+
+    def draw_coherence(self, axes: Axes, snapshot: int) -> None:
+        """Plot the coherence up to a snapshot."""
+        self._plot_sweeps(axes, self.coherence[: snapshot + 1])
+        axes.set_ylim(0, 1.05)
+
+    def draw_entropy(self, axes: Axes, snapshot: int) -> None:
+        """Plot the worst agent's entropy up to a snapshot, and its limit."""
+        # A logarithmic axis has no room for 0, so the entropy is at least one step of the format.
+        entropies, limit = self.entropies.clip(2.0**-self.stages.f), self.stages.entropy_limit
+        self._plot_sweeps(axes, entropies[: snapshot + 1])
+        _draw_limit(axes, limit, "limit ε")
+        axes.set(yscale="log", ylim=(min(entropies.min(), limit) / 2, 2))
+        axes.yaxis.set_major_formatter("{x:g}")
+        axes.minorticks_off()
+
+    def _draw_states(self, axes: Axes) -> None:
+        self.draw_sphere(axes, self.vectors[0])
+        axes.set_title("1. States: each agent starts with random\nBloch vectors for x, y and z")
+
+    def _draw_triangles(self, axes: Axes) -> None:
+        assert self.stages.triangles is not None
+        self.draw_mesh(axes, self.stages.triangles.trust, pruned=~self.stages.kept)
+        self.label_links(axes, self.stages.triangles.trust)
+        triangles = describe_triangles(self.stages)
+        axes.set_title(f"2. Sheaf check: {triangles},\nwhich sets the trust in each link")
+
+    def _draw_gossip(self, axes: Axes) -> None:
+        self.draw_coherence(axes, len(self.coherence))
+        self.draw_sphere(inset := axes.inset_axes((0.4, 0.02, 0.6, 0.6)), self.vectors[-1])
+        inset.set_title("after the last sweep", loc="center", size=9, pad=2)
+        first, *_, last = self.coherence
+        axes.set_title(f"3. Gossip: {STEP}\ncoherence {first:.3f} → {last:.3f}")
+        axes.set_ylabel("coherence of the Bloch vectors")
+
+    def _draw_misses(self, axes: Axes) -> None:
+        misses, fitted = self.stages.misses, self.stages.fitted
+        assert misses is not None
+        assert fitted is not None
+        links, is_named = np.arange(len(misses)), len(misses) <= _MAX_NAMED
+        axes.vlines(links, 0, misses, np.where(fitted, BLUE, RED).tolist(), lw=120 / len(links))
+        _draw_limit(axes, self.stages.tolerance_degrees, "tolerance")
+        names = name_links(self.answer, self.stages, np.ones_like(fitted)) if is_named else []
+        axes.set_xticks(links[: len(names)], names, size=8)
+        axes.set(xlabel="links", ylabel="miss against the gossip's frames, degrees", ylim=(0, None))
+        pruned = format_count(np.count_nonzero(~fitted), "link")
+        contest = describe_contest(self.stages).replace("gossip's frames win", "gossip wins")
+        axes.set_title(f"4. Interference: {pruned} pruned\n5. Rivals: {contest}")
+
+    def _draw_collapse(self, axes: Axes) -> None:
+        self.draw_entropy(axes, len(self.entropies))
+        axes.set_ylabel("entropy of the worst agent, nat")
+        axes.set_title("6. Collapse: an agent gets its frame\nif the entropy is below ε")
+
+    def _plot_sweeps(self, axes: Axes, figures: FloatArray) -> None:
+        """Plot the figures of the first snapshots, on an axis that stretches the early sweeps."""
+        sweeps = self.stages.sweeps
+        axes.plot(sweeps[: len(figures)], figures, "o-", color=BLUE, markersize=2.5, clip_on=False)
+        axes.set_xscale("symlog", linthresh=2, linscale=0.5)
+        ticks = [tick for tick in (0, 1, 2, 5, 10, 20, 50, 200, 1000) if tick <= sweeps[-1]]
+        axes.set_xticks(ticks, map(str, ticks))
+        axes.set(xlabel="sweeps of gossip", xlim=(0, sweeps[-1]))
 
 
-def _draw_approach(result: SectionResult, answer: Answer, stages: Stages, axes: Axes) -> None:
-    """Draw the paths of those qubits in the common frame, on a small patch of the Bloch sphere."""
-    vectors = _normalise(stages.read_bloch_vectors(common=True)[:, :, 0])
-    paths = np.degrees(np.arcsin(vectors[..., 1:]))
-    for path, colour in zip(paths.swapaxes(0, 1), _list_colours(result, stages), strict=True):
-        axes.plot(*path.T, ".-", color=colour, linewidth=0.8, markersize=2.5, alpha=0.7)
-    _draw_agents(axes, result, answer, stages.links.agents.tolist(), paths[0])
-    draw_symbols(axes, paths[-1], "after the last sweep")
-    axes.set_aspect("equal", adjustable="datalim")
-    axes.margins(0.15)
-    axes.locator_params(nbins=5)
-    axes.set(xlabel="towards y, degrees", ylabel="towards z, degrees")
-    axes.set_title(f"2. Gossip: {STEP}\ndraws them together, seen in one frame")
+def _draw_agents(axes: Axes, points: FloatArray, liars: BoolArray, size: float) -> None:
+    """Draw the honest agents last and smaller, so that both symbols show where they coincide."""
+    for name, marked, scale in ("Byzantine agent", liars, 1.6), ("honest agent", ~liars, 1):
+        if marked.any():
+            axes.plot(*points[marked].T, label=name, **SYMBOLS[name] | {"markersize": scale * size})
 
 
-def _draw_coherence(stages: Stages, axes: Axes) -> None:
-    coherence = stages.measure_coherence()
-    axes.plot(stages.sweeps, coherence, "o-", color=BLUE, markersize=3)
-    axes.ticklabel_format(axis="y", useOffset=False)
-    axes.xaxis.set_major_locator(MaxNLocator(6, integer=True))
-    axes.set(xlabel="sweeps of gossip", ylabel="length of the mean unit Bloch vector")
-    axes.set_title(f"Coherence of the agents:\n{coherence[0]:.6f} → {coherence[-1]:.6f}")
-
-
-def _draw_mesh(result: SectionResult, answer: Answer, stages: Stages, axes: Axes) -> None:
-    places, links = result.positions, stages.links
-    pruned = links.select_links(~stages.kept).list_links()
-    draw_links(axes, places, links.select_links(stages.kept).list_links(), "kept link")
-    draw_links(axes, places, pruned, "pruned link")
-    _draw_agents(axes, result, answer, list(range(len(places))), places)
-    before, after = (
-        sum(cycle.obstructs for cycle in stages.list_cycles(pruned=flag)) for flag in (False, True)
-    )
-    axes.set_title(
-        f"3. Sheaf check: {format_count(len(pruned), 'link')} pruned\n"
-        f"obstructing cycles: {before:,} → {after:,}"
-    )
-    axes.set(xlim=(-0.1, 1.1), ylim=(-0.1, 1.1), aspect="equal")
-    axes.set_axis_off()
-
-
-def _draw_entropy(stages: Stages, axes: Axes) -> None:
-    # A logarithmic axis has no room for 0, so the entropy is at least one step of the format.
-    entropies, limit = np.maximum(stages.read_entropies(), 2.0**-stages.f), stages.entropy_limit
-    if not stages.kept.all():
-        unpruned = stages.measure_unpruned_entropies().max()
-        _draw_level(axes, unpruned, "worst agent, with the pruned links", RED)
-    _draw_level(axes, limit, f"limit ε, {limit:.4f} nat", "black")
-    axes.plot(stages.sweeps, entropies.max(axis=1), color=GREY, linewidth=1, label="worst agent")
-    axes.plot(stages.sweeps, entropies.mean(axis=1), "o-", color=BLUE, markersize=3, label="mean")
-    axes.xaxis.set_major_locator(MaxNLocator(6, integer=True))
-    axes.set(xlabel="sweeps of gossip", ylabel="entropy, nat", yscale="log")
-    axes.yaxis.set_major_formatter("{x:g}")
-    axes.yaxis.set_minor_formatter("")
-    axes.set_title("4. Collapse: the neighbours' predictions\nneed an entropy below ε")
-    axes.margins(y=0.2)
-    axes.legend(loc="lower center", ncols=2)
-
-
-def _draw_level(axes: Axes, level: float, name: str, colour: str) -> None:
-    axes.axhline(level, color=colour, linestyle=":")
-    axes.annotate(name, (0, level), (0, 4), textcoords="offset points", color=colour)
-
-
-def _draw_agents(
-    axes: Axes, result: SectionResult, answer: Answer, agents: list[int], points: FloatArray
-) -> None:
-    """Draw the symbols of `agents` at their `points`, and name them if they are few."""
-    is_byzantine = result.byzantine[agents]
-    draw_symbols(axes, points[~is_byzantine], "honest agent")
-    draw_symbols(axes, points[is_byzantine], "Byzantine agent")
-    if len(agents) <= _MAX_NAMED:
-        for agent, (x, y) in zip(agents, points, strict=True):
-            axes.annotate(answer.table.names[agent], (x, y), (4, 4), textcoords="offset points")
-
-
-def _list_colours(result: SectionResult, stages: Stages) -> list[str]:
-    return [ORANGE if is_liar else BLUE for is_liar in result.byzantine[stages.links.agents]]
-
-
-def _normalise(vectors: FloatArray) -> FloatArray:
-    return np.asarray(vectors / np.maximum(np.linalg.norm(vectors, axis=-1, keepdims=True), 1e-9))
+def _draw_limit(axes: Axes, limit: float, name: str) -> None:
+    axes.axhline(limit, color="black", linestyle=":")
+    place = axes.get_yaxis_transform()
+    axes.annotate(name, (1, limit), (0, 4), place, "offset points", ha="right")

@@ -1,45 +1,85 @@
 """Tells the stages of the protocol on density matrices, for a question with `stages = true`."""
 
 import textwrap
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 
 import numpy as np
 
 from tmesh.cli.report.plurals import format_count, inflect_noun, join_words
-from tmesh.fusion.density.stages import Cycle, Stages
+from tmesh.core.numeric import BoolArray
+from tmesh.fusion.density.stages import STEP, Stages
 from tmesh.simulation.swarm.result import Answer, SectionResult
 from tmesh.support.text import escape_controls
 
-#: The equation of one step of gossip.
-STEP = "ρᵢ′ = Trⱼ(U (ρᵢ ⊗ ρⱼ) U†)"
+Rows = Iterator[tuple[str, str]]
 
 
 def format_stages(result: SectionResult, answer: Answer, columns: int) -> str:
     """Return a paragraph for each stage of a certified answer, or "" if none were recorded."""
     if not (answer.fused and (stages := answer.fused.stages)):
         return ""
+    if stages.triangles is None:
+        from tmesh.legacy.frames.report import tell_stages
+
+        middle = tell_stages(stages, answer.table.names)
+    else:
+        middle = {
+            "Sheaf check: true rotations compose to the identity around a triangle": (
+                _tell_triangles(result, answer, stages)
+            ),
+            f"Gossip: {STEP}, along each link by its weight": _tell_gossip(stages),
+            "Interference: a link whose ends disagree loses weight, and is pruned": (
+                _tell_interference(answer, stages)
+            ),
+            "Rivals: in doubt, a search on the host challenges the gossip": (
+                _tell_rivals(answer, stages)
+            ),
+        }
     paragraphs = {
-        "1. States: an agent's frame is three qubits ρ, one for each axis": (
+        "States: an agent's frame is three qubits ρ, one for each axis": (
             _tell_states(answer, stages)
         ),
-        f"2. Gossip: {STEP}, at both ends of each link": _tell_gossip(stages),
-        "3. Sheaf check: a global section needs each cycle to compose to the identity": (
-            _tell_sheaf_check(answer, stages)
-        ),
-        "4. Collapse: an agent gets its frame if the entropy is below ε": (
+        **middle,
+        "Collapse: an agent gets its frame if the entropy is below ε": (
             _tell_collapse(answer, stages)
         ),
-        "5. Certificate: a quorum signs the digest of the frames": _tell_votes(result, answer),
+        "Certificate: a quorum signs the digest of the frames": _tell_votes(result, answer),
     }
     lines = textwrap.wrap(" ".join(_tell_swarm(result, answer)), columns)
-    for title, rows in paragraphs.items():
-        lines += ["", title]
+    for number, (title, rows) in enumerate(paragraphs.items(), 1):
+        lines += ["", f"{number}. {title}"]
         for name, text in rows:
             lead = f"   {name:17}"
             lines += textwrap.wrap(
                 escape_controls(text), columns, initial_indent=lead, subsequent_indent=" " * 20
             )
     return "\n".join(lines)
+
+
+def describe_triangles(stages: Stages) -> str:
+    """Say how many triangles close."""
+    assert stages.triangles is not None
+    # Each of a triangle's three links counts it.
+    closed, total = round(stages.triangles.closed.sum() / 3), stages.triangles.total.sum() // 3
+    if not total:
+        return "the mesh has no triangle"
+    verb = "closes" if 1 in (closed, total) else "close"
+    return f"{closed:,} of {format_count(total, 'triangle')} {verb}"
+
+
+def describe_contest(stages: Stages) -> str:
+    """Say whether the gossip's frames or a rival's won."""
+    if not stages.rivals:
+        return "the gossip's frames raise no doubt"
+    if not stages.by_gossip:
+        return "a rival's frames beat the gossip's"
+    return f"the gossip's frames win against {format_count(stages.rivals, 'rival')}"
+
+
+def name_links(answer: Answer, stages: Stages, marked: BoolArray) -> list[str]:
+    """Name each marked link by its two agents."""
+    names = answer.table.names
+    return [f"{names[i]}–{names[j]}" for i, j in stages.links.select_links(marked).list_links()]
 
 
 def _tell_swarm(result: SectionResult, answer: Answer) -> Iterator[str]:
@@ -54,61 +94,79 @@ def _tell_swarm(result: SectionResult, answer: Answer) -> Iterator[str]:
             )
 
 
-def _tell_states(answer: Answer, stages: Stages) -> Iterator[tuple[str, str]]:
+def _tell_states(answer: Answer, stages: Stages) -> Rows:
     assert answer.fused is not None
     links, unmatched = len(stages.links.pairs), len(answer.fused.unmatched)
     others = f", and {unmatched:,} that an end omits or contradicts" if unmatched else ""
     rotations = f"the rotations of {format_count(links, 'link')}{others}"
     yield "reports", f"{answer.fused.witnesses:,} signed, with {rotations}"
-    fitting = f"{np.count_nonzero(stages.gossiped):,} of the links"
-    yield "qubits", f"{3 * len(stages.frames):,}, from the host's first guess, which fits {fitting}"
+    source = "in random frames" if stages.triangles else "from the host's first guess"
+    yield "qubits", f"{3 * len(stages.frames):,}, {source}"
 
 
-def _tell_gossip(stages: Stages) -> Iterator[tuple[str, str]]:
-    yield "sweeps", f"{max(stages.sweeps, default=0):,}, over the links that fit"
-    if stages.snapshots:
-        first, *_, last = stages.measure_coherence()
-        yield "coherence", f"{first:.6f} → {last:.6f}, where 1 means equal Bloch vectors"
-        first, *_, last = stages.read_entropies().mean(axis=1)
-        yield "mean entropy", f"{first:.6f} → {last:.6f} nat"
+def _tell_triangles(result: SectionResult, answer: Answer, stages: Stages) -> Rows:
+    assert answer.fused is not None
+    assert stages.triangles is not None
+    yield "triangles", describe_triangles(stages)
+    if not stages.triangles.total.any():
+        return
+    # A step of gossip counts in both blocks, and a composition only in the MAC.
+    on_host = answer.fused.host_operations
+    is_on_host = on_host.get("mac", 0) > on_host.get("partial_trace", 0)
+    yield "composed by", f"the host, in place of {result.device}" if is_on_host else result.device
+    closed, total, trust, _ = stages.triangles
+    if len(low := trust[(suspect := 2 * closed < total)]):
+        links = f"{format_count(len(low), 'link')} in mostly open triangles"
+        listed = join_words(name_links(answer, stages, suspect))
+        yield "low trust", f"at most {low.max():.2f}, for {links}: {listed}"
+    if len(high := trust[~suspect]):
+        span = f"{high.min():.2f} to {high.max():.2f}, for {format_count(len(high), 'link')}"
+        yield "trust", f"{span}; the host sets the weights by it"
 
 
-def _tell_sheaf_check(answer: Answer, stages: Stages) -> Iterator[tuple[str, str]]:
-    names, pruned = answer.table.names, stages.links.select_links(~stages.kept).list_links()
-    yield "before pruning", _describe_cycles(stages.list_cycles(pruned=False), names)
-    links = join_words([_name_path(link, names) for link in pruned])
-    suspected = f"the first guess had set {np.count_nonzero(~stages.gossiped):,} aside"
-    listed = f"{format_count(len(pruned), 'link')}: {links}; {suspected}"
-    yield "pruned", listed if pruned else "no link"
-    cycles = stages.list_cycles(pruned=True)
-    remark = "; yet each link fits the frames within the tolerance"
-    is_obstructed = any(cycle.obstructs for cycle in cycles)
-    yield "after pruning", _describe_cycles(cycles, names) + (remark if is_obstructed else "")
+def _tell_gossip(stages: Stages) -> Rows:
+    yield "sweeps", f"{stages.sweeps[-1]:,}, with those of the next stage"
+    first, *_, last = stages.measure_coherence()
+    yield "coherence", f"{first:.3f} → {last:.3f}, where 1 means equal Bloch vectors"
+    worst = stages.read_entropies().max(axis=1)
+    below = np.compress(worst < stages.entropy_limit, stages.sweeps)
+    crossing = f"first below ε at sweep {below[0]:,}" if len(below) else "never below ε"
+    yield "worst entropy", f"{worst[0]:.4f} → {worst[-1]:.4f} nat, {crossing}"
 
 
-def _describe_cycles(cycles: Sequence[Cycle], names: Sequence[str]) -> str:
-    if not cycles:
-        return "the mesh has no cycle, so nothing can expose a false link"
-    obstructing = [cycle for cycle in cycles if cycle.obstructs]
-    verb = "obstructs" if 1 in (len(obstructing), len(cycles)) else "obstruct"
-    count = f"{len(obstructing):,} of {format_count(len(cycles), 'cycle')} {verb}"
-    if not obstructing:
-        return f"{count}; the worst misses by {cycles[0].degrees:.1f}°"
-    misses = [f"{_name_path(each.agents, names)} by {each.degrees:.1f}°" for each in obstructing]
-    return f"{count}: {join_words(misses)}"
+def _tell_interference(answer: Answer, stages: Stages) -> Rows:
+    assert stages.misses is not None
+    assert stages.fitted is not None
+    if (pruned := ~stages.fitted).any():
+        links = zip(name_links(answer, stages, pruned), stages.misses[pruned], strict=True)
+        listed = join_words([f"{name} misses by {miss:.1f}°" for name, miss in links])
+        yield "pruned", f"{format_count(np.count_nonzero(pruned), 'link')}: {listed}"
+        weights = stages.read_weights()[:, pruned].mean(axis=1)
+        fall = f"{weights[0]:.2g} after the sheaf check, {weights[-1]:.2g} in the last sweep"
+        yield "its weight" if pruned.sum() == 1 else "mean weight", f"1 at first, {fall}"
+    else:
+        yield "pruned", "no link"
+    if len(misses := stages.misses[stages.fitted]):
+        yield (
+            "kept",
+            f"{format_count(len(misses), 'link')}; the worst misses by {misses.max():.1f}°",
+        )
 
 
-def _tell_collapse(answer: Answer, stages: Stages) -> Iterator[tuple[str, str]]:
+def _tell_rivals(answer: Answer, stages: Stages) -> Rows:
+    yield "result", describe_contest(stages)
+    if not stages.by_gossip:
+        yield "pruned instead", join_words(name_links(answer, stages, ~stages.kept)) or "no link"
+
+
+def _tell_collapse(answer: Answer, stages: Stages) -> Rows:
     if entropies := stages.final_entropies.values():
-        yield "entropy", f"at most {max(entropies):.6f} nat, in the neighbours' predictions"
-    if not stages.kept.all():
-        unpruned = stages.measure_unpruned_entropies().max()
-        yield "unpruned", f"{unpruned:.6f} nat, if the pruned links predicted too"
-    yield "ε", f"{stages.entropy_limit:.6f} nat, for a tolerance of {stages.tolerance_degrees:g}°"
+        yield "entropy", f"at most {max(entropies):.4f} nat, in the neighbours' predictions"
+    yield "ε", f"{stages.entropy_limit:.4f} nat, for a tolerance of {stages.tolerance_degrees:g}°"
     yield "frames", f"{len(answer.value or ()):,} of {len(answer.table.names):,} agents get one"
 
 
-def _tell_votes(result: SectionResult, answer: Answer) -> Iterator[tuple[str, str]]:
+def _tell_votes(result: SectionResult, answer: Answer) -> Rows:
     certificate = answer.certificate
     assert certificate is not None
     yield "digest", certificate.verdict.digest.hex()[:32]
@@ -116,7 +174,3 @@ def _tell_votes(result: SectionResult, answer: Answer) -> Iterator[tuple[str, st
     yield "signed by", f"{signers}, in {len(certificate.encoded):,} bytes"
     first, last = min(answer.decided_at.values()), max(answer.decided_at.values())
     yield "held after", f"{first:,.3f} s by the first honest agent, {last:,.3f} s by the last"
-
-
-def _name_path(agents: Sequence[int], names: Sequence[str]) -> str:
-    return "–".join(names[agent] for agent in agents)

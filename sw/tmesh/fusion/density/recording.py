@@ -30,10 +30,11 @@ def record_stages(
 ) -> Stages:
     """Collect what the stages passed to each other."""
     observer, links, winner, one = core.open_model(), mesh.links, contest.winner, 2**core.f
-    consistent, snapshots = links.select(winner.kept), []
+    consistent, snapshots = winner.select_links(links), []
     for sweep, qubits, weights in moments:
         entropies = measure_entropies(consistent, read_frames(qubits, observer), observer)
         snapshots.append(GossipSnapshot(sweep, qubits, entropies, weights))
+    misses = links.measure_misses(read_frames(moments[-1].qubits, observer))  # also if a rival won
     agents, entropies = mesh.agents[collapse.firm], collapse.entropies[collapse.firm] / one
     return Stages(
         links=Cocycle(mesh.agents, links.ends.T, _to_integers(links.rotations)),
@@ -46,7 +47,8 @@ def record_stages(
         tolerance_degrees=testimony.tolerance / 100,
         f=core.f,
         triangles=triangles,
-        misses=np.degrees(2 * np.arcsin(np.sqrt(winner.misses.clip(0, 4)) / 2)),
+        misses=np.degrees(2 * np.arcsin(np.sqrt(misses.clip(0, 4)) / 2)),
+        fitted=misses <= links.limit,
         rivals=len(contest.entrants[1:]),
         by_gossip=contest.is_gossip,
     )

@@ -2,9 +2,8 @@
 
 Agents do not vote on these figures, so they are computed in floating point.
 
-The recorded Bloch vectors are those that the device returned after each sweep. Their common frame
-is that of the first guess, until the collapse turns it into the lowest agent's. From sweep 64 on,
-only every 32nd is recorded.
+The recorded Bloch vectors are those that the device returned; a long gossip records only some
+sweeps. Their common frame is arbitrary, until the collapse turns it into the lowest agent's.
 """
 
 import dataclasses
@@ -22,6 +21,9 @@ from tmesh.fusion.density.triangles import Triangles
 if TYPE_CHECKING:
     from scipy.spatial.transform import Rotation
 
+#: The equation of one step of gossip.
+STEP = "ρᵢ′ = Trⱼ(U (ρᵢ ⊗ ρⱼ) U†)"
+
 
 @dataclasses.dataclass(frozen=True)
 class GossipSnapshot:
@@ -29,7 +31,7 @@ class GossipSnapshot:
 
     sweep: int
     qubits: IntArray  #: (n, 3, 2, 2, 2), as the device returned them
-    entropies: IntArray  #: (n,): those that a collapse would find at this moment
+    entropies: IntArray  #: (n,): those that a collapse would find now, over the kept links
     weights: FloatArray | None = None  #: (m,): in arithmetic 4, of each link in the last sweep
 
 
@@ -45,20 +47,21 @@ class Cycle(NamedTuple):
 class Stages:
     """The data that a traced fusion of frames passed from stage to stage, for n agents.
 
-    The s snapshots are those of `Fused.trace`. There are none if no link fitted the first guess.
+    The s snapshots are those of `Fused.trace`. In arithmetic 1 and 2, there may be none.
     """
 
     links: Cocycle  #: the m links whose ends agree, before the sheaf check
-    gossiped: BoolArray  #: (m,): the links that fitted the first guess, and so began the gossip
-    kept: BoolArray  #: (m,): the links that passed the sheaf check
+    gossiped: BoolArray  #: (m,): the links that took part in the first sweep
+    kept: BoolArray  #: (m,): the links that `frames` keep
     snapshots: Sequence[GossipSnapshot]
-    frames: IntArray  #: (n, 4): the agents' quaternions after the gossip
+    frames: IntArray  #: (n, 4): the agents' quaternions before the collapse
     final_entropies: dict[int, float]  #: in nats, of each agent that took part in the collapse
     entropy_limit: float  #: ε, in nats
     tolerance_degrees: float
     f: int
     triangles: Triangles | None = None  #: the sheaf check; it and the rest need arithmetic 4
-    misses: FloatArray | None = None  #: (m,): the degrees by which each link misses `frames`
+    misses: FloatArray | None = None  #: (m,): the degrees by which links miss the gossip's frames
+    fitted: BoolArray | None = None  #: (m,): the links that the gossip's frames keep
     rivals: int = 0  #: the attempts of the search; none if the gossip raised no doubt
     by_gossip: bool = True  #: whether `frames` are the gossip's, and not a rival's
 
@@ -76,6 +79,10 @@ class Stages:
         """Return each agent's entropy in each snapshot, (s, n) in nats."""
         entropies = [snapshot.entropies for snapshot in self.snapshots]
         return np.reshape(entropies, (-1, len(self.frames))) / 2**self.f
+
+    def read_weights(self) -> FloatArray:
+        """Return each link's weight in each snapshot, (s, m). It needs arithmetic 4."""
+        return np.array([snapshot.weights for snapshot in self.snapshots])
 
     def read_bloch_vectors(self, *, common: bool) -> FloatArray:
         """Return the Bloch vectors of the agents' three qubits in each snapshot, (s, n, 3, 3).
@@ -134,7 +141,7 @@ class Stages:
 
     def to_dict(self) -> dict[str, Any]:
         """Return the figures of all stages as a dict for JSON."""
-        return {
+        figures = {
             "agents": self.links.agents.tolist(),
             "sweeps": self.sweeps,
             "bloch_vectors": self.read_bloch_vectors(common=True).tolist(),
@@ -144,6 +151,18 @@ class Stages:
             "cycles_after": [cycle._asdict() for cycle in self.list_cycles(pruned=True)],
             "unpruned_entropies": self.measure_unpruned_entropies().tolist(),
             "entropy_limit": self.entropy_limit,
+        }
+        if self.triangles is None or self.misses is None:
+            return figures
+        return figures | {
+            "links": self.links.list_links(),
+            "triangles": self.triangles.total.tolist(),
+            "closed_triangles": self.triangles.closed.tolist(),
+            "trust": self.triangles.trust.tolist(),
+            "weights": self.read_weights().tolist(),
+            "miss_degrees": self.misses.tolist(),
+            "rivals": self.rivals,
+            "by_gossip": self.by_gossip,
         }
 
 

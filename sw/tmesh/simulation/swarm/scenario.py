@@ -71,7 +71,7 @@ class Scenario(Settings, ReleasedMembers):
     rules: Annotated[dict[str, Any], Field(strict=False)] = Field(default={})
     """Rules of the swarm's protocol, without `f`, which the device sets. `beat` is four mean delays
     of the channel by default; on a shared radio, it grows with the number of neighbours. With a
-    trail or a map, `arithmetic` is 3 by default, and otherwise 2 on a tensor engine."""
+    trail or a map, `arithmetic` is 3 by default, and otherwise 4 on a tensor engine."""
     outcomes: Annotated[int, Field(ge=2, le=1024)] = 2
     """Number of possible outcomes of each decision."""
     majority: Share = 0.6

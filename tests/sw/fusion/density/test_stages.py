@@ -8,19 +8,21 @@ from scipy.stats import entropy
 
 from tests.sw.fusion.builders import state_yaws
 from tmesh import fuse, open_device
+from tmesh.core.config import CONFIGS
 from tmesh.core.devices.model import ModelDevice
 from tmesh_lab.experiments.meshes import draw_mesh, measure_graph
 
 PAULI = np.array([[[0, 1], [1, 0]], [[0, -1j], [1j, 0]], [[1, 0], [0, -1]]])
 
 
-def record(evidence, device=None):
-    return fuse(evidence, device=device, trace=True).stages
+def record(evidence, arithmetic=4):
+    return fuse(evidence, arithmetic=arithmetic, trace=True).stages
 
 
 def test_a_sweep_is_the_unitary_step_on_each_link():
-    """On a ring of four, the links take two turns, and the first of 32 sweeps has tan² η = 2."""
-    stages = record(measure_graph(nx.cycle_graph(4), np.random.default_rng(1)).to_evidence())
+    """On a ring of four, the links take two turns. Arithmetic 1 starts with tan² η = 2."""
+    evidence = measure_graph(nx.cycle_graph(4), np.random.default_rng(1)).to_evidence()
+    stages = record(evidence, arithmetic=1)
     before, after = stages.read_bloch_vectors(common=False)[:2]
     rho = (np.eye(2) + np.einsum("nak,kij->naij", before, PAULI)) / 2
     rotations = dict(zip(stages.links.list_links(), stages.links.rotations / 2**30, strict=True))
@@ -38,27 +40,48 @@ def test_a_sweep_is_the_unitary_step_on_each_link():
     np.testing.assert_allclose(after, np.einsum("naij,kji->nak", rho, PAULI).real, atol=2e-4)
 
 
-def test_the_snapshots_hold_the_states_of_the_device():
+@pytest.mark.parametrize("config", ["ulx3s-tensor", "ecpix5-tensor"])
+def test_the_snapshots_hold_the_states_of_the_device(config):
     class FrozenDevice(ModelDevice):
         def _run_sweeps(self, states, links, couplings):
             return states
 
     evidence = measure_graph(nx.complete_graph(5), np.random.default_rng(2)).to_evidence()
-    frozen = record(evidence, FrozenDevice()).read_bloch_vectors(common=False)
-    moving = record(evidence, open_device("model")).read_bloch_vectors(common=False)
+    frozen, moving = (
+        fuse(evidence, device=device, trace=True).stages.read_bloch_vectors(common=False)[:5]
+        for device in (FrozenDevice(CONFIGS[config]), open_device("model", config))
+    )
     assert (frozen == moving[0]).all()
     assert (moving[1:] != moving[0]).any(axis=(1, 2, 3)).all()
 
 
 def test_coherence_is_the_order_parameter_of_the_agents_axes():
     """The first guess leaves a ring's gap of 6° on few links. Gossip spreads it evenly."""
-    stages = record(state_yaws({(0, 1): 0, (1, 2): 0, (2, 3): 0, (0, 3): 6}))
+    stages = record(state_yaws({(0, 1): 0, (1, 2): 0, (2, 3): 0, (0, 3): 6}), arithmetic=1)
     x_axes = stages.read_bloch_vectors(common=False)[:, :, 0]
     headings = x_axes[..., 0] + 1j * x_axes[..., 1]
     phases = np.exp(1j * np.angle(headings[0] / headings[-1]))
     coherence = stages.measure_coherence()
     assert 1 - coherence[0] == pytest.approx(2 / 3 * (1 - abs(phases.mean())), rel=0.05)
     assert 1 - coherence[-1] < (1 - coherence[0]) / 50
+
+
+def test_a_false_link_opens_its_triangles_and_misses_by_the_size_of_the_lie():
+    stages = record(state_yaws(dict.fromkeys(nx.complete_graph(5).edges, 0) | {(0, 3): 40}))
+    figures = stages.to_dict()
+    shared = np.array([len({0, 3} & set(link)) for link in figures["links"]])
+    assert figures["triangles"] == [3] * 10
+    assert figures["closed_triangles"] == np.choose(shared, [3, 2, 0]).tolist()
+    np.testing.assert_allclose(figures["miss_degrees"], 40 * (shared == 2), atol=0.1)
+    assert (stages.fitted == (shared < 2)).all()
+
+
+def test_without_triangles_a_false_link_fades_during_the_gossip():
+    graph = nx.complete_bipartite_graph(4, 4)
+    stages = record(state_yaws(dict.fromkeys(graph.edges, 0) | {(0, 4): 40}))
+    weights = stages.read_weights()[:, stages.links.list_links().index((0, 4))]
+    assert (weights[0], weights[-1]) == (1, 0)
+    assert ((weights > 0) & (weights < 0.5)).any()
 
 
 def test_a_false_link_obstructs_its_cycle_by_the_size_of_the_lie():
@@ -77,7 +100,7 @@ def test_a_false_link_obstructs_its_cycle_by_the_size_of_the_lie():
 
 @pytest.mark.parametrize(("gap", "obstructs"), [(15.9, False), (16.1, True)])
 def test_a_cycle_of_eight_links_may_miss_by_twice_the_tolerance(gap, obstructs):
-    stages = record(state_yaws(dict.fromkeys(nx.path_graph(8).edges, 0) | {(0, 7): gap}))
+    stages = record(state_yaws(dict.fromkeys(nx.path_graph(8).edges, 0) | {(0, 7): gap}), 1)
     (cycle,) = stages.list_cycles(pruned=False)
     assert (len(cycle.agents), cycle.obstructs) == (8, obstructs)
 
@@ -85,7 +108,7 @@ def test_a_cycle_of_eight_links_may_miss_by_twice_the_tolerance(gap, obstructs):
 @pytest.mark.parametrize("seed", range(3))
 def test_the_cycles_are_a_basis_and_compose_the_reported_rotations(seed):
     mesh = draw_mesh(24, seed, 3, "deceive")
-    fused = fuse(mesh.to_evidence(), trace=True)
+    fused = fuse(mesh.to_evidence(), arithmetic=4, trace=True)
     for pruned, links in ((False, fused.links + fused.pruned), (True, fused.links)):
         cycles, graph = fused.stages.list_cycles(pruned=pruned), nx.Graph(links)
         incidence = np.zeros((len(cycles), len(links)))

@@ -31,6 +31,10 @@ FAULTS = {
 }
 
 
+def assert_host_only_composes(result: SectionResult) -> None:
+    assert [block for block, count in result.host_operations.items() if count] == ["mac"]
+
+
 @pytest.fixture(scope="module")
 def expected() -> SectionResult:
     result = tmesh.run(GOSSIP.varied(device="model"))
@@ -65,7 +69,7 @@ def test_the_netlist_gives_the_certificate_of_the_model(expected: SectionResult)
     assert result.certificates[0].encoded == expected.certificates[0].encoded
     assert (result.device, result.cycles > 0) == ("netlist", True)
     assert all(result.operations.values())
-    assert not any(result.host_operations.values())
+    assert_host_only_composes(result)
 
 
 @pytest.mark.slow
@@ -78,10 +82,10 @@ def test_a_serial_board_passes_its_check_and_gives_the_certificate_of_the_model(
             result = tmesh.run(GOSSIP, device)
         assert main(["check", "board", board.device]) == 0
     assert result.certificates[0].encoded == expected.certificates[0].encoded
-    assert not any(result.host_operations.values())
+    assert_host_only_composes(result)
 
 
-@pytest.mark.parametrize(("config", "arithmetic"), [("ulx3s-tensor", 1), ("ecpix5-tensor", 2)])
+@pytest.mark.parametrize(("config", "arithmetic"), [("ulx3s-tensor", 1), ("ecpix5-tensor", 4)])
 @pytest.mark.parametrize("named", ["ulx3s-25f-tensor", "default"])
 def test_the_arithmetic_follows_the_device(named: str, config: str, arithmetic: int) -> None:
     result = tmesh.run(GOSSIP.varied(config=named), tmesh.open_device("model", config))
@@ -101,6 +105,7 @@ def test_any_core_with_the_scenario_s_arithmetic_gives_its_value(expected: Secti
 
 @pytest.mark.parametrize("config", ["ecpix5-tensor", "ecpix5"])
 def test_the_gossip_runs_on_any_board_with_its_blocks(config: str) -> None:
-    with ModelledBoard(CONFIGS[config].with_arithmetic(1 + config.endswith("tensor"))) as board:
+    arithmetic = 4 if config.endswith("tensor") else 1
+    with ModelledBoard(CONFIGS[config].with_arithmetic(arithmetic)) as board:
         result = tmesh.run(GOSSIP.varied(device=board.device))
     assert (result.rules.arithmetic, result.answers[0].right) == (board.config.arithmetic, True)
