@@ -37,7 +37,7 @@ def order_pairs(pairs: IntArray, states: int, latency: int) -> IntArray:
 
     They come closer only where no other pair can fill the gap.
     """
-    levels = _find_levels(pairs, np.zeros(states, np.int64))
+    levels = number_levels(pairs, states)
     cycles = np.full(len(pairs) + latency * (levels.max() + 1), -1)
     ranked, ready = np.argsort(levels, kind="stable"), np.zeros(states, np.int64)
     _fill_cycles(pairs, ranked, latency, ready, np.arange(len(cycles)), cycles)
@@ -45,9 +45,9 @@ def order_pairs(pairs: IntArray, states: int, latency: int) -> IntArray:
 
 
 @compiled
-def _find_levels(pairs: IntArray, ready: IntArray) -> IntArray:
-    """Return `tmesh.core.devices.pairs.find_levels`, given zeros for all states."""
-    levels = np.empty(len(pairs), np.int64)
+def number_levels(pairs: IntArray, states: int) -> IntArray:
+    """Return `tmesh.core.devices.pairs.find_levels`, in compiled code."""
+    levels, ready = np.empty(len(pairs), np.int64), np.zeros(states, np.int64)
     for n in range(len(pairs)):
         i, j = pairs[n, 0], pairs[n, 1]
         levels[n] = max(ready[i], ready[j])

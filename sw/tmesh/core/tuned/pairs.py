@@ -4,7 +4,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tmesh.core.devices.pairs import find_levels
+from tmesh.core.devices.link_order import number_levels
 from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.core.tuned import formulas
 from tmesh.core.tuned.formulas import ComplexLanes, Matrix, conjugate_number, read_matrix
@@ -31,7 +31,7 @@ class PairSchedule(NamedTuple):
 
 def plan_schedule(pairs: IntArray, states: int) -> PairSchedule:
     """Sort `pairs` (m, 2) among so many `states` into levels."""
-    levels = find_levels(pairs, states)
+    levels = number_levels(to_plain(pairs), states)
     order, sizes = np.argsort(levels, kind="stable"), np.bincount(levels)
     padding = -sizes % GROUP
     copies, ends = np.ones_like(order), np.cumsum(sizes + padding) - padding
