@@ -124,8 +124,12 @@ class CountingCore:
 
     def compose(self, a: FloatArray, b: FloatArray) -> FloatArray:
         """Return the products a b of rotations (4, m), computed on the MAC."""
-        with self._count_call(mac=a.shape[1]):
-            return _to_rotations(self._device.run_compose(self.quantise(a), self.quantise(b)))
+        return _to_rotations(self.run_compose(self.quantise(a), self.quantise(b)))
+
+    def run_compose(self, a: IntArray, b: IntArray) -> IntArray:
+        """Return the products a b of quaternions (m, 4) in Q(2, f), as the device rounds them."""
+        with self._count_call(mac=len(a)):
+            return self._device.run_compose(a, b)
 
     def align(
         self, a: FloatArray, b: FloatArray, weights: FloatArray, sets: IntArray

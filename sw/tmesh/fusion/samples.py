@@ -30,7 +30,7 @@ class SampleSwarm(NamedTuple):
     """The evidence of a swarm that tolerates one liar, and its known result."""
 
     state_evidence: Callable[[], Sequence[Evidence]]
-    #: The first bytes of the value's digest with 16 fraction bits, in arithmetic 1, 2 and 3.
+    #: The first bytes of the value's digest with 16 fraction bits, in arithmetic 1 to 4.
     digests: tuple[str, ...]
     state_later: Callable[[], Sequence[Evidence]] | None = None  #: for a tick that tracks from it
 
@@ -92,16 +92,15 @@ def _state_sightings(*, anchored: bool) -> list[Sightings]:
 
 
 SAMPLES = {
-    "direction": SampleSwarm(_state_directions, 3 * ("011b0ba88cea4790",)),
-    "attitude": SampleSwarm(
-        _state_attitudes, ("7186d95fc3359568", "2c4a3a3755b78a50", "2c4a3a3755b78a50")
-    ),
+    "direction": SampleSwarm(_state_directions, 4 * ("011b0ba88cea4790",)),
+    "attitude": SampleSwarm(_state_attitudes, ("7186d95fc3359568", *3 * ("2c4a3a3755b78a50",))),
     "frames": SampleSwarm(
-        _state_links, ("2b17fcdcb24a8bbf", "dc5d3d312f313a57", "d59709b07288df2f")
+        _state_links,
+        ("2b17fcdcb24a8bbf", "dc5d3d312f313a57", "d59709b07288df2f", "349761a1ef249fcd"),
     ),
-    "map": SampleSwarm(partial(_state_sightings, anchored=False), 3 * ("d00b03aa41873e59",)),
+    "map": SampleSwarm(partial(_state_sightings, anchored=False), 4 * ("d00b03aa41873e59",)),
     "anchored map": SampleSwarm(
-        partial(_state_sightings, anchored=True), 3 * ("4eed4bf42c98a495",)
+        partial(_state_sightings, anchored=True), 4 * ("4eed4bf42c98a495",)
     ),
-    "trail": SampleSwarm(record_sample, 3 * ("1c01191f26d2b5e6",), partial(record_sample, 18)),
+    "trail": SampleSwarm(record_sample, 4 * ("1c01191f26d2b5e6",), partial(record_sample, 18)),
 }

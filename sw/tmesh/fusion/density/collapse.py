@@ -30,5 +30,5 @@ def collapse_mixtures(
 ) -> Collapse:
     """Decide which agents get their frame. The `doubtful` (n,) get none; `limit` is in Q(2, f)."""
     firm = mark_firm(links, winner.kept, doubtful)
-    entropies = measure_entropies(links.select(winner.kept), winner.frames, core)
+    entropies = measure_entropies(winner.select_links(links), winner.frames, core)
     return Collapse(firm, entropies, firm & (entropies < limit))

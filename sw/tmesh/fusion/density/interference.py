@@ -1,5 +1,6 @@
 """Interference: a link whose ends disagree loses weight, until it is pruned."""
 
+import dataclasses
 from typing import NamedTuple
 
 import numpy as np
@@ -13,10 +14,13 @@ WIDTHS = (8, 4, 2, 1)
 
 #: Is added to each trust, so that a true link in open triangles can recover.
 LEAST_TRUST = 0.02
-K = 4.0
-P = 0
-N = 1
+
+#: The last gossip takes the links within this multiple of the squared tolerance.
 MARGIN = 1.5
+
+#: There, a link has half its weight at this multiple of the median squared miss. Soft weights
+#: cost a few per cent with Gaussian noise, and gain more on the long tails of real sensors.
+SOFTNESS = 4
 
 
 class Candidate(NamedTuple):
@@ -26,11 +30,10 @@ class Candidate(NamedTuple):
     misses: FloatArray  #: (m,): squared chords, about rad²
     kept: BoolArray  #: (m,): the links within the tolerance
 
-    @classmethod
-    def measure(cls, links: Links, frames: FloatArray) -> "Candidate":
-        """Hold `frames` against all `links`."""
-        misses = links.measure_misses(frames)
-        return cls(frames, misses, misses <= links.limit)
+    def select_links(self, links: Links) -> Links:
+        """Return the kept `links`, each with a variance that grows with its miss."""
+        variances = 1 / np.square(_soften_weights(self.misses, self.kept))
+        return dataclasses.replace(links, turn_variances=variances).select(self.kept)
 
 
 def fade_links(
@@ -44,19 +47,24 @@ def fade_links(
     return frames
 
 
-def prune_links(gossip: QubitGossip, links: Links, frames: FloatArray, near=None) -> Candidate:
-    """Polish `frames` along the links that nearly fit them, and prune those that still miss."""
-    for k in range(N):
+def prune_links(
+    gossip: QubitGossip, links: Links, frames: FloatArray, near: BoolArray | None = None
+) -> Candidate:
+    """Polish `frames` along the links that are `near` them, and prune those that still miss.
+
+    Rough frames from a tree come with `near`, whose links then weigh alike.
+    """
+    if near is None:
         misses = links.measure_misses(frames)
-        if near is not None and k == 0:
-            weights = near * 1.0
-        else:
-            near = misses <= MARGIN * links.limit
-            if not near.any():
-                break
-            lo, mid, hi = (
-                np.sort(misses[near])[np.count_nonzero(near) * np.arange(1, 4) // 4] + 1e-10
-            )
-            weights = near / (1 + misses / (K * mid * min(1, lo / hi / 0.295) ** P))
-        frames = gossip.polish_frames(frames, weights)
-    return Candidate.measure(links, frames)
+        near = misses <= MARGIN * links.limit
+        weights = near * _soften_weights(misses, near)
+    else:
+        weights = near.astype(np.float64)
+    frames = gossip.polish_frames(frames, weights)
+    misses = links.measure_misses(frames)
+    return Candidate(frames, misses, misses <= links.limit)
+
+
+def _soften_weights(misses: FloatArray, near: BoolArray) -> FloatArray:
+    ranked = np.sort(np.append(misses[near], 0))
+    return np.asarray(1 / (1 + misses / (SOFTNESS * ranked[len(ranked) // 2] + 1e-9)))

@@ -16,8 +16,8 @@ from tmesh.fusion.core import CountingCore
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.links import Links
 
-#: The length of a Bloch vector. Pure qubits would precess about each other instead of converging.
-LENGTH = 0.5
+#: The length of a Bloch vector. Longer ones precess about each other, which adds noise.
+LENGTH = 0.25
 
 
 def draw_qubits(links: Links, core: CountingCore) -> IntArray:

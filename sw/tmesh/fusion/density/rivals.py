@@ -50,7 +50,13 @@ class Jury(NamedTuple):
         if is_strained or self.rank_links(fits[best]) < self.rank_links(own.kept):
             rival = prune_links(gossip, links, attempts[best].rotations, fits[best])
             winner = min(own, rival, key=lambda c: (self.is_strained(c), self.rank_links(c.kept)))
-        return Contest(winner, [own.kept, *fits], winner is own)
+        # Against the winner's pruned links, a rival has no allowance for the noise of long cycles.
+        exact = (
+            winner.kept | (links.measure_misses(poses.rotations) <= links.limit)
+            for poses in attempts
+        )
+        entrants = [own.kept, *(fit & mask for fit, mask in zip(fits, exact, strict=True))]
+        return Contest(winner, entrants, winner is own)
 
     def is_strained(self, candidate: Candidate) -> bool:
         """Tell whether the kept links miss by more than their noise explains."""

@@ -13,6 +13,7 @@ from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.links import Links
+from tmesh.fusion.sheaf.motions import get_rotation, overlap
 from tmesh.support.compiled import compiled
 
 #: The most triangles that judge one link. Time and memory thus grow only with the links.
@@ -45,13 +46,14 @@ def check_triangles(links: Links, core: CountingCore) -> Triangles:
     sides, marks = np.empty((count * MAX_TRIANGLES, 3), np.int32), np.full((2, links.agents), -1)
     arrays = adjacency.starts, adjacency.links, adjacency.neighbours
     sides = sides[: _list_triangles(*arrays, MAX_TRIANGLES, marks, sides)]
-    # Each link has a column for either direction: first into its lower end, then back.
-    rotations, misses = np.hstack([links.rotations, motions.invert(links.rotations)]), []
-    for batch in np.array_split(sides, 1 + len(sides) // _BATCH):
-        direct, first, second = (rotations.take(side, axis=1) for side in batch.T)
-        misses.append(motions.measure_chord(direct, core.compose(first, second)))
-    sides %= count
-    closes = (miss := np.concatenate(misses)) <= CLOSING * links.limit
+    # Each link has a row for either direction: first into its lower end, then back.
+    turns = core.quantise(np.hstack([links.rotations, motions.invert(links.rotations)]))
+    misses = np.empty(len(sides))
+    for start in range(0, len(sides), _BATCH):
+        batch = sides[start : start + _BATCH]
+        detours = core.run_compose(turns.take(batch[:, 1], axis=0), turns.take(batch[:, 2], axis=0))
+        _close_triangles(turns, detours, batch, misses[start:])
+    closes = misses <= CLOSING * links.limit
     trust = np.ones(count)
     for power in POWERS:
         sums = np.full((2, count), [[PRIOR], [2 * PRIOR]])
@@ -61,7 +63,7 @@ def check_triangles(links: Links, core: CountingCore) -> Triangles:
         np.bincount(judged, minlength=count) for judged in (sides[closes, 0], sides[:, 0])
     )
     # A tolerance is four times the noise, and stands in for it where triangles are few.
-    squares = motions.sum_all(miss[closes]) / 3 + _STAND_INS * links.limit / 16
+    squares = motions.sum_all(misses[closes]) / 3 + _STAND_INS * links.limit / 16
     return Triangles(closed, total, trust, float(squares / (closed.sum() + _STAND_INS)))
 
 
@@ -98,6 +100,17 @@ def _list_triangles(
                     out[rows, 2] = links[far] + count * (k > j)
                     rows += 1
     return rows
+
+
+@compiled
+def _close_triangles(turns: IntArray, detours: IntArray, sides: IntArray, out: FloatArray) -> None:
+    """Write the squared chord between each link and its detour; strip `sides` of directions."""
+    for row in range(len(sides)):
+        direct, detour = get_rotation(turns.T, sides[row, 0]), get_rotation(detours.T, row)
+        cosine, lengths = float(overlap(direct, detour)), float(overlap(direct, direct))
+        out[row] = 4 * (1 - cosine * cosine / (lengths * overlap(detour, detour)))
+        for side in range(3):
+            sides[row, side] -= len(turns) // 2 * (sides[row, side] >= len(turns) // 2)
 
 
 @compiled

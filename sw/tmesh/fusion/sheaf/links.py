@@ -62,8 +62,9 @@ class Links:
 
     def measure_misses(self, rotations: FloatArray) -> FloatArray:
         """Return the squared chord (m,) by which each link misses the agents' `rotations`."""
-        first, second = (rotations.take(end, axis=1) for end in self.ends)
-        return np.asarray(motions.measure_chord(motions.multiply(first, self.rotations), second))
+        misses = np.empty(len(self))
+        _measure_misses(*map(np.ascontiguousarray, (self.ends, self.rotations, rotations)), misses)
+        return misses
 
     def select(self, selected: BoolArray) -> Self:
         """Return the links in a mask."""
@@ -109,6 +110,13 @@ class Links:
             RECIPE.link_limit / 2 * motions.sum_groups(closing, variances, len(self))
         )
         return explained | ((turns < turn_limits) & (shifts < shift_limits))
+
+
+@compiled
+def _measure_misses(ends: IntArray, links: FloatArray, agents: FloatArray, out: FloatArray) -> None:
+    for link in range(len(out)):
+        moved = motions.multiply(get_rotation(agents, ends[0, link]), get_rotation(links, link))
+        out[link] = motions.measure_chord(moved, get_rotation(agents, ends[1, link]))
 
 
 @compiled
