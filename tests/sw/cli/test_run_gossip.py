@@ -173,7 +173,7 @@ def test_size_liars_partition_and_seed_can_be_varied(run_gossip):
 
 
 @pytest.mark.slow_cases(phrase=["No frame for the honest agent 0.", "inconclusive"])
-@pytest.mark.slow_cases(phrase=["The frames are wrong", "mean weight"])
+@pytest.mark.slow_cases(phrase=["The frames are wrong", "in doubt 8 agents", "mean weight"])
 @pytest.mark.slow_cases(phrase=["pruned no link", "1 excluded by a fraud proof"])
 @pytest.mark.parametrize(
     ("changes", "phrase"),
@@ -181,9 +181,10 @@ def test_size_liars_partition_and_seed_can_be_varied(run_gossip):
         (["agents=2", "byzantine.deceive-one=0"], "the mesh has no triangle"),
         (["byzantine.deceive-one=0", "partitions=[]"], "pruned no link"),
         (["question.tolerance_degrees=0.1"], "inconclusive"),
+        (["agents=8", "topology.kind=ring"], "in doubt 8 agents"),
         (["seconds=0.5"], "No honest agent has a certificate"),
         (["byzantine={equivocate=[0]}"], "1 excluded by a fraud proof"),
-        (["agents=8", "topology.kind=ring"], "The frames are wrong"),
+        (["agents=8", "topology.kind=ring", "rules.arithmetic=2"], "The frames are wrong"),
         (["agents=13", "byzantine={deceive=3}"], "mean weight"),
         (["partitions.0.groups=[[0]]", "partitions.0.end=10"], "No frame for the honest agent 0."),
     ],

@@ -1,6 +1,6 @@
 """Animates the stages of the protocol on density matrices, from random states to a certificate."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
@@ -49,7 +49,7 @@ def save_stage_animation(result: SectionResult, path: Path) -> None:
             write_gif([capture_frame(draw_picture(result))], [_PAUSE_MS], path)
             return
         figure = Figure(_INCHES, _DPI)
-        panels = [
+        sphere, mesh, *plots = [
             figure.add_axes(box)
             for box in (
                 (0.01, 0.07, 0.31, 0.72),
@@ -60,10 +60,12 @@ def save_stage_animation(result: SectionResult, path: Path) -> None:
         ]
         legend = [Line2D([], [], label=name, **SYMBOLS[name]) for name in _LEGEND]
         figure.legend(handles=legend, loc="lower left", ncols=len(legend))
-        frames, shots = [], list(_list_shots(scene))
+        frames, shots, plotted = [], list(_list_shots(scene)), -1
         for shot in shots:
             figure.suptitle(shot.caption, x=0.01, ha="left", fontsize=12, fontweight="bold")
-            _draw_shot(scene, shot, panels)
+            _draw_swarm(scene, shot, sphere, mesh)
+            if plotted != int(shot.time):  # plots are slow to draw
+                _draw_plots(scene, plotted := int(shot.time), *plots)
             frames.append(capture_frame(figure))
     write_gif(frames, [shot.milliseconds for shot in shots], path)
 
@@ -89,17 +91,17 @@ def _list_shots(scene: StageScene) -> Iterator[_Shot]:
     caption = f"4. Interference: links lose weight as their ends disagree; {pruned:,} pruned"
     yield _Shot(caption, _PAUSE_MS, last, weights[-1], ~stages.fitted)
     for caption in (
-        f"5. Rivals: {describe_contest(stages)}",
+        f"5. Rivals: in doubt, a search offers other frames; {describe_contest(stages)}",
         f"6. Collapse: an entropy below ε gives {granted:,} of {agents} their frame",
     ):
         yield _Shot(caption, _PAUSE_MS, last, weights[-1], ~stages.kept)
     yield _Shot(state_outcome(scene.result), 2 * _PAUSE_MS, last, weights[-1], ~stages.kept)
 
 
-def _draw_shot(scene: StageScene, shot: _Shot, panels: Sequence[Axes]) -> None:
-    for axes in panels:
-        axes.clear()
-    sphere, mesh, coherence, entropy = panels
+def _draw_swarm(scene: StageScene, shot: _Shot, sphere: Axes, mesh: Axes) -> None:
+    for axes in sphere, mesh:
+        for artist in *axes.lines, *axes.collections, *axes.texts:
+            artist.remove()
     snapshot, share = int(shot.time), shot.time % 1
     before, after = scene.vectors[[snapshot, int(np.ceil(shot.time))]]
     scene.draw_sphere(sphere, before + share * (after - before))
@@ -110,6 +112,11 @@ def _draw_shot(scene: StageScene, shot: _Shot, panels: Sequence[Axes]) -> None:
     if shot.has_weights:
         scene.label_links(mesh, shot.weights)
     mesh.set_title("The links between the agents,\nand their weights in the gossip", loc="center")
+
+
+def _draw_plots(scene: StageScene, snapshot: int, coherence: Axes, entropy: Axes) -> None:
+    coherence.clear()
+    entropy.clear()
     scene.draw_coherence(coherence, snapshot)
     coherence.set(title=f"Coherence: {scene.coherence[snapshot]:.3f}", xlabel="")
     scene.draw_entropy(entropy, snapshot)

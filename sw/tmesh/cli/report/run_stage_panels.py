@@ -145,8 +145,8 @@ class StageScene:
         names = name_links(self.answer, self.stages, np.ones_like(fitted)) if is_named else []
         axes.set_xticks(links[: len(names)], names, size=8)
         axes.set(xlabel="links", ylabel="miss against the gossip's frames, degrees", ylim=(0, None))
-        pruned = format_count(np.count_nonzero(~fitted), "link")
-        contest = describe_contest(self.stages).replace("gossip's frames win", "gossip wins")
+        pruned = format_count(int((~fitted).sum()), "link")
+        contest = describe_contest(self.stages)
         axes.set_title(f"4. Interference: {pruned} pruned\n5. Rivals: {contest}")
 
     def _draw_collapse(self, axes: Axes) -> None:

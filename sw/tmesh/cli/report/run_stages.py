@@ -70,10 +70,8 @@ def describe_triangles(stages: Stages) -> str:
 def describe_contest(stages: Stages) -> str:
     """Say whether the gossip's frames or a rival's won."""
     if not stages.rivals:
-        return "the gossip's frames raise no doubt"
-    if not stages.by_gossip:
-        return "a rival's frames beat the gossip's"
-    return f"the gossip's frames win against {format_count(stages.rivals, 'rival')}"
+        return "the gossip leaves no doubt"
+    return "the gossip's frames win" if stages.by_gossip else "a rival's frames win"
 
 
 def name_links(answer: Answer, stages: Stages, marked: BoolArray) -> list[str]:
@@ -140,7 +138,7 @@ def _tell_interference(answer: Answer, stages: Stages) -> Rows:
     if (pruned := ~stages.fitted).any():
         links = zip(name_links(answer, stages, pruned), stages.misses[pruned], strict=True)
         listed = join_words([f"{name} misses by {miss:.1f}°" for name, miss in links])
-        yield "pruned", f"{format_count(np.count_nonzero(pruned), 'link')}: {listed}"
+        yield "pruned", f"{format_count(int(pruned.sum()), 'link')}: {listed}"
         weights = stages.read_weights()[:, pruned].mean(axis=1)
         fall = f"{weights[0]:.2g} after the sheaf check, {weights[-1]:.2g} in the last sweep"
         yield "its weight" if pruned.sum() == 1 else "mean weight", f"1 at first, {fall}"
@@ -154,6 +152,8 @@ def _tell_interference(answer: Answer, stages: Stages) -> Rows:
 
 
 def _tell_rivals(answer: Answer, stages: Stages) -> Rows:
+    if stages.rivals:
+        yield "rivals", f"{stages.rivals:,}, for pruned or strained links; a tie goes to the gossip"
     yield "result", describe_contest(stages)
     if not stages.by_gossip:
         yield "pruned instead", join_words(name_links(answer, stages, ~stages.kept)) or "no link"
@@ -163,6 +163,8 @@ def _tell_collapse(answer: Answer, stages: Stages) -> Rows:
     if entropies := stages.final_entropies.values():
         yield "entropy", f"at most {max(entropies):.4f} nat, in the neighbours' predictions"
     yield "ε", f"{stages.entropy_limit:.4f} nat, for a tolerance of {stages.tolerance_degrees:g}°"
+    if stages.triangles and (doubtful := len(stages.frames) - len(entropies)):
+        yield "in doubt", f"{format_count(doubtful, 'agent')} with only disputed links to the rest"
     yield "frames", f"{len(answer.value or ()):,} of {len(answer.table.names):,} agents get one"
 
 

@@ -218,7 +218,7 @@ def _explain_answer(answer: Answer, result: SectionResult) -> Iterator[str]:
         yield "The trails fix no agent's place; the rows `no pose` say why."
     elif answer.value is None and kind == "map":
         yield "Too few sightings agree for a map."
-    elif answer.value is None:
+    elif answer.value is None and not (kind == "frames" and answer.certificate.verdict.ambiguous):
         cause = "Too few links agree" if kind == "frames" else "No majority of the reports agrees"
         yield f"{cause} on the {kind} within the tolerance of {question.tolerance_degrees:g}°."
     elif answer.certificate.verdict.ambiguous:

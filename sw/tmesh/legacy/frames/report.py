@@ -21,7 +21,7 @@ def tell_stages(stages: Stages, names: Sequence[str]) -> dict[str, Rows]:
 
 
 def _tell_gossip(stages: Stages) -> Rows:
-    fitting = format_count(np.count_nonzero(stages.gossiped), "link")
+    fitting = format_count(int(stages.gossiped.sum()), "link")
     yield "sweeps", f"{max(stages.sweeps, default=0):,}, over the {fitting} that the guess fits"
     if stages.snapshots:
         first, *_, last = stages.measure_coherence()
