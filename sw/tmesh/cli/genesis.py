@@ -43,8 +43,9 @@ def genesis(
     arithmetic: Annotated[
         int | None,
         typer.Option(
-            help="Version of the arithmetic: 1, 2 as on the board ecpix5, or 3 with its better "
-            "search for frames. Maps always use 3."
+            help="Version of the arithmetic: 1, 2 as on the board ecpix5, 3 as on the boards for "
+            "maps, or 4 as on the tensor engines. Version 4 is the best for frames, and maps "
+            "always use 3."
         ),
     ] = None,
 ) -> None:

@@ -114,7 +114,10 @@ class Accelerator:
         before = device.fallbacks.copy()
         result, self._rest = job(device), 1
         # A trail's few eigenvalues are no cause: the smallest board always leaves them to the host.
-        if cause := min((device.fallbacks - before).keys() & self._fallbacks.keys(), default=None):
+        causes = (device.fallbacks - before).keys() & self._fallbacks.keys()
+        if device.config.arithmetic == 4:  # the host composes its triangles by design
+            causes.discard("unsupported")
+        if cause := min(causes, default=None):
             obstacle = "cannot hold a job" if cause == "capacity" else "lacks a command of a job"
             self.count_fallback(cause, obstacle)
         else:
