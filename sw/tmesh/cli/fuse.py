@@ -234,8 +234,9 @@ def fuse(
     arithmetic: Annotated[
         int | None,
         typer.Option(
-            help="Version of the arithmetic, in place of the configuration's. Version 3 finds "
-            "frames better and faster, and maps always use it."
+            help="Version of the arithmetic, in place of the configuration's. Version 4 is the "
+            "best for frames, and their default if an agent states over 32 links. Maps always "
+            "use 3."
         ),
     ] = None,
     json_path: JsonPath = None,
@@ -263,6 +264,7 @@ def fuse(
     from tmesh.formats.bags.files import is_bag, list_files
     from tmesh.formats.logs import read_log
     from tmesh.formats.ros.ranges import parse_pairs
+    from tmesh.fusion import Frames
     from tmesh.fusion.offline import choose_config
 
     if calibrate and kind not in (None, "trail"):
@@ -328,7 +330,9 @@ def fuse(
     remarks: list[str] = []
     _remark(remarks, [*_merge_notes(parts), *_note_idle_options(kind, tolerance, frame, options)])
 
-    core = choose_config(kind, config, arithmetic, device)
+    stated = (entry for question in questions for entry in question.evidence)
+    neighbours = max((len(entry.links) for entry in stated if isinstance(entry, Frames)), default=0)
+    core = choose_config(kind, config, arithmetic, device, neighbours)
     with open_device(device, core) as opened:
         # A board tells its own configuration, whose arithmetic is then checked.
         wanted = arithmetic if core is None else None
@@ -337,15 +341,11 @@ def fuse(
     records = [
         build_record(*pair, faults, frame) for pair in zip(questions, results[0], strict=True)
     ]
-    newer = (
-        choose_config(kind, config, 3, device) if kind == "frames" and used.arithmetic < 3 else None
-    )
-    adviser = Adviser(
-        questions, results[0], options, faults, used, newer, inputs, partial(read, files)
-    )
+    adviser = Adviser(questions, results[0], options, faults, used, inputs, partial(read, files))
     _remark(remarks, note_host(results[0], device))
-    if kind == "frames":
-        _remark(remarks, note_frames(records, used.arithmetic, adviser.prunes_other_links))
+    convention = adviser.advise_convention()
+    if kind == "frames" and not convention:
+        _remark(remarks, note_frames(records, used.arithmetic))
     elif kind == "map":
         _remark(remarks, note_map_frames(records, frame))
     texts, gaps = format_trajectories(parts, results, frame) if tum else ({}, [])
@@ -354,7 +354,7 @@ def fuse(
     if picture and len(records) > 1:
         time = questions[drawn].group["time"]
         _remark(remarks, [f"--picture draws the instant {time}; --where time=... picks another"])
-    advice = adviser.advise()
+    advice = [convention] if convention else adviser.advise()
     document = {"kind": kind, "components": components, "notes": remarks, "advice": advice}
     write_json(json_path, document | {"results": records})
     if output is not None:

@@ -5,6 +5,7 @@ changed option, and names only a change that helped.
 """
 
 import dataclasses
+import shlex
 import sys
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
@@ -29,11 +30,17 @@ MAX_WORK = 100_000
 #: A single inconclusive result gets this many trials whatever their work, as nothing else helps.
 _MIN_TRIALS = 4
 
+#: Another convention must regain this share of the links that were pruned or unmatched.
+_MIN_REGAINED = 0.05
+
 #: An orientation with more noise, in degrees, hardly fixes a link.
 _VAGUE_DEGREES = 10
 
 #: The work for each map or set of frames, and the core's operations or bytes read in one unit.
 _WORK_PER_MESH, _OPERATIONS_PER_WORK, _BYTES_PER_WORK = 200, 1500, 20
+
+#: The work for each link in arithmetic 4, whose triangles and rivals run outside the core.
+_WORK_PER_GOSSIP_LINK = 5
 
 _ANGLE = ("orientation_degrees",)
 _NOISE = ("metres", "range_share", "across_metres", "bearing_degrees", "up_degrees", *_ANGLE)
@@ -51,7 +58,7 @@ class _Change(NamedTuple):
     words: str
     options: ReadOptions | None = None
     faults: int | None = None
-    config: CoreConfig | str | None = None
+    config: CoreConfig | None = None
 
 
 @dataclasses.dataclass
@@ -63,8 +70,6 @@ class Adviser:
     options: ReadOptions
     faults: int | None
     config: CoreConfig
-    #: The configuration that ``--arithmetic 3`` would give; None if that is no option.
-    newer_config: CoreConfig | str | None
     files: Sequence[Path]
     read: Callable[[ReadOptions], Sequence[EvidenceTable]]
     _work_left: int = MAX_WORK
@@ -73,14 +78,28 @@ class Adviser:
         """Return a sentence on how to place more, and one on how to back more, where found."""
         return [*filter(None, [self._advise_placing(), self._advise_backing()])]
 
-    def prunes_other_links(self) -> bool:
-        """Tell whether arithmetic 3 prunes other links of frames, and loses no frame by that."""
-        if self.newer_config is None:
-            return False
-        self._work_left = sys.maxsize  # this trial is far faster than the first run
-        results = self._try(_Change("", config=self.newer_config))
-        is_other = [f.pruned for f in results] != [f.pruned for f in self.results]
-        return is_other and _count_placed(results) >= _count_placed(self.results)
+    def advise_convention(self) -> str | None:
+        """Return a sentence on how to read links of frames, if another convention fits better."""
+        losses = [len(fused.pruned) + len(fused.unmatched) for fused in self.results]
+        if self.questions[0].kind != "frames" or not any(losses):
+            return None
+        from tmesh.cli.fuse_conventions import guess_convention
+
+        worst, own = self.questions[losses.index(max(losses))], self.options.rename
+        if not (convention := guess_convention(worst, self.options.tolerance_degrees)):
+            return None
+        titles = convention.map_titles(worst)
+        rename = {old: new for old, new in titles.items() if old not in own.values()}
+        rename |= {old: titles.get(new, new) for old, new in own.items()}
+        self._work_left = sys.maxsize  # the result is probably wrong, so one trial is worth it
+        results = self._try(_Change("", replace(self.options, rename=rename)))
+        before, after = (sum(len(f.links) for f in each) for each in (self.results, results))
+        if after - before < _MIN_REGAINED * sum(losses):
+            return None
+        pairs = ",".join(f"{old}={new}" for old, new in rename.items() if old != new)
+        option = f"Give --rename {shlex.quote(pairs)}{' instead of yours' * bool(own)}"
+        gain = f"{format_count(after, 'kept link')} in place of {before:,}"
+        return f"{option if pairs else 'Omit --rename'} if {convention.describe()}, to get {gain}."
 
     def _advise_placing(self) -> str | None:
         kind, before = self.questions[0].kind, _count_placed(self.results)
@@ -93,7 +112,9 @@ class Adviser:
             trial = self._estimate_work(self.results) + self._estimate_reading()
             self._work_left = max(MAX_WORK, _MIN_TRIALS * trial)
         for change in self._list_changes():
-            if (placed := _count_placed(self._try(change))) > most:
+            # A wide tolerance gives frames even to random links, but no cycle confirms them.
+            results = [f for f in self._try(change) if not (kind == "frames" and f.ambiguous)]
+            if (placed := _count_placed(results)) > most:
                 best, most = change, placed
             if most >= wanted:
                 break
@@ -129,8 +150,8 @@ class Adviser:
     def _list_changes(self) -> Iterator[_Change]:
         """List the options that might place more, those which assume least first."""
         kind, options = self.questions[0].kind, self.options
-        if kind == "frames" and self.newer_config:
-            yield _Change("--arithmetic 3", config=self.newer_config)
+        if kind == "frames" and self.config.arithmetic < 4:
+            yield _Change("--arithmetic 4", config=CoreConfig(f=self.config.f, arithmetic=4))
         if kind == "frames" and not options.one_sided:
             words = "--one-sided if one end of a link can be trusted"
             yield _Change(words, replace(options, one_sided=True))
@@ -190,7 +211,8 @@ class Adviser:
         for question in self.questions:
             work += len(question.evidence) + _WORK_PER_MESH * (question.kind in ("map", "frames"))
             work += sum(len(e.seen) for e in question.evidence if isinstance(e, Sightings))
-            work += sum(len(e.links) for e in question.evidence if isinstance(e, Frames))
+            links = sum(len(e.links) for e in question.evidence if isinstance(e, Frames))
+            work += links * (_WORK_PER_GOSSIP_LINK if self.config.arithmetic == 4 else 1)
         return work
 
 

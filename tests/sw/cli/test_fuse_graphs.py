@@ -124,7 +124,6 @@ def test_a_landmark_may_have_the_id_of_a_pose_and_no_sensor() -> None:
         ([make_edge(0, 1, 0, about=0)], None, "no edge measures a whole rotation"),
         ([make_edge(0, 1, 0, along=0)], "map", "no edge measures a whole point"),
         (["EDGE_SE3_TRACKXYZ 0 1 7 4 5 6 1 0 0 1 0 1"], "map", "no PARAMS_SE3OFFSET .* id '7'"),
-        ([make_edge(0, j + 1, 0) for j in range(40)], None, "line 33: the limit is 32 edges"),
         ([make_edge(0, j + 1, 0) for j in range(70)], "map", "line 65: the limit is 64 edges"),
         ([make_edge(j, j + 1, 0) for j in range(200)], None, "line 99: the limit is 99 poses"),
     ],
@@ -136,28 +135,28 @@ def test_a_graph_is_refused_for_its_true_cause(records, kind, message: str, monk
 
 
 @pytest.mark.parametrize("false_ends", [(7, 98), (22, 73)])
-def test_a_false_loop_closure_is_pruned_or_the_note_names_the_version_that_does(false_ends) -> None:
+def test_a_false_loop_closure_is_pruned_by_the_version_that_the_note_names(false_ends) -> None:
     headings = [math.tau * i / 40 for i in range(120)]
     ends = [(i, i + 1) for i in range(119)] + [(i, i + 40) for i in range(0, 80, 5)]
     edges = [make_edge(i, j, headings[j] - headings[i]) for i, j in ends]
     i, j = false_ends
     edges.append(make_edge(i, j, headings[j] - headings[i] + math.pi / 2))
-    for version in "12":
+    for version in "123":
         result, notes = fuse(edges, "--arithmetic", version)
         assert result["contested"]
-        is_right = result["pruned"] == [[str(i), str(j)]]
-        assert ("can keep a false link and prune true ones; --arithmetic 3" in notes) != is_right
-    result, notes = fuse(edges, "--arithmetic", "3")
+        assert "can keep a false link and prune true ones; --arithmetic 4" in notes
+    result, notes = fuse(edges, "--arithmetic", "4")
     assert (result["pruned"], notes) == ([[str(i), str(j)]], "")
-    assert measure_error(result, headings) < 0.1
+    assert measure_error(result, headings) < 0.3
 
 
 @pytest.mark.slow
-def test_a_long_chain_is_exact_or_the_note_names_the_version_that_is() -> None:
+def test_a_long_chain_drifts_less_in_the_version_that_the_note_names() -> None:
     rng = random.Random(0)
     turns = [rng.gauss(0, 0.02) for _ in range(599)]
     edges = [make_edge(i, i + 1, turn) for i, turn in enumerate(turns)]
-    assert "can drift by degrees along hundreds of links; --arithmetic 3" in fuse(edges)[1]
-    result, notes = fuse(edges, "--arithmetic", "3")
+    headings, (older, notes) = [0, *np.cumsum(turns)], fuse(edges)
+    assert "can drift by degrees along hundreds of links; --arithmetic 4" in notes
+    result, notes = fuse(edges, "--arithmetic", "4")
     assert notes == ""
-    assert measure_error(result, [0, *np.cumsum(turns)]) < 0.1
+    assert measure_error(result, headings) < measure_error(older, headings) / 2

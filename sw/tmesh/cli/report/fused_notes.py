@@ -1,6 +1,6 @@
 """The notes of `tmesh fuse` on what the flags of frames and maps leave unsaid."""
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 
 from tmesh.cli.report.fused_records import Record
 from tmesh.cli.report.plurals import format_count
@@ -10,13 +10,8 @@ from tmesh.fusion.sheaf.backbone import find_backbone
 _MAX_EXACT_CHAIN = 100
 
 
-def note_frames(
-    records: Sequence[Record], arithmetic: int, newer_differs: Callable[[], bool]
-) -> Iterator[str]:
-    """Warn of backed frames that liars could turn, and of the limits of the `arithmetic`.
-
-    `newer_differs` tells whether arithmetic 3 prunes other links.
-    """
+def note_frames(records: Sequence[Record], arithmetic: int) -> Iterator[str]:
+    """Warn of backed frames that liars could turn, and of the limits of the `arithmetic`."""
     if weak := [r for r in records if r["value"] and r["backed"] and not _has_backbone(r)]:
         where = f" in {format_count(len(weak), 'group')}" if len(records) > 1 else ""
         liars = format_count(min(record["faults"] for record in weak), "liar")
@@ -24,17 +19,15 @@ def note_frames(
             f"the frames are backed only by the number of witnesses{where}; "
             f"the links are so sparse that {liars} might turn some unnoticed"
         )
-    if arithmetic >= 3:
-        return
-    if any(record["contested"] for record in records) and newer_differs():
+    if arithmetic < 4 and any(record["contested"] for record in records):
         yield (
             f"version {arithmetic} of the arithmetic can keep a false link and prune true ones; "
-            "--arithmetic 3 searches better, and prunes other links"
+            "--arithmetic 4 does so less often"
         )
-    elif any(record["witnesses"] > _MAX_EXACT_CHAIN for record in records):
+    elif arithmetic < 3 and any(record["witnesses"] > _MAX_EXACT_CHAIN for record in records):
         yield (
             f"version {arithmetic} of the arithmetic can drift by degrees along hundreds of links; "
-            "--arithmetic 3 drifts far less"
+            "--arithmetic 4 drifts far less"
         )
 
 

@@ -11,19 +11,22 @@ from typing import NamedTuple
 import numpy as np
 
 from tmesh.formats.evidence.g2o_records import LANDMARK_EDGES, Edge, G2oRecords, read_records
+from tmesh.formats.evidence.links import check_links
 from tmesh.formats.messages import blame_line, list_lines, list_names
 from tmesh.formats.tables.numbers import parse_number
 from tmesh.formats.tables.table import Column, Row, Table
 from tmesh.formats.text import list_notes
 from tmesh.fusion import Sensor
 from tmesh.fusion.encoding import MAX_AGENTS
-from tmesh.fusion.frames import MAX_NEIGHBOURS
+from tmesh.fusion.frames import MAX_ROTATIONS
 from tmesh.fusion.maps.sightings import MAX_METRES, MAX_SIGHTINGS
 from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES
 
 _TITLES = ("source", "target", "qx", "qy", "qz", "qw")
 
 _POSE_RECORD = re.compile(r"(?m)^[ \t]*(VERTEX|EDGE)(_SE(2|2_XY|3:QUAT|3_TRACKXYZ)|[23])[ \t]+\d")
+
+_POSE_ENDS = re.compile(r"(?m)^[ \t]*EDGE(?:_SE[23]|_SE3:QUAT|[23])[ \t]+(\d+)[ \t]+(\d+)")
 
 #: Where an edge of g2o has its second id, an edge of PyFG has the name of a pose.
 _PYFG_EDGE = re.compile(r"^[ \t]*EDGE_SE(2|3:QUAT)[ \t]+[^\s#]+[ \t]+[A-Za-z]+\d", re.MULTILINE)
@@ -58,6 +61,8 @@ def parse_g2o(path: Path, text: str, tolerance_degrees: float = DEFAULT_TOLERANC
 
     Raises `InvalidInput` for a malformed record, or if no edge measures a rotation.
     """
+    if text.count("EDGE") > MAX_ROTATIONS:
+        check_links(path, set(_POSE_ENDS.findall(text)))
     edges, notes = _read_edges(path, text, is_map=False)
     measured = [_Measured(edge) for edge in edges if edge.quaternion]
     groups = _prune_parallel(measured, lambda a, b: _measure_turn(a, b) <= tolerance_degrees, notes)
@@ -117,7 +122,6 @@ def _build_table(
 def _read_edges(path: Path, text: str, is_map: bool) -> tuple[list[Edge], list[str]]:
     """Return a file's edges and the notes on them. Refuse a graph as soon as it passes a limit."""
     records, edges = G2oRecords(path, has_points=is_map), []
-    part, limit = ("point", MAX_SIGHTINGS) if is_map else ("rotation", MAX_NEIGHBOURS)
     targets: dict[str, set[tuple[str, bool]]] = {}
     notes = list_notes(text)
     for edge in read_records(text, records.read, notes):
@@ -130,14 +134,15 @@ def _read_edges(path: Path, text: str, is_map: bool) -> tuple[list[Edge], list[s
         if len(targets) > MAX_AGENTS:
             cause = f"the limit is {MAX_AGENTS:,} poses"
             raise blame_line(path, edge.line, cause, "split the graph")
-        if len(seen) > limit:
-            cause = f"the limit is {limit} edges from one vertex"
+        if is_map and len(seen) > MAX_SIGHTINGS:
+            cause = f"the limit is {MAX_SIGHTINGS} edges from one vertex"
             raise blame_line(path, edge.line, cause, f"remove some of vertex {edge.source}")
     hint = "--kind map reads its landmarks" if records.skipped_tags & {*LANDMARK_EDGES} else ""
     if not edges:
         fix = hint or "write them as EDGE_SE2 or EDGE_SE3:QUAT"
         raise blame_line(path, 1, "the graph has no edges between poses", fix)
     if not any(targets.values()):
+        part = "point" if is_map else "rotation"
         cause = f"no edge measures a whole {part}: information 0 means unmeasured"
         raise blame_line(path, edges[0].line, cause, "write a positive diagonal")
     if records.skipped_tags:
@@ -159,6 +164,9 @@ def _prune_parallel(
         by_ends[each.edge.source, each.edge.target].append(each)
     groups, pruned = [], set[int]()
     for group in by_ends.values():
+        if len(group) == 1:
+            groups.append(group)
+            continue
         clusters = (
             [centre, *(each for each in group if each is not centre and agree(centre, each))]
             for centre in group[:_MAX_CENTRES]

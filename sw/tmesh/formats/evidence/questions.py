@@ -61,6 +61,8 @@ class EvidenceTable:
     notes: Sequence[str]
     #: The unit of each of `titles`, which a row below the header may state, or "".
     units: Sequence[str] = field(default=(), compare=False)
+    #: For frames from a table, the titles of the columns that hold a link's source and target.
+    ends: Sequence[str] = field(default=(), compare=False)
 
 
 def read_evidence(
@@ -231,6 +233,7 @@ def read_other(file: ParsedFile, options: ReadOptions) -> list[EvidenceTable]:
 
     titles = [column.title for column in layout.values]
     units = [column.unit for column in layout.values]
+    ends = [layout.agent.title, layout.neighbour.title] if layout.agent and layout.neighbour else []
     questions = []
     for (cells, group), by_name in zip(groups.items(), reports, strict=True):
         names = sort_ids(by_name)
@@ -243,6 +246,7 @@ def read_other(file: ParsedFile, options: ReadOptions) -> list[EvidenceTable]:
             line=group.rows[0].line,
             notes=table.notes,
             units=units,
+            ends=ends,
         )
         questions.append(question)
     return questions
