@@ -2,6 +2,7 @@
 
 import functools
 from collections.abc import Callable, Collection, Iterable
+from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
 import typer
@@ -15,23 +16,32 @@ if TYPE_CHECKING:
 
 def fusion(
     table: Annotated[
-        str, typer.Argument(help="The table: frames, gossip, warnings, honest, attitude or cost.")
+        str,
+        typer.Argument(
+            help="The table: lies, ablations, graphs, speed or gossip for arithmetic 4; "
+            "frames, warnings, honest, attitude or cost for any."
+        ),
     ] = "frames",
     runs: Annotated[
         int, typer.Option(min=1, help="Runs for each row of the table, each with another seed.")
     ] = 40,
     seed: Seed = 0,
     gtsam: Annotated[
-        bool, typer.Option("--gtsam", help="Add GTSAM's robust solver to the table frames.")
+        bool, typer.Option("--gtsam", help="Add GTSAM's robust solver to frames, lies or graphs.")
     ] = False,
     json_path: JsonPath = None,
     arithmetic: Annotated[int, typer.Option(help="The version of the arithmetic for frames.")] = 1,
+    graph: Annotated[
+        list[Path] | None,
+        typer.Option(help="A view graph for graphs and ablations: a folder of CSV, or a .mat."),
+    ] = None,
 ) -> None:
     """Measure the accuracy and cost of fusion, and compare it with standard estimators.
 
-    These are least squares, SciPy's mean of rotations, and GTSAM's robust solver.
+    These are least squares, SciPy's mean of rotations, and the solvers of Theia, COLMAP and GTSAM.
     """
     from tmesh.support import checks
+    from tmesh_lab.experiments import frame_tables
     from tmesh_lab.experiments.gossip_runs import measure_gossip
     from tmesh_lab.legacy.experiments import fusion_tables
 
@@ -40,16 +50,22 @@ def fusion(
             fusion_tables.measure_frames, with_gtsam=gtsam, arithmetic=arithmetic
         ),
         "gossip": measure_gossip,
+        "lies": functools.partial(frame_tables.measure_lies, with_gtsam=gtsam),
+        "ablations": functools.partial(frame_tables.measure_ablations, paths=graph or ()),
+        "graphs": lambda _: frame_tables.measure_graphs(graph or (), gtsam),
+        "speed": frame_tables.measure_speed,
         "warnings": functools.partial(fusion_tables.measure_warnings, arithmetic=arithmetic),
         "honest": functools.partial(fusion_tables.measure_honest, arithmetic=arithmetic),
         "attitude": fusion_tables.measure_attitude,
         "cost": functools.partial(fusion_tables.measure_cost, arithmetic=arithmetic),
     }
     measure_rows = tables[checks.choice("table", table, list(tables))]
-    if gtsam and table != "frames":
-        raise InvalidInput(f"--gtsam applies to the table frames, not {table}")
-    if arithmetic != 1 and table == "gossip":
-        raise InvalidInput(f"the table gossip has arithmetic 1, not {arithmetic}")
+    if gtsam and table not in ("frames", "lies", "graphs"):
+        raise InvalidInput(f"--gtsam applies to the tables frames, lies and graphs, not {table}")
+    if arithmetic not in (1, 4) and table in ("gossip", "lies", "ablations", "graphs", "speed"):
+        raise InvalidInput(f"the table {table} has arithmetic 4, not {arithmetic}")
+    if table != "ablations" and bool(graph) != (table == "graphs"):
+        raise InvalidInput("--graph is needed for the table graphs, and optional for ablations")
     check_outputs(json_path)
     write_json(json_path, print_tables(measure_rows(range(seed, seed + runs))))
 

@@ -20,6 +20,7 @@ EXTRAS = {
     "cyclonedds": "ros",
     "distributed": "cluster",
     "gtsam": "gtsam",
+    **dict.fromkeys(("pycolmap", "pytheia"), "vision"),
     "mujoco": "flight",
     "prometheus_client": "metrics",
     "py_arkworks_bls12381": "bls",

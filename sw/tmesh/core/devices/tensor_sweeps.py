@@ -82,7 +82,7 @@ class SweeperClient:
         return states <= room["states"] and quads <= room["quads"] and links <= room["links"]
 
     def _order_links(self, links: IntArray, states: int, steps: int) -> IntArray:
-        """Return `links` of that many `steps` each, in an order in which the engine seldom waits."""
+        """Return `links` of that many `steps` each, in an order that seldom stalls the engine."""
         if len(links) <= FEW_MATRICES:
             return links
         latency = -(-LATENCY // (steps * self._config.tensor_interval))

@@ -7,8 +7,6 @@ its von Neumann entropy measures their disagreement.
 
 from typing import NamedTuple
 
-import numpy as np
-
 from tmesh.core.numeric import BoolArray, IntArray
 from tmesh.fusion.averaging import measure_entropies
 from tmesh.fusion.core import CountingCore

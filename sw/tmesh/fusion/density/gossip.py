@@ -63,7 +63,7 @@ class QubitGossip:
         return self._mix_frames(frames, self.balance_weights(weights), tangents)
 
     def polish_frames(self, frames: FloatArray, weights: FloatArray) -> FloatArray:
-        """Return the frames after a long gossip, which spreads each cycle's noise over its links."""
+        """Return the frames after a long gossip, which spreads the noise of each cycle evenly."""
         # The coupling ends weak, so that an agent's last link does not outweigh its others.
         tangents = _plan_tangents(self._sweeps / 16, 1 / 64, self._sweeps)
         return self._mix_frames(frames, weights, tangents)
@@ -74,7 +74,7 @@ class QubitGossip:
         return self._moments
 
     def balance_weights(self, weights: FloatArray) -> FloatArray:
-        """Divide each weight by the greatest at its ends, so that each agent keeps a strong link."""
+        """Divide each weight by the greatest at its ends, so that each agent has a strong link."""
         best = np.zeros(self._ends.max() + 1)
         np.maximum.at(best, self._ends.ravel(), np.tile(weights, 2))
         return weights / np.sqrt(best[self._ends[0]] * best[self._ends[1]])

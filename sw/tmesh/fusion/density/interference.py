@@ -9,7 +9,7 @@ from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.fusion.density.gossip import QubitGossip
 from tmesh.fusion.sheaf.links import Links
 
-#: In each stage, a link that misses by this multiple of the tolerance keeps a quarter of its weight.
+#: In each stage, a miss of so many tolerances leaves a link a quarter of its weight.
 WIDTHS = (8, 4, 2, 1)
 
 #: Is added to each trust, so that a true link in open triangles can recover.
