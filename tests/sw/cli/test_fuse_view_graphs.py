@@ -8,8 +8,9 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from scipy.spatial.transform import Rotation
+from scipy.spatial.transform import RigidTransform, Rotation
 
+from tests.sw.formats.recordings import make_transforms, write_bag
 from tmesh import InvalidInput
 from tmesh.cli import fuse_advice, main
 from tmesh.formats import read_evidence
@@ -72,6 +73,21 @@ def test_a_dense_view_graph_passes_in_arithmetic_4_by_default(name: str) -> None
     assert measure_error(result) < 0.5
     assert document["advice"] == []
     assert result == fuse(name, "--arithmetic", "4")[0]
+
+
+def test_a_bag_may_have_over_32_transforms_from_one_frame() -> None:
+    turns = {f"c{j}": RigidTransform.from_rotation(TRUTH[0] * TRUTH[j].inv()) for j in range(1, 40)}
+    messages = [make_transforms("/tf", 0, "c0", turns)]
+    messages += [make_transforms("/tf", 0, c, {"c0": turn.inv()}) for c, turn in turns.items()]
+    bag = write_bag(Path("tf.bag"), messages, "ros1")
+    assert measure_error(fuse(str(bag), "--kind", "frames")[0]) < 1.5
+
+
+def test_a_table_gives_the_rotations_that_scipy_builds() -> None:
+    question = read_evidence(write("in.csv", [(0, j) for j in range(1, 72)]), one_sided=True)
+    wanted = Rotation.from_quat(np.loadtxt("in.csv", delimiter=",", skiprows=1)[:, 2:]).as_quat()
+    found = [rotation.as_quat() for rotation in question.evidence[0].links.values()]
+    np.testing.assert_allclose(found, wanted, rtol=0, atol=3e-16)
 
 
 @pytest.mark.parametrize("version", "134")

@@ -73,7 +73,7 @@ def parse_g2o(path: Path, text: str, tolerance_degrees: float = DEFAULT_TOLERANC
     ]
     # A vertex stays an agent, even if none of its edges does.
     linked = {vertex for row in rows for vertex in row.cells[:2]}
-    loose = [edge for edge in edges if not linked >= {edge.source, edge.target}]
+    loose = [edge for edge in edges if edge.source not in linked or edge.target not in linked]
     rows += [Row(edge.line, [edge.source, edge.target, *[""] * 4]) for edge in loose]
     return _build_table(path, edges[0].line, _TITLES, rows, notes)
 
