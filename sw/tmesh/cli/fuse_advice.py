@@ -113,7 +113,9 @@ class Adviser:
             self._work_left = max(MAX_WORK, _MIN_TRIALS * trial)
         for change in self._list_changes():
             # A wide tolerance gives frames even to random links, but no cycle confirms them.
-            results = [f for f in self._try(change) if not (kind == "frames" and f.ambiguous)]
+            tolerance = (change.options or self.options).tolerance_degrees
+            is_wider = kind == "frames" and tolerance > self.options.tolerance_degrees
+            results = [fused for fused in self._try(change) if not (is_wider and fused.ambiguous)]
             if (placed := _count_placed(results)) > most:
                 best, most = change, placed
             if most >= wanted:
