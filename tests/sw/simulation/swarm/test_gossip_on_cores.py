@@ -103,9 +103,16 @@ def test_any_core_with_the_scenario_s_arithmetic_gives_its_value(expected: Secti
     assert tmesh.run(GOSSIP, core).certificates[0].verdict == expected.certificates[0].verdict
 
 
-@pytest.mark.parametrize("config", ["ecpix5-tensor", "ecpix5", "ulx3s-tensor"])
+@pytest.mark.parametrize("config", ["ecpix5-tensor", "ecpix5"])
 def test_the_gossip_runs_on_any_board_with_its_blocks(config: str) -> None:
     arithmetic = 4 if config == "ecpix5-tensor" else 1
     with ModelledBoard(CONFIGS[config].with_arithmetic(arithmetic)) as board:
         result = tmesh.run(GOSSIP.varied(device=board.device))
     assert (result.rules.arithmetic, result.answers[0].right) == (board.config.arithmetic, True)
+
+
+@pytest.mark.slow
+def test_the_gossip_runs_on_a_board_with_the_older_engine(capsys: pytest.CaptureFixture) -> None:
+    with SimulatedBoard("ulx3s-tensor") as board:
+        assert main(["run", "gossip", "--device", board.device]) == 0
+    assert "All 4 honest agents certified a common frame for 5 of 5" in capsys.readouterr().out
