@@ -90,6 +90,7 @@ def encode_cases() -> dict[str, list[str]]:
     cases = {
         **EVIDENCE,
         "frames of 64": draw_mesh(64, 0, liars=9, lie="turn").to_evidence(),
+        "frames with a rival": draw_mesh(64, 0, liars=21, lie="invent-turned").to_evidence(),
         "map of 64": draw_world(64, 0, "camera", 9, "turn", 0.03).evidence,
         "anchored map of 64": draw_world(64, 1, "radio", 9, "fold", measures=measures).evidence,
         "trails of 8": falsify(draw_flight(8, 0, bias=0.3), [1], "mirror", 0).to_trails(),

@@ -241,6 +241,8 @@ def test_the_product_loads_only_the_table_of_old_paths_from_legacy(name, tmp_pat
     assert done.returncode == 0, done.stderr
     unwanted = ["tmesh_lab", "tmesh.legacy", *(f"tmesh.{room}" for room in rooms)]
     loaded = {module for module in done.stdout.split() if is_within(module, *unwanted)}
+    # A node checks its bits for frames, whose default arithmetic is the older one.
+    loaded -= {module for module in loaded if name == "node" and ".legacy.frames" in module}
     assert loaded == {"tmesh.legacy", "tmesh.legacy.importer", "tmesh.legacy.old_paths"}
 
 

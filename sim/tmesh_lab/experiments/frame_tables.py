@@ -29,9 +29,8 @@ RULES: dict[str, tuple[str, Any]] = {
     "trust by triangles": ("triangles.POWERS", ()),
     "powers of the trust": ("triangles.POWERS", 8 * (1,)),
     "rescaling": ("gossip.rescale_qubits", lambda qubits, _: qubits),
-    "a strong link for each agent": ("gossip.QubitGossip.balance_weights", lambda _, given: given),
+    "a strong link for each agent": ("gossip.QubitGossip._balance_weights", lambda _, given: given),
     "interference": ("interference.WIDTHS", ()),
-    "a least trust": ("interference.LEAST_TRUST", 0),
     "a margin in the last gossip": ("interference.MARGIN", 1),
     "soft weights": ("interference.SOFTNESS", math.inf),
     "rivals": ("rivals.Jury.hold_contest", lambda _, own, *__: Contest(own, [], True)),
@@ -93,8 +92,11 @@ def measure_ablations(seeds: range, paths: Sequence[Path]) -> Iterator[Row]:
             scores = _score_trials(trials)
             off = count_off([errors for _, errors, _ in scores])
             row: Row = {"without": rule or "nothing", "runs off": off, **_summarise_scores(scores)}
+            with switch_off("rivals"):
+                row["runs off without rivals"] = count_off([s[1] for s in _score_trials(trials)])
             for name, graph in graphs.items():
                 errors = graph.measure_errors(fuse(graph.evidence, arithmetic=4).value)
+                row[f"{name}: cameras"] = len(errors)
                 row[f"{name}: median, °"] = float(np.median(errors))
         yield row
 

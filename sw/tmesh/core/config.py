@@ -183,7 +183,7 @@ class CoreConfig:
             raise InvalidInput(f"relax_bodies must be even, not {self.relax_bodies}")
         if not self.relax_lanes:
             return
-        if self.arithmetic < 3:
+        if self.arithmetic != 3:
             raise InvalidInput(
                 f"relax_lanes must be 0 without arithmetic 3, not {self.relax_lanes}"
             )
@@ -224,9 +224,9 @@ class CoreConfig:
         """
         if version not in ARITHMETICS:
             raise NotSupported(f"this release lacks arithmetic {version}")
-        if self.folded and version < 3:
+        if self.folded and version != 3:
             raise NotSupported(f"a folded core has arithmetic 3, not {version}")
-        if self.relax_lanes and version < 3:
+        if self.relax_lanes and version != 3:
             raise NotSupported(f"a core with RELAX has arithmetic 3, not {version}")
         if self.tensor_interval and version < 2:
             raise NotSupported(f"a tensor engine has arithmetic 2 or later, not {version}")
@@ -254,7 +254,7 @@ class CoreConfig:
     @property
     def folded(self) -> bool:
         """Whether the core's geometry has few multipliers, for the same bits in more cycles."""
-        return self.arithmetic >= 3 and self.links + self.relax_lanes > 0 and self.lanes == 0
+        return self.arithmetic == 3 and self.links + self.relax_lanes > 0 and self.lanes == 0
 
     @property
     def capacity(self) -> int:

@@ -43,7 +43,8 @@ def plan_couplings(graph: Graph, f: int) -> IntArray:
     mesh quickly. Late sweeps have a small η, so that an agent's last link does not outweigh its
     others. From sweep to sweep, tan² η falls by a constant factor.
     """
-    return _plan_sweeps(count_sweeps(graph), f).copy()
+    links = sum(map(len, graph.neighbours)) // 2
+    return _plan_sweeps(limit_sweeps(count_sweeps(graph), links), f).copy()
 
 
 @functools.lru_cache(maxsize=16)  # the ticks of a stream have much the same graph
@@ -67,6 +68,9 @@ def count_sweeps(graph: Graph) -> int:
     # An agent meets all its neighbours in each sweep, so dense meshes need fewer sweeps. The
     # harmonic mean of the degrees lets the sparse regions count most.
     degrees = [len(neighbours) for neighbours in graph.neighbours]
-    wanted = sum(SWEEPS_PER_HOP * diameter // degrees[agent] for agent in part) // len(part)
-    affordable = MAX_STEPS // (AXES * sum(degrees) // 2)
-    return max(MIN_SWEEPS, min(wanted, affordable))
+    return sum(SWEEPS_PER_HOP * diameter // degrees[agent] for agent in part) // len(part)
+
+
+def limit_sweeps(wanted: int, links: int) -> int:
+    """Return the number of sweeps along so many `links` that a pass can afford."""
+    return max(MIN_SWEEPS, min(wanted, MAX_STEPS // (AXES * links)))

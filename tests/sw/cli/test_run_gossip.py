@@ -13,7 +13,6 @@ from scipy.stats import entropy
 
 import tmesh
 from tmesh.cli.main import main
-from tmesh.fusion.density.interference import SOFTNESS
 from tmesh.simulation.swarm.sensors import frame_errors
 from tmesh_lab.experiments.solvers import average_ends, solve_least_squares
 
@@ -124,7 +123,7 @@ def test_the_printed_figures_follow_from_the_reports_and_the_qubits(run_gossip):
         held = [Rotation.align_vectors(axes, np.eye(3))[0] for axes in vectors]
         mixtures = np.zeros((5, 4, 4))
         for (i, j), miss in misses.items():
-            weight = 1 / (1 + miss**2 / (SOFTNESS * np.median([*misses.values()]) ** 2))
+            weight = (1 + miss**2 / (4 * np.median([*misses.values()]) ** 2 + 1)) ** -2
             for agent, guess in (i, links[i, j] * held[j]), (j, links[i, j].inv() * held[i]):
                 mixtures[agent] += weight * np.outer(guess.as_quat(), guess.as_quat())
         worst.append(entropy(np.linalg.eigvalsh(mixtures).clip(0), axis=1).max())

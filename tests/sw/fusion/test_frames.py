@@ -17,10 +17,14 @@ from tmesh_lab.experiments.meshes import FramesCase, draw_mesh, measure_graph
 from tmesh_lab.experiments.solvers import average_ends, solve_least_squares
 
 
-@pytest.fixture(params=[1, 3], ids="arithmetic {}".format)
+@pytest.fixture(params=[1, 3, 4], ids="arithmetic {}".format)
 def fuse_frames(request: pytest.FixtureRequest):
-    """Return `fuse` for each of the two collapses of frames."""
+    """Return `fuse` for each of the three collapses of frames."""
     return functools.partial(fuse, arithmetic=request.param)
+
+
+#: For tests of the even weights and the sweeps of the arithmetics before 4.
+older = pytest.mark.parametrize("fuse_frames", [1, 3], ids="arithmetic {}".format, indirect=True)
 
 
 def measure_rms(frames: dict[int, Rotation], mesh: FramesCase) -> float:
@@ -114,6 +118,7 @@ def test_only_the_largest_part_gets_frames(fuse_frames) -> None:
     assert (list(fused.value), fused.links) == ([2, 3, 4], ((2, 3), (3, 4)))
 
 
+@older
 def test_an_agent_whose_neighbours_disagree_gets_no_frame_and_keeps_its_links(fuse_frames) -> None:
     yaws = dict.fromkeys(nx.complete_graph(10).edges, 0)
     yaws |= {(0, j): yaw for j, yaw in enumerate([0, 0, 0, 7, -7, 7, -7, 7, -7], 1)}
@@ -126,6 +131,7 @@ def test_planar_links_give_planar_frames(fuse_frames) -> None:
     assert [frame.as_rotvec()[:2].tolist() for frame in frames.values()] == [[0, 0]] * 3
 
 
+@older
 def test_a_trace_falls_from_sweep_0_and_changes_nothing_else(fuse_frames) -> None:
     evidence = state_yaws(dict.fromkeys(nx.path_graph(12).edges, 0) | {(0, 11): 18})
     traced = fuse_frames(evidence, trace=True)
@@ -179,6 +185,7 @@ def test_frames_are_backed_by_2f_plus_1_witnesses(fuse_frames) -> None:
 
 
 @pytest.mark.parametrize(("scatter", "granted"), [(4.6, True), (4.75, False)])
+@older
 def test_a_frame_needs_an_entropy_below_the_limit(fuse_frames, scatter, granted) -> None:
     """About one axis, ±4.32° has that entropy. Agent 0's links keep 12/13 of their errors."""
     yaws = dict.fromkeys(nx.complete_graph(13).edges, 0)
@@ -223,6 +230,7 @@ def test_a_value_beyond_a_limit_is_refused(body: str, reason: str) -> None:
         Value.decode(bytes.fromhex(f"05 00 {body}"))
 
 
+@older
 def test_a_trace_has_the_mean_entropy_of_each_sweep(fuse_frames) -> None:
     """In the end, each link of the ring keeps a quarter of its gap."""
     fused = fuse_frames(state_yaws({(0, 1): 0, (1, 2): 0, (2, 3): 0, (0, 3): 7}), trace=True)

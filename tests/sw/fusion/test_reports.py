@@ -116,7 +116,7 @@ def test_a_value_that_is_not_canonical_is_refused(value: str) -> None:
         (lambda: Attitude([0, 0, 0, 1]), "SciPy Rotation, not list"),
         (lambda: Attitude(Rotation.identity(2)), "stack of 2"),
         (lambda: Attitude(Rotation.from_rotvec([np.nan, 0, 0])), "nan"),
-        (lambda: Frames(dict.fromkeys(range(33), LEVEL)), "from 0 to 32, not 33"),
+        (lambda: encode_evidence(Frames(dict.fromkeys(range(33), LEVEL)), 40), "32, not 33"),
         (lambda: Frames({1.5: LEVEL}), "not 1.5"),
     ],
 )

@@ -53,7 +53,7 @@ def test_the_published_vectors_keep_their_bits_in_any_order(name: str, version: 
 
 @pytest.mark.long_cases(config=["narrow"])
 @pytest.mark.slow
-@pytest.mark.parametrize("config", ["default", "narrow", "ecpix5-map"])
+@pytest.mark.parametrize("config", ["default", "narrow", "ecpix5-map", "ulx3s-25f-tensor"])
 def test_the_verilated_core_gives_the_bits_of_the_model(config: str) -> None:
     one_sided = [Frames({1: Rotation.identity()}, one_sided=True), None]  # has an empty batch
     with open_device("verilator", config) as core, open_device("model", config) as model:

@@ -15,7 +15,7 @@ from tmesh.fusion.sheaf.doubt import mark_firm
 from tmesh.fusion.sheaf.links import Links
 
 
-class Collapse(NamedTuple):
+class FrameCollapse(NamedTuple):
     """The result of the collapse, for n agents."""
 
     firm: BoolArray  #: (n,): the largest part that undisputed links hold together
@@ -25,8 +25,8 @@ class Collapse(NamedTuple):
 
 def collapse_mixtures(
     links: Links, winner: Candidate, doubtful: BoolArray, limit: int, core: CountingCore
-) -> Collapse:
+) -> FrameCollapse:
     """Decide which agents get their frame. The `doubtful` (n,) get none; `limit` is in Q(2, f)."""
     firm = mark_firm(links, winner.kept, doubtful)
     entropies = measure_entropies(winner.select_links(links), winner.frames, core)
-    return Collapse(firm, entropies, firm & (entropies < limit))
+    return FrameCollapse(firm, entropies, firm & (entropies < limit))

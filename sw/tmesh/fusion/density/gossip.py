@@ -16,7 +16,7 @@ from tmesh.core.isa.tensor import WEIGHTS
 from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.density.qubits import encode_frames, read_frames, rescale_qubits
-from tmesh.fusion.schedule import count_sweeps
+from tmesh.fusion.schedule import count_sweeps, limit_sweeps
 from tmesh.fusion.sheaf.graph import Graph
 from tmesh.fusion.sheaf.links import Links
 
@@ -24,6 +24,9 @@ SWEEPS_PER_RESCALE = 16
 
 #: The weights that the core knows. Each scales sin² η, and is half of the one before.
 LEVELS = 1 / (1 << np.arange(WEIGHTS))
+
+#: Links that miss by this many radians leave as much error as the rounding, at the coupling 1.
+_ROUNDING = 1 / 2048
 
 #: A traced gossip records about so many moments.
 _MOMENTS = 64
@@ -44,7 +47,10 @@ class QubitGossip:
         graph = Graph(links.agents, links.ends.T)
         self._core, self._ends, self._colours = core, links.ends, graph.colour_links()
         self._order = np.argsort(self._colours, kind="stable")
-        self._rotations, self._sweeps = core.quantise(links.rotations), count_sweeps(graph)
+        self._rotations, wanted = core.quantise(links.rotations), count_sweeps(graph)
+        self._sweeps = limit_sweeps(wanted, len(links))
+        #: Whether the mesh is too wide for random states to settle in the sweeps that it gets.
+        self.is_cut_short = self._sweeps < wanted
         self._stride = -(-4 * self._sweeps // _MOMENTS) if traced else 0
         self._moments: list[Moment] = []
 
@@ -52,7 +58,7 @@ class QubitGossip:
         """Let random `qubits` agree, with each link weighted by its `trust`; return the frames."""
         # Near-swaps carry a difference across the mesh in a time linear in the distance.
         tangents = _plan_tangents(3 * self._sweeps / 32, 1, 3 * self._sweeps // 4)
-        weights = self.balance_weights(trust)
+        weights = self._balance_weights(trust)
         for batch in 2 * np.array_split(tangents, -(-len(tangents) // SWEEPS_PER_RESCALE)):
             qubits = rescale_qubits(self._run_sweeps(qubits, weights, batch), self._core.f)
         return read_frames(qubits, self._core)
@@ -60,20 +66,26 @@ class QubitGossip:
     def adjust_frames(self, frames: FloatArray, weights: FloatArray) -> FloatArray:
         """Return the frames after a short gossip with new `weights` (m,)."""
         tangents = _plan_tangents(max(self._sweeps / 32, 1), 1 / 4, max(self._sweeps // 3, 6))
-        return self._mix_frames(frames, self.balance_weights(weights), tangents)
+        return self._mix_frames(frames, self._balance_weights(weights), tangents)
 
-    def polish_frames(self, frames: FloatArray, weights: FloatArray) -> FloatArray:
-        """Return the frames after a long gossip, which spreads the noise of each cycle evenly."""
-        # The coupling ends weak, so that an agent's last link does not outweigh its others.
-        tangents = _plan_tangents(self._sweeps / 16, 1 / 64, self._sweeps)
-        return self._mix_frames(frames, weights, tangents)
+    def polish_frames(self, frames: FloatArray, weights: FloatArray, miss: float) -> FloatArray:
+        """Return the frames after a long gossip, which spreads the noise of each cycle evenly.
+
+        `miss` is the links' root mean square miss, in radians.
+        """
+        # The coupling ends weak, so that an agent's last link does not outweigh its others. But
+        # a weak coupling magnifies the rounding, which matters more where links hardly miss.
+        last = min(max(_ROUNDING / (miss + 1e-9), 1 / 64), 1 / 2)
+        return self._mix_frames(
+            frames, weights, _plan_tangents(self._sweeps / 16, last, self._sweeps)
+        )
 
     def end_trace(self) -> list[Moment]:
         """Stop recording, and return the moments so far; none unless the gossip is `traced`."""
         self._stride = 0
         return self._moments
 
-    def balance_weights(self, weights: FloatArray) -> FloatArray:
+    def _balance_weights(self, weights: FloatArray) -> FloatArray:
         """Divide each weight by the greatest at its ends, so that each agent has a strong link."""
         best = np.zeros(self._ends.max() + 1)
         np.maximum.at(best, self._ends.ravel(), np.tile(weights, 2))

@@ -7,13 +7,11 @@ import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.fusion.density.gossip import QubitGossip
+from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.links import Links
 
 #: In each stage, a miss of so many tolerances leaves a link a quarter of its weight.
 WIDTHS = (8, 4, 2, 1)
-
-#: Is added to each trust, so that a true link in open triangles can recover.
-LEAST_TRUST = 0.02
 
 #: The last gossip takes the links within this multiple of the squared tolerance.
 MARGIN = 1.5
@@ -32,7 +30,7 @@ class Candidate(NamedTuple):
 
     def select_links(self, links: Links) -> Links:
         """Return the kept `links`, each with a variance that grows with its miss."""
-        variances = 1 / np.square(_soften_weights(self.misses, self.kept))
+        variances = 1 / np.square(_soften_weights(links, self.misses, self.kept))
         return dataclasses.replace(links, turn_variances=variances).select(self.kept)
 
 
@@ -40,7 +38,6 @@ def fade_links(
     gossip: QubitGossip, links: Links, frames: FloatArray, trust: FloatArray
 ) -> FloatArray:
     """Weight each link by its miss and gossip again, in stages that narrow to the tolerance."""
-    trust = gossip.balance_weights(trust) + LEAST_TRUST
     for width in WIDTHS:
         fits = 1 / (1 + links.measure_misses(frames) / (width * width * links.limit))
         frames = gossip.adjust_frames(frames, trust * fits * fits)
@@ -54,17 +51,20 @@ def prune_links(
 
     Rough frames from a tree come with `near`, whose links then weigh alike.
     """
+    misses = links.measure_misses(frames)
     if near is None:
-        misses = links.measure_misses(frames)
         near = misses <= MARGIN * links.limit
-        weights = near * _soften_weights(misses, near)
+        weights = near * _soften_weights(links, misses, near)
     else:
         weights = near.astype(np.float64)
-    frames = gossip.polish_frames(frames, weights)
+    miss = np.sqrt(motions.sum_all(misses[near].clip(0)) / max(np.count_nonzero(near), 1))
+    frames = gossip.polish_frames(frames, weights, float(miss))
     misses = links.measure_misses(frames)
     return Candidate(frames, misses, misses <= links.limit)
 
 
-def _soften_weights(misses: FloatArray, near: BoolArray) -> FloatArray:
+def _soften_weights(links: Links, misses: FloatArray, near: BoolArray) -> FloatArray:
     ranked = np.sort(np.append(misses[near], 0))
-    return np.asarray(1 / (1 + misses / (SOFTNESS * ranked[len(ranked) // 2] + 1e-9)))
+    # Invented links have no noise. The floor keeps them from setting the width to zero.
+    width = SOFTNESS * ranked[len(ranked) // 2] + links.limit / 64
+    return np.asarray(1 / (1 + misses / width))

@@ -8,7 +8,7 @@ from tmesh.fusion import states
 from tmesh.fusion.averaging import measure_entropies
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.density.cocycle import Cocycle
-from tmesh.fusion.density.collapse import Collapse
+from tmesh.fusion.density.collapse import FrameCollapse
 from tmesh.fusion.density.gossip import Moment
 from tmesh.fusion.density.qubits import read_frames
 from tmesh.fusion.density.rivals import Contest
@@ -24,7 +24,7 @@ def record_stages(
     triangles: Triangles,
     moments: list[Moment],
     contest: Contest,
-    collapse: Collapse,
+    collapse: FrameCollapse,
     testimony: Testimony[RotationTable],
     core: CountingCore,
 ) -> Stages:

@@ -40,7 +40,7 @@ class Jury(NamedTuple):
 
     def hold_contest(self, own: Candidate, gossip: QubitGossip, core: CountingCore) -> Contest:
         """Let rivals challenge the gossip's `own` frames, if those prune or strain links."""
-        links, is_strained = self.links, self.is_strained(own)
+        links, is_strained = self.links, gossip.is_cut_short or self.is_strained(own)
         if own.kept.all() and not is_strained:
             return Contest(own, [], is_gossip=True)
         trust = weigh_cycles(links, share_trust(links, np.ones(len(links))), core.compose)
@@ -49,7 +49,9 @@ class Jury(NamedTuple):
         best, winner = min(range(len(fits)), key=lambda n: self.rank_links(fits[n])), own
         if is_strained or self.rank_links(fits[best]) < self.rank_links(own.kept):
             rival = prune_links(gossip, links, attempts[best].rotations, fits[best])
-            winner = min(own, rival, key=lambda c: (self.is_strained(c), self.rank_links(c.kept)))
+            standing = is_strained, self.rank_links(own.kept), gossip.is_cut_short
+            if (self.is_strained(rival), self.rank_links(rival.kept), False) < standing:
+                winner = rival
         # Against the winner's pruned links, a rival has no allowance for the noise of long cycles.
         exact = (
             winner.kept | (links.measure_misses(poses.rotations) <= links.limit)

@@ -22,8 +22,9 @@ MAX_TRIANGLES = 32
 #: A triangle closes within this multiple of the squared tolerance: half of it for each link.
 CLOSING = 1.5
 
-#: Each link starts with this much of a closed triangle, and of an open one.
-PRIOR = 0.05
+#: Each link starts with this much of an average triangle. In an honest mesh, a link without any
+#: triangle thus has full trust.
+PRIOR = 0.1
 
 #: Each round raises the shares to its power, so that doubtful links lose their vote.
 POWERS = (1, 2, 3, 4, 4, 4, 4, 4)
@@ -54,9 +55,9 @@ def check_triangles(links: Links, core: CountingCore) -> Triangles:
         detours = core.run_compose(turns.take(batch[:, 1], axis=0), turns.take(batch[:, 2], axis=0))
         _close_triangles(turns, detours, batch, misses[start:])
     closes = misses <= CLOSING * links.limit
-    trust = np.ones(count)
+    trust, share = np.ones(count), (np.count_nonzero(closes) + 1) / (len(closes) + 1)
     for power in POWERS:
-        sums = np.full((2, count), [[PRIOR], [2 * PRIOR]])
+        sums = np.full((2, count), [[PRIOR * share], [PRIOR]])
         _sum_votes(sides, closes, trust, sums)
         trust = np.multiply.reduce([sums[0] / sums[1]] * power)
     closed, total = (

@@ -157,6 +157,25 @@ def test_sweeps_of_frames_have_the_golden_bits(engine, agents, qubits, sweeps):
     assert not engine.fallbacks
 
 
+def test_each_link_of_a_sweep_takes_the_coupling_of_its_weight(engine):
+    rng = np.random.default_rng(8)
+    states, links, couplings = draw_sweeps(rng, 12, draw_mesh(rng, 12, 0.9), 16)
+    weights, couplings = rng.integers(8, size=len(links.pairs)), couplings.reshape(2, 8, 2)
+    expected = states
+    for sweep in couplings:
+        for n, weight in enumerate(weights):
+            one = ColouredLinks(links.pairs[[n]], links.rotations[[n]], links.colours[[n]])
+            expected = GOLDEN.run_sweeps(expected, one, sweep[[weight]])
+    weighted = dataclasses.replace(links, weights=weights)
+    for device in (engine, GOLDEN, tmesh.open_device("model", SMALL)):
+        assert_equal(device.run_sweeps(states, weighted, couplings), expected)
+        with pytest.raises(tmesh.InvalidInput, match=r"couplings must have shape \(n, 8, 2\)"):
+            device.run_sweeps(states, weighted, couplings[:, 0])
+        with pytest.raises(tmesh.InvalidInput, match="integers from 0 to 7"):
+            device.run_sweeps(states, dataclasses.replace(links, weights=weights + 8), couplings)
+    assert not engine.fallbacks
+
+
 @pytest.mark.parametrize("fault", ["long rotation", "no conjugate", "no sweeps", "large states"])
 def test_odd_sweeps_have_the_golden_bits_and_counts(engine, fault):
     states, links, couplings = draw_sweeps(np.random.default_rng(2), 3, np.array([[0, 1]]), 2)
@@ -213,7 +232,7 @@ def test_a_fusion_counts_the_sweeps_that_the_engine_cannot_hold(tiny, agents, on
     frames = list(map(tmesh.Frames, turns))
     fused = tmesh.fuse(frames, 1, tiny)
     assert fused.verdict == tmesh.fuse(frames, 1, GOLDEN).verdict
-    assert (fused.host_operations["mac"] > 0) == on_host
+    assert (fused.host_operations["kronecker"] > 0) == on_host
 
 
 def test_a_sweep_sends_its_states_only_once():

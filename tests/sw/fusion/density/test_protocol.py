@@ -1,0 +1,190 @@
+"""Arithmetic 4 finds the true frames from random states, and withholds those that are in doubt."""
+
+import dataclasses
+import functools
+import itertools
+import tracemalloc
+
+import networkx as nx
+import numpy as np
+import pytest
+from scipy.spatial.transform import Rotation
+
+import tmesh
+from tests.sw.fusion.builders import state_yaws
+from tmesh.core.devices.model import GoldenDevice, ModelDevice
+from tmesh.fusion import encode_evidence, frames
+from tmesh.simulation.swarm.sensors import frame_errors
+from tmesh_lab.experiments.frame_cases import MESHES, Trial, spoil_links
+from tmesh_lab.experiments.frame_tables import switch_off
+from tmesh_lab.experiments.meshes import draw_mesh
+
+fuse = functools.partial(tmesh.fuse, arithmetic=4)
+
+
+@functools.cache
+def draw_trial(label):
+    return Trial(MESHES[label](0))
+
+
+def state_complete(truth, relate=lambda a, b: a * b.inv()):
+    """Return one-sided evidence in which each agent states its links to all higher ones."""
+    links = [{} for _ in range(len(truth))]
+    pairs = np.array(list(itertools.combinations(range(len(truth)), 2)))
+    for (i, j), turn in zip(pairs.tolist(), relate(*(truth[end] for end in pairs.T)), strict=True):
+        links[i][j] = turn
+    return [tmesh.Frames(own, one_sided=True) for own in links]
+
+
+@pytest.mark.parametrize(
+    "label",
+    ["64 honest", "64, 9 deceive", "64 of degree 12, 30 % random", "64 of degree 24, 50 % random"],
+)
+def test_the_gossip_alone_is_about_as_accurate_as_least_squares_that_knows_the_liars(label):
+    trial = draw_trial(label)
+    with switch_off("rivals"):
+        fused = fuse(trial.evidence)
+    errors = trial.measure_errors(fused.value)
+    assert fused.backed
+    assert len(errors) == len(trial.judged)
+    assert np.mean(errors**2) < 1.2**2 * np.mean(trial.least_errors**2)
+
+
+def test_without_rivals_and_with_the_identity_for_u_no_frames_are_found():
+    class IdleCore(ModelDevice):
+        def _run_sweeps(self, states, links, couplings):
+            identities = np.broadcast_to([1 << 16, 0], couplings.shape)
+            return super()._run_sweeps(states, links, identities)
+
+    trial = draw_trial("64 honest")
+    with switch_off("rivals"):
+        fused = fuse(trial.evidence, device=IdleCore("ecpix5-tensor"))
+    assert len(fused.pruned) > 0.99 * len(trial.links)
+    assert len(fused.value or {}) <= 2
+    assert not fused.backed
+
+
+def test_an_honest_mesh_calls_for_no_rival():
+    stages = fuse(draw_trial("64 honest").evidence, trace=True).stages
+    assert (stages.rivals, stages.by_gossip) == (0, True)
+
+
+@pytest.mark.parametrize(
+    ("label", "rule"),
+    [("64, 21 invent-turned", "counting agents first"), ("64, 9 invent-turned", "rivals")],
+)
+def test_a_rival_undoes_the_twist_of_invented_links(label, rule):
+    trial = draw_trial(label)
+    fused = fuse(trial.evidence, trace=True)
+    assert not fused.stages.by_gossip
+    assert trial.measure_errors(fused.value).max() < 3
+    assert set(trial.case.honest).isdisjoint(np.ravel(fused.pruned))
+    with switch_off(rule):
+        assert trial.measure_errors(fuse(trial.evidence).value).max() > 8
+
+
+def test_a_mesh_without_triangles_loses_its_false_links():
+    mesh = spoil_links(nx.grid_2d_graph(8, 8, periodic=True), 0.05, 1)
+    truth, fused = mesh.truth, fuse(mesh.to_evidence())
+    stated = ((i, j, turn) for i, own in enumerate(mesh.links) for j, turn in own.items() if i < j)
+    false = {
+        (i, j) for i, j, turn in stated if (turn * truth[j] * truth[i].inv()).magnitude() > 0.2
+    }
+    assert set(fused.pruned) == false != set()
+    assert frame_errors(fused.value, truth, range(64)).max() < 4
+
+
+def add_group(links):
+    """Join more agents to a complete mesh of eight, by `links` with their yaws."""
+    return state_yaws(dict.fromkeys(nx.complete_graph(8).edges, 0) | links)
+
+
+TRIANGLE = {(8, 9): 0, (9, 10): 0, (8, 10): 0}
+
+
+@pytest.mark.parametrize(
+    ("links", "framed"),
+    [
+        ({(0, 8): 0}, 9),
+        ({(0, 8): 0, (1, 8): 90}, 8),
+        ({(0, 8): 0, (1, 8): 0, (2, 8): 90}, 9),
+        ({(0, 8): 0, (1, 8): 0, (2, 8): 90, (3, 8): 90}, 8),
+        (TRIANGLE | {(0, 8): 0}, 11),
+        (TRIANGLE | {(0, 8): 0, (1, 9): 90}, 8),
+    ],
+    ids=["leaf", "one to one", "two to one", "two to two", "bridge", "disputed bridge"],
+)
+def test_agents_get_no_frame_if_another_explanation_is_as_good(links, framed):
+    fused = fuse(add_group(links), faults=1)
+    assert list(fused.value) == list(range(framed))
+    assert fused.backed
+    assert max(frame.magnitude() for frame in fused.value.values()) < 0.01
+
+
+@pytest.mark.parametrize(("scatter", "granted"), [(3, True), (7, False)])
+def test_an_agent_needs_predictions_with_a_low_entropy(scatter, granted):
+    """The limit is the entropy of predictions that scatter by half of the tolerance, or 4°."""
+    rng, links = np.random.default_rng(0), [{} for _ in range(24)]
+    for i, j in itertools.combinations(range(24), 2):
+        axis = rng.normal(size=3)
+        links[i][j] = Rotation.from_rotvec(scatter * axis / np.linalg.norm(axis), degrees=True)
+    fused = fuse([tmesh.Frames(own, one_sided=True) for own in links])
+    assert len(fused.value or {}) == 24 * granted
+
+
+@pytest.mark.parametrize("arithmetic", [None, 2, 3, 4])
+@pytest.mark.parametrize("agents", [4, 12, 30])
+def test_frames_that_no_cycle_confirms_are_not_backed(arithmetic, agents):
+    truth = Rotation.random(agents, rng=2)
+    right = tmesh.fuse(state_complete(truth), arithmetic=arithmetic)
+    assert right.backed
+    assert frame_errors(right.value, truth, range(agents)).max() < 0.1
+    inverted = tmesh.fuse(state_complete(truth, lambda a, b: b * a.inv()), arithmetic=arithmetic)
+    assert (inverted.backed, inverted.ambiguous) == (False, True)
+
+
+@pytest.mark.parametrize("arithmetic", [None, 4])
+def test_a_ring_with_a_false_link_is_not_backed_but_a_chain_is(arithmetic):
+    chain = dict.fromkeys(nx.path_graph(9).edges, 10)
+    assert tmesh.fuse(state_yaws(chain), arithmetic=arithmetic).backed
+    assert not tmesh.fuse(state_yaws(chain | {(0, 8): 180}), arithmetic=arithmetic).backed
+
+
+def test_a_trace_changes_nothing_else():
+    evidence = draw_mesh(12, 0, 2, "deceive").to_evidence()
+    assert dataclasses.replace(fuse(evidence, trace=True), trace=()) == fuse(evidence)
+
+
+def test_the_golden_model_gives_the_bits_of_the_compiled_one():
+    evidence = draw_mesh(6, 0, 1, "deceive-one").to_evidence()
+    assert fuse(evidence, device=GoldenDevice("ulx3s-25f-tensor")) == fuse(evidence)
+
+
+@pytest.mark.parametrize("tolerance", [0.01, 1, 90, 180])
+def test_any_tolerance_serves_exact_links(tolerance):
+    evidence = [tmesh.Frames(own.links, tolerance) for own in add_group({})]
+    assert len(fuse(evidence).value) == 8
+
+
+@pytest.mark.slow
+def test_over_a_million_triangles_take_little_memory_and_no_option():
+    truth = Rotation.random(200, rng=0)
+    evidence = state_complete(truth)
+    tmesh.fuse(state_complete(truth[:40]))  # compiles the kernels
+    tracemalloc.start()
+    fused = tmesh.fuse(evidence)
+    _, peak = tracemalloc.get_traced_memory()
+    tracemalloc.stop()
+    assert frame_errors(fused.value, truth, range(200)).max() < 0.1
+    assert peak < 2000 * len(fused.links)
+
+
+def test_each_limit_on_links_names_the_way_out(monkeypatch):
+    evidence = state_complete(Rotation.random(70, rng=0))
+    with pytest.raises(tmesh.InvalidInput, match="not 2,415 for 70; use arithmetic 4"):
+        tmesh.fuse(evidence, arithmetic=3)
+    with pytest.raises(tmesh.InvalidInput, match="neighbours must be .* 32, not 69"):
+        encode_evidence(evidence[0], 0)
+    monkeypatch.setattr(frames, "MAX_ROTATIONS", 2414)
+    with pytest.raises(tmesh.InvalidInput, match="at most 2,414 rotations.*keep each agent's best"):
+        tmesh.fuse(evidence)
