@@ -32,6 +32,7 @@ RULES: dict[str, tuple[str, Any]] = {
     "a strong link for each agent": ("gossip.QubitGossip._balance_weights", lambda _, given: given),
     "interference": ("interference.WIDTHS", ()),
     "a margin in the last gossip": ("interference.MARGIN", 1),
+    "a second last gossip": ("interference.MAX_PASSES", 1),
     "soft weights": ("interference.SOFTNESS", math.inf),
     "rivals": ("rivals.Jury.hold_contest", lambda _, own, *__: Contest(own, [], True)),
     "strain": ("rivals.MAX_STRAIN", math.inf),

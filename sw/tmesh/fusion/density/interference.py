@@ -20,6 +20,9 @@ MARGIN = 1.5
 #: cost a few per cent with Gaussian noise, and gain more on the long tails of real sensors.
 SOFTNESS = 4
 
+#: The last gossip runs again if it has halved the misses, since the frames are then still moving.
+MAX_PASSES = 2
+
 
 class Candidate(NamedTuple):
     """Frames (4, n), and how the m links fit them."""
@@ -51,16 +54,20 @@ def prune_links(
 
     Rough frames from a tree come with `near`, whose links then weigh alike.
     """
-    misses = links.measure_misses(frames)
-    if near is None:
-        near = misses <= MARGIN * links.limit
-        weights = near * _soften_weights(links, misses, near)
-    else:
-        weights = near.astype(np.float64)
-    miss = np.sqrt(motions.sum_all(misses[near].clip(0)) / max(np.count_nonzero(near), 1))
-    frames = gossip.polish_frames(frames, weights, float(miss))
-    misses = links.measure_misses(frames)
+    misses, is_rough = links.measure_misses(frames), near is not None
+    used = misses <= MARGIN * links.limit if near is None else near
+    for _ in range(MAX_PASSES):
+        weights = used * (1.0 if is_rough else _soften_weights(links, misses, used))
+        miss = _average_misses(misses[used])
+        frames = gossip.polish_frames(frames, weights, miss)
+        misses = links.measure_misses(frames)
+        if is_rough or _average_misses(misses[used]) > miss / 2:
+            break
     return Candidate(frames, misses, misses <= links.limit)
+
+
+def _average_misses(misses: FloatArray) -> float:
+    return float(np.sqrt(motions.sum_all(misses.clip(0)) / max(len(misses), 1)))
 
 
 def _soften_weights(links: Links, misses: FloatArray, near: BoolArray) -> FloatArray:

@@ -183,8 +183,10 @@ def test_each_limit_on_links_names_the_way_out(monkeypatch):
     evidence = state_complete(Rotation.random(70, rng=0))
     with pytest.raises(tmesh.InvalidInput, match="not 2,415 for 70; use arithmetic 4"):
         tmesh.fuse(evidence, arithmetic=3)
-    with pytest.raises(tmesh.InvalidInput, match="neighbours must be .* 32, not 69"):
+    with pytest.raises(tmesh.InvalidInput, match=r"neighbours must be .* 32, not 69"):
         encode_evidence(evidence[0], 0)
     monkeypatch.setattr(frames, "MAX_ROTATIONS", 2414)
-    with pytest.raises(tmesh.InvalidInput, match="at most 2,414 rotations.*keep each agent's best"):
+    with pytest.raises(
+        tmesh.InvalidInput, match=r"at most 2,414 rotations.*keep each agent's best"
+    ):
         tmesh.fuse(evidence)
