@@ -67,6 +67,7 @@ REACH_LEGACY = {
     "tmesh.cli.run",
     "tmesh.cli.verify",
     # Frames in arithmetic 1 and 2
+    "tmesh.cli.report.run_picture",
     "tmesh.cli.report.run_stages",
     "tmesh.fusion.frames",
     # Classes with released attributes or pickles

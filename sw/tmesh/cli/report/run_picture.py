@@ -113,6 +113,10 @@ def list_panels(result: SectionResult, answer: Answer) -> list[Panel]:
         return list_map_panels(result, answer)
     if scene := StageScene.collect(result, answer):
         return scene.list_panels()
+    if answer.fused and (stages := answer.fused.stages) and stages.snapshots:
+        from tmesh.legacy.frames.panels import list_stage_panels
+
+        return list_stage_panels(result, answer, stages)
     before, after = aim_arrows(result, answer)
     panels: list[Panel] = [
         partial(_draw_before, result, answer, before),

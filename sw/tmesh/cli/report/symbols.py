@@ -26,6 +26,8 @@ SYMBOLS: dict[str, dict[str, Any]] = {
     "certified point": {"color": "black", "marker": "*", "markersize": 11, "linestyle": ""},
     "agent to its point": {"color": GREY, "linewidth": 0.8, "linestyle": ":", "zorder": 1.5},
     "link": {"color": "#d9dde1", "linewidth": 0.6, "zorder": 1},
+    "after the last sweep": {"color": "black", "marker": ".", "markersize": 4, "linestyle": ""},
+    "kept link": {"color": "#7fb2d3", "linewidth": 0.9, "zorder": 1},
     "sighting": {"color": "#7fb2d3", "linewidth": 0.5, "zorder": 1},
     "pruned sighting": {"color": RED, "linewidth": 0.5, "alpha": 0.55, "zorder": 1.5},
     "true place": {"color": "#8a8f94", "marker": "o", "ms": 7, "mew": 0.7, "mfc": "none", "ls": ""},
