@@ -38,8 +38,8 @@ RULES: dict[str, tuple[str, Any]] = {
     "strain": ("rivals.MAX_STRAIN", math.inf),
     "counting agents first": ("rivals.Jury.rank_links", lambda _, kept: (0, np.sum(~kept))),
     "doubt by equal rivals": (
-        "rivals.Jury.mark_doubtful",
-        lambda jury, _: np.zeros(jury.links.agents, bool),
+        "rivals.Jury.weigh_rivals",
+        lambda jury, _: (np.zeros(jury.links.agents, bool), False),
     ),
     "doubt by disputed bridges": (
         "collapse.mark_firm",

@@ -38,6 +38,7 @@ class FrameMesh:
 
     agents: IntArray  #: (n,), ascending: the number in the swarm of each agent of `links`
     links: Links
+    stating: BoolArray  #: (2, m): the ends that report each link
     unmatched: tuple[Link, ...]  #: the links that an end omits or contradicts
 
     def drop_unlinked(self) -> "FrameMesh":
@@ -45,7 +46,16 @@ class FrameMesh:
         linked = np.bincount(self.links.ends.ravel(), minlength=len(self.agents)) > 0
         ends = (np.cumsum(linked) - 1)[self.links.ends]
         links = dataclasses.replace(self.links, agents=int(linked.sum()), ends=ends)
-        return FrameMesh(self.agents[linked], links, self.unmatched)
+        return FrameMesh(self.agents[linked], links, self.stating, self.unmatched)
+
+    def mark_authors(self) -> BoolArray:
+        """Mark the ends (2, m) that a false link puts under suspicion.
+
+        Those are the ends that report it. But if most agents have no link that both ends report,
+        as in a view graph, the reporting end is arbitrary, and both count.
+        """
+        mutual = np.unique(self.links.ends[:, self.stating.all(axis=0)])
+        return self.stating | (2 * len(mutual) <= len(self.agents))
 
     def build_alignment(
         self, rotations: FloatArray, granted: BoolArray, kept: BoolArray, ambiguous: bool
@@ -80,9 +90,10 @@ def build_mesh(
 
     `testimony` must state a link.
     """
-    agents, stated, matched = _match_ends(testimony, one_sided, core)
-    links = stated.select(matched & stated.mark_largest_part(matched)[stated.ends[0]])
-    return FrameMesh(agents, links, _list_links(agents, stated.ends[:, ~matched]))
+    agents, stated, stating, matched = _match_ends(testimony, one_sided, core)
+    inside = matched & stated.mark_largest_part(matched)[stated.ends[0]]
+    unmatched = _list_links(agents, stated.ends[:, ~matched])
+    return FrameMesh(agents, stated.select(inside), stating[:, inside], unmatched)
 
 
 def _list_links(agents: IntArray, ends: IntArray) -> tuple[Link, ...]:
@@ -91,8 +102,8 @@ def _list_links(agents: IntArray, ends: IntArray) -> tuple[Link, ...]:
 
 def _match_ends(
     testimony: Testimony[RotationTable], one_sided: bool, core: CountingCore
-) -> tuple[IntArray, Links, BoolArray]:
-    """Merge each link's statements. Return agents, links, and a mask of the links that count."""
+) -> tuple[IntArray, Links, BoolArray, BoolArray]:
+    """Merge each link's statements. Return agents, links, their authors, and those that count."""
     tables = testimony.readings.values()
     authors = np.repeat(list(testimony.readings), [len(table) for table in tables])
     neighbours = np.fromiter(itertools.chain.from_iterable(tables), np.int64)
@@ -115,4 +126,5 @@ def _match_ends(
     count = len(starts)
     variances = np.full(count, chord / RECIPE.link_limit), np.ones(count)
     ends = ends.take(order[starts], axis=1)
-    return agents, Links(len(agents), ends, means, np.zeros((2, 3, count)), *variances), matched
+    links = Links(len(agents), ends, means, np.zeros((2, 3, count)), *variances)
+    return agents, links, (counts == 2) | (agents[ends] == authors[order[starts]]), matched

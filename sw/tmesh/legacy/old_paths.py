@@ -36,8 +36,8 @@ _DENSITY, _FRAMES = "tmesh.fusion.density", "tmesh.legacy.frames"
 #: The names that left each module of `_DENSITY` for its namesake in `_FRAMES`.
 _FRAME_NAMES = {
     "collapse": "CollapsedFrames collapse_frames measure_disagreement",
-    "gossip": "FrameGossip GossipSnapshot",
-    "protocol": "align_frames",
+    "gossip": "FrameGossip SWEEPS_PER_PROJECTION",
+    "protocol": "align_frames MAX_PASSES",
     "qubits": "fit_frames prepare_qubits",
 }
 
@@ -321,6 +321,8 @@ MOVED = {
         for module, names in _FRAME_NAMES.items()
         for name in names.split()
     },
+    f"{_DENSITY}.cocycle:match_ends": f"{_FRAMES}.protocol:match_ends",
+    f"{_DENSITY}.gossip:GossipSnapshot": f"{_DENSITY}.stages:GossipSnapshot",
     f"{_DENSITY}.gossip:Gossip": f"{_FRAMES}.gossip:FrameGossip",
     "tmesh.fusion.gossip": "tmesh.legacy.frames.gossip",
     "tmesh.fusion.alignment": "tmesh.legacy.frames.protocol",

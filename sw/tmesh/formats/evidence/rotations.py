@@ -4,7 +4,6 @@ import math
 from collections.abc import Sequence
 from dataclasses import replace
 
-import numpy as np
 from scipy.spatial.transform import Rotation
 
 from tmesh.formats.evidence.layouts import Notation, TableLayout
@@ -104,11 +103,4 @@ def read_rotation(table: Table, row: Row, layout: TableLayout) -> Rotation | Non
     if not is_unit_length(numbers):
         cause = f"the quaternion has length {math.hypot(*numbers):.4g}, not 1"
         raise table.blame_row(row, cause, "check its four numbers, or normalise them")
-    return _build_rotation(*numbers)
-
-
-def _build_rotation(x: float, y: float, z: float, w: float) -> Rotation:
-    """Do as `Rotation.from_quat`, by unpickling. Its checks took a third of a view graph's time."""
-    length, rotation = math.sqrt(x * x + y * y + z * z + w * w), Rotation.__new__(Rotation)
-    rotation.__setstate__((np.array([[x / length, y / length, z / length, w / length]]), True))
-    return rotation
+    return Rotation.from_quat(numbers)

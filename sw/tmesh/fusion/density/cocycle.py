@@ -1,4 +1,4 @@
-"""Links that carry rotations, and the check that both ends of a link agree.
+"""Links that carry rotations in integers, as `Stages` records them.
 
 The link (i, j) carries the rotation qᵢⱼ from j's frame into i's, and qⱼᵢ is its inverse. A set of
 such links is called a *cocycle* here, even if its rotations around a loop do not cancel. *Frames*
@@ -11,7 +11,7 @@ hundredths of a degree.
 
 import dataclasses
 import functools
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 
 import numpy as np
 
@@ -69,41 +69,3 @@ class Cocycle:
         `frames` is (n, 4), and `tolerance` is the allowed angle in hundredths of a degree.
         """
         return self.measure_fit(frames, compose) >= quaternions.to_overlap(tolerance)
-
-
-def match_ends(
-    statements: Sequence[tuple[int, int]],
-    rotations: IntArray,
-    tolerance: int,
-    one_sided: bool,
-    compose: Compose,
-) -> tuple[Cocycle, BoolArray]:
-    """Merge the agents' reports of each link's rotation, and check that its two ends agree.
-
-    `statements` lists one or more distinct pairs (author, neighbour). `rotations` has one
-    quaternion for each pair: the rotation that the author reports for that link. A link passes if
-    its two reports agree within `tolerance`, in hundredths of a degree. A link that only one end
-    reports passes if `one_sided` is set. `compose` multiplies quaternions.
-
-    Returns all reported links, each with the mean of its reports, and a mask of the links that
-    pass.
-    """
-    # Both statements of a link in one direction: from the higher agent's frame into the lower's.
-    from_below = np.array([author < neighbour for author, neighbour in statements])
-    oriented = np.where(from_below[:, None], rotations, quaternions.invert(rotations))
-    rows: dict[tuple[int, int], list[int]] = {}
-    for row, ends in enumerate(statements):
-        rows.setdefault((min(ends), max(ends)), []).append(row)
-    links = sorted(rows)
-    first = oriented[[rows[link][0] for link in links]]
-    last = oriented[[rows[link][-1] for link in links]]
-    mutual = np.array([len(rows[link]) == 2 for link in links])
-
-    matched = np.full(len(links), one_sided)
-    round_trips = compose(first[mutual], quaternions.invert(last[mutual]))
-    matched[mutual] = quaternions.are_within(round_trips, np.array(quaternions.IDENTITY), tolerance)
-
-    signs = np.where(quaternions.dot(first, last) < 0, -1, 1)
-    means = quaternions.normalise(first + signs[:, None] * last)
-    agents = np.unique(links)
-    return Cocycle(agents, np.searchsorted(agents, links), means), matched

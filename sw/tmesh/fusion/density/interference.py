@@ -33,7 +33,7 @@ class Candidate(NamedTuple):
 
     def select_links(self, links: Links) -> Links:
         """Return the kept `links`, each with a variance that grows with its miss."""
-        variances = 1 / np.square(_soften_weights(links, self.misses, self.kept))
+        variances = 1 / np.square(_weigh_misses(links, self.misses, self.kept))
         return dataclasses.replace(links, turn_variances=variances).select(self.kept)
 
 
@@ -57,20 +57,20 @@ def prune_links(
     misses, is_rough = links.measure_misses(frames), near is not None
     used = misses <= MARGIN * links.limit if near is None else near
     for _ in range(MAX_PASSES):
-        weights = used * (1.0 if is_rough else _soften_weights(links, misses, used))
-        miss = _average_misses(misses[used])
+        weights = used * (1.0 if is_rough else _weigh_misses(links, misses, used))
+        miss = _compute_rms(misses[used])
         frames = gossip.polish_frames(frames, weights, miss)
         misses = links.measure_misses(frames)
-        if is_rough or _average_misses(misses[used]) > miss / 2:
+        if is_rough or _compute_rms(misses[used]) > miss / 2:
             break
     return Candidate(frames, misses, misses <= links.limit)
 
 
-def _average_misses(misses: FloatArray) -> float:
+def _compute_rms(misses: FloatArray) -> float:
     return float(np.sqrt(motions.sum_all(misses.clip(0)) / max(len(misses), 1)))
 
 
-def _soften_weights(links: Links, misses: FloatArray, near: BoolArray) -> FloatArray:
+def _weigh_misses(links: Links, misses: FloatArray, near: BoolArray) -> FloatArray:
     ranked = np.sort(np.append(misses[near], 0))
     # Invented links have no noise. The floor keeps them from setting the width to zero.
     width = SOFTNESS * ranked[len(ranked) // 2] + links.limit / 64

@@ -32,13 +32,13 @@ def find_frames(
     own = prune_links(gossip, links, fade_links(gossip, links, frames, triangles.trust))
     moments = gossip.end_trace()
     # 5. Rivals, only in doubt
-    jury = Jury(links, triangles.noise, testimony.faults)
+    jury = Jury(links, mesh.mark_authors(), triangles.noise, testimony.faults)
     contest = jury.hold_contest(own, gossip, core)
-    winner, doubtful = contest.winner, jury.mark_doubtful(contest)
+    winner, (doubtful, is_ambiguous) = contest.winner, jury.weigh_rivals(contest)
     # 6. Collapse
     collapse = collapse_mixtures(links, winner, doubtful, limit, core)
 
-    is_ambiguous = is_unconfirmed(links, winner.kept, doubtful)
+    is_ambiguous |= is_unconfirmed(links, winner.kept, doubtful)
     answer = mesh.build_alignment(winner.frames, collapse.granted, winner.kept, is_ambiguous)
     details = mesh.build_diagnostics(answer, winner.kept, collapse.entropies[collapse.firm], core.f)
     if testimony.traced:

@@ -17,8 +17,12 @@ from tmesh.fusion.sheaf.holonomy import weigh_cycles
 from tmesh.fusion.sheaf.links import Links
 from tmesh.fusion.sheaf.search import attempt_poses, share_trust
 
-#: Kept links are *strained* if their mean squared miss exceeds the noise by this factor.
-MAX_STRAIN = 1.4
+#: Kept links are *strained* if their squared misses exceed the noise by this factor, and by three
+#: deviations of chance. Invented links have no noise, so the triangles can understate it.
+MAX_STRAIN = 1.3
+
+#: A rival raises doubt if it blames up to so many times the agents that the winner blames.
+MAX_BLAME = 1.5
 
 
 class Contest(NamedTuple):
@@ -35,6 +39,7 @@ class Jury(NamedTuple):
     """Compares frames by the links that they keep."""
 
     links: Links
+    authors: BoolArray  #: (2, m): the ends that a pruned link blames
     noise: float  #: the mean squared error of a true link, in rad²
     faults: int
 
@@ -44,6 +49,7 @@ class Jury(NamedTuple):
         if own.kept.all() and not is_strained:
             return Contest(own, [], is_gossip=True)
         trust = weigh_cycles(links, share_trust(links, np.ones(len(links))), core.compose)
+        trust[~self.authors.all(axis=0)] /= 1024  # one liar suffices to invent such a link
         attempts = list(attempt_poses(links, [trust]))
         fits = [links.mark_explained(poses, along_cycles=True) for poses in attempts]
         best, winner = min(range(len(fits)), key=lambda n: self.rank_links(fits[n])), own
@@ -64,38 +70,40 @@ class Jury(NamedTuple):
         """Tell whether the kept links miss by more than their noise explains."""
         misses = candidate.misses[candidate.kept]
         # Any rotations fit a tree, so only the links beyond one have room to miss.
-        cycles = len(misses) - np.count_nonzero(
-            self.links.adjacency.span_forest(candidate.kept).parents >= 0
-        )
-        return bool(motions.sum_all(misses) > MAX_STRAIN * self.noise * max(cycles, 1))
+        tree = self.links.adjacency.span_forest(candidate.kept).parents >= 0
+        cycles = max(len(misses) - np.count_nonzero(tree), 1)
+        allowed = self.noise * (MAX_STRAIN * cycles + np.sqrt(6 * cycles))
+        return bool(motions.sum_all(misses) > allowed)
 
     def rank_links(self, kept: BoolArray) -> tuple[int, int]:
-        """Count the agents on pruned links up to f + 1, and the pruned links; lower is better.
+        """Count the authors of pruned links up to f + 1, and those links; lower is better.
 
         Agents count first, because colluders can invent links but not agents.
         """
-        blamed = np.count_nonzero(np.bincount(self.links.ends[:, ~kept].ravel()))
+        blamed = np.count_nonzero(np.bincount(self.links.ends[self.authors & ~kept]))
         return min(int(blamed), self.faults + 1), int(np.count_nonzero(~kept))
 
-    def mark_doubtful(self, contest: Contest) -> BoolArray:
-        """Mark the agents (n,) that an equal rival would move.
+    def weigh_rivals(self, contest: Contest) -> tuple[BoolArray, bool]:
+        """Mark the agents (n,) that an equal rival would move, and tell if the whole is ambiguous.
 
-        A rival moves some groups of agents against the largest. For a group, it is equal if it
-        blames no more agents, and keeps at least as many of the group's links to others.
+        A rival moves some groups of agents against the largest. It is equal for a group if it keeps
+        as many of the group's links to others. It makes the whole ambiguous if it moves over f
+        agents and blames at most f, however many links the liars have invented against it.
         """
-        links, kept = self.links, contest.winner.kept
-        doubtful, (blamed, _) = np.zeros(links.agents, np.bool_), self.rank_links(kept)
+        links, kept, f = self.links, contest.winner.kept, self.faults
+        doubtful, is_ambiguous = np.zeros(links.agents, np.bool_), False
+        least, _ = self.rank_links(kept)
         for other in contest.entrants:
-            if self.rank_links(other)[0] <= blamed:
-                forest = links.adjacency.span_forest(kept & other)
-                groups = forest.roots[links.ends]
-                gained, lost = (
-                    np.bincount(
-                        groups[:, only & (groups[0] != groups[1])].ravel(), minlength=links.agents
-                    )
-                    for only in (other & ~kept, kept & ~other)
-                )
-                doubtful |= (gained >= np.maximum(lost, 1))[
-                    forest.roots
-                ] & ~forest.mark_largest_part()
-        return doubtful
+            blamed, _ = self.rank_links(other)
+            if blamed > max(least, min(MAX_BLAME * least, f)):
+                continue
+            forest = links.adjacency.span_forest(kept & other)
+            groups, is_moved = forest.roots[links.ends], ~forest.mark_largest_part()
+            gained, lost = (
+                np.bincount(groups[:, only & (groups[0] != groups[1])].ravel(), None, links.agents)
+                for only in (other & ~kept, kept & ~other)
+            )
+            is_moved &= gained[forest.roots] > 0
+            doubtful |= is_moved & (gained >= lost)[forest.roots]
+            is_ambiguous |= blamed <= f < np.count_nonzero(is_moved)
+        return doubtful, bool(is_ambiguous)

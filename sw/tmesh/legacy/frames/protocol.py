@@ -1,12 +1,15 @@
 """Runs the four stages in turn: from the rotations of links to a frame for each agent."""
 
 import statistics
+from collections.abc import Sequence
 
 import numpy as np
 
+from tmesh.core.golden import quaternions
+from tmesh.core.numeric import BoolArray, IntArray
 from tmesh.fusion import rays, states
 from tmesh.fusion.core import CountingCore
-from tmesh.fusion.density.cocycle import Cocycle, match_ends
+from tmesh.fusion.density.cocycle import Cocycle, Compose
 from tmesh.fusion.density.stages import Stages
 from tmesh.fusion.frame_mesh import Alignment, RotationTable
 from tmesh.fusion.kind import Diagnostics, Link, Testimony
@@ -101,3 +104,41 @@ def _restrict_links(
         return None, unmatched
     cocycle = stated.select_links(matched)
     return cocycle.select_agents(cocycle.graph.find_largest_part()), unmatched
+
+
+def match_ends(
+    statements: Sequence[tuple[int, int]],
+    rotations: IntArray,
+    tolerance: int,
+    one_sided: bool,
+    compose: Compose,
+) -> tuple[Cocycle, BoolArray]:
+    """Merge the agents' reports of each link's rotation, and check that its two ends agree.
+
+    `statements` lists one or more distinct pairs (author, neighbour). `rotations` has one
+    quaternion for each pair: the rotation that the author reports for that link. A link passes if
+    its two reports agree within `tolerance`, in hundredths of a degree. A link that only one end
+    reports passes if `one_sided` is set. `compose` multiplies quaternions.
+
+    Returns all reported links, each with the mean of its reports, and a mask of the links that
+    pass.
+    """
+    # Both statements of a link in one direction: from the higher agent's frame into the lower's.
+    from_below = np.array([author < neighbour for author, neighbour in statements])
+    oriented = np.where(from_below[:, None], rotations, quaternions.invert(rotations))
+    rows: dict[tuple[int, int], list[int]] = {}
+    for row, ends in enumerate(statements):
+        rows.setdefault((min(ends), max(ends)), []).append(row)
+    links = sorted(rows)
+    first = oriented[[rows[link][0] for link in links]]
+    last = oriented[[rows[link][-1] for link in links]]
+    mutual = np.array([len(rows[link]) == 2 for link in links])
+
+    matched = np.full(len(links), one_sided)
+    round_trips = compose(first[mutual], quaternions.invert(last[mutual]))
+    matched[mutual] = quaternions.are_within(round_trips, np.array(quaternions.IDENTITY), tolerance)
+
+    signs = np.where(quaternions.dot(first, last) < 0, -1, 1)
+    means = quaternions.normalise(first + signs[:, None] * last)
+    agents = np.unique(links)
+    return Cocycle(agents, np.searchsorted(agents, links), means), matched

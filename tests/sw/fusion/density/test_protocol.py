@@ -11,7 +11,7 @@ import pytest
 from scipy.spatial.transform import Rotation
 
 import tmesh
-from tests.sw.fusion.builders import state_yaws
+from tests.sw.fusion.builders import state_yaws, turn_about_z
 from tmesh.core.devices.model import GoldenDevice, ModelDevice
 from tmesh.fusion import encode_evidence, frames
 from tmesh.simulation.swarm.sensors import frame_errors
@@ -118,6 +118,24 @@ def test_agents_get_no_frame_if_another_explanation_is_as_good(links, framed):
     fused = fuse(add_group(links), faults=1)
     assert list(fused.value) == list(range(framed))
     assert fused.backed
+    assert max(frame.magnitude() for frame in fused.value.values()) < 0.01
+
+
+def test_frames_are_ambiguous_if_as_few_liars_explain_another_half():
+    """Two true links join two cliques, and four liars invent four links against them."""
+    yaws = dict.fromkeys(nx.disjoint_union(nx.complete_graph(10), nx.complete_graph(10)).edges, 0)
+    yaws |= {(0, 10): 0, (1, 11): 0} | dict.fromkeys(itertools.product((8, 9), (18, 19)), 60)
+    assert fuse(state_yaws(yaws)).ambiguous
+
+
+@pytest.mark.parametrize("liar", [0, 12])
+def test_one_sided_claims_of_one_liar_turn_no_honest_agent(liar):
+    grid = nx.convert_node_labels_to_integers(nx.grid_2d_graph(5, 5))
+    links = [dict(own.links) for own in state_yaws(dict.fromkeys(grid.edges, 0))]
+    links[liar] |= {j: turn_about_z(60 * (j > 12)) for j in nx.non_neighbors(grid, liar)}
+    fused = fuse([tmesh.Frames(own, one_sided=True) for own in links])
+    assert fused.backed
+    assert set(fused.value) >= set(grid) - {liar}
     assert max(frame.magnitude() for frame in fused.value.values()) < 0.01
 
 
