@@ -118,8 +118,11 @@ def _tell_triangles(result: SectionResult, answer: Answer, stages: Stages) -> Ro
         listed = join_words(name_links(answer, stages, suspect))
         yield "low trust", f"at most {low.max():.2f}, for {links}: {listed}"
     if len(high := trust[~suspect]):
-        span = f"{high.min():.2f} to {high.max():.2f}, for {format_count(len(high), 'link')}"
-        yield "trust", f"{span}; the host sets the weights by it"
+        span = " to ".join(dict.fromkeys(f"{end:.2f}" for end in (high.min(), high.max())))
+        yield (
+            "trust",
+            f"{span}, for {format_count(len(high), 'link')}; the host sets the weights by it",
+        )
 
 
 def _tell_gossip(stages: Stages) -> Rows:
@@ -164,7 +167,8 @@ def _tell_collapse(answer: Answer, stages: Stages) -> Rows:
         yield "entropy", f"at most {max(entropies):.4f} nat, in the neighbours' predictions"
     yield "ε", f"{stages.entropy_limit:.4f} nat, for a tolerance of {stages.tolerance_degrees:g}°"
     if stages.triangles and (doubtful := len(stages.frames) - len(entropies)):
-        yield "in doubt", f"{format_count(doubtful, 'agent')} with only disputed links to the rest"
+        cause = "for which the cycles do not show which link is false; the pruning is a guess"
+        yield "in doubt", f"{format_count(doubtful, 'agent')}, {cause}"
     yield "frames", f"{len(answer.value or ()):,} of {len(answer.table.names):,} agents get one"
 
 
