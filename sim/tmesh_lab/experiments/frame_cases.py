@@ -64,7 +64,7 @@ MESHES: dict[str, Callable[[int], FramesCase]] = {
 
 
 @dataclasses.dataclass(frozen=True)
-class Trial:
+class MeshTrial:
     """One mesh, with what is needed to score a solver on it."""
 
     case: FramesCase

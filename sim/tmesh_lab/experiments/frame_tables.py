@@ -18,7 +18,7 @@ from tmesh.core.numeric import FloatArray
 from tmesh.fusion import Frames, fuse
 from tmesh.fusion.density.rivals import Contest
 from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES
-from tmesh_lab.experiments.frame_cases import MESHES, Trial, ViewGraph
+from tmesh_lab.experiments.frame_cases import MESHES, MeshTrial, ViewGraph
 from tmesh_lab.experiments.frame_peers import FrameSolver, Planner, list_peers
 from tmesh_lab.experiments.fusion import Row, compute_rms
 from tmesh_lab.experiments.meshes import draw_mesh
@@ -32,7 +32,7 @@ RULES: dict[str, tuple[str, Any]] = {
     "a strong link for each agent": ("gossip.QubitGossip._balance_weights", lambda _, given: given),
     "interference": ("interference.WIDTHS", ()),
     "a margin in the last gossip": ("interference.MARGIN", 1),
-    "a second last gossip": ("interference.MAX_PASSES", 1),
+    "repeating the last gossip": ("interference.MAX_PASSES", 1),
     "soft weights": ("interference.SOFTNESS", math.inf),
     "rivals": ("rivals.Jury.hold_contest", lambda _, own, *__: Contest(own, [], True)),
     "strain": ("rivals.MAX_STRAIN", math.inf),
@@ -68,7 +68,7 @@ def measure_lies(seeds: range, with_gtsam: bool) -> Iterator[Row]:
     totals: dict[str, int] = {}
     everything = []
     for label, draw in MESHES.items():
-        trials = [Trial(draw(seed)) for seed in seeds]
+        trials = [MeshTrial(draw(seed)) for seed in seeds]
         scores = _score_trials(trials)
         counts = {"arithmetic 4": count_off([errors for _, errors, _ in scores])}
         with switch_off("rivals"):
@@ -86,7 +86,7 @@ def measure_lies(seeds: range, with_gtsam: bool) -> Iterator[Row]:
 
 def measure_ablations(seeds: range, paths: Sequence[Path]) -> Iterator[Row]:
     """Yield the results over all `MESHES`, and on the view graphs, without each of the `RULES`."""
-    trials = [Trial(draw(seed)) for draw in MESHES.values() for seed in seeds]
+    trials = [MeshTrial(draw(seed)) for draw in MESHES.values() for seed in seeds]
     graphs = {path.stem: ViewGraph.read(path) for path in paths}
     for rule in (None, *RULES):
         with switch_off(rule):
@@ -125,7 +125,7 @@ def measure_speed(seeds: range, agents: int = 1000) -> Iterator[Row]:
     """Yield each solver's time for a mesh with 14 % of deceivers, from the first of the `seeds`."""
     from tmesh_sim import board_time
 
-    trial = Trial(draw_mesh(agents, seeds[0], agents * 14 // 100, "deceive"))
+    trial = MeshTrial(draw_mesh(agents, seeds[0], agents * 14 // 100, "deceive"))
     call, model = partial(fuse, trial.evidence, None), open_device("model", _ENGINE)
     _, recording = board_time.record_call(CONFIGS[_ENGINE], call)
     hosts = [board_time.measure_host(recording, call) for _ in range(5)]
@@ -141,7 +141,7 @@ def measure_speed(seeds: range, agents: int = 1000) -> Iterator[Row]:
         yield {"solver": name, "time, ms": round(1e3 * seconds), "board = 1": seconds / board}
 
 
-def _score_trials(trials: Sequence[Trial]) -> list[tuple[float, FloatArray, FloatArray]]:
+def _score_trials(trials: Sequence[MeshTrial]) -> list[tuple[float, FloatArray, FloatArray]]:
     """Return for each run the share of honest agents with a frame, their errors, and the least."""
     scores = []
     for trial in trials:

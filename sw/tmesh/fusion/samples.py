@@ -96,7 +96,7 @@ SAMPLES = {
     "attitude": SampleSwarm(_state_attitudes, ("7186d95fc3359568", *3 * ("2c4a3a3755b78a50",))),
     "frames": SampleSwarm(
         _state_links,
-        ("2b17fcdcb24a8bbf", "dc5d3d312f313a57", "d59709b07288df2f", "8bc607d370b51d8c"),
+        ("2b17fcdcb24a8bbf", "dc5d3d312f313a57", "d59709b07288df2f", "bd49430be90f98a1"),
     ),
     "map": SampleSwarm(partial(_state_sightings, anchored=False), 4 * ("d00b03aa41873e59",)),
     "anchored map": SampleSwarm(

@@ -145,7 +145,7 @@ class EngineClient:
         if not fitting:
             raise EngineError("the engine has none of the named configurations")
         config, (agents, links) = fitting[max(fitting)], stated[len(FIELDS) :].tolist()
-        sizes = sizes if config.arithmetic >= 3 else tensor_sizes
+        sizes = tensor_sizes or (sizes if config.arithmetic >= 3 else {})
         if links and (config.links or config.relax_lanes):
             sizes |= {"agents": agents, "links": links}
         return _resize(config, sizes)

@@ -81,6 +81,8 @@ class TensorCore:
             raise InvalidInput(f"rotations must have shape {shape}, not {links.rotations.shape}")
         if links.weights is not None:
             _check_weights(links.weights, len(links.pairs), couplings)
+        elif len(couplings) and couplings.shape[1:] != (2,):
+            raise InvalidInput(f"couplings must have shape (n, 2), not {couplings.shape}")
         return self._run_sweeps(states, links, couplings)
 
     def _run_sweeps(self, states: IntArray, links: ColouredLinks, couplings: IntArray) -> IntArray:

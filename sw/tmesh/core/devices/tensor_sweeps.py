@@ -61,7 +61,7 @@ class SweeperClient:
         """Run `tmesh.Device.run_sweeps` for three qubits each; also count the saturations."""
         is_plain = links.weights is None
         given = states.reshape(-1, 2, 2, 2), links.rotations, couplings
-        if (is_plain and couplings.shape[1:] != (2,)) or not all(map(self._config.q.holds, given)):
+        if not all(map(self._config.q.holds, given)):
             return None
         matrices, rotations, couplings = (each.astype(np.int64, copy=False) for each in given)
         count, qubits = len(links.pairs), pack_triangles(matrices)

@@ -20,8 +20,9 @@ MARGIN = 1.5
 #: cost a few per cent with Gaussian noise, and gain more on the long tails of real sensors.
 SOFTNESS = 4
 
-#: The last gossip runs again if it has halved the misses, since the frames are then still moving.
-MAX_PASSES = 2
+#: A twist that false links have caused decays slowly. The last gossip therefore runs again, until
+#: it leaves this share of the squared misses.
+SETTLED, MAX_PASSES = 0.98, 4
 
 
 class Candidate(NamedTuple):
@@ -52,22 +53,22 @@ def prune_links(
 ) -> Candidate:
     """Polish `frames` along the links that are `near` them, and prune those that still miss.
 
-    Rough frames from a tree come with `near`, whose links then weigh alike.
+    Rough frames from a tree come with `near`, whose links weigh alike in the first pass.
     """
-    misses, is_rough = links.measure_misses(frames), near is not None
-    used = misses <= MARGIN * links.limit if near is None else near
+    misses = links.measure_misses(frames)
     for _ in range(MAX_PASSES):
-        weights = used * (1.0 if is_rough else _weigh_misses(links, misses, used))
-        miss = _compute_rms(misses[used])
-        frames = gossip.polish_frames(frames, weights, miss)
-        misses = links.measure_misses(frames)
-        if is_rough or _compute_rms(misses[used]) > miss / 2:
+        used = misses <= MARGIN * links.limit if near is None else near
+        weights = used * (_weigh_misses(links, misses, used) if near is None else 1.0)
+        before = _average_squares(misses[used])
+        frames = gossip.polish_frames(frames, weights, float(np.sqrt(before)))
+        misses, near = links.measure_misses(frames), None
+        if _average_squares(misses[used]) >= SETTLED * before:
             break
     return Candidate(frames, misses, misses <= links.limit)
 
 
-def _compute_rms(misses: FloatArray) -> float:
-    return float(np.sqrt(motions.sum_all(misses.clip(0)) / max(len(misses), 1)))
+def _average_squares(misses: FloatArray) -> float:
+    return float(motions.sum_all(misses.clip(0)) / max(len(misses), 1))
 
 
 def _weigh_misses(links: Links, misses: FloatArray, near: BoolArray) -> FloatArray:

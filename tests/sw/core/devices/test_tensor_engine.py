@@ -203,7 +203,7 @@ def test_integers_of_any_type_run_on_the_chip(engine, kind):
     reply = engine.run_command(Opcode.EVOLVE, u.astype(kind), x.astype(np.int32))
     assert_equal(reply, fixed.execute(Opcode.EVOLVE, u, x, 16))
     assert not engine.fallbacks
-    with pytest.raises(ValueError, match="values to unpack"):
+    with pytest.raises(ValueError, match=r"couplings must have shape \(n, 2\)"):
         engine.run_sweeps(states, links, couplings[:, :1])
 
 

@@ -15,7 +15,7 @@ from tests.sw.fusion.builders import state_yaws, turn_about_z
 from tmesh.core.devices.model import GoldenDevice, ModelDevice
 from tmesh.fusion import encode_evidence, frames
 from tmesh.simulation.swarm.sensors import frame_errors
-from tmesh_lab.experiments.frame_cases import MESHES, Trial, spoil_links
+from tmesh_lab.experiments.frame_cases import MESHES, MeshTrial, spoil_links
 from tmesh_lab.experiments.frame_tables import switch_off
 from tmesh_lab.experiments.meshes import draw_mesh
 
@@ -24,7 +24,7 @@ fuse = functools.partial(tmesh.fuse, arithmetic=4)
 
 @functools.cache
 def draw_trial(label):
-    return Trial(MESHES[label](0))
+    return MeshTrial(MESHES[label](0))
 
 
 def state_complete(truth, relate=lambda a, b: a * b.inv()):
