@@ -183,8 +183,7 @@ def _time_commands(device: Any, call: Callable[[Any], object]) -> float:
         return result
 
     names = "run_command", "run_compose", "run_sweeps"
-    with mock.patch.multiple(
-        device, **{name: partial(run_timed, getattr(device, name)) for name in names}
-    ):
+    timed: Any = {name: partial(run_timed, getattr(device, name)) for name in names}
+    with mock.patch.multiple(device, **timed):
         call(device)
     return sum(spent)

@@ -58,7 +58,7 @@ def prune_links(
     misses = links.measure_misses(frames)
     for _ in range(MAX_PASSES):
         used = misses <= MARGIN * links.limit if near is None else near
-        weights = used * (_weigh_misses(links, misses, used) if near is None else 1.0)
+        weights = np.where(used, _weigh_misses(links, misses, used) if near is None else 1.0, 0.0)
         before = _average_squares(misses[used])
         frames = gossip.polish_frames(frames, weights, float(np.sqrt(before)))
         misses, near = links.measure_misses(frames), None

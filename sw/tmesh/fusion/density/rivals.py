@@ -71,7 +71,7 @@ class Jury(NamedTuple):
         misses = candidate.misses[candidate.kept]
         # Any rotations fit a tree, so only the links beyond one have room to miss.
         tree = self.links.adjacency.span_forest(candidate.kept).parents >= 0
-        cycles = max(len(misses) - np.count_nonzero(tree), 1)
+        cycles = max(len(misses) - int(tree.sum()), 1)
         allowed = self.noise * (MAX_STRAIN * cycles + np.sqrt(6 * cycles))
         return bool(motions.sum_all(misses) > allowed)
 
@@ -105,5 +105,5 @@ class Jury(NamedTuple):
             )
             is_moved &= gained[forest.roots] > 0
             doubtful |= is_moved & (gained >= lost)[forest.roots]
-            is_ambiguous |= blamed <= f < np.count_nonzero(is_moved)
-        return doubtful, bool(is_ambiguous)
+            is_ambiguous |= blamed <= f < int(is_moved.sum())
+        return doubtful, is_ambiguous

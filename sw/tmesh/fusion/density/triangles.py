@@ -8,12 +8,13 @@ message passing (Lerman and Shi, 2022), with a threshold in place of their expon
 from typing import NamedTuple
 
 import numpy as np
+import numpy.typing as npt
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.links import Links
-from tmesh.fusion.sheaf.motions import get_rotation, overlap
+from tmesh.fusion.sheaf.motions import Parts, get_rotation, overlap
 from tmesh.support.compiled import compiled
 
 #: The most triangles that judge one link. Time and memory thus grow only with the links.
@@ -30,6 +31,9 @@ PRIOR = 0.1
 POWERS = (1, 2, 3, 4, 4, 4, 4, 4)
 
 _BATCH, _STAND_INS = 1 << 14, 30
+
+#: A row for each triangle of each link: that link, and the two others.
+_Sides = npt.NDArray[np.int32]
 
 
 class Triangles(NamedTuple):
@@ -75,7 +79,7 @@ def _list_triangles(
     neighbours: IntArray,
     most: int,
     marks: IntArray,
-    out: IntArray,
+    out: _Sides,
 ) -> int:
     """Write each link and each of its detours of two links as a row of `out`; count the rows.
 
@@ -104,7 +108,7 @@ def _list_triangles(
 
 
 @compiled
-def _close_triangles(turns: IntArray, detours: IntArray, sides: IntArray, out: FloatArray) -> None:
+def _close_triangles(turns: Parts, detours: Parts, sides: _Sides, out: FloatArray) -> None:
     """Write the squared chord between each link and its detour; strip `sides` of directions."""
     for row in range(len(sides)):
         direct, detour = get_rotation(turns.T, sides[row, 0]), get_rotation(detours.T, row)
@@ -115,7 +119,7 @@ def _close_triangles(turns: IntArray, detours: IntArray, sides: IntArray, out: F
 
 
 @compiled
-def _sum_votes(sides: IntArray, closes: BoolArray, trust: FloatArray, sums: FloatArray) -> None:
+def _sum_votes(sides: _Sides, closes: BoolArray, trust: FloatArray, sums: FloatArray) -> None:
     """Add the weights of each link's closed triangles, and of all its triangles, to `sums`."""
     for row in range(len(sides)):
         weight = trust[sides[row, 1]] * trust[sides[row, 2]]

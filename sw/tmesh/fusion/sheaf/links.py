@@ -63,7 +63,8 @@ class Links:
     def measure_misses(self, rotations: FloatArray) -> FloatArray:
         """Return the squared chord (m,) by which each link misses the agents' `rotations`."""
         misses = np.empty(len(self))
-        _measure_misses(*map(np.ascontiguousarray, (self.ends, self.rotations, rotations)), misses)
+        own, given = map(np.ascontiguousarray, (self.rotations, rotations))
+        _measure_misses(np.ascontiguousarray(self.ends), own, given, misses)
         return misses
 
     def select(self, selected: BoolArray) -> Self:

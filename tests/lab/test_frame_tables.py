@@ -1,0 +1,57 @@
+"""The tables of arithmetic 4: their scores, their peers, and the switches of their ablations."""
+
+import networkx as nx
+import numpy as np
+import pytest
+from scipy.io import savemat
+from scipy.spatial.transform import Rotation
+
+import tmesh
+from tmesh.cli import main
+from tmesh_lab.experiments import frame_peers, frame_tables
+from tmesh_lab.experiments.frame_cases import MeshTrial, ViewGraph, spoil_links
+from tmesh_lab.experiments.meshes import draw_mesh
+
+
+def test_an_agent_is_judged_only_with_two_true_links():
+    mesh = spoil_links(nx.wheel_graph(6), 0, 0)
+    for other in (0, 2):
+        mesh.links[1][other] = mesh.links[other][1] = Rotation.identity()
+    assert MeshTrial(mesh).judged == [0, 2, 3, 4, 5]
+
+
+@pytest.mark.parametrize(
+    ("name", "module"), [("Theia", "pytheia"), ("COLMAP", "pycolmap"), ("GTSAM", "gtsam")]
+)
+def test_a_peer_finds_the_true_frames_among_outliers(name, module):
+    pytest.importorskip(module, reason="the extras vision and gtsam are in no lock")
+    trial = MeshTrial(spoil_links(nx.complete_graph(12), 0.1, 0))
+    solve, read = frame_peers.list_peers(with_gtsam=True)[name](trial.links)
+    errors = trial.measure_errors(read(solve()))
+    assert len(errors) == 12
+    assert errors.max() < 2
+
+
+@pytest.mark.parametrize("rule", frame_tables.RULES)
+def test_an_easy_mesh_needs_no_single_rule(rule):
+    trial = MeshTrial(draw_mesh(6, 0, 1, "deceive-one"))
+    with frame_tables.switch_off(rule):
+        frames = tmesh.fuse(trial.evidence, arithmetic=4).value
+    assert trial.measure_errors(frames).max() < 3
+
+
+def test_a_view_graph_is_scored_after_an_alignment_that_ignores_an_outlier(tmp_path):
+    truth, (i, j) = Rotation.random(6, rng=0), np.triu_indices(6, 1)
+    known = truth.as_matrix() * (np.arange(6) < 5)[:, None, None]
+    links = (truth[j] * truth[i].inv()).as_matrix()
+    arrays = {"I": [i + 1, j + 1], "RR": links.transpose(1, 2, 0), "Rgt": known.transpose(1, 2, 0)}
+    savemat(tmp_path / "graph.mat", arrays)
+    graph = ViewGraph.read(tmp_path / "graph.mat")
+    frames = tmesh.fuse(graph.evidence, arithmetic=4).value
+    frames[4] = Rotation.from_euler("x", 30, degrees=True) * frames[4]
+    assert graph.measure_errors(frames) == pytest.approx([0, 0, 0, 0, 30], abs=0.1)
+
+
+def test_a_missing_view_graph_gets_one_line(tmp_path, capsys):
+    assert main(["fusion", "graphs", "--graph", str(tmp_path)]) == 2
+    assert "no view graph" in capsys.readouterr().err
