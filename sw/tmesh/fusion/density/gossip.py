@@ -59,7 +59,8 @@ class QubitGossip:
         # Near-swaps carry a difference across the mesh in a time linear in the distance.
         tangents = _plan_tangents(3 * self._sweeps / 32, 1, 3 * self._sweeps // 4)
         weights = self._balance_weights(trust)
-        for batch in 2 * np.array_split(tangents, -(-len(tangents) // SWEEPS_PER_RESCALE)):
+        batches = np.array_split(tangents, -(-len(tangents) // SWEEPS_PER_RESCALE))
+        for batch in [*batches, *batches]:  # the coupling falls twice
             qubits = rescale_qubits(self._run_sweeps(qubits, weights, batch), self._core.f)
         return read_frames(qubits, self._core)
 
