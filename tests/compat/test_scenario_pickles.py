@@ -20,5 +20,8 @@ def test_a_pickled_scenario_runs_again_and_gives_its_pickled_result():
         agents=5, device="model", topology={"kind": "complete"}, question={"kind": "frames"}
     )
     result = tmesh.run(scenario)
-    assert result.to_dict() == released.to_dict()
+    ours, theirs = result.to_dict(), released.to_dict()
+    for key in ("error", "worst_error"):  # LAPACK aligns the frames, with the processor's last bits
+        assert ours["answers"][0].pop(key) == pytest.approx(theirs["answers"][0].pop(key))
+    assert ours == theirs
     assert format_run(result) == format_run(released)
