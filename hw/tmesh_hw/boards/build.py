@@ -26,7 +26,7 @@ from tmesh_hw.vendor import Vendor
 from tmesh_hw.vendor.ecp5 import floorplan, strips
 
 #: The timeout of a tool in seconds, because a router that does not converge runs forever.
-PATIENCE = 2 * 3600
+PATIENCE = 4 * 3600
 
 #: Names of cells that a report counts.
 CELLS = ("lut", "ff", "dsp", "bram", "spram")

@@ -65,7 +65,7 @@ class TensorKronecker(wiring.Component):
     Resources
     ---------
     On an ECP5, an interval of 2 takes 8 multipliers, 1,800 LUTs and 3,200 flip-flops. The others
-    take 4, 1,100 and 2,100.
+    take 4, 1,100 and 1,900.
     """
 
     def __init__(self, *, interval: int) -> None:

@@ -77,7 +77,7 @@ class TensorMac(wiring.Component):
 
     Resources
     ---------
-    Each lane has 17 multipliers. On an ECP5, one lane takes 2,600 LUTs and 3,700 flip-flops, and
+    Each lane has 17 multipliers. On an ECP5, one lane takes 2,600 LUTs and 3,300 flip-flops, and
     eight take 10,600 and 14,200.
     """
 

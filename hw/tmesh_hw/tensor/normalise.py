@@ -55,7 +55,7 @@ class TensorNormalise(wiring.Component):
     Resources
     ---------
     On an ECP5, an interval of 2 takes 3 multipliers, 2,000 LUTs and 3,300 flip-flops. An interval
-    of 16 takes 1, 1,400 and 2,500.
+    of 16 takes 1, 1,400 and 2,200.
     """
 
     def __init__(self, *, interval: int) -> None:
