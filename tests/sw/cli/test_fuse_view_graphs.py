@@ -61,8 +61,8 @@ def fuse(name: str, *options: str) -> tuple[dict, dict]:
 
 def measure_error(result: dict) -> float:
     """Return the worst error in degrees. Each camera must have a frame."""
-    found = Rotation.from_quat([*result["value"].values()], scalar_first=True)
-    common = TRUTH[: len(found)].inv() * found
+    fused = Rotation.from_quat([*result["value"].values()], scalar_first=True)
+    common = TRUTH[: len(fused)].inv() * fused
     return np.degrees((common.mean().inv() * common).magnitude().max())
 
 
@@ -81,13 +81,6 @@ def test_a_bag_may_have_over_32_transforms_from_one_frame() -> None:
     messages += [make_transforms("/tf", 0, c, {"c0": turn.inv()}) for c, turn in turns.items()]
     bag = write_bag(Path("tf.bag"), messages, "ros1")
     assert measure_error(fuse(str(bag), "--kind", "frames")[0]) < 1.5
-
-
-def test_a_table_gives_the_rotations_that_scipy_builds() -> None:
-    question = read_evidence(write("in.csv", [(0, j) for j in range(1, 72)]), one_sided=True)
-    wanted = Rotation.from_quat(np.loadtxt("in.csv", delimiter=",", skiprows=1)[:, 2:]).as_quat()
-    found = [rotation.as_quat() for rotation in question.evidence[0].links.values()]
-    np.testing.assert_allclose(found, wanted, rtol=0, atol=3e-16)
 
 
 @pytest.mark.parametrize("version", "134")

@@ -32,8 +32,8 @@ async def decide_frames(nodes):
     evidence = [*map(tmesh.Frames, links)]
     certificates = await decide_all(nodes, "frames", evidence)
     assert {each.verdict for each in certificates} == {tmesh.fuse(evidence, arithmetic=4).verdict}
-    found = Rotation.concatenate([certificates[0].value[agent] for agent in range(len(nodes))])
-    assert np.degrees((TRUTH.inv() * found * TRUTH[0]).magnitude()).max() < 0.5
+    agreed = Rotation.concatenate([certificates[0].value[agent] for agent in range(len(nodes))])
+    assert np.degrees((TRUTH.inv() * agreed * TRUTH[0]).magnitude()).max() < 0.5
 
 
 async def wait_for_jobs(node, count):
