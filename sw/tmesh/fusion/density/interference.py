@@ -13,11 +13,8 @@ from tmesh.fusion.sheaf.links import Links
 #: In each stage, a miss of so many tolerances leaves a link a quarter of its weight.
 WIDTHS = (8, 4, 2, 1)
 
-#: The last gossip takes the links within this multiple of the squared tolerance.
-MARGIN = 1.5
-
-#: There, a link has half its weight at this multiple of the median squared miss. Soft weights
-#: cost a few per cent with Gaussian noise, and gain more on the long tails of real sensors.
+#: In the last gossip, a link has half its weight at this multiple of the median squared miss. That
+#: costs a few per cent with Gaussian noise, and gains more on the long tails of real sensors.
 SOFTNESS = 4
 
 #: A twist that false links have caused decays slowly. The last gossip therefore runs again, until
@@ -57,7 +54,7 @@ def prune_links(
     """
     misses = links.measure_misses(frames)
     for _ in range(MAX_PASSES):
-        used = misses <= MARGIN * links.limit if near is None else near
+        used = misses <= links.limit if near is None else near
         weights = np.where(used, _weigh_misses(links, misses, used) if near is None else 1.0, 0.0)
         before = _average_squares(misses[used])
         frames = gossip.polish_frames(frames, weights, float(np.sqrt(before)))
