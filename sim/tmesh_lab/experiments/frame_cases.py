@@ -5,6 +5,7 @@ import functools
 from collections.abc import Callable, Mapping
 from functools import partial
 from pathlib import Path
+from unittest import mock
 
 import networkx as nx
 import numpy as np
@@ -41,6 +42,11 @@ def _spoil_geometric(agents: int, share: float, seed: int) -> FramesCase:
     return spoil_links(nx.Graph(neighbours), share, seed)
 
 
+def _twist_slightly(seed: int) -> FramesCase:
+    with mock.patch("tmesh.simulation.adversaries.false_links.TURN_DEGREES", 18):
+        return draw_mesh(256, seed, 20, "invent-turned")
+
+
 _ATTACKS = [
     *((5, 1, "deceive-one"), (5, 1, "deceive"), (16, 3, "deceive")),
     *((64, 9, lie) for lie in LINK_LIES),
@@ -60,6 +66,12 @@ MESHES: dict[str, Callable[[int], FramesCase]] = {
     "ring of 64 of degree 8, 20 % random": partial(
         spoil_links, nx.circulant_graph(64, range(1, 5)), 0.2
     ),
+}
+
+#: Further meshes for the ablations: some rules matter only in wide ones.
+WIDE_MESHES: dict[str, Callable[[int], FramesCase]] = {
+    "grid of 400, 5 % random": partial(spoil_links, nx.grid_2d_graph(20, 20), 0.05),
+    "256, 20 invent-turned by 18°": _twist_slightly,
 }
 
 

@@ -18,7 +18,7 @@ from tmesh.core.numeric import FloatArray
 from tmesh.fusion import Frames, fuse
 from tmesh.fusion.density.rivals import Contest
 from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES
-from tmesh_lab.experiments.frame_cases import MESHES, MeshTrial, ViewGraph
+from tmesh_lab.experiments.frame_cases import MESHES, WIDE_MESHES, MeshTrial, ViewGraph
 from tmesh_lab.experiments.frame_peers import FrameSolver, Planner, list_peers
 from tmesh_lab.experiments.fusion import Row, compute_rms
 from tmesh_lab.experiments.meshes import draw_mesh
@@ -31,7 +31,6 @@ RULES: dict[str, tuple[str, Any]] = {
     "rescaling": ("gossip.rescale_qubits", lambda qubits, _: qubits),
     "a strong link for each agent": ("gossip.QubitGossip._balance_weights", lambda _, given: given),
     "interference": ("interference.WIDTHS", ()),
-    "a margin in the last gossip": ("interference.MARGIN", 1),
     "repeating the last gossip": ("interference.MAX_PASSES", 1),
     "soft weights": ("interference.SOFTNESS", math.inf),
     "rivals": ("rivals.Jury.hold_contest", lambda _, own, *__: Contest(own, [], True)),
@@ -85,8 +84,8 @@ def measure_lies(seeds: range, with_gtsam: bool) -> Iterator[Row]:
 
 
 def measure_ablations(seeds: range, paths: Sequence[Path]) -> Iterator[Row]:
-    """Yield the results over all `MESHES`, and on the view graphs, without each of the `RULES`."""
-    trials = [MeshTrial(draw(seed)) for draw in MESHES.values() for seed in seeds]
+    """Yield the results over all meshes, and on the view graphs, without each of the `RULES`."""
+    trials = [MeshTrial(draw(seed)) for draw in (MESHES | WIDE_MESHES).values() for seed in seeds]
     graphs = {path.stem: ViewGraph.read(path) for path in paths}
     for rule in (None, *RULES):
         with switch_off(rule):
@@ -94,7 +93,9 @@ def measure_ablations(seeds: range, paths: Sequence[Path]) -> Iterator[Row]:
             off = count_off([errors for _, errors, _ in scores])
             row: Row = {"without": rule or "nothing", "runs off": off, **_summarise_scores(scores)}
             with switch_off("rivals"):
-                row["runs off without rivals"] = count_off([s[1] for s in _score_trials(trials)])
+                shares, errors_alone, _ = zip(*_score_trials(trials), strict=True)
+            row["no rivals: runs off"] = count_off(errors_alone)
+            row["no rivals: with a frame, %"] = 100 * float(np.mean(shares))
             for name, graph in graphs.items():
                 errors = graph.measure_errors(fuse(graph.evidence, arithmetic=4).value)
                 row[f"{name}: cameras"] = len(errors)

@@ -7,6 +7,7 @@ import math
 from typing import Any
 
 import numpy as np
+from scipy.sparse import csr_array
 from scipy.spatial.transform import Rotation
 
 from tmesh.simulation.adversaries.false_links import Links
@@ -48,13 +49,14 @@ def solve_least_squares(links: MeanLinks) -> dict[int, Rotation]:
     blocks = np.zeros((len(links), 3, len(agents), 3))
     blocks[np.arange(len(links)), :, low] = np.eye(3)
     blocks[np.arange(len(links)), :, high] = -measured.as_matrix()
-    system = blocks.reshape(3 * len(links), -1)
-    relaxed = np.linalg.lstsq(system[:, 3:], -system[:, :3])[0].reshape(-1, 3, 3)
+    system = csr_array(blocks.reshape(3 * len(links), -1))
+    normal = (system.T @ system).toarray()
+    relaxed = np.linalg.solve(normal[3:, 3:], -normal[3:, :3]).reshape(-1, 3, 3)
     left, _, right = np.linalg.svd(np.concatenate([np.eye(3)[None], relaxed]))
     left[:, :, 2] *= np.linalg.det(left @ right)[:, None]
     frames = Rotation.from_matrix(left @ right)
 
-    spread = np.linalg.pinv(incidence, rtol=1e-9)
+    spread = np.linalg.pinv(incidence.T @ incidence, rtol=1e-9, hermitian=True) @ incidence.T
     for _ in range(_MAX_ITERATIONS):
         residuals = (frames[low].inv() * measured * frames[high]).as_quat()
         # A link pulls along the axis of its residual, with the sine of its angle.

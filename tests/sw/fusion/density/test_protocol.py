@@ -15,7 +15,7 @@ from tests.sw.fusion.builders import state_yaws, turn_about_z
 from tmesh.core.devices.model import GoldenDevice, ModelDevice
 from tmesh.fusion import encode_evidence, frames
 from tmesh.simulation.swarm.sensors import frame_errors
-from tmesh_lab.experiments.frame_cases import MESHES, MeshTrial, spoil_links
+from tmesh_lab.experiments.frame_cases import MESHES, WIDE_MESHES, MeshTrial, spoil_links
 from tmesh_lab.experiments.frame_tables import switch_off
 from tmesh_lab.experiments.meshes import draw_mesh
 
@@ -78,6 +78,23 @@ def test_a_rival_undoes_the_twist_of_invented_links(rule):
     assert set(trial.case.honest).isdisjoint(np.ravel(fused.pruned))
     with switch_off(rule):
         assert trial.measure_errors(fuse(trial.evidence).value).max() > 8
+
+
+def test_a_strain_exposes_a_twist_that_prunes_few_links():
+    trial = MeshTrial(WIDE_MESHES["256, 20 invent-turned by 18°"](201))
+    assert trial.measure_errors(fuse(trial.evidence).value).max() < 3
+    with switch_off("strain"):
+        assert trial.measure_errors(fuse(trial.evidence).value).max() > 6
+
+
+def test_the_gossip_alone_settles_a_wide_grid_before_its_qubits_decay():
+    trial = MeshTrial(WIDE_MESHES["grid of 400, 5 % random"](200))
+    with switch_off("rivals"):
+        errors = trial.measure_errors(fuse(trial.evidence).value)
+        with switch_off("rescaling"):
+            assert len(fuse(trial.evidence).value) < 360
+    assert len(errors) > 380
+    assert errors.max() < 8
 
 
 def test_a_mesh_without_triangles_loses_its_false_links():
