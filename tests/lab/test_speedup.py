@@ -151,6 +151,6 @@ def test_the_command_times_the_tensor_engine_and_draws_its_roofline(tmp_path):
     options = f"--agents=20 --matrices=40 --json={tmp_path}/out.json --picture={tmp_path}/roof.svg"
     assert main(["measure", "speedup", "--part=engine", *options.split()]) == 0
     rows = json.loads((tmp_path / "out.json").read_text(encoding="utf-8"))["engine"]
-    # A step takes two cycles of 180 MHz.
-    assert all(row["board"] > row["chip"] > 2 / 0.18 for row in rows.values())
+    # A step takes two cycles of 170 MHz.
+    assert all(row["board"] > row["chip"] > 2 / 0.17 for row in rows.values())
     assert "Gigabit Ethernet" in (tmp_path / "roof.svg").read_text(encoding="utf-8")
