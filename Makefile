@@ -144,6 +144,9 @@ FLOOR ?= 0
 mutants: setup $(VENV)/.mutants ## plant SAMPLE small faults, and list those that no test notices
 	$(RUN) $(BIN)/python tests/mutants/report.py $(SAMPLE) $(or $(SEED),1) $(FLOOR) $(ONLY)
 
+compare: setup ## the last release beside the working tree; fails if right poses are lost; see ARGS=--help
+	$(RUN) $(BIN)/python -m tests.compat.beside.compare $(ARGS)
+
 RUNS ?= 60000
 fuzz: setup ## RUNS random inputs for every parser
 	TMESH_FUZZ=$(RUNS) $(PYTEST) tests/fuzz --hypothesis-seed=$(or $(SEED),1) -rP -q
