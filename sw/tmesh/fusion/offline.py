@@ -10,7 +10,7 @@ from tmesh.fusion.kinds import KINDS, Evidence, check_device
 from tmesh.fusion.maps.kind import MapKind
 from tmesh.fusion.reports import Decoded, round_evidence
 from tmesh.fusion.section import Fused, check_swarm, collapse_decoded
-from tmesh.fusion.trails.messages.checkpoint import decode_checkpoint
+from tmesh.fusion.trails.messages.checkpoint import decode_checkpoint, mark_private
 from tmesh.fusion.trails.messages.report import MILLI
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput, NotSupported
@@ -54,6 +54,7 @@ def fuse(
     previous
         For trails, the last result of the same robots. The fusion then tracks from it, which is
         much faster, and works in any motion. Without a track in it, the fusion acquires one.
+        If only m ≤ `faults` robots report, they keep their track against m − 1 liars, unbacked.
 
     Raises
     ------
@@ -79,6 +80,8 @@ def fuse(
     names = {kind.name for kind, _ in reports.values()}
     kind = names.pop() if len(names) == 1 else None
     checkpoint = None if previous is None else _check_previous(previous, reports, len(entries))
+    if checkpoint and 0 < len(reports) <= faults:  # they trust themselves, as in a stream
+        checkpoint = mark_private(checkpoint)
     with contextlib.ExitStack() as stack:
         if not isinstance(device, TensorCore):
             name = "model" if device is None else device

@@ -1,6 +1,7 @@
 """Missions have the stated paths, lies and mishaps, and a simulated stream keeps track of them."""
 
 import dataclasses
+import itertools
 import json
 from pathlib import Path
 
@@ -78,6 +79,12 @@ def test_a_rebooted_drone_abstains_and_then_starts_a_trail_at_zero() -> None:
     assert (reports[-1].times[0], reports[-1].points[0].tolist()) == (15_000, [0, 0, 0])
 
 
+@pytest.mark.parametrize("seed", [2, 5])
+def test_creeping_liars_make_no_honest_drone_a_suspect(seed: int) -> None:
+    result = tmesh.run(Scenario.shipped("mission").varied(device="model", seed=seed))
+    assert {*itertools.chain(*result.logbook.suspects.values())}.isdisjoint(result.honest)
+
+
 def test_the_shipped_mission_keeps_track_through_all_its_events() -> None:
     scenario = Scenario.shipped("mission").varied(device="model")
     result, [cut], [off] = tmesh.run(scenario), scenario.partitions, scenario.reboots
@@ -89,6 +96,7 @@ def test_the_shipped_mission_keeps_track_through_all_its_events() -> None:
     figures = result.to_dict()["logbook"]
     assert (result.disagreements, figures["published"] > 0.9) == (0, True)
     assert figures["rmse"] < 0.2
+    assert {*itertools.chain(*result.logbook.suspects.values())}.isdisjoint(result.honest)
     assert 1.5 * figures["rmse"] < figures["ekf_rmse"] < figures["odometry_rmse"]
     assert (figures["protection"]["share"] > 0.9, figures["protection"]["broken"]) == (True, 0)
     levels = result.logbook.levels[..., 0]

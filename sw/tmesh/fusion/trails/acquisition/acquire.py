@@ -53,15 +53,17 @@ def acquire_poses(
 
     # Compare
     poses, candidates, anchored = _align(graph, fit, poses, candidates, params)
-    poses = widen_hypotheses(graph, fit.kept, poses, params)
+    # The allowance for an offset widens the covariances, but must withhold no pose.
+    offset = float(find_median(graph.window.noise["bias"]))
+    judged = widen_hypotheses(graph, fit.kept, poses, 0.0, params)
+    poses = widen_hypotheses(graph, fit.kept, poses, offset, params)
     displacement = (
         follow_gps_errors(graph, graph.residuals_of(fit.kept), poses) if anchored else None
     )
     errors = sample_acquired_errors(graph, poses, misfit, displacement, params)
     metres, radians = get_limits(graph, params)
-    # An offset that only later motion will reveal must not keep the track from starting.
-    metres = max(metres, params.track_spread * min(metres, find_median(graph.window.noise["bias"])))
-    sharpness = judge_spread(poses, fit.group, (metres, radians), core)
+    metres = max(metres, params.track_spread * min(metres, offset))
+    sharpness = judge_spread(judged, fit.group, (metres, radians), core)
     rivals = find_rivals(graph, fit, candidates, params)
 
     # Decide what is published

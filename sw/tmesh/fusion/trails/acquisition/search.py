@@ -15,7 +15,7 @@ from tmesh.fusion.trails.acquisition.parameters import AcquisitionParams
 from tmesh.fusion.trails.acquisition.starts import scatter_nodes
 from tmesh.fusion.trails.graph.factor_graph import FactorGraph
 from tmesh.fusion.trails.integrity.one_sided import plan_silence
-from tmesh.fusion.trails.integrity.outliers import GraphFit, blame_robots
+from tmesh.fusion.trails.integrity.outliers import GraphFit, blame_robots, charge_offsets
 from tmesh.fusion.trails.integrity.rivals import Candidates, weigh_candidates
 from tmesh.fusion.trails.solver.bodies import Bodies, Relaxed
 
@@ -26,7 +26,8 @@ def search_hypotheses(
     """Descend from random starts, and again without the blamed robots while those change.
 
     Some hypotheses ignore some one-sided measurements throughout. In the end, the best one's
-    vertical mirror image replaces the worst, and all settle.
+    vertical mirror image replaces the worst, and all settle. The others then pay for any offsets
+    that the best one does not need.
     """
     planned = plan_silence(graph)
     relaxed = rigid.relax(scatter_nodes(graph, params), params.search, core, planned)
@@ -44,7 +45,10 @@ def search_hypotheses(
     poses[..., -1] = rigid.mirror_poses(poses[..., -1])
     muted[:, -1] = planned[:, 1]  # f authors' sightings must not settle the vertical
     relaxed = rigid.converge(poses, params.settle, core, silenced[:, order] | muted, spent=retries)
-    return _rank_hypotheses(graph, relaxed, muted, params)
+    ranked = _rank_hypotheses(graph, relaxed, muted, params)
+    losses = ranked.losses + charge_offsets(graph, ranked.poses, params)
+    costs = np.minimum(losses, params.max_loss) * graph.shares[:, None]
+    return ranked._replace(losses=losses, costs=costs, inliers=losses < params.max_loss)
 
 
 def refine_hypotheses(

@@ -80,12 +80,36 @@ def judge_edges(
 def fail_offsets(
     graph: FactorGraph, losses: FloatArray, poses: FloatArray, params: IntegrityParams
 ) -> FloatArray:
-    """Give a gross loss to each edge of ranges that fits only by an implausible offset."""
-    limit = params.max_offset * max(find_median(graph.window.noise["bias"]), USUAL_BIAS)
+    """Give a gross loss to each edge of ranges that fits only by an implausible offset.
+
+    Any offset is plausible if most radios share it, as they share an antenna delay.
+    """
     biases = poses[:, BIAS, 0].take(graph.ends)
-    if np.count_nonzero(is_failed := np.abs(biases[:, 0] + biases[:, 1]) > limit):
-        is_failed &= np.bincount(graph.edge_of_residual, ~graph.residuals.planar, len(losses)) > 0
+    offsets, limit = biases[:, 0] + biases[:, 1], params.max_offset * _get_offset_sigma(graph)
+    if np.count_nonzero(is_failed := np.abs(offsets) > limit):
+        is_ranged = _mark_ranged(graph)
+        shared = 2 * find_median(poses[np.unique(graph.ends[is_ranged]), BIAS, 0])
+        is_failed &= is_ranged & (np.abs(offsets - shared) > limit)
     return np.where(is_failed, np.maximum(losses, params.gross_loss), losses)
+
+
+def charge_offsets(graph: FactorGraph, poses: FloatArray, params: IntegrityParams) -> FloatArray:
+    """Return each edge's loss (edges, h) for needing a greater offset than in hypothesis 0.
+
+    Among close robots, a wrong place often fits with some offsets. The mere allowance for those
+    must not make it a rival.
+    """
+    squares = np.square(poses[graph.ends[:, 0], BIAS] + poses[graph.ends[:, 1], BIAS])
+    weights = _mark_ranged(graph) * (params.bias_prior / np.square(_get_offset_sigma(graph)))
+    return np.asarray(np.maximum(squares - squares[:, :1], 0) * weights[:, None])
+
+
+def _get_offset_sigma(graph: FactorGraph) -> float:
+    return max(find_median(graph.window.noise["bias"]), USUAL_BIAS)
+
+
+def _mark_ranged(graph: FactorGraph) -> BoolArray:
+    return np.bincount(graph.edge_of_residual, ~graph.residuals.planar, len(graph.ends)) > 0
 
 
 def blame_robots(graph: FactorGraph, inliers: BoolArray, params: IntegrityParams) -> BoolArray:

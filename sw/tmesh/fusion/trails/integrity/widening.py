@@ -24,12 +24,17 @@ from tmesh.support.compiled import compiled
 
 
 def widen_hypotheses(
-    graph: FactorGraph, kept: BoolArray, poses: FloatArray, params: IntegrityParams
+    graph: FactorGraph, kept: BoolArray, poses: FloatArray, offset: float, params: IntegrityParams
 ) -> FloatArray:
-    """Give each free robot's pose at least the variance that the `kept` edges allow."""
+    """Give each free robot's pose at least the variance that the `kept` edges allow.
+
+    `offset` is the σ of each edge's offset, in metres.
+    """
     window, length, widened = graph.window, graph.length + graph.sigma, poses.copy()
     priors = np.diag(1 / np.square([length, length, length, 1]))  # they only keep the bound finite
-    information = _measure_information(graph, kept, poses, params) / params.widening
+    information = (
+        _measure_information(graph, kept, poses, offset * offset, params) / params.widening
+    )
     bounds = invert_matrices(information + priors).diagonal(axis1=1, axis2=2)
     least = bounds * [0, 0, 1, RADIAN * RADIAN]
     least[:, XYZ] = np.maximum(least[:, XYZ], _measure_blind_drift(graph, kept)[:, None])
@@ -86,7 +91,7 @@ def _mark_measured_heights(window: Window, residuals: Residuals) -> BoolArray:
 
 
 def _measure_information(
-    graph: FactorGraph, kept: BoolArray, poses: FloatArray, params: IntegrityParams
+    graph: FactorGraph, kept: BoolArray, poses: FloatArray, bias: float, params: IntegrityParams
 ) -> FloatArray:
     """Return the Fisher information (nodes, 4, 4) about each pose, if all others were known."""
     window, (residuals, edges) = graph.window, graph.select(graph.residuals_of(kept))
@@ -95,7 +100,6 @@ def _measure_information(
     weights = 1 / (add_drift(window, residuals).variances + stretches)
     points, directions = locate_gradients(residuals, poses)
     is_held = graph.known.nodes | _mark_measured_heights(window, residuals)
-    bias = float(np.square(find_median(window.noise["bias"])))
     geometry = to_plain(points), to_plain(directions), poses[:, XYZ, 0].copy()
     return _sum_information(residuals.table, edges, len(kept), weights, *geometry, is_held, bias)
 

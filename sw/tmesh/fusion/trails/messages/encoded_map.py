@@ -127,7 +127,8 @@ class TrailMap(Map):
     def in_odometry_of(self, agent: int) -> "TrailMap":
         """Return the same map in `agent`'s odometry frame. Raise `InvalidInput` if it has no pose.
 
-        The covariances belong to that frame: they include `agent`'s error, and its own vanishes.
+        The covariances belong to that frame: they include `agent`'s error. Its own vanishes, unless
+        the map is `anchored`: it then counts against the shared frame, along the new axes.
         `protection` stays the map's, and holds after one rotation and shift.
         """
         return self._move(self.corrections, agent)
@@ -220,7 +221,10 @@ class Chart:
         return poses.T, corrections.T
 
     def compute_relative_covariances(self, observer: int) -> dict[int, FloatArray]:
-        """Return `TrailMap.relative_covariance` for each fix, as `observer`'s fix sees it."""
+        """Return `TrailMap.relative_covariance` for each fix, as `observer`'s fix sees it.
+
+        If the map is anchored, `observer` itself gets its covariance against the shared frame.
+        """
         fixes, own = self.fixes.values(), list(self.fixes).index(observer)
         covariances = np.array([fix.covariance for fix in fixes])[:, TRIANGLE]
         variances = np.diagonal(covariances, axis1=1, axis2=2)
@@ -240,7 +244,10 @@ class Chart:
         errors = np.dstack([samples - levers @ samples[own], unseen, levers @ unseen[own], bends])
         axes = np.array([rotate(tuple(poses[own]), *axis) for axis in np.eye(3)])
         errors[:, :3], errors[own] = axes @ errors[:, :3], 0
-        return dict(zip(self.fixes, errors @ errors.swapaxes(1, 2), strict=True))
+        relative, turn = errors @ errors.swapaxes(1, 2), np.eye(4)
+        turn[:3, :3] = axes
+        relative[own] = turn @ covariances[own] @ turn.T * self.anchored
+        return dict(zip(self.fixes, relative, strict=True))
 
     def to_map(self) -> TrailMap | None:
         """Convert to metres and SciPy's poses; None if no agent has a position."""

@@ -22,6 +22,7 @@ from tmesh.fusion.trails.messages.report import MILLI
 from tmesh.fusion.trails.tracking.bank import protect_poses
 from tmesh.fusion.trails.tracking.ensemble import Ensemble
 from tmesh.fusion.trails.tracking.layers import ENSEMBLE
+from tmesh.fusion.trails.tracking.silence import check_bank
 
 
 def assess(
@@ -62,6 +63,12 @@ def assess(
     )
     if np.count_nonzero(nodes["doubt"]):
         covariances[:, [X, Y], [X, Y]] += np.square(nodes["doubt"] / (2 * MILLI))[:, None]
+    if np.count_nonzero(
+        fit.suspects
+    ):  # a victim's edges fail too, but a subfilter hears and fits it
+        bank = check_bank(aligned)
+        is_cleared = (bank.active & bank.vouching)[: window.robots].any(axis=1)
+        fit = dataclasses.replace(fit, suspects=fit.suspects & ~is_cleared)
     aligned.misfit, aligned.backed = misfit, backed
     levels = protect_poses(aligned, grants, covariances)
     errors = covariances, samples, sharpness.entropy

@@ -175,10 +175,14 @@ class Ensemble:
 
     def note_reasons(self, estimate: SwarmEstimate, searched: BoolArray) -> None:
         """Remember why `estimate` gave no pose to some of the `searched` robots."""
+        graph, suspects = estimate.graph, estimate.fit.suspects
+        if graph.is_join:  # it ignores the errors of the known poses, which liars may have dragged
+            gross = graph.count_edges(estimate.fit.losses >= self.params.gross_loss)
+            suspects = suspects & (gross[: len(suspects)] > graph.window.faults)
         for robot, reason in estimate.grants.reasons.items():
             if searched[robot]:
                 self.nodes["reason"][robot] = REASONS.index(reason)
-                self.nodes["suspect"][robot] |= estimate.fit.suspects[robot]
+                self.nodes["suspect"][robot] |= suspects[robot]
 
     def move_into_frame(self, *, each: bool) -> None:
         """Express all poses in the frame's node, as the estimate or `each` hypothesis has it."""

@@ -38,7 +38,7 @@ _NODE_BITS = np.dtype(
 )
 
 #: A checkpoint's integers for one unit of each coordinate.
-_RESOLUTION = (1.0 * MILLI, 1.0 * MILLI, 1.0 * MILLI, 1.0, 10.0 * MILLI, 10.0 * MILLI)
+RESOLUTION = (1.0 * MILLI, 1.0 * MILLI, 1.0 * MILLI, 1.0, 10.0 * MILLI, 10.0 * MILLI)
 
 #: No sum of points overflows below `_MAX_POINT`.
 _MAX_ESTIMATE, _MAX_STEP, _MAX_OFFSET, _MAX_POINT = (1 << 31) - 1, (1 << 16) - 1, 127, 1 << 40
@@ -131,7 +131,7 @@ def _unpack_states(records: Any) -> tuple[FloatArray, FloatArray]:
     for n in range(len(records)):
         node = records[n]
         for c in range(STATE_SIZE):
-            estimate, step = node.estimate[c] / _RESOLUTION[c], node.steps[c] / _RESOLUTION[c]
+            estimate, step = node.estimate[c] / RESOLUTION[c], node.steps[c] / RESOLUTION[c]
             states[ENSEMBLE, n, c, 0] = states[BANK, n, c, 0] = states[TWINS, n, c, 0] = estimate
             for k in range(SUBFILTERS):
                 subfilter, twin = _read_half(node.bank[0, c, k]), _read_half(node.bank[1, c, k])
@@ -157,12 +157,12 @@ def _pack_states(states: FloatArray, peaks: FloatArray, records: Any) -> None:
                     offset = (states[layer, n, c, k + 1] - base) * (node.status != LOST)
                     offsets[layer, k] = wrap_angle(offset) if c == HEADING else offset
             for k in range(SUBFILTERS):
-                widest = max(widest, abs(offsets[ENSEMBLE, k]) * _RESOLUTION[c])
-            whole = int(min(max(np.rint(estimate * _RESOLUTION[c]), -_MAX_ESTIMATE), _MAX_ESTIMATE))
+                widest = max(widest, abs(offsets[ENSEMBLE, k]) * RESOLUTION[c])
+            whole = int(min(max(np.rint(estimate * RESOLUTION[c]), -_MAX_ESTIMATE), _MAX_ESTIMATE))
             node.estimate[c] = whole & (FULL_TURN - 1) if c == HEADING else whole
             node.steps[c] = step = min(max(np.ceil(widest / _MAX_OFFSET), 1), _MAX_STEP)
             for k in range(SUBFILTERS):
-                steps = np.rint(offsets[ENSEMBLE, k] * _RESOLUTION[c] / step)
+                steps = np.rint(offsets[ENSEMBLE, k] * RESOLUTION[c] / step)
                 node.offsets[c, k] = min(max(steps, -_MAX_OFFSET), _MAX_OFFSET)
                 node.bank[0, c, k] = _to_half(offsets[BANK, k])
                 node.bank[1, c, k] = _to_half(offsets[TWINS, k])

@@ -127,10 +127,12 @@ def test_only_a_sensor_without_the_noise_of_a_range_has_a_default_offset():
     assert {*map(report_bias, stated)} == {0}
 
 
-def test_ranges_that_fit_only_by_an_implausible_offset_give_no_pose():
-    for offset, poses in (1, 5), (2.5, 0):
-        world = World(motion="wander", sensors=("ranges",), flat=True, noise=0.06, offset=offset)
-        assert len(follow([world], 1, [40])[0]) == poses
+@pytest.mark.parametrize("offset", [1, 2.5])
+def test_an_offset_that_all_radios_share_is_no_outlier(offset):
+    world = World(motion="wander", sensors=("ranges",), flat=True, noise=0.06, offset=offset)
+    errors, _, _ = follow([world], 1, [40])
+    assert len(errors) == 5
+    assert abs(errors).max() < 0.3
 
 
 def test_odometry_that_is_worse_than_stated_widens_the_covariances():

@@ -261,12 +261,40 @@ def test_a_track_of_rovers_outlasts_its_only_drone():
     assert_right(world, fuse([*trails[:4], None], 1, previous=mixed), truth[:4])
 
 
-def test_f_robots_alone_neither_advance_nor_end_a_track():
+@pytest.mark.parametrize("lies", [False, True])
+def test_f_robots_alone_do_not_end_the_others_track(lies):
     world, seen, results = record_formation()
-    fused = fuse([seen[80][0][0], *4 * [None]], 1, previous=results[60])
-    assert fused.checkpoint == results[60].checkpoint
+    fused = results[60]
+    for now in 65, 70, 75, 80:
+        own = seen[now][0][4]
+        own = dataclasses.replace(own, points=2 * own.points) if lies else own
+        fused = fuse([*4 * [None], own], 1, previous=fused)
     fused = fuse(5 * [None], 1, previous=fused)
-    assert_right(world, fuse(seen[85][0], 1, previous=fused), seen[85][1])
+    fused = fuse([*seen[85][0][:4], None if lies else seen[85][0][4]], 1, previous=fused)
+    assert fused.value.track == results[60].value.track
+    assert_right(world, fused, seen[85][1], robots=5 - lies)
+
+
+@pytest.mark.parametrize("size", [2, 3])
+def test_a_group_of_at_most_f_keeps_its_track_without_backing(size):
+    world, fused = World(0, 10, motion="wander", steps=240), None
+    for now, trails, truth in world.replay(range(30, 241, 5)):
+        present = [trail if now <= 60 or n < size else None for n, trail in enumerate(trails)]
+        fused = fuse(present, 3, previous=fused)
+        if now > 200:
+            assert_right(world, fused, truth, robots=size)
+            assert (fused.backed, fused.value.protected) == (False, size - 1)
+
+
+def test_the_frames_own_robot_keeps_its_covariance_against_the_anchors():
+    world = World(0, 1, motion="wander", sensors=("anchors",))
+    *_, (_, fused, _) = world.track(range(30, 61, 5), 0)
+    pose, covariance = fused.value.poses[0], fused.value.covariances[0]
+    ahead = pose.rotation.apply([1, 0, 0])
+    own = fused.value.seen_from(0).covariances[0]
+    assert own[0, 0] == pytest.approx(ahead @ covariance[:3, :3] @ ahead, rel=1e-3)
+    assert own[3, 3] == pytest.approx(covariance[3, 3], rel=1e-3)
+    assert not fused.value.relative_covariance(0, 0).any()
 
 
 @pytest.mark.slow_cases(seed=range(8, 60))
