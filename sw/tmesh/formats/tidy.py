@@ -2,10 +2,9 @@
 
 import csv
 import importlib.util
-import io
 import itertools
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TextIO
 
@@ -60,13 +59,6 @@ def load_runs(path: str | Path) -> "pandas.DataFrame":
             return pandas.read_csv(path)
         except ValueError as error:
             raise InvalidInput(f"{path}: {error}") from None
-
-
-def as_csv(rows: Sequence[Mapping[str, Any]]) -> str:
-    """Format `rows` as CSV text with a header line. All rows must have the same keys."""
-    text = io.StringIO()
-    _write_csv(text, rows)
-    return text.getvalue()
 
 
 def _write_csv(file: TextIO, rows: Iterable[Mapping[str, Any]]) -> None:

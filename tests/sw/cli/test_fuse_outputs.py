@@ -121,10 +121,10 @@ def read_stamps(times: list[float], step: float = 1) -> TrailLog:
         ([0, 1, 2.5, DAY + 0.5, DAY + 2], 1, 1, [1, 2, 3, DAY + 1, DAY + 2]),
         ([0, 1, 2, 61, 62, 130, 131], 100, 1, [100, 131]),
         ([0, 1, 2, 61, 62], 100, 1, [62]),
-        ([0, 1, 2, 32, 33], 10, 1, [10, 20, 30, 33]),
+        ([0, 1, 2, 3602, 3603], 1000, 1, [1000, 2000, 3000, 3603]),
         ([0, 50, 100], 20, 25, [20, 40, 60, 80, 100]),
     ],
-    ids=["a day", "off the grid", "few ticks", "no multiple", "a short gap", "sparse odometry"],
+    ids=["a day", "off the grid", "few ticks", "no multiple", "an hour", "sparse odometry"],
 )
 def test_ticks_leave_out_only_the_repetitions_in_a_pause(times, every, step, ticks) -> None:
     assert read_stamps(times, step).list_ticks(every) == ticks

@@ -17,6 +17,7 @@ from tmesh.formats.bags.topics import choose_streams, list_streams, matches
 from tmesh.formats.evidence.questions import ReadOptions
 from tmesh.formats.instants import MAX_ENTRIES
 from tmesh.formats.messages import list_names, quote_cell
+from tmesh.formats.ros.axes import is_named_down
 from tmesh.formats.ros.trails import TrailReader
 from tmesh.formats.ros.transforms import TransformBuffer, read_frame
 from tmesh.formats.tables.ids import sort_ids
@@ -137,10 +138,12 @@ class _Collector:
         if not any(entry.target for entry in entries):
             bags.add_note("no robot has ranges or sightings; see --ranges and --sightings")
         antennas = self._locate_antennas() if self._options.antenna is None else {}
-        is_turned = any(reader.odom_axes[2, 2] < 0 for reader in self._readers.values())
-        is_turned |= any(stream.channel.type == PX4_ODOMETRY for stream in self._odometry)
         log = build_log(bags.path, entries, bags.list_notes(), bags.skips)
-        return replace(log, antennas=antennas, units={"axes": NORTH_EAST_DOWN} if is_turned else {})
+        has_px4 = any(stream.channel.type == PX4_ODOMETRY for stream in self._odometry)
+        turned = {robot: own for robot, own in self._readers.items() if own.odom_axes[2, 2] < 0}
+        named = {r for r, own in turned.items() if is_named_down(own.odom, own.body, own.body_axes)}
+        log = replace(log, units={"axes": NORTH_EAST_DOWN} if turned or has_px4 else {})
+        return replace(log, antennas=antennas, guessed_down=set() if has_px4 else named)
 
     def _read_messages(self) -> None:
         bags, taken, last = self._bags, -math.inf, -math.inf

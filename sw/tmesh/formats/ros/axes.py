@@ -34,6 +34,11 @@ def choose_axes(odom: str, body: str, pose: FloatArray) -> tuple[FloatArray, Flo
     return (world if is_opposed else NED, FRD) if MARK.search(body) else (world, world)
 
 
+def is_named_down(odom: str, body: str, body_axes: FloatArray) -> bool:
+    """Tell whether `choose_axes` has turned both frames only because `odom` is named NED."""
+    return find_axes(odom) is NED and body_axes is FRD and not MARK.search(body)
+
+
 def read_px4_pose(message: Any) -> FloatArray:
     """Convert PX4's `VehicleOdometry` to a motion with z up, or raise `InvalidInput`."""
     if not (frame := getattr(message, "pose_frame", 0)):

@@ -55,7 +55,7 @@ class TrailReader:
         self._uses_tf, self._patience, self._sampled = uses_tf, patience, -math.inf
         self._turns_up, self._warn, self._queue = turns_up, warn, TransformQueue[Entry](warn)
         #: The motions that turn up the z of the odometry and of the body, and those two frames.
-        self.odom_axes, self._body_axes, self._turned = np.eye(4), np.eye(4), ("", "")
+        self.odom_axes, self.body_axes, self._turned = np.eye(4), np.eye(4), ("", "")
         #: The time, the height and the direction of up of the recent poses.
         self._attitudes: list[tuple[float, ...]] = []
         self._altimeters: dict[str, Altimeter] = {}
@@ -86,7 +86,7 @@ class TrailReader:
         def resolve() -> Entry:
             if self._awaits_axes():
                 raise InvalidInput("the robot has no odometry yet")
-            mount = self._body_axes @ self._transforms.look_up(self.body, read_frame(stamped), time)
+            mount = self.body_axes @ self._transforms.look_up(self.body, read_frame(stamped), time)
             return Entry(time, self._robot, "sighting", name, (*(mount[:3] @ point).tolist(),))
 
         self._queue.add(time, resolve)
@@ -121,7 +121,7 @@ class TrailReader:
         for key in keys:
             if key not in self._mounts and (mount := self._transforms.find_mount(*key)) is not None:
                 self._mounts[key] = mount[:3, 3]
-        known = [self._body_axes[:3, :3] @ self._mounts[key] for key in keys if key in self._mounts]
+        known = [self.body_axes[:3, :3] @ self._mounts[key] for key in keys if key in self._mounts]
         return (*np.mean(known, axis=0).round(3).tolist(),) if known else ()
 
     def take(self, now: float) -> list[Entry]:
@@ -151,7 +151,7 @@ class TrailReader:
             states = np.array([np.interp(times, attitudes[:, 0], a) for a in attitudes.T[1:]]).T
             readings = [
                 HeightSample(
-                    time, metres, np.eye(4) if m is None else self._body_axes @ m, s[0], s[1:]
+                    time, metres, np.eye(4) if m is None else self.body_axes @ m, s[0], s[1:]
                 )
                 for (time, metres, m), s in zip(ready, states, strict=True)
             ]
@@ -167,7 +167,7 @@ class TrailReader:
         if self.odom_axes[2, 2] < 0:
             turned = "so it is turned up; anchors and results have z up, as in east-north-up"
             yield f"odometry in the frame {quote_cell(self.odom)} has z down, {turned}"
-        if self._body_axes[2, 2] < 0:
+        if self.body_axes[2, 2] < 0:
             yield f"the body {quote_cell(self.body)} has z down, so it is turned to forward-left-up"
         for frame, altimeter in self._altimeters.items():
             sort = "lean with the body, and are corrected" if altimeter.leans else "are vertical"
@@ -183,8 +183,8 @@ class TrailReader:
         def resolve() -> Entry:
             pose = motion @ self._transforms.look_up(child, body, time)
             if self._turns_up and self._turned != frames:
-                self._turned, (self.odom_axes, self._body_axes) = frames, choose_axes(*frames, pose)
-            pose = self.odom_axes @ pose @ self._body_axes
+                self._turned, (self.odom_axes, self.body_axes) = frames, choose_axes(*frames, pose)
+            pose = self.odom_axes @ pose @ self.body_axes
             self._attitudes.append((time, *pose[2, [3, 0, 1, 2]].tolist()))
             numbers = np.append(pose[:3, 3], Rotation.from_matrix(pose[:3, :3]).as_quat())
             return Entry(time, self._robot, "odometry", "", (*numbers.tolist(),))

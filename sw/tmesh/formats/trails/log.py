@@ -2,10 +2,10 @@
 
 import itertools
 import math
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Self
+from typing import NamedTuple, Self
 
 import numpy as np
 from scipy.spatial.transform import RigidTransform, Rotation
@@ -14,13 +14,29 @@ from tmesh.core.numeric import FloatArray
 from tmesh.formats.instants import check_size, format_instant, to_period
 from tmesh.formats.trails.entries import Entry, to_quaternion
 from tmesh.fusion.maps.sightings import Sensor
-from tmesh.fusion.trails.frontend.odometry import KEPT_KEYFRAMES
 from tmesh.fusion.trails.frontend.trail import Trail
 from tmesh.fusion.trails.messages.drift import Drift
 from tmesh.fusion.trails.messages.report import MAX_TARGETS
 
 #: The unit of the quantity ``axes``, if a reader has converted such odometry.
 NORTH_EAST_DOWN = "north-east-down"
+
+
+class Track(NamedTuple):
+    """One robot's odometry, with quaternions whose scalar is last."""
+
+    times: FloatArray
+    points: FloatArray
+    quaternions: FloatArray
+
+    def locate(self, times: FloatArray) -> FloatArray:
+        """Interpolate the positions at `times`."""
+        return np.column_stack([np.interp(times, self.times, axis) for axis in self.points.T])
+
+    def orient(self, times: FloatArray) -> FloatArray:
+        """Return the rotation matrices of the poses that follow `times`."""
+        index = self.times.searchsorted(times).clip(max=len(self.times) - 1)
+        return Rotation.from_quat(self.quaternions[index]).as_matrix()
 
 
 @dataclass(frozen=True)
@@ -50,6 +66,8 @@ class TrailLog:
     unused: Sequence[str] = ()
     #: By file and target: the titles, such as ``d1``, that are the only sign of a range.
     guessed_columns: Mapping[tuple[Path, str], str] = field(default_factory=dict, repr=False)
+    #: The robots whose odometry is converted only because of a name, which may be outdated.
+    guessed_down: Set[str] = field(default_factory=frozenset, repr=False)
 
     def __setstate__(self, state: dict[str, object]) -> None:
         vars(self).update(vars(TrailLog((), (), ())) | state)  # older pickles lack some fields
@@ -92,7 +110,7 @@ class TrailLog:
     def list_ticks(self, every: float | None = None) -> list[float]:
         """Return the multiples of `every` seconds within the odometry, and then its last time.
 
-        If all odometry pauses for over 30 steps, the ticks that would repeat a result are left out.
+        If all odometry pauses for over an hour, the ticks that would repeat a result are left out.
         """
         times = [entry.time for entry in self.entries if entry.sort == "odometry"]
         if every is None:
@@ -100,7 +118,7 @@ class TrailLog:
         period, stamps = to_period(every), [round(time * 1e6) for time in times]
         runs, start = [], stamps[0] // period + 1  # a run counts in periods
         for before, after in itertools.pairwise(stamps):
-            if after - before > KEPT_KEYFRAMES * self.step * 1e6:
+            if after - before > 3600e6:
                 runs.append(range(start, stop := -(-before // period) + 1))
                 start = max(stop, -(-after // period))
         runs.append(range(start, -(-stamps[-1] // period)))
@@ -108,15 +126,20 @@ class TrailLog:
         ticks = (n * period for run in runs for n in run if n * period < stamps[-1])
         return [*(float(format_instant(tick)) for tick in ticks), times[-1]]
 
-    def collect_odometry(self) -> list[tuple[FloatArray, RigidTransform]]:
-        """Return the times and poses of each agent's odometry."""
-        rows: dict[str, list[list[float]]] = {name: [] for name in self.names}
+    def collect_tracks(self) -> dict[str, Track]:
+        """Return each robot's odometry, in the order of `names`."""
+        rows: dict[str, list[tuple[float, ...]]] = {name: [] for name in self.names}
         for time, robot, sort, _, numbers, _, _ in self.entries:
             if sort == "odometry":
-                rows[robot].append([time, *numbers[:3], *to_quaternion(numbers[3:])])
+                rows[robot].append((time, *numbers[:3], *to_quaternion(numbers[3:])))
+        arrays = {robot: np.array(own, order="F") for robot, own in rows.items()}
+        return {robot: Track(a[:, 0], a[:, 1:4], a[:, 4:]) for robot, a in arrays.items()}
+
+    def collect_odometry(self) -> list[tuple[FloatArray, RigidTransform]]:
+        """Return the times and poses of each agent's odometry."""
         return [
-            (a[:, 0], RigidTransform.from_components(a[:, 1:4], Rotation.from_quat(a[:, 4:])))
-            for a in map(np.array, rows.values())
+            (times, RigidTransform.from_components(points, Rotation.from_quat(quaternions)))
+            for times, points, quaternions in self.collect_tracks().values()
         ]
 
 

@@ -15,8 +15,8 @@ _PART = re.compile(
     rf"([_ ]+[(\[]?(?:{'|'.join(UNIT_WORDS)})[)\]]?)?"
 )
 
-#: The words that mark a title as north-east-down.
-_NED = re.compile(r"(?i)(?<![a-z])(ned|north)(?![a-z])")
+#: The words by which a title states north-east-down. Other marks may have outlived a conversion.
+NED_TITLE = re.compile(r"(?i)(?<![a-z])(ned|north|pose_frame)(?![a-z])")
 
 #: Below such a prefix, x and y are a position, whose yaw may have another prefix.
 _POSITION = re.compile(r"(?i)estimate|odom|(?<![a-z])(ned|pos|position)(?![a-z])")
@@ -59,8 +59,8 @@ def find_down_mark(table: Table, x: int) -> tuple[str, set[int]]:
     The odometry's x is in the column at position `x`.
     """
     px4 = _PX4_KEYS if any(column.key.startswith("timestamp") for column in table.columns) else ()
-    for at, title, key, _ in table.columns:
-        if key in px4 or (at == x and _NED.search(title)):
+    for at, title, key, _ in sorted(table.columns, key=lambda column: column.position != x):
+        if key in px4 or (at == x and NED_TITLE.search(title)):
             return title, {row.line for row in table.rows}
         if key.endswith(("frame", "frameid")):
             marks = (MARK.search(name) for name in {row.cells[at] for row in table.rows})

@@ -20,7 +20,7 @@ from tmesh.formats.tables.table import Table
 from tmesh.formats.trails.assembly import build_log
 from tmesh.formats.trails.entries import Entry
 from tmesh.formats.trails.log import NORTH_EAST_DOWN, TrailLog
-from tmesh.formats.trails.pose_columns import has_prefixed_pose
+from tmesh.formats.trails.pose_columns import NED_TITLE, has_prefixed_pose
 from tmesh.formats.trails.roster import Roster
 from tmesh.formats.trails.rows import read_rows, settle_units
 from tmesh.formats.trails.sheets import (
@@ -74,7 +74,10 @@ def read_tables(
         if len(entries) > MAX_ENTRIES:
             cause = f"the limit is {MAX_ENTRIES:,} measurements"
             raise blame_file(sheets[index].table.path, f"{cause}; split the log")
-    entries = _turn_up(_assign_robots(entries, tables, options.radios), sheets)
+    entries = _assign_robots(entries, tables, options.radios)
+    of_path, poses = {s.table.path: s for s in sheets}, (e for e in entries if e.sort == "odometry")
+    marks = {e.robot: s.down_mark for e in poses if e.line in (s := of_path[e.path]).down_lines}
+    entries = [entry.swap_axes() if entry.robot in marks else entry for entry in entries]
     robots = {entry.robot for entry in entries if entry.sort == "odometry"}
     roster = build_roster(robots, options.radios if robots else {}, anchors)
     entries = _name_ends(entries, sheets, roster)
@@ -90,7 +93,8 @@ def read_tables(
     clocks = (find_time_columns(table) for table in tables)
     unitless = {c.title for own in clocks if (c := own.received or own.stamp) and not c.unit}
     log = build_log(tables[0].path, entries, notes, skips, sorted(unitless))
-    return replace(log, units=_list_units(sheets), unused=unused, guessed_columns=guessed)
+    log = replace(log, units=_list_units(sheets), unused=unused, guessed_columns=guessed)
+    return replace(log, guessed_down={r for r in marks if not NED_TITLE.search(marks[r])})
 
 
 def _name_ends(entries: Sequence[Entry], sheets: Sequence[Sheet], roster: Roster) -> list[Entry]:
@@ -103,13 +107,6 @@ def _name_ends(entries: Sequence[Entry], sheets: Sequence[Sheet], roster: Roster
     ]
     roster.check_aliases(ranges)
     return [e for e in entries if e.sort != "range"] + [roster.name_ends(*pair) for pair in ranges]
-
-
-def _turn_up(entries: list[Entry], sheets: Sequence[Sheet]) -> list[Entry]:
-    """Convert the odometry and the sightings of robots that are marked north-east-down."""
-    lines = {sheet.table.path: sheet.down_lines for sheet in sheets}
-    robots = {e.robot for e in entries if e.sort == "odometry" and e.line in lines[e.path]}
-    return [e.swap_axes() if e.robot in robots else e for e in entries] if robots else entries
 
 
 def _list_units(sheets: Sequence[Sheet]) -> dict[str, str]:

@@ -12,7 +12,7 @@ from typer.testing import CliRunner
 
 from tests.waiting import PATIENCE, wait_until
 from tmesh.cli import app, main
-from tmesh.formats.tidy import as_csv, load_runs
+from tmesh.formats.tidy import load_runs
 from tmesh.legacy.rounds.model.course import decide
 from tmesh.simulation.campaigns import Store, spawn_seeds
 from tmesh.simulation.network import GilbertElliott
@@ -141,7 +141,7 @@ def test_a_cluster_gives_the_bits_of_one_process(file: Path, tmp_path: Path) -> 
             with Store(tmp_path / f"{len(found)}.jsonl") as store:
                 runs = Runs(study, store)
                 runs.measure(lambda _: None, workers)
-                found.append(as_csv(list(runs.rows())))
+                found.append(repr(list(runs.rows())))
     assert found[0] == found[1]
 
 

@@ -12,13 +12,14 @@ from tmesh.formats.ros import axes
 from tmesh.formats.tables.ids import sort_ids
 from tmesh.formats.tables.units import METRES
 from tmesh.formats.trails.checks.fitting import average_misfit, fit_motions, measure_misfits
-from tmesh.formats.trails.checks.windows import IDENTITY, Reading, Track, Windows
+from tmesh.formats.trails.checks.windows import IDENTITY, Reading, Windows
+from tmesh.formats.trails.log import Track
 
 #: A reading refutes another if it misses so many times less.
 MARGIN = 3.0
 
 #: It casts doubt from this gain on, and from more if few windows leave its logarithm to chance.
-_LEAST_GAIN, _SCATTER = 1.15, 0.6
+LEAST_GAIN, _SCATTER = 1.15, 0.6
 
 #: A log that misses by fewer metres needs no other reading.
 GOOD_METRES = 0.08
@@ -43,13 +44,10 @@ _DELAYS = (0.5, 1, 2, 3, 5, 10)
 
 _UNITS = {"mm": "mm", "cm": "cm", "in": "inches", "ft": "ft"}
 
-#: Converts between north-east-down and east-north-up.
-NED = axes.NED[:3, :3]
-
 #: The axes that may be mixed up, with the matrix that would correct them.
 _AXES = {
     "are mirrored, as by swapping x and y": IDENTITY[[1, 0, 2]],
-    "are mirrored, as between north-east-down and east-north-up": NED,
+    "are mirrored, as between north-east-down and east-north-up": axes.NED[:3, :3],
     "are mirrored, with z downwards": np.diag([1.0, 1, -1]),
     "have y and z swapped": IDENTITY[[0, 2, 1]],
     "have x and z swapped": IDENTITY[[2, 1, 0]],
@@ -88,7 +86,7 @@ class Misreading(NamedTuple):
 def find_misreading(windows: Windows, readings: Iterable[Reading]) -> Misreading | None:
     """Return the best of the `readings`, if it fits clearly better than the log as read."""
     logs, better = np.log(measure_misfits(windows)), []
-    needed = np.log(_LEAST_GAIN) + _SCATTER / np.sqrt(len(logs))
+    needed = np.log(LEAST_GAIN) + _SCATTER / np.sqrt(len(logs))
     for reading in readings if logs.mean() > np.log(GOOD_METRES) else ():
         gains = logs - np.log(measure_misfits(windows, reading))
         if gains.mean() > needed and np.mean(gains < -np.log(2)) <= _MAX_WORSE:

@@ -12,8 +12,8 @@ from tmesh.core.numeric import FloatArray
 from tmesh.formats.messages import list_names
 from tmesh.formats.tables.ids import sort_ids
 from tmesh.formats.tables.units import METRES
-from tmesh.formats.trails.checks.windows import Track
 from tmesh.formats.trails.entries import Entry
+from tmesh.formats.trails.log import Track
 from tmesh.fusion.maps.sightings import MAX_POSITION_METRES
 
 #: A yaw wins if it misses the direction of travel so many times less than another.

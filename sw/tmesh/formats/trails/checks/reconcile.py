@@ -25,15 +25,9 @@ from tmesh.formats.trails.checks.misreadings import (
 from tmesh.formats.trails.checks.motion import doubt_heights, doubt_yaws
 from tmesh.formats.trails.checks.repeats import list_repeats
 from tmesh.formats.trails.checks.shared_frame import check_anchors, check_positions, restore_down
-from tmesh.formats.trails.checks.windows import (
-    Reading,
-    Track,
-    WindowCutter,
-    Windows,
-    collect_tracks,
-)
+from tmesh.formats.trails.checks.windows import Reading, WindowCutter, Windows
 from tmesh.formats.trails.entries import Entry, Sort
-from tmesh.formats.trails.log import TrailLog
+from tmesh.formats.trails.log import Track, TrailLog
 from tmesh.fusion import Trail
 
 
@@ -43,8 +37,7 @@ def reconcile_log(log: TrailLog) -> TrailLog:
     Raises `InvalidInput` if nothing but odometry is left.
     """
     Trail(antenna=log.antenna, step=log.step)  # refuses bad options before they are used
-    log = restore_down(log, collect_tracks(log.entries))
-    tracks = collect_tracks(log.entries)
+    tracks = (log := restore_down(log)).collect_tracks()
     log = _skip_repeats(log, tracks)
     log = _drop_false_columns(log, tracks)
     log = _check_edges(log, tracks, "range")

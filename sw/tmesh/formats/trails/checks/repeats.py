@@ -6,8 +6,8 @@ from collections.abc import Iterator, Mapping, Sequence
 import numpy as np
 
 from tmesh.core.numeric import FloatArray
-from tmesh.formats.trails.checks.windows import Track
 from tmesh.formats.trails.entries import Entry
+from tmesh.formats.trails.log import Track
 
 #: Odometry may err by so many metres while a reading honestly stays.
 _SLACK = 0.3

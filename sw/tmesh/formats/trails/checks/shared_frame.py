@@ -11,8 +11,8 @@ from tmesh.formats.tables.ids import sort_ids
 from tmesh.formats.trails.checks.fitting import average_misfit
 from tmesh.formats.trails.checks.misreadings import (
     GOOD_METRES,
+    LEAST_GAIN,
     MARGIN,
-    NED,
     OFFSET_METRES,
     Misreading,
     find_misreading,
@@ -21,8 +21,8 @@ from tmesh.formats.trails.checks.misreadings import (
     list_renamings,
 )
 from tmesh.formats.trails.checks.motion import collect_heights
-from tmesh.formats.trails.checks.windows import Reading, Track, WindowCutter, Windows
-from tmesh.formats.trails.log import NORTH_EAST_DOWN, TrailLog
+from tmesh.formats.trails.checks.windows import Reading, WindowCutter, Windows
+from tmesh.formats.trails.log import Track, TrailLog
 
 #: Uncalibrated radios may miss by this share of their ranges.
 _SCALE_SHARE = 0.1
@@ -31,18 +31,34 @@ _SCALE_SHARE = 0.1
 _DIGITS = re.compile(r"(?i)^radio |0x|[\da-f]")
 
 
-def restore_down(log: TrailLog, tracks: Mapping[str, Track]) -> TrailLog:
-    """Undo the conversion of north-east-down odometry, if the shared frame has z down too."""
-    if log.units.get("axes") != NORTH_EAST_DOWN or collect_heights(log.entries):
+def restore_down(log: TrailLog) -> TrailLog:
+    """Undo a conversion to z up that the log refutes, or a guess that it does not confirm.
+
+    If nothing else tells, a guess stands for robots that climb, and never sink below their start.
+    """
+    robots = log.guessed_down or {*log.names}
+    if "axes" not in log.units or (collect_heights(log.entries) and not log.guessed_down):
         return log
-    cutter = WindowCutter(log, tracks)
-    windows = cutter.cut_anchors() or cutter.cut_positions()
-    if not windows or average_misfit(windows, Reading(shared=NED)) > average_misfit(windows):
+    entries = [entry.swap_axes() if entry.robot in robots else entry for entry in log.entries]
+    antennas = {r: (x, -y, -z) for r, (x, y, z) in log.antennas.items() if r in robots}
+    stated = replace(log, entries=entries, antennas={**log.antennas, **antennas})
+    gain = _measure_misfit(stated) / _measure_misfit(log)
+    z = [e.numbers[2] for e in log.entries if e.sort == "odometry" and e.robot in robots]
+    is_likely = not log.guessed_down or (min(z) > -OFFSET_METRES and max(z) > 1)
+    if gain > LEAST_GAIN ** (-1 if is_likely else 1):
         return log
-    note = "the shared frame has z downwards too, so all results stay in north-east-down"
-    entries = [entry.swap_axes() for entry in log.entries]
-    antennas = {robot: (x, -y, -z) for robot, (x, y, z) in log.antennas.items()}
-    return replace(log, entries=entries, antennas=antennas, notes=[*log.notes, note])
+    note = "the log does not confirm that conversion, so the results keep the axes of the odometry"
+    return replace(stated, notes=[*log.notes, note])
+
+
+def _measure_misfit(log: TrailLog) -> float:
+    """Return the metres by which the odometry misses the heights, and the shared frame or peers."""
+    cutter = WindowCutter(log, tracks := log.collect_tracks())
+    edges = (entry for entry in log.entries if entry.target)
+    windows = cutter.cut_anchors() or cutter.cut_positions() or cutter.cut_edges(edges)
+    heights = collect_heights(log.entries).items()
+    misses = [np.std(z - tracks[robot].locate(times)[:, 2]) for robot, (times, z) in heights]
+    return (average_misfit(windows) if windows else GOOD_METRES) + float(np.mean(misses or [0]))
 
 
 def check_positions(log: TrailLog, tracks: Mapping[str, Track]) -> TrailLog:

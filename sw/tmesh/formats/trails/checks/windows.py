@@ -7,11 +7,10 @@ from typing import NamedTuple
 
 import numpy as np
 import numpy.typing as npt
-from scipy.spatial.transform import Rotation
 
 from tmesh.core.numeric import BoolArray, FloatArray
-from tmesh.formats.trails.entries import Entry, to_quaternion
-from tmesh.formats.trails.log import TrailLog
+from tmesh.formats.trails.entries import Entry
+from tmesh.formats.trails.log import Track, TrailLog
 from tmesh.fusion import Drift, Sensor
 from tmesh.fusion.trails.frontend.odometry import KEPT_KEYFRAMES
 
@@ -25,23 +24,6 @@ _SURVEYS = 3
 _MIN_CURVE = 0.03
 
 IDENTITY = np.eye(3)
-
-
-class Track(NamedTuple):
-    """One robot's odometry, with quaternions whose scalar is last."""
-
-    times: FloatArray
-    points: FloatArray
-    quaternions: FloatArray
-
-    def locate(self, times: FloatArray) -> FloatArray:
-        """Interpolate the positions at `times`."""
-        return np.column_stack([np.interp(times, self.times, axis) for axis in self.points.T])
-
-    def orient(self, times: FloatArray) -> FloatArray:
-        """Return the rotation matrices of the poses that follow `times`."""
-        index = self.times.searchsorted(times).clip(max=len(self.times) - 1)
-        return Rotation.from_quat(self.quaternions[index]).as_matrix()
 
 
 class Windows(NamedTuple):
@@ -79,16 +61,6 @@ class Reading(NamedTuple):
     skipped: str | None = None  #: a target to leave out
     #: How far the measuring robots and their peers (2, windows, samples, 3) move in a delay.
     delays: FloatArray | None = None
-
-
-def collect_tracks(entries: Iterable[Entry]) -> dict[str, Track]:
-    """Return each robot's odometry. The `entries` are in the order of time."""
-    rows = defaultdict[str, list[tuple[float, ...]]](list)
-    for time, robot, sort, _, numbers, _, _ in entries:
-        if sort == "odometry":
-            rows[robot].append((time, *numbers[:3], *to_quaternion(numbers[3:])))
-    arrays = {robot: np.array(own, order="F") for robot, own in rows.items()}
-    return {robot: Track(a[:, 0], a[:, 1:4], a[:, 4:]) for robot, a in arrays.items()}
 
 
 class WindowCutter:
