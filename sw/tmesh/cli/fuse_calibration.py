@@ -2,19 +2,21 @@
 
 import itertools
 import math
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
 import numpy as np
 
-from tmesh.cli.fuse_replay import plan_ticks, track_log
+from tmesh.cli.fuse_doubts import measure_period
+from tmesh.cli.fuse_replay import Replay, plan_ticks, track_log
 from tmesh.core.devices import open_device
 from tmesh.core.numeric import FloatArray
 from tmesh.formats import TrailLog
 from tmesh.fusion import Drift, Sensor, Trail
 from tmesh.fusion.calibration.estimate import Calibration, estimate_noise
 from tmesh.fusion.calibration.windows import choose_ticks, cut_windows, is_parked
+from tmesh.fusion.maps.sightings import USUAL_BIAS
 from tmesh.fusion.trails.frontend.odometry import KEPT_KEYFRAMES
 from tmesh.fusion.trails.kind import TrailKind
 from tmesh.fusion.trails.messages.encoded_map import TrailMap
@@ -45,7 +47,7 @@ class _Trial(NamedTuple):
 def calibrate_log(log: TrailLog, faults: int, step: float | None = None) -> Calibration | None:
     """Estimate the noise of `log`, and a step unless it is given. None means that no pose fits."""
     Trail(step=log.step)  # refuses a bad step
-    least = _measure_period(log)
+    least = 0.9 * measure_period(log)
     steps = [step] if step else _list_steps(log, least)
     log = _cut_excerpt(log, steps[0], steps[0])
     first = _run_trials(_list_starts(log, steps), 0, steps[0], _ENOUGH)
@@ -73,21 +75,37 @@ def apply_settings(log: TrailLog, calibration: Calibration) -> TrailLog:
     return replace(log, sensor=calibration.sensor, drift=calibration.drift, step=calibration.step)
 
 
-def refutes_defaults(calibration: Calibration) -> bool:
-    """Tell whether a log has a scale or far more noise than the defaults, as real sensors do.
+def calibrate_unasked(
+    log: TrailLog, first: Replay, faults: int, track: Callable[[TrailLog], Replay]
+) -> tuple[Calibration, TrailLog, Replay] | None:
+    """Calibrate a log without stated noise, if its `first` replay refutes the defaults.
+
+    The `faults` robots that fit worst have no say, since they may be lying. Returns the result, the
+    log that it rests on, and the new replay; or None if the defaults stay.
+    """
+    # Calibration could make a misread log fit, so the defaults must have given some pose.
+    if log.sensor or log.drift or log.doubts or not (first.doubt and first.poses):
+        return None
+    ranked = sorted(first.surprises, key=lambda n: (first.outliers[n], first.surprises[n]))
+    worst = {log.names[agent] for agent in ranked[len(ranked) - faults :]}
+    entries = [entry for entry in log.entries if worst.isdisjoint((entry.robot, entry.target))]
+    rest = replace(log, names=[name for name in log.names if name not in worst], entries=entries)
+    if not (entries and (found := calibrate_log(rest, 0, log.step)) and _refutes_defaults(found)):
+        return None
+    second = track(apply_settings(log, found))
+    return (found, rest, second) if second.poses >= _CLOSE * first.poses else None
+
+
+def _refutes_defaults(calibration: Calibration) -> bool:
+    """Tell whether a log has a scale, a large offset or much noise, as real sensors do.
 
     Still more would rather stem from swapped axes, units or ids.
     """
     sensor, drift = calibration.sensor, calibration.drift
     scales = abs(sensor.range_scale - 1), abs(drift.known_scale - 1)
     is_real = max(scales) < 0.35 and sensor.metres < 1 and drift.metres < 0.3 and drift.degrees < 10
-    return is_real and (any(scales) or sensor.metres > 3 * Sensor().metres)
-
-
-def _measure_period(log: TrailLog) -> float:
-    """Return the least step that the sparsest odometry fills. A repeated stamp counts once."""
-    gaps = (np.diff(np.unique(times)) for times, _ in log.collect_odometry())
-    return 0.9 * max((float(np.median(own)) for own in gaps if len(own)), default=0)
+    has_offset = abs(sensor.range_offset) > 2 * USUAL_BIAS
+    return is_real and (any(scales) or has_offset or sensor.metres > 3 * Sensor().metres)
 
 
 def _list_steps(log: TrailLog, least: float) -> list[float]:

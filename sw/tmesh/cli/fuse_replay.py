@@ -1,17 +1,60 @@
 """Tracks the robots through a log, as a live swarm would."""
 
+from collections import Counter
 from collections.abc import Iterator, Set
+from typing import NamedTuple
 
+from tmesh.cli.fuse_doubts import doubt_noise
+from tmesh.cli.report.fused_trails import FusedTick
 from tmesh.cli.report.watch import watched
 from tmesh.core.devices import Device
+from tmesh.core.isa.relax import BIAS
 from tmesh.formats import TrailLog
 from tmesh.fusion import Fused
 from tmesh.fusion.offline import fuse
 from tmesh.fusion.trails.frontend.odometry import KEPT_KEYFRAMES
-from tmesh.fusion.trails.messages.report import TrailReport
+from tmesh.fusion.trails.graph.ranks import find_median
+from tmesh.fusion.trails.messages.checkpoint import FLOOR, decode_checkpoint
+from tmesh.fusion.trails.messages.report import MILLI, TrailReport
+from tmesh.fusion.trails.tracking.packing import RESOLUTION
 
 #: The most keyframes between two ticks of the tracker, whatever the rate of the output.
 _KEYFRAMES_PER_TICK = 5
+
+
+class Replay(NamedTuple):
+    """The results of a log, and how well it fits its noise over all ticks of the tracker."""
+
+    ticks: list[FusedTick]
+    doubt: str  #: why the noise may be greater than stated; else empty
+    poses: int
+    outliers: Counter[int | str]  #: by agent or landmark
+    #: By agent, the greatest ratio of its corrections' variance to that of the stated drift.
+    surprises: dict[int, float]
+
+
+def replay_log(
+    log: TrailLog, times: Set[float], whole: bool, device: Device, faults: int
+) -> Replay:
+    """Track through `log`, and keep the ticks at `times`, or else the `whole` replay."""
+    ticks, misfits, pruned, poses, offset = [], [], [], 0, 0.0
+    surprises = dict.fromkeys(range(len(log.names)), 0.0)
+    for time, _, fused in track_log(log, times, device, faults, "ticks"):
+        misfits.append(fused.misfit)
+        pruned.append(fused.pruned)
+        poses += len(fused.verdict.answer.fixes)
+        if whole or time in times:
+            ticks.append(FusedTick(time, fused, faults))
+        if fused.checkpoint:
+            state = decode_checkpoint(fused.checkpoint)
+            for agent, surprise in zip(state.times, state.nodes["surprise"].tolist(), strict=False):
+                surprises[agent] = max(surprises[agent], surprise / MILLI)
+            offset = (
+                2 * float(find_median(state.nodes["estimate"][:FLOOR, BIAS])) / RESOLUTION[BIAS]
+            )
+    outliers = Counter(end for edges in pruned for edge in edges for end in edge)
+    doubt = doubt_noise(log, misfits, [*map(len, pruned)], offset)
+    return Replay(ticks, doubt, poses, outliers, surprises)
 
 
 def track_log(

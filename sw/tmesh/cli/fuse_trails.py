@@ -2,15 +2,15 @@
 
 import itertools
 import statistics
-from collections.abc import Mapping, Sequence, Set
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
-from tmesh.cli.fuse_calibration import apply_settings, calibrate_log, refutes_defaults
-from tmesh.cli.fuse_doubts import doubt_frame, doubt_noise
-from tmesh.cli.fuse_replay import track_log
+from tmesh.cli.fuse_calibration import apply_settings, calibrate_log, calibrate_unasked
+from tmesh.cli.fuse_doubts import doubt_drift, doubt_frame, doubt_rate, note_constants
+from tmesh.cli.fuse_replay import replay_log
 from tmesh.cli.options import console, print_file_notes, write_json
 from tmesh.cli.options import notes as error_console
 from tmesh.cli.outputs import check_files
@@ -23,7 +23,7 @@ from tmesh.cli.report.fused_trails_summary import format_summary, state_result
 from tmesh.cli.report.host_work import note_host
 from tmesh.cli.report.trajectories import plan_folder
 from tmesh.cli.report.understood_log import format_reading
-from tmesh.core.devices import Device, open_device
+from tmesh.core.devices import open_device
 from tmesh.formats import TrailLog
 from tmesh.formats.messages import list_names, quote_cell
 from tmesh.fusion.offline import choose_config
@@ -60,7 +60,7 @@ class Job(NamedTuple):
 
 def fuse_trails(log: TrailLog, job: Job, notes: Sequence[str]) -> None:
     """Track through a log, and print and write the result at its end, or those of all ticks."""
-    names, outputs, notes = log.names, job.outputs, [*log.notes, *notes]
+    names, outputs, notes = log.names, job.outputs, [*log.notes, *note_constants(log), *notes]
     if job.frame is not None and job.frame not in names:
         cause = f"--frame {quote_cell(job.frame)} names no robot"
         raise InvalidInput(f"{cause}; choose among {list_names(names)}")
@@ -80,19 +80,14 @@ def fuse_trails(log: TrailLog, job: Job, notes: Sequence[str]) -> None:
         if job.calibrate:
             log, document["calibration"], failure = _apply_calibration(log, faults, job.step)
         times = {*log.list_ticks(log.step if tum and every is None else every)}
-        track = partial(_replay_log, times=times, whole=bool(picture), device=device, faults=faults)
-        replay, doubt, has_poses = track(log)
-        # Calibration could make a misread log fit, so the default noise must have given some pose.
-        is_stated = log.sensor or log.drift
-        is_open = doubt and has_poses and not (job.calibrate or is_stated or log.doubts)
-        if is_open and (found := calibrate_log(log, faults, log.step)) and refutes_defaults(found):
-            log, document["calibration"] = (
-                apply_settings(log, found),
-                describe_calibration(found, log),
-            )
+        track = partial(replay_log, times=times, whole=bool(picture), device=device, faults=faults)
+        replay = track(log)
+        if not job.calibrate and (better := calibrate_unasked(log, replay, faults, track)):
+            found, witnesses, replay = better
+            document["calibration"] = describe_calibration(found, witnesses)
+            log = apply_settings(log, found)
             unasked.append(_UNASKED)
-            replay, doubt, has_poses = track(log)
-    ticks = [tick for tick in replay if tick.time in times]
+    ticks = [tick for tick in replay.ticks if tick.time in times]
     frame = names.index(job.frame) if job.frame else _choose_frame(ticks)
     records = [build_record(names, tick, frame) for tick in ticks]
     texts, remarks = format_odometry(log, ticks, frame) if tum else ({}, [])
@@ -101,13 +96,14 @@ def fuse_trails(log: TrailLog, job: Job, notes: Sequence[str]) -> None:
             f"--tum replays the log with a tick each {log.step:g} s; --every changes that"
         )
     remarks += unasked
+    doubt = replay.doubt or doubt_drift(log, replay.surprises)
     if doubt and "calibration" not in document:
         doubt = f"{doubt}, so the deviations may be too small"
         remarks.append(f"{doubt}; --calibrate estimates the noise from the log")
     elif failure:
         remarks.append(f"--calibrate found {failure}, so the noise stays as stated")
-    log = replace(log, doubts=[*log.doubts, *(unanchored := [*doubt_frame(log, ticks[-1])])])
-    remarks += unanchored
+    doubts = [*doubt_frame(log, ticks[-1]), *(() if replay.poses else doubt_rate(log))]
+    log, remarks = replace(log, doubts=[*log.doubts, *doubts]), remarks + doubts
     remarks += _note_tracks(ticks)
     if strays := sum(tick.fused.value is not None and not tick.has_frame(frame) for tick in ticks):
         remarks.append(f"results in another frame, as their key 'frame' tells: {strays:,}")
@@ -123,7 +119,7 @@ def fuse_trails(log: TrailLog, job: Job, notes: Sequence[str]) -> None:
     if picture:
         from tmesh.cli.report.fused_trails_picture import save_trails
 
-        save_trails(log, replay, frame, state_result(records[-1]), picture)
+        save_trails(log, replay.ticks, frame, state_result(records[-1]), picture)
     if calibration := document.get("calibration"):
         console.out(format_calibration(calibration))
     console.out(format_summary(records, log, "calibration" in document))
@@ -138,20 +134,6 @@ def _apply_calibration(
     if (degrees := calibration.drift.degrees) > _MAX_DEGREES:
         return log, None, f"a drift of {degrees:g}°, which rather means mirrored axes or wrong ids"
     return apply_settings(log, calibration), describe_calibration(calibration, log), ""
-
-
-def _replay_log(
-    log: TrailLog, times: Set[float], whole: bool, device: Device, faults: int
-) -> tuple[list[FusedTick], str, bool]:
-    """Return the ticks at `times` or the `whole` replay, any doubt, and whether any has a pose."""
-    replay, misfits, outliers, has_poses = [], [], [], False
-    for time, _, fused in track_log(log, times, device, faults, "ticks"):
-        misfits.append(fused.misfit)
-        outliers.append(len(fused.pruned))
-        has_poses |= bool(fused.verdict.answer.fixes)
-        if whole or time in times:
-            replay.append(FusedTick(time, fused, faults))
-    return replay, doubt_noise(log, misfits, outliers), has_poses
 
 
 def _note_tracks(ticks: Sequence[FusedTick]) -> list[str]:

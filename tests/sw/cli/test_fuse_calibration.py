@@ -60,7 +60,7 @@ def test_printed_deviations_belong_to_the_printed_frame(drive: Drive) -> None:
     assert len(errors) >= 10
     assert inside.mean() >= 0.9
     last = document["results"][-1]
-    assert max(last["deviations"]["r0"]) < 0.01
+    assert (max(last["deviations"]["r0"]) > 0.01) == drive.anchored  # then against the survey
     assert last["protection_frame"] == "aligned map"
     rows = {row["name"]: row for row in csv.DictReader(Path("out.csv").read_text().splitlines())}
     assert float(rows["r1"]["deviation_y"]) == pytest.approx(last["deviations"]["r1"][1])

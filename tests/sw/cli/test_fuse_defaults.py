@@ -1,0 +1,167 @@
+"""A default costs no right pose, and a log that contradicts its reading gets a word on that."""
+
+import dataclasses
+import json
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+from tests.compat.beside.compare import measure_errors
+from tests.compat.beside.missions import draw_mission
+from tests.compat.beside.programs import run_program, write_tables
+from tmesh.cli import main
+from tmesh.formats import ReadOptions, read_trails
+
+PLAIN = {
+    **{"robots": 4, "spacing": 8, "pace": 1, "noise": 0.03, "offset": 0, "scale": 1, "liars": 0},
+    **dict.fromkeys(["flies", "heights", "anchors", "sightings", "pauses"], False),
+    **{"command": True, "frame": "odom"},
+}
+
+
+@pytest.fixture(autouse=True)
+def enter_scratch_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+def draw(seed=0, **traits):
+    return draw_mission(seed, **PLAIN | traits)
+
+
+def measure_share(mission):
+    """Return the share of the honest poses that are right, from 30 s on."""
+    output = run_program(mission)
+    errors = measure_errors(mission, output)
+    right = sum(error < 1 for (time, _), error in errors.items() if float(time) >= 30)
+    ticks = (mission.times[-1] - 30) // (10 if mission.traits["command"] else 5) + 1
+    return right / ticks / len(mission.honest)
+
+
+def fuse(mission, *options):
+    assert main(["fuse", *write_tables(mission), *options, "--json", "out.json"]) == 0
+    return json.loads(Path("out.json").read_bytes())
+
+
+MISSIONS = {
+    "close rovers": {"command": False, "spacing": 2.5},
+    "close drones": {"command": False, "spacing": 3, "flies": True, "heights": True},
+    "a large offset among close robots": {"offset": 1.7, "spacing": 3.5, "robots": 5},
+    "liars with short odometry": {"robots": 7, "liars": 2, "lie": "short odometry"},
+    "a pause": {"pauses": True},
+    "converted rovers": {"frame": "odom_ned"},
+    "converted drones": {"frame": "odom_ned", "flies": True, "heights": True},
+    "converted drones among anchors": {"frame": "odom_ned", "flies": True, "anchors": True},
+}
+
+
+@pytest.mark.slow_cases(seed=[1, 2])
+@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("name", MISSIONS)
+def test_default_settings_give_the_right_poses(name, seed):
+    assert measure_share(draw(seed, **MISSIONS[name])) >= 0.85
+
+
+def test_the_allowance_for_an_offset_withholds_no_vague_height():
+    assert measure_share(draw_mission(142)) >= 0.85
+
+
+def test_one_radio_with_an_implausible_offset_gets_no_pose():
+    mission = draw(command=False, robots=7)
+    for _, robot, target, numbers in mission.measurements:
+        numbers[0] += 2.5 * (6 in (robot, target))
+    assert [*run_program(mission)["ticks"]["60.0"]["poses"]] == [*"012345"]
+
+
+def test_a_calibration_that_costs_poses_is_not_kept(monkeypatch):
+    mission = draw(scale=1.2)
+    assert fuse(mission)["calibration"]["drift"]["known_scale"] == pytest.approx(1.2, abs=0.03)
+
+    def blur(log, calibration):
+        sensor = dataclasses.replace(calibration.sensor, metres=5)
+        return dataclasses.replace(log, sensor=sensor)
+
+    monkeypatch.setattr("tmesh.cli.fuse_calibration.apply_settings", blur)
+    document = fuse(mission)
+    assert "calibration" not in document
+    assert document["results"][-1]["deviations"]
+
+
+# North-east-down by the name of a frame
+
+
+def turn_down(poses):
+    return poses[..., [1, 0, 2, 3]] * [1, 1, -1, -1] + [0, 0, 0, np.pi / 2]
+
+
+@pytest.mark.parametrize("sign", ["heights", "anchors", "a climb", "an unmarked peer"])
+def test_a_frames_name_converts_the_odometry_if_the_log_confirms_it(sign):
+    mission = draw(
+        frame="odom_ned", flies=True, heights=sign == "heights", anchors=sign == "anchors"
+    )
+    if sign == "a climb":
+        mission.odometry[..., 2] += np.minimum(mission.times, 4)[:, None]
+    upright, marked = mission.odometry.copy(), slice(1 if sign == "an unmarked peer" else 4)
+    mission.odometry[:, marked] = turn_down(upright[:, marked])
+    words = [*write_tables(mission)]
+    if sign == "an unmarked peer":
+        text = Path("odometry.csv").read_text()
+        Path("odometry.csv").write_text(text.replace("_ned", "").replace("r0,odom", "r0,odom_ned"))
+    options = ReadOptions(anchors=words.pop()) if sign == "anchors" else None
+    log = read_trails([word for word in words if word != "--anchors"], options)
+    found = np.stack([poses.translation for _, poses in log.collect_odometry()], axis=1)
+    assert found == pytest.approx(upright[..., :3], abs=1e-3)
+
+
+def test_titles_force_a_conversion_that_nothing_confirms():
+    mission = draw(frame="odom_ned")
+    upright, mission.odometry = mission.odometry, turn_down(mission.odometry)
+    options = ReadOptions(rename={"x": "north", "y": "east", "z": "down"})
+    log = read_trails([*write_tables(mission)], options)
+    assert log.collect_tracks()["r1"].points == pytest.approx(upright[:, 1, :3], abs=1e-3)
+
+
+# Logs that contradict their reading
+
+
+def test_yaws_that_slip_far_beyond_the_drift_are_named():
+    mission = draw(sightings=True)
+    assert "drift" not in " ".join(fuse(mission)["notes"])
+    for time in 35, 43, 51:
+        poses = mission.odometry[time:, 2]
+        level = (poses[:, :2] - poses[0, :2]) @ [1, 1j] * np.exp(0.15j)
+        poses[:, :2] = poses[0, :2] + np.column_stack([level.real, level.imag])
+        poses[:, 3] += 0.15
+    notes = " ".join(fuse(mission)["notes"])
+    assert "the odometry of 'r2' exceeds the stated drift" in notes
+    assert "--calibrate" in notes
+
+
+def scale_times(mission, factor):
+    rows = [(time * factor, *rest) for time, *rest in mission.measurements]
+    return dataclasses.replace(mission, times=mission.times * factor, measurements=rows)
+
+
+def test_times_in_milliseconds_are_refused_with_the_way_out(capsys):
+    mission = scale_times(draw(), 1000)
+    assert main(["fuse", *write_tables(mission)]) == 2
+    refusal = capsys.readouterr().err.splitlines()[-1]
+    assert "the odometry comes only every 1,000 s" in refusal
+    document = fuse(mission, *refusal.partition("give ")[2].split())
+    assert len(document["results"][-1]["deviations"]) == 4
+
+
+def test_sparse_odometry_is_named():
+    assert "only every 10 s" in fuse(scale_times(draw(), 10))["doubts"][0]
+
+
+@pytest.mark.parametrize("field", ["yaw", "height", "range", "bearing"])
+def test_a_field_that_the_driver_never_fills_is_named(field):
+    mission = draw(flies=True, heights=True, sightings=True)
+    mission.odometry[:, 1, 3] *= field != "yaw"
+    for _, robot, target, numbers in mission.measurements:
+        sort = "height" if target is None else "range" if len(numbers) == 1 else "bearing"
+        if (robot, sort) == (1, field):
+            numbers[:] = [np.linalg.norm(numbers), 0, 0] if field == "bearing" else [1.0]
+    notes = [note for note in fuse(mission)["notes"] if "never" in note]
+    assert [note.split(" never")[0] for note in notes] == [f"a {field} of 'r1'"]
