@@ -12,6 +12,7 @@ from tmesh.cli.report.plurals import format_count
 from tmesh.formats import TrailLog
 from tmesh.formats.messages import blame_file, list_names
 from tmesh.formats.tables.ids import sort_ids
+from tmesh.formats.trails.checks.motion import collect_heights
 from tmesh.fusion.calibration.graph import MIN_PAIRS
 from tmesh.fusion.maps.sightings import USUAL_BIAS, Sensor
 
@@ -54,17 +55,16 @@ def doubt_drift(log: TrailLog, surprises: Mapping[int, float]) -> str:
     return f"the odometry of {list_names(names)} exceeds the stated drift" if names else ""
 
 
-def doubt_rate(log: TrailLog) -> Iterator[str]:
-    """Tell if a log without any pose has too little odometry for its step.
+def doubt_rate(log: TrailLog) -> str:
+    """Explain that a log has no pose, since its odometry is too sparse for its step.
 
     Raises `InvalidInput` if the robots' pace also shows that its times are no seconds.
     """
-    if (period := measure_period(log)) > 2 * log.step:
-        cause = f"the odometry comes only every {period:,.4g} s"
-        for doubt in log.doubts:
-            if "the times may be in" in doubt:
-                raise blame_file(log.entries[0].path, f"{cause}, and {doubt}")
-        yield f"{cause}; state the times' unit in a title like time_ms, or give a longer --step"
+    cause = f"the odometry comes only every {measure_period(log):,.4g} s"
+    for doubt in log.doubts:
+        if "the times may be in" in doubt:
+            raise blame_file(log.entries[0].path, f"{cause}, and {doubt}")
+    return f"{cause}; state the times' unit in a title like time_ms, or give a longer --step"
 
 
 def note_constants(log: TrailLog) -> Iterator[str]:
@@ -82,6 +82,9 @@ def note_constants(log: TrailLog) -> Iterator[str]:
     for field, robot, _ in (key for key, count in repeats.items() if count > _MAX_REPEATS):
         if np.ptp(tracks[robot].points[:, 2 * (field == "height") :], axis=0).max() > 1:
             robots[field].add(robot)
+    for robot, (_, heights) in collect_heights(log.entries).items():
+        if np.ptp(heights) > 1 and not (log.flat or np.ptp(tracks[robot].points[:, 2])):
+            robots["z"].add(robot)
     for field, names in robots.items():
         subject = f"a {field} of {list_names(sort_ids(names))} never changes despite motion"
         yield f"{subject}; check that the driver fills that field"

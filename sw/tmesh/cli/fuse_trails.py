@@ -9,7 +9,13 @@ from pathlib import Path
 from typing import NamedTuple
 
 from tmesh.cli.fuse_calibration import apply_settings, calibrate_log, calibrate_unasked
-from tmesh.cli.fuse_doubts import doubt_drift, doubt_frame, doubt_rate, note_constants
+from tmesh.cli.fuse_doubts import (
+    doubt_drift,
+    doubt_frame,
+    doubt_rate,
+    measure_period,
+    note_constants,
+)
 from tmesh.cli.fuse_replay import replay_log
 from tmesh.cli.options import console, print_file_notes, write_json
 from tmesh.cli.options import notes as error_console
@@ -75,10 +81,14 @@ def fuse_trails(log: TrailLog, job: Job, notes: Sequence[str]) -> None:
     check_swarm(len(names), faults)
     document: Record = {"kind": "trail", "components": COMPONENTS}
     core = choose_config("trail", job.config, job.arithmetic, job.device)
-    unasked, failure = list[str](), ""
+    unasked, doubts, failure = list[str](), list[str](), ""
     with open_device(job.device, core) as device:
         if job.calibrate:
             log, document["calibration"], failure = _apply_calibration(log, faults, job.step)
+        # Times in milliseconds would give a thousand times the ticks, so a short replay goes first.
+        is_sparse = measure_period(log) > 2 * log.step
+        if is_sparse and not replay_log(log, {*log.list_ticks()}, False, device, faults).poses:
+            doubts.append(doubt_rate(log))
         times = {*log.list_ticks(log.step if tum and every is None else every)}
         track = partial(replay_log, times=times, whole=bool(picture), device=device, faults=faults)
         replay = track(log)
@@ -102,7 +112,7 @@ def fuse_trails(log: TrailLog, job: Job, notes: Sequence[str]) -> None:
         remarks.append(f"{doubt}; --calibrate estimates the noise from the log")
     elif failure:
         remarks.append(f"--calibrate found {failure}, so the noise stays as stated")
-    doubts = [*doubt_frame(log, ticks[-1]), *(() if replay.poses else doubt_rate(log))]
+    doubts += doubt_frame(log, ticks[-1])
     log, remarks = replace(log, doubts=[*log.doubts, *doubts]), remarks + doubts
     remarks += _note_tracks(ticks)
     if strays := sum(tick.fused.value is not None and not tick.has_frame(frame) for tick in ticks):

@@ -1,7 +1,9 @@
 """`tmesh.fuse`: the result that a swarm would certify, without keys or a network."""
 
 import contextlib
-from collections.abc import Sequence
+import dataclasses
+from collections.abc import Callable, Sequence
+from functools import partial
 from typing import TYPE_CHECKING
 
 from tmesh.core.config import ARITHMETICS, CoreConfig, core_config
@@ -80,8 +82,6 @@ def fuse(
     names = {kind.name for kind, _ in reports.values()}
     kind = names.pop() if len(names) == 1 else None
     checkpoint = None if previous is None else _check_previous(previous, reports, len(entries))
-    if checkpoint and 0 < len(reports) <= faults:  # they trust themselves, as in a stream
-        checkpoint = mark_private(checkpoint)
     with contextlib.ExitStack() as stack:
         if not isinstance(device, TensorCore):
             name = "model" if device is None else device
@@ -95,7 +95,24 @@ def fuse(
         check_size(sum(degrees), len(entries), device.config.arithmetic)
         if kind and KINDS[kind].config and device.name != "model":
             check_device(kind, device)  # the collapse would bypass it in silence
-        return collapse_decoded(reports, len(entries), faults, device, trace, checkpoint)
+        collapse = partial(collapse_decoded, reports, len(entries), faults, device, trace)
+        if previous and checkpoint and len(reports) <= faults:
+            return _track_privately(collapse, frozenset(reports), previous)
+        return collapse(checkpoint)
+
+
+def _track_privately(
+    collapse: Callable[[bytes], Fused], group: frozenset[int], previous: Fused
+) -> Fused:
+    """Let a `group` of at most f robots follow a checkpoint of its own, as in a stream.
+
+    They may all be lying, so the swarm's checkpoint stays as it is until more robots report.
+    """
+    members, own = previous._private or (frozenset(), b"")
+    is_same = bool(own) and group <= members
+    fused = collapse(mark_private(own if is_same else previous.checkpoint))
+    private = (members if is_same else group, fused.checkpoint)
+    return dataclasses.replace(fused, checkpoint=previous.checkpoint, _private=private)
 
 
 def choose_config(

@@ -46,6 +46,8 @@ class Fused(Diagnostics):
     #: coordinate, and a direction or attitude one in degrees. For a choice, it is the weight from 0
     #: to 1 by which a witness prefers another label. Other kinds, and no value, have none.
     spread: tuple[float, ...] = ()
+    #: The agents and the checkpoint of a group that is too small to advance `checkpoint`.
+    _private: tuple[frozenset[int], bytes] | None = dataclasses.field(default=None, repr=False)
 
     @property
     def value(self) -> Any:

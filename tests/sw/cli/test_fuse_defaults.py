@@ -73,6 +73,14 @@ def test_one_radio_with_an_implausible_offset_gets_no_pose():
     assert [*run_program(mission)["ticks"]["60.0"]["poses"]] == [*"012345"]
 
 
+@pytest.mark.parametrize(("start", "metres"), [(0, 2.5), (37, 3)])
+def test_a_robot_whose_ranges_are_grossly_long_stays_a_suspect(start, metres):
+    mission = draw(robots=7)
+    for time, robot, target, numbers in mission.measurements:
+        numbers[0] += metres * (6 in (robot, target) and time >= start)
+    assert fuse(mission)["results"][-1]["value"]["suspects"] == ["r6"]
+
+
 def test_a_calibration_that_costs_poses_is_not_kept(monkeypatch):
     mission = draw(scale=1.2)
     assert fuse(mission)["calibration"]["drift"]["known_scale"] == pytest.approx(1.2, abs=0.03)
@@ -96,12 +104,11 @@ def turn_down(poses):
 
 @pytest.mark.parametrize("sign", ["heights", "anchors", "a climb", "an unmarked peer"])
 def test_a_frames_name_converts_the_odometry_if_the_log_confirms_it(sign):
-    mission = draw(
-        frame="odom_ned", flies=True, heights=sign == "heights", anchors=sign == "anchors"
-    )
+    traits = {"flies": True, "heights": sign == "heights", "anchors": sign == "anchors"}
+    mission = draw(frame="odom_ned", robots=10, noise=0.1, **traits)
     if sign == "a climb":
         mission.odometry[..., 2] += np.minimum(mission.times, 4)[:, None]
-    upright, marked = mission.odometry.copy(), slice(1 if sign == "an unmarked peer" else 4)
+    upright, marked = mission.odometry.copy(), slice(1 if sign == "an unmarked peer" else 10)
     mission.odometry[:, marked] = turn_down(upright[:, marked])
     words = [*write_tables(mission)]
     if sign == "an unmarked peer":
@@ -113,10 +120,19 @@ def test_a_frames_name_converts_the_odometry_if_the_log_confirms_it(sign):
     assert found == pytest.approx(upright[..., :3], abs=1e-3)
 
 
-def test_titles_force_a_conversion_that_nothing_confirms():
+def test_one_robots_depth_converts_no_other_odometry():
     mission = draw(frame="odom_ned")
+    mission.odometry[20:, 3, 2] = -1.2
+    found = read_trails([*write_tables(mission)]).collect_tracks()["r0"].points
+    assert found == pytest.approx(mission.odometry[:, 0, :3], abs=1e-3)
+
+
+def test_titles_force_a_conversion_that_nothing_confirms():
+    mission = draw(frame="odom_ned", sightings=True)
     upright, mission.odometry = mission.odometry, turn_down(mission.odometry)
-    options = ReadOptions(rename={"x": "north", "y": "east", "z": "down"})
+    options = ReadOptions(
+        rename={"odometry.csv:x": "north", "odometry.csv:y": "east", "odometry.csv:z": "down"}
+    )
     log = read_trails([*write_tables(mission)], options)
     assert log.collect_tracks()["r1"].points == pytest.approx(upright[:, 1, :3], abs=1e-3)
 
@@ -144,7 +160,7 @@ def scale_times(mission, factor):
 
 def test_times_in_milliseconds_are_refused_with_the_way_out(capsys):
     mission = scale_times(draw(), 1000)
-    assert main(["fuse", *write_tables(mission)]) == 2
+    assert main(["fuse", *write_tables(mission), "--tum", "poses"]) == 2
     refusal = capsys.readouterr().err.splitlines()[-1]
     assert "the odometry comes only every 1,000 s" in refusal
     document = fuse(mission, *refusal.partition("give ")[2].split())
@@ -155,10 +171,11 @@ def test_sparse_odometry_is_named():
     assert "only every 10 s" in fuse(scale_times(draw(), 10))["doubts"][0]
 
 
-@pytest.mark.parametrize("field", ["yaw", "height", "range", "bearing"])
+@pytest.mark.parametrize("field", ["yaw", "z", "height", "range", "bearing"])
 def test_a_field_that_the_driver_never_fills_is_named(field):
     mission = draw(flies=True, heights=True, sightings=True)
     mission.odometry[:, 1, 3] *= field != "yaw"
+    mission.odometry[:, 1, 2] *= field != "z"
     for _, robot, target, numbers in mission.measurements:
         sort = "height" if target is None else "range" if len(numbers) == 1 else "bearing"
         if (robot, sort) == (1, field):

@@ -269,7 +269,7 @@ def test_a_frame_with_z_up_stays_beside_one_with_z_down(odom: str, body: str) ->
 def test_the_name_of_a_frame_alone_does_not_turn_odometry_that_has_z_up() -> None:
     messages = [make_odometry(t, fly(t), "odom_ned", "base_link") for t in TIMES]
     check_flight(log := read(write_bag(RUN, messages)))
-    assert "does not confirm that conversion" in log.notes[-1]
+    assert "that conversion is undone" in log.notes[-1]
 
 
 def test_the_odometry_of_px4_is_turned_up() -> None:

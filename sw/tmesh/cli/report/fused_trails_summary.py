@@ -81,7 +81,8 @@ def _list_cures(record: Record, log: TrailLog, calibrated: bool) -> list[str]:
     reasons = {*record["reasons"].values()}
     if not log.flat and reasons & _VAGUE and stays_level(log.entries):
         cures.append("No robot climbs. If they share one floor, give --flat.")
-    if not calibrated and reasons & {Reason.CONTRADICTED, Reason.NO_LINK}:
+    is_hopeless = Reason.TOO_FEW_LINKS in reasons and not record["deviations"]  # as with an offset
+    if not calibrated and (reasons & {Reason.CONTRADICTED, Reason.NO_LINK} or is_hopeless):
         cures.append("--calibrate estimates the noise and the step from the log.")
     return cures
 

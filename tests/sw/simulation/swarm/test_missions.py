@@ -81,8 +81,8 @@ def test_a_rebooted_drone_abstains_and_then_starts_a_trail_at_zero() -> None:
 
 @pytest.mark.parametrize("seed", [2, 5])
 def test_creeping_liars_make_no_honest_drone_a_suspect(seed: int) -> None:
-    result = tmesh.run(Scenario.shipped("mission").varied(device="model", seed=seed))
-    assert {*itertools.chain(*result.logbook.suspects.values())}.isdisjoint(result.honest)
+    result = tmesh.run(Scenario.shipped("mission").varied(device="model"), seed=seed)
+    assert {*itertools.chain(*result.logbook.suspects.values())} <= {6, 7}
 
 
 def test_the_shipped_mission_keeps_track_through_all_its_events() -> None:
@@ -96,7 +96,7 @@ def test_the_shipped_mission_keeps_track_through_all_its_events() -> None:
     figures = result.to_dict()["logbook"]
     assert (result.disagreements, figures["published"] > 0.9) == (0, True)
     assert figures["rmse"] < 0.2
-    assert {*itertools.chain(*result.logbook.suspects.values())}.isdisjoint(result.honest)
+    assert {*itertools.chain(*result.logbook.suspects.values())} <= {6, 7}
     assert 1.5 * figures["rmse"] < figures["ekf_rmse"] < figures["odometry_rmse"]
     assert (figures["protection"]["share"] > 0.9, figures["protection"]["broken"]) == (True, 0)
     levels = result.logbook.levels[..., 0]

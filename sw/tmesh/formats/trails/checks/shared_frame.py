@@ -1,7 +1,7 @@
 """Holds the anchors, the positions and the heights of a log against its odometry."""
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Set
 from dataclasses import replace
 
 import numpy as np
@@ -34,7 +34,7 @@ _DIGITS = re.compile(r"(?i)^radio |0x|[\da-f]")
 def restore_down(log: TrailLog) -> TrailLog:
     """Undo a conversion to z up that the log refutes, or a guess that it does not confirm.
 
-    If nothing else tells, a guess stands for robots that climb, and never sink below their start.
+    If nothing else tells, a guess stands if most robots climb, and never sink below z = 0.
     """
     robots = log.guessed_down or {*log.names}
     if "axes" not in log.units or (collect_heights(log.entries) and not log.guessed_down):
@@ -42,23 +42,24 @@ def restore_down(log: TrailLog) -> TrailLog:
     entries = [entry.swap_axes() if entry.robot in robots else entry for entry in log.entries]
     antennas = {r: (x, -y, -z) for r, (x, y, z) in log.antennas.items() if r in robots}
     stated = replace(log, entries=entries, antennas={**log.antennas, **antennas})
-    gain = _measure_misfit(stated) / _measure_misfit(log)
-    z = [e.numbers[2] for e in log.entries if e.sort == "odometry" and e.robot in robots]
-    is_likely = not log.guessed_down or (min(z) > -OFFSET_METRES and max(z) > 1)
-    if gain > LEAST_GAIN ** (-1 if is_likely else 1):
+    gain = _measure_misfit(stated, robots) / _measure_misfit(log, robots)
+    heights = [own.points[:, 2] for r, own in log.collect_tracks().items() if r in robots]
+    climbs = 2 * sum(z.min() > -OFFSET_METRES and z.max() > 1 for z in heights) > len(heights)
+    if gain > LEAST_GAIN ** (-1 if climbs or not log.guessed_down else 1):
         return log
-    note = "the log does not confirm that conversion, so the results keep the axes of the odometry"
+    note = "the log does not confirm north-east-down, so that conversion is undone"
     return replace(stated, notes=[*log.notes, note])
 
 
-def _measure_misfit(log: TrailLog) -> float:
-    """Return the metres by which the odometry misses the heights, and the shared frame or peers."""
-    cutter = WindowCutter(log, tracks := log.collect_tracks())
-    edges = (entry for entry in log.entries if entry.target)
-    windows = cutter.cut_anchors() or cutter.cut_positions() or cutter.cut_edges(edges)
-    heights = collect_heights(log.entries).items()
-    misses = [np.std(z - tracks[robot].locate(times)[:, 2]) for robot, (times, z) in heights]
-    return (average_misfit(windows) if windows else GOOD_METRES) + float(np.mean(misses or [0]))
+def _measure_misfit(log: TrailLog, robots: Set[str]) -> float:
+    """Multiply the metres by which `robots` miss their heights, the shared frame and all others."""
+    own = [entry for entry in log.entries if entry.robot in robots]
+    cutter = WindowCutter(replace(log, entries=own), tracks := log.collect_tracks())
+    peers = (entry for entry in log.entries if entry.target in tracks)
+    edges = (entry for entry in peers if (entry.robot in robots) != (entry.target in robots))
+    cuts = filter(None, [cutter.cut_anchors(), cutter.cut_positions(), cutter.cut_edges(edges)])
+    misses = [np.std(z - tracks[r].locate(t)[:, 2]) for r, (t, z) in collect_heights(own).items()]
+    return float(np.prod([*map(average_misfit, cuts), GOOD_METRES + np.median(misses or [0])]))
 
 
 def check_positions(log: TrailLog, tracks: Mapping[str, Track]) -> TrailLog:

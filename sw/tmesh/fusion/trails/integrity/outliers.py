@@ -77,6 +77,12 @@ def judge_edges(
     )
 
 
+def mark_gross(graph: FactorGraph, fit: GraphFit, params: IntegrityParams) -> BoolArray:
+    """Mark the robots most of whose edges are blocked, or too far off for a dragged map."""
+    gross = graph.count_edges((fit.losses >= params.gross_loss) | fit.blocked)
+    return (2 * gross > graph.count_edges(graph.relative_edges))[: graph.window.robots]
+
+
 def fail_offsets(
     graph: FactorGraph, losses: FloatArray, poses: FloatArray, params: IntegrityParams
 ) -> FloatArray:

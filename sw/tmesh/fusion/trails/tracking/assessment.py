@@ -15,7 +15,7 @@ from tmesh.fusion.trails.integrity.alignment import keep_gauge
 from tmesh.fusion.trails.integrity.checks import check_backbone, check_tick
 from tmesh.fusion.trails.integrity.covariances import measure_misfit, sample_tracked_errors
 from tmesh.fusion.trails.integrity.estimate import SwarmEstimate
-from tmesh.fusion.trails.integrity.outliers import GraphFit, fail_offsets, judge_edges
+from tmesh.fusion.trails.integrity.outliers import GraphFit, fail_offsets, judge_edges, mark_gross
 from tmesh.fusion.trails.integrity.spread import get_limits, judge_spread
 from tmesh.fusion.trails.messages.checkpoint import LOST, UNCONFIRMED
 from tmesh.fusion.trails.messages.report import MILLI
@@ -68,6 +68,7 @@ def assess(
     ):  # a victim's edges fail too, but a subfilter hears and fits it
         bank = check_bank(aligned)
         is_cleared = (bank.active & bank.vouching)[: window.robots].any(axis=1)
+        is_cleared &= ~mark_gross(graph, fit, params)
         fit = dataclasses.replace(fit, suspects=fit.suspects & ~is_cleared)
     aligned.misfit, aligned.backed = misfit, backed
     levels = protect_poses(aligned, grants, covariances)

@@ -15,6 +15,7 @@ from tmesh.fusion.trails.graph.tables import join_tables
 from tmesh.fusion.trails.graph.window import NEVER, Window
 from tmesh.fusion.trails.integrity.estimate import SwarmEstimate
 from tmesh.fusion.trails.integrity.gps_errors import NO_DISPLACEMENT
+from tmesh.fusion.trails.integrity.outliers import mark_gross
 from tmesh.fusion.trails.integrity.spread import estimate_covariances
 from tmesh.fusion.trails.messages.checkpoint import (
     EDGE,
@@ -175,10 +176,9 @@ class Ensemble:
 
     def note_reasons(self, estimate: SwarmEstimate, searched: BoolArray) -> None:
         """Remember why `estimate` gave no pose to some of the `searched` robots."""
-        graph, suspects = estimate.graph, estimate.fit.suspects
-        if graph.is_join:  # it ignores the errors of the known poses, which liars may have dragged
-            gross = graph.count_edges(estimate.fit.losses >= self.params.gross_loss)
-            suspects = suspects & (gross[: len(suspects)] > graph.window.faults)
+        suspects = estimate.fit.suspects
+        if estimate.graph.is_join:  # it takes the known poses as exact, but liars may drag them
+            suspects = suspects & mark_gross(estimate.graph, estimate.fit, self.params)
         for robot, reason in estimate.grants.reasons.items():
             if searched[robot]:
                 self.nodes["reason"][robot] = REASONS.index(reason)

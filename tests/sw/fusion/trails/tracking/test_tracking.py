@@ -261,18 +261,15 @@ def test_a_track_of_rovers_outlasts_its_only_drone():
     assert_right(world, fuse([*trails[:4], None], 1, previous=mixed), truth[:4])
 
 
-@pytest.mark.parametrize("lies", [False, True])
-def test_f_robots_alone_do_not_end_the_others_track(lies):
+def test_f_robots_alone_neither_advance_nor_end_the_swarms_track():
+    """The lone robot claims anchors, and so acquires a map of its own."""
     world, seen, results = record_formation()
     fused = results[60]
-    for now in 65, 70, 75, 80:
-        own = seen[now][0][4]
-        own = dataclasses.replace(own, points=2 * own.points) if lies else own
-        fused = fuse([*4 * [None], own], 1, previous=fused)
+    for _, trails, _ in World(7, sensors=("anchors",), motion="wander").replay(range(65, 81, 5)):
+        fused = fuse([trails[0], *4 * [None]], 1, previous=fused)
+        assert fused.checkpoint == results[60].checkpoint
     fused = fuse(5 * [None], 1, previous=fused)
-    fused = fuse([*seen[85][0][:4], None if lies else seen[85][0][4]], 1, previous=fused)
-    assert fused.value.track == results[60].value.track
-    assert_right(world, fused, seen[85][1], robots=5 - lies)
+    assert_right(world, fuse(seen[85][0], 1, previous=fused), seen[85][1])
 
 
 @pytest.mark.parametrize("size", [2, 3])
