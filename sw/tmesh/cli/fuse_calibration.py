@@ -32,6 +32,9 @@ _ENOUGH, _GOOD = 0.5, 0.8
 #: Of two trials, the earlier one wins if it publishes this share of the other's poses.
 _CLOSE = 0.9
 
+#: A calibration that nobody asked for must keep this share of the poses. Some others were wrong.
+_KEPT = 0.8
+
 #: Calibration uses about so many keyframes of all robots, and at least so many of each.
 _KEYFRAMES, _MIN_KEYFRAMES = 2000, 90
 
@@ -93,7 +96,7 @@ def calibrate_unasked(
     if not (entries and (found := calibrate_log(rest, 0, log.step)) and _refutes_defaults(found)):
         return None
     second = track(apply_settings(log, found))
-    return (found, rest, second) if second.poses >= _CLOSE * first.poses else None
+    return (found, rest, second) if second.poses >= _KEPT * first.poses else None
 
 
 def _refutes_defaults(calibration: Calibration) -> bool:
