@@ -103,5 +103,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
         folders = item.nodeid.partition("::")[0].split("/")
         if item.get_closest_marker("long") or SLOW_FOLDERS.intersection(folders):
             item.add_marker("slow")
+        if "legacy" in folders and "frames" not in folders:  # the default arithmetic needs those
+            item.add_marker("frozen")
         if PERIPHERAL_PATHS.intersection([item.path, *item.path.parents]):
             item.add_marker("peripheral")

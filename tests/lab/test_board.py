@@ -103,7 +103,7 @@ def test_a_missing_board_gets_one_line_of_advice(tmp_path, capsys, monkeypatch):
     assert no_board == "tmesh: device must be serial:PATH, udp:HOST or pynq:BITSTREAM, not 'model'"
 
 
-@pytest.mark.long_cases(config=["ecpix5-map"])
+@pytest.mark.long_cases(config=["ecpix5-map", "ecpix5-trail"])
 @pytest.mark.slow
 @pytest.mark.parametrize("config", ["icebreaker", "ecpix5-map", "ulx3s-25f-trail", "ecpix5-trail"])
 def test_a_verilated_board_passes_on_a_host_without_the_extras(config):

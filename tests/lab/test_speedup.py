@@ -71,7 +71,7 @@ def test_speeds_refer_to_the_fastest_software_of_each_workload():
     assert np.array_equal(chip, [0.5, np.nan, 2, np.nan], equal_nan=True)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_host_delays_a_call_only_where_the_board_waits_for_it():
     """The 1,000 matrices fill 29 datagrams, and their packet runs only once it is complete."""
     work = workloads.plan_spectra(workloads.draw_density_matrices(1000, 0))
@@ -125,7 +125,7 @@ def test_each_form_in_numpy_and_qutip_agree_with_the_float64_device(real):
         assert in_qutip == pytest.approx(expected[..., 0, :, :])
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_the_command_times_matrix_operations_and_counts_their_cycles(tmp_path, capsys):
     path = tmp_path / "out.json"
     assert main(["measure", "speedup", "--part=matrices", "--matrices=9", f"--json={path}"]) == 0

@@ -42,7 +42,7 @@ def test_an_engine_keeps_its_board_at_200_mhz(name: str, ratio: int) -> None:
     assert find_clock_ratio(dataclasses.replace(CONFIGS[name], clock_hz=200e6)) == ratio
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_small_swarms_tick_takes_the_time_of_the_board() -> None:
     """Most of this tick's time goes to ALIGN, eigenvalues and packets, which run at 60 MHz."""
     fused, replay = None, draw_flight(8, 0, seconds=39).replay()

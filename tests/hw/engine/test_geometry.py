@@ -71,7 +71,7 @@ def compare(device: Device, method: str, *arguments) -> int:
     return device.cycles - cycles
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.usefixtures("no_fallback")
 class TestTheUnit:
     def test_a_full_unit_takes_about_a_cycle_for_each_link(self, core: Device) -> None:
@@ -99,7 +99,7 @@ class TestTheUnit:
         assert 6 <= compare(core, "run_compose", *factors) / 5000 < 7
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.usefixtures("no_fallback")
 class TestTheFoldedUnit:
     def test_a_full_unit_takes_nine_cycles_for_each_link(self, folded: Device) -> None:
@@ -123,7 +123,7 @@ class TestTheFoldedUnit:
         assert fused.verdict == fuse(evidence).verdict
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize("stalls", STALLS)
 def test_full_and_refused_packets_between_spectra_get_the_models_replies(core, stalls) -> None:
     rng = np.random.default_rng(0)

@@ -16,7 +16,7 @@ from tmesh_sim.engine_packets import packet
 from tmesh_sim.operands import spectra
 from tmesh_sim.spectra_packets import draw_bodies
 
-pytestmark = pytest.mark.slow  # it builds the simulator of an older engine
+pytestmark = pytest.mark.long  # it builds the simulator of an older engine
 
 BOARD = CONFIGS["ecpix5"]
 

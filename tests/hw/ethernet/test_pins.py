@@ -8,6 +8,7 @@ from tmesh_sim.benches import ethernet_top, runner
 pytestmark = pytest.mark.slow
 
 
+@pytest.mark.long
 def test_a_host_reaches_the_link_through_the_rgmii_pins(tmp_path):
     runner.run_ethernet(tmp_path)
 

@@ -198,7 +198,7 @@ def test_outliers_cost_calibration_hardly_more_poses_than_the_true_noise() -> No
     assert np.mean(own) >= max(0.95 * np.mean(best), 0.8 * drive.robots)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_rough_sensors_cost_calibration_few_more_poses_than_the_true_noise() -> None:
     """Their headings lie at the limit of publication, so a single drive proves nothing."""
     logs = [DRIVES["rough"].to_rows(seed) for seed in range(20, 28)]
@@ -285,7 +285,7 @@ def test_slow_robots_get_a_longer_step_and_poses() -> None:
     assert not document["results"][-1]["reasons"]
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize("name", UWB_NOISE)
 def test_a_real_recording_needs_no_truth(name: str) -> None:
     data = find_data(f"uwb-robots/{name}/truth.csv").parents[2]
