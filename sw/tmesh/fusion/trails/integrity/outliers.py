@@ -88,13 +88,15 @@ def fail_offsets(
 ) -> FloatArray:
     """Give a gross loss to each edge of ranges that fits only by an implausible offset.
 
-    Any offset is plausible if most radios share it, as they share an antenna delay.
+    Any offset is plausible if most radios share it, as they share an antenna delay. But one that
+    is small beside the edges may stand for a scale of the ranges, which no bias can model.
     """
     biases = poses[:, BIAS, 0].take(graph.ends)
     offsets, limit = biases[:, 0] + biases[:, 1], params.max_offset * _get_offset_sigma(graph)
     if np.count_nonzero(is_failed := np.abs(offsets) > limit):
         is_ranged = _mark_ranged(graph)
         shared = 2 * find_median(poses[np.unique(graph.ends[is_ranged]), BIAS, 0])
+        shared *= abs(shared) > params.max_range_scale * graph.length
         is_failed &= is_ranged & (np.abs(offsets - shared) > limit)
     return np.where(is_failed, np.maximum(losses, params.gross_loss), losses)
 

@@ -13,6 +13,7 @@ class IntegrityParams(SolverParams):
     blames: int = 2  #: a robot is silenced if this many outliers blame it
     majority: float = 1.5  #: a robot needs this many inlier edges for each outlier
     max_offset: float = 3.0  #: an edge is an outlier if its biases sum to this many σ
+    max_range_scale: float = 0.1  #: the share by which uncalibrated radios may read too long
     newest_keyframes: int = 5  #: the measurements of this many keyframes can contradict a pose
 
     # Rivals
