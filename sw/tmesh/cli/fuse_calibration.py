@@ -9,7 +9,7 @@ from typing import NamedTuple
 import numpy as np
 
 from tmesh.cli.fuse_doubts import measure_period
-from tmesh.cli.fuse_replay import Replay, plan_ticks, track_log
+from tmesh.cli.fuse_replay import LogReplay, plan_ticks, track_log
 from tmesh.core.devices import open_device
 from tmesh.core.numeric import FloatArray
 from tmesh.formats import TrailLog
@@ -79,8 +79,8 @@ def apply_settings(log: TrailLog, calibration: Calibration) -> TrailLog:
 
 
 def calibrate_unasked(
-    log: TrailLog, first: Replay, faults: int, track: Callable[[TrailLog], Replay]
-) -> tuple[Calibration, TrailLog, Replay] | None:
+    log: TrailLog, first: LogReplay, faults: int, track: Callable[[TrailLog], LogReplay]
+) -> tuple[Calibration, TrailLog, LogReplay] | None:
     """Calibrate a log without stated noise, if its `first` replay refutes the defaults.
 
     The `faults` robots that fit worst have no say, since they may be lying. Returns the result, the

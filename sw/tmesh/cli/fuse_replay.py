@@ -22,7 +22,7 @@ from tmesh.fusion.trails.tracking.packing import RESOLUTION
 _KEYFRAMES_PER_TICK = 5
 
 
-class Replay(NamedTuple):
+class LogReplay(NamedTuple):
     """The results of a log, and how well it fits its noise over all ticks of the tracker."""
 
     ticks: list[FusedTick]
@@ -35,7 +35,7 @@ class Replay(NamedTuple):
 
 def replay_log(
     log: TrailLog, times: Set[float], whole: bool, device: Device, faults: int
-) -> Replay:
+) -> LogReplay:
     """Track through `log`, and keep the ticks at `times`, or else the `whole` replay."""
     ticks, misfits, pruned, poses, offset = [], [], [], 0, 0.0
     surprises = dict.fromkeys(range(len(log.names)), 0.0)
@@ -54,7 +54,7 @@ def replay_log(
             )
     outliers = Counter(end for edges in pruned for edge in edges for end in edge)
     doubt = doubt_noise(log, misfits, [*map(len, pruned)], offset)
-    return Replay(ticks, doubt, poses, outliers, surprises)
+    return LogReplay(ticks, doubt, poses, outliers, surprises)
 
 
 def track_log(

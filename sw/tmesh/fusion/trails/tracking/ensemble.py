@@ -15,7 +15,6 @@ from tmesh.fusion.trails.graph.tables import join_tables
 from tmesh.fusion.trails.graph.window import NEVER, Window
 from tmesh.fusion.trails.integrity.estimate import SwarmEstimate
 from tmesh.fusion.trails.integrity.gps_errors import NO_DISPLACEMENT
-from tmesh.fusion.trails.integrity.outliers import mark_gross
 from tmesh.fusion.trails.integrity.spread import estimate_covariances
 from tmesh.fusion.trails.messages.checkpoint import (
     EDGE,
@@ -178,7 +177,7 @@ class Ensemble:
         """Remember why `estimate` gave no pose to some of the `searched` robots."""
         suspects = estimate.fit.suspects
         if estimate.graph.is_join:  # it takes the known poses as exact, but liars may drag them
-            suspects = suspects & mark_gross(estimate.graph, estimate.fit, self.params)
+            suspects = suspects & estimate.fit.contradicted[: len(suspects)]
         for robot, reason in estimate.grants.reasons.items():
             if searched[robot]:
                 self.nodes["reason"][robot] = REASONS.index(reason)
