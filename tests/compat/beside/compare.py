@@ -83,7 +83,7 @@ def measure_errors(mission, output):
         robots, frame = [robot for robot in poses if robot in mission.honest], tick["frame"]
         if len(robots) < (1 if frame is None else 2):
             continue
-        found = np.array([poses[robot] for robot in robots])
+        estimated = np.array([poses[robot] for robot in robots])
         true = mission.look_up(mission.truth, float(time))[robots]
         if frame is not None:
             # A robot's odometry drifts, so only its own pose tells whether that frame is meant.
@@ -93,9 +93,9 @@ def measure_errors(mission, output):
                 and np.linalg.norm(poses[frame][:2] - own[:2] / mission.traits["scale"]) > 1
             ):
                 continue
-            found = align_poses(found, true)
-        metres = np.linalg.norm((found - true)[:, :3], axis=1)
-        radians = abs(np.angle(np.exp(1j * (found - true)[:, 3])))
+            estimated = align_poses(estimated, true)
+        metres = np.linalg.norm((estimated - true)[:, :3], axis=1)
+        radians = abs(np.angle(np.exp(1j * (estimated - true)[:, 3])))
         for robot, error in zip(
             robots, np.maximum(metres / METRES, radians / RADIANS), strict=True
         ):
@@ -103,13 +103,13 @@ def measure_errors(mission, output):
     return errors
 
 
-def align_poses(found, true):
-    """Rotate the `found` poses about z and shift them, until they fit the `true` positions."""
-    a, b = ((poses - poses.mean(axis=0))[:, :2] @ [1, 1j] for poses in (found, true))
+def align_poses(estimated, true):
+    """Rotate the `estimated` poses about z and shift them onto the `true` positions."""
+    a, b = ((poses - poses.mean(axis=0))[:, :2] @ [1, 1j] for poses in (estimated, true))
     angle = np.angle(b @ a.conj())
     level = a * np.exp(1j * angle)
-    moved = np.column_stack([level.real, level.imag, found[:, 2] - found[:, 2].mean()])
-    return np.column_stack([moved + true[:, :3].mean(axis=0), found[:, 3] + angle])
+    moved = np.column_stack([level.real, level.imag, estimated[:, 2] - estimated[:, 2].mean()])
+    return np.column_stack([moved + true[:, :3].mean(axis=0), estimated[:, 3] + angle])
 
 
 def judge_outputs(mission, old, new):

@@ -116,15 +116,15 @@ def test_a_frames_name_converts_the_odometry_if_the_log_confirms_it(sign):
         Path("odometry.csv").write_text(text.replace("_ned", "").replace("r0,odom", "r0,odom_ned"))
     options = ReadOptions(anchors=words.pop()) if sign == "anchors" else None
     log = read_trails([word for word in words if word != "--anchors"], options)
-    found = np.stack([poses.translation for _, poses in log.collect_odometry()], axis=1)
-    assert found == pytest.approx(upright[..., :3], abs=1e-3)
+    points = np.stack([poses.translation for _, poses in log.collect_odometry()], axis=1)
+    assert points == pytest.approx(upright[..., :3], abs=1e-3)
 
 
 def test_one_robots_depth_converts_no_other_odometry():
     mission = draw(frame="odom_ned")
     mission.odometry[20:, 3, 2] = -1.2
-    found = read_trails([*write_tables(mission)]).collect_tracks()["r0"].points
-    assert found == pytest.approx(mission.odometry[:, 0, :3], abs=1e-3)
+    points = read_trails([*write_tables(mission)]).collect_tracks()["r0"].points
+    assert points == pytest.approx(mission.odometry[:, 0, :3], abs=1e-3)
 
 
 def test_titles_force_a_conversion_that_nothing_confirms():
