@@ -62,6 +62,7 @@ def acquire_poses(
     )
     errors = sample_acquired_errors(graph, poses, misfit, displacement, params)
     metres, radians = get_limits(graph, params)
+    # An offset that only later motion will reveal must not keep the track from starting.
     metres = max(metres, params.track_spread * min(metres, offset))
     sharpness = judge_spread(judged, fit.group, (metres, radians), core)
     rivals = find_rivals(graph, fit, candidates, params)
