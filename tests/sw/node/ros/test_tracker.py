@@ -121,12 +121,16 @@ def read_time(stamped: Any) -> float:
 
 
 def check_trees(trees: list[dict[str, Any]], agent: int) -> None:
-    """Compare with the truth at each stamp. A busy machine may spread the times within a tick."""
-    errors = []
+    """Compare with the truth at each stamp. A busy machine may spread the times within a tick.
+
+    A tick that began before the bridge opened its stream cannot correct the odometry.
+    """
+    errors, odom = [], f"robot{agent}/odom"
+    assert odom in trees[-1]
     for tree in trees:
-        time, odom = read_time(tree["robot0"]), f"robot{agent}/odom"
+        time = read_time(tree["robot0"])
         gaps = [measure_gap(read_pose(tree[f"robot{a}"]), find_body(a, time)) for a in range(3)]
-        gaps.append(measure_gap(read_pose(tree[odom]), find_odom(agent)))
+        gaps.append(measure_gap(read_pose(tree[odom]), find_odom(agent)) if odom in tree else np.inf)
         pad = read_pose(tree["landmarks/pad"]).translation
         errors.append(max(*gaps, np.linalg.norm(pad - LANDMARKS["pad"])))
         assert "landmarks/ghost" not in tree
