@@ -130,7 +130,7 @@ def check_trees(trees: list[dict[str, Any]], agent: int) -> None:
     for tree in trees:
         time = read_time(tree["robot0"])
         gaps = [measure_gap(read_pose(tree[f"robot{a}"]), find_body(a, time)) for a in range(3)]
-        gaps.append(measure_gap(read_pose(tree[odom]), find_odom(agent)) if odom in tree else np.inf)
+        gaps += [measure_gap(read_pose(tree[odom]), find_odom(agent)) if odom in tree else np.inf]
         pad = read_pose(tree["landmarks/pad"]).translation
         errors.append(max(*gaps, np.linalg.norm(pad - LANDMARKS["pad"])))
         assert "landmarks/ghost" not in tree
