@@ -31,6 +31,17 @@ def find_backbone(neighbours: Sequence[int], members: int, faults: int, spare: i
     return 0
 
 
+def find_largest_backbone(neighbours: Sequence[int], members: int, faults: int) -> int:
+    """Return the largest backbone that the search finds from any start, or else 0."""
+    best = reached = 0
+    for start in _list(members):
+        if not reached >> start & 1:
+            clique = _find_clique(neighbours, members, start, faults + 1)
+            backbone = _grow_backbone(neighbours, members, clique, faults)
+            best, reached = max(best, backbone, key=int.bit_count), reached | backbone
+    return best
+
+
 def _find_clique(neighbours: Sequence[int], members: int, start: int, size: int) -> int:
     """Pick `size` authors that are all linked with each other, from `start` on; 0 if that fails."""
     clique, candidates = 1 << start, neighbours[start] & members

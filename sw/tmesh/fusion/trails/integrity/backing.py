@@ -5,8 +5,8 @@ from collections import defaultdict
 
 import numpy as np
 
-from tmesh.core.numeric import BoolArray
-from tmesh.fusion.sheaf.backbone import find_backbone
+from tmesh.core.numeric import BoolArray, IntArray
+from tmesh.fusion.sheaf.backbone import find_backbone, find_largest_backbone
 from tmesh.fusion.trails.graph.factor_graph import FactorGraph
 from tmesh.fusion.trails.integrity.estimate import Grants
 from tmesh.fusion.trails.integrity.outliers import GraphFit
@@ -32,6 +32,35 @@ def find_backing(graph: FactorGraph, fit: GraphFit, grants: Grants) -> tuple[Boo
         mask = _to_bitmask(cut_off)
         added = [robot for robot in outside if neighbours[robot] & mask and not cut_off[robot]]
     return cut_off, True
+
+
+def list_separable(graph: FactorGraph, kept: BoolArray, solved: BoolArray) -> list[int]:
+    """List the `solved` robots that g other nodes can cut off from the map's core.
+
+    Only the `kept` edges connect. The core of a join is its known nodes, and that of a first map
+    its anchors and its largest backbone.
+    """
+    window, core = graph.window, graph.known.nodes.copy()
+    ends = graph.ends[kept & ~graph.height_edges & (solved | core)[graph.ends].all(axis=1)]
+    robots, faults = solved[: window.robots], window.protected
+    if not graph.is_join:
+        neighbours = _list_neighbours(ends.tolist(), window.robots)
+        backbone = find_largest_backbone(neighbours, _to_bitmask(robots), faults) or -1
+        core[: window.robots] = [backbone >> robot & 1 for robot in range(window.robots)]
+    core[ends[ends[:, 1] == window.frame, 0]] |= core[window.frame]
+    outside = np.flatnonzero(robots & ~core[: window.robots]).tolist()
+    return [robot for robot in outside if _count_paths(ends, core, robot) <= faults]
+
+
+def _count_paths(ends: IntArray, sources: BoolArray, target: int) -> int:
+    """Count the paths from the `sources` that share no node but `target`, as a maximum flow."""
+    from scipy.sparse import csgraph, csr_array  # slow to import, and seldom needed
+
+    size, (own, other) = len(sources), np.hstack([ends.T, ends.T[::-1]])
+    arcs = np.zeros((2 * size + 1, 2 * size + 1), np.int32)  # entrances, exits, and one source
+    arcs[range(size), range(size, 2 * size)] = arcs[size + own, other] = 1
+    arcs[-1, :size] = sources
+    return int(csgraph.maximum_flow(csr_array(arcs), 2 * size, target).flow_value)
 
 
 @functools.lru_cache(maxsize=4)  # the edges rarely change from one tick to the next

@@ -19,6 +19,7 @@ from tmesh.fusion.trails.graph.ranks import find_median
 from tmesh.fusion.trails.graph.residuals import RANGE, evaluate_hypotheses, to_frames
 from tmesh.fusion.trails.graph.window import NEVER
 from tmesh.fusion.trails.integrity.alignment import align_in_place
+from tmesh.fusion.trails.integrity.backing import list_separable
 from tmesh.fusion.trails.integrity.challenge import Challenge
 from tmesh.fusion.trails.integrity.estimate import Grants, SwarmEstimate
 from tmesh.fusion.trails.integrity.protection import (
@@ -87,26 +88,13 @@ def start_nodes(
     states[TWINS, solved] = twins[solved]
     started.add_unseen_yaw(acquired, solved, TWINS)
 
-    if challenge and len(robots):
-        if graph.is_join:
-            started.present["silent"][challenge.list_two_sided(poses, robots)] = True
-        members = ~silent[:, 1:].all(axis=1) & ~(newcomers & graph.is_join)
-        started.present["silent"][robots[_mark_disputed(acquired, members)[robots]]] = True
+    if challenge and graph.is_join and len(robots):
+        started.present["silent"][challenge.list_two_sided(poses, robots)] = True
+    # A failed edge may cross a fold that liars have made. A join has no edges to blamed robots.
+    is_blamed = (started.status > LOST) & window.is_robot & ~usable
+    if challenge and (acquired.fit.outliers.any() or is_blamed.any()):
+        started.present["silent"][list_separable(graph, acquired.fit.kept, solved)] = True
     return started
-
-
-def _mark_disputed(acquired: SwarmEstimate, members: BoolArray) -> BoolArray:
-    """Mark the nodes that fail an edge to the bank's `members`, and fit at most g of them.
-
-    Those could all be liars, who have placed such a node far from every start of a subfilter.
-    """
-    graph, kept = acquired.graph, acquired.fit.kept[:, None]
-    to_members = members[graph.ends[:, ::-1]]
-    fits, failures = (
-        np.bincount(graph.ends[to_members & chosen], minlength=len(members))
-        for chosen in (kept, ~kept)
-    )
-    return np.asarray((fits <= graph.window.protected) & (failures > 0))
 
 
 def finish_bank(ensemble: Ensemble, block: Block, excess: FloatArray, edges: Table) -> None:
