@@ -13,6 +13,7 @@ from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.fusion.trails.graph.factor_graph import FactorGraph
+from tmesh.fusion.trails.graph.groups import mark_largest_group
 from tmesh.fusion.trails.graph.poses import FULL_TURN, XYZ, square_distances
 from tmesh.fusion.trails.graph.ranks import find_median
 from tmesh.fusion.trails.graph.window import NEVER
@@ -54,7 +55,10 @@ class Challenge:
 
         # A weakly observed angle converges slowly, so a solution without outliers counts too.
         fits = is_close | ((losses < params.max_loss) | (self._shares == 0)).all(axis=1)
-        active = ~self._silent & (graph.group & graph.window.is_robot)[:, None]
+        # Only silent robots hold a subfilter's smaller groups, so any start would move those.
+        nodes = graph.known.nodes, graph.window.robots, graph.window.faults
+        groups = [mark_largest_group(graph.ends, own > 0, *nodes) for own in self._shares.T]
+        active = (groups & graph.window.is_robot).T
         squares = [square_distances(align_states(own, best, active), best) for own in found]
         level, _, angles = np.moveaxis(np.array(squares), 2, 0)
         metres, radians = np.square(get_limits(graph, params, params.rival_limits))
