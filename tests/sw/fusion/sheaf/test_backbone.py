@@ -5,7 +5,7 @@ import itertools
 import networkx as nx
 import pytest
 
-from tmesh.fusion.sheaf.backbone import find_backbone
+from tmesh.fusion.sheaf.backbone import find_backbone, find_largest_backbone
 
 
 def judge(graph, faults, members=None):
@@ -23,6 +23,13 @@ def test_a_complete_mesh_needs_more_than_twice_as_many_members_as_faults(faults)
     graph = nx.complete_graph(9)
     assert judge(graph, faults, range(2 * faults + 1))
     assert not faults or not judge(graph, faults, range(2 * faults))
+
+
+@pytest.mark.parametrize(("faults", "largest"), [(1, range(11)), (2, range(3, 11)), (8, ())])
+def test_the_largest_backbone_ends_at_a_cut_of_f_authors(faults, largest):
+    graph = join(range(5), range(3, 11))
+    neighbours = [sum(1 << other for other in graph[author]) for author in range(11)]
+    assert find_largest_backbone(neighbours, 2**11 - 1, faults) == sum(1 << i for i in largest)
 
 
 @pytest.mark.parametrize("shared", range(1, 4))

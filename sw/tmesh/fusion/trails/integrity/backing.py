@@ -1,4 +1,4 @@
-"""Decides whether a map is backed: whether it would hold together without any f robots."""
+"""Decides whether a map would hold together without any f robots, and which parts would not."""
 
 import functools
 from collections import defaultdict
@@ -8,7 +8,7 @@ import numpy as np
 from tmesh.core.numeric import BoolArray, IntArray
 from tmesh.fusion.sheaf.backbone import find_backbone, find_largest_backbone
 from tmesh.fusion.trails.graph.factor_graph import FactorGraph
-from tmesh.fusion.trails.integrity.estimate import Grants
+from tmesh.fusion.trails.integrity.estimate import Grants, SwarmEstimate
 from tmesh.fusion.trails.integrity.outliers import GraphFit
 
 
@@ -34,22 +34,24 @@ def find_backing(graph: FactorGraph, fit: GraphFit, grants: Grants) -> tuple[Boo
     return cut_off, True
 
 
-def list_separable(graph: FactorGraph, kept: BoolArray, solved: BoolArray) -> list[int]:
-    """List the `solved` robots that g other nodes can cut off from the map's core.
+def list_separable(acquired: SwarmEstimate, solved: BoolArray, newcomers: IntArray) -> list[int]:
+    """List the `newcomers` with at most g separate paths to the core, over `solved` nodes' inliers.
 
-    Only the `kept` edges connect. The core of a join is its known nodes, and that of a first map
-    its anchors and its largest backbone.
+    The *core* is the known nodes of a join, or the frame and the anchors of an anchored map, or
+    else its largest backbone. Only robots lie, so whoever fits another node of the core is in it.
     """
-    window, core = graph.window, graph.known.nodes.copy()
-    ends = graph.ends[kept & ~graph.height_edges & (solved | core)[graph.ends].all(axis=1)]
-    robots, faults = solved[: window.robots], window.protected
-    if not graph.is_join:
+    graph, window = acquired.graph, acquired.graph.window
+    core, robots = graph.known.nodes & (graph.is_join or acquired.anchored), solved[: window.robots]
+    core[window.frame] |= acquired.anchored
+    ends = graph.ends[acquired.fit.kept & ~graph.height_edges]
+    ends = ends[(solved | core)[ends].all(axis=1)]
+    if not core.any():
         neighbours = _list_neighbours(ends.tolist(), window.robots)
-        backbone = find_largest_backbone(neighbours, _to_bitmask(robots), faults) or -1
-        core[: window.robots] = [backbone >> robot & 1 for robot in range(window.robots)]
-    core[ends[ends[:, 1] == window.frame, 0]] |= core[window.frame]
-    outside = np.flatnonzero(robots & ~core[: window.robots]).tolist()
-    return [robot for robot in outside if _count_paths(ends, core, robot) <= faults]
+        backbone = find_largest_backbone(neighbours, _to_bitmask(robots), window.protected)
+        core[: window.robots] = [backbone >> n & 1 or not backbone for n in range(window.robots)]
+    core[ends[(core & ~window.is_robot)[ends[:, 1]], 0]] = True
+    outside = newcomers[~core[newcomers]].tolist()
+    return [robot for robot in outside if _count_paths(ends, core, robot) <= window.protected]
 
 
 def _count_paths(ends: IntArray, sources: BoolArray, target: int) -> int:

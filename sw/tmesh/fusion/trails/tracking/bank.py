@@ -93,7 +93,7 @@ def start_nodes(
     # A failed edge may cross a fold that liars have made. A join has no edges to blamed robots.
     is_blamed = (started.status > LOST) & window.is_robot & ~usable
     if challenge and (acquired.fit.outliers.any() or is_blamed.any()):
-        started.present["silent"][list_separable(graph, acquired.fit.kept, solved)] = True
+        started.present["silent"][list_separable(acquired, solved, robots)] = True
     return started
 
 
