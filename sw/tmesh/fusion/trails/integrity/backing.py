@@ -1,14 +1,14 @@
-"""Decides whether a map would hold together without any f robots, and which parts would not."""
+"""Decides whether a map is backed: whether it would hold together without any f robots."""
 
 import functools
 from collections import defaultdict
 
 import numpy as np
 
-from tmesh.core.numeric import BoolArray, IntArray
+from tmesh.core.numeric import BoolArray
 from tmesh.fusion.sheaf.backbone import find_backbone, find_largest_backbone
 from tmesh.fusion.trails.graph.factor_graph import FactorGraph
-from tmesh.fusion.trails.integrity.estimate import Grants, SwarmEstimate
+from tmesh.fusion.trails.integrity.estimate import Grants
 from tmesh.fusion.trails.integrity.outliers import GraphFit
 
 
@@ -34,35 +34,15 @@ def find_backing(graph: FactorGraph, fit: GraphFit, grants: Grants) -> tuple[Boo
     return cut_off, True
 
 
-def list_separable(acquired: SwarmEstimate, solved: BoolArray, newcomers: IntArray) -> list[int]:
-    """List the `newcomers` with at most g separate paths to the core, over `solved` nodes' inliers.
-
-    The *core* is the known nodes of a join, or the frame and the anchors of an anchored map, or
-    else its largest backbone. Only robots lie, so whoever fits another node of the core is in it.
-    """
-    graph, window = acquired.graph, acquired.graph.window
-    core, robots = graph.known.nodes & (graph.is_join or acquired.anchored), solved[: window.robots]
-    core[window.frame] |= acquired.anchored
-    ends = graph.ends[acquired.fit.kept & ~graph.height_edges]
-    ends = ends[(solved | core)[ends].all(axis=1)]
-    if not core.any():
-        neighbours = _list_neighbours(ends.tolist(), window.robots)
-        backbone = find_largest_backbone(neighbours, _to_bitmask(robots), window.protected)
-        core[: window.robots] = [backbone >> n & 1 or not backbone for n in range(window.robots)]
-    core[ends[(core & ~window.is_robot)[ends[:, 1]], 0]] = True
-    outside = newcomers[~core[newcomers]].tolist()
-    return [robot for robot in outside if _count_paths(ends, core, robot) <= window.protected]
-
-
-def _count_paths(ends: IntArray, sources: BoolArray, target: int) -> int:
-    """Count the paths from the `sources` that share no node but `target`, as a maximum flow."""
-    from scipy.sparse import csgraph, csr_array  # slow to import, and seldom needed
-
-    size, (own, other) = len(sources), np.hstack([ends.T, ends.T[::-1]])
-    arcs = np.zeros((2 * size + 1, 2 * size + 1), np.int32)  # entrances, exits, and one source
-    arcs[range(size), range(size, 2 * size)] = arcs[size + own, other] = 1
-    arcs[-1, :size] = sources
-    return int(csgraph.maximum_flow(csr_array(arcs), 2 * size, target).flow_value)
+def mark_backbone(graph: FactorGraph, kept: BoolArray, members: BoolArray) -> BoolArray:
+    """Mark the largest backbone of `members` whose `kept` edges withstand the bank's g liars."""
+    window, ends = graph.window, graph.ends[kept & ~graph.height_edges].tolist()
+    robots, neighbours = (
+        _to_bitmask(members & window.is_robot),
+        _list_neighbours(ends, window.robots),
+    )
+    backbone = find_largest_backbone(neighbours, robots, window.protected)
+    return np.array([backbone >> node & 1 for node in range(window.nodes)], np.bool_)
 
 
 @functools.lru_cache(maxsize=4)  # the edges rarely change from one tick to the next

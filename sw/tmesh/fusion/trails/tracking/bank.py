@@ -19,9 +19,9 @@ from tmesh.fusion.trails.graph.ranks import find_median
 from tmesh.fusion.trails.graph.residuals import RANGE, evaluate_hypotheses, to_frames
 from tmesh.fusion.trails.graph.window import NEVER
 from tmesh.fusion.trails.integrity.alignment import align_in_place
-from tmesh.fusion.trails.integrity.backing import list_separable
 from tmesh.fusion.trails.integrity.challenge import Challenge
 from tmesh.fusion.trails.integrity.estimate import Grants, SwarmEstimate
+from tmesh.fusion.trails.integrity.folds import mark_folded
 from tmesh.fusion.trails.integrity.protection import (
     VERTICAL,
     Bank,
@@ -65,7 +65,10 @@ def start_nodes(
     usable = (started.status > LOST) & (graph.known.since < NEVER)
     edges = np.logical_and(*usable[graph.ends.T]) & np.logical_or(*solved[graph.ends.T])
     newcomers = solved & ~vouched.any(axis=1)
-    silence_newcomers(started, newcomers, graph.ends[edges])
+    outside = window.is_presumed
+    if window.faults:
+        outside |= mark_folded(acquired, ensemble.present["silent"] > 0, started.status > LOST)
+    silence_newcomers(started, newcomers, outside, graph.ends[edges])
     # With no fault to cover, each subfilter is the filter itself.
     if not (edges.any() and (window.faults or started.anchors.any())):
         return started
@@ -90,10 +93,6 @@ def start_nodes(
 
     if challenge and graph.is_join and len(robots):
         started.present["silent"][challenge.list_two_sided(poses, robots)] = True
-    # A failed edge may cross a fold that liars have made. A join has no edges to blamed robots.
-    is_blamed = (started.status > LOST) & window.is_robot & ~usable
-    if challenge and (acquired.fit.outliers.any() or is_blamed.any()):
-        started.present["silent"][list_separable(acquired, solved, robots)] = True
     return started
 
 

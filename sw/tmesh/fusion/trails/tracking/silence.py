@@ -43,15 +43,18 @@ def mark_vouched(ensemble: Ensemble) -> BoolArray:
     return np.asarray(vouched)
 
 
-def silence_newcomers(ensemble: Ensemble, new: BoolArray, ends: IntArray) -> None:
+def silence_newcomers(
+    ensemble: Ensemble, new: BoolArray, outside: BoolArray, ends: IntArray
+) -> None:
     """Choose the subfilters that silence the `new` nodes, which the edges `ends` have placed.
 
-    A landmark, the floor or the frame is silent where all robots that placed it are.
+    All silence the robots that stay `outside`. A landmark, the floor or the frame is silent where
+    all robots that placed it are.
     """
     window, silent = ensemble.window, ensemble.present["silent"]
     robots = np.flatnonzero(new & window.is_robot)
     silent[robots] = cover_robots(window.members, window.protected)[window.agents][robots]
-    silent[new & window.is_presumed] = True
+    silent[new & outside] = True
     unseen, placed = np.ones_like(silent), new & ~window.is_robot & ~ensemble.anchors
     np.minimum.at(unseen, ends[:, 1], silent[ends[:, 0]])
     silent[placed] = unseen[placed]

@@ -10,13 +10,20 @@ from tmesh.simulation.adversaries.false_ranges import falsify
 from tmesh.simulation.swarm.flights import draw_flight
 
 
-@pytest.mark.slow_cases(seed=[5002, 5003, 5006])
-@pytest.mark.parametrize("seed", [5002, 5003, 5005, 5006])
-def test_no_distance_errs_by_more_than_its_levels_while_four_of_sixteen_fold_the_map(seed):
-    """The fold is in the first map for seed 5005. Otherwise a folded group joins later."""
+@pytest.mark.slow_cases(tagged=[()])
+@pytest.mark.parametrize(
+    ("seed", "tagged"),
+    [(5002, ()), (5003, ()), (5005, ()), (5006, ()), (5005, (1, 4, 5, 9, 10, 11))],
+)
+def test_no_distance_errs_by_more_than_its_levels_while_four_of_sixteen_fold_the_map(seed, tagged):
+    """Seed 5005 folds the first map, the others a group that joins. Folded robots find a tag."""
     flight = draw_flight(16, seed, seconds=90, mission="wander")
     flight, fused, worst = falsify(flight, range(12, 16), "invented", seed), None, 0
+    tag = flight.truth[[1, 4, 5], :, :3].mean(axis=(0, 1)) + np.array([1, 1, -3])
     for now, trails in enumerate(flight.replay()):
+        for robot in tagged if now >= 45 else ():
+            metres = np.linalg.norm(flight.truth[robot, now, :3] - tag)
+            trails[robot].add_range(now, "tag", metres)
         if now < 29 or now % 5 < 4:
             continue
         fused = fuse(trails, 4, previous=fused)
@@ -50,6 +57,12 @@ def test_a_failed_edge_across_a_cut_of_g_robots_costs_the_smaller_side_its_level
     fused = fuse(dataclasses.replace(flight, ranges=ranges).to_trails(), 2)
     assert len(fused.value.poses) == 12
     assert fused.value.protection.keys() == set(range(12 - protected, 12))
+
+
+def test_one_long_edge_costs_a_sparse_swarm_only_the_levels_of_its_ends():
+    flight = draw_flight(16, 1, neighbours=5, blocked=0.05, heights=True)
+    value = fuse(flight.to_trails(), 4).value
+    assert len(value.protection) >= len(value.poses) - 2 >= 13
 
 
 @pytest.mark.slow
