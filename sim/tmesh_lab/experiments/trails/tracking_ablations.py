@@ -41,6 +41,10 @@ TRACKING_ABLATIONS: dict[str, tuple[dict[str, Any], str]] = {
     "levels: the check of the subfilters": ({"max_residual": 1e9}, _PULLED),
     "levels: restarting a twin": ({"gross_loss": 1e9}, "8 formation at 10 m/s"),
     "levels: the twins' peaks": ({"peak_decay": 0}, _ECHOED),
+    "levels: the test for folds": (
+        {"tracking.bank.mark_folded": lambda *_: False},
+        "from the start, 4 of 16, wander, invented",
+    ),
 }
 
 

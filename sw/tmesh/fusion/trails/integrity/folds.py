@@ -5,6 +5,7 @@ cut then fail, but look like obstacles, and no subfilter need find the way back.
 """
 
 import numpy as np
+from numpy.typing import ArrayLike
 
 from tmesh.core.numeric import BoolArray, IntArray
 from tmesh.fusion.trails.graph.window import NEVER
@@ -55,7 +56,7 @@ class _Cuts:
         )
         self._source, self._sink, wide = 2 * size, 2 * size + 1, most + 1
         #: Each arc's tail, head and capacity. Node n has the entrance n, and the exit size + n.
-        self._arcs = [
+        self._arcs: list[tuple[ArrayLike, ArrayLike, ArrayLike]] = [
             (nodes, size + nodes, np.where(is_robot, 1, wide)),
             (size + own, other, wide),
             (self._source, nodes[core], wide),
