@@ -49,11 +49,8 @@ class _Cuts:
 
     def __init__(self, ends: IntArray, is_robot: BoolArray, core: BoolArray, most: int) -> None:
         self._size, self._most = len(core), most
-        size, nodes, (own, other) = (
-            len(core),
-            np.arange(len(core)),
-            np.hstack([ends.T, ends.T[::-1]]),
-        )
+        size, nodes = len(core), np.arange(len(core))
+        own, other = np.hstack([ends.T, ends.T[::-1]])
         self._source, self._sink, wide = 2 * size, 2 * size + 1, most + 1
         #: Each arc's tail, head and capacity. Node n has the entrance n, and the exit size + n.
         self._arcs: list[tuple[ArrayLike, ArrayLike, ArrayLike]] = [
@@ -68,8 +65,7 @@ class _Cuts:
 
         wide, exits = self._most + 1, self._size + np.array(near, np.int64)
         arcs = [*self._arcs, (self._source, exits, wide), (far, self._sink, wide)]
-        tails, heads, capacities = np.hstack(
-            [np.broadcast_arrays(*own) for own in arcs], dtype="i4"
-        )
+        columns = [np.broadcast_arrays(*own) for own in arcs]
+        tails, heads, capacities = np.hstack(columns, dtype=np.int32)
         network = csr_array((capacities, (tails, heads)), shape=(self._sink + 1,) * 2)
         return bool(csgraph.maximum_flow(network, self._source, self._sink).flow_value < wide)
