@@ -18,6 +18,7 @@ _STATEMENT = re.compile(r'(\w+)\s*(?:\(([^()]*)\)\s*(\{)?|:\s*("[^"]*"|[^;\n]*))
 class Pin(NamedTuple):
     """A pin of a cell, with its capacitance in pF and its energy per transition in pJ.
 
+    A register's input takes `energy` while its clock is high, and `unclocked` while it is low.
     `function` is an output's Boolean expression. A macro's clock has `accesses` in place of an
     energy: the pJ of a cycle, by the Boolean expression of the pins that select the access.
     """
@@ -25,6 +26,7 @@ class Pin(NamedTuple):
     output: bool
     capacitance: float
     energy: float
+    unclocked: float
     function: str
     accesses: Mapping[str, float]
 
@@ -90,18 +92,26 @@ def _list_pins(cell: dict[str, Any]) -> Iterator[tuple[str, dict[str, Any]]]:
 
 
 def _read_pin(pin: dict[str, Any], scale: float) -> Pin:
+    groups, output = pin.get("internal_power", []), pin["direction"] == "output"
+    capacitance = 0.0 if output else float(pin["capacitance"]) * scale
+    if "pin_func_type" in pin:
+        accesses = {group["when"]: sum(_list_energies(group)) for group in groups}
+        return Pin(output, capacitance, 0.0, 0.0, "", accesses)
+    high = [group for group in groups if group.get("when") == "CLK"]
+    low = [group for group in groups if group.get("when") in ("!CLK", "(!CLK * RESET_B)")]
+    energy, unclocked = (_average(chosen or groups) * scale for chosen in (high, low))
+    return Pin(output, capacitance, energy, unclocked, pin.get("function", ""), {})
+
+
+def _average(groups: list[dict[str, Any]]) -> float:
+    """Return the mean energy of a transition in the `groups` of a pin, summed over supply rails."""
     # An output has a group for each input that may have changed it, and state; the first input
     # stands for all. An input has a group for each state in which no output follows.
-    groups, rails = pin.get("internal_power", []), dict[Any, list[float]]()
+    rails = dict[Any, list[float]]()
     for group in groups:
         if group.get("related_pin") == groups[0].get("related_pin"):
             rails.setdefault(group.get("related_pg_pin"), []).extend(_list_energies(group))
-    energy, accesses = sum(map(fmean, rails.values())) * scale, {}
-    if "pin_func_type" in pin:
-        energy, accesses = 0.0, {group["when"]: sum(_list_energies(group)) for group in groups}
-    output = pin["direction"] == "output"
-    capacitance = 0.0 if output else float(pin["capacitance"]) * scale
-    return Pin(output, capacitance, energy, pin.get("function", ""), accesses)
+    return sum(map(fmean, rails.values()))
 
 
 def _list_energies(group: dict[str, Any]) -> Iterator[float]:

@@ -53,6 +53,9 @@ def count_energy(
             part = "sram" if cell.kind == SRAM else "clock" if wire in netlist.clocks else "cells"
             each = pin.energy + pin.capacitance * kind.supply**2 / 2
             row[PARTS.index(part)] += each * toggles.get(wire, 0)
+        if cell.is_clocked and cell.kind != SRAM:
+            pin, output = kind.pins["D"], simulator.nets[cell.pins.get("Q") or cell.pins["QN"]]
+            row[PARTS.index("cells")] += (pin.unclocked - pin.energy) * simulator.unclocked[output]
         for side in "AB" if cell.kind == SRAM else "":
             counts, controls = next(accesses), tuple(f"{side}_{pin}" for pin in CONTROLS)
             for condition, each in kind.pins[f"{side}_CLK"].accesses.items():

@@ -41,8 +41,9 @@ class GateSimulator:
     """Runs a `netlist` like a `VerilatedCore`. Registers and macros start with random bits.
 
     `layouts` are those of the input and output payloads. `toggles` counts the transitions of each
-    net, whose index is in `nets`. `accesses` counts the cycles of each macro's two ports, by the
-    bits of `CONTROLS`.
+    net, whose index is in `nets`. At the index of a register's output, `unclocked` counts the
+    transitions of its input while its clock is low. `accesses` counts the cycles of each macro's
+    two ports, by the bits of `CONTROLS`.
     """
 
     def __init__(self, layouts: tuple[Any, Any], netlist: Netlist) -> None:
@@ -77,14 +78,15 @@ class GateSimulator:
         sources, sinks = np.array(sorted(loads), np.uint32).T.copy()
         tables = np.packbits([node[3] for node in nodes], axis=1, bitorder="little")
         kinds = np.array([node[1] for node in nodes], np.uint8)
-        self._values, self.toggles = np.zeros(len(nets), np.uint8), np.zeros(len(nets), np.int64)
+        self._values, counts = np.zeros(len(nets), np.uint8), np.zeros((2, len(nets)), np.int64)
+        self.toggles, self.unclocked = counts
         self.accesses, self.cycles = np.zeros((len(ports), 8), np.int64), 0
         starts = np.searchsorted(sources, np.arange(len(nets) + 1)).astype(np.uint32)
         words = rng.integers(0, 2, (len(ports) // 2, ROWS, BITS), np.uint8)
         dirty = (np.arange(-(-len(nodes) // 8) * 8) < len(nodes)).astype(np.uint8)
         self._arrays = (
             *(kinds, tables.view(np.uint64)[:, 0].copy(), starts, sinks, np.zeros_like(kinds)),
-            *(dirty, self._values, self.toggles),
+            *(dirty, self._values, counts),
             *(np.array(wiring, np.int64).reshape(-1, len(_PORT_PINS)), words, self.accesses),
         )
         is_set = (kinds == _REGISTER) & (rng.random(len(kinds)) < 0.5)
@@ -138,14 +140,18 @@ def _settle(first: Any, *arrays: Any) -> None:
 
     A node's `state` has its inputs, and in bit 7 its last clock, or a clock gate's latch.
     """
-    kinds, tables, starts, sinks, state, dirty, values, toggles, wiring, words, accesses = arrays
+    kinds, tables, starts, sinks, state, dirty, values, counts, wiring, words, accesses = arrays
 
     def toggle(net: int) -> None:
         values[net] ^= 1
-        toggles[net] += 1
+        counts[0, net] += 1
         for k in range(starts[net], starts[net + 1]):
-            state[sinks[k] >> 3] ^= 1 << (sinks[k] & 7)
-            dirty[sinks[k] >> 3] = 1
+            node, pin = sinks[k] >> 3, sinks[k] & 7
+            state[node] ^= 1 << pin
+            dirty[node] = 1
+            # An edge passes all clock gates before any register follows it, so bit 0 is up to date.
+            if kinds[node] == _REGISTER and pin == 1:
+                counts[1, node] += ~state[node] & 1
 
     due, eights = list(first), dirty.view(np.uint64)
     while due:

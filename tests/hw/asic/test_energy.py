@@ -76,6 +76,33 @@ def test_the_count_of_energy_agrees_with_a_hand_calculation() -> None:
     assert counted == pytest.approx({part: fj / 1e3 for part, fj in by_hand.items()}, rel=0.1)
 
 
+def test_a_register_behind_a_shut_gate_takes_energy_when_its_input_toggles() -> None:
+    """A second register samples the first one's input, and its own gate is open or shut.
+
+    In the Liberty file, D takes 1.4 or 1.1 fJ while CLK is high, and 11.7 or 8.7 fJ while it is low.
+    """
+    spent = {}
+    for enable in ("s_axis_tvalid", "low"):
+        plain = wire_toggler()
+        register = {"CLK": "second", "D": "inverse", "RESET_B": "s_axis_tready", "Q": "unread"}
+        cells = {
+            "second_gate": plain.cells["gate"]._replace(
+                pins={"CLK": "clock", "GATE": enable, "GCLK": "second"}
+            ),
+            "sampler": StandardCell("sg13g2_dfrbpq_1", register),
+        }
+        netlist = Netlist(plain.ports, {**plain.cells, **cells})
+        simulator = GateSimulator((1, 1), netlist)
+        simulator.run(np.zeros((2, 1), np.int64), 0, 1)
+        before = count_energy(netlist, None, simulator)
+        simulator.run(np.zeros((100, 1), np.int64), 0, 1)
+        spent[enable] = (count_energy(netlist, None, simulator) - before)[-1, PARTS.index("cells")]
+
+    charge, output = 1.4 * 1.2**2 / 2, (25.1 + 26.1) / 2
+    by_hand = {"s_axis_tvalid": (1.4 + 1.1) / 2 + charge + output, "low": (11.7 + 8.7) / 2 + charge}
+    assert spent == pytest.approx({key: 100 * fj / 1e3 for key, fj in by_hand.items()}, rel=0.01)
+
+
 class Squarer(wiring.Component):
     """Squares a number in a pipeline without enables."""
 
