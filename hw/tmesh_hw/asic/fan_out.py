@@ -8,17 +8,20 @@ import numpy as np
 
 from tmesh.core.numeric import FloatArray, IntArray
 from tmesh_hw.asic.library import find_cell
-from tmesh_hw.asic.netlist import BUFFER, Netlist, StandardCell
+from tmesh_hw.asic.netlist import Netlist, StandardCell
 from tmesh_hw.asic.placement import CAPACITANCE, estimate_length
 
 #: The most loads of a net, and the half-perimeter in µm beyond which a buffer gets only four.
-MOST, REACH = 20, 400.0
+MOST, REACH = 40, 1000.0
 
 #: The pF beyond which a net gets a buffer at its driver: for data, and for a clock.
 _HEAVY = 0.07, 0.13
 
+#: The most pF for each unit of a buffer's drive strength. A stronger buffer takes more energy.
+_DRIVE = 0.05
+
 #: In ns: the delay of a buffer without load, and the skew that the loads of a clock net may have.
-_DELAY, _SKEW = 0.09, 0.1
+_DELAY, _SKEW = 0.09, 0.15
 
 #: The further ns for each pF of load, of a cell with the drive strength 1.
 _SLOPE = 3.6
@@ -43,8 +46,10 @@ def buffered(netlist: Netlist, places: FloatArray) -> tuple[Netlist, FloatArray]
 
     def add_buffer(net: str, loads: list[_Load], place: FloatArray) -> _Load:
         positions.append(place)
-        pin = _insert_buffer(cells, BUFFER, net, [load.pin for load in loads])
-        return _Load(pin, find_cell(BUFFER).pins["A"].capacitance, place, _time(loads, place, 4))
+        strength = next((n for n in (1, 2, 4) if _count_load(loads, place) < n * _DRIVE), 8)
+        kind, latency = f"sg13g2_buf_{strength}", _time(loads, place, strength)
+        pin = _insert_buffer(cells, kind, net, [load.pin for load in loads])
+        return _Load(pin, find_cell(kind).pins["A"].capacitance, place, latency)
 
     # A clock gate's subtree comes first, since its latency decides the gate's level in the tree.
     for net in sorted(netlist.nets, key=lambda net: -ranks[net.cells[0]]):
@@ -74,13 +79,12 @@ def delay_pins(
 ) -> tuple[Netlist, FloatArray]:
     """Put small buffers before pins that miss their hold time. `slacks` are in ns, by pin."""
     cells, positions = _copy_cells(netlist), dict(zip(netlist.cells, places, strict=True))
-    added = list(places)
     for pin, slack in slacks.items():
         name, _, port = pin.partition(":")
         for _ in range(1 + int(-slack / 0.05)):  # each takes at least that many ns
-            _insert_buffer(cells, "sg13g2_buf_1", cells[name].pins[port], [pin])
-            added.append(positions[name])
-    return Netlist(netlist.ports, cells, netlist.copies), np.array(added)
+            buffer = _insert_buffer(cells, "sg13g2_buf_1", cells[name].pins[port], [pin])
+            positions[buffer] = positions[name]
+    return Netlist(netlist.ports, cells, netlist.copies), np.array(list(positions.values()))
 
 
 def _copy_cells(netlist: Netlist) -> dict[str, StandardCell]:
