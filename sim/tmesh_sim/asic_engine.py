@@ -15,7 +15,7 @@ from tmesh.core.numeric import FloatArray
 from tmesh.core.numeric.states import density
 from tmesh.support.errors import SimulationError
 from tmesh_hw.asic.fan_out import buffered
-from tmesh_hw.asic.library import find_asap7, find_cell
+from tmesh_hw.asic.library import find_asap7
 from tmesh_hw.asic.netlist import Netlist, map_engine
 from tmesh_hw.asic.picture import draw
 from tmesh_hw.asic.placement import lengths, place, plan_die
@@ -58,7 +58,7 @@ def measure_engine(config: CoreConfig, picture: Path | None = None) -> dict[str,
     if library := find_asap7():
         netlist = map_engine(config, library)
         logic = {name: cell for name, cell in netlist.cells.items() if cell.kind != SRAM}
-        mhz = analyse(Netlist(netlist.ports, logic, netlist.copies), library).mhz
+        mhz = analyse(Netlist(netlist.ports, logic, netlist.copies), None, cells=library).mhz
         row["asap7"] = _count_work(config, netlist, None, mhz) | {"typical": mhz}
     return row
 
@@ -85,12 +85,10 @@ def _count_work(
     device, model = _NetlistEngine(config, netlist), open_device("model", config)
     is_macro = np.array([cell.kind == SRAM for cell in netlist.cells.values()])
     is_counted, blocks = ~is_macro | (wires is not None), np.array(name_blocks(netlist))
-    leakages = np.array([find_cell(cell.kind).leakage for cell in netlist.cells.values()])
 
     def read_meter() -> tuple[FloatArray, int]:
-        energy, cycles = count_energy(netlist, wires, device.simulator), device.simulator.cycles
-        energy[:, 0] += leakages * cycles / mhz
-        return energy * is_counted[:, None] / 1e3, cycles
+        energy = count_energy(netlist, wires, device.simulator, mhz)
+        return energy * is_counted[:, None] / 1e3, device.simulator.cycles
 
     row: dict[str, Any] = {"cells": int((~is_macro).sum()), "macros": int(is_macro.sum())}
     row["mm2"] = netlist.areas[~is_macro].sum() / 1e6

@@ -128,9 +128,6 @@ class Netlist:
         return "\n".join([*lines, "endmodule", ""])
 
 
-#: Drives the clock's tree, and the nets with many loads.
-BUFFER = "sg13g2_buf_4"
-
 _WRITE = "write_rtlil -selected {out}"
 
 
@@ -190,7 +187,7 @@ def read(rtlil: str) -> Netlist:
         names.setdefault(bit, name)
     copies = {name: names[bit] for bit, name in _name_bits(module["ports"]) if names[bit] != name}
     names[module["ports"]["aclk"]["bits"][0]] = "clock"
-    buffer, output = ("BUFx2_ASAP7_75t_R", "Y") if "_ASAP7_" in rtlil else (BUFFER, "X")
+    buffer, output = ("BUFx2_ASAP7_75t_R", "Y") if "_ASAP7_" in rtlil else ("sg13g2_buf_4", "X")
     cells = {"clock_root": StandardCell(buffer, {"A": "aclk", output: "clock"})}
     for path, cell in module["cells"].items():
         buses = {pin: {"bits": bits} for pin, bits in cell["connections"].items()}

@@ -4,13 +4,10 @@ import contextlib
 import os
 import sys
 from collections.abc import Iterator
-from importlib.util import find_spec
 
 import numpy as np
 
 from tmesh.core.numeric import FloatArray
-from tmesh.support.errors import ToolError
-from tmesh.support.extras import suggest_install
 from tmesh_hw.asic.netlist import Netlist
 from tmesh_hw.vendor.sg13g2 import SRAM
 
@@ -25,12 +22,6 @@ CAPACITANCE, RESISTANCE = 9.2e-5, 0.52
 
 #: Share of the area that has cells, and coloquinte's effort from 1 to 9.
 FULL, EFFORT = 0.7, 3
-
-
-def find_placer() -> None:
-    """Check that the placement library coloquinte is installed, and raise `ToolError` if not."""
-    if find_spec("coloquinte") is None:
-        raise ToolError(f"coloquinte is missing: {suggest_install('asic')}")
 
 
 def measure_cells(netlist: Netlist) -> FloatArray:

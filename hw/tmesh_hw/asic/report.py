@@ -10,13 +10,15 @@ import numpy as np
 from amaranth.lib import wiring
 
 from tmesh.core.config import CONFIGS, CoreConfig
+from tmesh.support.extras import require_package
 from tmesh.support.files import write_text
 from tmesh_hw.asic.equivalence import proven
 from tmesh_hw.asic.fan_out import buffered
+from tmesh_hw.asic.library import find_cell
 from tmesh_hw.asic.netlist import Netlist, gates, map_engine, read
 from tmesh_hw.asic.operands import workload
 from tmesh_hw.asic.picture import draw
-from tmesh_hw.asic.placement import FULL, HALO, MACRO, find_placer, lengths, place, plan_die
+from tmesh_hw.asic.placement import FULL, HALO, MACRO, lengths, place, plan_die
 from tmesh_hw.asic.power import measure
 from tmesh_hw.asic.timing import find_timer, repair_hold
 from tmesh_hw.catalogue import block
@@ -43,7 +45,7 @@ NAND = 7.2576
 #: Operands that a block gets in turn, and the clock in MHz at which its power is stated.
 OPERATIONS, CLOCK = 64, 100
 
-#: Nanoseconds of the clock that a layout aims at.
+#: Nanoseconds of the clock that a layout aims at. LibreLane must meet it in the slow corner too.
 LAYOUT_PERIOD = 10.0
 
 #: Makes a layout in a block's folder. Without ``--manual-pdk`` LibreLane ignores the checkout in
@@ -125,9 +127,9 @@ def report(
     picture: a file for a drawing of the first one's placed cells.
     proves: whether ABC compares each netlist without a macro with its source.
 
-    Raises `ToolError` if a tool is missing.
+    Raises `NotSupported` without the placer, and `ToolError` without OpenSTA.
     """
-    find_placer()
+    require_package("coloquinte", "asic", "placing cells")
     find_timer()
     blocks = {name: block(name) for name in names if not _find_engine(name)}
     rows = _report_blocks(blocks, picture if names[0] in blocks else None, proves) if blocks else {}
@@ -175,11 +177,14 @@ def _report_blocks(
         mapped = gates(made)
         plain = read(mapped)
         netlist, places, rates = repair_hold(*buffered(plain, place(plain)))
-        wires = lengths(netlist, places)
         if picture is not None and not rows:
             draw(netlist, places, picture)
         area = netlist.areas.sum()
-        power, cycles = measure(made, netlist, wires, work), work.interval / work.steps
+        leakage = sum(find_cell(cell.kind).leakage for cell in netlist.cells.values())
+        energy, cycles = (
+            measure(made, netlist, lengths(netlist, places), work),
+            work.interval / work.steps,
+        )
         row = {
             "block": name,
             "cells": len(netlist.cells),
@@ -187,8 +192,8 @@ def _report_blocks(
             "kge": area / NAND / 1e3,
             **rates,
             "density": rates["typical"] / cycles / area * 1e6,
-            "picojoule": power.dynamic * cycles,
-            "milliwatt": power.milliwatts(CLOCK),
+            "picojoule": energy * cycles,
+            "milliwatt": (energy * CLOCK + leakage) / 1e3,
             "proven": proven(source, mapped) if proves and SRAM not in source else None,
         }
         rows[name] = row

@@ -45,11 +45,6 @@ def find_timer() -> None:
         raise ToolError("sta is missing (Debian: apt-get install opensta)")
 
 
-def rate(netlist: Netlist, lengths: FloatArray, corner: str) -> float:
-    """Return a placed block's highest clock rate in MHz at `corner`, a key of `CORNERS`."""
-    return analyse(netlist, liberty(corner), lengths, corner).mhz
-
-
 def repair_hold(
     netlist: Netlist, places: FloatArray
 ) -> tuple[Netlist, FloatArray, dict[str, float]]:
@@ -57,7 +52,7 @@ def repair_hold(
     for _ in range(12):
         wires, rates = lengths(netlist, places), {}
         for corner in reversed(CORNERS):  # the slow corner has the larger skew
-            rates[corner], early = analyse(netlist, liberty(corner), wires, corner)
+            rates[corner], early = analyse(netlist, wires, corner)
             if early:
                 netlist, places = delay_pins(netlist, places, early)
                 break
@@ -67,9 +62,9 @@ def repair_hold(
 
 
 def analyse(
-    netlist: Netlist, cells: Path, lengths: FloatArray | None = None, corner: str = "typical"
+    netlist: Netlist, lengths: FloatArray | None, corner: str = "typical", cells: Path | None = None
 ) -> Timing:
-    """Time the paths between registers and macros, with the Liberty file `cells`.
+    """Time the paths between registers and macros, at `corner`, or with the Liberty file `cells`.
 
     `lengths` has each net's length in µm. Without them there are no wires, and the clock is ideal.
     Raises `ToolError` even if OpenSTA only warns, because it may then have skipped part of an input
@@ -79,7 +74,7 @@ def analyse(
         verilog, wires, script = (Path(place, f"block.{kind}") for kind in ("v", "spef", "tcl"))
         verilog.write_text(netlist.verilog, encoding="utf-8")
         commands = [
-            f"read_liberty {cells}",
+            f"read_liberty {cells or liberty(corner)}",
             f"read_liberty {liberty(corner, SRAM)}" if SRAM in netlist.verilog else "",
             "set_cmd_units -time ns",
             f"read_verilog {verilog}",

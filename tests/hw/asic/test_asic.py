@@ -21,8 +21,9 @@ from tmesh_hw.asic.netlist import Netlist, StandardCell, gates, read
 from tmesh_hw.asic.operands import workload
 from tmesh_hw.asic.placement import ROW, lengths, place
 from tmesh_hw.asic.power import measure
-from tmesh_hw.asic.report import layouts
-from tmesh_hw.asic.timing import rate
+from tmesh_hw.asic.report import OPERATIONS, layouts
+from tmesh_hw.asic.simulator import GateSimulator
+from tmesh_hw.asic.timing import analyse
 from tmesh_hw.blocks import Cordic
 from tmesh_hw.catalogue import block as named_block
 from tmesh_hw.export import simulation_verilog, to_rtlil
@@ -91,8 +92,8 @@ def test_trees_of_buffers_serve_all_loads_nearby(block: Netlist) -> None:
 @pytest.mark.skipif(not shutil.which("sta"), reason="OpenSTA is missing")
 def test_long_wires_and_heat_slow_a_block(block: Netlist) -> None:
     near, far = (np.full(len(block.nets), length) for length in (0.0, 200.0))
-    assert rate(block, near, "typical") > 1.3 * rate(block, far, "typical")
-    assert rate(block, near, "typical") > 1.3 * rate(block, near, "slow") > 50
+    assert analyse(block, near).mhz > 1.3 * analyse(block, far).mhz
+    assert analyse(block, near).mhz > 1.3 * analyse(block, near, "slow").mhz > 50
 
 
 @pytest.mark.slow
@@ -148,32 +149,45 @@ def test_output_bits_that_share_a_net_are_all_driven() -> None:
     dut = Extension()
     cells = read(gates(dut))
     wires = np.zeros(len(cells.nets))
-    assert measure(dut, cells, wires, workload(dut, 128)).dynamic > 0
-    assert rate(cells, wires, "typical") > 100
+    assert measure(dut, cells, wires, workload(dut, 128)) > 0
+    assert analyse(cells, wires).mhz > 100
 
 
 @pytest.mark.slow
 def test_energy_follows_the_wires_and_the_work(block: Netlist) -> None:
-    """Long wires take more, and zeros take less than random numbers. Other cells are noticed."""
+    """Each toggle of a wire takes half of C V², and zeros take less than random numbers."""
     dut = Cordic(f=4, iterative=True)
-    near, far = (np.full(len(block.nets), length) for length in (0.0, 400.0))
+    near, far = (np.full(len(block.nets), length) for length in (0.0, 200.0))
     busy = workload(dut, 8)
-    power = measure(dut, block, near, busy)
-    assert 2 < power.dynamic < 50  # pJ a cycle, of 230 registers
-    assert measure(dut, block, far, busy).dynamic > 1.5 * power.dynamic
-    idle = measure(dut, block, near, busy._replace(rows=np.zeros_like(busy.rows)))
-    assert idle.dynamic < 0.9 * power.dynamic
-    name, cell = next((n, cell) for n, cell in block.cells.items() if cell.kind == "sg13g2_xnor2_1")
+    energy = measure(dut, block, near, busy)
+    assert 2 < energy < 50  # pJ a cycle, of 230 registers
+    simulator = GateSimulator(ports(dut), block)
+    simulator.run(busy.rows, 8, 100)
+    before = simulator.toggles.copy()
+    _, cycles = simulator.run(busy.rows, 8, 100)
+    toggles = (simulator.toggles - before)[[simulator.nets[net.name] for net in block.nets]].sum()
+    wires = toggles / cycles * 200 * 9.2e-5 * 1.2**2 / 2
+    assert measure(dut, block, far, busy) - energy == pytest.approx(wires, rel=0.05)
+    assert wires > energy / 5
+    assert measure(dut, block, near, busy._replace(rows=np.zeros_like(busy.rows))) < 0.9 * energy
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", ["sg13g2_nand2_1", "sg13g2_xnor2_1"])
+def test_the_work_of_a_measurement_exposes_a_wrong_cell(block: Netlist, kind: str) -> None:
+    dut = Cordic(f=4, iterative=True)
+    name, cell = next((name, cell) for name, cell in block.cells.items() if cell.kind == kind)
     broken = Netlist(block.ports, {**block.cells, name: StandardCell("sg13g2_nor2_1", cell.pins)})
     with pytest.raises(SimulationError, match="other bits than its source"):
-        measure(dut, broken, near, busy)
+        measure(dut, broken, np.zeros(len(block.nets)), workload(dut, OPERATIONS))
 
 
 @pytest.mark.slow
 def test_a_lane_is_measured_with_its_coefficients_loaded() -> None:
-    """The results go on after the operands repeat, as they do in `measure`."""
+    """`measure` fails unless the cells give the source's results, also as the operands repeat."""
     lane = PatientLane(f=8)
-    work = workload(lane, 8)
+    work, cells = workload(lane, 8), read(gates(lane))
+    assert measure(lane, cells, np.zeros(len(cells.nets)), work) > 0
     with VerilatedCore(ports(lane), simulation_verilog(lane)) as core:
         results, _ = core.run(work.rows, work.operations)
         np.testing.assert_array_equal(core.run(work.rows[work.setup :])[0], results)
@@ -192,8 +206,13 @@ def test_the_blocks_for_maps_are_measured_on_valid_work(text: str) -> None:
     work = workload(dut, 64)
     with VerilatedCore(ports(dut), simulation_verilog(dut)) as core:
         results, cycles = core.run(work.rows, work.operations)
-        assert not core.run(work.rows[work.setup :], work.operations)[0][:, -2:].any()
-    assert not results[:, -2:].any()
+        repeated, _ = core.run(work.rows[work.setup :], work.operations)
+    # The flags are the last members. With 8 bits, every registration has the flag `uncertain`.
+    members = list(dut.o.payload.shape().members)
+    flags = [members.index(flag) - len(members) for flag in ("saturated", "refused")]
+    assert not np.concatenate([results, repeated])[:, flags].any()
+    cells = read(gates(dut))
+    assert measure(dut, cells, np.zeros(len(cells.nets)), work) > 0
     assert len(np.unique(results, axis=0)) >= 8
     assert cycles == pytest.approx(work.latency + 63 * work.interval, abs=2 * work.interval)
 

@@ -8,6 +8,7 @@ import numpy as np
 import pytest
 from amaranth import Module, Signal
 from amaranth.lib import stream, wiring
+from amaranth.lib.memory import Memory
 from amaranth.lib.wiring import In, Out
 
 from tmesh.support.errors import SimulationError
@@ -20,7 +21,7 @@ from tmesh_hw.asic.timing import analyse
 from tmesh_hw.export import to_rtlil
 from tmesh_hw.numbers.pipeline import add_delays, delay_pulse
 from tmesh_hw.vendor import Sg13g2, vendor_of
-from tmesh_hw.vendor.sg13g2 import SETTLING, SRAM
+from tmesh_hw.vendor.sg13g2 import SETTLING, SRAM, liberty
 from tmesh_sim.payload_rows import ports
 
 pytestmark = pytest.mark.usefixtures("pdk")
@@ -79,7 +80,7 @@ def test_the_count_of_energy_agrees_with_a_hand_calculation() -> None:
 def test_a_register_behind_a_shut_gate_takes_energy_when_its_input_toggles() -> None:
     """A second register samples the first one's input, and its own gate is open or shut.
 
-    In the Liberty file, D takes 1.4 or 1.1 fJ while CLK is high, and 11.7 or 8.7 fJ while it is low.
+    In the Liberty file, D takes 1.4 or 1.1 fJ while CLK is high, and otherwise 11.7 or 8.7 fJ.
     """
     spent = {}
     for enable in ("s_axis_tvalid", "low"):
@@ -101,6 +102,48 @@ def test_a_register_behind_a_shut_gate_takes_energy_when_its_input_toggles() -> 
     charge, output = 1.4 * 1.2**2 / 2, (25.1 + 26.1) / 2
     by_hand = {"s_axis_tvalid": (1.4 + 1.1) / 2 + charge + output, "low": (11.7 + 8.7) / 2 + charge}
     assert spent == pytest.approx({key: 100 * fj / 1e3 for key, fj in by_hand.items()}, rel=0.01)
+
+
+def test_a_macro_s_leakage_counts_as_sram() -> None:
+    netlist = wire_toggler()
+    simulator = GateSimulator((1, 1), netlist)
+    leaked = count_energy(netlist, None, simulator, 100) - count_energy(netlist, None, simulator)
+    text = liberty(name=SRAM).read_text()
+    nanowatt = float(re.findall(r"cell_leakage_power : ([\d.]+)", text)[0])
+    assert 'leakage_power_unit : "1nW"' in " ".join(text.split())
+    picojoule = nanowatt / 1e3 * simulator.cycles / 100
+    assert leaked[-1].tolist() == pytest.approx([picojoule * (part == "sram") for part in PARTS])
+
+
+class Words(wiring.Component):
+    """Writes each operand to the next of 64 words, and returns the word that it replaces."""
+
+    i: In(stream.Signature(8, always_ready=True))
+    o: Out(stream.Signature(8, always_ready=True))
+
+    def elaborate(self, platform: Any) -> Module:
+        m, address = Module(), Signal(6)
+        m.submodules.words = words = Memory(shape=8, depth=64, init=[])
+        write, old = words.write_port(), words.read_port()
+        m.d.comb += [
+            write.addr.eq(address),
+            write.data.eq(self.i.payload),
+            write.en.eq(self.i.valid),
+        ]
+        m.d.comb += [old.addr.eq(address), self.o.payload.eq(old.data)]
+        m.d.sync += [address.eq(address + self.i.valid), self.o.valid.eq(self.i.valid)]
+        return m
+
+
+def test_most_gates_of_a_memory_s_words_get_no_clock_and_lose_no_write() -> None:
+    netlist = read(map_cells(synthesise(Words())))
+    simulator = GateSimulator(ports(Words()), netlist)
+    x = np.random.default_rng(0).integers(0, 256, (256, 1))
+    np.testing.assert_array_equal(simulator.run(x, len(x), 10)[0][64:], x[:-64])
+    clocks = [cell.pins["CLK"] for cell in netlist.cells.values() if "GCLK" in cell.pins]
+    edges = sum(simulator.toggles[simulator.nets[clock]] for clock in clocks) / 2
+    assert len(clocks) >= 64
+    assert edges / simulator.cycles < 64 / 3
 
 
 class Squarer(wiring.Component):
@@ -169,4 +212,4 @@ def test_a_sleeping_unit_takes_no_clock_and_wakes_in_time_in_both_libraries() ->
     assert busy / 100 < small_busy < busy / 10
     assert small_idle < small_busy / 5
     if shutil.which("sta"):
-        assert 1000 < analyse(small, find_asap7()).mhz < 10_000
+        assert 1000 < analyse(small, None, cells=find_asap7()).mhz < 10_000

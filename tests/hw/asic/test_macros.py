@@ -15,7 +15,7 @@ from tmesh_hw.asic.placement import MACRO, lengths, measure_cells, place
 from tmesh_hw.asic.report import layouts
 from tmesh_hw.asic.timing import analyse, repair_hold
 from tmesh_hw.blocks import BlockQueue
-from tmesh_hw.vendor.sg13g2 import CORNERS, SRAM, liberty
+from tmesh_hw.vendor.sg13g2 import CORNERS, SRAM
 
 pytestmark = pytest.mark.usefixtures("pdk")
 needs_timer = pytest.mark.skipif(not shutil.which("sta"), reason="OpenSTA is missing")
@@ -50,10 +50,10 @@ def test_a_late_clock_breaks_a_hold_time_that_buffers_repair(queue: Netlist) -> 
     tree, places = buffered(queue, place(queue))
     late = next(f"{name}:A_CLK" for name, cell in tree.cells.items() if cell.kind == SRAM)
     tree, places = delay_pins(tree, places, {late: -0.5})
-    assert analyse(tree, liberty(), lengths(tree, places)).early
+    assert analyse(tree, lengths(tree, places)).early
     tree, places, _ = repair_hold(tree, places)
     for corner in CORNERS:
-        assert not analyse(tree, liberty(corner), lengths(tree, places), corner).early
+        assert not analyse(tree, lengths(tree, places), corner).early
 
 
 def test_no_cell_lies_on_a_macro(queue: Netlist) -> None:
@@ -92,6 +92,5 @@ def test_the_tensor_engine_meets_its_bars_for_clock_steps_and_idling(engine: dic
 
 @pytest.mark.long
 @needs_timer
-@pytest.mark.xfail(strict=True, reason="the clock of the solver's registers takes too much")
 def test_the_tensor_engine_meets_its_bar_for_a_spectrum(engine: dict) -> None:
     assert engine["spectrum"]["nanojoule"] <= 25
