@@ -10,8 +10,10 @@ import numpy as np
 from amaranth.lib import wiring
 
 from tmesh.core.config import CONFIGS, CoreConfig
+from tmesh.support import checks
 from tmesh.support.extras import require_package
-from tmesh.support.files import write_text
+from tmesh.support.figures import check_suffix
+from tmesh.support.files import check_writable, write_text
 from tmesh_hw.asic.equivalence import proven
 from tmesh_hw.asic.fan_out import buffered
 from tmesh_hw.asic.library import find_cell
@@ -22,9 +24,10 @@ from tmesh_hw.asic.placement import FULL, HALO, MACRO, lengths, place, plan_die
 from tmesh_hw.asic.power import measure
 from tmesh_hw.asic.timing import find_timer, repair_hold
 from tmesh_hw.catalogue import block
+from tmesh_hw.catalogue import blocks as list_blocks
 from tmesh_hw.export import TOP, to_rtlil, verilog
 from tmesh_hw.vendor import Sg13g2
-from tmesh_hw.vendor.sg13g2 import CORNERS, SRAM
+from tmesh_hw.vendor.sg13g2 import CORNERS, SRAM, liberty
 from tmesh_sim.asic_engine import measure_engine
 
 #: Blocks that are measured if a user names none.
@@ -66,9 +69,11 @@ _FIGURES = {
 }
 
 
-def _find_engine(name: str) -> CoreConfig | None:
-    """Return the configuration `name` if that is a tensor engine."""
-    return CONFIGS[name] if name in CONFIGS and CONFIGS[name].tensor_interval else None
+def _find_design(text: str) -> CoreConfig | wiring.Component:
+    """Return a tensor engine's configuration, or build a block."""
+    engines = [name for name, config in CONFIGS.items() if config.tensor_interval]
+    checks.choice("block", (text.split() or [""])[0], [*engines, *list_blocks()])
+    return CONFIGS[text] if text in engines else block(text)
 
 
 def layouts(names: Sequence[str], folder: Path) -> Iterator[Path]:
@@ -76,9 +81,9 @@ def layouts(names: Sequence[str], folder: Path) -> Iterator[Path]:
 
     A design with macros is written as its netlist, with the floorplan that `report` measures.
     """
-    blocks = {name: _find_engine(name) or block(name) for name in names}
-    for name, made in blocks.items():
+    for name, made in {name: _find_design(name) for name in names}.items():
         module = "tmesh_" + re.sub(r"\W+", "_", name)
+        check_writable((job := folder / module) / "config.json")
         settings: dict[str, Any] = {
             "DESIGN_NAME": module,
             "VERILOG_FILES": f"dir::{module}.v",
@@ -90,8 +95,6 @@ def layouts(names: Sequence[str], folder: Path) -> Iterator[Path]:
             netlist = map_engine(made) if isinstance(made, CoreConfig) else read(gates(made))
             text = netlist.verilog.replace(f"module {TOP} ", f"module {module} ", 1)
             settings |= _describe_macros(netlist)
-        job = folder / module
-        job.mkdir(parents=True, exist_ok=True)
         write_text(job / f"{module}.v", text)
         write_text(job / "config.json", json.dumps(settings, indent=2) + "\n")
         write_text(job / "layout.sh", f'cd "$(dirname "$0")" && {LAYOUT_COMMAND}\n')
@@ -127,14 +130,18 @@ def report(
     picture: a file for a drawing of the first one's placed cells.
     proves: whether ABC compares each netlist without a macro with its source.
 
-    Raises `NotSupported` without the placer, and `ToolError` without OpenSTA.
+    Raises `NotSupported` without the placer or the process, and `ToolError` without OpenSTA.
     """
     require_package("coloquinte", "asic", "placing cells")
     find_timer()
-    blocks = {name: block(name) for name in names if not _find_engine(name)}
+    designs = {name: _find_design(name) for name in names}
+    liberty()
+    if picture:
+        check_suffix(picture)
+    blocks = {name: made for name, made in designs.items() if not isinstance(made, CoreConfig)}
     rows = _report_blocks(blocks, picture if names[0] in blocks else None, proves) if blocks else {}
-    for name in names:
-        if config := _find_engine(name):
+    for name, config in designs.items():
+        if isinstance(config, CoreConfig):
             row = measure_engine(config, picture if name == names[0] else None)
             rows[name] = {"block": name, **row}
             _print_engine(rows[name])
@@ -163,9 +170,7 @@ def _report_blocks(
     blocks: dict[str, wiring.Component], picture: Path | None, proves: bool
 ) -> dict[str, dict[str, Any]]:
     """Measure `blocks`, print their tables, and return their rows by name."""
-    print(
-        f"Areas count cells and macros. The placed block is up to {1 / FULL:.2f} times as large.\n"
-    )
+    print(f"Areas count cells and macros. Placed cells fill at most {FULL:.0%} of their rows.\n")
     print(
         "| block | cells | mm² of cells | kGE | MHz, typical | MHz, slow | M/s per mm² of cells |"
     )
@@ -197,7 +202,7 @@ def _report_blocks(
             "proven": proven(source, mapped) if proves and SRAM not in source else None,
         }
         rows[name] = row
-        figures = f"{row['mm2']:.3f} | {row['kge']:.0f} | {row['typical']:.0f} | {row['slow']:.0f}"
+        figures = f"{row['mm2']:.3f} | {row['kge']:.1f} | {row['typical']:.0f} | {row['slow']:.0f}"
         print(f"| {name} | {row['cells']:,} | {figures} | {row['density']:,.2f} |", flush=True)
     print(f"\n| block | pJ per operation | mW at {CLOCK} MHz | registers and outputs proven |")
     print("|---|--:|--:|--:|")

@@ -6,6 +6,7 @@ from typing import Annotated
 import typer
 
 from tmesh.cli.options import JsonPath, check_outputs, write_json
+from tmesh.support.errors import InvalidInput
 
 
 def asic(
@@ -38,6 +39,8 @@ def asic(
     from tmesh_hw.asic.report import BLOCKS, layouts, report
 
     if layout is not None:
+        if picture:
+            raise InvalidInput("--layout places no cells, so it cannot draw a --picture")
         print(*layouts(blocks or BLOCKS, layout), sep="\n")
         return
     check_outputs(json_path, picture)

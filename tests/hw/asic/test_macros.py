@@ -94,3 +94,23 @@ def test_the_tensor_engine_meets_its_bars_for_clock_steps_and_idling(engine: dic
 @needs_timer
 def test_the_tensor_engine_meets_its_bar_for_a_spectrum(engine: dict) -> None:
     assert engine["spectrum"]["nanojoule"] <= 25
+
+
+@needs_timer
+@pytest.mark.parametrize(
+    ("arguments", "error"),
+    [
+        (["ulx3s-25f-tenser"], "'ulx3s-25f-tensor'"),
+        (["ulx3s-25f-tensor", "--picture=die.xyz"], "a picture ends in"),
+        (["ulx3s-25f-tensor", "--layout=file/jobs"], "file/jobs"),
+        (["ulx3s-25f-tensor", "--layout=jobs", "--picture=die.png"], "cannot draw"),
+    ],
+)
+def test_a_bad_argument_is_refused_before_the_long_work(
+    arguments, error, tmp_path, monkeypatch, capsys
+):
+    monkeypatch.chdir(tmp_path)
+    Path("file").touch()
+    assert main(["measure", "asic", *arguments]) == 2
+    printed = capsys.readouterr()
+    assert (printed.out, error in printed.err) == ("", True)
