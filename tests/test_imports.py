@@ -164,7 +164,7 @@ def test_only_the_lists_of_units_reach_the_legacy_gateware(graph) -> None:
     importers = list_importers(graph, "tmesh_hw.legacy", "tmesh.legacy", "tmesh_lab", "tmesh_sim")
     assert importers == {
         *("tmesh_hw.engine", "tmesh_hw.engine.wirings", "tmesh.core.devices.verilator"),
-        *("tmesh_hw.catalogue", "tmesh_hw.ip.pace"),
+        *("tmesh_hw.catalogue", "tmesh_hw.eigen.solver", "tmesh_hw.ip.pace"),
         *("tmesh_hw.asic.operands", "tmesh_hw.synthesis.timing"),
     }
 

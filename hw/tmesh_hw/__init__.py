@@ -1,19 +1,20 @@
 """The T-MESH tensor core in Amaranth. Start with its four blocks:
 
-- `matrix.EntrywiseKronecker` joins two 2×2 matrices into their Kronecker product.
-- `matrix.EntrywiseMac`, the 4×4 multiply-accumulate unit, applies an operator to a matrix.
-- `matrix.EntrywisePartialTrace` reduces a 4×4 matrix to its two 2×2 parts.
-- `eigen.HermitianJacobi` finds eigenvalues and eigenvectors.
+- `tensor.TensorKronecker` joins two 2×2 matrices into their Kronecker product.
+- `tensor.TensorMac`, the 4×4 multiply-accumulate unit, applies an operator to a matrix.
+- `tensor.TensorPartialTrace` reduces a 4×4 matrix to its two 2×2 parts.
+- `tensor.TensorJacobi` finds eigenvalues and eigenvectors.
 
 The other packages are:
 
 - `numbers` and `blocks` hold the arithmetic, queues and memories that they are built from.
+- `matrix` and `eigen` have them in any format, for the other engines and for export.
 - `geometry` specialises them for maps, and `engine` feeds them from command packets.
 - `relax` is the optimiser for poses. It works on real vectors, and uses none of the four.
 - `link` and `ethernet` carry those packets between host and board.
 - `vendor`, `boards`, `synthesis` and `asic` build for an FPGA or an ASIC process.
 - `catalogue`, `export` and `ip` write Verilog for other designs.
-- `legacy` holds the units that maps do not need: resident states, rounds, microcode, older sweeps.
+- `legacy` holds resident states, rounds, microcode, the older sweeps and the first eigensolver.
 """
 
 import tmesh  # noqa: F401 (it serves the old names of this package, too)

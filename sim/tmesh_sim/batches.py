@@ -17,9 +17,9 @@ from tmesh_hw.export import simulation_verilog
 from tmesh_sim.engine_packets import packet
 from tmesh_sim.geometry_packets import AGENTS, LINKS, to_sweep_rows
 from tmesh_sim.harness import PATIENCE, Source, VerilatedCore
+from tmesh_sim.legacy.sweep_commands import to_row
 from tmesh_sim.payload_rows import ports
 from tmesh_sim.relax_packets import draw_batches, to_unit_rows
-from tmesh_sim.sweep_commands import to_row
 from tmesh_sim.vectors import BLOCKS, LARGE, vectors
 
 #: Pairs of probabilities that the input and the output stall in a cycle.

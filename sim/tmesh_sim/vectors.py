@@ -58,8 +58,8 @@ from tmesh_sim import (
 from tmesh_sim.bench_adapters import EchoedSpectra, WholeKronecker, WholeTraces
 from tmesh_sim.block_vectors import Vectors
 from tmesh_sim.engine_packets import DIGEST, engine_config
+from tmesh_sim.legacy.sweep_commands import draw_rows, sweep_config
 from tmesh_sim.relax_adapters import MailedQueue, PatientPipeline
-from tmesh_sim.sweep_commands import draw_rows, sweep_config
 from tmesh_sim.tensor_adapters import PatientBlock, PatientJacobi
 
 #: The lanes of the tensor engine's MAC, and those of an older block that has lanes.

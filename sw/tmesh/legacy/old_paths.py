@@ -312,6 +312,11 @@ MOVED = {
     "tmesh_hw.blocks:SquareRoot": "tmesh_hw.legacy.rounds.square_root:SquareRoot",
     "tmesh_hw.engine.operators": "tmesh_hw.legacy.resident.operators",
     "tmesh_hw.engine.packet_io:BundleReader": "tmesh_hw.legacy.resident.bundle_reader:BundleReader",
+    "tmesh_sim.sweep_commands": "tmesh_sim.legacy.sweep_commands",
+    "tmesh_sim.benches.rate": "tmesh_sim.legacy.rate",
+    # The eigensolver of arithmetic 1
+    **_move("jacobi_step schedule sort timeline", "tmesh_hw.eigen", "tmesh_hw.legacy.ring"),
+    **_move("ring ring_control ring_timing", "tmesh_hw.eigen", "tmesh_hw.legacy.ring"),
     # The stages of RELAX
     "tmesh_hw.relax.mac": "tmesh_hw.relax.residual",
     "tmesh_hw.relax.mac:RowMac": "tmesh_hw.relax.residual:RowResidual",

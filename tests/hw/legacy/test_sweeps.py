@@ -17,7 +17,7 @@ from tmesh.core.isa.commands import Command
 from tmesh.core.isa.packets import COUPLINGS
 from tmesh.fusion.sheaf.graph import Graph
 from tmesh_sim.engine_packets import list_refused, packet
-from tmesh_sim.sweep_commands import draw_requests
+from tmesh_sim.legacy.sweep_commands import draw_requests
 
 BOARD = CONFIGS["ecpix5"]
 

@@ -245,7 +245,7 @@ def _time_cocotb(
     base: NumPy's nanoseconds per pair; a row's `ratio` is relative to it.
     verilated: Verilator's nanoseconds per pair without cocotb; a row's `note` compares with it.
     """
-    from tmesh_sim.benches import rate
+    from tmesh_sim.legacy import rate
 
     config, few = CONFIGS["sim-gossip"], pairs[:COCOTB_MEETINGS]
     form = config.q.quantise(np.clip(pauli.rows(u), -1, 1))

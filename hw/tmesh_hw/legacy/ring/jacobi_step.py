@@ -12,9 +12,9 @@ from amaranth.hdl import ValueLike
 from tmesh.core.golden import jacobi
 from tmesh.core.golden.cordic import CordicFormat
 from tmesh_hw.blocks.cordic import Cordic
-from tmesh_hw.eigen.ring_control import RingControl
-from tmesh_hw.eigen.schedule import Operation, Schedule
-from tmesh_hw.eigen.timeline import Timeline, Word
+from tmesh_hw.legacy.ring.ring_control import RingControl
+from tmesh_hw.legacy.ring.schedule import Operation, Schedule
+from tmesh_hw.legacy.ring.timeline import Timeline, Word
 from tmesh_hw.numbers import onehot_mux
 from tmesh_hw.vendor import vendor_of
 

@@ -10,11 +10,11 @@ from amaranth.lib.wiring import In, Out
 from tmesh.core.golden import jacobi
 from tmesh.core.golden.cordic import CordicFormat
 from tmesh_hw.blocks.cordic import Cordic
-from tmesh_hw.eigen.jacobi_step import JacobiStep, Key
-from tmesh_hw.eigen.ring_control import RingControl
-from tmesh_hw.eigen.ring_timing import RingTiming
-from tmesh_hw.eigen.schedule import Schedule
-from tmesh_hw.eigen.timeline import Timeline, Word
+from tmesh_hw.legacy.ring.jacobi_step import JacobiStep, Key
+from tmesh_hw.legacy.ring.ring_control import RingControl
+from tmesh_hw.legacy.ring.ring_timing import RingTiming
+from tmesh_hw.legacy.ring.schedule import Schedule
+from tmesh_hw.legacy.ring.timeline import Timeline, Word
 from tmesh_hw.numbers import matrix
 
 

@@ -3,7 +3,7 @@
 import dataclasses
 
 from tmesh.core.golden import jacobi
-from tmesh_hw.eigen.schedule import Schedule
+from tmesh_hw.legacy.ring.schedule import Schedule
 
 
 @dataclasses.dataclass(frozen=True)

@@ -6,8 +6,8 @@ from amaranth import Cat, Module, Mux, Signal, Value
 from amaranth.hdl import ValueLike
 from amaranth.lib import data, stream
 
-from tmesh_hw.eigen.ring_timing import RingTiming
-from tmesh_hw.eigen.timeline import Timeline
+from tmesh_hw.legacy.ring.ring_timing import RingTiming
+from tmesh_hw.legacy.ring.timeline import Timeline
 
 #: The shortest interval, in cycles, that allows deciding a cycle ahead whether a matrix enters. The
 #: input register may offer a matrix only every third cycle.
