@@ -4,23 +4,19 @@ import dataclasses
 import json
 import math
 import shutil
-from collections import Counter
-from types import SimpleNamespace
 
 import numpy as np
 import pytest
 from scipy.optimize import least_squares
 
-from tmesh import open_device
 from tmesh.cli.main import main
 from tmesh.simulation.geometry import compute_distances
 from tmesh.simulation.swarm.flights import draw_flight
 from tmesh.simulation.swarm.scores import score_places
 from tmesh.support.errors import SimulationError, ToolError
-from tmesh_lab.experiments.trails import race, small_core
+from tmesh_lab.experiments.trails import race, small_core, workload
 from tmesh_lab.experiments.trails.cases import to_graph
 from tmesh_lab.experiments.trails.peers import HUBER_WIDTH, Marquardt, RigidTrails
-from tmesh_sim.serial_time import FRAME, BridgedLine
 
 
 def measure_worst(places, truth):
@@ -72,35 +68,11 @@ def test_the_headline_refers_to_the_fastest_peer():
     assert [x for title, x in rows.items() if "**" in title] == [0.5, 0.25, 2, 0.25, 3, 80, 60]
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    ("fault", "message"), [("bits", "other bits"), ("fallback", "left calls to the host: capacity")]
-)
-def test_a_board_with_other_bits_or_a_fallback_gets_no_time(monkeypatch, fault, message):
-    board = open_device("model", race.SERIAL)
-    run_relax = board.run_relax
-
-    def run_with_fault(framework, coordinates, *operands, **options):
-        board.fallbacks += Counter(capacity=fault == "fallback")
-        return run_relax(framework, coordinates ^ 64 * (fault == "bits"), *operands, **options)
-
-    board.run_relax = run_with_fault
-    monkeypatch.setattr(race, "time_serial_call", lambda name, call: call(board))
-    with pytest.raises(SimulationError, match=message):
-        race.time_serial_board(4, 0)
-
-
-def test_a_usb_bridge_delays_an_echo_by_three_frames(monkeypatch):
-    def echo(data, cycles):
-        board.cycles += cycles
-        return len(data), data
-
-    monkeypatch.setattr("tmesh_sim.serial_time.time", SimpleNamespace(thread_time=lambda: 0.0))
-    board = SimpleNamespace(cycles=0, clock=echo)
-    line = BridgedLine(board, 1e6)
-    line.write(b"ping")
-    assert [line.read() for _ in range(3)] == [b"", b"", b"ping"]
-    assert (line.now, board.cycles) == (3 * FRAME, 3000)
+def test_a_board_that_leaves_work_to_its_host_gets_no_time(monkeypatch):
+    monkeypatch.setattr(workload, "count_room", lambda *_: 0)
+    assert math.isnan(race.time_serial_board(4, 0))
+    with pytest.raises(SimulationError, match="leaves it to the host"):
+        race.race_swarm(4, 0)
 
 
 def test_the_estimate_for_a_small_core_names_its_missing_tool(monkeypatch):
@@ -116,7 +88,6 @@ def test_the_estimate_for_a_small_core_covers_at_least_the_precise_products():
     assert small_core.estimate_step() * small_core.A55.clock_hz > 7 / 8
 
 
-@pytest.mark.long
 def test_the_command_times_both_boards_for_trails(tmp_path, monkeypatch, capsys):
     monkeypatch.setattr(race, "TURNS", 1)
     path = tmp_path / "out.json"
@@ -132,4 +103,4 @@ def test_the_command_times_both_boards_for_trails(tmp_path, monkeypatch, capsys)
     assert swarm["step"]["board"] > 1 / config.relax_lanes / config.clock_hz
     assert swarm["right"][race.MARQUARDT] == swarm["right"][race.MODEL] > 16
     assert trails["serial_fusion"] > swarm["fusion"]["board"]
-    assert "simulated cycles and the routed clock" in printed
+    assert "counted cycles and the routed clock" in printed

@@ -39,10 +39,7 @@ def speedup(
         Path | None, typer.Option(help="Draw the tensor engine's roofline into this file.")
     ] = None,
 ) -> None:
-    """Time the tensor engine, trails and maps, on simulated boards and in tuned software.
-
-    The simulations of trails take some minutes.
-    """
+    """Time the tensor engine, trails and maps, on simulated boards and in tuned software."""
     from tmesh.support import checks
     from tmesh.support.figures import check_suffix
 
@@ -102,13 +99,13 @@ def _measure_trails(sizes: Sequence[int], seed: int) -> dict[str, Any]:
     races = [race.race_swarm(robots, seed) for robots in sizes]
     serial, board = race.time_serial_board(sizes[0], seed), BOARDS[race.SERIAL]
     columns = [each.tabulate(step, serial if each is races[0] else math.nan) for each in races]
-    print("Trails of honest robots. The boards gave the bits of `model`, and ran all of RELAX.\n")
+    print("Trails of honest robots. All of RELAX fits the boards that have a time.\n")
     rows = {title: [column[title] for column in columns] for title in columns[0]}
     _print_table([f"{robots} robots" for robots in sizes], rows)
-    print("No real board ran: its figures come from simulated cycles and the routed clock.")
+    print("No real board ran: its figures come from counted cycles and the routed clock.")
     rates = f"{board.config.clock_hz / 1e6:g} MHz and {board.baud / 1e6:g} Mbaud"
     print(f"The ULX3S has {rates}, and leaves ALIGN and the eigenvalues to the host.")
-    print("Its USB bridge is assumed to delay bytes by up to 1 ms to it, and by 1 to 2 ms back.")
+    print("Host, link and chip are assumed never to work at the same time.")
     print(f"The estimate for a Cortex-A55 {note}.\n")
     return {
         "swarms": [dataclasses.asdict(each) for each in races],

@@ -1,24 +1,17 @@
-"""The first part of `tmesh measure speedup`: simulated boards for trails beside software.
+"""The part `trails` of `tmesh measure speedup`: the boards for trails beside software.
 
-Each fusion is simulated once, since 64 robots take minutes. The host's time for a datagram must be
-known before, and comes from calls of a single sweep.
+The boards' times are those of `computers`, as in `tmesh measure trail speed`.
 """
 
 import dataclasses
 import functools
 import itertools
 import math
-import os
-import time
-from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from unittest import mock
+from collections.abc import Iterable, Iterator
 
 import numpy as np
 
-from tmesh.core.config import CONFIGS
 from tmesh.core.devices import Device, open_device
-from tmesh.core.devices.relax import count_room
 from tmesh.core.numeric import FloatArray
 from tmesh.fusion import fuse
 from tmesh.fusion.core import CountingCore
@@ -27,22 +20,18 @@ from tmesh.fusion.trails.graph.factor_graph import build_factor_graph
 from tmesh.fusion.trails.graph.known import fix_anchors
 from tmesh.fusion.trails.graph.poses import XYZ
 from tmesh.fusion.trails.graph.window import Window
-from tmesh.fusion.trails.kind import TrailKind
 from tmesh.fusion.trails.recipe import RECIPE
 from tmesh.fusion.trails.solver.bodies import Bodies
 from tmesh.simulation.swarm.scores import OFF_METRES, score_places
 from tmesh.support.errors import SimulationError
 from tmesh_lab.experiments.trails.cases import Case, SwarmSetup, to_graph
-from tmesh_lab.experiments.trails.chip_cycles import Call, list_calls, split_cycles
+from tmesh_lab.experiments.trails.computers import ECPIX_5, ULX3S
 from tmesh_lab.experiments.trails.peers import FloatRelaxation, Marquardt
-from tmesh_sim.board_time import HostTime, Recording, measure_host, record_call
-from tmesh_sim.engine_cycles import ROWS, SWEEPS, TRANSFERS
-from tmesh_sim.serial_time import time_serial_call
+from tmesh_lab.experiments.trails.stopwatch import time_call
+from tmesh_lab.experiments.trails.workload import TURNS, FusionSeries
+from tmesh_sim.engine_cycles import RELAX, ROWS, SWEEPS
 
-CONFIG, SERIAL = CONFIGS[TrailKind.config], "ulx3s-25f-trail"
-
-#: Turns of which the fastest counts: on a shared machine the others measure the neighbours.
-TURNS = 10
+CONFIG, SERIAL = ECPIX_5.config, ULX3S.name
 
 #: The search is a fusion's first calls of RELAX. They have only range rows, as the peers have.
 SEARCH = slice(len(RECIPE.search))
@@ -97,113 +86,65 @@ class Race:
         }
 
 
-@mock.patch.dict(os.environ, TMESH_THREADS="1")  # the times are those of the calling thread
 def race_swarm(robots: int, seed: int) -> Race:
-    """Time the fusion of an honest flight on the simulated ECPIX-5, and its peers.
+    """Time the fusion of an honest flight on the ECPIX-5, and its peers.
 
-    Raises `SimulationError` if the board has other bits than `model` or leaves work to the host, or
-    if a peer misplaces a robot.
+    Raises `SimulationError` if the board leaves work to the host, or if a peer misplaces a robot.
     """
     flight, case = next(_choose_swarm(robots).draw_flights(range(seed, seed + 1)))
-    model, run = open_device("model", CONFIG), functools.partial(_fuse, case)
-    with list_calls(model) as planned:
-        expected = run(model)
+    series = _record_fusion(case)
+    model, (host, engine) = series.time_model(1), series.count_engine(CONFIG)
+    if engine.left_over:
+        raise SimulationError(f"the swarm exceeds {ECPIX_5.name}, which leaves it to the host")
+
     graph, rng = to_graph(flight), np.random.default_rng(seed)
     in_c, marquardt = FloatRelaxation(graph, rng), Marquardt(graph, rng)
     right = {
-        MODEL: sum(_judge(_search(case, model), case)),
+        MODEL: sum(_judge(_search(case, open_device("model", CONFIG)), case)),
         C: sum(_judge(_check_best(C, *in_c.run_all(), case), case)),
     }
     starts = _count_starts(_judge(marquardt.run(Marquardt.MAX_STARTS)[0], case), right[MODEL])
     right[MARQUARDT] = sum(_judge(_check_best(MARQUARDT, *marquardt.run(starts), case), case))
-    calls, shares, recording = _simulate_board(run, expected, planned)
 
-    # The methods take turns, so that a change of the machine's load affects all of them.
-    turns, replays = [], list[HostTime]()
-    for _ in range(TURNS):
-        with list_calls(model) as timed:
-            whole = _time_call(functools.partial(run, model))
-        inside = [sum(call.seconds for call in part) for part in (timed[SEARCH], timed)]
-        peers = _time_call(in_c.run_all), _time_call(functools.partial(marquardt.run, starts))
-        turns.append([whole, *inside, *peers])
-        replays += [measure_host(recording, run) for _ in range(2)]
-    whole, search, phases, c_seconds, marquardt_seconds = np.min(turns, axis=0).tolist()
-    host = min(replays, key=lambda replay: replay.total)
-
-    def time_steps(part: slice, seconds: float) -> dict[str, float]:
-        steps = sum(call.steps for call in calls[part])
-        cycles = sum(share[cause] for share in shares[part] for cause in SWEEPS)
-        return {MODEL: seconds / steps, BOARD: cycles / CONFIG.clock_hz / steps}
-
-    cycles = {cause: sum(share[cause] for share in shares) for cause in shares[0]}
-    on_board = sum(call.cycles for call in calls[SEARCH]) / CONFIG.clock_hz
+    cycles = {cause: engine.shares[cause] for cause in RELAX}
+    search = {
+        C: min(time_call(in_c.run_all)[0] for _ in range(TURNS)),
+        MARQUARDT: min(time_call(lambda: marquardt.run(starts))[0] for _ in range(TURNS)),
+        MODEL: sum(call.seconds for call in model.calls[SEARCH]),
+        BOARD: engine.cycles_after[SEARCH][-1] / CONFIG.clock_hz,
+    }
+    search_steps = sum(call.steps for call in model.calls[SEARCH])
+    steps = {C: in_c.steps, MODEL: search_steps, BOARD: search_steps}
+    all_steps = sum(call.steps for call in model.calls)
     return Race(
         robots,
-        step={C: c_seconds / in_c.steps, **time_steps(SEARCH, search)},
-        step_in_all_phases=time_steps(slice(None), phases),
-        search={C: c_seconds, MARQUARDT: marquardt_seconds, MODEL: search, BOARD: on_board},
+        step={name: search[name] / count for name, count in steps.items()},
+        step_in_all_phases={
+            MODEL: sum(call.seconds for call in model.calls) / all_steps,
+            BOARD: sum(cycles.values()) / CONFIG.clock_hz / all_steps,
+        },
+        search=search,
         right=right,
         starts=starts,
-        fusion={MODEL: whole, BOARD: host.alone + recording.board},
-        host=host.total,
-        cycles=cycles | {TRANSFERS: sum(call.cycles for call in calls) - sum(cycles.values())},
+        fusion={MODEL: model.seconds, BOARD: ECPIX_5.estimate_seconds(series)},
+        host=host.seconds,
+        cycles=cycles,
     )
 
 
 def time_serial_board(robots: int, seed: int) -> float:
-    """Return the seconds of the same fusion on the simulated ULX3S 25F; NaN if it does not fit.
-
-    Raises `SimulationError` as `race_swarm` does. Only the collapse may be the host's.
-    """
-    case = next(_choose_swarm(robots).draw_cases(range(seed, seed + 1)))
-    config, model = CONFIGS[SERIAL], open_device("model", SERIAL)
-    with list_calls(model) as calls:
-        expected = _fuse(case, model)
-    if not all(count_room(config, call.framework) for call in calls):
-        return math.nan
-
-    def run_checked(board: Device) -> None:
-        _check_board(board, _fuse(case, board), expected, allowed=["eigenvalues"])
-
-    return time_serial_call(SERIAL, run_checked)
-
-
-def _simulate_board(
-    run: Callable[[Device], bytes], expected: bytes, planned: Sequence[Call]
-) -> tuple[list[Call], list[Counter[str]], Recording]:
-    """Simulate the fusion `run` once. Return its calls of RELAX, their shares, and a recording."""
-    if not all(count_room(CONFIG, call.framework) for call in planned):
-        raise SimulationError(f"the swarm exceeds {TrailKind.config}, which leaves it to the host")
-
-    def probe(board: Device) -> None:
-        for call in planned:
-            call.repeat(board, 1)
-
-    _, probing = record_call(CONFIG, probe)
-    pace = min((measure_host(probing, probe) for _ in range(TURNS)), key=lambda host: host.total)
-
-    def run_checked(board: Device) -> list[Call]:
-        with list_calls(board) as calls:
-            _check_board(board, run(board), expected)
-        return calls
-
-    calls, recording = record_call(CONFIG, run_checked, pace)
-    return calls, split_cycles(CONFIG, planned), recording
-
-
-def _check_board(board: Device, value: bytes, expected: bytes, allowed: Iterable[str] = ()) -> None:
-    if value != expected:
-        raise SimulationError("the simulated board fuses other bits than the model")
-    if causes := sorted(board.fallbacks.keys() - allowed):
-        raise SimulationError(f"the simulated board left calls to the host: {', '.join(causes)}")
+    """Return the seconds of the same fusion on the ULX3S 25F; NaN if it does not fit."""
+    series = _record_fusion(next(_choose_swarm(robots).draw_cases(range(seed, seed + 1))))
+    _, engine = series.count_engine(ULX3S.config)
+    return math.nan if engine.left_over else ULX3S.estimate_seconds(series)
 
 
 def _choose_swarm(robots: int) -> SwarmSetup:
     return SwarmSetup(robots, min((robots - 1) // 3, 9))  # as in `tmesh measure trail`
 
 
-def _fuse(case: Case, device: Device) -> bytes:
-    return fuse(case.trails, case.faults, device).verdict.encoded
+def _record_fusion(case: Case) -> FusionSeries:
+    return FusionSeries([functools.partial(fuse, case.trails, case.faults)])
 
 
 def _search(case: Case, model: Device) -> FloatArray:
@@ -233,9 +174,3 @@ def _count_starts(verdicts: Iterable[bool], wanted: int) -> int:
     totals = itertools.accumulate(verdicts)
     enough = (starts for starts, right in enumerate(totals, 1) if right >= max(wanted, 1))
     return next(enough, Marquardt.MAX_STARTS)
-
-
-def _time_call(call: Callable[[], object]) -> float:
-    start = time.thread_time()
-    call()
-    return time.thread_time() - start
