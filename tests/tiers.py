@@ -5,7 +5,8 @@
 - `slow`: `make slow` runs it.
 - `long`: only `make long` runs it, outside CI.
 
-The marks `slow_cases` and `long_cases` give a tier to the cases that have certain arguments.
+The marks `slow_cases` and `long_cases` give a tier to each case in which *any* of the named
+arguments has a listed value. For a combination of arguments, mark a `pytest.param`.
 """
 
 from pathlib import Path

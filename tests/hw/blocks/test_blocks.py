@@ -9,6 +9,7 @@ from tmesh_hw.matrix import EntrywisePartialTrace, Kronecker, OperatorMac, Parti
 from tmesh_sim.amaranth_bench import run
 from tmesh_sim.batches import check, check_clocks, transactions, verilated
 from tmesh_sim.payload_rows import rows
+from tmesh_sim.relax_vectors import PIPELINES
 from tmesh_sim.vectors import BLOCKS, build, cases, vectors
 
 #: Blocks with lanes: wide at 16 bits and narrow at 14; `make sim` has more. The engine of 16 lanes
@@ -20,24 +21,25 @@ CASES = [
     if case not in INSIDE
 ]
 
+#: The cases of `make slow`: the blocks of the tensor engine and of RELAX, and those that they share.
+#: tests/sim/test_benches.py has both whole units. `make long` runs the other cases.
+SHARED = "cordic", "stream_register", "queue", "block_queue", "mailbox"
+CHECKED = [
+    *(
+        (name, 16, lanes)
+        for name in ("tensor_kronecker", "tensor_mac", "tensor_normalise")
+        for lanes in (1, 8)
+    ),
+    *((name, 16, 1) for name in ("tensor_partial_trace", "tensor_jacobi")),
+    *((name, 14, 1) for name in (*PIPELINES, *SHARED)),
+]
 
-@pytest.mark.slow_cases(name=["tensor_jacobi", "tensor_normalise"], lanes=[1, 4])
-@pytest.mark.slow_cases(name=["tensor_kronecker", "tensor_mac"], lanes=[1, 4])
-@pytest.mark.slow_cases(name=["tensor_engine"], lanes=[8])
-@pytest.mark.long_cases(name=["tensor_engine"], lanes=[1, 4])
-@pytest.mark.slow_cases(
-    f=[16],
-    name=["core", "engine", "gossip", "jacobi_4", "microcoded_engine", "real_jacobi", "sweep_unit"],
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("name", "f", "lanes"),
+    [pytest.param(*case, marks=() if case in CHECKED else pytest.mark.long) for case in CASES],
 )
-@pytest.mark.slow_cases(name=["folded_align", "folded_pauli_sweeps", "relax_unit"])
-@pytest.mark.slow_cases(name=["auditor", "pauli_lane", "quotient", "soc_align", "soc_relax_unit"])
-@pytest.mark.slow_cases(name=["compact_jacobi_4", "matrix_engine"])
-@pytest.mark.slow_cases(name=["compact_sums", "compact_residual", "folded_mover"])
-@pytest.mark.slow_cases(name=["block_queue", "compose", "spectra_port"])
-@pytest.mark.slow_cases(name=["entrywise_kronecker", "partial_trace_1", "partial_traces"])
-@pytest.mark.long_cases(name=["relax_geometry"])
-@pytest.mark.long_cases(lanes=[16], name=["align", "folded_geometry", "geometry", "pauli_sweeps"])
-@pytest.mark.parametrize(("name", "f", "lanes"), CASES)
 def test_equals_the_model(name: str, f: int, lanes: int) -> None:
     """A wrong bit, a lost, doubled or reordered transaction under stalls would fail here, and a
     latency that is not the documented one."""
@@ -47,7 +49,7 @@ def test_equals_the_model(name: str, f: int, lanes: int) -> None:
         check_clocks(core, name, dut)
 
 
-@pytest.mark.slow_cases(lanes=[4, 16])
+@pytest.mark.long_cases(lanes=[4, 16])
 @pytest.mark.parametrize("lanes", [1, 4, 16])
 def test_evolves_follow_each_other_at_the_interval(lanes: int) -> None:
     """Sustained throughput: 104, 26 and 7 cycles per evolve at 1, 4 and 16 lanes."""
@@ -58,7 +60,7 @@ def test_evolves_follow_each_other_at_the_interval(lanes: int) -> None:
     assert (received[-1] - received[7]) / (len(received) - 8) <= dut.interval
 
 
-@pytest.mark.slow_cases(lanes=[4, 16])
+@pytest.mark.long_cases(lanes=[4, 16])
 @pytest.mark.parametrize("lanes", [1, 4, 16])
 @pytest.mark.parametrize("name", ["kronecker", "operator_mac"])
 def test_whole_matrices_follow_each_other_at_the_interval(name: str, lanes: int) -> None:
@@ -72,7 +74,7 @@ def test_whole_matrices_follow_each_other_at_the_interval(name: str, lanes: int)
     assert (received[-1] - received[7]) / (len(received) - 8) <= interval
 
 
-@pytest.mark.slow_cases(lanes=[16])
+@pytest.mark.long_cases(lanes=[16])
 @pytest.mark.parametrize("lanes", [4, 16])
 def test_what_is_not_used_does_not_saturate(lanes: int) -> None:
     """Below the diagonal of a Hermitian result nothing counts that is computed there."""
