@@ -21,6 +21,7 @@ BARS = {
 }
 
 
+@pytest.mark.long_cases(f=[14])
 @pytest.mark.parametrize(
     ("f", "samples"),
     [

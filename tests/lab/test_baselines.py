@@ -59,6 +59,7 @@ def test_honest_agents_never_split_over_a_bad_channel(name: str, adversary: str)
         assert len(set(ended.outcomes.tolist()) - {-1}) <= 1
 
 
+@pytest.mark.long
 def test_liars_that_lead_first_do_not_split_the_others() -> None:
     """They cannot forge a certificate, also where messages are lost."""
 

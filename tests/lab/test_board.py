@@ -21,8 +21,9 @@ def list_wrong(output):
     return [line.removesuffix("WRONG").strip() for line in output.splitlines() if "WRONG" in line]
 
 
+@pytest.mark.long_cases(config=["ecpix5", "ulx3s-85f"])
 @pytest.mark.usefixtures("_one_size")
-@pytest.mark.slow_cases(config=["ecpix5", "ulx3s-85f", "ecpix5-trail"])
+@pytest.mark.slow_cases(config=["ecpix5-trail"])
 @pytest.mark.parametrize("config", ["ecpix5-map", "ecpix5", "ulx3s-85f", "ecpix5-trail"])
 def test_the_check_sends_every_command_of_a_board(config, capsys):
     with ModelledBoard(config) as board:
@@ -61,6 +62,7 @@ PLANTED = [
 ]
 
 
+@pytest.mark.long_cases(config=["ecpix5", "ulx3s-85f-gossip"])
 @pytest.mark.usefixtures("_one_size")
 @pytest.mark.slow_cases(command=[row[1] for row in PLANTED[1:]])
 @pytest.mark.parametrize(("config", "command", "integer", "name"), PLANTED)
@@ -103,7 +105,7 @@ def test_a_missing_board_gets_one_line_of_advice(tmp_path, capsys, monkeypatch):
     assert no_board == "tmesh: device must be serial:PATH, udp:HOST or pynq:BITSTREAM, not 'model'"
 
 
-@pytest.mark.long_cases(config=["ecpix5-map", "ecpix5-trail"])
+@pytest.mark.long_cases(config=["icebreaker", "ecpix5-map", "ecpix5-trail"])
 @pytest.mark.slow
 @pytest.mark.parametrize("config", ["icebreaker", "ecpix5-map", "ulx3s-25f-trail", "ecpix5-trail"])
 def test_a_verilated_board_passes_on_a_host_without_the_extras(config):

@@ -24,12 +24,14 @@ def start(n: int, count: int, seed: int) -> IntArray:
     return np.concatenate(list(spectra(np.random.default_rng(seed), count, n, 16).values()))
 
 
+@pytest.mark.long
 def test_the_search_for_4x4_eigenvalues_beats_nine_steps_but_not_ten() -> None:
     _, largest = climb(start(4, 1_000, 1), 16, 10, 12, 1, eigenvalue_errors)
     assert largest[9] > 4
     assert largest[10] < bounds.INNER_EIGENVALUE[4]
 
 
+@pytest.mark.long
 def test_the_search_does_not_beat_twelve_steps_for_4x4_eigenvectors() -> None:
     _, largest = climb(start(4, 1_000, 1), 16, 12, 6, 1, residuals)
     assert largest[12] < bounds.RESIDUAL[4]
@@ -59,6 +61,7 @@ def test_the_search_beats_seven_sweeps_that_spare_no_pair(monkeypatch: pytest.Mo
     assert residuals(hard, 16).max() < bounds.RESIDUAL[8]
 
 
+@pytest.mark.long_cases(n=[8])
 @pytest.mark.parametrize("f", [16, 14, 9, 4])
 @pytest.mark.parametrize("n", [2, 4, 8])
 def test_every_spectrum_stays_within_its_limits(n: int, f: int) -> None:

@@ -26,6 +26,7 @@ def test_the_error_of_a_driving_robot_is_its_speed_times_the_age_of_the_map(monk
     assert row["certificate_cm"] == pytest.approx(row["age_ms"] / 10, rel=0.3)  # at 1 m/s
 
 
+@pytest.mark.long
 def test_a_liar_spoils_its_own_ticks_but_no_place_on_real_tracks():
     whole = tracks.read_tracks(find_data("turku-tracks/tiers.pyfg.gz"))
     assert whole.places.shape == (2442, 4, 3)

@@ -98,6 +98,7 @@ def test_robots_without_links_or_with_few_have_those_reasons():
     assert (lonely, loose, others) == ({Reason.NO_LINK}, {Reason.TOO_FEW_LINKS}, [set()] * 5)
 
 
+@pytest.mark.long_cases(read=[recordings.read_tracks, recordings.read_raw_tracks])
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("read", "offset", "tolerance"),

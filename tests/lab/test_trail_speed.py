@@ -26,6 +26,7 @@ def measure_rows(monkeypatch, robots, only):
     return [list(row.values())[1:] for row in speed.measure_speed(Plan(only=only))]
 
 
+@pytest.mark.long_cases(peer=["ekf_update"])
 @pytest.mark.parametrize(
     "peer", ["float_step", "marquardt", "ekf_update", "bank_update", "gtsam_batch", "gtsam_update"]
 )
@@ -62,6 +63,7 @@ def test_an_estimate_adds_chip_link_python_and_the_calls_that_the_chip_left(monk
     assert host.estimate_seconds(work, threaded=False) == pytest.approx(20 + 3 + 120)
 
 
+@pytest.mark.long
 def test_a_small_chip_leaves_a_part_of_a_large_acquisition_to_its_host(monkeypatch):
     small, large = measure_rows(monkeypatch, 32, "(ulx3s|k26).* holds")
     assert 0 < float(small[0]) < 100

@@ -68,7 +68,7 @@ def test_the_hard_cases_include_spoofed_positions():
     assert spoofed["both found"] > 0
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_each_ablation_runs_and_rigid_trails_are_less_accurate(monkeypatch):
     monkeypatch.setattr(ablations, "SWARMS", {part: SwarmSetup(7, 2) for part in ablations.SWARMS})
     rows = {

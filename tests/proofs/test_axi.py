@@ -149,7 +149,7 @@ class EngineProof(Elaboratable):
         return m
 
 
-@pytest.mark.slow_cases(packets=[True])
+@pytest.mark.long_cases(packets=[True])
 @pytest.mark.parametrize("packets", [False, True])
 def test_the_top_of_any_block_keeps_the_rules(packets: bool) -> None:
     """`tmesh verilog` exports packets. These have two beats, TLAST and TUSER."""

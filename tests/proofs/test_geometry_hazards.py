@@ -82,6 +82,7 @@ class Progress(Sweeps):
         return m
 
 
+@pytest.mark.long_cases(interval=[1])
 @pytest.mark.slow
 @pytest.mark.parametrize(("interval", "distance"), [(1, 5), (3, 8)])
 def test_no_link_shares_an_agent_with_an_unfinished_one(interval: int, distance: int) -> None:

@@ -19,10 +19,8 @@ from tmesh_sim.legacy import rate
 #: checks every block without cocotb.
 QUICK = ("tensor_kronecker", "tensor_mac", "tensor_partial_trace", "tensor_jacobi", "relax_unit")
 
-#: The benches that `make slow` adds: the standalone blocks, and the engine's other units.
-CHECKED = ("tensor_engine", "kronecker", "operator_mac", "partial_trace_0", "jacobi_4")
-CHECKED += ("real_jacobi", "ip", "spectra_port", "soc_align")
-CHECKED += ("registration_ip", "gossip_ip", "relax_ip", "soc_relax_unit", "soc_ip")
+#: The benches that `make slow` adds: the units of the present engines, and a standalone block.
+CHECKED = ("tensor_engine", "real_jacobi", "spectra_port", "relax_ip", "soc_ip", "kronecker")
 
 #: Each block once, but the whole core. `tmesh check sim` runs all benches.
 SOME = [
@@ -103,7 +101,7 @@ def test_an_export_that_breaks_axi_is_found(
     assert said in (tmp_path / "test.log").read_text(encoding="utf-8")
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_what_is_timed_is_compared(monkeypatch: pytest.MonkeyPatch) -> None:
     """The timed engine gives the model's replies."""
     monkeypatch.setattr(rate, "BUILDS", (("quickly", True, runner.quick()),))

@@ -21,7 +21,7 @@ CASES = [
     if case not in INSIDE
 ]
 
-#: The cases of `make slow`: the blocks of the tensor engine and of RELAX, and those that they share.
+#: The cases of `make slow`: the blocks of the tensor engine and of RELAX, and some shared ones.
 #: tests/sim/test_benches.py has both whole units. `make long` runs the other cases.
 SHARED = "cordic", "stream_register", "queue", "block_queue", "mailbox"
 CHECKED = [

@@ -47,7 +47,7 @@ def test_no_unit_does_two_things_at_once(units: int, occupancy: int, wanted: boo
     assert schedule.step > schedule.finished()
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("make", "cycles"),
     [
@@ -123,7 +123,7 @@ def test_intervals_and_latencies_of_size_8() -> None:
     assert (dut.latency(), dut.latency(vectors=True)) == (7284, 8320)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_kinds_of_different_length_keep_their_order() -> None:
     """2×2 and 4×4, with and without eigenvectors, in turn: the ring must empty between them."""
     dut = HermitianJacobi(f=14, n=4, cordics=4, vectors=True, carry=6)

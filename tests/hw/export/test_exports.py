@@ -36,6 +36,8 @@ EXPORTS = {
     "packets": lambda: block_design(block("cordic f=8"), "a CORDIC", beat=32).verilog,
 }
 
+#: The exports of older units, which take long to write and to lint.
+OLDER = ["engine", "solver", "iterative solver"]
 
 TIMED_MODULE = "`timescale 1ns / 1ps\nmodule timed; endmodule\n"
 
@@ -45,8 +47,8 @@ def export(name: str) -> str:
     return EXPORTS[name]()
 
 
-@pytest.mark.slow_cases(name=["microcoded engine", "solver", "iterative solver"])
-@pytest.mark.long_cases(name=["engine"])
+@pytest.mark.long_cases(name=OLDER)
+@pytest.mark.slow_cases(name=["microcoded engine"])
 @pytest.mark.parametrize("name", EXPORTS)
 def test_other_tools_take_it_without_a_word(name: str) -> None:
     """Verilator's linter, Icarus and Yosys accept it, and no output is combinational."""
@@ -58,7 +60,8 @@ def test_other_tools_take_it_without_a_word(name: str) -> None:
     assert complaints.icarus == ""
 
 
-@pytest.mark.slow_cases(name=["engine", "microcoded engine", "solver", "iterative solver"])
+@pytest.mark.long_cases(name=OLDER)
+@pytest.mark.slow_cases(name=["microcoded engine"])
 @pytest.mark.parametrize("name", EXPORTS)
 def test_it_is_one_module_and_has_no_wires_of_no_width(name: str) -> None:
     text = export(name)
@@ -78,8 +81,8 @@ def wrap_in_top(text: str) -> str:
     return f"module top({declared});\n  {module} inner({wired});\nendmodule\n"
 
 
-@pytest.mark.slow_cases(name=["microcoded engine", "solver", "iterative solver", "packets"])
-@pytest.mark.long_cases(name=["engine", "soc"])
+@pytest.mark.long_cases(name=[*OLDER, "soc"])
+@pytest.mark.slow_cases(name=["microcoded engine", "packets"])
 @pytest.mark.parametrize("name", [*EXPORTS, "soc"])
 def test_it_fits_a_design_with_any_directives_in_either_order(name: str, tmp_path: Path) -> None:
     text = dict(exports())["zynq7020-trail"]() if name == "soc" else export(name)
@@ -100,7 +103,7 @@ def test_a_module_may_be_named_after_verilator(tmp_path: Path) -> None:
     assert lint(source) == ""
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_each_waiver_is_needed(tmp_path: Path) -> None:
     """By one of the exports; and none hides what it is not for."""
     warned = set()
@@ -126,7 +129,7 @@ def test_a_path_from_input_to_output_is_found(fault: str, tmp_path: Path) -> Non
     assert paths(source)[0] == {fault.split()[-1].strip(";")}
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_the_solver_alone_has_such_paths_and_says_so(tmp_path: Path) -> None:
     """The queues of the export cut these paths."""
     source = tmp_path / "export.v"

@@ -35,7 +35,8 @@ def packets(values: IntArray, layout: list[PayloadField], beat: int) -> list[Int
     return found
 
 
-@pytest.mark.slow_cases(name=["cordic", "quotient"])
+@pytest.mark.long_cases(name=["quotient"])
+@pytest.mark.slow_cases(name=["cordic"])
 @pytest.mark.parametrize(
     ("name", "f", "beat"),
     [("cordic", 14, 32), ("quotient", 16, 64), ("complex_multiply", 14, 128), ("queue", 14, 0)],

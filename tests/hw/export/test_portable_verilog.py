@@ -46,6 +46,7 @@ def test_the_first_sweep_replies_although_all_registers_start_unknown(relax, tmp
     assert len(collect_replies(block(RELAX), unknown, np.array(sent), 1, tmp_path, resets=11)) == 1
 
 
+@pytest.mark.long
 def test_each_xilinx_dsp_absorbs_three_stages_of_registers(relax, tmp_path):
     """Yosys leaves some registers of the second factor outside, as beside constant bits."""
     source = tmp_path / "block.v"

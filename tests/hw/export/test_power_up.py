@@ -81,7 +81,20 @@ def collect_replies(
     return re.findall(r"reply 0*(\w+)", said)
 
 
-@pytest.mark.long_cases(name=["engine", "geometry", "jacobi_4", "tensor_engine"])
+@pytest.mark.long_cases(
+    name=[
+        "engine",
+        "geometry",
+        "jacobi_4",
+        "tensor_engine",
+        "auditor",
+        "gossip",
+        "jacobi_2",
+        "real_jacobi",
+        "operator_mac",
+        "pauli_lane",
+    ]
+)
 @pytest.mark.slow
 @pytest.mark.parametrize(("name", "lanes"), BLOCKS)
 def test_a_reset_suffices_after_power_up(name: str, lanes: int, tmp_path: Path) -> None:

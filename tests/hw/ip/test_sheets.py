@@ -81,7 +81,7 @@ def test_a_sheet_gives_the_bits_of_the_model(name: str, f: int) -> None:
         np.testing.assert_equal({key: np.array(x) for key, x in result.items()}, wanted)
 
 
-@pytest.mark.slow_cases(n=[8])
+@pytest.mark.long_cases(n=[8])
 @pytest.mark.parametrize(("n", "arithmetic"), [(2, 1), (4, 1), (4, 2), (8, 1)])
 @pytest.mark.parametrize("small", [False, True])
 def test_the_eigensolver_keeps_the_bounds_of_its_sheet(n, arithmetic, small) -> None:
@@ -208,7 +208,7 @@ def measure_angle(p, q):
     return (p * q.inv()).magnitude()
 
 
-@pytest.mark.slow_cases(seed=[1, 2])
+@pytest.mark.long_cases(seed=[1, 2])
 @pytest.mark.parametrize("f", [14, 16])
 @pytest.mark.parametrize("seed", range(3))
 def test_registration_keeps_the_bounds_of_its_sheet(f: int, seed: int) -> None:
@@ -238,7 +238,7 @@ def test_registration_keeps_the_bounds_of_its_sheet(f: int, seed: int) -> None:
 SHAPES = {"ball": (1, 1, 1), "disc": (1, 1, 0), "rod": (1, 0.2, 0.2), "needle": (1, 0.01, 0.01)}
 
 
-@pytest.mark.slow_cases(f=[12], shape=["disc", "rod"])
+@pytest.mark.long_cases(f=[12], shape=["disc", "rod"])
 @pytest.mark.filterwarnings("ignore:Optimal rotation is not uniquely")
 @pytest.mark.parametrize("shape", SHAPES)
 @pytest.mark.parametrize("f", [12, 16])
@@ -280,7 +280,7 @@ def test_rounded_weights_have_the_effect_that_the_sheet_states(count: int, round
     assert abs(found["centroid_b"] - b.mean(0) * one).max() <= 0.5 + missed * 2 * radius
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_the_gateware_accepts_the_weights_that_the_sheet_accepts() -> None:
     """With eight fraction bits, these sets are long enough to meet both limits of the miss."""
     made, rng, sets = block("registration f=8"), np.random.default_rng(0), []

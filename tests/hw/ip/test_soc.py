@@ -83,7 +83,7 @@ def test_a_wrong_engine_or_part_is_refused(config, part, message, tmp_path):
         package.write(config, tmp_path, part=part)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_the_verilog_has_its_attributes_and_passes_the_linters(tmp_path):
     config = dataclasses.replace(CONFIGS["ulx3s-25f-trail"], relax_bodies=1024)
     text = package.write(config, tmp_path, part="k26")[0].read_text("utf-8")

@@ -54,7 +54,7 @@ def test_the_page_shows_the_handshake_of_a_multiplier(reset: str, valid: str, re
     assert picture in PAGE, picture
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_the_page_shows_the_bursts_of_a_solver() -> None:
     high = "‾" * 1800
     inputs = {"aresetn": high, "s_axis_tvalid": high, "m_axis_tready": high}

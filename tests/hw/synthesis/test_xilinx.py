@@ -8,7 +8,7 @@ from tmesh_hw.ip.soc import PARTS
 from tmesh_hw.synthesis import xilinx
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_equal_modules_are_synthesised_once_and_counted_each(monkeypatch):
     top, first = Module(), Signal(16, name="first")
     value = first

@@ -124,7 +124,7 @@ def test_results_are_written_whatever_becomes_of_the_output(
     assert "Traceback" not in done.stderr
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_an_interrupted_arena_keeps_its_runs_and_goes_on(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

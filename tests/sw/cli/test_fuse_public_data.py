@@ -89,7 +89,7 @@ def test_outliers_do_not_move_the_orientations_of_nickel(tmp_path: Path) -> None
 
 @pytest.mark.parametrize(
     "name",
-    ["bluebirds/labels.csv", pytest.param("noisy-images/labels.csv.gz", marks=pytest.mark.slow)],
+    ["bluebirds/labels.csv", pytest.param("noisy-images/labels.csv.gz", marks=pytest.mark.long)],
 )
 def test_each_item_gets_a_label_with_the_most_votes(tmp_path: Path, name: str) -> None:
     path = find_data(name)

@@ -48,7 +48,7 @@ def write_swarm(*lines: str, mesh: str = "complete") -> Scenario:
     return Scenario.load("swarm.toml")
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_the_output_is_a_sentence_and_a_short_table(run_command: Command) -> None:
     write_swarm(CHAIN, "byzantine.mute = 1")
     output = run_command("run swarm.toml --device verilator --config ecpix5")

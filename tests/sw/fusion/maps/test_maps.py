@@ -101,7 +101,7 @@ def test_nine_colluders_rarely_move_an_honest_robot_and_never_unnoticed(lie):
     assert off <= 1
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_thousand_robots_converge_although_their_map_bends_easily():
     world = draw_world(1000, 0, "radio")
     fused, site = fuse(world.evidence), world.survey.site
@@ -364,7 +364,7 @@ def test_real_room_scans_with_a_fifth_of_false_links_are_placed_rightly():
     assert wrong <= 1
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_the_intel_graph_reaches_its_certified_minimum():
     path = find_data("g2o-graphs") / "intel.g2o.gz"
     table = read_evidence(path, "map")

@@ -204,6 +204,7 @@ def test_the_tree_goes_on_across_a_change_of_members(simulator: Simulator) -> No
     check_trees(simulator.collect_trees(0, 7), 0)
 
 
+@pytest.mark.long
 def test_the_tree_goes_on_when_the_robot_gets_another_number(tmp_path: Path) -> None:
     homes = folders(tmp_path, 2, find_free_ports(2))
     domain, log = find_free_domain(), tmp_path / "log"

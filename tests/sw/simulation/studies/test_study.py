@@ -130,7 +130,7 @@ def test_a_picture_is_refused_before_the_campaign(
     assert picture.exists() == file.with_suffix(".jsonl").exists() == (not reason)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_cluster_gives_the_bits_of_one_process(file: Path, tmp_path: Path) -> None:
     distributed = pytest.importorskip("distributed", exc_type=ImportError)
     study, found = Study.load(file), []
@@ -145,7 +145,7 @@ def test_a_cluster_gives_the_bits_of_one_process(file: Path, tmp_path: Path) -> 
     assert found[0] == found[1]
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.skipif(bool(ether.missing()), reason=ether.missing())
 def test_machines_that_lose_a_worker_lose_no_result(file: Path) -> None:
     """A scheduler and two workers on three machines."""

@@ -116,7 +116,7 @@ def test_the_gossip_runs_on_any_board_with_its_blocks(config: str) -> None:
     assert (result.rules.arithmetic, result.answers[0].right) == (board.config.arithmetic, True)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_the_gossip_runs_on_a_board_with_the_older_engine(capsys: pytest.CaptureFixture) -> None:
     with SimulatedBoard("ulx3s-tensor") as board:
         assert main(["run", "gossip", "--device", board.device]) == 0

@@ -89,7 +89,7 @@ def test_a_bad_key_of_a_map_is_named(keys: dict[str, Any]) -> None:
         Scenario(question={"kind": "map", **keys})
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_the_shipped_drones_find_the_pad_soon_after_their_partition_heals() -> None:
     result = tmesh.run(Scenario.shipped("map").varied(device="model"))
     [answer], [(_, healed)] = result.answers, result.partitions

@@ -34,6 +34,7 @@ def collapse_again(result: SectionResult, device: GoldenDevice) -> bytes:
     return collapse(reports, DRONES.agents, DRONES.declared, device).verdict.digest
 
 
+@pytest.mark.long_cases(config=[DRONES.config])
 @pytest.mark.slow
 @pytest.mark.parametrize("config", [DRONES.config, "ulx3s-25f-map"])
 def test_verilator_gives_the_certificate_of_the_model(config, expected: SectionResult) -> None:
