@@ -130,6 +130,7 @@ def test_any_serial_program_can_talk_to_it(board: SimulatedBoard) -> None:
         np.testing.assert_allclose(device.purify(np.eye(2) / 2, 2), np.eye(2) / 2)
 
 
+@pytest.mark.long
 def test_a_trace_may_be_named_by_a_string(tmp_path: Path) -> None:
     trace = tmp_path / "waves" / "board.vcd"
     with contextlib.closing(SimulatedBoard("icebreaker", trace=str(trace))) as simulated:
@@ -218,6 +219,7 @@ def test_the_commands(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Non
     assert said.count("\n") == 1
 
 
+@pytest.mark.long
 def test_an_agent_on_a_board_decides_with_agents_on_the_model(
     board: SimulatedBoard, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -130,7 +130,7 @@ def test_a_mistake_is_one_line(
     assert reason in shown
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_testnet_whose_port_is_taken_says_so_and_leaves_no_process(tmp_path: Path) -> None:
     command = [*TMESH, "testnet", "2", "--folder", str(tmp_path), "--port", "7490"]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as first:

@@ -212,7 +212,7 @@ def test_a_wrong_configuration_stops_the_start(tmp_path, config, reason):
         run_node(tmp_path, board.device, decide, config)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize(("is_silent", "cause"), [(True, "outage"), (False, "unsupported")])
 def test_a_node_of_rounds_falls_back_too(tmp_path, is_silent, cause):
     async def work(*nodes):

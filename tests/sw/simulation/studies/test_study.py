@@ -103,7 +103,7 @@ majority = { first = 0.6, last = 0.9, step = 0.1 }
     assert Study.load(file).vary == {"majority": (0.6, 0.7, 0.8, 0.9), "byzantine.mute": (0, 2)}
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_another_file_of_evidence_is_another_campaign(file: Path, tmp_path: Path) -> None:
     (tmp_path / "base.toml").write_text("evidence = 'own.csv'\nagents = 12\n")
     left = list[int]()
