@@ -1,0 +1,95 @@
+"""The small tensor engine gives the model's bits as Yosys's cells of the ECP5.
+
+Verilator and g++ need over five minutes to compile this netlist. Icarus starts much sooner, and is
+fast enough for a few packets. `make long` runs the whole protocol on the device `netlist`.
+"""
+
+import re
+import shutil
+import subprocess
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+from tests.waiting import PATIENCE
+from tmesh.core.config import CONFIGS
+from tmesh.core.golden.quads import pack_hermitian
+from tmesh.core.isa import tensor
+from tmesh.core.isa.commands import Command
+from tmesh.core.isa.tensor import FRACTION, Option
+from tmesh.core.numeric import IntArray
+from tmesh_hw.engine import component
+from tmesh_hw.synthesis.netlist import netlist
+from tmesh_hw.vendor import Ecp5
+from tmesh_sim import operands
+from tmesh_sim.engine_packets import DIGEST, answer_packets, packet
+from tmesh_sim.tensor_packets import build_packet
+
+CONFIG = CONFIGS["ulx3s-25f-tensor"]
+BENCH = Path(__file__).with_name("netlist_tb.v")
+
+
+def draw_exchange(rng: np.random.Generator) -> tuple[IntArray, IntArray]:
+    """Return packets that sweep over three states and solve a matrix, and the model's replies."""
+    one = 1 << FRACTION
+    states = pack_hermitian(operands.states(rng, 3, FRACTION))
+    operator = operands.operators(rng, 1, FRACTION).reshape(-1, 4)
+    rotation = np.rint(one * np.array([[0.1, 0.5, -0.7, 0.5]])).astype(np.int64)
+    angles = rng.uniform(0.2, 1, tensor.WEIGHTS)
+    couplings = np.rint(one * np.column_stack([np.cos(angles), np.sin(angles)])).astype(np.int64)
+    matrix = pack_hermitian(np.rint(one * draw_density(rng)).astype(np.int64))
+    return answer_packets(
+        CONFIG,
+        [
+            build_packet(CONFIG, Command.PUT_STATES, states),
+            build_packet(CONFIG, Command.PUT_OPERATORS, np.concatenate([operator, rotation])),
+            build_packet(CONFIG, Command.PUT_LINKS, np.array([[0, 1, 0, 0]])),
+            build_packet(CONFIG, Command.SWEEP_OPERATORS, np.array([[1, 0, 0, 0]])),
+            build_packet(CONFIG, Command.PUT_LINKS, np.array([[1, 2, len(operator), 3]])),
+            build_packet(CONFIG, Command.SWEEP_ROTATIONS, couplings.reshape(1, -1)),
+            packet(CONFIG, Command.GET_STATES, tensor.build_argument(len(states), 0, 0)),
+            build_packet(CONFIG, Command.SOLVE, matrix, Option.VALUES | Option.VECTORS),
+        ],
+    )
+
+
+def draw_density(rng: np.random.Generator) -> np.ndarray:
+    """Return a 4×4 density matrix of full rank, as (1, 4, 4, 2) real and imaginary parts."""
+    root = rng.normal(size=(4, 4)) + 1j * rng.normal(size=(4, 4))
+    state = root @ root.conj().T / np.linalg.norm(root) ** 2
+    return np.stack([state.real, state.imag], -1)[None]
+
+
+def add_models(cells: str, vendor: Ecp5) -> str:
+    """Add the models of the cells. As in Verilator, the constants that Yosys left open become 0."""
+    cells = re.sub(r"'[bh]\w+", lambda constant: constant[0].replace("x", "0"), cells)
+    library = (vendor.library.with_name(name) for name in ("common_sim.vh", "ccu2c_sim.vh"))
+    models = vendor.cell_models() + "".join(path.read_text(encoding="utf-8") for path in library)
+    # Icarus 11 has no $error at elaboration.
+    return cells + models.replace("$error(", "initial $fatal(1, ")
+
+
+def format_words(rows: IntArray) -> list[str]:
+    """Write each row of a word and its flag `last` as the 40 bits of a beat."""
+    return [f"{word | last << 32:010x}" for word, last in rows.tolist()]
+
+
+def simulate(text: str, sent: IntArray, count: int, folder: Path) -> list[str]:
+    """Return up to `count` words that the engine `text` replies."""
+    (folder / "sent.hex").write_text("\n".join(format_words(sent)), encoding="utf-8")
+    (folder / "engine.v").write_text(text, encoding="utf-8")
+    options = ["-g2012", "-DNO_INCLUDES", f"-s{BENCH.stem}"]
+    options += [f"-P{BENCH.stem}.SENT={len(sent)}", f"-P{BENCH.stem}.REPLIES={count}"]
+    subprocess.run(["iverilog", *options, BENCH, "engine.v"], cwd=folder, check=True)
+    printed = subprocess.check_output(["vvp", "a.out"], cwd=folder, text=True, timeout=PATIENCE)
+    return re.findall(r"reply (\w+)", printed)
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not shutil.which("iverilog"), reason="Icarus Verilog is missing")
+def test_the_netlist_sweeps_and_solves_with_the_bits_of_the_model(tmp_path: Path) -> None:
+    vendor = Ecp5()
+    text = add_models(netlist(component(CONFIG, DIGEST), vendor), vendor)
+    sent, expected = draw_exchange(np.random.default_rng(0))
+    assert simulate(text, sent, len(expected), tmp_path) == format_words(expected)
