@@ -1,7 +1,7 @@
 """The small tensor engine gives the model's bits as Yosys's cells of the ECP5.
 
-Verilator and g++ need over five minutes to compile this netlist. Icarus starts much sooner, and is
-fast enough for a few packets. `make long` runs the whole protocol on the device `netlist`.
+Verilator and g++ need over five minutes for this netlist, and Icarus two for a few packets.
+`make long` runs the whole protocol on the device `netlist`, with Yosys's models of all cells.
 """
 
 import re
@@ -61,13 +61,50 @@ def draw_density(rng: np.random.Generator) -> np.ndarray:
     return np.stack([state.real, state.imag], -1)[None]
 
 
+def write_flip_flop(number: int, pin: dict[str, str]) -> tuple[str, str]:
+    """Return the declaration of a TRELLIS_FF, and its statement for the clock's rising edge."""
+    assert (pin["CLK"], pin["CLKMUX"], pin["LSRMUX"]) == ("aclk", "CLK", "LSR"), pin
+    assert pin.get("SRMODE", "LSR_OVER_CE") == "LSR_OVER_CE", pin
+    q, start = f"q{number}", int(pin["REGSET"] == "SET")
+    enable = {"1": "1", "CE": "{CE}", "INV": "!{CE}"}[pin["CEMUX"]].format(**pin)
+    update = f"if ({pin['LSR']}) {q} <= {start}; else if ({enable}) {q} <= {pin['DI']};"
+    return f"reg {q} = {start}; assign {pin['Q']} = {q};", update
+
+
+def simplify_cells(text: str) -> str:
+    """Rewrite a netlist for Icarus, whose time is quadratic in a scope's signals and a net's pins.
+
+    The wires become one array, the LUTs assignments, and the flip-flops registers in small groups.
+    """
+    wires = {name: f"n[{k}]" for k, name in enumerate(re.findall(r"wire (n\d+);", text))}
+    text = re.sub(r"  wire n\d+;\n", "", text)
+    text = re.sub(r"\bn\d+\b", lambda name: wires.get(name[0], name[0]), text)
+    text = text.replace(");\n", f");\nwire n[0:{len(wires)}];\n", 1)  # after the ports
+    flip_flops: list[tuple[str, str]] = []
+
+    def replace_cell(cell: re.Match[str]) -> str:
+        pin = {name: value.strip('"') for name, value in re.findall(r"\.(\w+)\((.*)\)", cell[0])}
+        if cell[1] == "LUT4":
+            return "assign {Z} = {INIT} >> {{{D}, {C}, {B}, {A}}};".format(**pin)
+        flip_flops.append(write_flip_flop(len(flip_flops), pin))
+        return ""
+
+    text = re.sub(r"(?s)  (LUT4|TRELLIS_FF) #\(.*?\n  \);", replace_cell, text)
+    lines = []
+    for first in range(0, len(flip_flops), 100):
+        registers, updates = zip(*flip_flops[first : first + 100], strict=True)
+        lines += [f"if (1) begin : group{first}", *registers]
+        lines += ["always @(posedge aclk) begin", *updates, "end", "end"]
+    return text.replace("endmodule", "\n".join([*lines, "endmodule"]))
+
+
 def add_models(cells: str, vendor: Ecp5) -> str:
     """Add the models of the cells. As in Verilator, the constants that Yosys left open become 0."""
     cells = re.sub(r"'[bh]\w+", lambda constant: constant[0].replace("x", "0"), cells)
     library = (vendor.library.with_name(name) for name in ("common_sim.vh", "ccu2c_sim.vh"))
     models = vendor.cell_models() + "".join(path.read_text(encoding="utf-8") for path in library)
     # Icarus 11 has no $error at elaboration.
-    return cells + models.replace("$error(", "initial $fatal(1, ")
+    return simplify_cells(cells) + models.replace("$error(", "initial $fatal(1, ")
 
 
 def format_words(rows: IntArray) -> list[str]:
