@@ -19,7 +19,7 @@ print(*{name.split(".")[2] for name in sys.modules if name.startswith("tmesh_hw.
     ("config", "units"),
     [
         ("ecpix5-tensor", []),
-        ("ulx3s-tensor", ["ring"]),
+        ("ulx3s-tensor", []),
         ("ulx3s-25f-trail", []),
         ("ecpix5-trail", []),
         ("ecpix5-map", []),
