@@ -11,6 +11,7 @@ from tmesh.cli import app
 from tmesh_lab.experiments.protocols import Comparison, play
 
 
+@pytest.mark.long
 def test_tables_runs_and_intervals_agree(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     command = "protocols --agents 20 --seeds 2 --adversary none|stubborn --picture all.svg --only"

@@ -226,7 +226,7 @@ def test_a_node_of_rounds_falls_back_too(tmp_path, is_silent, cause):
         run_swarm(swarm, board.device, work)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_node_returns_to_a_verilated_board_after_its_restart(tmp_path):
     from tmesh_sim.ethernet_board import SimulatedEthernetBoard
 

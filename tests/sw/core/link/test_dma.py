@@ -79,7 +79,7 @@ def test_the_error_for_a_missing_pynq_names_the_extra(name, monkeypatch):
         tmesh.open_device(name)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_short_mission_gets_the_certificates_of_the_model(soc, name, monkeypatch):
     def note(world, agent, event, note=StreamWorld._note):
         if certificate := getattr(event, "certificate", None):

@@ -155,7 +155,7 @@ def draw_hostile_swarm(rng):
     return evidence
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_no_legal_report_makes_the_collapse_raise_or_warn():
     device, maps = open_device("model"), 0
     for seed in range(200):
