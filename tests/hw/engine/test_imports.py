@@ -21,6 +21,7 @@ print(*{name.split(".")[2] for name in sys.modules if name.startswith("tmesh_hw.
         ("ecpix5-tensor", []),
         ("ulx3s-tensor", []),
         ("ulx3s-25f-trail", []),
+        ("ecpix5-trail", []),
         ("ecpix5-map", []),
         ("ecpix5", ["sweeps"]),
     ],
