@@ -34,7 +34,7 @@ def queue(pdk: None) -> Netlist:
 @needs_timer
 def test_a_block_with_a_macro_is_measured(tmp_path: Path) -> None:
     figures, picture = tmp_path / "asic.json", tmp_path / "die.png"
-    with mock.patch("tmesh_hw.asic.report.block", build_queue):
+    with mock.patch("tmesh_hw.asic.report._find_design", build_queue):
         assert main(["measure", "asic", "queue", f"--json={figures}", f"--picture={picture}"]) == 0
     (row,) = json.loads(figures.read_text())
     # In the macro's Liberty file: 0.264 mm², 59 pJ for a write, 48 pJ and over 4 ns for a read.
@@ -63,7 +63,7 @@ def test_no_cell_lies_on_a_macro(queue: Netlist) -> None:
 
 
 def test_a_layout_places_each_macro_of_its_netlist_on_the_die(tmp_path: Path) -> None:
-    with mock.patch("tmesh_hw.asic.report.block", build_queue):
+    with mock.patch("tmesh_hw.asic.report._find_design", build_queue):
         (job,) = layouts(["queue"], tmp_path)
     settings = json.loads((job / "config.json").read_text())
     ((name, instance),) = settings["MACROS"][SRAM]["instances"].items()
