@@ -17,7 +17,6 @@ pytestmark = pytest.mark.slow
 EXAMPLES = Path(__file__).parents[2] / "examples"
 
 
-@pytest.mark.long
 def test_the_ros_example_prints_the_true_pad() -> None:
     pytest.importorskip("cyclonedds", reason="`make robots` installs cyclonedds")
     path = EXAMPLES / "07_connect_ros2.py"

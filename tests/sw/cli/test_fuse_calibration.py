@@ -84,20 +84,12 @@ DRIVES = {
     "sparse odometry": Drive(hertz=0.3, speed=0.3, seconds=600),
     "many robots": Drive(robots=24, seconds=90, hertz=1),
 }
-
-#: The drives that CI calibrates.
-CHECKED = "biased radios", "common offset", "long ranges", "outliers", "sightings"
-
 SWAMPED = pytest.param(
     Drive(robots=6, outliers=0.2),
-    marks=[
-        pytest.mark.long,
-        pytest.mark.xfail(reason="the tracker rejects edges with so many outliers", strict=False),
-    ],
+    marks=pytest.mark.xfail(reason="the tracker rejects edges with so many outliers", strict=False),
 )
 
 
-@pytest.mark.long_cases(drive=[drive for name, drive in DRIVES.items() if name not in CHECKED])
 @pytest.mark.slow
 @pytest.mark.parametrize("drive", [*DRIVES.values(), SWAMPED], ids=[*DRIVES, "many outliers"])
 def test_the_calibrated_noise_is_within_half_of_the_true_one(drive: Drive) -> None:
@@ -303,7 +295,6 @@ def test_a_real_recording_needs_no_truth(name: str) -> None:
     assert own.inside.mean() >= 0.9
 
 
-@pytest.mark.long_cases(name=["brussels-2", "brussels-3", "miluv-1", "labyrinth", "plaza-2"])
 @pytest.mark.slow
 @pytest.mark.parametrize("name", UWB_NOISE)
 def test_a_real_recording_needs_no_stated_noise(name: str) -> None:

@@ -53,11 +53,7 @@ def draw_site(seed: int) -> tuple[Site, np.random.Generator]:
     return make_site(seed, robots, anchors, rng.random() < 0.5, rng.choice([0.03, 0.1])), rng
 
 
-SEEDS = [
-    1000,
-    *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1001, 1004)),
-    *(pytest.param(seed, marks=pytest.mark.long) for seed in range(1004, 1016)),
-]
+SEEDS = [1000, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1001, 1016))]
 
 
 @pytest.mark.parametrize("seed", SEEDS)
@@ -78,7 +74,6 @@ def test_a_right_log_raises_no_doubt_and_loses_nothing(seed: int) -> None:
     assert len(log.entries) == len(site.times) * (len(site.truth) + len(site.ranges))
 
 
-@pytest.mark.long_cases(name=["labyrinth", "miluv-1", "plaza-2"])
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["labyrinth", "miluv-1", "miluv-3", "plaza-2"])
 def test_a_real_recording_is_doubted_only_with_a_spoilt_survey(name: str) -> None:

@@ -316,7 +316,7 @@ def test_a_last_anchor_needs_its_cells_but_no_line_end(title: str, end: str, anc
     assert ("cut short in line 5" in " ".join(log.notes)) == (anchor is None)
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_an_hour_of_rostopic_fits_the_limits() -> None:
     titles = ["%time", *(f"field.covariance{k}" for k in range(89))]
     rows = (f"{10**18 + k * 20_000_000}{',0.0012' * 89}\n" for k in range(180_000))

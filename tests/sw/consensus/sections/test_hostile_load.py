@@ -90,7 +90,7 @@ def test_sieges_keep_every_promise():
     assert decisions == 24
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_more_sieges_keep_every_promise():
     run_sieges(12, 4)
 

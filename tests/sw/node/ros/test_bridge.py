@@ -187,7 +187,6 @@ def test_the_evidence_of_a_silent_sensor_expires(rig: Rig) -> None:
     await_truthy(decide_next_slot)
 
 
-@pytest.mark.long
 def test_a_restarted_bridge_keeps_its_frames_and_fetches_newer_ones(rig: Rig) -> None:
     words, log = ("axes=frames", "gust=direction", "--namespace=/again"), rig.log.with_stem("again")
 

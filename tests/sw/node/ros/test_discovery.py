@@ -102,7 +102,6 @@ def test_the_bridge_on_the_network_meets_default_peers_on_both_machines(
             check_meeting([*machine, *program], "default", f"machine{number}")
 
 
-@pytest.mark.long
 def test_a_bridge_without_any_peer_names_the_likely_causes(
     lone_node: Path, machines: tuple[list[str], list[str]], tmp_path: Path
 ) -> None:

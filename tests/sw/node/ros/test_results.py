@@ -52,7 +52,6 @@ def robot(lone_node: Path) -> Robot:
     return Robot(lone_node)
 
 
-@pytest.mark.long
 def test_an_old_request_latches_nothing_even_after_a_restart(robot: Robot) -> None:
     with robot.run_bridge("meet=point", "--max-age=0.1"):
         for number in range(70):

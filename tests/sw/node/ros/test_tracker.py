@@ -158,7 +158,6 @@ def test_each_tick_has_its_certificate(simulator: Simulator) -> None:
     assert certificate.time <= simulator.time - LATENCY + STEP
 
 
-@pytest.mark.long
 def test_the_tree_follows_a_clock_that_starts_again(simulator: Simulator) -> None:
     simulator.collect_trees(0, 1)
     simulator.time = 50.0
@@ -166,7 +165,6 @@ def test_the_tree_follows_a_clock_that_starts_again(simulator: Simulator) -> Non
     check_trees(simulator.collect_trees(0, 7), 0)
 
 
-@pytest.mark.long
 def test_a_restarted_bridge_finds_the_same_frames(simulator: Simulator) -> None:
     simulator.bridges[1].kill()
     simulator.bridges[1] = simulator.stack.enter_context(simulator.run_bridge(1))
@@ -194,7 +192,6 @@ def test_the_bridge_leaves_odometry_to_another_localiser(simulator: Simulator) -
     await_truthy(lambda: "robot0/odom" in simulator.collect_trees(0, 1)[0])
 
 
-@pytest.mark.long
 def test_the_tree_goes_on_across_a_change_of_members(simulator: Simulator) -> None:
     swarm = Swarm.load(simulator.homes[0] / "swarm.json")
     rules = swarm.sections.model_copy(update={"window": 7.0})
@@ -207,7 +204,6 @@ def test_the_tree_goes_on_across_a_change_of_members(simulator: Simulator) -> No
     check_trees(simulator.collect_trees(0, 7), 0)
 
 
-@pytest.mark.long
 def test_the_tree_goes_on_when_the_robot_gets_another_number(tmp_path: Path) -> None:
     homes = folders(tmp_path, 2, find_free_ports(2))
     domain, log = find_free_domain(), tmp_path / "log"

@@ -122,7 +122,7 @@ def test_the_keys_of_slots_have_no_effect():
     assert simulate(**changes) == simulate()
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_tmesh_run_reports_the_shipped_stream(capsys):
     assert main(["run", "stream", "--json", "stream.json"]) == 0
     printed, result = capsys.readouterr().out, json.loads(Path("stream.json").read_text())
