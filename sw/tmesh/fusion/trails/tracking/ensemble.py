@@ -152,6 +152,7 @@ class Ensemble:
         self.reset_scales(chosen & (self.status == LOST))
         self.states[:, nodes, :SCALE] = seed_bank(estimate.poses[nodes])
         self.add_unseen_yaw(estimate, chosen, ENSEMBLE)
+        walled = self.edges[self.edges["excess"] > 0]  # `estimate` has left their ranges out
         self.drop_tracks(chosen)
         self.nodes["suspect"][nodes] = False
         self.status[nodes] = np.where(estimate.grants.has_pose[nodes], FULL_POSE, POSITION_ONLY)
@@ -162,6 +163,7 @@ class Ensemble:
         edges["loss"] = np.rint(estimate.fit.losses * MILLI)
         is_tracked = (self.status[graph.ends] > LOST).all(axis=1)
         self.store_edges(sort_edges(edges[is_tracked & chosen[graph.ends].any(axis=1)]))
+        self.store_edges(walled)
 
     def add_unseen_yaw(self, estimate: SwarmEstimate, chosen: BoolArray, layer: int) -> None:
         """Add each heading's drift since the middle of its newest body, which no sample shows.

@@ -9,6 +9,7 @@ import pytest
 
 import tmesh
 from tests.sw.fusion.trails.worlds import World, mark_wrong, read_pose, relate, subtract
+from tmesh.simulation.swarm.flights import draw_flight
 
 TICKS = range(30, 121, 5)
 
@@ -227,3 +228,16 @@ def test_ranges_between_the_keyframes_cost_few_poses_in_fast_flight():
         sum(count_poses(seed, at) for seed in range(12)) for at in ([0, 1], [0.3, 0.6, 1.4, 1.7])
     )
     assert between >= 0.8 * on > 50
+
+
+def test_a_wall_stays_known_while_a_robot_without_levels_joins_again():
+    flight, fused = draw_flight(8, 7012, seconds=210, mission="wander", spacing=10), None
+    sides = flight.truth[:, 0, 0].argsort().argsort() < 3
+    flight.ranges[sides != sides[:, None], 64:] += 1.5
+    for now, trails in enumerate(itertools.islice(flight.replay(), 90)):
+        if now >= 29 and now % 5 == 4:
+            fused = tmesh.fuse(trails, 2, previous=fused)
+    assert len(fused.value.protection) < len(fused.value.poses) == 8
+    assert set(fused.pruned) == {
+        (i, j) for i, j in itertools.combinations(range(8), 2) if sides[i] != sides[j]
+    }
