@@ -37,10 +37,8 @@ def find_backing(graph: FactorGraph, fit: GraphFit, grants: Grants) -> tuple[Boo
 def mark_backbone(graph: FactorGraph, kept: BoolArray, members: BoolArray) -> BoolArray:
     """Mark the largest backbone of `members` whose `kept` edges withstand the bank's g liars."""
     window, ends = graph.window, graph.ends[kept & ~graph.height_edges].tolist()
-    robots, neighbours = (
-        _to_bitmask(members & window.is_robot),
-        _list_neighbours(ends, window.robots),
-    )
+    robots = _to_bitmask(members & window.is_robot)
+    neighbours = _list_neighbours(ends, window.robots)
     backbone = find_largest_backbone(neighbours, robots, window.protected)
     return np.array([backbone >> node & 1 for node in range(window.nodes)], np.bool_)
 
