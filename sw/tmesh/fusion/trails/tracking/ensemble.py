@@ -138,7 +138,11 @@ class Ensemble:
         """Forget the marked nodes of `window`, with their edges."""
         if np.count_nonzero(lost):
             self.status[lost] = LOST
-            self.edges = self.edges[~np.isin(self.edges["ends"], np.flatnonzero(lost)).any(axis=1)]
+            self.drop_edges(lost)
+
+    def drop_edges(self, nodes: BoolArray) -> None:
+        """Forget the edges of the marked `nodes`, and the walls on them."""
+        self.edges = self.edges[~np.isin(self.edges["ends"], np.flatnonzero(nodes)).any(axis=1)]
 
     def reset_scales(self, marked: BoolArray) -> None:
         """Forget what the filter has learned about the scales of the `marked` robots."""

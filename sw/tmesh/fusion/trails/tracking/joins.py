@@ -91,6 +91,7 @@ def join_nodes(
     joined = ensemble.copy()
     joined.note_reasons(acquired, wanted)
     if solved.any():
+        joined.drop_edges(solved & ~track.grants.has_pose)  # a wrong pose fakes walls
         poses = widen_newcomers(acquired.graph, acquired.poses)
         joined = start_nodes(joined, dataclasses.replace(acquired, poses=poses), solved, core)
         joined, track = assess(joined, build_graph(joined), core)
