@@ -6,7 +6,7 @@ and gains each author that has over f links into it. Without any f authors, each
 a link to an earlier one. Sets of authors are bitmasks.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 
 
 def find_backbone(neighbours: Sequence[int], members: int, faults: int, spare: int) -> int:
@@ -20,26 +20,27 @@ def find_backbone(neighbours: Sequence[int], members: int, faults: int, spare: i
     starts = [author for author in degrees if degrees[author] >= faults]
     if len(starts) < needed:
         return 0
-    reached = 0
-    for start in sorted(starts, key=lambda author: -degrees[author])[: faults + 1]:
-        if not reached >> start & 1:
-            clique = _find_clique(neighbours, members, start, faults + 1)
-            backbone = _grow_backbone(neighbours, members, clique, faults)
-            if backbone.bit_count() >= needed:
-                return backbone
-            reached |= backbone
-    return 0
+    starts.sort(key=lambda author: -degrees[author])
+    found = _search(neighbours, members, starts[: faults + 1], faults)
+    return next((backbone for backbone in found if backbone.bit_count() >= needed), 0)
 
 
 def find_largest_backbone(neighbours: Sequence[int], members: int, faults: int) -> int:
     """Return the largest backbone that the search finds from any start, or else 0."""
-    best = reached = 0
-    for start in _list(members):
+    return max(_search(neighbours, members, _list(members), faults), key=int.bit_count, default=0)
+
+
+def _search(
+    neighbours: Sequence[int], members: int, starts: Iterable[int], faults: int
+) -> Iterator[int]:
+    """Yield a backbone, or 0, for each of the `starts` that no earlier backbone has reached."""
+    reached = 0
+    for start in starts:
         if not reached >> start & 1:
             clique = _find_clique(neighbours, members, start, faults + 1)
             backbone = _grow_backbone(neighbours, members, clique, faults)
-            best, reached = max(best, backbone, key=int.bit_count), reached | backbone
-    return best
+            reached |= backbone
+            yield backbone
 
 
 def _find_clique(neighbours: Sequence[int], members: int, start: int, size: int) -> int:
