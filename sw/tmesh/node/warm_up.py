@@ -6,12 +6,10 @@ The kernels for trails take long, so a node compiles and checks them only once i
 
 import asyncio
 import contextlib
-import fcntl
 import functools
 import logging
 import os
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from importlib.metadata import version
 
 from tmesh.consensus.genesis import SectionRules
@@ -23,9 +21,6 @@ from tmesh.support.files import cache_folder
 from tmesh.support.threads import count_threads
 
 log = logging.getLogger("tmesh.node")
-
-#: The most seconds that a node waits for another's compilation, and those between its checks.
-PATIENCE, POLL = 120.0, 0.05
 
 
 def open_model(rules: SectionRules) -> Device:
@@ -86,9 +81,8 @@ class TrailKernels:
 @functools.cache
 def _compile_trails() -> None:
     log.info("loading the compiled fusion of trails; a machine's first use compiles it")
-    with _let_one_lead():
-        _check_kernels("trail")
-        _check_sample("trail", CoreConfig())
+    _check_kernels("trail")
+    _check_sample("trail", CoreConfig())
 
 
 @functools.cache
@@ -96,12 +90,11 @@ def _compile(config: CoreConfig) -> None:
     from tmesh.fusion.samples import compile_trail_reader
 
     log.info("loading the compiled fusion; a machine's first start compiles it")
-    with _let_one_lead():
-        _check_kernels("map")
-        _check_frame_kernels()
-        for name in ("direction", "attitude", "frames", "map", "anchored map"):
-            _check_sample(name, config)
-        compile_trail_reader()  # the event loop reads reports, and must not wait for Numba
+    _check_kernels("map")
+    _check_frame_kernels()
+    for name in ("direction", "attitude", "frames", "map", "anchored map"):
+        _check_sample(name, config)
+    compile_trail_reader()  # the event loop reads reports, and must not wait for Numba
 
 
 def _check_kernels(kind: str) -> None:
@@ -151,24 +144,3 @@ def _blame_compiler(subject: str) -> ToolError:
     return ToolError(
         f"the code that Numba {version('numba')} compiled gives wrong bits for {subject}: {remedy}"
     )
-
-
-@contextlib.contextmanager
-def _let_one_lead() -> Iterator[None]:
-    """Let one process fill the cache, while nodes that start with it wait and then just load."""
-    with contextlib.ExitStack() as stack:
-        with contextlib.suppress(FileError, OSError):  # without a cache, each node compiles
-            lock = stack.enter_context((cache_folder() / "compile.lock").open("a"))
-            if not _try_lock(lock.fileno(), fcntl.LOCK_EX):
-                deadline = time.monotonic() + PATIENCE
-                while not _try_lock(lock.fileno(), fcntl.LOCK_SH) and time.monotonic() < deadline:
-                    time.sleep(POLL)
-        yield
-
-
-def _try_lock(descriptor: int, mode: int) -> bool:
-    try:
-        fcntl.flock(descriptor, mode | fcntl.LOCK_NB)
-    except BlockingIOError:
-        return False
-    return True

@@ -1,9 +1,11 @@
 """The cache of compiled kernels on disk. Unlike Numba's own, it also serves a read-only folder."""
 
 import contextlib
+import fcntl
 import hashlib
 import inspect
 import logging
+import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from types import CodeType
@@ -21,13 +23,27 @@ log = logging.getLogger("tmesh")
 #: Why this process has compiled kernels that it could not store.
 failures: list[str] = []
 
+#: The most seconds to wait for another process that compiles a kernel, and those between checks.
+PATIENCE, POLL = 120.0, 0.05
+
 
 def attach_cache(kernel: Any, function: Callable[..., Any]) -> None:
-    """Let Numba's `kernel` of `function` load and store its machine code."""
+    """Let Numba's `kernel` of `function` load and store its machine code.
+
+    If several processes miss it together, one compiles it, and the others then load it.
+    """
     try:
-        kernel._cache = _KernelCache(function)
+        cache = kernel._cache = _KernelCache(function)
     except (FileError, OSError) as error:
         _report_failure(str(error))
+        return
+    load_or_compile = kernel.compile
+
+    def compile_and_unlock(signature: Any) -> Any:
+        with cache.locks:
+            return load_or_compile(signature)
+
+    kernel.compile = compile_and_unlock
 
 
 def _locate_kernels() -> Path:
@@ -68,7 +84,20 @@ class _KernelCache(caching.FunctionCache):
 
     _impl_class = _KernelFiles
 
+    def __init__(self, function: Callable[..., Any]) -> None:
+        super().__init__(function)
+        self.locks = contextlib.ExitStack()  #: held from a miss until the code is stored
+
     def load_overload(self, signature: Any, context: Any) -> Any:
+        if (code := self._load(signature, context)) is not None:
+            return code
+        with contextlib.suppress(OSError):  # without a lock, each process compiles
+            path = Path(self.cache_path, f"{self._impl.filename_base}.lock")
+            path.parent.mkdir(parents=True, exist_ok=True)
+            self.locks.enter_context(_take_turn(path))
+        return self._load(signature, context)
+
+    def _load(self, signature: Any, context: Any) -> Any:
         try:
             return super().load_overload(signature, context)
         except Exception:
@@ -81,6 +110,22 @@ class _KernelCache(caching.FunctionCache):
             super().save_overload(signature, code)
         except Exception as error:
             _report_failure(f"{_locate_kernels()}: {getattr(error, 'strerror', error)}")
+
+
+@contextlib.contextmanager
+def _take_turn(path: Path) -> Iterator[None]:
+    """Lock the file `path`, or go on without the lock if its holder seems to hang."""
+    deadline = time.monotonic() + PATIENCE
+    with path.open("a") as lock:
+        while time.monotonic() < deadline:
+            with contextlib.suppress(BlockingIOError):
+                fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                break
+            time.sleep(POLL)
+        try:
+            yield
+        finally:
+            fcntl.flock(lock, fcntl.LOCK_UN)  # a forked child would keep it beyond `close`
 
 
 def _hash_dependencies(function: Callable[..., Any]) -> str:

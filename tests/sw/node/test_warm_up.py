@@ -1,19 +1,16 @@
 """A node compiles and checks its kernels while it starts. Several nodes compile only once."""
 
-import fcntl
 import functools
 import os
 import pkgutil
 import subprocess
 import sys
-import threading
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
 
 import tmesh
-from tests.waiting import PATIENCE, run_patiently
+from tests.waiting import run_patiently
 from tmesh.core.config import ARITHMETICS, CoreConfig
 from tmesh.fusion.samples import SAMPLES
 from tmesh.node import warm_up
@@ -53,23 +50,6 @@ def test_a_started_node_needs_no_further_code_for_a_contested_map_or_frames(tmp_
     output = subprocess.check_output([sys.executable, "-c", PROGRAM, folder, *files], text=True)
     at_start, later = map(int, output.split())
     assert later == at_start > 0
-
-
-@pytest.mark.parametrize("leader", ["finishes", "hangs"])
-def test_a_node_waits_a_while_for_another_that_compiles(tmp_path, monkeypatch, leader):
-    compiled = threading.Event()
-    monkeypatch.setenv("TMESH_CACHE", str(tmp_path))
-    for check in ("_check_kernels", "_check_frame_kernels", "_check_sample"):
-        monkeypatch.setattr(warm_up, check, lambda *_: compiled.set())
-    monkeypatch.setattr(warm_up, "PATIENCE", 0.5 if leader == "hangs" else PATIENCE)
-    with ThreadPoolExecutor(1) as thread, (tmp_path / "compile.lock").open("a") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        follower = thread.submit(warm_up._compile.__wrapped__, CoreConfig())
-        if leader == "finishes":
-            assert not compiled.wait(0.2)
-            fcntl.flock(lock, fcntl.LOCK_UN)
-        follower.result(PATIENCE)
-    assert compiled.is_set()
 
 
 #: Prints the samples' digests by the golden models. The other kernels run as plain Python, in which

@@ -1,8 +1,10 @@
 """A compiled function may call helpers, and its cache notices when they change."""
 
 import errno
+import fcntl
 import gc
 import importlib
+import itertools
 import os
 import sys
 import time
@@ -12,7 +14,7 @@ from unittest import mock
 import numba
 import numpy as np
 import pytest
-from numba.core import codegen
+from numba.core import codegen, compiler
 
 from tmesh.support.compiled import compiled, inlined
 
@@ -99,6 +101,37 @@ def test_a_read_only_cache_serves_its_kernels_and_a_miss_is_reported_once(
     [message] = caplog.messages
     assert "without a cache" in message
     assert "Read-only file system" in message
+
+
+@pytest.mark.parametrize("leader", ["finishes", "hangs"])
+def test_a_process_waits_a_while_for_another_that_compiles(run, tmp_path, monkeypatch, leader):
+    run(2, 1)
+    [lock], [index] = (list((tmp_path / "cache").rglob(each)) for each in ("*.lock", "*.nbi"))
+    stored = index.read_bytes()
+    index.unlink()
+
+    def finish(seconds):
+        index.write_bytes(stored)
+        fcntl.flock(held, fcntl.LOCK_UN)
+
+    clock = mock.Mock(monotonic=itertools.count(step=10).__next__)
+    clock.sleep.side_effect = finish if leader == "finishes" else None
+    monkeypatch.setattr("tmesh.support.kernel_cache.time", clock)
+    compiling = mock.patch("numba.core.compiler.compile_extra", wraps=compiler.compile_extra)
+    with lock.open() as held, compiling as compile_extra:
+        fcntl.flock(held, fcntl.LOCK_EX)
+        assert run(2, 1) == (21, 1)
+    assert clock.sleep.called
+    assert compile_extra.called == (leader == "hangs")
+
+
+def test_an_interrupted_compilation_leaves_no_lock(run, tmp_path):
+    interrupt = mock.patch("numba.core.compiler.compile_extra", side_effect=KeyboardInterrupt)
+    with interrupt, pytest.raises(KeyboardInterrupt):
+        run(2, 1)
+    [lock] = (tmp_path / "cache").rglob("*.lock")
+    with lock.open() as file:
+        assert fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB) is None
 
 
 def test_threads_that_make_the_first_call_together_compile_one_kernel(monkeypatch):
