@@ -24,20 +24,13 @@ from tmesh.fusion.trails.messages.checkpoint import SUBFILTERS
 
 @functools.lru_cache(maxsize=8)
 def cover_robots(agents: int, protected: int) -> BoolArray:
-    """Mark the subfilters (agents, `SUBFILTERS`) that silence each agent. Callers must not write.
-
-    Each next agent takes the point that keeps the blocks most even.
-    """
+    """Mark the subfilters (agents, `SUBFILTERS`) that silence each agent. Do not write."""
     if math.comb(agents, protected) <= SUBFILTERS:
         sets = list(itertools.combinations(range(agents), protected))
         blocks = np.array([[agent in chosen for chosen in sets] for agent in range(agents)])
     else:
-        points, order = _list_blocks(protected), list[int]()
-        while len(order) < len(points):
-            sizes = points[order].sum(axis=0) + points
-            costs = np.where(np.isin(range(len(points)), order), np.inf, (sizes**3).sum(axis=1))
-            order.append(int(costs.argmin()))
-        blocks = points[np.resize(order, agents)]
+        points = _order_points(protected)
+        blocks = points[np.arange(agents) % len(points)]
     return blocks[:, np.arange(SUBFILTERS) % blocks.shape[1]]
 
 
@@ -55,6 +48,17 @@ def cover_anchors(silent: BoolArray) -> BoolArray:
         silent[:, taken] &= spare[taken] == 1
         silent[anchor, taken] = True
     return silent
+
+
+@functools.cache
+def _order_points(protected: int) -> BoolArray:
+    """Sort the rows of `_list_blocks`, so that each next point keeps the blocks most even."""
+    points, order = _list_blocks(protected), list[int]()
+    while len(order) < len(points):
+        sizes = points[order].sum(axis=0) + points
+        costs = np.where(np.isin(range(len(points)), order), np.inf, (sizes**3).sum(axis=1))
+        order.append(int(costs.argmin()))
+    return points[order]
 
 
 def _list_blocks(protected: int) -> BoolArray:
