@@ -9,6 +9,7 @@ import hashlib
 import io
 import json
 import os
+import shutil
 import subprocess
 import sys
 import tarfile
@@ -60,13 +61,18 @@ def run_programs(source, seeds):
 
 
 def run_release(commit, seeds):
-    """Return a release's output for each seed. The cache keeps its source and these outputs."""
+    """Return a release's output for each seed. The cache keeps its source and these outputs.
+
+    Copies of CI's outputs lie beside this file, so that CI need not compile the release's kernels.
+    """
     name = subprocess.check_output(["git", "rev-parse", commit], cwd=ROOT, text=True).strip()
     if not (folder := cache_folder() / f"release-{name[:12]}").exists():
         archive = subprocess.check_output(["git", "archive", commit, "sw"], cwd=ROOT)
         with tarfile.open(fileobj=io.BytesIO(archive)) as files:
             files.extractall(partial := folder.with_suffix(f".{os.getpid()}"), filter="data")
         partial.rename(folder)
+    for path in (HERE / folder.name).glob("*.json"):
+        shutil.copy(path, folder)
     texts = b"".join((HERE / name).read_bytes() for name in ("missions.py", "programs.py"))
     paths = {s: folder / f"{hashlib.sha256(texts).hexdigest()[:12]}-{s}.json" for s in seeds}
     wanted = [seed for seed in seeds if not paths[seed].exists()]
