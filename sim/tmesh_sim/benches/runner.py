@@ -1,20 +1,24 @@
 """Builds and runs cocotb benches; `tmesh check sim` runs all of them."""
 
 import dataclasses
+import hashlib
 import json
 import os
 import time
 from concurrent.futures import ProcessPoolExecutor
+from importlib.metadata import version
 from pathlib import Path
 from typing import Any
 
 import numpy as np
 from cocotb_tools.check_results import get_results
+from cocotb_tools.config import libs_dir
 from cocotb_tools.runner import Runner, get_runner
 
 from tmesh.core.config import CoreConfig
 from tmesh.core.numeric import IntArray
 from tmesh.support.errors import InvalidInput
+from tmesh.support.files import cache_folder
 from tmesh_hw.engine import Engine
 from tmesh_hw.export import TOP, verilog
 from tmesh_hw.ip import package, ports, soc
@@ -23,7 +27,14 @@ from tmesh_sim.benches.axi_rules import WAITS
 from tmesh_sim.benches.coverage import covered
 from tmesh_sim.block_packets import build_packets, draw_beats
 from tmesh_sim.payload_rows import PayloadField, fields, pack
-from tmesh_sim.toolchain import runtime, runtime_variables, verilator_environment
+from tmesh_sim.toolchain import (
+    building,
+    precompile_headers,
+    runtime,
+    runtime_variables,
+    tool_versions,
+    verilator_environment,
+)
 from tmesh_sim.vectors import build, cases, share, vectors
 
 #: Ports that the bench of a block drives or reads.
@@ -136,7 +147,8 @@ def coverage(folder: Path) -> str:
 
 def quick() -> str:
     """Return the variables for Verilator's makefile that minimise a bench's compile time."""
-    return " ".join([QUICK, *runtime_variables(runtime(vpi=True))])
+    headers = f"USER_CPPFLAGS=-include{precompile_headers('-O0')}"
+    return " ".join([QUICK, headers, *runtime_variables(runtime(vpi=True))])
 
 
 def simulate(
@@ -156,7 +168,9 @@ def simulate(
 
 
 def built(text: str, folder: Path, touched: list[str] | None, make: str) -> Runner:
-    """Build the Verilog `text` with Verilator in `folder`, and return cocotb's runner for it.
+    """Give `folder` a simulator of the Verilog `text`, and return cocotb's runner for it.
+
+    The cache keeps the simulator under a digest of that text, the options and the tools.
 
     `make` holds variables for Verilator's makefile. `touched` lists the signals that cocotb can
     access. If `touched` is None, all signals are exposed, which doubles the time to build and to
@@ -169,18 +183,25 @@ def built(text: str, folder: Path, touched: list[str] | None, make: str) -> Runn
     os.environ.update(environment)
     runner = get_runner("verilator")
     arguments = ["-Wno-fatal", "-Wno-WIDTH", "--x-assign", "fast", "--x-initial", "fast"]
+    tools = tool_versions(), version("cocotb"), str(libs_dir), os.environ.get("WAVES")
+    digest = hashlib.sha256(json.dumps([text, touched, make, arguments, tools]).encode())
     if touched is not None:
         visible = folder / "visible.vlt"
         public = [f'public_flat_rw -module "{TOP}" -var "{port}"' for port in touched]
         visible.write_text("\n".join(["`verilator_config", *public, ""]), encoding="utf-8")
         arguments += ["--no-public-flat-rw", str(visible)]
-    runner.build(
-        sources=[source],
-        hdl_toplevel=TOP,
-        build_args=arguments,
-        build_dir=folder,
-        log_file=folder / "build.log",
-    )
+    with building(simulator := cache_folder() / f"bench-{digest.hexdigest()[:24]}") as scratch:
+        if scratch is not None:
+            runner.build(
+                sources=[source],
+                hdl_toplevel=TOP,
+                build_args=arguments,
+                build_dir=scratch,
+                log_file=folder / "build.log",
+            )
+            (scratch / TOP).replace(simulator)
+    (folder / TOP).unlink(missing_ok=True)
+    (folder / TOP).symlink_to(simulator)
     return runner
 
 
@@ -191,6 +212,7 @@ def tested(runner: Runner, module: str, folder: Path, variables: dict[str, str])
     """
     results = runner.test(
         hdl_toplevel=TOP,
+        hdl_toplevel_lang="verilog",
         test_module=f"tmesh_sim.benches.{module}",
         build_dir=folder,
         test_dir=folder,
