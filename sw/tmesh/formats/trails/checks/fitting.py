@@ -57,28 +57,32 @@ def fit_motions(
     The points are (windows, samples, 2 or 3). Returns the residuals (windows, samples), and where
     the centre of the `others` lies in the frame of the `points`.
     """
-    centres = points.mean(axis=1)
-    points, others = (each[:, None] - each.mean(axis=1)[:, None, None] for each in (points, others))
+    # NumPy is slow along short axes, so arrays are (windows, starts, coordinates, samples).
+    centres, axes = points.mean(axis=1), points.shape[-1]
+    points, others = (each[:, None].swapaxes(2, 3).copy() for each in (points, others))
+    points, others = (each - each.mean(axis=-1, keepdims=True) for each in (points, others))
     yaws, metres = np.tile(_YAWS, (len(points), 1)), metres[:, None]
     shifts = _guess_shifts(_rotate(points, yaws) - others, metres)
+    rows = np.empty((*yaws.shape, axes + 2, metres.shape[-1]))  # the Jacobian, and the residuals
+    units, turning, residuals = rows[:, :, :axes], rows[:, :, -2], rows[:, :, -1]
     for _ in range(_ITERATIONS):  # Gauss–Newton, with Cauchy weights at the median residual
         rotated = _rotate(points, yaws)
-        gaps = rotated + shifts[:, :, None] - others
-        lengths = np.linalg.norm(gaps, axis=-1)
-        residuals, units = lengths - metres, gaps / (lengths[..., None] + _TINY)
-        turning = rotated[..., 0] * units[..., 1] - rotated[..., 1] * units[..., 0]
-        jacobian = np.concatenate([units, turning[..., None]], axis=-1)
-        scale = 2 * np.median(abs(residuals), axis=-1, keepdims=True) + _TINY
-        weighted = (jacobian / (1 + (residuals / scale) ** 2)[..., None]).swapaxes(-1, -2)
-        normal = weighted @ jacobian
-        normal += np.eye(normal.shape[-1]) * (1e-3 * normal + 1e-2)
-        steps = np.linalg.solve(normal, weighted @ residuals[..., None])[..., 0]
-        shifts, yaws = shifts - steps[..., :-1], yaws - steps[..., -1]
+        gaps = rotated + shifts - others
+        lengths = np.sqrt(np.einsum("wscn,wscn->wsn", gaps, gaps))
+        np.subtract(lengths, metres, out=residuals)
+        np.multiply(gaps, 1 / (lengths[:, :, None] + _TINY), out=units)
+        turning[:] = rotated[:, :, 0] * units[:, :, 1] - rotated[:, :, 1] * units[:, :, 0]
+        scale = 2 * _find_medians(abs(residuals))[..., None] + _TINY
+        weights = 1 / (1 + (residuals / scale) ** 2)
+        products = (rows[:, :, :-1] * weights[:, :, None]) @ rows.swapaxes(2, 3)
+        normal, gradient = products[..., :-1], products[..., -1:]
+        steps = np.linalg.solve(normal + np.eye(axes + 1) * (1e-3 * normal + 1e-2), gradient)
+        shifts, yaws = shifts - steps[:, :, :-1], yaws - steps[:, :, -1, 0]
     best = (
         np.arange(len(points)),
         np.log1p(abs(residuals) / scale.min(1)[:, None]).sum(-1).argmin(1),
     )
-    return residuals[best], centres - _rotate(shifts[:, :, None], -yaws)[best][:, 0]
+    return residuals[best], centres - _rotate(shifts, -yaws)[best][..., 0]
 
 
 def _guess_shifts(gaps: FloatArray, metres: FloatArray) -> FloatArray:
@@ -86,16 +90,23 @@ def _guess_shifts(gaps: FloatArray, metres: FloatArray) -> FloatArray:
 
     The `gaps` hardly vary along their least axis, so the length gives that part up to its sign.
     """
-    variances, axes = np.linalg.eigh(gaps.swapaxes(-1, -2) @ gaps)
-    squares = metres**2 - (gaps**2).sum(axis=-1)
-    parts = (squares[:, :, None] @ gaps @ axes)[:, :, 0] / 2
+    variances, axes = np.linalg.eigh(gaps @ gaps.swapaxes(2, 3))
+    squares = metres**2 - (gaps**2).sum(axis=2)
+    parts = (squares[:, :, None] @ gaps.swapaxes(2, 3) @ axes)[:, :, 0] / 2
     parts /= variances + 1e-3 * variances[..., -1:] + _TINY
     rest = squares.mean(axis=-1) - (parts[..., 1:] ** 2).sum(axis=-1)
     parts[..., 0] = np.sqrt(rest.clip(0)) * np.resize([1, -1], len(_YAWS))
-    return np.asarray(axes @ parts[..., None])[..., 0]
+    return np.asarray(axes @ parts[..., None])
 
 
 def _rotate(points: FloatArray, yaws: FloatArray) -> FloatArray:
-    plane = (points[..., 0] + 1j * points[..., 1]) * np.exp(1j * yaws)[..., None]
-    heights = np.broadcast_to(points[..., 2:], (*plane.shape, points.shape[-1] - 2))
-    return np.concatenate([plane.real[..., None], plane.imag[..., None], heights], axis=-1)
+    matrices = np.tile(np.eye(points.shape[2]), (*yaws.shape, 1, 1))
+    matrices[..., 0, 0] = matrices[..., 1, 1] = np.cos(yaws)
+    matrices[..., 0, 1], matrices[..., 1, 0] = -np.sin(yaws), np.sin(yaws)
+    return matrices @ points
+
+
+def _find_medians(values: FloatArray) -> FloatArray:
+    """Do `np.median` along the last axis, by a sort, which is several times as fast."""
+    ordered, count = np.sort(values), values.shape[-1]
+    return (ordered[..., (count - 1) // 2] + ordered[..., count // 2]) / 2
