@@ -33,6 +33,7 @@ _TABLE = {
     "slow": {".": "compat lab sw/legacy"},
     "long": {
         ".": "hw/legacy lab/legacy proofs/legacy sim/legacy",
+        "lab": "test_baselines.py",
         "sw/legacy": "ledger resident rounds test_monogamy.py test_questions_on_cores.py "
         "test_sheaf.py",
     },

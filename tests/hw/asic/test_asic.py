@@ -182,7 +182,7 @@ def test_the_work_of_a_measurement_exposes_a_wrong_cell(block: Netlist, kind: st
         measure(dut, broken, np.zeros(len(block.nets)), workload(dut, OPERATIONS))
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_lane_is_measured_with_its_coefficients_loaded() -> None:
     """`measure` fails unless the cells give the source's results, also as the operands repeat."""
     lane = PatientLane(f=8)

@@ -49,7 +49,7 @@ def test_equals_the_model(name: str, f: int, lanes: int) -> None:
         check_clocks(core, name, dut)
 
 
-@pytest.mark.long_cases(lanes=[4, 16])
+@pytest.mark.long
 @pytest.mark.parametrize("lanes", [1, 4, 16])
 def test_evolves_follow_each_other_at_the_interval(lanes: int) -> None:
     """Sustained throughput: 104, 26 and 7 cycles per evolve at 1, 4 and 16 lanes."""
@@ -60,7 +60,7 @@ def test_evolves_follow_each_other_at_the_interval(lanes: int) -> None:
     assert (received[-1] - received[7]) / (len(received) - 8) <= dut.interval
 
 
-@pytest.mark.long_cases(lanes=[4, 16])
+@pytest.mark.long
 @pytest.mark.parametrize("lanes", [1, 4, 16])
 @pytest.mark.parametrize("name", ["kronecker", "operator_mac"])
 def test_whole_matrices_follow_each_other_at_the_interval(name: str, lanes: int) -> None:

@@ -47,7 +47,7 @@ def _taken_late(dut: Any, rows: list[IntArray]) -> IntArray:
     return np.array(replies)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_no_reply_is_lost_where_none_is_taken() -> None:
     config = CoreConfig(f=14, cordics=1, iterative=False, eigenvectors=False)
     rng = np.random.default_rng(0)

@@ -121,8 +121,7 @@ ENGINES = {
 }
 
 
-@pytest.mark.long_cases(name=["engine", "geometry", "sweeps"])
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize("name", ENGINES)
 def test_an_engine_answers_every_command_wherever_it_ends(name: str) -> None:
     """From a cut header to beyond the longest body. Counters of cycles differ from the model's."""

@@ -135,7 +135,7 @@ def test_a_filler_ends_a_packet_whose_last_operand_has_no_result() -> None:
     assert send_packet(top, [50, 0, 50, 0, 7, 0], [0, 0, 0, 1, 0, 0]) == [(50, 0b01), (0, 0)]
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_triangle_is_as_good_as_a_matrix() -> None:
     whole, half = (
         kind(f=9, n=4, cordics=1, iterative=True) for kind in (HermitianJacobi, TriangleJacobi)

@@ -57,6 +57,7 @@ def test_an_acquisition_takes_fewer_cycles_in_proportion_to_the_lanes() -> None:
     assert cycles[32] <= 0.28 * cycles[8]
 
 
+@pytest.mark.long_cases(name=["ecpix5-trail", "k26-trail"])
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ROBOTS)
 def test_a_tick_fits_the_memories(name: str) -> None:

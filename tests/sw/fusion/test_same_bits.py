@@ -52,7 +52,7 @@ def test_the_published_vectors_keep_their_bits_in_any_order(name: str, version: 
     assert fuse(EVIDENCE[name], 1, device).verdict == verdict
 
 
-@pytest.mark.long_cases(config=["narrow"])
+@pytest.mark.long_cases(config=["narrow", "ecpix5-map"])
 @pytest.mark.slow
 @pytest.mark.parametrize("config", ["default", "narrow", "ecpix5-map", "ulx3s-25f-tensor"])
 def test_the_verilated_core_gives_the_bits_of_the_model(config: str) -> None:

@@ -17,7 +17,11 @@ from tmesh_hw.export import simulation_verilog
 from tmesh_hw.matrix import Core
 from tmesh_sim.board import SimulatedBoard
 
-pytestmark = pytest.mark.slow_cases(device=["verilator", "serial"])
+# The device `serial` is a board of resident states. test_gossip_on_cores.py has a present one.
+pytestmark = [
+    pytest.mark.slow_cases(device=["verilator"]),
+    pytest.mark.long_cases(device=["serial"]),
+]
 
 LSB = 2.0**-16
 #: Bars for the largest error, in LSB of Q(2,16).
