@@ -42,7 +42,6 @@ def test_a_file_without_tracks_is_refused(tmp_path):
         tracks.read_tracks(tmp_path / "tracks.gz")
 
 
-@pytest.mark.long
 def test_real_nodes_certify_a_stream_only_with_a_quorum():
     setup = streams.StreamSetup(live.LiveCase(nodes=2, kind="point"))
     with live.run_case(setup.swarm, find_free_ports(2)) as (swarm, _):

@@ -37,7 +37,7 @@ EXPORTS = {
 }
 
 #: The exports of older units, which take long to write and to lint.
-OLDER = ["engine", "microcoded engine", "solver", "iterative solver"]
+OLDER = ["engine", "solver", "iterative solver"]
 
 TIMED_MODULE = "`timescale 1ns / 1ps\nmodule timed; endmodule\n"
 
@@ -48,6 +48,7 @@ def export(name: str) -> str:
 
 
 @pytest.mark.long_cases(name=OLDER)
+@pytest.mark.slow_cases(name=["microcoded engine"])
 @pytest.mark.parametrize("name", EXPORTS)
 def test_other_tools_take_it_without_a_word(name: str) -> None:
     """Verilator's linter, Icarus and Yosys accept it, and no output is combinational."""
@@ -60,6 +61,7 @@ def test_other_tools_take_it_without_a_word(name: str) -> None:
 
 
 @pytest.mark.long_cases(name=OLDER)
+@pytest.mark.slow_cases(name=["microcoded engine"])
 @pytest.mark.parametrize("name", EXPORTS)
 def test_it_is_one_module_and_has_no_wires_of_no_width(name: str) -> None:
     text = export(name)
@@ -80,7 +82,7 @@ def wrap_in_top(text: str) -> str:
 
 
 @pytest.mark.long_cases(name=[*OLDER, "soc"])
-@pytest.mark.slow_cases(name=["packets"])
+@pytest.mark.slow_cases(name=["microcoded engine", "packets"])
 @pytest.mark.parametrize("name", [*EXPORTS, "soc"])
 def test_it_fits_a_design_with_any_directives_in_either_order(name: str, tmp_path: Path) -> None:
     text = dict(exports())["zynq7020-trail"]() if name == "soc" else export(name)

@@ -95,7 +95,7 @@ def dask(tmp_path):
             process.wait()
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_a_cluster_runs_the_edited_plugin_and_names_its_losses(dask, tmp_path, monkeypatch):
     address, scheduler, worker = dask
     monkeypatch.chdir(tmp_path)
