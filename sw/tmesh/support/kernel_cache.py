@@ -129,10 +129,11 @@ def _take_turn(path: Path) -> Iterator[None]:
 
 
 def _hash_dependencies(function: Callable[..., Any]) -> str:
-    """Hash the constants that `function` and its helpers read, and the helpers' source files.
+    """Hash the constants that `function` and its helpers read, and their source files.
 
     Numba builds all of these into the machine code, but notices a change only in the file of
-    `function` itself. After an update, it would run stale code and might give other bits.
+    `function` itself, and then renews its index before the code. After an update, it would run
+    stale code and might give other bits.
     """
     digest, functions = hashlib.sha256(), [function]
     for caller in functions:
@@ -143,8 +144,7 @@ def _hash_dependencies(function: Callable[..., Any]) -> str:
                 digest.update(f"{value!r},".encode())
             elif inspect.isfunction(value) and value not in functions:
                 functions.append(value)
-    files = dict.fromkeys(helper.__code__.co_filename for helper in functions)
-    for file in list(files)[1:]:
+    for file in dict.fromkeys(each.__code__.co_filename for each in functions):
         digest.update(Path(file).read_bytes())
     return digest.hexdigest()[:16]
 

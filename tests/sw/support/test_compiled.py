@@ -125,13 +125,21 @@ def test_a_process_waits_a_while_for_another_that_compiles(run, tmp_path, monkey
     assert compile_extra.called == (leader == "hangs")
 
 
-def test_an_interrupted_compilation_leaves_no_lock(run, tmp_path):
-    interrupt = mock.patch("numba.core.compiler.compile_extra", side_effect=KeyboardInterrupt)
-    with interrupt, pytest.raises(KeyboardInterrupt):
+def test_a_compilation_holds_its_lock_until_it_is_interrupted(run, tmp_path):
+    def take_lock():
+        [lock] = (tmp_path / "cache").rglob("*.lock")
+        with lock.open() as file:
+            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+
+    def interrupt(*_, **__):
+        with pytest.raises(BlockingIOError):
+            take_lock()
+        raise KeyboardInterrupt
+
+    compiling = mock.patch("numba.core.compiler.compile_extra", interrupt)
+    with compiling, pytest.raises(KeyboardInterrupt):
         run(2, 1)
-    [lock] = (tmp_path / "cache").rglob("*.lock")
-    with lock.open() as file:
-        assert fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB) is None
+    take_lock()
 
 
 def test_threads_that_make_the_first_call_together_compile_one_kernel(monkeypatch):
