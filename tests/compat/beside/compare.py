@@ -9,7 +9,6 @@ import hashlib
 import io
 import json
 import os
-import shutil
 import subprocess
 import sys
 import tarfile
@@ -71,10 +70,10 @@ def run_release(commit, seeds):
         with tarfile.open(fileobj=io.BytesIO(archive)) as files:
             files.extractall(partial := folder.with_suffix(f".{os.getpid()}"), filter="data")
         partial.rename(folder)
-    for path in (HERE / folder.name).glob("*.json"):
-        shutil.copy(path, folder)
     texts = b"".join((HERE / name).read_bytes() for name in ("missions.py", "programs.py"))
     paths = {s: folder / f"{hashlib.sha256(texts).hexdigest()[:12]}-{s}.json" for s in seeds}
+    copies = {seed: HERE / folder.name / path.name for seed, path in paths.items()}
+    paths |= {seed: copy for seed, copy in copies.items() if copy.exists()}
     wanted = [seed for seed in seeds if not paths[seed].exists()]
     for seed, output in zip(wanted, run_programs(folder / "sw", wanted), strict=True):
         paths[seed].write_text(json.dumps(output), encoding="utf-8")
