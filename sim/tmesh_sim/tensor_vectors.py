@@ -1,5 +1,8 @@
 """Draws the inputs of the tensor engine's blocks, with their exact outputs.
 
+`tmesh_sim.vectors` pairs each function with its block, and the cocotb bench
+`tmesh_sim.benches.stream_bench` sends the inputs and compares the outputs.
+
 Operands are ordinary, extreme, or close calls for a rounding or a clip. A bench has 1, 4 or 8 lanes
 of the MAC, which means a step every 16, 4 or 2 cycles.
 """

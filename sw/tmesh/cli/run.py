@@ -38,7 +38,7 @@ def run(
         Path | None,
         typer.Argument(
             help="Scenario file, or a shipped one: gossip, mission, trail, map, stream, frames "
-            "or thousand. If omitted, the scenario default runs the older protocol rounds."
+            "or thousand. Without one, it runs the older protocol, 'rounds'."
         ),
     ] = None,
     device: Annotated[
