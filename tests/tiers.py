@@ -2,7 +2,7 @@
 
 - Without a tier, `make test` runs it.
 - `peripheral`: `make slow` runs it, but it is quick enough to run against each mutant.
-- `slow`: `make slow` runs it.
+- `slow`: `make slow` runs it. Most tests that take two seconds or more have this tier.
 - `long`: only `make long` runs it, outside CI.
 
 The marks `slow_cases` and `long_cases` give a tier to each case in which *any* of the named

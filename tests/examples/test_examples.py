@@ -130,6 +130,7 @@ def test_own_evidence_gives_the_world_behind_the_table_and_ignores_each_lie(run_
     assert point_and_direction[2:] == pytest.approx([1, 0, 0], abs=0.03)
 
 
+@pytest.mark.slow
 def test_the_decoys_are_pruned_and_the_two_faced_agent_is_convicted():
     printed = run_plugin_example("04_write_a_liar.py")
     assert read_numbers(printed, "the map is")[0] < 0.5

@@ -52,6 +52,7 @@ def judge_positions(drive: Drive, document: dict, seed: int = 0) -> tuple[np.nda
     return np.array(errors), np.array(squares) <= -2 * np.log(0.01)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("drive", [Drive(2, 90, hertz=1), Drive(2, 60, hertz=1, anchored=True)])
 def test_printed_deviations_belong_to_the_printed_frame(drive: Drive) -> None:
     noise = "--sensor metres=0.2,range_share=0,bias_metres=0 --drift metres=0.06,degrees=4"
@@ -120,6 +121,7 @@ def test_the_calibrated_noise_is_within_half_of_the_true_one(drive: Drive) -> No
 ANCHORED = Drive(1, 120, metres=0.02, drift=0.02, degrees=1, anchored=True, range_offset=0.3)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "changes",
     [
@@ -172,6 +174,7 @@ def test_a_slow_rover_among_anchors_keeps_all_its_ranges() -> None:
     assert np.linalg.norm(chosen) / len(chosen) ** 0.5 <= 1.2 * np.mean(stated**2) ** 0.5
 
 
+@pytest.mark.slow
 def test_calibration_takes_the_median_of_a_repeated_stamp_as_the_tracker_does() -> None:
     rows, repeated = replace(ANCHORED, seconds=40, hertz=1).to_rows(), []
     for row, error in zip(rows, np.random.default_rng(0).uniform(0.5, 1, len(rows)), strict=True):
@@ -210,6 +213,7 @@ def test_rough_sensors_cost_calibration_few_more_poses_than_the_true_noise() -> 
     assert np.mean(own) >= max(0.8 * np.mean(best), 0.6 * DRIVES["rough"].robots)
 
 
+@pytest.mark.slow
 def test_the_printed_options_and_python_reproduce_the_calibration(capsys) -> None:
     rows = Drive(robots=1, seconds=60, anchored=True, range_scale=1.1, odometry_scale=0.8).to_rows()
     document, scope = fuse(rows), {"tmesh": tmesh}
@@ -325,13 +329,14 @@ def test_a_calibration_with_an_absurd_drift_changes_no_result(monkeypatch, capsy
     assert document["results"] == fuse(rows, "--sensor bias_metres=0.5")["results"]
 
 
-@pytest.mark.slow_cases(robots=[4])
+@pytest.mark.slow
 @pytest.mark.parametrize("robots", [2, 4])
 def test_a_good_log_keeps_the_default_noise(robots: int) -> None:
     rows = Drive(robots, 60, metres=0.05, drift=0.03, degrees=1).to_rows()
     assert fuse(rows, "")["results"] == fuse(rows, "--sensor bias_metres=0.5")["results"]
 
 
+@pytest.mark.slow
 def test_a_replay_notes_each_change_of_its_track(capsys) -> None:
     rows = Drive(seconds=100, metres=0.05, drift=0.03, degrees=1).to_rows()
     for row in rows:

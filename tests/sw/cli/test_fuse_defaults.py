@@ -73,6 +73,7 @@ def test_one_radio_with_an_implausible_offset_gets_no_pose():
     assert [*run_program(mission)["ticks"]["60.0"]["poses"]] == [*"012345"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("start", "metres"), [(0, 2.5), (37, 3)])
 def test_a_robot_whose_ranges_are_grossly_long_stays_a_suspect(start, metres):
     mission = draw(robots=7)
@@ -81,6 +82,7 @@ def test_a_robot_whose_ranges_are_grossly_long_stays_a_suspect(start, metres):
     assert fuse(mission)["results"][-1]["value"]["suspects"] == ["r6"]
 
 
+@pytest.mark.slow
 def test_a_calibration_that_costs_poses_is_not_kept(monkeypatch):
     mission = draw(scale=1.2)
     assert fuse(mission)["calibration"]["drift"]["known_scale"] == pytest.approx(1.2, abs=0.03)
@@ -158,6 +160,7 @@ def scale_times(mission, factor):
     return dataclasses.replace(mission, times=mission.times * factor, measurements=rows)
 
 
+@pytest.mark.slow
 def test_times_in_milliseconds_are_refused_with_the_way_out(capsys):
     mission = scale_times(draw(), 1000)
     assert main(["fuse", *write_tables(mission), "--tum", "poses"]) == 2
@@ -167,6 +170,7 @@ def test_times_in_milliseconds_are_refused_with_the_way_out(capsys):
     assert len(document["results"][-1]["deviations"]) == 4
 
 
+@pytest.mark.slow
 def test_sparse_odometry_is_named():
     assert "only every 10 s" in fuse(scale_times(draw(), 10))["doubts"][0]
 

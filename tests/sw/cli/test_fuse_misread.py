@@ -56,6 +56,7 @@ def draw_site(seed: int) -> tuple[Site, np.random.Generator]:
 SEEDS = [1000, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1001, 1016))]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.parametrize("spoil", [permute_ids, swap_axes, change_unit])
 def test_a_spoilt_log_gives_right_poses_or_names_the_cause(spoil, seed: int, fuse) -> None:
@@ -105,6 +106,7 @@ def test_a_survey_that_counts_from_one_is_not_used(fuse) -> None:
     assert document["results"][-1]["frame"] == "r0"
 
 
+@pytest.mark.slow
 def test_two_swapped_ids_leave_the_other_anchors_in_use(fuse) -> None:
     site = make_site(2, anchors=8)
     swapped = site.anchors | {"A1": site.anchors["A5"], "A5": site.anchors["A1"]}
@@ -114,6 +116,7 @@ def test_two_swapped_ids_leave_the_other_anchors_in_use(fuse) -> None:
     check_poses(site, document)
 
 
+@pytest.mark.slow
 def test_calibration_publishes_no_mirror_image(fuse, capsys) -> None:
     site = make_site(3)
     mirrored = {name: point[[1, 0, 2]] for name, point in site.anchors.items()}
@@ -123,6 +126,7 @@ def test_calibration_publishes_no_mirror_image(fuse, capsys) -> None:
     check_poses(site, document)
 
 
+@pytest.mark.slow
 def test_anchors_that_only_one_robot_measures_cost_no_pose_and_get_their_cure(fuse) -> None:
     site = make_site(4, robots=4)
     site.ranges = {ends: m for ends, m in site.ranges.items() if ends[0] == "r0" or ends[1] > "B"}
@@ -319,7 +323,7 @@ def test_a_constant_z_gets_the_advice_that_works_first(fuse, capsys) -> None:
     check_poses(site, fuse(*site.write(), *re.findall(r"--\w+", first))[0])
 
 
-@pytest.mark.slow_cases(factor=[1e6, 1e9])
+@pytest.mark.slow
 @pytest.mark.parametrize("factor", [1e3, 1e6, 1e9])
 def test_times_in_another_unit_get_the_advice_that_works(factor: float, fuse) -> None:
     site = make_site(16)
@@ -429,7 +433,7 @@ def test_a_pause_of_a_year_loses_no_run() -> None:
 # Right data that only look wrong
 
 
-@pytest.mark.slow_cases(factor=[1000])
+@pytest.mark.slow
 @pytest.mark.parametrize("factor", [100, 1000])
 def test_one_liars_odometry_refutes_no_log(factor: int) -> None:
     site = make_site(25, robots=4)
@@ -471,6 +475,7 @@ def test_a_robot_that_is_only_sighted_and_a_diverged_pose_raise_no_warning() -> 
 # Further faults
 
 
+@pytest.mark.slow
 def test_a_long_wait_hides_no_mirror() -> None:
     site, rng = make_site(29), np.random.default_rng(0)
     index = np.arange(-900, 121).clip(0)
@@ -481,6 +486,7 @@ def test_a_long_wait_hides_no_mirror() -> None:
     assert re.search("are not used: .* mirrored", doubt)
 
 
+@pytest.mark.slow
 def test_late_ranges_are_doubted_and_not_calibrated_away(fuse) -> None:
     site = make_site(30, robots=2)
     site.ranges = {ends: np.r_[metres[:4], metres[:-4]] for ends, metres in site.ranges.items()}

@@ -44,9 +44,8 @@ def load_trajectory(name: str, results: list[dict], frame: str | None) -> np.nda
     return lines
 
 
-@pytest.mark.parametrize(
-    "seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, 16))]
-)
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(16))
 def test_a_trajectory_equals_the_result_at_each_tick(seed: int) -> None:
     random = np.random.default_rng(seed)
     climb, tilt, lever, stretch, leap, framed = (random.random(6) < 0.5) * [1, 0.1, 0.3, 0.1, 1, 1]
@@ -89,6 +88,7 @@ def test_a_trajectory_equals_the_result_at_each_tick(seed: int) -> None:
         assert Rotation.from_quat(lines[late, 4:]).approx_equal(truth.rotation[late], 0.1).all()
 
 
+@pytest.mark.slow
 def test_the_trajectories_of_drifting_drones_equal_ticks_between_their_poses() -> None:
     journey = make_journey(5, is_flat=False, noise=0.05)
     results = fuse(list_rows(journey), "--every 1.3 --frame r2 --tum poses")
@@ -130,6 +130,7 @@ def test_ticks_leave_out_only_the_repetitions_in_a_pause(times, every, step, tic
     assert read_stamps(times, step).list_ticks(every) == ticks
 
 
+@pytest.mark.slow
 def test_weeks_of_a_pause_cost_no_ticks_and_no_room(capsys) -> None:
     rows, pause = list_rows(make_journey(4, 12)), 29 * DAY
     later = [row | {"time": row["time"] + pause} for row in rows]
@@ -143,7 +144,7 @@ def test_weeks_of_a_pause_cost_no_ticks_and_no_room(capsys) -> None:
     assert "<!-- pause of 28 days, 23:59:48 -->" in Path("out.svg").read_text()
 
 
-@pytest.mark.slow_cases(is_flat=[True])
+@pytest.mark.slow
 @pytest.mark.parametrize("is_flat", [True, False])
 def test_the_picture_has_heights_for_drones_and_no_room_for_a_brief_doubt(is_flat: bool) -> None:
     results = fuse(list_rows(make_journey(5, 30, is_flat=is_flat)), "--every 1 --picture out.svg")

@@ -34,6 +34,7 @@ def drive_among_anchors(seconds: int, scale: float = 1) -> tuple[list[dict], np.
     return rows, truth
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("options", "times"), [("", ["80"]), ("--every 70", ["70", "80"])])
 def test_robots_keep_their_poses_in_a_formation_at_any_rate_of_output(options, times) -> None:
     journey = make_journey(4, 80)

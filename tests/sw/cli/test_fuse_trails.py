@@ -109,6 +109,7 @@ def test_ranges_start_at_the_antenna() -> None:
     assert measure_misfit(np.array([*result["value"]["agents"].values()]), truth) < 0.03
 
 
+@pytest.mark.slow
 def test_a_trajectory_has_each_pose_and_survives_a_jump_of_the_odometry() -> None:
     journey = make_journey(4, 60)
     poses, jump = journey.odometry[1], RigidTransform.from_exp_coords([0, 0, 2, 30, 9, 0])
@@ -216,7 +217,7 @@ def make_noisy_log(key: str, metres: float) -> list[dict]:
     return rows
 
 
-@pytest.mark.slow_cases(key=["range"])
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("key", "reason"), [("range", "no link"), ("x", "contradicted")], ids=["ranges", "sightings"]
 )
@@ -229,6 +230,7 @@ def test_the_advised_sensor_gives_poses_and_keeps_the_stated_fields(key, reason,
     assert not fuse(rows, f"--sensor {advised}")[0]["reasons"]
 
 
+@pytest.mark.slow
 def test_overstated_noise_gets_the_advice_to_lower_it(capsys) -> None:
     rows = make_noisy_log("x", 0.05)
     [vague] = fuse(rows, "--sensor metres=4,across_metres=4")
@@ -247,6 +249,7 @@ def test_a_far_robot_gets_its_link_without_faults_as_advised(capsys) -> None:
     assert "no link" not in fuse(list_rows(journey), "--faults 0")[0]["reasons"].values()
 
 
+@pytest.mark.slow
 def test_a_map_that_is_not_backed_is_so_with_fewer_faults_as_advised(capsys) -> None:
     rows = list_rows(make_journey(7))
     rows = [row for row in rows if row["robot"] > "r3" or row.get("target", "") < "r6"]
@@ -333,6 +336,7 @@ def test_the_pose_of_a_robot_that_stopped_logging_is_called_old(capsys) -> None:
     assert {row["name"]: row["pose_time"] for row in table}["r3"] == "35.0"
 
 
+@pytest.mark.slow
 def test_the_picture_shows_the_mirror_image_of_level_flight_from_the_side() -> None:
     journey = make_journey(5)
     lifts = RigidTransform.from_translation(np.outer([1, 5, 3, 7, 2], [0, 0, 1]))

@@ -66,6 +66,7 @@ def measure_error(result: dict) -> float:
     return np.degrees((common.mean().inv() * common).magnitude().max())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["in.csv", "in.json", "in.g2o"])
 def test_a_dense_view_graph_passes_in_arithmetic_4_by_default(name: str) -> None:
     result, document = fuse(write(name, join_all(72), false_share=0.2))

@@ -147,6 +147,7 @@ def test_a_gif_animates_the_stages_if_there_are_any(run_gossip, change, frames):
     assert Path("run.gif").stat().st_size < 1e6
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("change", ["config=ulx3s-tensor", "rules.arithmetic=2"])
 def test_an_older_arithmetic_tells_its_own_stages(run_gossip, change):
     text, result = run_gossip(change, options="--device model --picture run.svg")
@@ -171,9 +172,7 @@ def test_size_liars_partition_and_seed_can_be_varied(run_gossip):
     assert "the rotations of 27 links" in text
 
 
-@pytest.mark.slow_cases(phrase=["No frame for the honest agent 0.", "inconclusive"])
-@pytest.mark.slow_cases(phrase=["The frames are wrong", "in doubt 8 agents", "mean weight"])
-@pytest.mark.slow_cases(phrase=["pruned no link", "1 excluded by a fraud proof"])
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("changes", "phrase"),
     [

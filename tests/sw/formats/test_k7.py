@@ -30,6 +30,7 @@ def test_a_share_in_percent_is_refused_with_its_line(tmp_path):
         read_delivery(path, 26)
 
 
+@pytest.mark.slow
 def test_the_well_connected_radios_of_grenoble_are_those_of_its_description():
     trace = find_data("grenoble-radio/grenoble.k7.gz")
     graph = find_good_links(read_well_connected(trace, 26))

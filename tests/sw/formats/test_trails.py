@@ -213,6 +213,7 @@ def test_the_vertices_of_pyfg_are_no_evidence() -> None:
     assert list_entries(read_trails(whole)) == list_entries(read_trails(blind))
 
 
+@pytest.mark.slow
 def test_the_odometry_of_turku_stays_as_near_its_truth_as_the_data_state() -> None:
     path = find_data("turku-tracks/tiers.pyfg.gz")
     words = [line.split() for line in gzip.decompress(path.read_bytes()).decode().splitlines()]

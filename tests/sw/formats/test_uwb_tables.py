@@ -313,6 +313,7 @@ def test_the_direction_of_travel_tells_the_unit_of_the_yaw(unit, pace: float, la
     check_log(read(write_odometry(lambda t, r: pose(t, r, unit)), write_ranges()), pose=pose)
 
 
+@pytest.mark.slow
 def test_a_drone_that_flies_sideways_gets_degrees_and_a_note_if_both_units_fit() -> None:
     def write_flight(yaw) -> tuple[Path, Path]:
         return write_odometry(lambda t, r: (t, r, yaw(0.3 * t))), write_ranges()

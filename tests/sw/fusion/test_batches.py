@@ -21,7 +21,7 @@ def draw_question(rng: np.random.Generator) -> list:
     return [None if rng.random() < 0.1 else entry for entry in evidence]
 
 
-@pytest.mark.slow_cases(config=["ecpix5", "ecpix5-map"])
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("config", "faults"), [("default", None), ("ecpix5", 0), ("ecpix5-map", 0)]
 )

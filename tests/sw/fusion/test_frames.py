@@ -91,6 +91,7 @@ def test_deceived_sensors_cost_no_link_between_honest_agents() -> None:
     assert measure_rms(fused.value, mesh) < 1.2
 
 
+@pytest.mark.slow
 def test_a_third_of_the_agents_with_one_consistent_lie_mostly_fail() -> None:
     """All their triangles close, so the share of closed triangles alone would trust them."""
     meshes = [draw_mesh(64, seed, 21, "invent-turned") for seed in range(7)]

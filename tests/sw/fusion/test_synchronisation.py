@@ -69,7 +69,7 @@ def test_nine_colluders_turn_no_honest_agent(lie):
         assert errors.max() < 8
 
 
-@pytest.mark.slow_cases(tolerance=[0.01, 180])
+@pytest.mark.slow
 @pytest.mark.parametrize("tolerance", [0.01, 8, 180])
 def test_random_statements_never_raise(tolerance):
     for seed in range(20):

@@ -35,6 +35,7 @@ async def decide_frames(nodes):
     assert np.degrees((TRUTH.inv() * agreed * TRUTH[0]).magnitude()).max() < 0.5
 
 
+@pytest.mark.slow
 def test_a_tensor_engine_fuses_frames_without_a_warning(tmp_path, caplog):
     async def work(*nodes):
         await decide_frames(nodes)
@@ -48,6 +49,7 @@ def test_a_tensor_engine_fuses_frames_without_a_warning(tmp_path, caplog):
     assert list_warnings(caplog) == []
 
 
+@pytest.mark.slow
 def test_a_board_for_maps_fuses_maps_and_leaves_frames_to_the_model(tmp_path, caplog):
     async def work(*nodes):
         await decide_map(nodes)
@@ -62,6 +64,7 @@ def test_a_board_for_maps_fuses_maps_and_leaves_frames_to_the_model(tmp_path, ca
     ]
 
 
+@pytest.mark.slow
 def test_a_campaign_varies_the_arithmetic(tmp_path):
     (tmp_path / "frames.toml").write_text(
         'agents = 5\ntopology.kind = "complete"\nquestion.kind = "frames"\nseconds = 1'

@@ -91,6 +91,7 @@ async def test_a_queue_of_slots_delays_no_tick(tmp_path, monkeypatch):
         await calls
 
 
+@pytest.mark.slow
 @simulated
 async def test_ticks_go_on_beside_a_hung_device_and_return_to_it(tmp_path, monkeypatch, caplog):
     caplog.set_level(logging.WARNING)

@@ -173,6 +173,7 @@ def test_a_call_outlasts_a_change_of_members_but_not_its_node(tmp_path):
         endless.result()
 
 
+@pytest.mark.slow
 def test_the_example_in_cpp_compiles_and_decides(tmp_path):
     program, folders = tmp_path / "decide", make_swarm(tmp_path, 2)
     flags = "-std=c++17", "-Wall", "-Wextra", "-Werror"

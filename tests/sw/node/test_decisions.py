@@ -227,6 +227,7 @@ async def test_a_team_decides_alone_and_the_others_learn_of_it(tmp_path):
         assert (await nodes[0].final(nodes[0].decision("crane/hook"))).label == "west"
 
 
+@pytest.mark.slow
 @simulated
 async def test_many_decisions_at_once_end_and_leave_nothing_behind(tmp_path):
     async with running(make_swarm(tmp_path)) as nodes:

@@ -44,6 +44,7 @@ async def await_certificate(stream):
     raise AssertionError("the stream has ended")
 
 
+@pytest.mark.slow
 @simulated
 async def test_maps_follow_a_moving_robot_across_relays_in_time(tmp_path):
     folders = make_swarm(tmp_path)

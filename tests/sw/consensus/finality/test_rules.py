@@ -263,6 +263,7 @@ floods = st.lists(
 )
 
 
+@pytest.mark.slow
 @given(st.integers(0, 6), st.integers(1, 127), floods, st.integers(1, 127))
 @settings(max_examples=150)
 def test_nobody_fills_the_memory_of_an_agent(
@@ -283,6 +284,7 @@ def test_nobody_fills_the_memory_of_an_agent(
     assert len(state.locks) <= 5
 
 
+@pytest.mark.slow
 def test_each_author_fills_its_own_part_only() -> None:
     """Two Byzantine agents, one of them agent 0, with different epochs: the others' votes stay."""
     rules = Rules(3, 0b1111111, 2)
@@ -342,6 +344,7 @@ def test_every_agent_resumes_with_its_own_votes() -> None:
         assert replies == (Begin(2, (1,)), Sign(attest(2, 1)))
 
 
+@pytest.mark.slow
 @given(st.lists(st.tuples(st.sampled_from(Act), st.integers(1, 4), st.integers(0, 1)), max_size=9))
 @settings(max_examples=300)
 def test_signatures_count_the_same_in_any_portions(votes: list[tuple[Act, int, int]]) -> None:

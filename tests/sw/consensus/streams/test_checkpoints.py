@@ -240,7 +240,7 @@ def test_a_slow_acquisition_runs_once_and_its_caller_gets_the_certificate(size, 
         assert sum(not job.checkpoint for job in swarm.select(Collapse, agent)) == 1
 
 
-@pytest.mark.slow_cases(seed=range(1, 12))
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(12))
 def test_unequal_slow_devices_meet_in_one_acquisition_despite_a_liar(seed):
     """Late starts and failed acquisitions put the devices out of step, and each vote is needed."""

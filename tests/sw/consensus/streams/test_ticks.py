@@ -253,6 +253,7 @@ def measure_bytes(agent):
     return total
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("ticks", [200, pytest.param(100_000, marks=pytest.mark.long)])
 def test_memory_and_disk_stay_flat(ticks):
     swarm = Swarm(4, liars={3: STREAM_LIARS["equivocate"]}).launch().run(2)

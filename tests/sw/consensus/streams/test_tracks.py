@@ -80,7 +80,7 @@ def fly(motion, robots=7, hertz=0.25, seed=0, **options):
     return TrailSwarm(world, hertz, **options)
 
 
-@pytest.mark.slow_cases(larger=[4], motion=["wander"])
+@pytest.mark.slow
 @pytest.mark.parametrize("larger", [4, 5])
 @pytest.mark.parametrize("motion", ["formation", "wander"])
 def test_both_sides_keep_their_poses_and_all_are_certified_soon_after_the_healing(motion, larger):
@@ -238,7 +238,8 @@ def play(seed):
     return jumps[True], jumps[False]
 
 
-@pytest.mark.parametrize("seeds", [range(4), pytest.param(range(4, 30), marks=pytest.mark.slow)])
+@pytest.mark.slow
+@pytest.mark.parametrize("seeds", [range(4), range(4, 30)])
 def test_two_maps_with_one_track_share_their_frame_in_adversarial_schedules(seeds):
     within, between = np.transpose([*map(play, seeds)])
     assert within.max() < 1 < 3 < between.max()

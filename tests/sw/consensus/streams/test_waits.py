@@ -65,6 +65,7 @@ def test_neighbours_hear_a_restarted_robot_at_once_however_long_it_stood_still()
     assert heads == sorted(set(heads))
 
 
+@pytest.mark.slow
 def test_a_relay_that_moves_out_of_all_signers_range_is_served_again():
     swarm, line = Swarm(10), [0, 1, 2, 3, 4, 5, 6, 7, 8, 9]
     swarm.links.delay = swarm.links.jitter = 0.0005

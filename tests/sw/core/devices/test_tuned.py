@@ -112,6 +112,7 @@ def test_eigh_and_eigvalsh_give_the_golden_numbers(name, n, config):
         compare(config, lambda device, batch=batch: getattr(device, name)(batch))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("n", [2, 4])
 def test_eigh_accepts_and_refuses_the_same_matrices_as_the_exact_checks(n):
     rng, lsb = np.random.default_rng(n), 2.0**-16

@@ -46,6 +46,7 @@ def test_a_pauli_step_is_the_evolve_of_the_general_blocks() -> None:
         assert np.abs(general - states).max() > 100 * bounds.PAULI_STEP
 
 
+@pytest.mark.slow
 def test_a_noise_free_chain_of_600_does_not_drift() -> None:
     frames = Rotation.random(600, rng=np.random.default_rng(1))
     first = np.concatenate([np.arange(0, 599, 2), np.arange(1, 599, 2)])

@@ -191,6 +191,7 @@ def compare_models(seeds):
     assert device.saturations
 
 
+@pytest.mark.slow
 def test_the_tuned_kernel_gives_the_golden_bits():
     compare_models(range(120))
 

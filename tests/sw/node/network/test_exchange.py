@@ -129,6 +129,7 @@ def test_an_agent_that_moves_is_answered_at_its_new_address() -> None:
         assert two.peers[1].address == there
 
 
+@pytest.mark.slow
 @settings(max_examples=300)
 @given(st.binary(max_size=DATAGRAM_BYTES + 1), st.integers(0, 3))
 def test_bytes_of_a_stranger_change_nothing_and_earn_no_longer_answer(

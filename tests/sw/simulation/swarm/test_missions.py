@@ -79,6 +79,7 @@ def test_a_rebooted_drone_abstains_and_then_starts_a_trail_at_zero() -> None:
     assert (reports[-1].times[0], reports[-1].points[0].tolist()) == (15_000, [0, 0, 0])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [2, 5])
 def test_creeping_liars_make_no_honest_drone_a_suspect(seed: int) -> None:
     result = tmesh.run(Scenario.shipped("mission").varied(device="model"), seed=seed)

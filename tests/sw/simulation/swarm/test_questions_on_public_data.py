@@ -28,6 +28,7 @@ def decide_question(agents: int, edges: str | None = None, **question: Any) -> A
     return answer
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["bluebirds/labels.csv", "noisy-images/labels.csv.gz"])
 def test_observers_certify_the_plurality_of_a_disputed_item(name: str) -> None:
     path = find_data(name)

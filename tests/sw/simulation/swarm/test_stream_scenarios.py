@@ -87,6 +87,7 @@ def test_too_many_liars_show_in_the_error_and_too_many_dead_agents_in_the_ticks(
     assert (result.certified, result.error, result.longest_gap) == (0, None, 3)
 
 
+@pytest.mark.slow
 def test_the_map_follows_moving_agents_and_its_age_counts_as_error():
     def measure(hertz: float, speed: float) -> float:
         topology = {"radius": 2.0, "speed": speed}

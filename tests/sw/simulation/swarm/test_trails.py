@@ -81,6 +81,7 @@ def test_level_flight_needs_heights() -> None:
     assert measure_distortion(run_swarm({"motion": "level", "measures": ["height"]})) < 0.8
 
 
+@pytest.mark.slow
 def test_a_stream_follows_the_flight() -> None:
     """The drones fly 3 m meanwhile, so a map that stood still would err by metres."""
     keys = SWARM | {"hertz": 2, "seconds": 4, "byzantine": {"scatter": 1}}

@@ -41,6 +41,7 @@ def count_right_poses(fused, truth):
     return len(score.placed)
 
 
+@pytest.mark.slow
 def test_drones_thirty_metres_apart_are_acquired_without_heights():
     flights = [curve(7, seed, 30) for seed in range(12)]
     assert sum(count_right_poses(fuse(record(truth)), truth) for truth in flights) >= 0.85 * 84
@@ -54,6 +55,7 @@ def test_three_distant_drones_get_right_heights_or_none(spacing):
     assert sum(count_right_poses(fuse(record(truth)), truth) for truth in flights) >= 18
 
 
+@pytest.mark.slow
 def test_distant_drones_in_level_flight_get_no_height_from_the_noise():
     for seed in range(12):
         world = World(seed, 6, 40, 0.6, "level", ("ranges",), free=0, steps=30)

@@ -146,6 +146,7 @@ def test_ranges_that_differ_between_both_ends_blame_nobody():
     assert (fused.reasons, fused.pruned, fused.value.suspects) == ({5: "no link"}, (), ())
 
 
+@pytest.mark.slow
 def test_the_sightings_of_f_robots_place_no_blind_robot():
     def measure(trail, robot, t, witnesses):
         if robot < 5:
@@ -221,6 +222,7 @@ def test_a_parked_robot_among_moving_ones_gets_a_position_but_no_heading():
     np.testing.assert_allclose(fused.value.seen_from(0).positions[5], gate, atol=0.1)
 
 
+@pytest.mark.slow
 def test_a_robot_whose_heading_slipped_seconds_ago_gets_no_pose():
     pivot = RigidTransform.from_translation(find_odometry(3, 25).translation)
     slip = pivot * RigidTransform.from_rotation(Rotation.from_euler("z", 0.4)) * pivot.inv()

@@ -183,6 +183,7 @@ def test_far_relays_are_spoofed_only_if_their_positions_are_false():
     assert [fused.spoofed for fused in team.follow(ticks=1)] == [(2,), (2,)]
 
 
+@pytest.mark.slow
 def test_a_few_long_edges_keep_two_squads_in_one_map():
     team = Team(36, 36, spacing=2.5)
     team.homes[18:, 0] += 25

@@ -41,7 +41,7 @@ def measure_scores(errors, sigmas):
     return np.sqrt(np.mean(np.square(errors[:, :2] / sigmas[:, :2])))
 
 
-@pytest.mark.slow_cases(robots=[7], motion=["hover"])
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("robots", "motion", "seconds"), [(7, "lines", 120), (4, "hover", 600), (2, "lines", 60)]
 )
@@ -55,6 +55,7 @@ def test_the_covariances_cover_a_lasting_error_of_gps(robots, motion, seconds):
     assert 0.5 < measure_scores(errors, sigmas) < 1.6
 
 
+@pytest.mark.slow
 def test_the_error_of_gps_stays_in_the_covariances_after_the_last_position():
     options = {"sensors": ("ranges", "heights", "gps"), "gps_seconds": 300, "steps": 120}
     worlds = [Outage(seed, motion="lines", speed=2, **options) for seed in range(4)]
@@ -72,7 +73,7 @@ def test_an_error_that_all_receivers_share_leaves_the_relative_covariances_narro
     assert fused.value.relative_covariance(0, 1)[2, 2] < 0.15**2
 
 
-@pytest.mark.slow_cases(robots=[4, 7])
+@pytest.mark.slow
 @pytest.mark.parametrize(("robots", "behind", "metres"), [(8, 3, 1.5), (4, 2, 2), (7, 2, 3)])
 def test_a_wall_between_two_groups_moves_neither_and_takes_no_pose(robots, behind, metres):
     wall = {"wall": metres, "behind": behind, "wall_span": (53, 102)}
@@ -90,6 +91,7 @@ def test_a_wall_between_two_groups_moves_neither_and_takes_no_pose(robots, behin
             assert fused.value.tracked == (now > 30)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("cause", ["wall", "slip"])
 def test_a_far_robot_whose_ranges_all_lengthen_soon_has_a_pose_within_its_covariance(cause):
     for seed in range(3):
@@ -136,6 +138,7 @@ def test_an_offset_that_all_radios_share_is_no_outlier(offset):
     assert abs(errors).max() < 0.3
 
 
+@pytest.mark.slow
 def test_odometry_that_is_worse_than_stated_widens_the_covariances():
     worlds = [
         World(seed, motion="wander", drift=tmesh.Drift(0.07, 3), steps=120) for seed in range(3)
@@ -173,6 +176,7 @@ def test_an_acquisition_in_an_outage_has_at_least_the_drift_since_its_last_range
         assert covariance.diagonal()[:2].min() > 0.55 * world.drift.metres**2 * metres
 
 
+@pytest.mark.slow
 def test_a_further_anchor_along_a_corridor_keeps_the_map_anchored():
     for seed in range(2):
         options = {"flat": True, "sensors": ("ranges", "anchors"), "steps": 260, "reach": 20}
@@ -189,6 +193,7 @@ def test_a_further_anchor_along_a_corridor_keeps_the_map_anchored():
         assert not mark_wrong(errors, sigmas).any()
 
 
+@pytest.mark.slow
 def test_a_slow_pair_with_an_unknown_scale_gets_its_poses():
     published, wrong = [], []
     for seed in range(8):
@@ -205,6 +210,7 @@ def test_a_slow_pair_with_an_unknown_scale_gets_its_poses():
     assert np.mean(wrong) < 0.02
 
 
+@pytest.mark.slow
 def test_ranges_between_the_keyframes_cost_few_poses_in_fast_flight():
     def count_poses(seed, phases):
         rng, radio = np.random.default_rng(seed), tmesh.Sensor(0.1, 0)

@@ -157,7 +157,7 @@ def test_a_lone_robot_is_protected_against_an_anchor_that_moves(speed):
     assert (silent.sum(axis=1).tolist(), silent.sum(axis=0).max()) == (5 * [6], 1)
 
 
-@pytest.mark.slow_cases(seed=[1])
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(2))
 def test_liars_that_mirror_their_odometry_do_not_replace_the_track_even_in_an_audit(seed):
     world, checkpoint = World(seed, 7, flat=True, sensors=("ranges",), steps=100), b""
@@ -209,6 +209,7 @@ def measure_steering(period):
     return max(errors)
 
 
+@pytest.mark.slow
 def test_a_slow_honest_receiver_lets_liars_steer_the_frame_no_further_than_none():
     slow, none = measure_steering(20), measure_steering(1000)
     assert slow < 1.2 * none < 15 / 4  # the liars creep by 15 m
@@ -244,7 +245,7 @@ def count_protected(world, ticks):
     return sum(map(len, margins))
 
 
-@pytest.mark.slow_cases(lie=["mirror"])
+@pytest.mark.slow
 @pytest.mark.parametrize("lie", ["turn", "mirror"])
 def test_liars_that_choose_the_first_map_of_a_formation_break_no_level(lie):
     count = 0
@@ -290,6 +291,7 @@ def test_liars_that_mirror_the_heights_of_two_newcomers_break_no_level(seed):
         assert (errors - levels).max() < (errors + levels).min()  # one shift suits all
 
 
+@pytest.mark.slow
 def test_levels_shrink_soon_after_the_motion_has_refuted_the_rivals_of_an_early_map():
     firsts = []
     for seed in range(4):
@@ -336,7 +338,7 @@ def test_a_height_that_only_liars_observe_gets_its_own_drift_as_its_noise(seed):
     assert count_protected(world, track(world, range(30, 401, 5), falsify)) > 300
 
 
-@pytest.mark.slow_cases(seed=[1, 2])
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(3))
 def test_two_long_ranges_of_eight_do_not_refute_the_clean_subfilter(seed):
     world = HighLiars(seed, 9, spacing=40, motion="level", steps=150)
@@ -384,6 +386,7 @@ def test_a_heading_level_ends_at_half_a_turn_also_in_the_bytes():
     assert max(level.heading for level in stored.protection.values()) == np.pi
 
 
+@pytest.mark.slow
 def test_most_headings_stay_within_three_sigmas_while_liars_shift_half_of_a_slow_formation():
     scores = []
     for seed in range(3):

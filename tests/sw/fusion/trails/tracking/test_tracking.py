@@ -381,6 +381,7 @@ def test_drones_whose_heights_nothing_fixes_get_no_pose(seed):
     assert counts["published"] == 0 < counts["wanted"]
 
 
+@pytest.mark.slow
 def test_random_missions_publish_no_wrong_pose():
     counts = sum(map(count_poses, range(25)), Counter())
     assert counts["wrong"] <= counts["published"] / 1000
