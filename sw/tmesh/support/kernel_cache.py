@@ -121,7 +121,7 @@ def _take_turn(path: Path) -> Iterator[None]:
             with contextlib.suppress(BlockingIOError):
                 fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
                 break
-            time.sleep(POLL)
+            time.sleep(POLL)  # a blocking `flock` has no timeout
         try:
             yield
         finally:

@@ -21,16 +21,17 @@ def find_backbone(neighbours: Sequence[int], members: int, faults: int, spare: i
     if len(starts) < needed:
         return 0
     starts.sort(key=lambda author: -degrees[author])
-    found = _search(neighbours, members, starts[: faults + 1], faults)
-    return next((backbone for backbone in found if backbone.bit_count() >= needed), 0)
+    backbones = _grow_backbones(neighbours, members, starts[: faults + 1], faults)
+    return next((backbone for backbone in backbones if backbone.bit_count() >= needed), 0)
 
 
 def find_largest_backbone(neighbours: Sequence[int], members: int, faults: int) -> int:
     """Return the largest backbone that the search finds from any start, or else 0."""
-    return max(_search(neighbours, members, _list(members), faults), key=int.bit_count, default=0)
+    backbones = _grow_backbones(neighbours, members, _list(members), faults)
+    return max(backbones, key=int.bit_count, default=0)
 
 
-def _search(
+def _grow_backbones(
     neighbours: Sequence[int], members: int, starts: Iterable[int], faults: int
 ) -> Iterator[int]:
     """Yield a backbone, or 0, for each of the `starts` that no earlier backbone has reached."""
