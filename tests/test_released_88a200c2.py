@@ -81,9 +81,9 @@ def folders() -> list[Path]:
     return move_to_free_ports()
 
 
-def check_tick(fused: tmesh.Fused, name: str) -> None:
+def check_tick(fused: tmesh.Fused, truth: Any) -> None:
     """Check a map's honest robots against the truth, and their levels against the release's."""
-    result, truth = describe_value(fused.verdict), TRUTH[name]
+    result = describe_value(fused.verdict)
     assert (result["backed"], result["ambiguous"]) == (True, False)
     if len(truth["honest"]) == len(truth["poses"]):
         check_map(result["value"], truth)
@@ -94,13 +94,15 @@ def check_tick(fused: tmesh.Fused, name: str) -> None:
     assert (levels <= GROWTH * np.array(truth["greatest levels"])).all()
 
 
-def follow_track(world: str, times: list[int], fused: tmesh.Fused | None = None) -> set[str]:
+def follow_track(
+    world: str, times: list[int], fused: tmesh.Fused | None = None, truth: Any = TRUTH
+) -> set[str]:
     """Fuse and check a world's trails at each of `times`, and return the names of the tracks."""
     tracks = set()
     for end in times:
         fields = [{"kind": "trail", "evidence": trail} for trail in read_trails(world, end)]
         fused = tmesh.fuse([*map(parse_evidence, fields)], faults=1, previous=fused)
-        check_tick(fused, f"{world} {end}")
+        check_tick(fused, truth[f"{world} {end}"])
         tracks.add(fused.value.track)
     return tracks
 
@@ -112,7 +114,7 @@ def read_frames(name: str) -> tuple[list[tmesh.Frames], Any]:
         {int(peer): Rotation.from_quat(turn, scalar_first=True) for peer, turn in seen.items()}
         for seen in world["links"]
     )
-    return [*map(tmesh.Frames, links)], world
+    return [tmesh.Frames(own, one_sided=world.get("one_sided", False)) for own in links], world
 
 
 # Programs
@@ -163,8 +165,12 @@ def test_released_logs_fuse_to_the_truth_under_the_released_titles(arguments: st
 
 @pytest.mark.parametrize("name", EXPECTED["frames"])
 def test_frames_prune_the_false_links_and_fit_the_truth(name: str) -> None:
-    (evidence, world), released = read_frames(name), EXPECTED["frames"][name]
-    fused = tmesh.fuse(evidence)
+    check_frames(name, EXPECTED["frames"][name])
+
+
+def check_frames(name: str, released: Any, **options: Any) -> None:
+    evidence, world = read_frames(name)
+    fused = tmesh.fuse(evidence, **options)
     assert {flag: getattr(fused, flag) for flag in released["flags"]} == released["flags"]
     assert [*map(list, fused.pruned)] == sorted(world["false"])
     truth = Rotation.from_quat(world["truth"], scalar_first=True).inv()
@@ -231,20 +237,24 @@ def test_the_released_engine_keeps_its_configuration() -> None:
 def test_matrix_calls_keep_their_bits(name: str) -> None:
     with np.load("matrices.npz") as archive:
         stored = dict(archive)
-    u, k, x, a, b, rho = (stored.pop(operand) for operand in ("u", "k", "x", "a", "b", "rho"))
+    operands = [stored.pop(operand) for operand in ("u", "k", "x", "a", "b", "rho")]
     with tmesh.open_device(name, ENGINE) as device:
-        calls = {
-            "kron": [device.kron(a, b)],
-            "conjugate": [device.conjugate(u, x)],
-            "partial_trace": [device.partial_trace(x), device.partial_trace(x, keep=1)],
-            "evolve": [*device.evolve(u, a, b), *device.evolve(k, a, b, weight=True)],
-            "eigh": [*device.eigh(x), *device.eigh(a)],
-            "eigvalsh": [device.eigvalsh(x)],
-            "entropy": [*map(device.entropy, (rho, a)), device.entropy(rho, diagonal=True)],
-        }
+        calls = call_matrices(device, *operands)
     for key, released in stored.items():
         call, index = key.split()
         np.testing.assert_array_equal(calls[call][int(index)], released, key, strict=True)
+
+
+def call_matrices(device, u, k, x, a, b, rho):
+    return {
+        "kron": [device.kron(a, b)],
+        "conjugate": [device.conjugate(u, x)],
+        "partial_trace": [device.partial_trace(x), device.partial_trace(x, keep=1)],
+        "evolve": [*device.evolve(u, a, b), *device.evolve(k, a, b, weight=True)],
+        "eigh": [*device.eigh(x), *device.eigh(a)],
+        "eigvalsh": [device.eigvalsh(x)],
+        "entropy": [*map(device.entropy, (rho, a)), device.entropy(rho, diagonal=True)],
+    }
 
 
 def test_relax_keeps_its_bits_in_a_batch() -> None:
@@ -280,8 +290,12 @@ def test_the_gateware_gives_the_released_replies() -> None:
 
 @pytest.mark.slow
 def test_the_exported_engine_keeps_its_files_ports_and_registers() -> None:
-    run_tmesh(f"verilog --config {ENGINE} --folder ip")
-    released, module = EXPECTED["verilog"], Path("ip/tmesh_ulx3s_tensor.v")
+    check_export(ENGINE, EXPECTED["verilog"])
+
+
+def check_export(engine: str, released: Any) -> None:
+    run_tmesh(f"verilog --config {engine} --folder ip")
+    module = Path(f"ip/tmesh_{engine.replace('-', '_')}.v")
     assert released["files"].keys() <= {path.name for path in module.parent.iterdir()}
     verilog, header = (module.with_suffix(end).read_text(encoding="utf-8") for end in (".v", ".h"))
     declared = re.findall(r"^  (input|output) (?:\[(\d+):0\] )?(\w+);", verilog, re.MULTILINE)
@@ -307,13 +321,16 @@ def test_released_checkpoints_and_reports_continue_a_track_together(name: str) -
     in_value = bytes.fromhex(VALUES["mission 1044"]["checkpoint"])
     for checkpoint in {Path("checkpoints/mission.bin").read_bytes(), in_value}:
         fused = collapse_reports(REPORTS[name], checkpoint)
-        check_tick(fused, name)
+        check_tick(fused, TRUTH[name])
         assert fused.value.track == VALUES["mission 1044"]["track"]
 
 
 @pytest.mark.parametrize("name", VALUES)
 def test_released_values_keep_their_meaning(name: str) -> None:
-    released = dict(VALUES[name])
+    check_tracked_value(dict(VALUES[name]))
+
+
+def check_tracked_value(released: dict[str, Any]) -> None:
     assert Value.decode(bytes.fromhex(released["encoded"])).track == released.pop("track")
     fields = released["value"] = dict(released["value"])
     fields["protection"] = {  # the record has each robot's levels as a list
@@ -329,11 +346,15 @@ def test_released_certificates_and_recordings_verify_whole(file: str) -> None:
 
 
 def test_the_certificate_of_the_gossip_verifies_under_its_genesis() -> None:
+    check_gossip_certificate(EXPECTED["digest of the run"])
+
+
+def check_gossip_certificate(digest: str) -> None:
     run = json.loads(Path("certificates/gossip.json").read_bytes())
     (answer,) = run["answers"]
     certificate = SlotCertificate.decode(bytes.fromhex(answer["certificate"]))
     certificate.verify(Genesis.decode(bytes.fromhex(run["genesis"])))
-    assert certificate.verdict.digest.hex() == EXPECTED["digest of the run"]
+    assert certificate.verdict.digest.hex() == digest
     assert to_plain(certificate.verdict.result) == answer["value"]
 
 

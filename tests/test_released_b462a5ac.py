@@ -87,7 +87,7 @@ def select(actual: Any, released: Any) -> Any:
 
 def check_stored_value(value: Any, released: Any) -> None:
     """Check that each released field of a value is unchanged. Further fields are allowed."""
-    assert (value and {key: value[key] for key in released}) == released
+    assert ({key: value[key] for key in released} if isinstance(value, dict) else value) == released
 
 
 def check_pose(pose: Any, released: Any) -> None:
@@ -404,7 +404,8 @@ def check_stored_nodes(
         stored = sorted(read_archive(folder))
         for _ in range(2):  # the first start may rewrite files
             run_patiently(check_node(folder, stored))
-        run_patiently(check_bounds(folder))
+        if hertz:
+            run_patiently(check_bounds(folder))
         assert sorted(read_archive(folder)) == stored
 
 

@@ -97,7 +97,7 @@ def check_arguments_and_flags(commands: dict[str, Any]) -> None:
             for spelling in [*option.opts, *option.secondary_opts]
         }
         assert set(released["flags"]) <= flags, name
-        assert len(released["arguments"]) <= len(arguments), name
+        assert len(released.get("arguments", ())) <= len(arguments), name
         assert sum(each.required for each in command.params) <= released["required"], name
 
 
