@@ -40,7 +40,7 @@ async def compile_fusion(rules: SectionRules) -> None:
 
 def fill_cache() -> None:
     """Compile and check the fusion of all kinds. Raises `FileError` unless the cache now has it."""
-    from tmesh.support.kernel_cache import failures
+    from tmesh.support.machine_code import failures
 
     _compile(CoreConfig())
     _compile_trails()

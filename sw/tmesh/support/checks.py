@@ -224,7 +224,7 @@ def numbered(
     `things` names the indexed objects in the error. A `least` of −1 allows −1 for "none".
     """
     outside = np.asarray((array < least) | (array >= end))
-    if np.any(outside):
+    if outside.any():
         index = array[outside].flat[0]
         if end == 0:
             raise InvalidInput(f"{name} holds {index}, but there are no {things}")
@@ -238,7 +238,7 @@ def different(
 ) -> npt.NDArray[np.int64]:
     """Return `pairs` (m, 2) of indices, if no `thing` is paired with itself."""
     alone = pairs[:, 0] == pairs[:, 1]
-    if np.any(alone):
+    if alone.any():
         row = int(np.argmax(alone))
         raise InvalidInput(f"{name}: row {row} pairs {thing} {pairs[row, 0]} with itself")
     return pairs

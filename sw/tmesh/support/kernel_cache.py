@@ -4,7 +4,6 @@ import contextlib
 import fcntl
 import hashlib
 import inspect
-import logging
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -16,12 +15,7 @@ import numpy as np
 from numba.core import caching
 
 from tmesh.support.errors import FileError
-from tmesh.support.files import locate_cache
-
-log = logging.getLogger("tmesh")
-
-#: Why this process has compiled kernels that it could not store.
-failures: list[str] = []
+from tmesh.support.machine_code import locate_kernels, report_failure
 
 #: The most seconds to wait for another process that compiles a kernel, and those between checks.
 PATIENCE, POLL = 120.0, 0.05
@@ -35,7 +29,7 @@ def attach_cache(kernel: Any, function: Callable[..., Any]) -> None:
     try:
         cache = kernel._cache = _KernelCache(function)
     except (FileError, OSError) as error:
-        _report_failure(str(error))
+        report_failure(str(error))
         return
     load_or_compile = kernel.compile
 
@@ -48,17 +42,7 @@ def attach_cache(kernel: Any, function: Callable[..., Any]) -> None:
 
 def _locate_kernels() -> Path:
     settings: Any = numba.config
-    return Path(settings.CACHE_DIR or locate_cache() / "numba")
-
-
-def _report_failure(reason: str) -> None:
-    if not failures:
-        log.warning(
-            "compiling kernels without a cache, so each start is slow (%s): set TMESH_CACHE to a "
-            "folder that is writable, or that `tmesh doctor --compile` filled for this processor",
-            reason,
-        )
-    failures.append(reason)
+    return Path(settings.CACHE_DIR or locate_kernels())
 
 
 class _KernelLocator(caching.UserProvidedCacheLocator):
@@ -109,7 +93,7 @@ class _KernelCache(caching.FunctionCache):
         try:
             super().save_overload(signature, code)
         except Exception as error:
-            _report_failure(f"{_locate_kernels()}: {getattr(error, 'strerror', error)}")
+            report_failure(f"{_locate_kernels()}: {getattr(error, 'strerror', error)}")
 
 
 @contextlib.contextmanager

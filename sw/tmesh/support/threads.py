@@ -48,3 +48,12 @@ def spread_jobs(run: Callable[[T], None], jobs: Sequence[T], threads: int) -> No
         helper.join()
     if errors:
         raise errors[0]
+
+
+def spread_rows(run: Callable[[int, int], int], start: int, stop: int, size: int) -> int:
+    """Sum ``run(first, end)`` over pieces of `size` rows, on the threads of `count_threads`."""
+    if stop - start < 2 * size:
+        return run(start, stop)
+    results, firsts = list[int](), range(start, stop, size)
+    spread_jobs(lambda n: results.append(run(n, min(n + size, stop))), firsts, count_threads())
+    return sum(results)

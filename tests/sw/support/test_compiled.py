@@ -93,7 +93,7 @@ def test_a_read_only_cache_serves_its_kernels_and_a_miss_is_reported_once(
     refuse = mock.Mock(side_effect=OSError(errno.EROFS, "Read-only file system"))
     for name in ("os.mkdir", "os.replace", "tempfile.TemporaryFile"):
         monkeypatch.setattr(name, refuse)
-    monkeypatch.setattr("tmesh.support.kernel_cache.failures", [])
+    monkeypatch.setattr("tmesh.support.machine_code.failures", [])
     with mock.patch("numba.core.compiler.compile_extra", side_effect=AssertionError):
         assert run(2, 1) == (21, 1)
     assert not caplog.messages

@@ -65,14 +65,15 @@ class CoreDevice(Device):
         n, matrices = triangles.get_order(x), triangles.expand(x, 4)
         opcode = triangles.choose_opcode(n, vectors=vectors)
         reply = self._execute(opcode, np.broadcast_to(np.int64(0), matrices.shape), matrices)
-        return Spectra(reply.saturated, reply.values[:, :n], reply.y[:, :n, :n], reply.entropy)
+        results = reply.values[:, :n], reply.y[:, :n, :n], reply.entropy
+        return Spectra(reply.saturated, *map(self._q.value, results))
 
     def _run_pairs(
         self, operators: IntArray, states: IntArray, pairs: IntArray, repeats: int
     ) -> tuple[IntArray, int, int]:
         """Apply `fixed.evolve` to each of `pairs` (m, 2) in turn, `repeats` times over.
 
-        `operators` (1 or m, 4, 4, 2) and the Hermitian `states` (n, 2, 2, 2) are in Q(2, f). All
+        `operators` (1 or m, 4, 4, 2) and the triangles `states` (n, 4) are in Q(2, f). All
         arrays are checked and contiguous, and must not be changed. There is at least one step.
 
         Returns the new states, and the numbers of steps that saturated and that vanished. The
@@ -237,7 +238,7 @@ class CoreDevice(Device):
     ) -> ComplexArray:
         operators = to_plain(self._choose_rounding(Opcode.EVOLVE, u.rows).round_operators(u))
         rounding = self._choose_rounding(Opcode.EVOLVE, states.rows)
-        qubits = triangles.expand(rounding.round_triangles(states), 2)
+        qubits = rounding.round_triangles(states)
         if repeats:
             work, before = (operators, qubits, to_plain(pairs), repeats), self.saturations
             qubits, saturated, vanished = self._run_pairs(*work)
@@ -250,7 +251,7 @@ class CoreDevice(Device):
                     "evolve_pairs: rounding drove states far outside the Bloch ball, so results "
                     "may be wrong: ask for fewer repeats in each call"
                 )
-        return rounding.convert_states(qubits)
+        return rounding.convert_triangles(qubits)
 
     def _purify(self, a: MatrixOperand, kappa: int) -> ComplexArray:
         rounding = self._choose_rounding(Opcode.SQUARE, a.rows)
@@ -265,18 +266,18 @@ class CoreDevice(Device):
 
     def _eigvalsh(self, x: MatrixOperand) -> FloatArray:
         spectra = self._run_spectra(self._round_triangles(x), values=True)
-        return np.multiply(spectra.values, self._q.lsb, order="C")
+        return to_plain(spectra.values)
 
     def _eigh(self, x: MatrixOperand) -> tuple[FloatArray, ComplexArray]:
         spectra = self._run_spectra(self._round_triangles(x), values=True, vectors=True)
-        values = np.multiply(spectra.values, self._q.lsb, order="C")
-        return values, convert_matrices(spectra.vectors, self._q)
+        values = to_plain(spectra.values)
+        return values, to_plain(spectra.vectors).view(np.complex128)[..., 0]
 
     def _entropy(self, x: MatrixOperand, diagonal: bool) -> FloatArray:
         rounded = self._round_triangles(x)
         if diagonal:
             rounded[:, x.order :] = 0
-        return self._q.value(self._run_spectra(rounded, entropy=True).entropy)
+        return to_plain(self._run_spectra(rounded, entropy=True).entropy)
 
     def _round_triangles(self, x: MatrixOperand) -> IntArray:
         opcode = triangles.choose_opcode(x.order, vectors=False)

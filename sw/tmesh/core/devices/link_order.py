@@ -37,22 +37,13 @@ def order_pairs(pairs: IntArray, states: int, latency: int) -> IntArray:
 
     They come closer only where no other pair can fill the gap.
     """
-    levels = number_levels(pairs, states)
-    cycles = np.full(len(pairs) + latency * (levels.max() + 1), -1)
+    from tmesh.core.tuned.levels import number_levels
+
+    levels, depth = number_levels(np.ascontiguousarray(pairs), states)
+    cycles = np.full(len(pairs) + latency * depth, -1)
     ranked, ready = np.argsort(levels, kind="stable"), np.zeros(states, np.int64)
     _fill_cycles(pairs, ranked, latency, ready, np.arange(len(cycles)), cycles)
     return cycles[cycles >= 0][::-1]
-
-
-@compiled
-def number_levels(pairs: IntArray, states: int) -> IntArray:
-    """Return `tmesh.core.devices.pairs.find_levels`, in compiled code."""
-    levels, ready = np.empty(len(pairs), np.int64), np.zeros(states, np.int64)
-    for n in range(len(pairs)):
-        i, j = pairs[n, 0], pairs[n, 1]
-        levels[n] = max(ready[i], ready[j])
-        ready[i] = ready[j] = levels[n] + 1
-    return levels
 
 
 @compiled

@@ -15,9 +15,6 @@ from tmesh.core.isa.opcodes import SPECTRAL, Opcode
 from tmesh.core.isa.relax import HYPOTHESES, RelaxReply
 from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray, IntArray, Q
 
-#: So few 2×2 matrices, as for a direction, stay with the golden model, which compiles faster.
-FEW_QUBITS = 16
-
 #: The commands of `tmesh.core.tuned.datapath`.
 DATAPATH = (Opcode.KRON, Opcode.CONJUGATE, Opcode.PARTIAL_TRACE, Opcode.EVOLVE, Opcode.SQUARE)
 
@@ -48,7 +45,7 @@ class GoldenDevice(CoreDevice):
 class ModelDevice(GoldenDevice):
     """The device ``model``: it gives the golden models' bits, by the kernels of `tmesh.core.tuned`.
 
-    Each method imports its kernel, because importing Numba takes a second.
+    Each method imports its kernel, so that a program loads no compiler that it does not need.
     """
 
     def _is_worth_compiling(self, opcode: Opcode, rows: int) -> bool:
@@ -105,7 +102,7 @@ class ModelDevice(GoldenDevice):
         n = 2 if opcode in (Opcode.EIGENVALUES_2, Opcode.EIGENVECTORS_2) else 4
         is_valid = is_batch(x, self._q) and is_batch(u, self._q) and len(u) == len(x)
         is_tuned = is_valid and self._is_worth_compiling(opcode, len(x))
-        if not is_tuned or (n == 2 and len(x) <= FEW_QUBITS):
+        if not is_tuned:
             return super()._execute(opcode, u, x)
         if opcode in DATAPATH:
             from tmesh.core.tuned import datapath
@@ -124,10 +121,10 @@ class ModelDevice(GoldenDevice):
         return self._run_pairs_on_host(operators, states, pairs, repeats)
 
     def _run_sweeps(self, states: IntArray, links: ColouredLinks, couplings: IntArray) -> IntArray:
-        if not np.array_equal(states, fixed.dagger(states)):
-            return super()._run_sweeps(states, links, couplings)
-        from tmesh.core.tuned.sweeps import run_sweeps
+        from tmesh.core.tuned.sweeps import are_hermitian, run_sweeps
 
+        if not are_hermitian(states):
+            return super()._run_sweeps(states, links, couplings)
         states, saturations = run_sweeps(states, links, couplings, self.config.f)
         self.saturations += saturations
         return states

@@ -11,8 +11,8 @@ import numpy as np
 
 from tmesh.core.devices.matrices import refuse_vanished
 from tmesh.core.devices.operands import find_state_limit
+from tmesh.core.devices.triangles import compress, expand
 from tmesh.core.golden import fixed
-from tmesh.core.isa.tensor import PACKED
 from tmesh.core.numeric import BoolArray, IntArray, Q
 
 #: The signature of `CoreDevice._run_pairs`.
@@ -44,7 +44,7 @@ def run_pairs(
     repeats: int,
 ) -> tuple[IntArray, int, int]:
     """Do the work of `CoreDevice._run_pairs`, with one command `evolve` for each level."""
-    states, saturated, vanished = states.copy(), 0, 0
+    states, saturated, vanished = expand(states, 2), 0, 0
     batches = [
         (np.broadcast_to(_select(operators, rows), (len(rows), 4, 4, 2)), *pairs[rows].T)
         for rows in split_levels(pairs, len(states))
@@ -55,7 +55,7 @@ def run_pairs(
             states[first], states[second] = reply.y[:, :2, :2], reply.y[:, 2:, 2:]
             saturated += int(np.count_nonzero(reply.saturated))
             vanished += int(np.count_nonzero(reply.vanished))
-    return states, saturated, vanished
+    return compress(states), saturated, vanished
 
 
 def refuse_pair(
@@ -69,20 +69,20 @@ def refuse_pair(
     while repeats > 1:
         later, _, vanished = run(operators, states, pairs, repeats // 2)
         states, repeats = (states, repeats // 2) if vanished else (later, repeats - repeats // 2)
-    states = states.copy()
+    states = expand(states, 2)
     for rows in split_levels(pairs, len(states)):
         first, second = pairs[rows].T
         step = fixed.evolve(_select(operators, rows), states[first], states[second], q.f)
         if step.vanished.any():
-            is_lost = step.vanished & ~mark_strays(states[pairs[rows]], q).any(axis=1)
+            is_lost = step.vanished & ~mark_strays(compress(states[pairs[rows]]), q).any(axis=1)
             refuse_vanished(q.value(step.weight[is_lost]), rows[is_lost], (len(pairs),), q)
             return
         states[first], states[second] = step.states[:, 0], step.states[:, 1]
 
 
 def mark_strays(states: IntArray, q: Q) -> BoolArray:
-    """Mark the `states` (..., 2, 2, 2) that lie too far outside the Bloch ball for an operand."""
-    top, bottom, re, im = (states[..., i, j, part] for i, j, part in PACKED[2])
+    """Mark the triangles `states` (..., 4) that lie too far outside the Bloch ball."""
+    top, bottom, re, im = (states[..., k] for k in range(4))
     limit = find_state_limit(q) / q.lsb
     return np.asarray((top + limit) * (bottom + limit) < re * re + im * im)
 

@@ -40,7 +40,11 @@ class Rounding:
 
     def convert_states(self, y: IntArray) -> ComplexArray:
         """Convert computed states (m, 2, 2, 2) to valid density matrices (m, 2, 2)."""
-        return results.states(results.convert_matrices(y, self.q), self.q)
+        return self.convert_triangles(triangles.compress(y))
+
+    def convert_triangles(self, y: IntArray) -> ComplexArray:
+        """Convert the triangles (m, 4) of computed states to valid density matrices (m, 2, 2)."""
+        return results.states(results.convert_matrices(triangles.expand(y, 2), self.q), self.q)
 
     def _round(self, x: MatrixOperand) -> IntArray:
         return x.flatten(operands.integers(x.check(), self.q))

@@ -27,7 +27,8 @@ class SpectraClient:
     def solve_triangles(self, x: IntArray) -> Spectra:
         """Return the eigenvalues and the entropy of `tmesh.core.devices.triangles` `x` (m, 16)."""
         numbers = self.solve_records(pack_records([x.take(_COLUMNS, axis=1)], self._config))
-        return Spectra(numbers[:, 5] != 0, values=numbers[:, :4], entropy=numbers[:, 4])
+        floats = self._config.q.value(numbers)
+        return Spectra(numbers[:, 5] != 0, values=floats[:, :4], entropy=floats[:, 4])
 
     def solve_records(self, records: Records) -> IntArray:
         """Send the packed matrices `records` to the engine, and return its results (m, 6).

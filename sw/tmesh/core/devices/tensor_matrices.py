@@ -27,17 +27,17 @@ class StreamerClient:
 
     def solve_triangles(self, x: IntArray, *, values: bool, vectors: bool) -> Spectra:
         """Return the entropy of `tmesh.core.devices.triangles` `x`, and what else is wanted."""
+        saturated, *results = self._solve_packed(x, values, vectors)
+        return Spectra(saturated != 0, *map(self._config.q.value, results))
+
+    def _solve_packed(self, x: IntArray, values: bool, vectors: bool) -> list[IntArray]:
+        """Return the fields of `Spectra` as integers."""
         n = triangles.get_order(x)
         options = Option.SMALL * (n == 2) | Option.VALUES * values | Option.VECTORS * vectors
         size = 1 + values + vectors * (2 * n - 1)
         quads = self._exchange(cut_packets(Command.SOLVE, x, options)).reshape(len(x), size, 4)
-        notes = quads[:, -1]
-        spectra = Spectra(notes[:, Notes.SATURATED] != 0, entropy=notes[:, Notes.ENTROPY])
-        if values:
-            spectra = spectra._replace(values=quads[:, 0, :n])
-        if vectors:
-            spectra = spectra._replace(vectors=_unpack_vectors(quads, n))
-        return spectra
+        y, notes = _unpack_vectors(quads, n) if vectors else quads[:0], quads[:, -1]
+        return [notes[:, Notes.SATURATED], quads[:, 0, : n * values], y, notes[:, Notes.ENTROPY]]
 
     def run_command(self, opcode: Opcode, u: IntArray, x: IntArray) -> fixed.Reply | None:
         """Run `opcode` on operands (m, 4, 4, 2) of the format. A shared `u` has a stride of 0.
@@ -74,13 +74,13 @@ class StreamerClient:
     def _solve(self, opcode: Opcode, x: IntArray) -> fixed.Reply:
         n, vectors = int(opcode.name[-1]), "VECTORS" in opcode.name
         packed = triangles.compress(x[:, :n, :n])
-        spectra = self.solve_triangles(packed, values=True, vectors=vectors)
+        saturated, spectrum, columns, entropy = self._solve_packed(packed, True, vectors)
         y, values = np.zeros_like(x), np.zeros((len(x), 4), dtype=np.int64)
-        values[:, :n] = spectra.values
+        values[:, :n] = spectrum
         if vectors:
-            y[:, :n, :n] = spectra.vectors
+            y[:, :n, :n] = columns
         zeros = np.zeros(len(x), dtype=np.int64)
-        return fixed.Reply(y, zeros, values, spectra.entropy, spectra.saturated, zeros != 0)
+        return fixed.Reply(y, zeros, values, entropy, saturated != 0, zeros != 0)
 
     def _multiply_factors(self, a: IntArray, b: IntArray) -> fixed.Reply:
         rows = np.empty((len(a), 2, 2, 2, 2, 2), dtype=np.int64)

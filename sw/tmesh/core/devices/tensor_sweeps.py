@@ -53,7 +53,7 @@ class SweeperClient:
         rows = np.column_stack([pairs, places, np.zeros_like(places)])
         links = self._order_links(rows, len(states), steps=1)
         sweeps = _plan_repeats(len(links), repeats)
-        return self._sweep(triangles.compress(states), quads, links, sweeps)
+        return self._sweep(states, quads, links, sweeps)
 
     def run_sweeps(
         self, states: IntArray, links: ColouredLinks, couplings: IntArray
@@ -74,6 +74,7 @@ class SweeperClient:
         records = np.tile(couplings, tensor.WEIGHTS if is_plain else 1).reshape(len(couplings), -1)
         sweeps = cut_packets(Command.SWEEP_ROTATIONS, records, address=count - 1, size=size)
         swept, saturated, vanished = self._sweep(qubits, rotations, stored, sweeps)
+        swept = triangles.expand(swept, 2)
         # The chip builds no operator from a rotation that is far too long, and its steps vanish.
         return None if vanished else (swept.reshape(states.shape).astype(states.dtype), saturated)
 
@@ -102,7 +103,7 @@ class SweeperClient:
         results = exchange_packets(self._send, self._config.link, packets)
         notes, swept = np.split(results, [-len(qubits)])
         counts = notes.sum(axis=0).tolist()
-        return triangles.expand(swept, 2), counts[Notes.SATURATED], counts[Notes.VANISHED]
+        return swept, counts[Notes.SATURATED], counts[Notes.VANISHED]
 
 
 def _plan_repeats(links: int, repeats: int) -> Iterator[Packet]:

@@ -5,21 +5,20 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tmesh.core.golden.quads import pack_hermitian
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.isa.tensor import PACKED
-from tmesh.core.numeric import BoolArray, IntArray
+from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 
-_UNWANTED = np.empty(0, dtype=np.int64)
+_UNWANTED = np.empty(0, dtype=np.float64)
 
 
 class Spectra(NamedTuple):
-    """The eigensolver's results in Q(2, f). Those that the caller does not want may be missing."""
+    """The eigensolver's results as floats. Those that the caller does not want may be missing."""
 
     saturated: BoolArray  #: (m,)
-    values: IntArray = _UNWANTED  #: (m, n), ascending
-    vectors: IntArray = _UNWANTED  #: (m, n, n, 2), in columns, with real and imaginary parts last
-    entropy: IntArray = _UNWANTED  #: (m,), in nats
+    values: FloatArray = _UNWANTED  #: (m, n), ascending
+    vectors: FloatArray = _UNWANTED  #: (m, n, n, 2), in columns, with real and imaginary parts last
+    entropy: FloatArray = _UNWANTED  #: (m,), in nats
 
 
 def get_order(x: IntArray) -> int:
@@ -33,8 +32,10 @@ def choose_opcode(n: int, *, vectors: bool) -> Opcode:
 
 
 def compress(matrices: IntArray) -> IntArray:
-    """Return the triangles (m, n²) of Hermitian `matrices` (m, n, n, 2)."""
-    return np.ascontiguousarray(pack_hermitian(matrices))
+    """Return the triangles (..., n²) of Hermitian `matrices` (..., n, n, 2)."""
+    *lead, n, _, _ = matrices.shape
+    places = [2 * (n * i + j) + part for i, j, part in PACKED[n]]
+    return matrices.reshape(*lead, 2 * n * n).take(places, axis=-1)
 
 
 def expand(x: IntArray, size: int) -> IntArray:

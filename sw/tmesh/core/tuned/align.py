@@ -23,8 +23,8 @@ def align(a: IntArray, b: IntArray, weights: IntArray, starts: IntArray, f: int)
     centroid_a, centroid_b = np.empty((2, len(covariances), 3), dtype=np.int64)
     a, b, weights, starts = map(to_plain, (a, b, weights, starts))
     _sum_sets(a, b, weights, starts, f, shift, centroid_a, centroid_b, covariances)
-    results = program.run(covariances)
-    return AlignReply(results[:, :4], centroid_a, centroid_b, results[:, 4:8], results[:, 8] != 0)
+    rotations, values, flags = program.run(covariances)
+    return AlignReply(rotations, centroid_a, centroid_b, values, flags[:, 0] != 0)
 
 
 @functools.cache
@@ -40,7 +40,9 @@ def _record_solver(f: int) -> tuple[VectorProgram, int]:
     ascending = sort_eigenpairs([[value] for value in spectrum])
     values = [solver.clip(solver.round(value), f) for (value,) in ascending]
     results = [word & ~solver.saturated for word in (*map(solver.round, vector), *values)]
-    return solver.recorder.finish([*results, solver.saturated]), 3 * f - fraction
+    return solver.recorder.finish(
+        results[:4], results[4:], [solver.saturated] * 2
+    ), 3 * f - fraction
 
 
 @compiled

@@ -3,31 +3,26 @@
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, IntArray
-from tmesh.core.tuned.helpers import round_even, to_plain
-from tmesh.support.compiled import compiled
+from tmesh.core.tuned.formulas import ComplexLanes, list_parts, narrow
+from tmesh.core.tuned.helpers import to_plain
+from tmesh.core.tuned.tracing import BatchRow, Real, for_each_row
 
 
 def compose(a: IntArray, b: IntArray, f: int) -> tuple[IntArray, BoolArray]:
     """Return the products a b of quaternions (m, 4) in Q(2, f), and a mask (m,) of clipped ones."""
-    products, clipped = np.empty(a.shape, dtype=np.int64), np.zeros(len(a), dtype=np.bool_)
-    _multiply(to_plain(a), to_plain(b), f, products, clipped)
-    return products, clipped
+    products, clipped = np.empty(a.shape, dtype=np.int64), np.empty((len(a), 1), dtype=np.int64)
+    _multiply(2.0**f, to_plain(a), to_plain(b), products, clipped)
+    return products, clipped[:, 0] != 0
 
 
-@compiled
-def _multiply(a: IntArray, b: IntArray, f: int, products: IntArray, clipped: BoolArray) -> None:
-    limit = 2 << f
-    for n in range(len(a)):
-        aw, ax, ay, az = a[n, 0], a[n, 1], a[n, 2], a[n, 3]
-        bw, bx, by, bz = b[n, 0], b[n, 1], b[n, 2], b[n, 3]
-        sums = (
-            aw * bw - ax * bx - ay * by - az * bz,
-            ax * bw + aw * bx - az * by + ay * bz,
-            ay * bw + az * bx + aw * by - ax * bz,
-            az * bw - ay * bx + ax * by + aw * bz,
-        )
-        for k in range(4):
-            product = round_even(sums[k], f)
-            if not -limit <= product < limit:
-                product, clipped[n] = -limit if product < 0 else limit - 1, True
-            products[n, k] = product
+@for_each_row
+def _multiply(one: Real, a: BatchRow, b: BatchRow, product: BatchRow, flag: BatchRow) -> Real:
+    (aw, ax, ay, az), (bw, bx, by, bz) = (part * (1 / one) for part in a.read(4)), b.read(4)
+    w = aw * bw - ax * bx - ay * by - az * bz
+    x = ax * bw + aw * bx - az * by + ay * bz
+    y = ay * bw + az * bx + aw * by - ax * bz
+    z = az * bw - ay * bx + ax * by + aw * bz
+    rounded, is_clipped = narrow([[ComplexLanes(w, x), ComplexLanes(y, z)]], one)
+    product.write(list_parts(rounded))
+    flag.write([is_clipped])
+    return is_clipped

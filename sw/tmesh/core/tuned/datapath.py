@@ -17,7 +17,6 @@ from tmesh.core.tuned.formulas import (
 )
 from tmesh.core.tuned.helpers import to_plain
 from tmesh.core.tuned.tracing import BatchRow, Real, for_each_row
-from tmesh.support.compiled import compiled
 
 
 def execute(opcode: Opcode, u: IntArray, x: IntArray, f: int) -> fixed.Reply:
@@ -81,38 +80,10 @@ def _reply(
     return saturated
 
 
-# Each command has a kernel of its own, so that a program compiles only those that it uses.
-
-
-@compiled
-def _run_kron(one: float, *tables: IntArray) -> int:
-    return _kron(one, *tables)
-
-
-@compiled
-def _run_conjugate(one: float, *tables: IntArray) -> int:
-    return _conjugate(one, *tables)
-
-
-@compiled
-def _run_partial_trace(one: float, *tables: IntArray) -> int:
-    return _partial_trace(one, *tables)
-
-
-@compiled
-def _run_evolve(one: float, *tables: IntArray) -> int:
-    return _evolve(one, *tables)
-
-
-@compiled
-def _run_square(one: float, *tables: IntArray) -> int:
-    return _square(one, *tables)
-
-
 _KERNELS = {
-    Opcode.KRON: _run_kron,
-    Opcode.CONJUGATE: _run_conjugate,
-    Opcode.PARTIAL_TRACE: _run_partial_trace,
-    Opcode.EVOLVE: _run_evolve,
-    Opcode.SQUARE: _run_square,
+    Opcode.KRON: _kron,
+    Opcode.CONJUGATE: _conjugate,
+    Opcode.PARTIAL_TRACE: _partial_trace,
+    Opcode.EVOLVE: _evolve,
+    Opcode.SQUARE: _square,
 }

@@ -13,7 +13,7 @@ import numpy as np
 
 from tmesh.core.golden.fixed import SLACK
 from tmesh.core.isa.packets import WEIGHT_BITS
-from tmesh.core.tuned.tracing import BatchRow, Real, end_stage
+from tmesh.core.tuned.tracing import BatchRow, Real, end_stage, round_small
 
 #: A part that is known to be zero. Products with it are left out.
 ZERO = 0.0
@@ -47,6 +47,13 @@ def read_matrix(row: BatchRow, n: int) -> Matrix:
     """Read an n×n matrix, in which each real part precedes its imaginary part."""
     parts = row.read(2 * n * n)
     return build_matrix(n, lambda i, j: ComplexLanes(*parts[2 * (n * i + j) :][:2]))
+
+
+def read_triangle(row: BatchRow) -> Matrix:
+    """Read a Hermitian 2×2 matrix from its four numbers."""
+    top, bottom, *parts = row.read(4)
+    across = ComplexLanes(*parts)
+    return [[ComplexLanes(top), across], [conjugate_number(across), ComplexLanes(bottom)]]
 
 
 def list_parts(x: Matrix) -> list[Real]:
@@ -101,6 +108,11 @@ def add_products(pairs: Iterable[tuple[Real, Real]], total: Real = ZERO) -> Real
     return total
 
 
+def add_squares(parts: Iterable[Real]) -> Real:
+    """Return the sum of the squares of `parts`."""
+    return add_products((part, part) for part in parts)
+
+
 def dot(a: Sequence[ComplexLanes], b: Sequence[ComplexLanes]) -> ComplexLanes:
     """Return Σ aₖ bₖ."""
     re = im = ZERO
@@ -137,7 +149,7 @@ def clip(x: Real, low: Real, high: Real) -> Real:
 
 def narrow(x: Matrix, one: Real, slack: int = 0) -> tuple[Matrix, Real]:
     """Round and clip `x` to f + 2 bits. Also tell whether a part lost more than `slack` steps."""
-    rounded, low, high = map_parts(np.rint, x), -2 * one, 2 * one - 1
+    rounded, low, high = map_parts(round_small, x), -2 * one, 2 * one - 1
     parts = [part for part in list_parts(rounded) if part is not ZERO]
     least, most = (functools.reduce(choose, parts) for choose in (np.minimum, np.maximum))
     saturated = (least < low - slack) | (most > high + slack)
@@ -176,8 +188,8 @@ def normalise(y: Sequence[Matrix], one: Real) -> NormalisedLanes:
     for (top, across), (_, bottom) in y:
         numerators = [[ComplexLanes((top.re - bottom.re) * 0.5), across]]
         [[z, across]], flag = narrow(scale(numerators, power), one, SLACK)
-        upper = np.rint(z.re * gain + one / 2)
-        across = ComplexLanes(np.rint(across.re * gain), np.rint(across.im * gain))
+        upper = round_small(z.re * gain) + one / 2
+        across = ComplexLanes(round_small(across.re * gain), round_small(across.im * gain))
         states.append(
             [[ComplexLanes(upper), across], [conjugate_number(across), ComplexLanes(one - upper)]]
         )
@@ -198,6 +210,35 @@ def evolve(
     y, t_flag = operator_mac(u, k, one)
     result = normalise(partial_traces(y), one)
     return result._replace(saturated=result.saturated | k_flag | t_flag)
+
+
+def evolve_unclipped(
+    u: Matrix, a: Matrix, b: Matrix, one: Real, gain: Real
+) -> tuple[Sequence[Matrix], Real]:
+    """Return the states of `evolve` for Hermitian a and b, and whether they are in doubt.
+
+    `gain` bounds the squared length of each row of U. By Cauchy–Schwarz, no entry of T = U K
+    exceeds a row of U times a column of K = a ⊗ b. One comparison thus replaces the clipping of
+    both. Valid states fail it only if both are almost |0⟩ or |1⟩. A step with a flag is in doubt.
+    """
+    limit = (one - 2) * one  # up to a gain of 4, this leaves room for the rounding of K
+    reach = np.maximum(gain, 1) * _square_column(a) * _square_column(b)
+    doubt = (reach > limit * limit) | (gain > 4)
+    k, y = mirror(map_parts(round_small, mirror(kron(scale(a, 2 / one), b)))), []
+    for i, row in enumerate(u):
+        end_stage(doubt)
+        [t] = map_parts(round_small, [[dot(row, column) for column in zip(*k, strict=True)]])
+        traced = [other if j in (i, i | 1, i | 2) else None for j, other in enumerate(u)]
+        y.append([dot(t, [*map(conjugate_number, v)]) if v else ComplexLanes(ZERO) for v in traced])
+    result = normalise(partial_traces(y), one)
+    return result.states, doubt | result.saturated | result.vanished
+
+
+def _square_column(state: Matrix) -> Real:
+    """Return the squared length of the longer column of a Hermitian 2×2 matrix."""
+    (top, across), (_, bottom) = state
+    diagonal = np.maximum(top.re * top.re, bottom.re * bottom.re)
+    return add_products(zip(across, across, strict=True), diagonal)
 
 
 def square(a: Matrix, one: Real) -> NormalisedLanes:

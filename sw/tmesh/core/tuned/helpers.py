@@ -1,5 +1,7 @@
 """Helpers that several kernels share."""
 
+import ctypes
+import math
 from typing import Any
 
 import numpy as np
@@ -7,13 +9,29 @@ import numpy.typing as npt
 
 from tmesh.support.compiled import inlined
 
+Int32Array = npt.NDArray[np.int32]
+
 
 @inlined
-def round_even(x: Any, shift: int) -> Any:
-    """Round ``x / 2**shift`` as `numeric.round_shift` does; `x` is an int or a `ProgramWord`."""
+def round_even(x: int, shift: int) -> int:
+    """Round ``x / 2**shift`` as `numeric.round_shift` does."""
     return (x + ((1 << (shift - 1)) - 1) + ((x >> shift) & 1)) >> shift
 
 
 def to_plain(array: npt.NDArray[Any]) -> npt.NDArray[Any]:
     """Return `array` contiguous and writable. Numba would compile again for any other layout."""
     return array if array.flags.carray else np.array(array, order="C")
+
+
+def allocate_aligned(shape: tuple[int, ...], dtype: npt.DTypeLike) -> npt.NDArray[Any]:
+    """Return an empty array in which no vector straddles two lines of the processor's cache."""
+    memory = np.empty(math.prod(shape) * np.dtype(dtype).itemsize + 64, dtype=np.uint8)
+    address = ctypes.addressof(ctypes.c_char.from_buffer(memory.data))  # `memory.ctypes` is slower
+    return np.ndarray(shape, dtype, memory, -address % 64)
+
+
+def copy_aligned(rows: npt.NDArray[Any]) -> npt.NDArray[Any]:
+    """Copy `rows` into an array from `allocate_aligned`."""
+    copy = allocate_aligned(rows.shape, rows.dtype)
+    copy[...] = rows
+    return copy

@@ -10,8 +10,6 @@ A processor may fuse a product of floats with a sum. A kernel must therefore kee
 exact, or its bits would depend on the processor.
 """
 
-import ctypes
-import math
 import operator
 from collections.abc import Callable
 from functools import partial
@@ -23,24 +21,12 @@ from llvmlite import ir
 from numba import extending, types
 from numba.core import cgutils
 
+from tmesh.core.tuned.emitting import emit_broadcast
+
 Lanes = npt.NDArray[Any]
 
 #: The lanes in a vector of integers, and in one of float64. A record's field states its own.
 INTEGERS, FLOATS = 32, 4
-
-
-def allocate_aligned(shape: tuple[int, ...], dtype: npt.DTypeLike) -> npt.NDArray[Any]:
-    """Return an empty array in which no vector straddles two lines of the processor's cache."""
-    memory = np.empty(math.prod(shape) * np.dtype(dtype).itemsize + 64, dtype=np.uint8)
-    address = ctypes.addressof(ctypes.c_char.from_buffer(memory.data))  # `memory.ctypes` is slower
-    return np.ndarray(shape, dtype, memory, -address % 64)
-
-
-def copy_aligned(rows: npt.NDArray[Any]) -> npt.NDArray[Any]:
-    """Copy `rows` into an array from `allocate_aligned`."""
-    copy = allocate_aligned(rows.shape, rows.dtype)
-    copy[...] = rows
-    return copy
 
 
 def load(rows: npt.NDArray[Any], row: int) -> Lanes:
@@ -156,13 +142,6 @@ def _emit_address(context: Any, builder: Any, signature: Any, arguments: Any) ->
     if rows.ndim == 1:
         return first
     return builder.gep(first, [context.cast(builder, arguments[1], signature.args[1], types.intp)])
-
-
-def emit_broadcast(builder: Any, number: Any, width: int) -> Any:
-    """Emit a vector with `number` in each of its `width` lanes."""
-    index = ir.IntType(32)
-    first = builder.insert_element(ir.VectorType(number.type, width)(None), number, index(0))
-    return builder.shuffle_vector(first, first, ir.VectorType(index, width)(None))
 
 
 def _emit_vectors(context: Any, builder: Any, signature: Any, arguments: Any) -> list[Any]:

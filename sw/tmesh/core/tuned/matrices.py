@@ -4,8 +4,6 @@ A pass screens the operands as in `tmesh.core.tuned.screening`, computes, and co
 Each function also returns the number of rows that saturated.
 """
 
-from typing import Any
-
 import numpy as np
 
 from tmesh.core.devices.operands import MatrixOperand
@@ -15,13 +13,12 @@ from tmesh.core.tuned import formulas, screening
 from tmesh.core.tuned.formulas import ComplexLanes, list_parts, map_parts, mirror, narrow, scale
 from tmesh.core.tuned.screening import convert_steps, mark_row, run_pass
 from tmesh.core.tuned.tracing import BatchRow, Real, for_each_row
-from tmesh.support.compiled import compiled
 
 
 def kron(a: MatrixOperand, b: MatrixOperand) -> tuple[ComplexArray, int]:
     """Return the products a ⊗ b."""
     y = np.empty((a.rows, 4, 4), dtype=np.complex128)
-    doubted, saturated = run_pass(_run_kron, [1 / a.q.lsb], [a, b], [y], flags=2)
+    doubted, saturated = run_pass(_kron, [1 / a.q.lsb], [a, b], [y], flags=2)
     screening.check_products(a, b, doubted)
     return y, len(saturated)
 
@@ -29,14 +26,14 @@ def kron(a: MatrixOperand, b: MatrixOperand) -> tuple[ComplexArray, int]:
 def conjugate(u: MatrixOperand, x: MatrixOperand) -> tuple[ComplexArray, int]:
     """Return the matrices U X U†."""
     y = np.empty((x.rows, 4, 4), dtype=np.complex128)
-    [saturated] = run_pass(_run_conjugate, [1 / x.q.lsb], [u, x], [y], flags=1)
+    [saturated] = run_pass(_conjugate, [1 / x.q.lsb], [u, x], [y], flags=1)
     return y, len(saturated)
 
 
 def partial_trace(x: MatrixOperand, keep: int) -> tuple[ComplexArray, int]:
     """Return the reduced matrices of the qubit `keep`."""
     y = np.empty((x.rows, 2, 2), dtype=np.complex128)
-    [saturated] = run_pass(_run_partial_trace, [1 / x.q.lsb, float(keep)], [x], [y], flags=1)
+    [saturated] = run_pass(_partial_trace, [1 / x.q.lsb, float(keep)], [x], [y], flags=1)
     return y, len(saturated)
 
 
@@ -47,7 +44,7 @@ def evolve(
     # The allocator would hand two separate blocks back to the system, and fault them in each time.
     (first, second), p = np.empty((2, u.rows, 2, 2), dtype=np.complex128), np.empty(u.rows)
     *marked, saturated, vanished = run_pass(
-        _run_evolve, [1 / u.q.lsb], [u, a, b], [first, second, p], flags=4
+        _evolve, [1 / u.q.lsb], [u, a, b], [first, second, p], flags=4
     )
     for states, rows in zip((first, second), marked, strict=True):
         screening.correct_states(states, rows, u.q)
@@ -111,23 +108,3 @@ def _evolve(
     weight.write([result.weight * (1 / one)])
     saturated = result.saturated | k_flag | t_flag
     return mark_row(marks, u_doubt, a_doubt, b_doubt, *are_long, saturated, result.vanished)
-
-
-@compiled
-def _run_kron(*arguments: Any) -> int:
-    return _kron(*arguments)
-
-
-@compiled
-def _run_conjugate(*arguments: Any) -> int:
-    return _conjugate(*arguments)
-
-
-@compiled
-def _run_partial_trace(*arguments: Any) -> int:
-    return _partial_trace(*arguments)
-
-
-@compiled
-def _run_evolve(*arguments: Any) -> int:
-    return _evolve(*arguments)

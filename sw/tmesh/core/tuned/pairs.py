@@ -1,103 +1,91 @@
-"""The steps of `tmesh.core.devices.pairs`, with independent pairs in the lanes of a vector."""
+"""The steps of `tmesh.core.devices.pairs`, with independent pairs in the lanes of a vector.
 
-from typing import NamedTuple
+A quick formula leaves out the clipping that almost no valid step needs. If it doubts a step, a
+careful formula repeats that stretch of the work, and counts the flags.
+"""
+
+from collections.abc import Sequence
+from typing import Any
 
 import numpy as np
 
-from tmesh.core.devices.link_order import number_levels
 from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.core.tuned import formulas
-from tmesh.core.tuned.formulas import ComplexLanes, Matrix, conjugate_number, read_matrix
-from tmesh.core.tuned.helpers import to_plain
-from tmesh.core.tuned.lanes import copy_aligned
-from tmesh.core.tuned.tracing import COUNT_BITS, GROUP, BatchRow, Real, for_each_row
-from tmesh.support.compiled import compiled, inlined
+from tmesh.core.tuned.formulas import Matrix, read_matrix
+from tmesh.core.tuned.helpers import allocate_aligned
+from tmesh.core.tuned.levels import PairSchedule, plan_schedule
+from tmesh.core.tuned.tracing import COUNT_BITS, GROUP, BatchRow, Real, for_each_row, until_true
 
-#: A kernel returns after about so many steps, so that Ctrl-C can end a long run.
-STEPS_PER_CALL = 1 << 22
-
-
-class PairSchedule(NamedTuple):
-    """Pairs in the order of their levels. A level repeats its last pair to fill its last group."""
-
-    rows: IntArray  #: (slots,): the pair in each slot
-    ends: IntArray  #: (2, slots): its two states
-    spans: IntArray  #: (levels, 2): a level's first slot, and the slot behind its last pair
-
-    def arrange(self, table: FloatArray) -> FloatArray:
-        """Lay out a `table` (m, k) with a row for each pair as groups (slots / GROUP, k, GROUP)."""
-        return copy_aligned(table[self.rows].reshape(-1, GROUP, table.shape[1]).swapaxes(1, 2))
-
-
-def plan_schedule(pairs: IntArray, states: int) -> PairSchedule:
-    """Sort `pairs` (m, 2) among so many `states` into levels."""
-    levels = number_levels(to_plain(pairs), states)
-    order, sizes = np.argsort(levels, kind="stable"), np.bincount(levels)
-    padding = -sizes % GROUP
-    copies, ends = np.ones_like(order), np.cumsum(sizes + padding) - padding
-    copies[np.cumsum(sizes) - 1] += padding
-    rows = np.repeat(order, copies)
-    return PairSchedule(rows, to_plain(pairs[rows].T), np.column_stack([ends - sizes, ends]))
-
-
-def pack_states(states: IntArray) -> FloatArray:
-    """Convert Hermitian `states` (..., 2, 2, 2) to a kernel's rows (..., 4)."""
-    return copy_aligned(states.reshape(*states.shape[:-3], 8)[..., [0, 6, 2, 3]].astype(np.float64))
-
-
-def unpack_states(rows: FloatArray) -> IntArray:
-    """Reverse `pack_states`."""
-    parts = rows.astype(np.int64).take([0, 0, 2, 3, 2, 3, 1, 1], -1) * [1, 0, 1, 1, 1, -1, 1, 0]
-    return np.reshape(parts, (*rows.shape[:-1], 2, 2, 2))
+#: The steps of a stretch, roughly. Ctrl-C can end a long run between two stretches.
+STEPS_PER_CALL = 1 << 18
 
 
 def run_pairs(
     operators: IntArray, states: IntArray, pairs: IntArray, repeats: int, f: int
 ) -> tuple[IntArray, int, int]:
     """Do the work of `CoreDevice._run_pairs`."""
-    schedule, rows = plan_schedule(pairs, len(states)), pack_states(states)
-    u = schedule.arrange(np.broadcast_to(operators.reshape(-1, 32) * 2.0**-f, (len(pairs), 32)))
-    saturated, vanished, most = 0, 0, 1 + STEPS_PER_CALL // (1 + len(pairs))
-    for done in range(0, repeats, most):
-        counts = _repeat(2.0**f, min(most, repeats - done), u, schedule.ends, schedule.spans, rows)
-        saturated += counts % (1 << COUNT_BITS)
-        vanished += counts >> COUNT_BITS
-    return unpack_states(rows), saturated, vanished
+    schedule, lines = plan_schedule(pairs, len(states)), operators.reshape(-1, 8)
+    rows = allocate_aligned(states.shape, np.float64)
+    rows[:] = states
+    u = allocate_aligned((len(schedule.rows) // GROUP, 32, GROUP), np.float64)
+    slots = operators.reshape(-1, 32).take(schedule.rows.reshape(-1, GROUP), axis=0, mode="clip")
+    np.multiply(slots.swapaxes(1, 2), 2.0**-f, out=u)
+    gain = float(np.einsum("ij,ij->i", lines, lines).max()) * 4.0**-f
+    kernels = _step_quickly, _step_carefully
+    counts = repeat_steps(kernels, (2.0**f, gain, u), rows, schedule, repeats)
+    return rows.astype(np.int64), *counts
 
 
-@compiled
-def _repeat(
-    one: float, repeats: int, u: FloatArray, ends: IntArray, spans: IntArray, states: FloatArray
-) -> int:
-    counts = 0
-    for _ in range(repeats):
-        for level in range(len(spans)):
-            start, stop = spans[level, 0], spans[level, 1]
-            counts += run_level(one, u[start // GROUP :], ends, start, stop, states)
-    return counts
+def repeat_steps(
+    kernels: Sequence[Any],
+    operands: Sequence[Any],
+    states: FloatArray,
+    schedule: PairSchedule,
+    repeats: int,
+) -> tuple[int, int]:
+    """Evolve the triangles `states` in place, and count the steps that saturate and that vanish.
 
-
-@inlined
-def run_level(
-    one: float, u: FloatArray, ends: IntArray, start: int, stop: int, states: FloatArray
-) -> int:
-    """Evolve the independent pairs in the slots from `start` to `stop`, in place.
-
-    The groups `u` begin at `start`. Returns the counts of saturated and vanished steps, packed.
+    The quick and the careful one of `kernels` get the `operands`, the states, and both ends.
     """
-    return _step(one, u, (states, ends[0, start:stop]), (states, ends[1, start:stop]))
+    (quick, careful), saturated, vanished = kernels, 0, 0
+    arguments = *operands, states, schedule.firsts, schedule.seconds
+    size = 1 + max(STEPS_PER_CALL, len(states)) // (1 + len(schedule.rows))
+    for done in range(0, repeats, size):
+        stretch, before = range(done, min(done + size, repeats)), states.copy()
+        if quick(*arguments, spans=schedule.spans, repeats=stretch):
+            states[:] = before
+            counts = careful(*arguments, spans=schedule.spans, repeats=stretch)
+            saturated += counts % (1 << COUNT_BITS)
+            vanished += counts >> COUNT_BITS
+    return saturated, vanished
 
 
-@for_each_row
-def _step(one: Real, u: BatchRow, first: BatchRow, second: BatchRow) -> tuple[Real, Real]:
-    a, b = _read_state(first), _read_state(second)
-    result = formulas.evolve(read_matrix(u, 4), a, b, one, is_hermitian=True)
-    for row, ((top, across), (_, bottom)) in zip((first, second), result.states, strict=True):
-        row.write([top.re, bottom.re, *across])
+def evolve_quickly(one: Real, gain: Real, u: Matrix, rows: Sequence[BatchRow]) -> Real:
+    """Apply `formulas.evolve_unclipped` to two `rows` of states, and return its doubt."""
+    a, b = map(formulas.read_triangle, rows)
+    states, doubt = formulas.evolve_unclipped(u, a, b, one, gain)
+    _write_states(rows, states)
+    return doubt
+
+
+def evolve_carefully(one: Real, u: Matrix, rows: Sequence[BatchRow]) -> tuple[Real, Real]:
+    """Apply `formulas.evolve` to two `rows` of states, and return its flags."""
+    a, b = map(formulas.read_triangle, rows)
+    result = formulas.evolve(u, a, b, one, is_hermitian=True)
+    _write_states(rows, result.states)
     return result.saturated, result.vanished
 
 
-def _read_state(row: BatchRow) -> Matrix:
-    top, bottom, *parts = row.read(4)
-    across = ComplexLanes(*parts)
-    return [[ComplexLanes(top), across], [conjugate_number(across), ComplexLanes(bottom)]]
+@until_true
+def _step_quickly(one: Real, gain: Real, u: BatchRow, states: BatchRow, *ends: BatchRow) -> Real:
+    return evolve_quickly(one, gain, read_matrix(u, 4), [*map(states.select, ends)])
+
+
+@for_each_row
+def _step_carefully(one: Real, _: Real, u: BatchRow, states: BatchRow, *ends: BatchRow) -> Real:
+    return evolve_carefully(one, read_matrix(u, 4), [*map(states.select, ends)])
+
+
+def _write_states(rows: Sequence[BatchRow], states: Sequence[Matrix]) -> None:
+    for row, ((top, across), (_, bottom)) in zip(rows, states, strict=True):
+        row.write([top.re, bottom.re, *across])

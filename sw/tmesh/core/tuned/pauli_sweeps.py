@@ -9,7 +9,8 @@ import numpy.typing as npt
 from tmesh.core.golden.pauli_sweeps import to_weights
 from tmesh.core.golden.sweeps import ColouredLinks
 from tmesh.core.numeric import FloatArray, IntArray
-from tmesh.core.tuned.lanes import FLOATS, copy_aligned, exceeds, load, rint, store
+from tmesh.core.tuned.helpers import copy_aligned
+from tmesh.core.tuned.lanes import FLOATS, exceeds, load, rint, store
 from tmesh.support.compiled import compiled
 
 

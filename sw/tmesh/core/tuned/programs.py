@@ -1,40 +1,28 @@
-"""A small vector machine that runs one branch-free program on each row of a batch.
+"""Branch-free programs, which `tmesh.core.tuned.vector_machine` runs on each row of a batch.
 
 The eigensolver is such a program: some hundred CORDIC operations whose order never depends on the
-data. A `ProgramRecorder` writes the operations down once, and `VectorProgram.run` interprets them
-on 32 rows at a time. Interpreting costs little at that width, and one short kernel serves all
-solvers.
+data. A `ProgramRecorder` writes the operations down once.
 
 All words are int32 and wrap around. A *mask* is a word that is −1 for true and 0 for false.
 """
 
 import dataclasses
 import itertools
-from collections.abc import Sequence
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from typing import Any, NamedTuple
 
 import numpy as np
 import numpy.typing as npt
 
-from tmesh.core.golden.cordic import GUARD, HALF, CordicFormat
+from tmesh.core.golden.cordic import CordicFormat
 from tmesh.core.numeric import IntArray
-from tmesh.core.tuned.helpers import to_plain
-from tmesh.core.tuned.lanes import INTEGERS, Lanes, copy_aligned, load, store
-from tmesh.support.compiled import compiled, inlined
+from tmesh.core.tuned import vector_machine as machine
+from tmesh.core.tuned.helpers import Int32Array, allocate_aligned
+from tmesh.support.threads import spread_rows
 
-Int32Array = npt.NDArray[np.int32]
-
-# The operations. STEER finds the directions of an angle's iterations, for all following ROTATEs.
-ROTATE, VECTOR, STEER, ADD, SUBTRACT, MULTIPLY, AND, OR, XOR, LEFT, RIGHT = range(11)
-LOOK_UP, READ, WRITE = range(11, 14)
-
-# The first registers hold the masks that steer the CORDIC. A vector that would turn over 90° is
-# first replaced by its OPPOSITE. Every iteration then turns up: to turn down, y is complemented
-# before and after it. Rounding half up commutes with that, so the bits are those of `cordic`.
-# The first iteration turns DOWN or not, and register i marks a change of direction at iteration i.
-OPPOSITE, DOWN, LAST_DOWN, FIRST_FREE = 0, 19, 20, 21
-
-#: Half of 2ⁱ. Loading it into all lanes is cheaper than computing it.
-_HALVES = (1 << np.arange(DOWN, dtype=np.int32)) >> 1
+#: The rows that a thread takes at a time. A call with fewer keeps the GIL.
+ROWS_PER_JOB = 1 << 12
 
 
 @dataclasses.dataclass(frozen=True, eq=False)
@@ -44,28 +32,28 @@ class ProgramWord:
     recorder: "ProgramRecorder"
 
     def __add__(self, other: "ProgramWord | int") -> "ProgramWord":
-        return self.recorder.apply(ADD, self, other)
+        return self.recorder.apply(machine.ADD, self, other)
 
     def __sub__(self, other: "ProgramWord | int") -> "ProgramWord":
-        return self.recorder.apply(SUBTRACT, self, other)
+        return self.recorder.apply(machine.SUBTRACT, self, other)
 
     def __mul__(self, other: "ProgramWord | int") -> "ProgramWord":
-        return self.recorder.apply(MULTIPLY, self, other)
+        return self.recorder.apply(machine.MULTIPLY, self, other)
 
     def __and__(self, other: "ProgramWord | int") -> "ProgramWord":
-        return self.recorder.apply(AND, self, other)
+        return self.recorder.apply(machine.AND, self, other)
 
     def __or__(self, other: "ProgramWord | int") -> "ProgramWord":
-        return self.recorder.apply(OR, self, other)
+        return self.recorder.apply(machine.OR, self, other)
 
     def __xor__(self, other: "ProgramWord | int") -> "ProgramWord":
-        return self.recorder.apply(XOR, self, other)
+        return self.recorder.apply(machine.XOR, self, other)
 
     def __lshift__(self, other: "ProgramWord | int") -> "ProgramWord":
-        return self.recorder.apply(LEFT, self, other)
+        return self.recorder.apply(machine.LEFT, self, other)
 
     def __rshift__(self, other: "ProgramWord | int") -> "ProgramWord":
-        return self.recorder.apply(RIGHT, self, other)
+        return self.recorder.apply(machine.RIGHT, self, other)
 
     def __invert__(self) -> "ProgramWord":
         return self ^ -1
@@ -79,64 +67,69 @@ class ProgramWord:
         return if_false ^ ((if_false ^ if_true) & self)
 
 
+class _Instruction(NamedTuple):
+    operation: int
+    targets: tuple[ProgramWord, ...]
+    sources: tuple[ProgramWord, ...]  #: a ROTATE has its angle as the third
+    numbers: tuple[int, ...] = ()
+
+
 class ProgramRecorder:
     """Collects the instructions of a program whose CORDIC has the format `fmt`."""
 
     def __init__(self, fmt: CordicFormat) -> None:
         self.format = fmt
-        self._instructions: list[tuple[int, Sequence[ProgramWord], Sequence[ProgramWord], int]] = []
-        self._constants: dict[int, ProgramWord] = {}
-        self._known: dict[
-            tuple[object, ...], list[ProgramWord]
-        ] = {}  # so that nothing is computed twice
-        self._tables: list[int] = []
-        self._angle: ProgramWord | None = None
+        self._instructions: dict[object, _Instruction] = {}  # so that nothing is computed twice
+        self._tables = [2 * angle for angle in fmt.angles]
 
     def constant(self, value: int) -> ProgramWord:
         """Return a word that has the same `value` for every row."""
-        return self._constants.setdefault(value, ProgramWord(self))
+        return self._record(machine.CONSTANT, 1, (), value)[0]
 
     def read(self, column: int) -> ProgramWord:
         """Return the number in a column of the operands."""
-        return self._record(READ, 1, number=column)[0]
+        return self._record(machine.READ, 1, (), column)[0]
 
     def apply(self, operation: int, a: ProgramWord, b: ProgramWord | int) -> ProgramWord:
         """Return the result of an operation on two words, such as `ADD`."""
-        key = (operation, a, self.constant(b) if isinstance(b, int) else b)
-        if key not in self._known:
-            self._known[key] = self._record(operation, 1, *key[1:])
-        return self._known[key][0]
+        return self._record(operation, 1, (a, self.constant(b) if isinstance(b, int) else b))[0]
+
+    def raise_peak(self, peak: ProgramWord, word: ProgramWord, offset: int) -> ProgramWord:
+        """Return the greater of `peak` and `word` + `offset`, as unsigned numbers."""
+        return self._record(machine.PEAK, 1, (peak, word), offset)[0]
+
+    def round_even(self, word: ProgramWord, bits: int) -> ProgramWord:
+        """Round ``word / 2**bits`` as `numeric.round_shift` does."""
+        return self._record(machine.ROUND, 1, (word, self.constant((1 << bits - 1) - 1)), bits)[0]
 
     def look_up(self, table: Sequence[int], index: ProgramWord) -> ProgramWord:
         """Return ``table[index]``. The index must lie within the table."""
         self._tables += table
-        return self._record(LOOK_UP, 1, index, number=len(self._tables) - len(table))[0]
+        return self._record(machine.LOOK_UP, 1, (index,), len(self._tables) - len(table))[0]
 
     def vector(self, x: ProgramWord, y: ProgramWord) -> tuple[ProgramWord, ProgramWord]:
         """Return the signed length and the angle of (x, y), as `cordic.vector` does."""
-        length, angle = self._record(VECTOR, 2, x, y)
-        self._angle = None
+        length, angle = self._record(machine.VECTOR, 2, (x, y))
         return length, angle
 
     def rotate(
         self, x: ProgramWord, y: ProgramWord, angle: ProgramWord
     ) -> tuple[ProgramWord, ProgramWord]:
-        """Rotate (x, y) as `cordic.rotate` does. Repeating the last `angle` saves a third."""
-        if (x, y, angle) not in self._known:
-            if angle is not self._angle:
-                self._record(STEER, 0, angle)
-            self._angle, self._known[x, y, angle] = angle, self._record(ROTATE, 2, x, y)
-        x, y = self._known[x, y, angle]
+        """Rotate (x, y) as `cordic.rotate` does."""
+        x, y = self._record(machine.ROTATE, 2, (x, y, angle))
         return x, y
 
-    def finish(self, results: Sequence[ProgramWord]) -> "VectorProgram":
-        """Return the program whose columns of output are `results`."""
-        for column, word in enumerate(results):
-            self._record(WRITE, 0, word, number=column)
+    def finish(self, *results: Sequence[ProgramWord]) -> "VectorProgram":
+        """Return the program with a table for each of `results`, which list pairs of columns."""
+        widths = tuple(map(len, results))
+        for n, words in enumerate(results):
+            for k in range(0, len(words), 2):
+                pair = words[k], words[k + 1]
+                self._record(machine.WRITE, 0, pair, k, widths[n], sum(widths[:n]))
         # Words share registers, so that all stay in the processor's first cache. Going backwards,
         # a word takes a register at its last use, and frees it at the instruction that computes it.
-        registers = {word: n for n, word in enumerate(self._constants.values(), FIRST_FREE)}
-        fresh, free, rows = itertools.count(FIRST_FREE + len(registers)), list[int](), []
+        registers: dict[ProgramWord, int] = {}
+        fresh, free, rows = itertools.count(machine.FIRST_FREE), list[int](), []
 
         def assign(words: Sequence[ProgramWord]) -> list[int]:
             for word in words:
@@ -144,132 +137,65 @@ class ProgramRecorder:
                     registers[word] = free.pop() if free else next(fresh)
             return [*(registers[word] for word in words), 0, 0][:2]
 
-        for operation, targets, sources, number in reversed(self._instructions):
+        for operation, targets, sources, numbers in reversed([*self._group_rotations()]):
             written = assign(targets)
             free += [registers.pop(word) for word in targets]
-            rows.append([operation, *written, *assign(sources), number])
-        words = np.zeros((next(fresh), INTEGERS), dtype=np.int32)
-        for value, word in self._constants.items():
-            words[registers[word]] = value
-        tables = np.array(self._tables, dtype=np.int32)
-        angles = np.array(self.format.angles, dtype=np.int32)
-        code = np.array(rows[::-1], dtype=np.uint16)
-        return VectorProgram(code, words, tables, angles, 1 << self.format.angle, len(results))
+            row = [operation, *written, *assign(sources[:2]), *numbers]
+            rows.append(row + [0] * (machine.FIELDS - len(row)))
+        code, tables = np.array(rows[::-1], np.int32), np.array(self._tables, np.int32)
+        return VectorProgram(code, tables, self.format.f, next(fresh), widths)
+
+    def _group_rotations(self) -> Iterator[_Instruction]:
+        """Yield the instructions in an order in which rotations by one angle share a STEER."""
+        by_angle, known = defaultdict(list), set[ProgramWord]()
+        for each in self._instructions.values():
+            by_angle[each.sources[2:]].append(each)
+        for first in self._instructions.values():
+            if not known.isdisjoint(first.targets):
+                continue
+            if angle := first.sources[2:]:
+                yield _Instruction(machine.STEER, (), angle)
+            for each in by_angle[angle] if angle else [first]:
+                if known.issuperset(each.sources) and known.isdisjoint(each.targets):
+                    known.update(each.targets)
+                    yield each
 
     def _record(
-        self, operation: int, count: int, *sources: ProgramWord, number: int = 0
-    ) -> list[ProgramWord]:
-        targets = [ProgramWord(self) for _ in range(count)]
-        self._instructions.append((operation, targets, sources, number))
-        return targets
+        self, operation: int, count: int, sources: tuple[ProgramWord, ...], *numbers: int
+    ) -> tuple[ProgramWord, ...]:
+        targets = tuple(ProgramWord(self) for _ in range(count))
+        new = _Instruction(operation, targets, sources, numbers)
+        return self._instructions.setdefault((operation, sources, numbers), new).targets
 
 
 @dataclasses.dataclass(frozen=True)
 class VectorProgram:
     """A recorded program, with all that the kernel needs to run it."""
 
-    code: npt.NDArray[np.uint16]  #: (n, 6): operation, two targets, two sources and a number
-    words: Int32Array  #: the registers at the start, which hold the constants
-    tables: Int32Array
-    angles: Int32Array
-    half_turn: int
-    results: int
+    code: Int32Array  #: (n, `FIELDS`)
+    tables: Int32Array  #: the CORDIC's doubled angles, and then the tables of each LOOK_UP
+    f: int
+    registers: int
+    widths: tuple[int, ...]  #: the columns of each table of results
 
-    def run(self, operands: IntArray) -> IntArray:
-        """Run the program on each row of `operands` (m, k), and return the results (m, results)."""
-        results = np.empty((len(operands), self.results), dtype=np.int64)
-        operands, words = to_plain(operands), copy_aligned(self.words)
-        _run(self.code, operands, results, words, self.tables, self.angles, self.half_turn)
-        return results
+    def run(self, operands: IntArray, lsb: float = 0.0) -> list[npt.NDArray[Any]]:
+        """Run the program on each row of `operands` (m, k), and return the tables of results.
 
+        These hold int64, or with an `lsb` their products with it.
+        """
+        operands, (count, columns) = np.ascontiguousarray(operands, np.int64), operands.shape
+        lanes = machine.count_lanes()
+        rows = count + -count % lanes
+        results = np.empty(rows * sum(self.widths), np.int64)
+        work = self.code.size, self.code, self.tables, self.f, columns, operands, rows, results, lsb
 
-@compiled
-def _run(
-    code: npt.NDArray[np.uint16],
-    operands: IntArray,
-    results: IntArray,
-    words: Int32Array,
-    tables: Int32Array,
-    angles: Int32Array,
-    half_turn: int,
-) -> None:
-    """Run `code` on all rows of `operands`. Each lane of the registers `words` serves one row."""
-    iterations = len(angles)
-    for start in range(0, len(operands), INTEGERS):
-        # `min` would take long to compile.
-        stop = start + INTEGERS if start + INTEGERS < len(operands) else len(operands)
-        for step in range(len(code)):
-            operation, target, source = code[step, 0], code[step, 1], code[step, 3]
-            x, y = load(words, source), load(words, code[step, 4])
-            if operation == ROTATE:
-                opposite, down = load(words, OPPOSITE), load(words, DOWN)
-                x, y = x ^ opposite, y ^ opposite ^ down
-                x, y = x - y + down, y + x  # iteration 0 does not round, so it needs −y, not ~y
-                for i in range(1, iterations):
-                    y, half = y ^ load(words, i), _HALVES[i]
-                    x, y = x - ((y + half) >> i), y + ((x + half) >> i)
-                store(words, code[step, 2], _undo_gain(y ^ load(words, LAST_DOWN)))
-                x = _undo_gain(x)
-            elif operation == VECTOR:
-                opposite, down = x >> 31, ((x ^ y) >> 31) ^ -1
-                x, y = x ^ opposite, y ^ opposite ^ down
-                x, y = x - y + down, y + x
-                for i in range(1, iterations):
-                    change, half = (y >> 31) ^ -1, _HALVES[i]
-                    store(words, i, change)
-                    y = y ^ change
-                    x, y = x - ((y + half) >> i), y + ((x + half) >> i)
-                # The angle has its own loop, as one loop would need too many SIMD registers.
-                x, y = _undo_gain(x) ^ opposite, down - angles[0]
-                for i in range(1, iterations):
-                    change = load(words, i)
-                    y, down = (y ^ change) - angles[i], down ^ change
-                store(words, code[step, 2], y ^ down)
-            elif operation == STEER:
-                x = x + (half_turn >> 1)
-                store(words, OPPOSITE, (0 - (x & half_turn)) >> 31)
-                x = (x & (half_turn - 1)) - (half_turn >> 1)
-                down = x >> 31
-                store(words, DOWN, down)
-                x = x ^ down
-                for i in range(1, iterations):
-                    x = x - angles[i - 1]
-                    store(words, i, x >> 31)
-                    x, down = x ^ (x >> 31), down ^ (x >> 31)
-                target, x = LAST_DOWN, down
-            elif operation == ADD:
-                x = x + y
-            elif operation == SUBTRACT:
-                x = x - y
-            elif operation == MULTIPLY:
-                x = x * y
-            elif operation == AND:
-                x = x & y
-            elif operation == OR:
-                x = x | y
-            elif operation == XOR:
-                x = x ^ y
-            elif operation == LEFT:
-                x = x << y
-            elif operation == RIGHT:
-                x = x >> y
-            else:
-                number = code[step, 5]
-                for lane in range(stop - start):
-                    if operation == LOOK_UP:
-                        words[target, lane] = tables[number + words[source, lane]]
-                    elif operation == READ:
-                        words[target, lane] = operands[start + lane, number]
-                    else:
-                        results[start + lane, number] = words[source, lane]
-                continue
-            store(words, target, x)
+        def run_piece(start: int, stop: int) -> int:
+            memory = allocate_aligned((self.registers, lanes), np.int32)
+            return machine.interpret(start, stop, memory, *work, is_long=count >= ROWS_PER_JOB)
 
-
-@inlined
-def _undo_gain(x: Lanes) -> Lanes:
-    """Multiply by `CordicFormat.compensation`, which is the same for all formats of a core."""
-    x = x << GUARD
-    added = (x >> 1) + (x >> 3) + (x >> 16)
-    subtracted = (x >> 6) + (x >> 9) + (x >> 13) + (x >> 14) + (x >> 20)
-    return (added - subtracted + HALF) >> GUARD
+        spread_rows(run_piece, 0, count, ROWS_PER_JOB)
+        starts, kind = itertools.accumulate(self.widths, initial=0), np.float64 if lsb else np.int64
+        return [
+            np.ndarray((count, width), kind, results, results.itemsize * rows * start)
+            for start, width in zip(starts, self.widths, strict=False)
+        ]

@@ -22,7 +22,8 @@ from tmesh.core.golden.relax import (
 from tmesh.core.isa.relax import HYPOTHESES, MAX_ROWS, Framework, RelaxReply, Table, X, Y, Z
 from tmesh.core.numeric import BoolArray, IntArray
 from tmesh.core.tuned import relax_links, relax_rows
-from tmesh.core.tuned.lanes import Lanes, allocate_aligned, minimum, read, write
+from tmesh.core.tuned.helpers import allocate_aligned
+from tmesh.core.tuned.lanes import Lanes, minimum, read, write
 from tmesh.core.tuned.relax_rows import OCTAVE_SHIFT, STEP, Index, to_mantissa
 from tmesh.core.tuned.short_lanes import choose_emitter
 from tmesh.support.compiled import compiled, compiled_without_gil, inlined

@@ -1,7 +1,6 @@
 """`tmesh.core.devices.rounding` for long batches, with one compiled pass over each operand."""
 
 from collections.abc import Callable
-from typing import Any
 
 import numpy as np
 
@@ -10,11 +9,10 @@ from tmesh.core.devices.rounding import Rounding
 from tmesh.core.isa.tensor import PACKED
 from tmesh.core.numeric import ComplexArray, IntArray
 from tmesh.core.tuned import screening
-from tmesh.core.tuned.formulas import Matrix, block_diagonal, list_parts, read_matrix, scale
+from tmesh.core.tuned.formulas import Matrix, block_diagonal, list_parts, read_triangle, scale
 from tmesh.core.tuned.helpers import to_plain
 from tmesh.core.tuned.screening import mark_row, run_pass
 from tmesh.core.tuned.tracing import BatchRow, Real, for_each_row
-from tmesh.support.compiled import compiled
 
 
 class CompiledRounding(Rounding):
@@ -23,28 +21,28 @@ class CompiledRounding(Rounding):
     def round_operators(self, u: MatrixOperand) -> IntArray:
         if u.is_shared:
             return super().round_operators(u)
-        return self._fill(_run_operators, [u], (4, 4, 2))
+        return self._fill(_operators, [u], (4, 4, 2))
 
     def round_joints(self, x: MatrixOperand, keep: int | None) -> IntArray:
         if keep is None:
-            return self._fill(_run_joints, [x], (4, 4, 2))
-        return self._fill(_run_reducible, [x], (4, 4, 2), float(keep))
+            return self._fill(_joints, [x], (4, 4, 2))
+        return self._fill(_reducible, [x], (4, 4, 2), float(keep))
 
     def round_factors(self, a: MatrixOperand, b: MatrixOperand) -> IntArray:
         x = np.empty((a.rows, 4, 4, 2), dtype=np.int64)
-        [doubted] = run_pass(_run_factors, [1 / self.q.lsb], [a, b], [x], flags=1)
+        [doubted] = run_pass(_factors, [1 / self.q.lsb], [a, b], [x], flags=1)
         screening.check_products(a, b, doubted)
         return x
 
     def round_states(self, a: MatrixOperand, b: MatrixOperand) -> IntArray:
-        return self._fill(_run_states, [a, b], (4, 4, 2))
+        return self._fill(_states, [a, b], (4, 4, 2))
 
     def round_triangles(self, x: MatrixOperand) -> IntArray:
         return self._fill(_TRIANGLE_KERNELS[x.rule, x.order], [x], (x.order**2,))
 
-    def convert_states(self, y: IntArray) -> ComplexArray:
+    def convert_triangles(self, y: IntArray) -> ComplexArray:
         states = np.empty((len(y), 2, 2), dtype=np.complex128)
-        [marked] = run_pass(_run_results, [1 / self.q.lsb], [], [to_plain(y), states], flags=1)
+        [marked] = run_pass(_results, [1 / self.q.lsb], [], [to_plain(y), states], flags=1)
         screening.correct_states(states, marked, self.q)
         return states
 
@@ -111,7 +109,7 @@ def _state_4(one: Real, x: BatchRow, rounded: BatchRow, marks: BatchRow) -> Real
 
 @for_each_row
 def _results(one: Real, y: BatchRow, state: BatchRow, marks: BatchRow) -> Real:
-    return mark_row(marks, screening.write_state(state, read_matrix(y, 2), one))
+    return mark_row(marks, screening.write_state(state, read_triangle(y), one))
 
 
 def _write_matrix(row: BatchRow, marks: BatchRow, x: Matrix, *doubts: Real) -> Real:
@@ -124,62 +122,9 @@ def _write_triangle(row: BatchRow, marks: BatchRow, x: Matrix, doubt: Real) -> R
     return mark_row(marks, doubt)
 
 
-# Each formula has a kernel of its own, so that a program compiles only those that it uses.
-
-
-@compiled
-def _run_operators(*arguments: Any) -> int:
-    return _operators(*arguments)
-
-
-@compiled
-def _run_joints(*arguments: Any) -> int:
-    return _joints(*arguments)
-
-
-@compiled
-def _run_reducible(*arguments: Any) -> int:
-    return _reducible(*arguments)
-
-
-@compiled
-def _run_factors(*arguments: Any) -> int:
-    return _factors(*arguments)
-
-
-@compiled
-def _run_states(*arguments: Any) -> int:
-    return _states(*arguments)
-
-
-@compiled
-def _run_hermitian_2(*arguments: Any) -> int:
-    return _hermitian_2(*arguments)
-
-
-@compiled
-def _run_hermitian_4(*arguments: Any) -> int:
-    return _hermitian_4(*arguments)
-
-
-@compiled
-def _run_state_2(*arguments: Any) -> int:
-    return _state_2(*arguments)
-
-
-@compiled
-def _run_state_4(*arguments: Any) -> int:
-    return _state_4(*arguments)
-
-
-@compiled
-def _run_results(*arguments: Any) -> int:
-    return _results(*arguments)
-
-
 _TRIANGLE_KERNELS: dict[tuple[Rule, int], Callable[..., int]] = {
-    (check_hermitian, 2): _run_hermitian_2,
-    (check_hermitian, 4): _run_hermitian_4,
-    (check_state, 2): _run_state_2,
-    (check_state, 4): _run_state_4,
+    (check_hermitian, 2): _hermitian_2,
+    (check_hermitian, 4): _hermitian_4,
+    (check_state, 2): _state_2,
+    (check_state, 4): _state_4,
 }

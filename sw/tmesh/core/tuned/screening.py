@@ -32,6 +32,7 @@ from tmesh.core.tuned.formulas import (
     ComplexLanes,
     Matrix,
     add_products,
+    add_squares,
     build_matrix,
     clip,
     dagger,
@@ -156,7 +157,7 @@ def write_state(row: BatchRow, rho: Matrix, one: Real) -> Real:
     """
     (top, across), (_, bottom) = rho
     half, radius = (top.re - bottom.re) * 0.5, one / 2 + TOLERANCE
-    is_long = _add_squares([np.floor(-abs(half)), *across]) >= radius * radius
+    is_long = add_squares([np.floor(-abs(half)), *across]) >= radius * radius
     beyond = 1.0 * is_long  # the correction needs the diagonal before it is clipped
     upper = clip(half * (1 / one) + 0.5, 0 - beyond, 1 + beyond)
     [[(re, im)]] = convert_steps([[across]], one)
@@ -185,7 +186,7 @@ def _symmetrise(x: Matrix, one: Real) -> tuple[Matrix, Real]:
     n, limit = len(x), (1 - MARGIN) / (4 * one * one)
     bounds = [abs(x[i][i].im) <= 0.25 / one for i in range(n)]
     for i, j in itertools.combinations(range(n), 2):
-        bounds.append(_add_squares([x[i][j].re - x[j][i].re, x[i][j].im + x[j][i].im]) < limit)
+        bounds.append(add_squares([x[i][j].re - x[j][i].re, x[i][j].im + x[j][i].im]) < limit)
     return build_matrix(n, average), functools.reduce(operator.and_, bounds)
 
 
@@ -193,7 +194,7 @@ def _square_norm(x: Matrix) -> Real:
     """Return the square of a 2×2 matrix's spectral norm, the larger eigenvalue of X†X."""
     (top, across), (_, bottom) = matmul(dagger(x), x)
     half = (top.re - bottom.re) * 0.5
-    return top.re - half + np.sqrt(_add_squares([half, *across]))
+    return top.re - half + np.sqrt(add_squares([half, *across]))
 
 
 def _has_norm_below(x: Matrix, limit: Real) -> Real:
@@ -212,8 +213,4 @@ def _is_positive(x: Matrix, shift: Real) -> Real:
             for j in range(i, n):
                 rest[i][j] = dot([ComplexLanes(1.0), factor], [rest[i][j], rest[k][j]])
     top, bottom = rest[-2][-2].re + shift, rest[-1][-1].re + shift
-    return is_positive & (top > 0) & (_add_squares(rest[-2][-1]) < top * bottom)
-
-
-def _add_squares(parts: Sequence[Real]) -> Real:
-    return add_products((part, part) for part in parts)
+    return is_positive & (top > 0) & (add_squares(rest[-2][-1]) < top * bottom)

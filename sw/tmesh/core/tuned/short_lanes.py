@@ -19,7 +19,8 @@ from numba.core import cgutils
 from numba.core.registry import cpu_target
 
 from tmesh.core.golden import logarithms
-from tmesh.core.tuned.lanes import Lanes, Vector, emit_broadcast
+from tmesh.core.tuned.emitting import emit_broadcast
+from tmesh.core.tuned.lanes import Lanes, Vector
 
 #: The least argument of `exp`. NEON and AVX2 read its octave as a byte.
 MIN_LOGARITHM = -3584

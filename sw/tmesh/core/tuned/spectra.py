@@ -7,7 +7,6 @@ the mathematics.
 
 import functools
 import itertools
-import math
 from collections.abc import Sequence
 
 import numpy as np
@@ -18,7 +17,6 @@ from tmesh.core.golden import entropy, fixed, jacobi, real_jacobi
 from tmesh.core.golden.cordic import CordicFormat
 from tmesh.core.isa.tensor import PACKED
 from tmesh.core.numeric import IntArray
-from tmesh.core.tuned.helpers import round_even
 from tmesh.core.tuned.programs import ProgramRecorder, ProgramWord, VectorProgram
 
 #: The upper triangle of a Hermitian matrix, by (row, column, part). Part 1 is the imaginary part.
@@ -30,49 +28,47 @@ Eigenpair = list[ProgramWord]
 
 def solve(x: IntArray, n: int, f: int, arithmetic: int, *, vectors: bool) -> fixed.Reply:
     """Answer an eigensolver's command for the leading n×n blocks of `x` (m, 4, 4, 2)."""
-    columns = tuple(8 * i + 2 * j + part for i, j, part in PACKED[n])
-    results = _record_command(columns, f, arithmetic, vectors, True).run(x.reshape(-1, 32))
+    program = _record_command(n, f, arithmetic, vectors, entropies=True, is_packed=False)
+    values, notes, y = program.run(x.reshape(-1, 32))
     return fixed.Reply(
-        y=results[:, 6:].reshape(x.shape) if vectors else np.zeros(x.shape, dtype=np.int64),
+        y=y.reshape(x.shape) if vectors else np.zeros(x.shape, dtype=np.int64),
         weight=np.zeros(len(x), dtype=np.int64),
-        values=results[:, :4],
-        entropy=results[:, 4],
-        saturated=results[:, 5] != 0,
+        values=values,
+        entropy=notes[:, 0],
+        saturated=notes[:, 1] != 0,
         vanished=np.zeros(len(x), dtype=np.bool_),
     )
 
 
 def solve_triangles(x: IntArray, config: CoreConfig, *, vectors: bool, entropy: bool) -> Spectra:
     """Return the eigenvalues of `tmesh.core.devices.triangles`, and the other results if wanted."""
-    n, columns = get_order(x), tuple(range(x.shape[1]))
-    results = _record_command(columns, config.f, config.arithmetic, vectors, entropy).run(x)
-    y = results[:, 6:].reshape(-1, 4, 4, 2)[:, :n, :n]  # empty without `vectors`
-    return Spectra(results[:, 5] != 0, results[:, :n], y, results[:, 4])
+    n = get_order(x)
+    program = _record_command(n, config.f, config.arithmetic, vectors, entropy, is_packed=True)
+    values, notes, y = program.run(x, 2.0**-config.f)
+    return Spectra(notes[:, 1] != 0, values, y.reshape(-1, n, n, 2), notes[:, 0])
 
 
 @functools.cache
 def _record_command(
-    columns: tuple[int, ...], f: int, arithmetic: int, vectors: bool, entropies: bool
+    n: int, f: int, arithmetic: int, vectors: bool, entropies: bool, is_packed: bool
 ) -> VectorProgram:
-    """Record a command. Its results are four eigenvalues, entropy, flag, and perhaps Y.
+    """Record a command. Its results are the eigenvalues; entropy and flag; and perhaps Y.
 
-    `columns` tells where a row of the operands has each integer of a triangle.
+    Its operands are triangles if it `is_packed`. Otherwise operands and results are padded to 4×4.
     """
-    n, solver = math.isqrt(len(columns)), Solver(f)
+    size, solver = n if is_packed else 4, Solver(f)
     matrix = {
-        entry: solver.read(column) << solver.extra_bits
-        for entry, column in zip(PACKED[n], columns, strict=True)
+        (i, j, part): solver.read(k if is_packed else 8 * i + 2 * j + part) << solver.extra_bits
+        for k, (i, j, part) in enumerate(PACKED[n])
     }
     pairs = solver.diagonalise(matrix, n, arithmetic, vectors=vectors)
-    values = [solver.clip(solver.round(pair[0]), f) for pair in pairs] + [solver.zero] * (4 - n)
+    values = [solver.clip(solver.round(pair[0]), f) for pair in pairs] + [solver.zero] * (size - n)
     nats = solver.measure_entropy([pair[0] for pair in pairs]) if entropies else solver.zero
-    results = [*values, nats, solver.saturated]
-    if vectors:
-        results += [
-            solver.round(pairs[j][1 + 2 * i + part]) if max(i, j) < n else solver.zero
-            for i, j, part in itertools.product(range(4), range(4), range(2))
-        ]
-    return solver.recorder.finish(results)
+    y = [
+        solver.round(pairs[j][1 + 2 * i + part]) if max(i, j) < n else solver.zero
+        for i, j, part in itertools.product(range(size * vectors), range(size), range(2))
+    ]
+    return solver.recorder.finish(values, [nats, solver.saturated], y)
 
 
 def sort_eigenpairs(pairs: list[Eigenpair]) -> list[Eigenpair]:
@@ -94,13 +90,15 @@ class Solver:
         self.read, self._f, self._fraction = self.recorder.read, f, CordicFormat(f).fraction
         self.extra_bits = self._fraction - f
         self.zero, self.one = map(self.recorder.constant, (0, 1 << self._fraction))
-        self._overflow = self.zero  # negative once a number has left its range
-        self._checked = {self.zero, self.one}
+        self._limit = jacobi.RANGE << self._fraction
+        self._overflow = self.zero  # the unsigned maximum of all checked words, each plus the limit
+        self._checked: set[ProgramWord] = set()
+        self._units = {self.zero, self.one}  # entries of unit vectors, which cannot overflow
 
     @property
     def saturated(self) -> ProgramWord:
         """The mask of the matrices for which a number has left its range so far."""
-        return self._overflow >> 31
+        return _mark_outside(self._overflow, 2 * self._limit)
 
     def diagonalise(
         self, matrix: Triangle, n: int, arithmetic: int, *, vectors: bool
@@ -120,7 +118,10 @@ class Solver:
     ) -> tuple[ProgramWord, ProgramWord]:
         self.check_range(x, y)
         angle = sum(angles[1:], angles[0])
-        return self.recorder.rotate(x, y, angle >> 1 if halve else angle)
+        turned = self.recorder.rotate(x, y, angle >> 1 if halve else angle)
+        if {x, y} <= self._units:
+            self._units.update(turned)
+        return turned
 
     def butterfly(
         self, a: ProgramWord, b: ProgramWord, *, halve: bool = False
@@ -134,30 +135,25 @@ class Solver:
 
     def round(self, word: ProgramWord) -> ProgramWord:
         """Round a result of the solver to f fraction bits."""
-        return round_even(word, self.extra_bits)
+        return self.recorder.round_even(word, self.extra_bits)
 
     def clip(self, word: ProgramWord, fraction: int) -> ProgramWord:
         """Clip `word` to Q(2, `fraction`), and note in `saturated` if that changes it."""
-        overflow = self._note_overflow(word, 2 << fraction)
-        return (overflow >> 31).choose((word >> 31) ^ ((2 << fraction) - 1), word)
+        is_outside = _mark_outside(word + (2 << fraction), 4 << fraction)
+        self._overflow |= is_outside
+        return is_outside.choose((word >> 31) ^ ((2 << fraction) - 1), word)
 
     def measure_entropy(self, values: Sequence[ProgramWord]) -> ProgramWord:
         """Return the entropy of the eigenvalues `values`, as `entropy.entropy` does."""
         total = sum(map(self._find_entropy_term, values), self.zero)
-        return round_even(total, entropy.SUM_FRACTION - self._f)
+        return self.recorder.round_even(total, entropy.SUM_FRACTION - self._f)
 
     def check_range(self, *words: ProgramWord) -> None:
         """Note in `saturated` if one of `words` lies outside the solver's range."""
         for word in words:
-            if word not in self._checked:
+            if word not in self._checked and word not in self._units:
                 self._checked.add(word)
-                self._note_overflow(word, jacobi.RANGE << self._fraction)
-
-    def _note_overflow(self, word: ProgramWord, limit: int) -> ProgramWord:
-        """Return a word that is negative unless −`limit` ≤ `word` < `limit`, and remember that."""
-        overflow = (word + limit) | (self.recorder.constant(limit - 1) - word)
-        self._overflow |= overflow
-        return overflow
+                self._overflow = self.recorder.raise_peak(self._overflow, word, self._limit)
 
     def _solve_real(self, matrix: Triangle, n: int, steps: int, vectors: bool) -> list[Eigenpair]:
         entries = [matrix[entry] for entry in real_jacobi.list_entries(n)]
@@ -232,6 +228,11 @@ class Solver:
         lost = entropy.MANTISSA + entropy.FACTOR - entropy.SUM_FRACTION
         low = ((mantissa & ((1 << lost) - 1)) * log) >> lost
         return ((mantissa >> lost) * log + low) >> shift
+
+
+def _mark_outside(word: ProgramWord, end: int) -> ProgramWord:
+    """Return the mask of `word` < 0 or `word` ≥ `end`."""
+    return (word | ~(word - end)) >> 31
 
 
 def _get_entry(x: Triangle, row: int, column: int, part: int) -> ProgramWord:

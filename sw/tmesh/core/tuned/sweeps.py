@@ -1,80 +1,117 @@
-"""The gossip of `golden.sweeps`, by the steps of `tmesh.core.tuned.pairs`."""
+"""The gossip of `golden.sweeps`, by the steps of `tmesh.core.tuned.pairs`.
+
+Each sweep builds a link's U from its rotation, for all qubits of its ends. No operator is stored.
+"""
+
+from collections.abc import Sequence
 
 import numpy as np
 
 from tmesh.core.golden.sweeps import ColouredLinks
-from tmesh.core.numeric import FloatArray, IntArray
-from tmesh.core.tuned.helpers import round_even
-from tmesh.core.tuned.lanes import allocate_aligned
-from tmesh.core.tuned.pairs import pack_states, plan_schedule, run_level, unpack_states
-from tmesh.core.tuned.tracing import COUNT_BITS, GROUP
-from tmesh.support.compiled import compiled
+from tmesh.core.numeric import IntArray
+from tmesh.core.tuned import formulas
+from tmesh.core.tuned.emitting import EmittedKernel, Routine, Symbol
+from tmesh.core.tuned.formulas import ComplexLanes, add_squares
+from tmesh.core.tuned.helpers import allocate_aligned
+from tmesh.core.tuned.levels import plan_schedule
+from tmesh.core.tuned.pairs import evolve_carefully, evolve_quickly, repeat_steps
+from tmesh.core.tuned.tracing import BatchRow, Real, for_each_row, round_small, until_true
 
-_IDENTITY = np.eye(4, dtype=np.complex128).view(np.float64).ravel()
+
+def are_hermitian(states: IntArray) -> bool:
+    """Tell whether all `states` (..., 2, 2, 2) are Hermitian."""
+    return not _find_skew(states.size, np.ascontiguousarray(states, np.int64).ravel())
 
 
 def run_sweeps(
     states: IntArray, links: ColouredLinks, couplings: IntArray, f: int
 ) -> tuple[IntArray, int]:
     """Run `tmesh.Device.run_sweeps` on Hermitian `states`; also count the steps that saturate."""
-    schedule = plan_schedule(np.asarray(links.pairs, dtype=np.int64), len(states))
-    turned = allocate_aligned((len(schedule.rows) // GROUP, 32, GROUP), np.float64)
-    _turn_exchanges(links.rotations[schedule.rows].astype(np.int64, order="C"), f, turned)
-    qubits, u = pack_states(states.swapaxes(0, 1)), allocate_aligned(turned.shape, np.float64)
-    weights = np.zeros(len(links.pairs), np.int64) if links.weights is None else links.weights
-    saturations = 0
-    slots = weights[schedule.rows].astype(np.int64), schedule.ends, schedule.spans
-    for angles in couplings.astype(np.float64, order="C"):
-        counts = _sweep(2.0**f, angles.reshape(-1, 2), turned, u, *slots, qubits)
-        saturations += counts % (1 << COUNT_BITS)
-    return unpack_states(qubits.swapaxes(0, 1)).astype(states.dtype), saturations
+    (agents, qubits), swept = states.shape[:2], states.astype(np.int64, order="C")
+    schedule = plan_schedule(links.pairs, agents, stride=qubits)
+    if links.weights is None:
+        weights, choices = np.zeros(len(schedule.rows), np.int32), 1
+    else:
+        weights, choices = links.weights.astype(np.int32).take(schedule.rows), couplings.shape[1]
+    rotations = np.ascontiguousarray(links.rotations, np.int64)
+    angles = couplings.astype(np.float64, order="C").reshape(-1, 2)
+    operands = 2.0**f, choices, qubits, rotations, schedule.rows, angles, weights
+    rows = allocate_aligned((agents * qubits, 4), np.float64)
+    _pack_states(len(rows), swept, rows)
+    kernels = _sweep_quickly, _sweep_carefully
+    saturations, _ = repeat_steps(kernels, operands, rows, schedule, len(couplings))
+    _unpack_states(len(rows), rows, swept)
+    return swept.astype(states.dtype, copy=False), saturations
 
 
-@compiled
-def _turn_exchanges(rotations: IntArray, f: int, turned: FloatArray) -> None:
-    """Write −iG of `golden.sweeps.build_exchanges` for each slot, in groups (…, 32, GROUP)."""
-    limit, lsb = 2 << f, 1 / (1 << f)
-    for slot in range(len(rotations)):
-        w, x, y, z = rotations[slot, 0], rotations[slot, 1], rotations[slot, 2], rotations[slot, 3]
-        re, im = (w, -y, y, w), (-z, -x, -x, z)  # u, row by row
-        for n in range(16):
-            # G[ab, cd] = u[a, d] · conj(u[c, b])
-            left, right = (n >> 2 & 2) + (n & 1), (n & 2) + (n >> 2 & 1)
-            real = round_even(re[left] * re[right] + im[left] * im[right], f)
-            imaginary = round_even(im[left] * re[right] - re[left] * im[right], f)
-            turned[slot // GROUP, 2 * n, slot % GROUP] = (
-                min(max(imaginary, -limit), limit - 1) * lsb
-            )
-            turned[slot // GROUP, 2 * n + 1, slot % GROUP] = (
-                min(max(real, -limit), limit - 1) * -lsb
-            )
+@until_true
+def _sweep_quickly(one: Real, choices: Symbol, qubits: Symbol, *tables: BatchRow) -> Real:
+    """Use that G has only ten different numbers up to their signs, which rounding keeps."""
+    (w, x, y, z, cosine, sine), lsb = _read_link(choices, tables), 1 / one
+    # For the first column (α, β) of u, these are |α|², |β|², αβ, αβ*, α² and β².
+    exact = [w * w + z * z, x * x + y * y, w * y - x * z, -w * x - y * z, w * y + x * z]
+    exact += [w * x - y * z, w * w - z * z, -2 * w * z, y * y - x * x, -2 * x * y]
+    g, c, sine = [round_small(part * lsb) for part in exact], cosine * lsb, sine * lsb
+    a, b, p, pi, q, qi, s, si, t, ti = (round_small(part * sine) * lsb for part in g)
+    parts = [  # cos η · I − i sin η · G
+        [(c, -a), (pi, p), (qi, -q), (ti, t)],
+        [(-pi, p), (c, -b), (si, -s), (-qi, q)],
+        [(-qi, -q), (-si, -s), (c, -b), (-pi, -p)],
+        [(-ti, t), (qi, q), (pi, -p), (c, -a)],
+    ]
+    u = [[ComplexLanes(*entry) for entry in row] for row in parts]
+    gain = np.maximum(add_squares([a, t, ti]), add_squares([b, s, si]))
+    gain = gain + add_squares([c, p, pi, q, qi])
+    may_clip = np.maximum(g[0], g[1]) >= 2 * one  # no entry of G exceeds both
+    return evolve_quickly(one, gain, u, _visit_qubits(qubits, tables)) | may_clip
 
 
-@compiled
-def _sweep(
-    one: float,
-    angles: FloatArray,
-    turned: FloatArray,
-    u: FloatArray,
-    weights: IntArray,
-    ends: IntArray,
-    spans: IntArray,
-    qubits: FloatArray,
-) -> int:
-    """Run one sweep on `qubits` (k, agents, 4) in place, and count as `run_level` does."""
-    lsb, counts, (cosines, sines) = 1 / one, 0, (np.empty(GROUP), np.empty(GROUP))
-    for level in range(len(spans)):
-        start, stop = spans[level, 0], spans[level, 1]
-        first = start // GROUP
-        for group in range((stop - start + GROUP - 1) // GROUP):
-            for lane in range(GROUP):
-                weight = weights[(first + group) * GROUP + lane]
-                cosines[lane], sines[lane] = angles[weight, 0], angles[weight, 1]
-            # U = cos η · I − i sin η · G
-            for n in range(32):
-                for lane in range(GROUP):
-                    scaled = np.rint(turned[first + group, n, lane] * sines[lane])
-                    u[group, n, lane] = (scaled + _IDENTITY[n] * cosines[lane]) * lsb
-        for k in range(len(qubits)):
-            counts += run_level(one, u, ends, start, stop, qubits[k])
-    return counts
+@for_each_row
+def _sweep_carefully(one: Real, choices: Symbol, qubits: Symbol, *tables: BatchRow) -> Real:
+    (w, x, y, z, cosine, sine), lsb = _read_link(choices, tables), 1 / one
+    turn = [[ComplexLanes(w, -z), ComplexLanes(-y, -x)], [ComplexLanes(y, -x), ComplexLanes(w, z)]]
+    product, _ = formulas.narrow(
+        formulas.kron(formulas.scale(turn, lsb), formulas.dagger(turn)), one
+    )
+
+    def build_entry(i: int, j: int) -> ComplexLanes:
+        re, im = (np.rint(part * (sine * lsb)) for part in product[i][(0, 2, 1, 3)[j]])
+        return ComplexLanes((im + cosine if i == j else im) * lsb, -re * lsb)
+
+    u = formulas.build_matrix(4, build_entry)
+    return evolve_carefully(one, u, _visit_qubits(qubits, tables))
+
+
+def _read_link(choices: Symbol, tables: Sequence[BatchRow]) -> list[Real]:
+    """Return a link's quaternion, and its coupling among the `choices` of the present sweep."""
+    rotations, links, angles, weights = tables[:4]
+    coupling = angles.select(weights, offset=angles.loops.repeat * choices)
+    return rotations.select(links).read(4) + coupling.read(2)
+
+
+def _visit_qubits(qubits: Symbol, tables: Sequence[BatchRow]) -> list[BatchRow]:
+    """Repeat the rest of the formula for each qubit, and return its rows at the link's ends."""
+    states, *ends = tables[4:]
+    qubit = states.loops.repeat_rest(qubits)
+    return [states.select(end, offset=qubit) for end in ends]
+
+
+@EmittedKernel
+def _find_skew(code: Routine, size: Symbol, matrices: Symbol) -> None:
+    with code.loop(0, size, 8) as start:
+        x = matrices.skip(start)
+        code.return_if(x[1] | x[7] | (x[2] - x[4]) | (x[3] + x[5]))
+
+
+@EmittedKernel
+def _pack_states(code: Routine, count: Symbol, matrices: Symbol, rows: Symbol) -> None:
+    with code.loop(0, count) as n:
+        for column, part in enumerate((0, 6, 2, 3)):
+            rows[n * 4 + column] = matrices[n * 8 + part]
+
+
+@EmittedKernel
+def _unpack_states(code: Routine, count: Symbol, rows: Symbol, matrices: Symbol) -> None:
+    with code.loop(0, count) as n:
+        x, (top, bottom, re, im) = matrices.skip(n * 8), (rows[n * 4 + k] for k in range(4))
+        x[0], x[2], x[3], x[4], x[5], x[6] = top, re, im, re, im * -1, bottom

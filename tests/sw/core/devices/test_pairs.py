@@ -2,19 +2,20 @@
 
 from unittest import mock
 
-import numba
 import numpy as np
 import pytest
 
 from tmesh import CoreConfig, InvalidInput, bloch, density, open_device
 from tmesh.core.devices.model import GoldenDevice, ModelDevice
+from tmesh.core.devices.operands import integers
+from tmesh.core.devices.triangles import compress, expand
 from tmesh.core.golden import fixed
+from tmesh.core.numeric import Q
 from tmesh.core.tuned import pairs as tuned
-from tmesh.core.tuned import tracing
 
 from .test_host import CountingDevice
 from .test_tuned import draw_operands
-from .test_tuned_matrices import SWAP, draw_states, draw_unitaries
+from .test_tuned_matrices import SWAP, draw_states, draw_unitaries, retarget
 
 LSB = 2.0**-16
 CNOT = np.eye(4)[[0, 1, 3, 2]]
@@ -58,19 +59,19 @@ def test_the_first_state_of_a_pair_is_the_left_factor(name):
 
 
 def run_in_turn(operators, states, pairs, repeats, f):
-    states, saturated, vanished = states.copy(), 0, 0
+    states, saturated, vanished = expand(states, 2), 0, 0
     for u, pair in [*zip(operators, pairs, strict=True)] * repeats:
         step = fixed.evolve(u, *states[pair], f)
         states[pair] = step.states
         saturated, vanished = saturated + step.saturated, vanished + step.vanished
-    return states, saturated, vanished
+    return compress(states), saturated, vanished
 
 
 def draw_extreme_work(f):
     rng = np.random.default_rng(f)
     states = rng.permutation(draw_operands(rng, f, 30, 2, 2, 2)) // 2
     states = np.maximum(states + fixed.dagger(states), 1 - (2 << f))
-    return draw_operands(rng, f, 15, 4, 4, 2) // 2, states, draw_pairs(rng, 150, 75), 2
+    return draw_operands(rng, f, 15, 4, 4, 2) // 2, compress(states), draw_pairs(rng, 150, 75), 2
 
 
 @pytest.mark.parametrize("f", [8, 14, 16])
@@ -83,19 +84,27 @@ def test_extreme_integers_get_the_golden_bits_and_counts(f, monkeypatch):
         np.testing.assert_equal(kind(CoreConfig(f=f))._run_pairs(*work), expected)
 
 
-@pytest.mark.parametrize("features", [None, ["+avx", "+avx512f"]], ids=str)
-def test_wider_vectors_and_plain_python_give_the_golden_bits(features, monkeypatch):
-    step = tuned._step
-
-    def run_level(one, u, ends, start, stop, states):
-        return step(one, u, (states, ends[0, start:stop]), (states, ends[1, start:stop]))
-
-    if features:
-        monkeypatch.setattr(tracing, "list_features", lambda _: features)
-        monkeypatch.setattr(tuned, "run_level", numba.njit(run_level))
-    monkeypatch.setattr(tuned, "_repeat", tuned._repeat.__wrapped__)
-    work = draw_extreme_work(16)
+@pytest.mark.parametrize("features", ["", "+avx512f"])
+def test_the_vectors_of_other_processors_give_the_golden_bits(features, monkeypatch):
+    retarget(monkeypatch, features)
+    rng, work = np.random.default_rng(0), draw_extreme_work(16)
     np.testing.assert_equal(ModelDevice()._run_pairs(*work), GoldenDevice()._run_pairs(*work))
+    valid = draw_unitaries(rng, 75), draw_states(rng, 150), *work[2:]
+    assert np.array_equal(ModelDevice().evolve_pairs(*valid), GoldenDevice().evolve_pairs(*valid))
+
+
+@pytest.mark.parametrize("f", [8, 16])
+def test_each_step_near_the_limit_of_clipping_gets_the_golden_bits(f):
+    """Each call has one step, since one doubt would send all others down the careful path."""
+    rng, q, pair = np.random.default_rng(f), Q(2, f), np.array([[0, 1]])
+    for _ in range(300):
+        gain = rng.choice([0.9, 1, 1.2, 1.4])
+        u = np.eye(4)[rng.permutation(4)] * gain * 1j ** rng.integers(4)
+        states = rng.integers(-2, 3, (2, 4))
+        states[[0, 1], rng.integers(2, size=2)] += round(2**f / max(gain, 1) ** 0.5) - 1
+        states[:, 2:] <<= f // 2 - 2
+        work = integers(u[None], q), states, pair, 1, f
+        np.testing.assert_equal(tuned.run_pairs(*work), run_in_turn(*work))
 
 
 def test_an_engine_runs_independent_pairs_in_one_exchange():

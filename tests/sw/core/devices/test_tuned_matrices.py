@@ -7,7 +7,6 @@ import sys
 from collections import Counter
 from unittest import mock
 
-import numba
 import numpy as np
 import pytest
 
@@ -20,9 +19,8 @@ from tmesh.core.devices.operands import MatrixOperand, integers
 from tmesh.core.golden import fixed
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import Q
-from tmesh.core.tuned import datapath, formulas, matrices, tracing
+from tmesh.core.tuned import emitting, matrices, tracing, vector_machine
 from tmesh.support.errors import InvalidInput, NotSupported
-from tmesh.support.kernel_cache import _hash_dependencies
 
 from .test_tuned import FORMATS, compare, draw_hermitian, draw_operands
 
@@ -328,36 +326,32 @@ import sys, numpy as np, tmesh
 device, a = tmesh.open_device("model"), [np.eye(2) / 2] * {FEW_MATRICES}
 device.evolve(np.eye(4), a, device.purify(a, 2))
 device.partial_trace(device.conjugate(np.eye(4), device.kron(a, a)))
-assert "numba" not in sys.modules
+assert "llvmlite" not in sys.modules
 """
     subprocess.run([sys.executable, "-c", program], check=True)
 
 
-@pytest.mark.parametrize("features", [None, [], ["+avx", "+avx512f"]], ids=str)
-def test_the_loops_for_other_processors_and_plain_python_give_the_golden_bits(
-    features, monkeypatch
-):
-    kernel = datapath._run_evolve.__wrapped__
-    if features is not None:
-        monkeypatch.setattr(tracing, "list_features", lambda _: features)
-        kernel = numba.njit(kernel)
-    monkeypatch.setitem(datapath._KERNELS, Opcode.EVOLVE, kernel)
+def retarget(monkeypatch, features):
+    """Let the kernels take the vectors of a processor with these `features`, but run them here."""
+    processor = emitting.find_processor()._replace(features=features)
+    monkeypatch.setattr(emitting, "find_processor", lambda: processor)
+    monkeypatch.setattr(vector_machine, "find_processor", lambda: processor)
+    monkeypatch.setattr(emitting, "_functions", {})
+
+
+@pytest.mark.parametrize("features", ["", "+avx512f"])
+def test_the_loops_for_other_processors_give_the_golden_bits(features, monkeypatch):
+    retarget(monkeypatch, features)
     u, x = draw_commands(np.random.default_rng(0), 16)
-    assert compare("default", lambda device: device.run_command(Opcode.EVOLVE, u, x))
+    for opcode in (Opcode.EVOLVE, Opcode.EIGENVECTORS_4):
+        assert compare("default", lambda device, code=opcode: device.run_command(code, u, x))
 
 
 @pytest.mark.parametrize("rows", [0, 1, 3, 5, tracing.BLOCK, tracing.BLOCK + 1])
 def test_a_kernel_counts_each_row_once_and_writes_no_other(rows):
     a, y = np.full((rows, 8), np.nan), np.full((rows + 8, 32), 7.0)
-    assert matrices._run_kron(256.0, a, a, y[:rows], np.empty((rows, 1), int)) == rows
+    assert matrices._kron(256.0, a, a, y[:rows], np.empty((rows, 1), int)) == rows
     assert np.all(y[rows:] == 7)
-
-
-def test_the_cache_notices_a_change_of_a_formula(monkeypatch):
-    kernel = datapath._run_evolve.__wrapped__
-    before = _hash_dependencies(kernel)
-    monkeypatch.setattr(formulas, "SLACK", 1)
-    assert _hash_dependencies(kernel) != before
 
 
 @pytest.mark.slow

@@ -36,6 +36,22 @@ def test_a_compiled_step_has_the_bits_and_flags_of_evolve(length: float, f: int)
     assert saturations == np.count_nonzero(expected.saturated)
 
 
+@pytest.mark.parametrize("f", [8, 16])
+def test_a_step_with_any_rotation_and_coupling_has_the_bits_of_evolve(f: int) -> None:
+    """Each call has one link, since one doubt would send all others down the careful path."""
+    rng = np.random.default_rng(f)
+    for turn in Rotation.random(200, rng=rng):
+        links = pair_agents(Rotation.concatenate([turn]), f)
+        links.rotations[:] = links.rotations * rng.uniform(0, 1.99)
+        states = quantise(density(rng.uniform(-0.55, 0.55, (2, 3, 3))), f)
+        coupling = quantise(rng.uniform(-1.2, 1.2, 2) * [1, rng.random()], f)
+        u = sweeps.build_operators(sweeps.build_exchanges(links.rotations, f), *coupling, f)
+        expected = fixed.evolve(u, *states, f)
+        evolved, saturations = run_sweeps(states, links, coupling[None], f)
+        assert np.array_equal(evolved.swapaxes(0, 1), expected.states)
+        assert saturations == np.count_nonzero(expected.saturated)
+
+
 def test_a_step_is_a_partial_swap_in_the_first_agents_frame() -> None:
     vectors = Rotation.random(100, rng=0).apply([0, 0, 0.5])
     turns, cosine, sine = Rotation.random(50, rng=1), 0.8, 0.6

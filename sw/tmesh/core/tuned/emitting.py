@@ -1,0 +1,235 @@
+"""Kernels that emit their own instructions. They compile several times as fast as Numba's.
+
+An `EmittedKernel` wraps a Python function that runs once. Its numbers and arrays are then
+`Symbol`s, whose operators emit instructions, and `Routine` emits its loops and branches. Python's
+own loops are thus unrolled. Arrays have one flat index, which nothing checks.
+"""
+
+import contextlib
+import ctypes
+import functools
+import hashlib
+import threading
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+from llvmlite import ir
+
+from tmesh.support import machine_code
+from tmesh.support.files import digest_sources
+from tmesh.support.machine_code import find_processor
+
+INT32, INT64, FLOAT = ir.IntType(32), ir.IntType(64), ir.DoubleType()
+
+_ELEMENTS = {"int32": INT32, "int64": INT64, "float64": FLOAT}
+
+_lock = threading.Lock()
+
+#: By kernel and types, the function that keeps the GIL, and the one that releases it.
+_functions: dict[tuple[Any, ...], list[Callable[..., int]]] = {}
+
+
+def _define_operator(name: str) -> Callable[["Symbol", "Symbol | int"], "Symbol"]:
+    def emit(a: "Symbol", b: "Symbol | int") -> "Symbol":
+        code = a.code
+        return Symbol(code, getattr(code.builder, name)(a.value, code.convert(b, a.value.type)))
+
+    return emit
+
+
+class Symbol:
+    """An integer, a vector of integers, or an array. A result has the left operand's type."""
+
+    def __init__(self, code: "Routine", value: Any, ndim: int = 0) -> None:
+        self.code, self.value, self.ndim = code, value, ndim
+
+    __add__, __sub__, __mul__ = map(_define_operator, ("add", "sub", "mul"))
+    __and__, __or__, __xor__ = map(_define_operator, ("and_", "or_", "xor"))
+    __lshift__, __rshift__ = map(_define_operator, ("shl", "ashr"))
+
+    def __gt__(self, other: "Symbol | int") -> "Symbol":
+        right = self.code.convert(other, self.value.type)
+        return Symbol(self.code, self.code.builder.icmp_signed(">", self.value, right))
+
+    def __getitem__(self, index: "Symbol | int") -> "Symbol":
+        """Load a vector as it is, and any number as int64."""
+        loaded = Symbol(self.code, self.code.builder.load(self.skip(index).value, align=4))
+        is_vector = isinstance(loaded.value.type, ir.VectorType)
+        return loaded if is_vector else Symbol(self.code, self.code.convert(loaded, INT64))
+
+    def __setitem__(self, index: "Symbol | int", number: "Symbol | int") -> None:
+        value = self.code.convert(number, self.value.type.pointee)
+        self.code.builder.store(value, self.skip(index).value, align=4)
+
+    def skip(self, count: "Symbol | int") -> "Symbol":
+        """Return this array without its first `count` elements."""
+        if count == 0:
+            return self
+        code = self.code
+        return Symbol(code, code.builder.gep(self.value, [code.convert(count, INT64)]))
+
+    def view(self, element: Any) -> "Symbol":
+        """Return this array with another type of `element`."""
+        return Symbol(self.code, self.code.builder.bitcast(self.value, element.as_pointer()))
+
+
+class Routine:
+    """The function that a kernel emits. It has `parameters` of LLVM's types, and returns int64."""
+
+    def __init__(self, parameters: Sequence[Any]) -> None:
+        function = ir.Function(ir.Module(), ir.FunctionType(INT64, parameters), machine_code.ENTRY)
+        function.attributes.add("nounwind")
+        self.builder = ir.IRBuilder(function.append_basic_block())
+        self.processor = find_processor()
+
+    def allocate(self, element: Any, count: int = 1) -> Symbol:
+        """Return an array on the stack. LLVM keeps a single element in registers."""
+        with self.builder.goto_entry_block():
+            return Symbol(self, self.builder.alloca(element, count))
+
+    @contextlib.contextmanager
+    def loop(self, start: Symbol | int, stop: Symbol | int, step: int = 1) -> Iterator[Symbol]:
+        """Repeat the instructions of a ``with`` block for each index of a range."""
+        builder = self.builder
+        first, end = (Symbol(self, self.convert(bound, INT64)) for bound in (start, stop))
+        before, body, after = builder.block, *(builder.append_basic_block() for _ in range(2))
+        builder.cbranch((end > first).value, body, after)
+        builder.position_at_end(body)
+        index = Symbol(self, builder.phi(INT64))
+        yield index
+        following = index + step
+        index.value.add_incoming(first.value, before)
+        index.value.add_incoming(following.value, builder.block)
+        builder.cbranch((end > following).value, body, after)
+        builder.position_at_end(after)
+
+    def when(self, condition: Symbol) -> Any:
+        """Run the instructions of a ``with`` block only under a likely `condition`."""
+        return self.builder.if_then(condition.value, likely=True)
+
+    def return_if(self, result: Symbol) -> None:
+        """End the kernel with `result`, unless that is 0."""
+        with self.builder.if_then(self.builder.icmp_signed("!=", result.value, INT64(0))):
+            self.builder.ret(result.value)
+
+    def switch(self, number: Symbol, cases: int) -> Iterator[int]:
+        """Yield each of the `cases`. Its instructions run only if `number` equals it."""
+        builder = self.builder
+        jump = builder.switch(number.value, after := builder.append_basic_block())
+        for case in range(cases):
+            builder.position_at_end(builder.append_basic_block())
+            jump.add_case(case, builder.block)
+            yield case
+            builder.branch(after)
+        builder.position_at_end(after)
+
+    def minimum(self, a: Symbol, b: Symbol | int) -> Symbol:
+        """Return the lesser of two integers."""
+        return Symbol(self, self.call("smin.i64", a.value, self.convert(b, INT64)))
+
+    def maximum(self, a: Symbol, b: Symbol) -> Symbol:
+        """Return the greater of two integers."""
+        return Symbol(self, self.call("smax.i64", a.value, b.value))
+
+    # The remaining methods return LLVM's own values.
+
+    def convert(self, x: Symbol | int, kind: Any) -> Any:
+        """Convert `x` to the type `kind`. A number fills all lanes of a vector."""
+        if not isinstance(x, Symbol):
+            return make_constant(kind, x)
+        builder, given = self.builder, x.value.type
+        if given == kind:
+            return x.value
+        if isinstance(kind, ir.VectorType):
+            return emit_broadcast(builder, self.convert(x, kind.element), kind.count)
+        if FLOAT in (given, kind):
+            return (builder.sitofp if kind == FLOAT else builder.fptosi)(x.value, kind)
+        return (builder.sext if kind.width > given.width else builder.trunc)(x.value, kind)
+
+    def call(self, intrinsic: str, *values: Any) -> Any:
+        """Call an `intrinsic` of LLVM whose result has the type of its first operand."""
+        kind = ir.FunctionType(values[0].type, [value.type for value in values])
+        function = self.builder.module.declare_intrinsic(f"llvm.{intrinsic}", fnty=kind)
+        return self.builder.call(function, values)
+
+    def shuffle(self, a: Any, b: Any, lanes: Iterable[int]) -> Any:
+        """Select `lanes` of two vectors. Those of `b` are numbered behind those of `a`."""
+        order = list(lanes)
+        return self.builder.shuffle_vector(a, b, ir.VectorType(INT32, len(order))(order))
+
+    def join(self, vectors: Sequence[Any]) -> Any:
+        """Concatenate `vectors`, whose number is a power of two."""
+        if not (half := len(vectors) // 2):
+            return vectors[0]
+        low, high = self.join(vectors[:half]), self.join(vectors[half:])
+        return self.shuffle(low, high, range(2 * low.type.count))
+
+
+@functools.cache
+def make_constant(kind: Any, number: float) -> Any:
+    """Return `number` in LLVM's type `kind`. Long vectors are slow to build and to print."""
+    return kind(number)
+
+
+def emit_broadcast(builder: Any, number: Any, width: int) -> Any:
+    """Emit a vector with `number` in each of its `width` lanes."""
+    first = builder.insert_element(ir.VectorType(number.type, width)(None), number, INT32(0))
+    return builder.shuffle_vector(first, first, ir.VectorType(INT32, width)(None))
+
+
+class EmittedKernel:
+    """Compiles ``emit(routine, *symbols)`` at the first call with each set of types.
+
+    The arguments are ints, floats, and C-contiguous arrays. A call returns the integer that `emit`
+    returns, or 0. The cache knows `emit` by its name, so it must be a function of `tmesh.core`.
+    """
+
+    def __init__(self, emit: Callable[..., Symbol | None]) -> None:
+        self._emit = emit
+
+    def __call__(self, *arguments: Any, is_long: bool = False) -> int:
+        """Run the kernel. Only a call that `is_long` releases the GIL, which is slow to regain."""
+        kinds, values = list[Any](), []
+        for x in arguments:
+            if isinstance(x, np.ndarray):
+                kinds.append((x.dtype, x.ndim))
+                try:
+                    values.append(ctypes.addressof(ctypes.c_char.from_buffer(x.data)))
+                except (TypeError, ValueError):  # a read-only or empty array takes the slower way
+                    assert x.flags.c_contiguous
+                    values.append(x.ctypes.data)
+            else:
+                kinds.append(float if isinstance(x, float) else int)
+                values.append(x)
+        if not (functions := _functions.get(key := (self, *kinds))):
+            with _lock:
+                functions = _functions[key] = _functions.get(key) or self._load(kinds)
+        return functions[is_long](*values)
+
+    def _load(self, kinds: list[Any]) -> list[Callable[..., int]]:
+        key = _hash_sources(), self._emit.__module__, self._emit.__name__, kinds, find_processor()
+        address = machine_code.load_function(repr(key), lambda: self._write_module(kinds))
+        types = [ctypes.c_double if kind is float else ctypes.c_void_p for kind in kinds]
+        conventions = ctypes.PYFUNCTYPE, ctypes.CFUNCTYPE
+        return [convention(ctypes.c_int64, *types)(address) for convention in conventions]
+
+    def _write_module(self, kinds: list[Any]) -> str:
+        numbers = {int: INT64, float: FLOAT}
+        code = Routine([numbers.get(k) or _ELEMENTS[str(k[0])].as_pointer() for k in kinds])
+        symbols = [
+            Symbol(code, value, 0 if kind in numbers else kind[1])
+            for kind, value in zip(kinds, code.builder.function.args, strict=True)
+        ]
+        code.builder.ret(code.convert(self._emit(code, *symbols) or 0, INT64))
+        return str(code.builder.module)
+
+
+@functools.cache
+def _hash_sources() -> str:
+    """Hash all files from which a kernel may take code or constants."""
+    digest = hashlib.sha256()
+    for source in Path(__file__).parents[1], Path(machine_code.__file__):
+        digest_sources(digest, source)
+    return digest.hexdigest()
