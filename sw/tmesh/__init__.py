@@ -27,6 +27,7 @@ if TYPE_CHECKING:
         Sightings,
         Trail,
         TrailMap,
+        find_frames,
         fuse,
     )
     from tmesh.legacy.rounds.swarm.result import Result
@@ -63,6 +64,7 @@ __all__ = [
     "TrailMap",
     "bloch",
     "density",
+    "find_frames",
     "fuse",
     "open_device",
     "run",
@@ -77,7 +79,7 @@ _MODULES = {
         "core.devices": "Device DeviceInfo open_device",
         "core.numeric.states": "bloch density",
         "fusion": "Attitude Choice Direction Drift Evidence Frames Fused Map Point Sensor "
-        "Sightings Trail TrailMap fuse",
+        "Sightings Trail TrailMap find_frames fuse",
         "node.client": "Client",
         "node.node": "Node",
         "simulation.swarm": "Scenario run",

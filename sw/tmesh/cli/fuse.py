@@ -120,6 +120,14 @@ def fuse(
             "--one-sided", help="For frames: accept a link that only one of its two agents reports."
         ),
     ] = False,
+    weighted: Annotated[
+        bool,
+        typer.Option(
+            "--weighted",
+            help="For frames: fit the kept links by the file's information, or its column weight, "
+            "variance or sigma. A swarm weighs all links alike.",
+        ),
+    ] = False,
     calibrate: Annotated[
         bool,
         typer.Option(
@@ -218,12 +226,12 @@ def fuse(
         ),
     ] = None,
     device: Annotated[
-        str,
+        str | None,
         typer.Option(
             help="Device that computes: model, verilator, netlist, netlist:ice40, serial:PATH, "
-            "udp:HOST or pynq:BITSTREAM."
+            "udp:HOST or pynq:BITSTREAM. Default: model."
         ),
-    ] = "model",
+    ] = None,
     config: Annotated[
         str | None,
         typer.Option(
@@ -259,20 +267,26 @@ def fuse(
     from tmesh.cli.report.fused_records import build_record, format_csv, name_components
     from tmesh.cli.report.fused_summary import format_summary, state_result
     from tmesh.cli.report.trajectories import format_trajectories, locate_axes, plan_trajectories
+    from tmesh.core.config import core_config
     from tmesh.core.devices import open_device
     from tmesh.formats import ReadOptions, TrailLog, read_questions
     from tmesh.formats.bags.files import is_bag, list_files
     from tmesh.formats.logs import read_log
     from tmesh.formats.ros.ranges import parse_pairs
     from tmesh.fusion import Frames
+    from tmesh.fusion.frame_review import CORRECTED
+    from tmesh.fusion.frames import ENGINE
     from tmesh.fusion.offline import choose_config
 
+    is_bare = device is None and config is None and arithmetic is None
+    device = "model" if device is None else device
     if calibrate and kind not in (None, "trail"):
         raise InvalidInput("--calibrate is for trails; leave out that option, or --kind")
     options = ReadOptions(
         kind="trail" if calibrate else kind,
         tolerance_degrees=ReadOptions.tolerance_degrees if tolerance is None else tolerance,
         one_sided=one_sided,
+        weighted=weighted,
         angles=angles,
         titles=_split_commas(titles),
         rename=_parse_pairs("--rename", _split_commas(rename)),
@@ -333,11 +347,18 @@ def fuse(
     stated = (entry for question in questions for entry in question.evidence)
     neighbours = max((len(entry.links) for entry in stated if isinstance(entry, Frames)), default=0)
     core = choose_config(kind, config, arithmetic, device, neighbours)
+    is_checked = is_bare and kind == "frames" and core is None
     with open_device(device, core) as opened:
         # A board tells its own configuration, whose arithmetic is then checked.
         wanted = arithmetic if core is None else None
-        results = [_fuse_questions(files[0], part, faults, opened, wanted) for part in parts]
-        used = opened.config
+        results = [
+            _fuse_questions(files[0], part, faults, opened, wanted, is_checked) for part in parts
+        ]
+        corrected = [fused.corrected for fused in results[0]]
+        used = core_config(ENGINE) if all(corrected) else opened.config
+    if any(corrected):
+        where = f"in {sum(corrected):,} of {len(corrected):,} groups, " * (len(corrected) > 1)
+        _remark(remarks, [where + CORRECTED])
     records = [
         build_record(*pair, faults, frame) for pair in zip(questions, results[0], strict=True)
     ]
@@ -441,15 +462,29 @@ def _fuse_questions(
     faults: int | None,
     device: "TensorCore",
     arithmetic: int | None,
+    is_checked: bool,
 ) -> list["Fused"]:
     from tmesh.cli.report.watch import watched
     from tmesh.formats.messages import blame_line
     from tmesh.fusion.batches import fuse_each
+    from tmesh.fusion.frame_review import correct_frames, refit_frames
+    from tmesh.fusion.reports import round_evidence
+    from tmesh.support.progress import follow_stages
 
-    results = []
-    with watched("questions", len(questions)) as show:
+    results: list[Fused] = []
+    with (
+        watched("questions", len(questions)) as show,
+        follow_stages(lambda stage, share: show(len(results) + share, stage)),
+    ):
         try:
             for fused in fuse_each([q.evidence for q in questions], faults, device, arithmetic):
+                question = questions[len(results)]
+                if is_checked:
+                    agents, reports = len(question.names), round_evidence(question.evidence)
+                    liars = (agents - 1) // 3 if faults is None else faults
+                    fused = correct_frames(fused, reports, agents, liars)
+                if question.weights:
+                    fused = refit_frames(fused, question.evidence, question.weights, device)
                 results.append(fused)
                 show(len(results), f"{len(results):,} of {len(questions):,}")
         except InvalidInput as error:
@@ -484,6 +519,7 @@ def _note_idle_options(
     is_idle = {
         "--tolerance": tolerance is not None and kind in ("choice", "point", "map", "trail"),
         "--one-sided": options.one_sided and kind != "frames",
+        "--weighted": options.weighted and kind != "frames",
         "--sensor": options.sensor is not None and kind not in ("map", "trail"),
         "--frame": frame is not None and kind not in ("map", "trail"),
         "--posed-targets": options.posed_targets is not None and kind != "map",

@@ -35,7 +35,9 @@ class Convention(NamedTuple):
         """State the convention as a clause."""
         order = "x,y,z,w" if self.shift > 0 else "w,x,y,z"
         clauses = [f"the quaternions are in the order {order}"] * bool(self.shift)
-        clauses += ["each link leads from source to target, as in COLMAP"] * self.is_inverse
+        clauses += [
+            "each link is inverse and leads from source to target, as in COLMAP"
+        ] * self.is_inverse
         return " and ".join(clauses)
 
     def map_titles(self, question: EvidenceTable) -> dict[str, str]:

@@ -37,8 +37,8 @@ def run(
     scenario: Annotated[
         Path | None,
         typer.Argument(
-            help="Scenario file, or a shipped one: gossip, mission, trail, map, stream, frames "
-            "or thousand. Without one, it runs the older protocol, 'rounds'."
+            help="Scenario file, or a shipped one: gossip, mission, trail, map, stream, frames, "
+            "hypergraph or thousand. Without one, it runs the older protocol, 'rounds'."
         ),
     ] = None,
     device: Annotated[

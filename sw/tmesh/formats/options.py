@@ -66,6 +66,8 @@ class ReadOptions:
     #: Templates of the TF frames of each robot's odometry and body.
     agent_frame: str | None = None
     body_frame: str | None = None
+    #: For frames: whether to read `EvidenceTable.weights`.
+    weighted: bool = False
 
     def __post_init__(self) -> None:
         if self.kind is not None:

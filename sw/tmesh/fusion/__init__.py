@@ -15,6 +15,7 @@ to start reading.
 from tmesh.fusion.attitude import Attitude
 from tmesh.fusion.choice import Choice
 from tmesh.fusion.direction import Direction
+from tmesh.fusion.frame_arrays import FoundFrames, find_frames
 from tmesh.fusion.frames import Frames
 from tmesh.fusion.kinds import KINDS, Evidence, check_device
 from tmesh.fusion.maps.atlas import Map
@@ -37,6 +38,7 @@ __all__ = [
     "Direction",
     "Drift",
     "Evidence",
+    "FoundFrames",
     "Frames",
     "Fused",
     "Map",
@@ -52,5 +54,6 @@ __all__ = [
     "collapse",
     "early_value",
     "encode_evidence",
+    "find_frames",
     "fuse",
 ]

@@ -16,9 +16,12 @@ from tmesh.fusion.schedule import SWEEPS_PER_PROJECTION, plan_couplings
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.graph import Graph
 from tmesh.fusion.sheaf.links import Links
+from tmesh.support.compiled import compiled
 
 #: The mean entropy in nat after each projection, by the number of sweeps.
 Trace = list[tuple[int, float]]
+
+_BATCH = 1 << 16
 
 _SIGNED_UNITS = np.concatenate([np.eye(AXES), -np.eye(AXES)], axis=1)
 
@@ -50,17 +53,27 @@ def measure_entropies(links: Links, rotations: FloatArray, core: CountingCore) -
 
     A prediction counts by its link's precision, so that a vague link cannot cost an agent its pose.
     """
+    weights, mixtures = 1 / links.turn_variances, np.zeros((links.agents, 4, 4))
+    totals = np.bincount(links.ends.ravel(), np.tile(weights, 2))
+    frames, turns = core.quantise(rotations), core.quantise(links.rotations)
     agents, others = links.ends.ravel(), links.ends[::-1].ravel()
-    turns = np.concatenate([motions.invert(links.rotations), links.rotations], axis=1)
-    predictions = core.compose(rotations.take(others, axis=1), turns)
-    weights = np.tile(1 / links.turn_variances, 2)
-    weights /= np.bincount(agents, weights)[agents]
-    rows, columns = np.triu_indices(4)
-    terms = predictions[rows] * predictions[columns] * weights
-    means = core.quantise(motions.sum_groups(agents, terms, links.agents))
-    mixtures = np.zeros((links.agents, 4, 4), np.int64)
-    mixtures[:, rows, columns] = mixtures[:, columns, rows] = means
-    return core.measure_entropies(states.to_complex(mixtures))
+    turns, shares = (
+        np.vstack([turns * (1, -1, -1, -1), turns]),
+        np.tile(weights, 2) / totals[agents],
+    )
+    for batch in (slice(start, start + _BATCH) for start in range(0, len(agents), _BATCH)):
+        predictions = core.run_compose(frames.take(others[batch], axis=0), turns[batch])
+        _mix_predictions(agents[batch], np.ascontiguousarray(predictions), shares[batch], mixtures)
+    return core.measure_entropies(states.to_complex(core.quantise(mixtures.transpose(2, 0, 1))))
+
+
+@compiled
+def _mix_predictions(
+    agents: IntArray, predictions: motions.Parts, shares: FloatArray, mixtures: FloatArray
+) -> None:
+    for index in range(len(agents)):
+        q = motions.normalise(motions.get_rotation(predictions.T, index))
+        motions.add_projector(mixtures[agents[index]], q, shares[index])
 
 
 def _project_axes(axes: IntArray, core: CountingCore) -> FloatArray:

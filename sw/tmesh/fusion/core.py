@@ -60,6 +60,7 @@ class CountingCore:
         self.f, self.arithmetic = device.config.f, device.config.arithmetic
         self.operations = dict.fromkeys(BLOCKS, 0)
         self.host_operations = dict.fromkeys(BLOCKS, 0)
+        self.sweeps = 0
 
     def open_model(self) -> "CountingCore":
         """Return a bit-identical software core, for diagnostics that must not use the device."""
@@ -105,6 +106,7 @@ class CountingCore:
         and formats.
         """
         steps = len(couplings) * len(links.pairs) * qubits.shape[1]
+        self.sweeps += len(couplings)
         with self._count_call(**dict.fromkeys(_PATHS[Opcode.EVOLVE], steps)):
             return self._device.run_sweeps(qubits, links, couplings)
 

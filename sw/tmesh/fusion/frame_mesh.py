@@ -17,7 +17,6 @@ from tmesh.fusion.kind import Diagnostics, Link, Testimony
 from tmesh.fusion.rays import Ray
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.links import Links
-from tmesh.fusion.sheaf.recipe import RECIPE
 
 #: Rotations by agent, in ascending order.
 RotationTable = Mapping[int, Ray]
@@ -30,6 +29,8 @@ class Alignment:
     frames: RotationTable  #: from the common frame into each agent's; empty if inconclusive
     pruned: tuple[Link, ...] = ()  #: in ascending order
     ambiguous: bool = False  #: only from arithmetic 3 on
+    #: False costs the value its flag *backed*, and is not encoded otherwise.
+    settled: bool = dataclasses.field(default=True, compare=False)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -48,6 +49,10 @@ class FrameMesh:
         links = dataclasses.replace(self.links, agents=int(linked.sum()), ends=ends)
         return FrameMesh(self.agents[linked], links, self.stating, self.unmatched)
 
+    def list_links(self, marked: BoolArray) -> tuple[Link, ...]:
+        """List the `marked` links (m,), by their ends' numbers in the swarm."""
+        return _list_links(self.agents, self.links.ends[:, marked])
+
     def mark_authors(self) -> BoolArray:
         """Mark the ends (2, m) that a false link puts under suspicion.
 
@@ -61,15 +66,9 @@ class FrameMesh:
         self, rotations: FloatArray, granted: BoolArray, kept: BoolArray, ambiguous: bool
     ) -> Alignment:
         """Return the answer in which the `granted` agents (n,) get their `rotations` (4, n)."""
-        # The lowest agent with a frame defines the common frame.
-        frames = rotations[:, granted]
-        frames = np.array(motions.multiply(motions.invert(frames), frames[:, :1]))
-        # Qubits precess a little out of their plane. Links that all turn about z justify no tilt.
-        if not self.links.rotations[1:3, kept].any():
-            frames[1:3] = 0
-        stated = rays.quantise_rotations(frames.T)
+        stated = rays.quantise_rotations(relate_frames(self.links, kept, rotations[:, granted]).T)
         table = dict(zip(self.agents[granted].tolist(), stated, strict=True))
-        return Alignment(table, _list_links(self.agents, self.links.ends[:, ~kept]), ambiguous)
+        return Alignment(table, self.list_links(~kept), ambiguous)
 
     def build_diagnostics(
         self, answer: Alignment, kept: BoolArray, entropies: IntArray, f: int
@@ -78,7 +77,7 @@ class FrameMesh:
         return Diagnostics(
             pruned=answer.pruned,
             entropy=float(entropies.sum() / max(len(entropies), 1)) / 2**f,
-            links=_list_links(self.agents, self.links.ends[:, kept]),
+            links=self.list_links(kept),
             unmatched=self.unmatched,
         )
 
@@ -94,6 +93,21 @@ def build_mesh(
     inside = matched & stated.mark_largest_part(matched)[stated.ends[0]]
     unmatched = _list_links(agents, stated.ends[:, ~matched])
     return FrameMesh(agents, stated.select(inside), stating[:, inside], unmatched)
+
+
+def convert_tolerance(tolerance: int) -> float:
+    """Convert hundredths of a degree into a squared chord."""
+    cosine = quaternions.to_overlap(tolerance) / quaternions.ONE**2
+    return 4 * (1 - cosine * cosine)
+
+
+def relate_frames(links: Links, kept: BoolArray, frames: FloatArray) -> FloatArray:
+    """Return the rotations (4, k) from the frame of the first of some agents into that of each."""
+    related = np.array(motions.multiply(motions.invert(frames), frames[:, :1]))
+    # Qubits precess a little out of their plane. Links that all turn about z justify no tilt.
+    if not (links.rotations[1:3].any(axis=0) & kept).any():
+        related[1:3] = 0
+    return related
 
 
 def _list_links(agents: IntArray, ends: IntArray) -> tuple[Link, ...]:
@@ -116,15 +130,12 @@ def _match_ends(
     _, starts, counts = np.unique(keys[order], return_index=True, return_counts=True)
     first, last = (rotations.take(order[rows], axis=1) for rows in (starts, starts + counts - 1))
 
-    cosine = quaternions.to_overlap(testimony.tolerance) / quaternions.ONE**2
-    chord = 4 * (1 - cosine * cosine)
+    chord = convert_tolerance(testimony.tolerance)
     round_trips = core.compose(first, np.array(motions.invert(last)))[1:]
     matched = np.where(counts == 2, 4 * motions.dot(round_trips, round_trips) <= chord, one_sided)
     means = np.array(
         motions.normalise(first + np.where(motions.overlap(first, last) < 0, -1, 1) * last)
     )
-    count = len(starts)
-    variances = np.full(count, chord / RECIPE.link_limit), np.ones(count)
     ends = ends.take(order[starts], axis=1)
-    links = Links(len(agents), ends, means, np.zeros((2, 3, count)), *variances)
+    links = Links.from_rotations(len(agents), ends, means, chord)
     return agents, links, (counts == 2) | (agents[ends] == authors[order[starts]]), matched

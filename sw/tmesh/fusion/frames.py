@@ -26,6 +26,9 @@ from tmesh.support.errors import InvalidInput
 if TYPE_CHECKING:
     from scipy.spatial.transform import Rotation
 
+#: The configuration in which arithmetic 4 runs by default.
+ENGINE = "ecpix5-tensor"
+
 #: The most neighbours in a signed report.
 MAX_NEIGHBOURS = 32
 
@@ -146,7 +149,7 @@ class FramesKind(Kind[Frames, RotationTable, Alignment]):
         return find_frames(mesh.drop_unlinked(), testimony, core)
 
     def is_backed(self, answer: Alignment, testimony: Testimony[RotationTable]) -> bool:
-        return super().is_backed(answer, testimony) and not answer.ambiguous
+        return super().is_backed(answer, testimony) and answer.settled and not answer.ambiguous
 
     def is_ambiguous(self, answer: Alignment) -> bool:
         return answer.ambiguous

@@ -99,9 +99,13 @@ class Diagnostics:
     rivals: Mapping[int | str, FloatArray] = dataclasses.field(
         default_factory=dict, compare=False, repr=False
     )
-    #: For frames in arithmetic 1 to 3, whether most agents hang on links that pruned ones dispute.
-    #: The value of those versions does not say so, but `Fused.backed` and `Fused.ambiguous` do.
+    #: For frames, whether pruned links dispute too many agents to trust the rest. A value that must
+    #: keep its released bits does not say so, but `Fused.backed` and `Fused.ambiguous` do.
     unconfirmed: bool = dataclasses.field(default=False, repr=False)
+    #: For frames, why each agent without one has none, in a word such as ``"disputed"``.
+    withheld: Mapping[int, str] = dataclasses.field(default_factory=dict, compare=False, repr=False)
+    #: False if frames were still moving when the polish ended. They are then not backed.
+    settled: bool = dataclasses.field(default=True, repr=False)
     #: For traced frames in all arithmetics but 3, the states, cycles and entropies on the way.
     stages: "Stages | None" = dataclasses.field(default=None, compare=False, repr=False)
 

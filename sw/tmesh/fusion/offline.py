@@ -2,12 +2,14 @@
 
 import contextlib
 import dataclasses
+import logging
 from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
 from tmesh.core.config import ARITHMETICS, CoreConfig, core_config
-from tmesh.fusion.frames import MAX_NEIGHBOURS, Frames, check_size
+from tmesh.fusion.frame_review import CORRECTED, correct_frames, explain_frames
+from tmesh.fusion.frames import ENGINE, MAX_NEIGHBOURS, Frames, check_size
 from tmesh.fusion.kinds import KINDS, Evidence, check_device
 from tmesh.fusion.maps.kind import MapKind
 from tmesh.fusion.reports import Decoded, round_evidence
@@ -16,9 +18,12 @@ from tmesh.fusion.trails.messages.checkpoint import decode_checkpoint, mark_priv
 from tmesh.fusion.trails.messages.report import MILLI
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput, NotSupported
+from tmesh.support.progress import report_stage
 
 if TYPE_CHECKING:
     from tmesh.core.devices import TensorCore
+
+log = logging.getLogger("tmesh.fusion")
 
 
 def fuse(
@@ -51,8 +56,9 @@ def fuse(
     arithmetic
         The version of the arithmetic, in place of the configuration's. Version 4 is the best for
         frames, and uses ``ecpix5-tensor`` by default. Frames use version 1 otherwise, unless an
-        agent has over 32 links. Maps and trails always use version 3, by default in the
-        configurations ``ecpix5-map`` and ``ecpix5-trail``.
+        agent has over 32 links. Without any of these three arguments, version 4 checks contested
+        or wide frames, and replaces them if they are wrong; see `Fused.corrected`. Maps and trails
+        always use version 3, by default in ``ecpix5-map`` and ``ecpix5-trail``.
     previous
         For trails, the last result of the same robots. The fusion then tracks from it, which is
         much faster, and works in any motion. Without a track in it, the fusion acquires one.
@@ -82,6 +88,7 @@ def fuse(
     names = {kind.name for kind, _ in reports.values()}
     kind = names.pop() if len(names) == 1 else None
     checkpoint = None if previous is None else _check_previous(previous, reports, len(entries))
+    is_bare = device is None and config is None and arithmetic is None
     with contextlib.ExitStack() as stack:
         if not isinstance(device, TensorCore):
             name = "model" if device is None else device
@@ -98,7 +105,17 @@ def fuse(
         collapse = partial(collapse_decoded, reports, len(entries), faults, device, trace)
         if previous and checkpoint and len(reports) <= faults:
             return _track_privately(collapse, frozenset(reports), previous)
-        return collapse(checkpoint)
+        if kind == "frames" and device.config.arithmetic < 4:
+            report_stage(f"arithmetic {device.config.arithmetic}", 0)
+        fused = collapse(checkpoint)
+    if fused.kind != "frames":
+        return fused
+    fused = explain_frames(fused, len(entries), reports)
+    if is_bare and device.config.arithmetic == 1:
+        fused = correct_frames(fused, reports, len(entries), faults)
+    if fused.corrected:
+        log.warning(CORRECTED)
+    return fused
 
 
 def _track_privately(
@@ -137,7 +154,7 @@ def choose_config(
     if config is None and arithmetic == 3:
         return MapKind.config
     if config is None and (arithmetic == 4 or (arithmetic is None and neighbours > MAX_NEIGHBOURS)):
-        return "ecpix5-tensor"
+        return ENGINE
     if arithmetic is None:
         return config
     return core_config("default" if config is None else config).with_arithmetic(arithmetic)

@@ -43,8 +43,9 @@ def plan_couplings(graph: Graph, f: int) -> IntArray:
     mesh quickly. Late sweeps have a small η, so that an agent's last link does not outweigh its
     others. From sweep to sweep, tan² η falls by a constant factor.
     """
-    links = sum(map(len, graph.neighbours)) // 2
-    return _plan_sweeps(limit_sweeps(count_sweeps(graph), links), f).copy()
+    part, degrees = graph.find_largest_part(), np.array([*map(len, graph.neighbours)])
+    wanted = count_sweeps(graph.estimate_diameter(part[0]), degrees[part])
+    return _plan_sweeps(limit_sweeps(wanted, int(degrees.sum()) // 2), f).copy()
 
 
 @functools.lru_cache(maxsize=16)  # the ticks of a stream have much the same graph
@@ -61,14 +62,11 @@ def _plan_sweeps(sweeps: int, f: int) -> IntArray:
     return round_shift(np.array(couplings), quaternions.BITS - f)
 
 
-def count_sweeps(graph: Graph) -> int:
+def count_sweeps(diameter: int, degrees: IntArray) -> int:
     """Return the number of sweeps in which a difference crosses the mesh, and settles."""
-    part = graph.find_largest_part()
-    diameter = graph.estimate_diameter(part[0])
     # An agent meets all its neighbours in each sweep, so dense meshes need fewer sweeps. The
     # harmonic mean of the degrees lets the sparse regions count most.
-    degrees = [len(neighbours) for neighbours in graph.neighbours]
-    return sum(SWEEPS_PER_HOP * diameter // degrees[agent] for agent in part) // len(part)
+    return int((SWEEPS_PER_HOP * diameter // degrees).sum()) // len(degrees)
 
 
 def limit_sweeps(wanted: int, links: int) -> int:

@@ -48,6 +48,8 @@ class Fused(Diagnostics):
     spread: tuple[float, ...] = ()
     #: The agents and the checkpoint of a group that is too small to advance `checkpoint`.
     _private: tuple[frozenset[int], bytes] | None = dataclasses.field(default=None, repr=False)
+    #: Whether `tmesh.fuse` has replaced frames of its default arithmetic by those of arithmetic 4.
+    corrected: bool = dataclasses.field(default=False, repr=False, kw_only=True)
 
     @property
     def value(self) -> Any:
@@ -61,7 +63,7 @@ class Fused(Diagnostics):
 
     @property
     def reasons(self) -> Mapping[int, Reason]:
-        """For trails, why each witness without a pose has none. It is empty for other kinds."""
+        """For trails, why each witness without a pose has none. Frames have `withheld`."""
         return self.verdict.reasons
 
     @property
@@ -142,15 +144,13 @@ def collapse_decoded(
     audit: bool | None = None,
 ) -> Fused:
     """Do the work of `collapse`, for well-formed reports by ascending author."""
-    questions = _group_by_question(reports)
-    if not questions:
+    if not reports:
         return Fused(
             Value.decode(NO_WITNESSES), 0, dict.fromkeys(BLOCKS, 0), checkpoint=checkpoint or b""
         )
 
-    # Of several questions with equally many witnesses, `max` takes the first in sorted order.
-    name, options = max(sorted(questions), key=lambda question: len(questions[question]))
-    kind, witnesses = KINDS[name], questions[name, options]
+    name, options, witnesses = choose_question(reports)
+    kind = KINDS[name]
     is_replaced = False
     if not has_arithmetic(kind, device):
         from tmesh.core.devices import open_device
@@ -176,6 +176,14 @@ def collapse_decoded(
     spread = kind.measure_spread(answer, testimony)
     details = vars(diagnostics) | {"checkpoint": diagnostics.checkpoint or checkpoint or b""}
     return Fused(verdict, len(witnesses), core.operations, on_host, spread, **details)
+
+
+def choose_question(reports: Decoded) -> tuple[str, bytes, dict[int, Report[Any]]]:
+    """Return the kind, the options and the reports of the question with most witnesses."""
+    questions = _group_by_question(reports)
+    # Of several questions with equally many witnesses, `max` takes the first in sorted order.
+    name, options = max(sorted(questions), key=lambda question: len(questions[question]))
+    return name, options, questions[name, options]
 
 
 def measure_spread(

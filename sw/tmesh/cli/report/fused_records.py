@@ -58,6 +58,8 @@ def build_record(
         return record | {"spoofed": [names[agent] for agent in fused.spoofed], "frame": frame}
     if question.kind != "frames":
         return record | {"pruned": [names[agent] for agent in fused.pruned]}
+    reasons = {names[agent]: reason for agent, reason in fused.withheld.items()}
+    record |= {"withheld": reasons, "settled": fused.settled, "corrected": fused.corrected}
     links = {"links": fused.links, "pruned": fused.pruned, "unmatched": fused.unmatched}
     return record | {key: [[names[i], names[j]] for i, j in pairs] for key, pairs in links.items()}
 

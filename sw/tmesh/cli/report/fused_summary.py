@@ -27,6 +27,14 @@ _CAUSES = {
     ),
 }
 
+_NO_FRAME = {
+    "unlinked": "in no link",
+    "unmatched": "the other end omits or contradicts each link",
+    "disconnected": "outside the largest connected part",
+    "disputed": "no cycle shows which of the contradicting links are false",
+    "scattered": "the links scatter by over half of the tolerance",
+}
+
 
 def format_summary(
     kind: str, components: Sequence[str], records: Sequence[Record], advice: Sequence[str]
@@ -124,6 +132,8 @@ def _describe_backing(kind: str, record: Record) -> str:
         return "no result"
     if record["backed"]:
         return "yes"
+    if not record.get("settled", True):
+        return "no: the frames had not settled when the polish ended"
     return f"no: {explain_unbacked(kind, record['ambiguous'], record['faults'])}"
 
 
@@ -154,6 +164,9 @@ def _list_facts(kind: str, components: Sequence[str], record: Record) -> list[tu
             ("pruned links", list_briefly(["–".join(link) for link in record["pruned"]])),
             ("unmatched links", list_briefly(["–".join(link) for link in record["unmatched"]])),
         ]
+        for reason, meaning in _NO_FRAME.items():
+            if names := [name for name, own in record["withheld"].items() if own == reason]:
+                facts.append((f"no frame: {reason}", f"{list_briefly(names)} ({meaning})"))
     if kind in ("direction", "attitude"):
         facts.append(("pruned agents", list_briefly(record["pruned"])))
     if kind not in ("choice", "point"):

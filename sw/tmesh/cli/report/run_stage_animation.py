@@ -13,7 +13,7 @@ from tmesh.cli.report.plurals import format_count
 from tmesh.cli.report.run_animation import capture_frame, write_gif
 from tmesh.cli.report.run_picture import apply_style, draw_picture
 from tmesh.cli.report.run_stage_panels import StageScene
-from tmesh.cli.report.run_stages import describe_contest, describe_triangles
+from tmesh.cli.report.run_stages import describe_contest, describe_level, describe_triangles
 from tmesh.cli.report.run_summary import state_outcome
 from tmesh.cli.report.symbols import SYMBOLS
 from tmesh.core.numeric import BoolArray, FloatArray
@@ -83,8 +83,10 @@ def _list_shots(scene: StageScene) -> Iterator[_Shot]:
     yield _Shot(caption, _PAUSE_MS, 0, weights[0])
 
     caption = f"3. Gossip: neighbours mix their qubits, by {STEP}"
-    early = np.arange(1, _EARLY * _STEPS) / _STEPS
-    for time in [*early, *np.unique(np.geomspace(_EARLY, last, _STEPS).round())]:
+    early = np.arange(1, min(_EARLY, last) * _STEPS) / _STEPS
+    for time in [*early, *np.unique(np.geomspace(min(_EARLY, last), last, _STEPS).round())]:
+        if number := min(int(np.ceil(time)), len(stages.levels)):
+            caption = f"3. Gossip, level {number}: {describe_level(stages.levels[number - 1])}"
         yield _Shot(caption, _FRAME_MS * (2 if time % 1 == 0 else 1), time, weights[int(time)])
 
     pruned, granted = np.count_nonzero(~stages.fitted), len(scene.answer.value or ())

@@ -1,14 +1,21 @@
 """Draws the stages of the protocol on density matrices, for a question with `stages = true`."""
 
 import dataclasses
+from functools import partial
 from typing import Self
 
 import numpy as np
+from matplotlib import colormaps
 from matplotlib.axes import Axes
 from matplotlib.collections import LineCollection
 
 from tmesh.cli.report.plurals import format_count
-from tmesh.cli.report.run_stages import describe_contest, describe_triangles, name_links
+from tmesh.cli.report.run_stages import (
+    describe_contest,
+    describe_level,
+    describe_triangles,
+    name_links,
+)
 from tmesh.cli.report.symbols import BLUE, GREEN, GREY, RED, SYMBOLS, Panel, draw_links
 from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.fusion.density.stages import STEP, Stages
@@ -45,6 +52,10 @@ class StageScene:
 
     def list_panels(self) -> list[Panel]:
         """Return one drawing function for each plot of the still picture."""
+        if count := len(self.stages.levels):
+            shown = sorted({0, min(1, count - 1), max(count - 2, min(2, count - 1))})
+            levels = [partial(self.draw_level, number=number) for number in shown]
+            return [self._draw_triangles, *levels, self._draw_collapse]
         return [
             self._draw_states,
             self._draw_triangles,
@@ -89,6 +100,23 @@ class StageScene:
                 axes.text(x, y, name, ha="center", va="center")
         axes.set(xlim=(-0.1, 1.15), ylim=(-0.12, 1.13), aspect="equal")
         axes.set_axis_off()
+
+    def draw_level(self, axes: Axes, number: int) -> None:
+        """Draw each hyperedge of a level as a patch of one colour, around its links."""
+        level, links = self.stages.levels[number], self.stages.links
+        places, (first, second) = self.result.positions[links.agents], level.groups[links.pairs.T]
+        ends, is_inside = places[links.pairs], self.stages.kept & (first == second)
+        lengths = np.hypot(*(ends[:, 0] - ends[:, 1]).T)
+        is_inside &= lengths <= 2 * np.median(lengths)  # an invented link would cross other patches
+        colours = 0.3 + 0.7 * colormaps["tab20"](first[is_inside] * 7 % 20)
+        width = 130 / np.sqrt(len(places))
+        patches = LineCollection(list(ends[is_inside]), colors=colours, lw=width, capstyle="round")
+        axes.add_collection(patches)
+        _draw_agents(axes, places, self.result.byzantine[links.agents], size=2.5)
+        axes.set(xlim=(-0.05, 1.05), ylim=(-0.05, 1.05), aspect="equal")
+        axes.set_axis_off()
+        heading = f"3. Gossip, level {number + 1} of {len(self.stages.levels)}"
+        axes.set_title(f"{heading}:\n{describe_level(level)}")
 
     def label_links(self, axes: Axes, numbers: FloatArray) -> None:
         """Write a number on each link of the mesh, if the links are few."""

@@ -7,7 +7,7 @@ import numpy as np
 
 from tmesh.cli.report.plurals import format_count, inflect_noun, join_words
 from tmesh.core.numeric import BoolArray
-from tmesh.fusion.density.stages import STEP, Stages
+from tmesh.fusion.density.stages import STEP, HyperedgeLevel, Stages
 from tmesh.simulation.swarm.result import Answer, SectionResult
 from tmesh.support.text import escape_controls
 
@@ -67,9 +67,15 @@ def describe_triangles(stages: Stages) -> str:
     return f"{closed:,} of {format_count(total, 'triangle')} {verb}"
 
 
+def describe_level(level: HyperedgeLevel) -> str:
+    """Say how the agents of a level merge."""
+    mesh = f"{level.agents:,} agents with {format_count(level.links, 'link')}"
+    return f"{mesh} form {format_count(level.groups.max() + 1, 'hyperedge')}"
+
+
 def describe_contest(stages: Stages) -> str:
     """Say whether the gossip's frames or a rival's won."""
-    if not stages.rivals:
+    if not (stages.rivals or stages.mended):
         return "the gossip leaves no doubt"
     return "the gossip's frames win" if stages.by_gossip else "a rival's frames win"
 
@@ -99,6 +105,7 @@ def _tell_states(answer: Answer, stages: Stages) -> Rows:
     rotations = f"the rotations of {format_count(links, 'link')}{others}"
     yield "reports", f"{answer.fused.witnesses:,} signed, with {rotations}"
     source = "in random frames" if stages.triangles else "from the host's first guess"
+    source = "in equal frames; the last level starts from random ones" if stages.levels else source
     yield "qubits", f"{3 * len(stages.frames):,}, {source}"
 
 
@@ -118,14 +125,17 @@ def _tell_triangles(result: SectionResult, answer: Answer, stages: Stages) -> Ro
         listed = join_words(name_links(answer, stages, suspect))
         yield "low trust", f"at most {low.max():.2f}, for {links}: {listed}"
     if len(high := trust[~suspect]):
+        basis = "the triangles of each link and of its ends" if stages.levels else "it"
         span = " to ".join(dict.fromkeys(f"{end:.2f}" for end in (high.min(), high.max())))
         yield (
             "trust",
-            f"{span}, for {format_count(len(high), 'link')}; the host sets the weights by it",
+            f"{span}, for {format_count(len(high), 'link')}; the host sets the weights by {basis}",
         )
 
 
 def _tell_gossip(stages: Stages) -> Rows:
+    for number, level in enumerate(stages.levels, 1):
+        yield f"level {number}", describe_level(level)
     yield "sweeps", f"{stages.sweeps[-1]:,}, with those of the next stage"
     first, *_, last = stages.measure_coherence()
     yield "coherence", f"{first:.3f} → {last:.3f}, where 1 means equal Bloch vectors"
@@ -155,6 +165,8 @@ def _tell_interference(answer: Answer, stages: Stages) -> Rows:
 
 
 def _tell_rivals(answer: Answer, stages: Stages) -> Rows:
+    if stages.mended:
+        yield "local rivals", f"win back {format_count(stages.mended, 'link')}, before the polish"
     if stages.rivals:
         yield "rivals", f"{stages.rivals:,}, for pruned or strained links; a tie goes to the gossip"
     yield "result", describe_contest(stages)

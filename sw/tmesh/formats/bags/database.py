@@ -36,10 +36,23 @@ class Database(Container):
         super().__init__(path)
         self.is_damaged = size < pages * self._page
 
+    def list_foreign_tables(self) -> list[str]:
+        """List the tables of an intact database that is no bag; none for a bag, or in doubt."""
+        with contextlib.suppress(sqlite3.DatabaseError), self._connect() as database:
+            query = "SELECT name FROM sqlite_master WHERE type = 'table'"
+            tables = [str(name) for (name,) in database.execute(query)]
+            if not self.is_damaged and {"topics", "schema"}.isdisjoint(tables):
+                return tables
+        return []
+
+    def _connect(self) -> contextlib.closing[sqlite3.Connection]:
+        uri = self._path.absolute().as_uri() + "?immutable=1" * (not self._has_log)
+        return contextlib.closing(sqlite3.connect(uri, uri=True))
+
     def _walk(self) -> Iterator[Packet]:
-        uri, last = self._path.absolute().as_uri() + "?immutable=1" * (not self._has_log), 0
+        last = 0
         try:
-            with contextlib.closing(sqlite3.connect(uri, uri=True)) as database:
+            with self._connect() as database:
                 database.execute("PRAGMA writable_schema=ON")  # accepts a file that is too short
                 self._read_channels(database)
                 query = "SELECT rowid, topic_id, timestamp, data FROM messages NOT INDEXED"

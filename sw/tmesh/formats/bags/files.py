@@ -91,7 +91,14 @@ def open_container(path: Path, copy: Path) -> Container:
         raise DamageError("the bag is cut short before its first message")
     if not (container := _detect_format(head)):
         raise DamageError("this is no ROS 1 bag, SQLite bag or MCAP file")
-    return Database(plain, copy) if container is Database else container(plain)
+    if container is not Database:
+        return container(plain)
+    if tables := (database := Database(plain, copy)).list_foreign_tables():
+        fix = "export a table as CSV"
+        if "two_view_geometries" in tables:
+            fix = "export COLMAP's two_view_geometries as CSV, with image_id1,image_id2,qw,qx,qy,qz"
+        raise blame_file(path, f"this SQLite database is no ROS bag; {fix}")
+    return database
 
 
 def _search_folder(folder: Path, notes: list[str], depth: int) -> list[Path]:

@@ -10,7 +10,13 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tmesh.formats.evidence.g2o_records import LANDMARK_EDGES, Edge, G2oRecords, read_records
+from tmesh.formats.evidence.g2o_records import (
+    LANDMARK_EDGES,
+    Edge,
+    G2oRecords,
+    list_diagonal,
+    read_records,
+)
 from tmesh.formats.evidence.links import check_links
 from tmesh.formats.messages import blame_line, list_lines, list_names
 from tmesh.formats.tables.numbers import parse_number
@@ -67,15 +73,28 @@ def parse_g2o(path: Path, text: str, tolerance_degrees: float = DEFAULT_TOLERANC
     measured = [_Measured(edge) for edge in edges if edge.quaternion]
     groups = _prune_parallel(measured, lambda a, b: _measure_turn(a, b) <= tolerance_degrees, notes)
     rows = [
-        Row(edge.line, [edge.source, edge.target, *map(repr, edge.quaternion or ())])
+        Row(
+            edge.line,
+            [edge.source, edge.target, *map(repr, edge.quaternion or ()), _read_weight(edge)],
+        )
         for group in groups
         for edge, *_ in group
     ]
     # A vertex stays an agent, even if none of its edges does.
     linked = {vertex for row in rows for vertex in row.cells[:2]}
     loose = [edge for edge in edges if edge.source not in linked or edge.target not in linked]
-    rows += [Row(edge.line, [edge.source, edge.target, *[""] * 4]) for edge in loose]
-    return _build_table(path, edges[0].line, _TITLES, rows, notes)
+    rows += [Row(edge.line, [edge.source, edge.target, *[""] * 5]) for edge in loose]
+    return _build_table(path, edges[0].line, (*_TITLES, "information"), rows, notes)
+
+
+def _read_weight(edge: Edge) -> str:
+    """Return the inverse of a rotation's mean variance about an axis; "" if it states none."""
+    diagonal = list_diagonal(edge.shape.size)[edge.shape.axes :] if edge.information else []
+    numbers = [parse_number(edge.information[index]) or 0 for index in diagonal]
+    if min(numbers, default=0) <= 0:
+        return ""
+    half_angles = 4 if edge.shape.rotation == 4 else 1
+    return repr(len(numbers) / half_angles / sum(1 / number for number in numbers))
 
 
 def parse_pose_graph(path: Path, text: str, sensor: Sensor | None) -> tuple[Table, Sensor]:
@@ -234,13 +253,13 @@ def _read_noise(path: Path, edge: Edge) -> _Measured:
     """Give an edge its mean noise along an axis and about an axis, from its information matrix."""
     axes, size = edge.shape.axes, edge.shape.size
     information, numbers = np.zeros((size, size)), [*map(parse_number, edge.information)]
-    if None not in numbers:
+    if numbers and None not in numbers:
         information[np.triu_indices(size)] = numbers
 
     def read_deviation(block: slice) -> float:
         eigenvalues = np.linalg.eigvalsh(information[block, block], UPLO="U")
         if not eigenvalues[0] > MAX_METRES**-2:
-            cause = "the information matrix is not finite and positive definite"
+            cause = "the information matrix is missing, or not finite and positive definite"
             raise blame_line(path, edge.line, cause, "correct it, or state the noise with --sensor")
         return math.sqrt(np.mean(1 / eigenvalues))
 

@@ -99,6 +99,7 @@ class G2oRecords:
         self.skipped_tags = set[str]()
         self._path, self._has_points, self._line = path, has_points, 0
         self._definitions: dict[tuple[str, str], tuple[int, list[str]]] = {}
+        self._is_bare: dict[str, bool] = {}
         self._mounts: dict[str, tuple[list[float], Rotation]] = {}
 
     def read(self, line: int, tag: str, fields: list[str]) -> Edge | None:
@@ -138,13 +139,17 @@ class G2oRecords:
         # RTAB-Map leaves the sensor's id out.
         has_mount = tag == "EDGE_SE3_TRACKXYZ" and len(fields) != count
         parts = "the ids, the measurement and its information matrix"
+        # Some graphs for rotation averaging have no information at all. One short line is cut.
+        if self._is_bare.setdefault(tag, bool(rotation) and len(fields) == 2 + axes + rotation):
+            count, parts = 2 + axes + rotation, "an information matrix in all edges or in none"
         self._check_count(tag, fields, count + has_mount, parts)
         source, target, *mount = map(self._read_id, fields[: 2 + has_mount])
         numbers = fields[2 + has_mount :]
         information = numbers[axes + rotation :]
-        if tag == "EDGE2" and _is_diagonal_first(information):
+        if tag == "EDGE2" and information and _is_diagonal_first(information):
             information = [information[index] for index in (0, 1, 4, 2, 5, 3)]
-        is_measured = [not _ZERO.fullmatch(information[index]) for index in list_diagonal(size)]
+        diagonal = list_diagonal(size) if information else []
+        is_measured = [not _ZERO.fullmatch(information[index]) for index in diagonal]
         point = quaternion = None
         if self._has_points and all(is_measured[:axes]):
             point = [*self._read_numbers("coordinate", numbers[:axes]), 0.0][:3]

@@ -7,6 +7,12 @@ from pathlib import Path
 
 from tmesh.formats.evidence.choices import read_choices
 from tmesh.formats.evidence.layouts import Notation, TableLayout
+from tmesh.formats.evidence.link_columns import (
+    find_twin_ends,
+    find_weight_column,
+    name_link_ends,
+    read_weights,
+)
 from tmesh.formats.evidence.links import read_links
 from tmesh.formats.evidence.measurements import read_measurements, settle_units
 from tmesh.formats.evidence.parsed_files import (
@@ -63,6 +69,8 @@ class EvidenceTable:
     units: Sequence[str] = field(default=(), compare=False)
     #: For frames from a table, the titles of the columns that hold a link's source and target.
     ends: Sequence[str] = field(default=(), compare=False)
+    #: For frames with `ReadOptions.weighted`, the inverse variance of each link i < j.
+    weights: Mapping[tuple[int, int], float] = field(default_factory=dict, compare=False)
 
 
 def read_evidence(
@@ -216,7 +224,7 @@ def read_maps(files: Sequence[ParsedFile], options: ReadOptions) -> list[Evidenc
 def read_other(file: ParsedFile, options: ReadOptions) -> list[EvidenceTable]:
     """Read a file's questions of any kind but map. Raises `InvalidInput`."""
     options = replace(options, one_sided=file.one_sided)
-    table, filters, grouping = file.table, file.filters, file.grouping
+    table, filters, grouping = name_link_ends(file.table, options), file.filters, file.grouping
     # The layout comes before the filters, so that all rows help to tell degrees from radians.
     layout = _interpret_header(table, options)
     if layout.kind == "point":
@@ -247,6 +255,7 @@ def read_other(file: ParsedFile, options: ReadOptions) -> list[EvidenceTable]:
             notes=table.notes,
             units=units,
             ends=ends,
+            weights=read_weights(group, layout, names) if ends and options.weighted else {},
         )
         questions.append(question)
     return questions
@@ -269,7 +278,24 @@ def _interpret_header(table: Table, options: ReadOptions) -> TableLayout:
         table.add_note(
             f"the columns {list_titles(layout.values)} are read as {keys}; if not, use --rename"
         )
-    table.note_unused(layout.columns)
+    weights = find_weight_column(table) if layout.kind == "frames" else None
+    table.note_unused([*layout.columns, weights])
+    if (
+        weights
+        and not options.weighted
+        and len({r.cells[weights.position] for r in table.rows} - {""}) > 1
+    ):
+        title = list_titles([weights])
+        table.add_note(f"all links weigh alike, as in a swarm; --weighted uses their {title}")
+    if (
+        layout.kind == "attitude"
+        and not options.kind
+        and (options.one_sided or find_twin_ends(table))
+    ):
+        table.add_note(
+            "the rows are averaged into one attitude; if they are links, --rename the columns of "
+            "their ends to source and target"
+        )
     if layout.form is Notation.ANGLES:
         return settle_angle_unit(table, layout, options.angles)
     if options.angles:

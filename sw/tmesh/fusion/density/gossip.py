@@ -16,9 +16,10 @@ from tmesh.core.isa.tensor import WEIGHTS
 from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.density.qubits import encode_frames, read_frames, rescale_qubits
+from tmesh.fusion.density.weights import balance_weights
 from tmesh.fusion.schedule import count_sweeps, limit_sweeps
-from tmesh.fusion.sheaf.graph import Graph
 from tmesh.fusion.sheaf.links import Links
+from tmesh.support.compiled import compiled
 
 SWEEPS_PER_RESCALE = 16
 
@@ -44,13 +45,12 @@ class QubitGossip:
     """Runs sweeps on a core. A sweep takes one step on each link, for each of the three axes."""
 
     def __init__(self, links: Links, core: CountingCore, traced: bool) -> None:
-        graph = Graph(links.agents, links.ends.T)
-        self._core, self._ends, self._colours = core, links.ends, graph.colour_links()
+        self._core, self._ends = core, links.ends
+        self._colours = colour_links(links.ends, links.agents)
         self._order = np.argsort(self._colours, kind="stable")
-        self._rotations, wanted = core.quantise(links.rotations), count_sweeps(graph)
+        self._rotations = core.quantise(links.rotations)
+        wanted = count_sweeps(links.adjacency.estimate_diameter(), np.diff(links.adjacency.starts))
         self._sweeps = limit_sweeps(wanted, len(links))
-        #: Whether the mesh is too wide for random states to settle in the sweeps that it gets.
-        self.is_cut_short = self._sweeps < wanted
         self._stride = -(-4 * self._sweeps // _MOMENTS) if traced else 0
         self._moments: list[Moment] = []
 
@@ -58,7 +58,7 @@ class QubitGossip:
         """Let random `qubits` agree, with each link weighted by its `trust`; return the frames."""
         # Near-swaps carry a difference across the mesh in a time linear in the distance.
         tangents = _plan_tangents(3 * self._sweeps / 32, 1, 3 * self._sweeps // 4)
-        weights = self._balance_weights(trust)
+        weights = balance_weights(self._ends, trust, len(qubits))
         batches = np.array_split(tangents, -(-len(tangents) // SWEEPS_PER_RESCALE))
         for batch in [*batches, *batches]:  # the coupling falls twice
             qubits = rescale_qubits(self._run_sweeps(qubits, weights, batch), self._core.f)
@@ -67,7 +67,8 @@ class QubitGossip:
     def adjust_frames(self, frames: FloatArray, weights: FloatArray) -> FloatArray:
         """Return the frames after a short gossip with new `weights` (m,)."""
         tangents = _plan_tangents(max(self._sweeps / 32, 1), 1 / 4, max(self._sweeps // 3, 6))
-        return self._mix_frames(frames, self._balance_weights(weights), tangents)
+        weights = balance_weights(self._ends, weights, frames.shape[1])
+        return self._mix_frames(frames, weights, tangents)
 
     def polish_frames(self, frames: FloatArray, weights: FloatArray, miss: float) -> FloatArray:
         """Return the frames after a long gossip, which spreads the noise of each cycle evenly.
@@ -86,12 +87,6 @@ class QubitGossip:
         self._stride = 0
         return self._moments
 
-    def _balance_weights(self, weights: FloatArray) -> FloatArray:
-        """Divide each weight by the greatest at its ends, so that each agent has a strong link."""
-        best = np.zeros(self._ends.max() + 1)
-        np.maximum.at(best, self._ends.ravel(), np.tile(weights, 2))
-        return weights / np.sqrt(best[self._ends[0]] * best[self._ends[1]])
-
     def _mix_frames(
         self, frames: FloatArray, weights: FloatArray, tangents: FloatArray
     ) -> FloatArray:
@@ -100,7 +95,7 @@ class QubitGossip:
 
     def _run_sweeps(self, qubits: IntArray, weights: FloatArray, tangents: FloatArray) -> IntArray:
         """Run one sweep for each tan² η in `tangents`, with the `weights` rounded to `LEVELS`."""
-        levels = np.searchsorted(-LEVELS * np.sqrt(0.5), -weights)
+        levels = round_weights(weights)
         used = self._order[levels[self._order] < WEIGHTS]
         parts = self._ends.T, self._rotations, self._colours, levels
         links = ColouredLinks(*(part[used] for part in parts))
@@ -116,6 +111,37 @@ class QubitGossip:
             qubits = self._core.run_sweeps(qubits, links, couplings[start:end])
             self._moments.append(Moment(self._moments[-1].sweep + end - start, qubits, rounded))
         return qubits
+
+
+def round_weights(weights: FloatArray) -> IntArray:
+    """Return the index of each weight's nearest of the `LEVELS`; `WEIGHTS` if it is far below."""
+    return np.searchsorted(-LEVELS * np.sqrt(0.5), -weights)
+
+
+def colour_links(ends: IntArray, agents: int) -> IntArray:
+    """Give each link the lowest colour that is free at both ends, or from 126 on a new one."""
+    colours = np.empty(ends.shape[1], np.int64)
+    _colour_links(np.ascontiguousarray(ends), np.zeros((agents, 3), np.int64), colours)
+    return colours
+
+
+@compiled
+def _colour_links(ends: IntArray, taken: IntArray, colours: IntArray) -> None:
+    """An agent's row of `taken` has two bitmasks of 63 colours, and counts the further ones."""
+    for link in range(len(colours)):
+        i, j = ends[0, link], ends[1, link]
+        for word in range(2):
+            bitmask, bit = taken[i, word] | taken[j, word], 0
+            while bitmask >> bit & 1:
+                bit += 1
+            if bit < 63:
+                taken[i, word] |= 1 << bit
+                taken[j, word] |= 1 << bit
+                colours[link] = 63 * word + bit
+                break
+        else:
+            taken[i, 2] = taken[j, 2] = max(taken[i, 2], taken[j, 2]) + 1
+            colours[link] = 125 + taken[i, 2]
 
 
 def _plan_tangents(first: float, last: float, count: int) -> FloatArray:

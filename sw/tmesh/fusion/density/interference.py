@@ -28,6 +28,8 @@ class Candidate(NamedTuple):
     frames: FloatArray
     misses: FloatArray  #: (m,): squared chords, about rad²
     kept: BoolArray  #: (m,): the links within the tolerance
+    is_settled: bool = True  #: whether the frames had stopped moving
+    is_guess: bool = False  #: whether long cycles may have absorbed a false link
 
     def select_links(self, links: Links) -> Links:
         """Return the kept `links`, each with a variance that grows with its miss."""

@@ -30,13 +30,13 @@ def draw_qubits(links: Links, core: CountingCore) -> IntArray:
 def encode_frames(frames: FloatArray, f: int) -> IntArray:
     """Convert each agent's frame into three qubits."""
     axes = motions.rotate(motions.invert(frames[:, :, None]), LENGTH * np.eye(AXES)[:, None])
-    return _encode_vectors(np.array(axes), f)
+    return encode_vectors(np.array(axes), f)
 
 
 def rescale_qubits(qubits: IntArray, f: int) -> IntArray:
     """Lengthen all Bloch vectors by one factor, since contradictions shorten them down to zero."""
     vectors = _read_vectors(qubits)
-    return _encode_vectors(
+    return encode_vectors(
         vectors * LENGTH / np.sqrt(max(motions.dot(vectors, vectors).max(), 1)), f
     )
 
@@ -57,8 +57,12 @@ def read_frames(qubits: IntArray, core: CountingCore) -> FloatArray:
     )
     # With the Frobenius norm 1, short vectors use as many of the format's bits as long ones.
     squares = motions.sum_all(np.square(matrices).reshape(16, -1).T)
-    scaled = core.quantise(matrices / np.sqrt(np.maximum(squares, 1))).swapaxes(0, 1)
-    kets, _ = core.find_dominant(states.to_complex(scaled))
+    return find_dominant_rotations(matrices / np.sqrt(np.maximum(squares, 1)), core)
+
+
+def find_dominant_rotations(matrices: FloatArray, core: CountingCore) -> FloatArray:
+    """Return the dominant eigenvectors (4, n) of real symmetric `matrices` (4, 4, n)."""
+    kets, _ = core.find_dominant(states.to_complex(core.quantise(matrices).swapaxes(0, 1)))
     # A real eigenvector comes with a complex phase, which its largest component shows best.
     largest = kets[np.arange(len(kets)), np.square(kets).sum(axis=-1).argmax(axis=1)]
     return np.array(motions.normalise((kets * largest[:, None]).sum(axis=-1).T.astype(np.float64)))
@@ -70,7 +74,8 @@ def _read_vectors(qubits: IntArray) -> FloatArray:
     return np.array([x, y, qubits[..., 0, 0, 0] - qubits[..., 1, 1, 0]])
 
 
-def _encode_vectors(vectors: FloatArray, f: int) -> IntArray:
+def encode_vectors(vectors: FloatArray, f: int) -> IntArray:
+    """Convert Bloch vectors (3, …) into qubits (…, 2, 2, 2)."""
     half = 1 << f - 1
     x, y, z = np.rint(vectors * half).astype(np.int64)
     entries = [half + z, 0 * x, x, -y, x, y, half - z, 0 * x]

@@ -4,14 +4,15 @@ Invented links close their own triangles, so colluders can outvote true links or
 mesh slightly. The search of `tmesh.fusion.sheaf` joins agents one by one, and fails in other ways.
 """
 
+from collections.abc import Callable
 from typing import NamedTuple
 
 import numpy as np
 
-from tmesh.core.numeric import BoolArray
+from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.fusion.core import CountingCore
-from tmesh.fusion.density.gossip import QubitGossip
-from tmesh.fusion.density.interference import Candidate, prune_links
+from tmesh.fusion.density.interference import Candidate
+from tmesh.fusion.density.triangles import ONE_SIDED
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.holonomy import weigh_cycles
 from tmesh.fusion.sheaf.links import Links
@@ -23,6 +24,20 @@ MAX_STRAIN = 1.3
 
 #: A rival raises doubt if it blames up to so many times the agents that the winner blames.
 MAX_BLAME = 1.5
+
+#: In a wide mesh, a rival may prune so many times the votes that the gossip prunes.
+MAX_VOTES = 4
+
+#: Polishes rough frames (4, n) along the links (m,) that are near them.
+Polish = Callable[[FloatArray, BoolArray], Candidate]
+
+
+class Score(NamedTuple):
+    """How badly frames explain the links. The fields are compared in order, and lower is better."""
+
+    is_strained: bool
+    blamed: int
+    pruned: int
 
 
 class Contest(NamedTuple):
@@ -43,21 +58,30 @@ class Jury(NamedTuple):
     noise: float  #: the mean squared error of a true link, in rad²
     faults: int
 
-    def hold_contest(self, own: Candidate, gossip: QubitGossip, core: CountingCore) -> Contest:
-        """Let rivals challenge the gossip's `own` frames, if those prune or strain links."""
-        links, is_strained = self.links, gossip.is_cut_short or self.is_strained(own)
+    def hold_contest(
+        self, own: Candidate, polish: Polish, core: CountingCore, votes: FloatArray | None = None
+    ) -> Contest:
+        """Let rivals challenge the gossip's `own` frames, if those prune or strain links.
+
+        A cut through a wide mesh can blame fewer agents than the liars are. Its links' `votes` (m,)
+        therefore bar each rival that prunes far more of them than unstrained frames do.
+        """
+        links, is_strained = self.links, self.is_strained(own)
         if own.kept.all() and not is_strained:
             return Contest(own, [], is_gossip=True)
         trust = weigh_cycles(links, share_trust(links, np.ones(len(links))), core.compose)
-        trust[~self.authors.all(axis=0)] /= 1024  # one liar suffices to invent such a link
+        trust[~self.authors.all(axis=0)] *= ONE_SIDED
         attempts = list(attempt_poses(links, [trust]))
         fits = [links.mark_explained(poses, along_cycles=True) for poses in attempts]
+        if votes is not None and not is_strained:
+            most = MAX_VOTES * motions.sum_all(votes[~own.kept])
+            admitted = [n for n, fit in enumerate(fits) if motions.sum_all(votes[~fit]) <= most]
+            if not admitted:
+                return Contest(own, [own.kept], is_gossip=True)
+            attempts, fits = [attempts[n] for n in admitted], [fits[n] for n in admitted]
         best, winner = min(range(len(fits)), key=lambda n: self.rank_links(fits[n])), own
         if is_strained or self.rank_links(fits[best]) < self.rank_links(own.kept):
-            rival = prune_links(gossip, links, attempts[best].rotations, fits[best])
-            standing = is_strained, self.rank_links(own.kept), gossip.is_cut_short
-            if (self.is_strained(rival), self.rank_links(rival.kept), False) < standing:
-                winner = rival
+            winner = min(own, polish(attempts[best].rotations, fits[best]), key=self.score_frames)
         # Against the winner's pruned links, a rival has no allowance for the noise of long cycles.
         exact = (
             winner.kept | (links.measure_misses(poses.rotations) <= links.limit)
@@ -65,6 +89,10 @@ class Jury(NamedTuple):
         )
         entrants = [own.kept, *(fit & mask for fit, mask in zip(fits, exact, strict=True))]
         return Contest(winner, entrants, winner is own)
+
+    def score_frames(self, candidate: Candidate) -> Score:
+        """Return the score by which the jury ranks a candidate."""
+        return Score(self.is_strained(candidate), *self.rank_links(candidate.kept))
 
     def is_strained(self, candidate: Candidate) -> bool:
         """Tell whether the kept links miss by more than their noise explains."""

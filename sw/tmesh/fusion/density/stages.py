@@ -3,7 +3,8 @@
 Agents do not vote on these figures, so they are computed in floating point.
 
 The recorded Bloch vectors are those that the device returned; a long gossip records only some
-sweeps. Their common frame is arbitrary, until the collapse turns it into the lowest agent's.
+sweeps. A wide mesh records its frames after each level and after the polish, encoded as qubits.
+Their common frame is arbitrary, until the collapse turns it into the lowest agent's.
 """
 
 import dataclasses
@@ -35,6 +36,14 @@ class GossipSnapshot:
     weights: FloatArray | None = None  #: (m,): in arithmetic 4, of each link in the last sweep
 
 
+class HyperedgeLevel(NamedTuple):
+    """One level of the gluing. Its hyperedges are the agents of the next."""
+
+    agents: int
+    links: int
+    groups: IntArray  #: (n,): the hyperedge that holds each of the mesh's own agents
+
+
 class Cycle(NamedTuple):
     """A closed path of links. Honest rotations along it compose nearly to the identity."""
 
@@ -64,6 +73,8 @@ class Stages:
     fitted: BoolArray | None = None  #: (m,): the links that the gossip's frames keep
     rivals: int = 0  #: the attempts of the search; none if the gossip raised no doubt
     by_gossip: bool = True  #: whether `frames` are the gossip's, and not a rival's
+    levels: tuple[HyperedgeLevel, ...] = ()  #: of a mesh with over 64 agents, the lowest first
+    mended: int = 0  #: in such a mesh, the links that local rivals won back
 
     @property
     def trace(self) -> tuple[tuple[int, float], ...]:
@@ -163,6 +174,9 @@ class Stages:
             "miss_degrees": self.misses.tolist(),
             "rivals": self.rivals,
             "by_gossip": self.by_gossip,
+            "levels": [
+                level._asdict() | {"groups": level.groups.tolist()} for level in self.levels
+            ],
         }
 
 

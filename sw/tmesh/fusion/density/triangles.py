@@ -30,6 +30,9 @@ PRIOR = 0.1
 #: Each round raises the shares to its power, so that doubtful links lose their vote.
 POWERS = (1, 2, 3, 4, 4, 4, 4, 4)
 
+#: The weight of a link that only one end reports, since one liar suffices to invent it.
+ONE_SIDED = 1 / 1024
+
 _BATCH, _STAND_INS = 1 << 14, 30
 
 #: A row for each triangle of each link: that link, and the two others.
@@ -51,9 +54,7 @@ def check_triangles(links: Links, core: CountingCore) -> Triangles:
     sides, marks = np.empty((count * MAX_TRIANGLES, 3), np.int32), np.full((2, links.agents), -1)
     arrays = adjacency.starts, adjacency.links, adjacency.neighbours
     sides = sides[: _list_triangles(*arrays, MAX_TRIANGLES, marks, sides)]
-    # Each link has a row for either direction: first into its lower end, then back.
-    turns = core.quantise(np.hstack([links.rotations, motions.invert(links.rotations)]))
-    misses = np.empty(len(sides))
+    turns, misses = quantise_turns(links, core), np.empty(len(sides))
     for start in range(0, len(sides), _BATCH):
         batch = sides[start : start + _BATCH]
         detours = core.run_compose(turns.take(batch[:, 1], axis=0), turns.take(batch[:, 2], axis=0))
@@ -70,6 +71,12 @@ def check_triangles(links: Links, core: CountingCore) -> Triangles:
     # A tolerance is four times the noise, and stands in for it where triangles are few.
     squares = motions.sum_all(misses[closes]) / 3 + _STAND_INS * links.limit / 16
     return Triangles(closed, total, trust, float(squares / (closed.sum() + _STAND_INS)))
+
+
+def quantise_turns(links: Links, core: CountingCore) -> IntArray:
+    """Return the core's quaternions (2m, 4): of each link into its lower end, and then back."""
+    turns = core.quantise(links.rotations)
+    return np.vstack([turns, turns * (1, -1, -1, -1)])
 
 
 @compiled

@@ -70,18 +70,35 @@ def _rests_on_disputed_bridge(links: Links, kept: BoolArray, faults: int) -> boo
     return bool((disputed & (np.minimum(sizes, np.count_nonzero(inside) - sizes) > faults)).any())
 
 
+def label_cycles(links: Links, kept: BoolArray, forest: Forest | None = None) -> IntArray:
+    """Hash the set of the cycles of `kept` links through each link (m,).
+
+    A bridge gets 0, as does a pruned link. Two links with equal labels cut the mesh together.
+    """
+    forest = forest or links.adjacency.span_forest(kept)
+    labels, is_child = _label_links(np.arange(len(links))) * kept, forest.parents >= 0
+    labels[forest.links[is_child]] = 0
+    labels[forest.links[is_child]] = _sum_crossings(links.ends, labels, forest)[is_child]
+    return labels
+
+
 def _mark_disputed_bridges(links: Links, kept: BoolArray, forest: Forest) -> BoolArray:
     """Mark the agents (n,) whose link to their parent is a bridge, which a pruned link bypasses."""
-    inside = forest.mark_largest_part()
-    labels = (hash_numbers(np.arange(len(links))) >> 28).astype(np.int64) + 1
+    inside, pruned = forest.mark_largest_part(), np.flatnonzero(~kept)
+    pruned = pruned[inside[links.ends[:, pruned]].all(axis=0)]
+    is_bypassed = _sum_crossings(links.ends[:, pruned], _label_links(pruned), forest) > 0
+    if not len(pruned):
+        return is_bypassed
+    return is_bypassed & (label_cycles(links, kept, forest)[forest.links] == 0)
 
-    def sum_crossings(selected: BoolArray) -> IntArray:
-        """Sum labels with opposite signs at both ends, so that links within a subtree cancel."""
-        sums = np.zeros(links.agents, np.int64)
-        selected = selected & inside[links.ends].all(axis=0)
-        np.add.at(sums, links.ends[0, selected], labels[selected])
-        np.subtract.at(sums, links.ends[1, selected], labels[selected])
-        return np.abs(forest.sum_subtrees(sums))
 
-    bridges = inside & (forest.parents >= 0) & (sum_crossings(kept) == labels[forest.links])
-    return bridges & (sum_crossings(~kept) != 0) if bridges.any() else bridges
+def _sum_crossings(ends: IntArray, labels: IntArray, forest: Forest) -> IntArray:
+    """Sum labels with opposite signs at both ends, so that links within a subtree cancel."""
+    sums = np.zeros(len(forest.order), np.int64)
+    np.add.at(sums, ends[0], labels)
+    np.subtract.at(sums, ends[1], labels)
+    return np.abs(forest.sum_subtrees(sums))
+
+
+def _label_links(numbers: IntArray) -> IntArray:
+    return (hash_numbers(numbers) >> 14).astype(np.int64) + 1

@@ -47,6 +47,15 @@ class Links:
     turn_variances: FloatArray  #: (m,): in rad², about the worst axis
     shift_variances: FloatArray  #: (m,): of the anchor, in m², along one axis
 
+    @classmethod
+    def from_rotations(
+        cls, agents: int, ends: IntArray, rotations: FloatArray, limit: float
+    ) -> Self:
+        """Return links of frames, whose tolerance is the squared chord `limit`."""
+        count = ends.shape[1]
+        variances = np.full(count, limit / RECIPE.link_limit), np.ones(count)
+        return cls(agents, ends, rotations, np.zeros((2, 3, count)), *variances)
+
     def __len__(self) -> int:
         return self.ends.shape[1]
 
@@ -66,6 +75,17 @@ class Links:
         own, given = map(np.ascontiguousarray, (self.rotations, rotations))
         _measure_misses(np.ascontiguousarray(self.ends), own, given, misses)
         return misses
+
+    def find_misses(self, rotations: FloatArray) -> FloatArray:
+        """Return the turns (4, m) in the common frame by which each link's second end would fit."""
+        misses = np.empty((4, len(self)))
+        own, given = map(np.ascontiguousarray, (self.rotations, rotations))
+        _find_misses(np.ascontiguousarray(self.ends), own, given, misses)
+        return misses
+
+    def relink(self, agents: int, ends: IntArray, rotations: FloatArray) -> Self:
+        """Return other links of frames, with the tolerance of these."""
+        return self.from_rotations(agents, ends, rotations, self.limit)
 
     def select(self, selected: BoolArray) -> Self:
         """Return the links in a mask."""
@@ -118,6 +138,15 @@ def _measure_misses(ends: IntArray, links: FloatArray, agents: FloatArray, out: 
     for link in range(len(out)):
         moved = motions.multiply(get_rotation(agents, ends[0, link]), get_rotation(links, link))
         out[link] = motions.measure_chord(moved, get_rotation(agents, ends[1, link]))
+
+
+@compiled
+def _find_misses(ends: IntArray, links: FloatArray, agents: FloatArray, out: FloatArray) -> None:
+    for link in range(ends.shape[1]):
+        moved = motions.multiply(get_rotation(agents, ends[0, link]), get_rotation(links, link))
+        w, x, y, z = motions.multiply(moved, motions.invert(get_rotation(agents, ends[1, link])))
+        sign = np.copysign(1.0, w)
+        motions.put_rotation(out, link, (sign * w, sign * x, sign * y, sign * z))
 
 
 @compiled

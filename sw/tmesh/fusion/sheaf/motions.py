@@ -115,6 +115,14 @@ def put_rotation(rotations: FloatArray, index: int, q: Parts) -> None:
     rotations[0, index], rotations[1, index], rotations[2, index], rotations[3, index] = q
 
 
+@inlined
+def add_projector(mixture: FloatArray, q: Parts, share: float) -> None:
+    """Add a `share` of the pure state q qᵀ to a `mixture` (4, 4)."""
+    for row in range(4):
+        for column in range(4):
+            mixture[row, column] += q[row] * q[column] * share
+
+
 def make_identities(count: int) -> FloatArray:
     """Return a batch of rotations that turn nothing."""
     return np.repeat([[1.0], [0.0], [0.0], [0.0]], count, axis=1)

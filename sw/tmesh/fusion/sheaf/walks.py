@@ -20,15 +20,24 @@ class Adjacency:
     @classmethod
     def from_ends(cls, agents: int, ends: IntArray) -> Self:
         """Index the links with the `ends` (2, m)."""
-        order = np.argsort(ends.ravel(), kind="stable")
-        starts = np.searchsorted(ends.ravel()[order], np.arange(agents + 1))
-        return cls(starts, order % max(ends.shape[1], 1), ends[::-1].ravel()[order])
+        order, count = sort_keys(ends.ravel(), agents), ends.shape[1]
+        starts = np.bincount(ends.ravel() + 1, minlength=agents + 1).cumsum()
+        return cls(starts, order - count * (order >= count), ends[::-1].ravel()[order])
 
     def span_forest(self, usable: BoolArray) -> "Forest":
         """Grow a tree of `usable` links from the lowest agent of each connected part."""
         order, parents, links, roots = np.full((4, len(self.starts) - 1), -1)
         _span_forest(self.starts, self.links, self.neighbours, usable, order, parents, links, roots)
         return Forest(order, parents, links, roots)
+
+    def estimate_diameter(self) -> int:
+        """Estimate the diameter of a connected mesh, as `Graph.estimate_diameter` does."""
+        start = 0
+        for _ in range(2):
+            queue, hops = np.full((2, len(self.starts) - 1), -1)
+            _count_hops(self.starts, self.neighbours, start, queue, hops)
+            start = int(hops.argmax())
+        return int(hops[start])
 
     def trace_cycles(
         self, ends: IntArray, wanted: IntArray, usable: BoolArray, budget: int, longest: int
@@ -61,10 +70,47 @@ class Forest:
 
     def sum_subtrees(self, values: IntArray) -> IntArray:
         """Add to each agent's value (n,) those of all its descendants."""
-        sums, parents = [*values.tolist(), 0], self.parents.tolist()
-        for agent in reversed(self.order.tolist()):
-            sums[parents[agent]] += sums[agent]
-        return np.array(sums[:-1])
+        sums = values.astype(np.int64)
+        _sum_subtrees(self.order, self.parents, sums)
+        return sums
+
+
+def sort_keys(keys: IntArray, limit: int) -> IntArray:
+    """Return the stable order of `keys` from 0 to below `limit`, in linear time."""
+    order = np.empty(len(keys), np.int64)
+    _sort_keys(keys, np.zeros(limit + 1, np.int64), order)
+    return order
+
+
+@compiled
+def _sort_keys(keys: IntArray, starts: IntArray, order: IntArray) -> None:
+    for key in keys:
+        starts[key + 1] += 1
+    for key in range(1, len(starts)):
+        starts[key] += starts[key - 1]
+    for index in range(len(keys)):
+        order[starts[keys[index]]] = index
+        starts[keys[index]] += 1
+
+
+@compiled
+def _sum_subtrees(order: IntArray, parents: IntArray, sums: IntArray) -> None:
+    for index in range(len(order) - 1, -1, -1):
+        if parents[order[index]] >= 0:
+            sums[parents[order[index]]] += sums[order[index]]
+
+
+@compiled
+def _count_hops(
+    starts: IntArray, neighbours: IntArray, start: int, queue: IntArray, hops: IntArray
+) -> None:
+    queue[0], hops[start], reached = start, 0, 1
+    for head in range(len(queue)):
+        agent = queue[head]
+        for slot in range(starts[agent], starts[agent + 1]):
+            if hops[neighbours[slot]] < 0:
+                queue[reached], hops[neighbours[slot]] = neighbours[slot], hops[agent] + 1
+                reached += 1
 
 
 @compiled

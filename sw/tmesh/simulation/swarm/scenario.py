@@ -43,7 +43,17 @@ BEAT = 4
 BEATS_PER_HOP = 2
 
 #: Names of the scenarios that come with the package.
-SHIPPED = ("default", "frames", "gossip", "map", "mission", "stream", "thousand", "trail")
+SHIPPED = (
+    "default",
+    "frames",
+    "gossip",
+    "hypergraph",
+    "map",
+    "mission",
+    "stream",
+    "thousand",
+    "trail",
+)
 
 
 def is_shipped(name: str | Path, folder: Path = Path()) -> bool:

@@ -1,0 +1,78 @@
+"""Polishes the frames of a wide mesh, and prunes the links that still miss.
+
+A long cycle gathers much noise, which the gluing can leave in a single true link. Such a link is
+*readmitted* if the noise of the paths between its ends explains its miss.
+"""
+
+from functools import partial
+
+import numpy as np
+
+from tmesh.core.numeric import BoolArray, FloatArray
+from tmesh.fusion.core import CountingCore
+from tmesh.fusion.density.interference import Candidate
+from tmesh.fusion.density.polish import Hierarchy
+from tmesh.fusion.density.triangles import Triangles
+from tmesh.fusion.sheaf import motions
+from tmesh.fusion.sheaf.links import Links
+
+#: A link loses weight beyond this multiple of the median squared miss, which Gaussian noise seldom
+#: reaches. It must close `_REDUNDANT` triangles, or a sparse mesh would crack along such links.
+SOFTNESS, _REDUNDANT = 6, 4
+
+#: Noise explains a miss of up to so many deviations.
+DEVIATIONS = 4
+
+#: Below this variance of its other paths, in units of its own, a link is outvoted and not missed.
+_LEAST_VARIANCE = 0.4
+
+_MAX_PASSES, _STAND_INS = 6, 4
+
+
+def prune_wide_links(
+    links: Links,
+    triangles: Triangles,
+    core: CountingCore,
+    frames: FloatArray,
+    near: BoolArray | None = None,
+) -> Candidate:
+    """Polish `frames` along the links that they fit, or that are `near` them."""
+    limit, kept = links.limit, links.measure_misses(frames) <= links.limit
+    readmitted = np.zeros_like(kept) if near is None else near & ~kept
+    tried, is_bold = readmitted.copy(), False
+    for _ in range(_MAX_PASSES):
+        used = kept | readmitted
+        hierarchy = Hierarchy(links.agents, links.ends.compress(used, 1), np.ones(used.sum()), core)
+        rigid = readmitted | (used & (triangles.closed < _REDUNDANT))
+        weigh = partial(_weigh_misses, limit, used, rigid)
+        frames, is_settled = hierarchy.polish_frames(links, frames, weigh)
+        misses = links.measure_misses(frames)
+        kept = misses <= limit
+        # Any frames fit a tree. A tolerance is four times the noise, and stands in for it.
+        cycles = max(np.count_nonzero(kept) - links.agents + 1, 0) + _STAND_INS
+        noise = (motions.sum_all(misses[kept]) + _STAND_INS * limit / 16) / cycles
+
+        has_failed, readmitted = (readmitted & ~kept).any(), np.zeros_like(kept)
+        variances = hierarchy.estimate_variances(links.ends.compress(~kept, 1))
+        allowed = np.minimum(DEVIATIONS * DEVIATIONS * noise, limit * (1 + variances))
+        is_explained = (misses[~kept] <= allowed * (1 + variances)) & (variances < np.inf)
+        readmitted[~kept] = is_explained & (variances > _LEAST_VARIANCE)
+        # Among many false links, some would pass for noise. Only near misses then get a chance.
+        if not is_bold and 2 * np.count_nonzero(readmitted) <= len(variances):
+            readmitted &= misses <= 2 * limit
+        readmitted &= ~tried
+        tried |= readmitted
+        is_bold |= bool((misses[readmitted] > 4 * limit).any())
+        if not (has_failed or readmitted.any()):
+            break
+    # A gross miss is noise only in a mesh that has no false link, and no more noise than stated.
+    is_guess = is_bold and bool(4 * noise > limit or not kept.all())
+    return Candidate(frames, misses, kept, is_settled, is_guess)
+
+
+def _weigh_misses(
+    limit: float, used: BoolArray, rigid: BoolArray, misses: FloatArray
+) -> FloatArray:
+    sample = np.sort(misses[used][:: len(misses) // 1024 + 1])
+    width = max(SOFTNESS * sample[len(sample) // 2], limit / 64)
+    return np.maximum(rigid, (used | (misses <= limit)) * (width / np.maximum(misses, width)))

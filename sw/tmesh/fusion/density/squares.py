@@ -1,0 +1,73 @@
+"""The sheaf check for links without a triangle, such as those of a grid: cycles of four links."""
+
+import numpy as np
+
+from tmesh.core.numeric import BoolArray, IntArray
+from tmesh.fusion.core import CountingCore
+from tmesh.fusion.density.triangles import quantise_turns
+from tmesh.fusion.sheaf import motions
+from tmesh.fusion.sheaf.links import Links
+from tmesh.support.compiled import compiled
+
+#: The most squares that judge one link, and the most steps of the search for them.
+MAX_SQUARES, _STEPS = 4, 128
+
+#: A square closes within this multiple of the squared tolerance: half of it for each link.
+CLOSING = 2
+
+_BATCH = 1 << 13
+
+
+def count_squares(links: Links, wanted: BoolArray, core: CountingCore) -> IntArray:
+    """Count the closed squares (m,) of each of the `wanted` links."""
+    count, adjacency = len(links), links.adjacency
+    sides = np.empty((np.count_nonzero(wanted) * MAX_SQUARES, 4), np.int64)
+    arrays = adjacency.starts, adjacency.links, adjacency.neighbours, wanted
+    sides = sides[: _list_squares(*arrays, MAX_SQUARES, np.full((2, links.agents), -1), sides)]
+    turns, closes = quantise_turns(links, core), np.empty(len(sides), np.bool_)
+    for start in range(0, len(sides), _BATCH):
+        a, b, c, d = turns.take(sides[start : start + _BATCH].T, axis=0)
+        paths = (motions.normalise(core.run_compose(*two).T) for two in ((a, b), (c, d)))
+        closes[start : start + _BATCH] = motions.measure_chord(*paths) <= CLOSING * links.limit
+    return np.bincount(sides[closes, 0] % count, minlength=count)
+
+
+@compiled
+def _list_squares(
+    starts: IntArray,
+    links: IntArray,
+    neighbours: IntArray,
+    wanted: BoolArray,
+    most: int,
+    marks: IntArray,
+    out: IntArray,
+) -> int:
+    """Write the paths i, j, k and i, h, k of each wanted link (i, j) as a row; count the rows.
+
+    A link that leads into its higher end has m added to its number.
+    """
+    rows, count = 0, len(wanted)
+    for i in range(len(starts) - 1):
+        for slot in range(starts[i], starts[i + 1]):
+            marks[0, neighbours[slot]], marks[1, neighbours[slot]] = i, links[slot]
+        for first in range(starts[i], starts[i + 1]):
+            j, last, steps = neighbours[first], rows + most, _STEPS
+            if not wanted[links[first]]:
+                continue
+            if (starts[j + 1] - starts[j], j) > (starts[i + 1] - starts[i], i):
+                continue  # the end with fewer neighbours is searched
+            for second in range(starts[j], starts[j + 1]):
+                k = neighbours[second]
+                if steps <= 0:
+                    break
+                if k == i:
+                    continue
+                for third in range(starts[k], min(starts[k + 1], starts[k] + steps)):
+                    h, steps = neighbours[third], steps - 1
+                    if marks[0, h] == i and h != j and rows < last:
+                        out[rows, 0] = links[first] + count * (i > j)
+                        out[rows, 1] = links[second] + count * (j > k)
+                        out[rows, 2] = marks[1, h] + count * (i > h)
+                        out[rows, 3] = links[third] + count * (h > k)
+                        rows += 1
+    return rows

@@ -1,0 +1,134 @@
+"""What `tmesh.fuse` adds to a swarm's frames: a second opinion, reasons, and weights."""
+
+import dataclasses
+import itertools
+import statistics
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING
+
+import numpy as np
+
+from tmesh.core.numeric import BoolArray, FloatArray
+from tmesh.fusion.core import CountingCore
+from tmesh.fusion.density.interference import Candidate
+from tmesh.fusion.density.polish import weight_frames
+from tmesh.fusion.density.protocol import MAX_HYPEREDGE
+from tmesh.fusion.density.rivals import Jury, Score
+from tmesh.fusion.density.triangles import check_triangles
+from tmesh.fusion.frame_mesh import FrameMesh, build_mesh
+from tmesh.fusion.frames import ENGINE
+from tmesh.fusion.kind import Link, Testimony
+from tmesh.fusion.kinds import KINDS, Evidence
+from tmesh.fusion.reports import Decoded, round_evidence
+from tmesh.fusion.section import Fused, choose_question, collapse_decoded
+from tmesh.fusion.sheaf import motions
+from tmesh.fusion.value import Value
+
+if TYPE_CHECKING:
+    from tmesh.core.devices import TensorCore
+
+CORRECTED = (
+    "the frames are those of arithmetic 4, since those of the default arithmetic 1 differ grossly "
+    "and fit the links worse"
+)
+
+
+def correct_frames(fused: Fused, reports: Decoded, agents: int, faults: int) -> Fused:
+    """Check frames of arithmetic 1, and return those of arithmetic 4 if they are clearly better.
+
+    Arithmetic 1 can keep a false link against true ones, and drifts in a wide mesh.
+    """
+    from tmesh.core.devices import open_device
+
+    framed = len(fused.verdict.answer.frames)
+    if not (framed > MAX_HYPEREDGE or (framed and fused.contested)):
+        return fused
+    with open_device("model", ENGINE) as device:
+        second = collapse_decoded(reports, agents, faults, device, fused.stages is not None)
+        core = CountingCore(device)
+        mesh = _rebuild_mesh(reports, core)
+        (old, had), (new, has) = _read_frames(mesh, fused), _read_frames(mesh, second)
+        if _measure_gap(old[:, had & has], new[:, had & has]) <= mesh.links.limit:
+            return fused
+        jury = Jury(
+            mesh.links, mesh.mark_authors(), check_triangles(mesh.links, core).noise, faults
+        )
+
+    def score(result: Fused, frames: FloatArray) -> tuple[Score, float]:
+        kept = _mark_kept(mesh, result)
+        misses = mesh.links.measure_misses(frames) * (had & has)[mesh.links.ends].all(axis=0)
+        return jury.score_frames(Candidate(frames, misses, kept)), motions.sum_all(misses[kept])
+
+    if score(second, new) < score(fused, old):
+        return explain_frames(dataclasses.replace(second, corrected=True), agents, reports)
+    return fused
+
+
+def explain_frames(fused: Fused, agents: int, reports: Decoded) -> Fused:
+    """Complete `Fused.withheld`, so that it has a reason for each agent without a frame."""
+    if not (missing := set(range(agents)).difference(fused.verdict.answer.frames)):
+        return fused
+    stated = {
+        (min(i, j), max(i, j))
+        for i, report in choose_question(reports)[2].items()
+        for j in report.reading
+    }
+    reasons = dict.fromkeys(sorted(missing), "unlinked")
+    for reason, links in (
+        ("unmatched", fused.unmatched),
+        ("disconnected", stated.difference(fused.unmatched)),
+        ("disputed" if fused.pruned else "scattered", fused.links + fused.pruned),
+    ):
+        reasons |= dict.fromkeys(missing.intersection(itertools.chain(*links)), reason)
+    return dataclasses.replace(fused, withheld={**reasons, **fused.withheld})
+
+
+def refit_frames(
+    fused: Fused,
+    evidence: Sequence[Evidence | None],
+    weights: Mapping[Link, float],
+    device: "TensorCore",
+) -> Fused:
+    """Fit the frames to their kept links again, by positive `weights`. No swarm does that."""
+    if not fused.verdict.answer.frames:
+        return fused
+    core = CountingCore(device)
+    mesh = _rebuild_mesh(round_evidence(evidence), core)
+    frames, has = _read_frames(mesh, fused)
+    used = _mark_kept(mesh, fused) & has[mesh.links.ends].all(axis=0)
+    given = np.array([weights[link] for link in mesh.list_links(used)])
+    frames, is_settled = weight_frames(mesh.links.select(used), given, frames, core)
+    table = mesh.build_alignment(frames, has, used, False).frames
+    answer = dataclasses.replace(fused.verdict.answer, frames=table)
+    verdict = Value.from_answer(KINDS["frames"], answer, fused.verdict.backed and is_settled)
+    return dataclasses.replace(fused, verdict=verdict, settled=fused.settled and is_settled)
+
+
+def _rebuild_mesh(reports: Decoded, core: CountingCore) -> FrameMesh:
+    _, options, witnesses = choose_question(reports)
+    readings = {author: report.reading for author, report in witnesses.items()}
+    tolerance = statistics.median_low(report.tolerance for report in witnesses.values())
+    testimony = Testimony(readings, options, tolerance, faults=0, traced=False)
+    return build_mesh(testimony, any(options), core).drop_unlinked()
+
+
+def _read_frames(mesh: FrameMesh, fused: Fused) -> tuple[FloatArray, BoolArray]:
+    """Return the frames (4, n) of the mesh's agents, and mark those that have one."""
+    table = fused.verdict.answer.frames
+    rays = np.array([table.get(agent, (1, 0, 0, 0)) for agent in mesh.agents.tolist()], float)
+    frames = motions.invert(motions.normalise(rays.reshape(-1, 4).T))
+    return np.array(frames), np.isin(mesh.agents, list(table))
+
+
+def _mark_kept(mesh: FrameMesh, fused: Fused) -> BoolArray:
+    kept, every = set(fused.links), np.ones(len(mesh.links), np.bool_)
+    return np.array([link in kept for link in mesh.list_links(every)], np.bool_)
+
+
+def _measure_gap(frames: FloatArray, others: FloatArray) -> float:
+    """Return the greatest squared chord between two sets of frames, after their mean rotation."""
+    if not frames.size:
+        return 0
+    offsets = np.array(motions.multiply(frames, motions.invert(others)))
+    offsets *= np.copysign(1, motions.overlap(offsets, offsets[:, 0]))
+    return float(motions.measure_chord(offsets, motions.normalise(motions.sum_all(offsets))).max())
