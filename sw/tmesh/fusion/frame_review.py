@@ -10,9 +10,9 @@ import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.fusion.core import CountingCore
+from tmesh.fusion.density.gluing import MAX_HYPEREDGE
 from tmesh.fusion.density.interference import Candidate
 from tmesh.fusion.density.polish import weight_frames
-from tmesh.fusion.density.protocol import MAX_HYPEREDGE
 from tmesh.fusion.density.rivals import Jury, Score
 from tmesh.fusion.density.triangles import check_triangles
 from tmesh.fusion.frame_mesh import FrameMesh, build_mesh

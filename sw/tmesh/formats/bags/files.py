@@ -78,7 +78,7 @@ def strip_endings(path: Path) -> str:
 def open_container(path: Path, copy: Path) -> Container:
     """Open a file, which stays as it is. If it must be unpacked or mended, that happens in `copy`.
 
-    Raises `InvalidInput` if it is too large, and `DamageError` if it is no recording.
+    Raises `InvalidInput` if it is too large or another database, else `DamageError` for no bag.
     """
     with path.open("rb") as file:
         is_packed = detect_codec(file.read(4))
@@ -97,7 +97,7 @@ def open_container(path: Path, copy: Path) -> Container:
         fix = "export a table as CSV"
         if "two_view_geometries" in tables:
             fix = "export COLMAP's two_view_geometries as CSV, with image_id1,image_id2,qw,qx,qy,qz"
-        raise blame_file(path, f"this SQLite database is no ROS bag; {fix}")
+        raise InvalidInput(f"this SQLite database is no ROS bag; {fix}")
     return database
 
 

@@ -22,6 +22,9 @@ from tmesh.fusion.sheaf.links import Links
 from tmesh.fusion.sheaf.motions import get_rotation, invert, multiply, put_rotation
 from tmesh.support.compiled import compiled
 
+#: A mesh of up to so many agents can gossip as one hyperedge. A larger one is *wide*.
+MAX_HYPEREDGE = 64
+
 #: A level is *narrow* if the best links of its bundles alone hold this share of all trust. Its
 #: neighbours are then strangers to each other: no poll could outvote a false link, but a gossip
 #: crosses the level in a few hops.
@@ -49,13 +52,15 @@ def glue_sections(links: Links, trust: FloatArray, core: CountingCore) -> list[L
     levels = []
     while True:
         above = form_hyperedges(links.ends, links.adjacency, trust)
-        if above.total == 1 or _is_narrow(above, trust):
+        if (above.total == 1 and links.agents <= MAX_HYPEREDGE) or _is_narrow(above, trust):
             frames = _gossip_from_random(links, trust, above, core)
             return [*levels, LocalSections(links, trust, 0 * above.groups, frames, core.sweeps)]
         frames, is_across = motions.make_identities(links.agents), above.mark_across()
         _follow_joins(links.ends, links.rotations, above.order, above.joins, frames)
         frames = fade_misses(links.select(~is_across), trust[~is_across], frames, core)
         levels.append(LocalSections(links, trust, above.groups, frames, core.sweeps))
+        if above.total == 1:
+            return levels
 
         across, limit = links.select(is_across), AGREEMENT * AGREEMENT * links.limit
         votes, (first, second) = across.find_misses(frames), above.groups[across.ends]
@@ -81,11 +86,13 @@ def fade_misses(
     misses, turns = links.find_misses(frames)[1:], np.zeros((3, links.agents))
     fits = np.maximum(1 - motions.dot(misses, misses) * (4 / (FADED * FADED * links.limit)), 0)
     shares = share_weights(links.ends, trust, sum_weights(links.ends, trust, links.agents))
-    ShortGossip(links.ends, shares * fits * fits, links.agents, core).spread_misses(misses, turns)
+    ShortGossip(links.ends, shares * fits * fits, links.agents, core).spread_misses(turns, misses)
     return apply_turns(turns, frames)
 
 
 def _is_narrow(above: Hyperedges, trust: FloatArray) -> bool:
+    if above.ends.shape[1] < 2 * above.total:  # a tree is wide, although it bundles nothing
+        return False
     best = np.zeros(above.ends.shape[1] + 1)
     np.maximum.at(best, above.bundles, trust)
     return bool(motions.sum_all(best[:-1]) > NARROW * motions.sum_all(trust))

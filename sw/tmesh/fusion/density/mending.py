@@ -61,7 +61,7 @@ class Mender:
         for attempt in range(MAX_ATTEMPTS * (not kept.all())):
             roots = links.adjacency.span_forest(label_cycles(links, kept) > 0).roots
             is_root = roots == np.arange(links.agents)
-            if not attempt or not is_root.all():
+            if attempt < 2 or not is_root.all():  # the first search also joins loose parts
                 if attempt:
                     frames = np.array(motions.multiply(turns.take(blocks, axis=1), frames))
                 is_across = roots[links.ends[0]] != roots[links.ends[1]]

@@ -13,7 +13,7 @@ import numpy as np
 from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.density.hyperedges import Hyperedges, form_hyperedges
-from tmesh.fusion.density.short_gossip import ShortGossip, apply_turns
+from tmesh.fusion.density.short_gossip import ShortGossip, apply_turns, find_step
 from tmesh.fusion.density.weights import share_weights, sum_weights
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.links import Links
@@ -100,13 +100,12 @@ class Hierarchy:
         """Return turns (3, n) that nearly cancel the `pulls` on the agents of one level."""
         level = self.levels[height]
         own = YIELD * level.variances * pulls
-        turns, steps = own.copy(), np.empty((3, len(level.weights)))
+        turns = own.copy()
         if height + 1 < len(self.levels):
             groups, remaining = level.above.groups, np.zeros((3, level.above.total))
             _pass_pulls(level.ends, level.weights, groups, pulls, own, remaining)
             turns += self._follow_pulls(height + 1, remaining).take(groups, axis=1)
-        _find_steps(level.ends, turns, steps)
-        level.gossip.spread_misses(steps, turns)
+        level.gossip.spread_misses(turns)
         return turns + own  # the gossip has also undone the agent's own turn
 
 
@@ -146,18 +145,6 @@ def _pull_ends(pulls: FloatArray, i: int, j: int, pull: motions.Parts) -> None:
     put_vector(pulls, j, add(get_vector(pulls, j), pull))
 
 
-@inlined
-def _find_step(ends: IntArray, turns: FloatArray, link: int) -> motions.Parts:
-    """Return the miss that `turns` add to a link."""
-    return subtract(get_vector(turns, ends[0, link]), get_vector(turns, ends[1, link]))
-
-
-@compiled
-def _find_steps(ends: IntArray, turns: FloatArray, out: FloatArray) -> None:
-    for link in range(ends.shape[1]):
-        put_vector(out, link, _find_step(ends, turns, link))
-
-
 @compiled
 def _sum_pulls(ends: IntArray, misses: FloatArray, weights: FloatArray, pulls: FloatArray) -> float:
     """Add the weighted misses to the `pulls` of their ends; return their weighted mean square."""
@@ -186,7 +173,7 @@ def _pass_pulls(
     for link in range(len(weights)):
         i, j = groups[ends[0, link]], groups[ends[1, link]]
         if i != j:
-            _pull_ends(out, i, j, scale(_find_step(ends, turns, link), weights[link]))
+            _pull_ends(out, i, j, scale(find_step(ends, turns, link), weights[link]))
 
 
 @compiled
@@ -195,11 +182,12 @@ def _scale_turns(
 ) -> float:
     """Scale `turns` to leave the least squared misses, without undoing the `last` turns.
 
-    Their mean is removed, since it only turns the common frame. Returns their mean square.
+    Their mean is removed, since it only turns the common frame. Returns their mean square, or that
+    of an eighth of the greatest turn.
     """
-    new = mixed = old = work = squares = 0.0
+    new = mixed = old = work = squares = most = 0.0
     for link in range(len(weights)):
-        step, old_step = _find_step(ends, turns, link), _find_step(ends, last, link)
+        step, old_step = find_step(ends, turns, link), find_step(ends, last, link)
         new += weights[link] * dot(step, step)
         mixed += weights[link] * dot(step, old_step)
         old += weights[link] * dot(old_step, old_step)
@@ -213,8 +201,8 @@ def _scale_turns(
     for agent in range(agents):
         turn = scale(subtract(get_vector(turns, agent), scale(total, 1 / agents)), gain)
         put_vector(turns, agent, turn)
-        squares += dot(turn, turn)
-    return squares / agents
+        squares, most = squares + dot(turn, turn), max(most, dot(turn, turn))
+    return max(squares / agents, most / 64)
 
 
 @compiled

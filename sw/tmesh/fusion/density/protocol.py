@@ -10,7 +10,7 @@ from tmesh.core.numeric import BoolArray
 from tmesh.fusion import states
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.density.collapse import FrameCollapse, collapse_mixtures, mark_unheld
-from tmesh.fusion.density.gluing import descend_levels, glue_sections
+from tmesh.fusion.density.gluing import MAX_HYPEREDGE, descend_levels, glue_sections
 from tmesh.fusion.density.gossip import QubitGossip
 from tmesh.fusion.density.interference import fade_links, prune_links
 from tmesh.fusion.density.mending import Mender
@@ -24,9 +24,6 @@ from tmesh.fusion.frame_mesh import Alignment, FrameMesh, RotationTable
 from tmesh.fusion.kind import Diagnostics, Testimony
 from tmesh.fusion.sheaf.links import Links
 from tmesh.support.progress import report_stage
-
-#: A mesh of up to so many agents is one hyperedge. A larger one is *wide*.
-MAX_HYPEREDGE = 64
 
 #: Rivals for the whole mesh compete up to so many agents and links. Beyond, each errs somewhere.
 MAX_CONTEST = 512, 8192

@@ -7,7 +7,9 @@ Misses and turns are batches (3, …) of the vector parts of quaternions. A link
 m fits if j turns by m more than i does.
 """
 
+import functools
 import math
+from typing import NamedTuple
 
 import numpy as np
 
@@ -18,18 +20,27 @@ from tmesh.fusion.core import CountingCore
 from tmesh.fusion.density.gossip import LEVELS, colour_links, round_weights
 from tmesh.fusion.density.qubits import LENGTH, encode_vectors
 from tmesh.fusion.sheaf.motions import (
+    Parts,
+    add,
     dot,
     get_rotation,
     get_vector,
     multiply,
     normalise,
     put_rotation,
+    put_vector,
+    subtract,
 )
 from tmesh.fusion.sheaf.walks import sort_keys
-from tmesh.support.compiled import compiled
+from tmesh.support.compiled import compiled, inlined
 
 #: For each sweep, the sum of tan² η over an agent's links.
 STRENGTHS = (2.5, 1.2)
+
+#: So many links sweep together. They fit `ecpix5-tensor`, and a processor's cache.
+_BATCH = 8192
+
+_NO_MISSES = np.zeros((3, 0))
 
 #: The greatest miss is magnified to this length, or about 17°.
 _MAGNIFIED = 0.15
@@ -40,28 +51,54 @@ _SINE = math.sqrt(0.75)
 _VECTORS = LENGTH * np.array([[1, -0.5, -0.5], [0, _SINE, -_SINE], [0, 0, 0]])
 
 
+class _Batch(NamedTuple):
+    """The links of one call of the core, which numbers their agents from 0."""
+
+    links: IntArray  #: in the order of `coloured`
+    agents: IntArray
+    coloured: ColouredLinks
+
+
 class ShortGossip:
     """The schedule of a few sweeps, along links with `shares` (m,) of their agents' attention."""
 
     def __init__(self, ends: IntArray, shares: FloatArray, agents: int, core: CountingCore) -> None:
         greatest = shares.max(initial=0) or 1.0
         levels = round_weights(shares / greatest)
-        used = np.flatnonzero(levels < WEIGHTS)
-        colours = colour_links(ends.take(used, axis=1), agents)
-        order = sort_keys(colours, colours.max(initial=0) + 1)
-        self._core, self._order = core, used[order]
-        pairs, rotations = ends.take(self._order, axis=1).T.copy(), np.empty((len(used), 4), int)
-        self._links = ColouredLinks(pairs, rotations, colours[order], levels[self._order])
+        used, numbers = np.flatnonzero(levels < WEIGHTS), np.full(agents, -1)
+        rotations = np.empty((min(len(used), _BATCH), 4), np.int64)
+        self._core, self._ends, self._batches = core, ends, list[_Batch]()
+        for start in range(0, len(used), _BATCH):
+            links = used[start : start + _BATCH]
+            pairs, members = ends.take(links, axis=1), np.empty(2 * len(links), np.int64)
+            members = members[: _renumber_ends(pairs.reshape(-1), numbers, members)].copy()
+            colours = colour_links(pairs, len(members))
+            order = sort_keys(colours, colours.max() + 1)
+            links, pairs = links[order], pairs.T.take(order, axis=0)
+            coloured = ColouredLinks(pairs, rotations[: len(links)], colours[order], levels[links])
+            self._batches.append(_Batch(links, members, coloured))
         tangents = np.outer(STRENGTHS, greatest * LEVELS)
         self._couplings = core.quantise(np.sqrt([1 / (1 + tangents), tangents / (1 + tangents)]))
-        self._qubits = np.tile(encode_vectors(_VECTORS, core.f), (agents, 1, 1, 1, 1))
 
-    def spread_misses(self, misses: FloatArray, turns: FloatArray) -> None:
-        """Gossip along links with `misses` (3, m), and add each agent's turn to `turns` (3, n)."""
-        one = 2.0**self._core.f
-        if gain := _magnify_misses(misses, self._order, one, self._links.rotations):
-            qubits = self._core.run_sweeps(self._qubits, self._links, self._couplings)
-            _add_turns(qubits.reshape(-1, 3, 8), 1 / (gain * one * LENGTH), turns)
+    def spread_misses(self, turns: FloatArray, misses: FloatArray = _NO_MISSES) -> None:
+        """Gossip, and add each agent's result to its `turns` (3, n).
+
+        A link misses by the step between its ends' turns, and by its own `misses` (3, m) if given.
+        """
+        one, equal = 2.0**self._core.f, _encode_start(self._core.f)
+        for links, agents, coloured in self._batches:
+            steps = np.empty((3, len(links)))
+            if gain := _magnify_misses(
+                self._ends, links, misses, turns, steps, one, coloured.rotations
+            ):
+                qubits = self._core.run_sweeps(equal[: len(agents)], coloured, self._couplings)
+                qubits = np.ascontiguousarray(qubits).reshape(-1, 3, 8)
+                _add_turns(agents, qubits, 1 / (gain * one * LENGTH), turns)
+
+
+@functools.cache
+def _encode_start(f: int) -> IntArray:
+    return np.tile(encode_vectors(_VECTORS, f), (2 * _BATCH, 1, 1, 1, 1))
 
 
 def apply_turns(turns: FloatArray, frames: FloatArray) -> FloatArray:
@@ -69,6 +106,12 @@ def apply_turns(turns: FloatArray, frames: FloatArray) -> FloatArray:
     turned = np.empty(frames.shape)
     _apply_turns(turns, frames, turned)
     return turned
+
+
+@inlined
+def find_step(ends: IntArray, turns: FloatArray, link: int) -> Parts:
+    """Return the miss that `turns` add to a link."""
+    return subtract(get_vector(turns, ends[0, link]), get_vector(turns, ends[1, link]))
 
 
 @compiled
@@ -79,14 +122,38 @@ def _apply_turns(turns: FloatArray, frames: FloatArray, out: FloatArray) -> None
 
 
 @compiled
-def _magnify_misses(misses: FloatArray, order: IntArray, one: float, rotations: IntArray) -> float:
+def _renumber_ends(ends: IntArray, numbers: IntArray, agents: IntArray) -> int:
+    """Replace `ends` by indices into `agents`, and count those. `numbers` starts and ends as −1."""
+    count = 0
+    for index in range(len(ends)):
+        if numbers[ends[index]] < 0:
+            numbers[ends[index]], agents[count], count = count, ends[index], count + 1
+        ends[index] = numbers[ends[index]]
+    for index in range(count):
+        numbers[agents[index]] = -1
+    return count
+
+
+@compiled
+def _magnify_misses(
+    ends: IntArray,
+    links: IntArray,
+    misses: FloatArray,
+    turns: FloatArray,
+    steps: FloatArray,
+    one: float,
+    rotations: IntArray,
+) -> float:
     """Write the misses as the core's `rotations`, and return their gain; 0 if none misses."""
     greatest = 0.0
-    for link in order:
-        greatest = max(greatest, dot(get_vector(misses, link), get_vector(misses, link)))
+    for row in range(len(links)):
+        step = find_step(ends, turns, links[row])
+        step = add(step, get_vector(misses, links[row])) if misses.size else step
+        put_vector(steps, row, step)
+        greatest = max(greatest, dot(step, step))
     gain = _MAGNIFIED / np.sqrt(greatest) if greatest > 0 else 0.0
-    for row in range(len(order)):
-        x, y, z = get_vector(misses, order[row])
+    for row in range(len(links)):
+        x, y, z = get_vector(steps, row)
         rotation = normalise((1.0, gain * x, gain * y, gain * z))
         for part in range(4):
             rotations[row, part] = np.rint(one * rotation[part])
@@ -94,10 +161,10 @@ def _magnify_misses(misses: FloatArray, order: IntArray, one: float, rotations: 
 
 
 @compiled
-def _add_turns(qubits: IntArray, factor: float, turns: FloatArray) -> None:
+def _add_turns(agents: IntArray, qubits: IntArray, factor: float, turns: FloatArray) -> None:
     """Add the small turn that takes each agent's Bloch vectors back to `_VECTORS`."""
-    for agent in range(len(qubits)):
-        a, b, c = qubits[agent, 0], qubits[agent, 1], qubits[agent, 2]
+    for row in range(len(agents)):
+        agent, a, b, c = agents[row], qubits[row, 0], qubits[row, 1], qubits[row, 2]
         heights = a[0] - a[6], b[0] - b[6], c[0] - c[6]
         turns[0, agent] += factor / 3 * _SINE * (heights[2] - heights[1])
         turns[1, agent] += factor / 3 * (heights[0] - (heights[1] + heights[2]) / 2)
