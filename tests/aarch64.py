@@ -23,7 +23,10 @@ import numpy as np
 from tmesh import Drift, density, open_device
 from tmesh.core.config import ARITHMETICS, CoreConfig
 from tmesh.core.devices.model import DATAPATH, GoldenDevice, ModelDevice
+from tmesh.core.devices.operands import integers
 from tmesh.core.golden.relax import relax as golden_relax
+from tmesh.core.golden.sweeps import ColouredLinks
+from tmesh.core.isa.opcodes import SPECTRAL
 from tmesh.core.tuned.relax import relax as tuned_relax
 from tmesh.fusion import collapse, encode_evidence
 from tmesh_sim.relax_operands import draw_operands
@@ -169,10 +172,12 @@ def hash_relaxations(*, tuned: bool) -> dict[str, str]:
 
 
 def hash_matrix_operations(device: GoldenDevice) -> dict[str, str]:
-    """Return digests of the datapath's commands on any integers, and of its calls on states."""
+    """Return digests of the core's commands on any integers, and of its calls on states."""
     rng, f = np.random.default_rng(0), device.config.f
     u, x = rng.integers(-2 << f, 2 << f, (2, 999, 4, 4, 2)) >> rng.integers(6, size=(999, 1, 1, 1))
-    results = {code.name: vars(device.run_command(code, u, x)).values() for code in DATAPATH}
+    codes = *DATAPATH, *SPECTRAL
+    results = {code.name: vars(device.run_command(code, u, x)).values() for code in codes}
+    results["COMPOSE"] = [device.run_compose(u[:, 0, :, 0], x[:, 0, :, 0])]
     # These operands are exact in float64, and so the same on both sides.
     a, b = density(rng.integers(-1 << 19, 1 << 19, (2, 999, 3)) / 2**20)
     operator, joint = (np.eye(4) + 1j * np.eye(4)[[0, 2, 1, 3]]) * 0.7, device.kron(a, b)
@@ -180,6 +185,17 @@ def hash_matrix_operations(device: GoldenDevice) -> dict[str, str]:
         *device.evolve(operator, a, b, weight=True),
         device.partial_trace(device.conjugate(operator, joint)),
     ]
+    results["spectra"] = [*device.eigh(joint), device.entropy(joint), *device.eigh(a)]
+    pairs, turns = np.arange(332).reshape(-1, 2), rng.integers(-1 << f - 1, 1 << f - 1, (166, 4))
+    couplings, poles = np.array([[4, 3], [3, 4]]) * 2**f // 5, density(np.eye(3).repeat(333, 0))
+    for name, states, gain in ("mixed", a, 1), ("pure", poles[::-1], 1), ("overflowing", a, 2):
+        qubits = gain * integers(states, device.config.q).reshape(-1, 3, 2, 2, 2)
+        links = ColouredLinks(pairs, gain * turns, np.zeros(166, int))
+        results[f"steps on {name} states"] = [
+            device.evolve_pairs(operator, states, pairs, 3),
+            device.run_sweeps(qubits, links, couplings),
+            np.array(device.saturations),
+        ]
     return {
         name: hashlib.sha256(b"".join(array.tobytes() for array in arrays)).hexdigest()
         for name, arrays in results.items()
@@ -199,7 +215,7 @@ def compare_processors(*, kernel_only: bool) -> int:
         missions["mission"] = encode_mission(anchored=False)
         missions["anchored mission"] = encode_mission(anchored=True)
     ours = hash_relaxations(tuned=False) | compute_digests(cases) | track_missions(missions)
-    ours |= hash_matrix_operations(GoldenDevice())
+    ours |= hash_matrix_operations(GoldenDevice("ecpix5-tensor"))
     folders = f"{ROOT / 'sw'}:{ROOT / 'sim'}:{BUILD / 'wheels'}"
     paths = {"PYTHONPATH": folders, "TMESH_CACHE": str(BUILD / "cache")}
     answer = subprocess.check_output(
@@ -220,5 +236,5 @@ if __name__ == "__main__":
         sys.exit(compare_processors(kernel_only=sys.argv[1:] == ["--kernel"]))
     cases, missions = json.load(sys.stdin)
     digests = hash_relaxations(tuned=True) | compute_digests(cases) | track_missions(missions)
-    digests |= hash_matrix_operations(ModelDevice())
+    digests |= hash_matrix_operations(ModelDevice("ecpix5-tensor"))
     json.dump([platform.machine(), digests], sys.stdout)

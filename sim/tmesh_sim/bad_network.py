@@ -25,6 +25,9 @@ class BadNetwork:
     `tmesh.core.link.Transport`.
     """
 
+    #: The seconds that every datagram takes, besides its time on the wire.
+    latency = 0.0
+
     def __init__(
         self, board: VerilatedDatagrams, hertz: float, rate: float, seed: int, host: Peer = HOST
     ) -> None:
@@ -68,6 +71,9 @@ class BadNetwork:
 
     def _run_board(self, cycles: int) -> None:
         """Run the board until it answers, or for `cycles`. Time also passes for an idle board."""
+        for flight in self._outward, self._inward:
+            if self.latency and flight and flight[0][0] > self.now:  # stop when it arrives
+                cycles = min(cycles, math.ceil((flight[0][0] - self.now) * self._hertz))
         before, answer = self._board.cycles, self._board.clock(cycles)
         self.now += (self._board.cycles - before or cycles) / self._hertz
         if answer is not None and answer[1] == self._host:
@@ -82,7 +88,7 @@ class BadNetwork:
             datagram = changed.to_bytes(len(datagram))
         late = [] if self._happens("lost") else [self._happens("delayed")]
         for is_late in late + [True] * self._happens("repeated"):
-            delay = is_late * LONGEST_DELAY * self._rng.random() ** 4
+            delay = self.latency + is_late * LONGEST_DELAY * self._rng.random() ** 4
             heapq.heappush(flight, (self.now + delay, next(self._numbers), datagram))
 
     def _happens(self, fault: str) -> bool:

@@ -13,7 +13,7 @@ from typing import Self
 import numpy as np
 
 from tmesh.core.config import CoreConfig, core_config
-from tmesh.core.devices.tensor_sweeps import find_longest_silence
+from tmesh.core.tensor.sweeper import find_longest_silence
 from tmesh.support.errors import InvalidInput
 from tmesh_hw.boards import BOARDS
 from tmesh_hw.digest import build_digest

@@ -12,7 +12,7 @@ import contextlib
 import dataclasses
 import socket
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import TypeVar
 
 from tmesh.core.config import CoreConfig
@@ -24,6 +24,9 @@ from tmesh_sim.bad_network import BadNetwork
 from tmesh_sim.ethernet_board import SimulatedEthernetBoard, VerilatedDatagrams
 
 Result = TypeVar("Result")
+
+#: The assumed seconds that network card, driver and switch add to a round trip.
+ROUND_TRIP = 1e-4
 
 
 @dataclasses.dataclass(frozen=True)
@@ -43,7 +46,7 @@ class Recording:
 
 @dataclasses.dataclass(frozen=True)
 class BoardTime:
-    """The estimated seconds of one device call on an Ethernet board, without network latency."""
+    """The estimated seconds of one device call on an Ethernet board."""
 
     board: float  #: simulated cycles of board and link, at the configuration's clock
     host: float  #: processor time of the call with recorded answers
@@ -58,6 +61,7 @@ class HostTime:
     alone: float = 0.0  #: the part before, between and after the exchanges, when the board is idle
     write: float = 0.0  #: the mean for a datagram to the board
     read: float = 0.0  #: the mean for a datagram from the board
+    pack: float = 0.0  #: the mean for a piece of the operands that is packed during an exchange
 
 
 def record_call(
@@ -70,6 +74,7 @@ def record_call(
     with contextlib.closing(SimulatedEthernetBoard(config)) as board:
         network = _PacedNetwork(board.core, config.clock_hz, host or HostTime())
         with _MeteredDevice(network, config, lambda: network.now) as device:
+            device.link.after_piece = network.wait_for_piece
             device.link.durations, start = [], time.thread_time()
             result = call(device)
             simulation = time.thread_time() - start
@@ -90,17 +95,17 @@ def measure_host(recording: Recording, call: Callable[[Device], object]) -> Host
         replay = _Replay(board, recording.answers)
         with _MeteredDevice(replay, recording.config, time.monotonic) as device:
             link, replay.reads = device.link, 0
-            link.exchanging = link.writing = link.writes = 0
+            link.exchanging = link.writing = link.writes = link.packing = link.pieces = 0
             start = time.thread_time()
             call(device)
             total = time.thread_time() - start
     write = link.writing / max(link.writes, 1)
-    read = (link.exchanging - link.writing) / max(replay.reads, 1)
-    return HostTime(total, total - link.exchanging, write, read)
+    read = (link.exchanging - link.writing - link.packing) / max(replay.reads, 1)
+    return HostTime(total, total - link.exchanging, write, read, link.packing / max(link.pieces, 1))
 
 
 def time_call(config: CoreConfig, call: Callable[[Device], object], host: HostTime) -> float:
-    """Return the seconds of `call` if board and `host` work at once, without network latency."""
+    """Return the seconds of `call` if board and `host` work at once."""
     return host.alone + record_call(config, call, host)[1].board
 
 
@@ -110,6 +115,8 @@ class _PacedNetwork(BadNetwork):
     Consecutive datagrams leave together, once the host has spent the time of all.
     """
 
+    latency = ROUND_TRIP / 2
+
     def __init__(self, board: VerilatedDatagrams, hertz: float, host: HostTime) -> None:
         super().__init__(board, hertz, rate=0, seed=0)
         self._pace, self._burst = host, list[bytes]()
@@ -117,28 +124,50 @@ class _PacedNetwork(BadNetwork):
     def write(self, data: bytes) -> None:
         self._burst.append(data)
 
-    def read(self) -> bytes:
+    def wait_for_piece(self) -> None:
+        """Let the host pack one piece, during which it neither reads nor writes."""
+        self._send_burst()
+        self.wait(self._pace.pack)
+
+    def _send_burst(self) -> None:
         self.wait(len(self._burst) * self._pace.write)
         while self._burst:
             super().write(self._burst.pop(0))
+
+    def read(self) -> bytes:
+        self._send_burst()
         if data := super().read():
             self.wait(self._pace.read)
         return data
 
 
 class _MeteredLink(DatagramLink):
-    """A link that sums the processor time of its exchanges, and of the writes within them."""
+    """A link that sums the processor time of its exchanges, and of their writes and packing."""
 
     exchanging, writing, writes = 0.0, 0.0, 0
+    packing, pieces = 0.0, 0
+    after_piece: Callable[[], None] | None = None
     #: The duration of each exchange, by the link's clock.
     durations: Sequence[float] = ()
 
-    def exchange(self, words: Words, last: Bools, answers: int) -> Words:
+    def exchange(
+        self, words: Words, last: Bools, answers: int, packing: Iterable[int] = ()
+    ) -> Words:
         begin, start = self._clock(), time.thread_time()
-        replies = super().exchange(words, last, answers)
+        replies = super().exchange(words, last, answers, self._meter_pieces(packing))
         self.durations = [*self.durations, self._clock() - begin]
         self.exchanging += time.thread_time() - start
         return replies
+
+    def _meter_pieces(self, packing: Iterable[int]) -> Iterator[int]:
+        start = time.thread_time()
+        for packed in packing:
+            self.packing += time.thread_time() - start
+            self.pieces += 1
+            if self.after_piece:
+                self.after_piece()
+            yield packed
+            start = time.thread_time()
 
     def _send(self, transport: Transport, header: Header, words: Words, last: Bools) -> None:
         start = time.thread_time()

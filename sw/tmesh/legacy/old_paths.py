@@ -183,6 +183,15 @@ MOVED = {
     **_move_names(
         "eigenvalues hermitian highest spectra", "tmesh_sim.vectors", "tmesh_sim.operands"
     ),
+    # The tensor engine's driver and kernels
+    "tmesh.core.devices.tensor_matrices": "tmesh.core.tensor.streamer",
+    "tmesh.core.devices.tensor_packets": "tmesh.core.tensor.channel",
+    "tmesh.core.devices.tensor_sweeps": "tmesh.core.tensor.sweeper",
+    "tmesh.core.tuned.quads": "tmesh.core.tensor.quads",
+    **_move_names(
+        "allocate_aligned copy_aligned", "tmesh.core.tuned.lanes", "tmesh.core.tuned.helpers"
+    ),
+    "tmesh.support.kernel_cache:failures": "tmesh.support.machine_code:failures",
     # Packages and modules that moved into rooms
     **_move("checks compiled errors extras figures files", "tmesh", "tmesh.support"),
     **_move("plugins settings text user_code", "tmesh", "tmesh.support"),

@@ -39,11 +39,13 @@ async def compile_fusion(rules: SectionRules) -> None:
 
 
 def fill_cache() -> None:
-    """Compile and check the fusion of all kinds. Raises `FileError` unless the cache now has it."""
+    """Compile all fusions and matrix calls. Raises `FileError` unless the cache now has them."""
+    from tmesh.core.devices.precompile import compile_matrix_kernels
     from tmesh.support.machine_code import failures
 
     _compile(CoreConfig())
     _compile_trails()
+    compile_matrix_kernels()
     if failures:
         raise FileError(f"the kernels were not stored: {failures[0]}")
 

@@ -1,8 +1,9 @@
 """Lazy compilation by Numba, with a cache on disk. Importing a compiled function writes nothing."""
 
+import contextlib
 import functools
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any, ParamSpec, TypeVar
 
 P = ParamSpec("P")
@@ -14,7 +15,7 @@ _OPTIONS: dict[str, Any] = {"error_model": "numpy", "no_cfunc_wrapper": True}
 #: Without Numba's runtime, a helper cannot allocate, and passing an array costs no reference count.
 _HELPER_OPTIONS = _OPTIONS | {"forceinline": True, "_nrt": False}
 
-_lock = threading.Lock()
+_lock = threading.RLock()
 
 #: What kernels may call, until Numba knows it: the object of each name, its code, and its options.
 _new_callees: list[tuple[Callable[..., Any], Callable[..., Any], Any]] = []
@@ -46,7 +47,7 @@ def compiled(function: Callable[P, R], *, nogil: bool = False) -> Callable[P, R]
     target: Callable[..., R]
 
     @functools.cache
-    def build_kernel() -> Callable[..., R]:
+    def build_kernel() -> Any:
         import numba
 
         from tmesh.support.kernel_cache import attach_cache
@@ -55,8 +56,12 @@ def compiled(function: Callable[P, R], *, nogil: bool = False) -> Callable[P, R]
         while _new_callees:
             named, code, options = _new_callees.pop()
             numba.extending.overload(named, options, strict=False)(_offer(code))
-        kernel = numba.njit(nogil=nogil, pipeline_class=KernelCompiler, **_OPTIONS)(function)
-        attach_cache(kernel, function)
+        with _ignore_settings(numba.config):
+            kernel: Any = numba.njit(nogil=nogil, pipeline_class=KernelCompiler, **_OPTIONS)(
+                function
+            )
+            attach_cache(kernel, function)
+        kernel.compile = _ignore_settings(numba.config)(kernel.compile)
         return kernel
 
     def call_first(*arguments: Any, **named: Any) -> R:
@@ -74,6 +79,21 @@ def compiled(function: Callable[P, R], *, nogil: bool = False) -> Callable[P, R]
 
     _new_callees.append((call, function, _OPTIONS))
     return call
+
+
+@contextlib.contextmanager
+def _ignore_settings(config: Any) -> Iterator[None]:
+    """Suspend two settings of Numba that are meant for a user's own functions.
+
+    Kernels on records do not run as plain Python, and another locator would miss the filled cache.
+    """
+    with _lock:
+        before = config.DISABLE_JIT, config.CACHE_LOCATOR_CLASSES
+        config.DISABLE_JIT, config.CACHE_LOCATOR_CLASSES = False, ""
+        try:
+            yield
+        finally:
+            config.DISABLE_JIT, config.CACHE_LOCATOR_CLASSES = before
 
 
 def _offer(code: Callable[..., Any]) -> Callable[..., Any]:

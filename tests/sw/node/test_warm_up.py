@@ -161,7 +161,7 @@ def test_a_filled_cache_has_all_kernels_of_a_mission_on_threads(tmp_path):
         settings = {"TMESH_CACHE": str(tmp_path), "NUMBA_CACHE_DIR": "", "TMESH_THREADS": threads}
         command = [sys.executable, "-m", "tmesh", *arguments]
         subprocess.run(command, env=os.environ | settings, cwd=tmp_path, check=True)
-        return set(tmp_path.rglob("*.nbc"))
+        return {*tmp_path.rglob("*.nbc"), *tmp_path.rglob("*.code")}
 
     filled = list_kernels_after("1", "doctor", "--compile")
     assert filled

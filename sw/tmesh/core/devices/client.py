@@ -11,10 +11,8 @@ import numpy.typing as npt
 from tmesh.core.config import ARITHMETICS, CONFIGS, CoreConfig
 from tmesh.core.devices.geometry import GeometryClient
 from tmesh.core.devices.relax import RelaxClient
-from tmesh.core.devices.requests import Batch, Replies, Request, Script, Words
+from tmesh.core.devices.requests import Batch, Packer, Replies, Request, Script, Words
 from tmesh.core.devices.spectra import SpectraClient
-from tmesh.core.devices.tensor_matrices import StreamerClient
-from tmesh.core.devices.tensor_sweeps import SweeperClient
 from tmesh.core.golden import fixed
 from tmesh.core.isa import packets
 from tmesh.core.isa.commands import Command
@@ -30,6 +28,9 @@ from tmesh.core.isa.identity import (
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.isa.packets import Counter, Status
 from tmesh.core.numeric import BoolArray, IntArray
+from tmesh.core.tensor.channel import TensorChannel
+from tmesh.core.tensor.streamer import StreamerClient
+from tmesh.core.tensor.sweeper import SweeperClient
 from tmesh.support.errors import EngineError, InvalidInput
 
 if TYPE_CHECKING:
@@ -44,6 +45,7 @@ class EngineClient:
     exchange: the transport, called as ``exchange(words, last, count)``. It sends `words`, in which
     the mask `last` marks the end of each packet. It then waits for `count` reply words, and returns
     them.
+    stream: a transport that also takes a `Packer`, and runs it while it sends.
     distance: how many bundles (cycles of lane operations) must pass before the engine can read a
     newly written state without stalling. A wrong value only costs speed.
 
@@ -55,7 +57,9 @@ class EngineClient:
         config: CoreConfig,
         distance: int,
         exchange: Callable[[Words, npt.NDArray[np.bool_], int], Words],
+        stream: Callable[[Words, npt.NDArray[np.bool_], int, Packer], Words] | None = None,
     ) -> None:
+        self._stream, self._tensor = stream, TensorChannel(self.send_requests, config.link)
         self.config, self._distance, self._exchange = config, distance, exchange
         self._parts = config.link // 32
         #: The number of replies so far with the flag SATURATED.
@@ -115,7 +119,8 @@ class EngineClient:
             has_seed = bool(replies["relax"][-1] & RELAX_HAS_SEED)
             self.relax = RelaxClient(self.send_requests, _resize(self.config, sizes), has_seed)
         if tensor_sizes:
-            unit = self.send_requests, _resize(self.config, tensor_sizes)
+            self._tensor.forget_memories()
+            unit = self._tensor, _resize(self.config, tensor_sizes)
             self.streamer, self.sweeper = StreamerClient(*unit), SweeperClient(*unit)
         return built
 
@@ -177,16 +182,20 @@ class EngineClient:
         return int.from_bytes(reply["count"].tobytes(), "little")
 
     def send_requests(
-        self, requests: Sequence[Request | Batch | Script]
+        self, requests: Sequence[Request | Batch | Script], pack: Packer | None = None
     ) -> list[tuple[Replies, Words]]:
         """Send the packets of all `requests` at once, so that the engine never waits for the host.
 
         Returns a pair of arrays for each request. The first holds its decoded replies. The second
-        holds any data that follows each reply, such as a result matrix.
+        holds any data that follows each reply, such as a result matrix. `pack` fills the bodies.
         """
         words, last = zip(*(each.encode_packets(self._parts) for each in requests), strict=True)
         ends = [0, *itertools.accumulate(each.count_answers(self._parts) for each in requests)]
-        received = self._exchange(_join(words), _join(last), ends[-1])
+        try:
+            received = self._transfer(_join(words), _join(last), ends[-1], pack)
+        except BaseException:  # the transport may have reset the engine
+            self._tensor.forget_memories()
+            raise
         answers = [
             request.decode_replies(received[start:end])
             for request, (start, end) in zip(requests, itertools.pairwise(ends), strict=True)
@@ -194,6 +203,13 @@ class EngineClient:
         for replies, _ in answers:
             self.flagged += int(np.count_nonzero(replies["flags"] & packets.SATURATED))
         return answers
+
+    def _transfer(self, words: Words, last: BoolArray, answers: int, pack: Packer | None) -> Words:
+        if pack and self._stream:
+            return self._stream(words, last, answers, pack)
+        for _ in pack(words) if pack else ():
+            pass
+        return self._exchange(words, last, answers)
 
     def _send(
         self,

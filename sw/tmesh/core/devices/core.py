@@ -12,10 +12,11 @@ from tmesh.core.devices import integer_operands, registration, relax_operands, t
 from tmesh.core.devices.interface import Device, DeviceInfo
 from tmesh.core.devices.matrices import refuse_vanished
 from tmesh.core.devices.operands import MatrixOperand
-from tmesh.core.devices.pairs import mark_strays, refuse_pair, run_pairs
+from tmesh.core.devices.pairs import describe_drift, mark_strays, refuse_pair, run_pairs
 from tmesh.core.devices.results import convert_matrices
-from tmesh.core.devices.rounding import Rounding
+from tmesh.core.devices.rounding import Rounding, TriangleBatch
 from tmesh.core.devices.triangles import Spectra
+from tmesh.core.devices.turns import take_turns
 from tmesh.core.golden import align, compose, fixed, pauli_sweeps, relax
 from tmesh.core.golden.align import AlignReply
 from tmesh.core.golden.sweeps import ColouredLinks
@@ -27,7 +28,7 @@ from tmesh.support.errors import NotSupported
 
 log = logging.getLogger("tmesh")
 
-#: So few matrices stay with NumPy. They take 1 to 2 ms, and importing Numba takes a second.
+#: So few matrices stay with NumPy. They take 1 to 2 ms, and loading a compiler takes longer.
 FEW_MATRICES = 128
 
 
@@ -40,6 +41,7 @@ def device_info(device: str, config: CoreConfig, clock_hz: float | None, digest:
     return DeviceInfo(device, config, arithmetic, lanes, capacity, clock_hz, digest)
 
 
+@take_turns
 class CoreDevice(Device):
     """A device that rounds operands to Q(2, f), runs integer commands, and converts the replies.
 
@@ -48,6 +50,7 @@ class CoreDevice(Device):
     """
 
     saturations = 0
+    _warnings: tuple[str, ...] = ()
 
     @abc.abstractmethod
     def _execute(self, opcode: Opcode, u: IntArray, x: IntArray) -> fixed.Reply:
@@ -57,12 +60,14 @@ class CoreDevice(Device):
         operator comes as a read-only view whose first stride is 0.
         """
 
-    def _solve_spectra(self, x: IntArray, *, values: bool, vectors: bool, entropy: bool) -> Spectra:
-        """Run the eigensolver on checked `tmesh.core.devices.triangles` `x`, (m, 4) or (m, 16).
+    def _solve_spectra(
+        self, x: TriangleBatch, *, values: bool, vectors: bool, entropy: bool
+    ) -> Spectra:
+        """Run the eigensolver on the matrices `x`.
 
         The flags tell which results the caller will read. The caller counts the saturations.
         """
-        n, matrices = triangles.get_order(x), triangles.expand(x, 4)
+        n, matrices = x.order, triangles.expand(x.round_all(), 4)
         opcode = triangles.choose_opcode(n, vectors=vectors)
         reply = self._execute(opcode, np.broadcast_to(np.int64(0), matrices.shape), matrices)
         results = reply.values[:, :n], reply.y[:, :n, :n], reply.entropy
@@ -251,7 +256,13 @@ class CoreDevice(Device):
                     "evolve_pairs: rounding drove states far outside the Bloch ball, so results "
                     "may be wrong: ask for fewer repeats in each call"
                 )
+            self._warn_once(describe_drift(u.array, pairs, repeats, self._q))
         return rounding.convert_triangles(qubits)
+
+    def _warn_once(self, message: str | None) -> None:
+        if message and message not in self._warnings:
+            self._warnings += (message,)
+            log.warning(message)
 
     def _purify(self, a: MatrixOperand, kappa: int) -> ComplexArray:
         rounding = self._choose_rounding(Opcode.SQUARE, a.rows)
@@ -265,28 +276,32 @@ class CoreDevice(Device):
         return self._q.value(self.run_command(Opcode.SQUARE, None, x).weight)
 
     def _eigvalsh(self, x: MatrixOperand) -> FloatArray:
-        spectra = self._run_spectra(self._round_triangles(x), values=True)
+        spectra = self._run_spectra(x, values=True)
         return to_plain(spectra.values)
 
     def _eigh(self, x: MatrixOperand) -> tuple[FloatArray, ComplexArray]:
-        spectra = self._run_spectra(self._round_triangles(x), values=True, vectors=True)
+        spectra = self._run_spectra(x, values=True, vectors=True)
         values = to_plain(spectra.values)
         return values, to_plain(spectra.vectors).view(np.complex128)[..., 0]
 
     def _entropy(self, x: MatrixOperand, diagonal: bool) -> FloatArray:
-        rounded = self._round_triangles(x)
-        if diagonal:
-            rounded[:, x.order :] = 0
-        return to_plain(self._run_spectra(rounded, entropy=True).entropy)
-
-    def _round_triangles(self, x: MatrixOperand) -> IntArray:
-        opcode = triangles.choose_opcode(x.order, vectors=False)
-        return self._choose_rounding(opcode, x.rows).round_triangles(x)
+        return to_plain(self._run_spectra(x, entropy=True, diagonal=diagonal).entropy)
 
     def _run_spectra(
-        self, x: IntArray, *, values: bool = False, vectors: bool = False, entropy: bool = False
+        self,
+        x: MatrixOperand,
+        *,
+        values: bool = False,
+        vectors: bool = False,
+        entropy: bool = False,
+        diagonal: bool = False,
     ) -> Spectra:
-        self._require_command(triangles.choose_opcode(triangles.get_order(x), vectors=vectors))
-        spectra = self._solve_spectra(x, values=values, vectors=vectors, entropy=entropy)
+        opcode = triangles.choose_opcode(x.order, vectors=vectors)
+        rounding = self._choose_rounding(opcode, x.rows)
+        batch = TriangleBatch(x, rounding, diagonal)
+        if not self.has_command(opcode):
+            x.check()  # a bad operand is named first
+        self._require_command(opcode)
+        spectra = self._solve_spectra(batch, values=values, vectors=vectors, entropy=entropy)
         self.saturations += int(np.count_nonzero(spectra.saturated))
         return spectra

@@ -14,10 +14,10 @@ from tmesh.core.devices.model import ModelDevice, is_batch
 from tmesh.core.devices.relax import RelaxClient
 from tmesh.core.devices.relax_operands import CheckedCall, Operands, check_call
 from tmesh.core.devices.requests import Request
+from tmesh.core.devices.rounding import TriangleBatch
 from tmesh.core.devices.spectra import SpectraClient
-from tmesh.core.devices.tensor_matrices import StreamerClient
-from tmesh.core.devices.tensor_sweeps import SweeperClient
 from tmesh.core.devices.triangles import Spectra
+from tmesh.core.devices.turns import take_turns
 from tmesh.core.golden import fixed
 from tmesh.core.golden.align import AlignReply
 from tmesh.core.golden.sweeps import ColouredLinks
@@ -26,10 +26,13 @@ from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.isa.packets import AXES, Counter
 from tmesh.core.isa.relax import RelaxCall, RelaxReply
 from tmesh.core.numeric import BoolArray, IntArray
+from tmesh.core.tensor.streamer import StreamerClient
+from tmesh.core.tensor.sweeper import SweeperClient
 
 _UNWRAPPED = CoreDevice.run_relax  # a program may patch the class too
 
 
+@take_turns
 class RelaxingDevice(CoreDevice):
     """A device that sends RELAX through a `RelaxClient`, and leaves other calls to the host."""
 
@@ -64,6 +67,7 @@ class RelaxingDevice(CoreDevice):
         return reply
 
 
+@take_turns
 class EngineDevice(RelaxingDevice):
     """A device that rounds operands to Q(2, f) and sends them through an `EngineClient`.
 
@@ -98,11 +102,15 @@ class EngineDevice(RelaxingDevice):
         self._client.send_requests([Request(Command.RESET, np.zeros(1, dtype=np.int64))])
         self._cycles, self._saturations_read = cycles, None
 
-    def _solve_spectra(self, x: IntArray, *, values: bool, vectors: bool, entropy: bool) -> Spectra:
-        if streamer := self._get_streamer():
-            return streamer.solve_triangles(x, values=values, vectors=vectors)
-        if x.shape[1] == 16 and not vectors and (unit := self._get_spectra()):
-            return unit.solve_triangles(x)
+    def _solve_spectra(
+        self, x: TriangleBatch, *, values: bool, vectors: bool, entropy: bool
+    ) -> Spectra:
+        if x.rows and (streamer := self._get_streamer()):
+            return streamer.solve_triangles(
+                x.round_piece, x.rows, x.order, values=values, vectors=vectors
+            )
+        if x.order == 4 and not vectors and (unit := self._get_spectra()):
+            return unit.solve_triangles(x.round_all())
         return super()._solve_spectra(x, values=values, vectors=vectors, entropy=entropy)
 
     def _get_spectra(self) -> SpectraClient | None:

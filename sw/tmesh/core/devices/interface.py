@@ -40,7 +40,7 @@ class Device(MatrixOperations, ResidentStates):
 
     Arguments are array-like. Matrices broadcast over leading axes like NumPy; calls on resident
     states take agents by number. Results are complex128 or float64. Bad input raises ``ValueError``
-    naming the argument, and the device stays usable.
+    naming the argument, and the device stays usable. Threads may share it: their calls take turns.
 
     A matrix may also be a QuTiP ``Qobj`` or a Qiskit operator. Qubit 0 is the left factor of a ⊗ b,
     as in QuTiP; Qiskit's is the right one. Rounding may have moved a density matrix's trace and

@@ -3,7 +3,7 @@
 import dataclasses
 import secrets
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Generic, TypeVar
 
 import numpy as np
@@ -14,15 +14,17 @@ from tmesh.core.devices.client import EngineClient
 from tmesh.core.devices.core import device_info
 from tmesh.core.devices.engine import EngineDevice
 from tmesh.core.devices.interface import DeviceInfo
-from tmesh.core.devices.requests import Words
+from tmesh.core.devices.requests import Packer, Words
+from tmesh.core.devices.turns import take_turns
 from tmesh.core.isa import packets
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.datagrams import count_engine_cycles
 from tmesh.core.isa.packets import Counter
 from tmesh.core.link import DatagramLink, Link, SerialTransport, Transport, UdpTransport
 from tmesh.core.link.dma import DmaLink
+from tmesh.core.numeric import BoolArray
 from tmesh.support import checks
-from tmesh.support.errors import EngineError, NotSupported, WrongWordSize
+from tmesh.support.errors import EngineError, InvalidInput, NotSupported, WrongWordSize
 
 #: The scheduler's distance between dependent bundles. A bundle takes longer to transmit than to
 #: compute, so it never waits for the one before.
@@ -38,6 +40,7 @@ LONG_FRAME = 96
 AnyLink = TypeVar("AnyLink", Link, DmaLink)
 
 
+@take_turns
 class BoardDevice(EngineDevice, Generic[AnyLink]):
     """A device whose engine lies in an FPGA, and tells its own configuration if `config` is None.
 
@@ -106,7 +109,9 @@ class BoardDevice(EngineDevice, Generic[AnyLink]):
         parts = self.config.link // packets.INTEGER
         return np.pad(words, (0, -len(words) % parts)).reshape(-1, parts)
 
-    def _exchange(self, words: Words, last: npt.NDArray[np.bool_], answers: int) -> Words:
+    def _exchange(
+        self, words: Words, last: npt.NDArray[np.bool_], answers: int, pack: Packer | None = None
+    ) -> Words:
         """Send the command `words` to the board, and return the words of its replies.
 
         `last` marks each word that ends a packet, and `answers` is the number of reply words to
@@ -114,10 +119,11 @@ class BoardDevice(EngineDevice, Generic[AnyLink]):
         this device's total of cycles.
         """
         mark, size = self._clock_marks, -(-8 * packets.REPLY.itemsize // self.config.link)
-        replies = self.link.exchange(
+        replies = self._transfer(
             np.concatenate([self._clock, words, self._clock]),
             np.concatenate([mark, last, mark]),
             answers + 2 * size,
+            pack,
         )
         before, after = (
             int.from_bytes(reply.tobytes()[8:16], "little")
@@ -125,6 +131,9 @@ class BoardDevice(EngineDevice, Generic[AnyLink]):
         )
         self._cycles += (after - before) * self._find_clock_ratio()
         return replies[size:-size]
+
+    def _transfer(self, words: Words, last: BoolArray, answers: int, pack: Packer | None) -> Words:
+        return self.link.exchange(words, last, answers)
 
     def _find_clock_ratio(self) -> int:
         """Return the cycles at `config.clock_hz` for each step of the engine's counter."""
@@ -134,6 +143,7 @@ class BoardDevice(EngineDevice, Generic[AnyLink]):
         self.link.close()
 
 
+@take_turns
 class LinkDevice(BoardDevice[Link]):
     """A device that computes on an FPGA board, over a connection that resends lost data.
 
@@ -197,6 +207,27 @@ class DatagramDevice(LinkDevice):
     """A device that computes on an FPGA board, and reaches it by datagrams such as UDP."""
 
     _link_type = DatagramLink
+
+    def _configure(self, config: CoreConfig) -> None:
+        super()._configure(config)
+        self._client = EngineClient(config, DISTANCE, self._exchange, stream=self._exchange)
+
+    def _transfer(self, words: Words, last: BoolArray, answers: int, pack: Packer | None) -> Words:
+        """Pack while the wire runs. After a bad operand, blank bodies complete the exchange."""
+        if not pack:
+            return self.link.exchange(words, last, answers)
+        margin, errors = len(self._clock), list[InvalidInput]()
+
+        def count_packed() -> Iterator[int]:
+            try:
+                yield from (margin + count for count in pack(words[margin:-margin]))
+            except InvalidInput as error:
+                errors.append(error)
+
+        replies = self.link.exchange(words, last, answers, count_packed())
+        if errors:
+            raise errors[0]
+        return replies
 
     def _find_clock_ratio(self) -> int:
         # Beside a fast unit, the rest of the engine has the link's slower clock.

@@ -11,6 +11,7 @@ from tmesh.core.devices import operands, registration
 from tmesh.core.devices.operands import KAPPAS, MatrixOperand
 from tmesh.core.devices.registration import Registration
 from tmesh.core.devices.tensor_core import TensorCore
+from tmesh.core.devices.turns import take_turns
 from tmesh.core.golden.reference import SYMMETRIC
 from tmesh.core.isa.packets import WEIGHT_BITS
 from tmesh.core.numeric import ComplexArray, FloatArray, IntArray, Q
@@ -21,6 +22,7 @@ from tmesh.support.errors import InvalidInput
 MINIMUM_WEIGHT = 2.0**-WEIGHT_BITS
 
 
+@take_turns
 class MatrixOperations(TensorCore, abc.ABC):
     """The calls of a `Device` that take their operands from the host, and keep nothing."""
 
@@ -132,6 +134,8 @@ class MatrixOperations(TensorCore, abc.ABC):
         -----
         Rounding errors add up over the steps. If they drive a state far outside the Bloch ball, an
         exact device logs a warning and counts `saturations`. Its results are still valid states.
+        It also warns, once, of a state with over 2^f/16 steps, and of weak steps that rounding may
+        swallow. In Q(2,16), these are 4,096 steps, and partial swaps by less than 0.018 rad.
         """
         operators, qubits = self._read_operator(u), self._read_state("states", states, 2)
         if len(qubits.lead) != 1:

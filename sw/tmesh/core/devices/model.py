@@ -7,6 +7,7 @@ from tmesh.core.devices.interface import DeviceInfo
 from tmesh.core.devices.matrices import refuse_vanished
 from tmesh.core.devices.operands import MatrixOperand
 from tmesh.core.devices.relax_operands import Operands
+from tmesh.core.devices.rounding import TriangleBatch
 from tmesh.core.devices.triangles import Spectra
 from tmesh.core.golden import fixed
 from tmesh.core.golden.align import AlignReply
@@ -93,10 +94,12 @@ class ModelDevice(GoldenDevice):
         refuse_vanished(p[vanished], vanished, u.lead, self._q)
         return first, second, p
 
-    def _solve_spectra(self, x: IntArray, *, values: bool, vectors: bool, entropy: bool) -> Spectra:
+    def _solve_spectra(
+        self, x: TriangleBatch, *, values: bool, vectors: bool, entropy: bool
+    ) -> Spectra:
         from tmesh.core.tuned import spectra
 
-        return spectra.solve_triangles(x, self.config, vectors=vectors, entropy=entropy)
+        return spectra.solve_triangles(x.round_all(), self.config, vectors=vectors, entropy=entropy)
 
     def _execute(self, opcode: Opcode, u: IntArray, x: IntArray) -> fixed.Reply:
         n = 2 if opcode in (Opcode.EIGENVALUES_2, Opcode.EIGENVECTORS_2) else 4

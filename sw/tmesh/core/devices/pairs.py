@@ -13,10 +13,16 @@ from tmesh.core.devices.matrices import refuse_vanished
 from tmesh.core.devices.operands import find_state_limit
 from tmesh.core.devices.triangles import compress, expand
 from tmesh.core.golden import fixed
-from tmesh.core.numeric import BoolArray, IntArray, Q
+from tmesh.core.numeric import BoolArray, ComplexArray, IntArray, Q
 
 #: The signature of `CoreDevice._run_pairs`.
 PairRunner = Callable[[IntArray, IntArray, IntArray, int], tuple[IntArray, int, int]]
+
+#: The most steps of one state in a call, as shares of 2^f: of any operators, and with a weak one.
+MAX_STEPS, MAX_WEAK_STEPS = 1 / 16, 1 / 128
+
+#: A weak operator has less than so many LSB of its squared norm beside the identity.
+WEAK = 16
 
 
 def find_levels(pairs: IntArray, states: int) -> IntArray:
@@ -85,6 +91,34 @@ def mark_strays(states: IntArray, q: Q) -> BoolArray:
     top, bottom, re, im = (states[..., k] for k in range(4))
     limit = find_state_limit(q) / q.lsb
     return np.asarray((top + limit) * (bottom + limit) < re * re + im * im)
+
+
+def describe_drift(u: ComplexArray, pairs: IntArray, repeats: int, q: Q) -> str | None:
+    """Return a warning if a call lies beyond the range in which rounding errors stay small."""
+    steps, u = int(np.bincount(pairs.ravel()).max()) * repeats, u.reshape(-1, 4, 4)
+    if steps > MAX_WEAK_STEPS / q.lsb:
+        is_weak = _mark_weak(u, q).any()
+    else:  # many short calls lose as much as a long one
+        is_weak = _mark_weak(u[:1], q).all() and _mark_weak(u, q).all()
+    if is_weak:
+        return (
+            "evolve_pairs: u is so close to the identity that rounding may swallow its effect: "
+            "take fewer and stronger steps, or compare with the device reference"
+        )
+    if steps > MAX_STEPS / q.lsb:
+        return (
+            f"evolve_pairs: a state takes over {MAX_STEPS / q.lsb:.0f} steps, whose rounding "
+            "errors may add up: compare with the device reference"
+        )
+    return None
+
+
+def _mark_weak(u: ComplexArray, q: Q) -> BoolArray:
+    """Mark the operators (m, 4, 4) that are almost, but not exactly, multiples of the identity."""
+    parts = np.ascontiguousarray(u).reshape(-1, 16).view(np.float64)
+    square = np.einsum("ij,ij->i", parts, parts)
+    rest = square - abs(np.einsum("ijj->i", u)) ** 2 / 4
+    return np.asarray((rest > 1e-14 * square) & (rest < WEAK * q.lsb * square))
 
 
 def _select(operators: IntArray, rows: IntArray) -> IntArray:

@@ -3,7 +3,7 @@
 import itertools
 import operator
 import struct
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -197,3 +197,6 @@ def cut_evenly(records: int, size: int) -> list[int]:
 
 #: Sends requests in one exchange, and returns `Request.decode_replies` of each.
 Send = Callable[[Sequence[Request | Batch | Script]], list[tuple[Replies, Words]]]
+
+#: Fills in the packets' bodies among the given words, and yields the number of finished words.
+Packer = Callable[[Words], Iterator[int]]

@@ -6,12 +6,14 @@ from typing import TYPE_CHECKING, Literal
 
 import numpy.typing as npt
 
+from tmesh.core.devices.turns import take_turns
 from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray, IntArray
 
 if TYPE_CHECKING:
     from tmesh.legacy.resident.store import Observation, StateStore
 
 
+@take_turns
 class ResidentStates:
     """The calls of a `Device` on Bloch vectors that stay in its memory. No fusion uses them.
 

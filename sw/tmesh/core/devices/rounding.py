@@ -1,9 +1,12 @@
 """The way from floating-point operands to a command's integers, and back, in plain NumPy."""
 
+import contextlib
+
 from tmesh.core.devices import operands, results, triangles
 from tmesh.core.devices.operands import MatrixOperand
 from tmesh.core.golden import fixed
 from tmesh.core.numeric import ComplexArray, IntArray, Q
+from tmesh.support.errors import InvalidInput
 
 
 class Rounding:
@@ -48,3 +51,28 @@ class Rounding:
 
     def _round(self, x: MatrixOperand) -> IntArray:
         return x.flatten(operands.integers(x.check(), self.q))
+
+
+class TriangleBatch:
+    """The eigensolver's operand, rounded on demand. With `diagonal`, all other entries are 0."""
+
+    def __init__(self, x: MatrixOperand, rounding: Rounding, diagonal: bool) -> None:
+        self._x, self._rounding, self._is_diagonal = x, rounding, diagonal
+        self.rows, self.order, self._matrices = x.rows, x.order, x.flatten(x.array)
+
+    def round_all(self) -> IntArray:
+        """Check all matrices, and return them as `tmesh.core.devices.triangles`."""
+        return self._round(self._x)
+
+    def round_piece(self, rows: slice) -> IntArray:
+        """Return some `rows` of `round_all`. If one is bad, raise the error of the whole batch."""
+        matrices = self._matrices[rows]
+        with contextlib.suppress(InvalidInput):
+            return self._round(self._x._replace(array=matrices, lead=(len(matrices),)))
+        return self.round_all()[rows]
+
+    def _round(self, x: MatrixOperand) -> IntArray:
+        rounded = self._rounding.round_triangles(x)
+        if self._is_diagonal:
+            rounded[:, self.order :] = 0
+        return rounded

@@ -8,6 +8,7 @@ import numpy as np
 
 from tmesh.core.config import CoreConfig, core_config
 from tmesh.core.devices import operands
+from tmesh.core.devices.turns import take_turns
 from tmesh.core.devices.wrappers import call_relax
 from tmesh.core.golden import fixed
 from tmesh.core.golden.align import AlignReply
@@ -19,6 +20,7 @@ from tmesh.core.numeric import BoolArray, IntArray
 from tmesh.support.errors import InvalidInput, NotSupported
 
 
+@take_turns
 class TensorCore:
     """The core's commands on batches of integers in Q(2, f). Fusion uses no more of a device."""
 

@@ -13,15 +13,17 @@ from tmesh.core.devices.engine import EngineDevice
 from tmesh.core.devices.geometry import LINKS_PER_COMMAND
 from tmesh.core.devices.interface import DeviceInfo
 from tmesh.core.devices.requests import Words
-from tmesh.core.devices.tensor_sweeps import find_longest_silence
+from tmesh.core.devices.turns import take_turns
 from tmesh.core.golden import fixed
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import IntArray
+from tmesh.core.tensor.sweeper import find_longest_silence
 
 if TYPE_CHECKING:
     from tmesh_sim.harness import Source, VerilatedCore
 
 
+@take_turns
 class VerilatorDevice(EngineDevice):
     """A device that simulates the core with Verilator, which builds it at first use and caches it.
 

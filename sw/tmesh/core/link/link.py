@@ -6,7 +6,7 @@ The board has no timer, so the host handles all timeouts.
 import math
 import secrets
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 
 import numpy as np
 
@@ -95,14 +95,19 @@ class Link:
             self.close()
             raise
 
-    def exchange(self, words: Words, last: Bools, answers: int) -> Words:
+    def exchange(
+        self, words: Words, last: Bools, answers: int, packing: Iterable[int] = ()
+    ) -> Words:
         """Send `words` (n, bits/32), and return the next `answers` reply words (answers, bits/32).
 
         `last` (n,) marks the words that end a packet. Lost or damaged frames are sent again. Raises
         `LinkError` and closes the link if the board is gone or makes no progress.
+
+        `packing` may fill in the words while the first ones travel. It yields how many are ready.
         """
         if self._transport is None:
             raise LinkError(f"{self.name}: not connected; reconnect() opens the link again")
+        self._packing, self._packed = iter(packing), 0
         try:
             return self._exchange(self._transport, words, last, answers)
         except OSError as error:
@@ -259,10 +264,16 @@ class Link:
         count = max(self._choose_stop() - self._sent, 0)
         if ask or count or self._expected - self._told >= self._window // 4:
             start = len(words) - (self._end - self._sent)
+            self._pack_words(start + count, len(words))
             header = self._header(Kind.AGAIN if ask else Kind.DATA)
             self._send(transport, header, words[start : start + count], last[start : start + count])
             self._sent += count
+            self._pack_words(start + 2 * count, len(words))  # now the board has the most work
         return ask or count > 0
+
+    def _pack_words(self, wanted: int, total: int) -> None:
+        while self._packed < min(wanted, total):
+            self._packed = next(self._packing, total)
 
     def _choose_stop(self) -> int:
         """Return the position in the outgoing word stream up to which the host may send now.

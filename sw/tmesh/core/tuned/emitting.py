@@ -23,7 +23,7 @@ from tmesh.support.machine_code import find_processor
 
 INT32, INT64, FLOAT = ir.IntType(32), ir.IntType(64), ir.DoubleType()
 
-_ELEMENTS = {"int32": INT32, "int64": INT64, "float64": FLOAT}
+_ELEMENTS = {"uint8": ir.IntType(8), "int32": INT32, "int64": INT64, "float64": FLOAT}
 
 _lock = threading.Lock()
 
@@ -55,13 +55,13 @@ class Symbol:
 
     def __getitem__(self, index: "Symbol | int") -> "Symbol":
         """Load a vector as it is, and any number as int64."""
-        loaded = Symbol(self.code, self.code.builder.load(self.skip(index).value, align=4))
+        loaded = Symbol(self.code, self.code.builder.load(self.skip(index).value, align=1))
         is_vector = isinstance(loaded.value.type, ir.VectorType)
         return loaded if is_vector else Symbol(self.code, self.code.convert(loaded, INT64))
 
     def __setitem__(self, index: "Symbol | int", number: "Symbol | int") -> None:
         value = self.code.convert(number, self.value.type.pointee)
-        self.code.builder.store(value, self.skip(index).value, align=4)
+        self.code.builder.store(value, self.skip(index).value, align=1)
 
     def skip(self, count: "Symbol | int") -> "Symbol":
         """Return this array without its first `count` elements."""

@@ -172,7 +172,9 @@ def test_long_runs_on_pure_states_give_valid_states(caplog):
     pairs = np.arange(14).reshape(-1, 2)
     evolved = device.evolve_pairs(u, states, pairs, repeats)
     assert_valid(evolved)
-    assert (device.saturations, caplog.text) == (0, "")
+    [warning] = caplog.messages
+    assert "takes over 4096 steps" in warning
+    assert device.saturations == 0
     assert np.abs(evolved[:4] - states[:4]).max() < 4 * LSB
     shrunk = device.evolve_pairs(product, states, pairs, 1000)
     assert np.linalg.norm(bloch(shrunk), axis=1).min() > 1 - 1000 * LSB
@@ -198,3 +200,32 @@ def test_a_state_that_ends_far_outside_the_ball_is_counted(kind, caplog):
     assert_valid(device.evolve_pairs(CNOT, states, [[0, 1]], 10))
     assert device.saturations == 1
     assert "outside the Bloch ball" in caplog.text
+
+
+def build_swaps(*angles):
+    return [np.cos(angle) * np.eye(4) - 1j * np.sin(angle) * SWAP for angle in angles]
+
+
+@pytest.mark.parametrize(
+    ("angles", "repeats", "warnings"),
+    [
+        ([0.002], 1, 1),
+        ([1e-6], 1, 1),
+        ([0.017], 9, 1),
+        ([0.5, 0.002], 600, 1),
+        ([0.5, 0.002], 9, 0),
+        ([0], 600, 0),
+    ],
+)
+def test_weak_steps_are_reported_once(angles, repeats, warnings, caplog):
+    device, pairs = ModelDevice(), [[0, 1], [2, 3]]
+    for _ in range(2):
+        device.evolve_pairs(build_swaps(*angles), [UP, DOWN] * 2, pairs, repeats)
+    assert len(caplog.messages) == caplog.text.count("rounding may swallow") == warnings
+
+
+@pytest.mark.parametrize("angle", [0.019, 0.03, 0.3])
+def test_swaps_within_the_usable_range_follow_the_collision_model(angle, caplog):
+    evolved = ModelDevice().evolve_pairs(build_swaps(angle), [UP, DOWN], [[0, 1]], 4096)
+    assert evolved[0, 1, 1] == pytest.approx((1 - np.cos(2 * angle) ** 4096) / 2, abs=4096 * LSB)
+    assert not caplog.messages

@@ -7,8 +7,7 @@ import pytest
 from scipy import sparse
 
 from tmesh import Device, InvalidInput, bloch, open_device
-
-from .test_tuned_matrices import StagedDevice
+from tmesh.core.devices.precompile import StagedDevice
 
 RHO, JOINT, U = np.eye(2) / 2, np.eye(4) / 4, np.eye(4)
 

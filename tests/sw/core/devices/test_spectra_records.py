@@ -33,7 +33,7 @@ def test_numbers_follow_each_other_without_gaps(f, link):
     triangle = np.append(x.diagonal().real, x[rows, columns].view(float)).astype(int)
     spectra = SpectraClient(echo, config).solve_triangles(triangle[None])
     assert sent == [pack_records(np.array([numbers]), config).tobytes()] == [expected]
-    assert [*spectra.values[0], *spectra.entropy] == numbers[:5]
+    assert [*spectra.values[0], *spectra.entropy] == [number / 2**f for number in numbers[:5]]
 
 
 @pytest.mark.parametrize(("f", "link"), list(itertools.product((14, 15, 16), (32, 64, 128))))

@@ -2,7 +2,9 @@
 
 import _thread
 import dataclasses
+import itertools
 import threading
+from unittest import mock
 
 import numpy as np
 import pytest
@@ -13,13 +15,13 @@ from tests.sw.core.devices.test_boards import connect
 from tests.sw.modelled_board import ModelledBoard
 from tests.waiting import PATIENCE
 from tmesh.core.config import CONFIGS
-from tmesh.core.devices import tensor_packets, tensor_sweeps
 from tmesh.core.devices.model import GoldenDevice
 from tmesh.core.golden import fixed, quads
 from tmesh.core.golden.sweeps import ColouredLinks
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.opcodes import SPECTRAL, Opcode
-from tmesh.core.tuned import quads as tuned_quads
+from tmesh.core.tensor import channel, sweeper
+from tmesh.core.tensor import quads as tuned_quads
 from tmesh.fusion.sheaf.graph import Graph
 from tmesh.support.errors import EngineError
 from tmesh_sim import operands
@@ -130,8 +132,8 @@ def test_any_raw_operands_have_the_golden_bits(engine, opcode):
 @pytest.mark.parametrize(("states", "count"), [(2, 1), (3, 9), (40, 200)])
 @pytest.mark.parametrize("is_shared", [False, True])
 def test_pairs_evolve_as_they_do_one_by_one(engine, monkeypatch, states, count, is_shared):
-    monkeypatch.setattr(tensor_sweeps, "STEPS_PER_PACKET", 2 * count)
-    monkeypatch.setattr(tensor_packets, "PACKETS_PER_EXCHANGE", 5)
+    monkeypatch.setattr(sweeper, "STEPS_PER_PACKET", 2 * count)
+    monkeypatch.setattr(channel, "PACKETS_PER_EXCHANGE", 5)
     rng = np.random.default_rng(count)
     u, pairs = draw_unitaries(rng, 1 if is_shared else count), draw_pairs(rng, count, states)
     start = draw_states(rng, states)
@@ -249,6 +251,72 @@ def test_a_sweep_sends_its_states_only_once():
     ]
 
 
+def test_equal_operators_are_stored_once(tiny):
+    rng = np.random.default_rng(9)
+    u = draw_unitaries(rng, 4)[[2, 0, 2, 1, 3, 0, 0, 1]]
+    work = u, draw_states(rng, 16), draw_pairs(rng, 8, 16)
+    assert_equal(tiny.evolve_pairs(*work), GOLDEN.evolve_pairs(*work))
+    assert not tiny.fallbacks
+
+
+def test_links_and_operators_stay_on_the_chip_until_a_reset_or_a_failure():
+    rng = np.random.default_rng(9)
+    u, *work = draw_unitaries(rng, 3), draw_states(rng, 4), draw_pairs(rng, 3, 4)
+
+    def count_stores(u):
+        board.commands.clear()
+        assert_equal(device.evolve_pairs(u, *work), GOLDEN.evolve_pairs(u, *work))
+        return sum(map(board.commands.count, (Command.PUT_OPERATORS, Command.PUT_LINKS)))
+
+    with ModelledBoard(LARGE) as board, tmesh.open_device(board.device) as device:
+        assert [count_stores(each) for each in (u, u, u.mT, u)] == [2, 0, 1, 1]
+        board.restart()
+        device.reconnect()
+        assert count_stores(u) == 2
+        for call in (lambda: device.evolve_pairs(u.mT, *work), device.counters):
+            failure = mock.patch.object(device.link, "exchange", side_effect=KeyboardInterrupt)
+            with failure, pytest.raises(KeyboardInterrupt):
+                call()
+            assert count_stores(u) == 2
+
+
+def test_no_call_uses_the_memories_that_another_has_left(engine):
+    rng = np.random.default_rng(9)
+    u, a, pairs = draw_unitaries(rng, 40), draw_states(rng, 40), draw_pairs(rng, 130, 40)
+    calls = [
+        ("evolve_pairs", u, a, pairs[:40]),
+        ("evolve_pairs", u[0], a, pairs),
+        ("evolve_pairs", u[0], a, pairs[::-1]),
+        ("evolve", u[:33], a[:33], a[0]),
+        ("run_sweeps", *draw_sweeps(rng, 40, pairs[:9], 1)),
+        ("kron", a[0], a[1]),
+        ("eigh", a[:2]),
+    ]
+    cases = [(name, given, getattr(GOLDEN, name)(*given)) for name, *given in calls]
+    for first, second in itertools.combinations(cases, 2):
+        for name, given, expected in (first, second, first):
+            assert_equal(getattr(engine, name)(*given), expected)
+
+
+def test_a_board_gets_matrices_before_the_last_is_packed_and_survives_a_bad_one(monkeypatch):
+    monkeypatch.setattr(channel, "PACKETS_PER_PIECE", 1)
+    x = draw_states(np.random.default_rng(9), 1102, 4).reshape(2, -1, 4, 4)
+    spoiled, solved, write = x.copy(), [], tuned_quads.write_bodies
+    spoiled[1, 500, 0, 0] = np.nan
+
+    def note_progress(*arguments):
+        solved.append(board.commands.count(Command.SOLVE))
+        write(*arguments)
+
+    monkeypatch.setattr(tuned_quads, "write_bodies", note_progress)
+    with ModelledBoard(LARGE) as board, tmesh.open_device(board.device) as device:
+        assert_equal(device.eigvalsh(x), GOLDEN.eigvalsh(x))
+        assert solved[-1] > 0
+        with pytest.raises(tmesh.InvalidInput, match=r"x\[1, 500\] holds nan"):
+            device.eigvalsh(spoiled)
+        assert_equal(device.eigh(x[0, :70]), GOLDEN.eigh(x[0, :70]))
+
+
 def test_a_tensor_engine_is_taken_for_no_other():
     older = CONFIGS["ulx3s-tensor"].with_arithmetic(2)
     for assumed, built in ((older, CONFIGS[SMALL]), (CONFIGS[SMALL], older)):
@@ -272,6 +340,7 @@ def test_a_busy_engine_keeps_its_pace(config, step, values, vectors):
     )
 
     def count_further_cycles(call):
+        call(1)  # only the first call stores links and operators
         marks = [device.cycles]
         for size in (1, 2):
             call(size)

@@ -13,9 +13,10 @@ import pytest
 from tmesh import density
 from tmesh.core.config import CoreConfig
 from tmesh.core.devices import results
-from tmesh.core.devices.core import FEW_MATRICES, CoreDevice
+from tmesh.core.devices.core import FEW_MATRICES
 from tmesh.core.devices.model import DATAPATH, GoldenDevice, ModelDevice
 from tmesh.core.devices.operands import MatrixOperand, integers
+from tmesh.core.devices.precompile import StagedDevice
 from tmesh.core.golden import fixed
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import Q
@@ -60,14 +61,6 @@ def attempt(device, name, *operands, **options):
     arrays = answer if isinstance(answer, tuple) else (answer,)
     seen = [(type(x), x.dtype, x.shape, x.flags.carray, x.tobytes()) for x in arrays]
     return seen, device.saturations - before
-
-
-class StagedDevice(ModelDevice):
-    """Rounds, computes and converts in separate steps, as a device with an engine does."""
-
-    _kron, _conjugate = CoreDevice._kron, CoreDevice._conjugate
-    _partial_trace, _evolve = CoreDevice._partial_trace, CoreDevice._evolve
-    _solve_spectra = CoreDevice._solve_spectra
 
 
 @contextlib.contextmanager

@@ -9,15 +9,14 @@ from tmesh.core.config import CoreConfig
 from tmesh.core.devices import triangles
 from tmesh.core.devices.core import FEW_MATRICES
 from tmesh.core.devices.link_order import order_pairs
-from tmesh.core.devices.requests import Send
-from tmesh.core.devices.tensor_matrices import pack_triangles
-from tmesh.core.devices.tensor_packets import Packet, cut_packets, exchange_packets
 from tmesh.core.golden.sweeps import ColouredLinks
 from tmesh.core.isa import tensor
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.packets import AXES
 from tmesh.core.isa.tensor import Notes
 from tmesh.core.numeric import IntArray
+from tmesh.core.tensor.channel import Packet, TensorChannel, cut_packets
+from tmesh.core.tensor.streamer import pack_triangles
 
 #: A packet has at most this many steps, or one sweep. The engine is silent until it ends, and a
 #: simulated board must answer before its link times out.
@@ -39,17 +38,20 @@ class SweeperClient:
     Each method returns None for work that the engine cannot hold.
     """
 
-    def __init__(self, send: Send, config: CoreConfig) -> None:
-        self._send, self._config = send, config
+    def __init__(self, channel: TensorChannel, config: CoreConfig) -> None:
+        self._channel, self._config = channel, config
+        self._order = (b"", 0), np.empty(0, np.int64)  # the last pairs and steps, and their order
 
     def run_pairs(
         self, operators: IntArray, states: IntArray, pairs: IntArray, repeats: int
     ) -> tuple[IntArray, int, int] | None:
         """Do the work of `CoreDevice._run_pairs`."""
-        quads = operators.reshape(-1, 4)
-        if not self._has_room(len(states), len(quads), len(pairs)):
+        if not self._has_room(len(states), 0, len(pairs)):
             return None
-        places = np.arange(len(pairs)) % len(operators) * tensor.OPERATOR_QUADS
+        quads, places = _merge_operators(operators)
+        if not self._has_room(0, len(quads), 0):
+            return None
+        places = np.broadcast_to(places, len(pairs))
         rows = np.column_stack([pairs, places, np.zeros_like(places)])
         links = self._order_links(rows, len(states), steps=1)
         sweeps = _plan_repeats(len(links), repeats)
@@ -87,7 +89,9 @@ class SweeperClient:
         if len(links) <= FEW_MATRICES:
             return links
         latency = -(-LATENCY // (steps * self._config.tensor_interval))
-        return links[order_pairs(links[:, :2].copy(), states, latency)]
+        if (key := (links[:, :2].tobytes(), steps)) != self._order[0]:
+            self._order = key, order_pairs(links[:, :2].copy(), states, latency)
+        return links.take(self._order[1], axis=0)
 
     def _sweep(
         self, qubits: IntArray, quads: IntArray, links: IntArray, sweeps: Iterable[Packet]
@@ -100,10 +104,21 @@ class SweeperClient:
             sweeps,
             cut_packets(Command.GET_STATES, qubits[:, :0]),
         )
-        results = exchange_packets(self._send, self._config.link, packets)
+        results = self._channel.exchange(packets)
         notes, swept = np.split(results, [-len(qubits)])
         counts = notes.sum(axis=0).tolist()
         return swept, counts[Notes.SATURATED], counts[Notes.VANISHED]
+
+
+def _merge_operators(operators: IntArray) -> tuple[IntArray, IntArray]:
+    """Return the quads of the distinct `operators`, and the first quad of each given one."""
+    hashes = np.sort(operators.reshape(-1, 32) @ 3 ** np.arange(32))
+    if np.all(hashes[1:] != hashes[:-1]):  # this is far quicker than the dictionary
+        return operators.reshape(-1, 4), np.arange(len(operators)) * tensor.OPERATOR_QUADS
+    rows, numbers = operators.astype(np.int32).reshape(-1, 32), dict[bytes, int]()
+    places = [numbers.setdefault(row, len(numbers)) for row in rows.view("V128").ravel().tolist()]
+    quads = np.frombuffer(b"".join(numbers), np.int32).astype(np.int64).reshape(-1, 4)
+    return quads, np.array(places) * tensor.OPERATOR_QUADS
 
 
 def _plan_repeats(links: int, repeats: int) -> Iterator[Packet]:

@@ -1,19 +1,19 @@
 """The host's client for the tensor engine's commands on matrices that it streams through."""
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 import numpy as np
 
 from tmesh.core.config import CoreConfig
 from tmesh.core.devices import triangles
-from tmesh.core.devices.requests import Send
-from tmesh.core.devices.tensor_packets import Packet, cut_packets, exchange_packets
 from tmesh.core.devices.triangles import Spectra
 from tmesh.core.golden import fixed
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.opcodes import SPECTRAL, Opcode
 from tmesh.core.isa.tensor import FRACTION, MAX_RECORDS, Notes, Option
 from tmesh.core.numeric import IntArray
+from tmesh.core.tensor.channel import Packet, TensorChannel, cut_packets
+from tmesh.core.tensor.quads import read_results
 
 #: The step on ½[[1, 1], [1, −1]] and I, whose U has the rows of (ρ ρ) as rows 0 and 2, squares ρ.
 _SQUARED_PAIR = np.array([1, -1, 1, 0, 2, 2, 0, 0]) << FRACTION - 1
@@ -22,22 +22,31 @@ _SQUARED_PAIR = np.array([1, -1, 1, 0, 2, 2, 0, 0]) << FRACTION - 1
 class StreamerClient:
     """A client that gives the bits of `tmesh.core.golden.fixed.execute` on a tensor engine."""
 
-    def __init__(self, send: Send, config: CoreConfig) -> None:
-        self._send, self._config = send, config
+    def __init__(self, channel: TensorChannel, config: CoreConfig) -> None:
+        self._channel, self._config = channel, config
 
-    def solve_triangles(self, x: IntArray, *, values: bool, vectors: bool) -> Spectra:
-        """Return the entropy of `tmesh.core.devices.triangles` `x`, and what else is wanted."""
-        saturated, *results = self._solve_packed(x, values, vectors)
-        return Spectra(saturated != 0, *map(self._config.q.value, results))
+    def solve_triangles(
+        self,
+        select: Callable[[slice], IntArray],
+        count: int,
+        n: int,
+        *,
+        values: bool,
+        vectors: bool,
+    ) -> Spectra:
+        """Return the entropy of `count` ≥ 1 n×n matrices, and what else is wanted.
 
-    def _solve_packed(self, x: IntArray, values: bool, vectors: bool) -> list[IntArray]:
-        """Return the fields of `Spectra` as integers."""
-        n = triangles.get_order(x)
+        `select` returns some of them as `tmesh.core.devices.triangles`.
+        """
         options = Option.SMALL * (n == 2) | Option.VALUES * values | Option.VECTORS * vectors
+        replies = self._channel.stream(Command.SOLVE, options, count, select)
         size = 1 + values + vectors * (2 * n - 1)
-        quads = self._exchange(cut_packets(Command.SOLVE, x, options)).reshape(len(x), size, 4)
-        y, notes = _unpack_vectors(quads, n) if vectors else quads[:0], quads[:, -1]
-        return [notes[:, Notes.SATURATED], quads[:, 0, : n * values], y, notes[:, Notes.ENTROPY]]
+        last = 4 * (size - 1) + np.array([Notes.SATURATED, Notes.ENTROPY])
+        notes, spectrum, columns = (
+            read_results(*replies, size, places, 2.0**-FRACTION)[:count]
+            for places in (last, np.arange(n * values), _locate_vectors(size, n)[: n * vectors])
+        )
+        return Spectra(notes[:, 0] != 0, spectrum, columns, notes[:, 1])
 
     def run_command(self, opcode: Opcode, u: IntArray, x: IntArray) -> fixed.Reply | None:
         """Run `opcode` on operands (m, 4, 4, 2) of the format. A shared `u` has a stride of 0.
@@ -46,7 +55,7 @@ class StreamerClient:
         may not be Hermitian, and a clipped number may differ from its mirror image.
         """
         if opcode in SPECTRAL:
-            return self._solve(opcode, x)
+            return self._solve(opcode, x) if len(x) else _build_reply(x, np.zeros((0, 4), int))
         a, b = x[:, :2, :2], x[:, 2:, 2:]
         match opcode:
             case Opcode.KRON:
@@ -74,29 +83,34 @@ class StreamerClient:
     def _solve(self, opcode: Opcode, x: IntArray) -> fixed.Reply:
         n, vectors = int(opcode.name[-1]), "VECTORS" in opcode.name
         packed = triangles.compress(x[:, :n, :n])
-        saturated, spectrum, columns, entropy = self._solve_packed(packed, True, vectors)
+        saturated, *floats = self.solve_triangles(
+            packed.__getitem__, len(x), n, values=True, vectors=vectors
+        )
+        spectrum, columns, entropy = ((each * 2**FRACTION).astype(np.int64) for each in floats)
         y, values = np.zeros_like(x), np.zeros((len(x), 4), dtype=np.int64)
         values[:, :n] = spectrum
         if vectors:
             y[:, :n, :n] = columns
         zeros = np.zeros(len(x), dtype=np.int64)
-        return fixed.Reply(y, zeros, values, entropy, saturated != 0, zeros != 0)
+        return fixed.Reply(y, zeros, values, entropy, saturated, zeros != 0)
 
     def _multiply_factors(self, a: IntArray, b: IntArray) -> fixed.Reply:
         rows = np.empty((len(a), 2, 2, 2, 2, 2), dtype=np.int64)
         rows[:, :, :, 0], rows[:, :, :, 1] = a[:, :, None], b[:, None]
-        quads = self._exchange(cut_packets(Command.KRON, rows.reshape(-1, 8))).reshape(-1, 4, 3, 4)
+        quads = self._channel.exchange(cut_packets(Command.KRON, rows.reshape(-1, 8))).reshape(
+            -1, 4, 3, 4
+        )
         return _build_reply(quads[:, :, :2].reshape(-1, 4, 4, 2), quads[:, :, 2].sum(axis=1))
 
     def _step(self, u: IntArray, pairs: IntArray) -> fixed.Reply:
-        quads = self._exchange(self._plan_packets(Command.STEP, u, pairs)).reshape(-1, 3, 4)
+        quads = self._channel.exchange(self._plan_packets(Command.STEP, u, pairs)).reshape(-1, 3, 4)
         return _build_reply(_join_qubits(quads), quads[:, 2])
 
     def _conjugate(self, command: Command, u: IntArray, x: IntArray) -> fixed.Reply | None:
         if (packed := pack_triangles(x)) is None:
             return None
         is_whole = command == Command.CONJUGATE
-        quads = self._exchange(self._plan_packets(command, u, packed))
+        quads = self._channel.exchange(self._plan_packets(command, u, packed))
         quads = quads.reshape(len(x), 5 if is_whole else 3, 4)
         y = triangles.expand(quads[:, :4].reshape(-1, 16), 4) if is_whole else _join_qubits(quads)
         is_clipped = y[..., 1].max(initial=0) >= self._config.q.max
@@ -113,9 +127,6 @@ class StreamerClient:
             yield from cut_packets(Command.PUT_OPERATORS, u[n * size :][:size].reshape(-1, 4))
             yield packet
 
-    def _exchange(self, packets: Iterator[Packet]) -> IntArray:
-        return exchange_packets(self._send, self._config.link, packets)
-
 
 def pack_triangles(x: IntArray) -> IntArray | None:
     """Return the triangles of matrices `x` (m, n, n, 2), or None unless all are Hermitian."""
@@ -128,13 +139,12 @@ def _join_qubits(quads: IntArray) -> IntArray:
     return fixed.block_diagonal(*(triangles.expand(quads[:, n], 2) for n in (0, 1)))
 
 
-def _unpack_vectors(quads: IntArray, n: int) -> IntArray:
-    """Return the eigenvectors (m, n, n, 2) that precede the notes among a solver's `quads`."""
-    count, size, _ = quads.shape
+def _locate_vectors(size: int, n: int) -> IntArray:
+    """Return the places (n, n, 2) of the eigenvectors in a solver's result of `size` quads."""
     rows, columns, parts = np.indices((n, n, 2))
     places = 4 * (size - 2 * n + np.maximum(2 * rows + parts - 1, 0)) + columns
     places[0, :, 1] = 4 * (size - 1) + Notes.WEIGHT  # row 0 is real, and a solver's weight is 0
-    return quads.reshape(count, 4 * size).take(places, axis=1)
+    return np.asarray(places)
 
 
 def _build_reply(y: IntArray, notes: IntArray) -> fixed.Reply:

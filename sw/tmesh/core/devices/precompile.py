@@ -1,0 +1,43 @@
+"""Runs each kernel of the matrix calls once, so that a read-only cache can hold them all."""
+
+import numpy as np
+
+from tmesh.core.devices import operands
+from tmesh.core.devices.core import FEW_MATRICES, CoreDevice
+from tmesh.core.devices.link_order import order_pairs
+from tmesh.core.devices.model import ModelDevice
+from tmesh.core.golden.sweeps import ColouredLinks
+from tmesh.core.tensor import quads
+
+
+class StagedDevice(ModelDevice):
+    """Rounds, computes and converts in separate steps, as a device with an engine does."""
+
+    _kron, _conjugate = CoreDevice._kron, CoreDevice._conjugate
+    _partial_trace, _evolve = CoreDevice._partial_trace, CoreDevice._evolve
+    _solve_spectra = CoreDevice._solve_spectra
+
+
+def compile_matrix_kernels() -> None:
+    """Compile the kernels of `model`, and those of a tensor engine's host."""
+    count = FEW_MATRICES + 1
+    # Steps on |0⟩ need the careful kernels too.
+    a, u = np.tile(np.diag([1.0 + 0j, 0]), (count, 1, 1)), np.tile(np.eye(4), (count, 1, 1))
+    pairs = np.tile([0, 1], (count, 1))
+    for device in ModelDevice(), StagedDevice():
+        x = device.kron(a, device.purify(a, 2))
+        for operator in u, u[0]:  # a shared matrix has its own kernel
+            device.evolve(operator, a, a)
+            device.partial_trace(device.conjugate(operator, x))
+        device.conjugate(u, x[0])
+        for states in a, x:
+            device.eigh(states)
+            device.entropy(states)
+    device.evolve_pairs(u, a, pairs)
+    q = device.config.q
+    turn = q.quantise(np.eye(1, 4))
+    links = ColouredLinks(pairs[:1], device.run_compose(turn, turn), pairs[:1, 0])
+    device.run_sweeps(operands.integers(a, q)[:, None], links, turn[:, :2])
+    order_pairs(pairs, count, latency=1)
+    for lsb in 0.0, q.lsb:
+        quads.read_results(quads.encode_quads(turn)[None], 1, 1, np.arange(4), lsb)

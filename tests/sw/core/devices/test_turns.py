@@ -1,0 +1,64 @@
+"""Threads change no bit, whether they share a device or a batch."""
+
+import contextlib
+import pickle
+from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
+
+import numpy as np
+import pytest
+
+from tests.sw.modelled_board import ModelledBoard
+from tmesh import open_device
+from tmesh.core.tuned import programs, tracing
+from tmesh.support import threads
+
+from .test_tensor_engine import (
+    GOLDEN,
+    LARGE,
+    SMALL,
+    draw_pairs,
+    draw_states,
+    draw_sweeps,
+    draw_unitaries,
+)
+
+
+@pytest.mark.parametrize("name", ["model", "verilator", "board"])
+def test_threads_that_share_a_device_get_their_own_results(name):
+    rng = np.random.default_rng(0)
+    jobs = [
+        (draw_unitaries(rng, 9), draw_states(rng, 9), draw_pairs(rng, 9, 9), 2) for _ in range(12)
+    ]
+    with contextlib.ExitStack() as stack:
+        config = SMALL
+        if name == "board":
+            name, config = stack.enter_context(ModelledBoard(LARGE)).device, LARGE
+        with open_device(name, config) as device, ThreadPoolExecutor(4) as pool:
+            results = list(pool.map(lambda job: device.evolve_pairs(*job), jobs))
+    np.testing.assert_equal(results, [GOLDEN.evolve_pairs(*job) for job in jobs])
+
+
+def test_a_used_model_can_be_pickled():
+    device = open_device("model")
+    device.purity(np.eye(2) / 2)
+    assert pickle.loads(pickle.dumps(device)).purity(np.eye(2) / 2) == 0.5
+
+
+def test_threads_that_share_a_batch_give_the_golden_bits(monkeypatch):
+    monkeypatch.setenv("TMESH_THREADS", "3")
+    monkeypatch.setattr(tracing, "ROWS_PER_JOB", 16)
+    monkeypatch.setattr(programs, "ROWS_PER_JOB", 64)
+    rng, device = np.random.default_rng(0), open_device("model", SMALL)
+    u, a, pairs = draw_unitaries(rng, 301), draw_states(rng, 301), draw_pairs(rng, 301, 301)
+    for name, *operands in [
+        ("eigh", draw_states(rng, 301, 4)),
+        ("evolve", u, a, a),
+        ("evolve_pairs", u, a, pairs, 2),
+        ("evolve_pairs", u, [np.diag([1, 0])] * 301, pairs, 2),
+        ("run_sweeps", *draw_sweeps(rng, 301, pairs, 3)),
+    ]:
+        with mock.patch.object(threads, "spread_jobs", wraps=threads.spread_jobs) as spread:
+            result = getattr(device, name)(*operands)
+        np.testing.assert_equal(result, getattr(GOLDEN, name)(*operands))
+        assert spread.call_args.args[2] == 3
