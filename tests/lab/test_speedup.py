@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 from scipy.spatial.transform import Rotation
 
-from tmesh import open_device
+from tmesh import bloch, open_device
 from tmesh.cli.main import main
 from tmesh.support.errors import SimulationError
 from tmesh_lab.experiments import (
@@ -80,6 +80,7 @@ def test_a_host_delays_a_call_only_where_the_board_waits_for_it():
     def measure_delay(**host):
         return time_call(workloads.CONFIG, work.run, HostTime(**host)) - recording.board
 
+    assert recording.board > 29 * 1408 * 8e-9 + 1e-4  # the wire, and a round trip
     assert measure_delay(alone=1.0) == pytest.approx(1)
     assert measure_delay(write=1e-4) + recording.board > 29e-4
     assert 0 < measure_delay(read=4e-6) < 4e-6 * len(recording.answers) / 2
@@ -144,6 +145,11 @@ def test_the_peers_of_the_tensor_engine_agree_with_the_float64_device():
                 values, vectors = result
                 result, expected = vectors * values[:, None] @ vectors.conj().mT, call.operands[0]
             assert result == pytest.approx(expected, abs=2e-5), (call.title, name)
+
+
+def test_the_timed_steps_leave_states_whose_bits_are_worth_comparing():
+    for call in engine_speed.list_calls(30, 1, 0)[:2]:
+        assert np.median(np.linalg.norm(bloch(call.run(open_device("model"))), axis=1)) > 0.2
 
 
 @pytest.mark.long

@@ -63,10 +63,11 @@ def speedup(
 def _measure_engine(agents: int, matrices: int, seed: int, picture: Path | None) -> dict[str, Any]:
     from tmesh_lab.experiments import engine_speed as speed
     from tmesh_lab.experiments.roofline import draw_roofline
+    from tmesh_sim.board_time import ROUND_TRIP
 
-    times, blas = speed.compare_calls(agents, matrices, seed)
+    times, versions = speed.compare_calls(agents, matrices, seed)
     print(f"`ecpix5-tensor`: {agents:,} pairs with a U for each, {speed.REPEATS} times over;")
-    print(f"and {matrices:,} matrices. Software has one thread, with {blas}.\n")
+    print(f"and {matrices:,} matrices. Software has one thread: {versions}.\n")
     titles = [f"{name}, ns" for name in speed.METHODS] + [
         f"{name} / board" for name in speed.RIVALS
     ]
@@ -80,7 +81,8 @@ def _measure_engine(agents: int, matrices: int, seed: int, picture: Path | None)
     _print_table(titles, rows)
     megahertz = speed.CONFIG.clock_hz / 1e6
     print(f"No real board ran: the chip's time is simulated cycles at {megahertz:g} MHz.")
-    print("The board's time adds the simulated link of 1 Gb/s, and the host's measured time.\n")
+    print("The board's time adds the host's measured time, and a simulated link of 1 Gb/s")
+    print(f"with a round trip of {1e3 * ROUND_TRIP:g} ms.\n")
     if picture:
         call = speed.list_calls(agents, 1, seed)[0]
         draw_roofline(call, times[call.title], picture)

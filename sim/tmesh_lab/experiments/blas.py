@@ -21,7 +21,7 @@ def call_with_best_blas(function: Callable[..., T], *arguments: Any) -> T:
     """Call `function` in a new process, since OpenBLAS reads its settings only once."""
     free = {name: value for name, value in os.environ.items() if name not in _BRAKES}
     with (
-        mock.patch.dict(os.environ, free, clear=True, OPENBLAS_NUM_THREADS="1"),
+        mock.patch.dict(os.environ, free, clear=True, OPENBLAS_NUM_THREADS="1", TMESH_THREADS="1"),
         ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as pool,
     ):
         return pool.submit(function, *arguments).result()

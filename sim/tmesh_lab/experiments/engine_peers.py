@@ -16,6 +16,7 @@ from tmesh.core.devices.pairs import split_levels
 from tmesh.core.golden.reference import dagger
 from tmesh.core.numeric import ComplexArray, FloatArray, IntArray
 from tmesh.core.numeric.states import bloch, density
+from tmesh.core.tuned.helpers import copy_aligned
 from tmesh_lab.experiments.matrix_peers import evolve_by_planes, kron_by_broadcasting
 from tmesh_lab.experiments.peers import compile_c
 
@@ -78,6 +79,8 @@ def plan_pairs_in_c(
     u: ComplexArray, states: ComplexArray, pairs: IntArray, repeats: int
 ) -> PlannedPeer:
     """Apply real transfer matrices pair by pair, level after level."""
+    if len(np.unique(pairs)) == pairs.size:
+        return _plan_separate_pairs(u, states, pairs, repeats)
     order = np.concatenate(split_levels(pairs, len(states)))
     transfers = np.append(build_transfers(u[order]), [0, 0]).astype(np.float32)
     start, ends = np.pad(bloch(states), [(0, 0), (0, 1)]), pairs[order].astype(np.int32, order="C")
@@ -90,6 +93,24 @@ def plan_pairs_in_c(
     return PlannedPeer(run, lambda r: density(r[:, :3]))
 
 
+def _plan_separate_pairs(
+    u: ComplexArray, states: ComplexArray, pairs: IntArray, repeats: int
+) -> PlannedPeer:
+    transfers, start = _to_groups(build_transfers(u)), _to_groups(bloch(states)[pairs])
+
+    def run() -> Any:
+        r = copy_aligned(start)
+        _load_c().run_separate_pairs(len(r), r.ctypes, transfers.ctypes, repeats)
+        return r
+
+    def convert(r: Any) -> ComplexArray:
+        evolved = states.copy()
+        evolved[pairs] = density(_to_rows(r, len(pairs)))
+        return evolved
+
+    return PlannedPeer(run, convert)
+
+
 def plan_spectra_by_lapack(method: str, x: ComplexArray) -> PlannedPeer:
     """Call ``numpy.linalg``, which computes in float64 for any input."""
     if method == "entropy":
@@ -99,10 +120,8 @@ def plan_spectra_by_lapack(method: str, x: ComplexArray) -> PlannedPeer:
 
 def plan_spectra_in_c(method: str, x: ComplexArray) -> PlannedPeer:
     """Run three sweeps of Jacobi rotations on vectors of matrices. NumPy takes the logarithms."""
-    lanes = ctypes.c_int32.in_dll(_load_c(), "lane_count").value
-    padded = np.resize(x, (-(-len(x) // lanes), lanes, 4, 4))
-    planes = np.moveaxis(padded[..., None].view(np.float64), 1, -1).astype(np.float32, order="C")
-    values, vectors = np.empty((len(planes), 4, lanes), np.float32), np.empty_like(planes)
+    planes = _to_groups(x[..., None].view(np.float64))
+    values, vectors = _to_groups(np.zeros((len(x), 4))), copy_aligned(planes)
 
     def run() -> Any:
         if method == "eigh":
@@ -110,15 +129,29 @@ def plan_spectra_in_c(method: str, x: ComplexArray) -> PlannedPeer:
         _load_c().find_values(len(planes), planes.ctypes, values.ctypes)
         return _sum_entropy(values) if method == "entropy" else None
 
-    def list_rows(array: Any) -> Any:
-        return np.moveaxis(array, -1, 1).reshape(-1, *array.shape[1:-1])[: len(x)]
-
+    list_rows = functools.partial(_to_rows, count=len(x))
     conversions: dict[str, Callable[[Any], Any]] = {
         "eigvalsh": lambda _: np.sort(list_rows(values)),
         "entropy": list_rows,
         "eigh": lambda _: (list_rows(values), list_rows(vectors) @ [1, 1j]),
     }
     return PlannedPeer(run, conversions[method])
+
+
+def name_compiler() -> str:
+    """Return the version of the compiler that builds the C."""
+    return (ctypes.c_char_p.in_dll(_load_c(), "compiler").value or b"").decode()
+
+
+def _to_groups(rows: FloatArray) -> Any:
+    """Lay out `rows` (m, ...) in float32 as (groups, ..., lanes), with one row in each lane."""
+    lanes = ctypes.c_int32.in_dll(_load_c(), "lane_count").value
+    padded = np.resize(rows, (-(-len(rows) // lanes), lanes, *rows.shape[1:]))
+    return copy_aligned(np.moveaxis(padded, 1, -1).astype(np.float32))
+
+
+def _to_rows(groups: Any, count: int) -> Any:
+    return np.moveaxis(groups, -1, 1).reshape(-1, *groups.shape[1:-1])[:count]
 
 
 def _sum_entropy(values: Any) -> Any:

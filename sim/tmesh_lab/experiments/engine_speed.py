@@ -17,7 +17,7 @@ from tmesh.support.errors import SimulationError
 from tmesh_lab.experiments import engine_peers as peers
 from tmesh_lab.experiments.blas import call_with_best_blas, keep_large_blocks, name_blas
 from tmesh_lab.experiments.engine_peers import PlannedPeer
-from tmesh_lab.experiments.matrix_peers import evolve_in_qutip, to_objects
+from tmesh_lab.experiments.matrix_peers import evolve_in_qutip, kron_by_broadcasting, to_objects
 from tmesh_lab.experiments.workloads import AGREEMENT, draw_density_matrices, time_call
 from tmesh_sim import board_time
 
@@ -32,7 +32,11 @@ TURNS = 7
 #: QuTiP is slow, and gets only so many steps or matrices.
 FEW = 200
 
-#: Repeats shrink all errors along with the states, so the peers' results are compared after these.
+#: Each unitary swaps by this angle, and turns both qubits at random. Stronger steps would take all
+#: states to I/2, whose bits prove nothing.
+_ANGLE = 0.03
+
+#: Rounding errors add up, so the peers' results are compared after so few repeats.
 _CHECKED_REPEATS = 3
 
 #: The chip alone; the board, with its link and host; and the software.
@@ -75,7 +79,9 @@ class EngineCall:
 def list_calls(agents: int, matrices: int, seed: int) -> list[EngineCall]:
     """Draw as many pairs as `agents`, each with a unitary of its own, and 4×4 density matrices."""
     rng, x = np.random.default_rng(seed), draw_density_matrices(matrices, seed)
-    u = np.linalg.qr(rng.normal(size=(agents, 4, 4, 2)) @ [1, 1j]).Q.copy()
+    gates = np.linalg.qr(rng.normal(size=(2, agents, 2, 2, 2)) @ [1, 1j]).Q
+    swap = np.cos(_ANGLE) * np.eye(4) - 1j * np.sin(_ANGLE) * np.eye(4)[[0, 2, 1, 3]]
+    u = kron_by_broadcasting(*gates) @ swap
     vectors = rng.normal(size=(2 * agents, 3))
     states = density(0.95 * vectors / np.linalg.norm(vectors, axis=1, keepdims=True))
     mesh = np.cumsum(rng.integers([0, 1], agents, (agents, 2)), axis=1) % agents
@@ -89,20 +95,21 @@ def list_calls(agents: int, matrices: int, seed: int) -> list[EngineCall]:
 
 
 def compare_calls(agents: int, matrices: int, seed: int) -> tuple[dict[str, dict[str, float]], str]:
-    """Return the nanoseconds for an operation, by call and method; and the name of NumPy's BLAS.
+    """Return the nanoseconds for an operation, by call and method; and the peers' versions.
 
     Raises `SimulationError` if the chip's bits differ from the model's, or a peer disagrees.
     """
     times, blas = call_with_best_blas(time_software, agents, matrices, seed)
-    with open_device("verilator", CONFIG) as chip:
-        for call in list_calls(agents, matrices, seed):
+    for call in list_calls(agents, matrices, seed):
+        with open_device("verilator", CONFIG) as chip:  # a used chip would still hold operators
             before = chip.cycles or 0
             _require_bits(call, call.run(chip))
             seconds = ((chip.cycles or 0) - before) / CONFIG.clock_hz
             times[call.title] |= {CHIP: 1e9 * seconds / call.operations, BOARD: time_board(call)}
         if chip.fallbacks:
             raise SimulationError("the chip left work to the host")
-    return times, blas
+    versions = f"NumPy {np.__version__} with {blas}, QuTiP {qutip.__version__}"
+    return times, f"{versions}, and cc {peers.name_compiler()}"
 
 
 def time_board(call: EngineCall) -> float:
