@@ -25,12 +25,12 @@ from tmesh.core.tuned.emitting import emit_broadcast
 
 Lanes = npt.NDArray[Any]
 
-#: The lanes in a vector of integers, and in one of float64. A record's field states its own.
-INTEGERS, FLOATS = 32, 4
+#: The lanes in a vector of float64. A record's field states its own.
+FLOATS = 4
 
 
 def load(rows: npt.NDArray[Any], row: int) -> Lanes:
-    """Read a row of a C-contiguous array: (n, `INTEGERS`) integers, or (n, `FLOATS`) float64.
+    """Read a row of a C-contiguous array: (n, `FLOATS`) float64.
 
     A field of a record may have any number of lanes, since its shape is part of its type.
     """
@@ -99,9 +99,9 @@ def _type_row(rows: Any) -> Vector:
     if rows.dtype in _ELEMENTS:
         if isinstance(rows, types.NestedArray):
             return Vector(rows.dtype, rows.shape[-1])
-        if (rows.ndim, rows.layout) == (2, "C"):
-            return Vector(rows.dtype, FLOATS if rows.dtype == types.float64 else INTEGERS)
-    raise TypeError(f"rows of lanes must be a C-contiguous table of {_ELEMENTS}, not {rows}")
+        if (rows.ndim, rows.layout, rows.dtype) == (2, "C", types.float64):
+            return Vector(rows.dtype, FLOATS)
+    raise TypeError(f"rows of lanes must be a record's field or a table of floats, not {rows}")
 
 
 extending.register_model(Vector)(

@@ -73,6 +73,11 @@ class _Instruction(NamedTuple):
     sources: tuple[ProgramWord, ...]  #: a ROTATE has its angle as the third
     numbers: tuple[int, ...] = ()
 
+    @property
+    def kind(self) -> object:
+        """The operation, or the angle of a ROTATE. Rotations by one angle share a STEER."""
+        return self.sources[2] if self.operation == machine.ROTATE else self.operation
+
 
 class ProgramRecorder:
     """Collects the instructions of a program whose CORDIC has the format `fmt`."""
@@ -93,6 +98,10 @@ class ProgramRecorder:
     def apply(self, operation: int, a: ProgramWord, b: ProgramWord | int) -> ProgramWord:
         """Return the result of an operation on two words, such as `ADD`."""
         return self._record(operation, 1, (a, self.constant(b) if isinstance(b, int) else b))[0]
+
+    def swap(self, a: ProgramWord, b: ProgramWord, mask: ProgramWord) -> tuple[ProgramWord, ...]:
+        """Return (b, a) where `mask` is true, and (a, b) elsewhere."""
+        return self._record(machine.SWAP, 2, (a, b, mask))
 
     def raise_peak(self, peak: ProgramWord, word: ProgramWord, offset: int) -> ProgramWord:
         """Return the greater of `peak` and `word` + `offset`, as unsigned numbers."""
@@ -135,30 +144,32 @@ class ProgramRecorder:
             for word in words:
                 if word not in registers:
                     registers[word] = free.pop() if free else next(fresh)
-            return [*(registers[word] for word in words), 0, 0][:2]
+            return [registers[word] for word in words] + [0] * (2 - len(words))
 
-        for operation, targets, sources, numbers in reversed([*self._group_rotations()]):
+        for operation, targets, sources, numbers in reversed([*self._group_instructions()]):
             written = assign(targets)
             free += [registers.pop(word) for word in targets]
-            row = [operation, *written, *assign(sources[:2]), *numbers]
+            row = [operation, *written, *assign(sources), *numbers]
             rows.append(row + [0] * (machine.FIELDS - len(row)))
         code, tables = np.array(rows[::-1], np.int32), np.array(self._tables, np.int32)
         return VectorProgram(code, tables, self.format.f, next(fresh), widths)
 
-    def _group_rotations(self) -> Iterator[_Instruction]:
-        """Yield the instructions in an order in which rotations by one angle share a STEER."""
-        by_angle, known = defaultdict(list), set[ProgramWord]()
+    def _group_instructions(self) -> Iterator[_Instruction]:
+        """Yield the instructions in runs of one `kind`, whose branches the processor predicts."""
+        waiting, known = defaultdict(list), set[ProgramWord]()
         for each in self._instructions.values():
-            by_angle[each.sources[2:]].append(each)
+            waiting[each.kind].append(each)
         for first in self._instructions.values():
-            if not known.isdisjoint(first.targets):
+            if waiting[first.kind][:1] != [first]:
                 continue
-            if angle := first.sources[2:]:
-                yield _Instruction(machine.STEER, (), angle)
-            for each in by_angle[angle] if angle else [first]:
-                if known.issuperset(each.sources) and known.isdisjoint(each.targets):
+            if first.operation == machine.ROTATE:
+                yield _Instruction(machine.STEER, (), first.sources[2:])
+            for each in waiting.pop(first.kind):
+                if known.issuperset(each.sources):
                     known.update(each.targets)
                     yield each
+                else:
+                    waiting[each.kind].append(each)
 
     def _record(
         self, operation: int, count: int, sources: tuple[ProgramWord, ...], *numbers: int

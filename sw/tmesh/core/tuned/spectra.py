@@ -77,8 +77,7 @@ def sort_eigenpairs(pairs: list[Eigenpair]) -> list[Eigenpair]:
         for lower, upper in itertools.pairwise(pairs[: end + 1]):
             swap = upper[0].is_below(lower[0])
             for k, (a, b) in enumerate(zip(lower, upper, strict=True)):
-                change = (a ^ b) & swap
-                lower[k], upper[k] = a ^ change, b ^ change
+                lower[k], upper[k] = swap.recorder.swap(a, b, swap)
     return pairs
 
 

@@ -291,10 +291,9 @@ class BatchRow:
         vectors = [loops.emit_floats(loops.fetch(number)) for number in numbers]
         if self.data.value.type.pointee == INT64:
             vectors = list(map(loops.emit_integers, vectors))
-        rows = self._locate(len(vectors), size)
-        for n in range(len(vectors) // size):
-            pairs = self._transpose(vectors[size * n], vectors[size * n + size - 1])
-            for lane, row in enumerate(rows):
+        columns = list(map(self._transpose, vectors[::size], vectors[size - 1 :: size]))
+        for lane, row in enumerate(self._locate(len(vectors), size)):
+            for n, pairs in enumerate(columns):  # neighbouring stores are the fastest
                 source, start = pairs[lane % 2], lane - lane % 2
                 row[n] = Symbol(code, code.shuffle(source, source, range(start, start + size)))
 

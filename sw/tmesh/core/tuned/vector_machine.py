@@ -16,12 +16,13 @@ from tmesh.support.machine_code import find_processor
 # The operations. STEER finds the directions of an angle's iterations, for all following ROTATEs.
 ADD, SUBTRACT, MULTIPLY, AND, OR, XOR, LEFT, RIGHT, ROTATE, VECTOR, STEER = range(11)
 # PEAK is the unsigned maximum of a word, and another plus a constant. ROUND is `round_even`.
-PEAK, ROUND, CONSTANT, LOOK_UP, READ, WRITE = range(11, 17)
+# SWAP exchanges two words where a third is a true mask.
+PEAK, ROUND, SWAP, CONSTANT, LOOK_UP, READ, WRITE = range(11, 18)
 
 _OPERATORS = "add", "sub", "mul", "and_", "or_", "xor", "lshift", "rshift"
 
-#: The numbers of an instruction: operation, two targets, two sources, and a constant or column.
-#: A WRITE adds the width of its table, and that of all tables before.
+#: An instruction has its operation, two targets, two sources, and a constant or third source.
+#: A WRITE has its column, the width of its table, and that of all tables before.
 FIELDS = 8
 
 # The first registers hold the masks that steer the CORDIC. A vector that would turn over 90° is
@@ -68,6 +69,9 @@ def interpret(code: Routine, *symbols: Symbol) -> None:
                 words[target] = Symbol(code, peak)
             elif operation == ROUND:
                 words[target] = (x + y + (x >> number & 1)) >> number
+            elif operation == SWAP:
+                change = (x ^ y) & words[number]
+                words[target], words[other_target] = x ^ change, y ^ change
             elif operation == CONSTANT:
                 words[target] = number
             elif operation == WRITE:
