@@ -125,6 +125,13 @@ class Routine:
             builder.branch(after)
         builder.position_at_end(after)
 
+    def prefetch(self, array: Symbol) -> None:
+        """Ask the processor to load the start of `array` into its second cache. It cannot fault."""
+        arguments = [array.view(INT64).value, *map(INT32, (0, 2, 1))]
+        kind = ir.FunctionType(ir.VoidType(), [argument.type for argument in arguments])
+        function = self.builder.module.declare_intrinsic("llvm.prefetch.p0", fnty=kind)
+        self.builder.call(function, arguments)
+
     def minimum(self, a: Symbol, b: Symbol | int) -> Symbol:
         """Return the lesser of two integers."""
         return Symbol(self, self.call("smin.i64", a.value, self.convert(b, INT64)))

@@ -50,8 +50,13 @@ def interpret(code: Routine, *symbols: Symbol) -> None:
     lanes = count_lanes()
     words = memory.view(ir.VectorType(INT32, lanes))
     cordic = _Cordic(code, words, tables, f)
+    last_width, last_table = program[length - 2], results.skip(program[length - 1] * rows)
     with code.loop(start, stop, lanes) as row, code.loop(0, length, FIELDS) as place:
         fields = program.skip(place)
+        # The memory would idle during the CORDIC. So each instruction fetches some of the next
+        # operands, and some of the table that the program's last instruction writes.
+        code.prefetch(operands.skip((row + lanes) * columns + (place >> 1)))
+        code.prefetch(last_table.skip(row * last_width + (place >> 1)))
         for operation in code.switch(fields[0], WRITE + 1):
             target, other_target, source, other, number, width, before = (
                 fields[k] for k in range(1, FIELDS)
