@@ -8,7 +8,8 @@ import numpy as np
 
 from tmesh.core.golden.sweeps import ColouredLinks
 from tmesh.core.numeric import IntArray
-from tmesh.support.compiled import compiled
+from tmesh.core.tuned.emitting import INT64, EmittedKernel, Routine, Symbol
+from tmesh.core.tuned.levels import number_levels
 
 #: Cycles from a link's start until its agents are free. A wrong value only costs speed.
 LATENCY = 32
@@ -23,12 +24,9 @@ def order_links(links: ColouredLinks, agents: int) -> IntArray:
     colours = 1 + np.count_nonzero(links.colours[1:] != links.colours[:-1])
     # No chain of links that wait for each other has two of one colour. That bounds the gaps.
     # Twice as many links suffice to fill them, so the others keep their places.
-    gaps, order = LATENCY * colours, np.arange(len(links.pairs))
+    gaps, order = LATENCY * int(colours), np.arange(len(links.pairs))
     moved = order[-2 * gaps :]
-    cycles = np.full(len(moved) + gaps, -1)
-    ready = np.zeros(agents, np.int64)
-    _fill_cycles(links.pairs, moved, LATENCY, ready, np.arange(len(cycles)), cycles)
-    moved[::-1] = cycles[cycles >= 0]
+    moved[:] = _spread_links(links.pairs, moved, agents, LATENCY, gaps)
     return order
 
 
@@ -37,33 +35,34 @@ def order_pairs(pairs: IntArray, states: int, latency: int) -> IntArray:
 
     They come closer only where no other pair can fill the gap.
     """
-    from tmesh.core.tuned.levels import number_levels
-
     levels, depth = number_levels(np.ascontiguousarray(pairs), states)
-    cycles = np.full(len(pairs) + latency * depth, -1)
-    ranked, ready = np.argsort(levels, kind="stable"), np.zeros(states, np.int64)
-    _fill_cycles(pairs, ranked, latency, ready, np.arange(len(cycles)), cycles)
+    return _spread_links(pairs, np.argsort(levels, kind="stable"), states, latency, latency * depth)
+
+
+def _spread_links(
+    pairs: IntArray, links: IntArray, agents: int, latency: int, gaps: int
+) -> IntArray:
+    """Return `links` in the order of a schedule that has at most so many `gaps`."""
+    cycles, ready = np.full(len(links) + gaps, -1), np.zeros(agents, np.int64)
+    pairs, skips = np.ascontiguousarray(pairs, np.int64), np.arange(len(cycles))
+    _fill_cycles(len(links), latency, pairs, links, ready, skips, cycles)
     return cycles[cycles >= 0][::-1]
 
 
-@compiled
-def _fill_cycles(
-    pairs: IntArray,
-    links: IntArray,
-    latency: int,
-    ready: IntArray,
-    skips: IntArray,
-    cycles: IntArray,
-) -> None:
+@EmittedKernel
+def _fill_cycles(code: Routine, *symbols: Symbol) -> None:
     """Write `links`, from the last, into the first free `cycles` in which their agents are `ready`.
 
     `skips` leads from a taken cycle towards the next free one, as in union-find.
     """
-    for link in links[::-1]:
-        i, j = pairs[link, 0], pairs[link, 1]
-        cycle = max(ready[i], ready[j])
-        while skips[cycle] != cycle:
-            skips[cycle] = skips[skips[cycle]]
-            cycle = skips[cycle]
-        cycles[cycle], skips[cycle] = link, cycle + 1
-        ready[i] = ready[j] = cycle + latency
+    count, latency, pairs, links, ready, skips, cycles = symbols
+    cycle = code.allocate(INT64)
+    with code.loop(0, count) as n:
+        link = links[count - n - 1]
+        i, j = pairs[link * 2], pairs[link * 2 + 1]
+        cycle[0] = code.maximum(ready[i], ready[j])
+        with code.loop_while(lambda: skips[cycle[0]] > cycle[0]):
+            skips[cycle[0]] = skips[skips[cycle[0]]]
+            cycle[0] = skips[cycle[0]]
+        cycles[cycle[0]], skips[cycle[0]] = link, cycle[0] + 1
+        ready[i] = ready[j] = cycle[0] + latency

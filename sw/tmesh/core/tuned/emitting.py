@@ -105,6 +105,15 @@ class Routine:
         builder.cbranch((end > following).value, body, after)
         builder.position_at_end(after)
 
+    @contextlib.contextmanager
+    def loop_while(self, test: Callable[[], Symbol]) -> Iterator[None]:
+        """Repeat the instructions of a ``with`` block while the condition from `test` holds."""
+        self.builder.branch(head := self.builder.append_basic_block())
+        self.builder.position_at_end(head)
+        with self.builder.if_then(test().value):
+            yield
+            self.builder.branch(head)
+
     def when(self, condition: Symbol) -> Any:
         """Run the instructions of a ``with`` block only under a likely `condition`."""
         return self.builder.if_then(condition.value, likely=True)
