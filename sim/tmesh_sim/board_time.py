@@ -10,10 +10,12 @@ poll it, and lose its caches to it.
 
 import contextlib
 import dataclasses
+import os
 import socket
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import TypeVar
+from unittest import mock
 
 from tmesh.core.config import CoreConfig
 from tmesh.core.devices import Device
@@ -89,6 +91,7 @@ def replay_call(
     return BoardTime(recording.board, host.total, time_call(recording.config, call, host))
 
 
+@mock.patch.dict(os.environ, TMESH_THREADS="1")  # the clock would miss other threads
 def measure_host(recording: Recording, call: Callable[[Device], object]) -> HostTime:
     """Run `call` again on the board's recorded answers, and measure the host's time."""
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as board:

@@ -4,11 +4,13 @@ A device's time is that of a whole public call, with its checks and conversions.
 """
 
 import dataclasses
+import os
 import time
 import timeit
 from collections.abc import Callable
 from functools import partial
 from typing import Any, NamedTuple
+from unittest import mock
 
 import numpy as np
 from scipy.spatial.transform import Rotation
@@ -167,6 +169,7 @@ def _compare_numbers(a: FloatArray, b: FloatArray) -> float:
     return float(abs(a - b).max())
 
 
+@mock.patch.dict(os.environ, TMESH_THREADS="1")  # the clock would miss other threads
 def time_call(call: Callable[[], object]) -> float:
     """Time the faster of two calls, since the method before has filled the processor's caches."""
     return min(timeit.repeat(call, "gc.enable()", time.thread_time, repeat=2, number=1))
