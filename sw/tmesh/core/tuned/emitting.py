@@ -23,7 +23,7 @@ from tmesh.support.machine_code import find_processor
 
 INT32, INT64, FLOAT = ir.IntType(32), ir.IntType(64), ir.DoubleType()
 
-_ELEMENTS = {"int32": INT32, "int64": INT64, "float64": FLOAT}
+_ELEMENTS = {"uint8": ir.IntType(8), "int32": INT32, "int64": INT64, "float64": FLOAT}
 
 _lock = threading.Lock()
 
@@ -55,13 +55,13 @@ class Symbol:
 
     def __getitem__(self, index: "Symbol | int") -> "Symbol":
         """Load a vector as it is, and any number as int64."""
-        loaded = Symbol(self.code, self.code.builder.load(self.skip(index).value, align=4))
+        loaded = Symbol(self.code, self.code.builder.load(self.skip(index).value, align=1))
         is_vector = isinstance(loaded.value.type, ir.VectorType)
         return loaded if is_vector else Symbol(self.code, self.code.convert(loaded, INT64))
 
     def __setitem__(self, index: "Symbol | int", number: "Symbol | int") -> None:
         value = self.code.convert(number, self.value.type.pointee)
-        self.code.builder.store(value, self.skip(index).value, align=4)
+        self.code.builder.store(value, self.skip(index).value, align=1)
 
     def skip(self, count: "Symbol | int") -> "Symbol":
         """Return this array without its first `count` elements."""
@@ -105,6 +105,15 @@ class Routine:
         builder.cbranch((end > following).value, body, after)
         builder.position_at_end(after)
 
+    @contextlib.contextmanager
+    def loop_while(self, test: Callable[[], Symbol]) -> Iterator[None]:
+        """Repeat the instructions of a ``with`` block while the condition from `test` holds."""
+        self.builder.branch(head := self.builder.append_basic_block())
+        self.builder.position_at_end(head)
+        with self.builder.if_then(test().value):
+            yield
+            self.builder.branch(head)
+
     def when(self, condition: Symbol) -> Any:
         """Run the instructions of a ``with`` block only under a likely `condition`."""
         return self.builder.if_then(condition.value, likely=True)
@@ -124,6 +133,13 @@ class Routine:
             yield case
             builder.branch(after)
         builder.position_at_end(after)
+
+    def prefetch(self, array: Symbol) -> None:
+        """Ask the processor to load the start of `array` into its second cache. It cannot fault."""
+        arguments = [array.view(INT64).value, *map(INT32, (0, 2, 1))]
+        kind = ir.FunctionType(ir.VoidType(), [argument.type for argument in arguments])
+        function = self.builder.module.declare_intrinsic("llvm.prefetch.p0", fnty=kind)
+        self.builder.call(function, arguments)
 
     def minimum(self, a: Symbol, b: Symbol | int) -> Symbol:
         """Return the lesser of two integers."""
