@@ -18,6 +18,7 @@ SOURCES = {
     "pose-graphs": "mit-acl/dpgo",
     "quadrotor-imus": "ansfl/Quadrotor-Dead-Reckoning-with-Multiple-Inertial-Sensors",
     "room-scans": "andyzeng/3dmatch-toolbox",
+    "rotation-graphs": "MurpheyLab/DPGO, gabmoreira/maks and andyzeng/3dmatch-toolbox",
     "turku-bags": "TIERS/uwb-relative-localization-dataset and uwb-cooperative-mrs-localization",
     "turku-ranges": "TIERS/uwb-relative-localization-dataset and uwb-cooperative-mrs-localization",
     "turku-tracks": "adthoms/dcora",

@@ -322,3 +322,12 @@ def test_heat_spreads_along_the_chain_as_by_diffusion(run_example):
         excited[[i, j]] += np.sin(example.ANGLE) ** 2 * (excited[[j, i]] - excited[[i, j]])
     assert example.excited == pytest.approx(excited, abs=1e-3)
     assert Path("chain.svg").stat().st_size
+
+
+@pytest.mark.slow
+def test_the_simulated_core_finds_the_frames_and_the_false_links(run_example):
+    example = run_example("20_find_frames.py")
+    assert example.found.granted.mean() > 0.97
+    assert example.errors.max() < 4
+    assert np.mean(example.found.kept == example.is_false) < 0.01
+    assert Path("frames.svg").stat().st_size

@@ -13,13 +13,15 @@ from tmesh.support.errors import InvalidInput
 if TYPE_CHECKING:
     from tmesh_lab.experiments.fusion import Row
 
+_ANY_ARITHMETIC = ("frames", "warnings", "honest", "attitude", "cost")
+
 
 def fusion(
     table: Annotated[
         str,
         typer.Argument(
-            help="The table: lies, ablations, graphs, speed or gossip for arithmetic 4; "
-            "frames, warnings, honest, attitude or cost for any."
+            help="The table: lies, ablations, wide, hyperedges, scale, graphs, speed or gossip for "
+            "arithmetic 4; frames, warnings, honest, attitude or cost for any."
         ),
     ] = "frames",
     runs: Annotated[
@@ -33,15 +35,16 @@ def fusion(
     arithmetic: Annotated[int, typer.Option(help="The version of the arithmetic for frames.")] = 1,
     graph: Annotated[
         list[Path] | None,
-        typer.Option(help="A view graph for graphs and ablations: a folder of CSV, or a .mat."),
+        typer.Option(help="A real graph: a .mat, an .npz, or a folder of CSV or .npz files."),
     ] = None,
+    picture: Annotated[Path | None, typer.Option(help="Draw the table scale to this file.")] = None,
 ) -> None:
     """Measure the accuracy and cost of fusion, and compare it with standard estimators.
 
     These are least squares, SciPy's mean of rotations, and the solvers of Theia, COLMAP and GTSAM.
     """
     from tmesh.support import checks
-    from tmesh_lab.experiments import frame_tables
+    from tmesh_lab.experiments import frame_tables, wide_tables
     from tmesh_lab.experiments.gossip_runs import measure_gossip
     from tmesh_lab.legacy.experiments import fusion_tables
 
@@ -52,7 +55,10 @@ def fusion(
         "gossip": measure_gossip,
         "lies": functools.partial(frame_tables.measure_lies, with_gtsam=gtsam),
         "ablations": functools.partial(frame_tables.measure_ablations, paths=graph or ()),
-        "graphs": lambda _: frame_tables.measure_graphs(graph or (), gtsam),
+        "graphs": lambda seeds: frame_tables.measure_graphs(seeds, graph or (), gtsam),
+        "wide": wide_tables.measure_wide,
+        "hyperedges": functools.partial(wide_tables.measure_hyperedges, paths=graph or ()),
+        "scale": wide_tables.measure_scale,
         "speed": frame_tables.measure_speed,
         "warnings": functools.partial(fusion_tables.measure_warnings, arithmetic=arithmetic),
         "honest": functools.partial(fusion_tables.measure_honest, arithmetic=arithmetic),
@@ -62,12 +68,18 @@ def fusion(
     measure_rows = tables[checks.choice("table", table, list(tables))]
     if gtsam and table not in ("frames", "lies", "graphs"):
         raise InvalidInput(f"--gtsam applies to the tables frames, lies and graphs, not {table}")
-    if arithmetic not in (1, 4) and table in ("gossip", "lies", "ablations", "graphs", "speed"):
+    if arithmetic not in (1, 4) and table not in _ANY_ARITHMETIC:
         raise InvalidInput(f"the table {table} has arithmetic 4, not {arithmetic}")
-    if table != "ablations" and bool(graph) != (table == "graphs"):
-        raise InvalidInput("--graph is needed for the table graphs, and optional for ablations")
-    check_outputs(json_path)
-    write_json(json_path, print_tables(measure_rows(range(seed, seed + runs))))
+    if table not in ("ablations", "hyperedges") and bool(graph) != (table == "graphs"):
+        raise InvalidInput(
+            "--graph is needed for graphs, and optional for ablations and hyperedges"
+        )
+    if picture and table != "scale":
+        raise InvalidInput(f"--picture draws the table scale, not {table}")
+    check_outputs(json_path, picture)
+    write_json(json_path, rows := print_tables(measure_rows(range(seed, seed + runs))))
+    if picture:
+        wide_tables.draw_scale(rows, picture)
 
 
 def print_tables(rows: Iterable["Row"], hidden: Collection[str] = ()) -> list["Row"]:

@@ -12,8 +12,8 @@ import numpy as np
 from scipy.io import loadmat
 from scipy.spatial.transform import Rotation
 
-from tmesh.core.numeric import FloatArray
-from tmesh.fusion import Frames
+from tmesh.core.numeric import FloatArray, IntArray
+from tmesh.fusion import Frames, find_frames
 from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES
 from tmesh.simulation.adversaries.false_links import LINK_LIES
 from tmesh.simulation.swarm.sensors import frame_errors
@@ -159,6 +159,16 @@ class ViewGraph:
         for (i, j), rotation in self.links.items():
             stated[i][j] = rotation
         return [Frames(own, one_sided=True) for own in stated]
+
+    @functools.cached_property
+    def arrays(self) -> tuple[IntArray, Rotation]:
+        """The links as `tmesh.find_frames` takes them."""
+        return np.array(list(self.links)), Rotation.concatenate(list(self.links.values()))
+
+    def find_frames(self) -> dict[int, Rotation]:
+        """Return the frames that `tmesh.find_frames` grants."""
+        found = find_frames(*self.arrays)
+        return {i: found.frames[i] for i in np.flatnonzero(found.granted).tolist()}
 
     def measure_errors(self, frames: Mapping[int, Rotation]) -> FloatArray:
         """Return the degrees by which `frames` miss the references, after an L1 alignment."""

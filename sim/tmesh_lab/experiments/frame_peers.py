@@ -4,12 +4,15 @@ Each function converts the links into its library's form, and returns the solver
 Only the solver is timed.
 """
 
+import time
+import timeit
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
 import networkx as nx
 from scipy.spatial.transform import Rotation
 
+from tmesh.core.numeric import IntArray
 from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES
 from tmesh.support.extras import require_package
 from tmesh_lab.experiments import solvers
@@ -80,6 +83,17 @@ def list_peers(with_gtsam: bool) -> dict[str, Planner]:
     return {"Theia": plan_theia, "COLMAP": plan_colmap} | (
         {"GTSAM": plan_gtsam} if with_gtsam else {}
     )
+
+
+def index_links(pairs: IntArray, rotations: Rotation) -> MeanLinks:
+    """Convert the arguments of `tmesh.find_frames` into the links that the peers take."""
+    rows = zip(pairs.tolist(), rotations, strict=True)
+    return {(min(i, j), max(i, j)): turn if i < j else turn.inv() for (i, j), turn in rows}
+
+
+def time_best(call: Callable[[], object], turns: int) -> float:
+    """Return the least processor time of so many calls, in seconds."""
+    return min(timeit.repeat(call, "gc.enable()", time.process_time, turns, 1))
 
 
 def _span_tree(links: MeanLinks) -> dict[int, Rotation]:

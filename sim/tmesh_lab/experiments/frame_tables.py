@@ -1,9 +1,7 @@
 """The tables lies, ablations, graphs and speed of `tmesh measure fusion`, for arithmetic 4."""
 
-import contextlib
 import math
 import time
-import timeit
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from pathlib import Path
@@ -15,46 +13,23 @@ import numpy as np
 from tmesh.core.config import CONFIGS
 from tmesh.core.devices import open_device
 from tmesh.core.numeric import FloatArray
-from tmesh.fusion import Frames, fuse
-from tmesh.fusion.density.rivals import Contest
+from tmesh.fusion import find_frames, fuse
+from tmesh.fusion.frames import ENGINE
 from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES
 from tmesh_lab.experiments.frame_cases import MESHES, WIDE_MESHES, MeshTrial, ViewGraph
-from tmesh_lab.experiments.frame_peers import FrameSolver, Planner, list_peers
+from tmesh_lab.experiments.frame_peers import (
+    Planner,
+    index_links,
+    list_peers,
+    plan_theia,
+    time_best,
+)
+from tmesh_lab.experiments.frame_rules import RULES, switch_off
 from tmesh_lab.experiments.fusion import Row, compute_rms
 from tmesh_lab.experiments.meshes import draw_mesh
+from tmesh_lab.experiments.rotation_graphs import split_graphs
 from tmesh_lab.experiments.solvers import MeanLinks
-
-#: For each rule, a name in `tmesh.fusion.density` and the stand-in that switches the rule off.
-RULES: dict[str, tuple[str, Any]] = {
-    "trust by triangles": ("triangles.POWERS", ()),
-    "powers of the trust": ("triangles.POWERS", 8 * (1,)),
-    "rescaling": ("gossip.rescale_qubits", lambda qubits, _: qubits),
-    "a strong link for each agent": ("gossip.QubitGossip._balance_weights", lambda _, given: given),
-    "interference": ("interference.WIDTHS", ()),
-    "repeating the last gossip": ("interference.MAX_PASSES", 1),
-    "soft weights": ("interference.SOFTNESS", math.inf),
-    "rivals": ("rivals.Jury.hold_contest", lambda _, own, *__: Contest(own, [], True)),
-    "strain": ("rivals.MAX_STRAIN", math.inf),
-    "counting agents first": ("rivals.Jury.rank_links", lambda _, kept: (0, np.sum(~kept))),
-    "doubt by equal rivals": (
-        "rivals.Jury.weigh_rivals",
-        lambda jury, _: (np.zeros(jury.links.agents, bool), False),
-    ),
-    "doubt by disputed bridges": (
-        "collapse.mark_firm",
-        lambda links, kept, doubtful: links.mark_largest_part(kept) & ~doubtful,
-    ),
-}
-
-_ENGINE = "ecpix5-tensor"
-
-
-def switch_off(rule: str | None) -> contextlib.AbstractContextManager[Any]:
-    """Return a context in which arithmetic 4 lacks one of the `RULES`, or none."""
-    if rule is None:
-        return contextlib.nullcontext()
-    name, stand_in = RULES[rule]
-    return mock.patch(f"tmesh.fusion.density.{name}", stand_in)
+from tmesh_lab.experiments.wide_meshes import measure_distances
 
 
 def count_off(errors: Sequence[FloatArray]) -> int:
@@ -72,8 +47,9 @@ def measure_lies(seeds: range, with_gtsam: bool) -> Iterator[Row]:
         counts = {"arithmetic 4": count_off([errors for _, errors, _ in scores])}
         with switch_off("rivals"):
             counts["without rivals"] = count_off([errors for _, errors, _ in _score_trials(trials)])
-        older = [trial.measure_errors(fuse(trial.evidence, arithmetic=3).value) for trial in trials]
-        counts["arithmetic 3"] = count_off(older)
+        for name, version in ("arithmetic 3", 3), ("default", None):
+            values = [fuse(trial.evidence, arithmetic=version).value for trial in trials]
+            counts[name] = count_off([*map(MeshTrial.measure_errors, trials, values)])
         for name, plan in list_peers(with_gtsam).items():
             planned = [(trial, plan(trial.links)) for trial in trials]
             counts[name] = count_off([t.measure_errors(p.read(p.solve())) for t, p in planned])
@@ -103,22 +79,38 @@ def measure_ablations(seeds: range, paths: Sequence[Path]) -> Iterator[Row]:
         yield row
 
 
-def measure_graphs(paths: Sequence[Path], with_gtsam: bool) -> Iterator[Row]:
-    """Yield the errors and the time of each solver on each view graph."""
-    for path in paths:
-        graph = ViewGraph.read(path)
-        for name, plan in {
-            "T-MESH": _plan_fusion(graph.evidence, 4),
-            **list_peers(with_gtsam),
-        }.items():
-            solve, read = plan(graph.links)
-            errors = graph.measure_errors(read(solve()))
+def measure_graphs(seeds: range, paths: Sequence[Path], with_gtsam: bool) -> Iterator[Row]:
+    """Yield T-MESH's results on each clean graph, and each solver's on each view graph."""
+    graphs, others = split_graphs(paths)
+    for graph in graphs:
+        found, weighted = graph.find_frames(), graph.find_frames(graph.weights)
+        off, share = graph.try_false_closures(seeds)
+        theia = time_best(plan_theia(index_links(graph.pairs, graph.rotations)).solve, 5)
+        yield {
+            "graph": graph.name,
+            "with a frame, %": 100 * float(found.backed * found.granted.mean()),
+            "median, °": float(np.median(measure_distances(found.frames, graph.reference))),
+            "with weights, °": float(
+                np.median(measure_distances(weighted.frames, graph.weighted_reference))
+            ),
+            "time, Theia = 1": time_best(graph.find_frames, 5) / theia,
+            "false closures: runs off": off,
+            "backed frames, %": 100 * share,
+        }
+    for path in others:
+        view = ViewGraph.read(path)
+        results = {"T-MESH": (view.find_frames(), time_best(partial(find_frames, *view.arrays), 3))}
+        for name, plan in list_peers(with_gtsam).items():
+            solve, read = plan(view.links)
+            results[name] = read(solve()), _time_peer(plan, view.links, 1 if name == "GTSAM" else 3)
+        for name, (frames, seconds) in results.items():
+            errors = view.measure_errors(frames)
             yield {
                 "graph and solver": f"{path.stem}, {name}",
-                "cameras, %": 100 * len(errors) / len(graph.truth),
+                "cameras, %": 100 * len(errors) / len(view.truth),
                 "median, °": float(np.median(errors)),
                 "mean, °": float(errors.mean()),
-                "time, ms": round(1e3 * _time_best(plan, graph.links, 1 if name == "GTSAM" else 3)),
+                "time, ms": round(1e3 * seconds),
             }
 
 
@@ -127,18 +119,21 @@ def measure_speed(seeds: range, agents: int = 1000) -> Iterator[Row]:
     from tmesh_sim import board_time
 
     trial = MeshTrial(draw_mesh(agents, seeds[0], agents * 14 // 100, "deceive"))
-    call, model = partial(fuse, trial.evidence, None), open_device("model", _ENGINE)
-    _, recording = board_time.record_call(CONFIGS[_ENGINE], call)
+    call, model = partial(fuse, trial.evidence, None), open_device("model", ENGINE)
+    _, recording = board_time.record_call(CONFIGS[ENGINE], call)
     hosts = [board_time.measure_host(recording, call) for _ in range(5)]
-    plans = {f"arithmetic {n} on `model`": _plan_fusion(trial.evidence, n) for n in (4, 3, 1)}
-    plans |= list_peers(with_gtsam=False)
-    times = {name: _time_best(plan, trial.links, 5) for name, plan in plans.items()}
+    calls: dict[str, Callable[[], object]] = {
+        f"arithmetic {n} on `model`": partial(call, arithmetic=n) for n in (4, 3, 1)
+    }
+    calls["`find_frames` on `model`"] = partial(find_frames, *ViewGraph(trial.links, {}).arrays)
+    times = {name: time_best(each, 5) for name, each in calls.items()}
+    times |= {name: _time_peer(plan, trial.links, 5) for name, plan in list_peers(False).items()}
     times["arithmetic 4 on `model`, in the core's commands"] = min(
         _time_commands(model, call) for _ in range(5)
     )
     host = min(hosts, key=lambda each: each.total)
-    board = board_time.time_call(CONFIGS[_ENGINE], call, host)
-    for name, seconds in {f"arithmetic 4 on `{_ENGINE}`": board, **times}.items():
+    board = board_time.time_call(CONFIGS[ENGINE], call, host)
+    for name, seconds in {f"arithmetic 4 on `{ENGINE}`": board, **times}.items():
         yield {"solver": name, "time, ms": round(1e3 * seconds), "board = 1": seconds / board}
 
 
@@ -163,14 +158,8 @@ def _summarise_scores(scores: Sequence[tuple[float, FloatArray, FloatArray]]) ->
     return {"with a frame, %": framed, "error, least squares = 1": ours / least}
 
 
-def _plan_fusion(evidence: Sequence[Frames | None], arithmetic: int) -> Planner:
-    solver = FrameSolver(partial(fuse, evidence, arithmetic=arithmetic), lambda fused: fused.value)
-    return lambda _: solver
-
-
-def _time_best(plan: Planner, links: MeanLinks, turns: int) -> float:
-    clock = time.process_time
-    return min(timeit.timeit(plan(links).solve, "gc.enable()", clock, 1) for _ in range(turns))
+def _time_peer(plan: Planner, links: MeanLinks, turns: int) -> float:
+    return min(time_best(plan(links).solve, 1) for _ in range(turns))
 
 
 def _time_commands(device: Any, call: Callable[[Any], object]) -> float:

@@ -185,7 +185,9 @@ def refine_frames(
         pulls = weighted @ (frames[pairs[:, 0]].inv() * rotations * frames[pairs[:, 1]]).as_rotvec()
         # Conjugate gradients are fast on just those meshes whose factors would fill the memory.
         if factors is None:
-            steps, failures = zip(*(cg(laplacian, pull, maxiter=400) for pull in pulls.T))
+            steps, failures = zip(
+                *(cg(laplacian, pull, maxiter=400) for pull in pulls.T), strict=True
+            )
             if any(failures) or weights is not None:
                 factors = splu(laplacian, "MMD_AT_PLUS_A", 0, options={"SymmetricMode": True})
         step = np.transpose(steps) if factors is None else factors.solve(pulls)

@@ -147,3 +147,11 @@ def list_sightings(survey, mask=slice(None)):
 def list_marked(mask):
     assert mask.dtype == bool
     return np.flatnonzero(mask).tolist()
+
+
+def state_links(pairs, rotations):
+    """Return one-sided evidence with the links that `tmesh.find_frames` takes as arrays."""
+    links = [{} for _ in range(pairs.max() + 1)]
+    for (i, j), turn in zip(pairs.tolist(), rotations, strict=True):
+        links[i][j] = turn
+    return [Frames(own, one_sided=True) for own in links]

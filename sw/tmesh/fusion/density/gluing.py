@@ -85,7 +85,8 @@ def fade_misses(
     """Return the frames after a short gossip, in which links fade whose ends disagree."""
     misses, turns = links.find_misses(frames)[1:], np.zeros((3, links.agents))
     fits = np.maximum(1 - motions.dot(misses, misses) * (4 / (FADED * FADED * links.limit)), 0)
-    shares = share_weights(links.ends, trust, sum_weights(links.ends, trust, links.agents))
+    weights = np.sqrt(np.sqrt(trust))  # links that fit are about equally precise
+    shares = share_weights(links.ends, weights, sum_weights(links.ends, weights, links.agents))
     ShortGossip(links.ends, shares * fits * fits, links.agents, core).spread_misses(turns, misses)
     return apply_turns(turns, frames)
 
@@ -105,7 +106,8 @@ def _gossip_from_random(
         trust = balance_weights(links.ends, trust, links.agents)
         trust[above.joins[above.joins >= 0]] = 1
     gossip = QubitGossip(links, core, traced=False)
-    return fade_links(gossip, links, gossip.settle_qubits(draw_qubits(links, core), trust), trust)
+    settle = gossip.settle_qubits if above.total == 1 else gossip.diffuse_qubits
+    return fade_links(gossip, links, settle(draw_qubits(links, core), trust), trust)
 
 
 @compiled

@@ -18,6 +18,7 @@ from tmesh.fusion.core import CountingCore
 from tmesh.fusion.density.qubits import encode_frames, read_frames, rescale_qubits
 from tmesh.fusion.density.weights import balance_weights
 from tmesh.fusion.schedule import count_sweeps, limit_sweeps
+from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.links import Links
 from tmesh.support.compiled import compiled
 
@@ -62,6 +63,17 @@ class QubitGossip:
         batches = np.array_split(tangents, -(-len(tangents) // SWEEPS_PER_RESCALE))
         for batch in [*batches, *batches]:  # the coupling falls twice
             qubits = rescale_qubits(self._run_sweeps(qubits, weights, batch), self._core.f)
+        return read_frames(qubits, self._core)
+
+    def diffuse_qubits(self, qubits: IntArray, trust: FloatArray) -> FloatArray:
+        """Do the work of `settle_qubits` for a large mesh that is only a few hops wide.
+
+        Its false links are still trusted, and would erase the qubits at a strong coupling.
+        """
+        weights = balance_weights(self._ends, trust, len(qubits))
+        tangents = np.full(4, min(len(qubits) / motions.sum_all(weights), 1))
+        for _ in range(max(self._sweeps // 3, 5)):
+            qubits = rescale_qubits(self._run_sweeps(qubits, weights, tangents), self._core.f)
         return read_frames(qubits, self._core)
 
     def adjust_frames(self, frames: FloatArray, weights: FloatArray) -> FloatArray:

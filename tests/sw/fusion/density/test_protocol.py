@@ -16,7 +16,7 @@ from tmesh.core.devices.model import GoldenDevice, ModelDevice
 from tmesh.fusion import encode_evidence, frames
 from tmesh.simulation.swarm.sensors import frame_errors
 from tmesh_lab.experiments.frame_cases import MESHES, WIDE_MESHES, MeshTrial, spoil_links
-from tmesh_lab.experiments.frame_tables import switch_off
+from tmesh_lab.experiments.frame_rules import switch_off
 from tmesh_lab.experiments.meshes import draw_mesh
 
 fuse = functools.partial(tmesh.fuse, arithmetic=4)

@@ -1,0 +1,85 @@
+"""`tmesh.find_frames` takes arrays as users have them, and explains each agent and each bad row."""
+
+import numpy as np
+import pytest
+from scipy.spatial.transform import Rotation
+
+import tmesh
+
+TRIANGLE, UNTURNED = [[0, 1], [1, 2], [0, 2]], Rotation.identity(3)
+
+
+def turn(*yaws):
+    return Rotation.from_euler("z", np.c_[list(yaws)], degrees=True)
+
+
+def read_yaws(found):
+    return found.frames.as_rotvec(degrees=True)[:, 2]
+
+
+@pytest.mark.parametrize("convert", [lambda turns: turns, Rotation.as_matrix, list])
+@pytest.mark.parametrize("agents", [12, 100])
+def test_rows_may_repeat_in_any_order_and_direction(agents, convert):
+    rng = np.random.default_rng(0)
+    truth, pairs = Rotation.random(agents, rng=rng), rng.integers(agents, size=(12 * agents, 2))
+    pairs = pairs[pairs[:, 0] != pairs[:, 1]].astype(np.uint16)
+    rotations = truth[pairs[:, 0]] * truth[pairs[:, 1]].inv()
+    rotations[[3, 50]] = Rotation.random(2, rng=rng)
+    found = tmesh.find_frames(pairs, convert(rotations))
+    assert found.backed
+    assert np.flatnonzero(~found.kept).tolist() == [3, 50]
+    assert found.frames.approx_equal(truth * truth[0].inv(), 0.1, degrees=True).all()
+
+
+@pytest.mark.parametrize("unit", [1e-200, 1, 1e200])
+def test_a_cycles_miss_goes_to_its_links_by_their_variances(unit):
+    found = tmesh.find_frames(TRIANGLE, turn(0, 0, -6), unit / np.array([1, 2, 3]))
+    assert read_yaws(found) == pytest.approx([0, 1, 3], abs=0.03)
+
+
+def test_repeats_add_their_weights():
+    found = tmesh.find_frames([*TRIANGLE, [2, 0]], turn(0, 0, -4, 6))
+    assert read_yaws(found) == pytest.approx([0, 2, 4], abs=0.03)
+
+
+def test_each_agent_without_a_frame_has_a_reason_and_the_identity():
+    pairs = [[1, 2], [2, 3], [1, 3], [4, 5], [1, 6], [2, 6], [6, 2], [3, 7]]
+    found = tmesh.find_frames(pairs, turn(-10, -10, -20, 5, 0, 90, -90, 0), [1] * 7 + [0])
+    reasons = ["unlinked", "", "", "", "disconnected", "disconnected", "disputed", "unlinked"]
+    assert found.reasons.tolist() == reasons
+    assert found.granted.tolist() == [not reason for reason in reasons]
+    assert read_yaws(found) == pytest.approx([0, 0, 10, 20, 0, 0, 0, 0], abs=0.05)
+
+
+@pytest.mark.parametrize("agents", [5, 100])
+def test_random_links_are_not_backed(agents):
+    pairs = np.transpose(np.triu_indices(agents, 1))
+    assert not tmesh.find_frames(pairs, Rotation.random(len(pairs), rng=0)).backed
+
+
+@pytest.mark.parametrize(
+    ("change", "message"),
+    [
+        ({"pairs": [[0, 1], [1, 1], [0, 2]]}, r"pairs\[1\] must join two different"),
+        ({"pairs": [[0, 1], [1, 2], [-1, 2]]}, r"pairs\[2\] must be two whole"),
+        ({"pairs": [[0, 1.5], [1, 2], [0, np.nan]]}, r"pairs\[0\] must be two whole"),
+        ({"pairs": [[0, 1], [1, 2**40], [0, 2]]}, r"pairs\[1\] .* 16,777,215"),
+        ({"pairs": np.transpose(TRIANGLE)}, r"not \(2, 3\)"),
+        ({"pairs": []}, "m ≥ 1"),
+        ({"pairs": [["a", "b"]]}, "real numbers"),
+        ({"pairs": [[0, 1], [2]]}, "differ in length"),
+        ({"rotations": UNTURNED[:2]}, "each of the 3 pairs, not 2"),
+        ({"rotations": UNTURNED.as_quat()}, r"SciPy Rotation.*not \(3, 4\)"),
+        ({"rotations": np.multiply.outer([1, -1, 1], np.eye(3))}, r"rotations\[1\]"),
+        ({"rotations": np.multiply.outer([1, 1, np.nan], np.eye(3))}, r"rotations\[2\]"),
+        ({"weights": [1, -1, 1]}, r"weights\[1\]"),
+        ({"weights": [1, 1, np.nan]}, r"weights\[2\]"),
+        ({"weights": np.ma.masked_equal([1, 2, 3], 2)}, r"weights\[1\] is masked"),
+        ({"weights": [0, 0, 0]}, "all are 0"),
+        ({"tolerance_degrees": 0}, "tolerance"),
+    ],
+)
+def test_bad_input_gets_one_line(change, message):
+    with pytest.raises(tmesh.InvalidInput, match=message) as caught:
+        tmesh.find_frames(**{"pairs": TRIANGLE, "rotations": UNTURNED} | change)
+    assert "\n" not in str(caught.value)

@@ -1,0 +1,35 @@
+"""A bare `tmesh.fuse` corrects wrong frames, keeps right ones, and explains missing ones."""
+
+import pytest
+from scipy.spatial.transform import Rotation
+
+import tmesh
+from tests.sw.fusion.builders import state_yaws
+from tmesh_lab.experiments.frame_cases import MESHES, MeshTrial
+
+
+def test_wrong_frames_of_the_default_are_replaced_unless_the_caller_chose(caplog):
+    trial = MeshTrial(MESHES["grid of 64, 5 % random"](4003))
+    for choice in {"arithmetic": 1}, {"config": "default"}, {"device": "model"}:
+        assert trial.measure_errors(tmesh.fuse(trial.evidence, **choice).value).max() > 8
+    assert not caplog.text
+    fused = tmesh.fuse(trial.evidence)
+    assert (fused.corrected, fused.backed) == (True, True)
+    assert trial.measure_errors(fused.value).max() < 8
+    assert "arithmetic 4" in caplog.text
+
+
+def test_right_frames_keep_their_digest_although_they_are_contested():
+    evidence = MESHES["5, 1 deceive-one"](0).to_evidence()
+    fused = tmesh.fuse(evidence)
+    assert (fused.contested, fused.corrected) == (True, False)
+    assert fused == tmesh.fuse(evidence, arithmetic=1)
+
+
+@pytest.mark.parametrize("arithmetic", [None, 3, 4])
+def test_each_agent_without_a_frame_has_a_reason(arithmetic):
+    evidence = state_yaws(dict.fromkeys([(0, 1), (1, 2), (0, 2), (3, 4)], 0))
+    fused = tmesh.fuse(
+        [*evidence, tmesh.Frames({0: Rotation.identity()}), None], arithmetic=arithmetic
+    )
+    assert fused.withheld == {3: "disconnected", 4: "disconnected", 5: "unmatched", 6: "unlinked"}
