@@ -37,7 +37,6 @@ WIDE_RULES: dict[str, tuple[str, Any]] = {
     "standing": ("standing.POWER", 0),
     "a least standing": ("standing.PRIOR", 0),
     "less standing for many links": ("standing.BUSY", math.inf),
-    "weakening weak bundles": ("hyperedges.WEAK", 1e-99),
     "ending at a narrow level": ("gluing.NARROW", 2),
     "gossip in the gluing": ("gluing.fade_misses", lambda _, __, frames, ___: frames),
     "any short gossip": ("short_gossip.STRENGTHS", (0, 0)),
@@ -46,12 +45,14 @@ WIDE_RULES: dict[str, tuple[str, Any]] = {
     "agreeing within the noise": ("mending.NOISES", math.inf),
     "polish": ("polish.Hierarchy.polish_frames", lambda _, __, frames, ___: (frames, True)),
     "soft weights in the polish": ("pruning.SOFTNESS", 1e99),
-    "readmitting": ("pruning.DEVIATIONS", 0),
+    "discounting noisy agents": ("pruning.DISCOUNTS", 0),
+    "readmitting": ("pruning.DEVIATIONS", 1e-9),
     "rivals for the whole mesh": ("protocol.MAX_CONTEST", (0, 0)),
     "barring rivals by votes": ("rivals.MAX_VOTES", 1e99),
     "doubt by local rivals": ("mending.DOUBT", 1e99),
-    "doubt of loose links": ("collapse.MANY_PRUNED", math.inf),
-    "doubt of alike links": ("collapse.ALIKE", 1),
+    "doubt of loose links": ("holding.MANY_FALSE", math.inf),
+    "doubt of alike links": ("holding.ALIKE", 1),
+    "doubt of suspects": ("holding.SUSPECT", math.inf),
 }
 
 

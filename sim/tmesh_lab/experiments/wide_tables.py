@@ -59,14 +59,19 @@ def measure_wide(seeds: range, sizes: Sequence[int] = SIZES) -> Iterator[Row]:
 
 def measure_hyperedges(seeds: range, paths: Sequence[Path]) -> Iterator[Row]:
     """Yield the results on wide meshes and real graphs, without each of the `WIDE_RULES`."""
-    lies = [LIES[label] for label in ("30 % random", "deceive", "invent-turned")]
+    lies = [LIES[label] for label in ("30 % random", "deceive", "invent-turned", "bias")]
     cases = itertools.product(SHAPES, (100, 2000), lies, seeds)
     meshes = [draw_wide_mesh(shape, agents, *lie, seed) for shape, agents, lie, seed in cases]
+    meshes += [draw_wide_mesh("random neighbours", 10_000, *lies[0], seeds[0])]
     graphs, others = split_graphs(paths)
     views = {path.stem: ViewGraph.read(path) for path in others}
+    _summarise_runs([*map(_run_mesh, meshes)])  # keeps the least squares out of the times
     for rule in (None, *WIDE_RULES):
         with switch_off(rule):
+            start = time.process_time()
             row: Row = {"without": rule or "nothing", **_summarise_runs([*map(_run_mesh, meshes)])}
+            del row["most steps"]
+            row["time, s"] = round(time.process_time() - start, 1)
             if graphs:
                 row["clean graphs: pruned links"] = sum(
                     int((~g.find_frames().kept).sum()) for g in graphs

@@ -15,6 +15,7 @@ from tmesh.fusion.density.interference import Candidate
 from tmesh.fusion.density.polish import weight_frames
 from tmesh.fusion.density.rivals import Jury, Score
 from tmesh.fusion.density.triangles import check_triangles
+from tmesh.fusion.density.weights import sum_weights
 from tmesh.fusion.frame_mesh import FrameMesh, build_mesh
 from tmesh.fusion.frames import ENGINE
 from tmesh.fusion.kind import Link, Testimony
@@ -48,7 +49,10 @@ def correct_frames(fused: Fused, reports: Decoded, agents: int, faults: int) -> 
         core = CountingCore(device)
         mesh = _rebuild_mesh(reports, core)
         (old, had), (new, has) = _read_frames(mesh, fused), _read_frames(mesh, second)
-        if _measure_gap(old[:, had & has], new[:, had & has]) <= mesh.links.limit:
+        # An agent whose links support two frames, as a liar's may, proves neither result wrong.
+        lost = _mark_kept(mesh, fused) & ~_mark_kept(mesh, second)
+        clear = had & has & (sum_weights(mesh.links.ends, lost, len(had)) < 2)
+        if _measure_gap(old[:, clear], new[:, clear]) <= mesh.links.limit:
             return fused
         jury = Jury(
             mesh.links, mesh.mark_authors(), check_triangles(mesh.links, core).noise, faults

@@ -67,6 +67,17 @@ def _state_links() -> list[Frames]:
     return [Frames(stated) for stated in links]
 
 
+def _state_sequence() -> list[Frames]:
+    """Return 70 agents in a row with small errors, of which every fifth has a false link."""
+    bodies = [Rotation.from_quat([i % 7, 2 - i % 5, 0.3 + i / 9, 3.1]) for i in range(70)]
+    links: list[dict[int, Rotation]] = [{} for _ in bodies]
+    for i, j in itertools.combinations(range(70), 2):
+        if j - i < 4:
+            error = [i % 3, -(j % 4), 1, 2 if (i % 5, j - i) == (0, 2) else 300]
+            links[i][j] = Rotation.from_quat(error) * bodies[i] * bodies[j].inv()
+    return [Frames(stated, one_sided=True) for stated in links]
+
+
 def _state_sightings(*, anchored: bool) -> list[Sightings]:
     """Return five views with small errors, in which agent 3 lies about half of what it sees."""
     places = np.array(
@@ -104,3 +115,6 @@ SAMPLES = {
     ),
     "trail": SampleSwarm(record_sample, 4 * ("c78f29f30cfc1822",), partial(record_sample, 18)),
 }
+
+#: Frames on hyperedges, which only arithmetic 4 has.
+WIDE_SAMPLE = SampleSwarm(_state_sequence, ("9c0e5c3bfbf4a121",))

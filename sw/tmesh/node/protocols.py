@@ -89,7 +89,7 @@ class Sections(NodeProtocol):
         self.f, self.arithmetic, self.beat = rules.f, rules.arithmetic, rules.beat
 
     async def prepare(self) -> None:
-        await compile_fusion(self._rules)
+        await compile_fusion(self._rules, len(self._genesis.keys))
 
     def accepts_device(self, config: CoreConfig) -> bool:
         return config.f == self.f or not (config.lanes or config.folded or config.tensor_interval)

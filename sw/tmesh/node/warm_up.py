@@ -16,6 +16,7 @@ from tmesh.consensus.genesis import SectionRules
 from tmesh.core.config import CoreConfig
 from tmesh.core.devices import Device, open_device
 from tmesh.fusion import KINDS
+from tmesh.fusion.density.gluing import MAX_HYPEREDGE
 from tmesh.support.errors import FileError, ToolError
 from tmesh.support.files import cache_folder
 from tmesh.support.threads import count_threads
@@ -28,7 +29,7 @@ def open_model(rules: SectionRules) -> Device:
     return open_device("model", CoreConfig(f=rules.f).with_arithmetic(rules.arithmetic))
 
 
-async def compile_fusion(rules: SectionRules) -> None:
+async def compile_fusion(rules: SectionRules, agents: int = 0) -> None:
     """Compile the fusion of all kinds but trails in a worker thread, or load it from the disk.
 
     That happens once in a process. Raises `ToolError` if the compiled code gives wrong bits.
@@ -36,6 +37,8 @@ async def compile_fusion(rules: SectionRules) -> None:
     count_threads()  # a bad setting stops the node now, and not at its first trail
     config = open_model(rules).config
     await asyncio.get_running_loop().run_in_executor(None, _compile, config)
+    if config.arithmetic == 4 and agents > MAX_HYPEREDGE:
+        await asyncio.get_running_loop().run_in_executor(None, _compile_hyperedges)
 
 
 def fill_cache() -> None:
@@ -44,6 +47,7 @@ def fill_cache() -> None:
     from tmesh.support.machine_code import failures
 
     _compile(CoreConfig())
+    _compile_hyperedges()
     _compile_trails()
     compile_matrix_kernels()
     if failures:
@@ -78,6 +82,15 @@ class TrailKernels:
         self.is_ready, waiting, self._waiting = True, self._waiting, []
         for call in (job.result, *waiting):
             self._run(call)
+
+
+@functools.cache
+def _compile_hyperedges() -> None:
+    from tmesh.fusion.samples import WIDE_SAMPLE
+
+    device = open_device("model", CoreConfig(arithmetic=4))
+    if WIDE_SAMPLE.compute_digest(device) != WIDE_SAMPLE.digests[-1]:
+        raise _blame_compiler("the sample of hyperedges")
 
 
 @functools.cache

@@ -67,7 +67,7 @@ def glue_sections(links: Links, trust: FloatArray, core: CountingCore) -> list[L
         votes[0] *= np.sign(second - first)
         polls = hold_polls(above.bundles[is_across], votes, trust[is_across], limit, core)
         links = links.relink(above.total, above.ends, polls.rotations)
-        trust = above.weaken_bundles(polls.support)
+        trust = polls.support
 
 
 def descend_levels(levels: list[LocalSections], core: CountingCore) -> FloatArray:

@@ -9,15 +9,12 @@ from typing import NamedTuple
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
-from tmesh.fusion.density.weights import LEAST_TRUST, balance_weights, find_best_weights
+from tmesh.fusion.density.weights import find_best_weights
 from tmesh.fusion.sheaf.walks import Adjacency, sort_keys
 from tmesh.support.compiled import compiled
 
 #: A link is *strong* from this share of the greatest weights at its ends, by their geometric mean.
 STRONG = 0.5
-
-#: A bundle is *weak* below this share.
-WEAK = 1 / 16
 
 
 class Hyperedges(NamedTuple):
@@ -33,14 +30,6 @@ class Hyperedges(NamedTuple):
     def mark_across(self) -> BoolArray:
         """Mark the links (m,) that join two hyperedges."""
         return np.asarray(self.bundles < self.ends.shape[1])
-
-    def weaken_bundles(self, trust: FloatArray) -> FloatArray:
-        """Lower the `trust` (b,) of weak bundles further.
-
-        Invented links span the mesh, so they add up faster from level to level than true ones.
-        """
-        balance = balance_weights(self.ends, trust, self.total)
-        return trust * np.minimum(balance / WEAK, 1) + LEAST_TRUST
 
     def sum_bundles(self, values: FloatArray) -> FloatArray:
         """Sum the links' `values` (m,) within each bundle."""

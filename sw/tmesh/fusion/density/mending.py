@@ -140,4 +140,4 @@ class Mender:
                 return
             above = form_hyperedges(ends, Adjacency.from_ends(total, ends), trust)
             ends, total, groups = above.ends, above.total, above.groups[groups]
-            trust, votes = above.weaken_bundles(above.sum_bundles(trust)), above.sum_bundles(votes)
+            trust, votes = above.sum_bundles(trust), above.sum_bundles(votes)

@@ -9,12 +9,13 @@ import numpy as np
 from tmesh.core.numeric import BoolArray
 from tmesh.fusion import states
 from tmesh.fusion.core import CountingCore
-from tmesh.fusion.density.collapse import FrameCollapse, collapse_mixtures, mark_unheld
+from tmesh.fusion.density.collapse import FrameCollapse, collapse_mixtures
 from tmesh.fusion.density.gluing import MAX_HYPEREDGE, descend_levels, glue_sections
 from tmesh.fusion.density.gossip import QubitGossip
+from tmesh.fusion.density.holding import mark_held
 from tmesh.fusion.density.interference import fade_links, prune_links
 from tmesh.fusion.density.mending import Mender
-from tmesh.fusion.density.pruning import prune_wide_links
+from tmesh.fusion.density.pruning import discount_noisy, prune_wide_links
 from tmesh.fusion.density.qubits import draw_qubits
 from tmesh.fusion.density.recording import Recorder
 from tmesh.fusion.density.rivals import Contest, Jury
@@ -93,7 +94,8 @@ def _gossip_on_hyperedges(
         contest = jury.hold_contest(contest.winner, polish, core, credit.votes)
     winner, (doubtful, is_ambiguous) = contest.winner, jury.weigh_rivals(contest)
     doubtful |= mender.mark_doubtful(winner.frames)
-    doubtful = mark_unheld(links, winner, credit.confirmed, doubtful)
+    doubtful = ~mark_held(links, winner, credit.confirmed, doubtful)
+    contest = contest._replace(winner=discount_noisy(links, winner, core))
     return contest, doubtful, is_ambiguous or winner.is_guess
 
 

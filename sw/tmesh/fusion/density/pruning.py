@@ -11,8 +11,9 @@ import numpy as np
 from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.density.interference import Candidate
-from tmesh.fusion.density.polish import Hierarchy
+from tmesh.fusion.density.polish import Hierarchy, weight_frames
 from tmesh.fusion.density.triangles import Triangles
+from tmesh.fusion.density.weights import sum_weights
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.links import Links
 
@@ -25,6 +26,13 @@ DEVIATIONS = 4
 
 #: Below this variance of its other paths, in units of its own, a link is outvoted and not missed.
 _LEAST_VARIANCE = 0.4
+
+#: An agent is *noisy* beyond this multiple of the median agent's mean squared miss. Its links then
+#: lose weight by the eighth power, in so many passes.
+NOISY, DISCOUNTS = 1.3, 2
+
+#: That needs agents with so many links, of which this share is noisy beyond chance.
+_LEAST_DEGREE, _NOISY_SHARE = 6, 0.02
 
 _MAX_PASSES, _STAND_INS = 6, 4
 
@@ -57,10 +65,8 @@ def prune_wide_links(
         allowed = np.minimum(DEVIATIONS * DEVIATIONS * noise, limit * (1 + variances))
         is_explained = (misses[~kept] <= allowed * (1 + variances)) & (variances < np.inf)
         readmitted[~kept] = is_explained & (variances > _LEAST_VARIANCE)
-        # Among many false links, some would pass for noise. Only near misses then get a chance.
-        if not is_bold and 2 * np.count_nonzero(readmitted) <= len(variances):
-            readmitted &= misses <= 2 * limit
-        readmitted &= ~tried
+        # Among many false links, some would pass for noise, so it must explain most misses.
+        readmitted &= ~tried & (is_bold or 2 * np.count_nonzero(readmitted) > len(variances))
         tried |= readmitted
         is_bold |= bool((misses[readmitted] > 4 * limit).any())
         if not (has_failed or readmitted.any()):
@@ -68,6 +74,29 @@ def prune_wide_links(
     # A gross miss is noise only in a mesh that has no false link, and no more noise than stated.
     is_guess = is_bold and bool(4 * noise > limit or not kept.all())
     return Candidate(frames, misses, kept, is_settled, is_guess)
+
+
+def discount_noisy(links: Links, fit: Candidate, core: CountingCore) -> Candidate:
+    """If some agents are clearly noisier than the rest, fit the frames almost without them.
+
+    A lie within the tolerance prunes no link, but adds up across a wide mesh.
+    """
+    degrees = sum_weights(links.ends, fit.kept, links.agents)
+    for _ in range(DISCOUNTS * (np.median(degrees) >= _LEAST_DEGREE)):
+        means = sum_weights(links.ends, fit.misses * fit.kept, links.agents) / degrees.clip(1)
+        ratios = means / max(np.median(means), links.limit / 64)
+        # A squared miss scatters by up to √2 times its mean, and by √⅔ times with three axes.
+        if np.mean((ratios - 1) * np.sqrt(degrees) > 3.5) < _NOISY_SHARE:
+            break
+        kept = links.select(fit.kept)
+        excess = np.maximum(ratios / NOISY, 1)[kept.ends].max(axis=0)
+        weights = np.maximum(1 / np.multiply.reduce([excess] * 8), 1 / 256)
+        weights *= _weigh_misses(links.limit, fit.kept, ~fit.kept, fit.misses)[fit.kept]
+        frames, is_settled = weight_frames(kept, weights, fit.frames, core)
+        fit = fit._replace(
+            frames=frames, misses=links.measure_misses(frames), is_settled=is_settled
+        )
+    return fit
 
 
 def _weigh_misses(

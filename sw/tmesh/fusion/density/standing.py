@@ -12,7 +12,7 @@ from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.fusion.core import CountingCore
 from tmesh.fusion.density.squares import count_squares
 from tmesh.fusion.density.triangles import MAX_TRIANGLES, ONE_SIDED, Triangles
-from tmesh.fusion.density.weights import LEAST_TRUST, sum_weights
+from tmesh.fusion.density.weights import sum_weights
 from tmesh.fusion.sheaf.links import Links
 
 #: A link's vote is this power of the standing of each end.
@@ -49,7 +49,7 @@ def credit_links(
     votes = first * second * np.where(authors[0] & authors[1], 1, ONE_SIDED)
     # Without a cycle, a link of a chain counts most: a false loop closure makes two branch points.
     shares = (closed + 1 / (few * few)) / np.minimum(many, MAX_TRIANGLES + 1)
-    return Credit(closed > 0, votes, _cap_weights(votes * shares * shares) + LEAST_TRUST)
+    return Credit(closed > 0, votes, _cap_weights(votes * shares * shares))
 
 
 def _cap_weights(weights: FloatArray) -> FloatArray:

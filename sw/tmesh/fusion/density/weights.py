@@ -5,9 +5,6 @@ import numpy as np
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.support.compiled import compiled
 
-#: Keeps products of weights far from underflow.
-LEAST_TRUST = 1e-30
-
 
 def sum_weights(ends: IntArray, weights: FloatArray | BoolArray, agents: int) -> FloatArray:
     """Sum the weights at each agent."""

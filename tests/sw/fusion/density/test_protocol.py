@@ -87,12 +87,10 @@ def test_a_strain_exposes_a_twist_that_prunes_few_links():
         assert trial.measure_errors(fuse(trial.evidence).value).max() > 6
 
 
-def test_the_gossip_alone_settles_a_wide_grid_before_its_qubits_decay():
+def test_the_gossip_alone_settles_a_wide_grid():
     trial = MeshTrial(WIDE_MESHES["grid of 400, 5 % random"](200))
     with switch_off("rivals"):
         errors = trial.measure_errors(fuse(trial.evidence).value)
-        with switch_off("rescaling"):
-            assert len(fuse(trial.evidence).value) < 360
     assert len(errors) > 380
     assert errors.max() < 8
 

@@ -59,6 +59,8 @@ def test_the_steps_for_each_link_do_not_grow_with_a_mesh_of_deceivers(agents):
 def test_strangers_without_short_cycles_agree_by_the_gossip_alone():
     with switch_off("rejoining blocks"), switch_off("moving outvoted hyperedges"):
         _, result = score(draw("random neighbours", 6000, "random", 0.3))
+        with switch_off("rescaling"):  # the false links then erase the qubits
+            assert score(draw("random neighbours", 6000, "random", 0.3))[1].framed < 0.9
     assert not result.is_off
     assert result.framed >= 0.97
 
@@ -184,3 +186,10 @@ def test_only_the_scan_of_a_room_with_few_false_links_is_backed(name):
             found.frames[found.granted], Rotation.from_quat(truth[found.granted])
         )
         assert np.mean(errors > 30) <= 0.1
+
+
+def test_agents_that_bias_their_links_within_the_tolerance_lose_their_weight():
+    _, result = score(mesh := draw("cube", 1000, "bias", 0.14))
+    assert result.error < 1.5 * result.least_error
+    with switch_off("discounting noisy agents"):
+        assert score(mesh)[1].error > 2 * result.least_error
