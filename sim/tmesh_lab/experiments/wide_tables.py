@@ -62,15 +62,17 @@ def measure_hyperedges(seeds: range, paths: Sequence[Path]) -> Iterator[Row]:
     lies = [LIES[label] for label in ("30 % random", "deceive", "invent-turned", "bias")]
     cases = itertools.product(SHAPES, (100, 2000), lies, seeds)
     meshes = [draw_wide_mesh(shape, agents, *lie, seed) for shape, agents, lie, seed in cases]
-    meshes += [draw_wide_mesh("random neighbours", 10_000, *lies[0], seeds[0])]
+    for shape, agents in ("random neighbours", 10_000), ("square", 60_000):
+        meshes.append(draw_wide_mesh(shape, agents, *lies[0], seeds[0]))
     graphs, others = split_graphs(paths)
     views = {path.stem: ViewGraph.read(path) for path in others}
     _summarise_runs([*map(_run_mesh, meshes)])  # keeps the least squares out of the times
     for rule in (None, *WIDE_RULES):
         with switch_off(rule):
-            start = time.process_time()
-            row: Row = {"without": rule or "nothing", **_summarise_runs([*map(_run_mesh, meshes)])}
+            start, runs = time.process_time(), [*map(_run_mesh, meshes)]
+            row: Row = {"without": rule or "nothing", **_summarise_runs(runs)}
             del row["most steps"]
+            row["steps a link, in the largest mesh"] = round(runs[-1].steps)
             row["time, s"] = round(time.process_time() - start, 1)
             if graphs:
                 row["clean graphs: pruned links"] = sum(
@@ -109,8 +111,8 @@ def measure_scale(seeds: range, scales: Sequence[tuple[int, str]] = SCALES) -> I
                 "with a frame, %": 100 * score.framed,
             }
             steps = round(found.operations["kronecker"] / len(mesh.pairs))
-            own = {"steps a link": steps, "memory, MB": round(peak / 1e6)}
-            yield row | (own if name == "T-MESH" else dict.fromkeys(own, "–"))
+            own: Row = {"steps a link": steps, "memory, MB": round(peak / 1e6)}
+            yield row | {title: own[title] if name == "T-MESH" else "–" for title in own}
 
 
 def draw_scale(rows: Sequence[Row], path: Path) -> None:

@@ -357,8 +357,8 @@ def fuse(
         corrected = [fused.corrected for fused in results[0]]
         used = core_config(ENGINE) if all(corrected) else opened.config
     if any(corrected):
-        where = f"in {sum(corrected):,} of {len(corrected):,} groups, " * (len(corrected) > 1)
-        _remark(remarks, [where + CORRECTED])
+        groups = f"in {sum(corrected):,} of {len(corrected):,} groups, " * (len(corrected) > 1)
+        _remark(remarks, [groups + CORRECTED])
     records = [
         build_record(*pair, faults, frame) for pair in zip(questions, results[0], strict=True)
     ]

@@ -21,7 +21,7 @@ from tmesh.support.compiled import compiled
 #: The mean entropy in nat after each projection, by the number of sweeps.
 Trace = list[tuple[int, float]]
 
-_BATCH = 1 << 16
+_BATCH = 1 << 14
 
 _SIGNED_UNITS = np.concatenate([np.eye(AXES), -np.eye(AXES)], axis=1)
 
@@ -55,15 +55,13 @@ def measure_entropies(links: Links, rotations: FloatArray, core: CountingCore) -
     """
     weights, mixtures = 1 / links.turn_variances, np.zeros((links.agents, 4, 4))
     totals = np.bincount(links.ends.ravel(), np.tile(weights, 2))
-    frames, turns = core.quantise(rotations), core.quantise(links.rotations)
-    agents, others = links.ends.ravel(), links.ends[::-1].ravel()
-    turns, shares = (
-        np.vstack([turns * (1, -1, -1, -1), turns]),
-        np.tile(weights, 2) / totals[agents],
-    )
-    for batch in (slice(start, start + _BATCH) for start in range(0, len(agents), _BATCH)):
-        predictions = core.run_compose(frames.take(others[batch], axis=0), turns[batch])
-        _mix_predictions(agents[batch], np.ascontiguousarray(predictions), shares[batch], mixtures)
+    frames = core.quantise(rotations)
+    for agents, others, sign in (*links.ends, -1), (*links.ends[::-1], 1):
+        for batch in (slice(start, start + _BATCH) for start in range(0, len(links), _BATCH)):
+            turns = core.quantise(links.rotations[:, batch]) * (1, sign, sign, sign)
+            predictions = core.run_compose(frames.take(others[batch], axis=0), turns)
+            own, predictions = agents[batch].copy(), np.ascontiguousarray(predictions)
+            _mix_predictions(own, predictions, weights[batch] / totals[own], mixtures)
     return core.measure_entropies(states.to_complex(core.quantise(mixtures.transpose(2, 0, 1))))
 
 

@@ -113,8 +113,15 @@ class CountingCore:
     def quantise(self, batch: FloatArray) -> IntArray:
         """Round a batch of numbers to Q(2, f) with clipping, and move its first axis last."""
         limit = (2 << self.f) - 1
-        rounded = np.rint(batch * 2**self.f).clip(-limit, limit)
+        rounded = batch * 2.0**self.f
+        np.rint(rounded, out=rounded).clip(-limit, limit, out=rounded)
         return rounded.transpose(*range(1, batch.ndim), 0).astype(np.int64, order="C")
+
+    def quantise_both_ways(self, rotations: FloatArray) -> IntArray:
+        """Round `rotations` (4, m) to quaternions (2m, 4): first those, and then their inverses."""
+        turns = np.tile(self.quantise(rotations), (2, 1))
+        turns[len(turns) // 2 :, 1:] *= -1
+        return turns
 
     def run_pauli_sweeps(
         self, axes: IntArray, links: ColouredLinks, couplings: IntArray

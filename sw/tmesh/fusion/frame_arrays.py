@@ -13,7 +13,7 @@ from tmesh.fusion.core import CountingCore
 from tmesh.fusion.density.polish import weight_frames
 from tmesh.fusion.density.protocol import run_protocol
 from tmesh.fusion.frame_mesh import convert_tolerance, relate_frames
-from tmesh.fusion.frame_rows import check_rows, merge_rows
+from tmesh.fusion.frame_rows import OUTSIDE, check_rows, merge_rows
 from tmesh.fusion.frames import ENGINE
 from tmesh.fusion.kinds import check_device
 
@@ -61,12 +61,12 @@ def find_frames(
     ----------
     pairs
         (m, 2): the agents i and j of each link, numbered from 0. Pairs may come in either
-        direction, and repeat.
+        direction, and repeat; repeats that agree count as one link.
     rotations
         A SciPy `Rotation` of length m, or matrices (m, 3, 3): each link's qᵢⱼ, with Rᵢ = qᵢⱼ Rⱼ.
     weights
-        (m,): inverse variances in any unit, which weight the fit of the kept links. They do not
-        decide which links are false, and 0 leaves a link out.
+        (m,): inverse variances in any unit; 0 leaves a link out. Unequal weights add a last fit of
+        the kept links by weighted least squares. They do not decide which links are kept.
     tolerance_degrees
         The angle by which a true link may miss; about four times its root mean square error.
     device
@@ -108,8 +108,10 @@ def _solve_rows(
     authors, faults = np.ones((2, len(links)), np.bool_), (links.agents - 1) // 3
     _, contest, collapse, is_ambiguous = run_protocol(links, authors, faults, tolerance, core)
     frames, kept, is_settled = contest.winner.frames, contest.winner.kept, contest.winner.is_settled
-    if sums.min() < sums.max():
-        frames, is_settled = weight_frames(links.select(kept), sums[kept], frames, core)
+    if weights[weights > 0].min() < 1:
+        used = kept & collapse.granted[links.ends].all(axis=0)
+        frames, has_rested = weight_frames(links.select(used), sums[used], frames, core)
+        is_settled &= has_rested
 
     is_linked = np.bincount(ends.compress(weights > 0, 1).ravel(), minlength=ends.max() + 1) > 0
     reasons = np.where(is_linked, "disconnected", "unlinked")
@@ -120,7 +122,7 @@ def _solve_rows(
     return FoundFrames(
         frames=Rotation.from_quat(quaternions, scalar_first=True),
         granted=reasons == "",
-        kept=np.where(places < 0, weights > 0, kept[places]),
+        kept=np.where(places < 0, (places == OUTSIDE) & (weights > 0), kept[places]),
         reasons=reasons,
         ambiguous=is_ambiguous or collapse.is_torn(kept),
         settled=is_settled,

@@ -46,6 +46,8 @@ def correct_frames(fused: Fused, reports: Decoded, agents: int, faults: int) -> 
         return fused
     with open_device("model", ENGINE) as device:
         second = collapse_decoded(reports, agents, faults, device, fused.stages is not None)
+        if second.unconfirmed:  # the mesh is torn
+            fused = dataclasses.replace(fused, unconfirmed=True)
         core = CountingCore(device)
         mesh = _rebuild_mesh(reports, core)
         (old, had), (new, has) = _read_frames(mesh, fused), _read_frames(mesh, second)

@@ -12,12 +12,15 @@ from tmesh.support.compiled import compiled
 from tmesh.support.errors import InvalidInput
 
 #: The results have an entry for each number up to the greatest, so a stray id must not set that.
-MAX_AGENT = (1 << 24) - 1
+MAX_AGENT = (1 << 22) - 1
 
 #: How far R Rᵀ may differ from the identity. A matrix that was printed with two decimals passes.
 _SKEW = 0.02
 
-#: A repeated row is compared with so many earlier links of its pair.
+#: The places of a row that is no link: outside the mesh, or beyond the repeats of its pair.
+OUTSIDE, _SURPLUS = -1, -2
+
+#: A pair has at most so many links that contradict each other. Further rows count as pruned.
 _MAX_REPEATS = 32
 
 
@@ -27,7 +30,7 @@ class MergedRows(NamedTuple):
     agents: IntArray  #: (n,): the caller's number of each agent of `links`
     links: Links
     weights: FloatArray  #: (k,): the sums of the rows' weights
-    places: IntArray  #: (m,): each row's link; −1 outside the part, or without weight
+    places: IntArray  #: (m,): each row's link; negative if it has none
 
 
 def check_rows(pairs: Any, rotations: Any, weights: Any) -> tuple[IntArray, FloatArray, FloatArray]:
@@ -99,13 +102,13 @@ def merge_rows(
     """
     forest = Adjacency.from_ends(ends.max() + 1, ends).span_forest(weights > 0)
     agents = forest.order[forest.mark_largest_part()[forest.order]]
-    numbers, places = np.full(len(forest.order), -1), np.full(len(weights), -1)
+    numbers, places = np.full(len(forest.order), -1), np.full(len(weights), OUTSIDE)
     numbers[agents] = np.arange(len(agents))
     ends = numbers[ends]
     rows = np.flatnonzero((ends[0] >= 0) & (weights > 0))
     for keys in np.maximum(*ends), np.minimum(*ends):
         rows = rows[sort_keys(keys[rows], len(agents))]
-    merged = np.empty((2, len(rows)), np.int64), np.zeros((4, len(rows))), np.zeros(len(rows))
+    merged: Any = np.empty((2, len(rows)), np.int64), np.zeros((4, len(rows))), np.zeros(len(rows))
     count = _average_rows(rows, ends, rotations, weights, limit, places, *merged)
     pairs, means, sums = (np.ascontiguousarray(array[..., :count]) for array in merged)
     return MergedRows(agents, Links.from_rotations(len(agents), pairs, means, limit), sums, places)
@@ -131,9 +134,12 @@ def _average_rows(
         q = (w if i == ends[0, row] else -w), x, y, z
         if count and (pairs[0, first] != i or pairs[1, first] != j):
             first = count
-        link = max(first, count - _MAX_REPEATS)
+        link = first
         while link < count and measure_chord(q, get_rotation(means, link)) > limit:
             link += 1
+        if link - first == _MAX_REPEATS:
+            places[row] = _SURPLUS
+            continue
         pairs[0, link], pairs[1, link], places[row], count = i, j, link, max(count, link + 1)
         sums[link] += weights[row]
         share = np.copysign(weights[row] / sums[link], overlap(q, get_rotation(means, link)))

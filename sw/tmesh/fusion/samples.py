@@ -117,4 +117,4 @@ SAMPLES = {
 }
 
 #: Frames on hyperedges, which only arithmetic 4 has.
-WIDE_SAMPLE = SampleSwarm(_state_sequence, ("9c0e5c3bfbf4a121",))
+WIDE_SAMPLE = SampleSwarm(_state_sequence, ("3d8b994b14f9a817",))

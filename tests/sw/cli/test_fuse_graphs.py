@@ -156,7 +156,7 @@ def test_a_long_chain_drifts_less_in_the_version_that_the_note_names() -> None:
     turns = [rng.gauss(0, 0.02) for _ in range(599)]
     edges = [make_edge(i, i + 1, turn) for i, turn in enumerate(turns)]
     headings, (older, notes) = [0, *np.cumsum(turns)], fuse(edges)
-    assert "can drift by degrees along hundreds of links; --arithmetic 3" in notes
+    assert "can drift by degrees along hundreds of links; --arithmetic 4" in notes
     result, notes = fuse(edges, "--arithmetic", "3")
     assert notes == ""
     assert measure_error(result, headings) < 0.1 < measure_error(older, headings)

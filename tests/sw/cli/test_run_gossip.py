@@ -211,3 +211,17 @@ def test_a_size_for_a_lie_that_has_a_fixed_one_gets_a_warning(capsys):
 def test_a_bad_change_gets_one_line(change, error, capsys):
     assert main(["run", "gossip", "--set", change]) == 2
     assert capsys.readouterr().err == f"tmesh: --set: {error}\n"
+
+
+@pytest.mark.slow
+def test_the_hypergraph_tells_and_draws_its_levels_and_certifies_true_frames(tmp_path, capsys):
+    files = ["--json", str(tmp_path / "run.json"), "--picture", str(tmp_path / "run.svg")]
+    assert not main(["run", "hypergraph", *files])
+    result = json.loads((tmp_path / "run.json").read_bytes())
+    (answer,) = result["answers"]
+    assert answer["certificate"]
+    assert answer["worst_error"] < 3
+    assert len(answer["value"]) >= 180
+    assert result["host_operations"]["partial_trace"] == 0
+    for text in capsys.readouterr().out, (tmp_path / "run.svg").read_text(encoding="utf-8"):
+        assert re.search(r"200 agents with [\d,]+ links form \d\d hyperedges", text)

@@ -38,8 +38,23 @@ def test_a_cycles_miss_goes_to_its_links_by_their_variances(unit):
 
 
 def test_repeats_add_their_weights():
-    found = tmesh.find_frames([*TRIANGLE, [2, 0]], turn(0, 0, -4, 6))
+    found = tmesh.find_frames([*TRIANGLE, [2, 0]], turn(0, 0, -2, 6), [2, 2, 1, 3])
     assert read_yaws(found) == pytest.approx([0, 2, 4], abs=0.03)
+
+
+def test_endless_contradicting_repeats_cost_bounded_work():
+    found = tmesh.find_frames([[0, 1]] * 50_000, Rotation.random(50_000, rng=0))
+    assert not found.backed
+    assert found.kept.mean() < 0.01
+    assert found.operations["mac"] < 100_000
+
+
+def test_under_a_third_of_broken_agents_leave_the_others_backed():
+    pairs = np.transpose(np.triu_indices(7, 1))
+    rotations = Rotation.identity(21)
+    rotations[pairs[:, 1] > 4] = Rotation.random(11, rng=0)
+    found = tmesh.find_frames(pairs, rotations)
+    assert (found.backed, found.granted.tolist()) == (True, [True] * 5 + [False] * 2)
 
 
 def test_each_agent_without_a_frame_has_a_reason_and_the_identity():
@@ -63,7 +78,7 @@ def test_random_links_are_not_backed(agents):
         ({"pairs": [[0, 1], [1, 1], [0, 2]]}, r"pairs\[1\] must join two different"),
         ({"pairs": [[0, 1], [1, 2], [-1, 2]]}, r"pairs\[2\] must be two whole"),
         ({"pairs": [[0, 1.5], [1, 2], [0, np.nan]]}, r"pairs\[0\] must be two whole"),
-        ({"pairs": [[0, 1], [1, 2**40], [0, 2]]}, r"pairs\[1\] .* 16,777,215"),
+        ({"pairs": [[0, 1], [1, 2**40], [0, 2]]}, r"pairs\[1\] .* 4,194,303"),
         ({"pairs": np.transpose(TRIANGLE)}, r"not \(2, 3\)"),
         ({"pairs": []}, "m ≥ 1"),
         ({"pairs": [["a", "b"]]}, "real numbers"),

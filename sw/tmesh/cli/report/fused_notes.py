@@ -27,7 +27,7 @@ def note_frames(records: Sequence[Record], arithmetic: int) -> Iterator[str]:
     elif arithmetic < 3 and any(record["witnesses"] > _MAX_EXACT_CHAIN for record in records):
         yield (
             f"version {arithmetic} of the arithmetic can drift by degrees along hundreds of links; "
-            "--arithmetic 3 drifts far less"
+            "--arithmetic 4 drifts far less"
         )
 
 

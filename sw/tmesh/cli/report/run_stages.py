@@ -105,7 +105,7 @@ def _tell_states(answer: Answer, stages: Stages) -> Rows:
     rotations = f"the rotations of {format_count(links, 'link')}{others}"
     yield "reports", f"{answer.fused.witnesses:,} signed, with {rotations}"
     source = "in random frames" if stages.triangles else "from the host's first guess"
-    source = "in equal frames; the last level starts from random ones" if stages.levels else source
+    source = "in equal frames" if stages.levels else source
     yield "qubits", f"{3 * len(stages.frames):,}, {source}"
 
 

@@ -4,6 +4,7 @@ import math
 from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import replace
+from fractions import Fraction
 
 from tmesh.formats.evidence.layouts import TableLayout, find_link_ends
 from tmesh.formats.messages import quote_cell
@@ -19,7 +20,7 @@ _STEMS = [
     for noun in (*_NOUNS, "agent", "robot", "drone", "")
     for end in ("", "id", "idx", "index", "name")
 ]
-_MARKS = ("12", "01", "ab", "ij", ("from", "to"), ("src", "dst"), ("source", "target"))
+_MARKS = (*zip("10ai", "21bj", strict=True), ("from", "to"), ("src", "dst"), ("source", "target"))
 
 #: COLMAP and Theia state the rotation from the first camera into the second.
 _INVERSE_ENDS = {"imageid1", "viewid1"}
@@ -67,7 +68,8 @@ def find_weight_column(table: Table) -> Column | None:
 def read_weights(table: Table, layout: TableLayout, names: Sequence[str]) -> dict[Link, float]:
     """Sum the inverse variances of each link's rows. Raises `InvalidInput` for a bad one."""
     assert layout.agent and layout.neighbour
-    if not (column := find_weight_column(table)):
+    column = find_weight_column(table)
+    if not column or not any(row.cells[column.position] for row in table.rows):
         fix = "--rename a column to weight, variance or sigma, or leave out --weighted"
         raise table.blame_header("the links have no weights", fix)
     numbers, weights = {name: n for n, name in enumerate(names)}, defaultdict[Link, float](float)
@@ -79,5 +81,5 @@ def read_weights(table: Table, layout: TableLayout, names: Sequence[str]) -> dic
             cause = f"the {column.key} {quote_cell(cell)} is not a positive number"
             raise table.blame_row(row, cause, "correct it, or remove the link")
         i, j = (numbers[read_name(table, row, end)] for end in (layout.agent, layout.neighbour))
-        weights[min(i, j), max(i, j)] += number ** _WEIGHT_POWERS[column.key]
+        weights[min(i, j), max(i, j)] += float(Fraction(number) ** _WEIGHT_POWERS[column.key])
     return dict(weights)

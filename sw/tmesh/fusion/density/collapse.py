@@ -24,7 +24,7 @@ TORN = 0.1
 class FrameCollapse(NamedTuple):
     """The result of the collapse, for n agents."""
 
-    held: BoolArray  #: (n,): the largest part that the kept links connect
+    connected: BoolArray  #: (n,): the largest part that the kept links connect
     firm: BoolArray  #: (n,): the largest part that undisputed links hold together
     entropies: IntArray  #: (n,), in Q(2, f)
     granted: BoolArray  #: (n,): the firm agents whose entropy is below the limit
@@ -32,11 +32,15 @@ class FrameCollapse(NamedTuple):
     @property
     def is_unconfirmed(self) -> bool:
         """Whether doubt costs half of the agents."""
-        return bool(2 * np.count_nonzero(self.firm) <= np.count_nonzero(self.held))
+        return bool(2 * np.count_nonzero(self.firm) <= np.count_nonzero(self.connected))
 
     def is_torn(self, kept: BoolArray) -> bool:
-        """Tell whether so many links fail and so many agents drop out that the rest is a guess."""
-        return bool((1 - self.granted.mean()) * (1 - kept.mean()) > TORN)
+        """Tell whether so many links fail and so many agents drop out that the rest is a guess.
+
+        Under a third of the agents may be faulty, and do not tear the mesh by dropping out.
+        """
+        withheld, agents = np.count_nonzero(~self.granted), len(self.granted)
+        return bool(3 * withheld >= agents and withheld * (1 - kept.mean()) > TORN * agents)
 
     def name_reasons(self) -> npt.NDArray[np.str_]:
         """Say in a word (n,) why each agent has no frame; it is empty if the agent has one."""
@@ -47,6 +51,6 @@ def collapse_mixtures(
     links: Links, winner: Candidate, doubtful: BoolArray, limit: int, core: CountingCore
 ) -> FrameCollapse:
     """Decide which agents get their frame. The `doubtful` (n,) get none; `limit` is in Q(2, f)."""
-    held, firm = links.mark_largest_part(winner.kept), mark_firm(links, winner.kept, doubtful)
+    connected, firm = links.mark_largest_part(winner.kept), mark_firm(links, winner.kept, doubtful)
     entropies = measure_entropies(winner.select_links(links), winner.frames, core)
-    return FrameCollapse(held, firm, entropies, firm & (entropies < limit))
+    return FrameCollapse(connected, firm, entropies, firm & (entropies < limit))

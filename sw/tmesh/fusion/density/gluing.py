@@ -1,7 +1,8 @@
 """Gluing: each hyperedge agrees within itself, and then acts as one agent of the next level.
 
-The last level gossips from random states. On the way down, each level takes the frames of the one
-above, and gossips briefly. The work is thus linear in the links, however wide the mesh is.
+The last level gossips from random states, unless it is a single wide hyperedge. On the way down,
+each level takes the frames of the one above, and gossips briefly. The work is thus linear in the
+links, however wide the mesh is.
 """
 
 from typing import NamedTuple
@@ -49,7 +50,7 @@ class LocalSections(NamedTuple):
 
 def glue_sections(links: Links, trust: FloatArray, core: CountingCore) -> list[LocalSections]:
     """Climb from a connected mesh to a single hyperedge, and return all levels."""
-    levels = []
+    levels: list[LocalSections] = []
     while True:
         above = form_hyperedges(links.ends, links.adjacency, trust)
         if (above.total == 1 and links.agents <= MAX_HYPEREDGE) or _is_narrow(above, trust):
@@ -64,7 +65,7 @@ def glue_sections(links: Links, trust: FloatArray, core: CountingCore) -> list[L
 
         across, limit = links.select(is_across), AGREEMENT * AGREEMENT * links.limit
         votes, (first, second) = across.find_misses(frames), above.groups[across.ends]
-        votes[0] *= np.sign(second - first)
+        votes[0] *= np.sign(second - first)  # inverts those that run against their bundle
         polls = hold_polls(above.bundles[is_across], votes, trust[is_across], limit, core)
         links = links.relink(above.total, above.ends, polls.rotations)
         trust = polls.support

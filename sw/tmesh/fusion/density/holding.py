@@ -56,12 +56,12 @@ def mark_held(
     charges = np.bincount(false.ends.ravel(), minlength=links.agents)[false.ends]
     is_suspect = np.zeros_like(doubtful)
     is_suspect[false.ends[charges >= np.maximum(charges[::-1], SUSPECT)]] = True
-    is_loose &= 2 * np.count_nonzero(is_loose) < np.count_nonzero(
-        usable
-    )  # strangers have no others
-    core = links.mark_largest_part(usable & ~is_loose & ~is_suspect[links.ends].any(axis=0))
-    ties = np.bincount(links.ends[core[links.ends[::-1]] & usable], minlength=links.agents)
-    return (core | (ties > 1)) & ~doubtful
+    reliable = usable & ~is_suspect[links.ends].any(axis=0)
+    if 2 * np.count_nonzero(is_loose) < np.count_nonzero(usable):  # strangers have only loose links
+        reliable &= ~is_loose
+    trunk = links.mark_largest_part(reliable)
+    ties = np.bincount(links.ends[trunk[links.ends[::-1]] & usable], minlength=links.agents)
+    return (trunk | (ties > 1)) & ~doubtful
 
 
 def _are_alike(false: Links, winner: Candidate) -> bool:

@@ -33,7 +33,7 @@ class Hyperedges(NamedTuple):
 
     def sum_bundles(self, values: FloatArray) -> FloatArray:
         """Sum the links' `values` (m,) within each bundle."""
-        return np.bincount(self.bundles, values, self.ends.shape[1] + 1)[:-1]
+        return np.bincount(self.bundles, values, self.ends.shape[1] + 1)[:-1].astype(np.float64)
 
 
 def form_hyperedges(ends: IntArray, adjacency: Adjacency, weights: FloatArray) -> Hyperedges:

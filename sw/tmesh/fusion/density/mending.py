@@ -21,6 +21,9 @@ from tmesh.fusion.sheaf.walks import Adjacency
 #: The search ends after so many attempts in a row that close no cycle, or after so many in all.
 PATIENCE, MAX_ATTEMPTS = 3, 32
 
+#: All attempts together search half as many links as the mesh has, and so many more.
+_FREE_LINKS = 1 << 17
+
 #: Outvoted hyperedges move in at most so many rounds.
 MAX_ROUNDS = 8
 
@@ -57,8 +60,11 @@ class Mender:
         """
         links, trust = self._links, np.sqrt(np.sqrt(self._credit.trust))
         kept, blocks = links.measure_misses(frames) <= links.limit, np.arange(links.agents)
-        turns, last_gain = frames, 0
-        for attempt in range(MAX_ATTEMPTS * (not kept.all())):
+        if kept.all():
+            return frames
+        # From the first attempt on, the agents of `links` are blocks, and `turns` moves those.
+        turns, last_gain, budget = frames, 0, len(links) // 2 + _FREE_LINKS
+        for attempt in range(MAX_ATTEMPTS):
             roots = links.adjacency.span_forest(label_cycles(links, kept) > 0).roots
             is_root = roots == np.arange(links.agents)
             if attempt < 2 or not is_root.all():  # the first search also joins loose parts
@@ -73,6 +79,8 @@ class Mender:
                     int(is_root.sum()), merged[across.ends], across.find_misses(turns)
                 )
             elif attempt - last_gain == PATIENCE:
+                break
+            if (budget := budget - len(links)) < 0:
                 break
             chances = 1 + hash_numbers(np.arange(len(links)) + (attempt << 32)) / 2.0**64
             turns = join_groups(links, chances * trust).rotations
@@ -128,7 +136,7 @@ class Mender:
                 side, column = np.nonzero(is_polled[sides])
                 voters, polled = across[column], sides[side, column]
                 ballots = misses.take(voters, axis=1)
-                ballots[0] *= 2 * side - 1
+                ballots[0] *= 2 * side - 1  # a first end would turn by the inverse
                 numbers = (np.cumsum(is_polled) - 1)[polled]
                 polls = hold_polls(numbers, ballots, against[voters], self._limit, self._core)
                 turns, support = np.zeros((4, total)), np.zeros(total)

@@ -2,7 +2,9 @@
 
 The misses of its links *pull* each agent. It yields a little, and its hyperedge takes the sum of
 the remaining pulls. On the way down, each agent adds its hyperedge's turn to its own. That leaves
-steps between neighbours, which a short gossip evens out. Turns are those of `short_gossip`.
+steps between neighbours, which a short gossip evens out. In a solver's terms, the host takes a
+damped Jacobi step on each level, and scales each cycle's turns as conjugate gradients do.
+Turns are those of `short_gossip`.
 """
 
 from collections.abc import Callable
@@ -26,7 +28,11 @@ YIELD = 0.7
 
 #: Frames have *settled* if a cycle turns them by less than this share of a link's miss, both as
 #: root mean squares. A wide twist hardly shows in the misses themselves.
-SETTLED, MAX_CYCLES = 1 / 16, 48
+AT_REST, MAX_CYCLES = 1 / 16, 48
+
+#: A level of over so many links is visited twice, if it is small beside the one below. Among that
+#: many hyperedges, a few always overshoot, and would cost the whole mesh further cycles.
+REVISITED = 8192
 
 #: Links count as missing by at least this much, about 0.1°.
 _LEAST_MISS = 1 / 1024
@@ -60,8 +66,10 @@ class Hierarchy:
             gossip = ShortGossip(ends, share_weights(ends, weights, totals), agents, core)
             variances = 1 / np.where(totals > 0, totals, np.inf)
             self.levels.append(Level(ends, adjacency, weights, variances, gossip, above))
-            paths = np.empty(len(weights))
-            _weigh_paths(ends, weights, above.order, above.joins, np.zeros(agents), paths)
+            outer = sum_weights(ends, weights * above.mark_across(), agents)
+            crowding = outer / np.maximum(totals - outer, 1e-300)
+            paths, legs = np.empty(len(weights)), np.zeros(agents)
+            _weigh_paths(ends, weights, above.order, above.joins, crowding, legs, paths)
             ends, weights, agents = above.ends, above.sum_bundles(paths), above.total
 
     def polish_frames(
@@ -72,17 +80,19 @@ class Hierarchy:
         `weigh` maps the links' squared misses to their weights, which must be near those of the
         hierarchy for most links.
         """
-        last = np.zeros((3, links.agents))
-        for _ in range(MAX_CYCLES * bool(self.levels)):
-            misses = links.find_misses(frames)[1:]
+        if not self.levels:
+            return frames, True
+        last, buffer = np.zeros((3, links.agents)), np.empty((4, len(links)))
+        for _ in range(MAX_CYCLES):
+            misses = links.find_misses(frames, buffer)[1:]
             weights, pulls = weigh(4 * motions.dot(misses, misses)), np.zeros_like(last)
             spread = _sum_pulls(links.ends, misses, weights, pulls)
             turns = self._follow_pulls(0, pulls)
             moved = _scale_turns(links.ends, weights, pulls, last, turns)
             frames, last = apply_turns(turns, frames), turns
-            if moved <= SETTLED * SETTLED * (spread + _LEAST_MISS * _LEAST_MISS):
+            if moved <= AT_REST * AT_REST * (spread + _LEAST_MISS * _LEAST_MISS):
                 return frames, True
-        return frames, not self.levels
+        return frames, False
 
     def estimate_variances(self, ends: IntArray) -> FloatArray:
         """Estimate how well the links fix each pair of agents (2, k) against each other.
@@ -104,9 +114,21 @@ class Hierarchy:
         if height + 1 < len(self.levels):
             groups, remaining = level.above.groups, np.zeros((3, level.above.total))
             _pass_pulls(level.ends, level.weights, groups, pulls, own, remaining)
-            turns += self._follow_pulls(height + 1, remaining).take(groups, axis=1)
+            is_cheap = REVISITED < level.above.ends.shape[1] < len(level.weights) // 4
+            follow = self._follow_twice if is_cheap else self._follow_pulls
+            turns += follow(height + 1, remaining).take(groups, axis=1)
         level.gossip.spread_misses(turns)
         return turns + own  # the gossip has also undone the agent's own turn
+
+    def _follow_twice(self, height: int, pulls: FloatArray) -> FloatArray:
+        """Follow the pulls, and then those that remain."""
+        (ends, _, weights, *_), remaining = self.levels[height], np.zeros_like(pulls)
+        first = self._follow_pulls(height, pulls)
+        _scale_turns(ends, weights, pulls, np.zeros_like(pulls), first)
+        _pass_pulls(ends, weights, np.arange(pulls.shape[1]), pulls, first, remaining)
+        second = self._follow_pulls(height, remaining)
+        _scale_turns(ends, weights, remaining, first, second)
+        return first + second
 
 
 def weight_frames(
@@ -114,7 +136,10 @@ def weight_frames(
 ) -> tuple[FloatArray, bool]:
     """Polish `frames` along all `links` by their positive `weights`; tell if they have settled."""
     if len(weights):
-        weights = (weights / np.median(weights)).clip(1 / _MAX_CONTRAST, _MAX_CONTRAST)
+        median = np.median(weights)
+        weights = np.maximum(
+            np.minimum(weights, _MAX_CONTRAST * median) / median, 1 / _MAX_CONTRAST
+        )
     hierarchy = Hierarchy(links.agents, links.ends, weights, core)
     return hierarchy.polish_frames(links, frames, lambda _: weights)
 
@@ -125,17 +150,22 @@ def _weigh_paths(
     weights: FloatArray,
     order: IntArray,
     joins: IntArray,
+    crowding: FloatArray,
     legs: FloatArray,
     out: FloatArray,
 ) -> None:
-    """Write the inverse variance of the path from founder to founder through each link."""
+    """Write the inverse variance of the path from founder to founder through each link.
+
+    An end with many inner links for each outer one, a low `crowding`, has parallel paths.
+    """
     for agent in order:
         link = joins[agent]
         if link >= 0:
             legs[agent] = legs[ends[0, link] + ends[1, link] - agent] + 1 / weights[link]
     for link in range(len(out)):
-        out[link] = weights[link] / (
-            1 + weights[link] * (legs[ends[0, link]] + legs[ends[1, link]])
+        i, j, weight = ends[0, link], ends[1, link], weights[link]
+        out[link] = weight / (
+            1 + min(weight * legs[i], crowding[i]) + min(weight * legs[j], crowding[j])
         )
 
 

@@ -41,7 +41,7 @@ def hold_polls(
     agrees, rotations = factions == leaders[polls], votes.take(leaders, axis=1)
     if len(mixed := np.flatnonzero(np.bincount(polls, agrees) > 1)):
         rotations[:, mixed] = find_dominant_rotations(mixtures[mixed].transpose(1, 2, 0), core)
-    return Polls(rotations, np.bincount(polls, weights * agrees), agrees)
+    return Polls(rotations, np.bincount(polls, weights * agrees).astype(np.float64), agrees)
 
 
 @compiled

@@ -19,7 +19,7 @@ from tmesh.fusion.sheaf.links import Links
 
 #: A link loses weight beyond this multiple of the median squared miss, which Gaussian noise seldom
 #: reaches. It must close `_REDUNDANT` triangles, or a sparse mesh would crack along such links.
-SOFTNESS, _REDUNDANT = 6, 4
+TAIL, _REDUNDANT = 6, 4
 
 #: Noise explains a miss of up to so many deviations.
 DEVIATIONS = 4
@@ -52,12 +52,12 @@ def prune_wide_links(
         used = kept | readmitted
         hierarchy = Hierarchy(links.agents, links.ends.compress(used, 1), np.ones(used.sum()), core)
         rigid = readmitted | (used & (triangles.closed < _REDUNDANT))
-        weigh = partial(_weigh_misses, limit, used, rigid)
+        weigh = partial(_soften_tails, limit, used, rigid)
         frames, is_settled = hierarchy.polish_frames(links, frames, weigh)
         misses = links.measure_misses(frames)
         kept = misses <= limit
         # Any frames fit a tree. A tolerance is four times the noise, and stands in for it.
-        cycles = max(np.count_nonzero(kept) - links.agents + 1, 0) + _STAND_INS
+        cycles = max(int(kept.sum()) - links.agents + 1, 0) + _STAND_INS
         noise = (motions.sum_all(misses[kept]) + _STAND_INS * limit / 16) / cycles
 
         has_failed, readmitted = (readmitted & ~kept).any(), np.zeros_like(kept)
@@ -71,6 +71,8 @@ def prune_wide_links(
         is_bold |= bool((misses[readmitted] > 4 * limit).any())
         if not (has_failed or readmitted.any()):
             break
+    else:
+        is_settled = False
     # A gross miss is noise only in a mesh that has no false link, and no more noise than stated.
     is_guess = is_bold and bool(4 * noise > limit or not kept.all())
     return Candidate(frames, misses, kept, is_settled, is_guess)
@@ -82,7 +84,9 @@ def discount_noisy(links: Links, fit: Candidate, core: CountingCore) -> Candidat
     A lie within the tolerance prunes no link, but adds up across a wide mesh.
     """
     degrees = sum_weights(links.ends, fit.kept, links.agents)
-    for _ in range(DISCOUNTS * (np.median(degrees) >= _LEAST_DEGREE)):
+    if np.median(degrees) < _LEAST_DEGREE:
+        return fit
+    for _ in range(DISCOUNTS):
         means = sum_weights(links.ends, fit.misses * fit.kept, links.agents) / degrees.clip(1)
         ratios = means / max(np.median(means), links.limit / 64)
         # A squared miss scatters by up to √2 times its mean, and by √⅔ times with three axes.
@@ -91,17 +95,19 @@ def discount_noisy(links: Links, fit: Candidate, core: CountingCore) -> Candidat
         kept = links.select(fit.kept)
         excess = np.maximum(ratios / NOISY, 1)[kept.ends].max(axis=0)
         weights = np.maximum(1 / np.multiply.reduce([excess] * 8), 1 / 256)
-        weights *= _weigh_misses(links.limit, fit.kept, ~fit.kept, fit.misses)[fit.kept]
+        weights *= _soften_tails(links.limit, fit.kept, ~fit.kept, fit.misses)[fit.kept]
         frames, is_settled = weight_frames(kept, weights, fit.frames, core)
         fit = fit._replace(
-            frames=frames, misses=links.measure_misses(frames), is_settled=is_settled
+            frames=frames,
+            misses=links.measure_misses(frames),
+            is_settled=fit.is_settled and is_settled,
         )
     return fit
 
 
-def _weigh_misses(
+def _soften_tails(
     limit: float, used: BoolArray, rigid: BoolArray, misses: FloatArray
 ) -> FloatArray:
     sample = np.sort(misses[used][:: len(misses) // 1024 + 1])
-    width = max(SOFTNESS * sample[len(sample) // 2], limit / 64)
+    width = max(TAIL * sample[len(sample) // 2], limit / 64)
     return np.maximum(rigid, (used | (misses <= limit)) * (width / np.maximum(misses, width)))

@@ -4,7 +4,6 @@ import numpy as np
 
 from tmesh.core.numeric import BoolArray, IntArray
 from tmesh.fusion.core import CountingCore
-from tmesh.fusion.density.triangles import quantise_turns
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.links import Links
 from tmesh.support.compiled import compiled
@@ -24,7 +23,7 @@ def count_squares(links: Links, wanted: BoolArray, core: CountingCore) -> IntArr
     sides = np.empty((np.count_nonzero(wanted) * MAX_SQUARES, 4), np.int64)
     arrays = adjacency.starts, adjacency.links, adjacency.neighbours, wanted
     sides = sides[: _list_squares(*arrays, MAX_SQUARES, np.full((2, links.agents), -1), sides)]
-    turns, closes = quantise_turns(links, core), np.empty(len(sides), np.bool_)
+    turns, closes = core.quantise_both_ways(links.rotations), np.empty(len(sides), np.bool_)
     for start in range(0, len(sides), _BATCH):
         a, b, c, d = turns.take(sides[start : start + _BATCH].T, axis=0)
         paths = (motions.normalise(core.run_compose(*two).T) for two in ((a, b), (c, d)))

@@ -174,6 +174,7 @@ class Stages:
             "miss_degrees": self.misses.tolist(),
             "rivals": self.rivals,
             "by_gossip": self.by_gossip,
+            "mended": self.mended,
             "levels": [
                 level._asdict() | {"groups": level.groups.tolist()} for level in self.levels
             ],

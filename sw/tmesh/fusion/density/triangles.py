@@ -54,7 +54,7 @@ def check_triangles(links: Links, core: CountingCore) -> Triangles:
     sides, marks = np.empty((count * MAX_TRIANGLES, 3), np.int32), np.full((2, links.agents), -1)
     arrays = adjacency.starts, adjacency.links, adjacency.neighbours
     sides = sides[: _list_triangles(*arrays, MAX_TRIANGLES, marks, sides)]
-    turns, misses = quantise_turns(links, core), np.empty(len(sides))
+    turns, misses = core.quantise_both_ways(links.rotations), np.empty(len(sides))
     for start in range(0, len(sides), _BATCH):
         batch = sides[start : start + _BATCH]
         detours = core.run_compose(turns.take(batch[:, 1], axis=0), turns.take(batch[:, 2], axis=0))
@@ -71,12 +71,6 @@ def check_triangles(links: Links, core: CountingCore) -> Triangles:
     # A tolerance is four times the noise, and stands in for it where triangles are few.
     squares = motions.sum_all(misses[closes]) / 3 + _STAND_INS * links.limit / 16
     return Triangles(closed, total, trust, float(squares / (closed.sum() + _STAND_INS)))
-
-
-def quantise_turns(links: Links, core: CountingCore) -> IntArray:
-    """Return the core's quaternions (2m, 4): of each link into its lower end, and then back."""
-    turns = core.quantise(links.rotations)
-    return np.vstack([turns, turns * (1, -1, -1, -1)])
 
 
 @compiled
@@ -106,11 +100,13 @@ def _list_triangles(
             for _ in range(degree):
                 far = far + 1 if far + 1 < starts[j + 1] else starts[j]
                 k = neighbours[far]
-                if marks[0, k] == i and rows < last:
+                if marks[0, k] == i:
                     out[rows, 0] = links[slot] + count * (i > j)
                     out[rows, 1] = marks[1, k] + count * (i > k)
                     out[rows, 2] = links[far] + count * (k > j)
                     rows += 1
+                    if rows == last:
+                        break
     return rows
 
 

@@ -76,9 +76,9 @@ class Links:
         _measure_misses(np.ascontiguousarray(self.ends), own, given, misses)
         return misses
 
-    def find_misses(self, rotations: FloatArray) -> FloatArray:
+    def find_misses(self, rotations: FloatArray, out: FloatArray | None = None) -> FloatArray:
         """Return the turns (4, m) in the common frame by which each link's second end would fit."""
-        misses = np.empty((4, len(self)))
+        misses = np.empty((4, len(self))) if out is None else out
         own, given = map(np.ascontiguousarray, (self.rotations, rotations))
         _find_misses(np.ascontiguousarray(self.ends), own, given, misses)
         return misses
@@ -89,8 +89,8 @@ class Links:
 
     def select(self, selected: BoolArray) -> Self:
         """Return the links in a mask."""
-        fields = dataclasses.fields(self)[1:]
-        arrays = (getattr(self, field.name).compress(selected, axis=-1) for field in fields)
+        fields, rows = dataclasses.fields(self)[1:], np.flatnonzero(selected)
+        arrays = (getattr(self, field.name).take(rows, axis=-1) for field in fields)
         return type(self)(self.agents, *arrays)
 
     def mark_largest_part(self, usable: BoolArray) -> BoolArray:
