@@ -28,7 +28,7 @@ YIELD = 0.7
 
 #: Frames have *settled* if a cycle turns them by less than this share of a link's miss, both as
 #: root mean squares. A wide twist hardly shows in the misses themselves.
-AT_REST, MAX_CYCLES = 1 / 16, 48
+AT_REST, MAX_CYCLES = 1 / 16, 32
 
 #: A level of over so many links is visited twice, if it is small beside the one below. Among that
 #: many hyperedges, a few always overshoot, and would cost the whole mesh further cycles.

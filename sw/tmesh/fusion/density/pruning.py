@@ -69,7 +69,7 @@ def prune_wide_links(
         readmitted &= ~tried & (is_bold or 2 * np.count_nonzero(readmitted) > len(variances))
         tried |= readmitted
         is_bold |= bool((misses[readmitted] > 4 * limit).any())
-        if not (has_failed or readmitted.any()):
+        if is_settled and not (has_failed or readmitted.any()):
             break
     else:
         is_settled = False

@@ -21,7 +21,8 @@ POWER = 3
 #: Is added to each standing, since a few chance cycles among strangers mean nothing.
 PRIOR = 1 / 16
 
-#: An agent with more links than this multiple of the median loses standing in proportion.
+#: An agent with more links than this multiple of the median loses standing in proportion, down to
+#: a third: it may have invented them, or be a true hub.
 BUSY = 1.5
 
 
@@ -44,12 +45,13 @@ def credit_links(
     standing = _cap_weights(
         PRIOR + (sum_weights(links.ends, closed, links.agents) + 1) / (pairs + 1)
     )
-    standing *= np.minimum(BUSY * np.median(degrees) / degrees, 1)
+    standing *= (BUSY * np.median(degrees) / degrees).clip(1 / 3, 1)
     first, second = np.multiply.reduce(np.tile(standing, (POWER, 1)))[links.ends]
     votes = first * second * np.where(authors[0] & authors[1], 1, ONE_SIDED)
     # Without a cycle, a link of a chain counts most: a false loop closure makes two branch points.
     shares = (closed + 1 / (few * few)) / np.minimum(many, MAX_TRIANGLES + 1)
-    return Credit(closed > 0, votes, _cap_weights(votes * shares * shares))
+    refuted = np.where((triangles.total > 0) & (closed == 0), triangles.trust, 1)
+    return Credit(closed > 0, votes, _cap_weights(votes * shares * shares * refuted))
 
 
 def _cap_weights(weights: FloatArray) -> FloatArray:

@@ -59,8 +59,6 @@ def test_the_steps_for_each_link_do_not_grow_with_a_mesh_of_deceivers(agents):
 def test_strangers_without_short_cycles_agree_by_the_gossip_alone():
     with switch_off("rejoining blocks"), switch_off("moving outvoted hyperedges"):
         _, result = score(draw("random neighbours", 6000, "random", 0.3))
-        with switch_off("rescaling"):  # the false links then erase the qubits
-            assert score(draw("random neighbours", 6000, "random", 0.3))[1].framed < 0.9
     assert not result.is_off
     assert result.framed >= 0.97
 
@@ -92,6 +90,14 @@ def test_an_honest_mesh_of_uneven_width_degree_or_weight_is_neither_bent_nor_cut
     )
 
 
+def test_a_hub_holds_a_rim_whose_own_links_are_often_false():
+    pairs, rotations, truth = measure(nx.wheel_graph(1000), 1)
+    rotations[np.random.default_rng(1).permutation(len(pairs))[:100]] = Rotation.random(100, rng=1)
+    found = tmesh.find_frames(pairs, rotations)
+    assert found.granted.mean() > 0.97
+    assert measure_distances(found.frames[found.granted], truth[found.granted]).max() < 4
+
+
 def test_rounding_does_not_add_up_along_a_chain():
     pairs, rotations, truth = measure(nx.path_graph(5000), 0)
     assert measure_distances(tmesh.find_frames(pairs, rotations).frames, truth).max() < 0.02
@@ -121,6 +127,7 @@ def test_without_rivals_the_frames_need_the_cores_unitary():
 
 
 def test_frames_that_still_move_are_not_backed(monkeypatch):
+    monkeypatch.setattr(polish, "AT_REST", 0)
     monkeypatch.setattr(polish, "MAX_CYCLES", 1)
     found, _ = score(mesh := draw("corridor", 300, "random", 0))
     fused = tmesh.fuse(state_links(mesh.pairs, mesh.rotations), arithmetic=4)
