@@ -94,7 +94,7 @@ def test_a_hub_holds_a_rim_whose_own_links_are_often_false():
     pairs, rotations, truth = measure(nx.wheel_graph(1000), 1)
     rotations[np.random.default_rng(1).permutation(len(pairs))[:100]] = Rotation.random(100, rng=1)
     found = tmesh.find_frames(pairs, rotations)
-    assert found.granted.mean() > 0.97
+    assert found.granted.mean() > 0.95  # three links of an agent leave little to spare
     assert measure_distances(found.frames[found.granted], truth[found.granted]).max() < 4
 
 
