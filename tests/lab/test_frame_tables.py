@@ -8,9 +8,12 @@ from scipy.spatial.transform import Rotation
 
 import tmesh
 from tmesh.cli import main
-from tmesh_lab.experiments import frame_peers, frame_tables
+from tmesh_lab.experiments import frame_peers, frame_tables, gossip_runs
 from tmesh_lab.experiments.frame_cases import MeshTrial, ViewGraph, spoil_links
+from tmesh_lab.experiments.frame_rules import WIDE_RULES
 from tmesh_lab.experiments.meshes import draw_mesh
+from tmesh_lab.experiments.solvers import solve_least_squares
+from tmesh_lab.experiments.wide_meshes import draw_wide_mesh, measure_distances
 
 
 def test_an_agent_is_judged_only_with_two_true_links():
@@ -55,3 +58,31 @@ def test_a_view_graph_is_scored_after_an_alignment_that_ignores_an_outlier(tmp_p
 def test_a_missing_view_graph_gets_one_line(tmp_path, capsys):
     assert main(["fusion", "graphs", "--graph", str(tmp_path)]) == 2
     assert "no view graph" in capsys.readouterr().err
+
+
+def test_the_table_gossip_measures_the_given_arithmetic(monkeypatch, capsys):
+    monkeypatch.setattr(gossip_runs, "SWARMS", {"five": {}})
+    tables = []
+    for options in [], ["--arithmetic", "4"], ["--arithmetic", "1"]:
+        assert main(["measure", "fusion", "gossip", "--runs", "1", *options]) == 0
+        tables.append(capsys.readouterr().out)
+    assert tables[0] == tables[1] != tables[2]
+
+
+@pytest.mark.parametrize("rule", WIDE_RULES)
+def test_an_easy_wide_mesh_needs_no_single_rule(rule):
+    mesh = draw_wide_mesh("square", 100, "deceive-one", 0.05, 0)
+    with frame_tables.switch_off(rule):
+        found = tmesh.find_frames(mesh.pairs, mesh.rotations)
+    score = mesh.score_frames(found.frames, found.granted)
+    assert (score.is_off, score.framed > 0.9) == (False, True)
+
+
+def test_sparse_least_squares_equal_dense_ones_and_expose_one_turned_agent():
+    mesh = draw_wide_mesh("square", 80, "random", 0.1, 0)
+    true = frame_peers.index_links(mesh.pairs[mesh.is_true], mesh.rotations[mesh.is_true])
+    frames, granted = Rotation.concatenate([*solve_least_squares(true).values()]), mesh.honest
+    assert measure_distances(frames, mesh.least_squares).max() < 0.02
+    assert not mesh.score_frames(frames, granted).is_off
+    frames[5] = Rotation.from_euler("x", 9, degrees=True) * frames[5]
+    assert mesh.score_frames(frames, granted).is_off

@@ -13,15 +13,15 @@ from tmesh.support.errors import InvalidInput
 if TYPE_CHECKING:
     from tmesh_lab.experiments.fusion import Row
 
-_ANY_ARITHMETIC = ("frames", "warnings", "honest", "attitude", "cost")
+_ANY_ARITHMETIC = ("gossip", "frames", "warnings", "honest", "attitude", "cost")
 
 
 def fusion(
     table: Annotated[
         str,
         typer.Argument(
-            help="The table: lies, ablations, wide, hyperedges, scale, graphs, speed or gossip for "
-            "arithmetic 4; frames, warnings, honest, attitude or cost for any."
+            help="The table: lies, ablations, wide, hyperedges, scale, graphs or speed for "
+            "arithmetic 4; gossip, frames, warnings, honest, attitude or cost for any."
         ),
     ] = "frames",
     runs: Annotated[
@@ -32,7 +32,12 @@ def fusion(
         bool, typer.Option("--gtsam", help="Add GTSAM's robust solver to frames, lies or graphs.")
     ] = False,
     json_path: JsonPath = None,
-    arithmetic: Annotated[int, typer.Option(help="The version of the arithmetic for frames.")] = 1,
+    arithmetic: Annotated[
+        int | None,
+        typer.Option(
+            help="The version of the arithmetic for frames. Default: 1, but 4 for gossip."
+        ),
+    ] = None,
     graph: Annotated[
         list[Path] | None,
         typer.Option(help="A real graph: a .mat, an .npz, or a folder of CSV or .npz files."),
@@ -48,11 +53,13 @@ def fusion(
     from tmesh_lab.experiments.gossip_runs import measure_gossip
     from tmesh_lab.legacy.experiments import fusion_tables
 
+    if arithmetic is None:
+        arithmetic = 4 if table == "gossip" else 1
     tables: dict[str, Callable[[range], Iterable[Row]]] = {
         "frames": functools.partial(
             fusion_tables.measure_frames, with_gtsam=gtsam, arithmetic=arithmetic
         ),
-        "gossip": measure_gossip,
+        "gossip": functools.partial(measure_gossip, arithmetic=arithmetic),
         "lies": functools.partial(frame_tables.measure_lies, with_gtsam=gtsam),
         "ablations": functools.partial(frame_tables.measure_ablations, paths=graph or ()),
         "graphs": lambda seeds: frame_tables.measure_graphs(seeds, graph or (), gtsam),

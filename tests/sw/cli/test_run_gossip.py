@@ -225,3 +225,10 @@ def test_the_hypergraph_tells_and_draws_its_levels_and_certifies_true_frames(tmp
     assert result["host_operations"]["partial_trace"] == 0
     for text in capsys.readouterr().out, (tmp_path / "run.svg").read_text(encoding="utf-8"):
         assert re.search(r"200 agents with [\d,]+ links form \d\d hyperedges", text)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", ["map", "trail"])
+def test_the_scenario_also_answers_a_question_on_poses(run_gossip, kind):
+    _, result = run_gossip("byzantine={}", f'question={{kind="{kind}"}}')
+    assert len(result["answers"][0]["value"]["agents"]) == 5

@@ -217,10 +217,10 @@ class Scenario(Settings, ReleasedMembers):
 
     @property
     def _default_arithmetic(self) -> int:
-        """The least version of the arithmetic that the core and all kinds of question accept."""
+        """The version of the arithmetic that the kinds of question need, or else the core."""
         chain = self.question.chain if self.question else []
         configs = [KINDS[question.kind].config for question in chain]
-        if core_config(self.config).tensor_interval:
+        if core_config(self.config).tensor_interval and not any(configs):
             configs.append(self.config)
         return max((core_config(name).arithmetic for name in configs if name), default=ARITHMETIC)
 
@@ -228,12 +228,13 @@ class Scenario(Settings, ReleasedMembers):
         """Return the configuration with which to open the scenario's `device`.
 
         The older engine for the ULX3S may stand in for `ulx3s-25f-tensor`: on a board, which tells
-        its own configuration, and in arithmetic 1, which a tensor engine lacks.
+        its own configuration, in arithmetic 1, and for maps and trails, which that engine lacks.
         """
-        config = self.config
+        config, chain = self.config, self.question.chain if self.question else []
+        has_poses = any(KINDS[question.kind].config for question in chain)
         if config == _TENSOR_ENGINE and is_board(self.device):
             config = "default"
-        elif config == _TENSOR_ENGINE and self.arithmetic == 1:
+        elif config == _TENSOR_ENGINE and (self.arithmetic == 1 or has_poses):
             config = "ulx3s-tensor"
         return choose_config(self.device, config, self.arithmetic)
 
