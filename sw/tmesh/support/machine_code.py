@@ -75,10 +75,11 @@ def report_failure(reason: str) -> None:
     failures.append(reason)
 
 
-def load_function(key: str, emit: Callable[[], str]) -> int:
+def load_function(key: str, emit: Callable[[], str], is_current: Callable[[], bool]) -> int:
     """Return the address of the function `ENTRY` in the module whose text `emit` returns.
 
-    `key` must determine that text, since `emit` is not called if the cache has the code.
+    `key` must determine that text, since `emit` is not called if the cache has the code. The code
+    is stored only if the key `is_current`, which it is not after an update of the running program.
     """
     processor = find_processor()
     binding.initialize_native_target()
@@ -92,7 +93,8 @@ def load_function(key: str, emit: Callable[[], str]) -> int:
     if not (code := _read_code(name)):
         with pause_collector():
             code = _compile_module(emit(), machine)
-        _store_code(name, code)
+        if is_current():
+            _store_code(name, code)
     engine = binding.create_mcjit_compiler(binding.parse_assembly(""), machine)
     engine.add_object_file(binding.ObjectFileRef.from_data(code))
     engine.finalize_object()

@@ -1,5 +1,6 @@
 """Spreading independent jobs over threads."""
 
+import contextlib
 import os
 import threading
 from collections.abc import Callable, Sequence
@@ -54,6 +55,8 @@ def spread_rows(run: Callable[[int, int], int], start: int, stop: int, size: int
     """Sum ``run(first, end)`` over pieces of `size` rows, on the threads of `count_threads`."""
     if stop - start < 2 * size:
         return run(start, stop)
-    results, firsts = list[int](), range(start, stop, size)
-    spread_jobs(lambda n: results.append(run(n, min(n + size, stop))), firsts, count_threads())
+    results, firsts, threads = list[int](), range(start, stop, size), 1
+    with contextlib.suppress(InvalidInput):  # a bad setting must not fail only the large batches
+        threads = count_threads()
+    spread_jobs(lambda n: results.append(run(n, min(n + size, stop))), firsts, threads)
     return sum(results)

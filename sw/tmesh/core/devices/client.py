@@ -189,6 +189,9 @@ class EngineClient:
         Returns a pair of arrays for each request. The first holds its decoded replies. The second
         holds any data that follows each reply, such as a result matrix. `pack` fills the bodies.
         """
+        stores = Command.PUT_OPERATORS, Command.PUT_LINKS
+        if any(isinstance(each, Script) or each.command in stores for each in requests):
+            self._tensor.forget_memories()  # after packets of its own, the channel knows them again
         words, last = zip(*(each.encode_packets(self._parts) for each in requests), strict=True)
         ends = [0, *itertools.accumulate(each.count_answers(self._parts) for each in requests)]
         try:

@@ -9,6 +9,7 @@ import contextlib
 import ctypes
 import functools
 import hashlib
+import os
 import threading
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from pathlib import Path
@@ -26,6 +27,11 @@ INT32, INT64, FLOAT = ir.IntType(32), ir.IntType(64), ir.DoubleType()
 _ELEMENTS = {"uint8": ir.IntType(8), "int32": INT32, "int64": INT64, "float64": FLOAT}
 
 _lock = threading.Lock()
+
+# A fork waits for the compiler, or the child would inherit its locks without their holder.
+os.register_at_fork(
+    before=_lock.acquire, after_in_parent=_lock.release, after_in_child=_lock.release
+)
 
 #: By kernel and types, the function that keeps the GIL, and the one that releases it.
 _functions: dict[tuple[Any, ...], list[Callable[..., int]]] = {}
@@ -225,8 +231,10 @@ class EmittedKernel:
         return functions[is_long](*values)
 
     def _load(self, kinds: list[Any]) -> list[Callable[..., int]]:
-        key = _hash_sources(), self._emit.__module__, self._emit.__name__, kinds, find_processor()
-        address = machine_code.load_function(repr(key), lambda: self._write_module(kinds))
+        key = _SOURCES, self._emit.__module__, self._emit.__name__, kinds, find_processor()
+        address = machine_code.load_function(
+            repr(key), lambda: self._write_module(kinds), lambda: _hash_sources() == _SOURCES
+        )
         types = [ctypes.c_double if kind is float else ctypes.c_void_p for kind in kinds]
         conventions = ctypes.PYFUNCTYPE, ctypes.CFUNCTYPE
         return [convention(ctypes.c_int64, *types)(address) for convention in conventions]
@@ -242,10 +250,12 @@ class EmittedKernel:
         return str(code.builder.module)
 
 
-@functools.cache
 def _hash_sources() -> str:
     """Hash all files from which a kernel may take code or constants."""
     digest = hashlib.sha256()
     for source in Path(__file__).parents[1], Path(machine_code.__file__):
         digest_sources(digest, source)
     return digest.hexdigest()
+
+
+_SOURCES = _hash_sources()

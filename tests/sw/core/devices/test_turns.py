@@ -10,6 +10,8 @@ import pytest
 
 from tests.sw.modelled_board import ModelledBoard
 from tmesh import open_device
+from tmesh.core.isa.commands import Command
+from tmesh.core.tensor.channel import TensorChannel, cut_packets
 from tmesh.core.tuned import programs, tracing
 from tmesh.support import threads
 
@@ -62,3 +64,18 @@ def test_threads_that_share_a_batch_give_the_golden_bits(monkeypatch):
             result = getattr(device, name)(*operands)
         np.testing.assert_equal(result, getattr(GOLDEN, name)(*operands))
         assert spread.call_args.args[2] == 3
+
+
+def test_a_bad_number_of_threads_fails_no_large_batch(monkeypatch):
+    monkeypatch.setenv("TMESH_THREADS", "0")
+    assert threads.spread_rows(lambda first, end: end - first, 0, 100, 8) == 100
+
+
+def test_a_callers_own_packets_leave_no_stale_operators_in_use():
+    rng = np.random.default_rng(0)
+    job = draw_unitaries(rng, 4), draw_states(rng, 4), draw_pairs(rng, 4, 4)
+    with ModelledBoard(LARGE) as board, open_device(board.device, LARGE) as device:
+        device.evolve_pairs(*job)
+        other = TensorChannel(device._client.send_requests, device.config.link)
+        other.exchange(cut_packets(Command.PUT_OPERATORS, np.zeros((32, 4), int)))
+        np.testing.assert_equal(device.evolve_pairs(*job), GOLDEN.evolve_pairs(*job))
