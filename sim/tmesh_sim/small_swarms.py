@@ -35,22 +35,45 @@ def record_trails(robots: int, instants: int) -> list[tmesh.Trail]:
     return trails
 
 
+def measure_frames(robots: int) -> list[tmesh.Frames]:
+    """Return the rotations between `robots` with random frames."""
+    turns, everyone = Rotation.random(robots, np.random.default_rng(0)), range(robots)
+    links = ({n: turns[me] * turns[n].inv() for n in everyone if n != me} for me in everyone)
+    return [tmesh.Frames(own) for own in links]
+
+
+def choose_evidence(config: tmesh.CoreConfig) -> Sequence[Any]:
+    """Return a small swarm's evidence of the kind for which the engine of `config` is made."""
+    if config.tensor_interval:
+        return measure_frames(4)
+    return record_trails(3, instants=6) if config.relax_lanes else sight_each_other(5)
+
+
 def fuse_beside_model(evidence: Sequence[Any], device: tmesh.Device) -> tmesh.Fused:
     """Fuse `evidence` on `device`; assert that it places all robots with the bits of ``model``.
 
     The host's last fit erases small errors, so each result of the device is compared too.
     """
-    model = tmesh.open_device("model", device.config)
+    model, compared = tmesh.open_device("model", device.config), set()
 
     def compare(method: str, run: Callable[..., Any], *operands: Any, **options: Any) -> Any:
         replies = run(*operands, **options), getattr(model, method)(*operands, **options)
-        np.testing.assert_equal(*(getattr(reply, "__dict__", reply) for reply in replies))
+        np.testing.assert_equal(*map(_list_contents, replies))
+        compared.add(method)
         return replies[0]
 
-    for method in ("run_align", "run_compose", "run_pauli_sweeps", "run_relax"):
+    for method in (name for name in dir(model) if name.startswith("run_")):
         setattr(device, method, functools.partial(compare, method, getattr(device, method)))
     fused, expected = (tmesh.fuse(evidence, device=each) for each in (device, model))
-    assert len(fused.value.poses) == len(evidence)
+    assert any("sweeps" in method or "relax" in method for method in compared)
+    assert len(getattr(fused.value, "poses", fused.value)) == len(evidence)
     assert fused.verdict == expected.verdict
     assert fused.operations == expected.operations
     return fused
+
+
+def _list_contents(reply: Any) -> Any:
+    """Turn a device's reply, or a list of them, into containers that NumPy can compare."""
+    return (
+        [*map(_list_contents, reply)] if type(reply) is list else getattr(reply, "__dict__", reply)
+    )

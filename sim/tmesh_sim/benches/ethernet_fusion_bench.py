@@ -14,13 +14,16 @@ import tmesh
 from tmesh.core.config import CONFIGS
 from tmesh.core.devices.link import DatagramDevice
 from tmesh_sim.benches.ethernet_host import EthernetHost
-from tmesh_sim.small_swarms import fuse_beside_model, record_trails, sight_each_other
+from tmesh_sim.small_swarms import (
+    choose_evidence,
+    fuse_beside_model,
+)
 
 
 @cocotb.test(timeout_time=20, timeout_unit="ms")
 async def a_fusion_amid_other_traffic_has_the_bits_of_the_model(dut: Any) -> None:
     host, config = EthernetHost(dut), CONFIGS[os.environ["TMESH_BOARD"]]
-    evidence = record_trails(3, instants=4) if config.relax_lanes else sight_each_other(5)
+    evidence = choose_evidence(config)
     Clock(dut.engine_clock, 2 * round(0.5e12 / config.clock_hz), "ps").start()
     await host.plug_in(config)
     host.crowd = 4
@@ -34,5 +37,6 @@ async def a_fusion_amid_other_traffic_has_the_bits_of_the_model(dut: Any) -> Non
 
     fused = await bridge(fuse_on_the_board)()
     dut._log.info(f"{fused.operations}; {len(host.overheard)} answers to other stations")
-    assert not any(fused.host_operations.values())
+    on_host = {block for block, count in fused.host_operations.items() if count}
+    assert on_host == ({"mac"} if config.tensor_interval else set())  # that engine lacks COMPOSE
     assert host.overheard

@@ -20,7 +20,7 @@ from tmesh_hw.eigen.solver import HermitianJacobi
 from tmesh_hw.relax.gradient import LinkGradient
 from tmesh_hw.relax.residual import RowResidual
 from tmesh_hw.relax.sums import RowSums
-from tmesh_sim.small_swarms import fuse_beside_model, record_trails
+from tmesh_sim.small_swarms import choose_evidence, fuse_beside_model
 
 DRONES = Scenario.shipped("trail")
 MISSION = Scenario.shipped("mission")
@@ -78,7 +78,7 @@ def test_verilator_gives_the_digests_of_the_model_throughout_the_mission() -> No
 def test_the_netlist_gives_a_small_trail_of_the_model() -> None:
     """The whole engine runs as Yosys's cells of the ECP5. Its simulator builds for minutes."""
     with tmesh.open_device("netlist", "ulx3s-25f-trail") as device:
-        fused = fuse_beside_model(record_trails(3, instants=4), device)
+        fused = fuse_beside_model(choose_evidence(device.config), device)
         assert set(device.fallbacks) == {"eigenvalues"}  # this core has no eigensolver
     assert fused.operations["mac"]
 
