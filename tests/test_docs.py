@@ -38,7 +38,6 @@ SPECIFIED = {
     ("errors", "status"),
     ("formats", "bit"),
     ("fusion", "kind"),
-    ("ip", "class"),
     *(("link", title) for title in ("header", "`kind`", "kind", "field")),
     ("swarm", "profile"),
 }

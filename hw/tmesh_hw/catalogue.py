@@ -20,6 +20,7 @@ def blocks() -> dict[str, "Callable[..., wiring.Component]"]:
     from tmesh_hw.ip.gossip import GossipBlock
     from tmesh_hw.ip.registration import RegistrationBlock
     from tmesh_hw.ip.relax import RelaxBlock
+    from tmesh_hw.ip.tensor import TENSOR_BLOCKS
     from tmesh_hw.legacy.resident import PatientLane
     from tmesh_hw.legacy.rounds import Auditor
     from tmesh_hw.legacy.rounds.quotient import Quotient
@@ -30,7 +31,8 @@ def blocks() -> dict[str, "Callable[..., wiring.Component]"]:
         return TwoBodyDatapath(config=CoreConfig(f=f, lanes=lanes))
 
     return {
-        # The four blocks, and the pipeline that chains the first three
+        **TENSOR_BLOCKS,
+        # Their predecessors for any format, and the pipeline that chains the first three
         "kronecker": Kronecker,
         "operator-mac": OperatorMac,
         "partial-trace": PartialTrace,
@@ -65,7 +67,8 @@ def block(text: str) -> "wiring.Component":
     for word in words:
         key, _, value = word.partition("=")
         if key not in names:
-            raise InvalidInput(f"{name}: {key!r} is no parameter; it has {', '.join(names)}")
+            listed = ", ".join(names) or "none"
+            raise InvalidInput(f"{name}: {key!r} is no parameter; it has {listed}")
         try:
             given[key] = json.loads(value)
         except ValueError:

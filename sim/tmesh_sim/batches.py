@@ -164,6 +164,8 @@ def check_clocks(core: VerilatedCore, name: str, dut: Any, patience: int = PATIE
             core.wait(clocks)
             after, last = counted(core, dut, Counter.CYCLES, patience)
             assert after - before == clocks + last, "its clock is wrong"
+    if name == "tensor_jacobi":
+        _check_solver_clocks(core, dut, patience)
     if name == "sweep_unit":
         _check_sweep_clocks(core, dut, patience)
     if name.endswith("pauli_sweeps"):
@@ -184,6 +186,16 @@ def check_clocks(core: VerilatedCore, name: str, dut: Any, patience: int = PATIE
         counts = tuple(counted(core, dut, counter, patience)[0] for counter in Counter)
         known = ENGINES[dut.config.gossip_lanes, dut.config.link]
         assert (clocks, counts) == known, f"{clocks} clocks, {counts}"
+
+
+def _check_solver_clocks(core: VerilatedCore, dut: Any, patience: int) -> None:
+    """Assert that the tensor engine's solver keeps the interval of each task, and its latency."""
+    for task in itertools.product((1, 0), repeat=2):
+        operands = np.tile([0] * 16 + [*task], (1000, 1))
+        one, few, many = (core.run(operands[:n], n, patience)[1] for n in (1, 200, 1000))
+        between, interval = (many - few) / 800, dut.block.interval(*task)
+        assert abs(between / interval - 1) <= 0.02, f"interval: {between}, not {interval}"
+    assert abs(one / dut.latency - 1) <= 0.1, f"latency: {one} clocks"
 
 
 def _check_sweep_clocks(core: VerilatedCore, dut: Any, patience: int) -> None:

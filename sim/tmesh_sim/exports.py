@@ -19,6 +19,7 @@ from tmesh_hw.eigen import HermitianJacobi
 from tmesh_hw.engine import component
 from tmesh_hw.export import verilog
 from tmesh_hw.ip import block_design, package, soc
+from tmesh_hw.ip.tensor import TENSOR_BLOCKS
 from tmesh_sim.toolchain import verilator_environment, verilator_program
 from tmesh_sim.vectors import build, cases
 
@@ -41,6 +42,7 @@ PACKED = (
     "registration f=16",
     "relax lanes=1 bodies=2 links=2 rows=2",
     "square-root width=26",
+    *TENSOR_BLOCKS,
 )
 
 #: Clocked cells of Yosys. Their outputs do not depend on an input in the same clock.

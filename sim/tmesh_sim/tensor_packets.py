@@ -50,13 +50,20 @@ def draw_sections(
     Each run identifies the engine, and fills all memories first. All runs have the same lengths.
     """
     flow, count = [], int(np.clip(n // 40, 2, config.tensor_operators))
-    for _ in range(4):
+    for section in range(4):
         flow += [packet(config, Command.IDENTIFY, 0), *_fill_memories(config, rng)]
         mixed = [*_draw_streamed(config, rng, count), *_draw_refused(config, rng)]
-        mixed += [packet(config, Command.IDENTIFY, part) for part in range(PARTS)]
+        mixed += [packet(config, Command.IDENTIFY, part) for part in range(PARTS + 1)]
+        # The model has no clock for counter 0. The others stay zero.
+        mixed += [packet(config, Command.COUNTER, 1 + counter) for counter in packets.Counter]
+        mixed += [packet(config, Command.RESET, 0)]
         groups = [*([words] for words in mixed), *_draw_sweeps(config, rng, count)]
+        groups += [_draw_hazards(config, rng, section), _fill_queues(config, rng)]
         flow += itertools.chain(*(groups[k] for k in rng.permutation(len(groups))))
-        flow += _read_states(config, Command.GET_STATES, config.tensor_states)
+        flow += [
+            *_read_states(config, Command.GET_STATES, config.tensor_states),
+            *_meet_ties(config),
+        ]
     for words in flow:
         words.reshape(-1)[0] |= rng.integers(1 << 16) << 16  # the tag
     return answer_packets(config, flow)
@@ -115,7 +122,53 @@ def _draw_sweeps(config: CoreConfig, rng: np.random.Generator, count: int) -> It
             records = np.column_stack([[2, 0], operands.integers(rng, (2, 3), WIDTH)])
         command = Command.SWEEP_ROTATIONS if is_rotating else Command.SWEEP_OPERATORS
         sweep = build_packet(config, command, records, 0, length - 1)
-        yield [*_store(config, Command.PUT_LINKS, links), sweep]
+        reads = _read_states(config, Command.GET_STATES, crowd)
+        yield [*_store(config, Command.PUT_LINKS, links), sweep, *reads]
+
+
+def _draw_hazards(config: CoreConfig, rng: np.random.Generator, section: int) -> list[Words]:
+    """Sweep twice over d separate links, so that steps meet d apart; for a quarter of all d."""
+    pairs = rng.permutation(config.tensor_states).reshape(-1, 2)[: config.tensor_links]
+    quads = rng.integers(config.tensor_operators * tensor.OPERATOR_QUADS // 2, size=len(pairs))
+    twice, lasts = np.array([[1, 0, 0, 0]]), range(section, 128 // config.tensor_interval, 4)
+    return [
+        *_store(config, Command.PUT_STATES, _draw_states(rng, config.tensor_states)),
+        *_store(config, Command.PUT_LINKS, np.column_stack([pairs, quads, 0 * quads])),
+        *(build_packet(config, Command.SWEEP_OPERATORS, twice, 0, last) for last in lasts),
+        *_read_states(config, Command.GET_STATES, config.tensor_states),
+    ]
+
+
+def _fill_queues(config: CoreConfig, rng: np.random.Generator) -> list[Words]:
+    """Keep the solver busy, while many quads and then many packets queue behind it."""
+    matrices = pack_hermitian(operands.draw_solver_inputs(rng, MAX_RECORDS, 2, FRACTION))
+    options = Option.SMALL | Option.VALUES | Option.VECTORS
+    longest = operands.integers(rng, (MAX_RECORDS, 16), WIDTH)
+    return [
+        build_packet(config, Command.SOLVE, matrices, options),
+        build_packet(config, Command.SOLVE, longest)[:-1],  # queued, and then dropped
+        *_store(config, Command.PUT_STATES, _draw_states(rng, config.tensor_states)),
+        *_read_states(config, Command.GET_STATES, config.tensor_states),
+        *_read_states(config, Command.SOLVE_STATES, config.tensor_states),
+        *(_read_states(config, Command.GET_STATES, count)[0] for count in range(1, 10)),
+    ]
+
+
+def _meet_ties(config: CoreConfig) -> list[Words]:
+    """Halve small numbers, so that K, T and Y have ties. Then let Y miss a tie by each bit."""
+    identity = np.eye(4, dtype=np.int64)[..., None] * np.array([1, 0], np.int64)
+    small = np.array([[1], [2], [3], [6]])
+    pairs = np.hstack([small.repeat(4, axis=1), np.full((4, 4), _ONE // 4)])
+    # With U = 1 + LSB, the dropped bits of Y are those of T. Each sum of a trace gets one term.
+    is_used = [1, 0, 0, 1, 1, 1, 0, 0, 0, 0, 1, 1, 1, 1, 1, 1]
+    close = np.outer(_ONE // 2 - 1 + (1 << np.arange(FRACTION - 1)), is_used)
+    return [
+        *_store(config, Command.PUT_OPERATORS, (identity * _ONE // 2).reshape(-1, 4)),
+        build_packet(config, Command.STEP, pairs),
+        build_packet(config, Command.CONJUGATE, small.repeat(16, axis=1)),
+        *_store(config, Command.PUT_OPERATORS, (identity * (_ONE + 1)).reshape(-1, 4)),
+        *(build_packet(config, each, close) for each in (Command.CONJUGATE, Command.PARTIAL_TRACE)),
+    ]
 
 
 def _draw_streamed(config: CoreConfig, rng: np.random.Generator, count: int) -> Iterator[Words]:
@@ -132,6 +185,8 @@ def _draw_streamed(config: CoreConfig, rng: np.random.Generator, count: int) -> 
     yield build_packet(config, Command.KRON, operands.integers(rng, (count, 8), WIDTH))
     for options in range(0, 1 << len(Option), Option.SMALL):
         yield build_packet(config, Command.SOLVE, draw_matrices(4 >> (options >> 1 & 1)), options)
+    orders = np.array([*itertools.permutations(rng.integers(_ONE, size=4))])
+    yield build_packet(config, Command.SOLVE, np.pad(orders, [(0, 0), (0, 12)]), Option.VALUES)
     for options in (0, Option.VALUES | Option.VECTORS):
         yield from _read_states(config, Command.SOLVE_STATES, count, options)
 

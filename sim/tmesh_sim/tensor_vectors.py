@@ -1,22 +1,21 @@
 """Draws the inputs of the tensor engine's blocks, with their exact outputs.
 
-`tmesh_sim.vectors` pairs each function with its block, and the cocotb bench
-`tmesh_sim.benches.stream_bench` sends the inputs and compares the outputs.
-
 Operands are ordinary, extreme, or close calls for a rounding or a clip. A bench has 1, 4 or 8 lanes
 of the MAC, which means a step every 16, 4 or 2 cycles.
 """
 
+from typing import Any
+
 import numpy as np
 
 from tmesh.core.golden import fixed
-from tmesh.core.golden.quads import pack_hermitian, pack_vectors, unpack_hermitian
+from tmesh.core.golden.quads import pack_hermitian
 from tmesh.core.isa.tensor import FRACTION, WIDTH
-from tmesh.core.numeric import IntArray
+from tmesh.core.numeric import BoolArray, IntArray
+from tmesh_hw.ip.patient import PatientBlock
 from tmesh_hw.tensor.formats import JOINT_WIDTH, TRACE_WIDTH
 from tmesh_sim import operands
 from tmesh_sim.payload_rows import rows
-from tmesh_sim.tensor_adapters import PatientBlock, PatientJacobi
 
 Vectors = tuple[IntArray, IntArray]
 
@@ -28,9 +27,9 @@ def _choose_rows(rng: np.random.Generator, *choices: IntArray) -> IntArray:
     ]
 
 
-def draw_kronecker(dut: PatientBlock, rng: np.random.Generator, n: int) -> Vectors:
-    """Draw pairs of factors for both kinds of product."""
-    general = rng.integers(0, 2, n)
+def draw_factors(rng: np.random.Generator, general: BoolArray) -> tuple[IntArray, IntArray]:
+    """Draw two packed factors (n, 4) for each Kronecker product, which may be `general`."""
+    n = len(general)
     same, partners = operands.near_ties(rng, n, 2, FRACTION - 1 + general)
     limits = np.stack(operands.at_limits(rng, n, 4, FRACTION), axis=1)
     limits[:, 0] >>= 1 - general[:, None]
@@ -42,15 +41,17 @@ def draw_kronecker(dut: PatientBlock, rng: np.random.Generator, n: int) -> Vecto
         limits,
         limits << 1 - general[:, None, None],
     ).swapaxes(0, 1)
-    b = np.clip(b, -2 << FRACTION, (2 << FRACTION) - 1)
-    k, k_flag = dut.block.model(a, b)
-    left, right = (np.stack([x, 0 * x], axis=1).reshape(n, 2, 2, 2) for x in (a, b))
-    product, row_flag = fixed.kron(left, right, FRACTION, fine=False)
-    k, row = k * (1 - general)[:, None, None, None], product[:, 0] * general[:, None, None]
-    return rows(a, b, general), rows(k, row, np.where(general, row_flag, k_flag))
+    return a, np.clip(b, -2 << FRACTION, (2 << FRACTION) - 1)
 
 
-def draw_mac(dut: PatientBlock, rng: np.random.Generator, n: int) -> Vectors:
+def draw_kronecker(dut: Any, rng: np.random.Generator, n: int) -> Vectors:
+    """Draw pairs of factors for both kinds of product."""
+    general = rng.random(n) < 0.5
+    sent = rows(*draw_factors(rng, general), general)
+    return sent, dut.model(sent)
+
+
+def draw_conjugations(rng: np.random.Generator, n: int) -> tuple[IntArray, IntArray]:
     """Draw operators and the joint states that they conjugate."""
     a, b = (operands.states(rng, n, FRACTION) for _ in range(2))
     physical = operands.operators(rng, n, FRACTION), fixed.kron(a, b, FRACTION, fine=True)[0]
@@ -59,17 +60,29 @@ def draw_mac(dut: PatientBlock, rng: np.random.Generator, n: int) -> Vectors:
     sparse, (i, k, j) = np.zeros((2, n, 4, 4, 2), dtype=np.int64), rng.integers(0, 4, (3, n))
     sparse[0, range(n), i, k], sparse[1, range(n), k, j] = factors[1], factors[0]
     wild = operands.integers(rng, (n, 2, 4, 4, 2), WIDTH)
-    choices = np.stack(physical, axis=1), wild, wild >> 2, sparse.swapaxes(0, 1)
+    # Row k of X brings one part of each entry in row i of T close to a tie.
+    close, row = rng.integers(-1 << 15, 1 << 15, (2, n, 4, 4, 2)), (np.arange(n), i)
+    close[0] |= 1
+    close[1, range(n), k] = close[1, :, range(4), range(4), 1] = 0
+    part, shift = rng.integers(0, 2, n), np.array(FRACTION)
+    rest, odd = fixed.matmul(*close)[*row, :, part], close[0, *row, k, part, None]
+    close[1, range(n), k, :, 0] = operands.near_tie(rng, odd, rest, shift)
+    choices = np.stack(physical, axis=1), wild, wild >> 2, *np.swapaxes([sparse, close], 1, 2)
     u, x = _choose_rows(rng, *choices).swapaxes(0, 1)
-    flags, real = rng.random(n) < 0.1, 1 - np.eye(4, dtype=np.int64)[..., None] * [0, 1]
-    y, saturated = dut.block.model(u, x * real)
-    return rows(x, flags, u), rows(y, saturated | flags)
+    return u, x
 
 
-def draw_partial_trace(dut: PatientBlock, rng: np.random.Generator, n: int) -> Vectors:
+def draw_mac(dut: Any, rng: np.random.Generator, n: int) -> Vectors:
+    """Draw conjugations, of which some have saturated before."""
+    u, x = draw_conjugations(rng, n)
+    sent = rows(x, rng.random(n) < 0.1, u)
+    return sent, dut.model(sent)
+
+
+def draw_partial_trace(dut: Any, rng: np.random.Generator, n: int) -> Vectors:
     """Draw joint states of all sizes."""
-    y, flags = operands.integers(rng, (n, 16), JOINT_WIDTH), rng.integers(0, 2, n)
-    return rows(y[:, :12], flags), rows(dut.block.model(unpack_hermitian(y)), flags)
+    sent = rows(operands.integers(rng, (n, 12), JOINT_WIDTH), rng.integers(0, 2, n))
+    return sent, dut.model(sent)
 
 
 def draw_normalise(dut: PatientBlock, rng: np.random.Generator, n: int) -> Vectors:
@@ -86,20 +99,12 @@ def draw_normalise(dut: PatientBlock, rng: np.random.Generator, n: int) -> Vecto
     return rows(given, flags), rows(pack_hermitian(result.states), *notes)
 
 
-def draw_jacobi(dut: PatientJacobi, rng: np.random.Generator, n: int) -> Vectors:
-    """Draw four parts of equal lengths, each with all four tasks."""
-    sent, expected, count = [], [], max(n // 16, 2)
-    for task in rng.permuted(np.tile(np.arange(4), (4, 1)), axis=1).ravel():
-        size, vectors = 2 if task % 2 else 4, task // 2
-        matrices = pack_hermitian(operands.draw_solver_inputs(rng, count, size, FRACTION))
-        matrices = np.maximum(matrices, 1 - (2 << FRACTION))
-        quads = matrices.reshape(-1, 4)
-        sent.append(rows(quads, np.tile([task % 2, vectors], (len(quads), 1))))
-        spectrum = dut.block.model(matrices, bool(vectors))
-        numbers = np.pad(spectrum.values, [(0, 0), (0, 4 - size)])
-        if spectrum.vectors is not None:
-            numbers = rows(numbers, pack_vectors(spectrum.vectors))
-        places = np.tile(np.arange(numbers.shape[1]), count)
-        saturated = spectrum.saturated.repeat(numbers.shape[1])
-        expected.append(rows(numbers.ravel(), places, places == places.max(), saturated))
-    return np.concatenate(sent), np.concatenate(expected)
+def draw_jacobi(dut: Any, rng: np.random.Generator, n: int) -> Vectors:
+    """Draw four runs of matrices for each of the four tasks, in any order."""
+    runs, count = [], max(n // 16, 2)
+    for task in rng.permutation(16) % 4:
+        x, size = operands.integers(rng, (count, 4, 4, 2), WIDTH), 2 if task % 2 else 4
+        x[:, :size, :size] = operands.draw_solver_inputs(rng, count, size, FRACTION)
+        runs.append(rows(pack_hermitian(x), np.tile([task % 2, task // 2], (count, 1))))
+    sent = np.concatenate(runs)
+    return sent, dut.model(sent)

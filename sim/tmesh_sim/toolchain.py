@@ -213,10 +213,11 @@ def runtime(*, vpi: bool = False) -> Path:
     """Return the path of Verilator's run-time library, and build it if the cache lacks it.
 
     By default, Verilator compiles this library again for every design. To reuse it instead, pass
-    the path to the function `runtime_variables`. `vpi` adds the interface that cocotb needs.
+    the path to the function `runtime_variables`. `vpi` adds cocotb's interface, and coverage.
     """
+    parts = ["--vpi", "--coverage-line"] if vpi else []
     key = hashlib.sha256(
-        f"{tool_versions()} {RUNTIME_FLAGS} {_ARCHIVE} {vpi}".encode()
+        f"{tool_versions()} {RUNTIME_FLAGS} {_ARCHIVE} {parts}".encode()
     ).hexdigest()[:24]
     target = cache_folder() / f"runtime-{key}.a"
     if target.exists():
@@ -224,7 +225,7 @@ def runtime(*, vpi: bool = False) -> Path:
     with building(target) as folder:
         if folder is not None:
             (folder / "tmesh.v").write_text(_EMPTY, encoding="utf-8")
-            flags = ["-CFLAGS", RUNTIME_FLAGS, *(["--vpi"] if vpi else [])]
+            flags = ["-CFLAGS", RUNTIME_FLAGS, *parts]
             headers = f"USER_CPPFLAGS=-include {precompile_headers(RUNTIME_FLAGS)}"
             compile_verilated(folder, flags, _ARCHIVE, [headers], target)
     return target

@@ -28,6 +28,13 @@ from tmesh_hw.eigen.entropy import Entropy
 from tmesh_hw.eigen.solver import HermitianJacobi
 from tmesh_hw.engine import Engine
 from tmesh_hw.geometry import Align, Compose, PauliSweeps
+from tmesh_hw.ip.patient import PatientBlock
+from tmesh_hw.ip.tensor import (
+    TensorJacobiBlock,
+    TensorKroneckerBlock,
+    TensorMacBlock,
+    TensorPartialTraceBlock,
+)
 from tmesh_hw.legacy.microcode import MicrocodedEngine
 from tmesh_hw.legacy.resident import PatientLane
 from tmesh_hw.legacy.rounds.auditor import Auditor
@@ -44,7 +51,6 @@ from tmesh_hw.matrix import (
 )
 from tmesh_hw.numbers import matrix
 from tmesh_hw.relax import RelaxUnit
-from tmesh_hw.tensor import TensorKronecker, TensorMac, TensorPartialTrace
 from tmesh_hw.tensor.normalise import TensorNormalise
 from tmesh_sim import block_vectors as plain
 from tmesh_sim import (
@@ -60,7 +66,6 @@ from tmesh_sim.block_vectors import Vectors
 from tmesh_sim.engine_packets import DIGEST, engine_config
 from tmesh_sim.legacy.sweep_commands import draw_rows, sweep_config
 from tmesh_sim.relax_adapters import MailedQueue, PatientPipeline
-from tmesh_sim.tensor_adapters import PatientBlock, PatientJacobi
 
 #: The lanes of the tensor engine's MAC, and those of an older block that has lanes.
 _TENSOR_LANES, _LANED = (1, 4, 8), (1, 16)
@@ -80,10 +85,6 @@ class BlockBench:
     is_large: bool = False  #: whether it takes long to build and to simulate
     is_commanded: bool = False  #: whether its latency depends on its input
     share: Callable[[Any], int] = lambda dut: 1  #: divides the count, if it simulates slowly
-
-
-def _build_stage(stage: Callable[..., Any], f: int, lanes: int) -> PatientBlock:
-    return PatientBlock(stage(interval=16 // lanes))
 
 
 def _build_solver(f: int, lanes: int, n: int, cordics: int = 8, **options: Any) -> HermitianJacobi:
@@ -136,26 +137,31 @@ _commanded = partial(BlockBench, is_commanded=True)
 
 BLOCKS = {
     # The tensor engine. Its own bench has every command, amid hazards and bad packets.
-    "tensor_kronecker": _tensor(
-        partial(_build_stage, TensorKronecker), tensor_vectors.draw_kronecker, lanes=(1, 8)
+    "tensor_engine": _tensor(
+        lambda _, lanes: _build_engine(tensor_packets.choose_config(lanes)),
+        _draw_packets(tensor_packets.draw_sections),
+        is_commanded=True,
     ),
-    "tensor_mac": _tensor(partial(_build_stage, TensorMac), tensor_vectors.draw_mac),
+    "tensor_kronecker": _tensor(
+        lambda _, lanes: TensorKroneckerBlock(interval=16 // lanes),
+        tensor_vectors.draw_kronecker,
+        lanes=(1, 8),
+    ),
+    "tensor_mac": _tensor(
+        lambda _, lanes: TensorMacBlock(interval=16 // lanes), tensor_vectors.draw_mac
+    ),
     "tensor_partial_trace": _tensor(
-        lambda *_: PatientBlock(TensorPartialTrace()), tensor_vectors.draw_partial_trace, lanes=(1,)
+        lambda *_: TensorPartialTraceBlock(), tensor_vectors.draw_partial_trace, lanes=(1,)
     ),
     "tensor_jacobi": _tensor(
-        lambda _, lanes: PatientJacobi(lanes=lanes),
+        lambda _, lanes: TensorJacobiBlock(lanes=lanes),
         tensor_vectors.draw_jacobi,
         lanes=(1, 4),
         is_commanded=True,
     ),
     "tensor_normalise": _tensor(
-        partial(_build_stage, TensorNormalise), tensor_vectors.draw_normalise
-    ),
-    "tensor_engine": _tensor(
-        lambda _, lanes: _build_engine(tensor_packets.choose_config(lanes)),
-        _draw_packets(tensor_packets.draw_sections),
-        is_commanded=True,
+        lambda _, lanes: PatientBlock(TensorNormalise(interval=16 // lanes)),
+        tensor_vectors.draw_normalise,
     ),
     # Standalone blocks, and the older engines' datapath
     "complex_multiply": BlockBench(

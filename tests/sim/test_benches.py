@@ -19,14 +19,18 @@ from tmesh_sim.legacy import rate
 #: checks every block without cocotb.
 QUICK = ("tensor_kronecker", "tensor_mac", "tensor_partial_trace", "tensor_jacobi", "relax_unit")
 
-#: The benches that `make slow` adds: the units of the present engines, and a standalone block.
-CHECKED = ("tensor_engine", "real_jacobi", "spectra_port", "relax_ip", "soc_ip", "kronecker")
+#: The benches that `make slow` adds: the units of the present engines.
+CHECKED = ("tensor_engine", "spectra_port", "relax_ip", "soc_ip")
+
+#: The lanes of the blocks that `tmesh verilog` exports without a parameter.
+LANES = {"tensor_kronecker": 8, "tensor_mac": 8, "tensor_jacobi": 4}
 
 #: Each block once, but the whole core. `tmesh check sim` runs all benches.
 SOME = [
     (name, f, lanes)
     for name, f, lanes in BENCHES
-    if (f, lanes) == (16 if name.startswith(("tensor_", "matrix_")) else 14, 1) and name != "core"
+    if (f, lanes) == (16 if name.startswith(("tensor_", "matrix_")) else 14, LANES.get(name, 1))
+    and name != "core"
 ]
 
 
@@ -50,6 +54,7 @@ def test_a_word_selects_benches() -> None:
     }
     assert runner.select_benches("row_mac") == [("row_residual", 14, 1)]
     assert runner.select_benches("") == [*BENCHES, runner.ETHERNET]
+    assert BENCHES[0][0] == "tensor_engine"
 
 
 @pytest.mark.slow

@@ -1,6 +1,7 @@
 """Wraps a hardware block so that a DMA engine or processor can drive it with 32-bit words."""
 
 import dataclasses
+from collections.abc import Sequence
 from typing import Any
 
 from amaranth import Cat, Const, Module, Mux, Signal, Value
@@ -9,6 +10,7 @@ from amaranth.lib import data, stream, wiring
 from amaranth.lib.fifo import SyncFIFOBuffered
 from amaranth.lib.wiring import In, Out
 
+from tmesh.core.numeric import IntArray
 from tmesh.support.errors import InvalidInput
 from tmesh_hw.numbers import saturate
 
@@ -44,6 +46,19 @@ class Number:
         """Whether this payload field is one bit wide, and so is sent as a flag."""
         return self.width == 1
 
+    def read(self, payload: int) -> int:
+        """Return the field's value in the bits of a `payload`."""
+        offset = self.signed << self.width - 1
+        return ((payload >> self.start) + offset) % (1 << self.width) - offset
+
+
+class LabelledArray(data.ArrayLayout):
+    """An array of signed numbers with `width` bits, which `labels` name in place of indices."""
+
+    def __init__(self, width: int, labels: Sequence[str]) -> None:
+        super().__init__(Shape(width, signed=True), len(labels))
+        self.labels = labels
+
 
 def numbers(layout: Any, name: str = "", start: int = 0) -> list[Number]:
     """Return a layout's scalar fields, lowest bits first, with names such as ``x[0][1].re``."""
@@ -52,6 +67,8 @@ def numbers(layout: Any, name: str = "", start: int = 0) -> list[Number]:
             (f"{name}.{key}" if name else str(key), field.offset, field.shape)
             for key, field in layout
         ]
+    elif isinstance(layout, LabelledArray):
+        parts = [(name + layout.labels[key], field.offset, field.shape) for key, field in layout]
     elif isinstance(layout, data.ArrayLayout):
         parts = [(f"{name}[{key}]", field.offset, field.shape) for key, field in layout]
     else:
@@ -140,6 +157,28 @@ class Packets(wiring.Component):
         """
         words = sum(number.words for number in self.numbers[side] if not number.is_flag)
         return words + self.has_flag_word(side)
+
+    def list_beat_fields(self, side: str) -> list[Number]:
+        """List the fields of a beat that holds a whole operand (`side` "i") or result ("o")."""
+        fields, start = [], 0
+        for number in sorted(self.numbers[side], key=lambda number: number.is_flag):
+            width = 1 if number.is_flag else WORD * number.words
+            fields.append(Number(number.name, start, width, number.signed))
+            start += width
+        return [*fields, Number("TLAST", start, 1, signed=False)]
+
+    def encode_packet(self, side: str, rows: IntArray) -> list[int]:
+        """Return the beats of a packet of `rows`, which have a column for each of `numbers`."""
+        layout, beats = getattr(self, side).payload.shape(), list[int]()
+        places = {field.name: field for field in self.list_beat_fields(side)}
+        fields, size = [places[each.name] for each in self.numbers[side]], layout["data"].width
+        for row in rows.tolist():
+            bits = sum(x % (1 << at.width) << at.start for x, at in zip(row, fields, strict=True))
+            user, words = divmod(bits, 1 << WORD * self.count_words(side))
+            parts = ((words >> n * size) % (1 << size) for n in range(self.beats[side]))
+            beats += [part | user << size for part in parts]
+        beats[-1] |= 1 << layout["last"].offset
+        return beats
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()

@@ -7,6 +7,8 @@ from amaranth.lib import wiring
 
 from tmesh_hw.export import Packets, verilog
 from tmesh_hw.ip.design import Design, Port
+from tmesh_hw.ip.tensor import TENSOR_BLOCKS
+from tmesh_hw.ip.testbench import write_testbench
 
 #: The meanings of the ports of a stream.
 _MEANINGS = {
@@ -39,7 +41,8 @@ def block_design(
     packets = Packets(component, beat, flag_word)
     text = verilog(packets, name or None)
     name = re.findall(r"^module (\w+)", text, re.MULTILINE)[-1]
-    return Design(name, made_of, text, list(_ports(packets)), hertz, packets=packets)
+    bench = write_testbench(name, packets) if type(component) in TENSOR_BLOCKS.values() else ""
+    return Design(name, made_of, text, list(_ports(packets)), hertz, packets=packets, bench=bench)
 
 
 def _ports(packets: Packets) -> Iterator[Port]:

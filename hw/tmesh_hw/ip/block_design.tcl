@@ -2,7 +2,7 @@
 #
 #     vivado -mode batch -source @name@.tcl -tclargs [MHZ [BOARD]]
 #
-# MHZ is the clock of RELAX. BOARD is a part of a board's name, as get_board_parts lists it.
+# MHZ is the rate of relax_clk. BOARD is a part of a board's name, as get_board_parts lists it.
 # This script has never run in Vivado, and no tool has timed the default clock.
 
 set name @name@

@@ -19,9 +19,18 @@ from tmesh_hw.eigen import TriangleJacobi
 from tmesh_hw.export import Packets
 from tmesh_hw.export.packets import WORD, Number
 from tmesh_hw.ip.pace import pace
-from tmesh_hw.matrix import TwoBodyDatapath
+from tmesh_hw.ip.tensor import TensorJacobiBlock
+from tmesh_hw.matrix import Kronecker, OperatorMac, PartialTrace, TwoBodyDatapath
 
 _SHEETS = Path(__file__).with_name("sheets")
+
+#: The older blocks, each with the name of the tensor engine's block that does its work.
+SUCCESSORS = {
+    Kronecker: "tensor-kronecker",
+    OperatorMac: "tensor-mac",
+    PartialTrace: "tensor-partial-trace",
+    TriangleJacobi: "tensor-jacobi",
+}
 
 _EXACTLY = """\
 This Python program defines the results bit for bit. `compute` takes an operand's numbers and \
@@ -72,21 +81,29 @@ def _list_values(component: Component) -> dict[str, Any]:
                 {"f": words.f, "fraction": words.fraction, "angle": words.angle} | errors | tables
             )
         case TriangleJacobi(solver=solver):
-            limits = bounds.INNER_EIGENVALUE, bounds.RESIDUAL, bounds.ORTHOGONALITY
             return {
                 "f": solver.format.f,
                 "n": solver.n,
                 "fraction": solver.format.fraction,
                 "largest": (1 << solver.format.width - 1) - 1,
-                "bounds": {n: tuple(limit[n] for limit in limits) for n in sorted({2, solver.n})},
+                "bounds": _list_bounds(solver.n),
             }
+        case TensorJacobiBlock(block=block):
+            return {"bounds": _list_bounds(4), "vectors_interval": block.interval(vectors=True)}
         case _:
             return {}
+
+
+def _list_bounds(size: int) -> dict[int, tuple[float, ...]]:
+    limits = bounds.INNER_EIGENVALUE, bounds.RESIDUAL, bounds.ORTHOGONALITY
+    return {n: tuple(limit[n] for limit in limits) for n in sorted({2, size})}
 
 
 def describe_block(packets: Packets) -> Iterator[str]:
     """Yield the lines of a block's data sheet that follow its ports."""
     yield f"\n## Function\n\n{describe_function(packets.component)}"
+    if successor := SUCCESSORS.get(type(packets.component)):
+        yield f"\nThis is an older block. The tensor engine's is `tmesh verilog {successor}`."
     if any(number.name == "carry" for number in packets.numbers["i"]):
         yield "\nThe operand's `carry` passes unchanged to its result."
     yield "\n## Packets\n"

@@ -5,10 +5,12 @@ import hashlib
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
+from tmesh.core.config import CoreConfig
 from tmesh.support.files import write_text
 from tmesh_hw.export import Packets
 from tmesh_hw.export.packets import WORD
 from tmesh_hw.ip.data_sheet import describe_block
+from tmesh_hw.ip.instructions import declare_commands, describe_commands
 from tmesh_hw.ip.names import flatten_description, name_python_class, spell_in_vhdl
 from tmesh_hw.ip.registers import Register
 
@@ -33,7 +35,8 @@ class Design:
     `made_of` names the block or engine configuration in the module. `hertz` is the clock rate for
     its timing constraints. `packets` describes the packet format of a single block, and is None for
     an engine. `caveat` is a warning about the constraints, for their file and for the data sheet.
-    An engine for a SoC also has the rate of its second clock, and a script for Vivado.
+    An engine for a SoC also has the rate of its second clock, and a script for Vivado. `bench` is a
+    Verilog testbench, and `config` the configuration of an engine.
     """
 
     name: str
@@ -46,6 +49,8 @@ class Design:
     caveat: str = ""
     relax_hertz: float = 0
     script: str = ""
+    bench: str = ""
+    config: CoreConfig | None = None
 
     @property
     def digest(self) -> str:
@@ -75,6 +80,12 @@ def _verilog(design: Design) -> str:
 
 
 def _core(design: Design) -> str:
+    files = f"  bench:\n    files:\n      - {design.name}.tb.v: {{file_type: verilogSource}}\n"
+    target = f"""  sim:
+    filesets: [rtl, bench]
+    toplevel: "{design.name}_tb"
+    default_tool: icarus
+"""
     return f"""CAPI=2:
 name: "tmesh:accelerator:{design.name}:0.1.0"
 description: "{design.made_of}"
@@ -86,7 +97,7 @@ filesets:
   constraints:
     files:
       - {design.name}.sdc: {{file_type: SDC}}
-
+{files if design.bench else ""}
 targets:
   default: &default
     filesets: [rtl, "is_toplevel? (constraints)"]
@@ -99,7 +110,7 @@ targets:
       verilator:
         mode: lint-only
         verilator_options: ["-Wall"]
-"""
+{target if design.bench else ""}"""
 
 
 def _constraints(design: Design) -> str:
@@ -186,6 +197,8 @@ def _c_header(design: Design) -> str:
     lines += ["#include <stdint.h>", ""]
     for register in design.registers:
         lines.append(f"#define {name}_{register.name.upper()} 0x{register.address:02X}")
+    if design.config:
+        lines += declare_commands(design.name, design.config)
     if design.packets:
         for command in getattr(design.packets.component, "commands", ()):
             lines.append(f"#define {name}_{command.name} 0x{command:02X}")
@@ -269,6 +282,8 @@ def _page(design: Design) -> str:
     ]
     if design.caveat:
         lines += ["", design.caveat]
+    if design.config:
+        lines += describe_commands(design.config)
     if design.packets:
         lines.append("One clock of reset suffices. It drops all operations in progress.")
         lines += describe_block(design.packets)
@@ -286,4 +301,5 @@ FILES: dict[str, Callable[[Design], str]] = {
     "rdl": _system_rdl,
     "md": _page,
     "tcl": lambda design: design.script,
+    "tb.v": lambda design: design.bench,
 }

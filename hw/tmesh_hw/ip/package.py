@@ -77,7 +77,9 @@ def write(
         return design.write(soc.design_engine(chosen, name, part), folder)
     text = verilog(component(chosen, build_digest(chosen)), name)
     made_of = f"T-MESH engine, {chosen}"
-    engine = design.Design(name, made_of, text, ports(chosen), chosen.clock_hz, REGISTERS)
+    engine = design.Design(
+        name, made_of, text, ports(chosen), chosen.clock_hz, REGISTERS, config=chosen
+    )
     if chosen.relax_lanes and chosen.cordics:
         engine = dataclasses.replace(engine, caveat=_SLOWER_UNITS)
     return design.write(engine, folder)

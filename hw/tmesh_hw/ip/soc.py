@@ -52,8 +52,8 @@ def find_part(config: CoreConfig) -> str:
 
 def convert_engine(config: CoreConfig, part: str, digest: int = 0) -> str:
     """Return the engine of `config` in its top for the chip `part`, as RTLIL."""
-    if not config.relax_lanes:
-        raise InvalidInput("an engine for a SoC has RELAX: relax_lanes must not be 0")
+    if not config.has_fast_unit:
+        raise InvalidInput("an engine for a SoC is a tensor engine, or relax_lanes must not be 0")
     clock = Signal(name=RELAX_CLOCK)
     top = IpTop(Engine(config=config, digest=digest, fast_clock=clock), clock)
     return convert(top, Xilinx(PARTS[part].family), ports=list(top.signals.values()))
@@ -87,4 +87,5 @@ def design_engine(config: CoreConfig, name: str, part: str) -> Design:
         caveat="No tool has timed these clocks.",
         relax_hertz=hertz,
         script=re.sub(r"@(\w+)@", lambda key: str(settings[key[1]]), template),
+        config=config,
     )

@@ -51,9 +51,12 @@ def ports(config: CoreConfig, for_soc: bool = False) -> list[Port]:
     clocks = [Port("aclk", 1, False, "clock of everything, rising edge")]
     if for_soc:
         streams.append(Port("m_axis_tkeep", config.link // 8, True, "all ones"))
+        unit = "the tensor unit" if config.tensor_interval else "RELAX"
         clocks = [
-            Port("aclk", 1, False, "clock of all ports, and of all units but RELAX"),
-            Port(RELAX_CLOCK, 1, False, "clock of RELAX: a multiple of `aclk`, from the same PLL"),
+            Port("aclk", 1, False, f"clock of all ports, and of all units but {unit}"),
+            Port(
+                RELAX_CLOCK, 1, False, f"clock of {unit}: a multiple of `aclk`, from the same PLL"
+            ),
         ]
     return [
         *clocks,
@@ -75,7 +78,7 @@ class IpTop(Elaboratable):
     reply. The engine stays in reset until the receiver has taken these words. The status registers
     do not count a reply that ends during the reset.
 
-    With `relax_clock`, the signal that clocks the engine's RELAX, this is the top for a SoC. That
+    With `relax_clock`, the clock of the tensor unit or of RELAX, this is the top for a SoC. That
     signal becomes a port, and the streams carry the transfers of `DmaFraming`.
     """
 
@@ -83,6 +86,7 @@ class IpTop(Elaboratable):
         self, engine: "Engine | MicrocodedEngine", relax_clock: Signal | None = None
     ) -> None:
         self.engine, self._for_dma = engine, relax_clock is not None
+        self.held = Signal()  #: whether the register `control` holds the engine in reset
         self.signals = {
             port.name: Signal(port.width, name=port.name)
             for port in ports(engine.config, self._for_dma)
@@ -104,7 +108,7 @@ class IpTop(Elaboratable):
             outside = inside & ~reset if gated else inside
             m.d.comb += inside.eq(pin) if member.flow == In else pin.eq(outside)
 
-        asked, held = registers.control[0], Signal()
+        asked, held = registers.control[0], self.held
         engine = self.engine
         framed = DmaFraming(engine) if self._for_dma else engine
         m.submodules.engine = ResetInserter(held)(framed)

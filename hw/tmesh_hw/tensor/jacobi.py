@@ -9,8 +9,8 @@ from amaranth.lib.wiring import In, Out
 
 from tmesh.core.golden import jacobi
 from tmesh.core.golden.quads import unpack_hermitian
-from tmesh.core.isa.tensor import FRACTION
-from tmesh.core.numeric import IntArray
+from tmesh.core.isa.tensor import FRACTION, WIDTH
+from tmesh.core.numeric import IntArray, saturate
 from tmesh_hw.blocks.checks import check_choice
 from tmesh_hw.layouts import pulses, struct
 from tmesh_hw.numbers.pipeline import add_delays, delay_pulse, hold
@@ -91,7 +91,8 @@ class TensorJacobi(wiring.Component):
 
     def model(self, matrices: IntArray, vectors: bool) -> jacobi.Spectrum:
         """Return the results for packed `matrices` (..., 4) or (..., 16)."""
-        return jacobi.eigh(unpack_hermitian(matrices), FRACTION, vectors=vectors, arithmetic=2)
+        x, _ = saturate(unpack_hermitian(matrices), WIDTH)  # only the unread triangle can clip
+        return jacobi.eigh(x, FRACTION, vectors=vectors, arithmetic=2)
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()

@@ -49,7 +49,7 @@ class StepScheduler(wiring.Component):
     def __init__(
         self, *, layout: data.StructLayout, interval: int, window: int, depth: int = 32
     ) -> None:
-        self._interval, self._window, self._depth = interval, window, depth
+        self._interval, self.window, self._depth = interval, window, depth
         super().__init__(
             {"i": In(pulses(layout)), "room": Out(1), "o": Out(pulses(layout)), "finished": In(1)}
         )
@@ -57,7 +57,7 @@ class StepScheduler(wiring.Component):
     def elaborate(self, platform: Any) -> Module:
         m = Module()
         times = Timetable(m, self.i.valid, _COMPARED)
-        layout = struct(step=self.i.payload.shape(), leeway=range(self._window + 1))
+        layout = struct(step=self.i.payload.shape(), leeway=range(self.window + 1))
         m.submodules.waiting = waiting = Queue(layout, depth=self._depth, in_luts=True)
         m.d.comb += [
             waiting.i.valid.eq(times[_COMPARED]),
@@ -67,7 +67,7 @@ class StepScheduler(wiring.Component):
         m.d.sync += self.room.eq(waiting.level < self._depth // 2)
 
         due, is_due = Signal(layout, reset_less=True), Signal()
-        unfinished, launches = Signal(range(self._window + 2)), self.o.valid
+        unfinished, launches = Signal(range(self.window + 2)), self.o.valid
         m.d.comb += [waiting.o.ready.eq(launches | ~is_due), self.o.payload.eq(due.step)]
         with m.If(waiting.o.ready):
             m.d.sync += [due.eq(waiting.o.payload), is_due.eq(waiting.o.valid)]
@@ -85,10 +85,10 @@ class StepScheduler(wiring.Component):
         """
         states = add_delays(m, self.i.payload.states, 2, reset_less=True)
         history = times.gather([2], states[2])
-        while len(history) < self._window:
+        while len(history) < self.window:
             history.append(times.hold(2, history[-1]))
-        shares = Signal(self._window, reset_less=True)
-        for start in range(0, self._window, _GROUP):
+        shares = Signal(self.window, reset_less=True)
+        for start in range(0, self.window, _GROUP):
             probe = Signal.like(states[0][0], name="probe", reset_less=True, attrs={"keep": 1})
             m.d.sync += probe.eq(Mux(times[1], states[1][1], states[0][0]))
             is_second = times.during([3])

@@ -72,13 +72,18 @@ def stalls(rng: np.random.Generator, share: float) -> Iterator[bool]:
         yield bool(rng.random() < share)
 
 
+def connect_registers(dut: Any) -> Any:
+    """Return a bus model that drives the engine's AXI4-Lite ports."""
+    return AxiLiteMaster(AxiLiteBus.from_prefix(dut, "s_axil"), dut.aclk, dut.aresetn, False)
+
+
 class IpBench:
     """The clock, the reset, and a bus model for each AXI interface of the IP core."""
 
     def __init__(self, dut: Any) -> None:
         self.dut = dut
         clock = (dut.aclk, dut.aresetn, False)
-        self.registers = AxiLiteMaster(AxiLiteBus.from_prefix(dut, "s_axil"), *clock)
+        self.registers = connect_registers(dut)
         self.commands = AxiStreamSource(AxiStreamBus.from_prefix(dut, "s_axis"), *clock)
         self.replies = AxiStreamSink(AxiStreamBus.from_prefix(dut, "m_axis"), *clock)
 

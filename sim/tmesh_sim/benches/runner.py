@@ -4,7 +4,9 @@ import dataclasses
 import hashlib
 import json
 import os
+import re
 import time
+from collections.abc import Sequence
 from concurrent.futures import ProcessPoolExecutor
 from importlib.metadata import version
 from pathlib import Path
@@ -21,10 +23,13 @@ from tmesh.support.errors import InvalidInput
 from tmesh.support.files import cache_folder
 from tmesh_hw.engine import Engine
 from tmesh_hw.export import TOP, verilog
-from tmesh_hw.ip import package, ports, soc
+from tmesh_hw.export.packets import numbers
+from tmesh_hw.ip import block_design, package, ports, soc
+from tmesh_hw.ip.tensor import TENSOR_BLOCKS
 from tmesh_sim.benches import ethernet_top
 from tmesh_sim.benches.axi_rules import WAITS
 from tmesh_sim.benches.coverage import covered
+from tmesh_sim.benches.tensor import sign_off
 from tmesh_sim.block_packets import build_packets, draw_beats
 from tmesh_sim.payload_rows import PayloadField, fields, pack
 from tmesh_sim.toolchain import (
@@ -72,15 +77,27 @@ _RENAMED = {
 #: The bench of the Ethernet board's pins, which takes no vectors.
 ETHERNET = ("ethernet", ethernet_top.CONFIG.f, ethernet_top.CONFIG.lanes)
 
+#: The line of a bench's log that tells why it failed.
+_FAILURE = re.compile(r"(?<=Error: ).+|broken contract: .+")
 
-def run(name: str, f: int, lanes: int, folder: Path, *, transactions: int, seed: int) -> None:
+
+def run(name: str, f: int, lanes: int, folder: Path, *, transactions: int, seed: int) -> str:
     """Build the hardware block `name` in `folder`, and run its cocotb bench on random inputs.
 
     The block has `f` fraction bits and `lanes` lanes. It gets about `transactions` inputs, or fewer
-    if it simulates slowly. Raises ``AssertionError`` if a test fails.
+    if it simulates slowly; the tensor engine's benches choose their own. Returns a summary. Raises
+    ``AssertionError`` if a test fails.
     """
     block = "relax_geometry" if name == "soc_ip" else IP.get(name, name)
     dut = build_packets(PACKED[name], f) if name in PACKED else build(block, f, lanes)
+    if type(dut) in TENSOR_BLOCKS.values():
+        folder.mkdir(parents=True, exist_ok=True)
+        variables = {"TMESH_SEED": str(seed), "TMESH_SHAPE": f"{name} {f} {lanes}"}
+        text = block_design(dut, name, TOP).verilog
+        simulate(text, name.replace("_", ".", 1), folder, variables, PORTS, quick())
+        return f"NumPy's results, at an interval of {dut.interval:g}"
+    if name == "tensor_engine":
+        return _run_tensor_engine(dut, folder, seed)
     if name in IP:
         text, module = package.verilog(dut, TOP), "ip_bench"
         touched = ip_signals(dut.config)
@@ -95,6 +112,17 @@ def run(name: str, f: int, lanes: int, folder: Path, *, transactions: int, seed:
     variables = stimuli(block, dut, folder, transactions, seed)
     variables["TMESH_SHAPE"] = f"{block} {f} {lanes}"
     simulate(text, module, folder, variables, touched, quick())
+    return coverage(folder)
+
+
+def _run_tensor_engine(engine: Engine, folder: Path, seed: int) -> str:
+    """Run the bench of a tensor engine with its contracts, and return its coverage."""
+    variables = stimuli("tensor_engine", engine, folder, 200, seed)
+    text, points = sign_off.write_monitored_verilog(engine)
+    touched = [port.name for port in ports(engine.config)]
+    runner = built(text, folder, touched, quick(), sign_off.FLAGS)
+    tested(runner, "tensor.engine", folder, variables)
+    return sign_off.check_coverage(folder, points, f"{engine.interval:g} cycles a step")
 
 
 def run_ethernet(folder: Path) -> None:
@@ -129,7 +157,10 @@ def stimuli(name: str, dut: Any, folder: Path, transactions: int, seed: int) -> 
     folder.mkdir(parents=True, exist_ok=True)
     archive = folder / "vectors.npz"
     text = np.array(covered(dut, sent))
-    np.savez(archive, sent=payloads(sent, i), expected=payloads(expected, o), covered=text)
+    names = json.dumps(list(map(dataclasses.astuple, numbers(dut.o.payload.shape()))))
+    np.savez(
+        archive, sent=payloads(sent, i), expected=payloads(expected, o), covered=text, fields=names
+    )
     return {"TMESH_VECTORS": str(archive), "TMESH_SEED": str(seed)}
 
 
@@ -167,14 +198,16 @@ def simulate(
     tested(built(text, folder, touched, make), module, folder, variables)
 
 
-def built(text: str, folder: Path, touched: list[str] | None, make: str) -> Runner:
+def built(
+    text: str, folder: Path, touched: list[str] | None, make: str, flags: Sequence[str] = ()
+) -> Runner:
     """Give `folder` a simulator of the Verilog `text`, and return cocotb's runner for it.
 
     The cache keeps the simulator under a digest of that text, the options and the tools.
 
     `make` holds variables for Verilator's makefile. `touched` lists the signals that cocotb can
     access. If `touched` is None, all signals are exposed, which doubles the time to build and to
-    run.
+    run. `flags` are further ones for Verilator.
     """
     source = folder / "tmesh.v"
     source.write_text(text, encoding="utf-8")
@@ -182,7 +215,7 @@ def built(text: str, folder: Path, touched: list[str] | None, make: str) -> Runn
     environment["MAKEFLAGS"] += f" {make}"
     os.environ.update(environment)
     runner = get_runner("verilator")
-    arguments = ["-Wno-fatal", "-Wno-WIDTH", "--x-assign", "fast", "--x-initial", "fast"]
+    arguments = ["-Wno-fatal", "-Wno-WIDTH", "--x-assign", "fast", "--x-initial", "fast", *flags]
     tools = tool_versions(), version("cocotb"), str(libs_dir), os.environ.get("WAVES")
     digest = hashlib.sha256(json.dumps([text, touched, make, arguments, tools]).encode())
     if touched is not None:
@@ -210,18 +243,23 @@ def tested(runner: Runner, module: str, folder: Path, variables: dict[str, str])
 
     Raises ``AssertionError`` if a test fails, or none runs.
     """
-    results = runner.test(
-        hdl_toplevel=TOP,
-        hdl_toplevel_lang="verilog",
-        test_module=f"tmesh_sim.benches.{module}",
-        build_dir=folder,
-        test_dir=folder,
-        extra_env=variables,
-        log_file=folder / "test.log",
-    )
-    tests, failures = get_results(results)
-    assert tests >= 1, f"no test ran; see {folder}/test.log"
-    assert failures == 0, f"see {folder}/test.log"
+    log = folder / "test.log"
+    try:
+        results = runner.test(
+            hdl_toplevel=TOP,
+            hdl_toplevel_lang="verilog",
+            test_module=f"tmesh_sim.benches.{module}",
+            build_dir=folder,
+            test_dir=folder,
+            extra_env=variables,
+            log_file=log,
+        )
+        tests, failures = get_results(results)
+    except (SystemExit, RuntimeError):  # under pytest, or if the simulator stops
+        tests = failures = 1
+    if failures or not tests:
+        reason = _FAILURE.search(log.read_text(encoding="utf-8", errors="replace"))
+        raise AssertionError(f"{reason[0] if reason else 'the bench failed'}; see {log}")
 
 
 def payloads(
@@ -248,13 +286,12 @@ def outcome(bench: tuple[str, int, int]) -> tuple[bool, str]:
             run_ethernet(folder)
             verdict = "ok  ARP, ping, full datagrams, a LAN's traffic"
         else:
-            run(name, f, lanes, folder, transactions=200, seed=seed)
-            verdict = f"ok  {coverage(folder)}"
+            verdict = f"ok  {run(name, f, lanes, folder, transactions=200, seed=seed)}"
     except (AssertionError, SystemExit, RuntimeError) as error:
         verdict = f"FAILED: {error}"
     seconds = time.monotonic() - start
     return verdict.startswith("ok"), (
-        f"{name:19} Q(2,{f}) lanes {lanes:2}  seed {seed}  {seconds:5.1f} s  {verdict}"
+        f"{name:20} Q(2,{f}) lanes {lanes:2}  seed {seed}  {seconds:5.1f} s  {verdict}"
     )
 
 

@@ -12,7 +12,8 @@ from tmesh.support.text import escape_controls
 
 def verilog(
     block: Annotated[
-        str, typer.Argument(help="A block, such as 'cordic f=16'; default: the engine.")
+        str,
+        typer.Argument(help="A block, such as tensor-mac or 'cordic f=16'; default: the engine."),
     ] = "",
     name: Annotated[str, typer.Option(help="Name of the module and its files.")] = "",
     config: Annotated[
@@ -34,31 +35,42 @@ def verilog(
         bool,
         typer.Option("--flag-word", help="Carry a block's flags in a data word, not in TUSER."),
     ] = False,
+    part: Annotated[
+        str, typer.Option(help="Export the engine for the DMA of a SoC: zynq7020, k26 or zu7ev.")
+    ] = "",
 ) -> None:
     """Write the engine or a block as Verilog with AXI ports, plus FuseSoC, LiteX and C files."""
     from tmesh_hw import catalogue as blocks
     from tmesh_hw import ip
     from tmesh_hw.ip import package
+    from tmesh_hw.ip.data_sheet import SUCCESSORS
 
     if tables:
         print(package.tables())
         return
     if block and config is not None:
         raise InvalidInput("config: only an engine has one")
+    if block and part:
+        raise InvalidInput("part: only an engine has one")
     if beat and not block:
         raise InvalidInput("beat: only a block has one")
     if flag_word and not block:
         raise InvalidInput("flag-word: only a block has flags")
     if block:
         made_of = f"{block}, beats of {beat} bits" if beat else block
-        design = ip.block_design(blocks.block(block), made_of, name, beat, flag_word=flag_word)
+        component = blocks.block(block)
+        design = ip.block_design(component, made_of, name, beat, flag_word=flag_word)
         written = ip.write(design, folder)
+        if successor := SUCCESSORS.get(type(component)):
+            notes.out(
+                f"This is an older block. The tensor engine's is `tmesh verilog {successor}`."
+            )
     else:
         if config is None:
             notes.out(
                 "Exporting `default`, which has older units. The tensor engine is "
                 "`--config ecpix5-tensor`, or `make verilog CONFIG=ecpix5-tensor`."
             )
-        written = package.write(config or "default", folder, name)
+        written = package.write(config or "default", folder, name, part)
     for path in written:
         print(escape_controls(str(path)))

@@ -563,6 +563,10 @@ MOVED = {
     "tmesh_sim.harness:CXXFLAGS": "tmesh_sim.toolchain:CXXFLAGS",
     "tmesh_sim.owners": "tmesh_sim.bench_adapters",
     "tmesh_sim.owners:PatientLane": "tmesh_hw.legacy.resident:PatientLane",
+    "tmesh_sim.tensor_adapters": "tmesh_hw.ip.patient",
+    **_move_names(
+        "list_payload_ports", "tmesh_sim.benches.stream_bench", "tmesh_sim.benches.driver"
+    ),
     "tmesh_sim.packing": "tmesh_sim.payload_rows",
 }
 

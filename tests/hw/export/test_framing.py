@@ -33,6 +33,10 @@ SMALL = {
     "registration": "f=4",
     "relax": "lanes=1 bodies=2 links=2 rows=2",
     "square-root": "width=4",
+    "tensor-jacobi": "lanes=1",
+    "tensor-kronecker": "interval=16",
+    "tensor-mac": "interval=16",
+    "tensor-partial-trace": "",
 }
 
 #: The older blocks that do not answer every operand: the input flag that decides, and its value in

@@ -14,6 +14,7 @@ from scipy.spatial.transform import Rotation
 
 from tmesh.core.golden import jacobi
 from tmesh.core.golden.align import align
+from tmesh.core.golden.quads import pack_hermitian
 from tmesh.core.golden.relax import mix_seed
 from tmesh_hw.catalogue import block, blocks
 from tmesh_hw.export import simulation_verilog
@@ -38,6 +39,9 @@ PLAIN = {
     "pauli-lane": "pauli_lane",
     "quotient": "quotient",
     "square-root": "square_root",
+    "tensor-kronecker": "tensor_kronecker",
+    "tensor-mac": "tensor_mac",
+    "tensor-partial-trace": "tensor_partial_trace",
 }
 
 
@@ -61,7 +65,8 @@ def read(shape, numbers):
 
 
 def test_every_sheet_is_checked() -> None:
-    assert {*PLAIN, "eigensolver", "gossip", "registration", "relax"} == blocks().keys()
+    solvers = "eigensolver", "tensor-jacobi"
+    assert {*PLAIN, *solvers, "gossip", "registration", "relax"} == blocks().keys()
 
 
 @pytest.mark.slow_cases(f=[8])
@@ -91,6 +96,17 @@ def test_the_eigensolver_keeps_the_bounds_of_its_sheet(n, arithmetic, small) -> 
     found = made.solver.model(x[:, :size, :size])
     columns = jacobi.to_format(found.vectors, 16)[0] @ [1, 1j]
     for matrix, values, v in zip(x @ [1, 1j], found.values, columns, strict=True):
+        assert sheet.is_right(matrix, small, values, v)
+        assert not sheet.is_right(matrix, small, values + 8 * 64)
+        assert not sheet.is_right(matrix, small, values, v * 1.001)
+
+
+@pytest.mark.parametrize("small", [False, True])
+def test_the_tensor_solver_keeps_the_bounds_of_its_sheet(small) -> None:
+    made = block("tensor-jacobi")
+    x = pack_hermitian(np.concatenate(list(spectra(np.random.default_rng(0), 4, 4, 16).values())))
+    sheet, results = load(made), made.model(rows(x, np.tile([small, 1], (len(x), 1))))
+    for matrix, values, v in zip(x, results[:, :4], results[:, 4:32], strict=True):
         assert sheet.is_right(matrix, small, values, v)
         assert not sheet.is_right(matrix, small, values + 8 * 64)
         assert not sheet.is_right(matrix, small, values, v * 1.001)

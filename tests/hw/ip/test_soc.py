@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from tmesh.cli import main
 from tmesh.core.config import CONFIGS
 from tmesh_hw.ip import package, soc
 from tmesh_sim.exports import findings
@@ -72,6 +73,15 @@ def test_only_an_engine_for_a_soc_has_a_second_clock(config, is_soc, export):
     assert (".tcl" in files) == is_soc
     for suffix in (".sdc", ".vhd", ".py", ".md"):
         assert ("relax_clk" in files[suffix].read_text("utf-8")) == is_soc
+
+
+@pytest.mark.usefixtures("export")
+def test_the_tensor_engine_is_exported_for_a_kria(tmp_path):
+    assert main(["verilog", "--config=ecpix5-tensor", "--part=k26", f"--folder={tmp_path}"]) == 0
+    texts = {path.suffix: path.read_text("utf-8") for path in tmp_path.glob("tmesh_*")}
+    assert "kv260_som" in texts[".tcl"]
+    assert "clock of the tensor unit" in texts[".md"]
+    assert "SWEEP_OPERATORS" in texts[".h"]
 
 
 @pytest.mark.parametrize(

@@ -61,9 +61,8 @@ class SimulatedSoc(pynq.Device):
         super().__init__("simulated")
         self.capabilities = {"REGISTER_RW": True}
         digest, self._bits = build_digest(config), config.link
-        source = Source(
-            lambda: soc.write_verilog(config, "tmesh", "zynq7020", digest), f"soc {digest}"
-        )
+        part = "k26" if config.tensor_interval else "zynq7020"
+        source = Source(lambda: soc.write_verilog(config, "tmesh", part, digest), f"soc {digest}")
         driver, header = (
             Path(__file__).with_suffix(".cpp"),
             f"enum {{ CLOCK_RATIO = {SOC_CLOCK_RATIO} }};",

@@ -80,6 +80,18 @@ def test_the_error_for_a_missing_pynq_names_the_extra(name, monkeypatch):
 
 
 @pytest.mark.long
+@pytest.mark.parametrize("config", [CONFIGS["ecpix5-tensor"]])
+def test_the_gossip_on_a_kria_gets_the_certificate_of_the_model(soc, name, config):
+    gossip = Scenario.find("gossip")
+    with tmesh.open_device(name) as device:
+        assert device.config == config
+        result = tmesh.run(gossip, device)
+    expected = tmesh.run(gossip.varied(device="model"))
+    assert result.certificates[0].encoded == expected.certificates[0].encoded
+    assert [block for block, count in result.host_operations.items() if count] == ["mac"]
+
+
+@pytest.mark.long
 def test_a_short_mission_gets_the_certificates_of_the_model(soc, name, monkeypatch):
     def note(world, agent, event, note=StreamWorld._note):
         if certificate := getattr(event, "certificate", None):

@@ -1,18 +1,16 @@
-"""Wrappers that give the blocks of the tensor engine two streams, so that a bench drives them."""
+"""Wrappers that let the tensor engine's blocks, which never stall, wait for their receiver."""
 
 from typing import Any
 
-from amaranth import Array, Module, Signal
-from amaranth.lib import data, stream, wiring
+from amaranth import Module, Signal, Value
+from amaranth.lib import stream, wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.isa.tensor import WIDTH
 from tmesh_hw.blocks import Queue
 from tmesh_hw.layouts import struct
-from tmesh_hw.numbers import matrix
-from tmesh_hw.numbers.pipeline import add_delays, delay_pulse, hold
-from tmesh_hw.tensor import TensorJacobi, TensorKronecker, TensorMac
-from tmesh_hw.tensor.formats import QUAD, count_rows
+from tmesh_hw.numbers.pipeline import add_delays, delay_pulse
+from tmesh_hw.tensor import TensorJacobi
+from tmesh_hw.tensor.formats import QUAD
 from tmesh_hw.tensor.jacobi import SOLVED
 from tmesh_hw.tensor.microcode import TASK
 
@@ -20,57 +18,42 @@ from tmesh_hw.tensor.microcode import TASK
 class PatientBlock(wiring.Component):
     """Runs a `block` of pulses at its interval, on operands whose results fit a queue.
 
-    The block gets the complement of its operands in all other cycles. A `TensorMac` takes all of U
-    behind its other operands, and a `TensorKronecker` gives zeros for the result that is not valid.
+    The layouts `operand` and `result` may rename the bits of its payloads, or append to them.
 
     Members
     -------
     i, o: streams of the block's operands and results
     """
 
-    def __init__(self, block: Any) -> None:
+    def __init__(self, block: Any, operand: Any = None, result: Any = None) -> None:
         self.block, self.interval = block, block.interval
         self.latency = block.latency + Queue.latency
-        operands = dict(block.i.payload.shape().members)
-        if isinstance(block, TensorMac):
-            operands["u"] = matrix(4, WIDTH)
-        i, o = stream.Signature(struct(**operands)), stream.Signature(block.o.payload.shape())
+        i = stream.Signature(operand or block.i.payload.shape())
+        o = stream.Signature(result or block.o.payload.shape())
         super().__init__({"i": In(i), "o": Out(o)})
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()
         m.submodules.block = block = self.block
-        m.submodules.results = results = Queue(self.o.payload.shape(), depth=64)
+        # The full rate needs a credit for each result in flight. A `Queue` stops two entries early.
+        depth = 1 << (self.latency // self.interval + 2).bit_length()
+        m.submodules.results = results = Queue(self.o.payload.shape(), depth=depth)
         wiring.connect(m, results.o, wiring.flipped(self.o))
-        owed, takes, operands = Signal(range(64)), block.i.valid, self.i.payload.as_value()
+        owed, takes = Signal(range(depth)), block.i.valid
         m.d.sync += owed.eq(owed + takes - (self.o.valid & self.o.ready))
         since = delay_pulse(m, takes, block.interval)
         m.d.comb += [
-            self.i.ready.eq((owed < 60) & ~since[1 : block.interval].any()),
+            self.i.ready.eq((owed < depth - 2) & ~since[1 : block.interval].any()),
             takes.eq(self.i.valid & self.i.ready),
-            block.i.payload.eq(operands ^ (~takes).replicate(len(operands))),
+            block.i.payload.eq(self.i.payload),
             results.i.payload.eq(block.o.payload),
             results.i.valid.eq(block.o.valid),
         ]
-        if isinstance(block, TensorMac):
-            self._stream_rows(m, takes)
-        if isinstance(block, TensorKronecker):
-            general = add_delays(m, self.i.payload.general, block.latency)[-1]
-            with m.If(general):
-                m.d.comb += results.i.payload.k.eq(0)
-            with m.Else():
-                m.d.comb += results.i.payload.row.eq(0)
+        self.adapt_ports(m, takes, results.i.payload)
         return m
 
-    def _stream_rows(self, m: Module, takes: Any) -> None:
-        mac, cycle = self.block, Signal(range(self.interval))
-        m.d.sync += cycle.eq(cycle + 1)
-        with m.If(takes):
-            m.d.sync += cycle.eq(0)
-        beats = data.ArrayLayout(mac.u.shape(), 4 // count_rows(mac.interval))
-        u = beats(hold(m, self.i.payload.u, takes))
-        rows = Array(u[n * len(u) // mac.interval].as_value() for n in range(mac.interval))[cycle]
-        m.d.comb += mac.u.eq(add_delays(m, rows, mac.rows_lag - 1)[-1])
+    def adapt_ports(self, m: Module, takes: Value, result: Any) -> None:
+        """Let a subclass drive further ports when the block `takes` an operand, or its `result`."""
 
 
 class PatientJacobi(wiring.Component):

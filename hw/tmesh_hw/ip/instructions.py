@@ -1,0 +1,58 @@
+"""An engine's instruction set for programs without Python: as C, and for its data sheet."""
+
+import inspect
+from collections.abc import Iterator
+from pathlib import Path
+from string import Template
+
+from tmesh.core.config import CoreConfig
+from tmesh.core.isa import packets, tensor
+from tmesh.core.isa.commands import TENSOR, Command
+
+
+def declare_commands(name: str, config: CoreConfig) -> Iterator[str]:
+    """Yield the C for the packets of the module `name`; for a tensor engine, with their packing."""
+    for key, value in _list_constants(config):
+        yield f"#define {name.upper()}_{key} {value}"
+    if config.tensor_interval:
+        offsets = {key: field[1] for key, field in (packets.HEADER.fields or {}).items()}
+        text = Path(__file__).with_name("packing.h.in").read_text(encoding="utf-8")
+        yield Template(text).substitute(offsets, name=name, NAME=name.upper())
+
+
+def _list_constants(config: CoreConfig) -> Iterator[tuple[str, object]]:
+    yield from (("PACKET_VERSION", packets.VERSION), ("WORD_BYTES", config.link // 8))
+    yield from (("HEADER_BYTES", packets.HEADER.itemsize), ("REPLY_BYTES", packets.REPLY.itemsize))
+    yield from ((f"STATUS_{status.name}", status.value) for status in packets.Status)
+    for command in Command.of(config):
+        yield command.name, f"0x{command:02X} /* {command.spec.effect} */"
+    if not config.tensor_interval:
+        return
+    yield from ((f"OPTION_{option.name}", option.value) for option in tensor.Option)
+    yield from ((f"NOTE_{note.name}", note.value) for note in tensor.Notes)
+    for key in "FRACTION", "WIDTH", "QUAD_BYTES", "OPERATOR_QUADS", "WEIGHTS", "MAX_RECORDS":
+        yield key, getattr(tensor, key)
+    yield from (
+        (f"MAX_{key.upper()}", n) for key, n in tensor.list_capacities(config).items() if key
+    )
+    for key in "options", "address":
+        yield f"{key.upper()}_SHIFT", tensor.build_argument(1, **{key: 1}).bit_length() - 1
+
+
+def describe_commands(config: CoreConfig) -> Iterator[str]:
+    """Yield the lines of an engine's data sheet that follow its ports."""
+    yield "\n## Packets\n"
+    yield "Each packet gets one reply. T-MESH's docs/reference/packets.md defines both.\n"
+    yield "| command | code | effect |\n|---|---|---|"
+    for command in Command.of(config):
+        yield f"| {command.name} | 0x{command:02X} | {command.spec.effect} |"
+    if not config.tensor_interval:
+        return
+    yield "\n| command | quads of a record | of its result | address counts | options |"
+    yield "|---|--:|--:|---|---|"
+    for command in TENSOR:
+        if spec := command.spec.quads:
+            options = ", ".join(str(option.name) for option in spec.options)
+            cells = command.name, spec.operands, spec.results, spec.memory, options
+            yield f"| {' | '.join(map(str, cells))} |"
+    yield f"\n```text\n{inspect.getdoc(tensor)}\n```"

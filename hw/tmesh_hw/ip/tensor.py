@@ -1,0 +1,170 @@
+"""The tensor engine's four blocks as `tmesh verilog` exports them; by default at their fastest.
+
+Each takes one operand for one result. Its `model` maps rows of operands to rows of results, where a
+row has the numbers of a payload in order.
+"""
+
+from typing import Any
+
+import numpy as np
+from amaranth import Array, Cat, Module, Signal, Value
+from amaranth.lib import data, stream, wiring
+from amaranth.lib.wiring import In, Out
+
+from tmesh.core.golden import fixed
+from tmesh.core.golden.quads import pack_vectors, unpack_hermitian
+from tmesh.core.isa.tensor import FRACTION, PACKED, WIDTH
+from tmesh.core.numeric import IntArray
+from tmesh_hw.export.packets import LabelledArray
+from tmesh_hw.ip.patient import PatientBlock, PatientJacobi
+from tmesh_hw.layouts import struct
+from tmesh_hw.numbers import matrix
+from tmesh_hw.numbers.pipeline import add_delays, hold
+from tmesh_hw.tensor import TensorKronecker, TensorMac, TensorPartialTrace
+from tmesh_hw.tensor.formats import JOINT_WIDTH, TRACE_WIDTH, count_rows, quads
+from tmesh_hw.tensor.jacobi_lane import FORMAT
+
+
+def _label_entries(width: int, entries: Any) -> LabelledArray:
+    """Return the layout of a packed matrix, from the row, column and part of its `entries`."""
+    return LabelledArray(width, [f"[{i}][{j}].{('re', 'im')[part]}" for i, j, part in entries])
+
+
+_JOINT = struct(y=_label_entries(JOINT_WIDTH, PACKED[4][:12]), saturated=1)
+
+
+class TensorKroneckerBlock(PatientBlock):
+    """A `TensorKronecker` that gives zeros for the result that is not valid."""
+
+    def __init__(self, *, interval: int = 2) -> None:
+        super().__init__(TensorKronecker(interval=interval))
+
+    def model(self, operands: IntArray) -> IntArray:
+        """Return the results of `operands`."""
+        a, b, general = np.split(operands, [4, 8], axis=1)
+        k, k_flag = self.block.model(a, b)
+        left, right = (np.hstack([x, 0 * x]).reshape(-1, 2, 2, 2) for x in (a, b))
+        product, row_flag = fixed.kron(left, right, FRACTION, fine=False)
+        k, row = k.reshape(-1, 32) * (1 - general), product[:, 0].reshape(-1, 8) * general
+        return np.column_stack([k, row, np.where(general[:, 0], row_flag, k_flag)])
+
+    def adapt_ports(self, m: Module, takes: Value, result: Any) -> None:
+        """Clear `k` or `row`."""
+        with m.If(add_delays(m, self.i.payload.general, self.block.latency)[-1]):
+            m.d.comb += result.k.eq(0)
+        with m.Else():
+            m.d.comb += result.row.eq(0)
+
+
+class TensorMacBlock(PatientBlock):
+    """A `TensorMac` that takes all of U with its other operands."""
+
+    def __init__(self, *, interval: int = 2) -> None:
+        operand = struct(x=matrix(4, WIDTH), saturated=1, u=matrix(4, WIDTH))
+        super().__init__(TensorMac(interval=interval), operand, _JOINT)
+
+    def model(self, operands: IntArray) -> IntArray:
+        """Return the results of `operands`."""
+        x, u = np.delete(operands, 32, axis=1).reshape(-1, 2, 4, 4, 2).swapaxes(0, 1)
+        x[:, range(4), range(4), 1] = 0
+        y, saturated = self.block.model(u, x)
+        return np.column_stack([y, saturated | operands[:, 32]])
+
+    def adapt_ports(self, m: Module, takes: Value, result: Any) -> None:
+        """Stream the rows of U."""
+        mac, cycle = self.block, Signal(range(self.interval))
+        m.d.sync += cycle.eq(cycle + 1)
+        with m.If(takes):
+            m.d.sync += cycle.eq(0)
+        beats = data.ArrayLayout(mac.u.shape(), 4 // count_rows(mac.interval))
+        u = beats(hold(m, self.i.payload.u, takes))
+        rows = Array(u[n * len(u) // mac.interval].as_value() for n in range(mac.interval))[cycle]
+        m.d.comb += mac.u.eq(add_delays(m, rows, mac.rows_lag - 1, reset_less=True)[-1])
+
+
+class TensorPartialTraceBlock(PatientBlock):
+    """A `TensorPartialTrace`, whose operand is the result of a `TensorMacBlock`."""
+
+    def __init__(self) -> None:
+        qubit = _label_entries(TRACE_WIDTH, PACKED[2])
+        result = struct(first=qubit, second=qubit, saturated=1)
+        super().__init__(TensorPartialTrace(), _JOINT, result)
+
+    def model(self, operands: IntArray) -> IntArray:
+        """Return the results of `operands`."""
+        y = unpack_hermitian(np.pad(operands[:, :12], [(0, 0), (0, 4)]))
+        return np.column_stack([self.block.model(y).reshape(-1, 8), operands[:, 12]])
+
+
+class TensorJacobiBlock(wiring.Component):
+    """A `TensorJacobi` that takes whole matrices, and gives whole results.
+
+    `interval` and `latency` are those of a 4×4 matrix's eigenvalues; the latter varies a little.
+    """
+
+    latency = 1100
+
+    def __init__(self, *, lanes: int = 4) -> None:
+        self._solver = PatientJacobi(lanes=lanes)
+        self.block, self.interval = self._solver.block, self._solver.block.interval()
+        parts = [(i, k, part) for i in range(4) for part in (0, 1) for k in range(4)]
+        operand = struct(x=_label_entries(WIDTH, PACKED[4]), small=1, vectors=1)
+        result = struct(
+            values=quads(1, FORMAT.width).elem_shape,
+            vectors=_label_entries(FORMAT.width, parts[:4] + parts[8:]),
+            saturated=1,
+        )
+        super().__init__({"i": In(stream.Signature(operand)), "o": Out(stream.Signature(result))})
+
+    def model(self, operands: IntArray) -> IntArray:
+        """Return the results of `operands`."""
+        results = np.zeros((len(operands), 33), dtype=np.int64)
+        for small, vectors in np.unique(operands[:, 16:], axis=0):
+            chosen, n = np.all(operands[:, 16:] == [small, vectors], axis=1), 2 if small else 4
+            places = [PACKED[4].index(entry) for entry in PACKED[n]]
+            spectrum = self.block.model(operands[chosen][:, places], bool(vectors))
+            results[chosen, :n], results[chosen, -1] = spectrum.values, spectrum.saturated
+            if spectrum.vectors is not None:
+                results[chosen, 4 : 8 * n] = pack_vectors(spectrum.vectors).reshape(-1, 8 * n - 4)
+        return results
+
+    def elaborate(self, platform: Any) -> Module:
+        m = Module()
+        m.submodules.solver = self._solver
+        self._send_quads(m, self._solver.i)
+        self._collect_numbers(m, self._solver.o)
+        return m
+
+    def _send_quads(self, m: Module, port: Any) -> None:
+        operand, count = self.i.payload, Signal(2)
+        m.d.comb += [
+            port.valid.eq(self.i.valid),
+            port.payload.task.eq(Cat(operand.small, operand.vectors)),
+            port.payload.quad.eq(Array(map(Value.cast, quads(4)(operand.x)))[count]),
+            self.i.ready.eq(port.ready & (operand.small | count.all())),
+        ]
+        with m.If(operand.small):
+            m.d.comb += port.payload.quad.eq(Cat(operand.x[PACKED[4].index(e)] for e in PACKED[2]))
+        with m.Elif(port.valid & port.ready):
+            m.d.sync += count.eq(count + 1)
+
+    def _collect_numbers(self, m: Module, port: Any) -> None:
+        result, solved = self.o.payload, port.payload
+        m.d.comb += port.ready.eq(~self.o.valid)
+        with m.If(self.o.valid & self.o.ready):
+            m.d.sync += [self.o.valid.eq(0), result.eq(0)]
+        with m.If(port.valid & port.ready):
+            m.d.sync += [
+                Array([*result["values"], *result.vectors])[solved.place].eq(solved.number),
+                result.saturated.eq(solved.saturated),
+                self.o.valid.eq(solved.last),
+            ]
+
+
+#: The four blocks by their names in `tmesh verilog`.
+TENSOR_BLOCKS = {
+    "tensor-kronecker": TensorKroneckerBlock,
+    "tensor-mac": TensorMacBlock,
+    "tensor-partial-trace": TensorPartialTraceBlock,
+    "tensor-jacobi": TensorJacobiBlock,
+}

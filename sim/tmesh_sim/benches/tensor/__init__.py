@@ -1,0 +1,1 @@
+"""The cocotb benches of the tensor engine and of its four blocks, on their exported Verilog."""

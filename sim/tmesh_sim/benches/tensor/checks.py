@@ -1,0 +1,56 @@
+"""What the benches of the four blocks share: conversions for their formulas, and the checks."""
+
+import os
+from typing import Any
+
+import numpy as np
+
+from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray, IntArray
+from tmesh_hw.export import Packets
+from tmesh_sim.benches.driver import STALLS, StreamDriver
+from tmesh_sim.vectors import build
+
+
+def to_complex(parts: IntArray) -> ComplexArray:
+    """Join the real and imaginary `parts` (..., 2). Float64 holds all sums of products exactly."""
+    return np.asarray(parts @ np.array([1, 1j]))
+
+
+def round_parts(x: ComplexArray | FloatArray) -> IntArray:
+    """Return the parts (..., 2) of `x` as integers, with halves rounded to even."""
+    return np.asarray(np.rint(np.stack([x.real, x.imag], axis=-1)), dtype=np.int64)
+
+
+def clip_parts(parts: IntArray, slack: int) -> tuple[IntArray, BoolArray]:
+    """Clip `parts` (n, ...) to 18 bits, and flag the rows that this moves by more than `slack`."""
+    kept = parts.clip(-(2**17), 2**17 - 1)
+    return kept, abs(parts - kept).reshape(len(parts), -1).max(axis=1) > slack
+
+
+class BlockChecker:
+    """Checks the export of the `block` that ``TMESH_SHAPE`` names. `rng` is for the stimulus."""
+
+    def __init__(self, dut: Any) -> None:
+        name, f, lanes = os.environ["TMESH_SHAPE"].split()
+        self.block = build(name, int(f), int(lanes))
+        self._packets = Packets(self.block)
+        self._driver = StreamDriver(dut, self._packets.list_beat_fields("o"))
+        self.rng = self._driver.rng
+
+    async def compare(self, operands: IntArray, results: IntArray) -> None:
+        """Assert that the golden model and the Verilog give the rows `results` for `operands`.
+
+        The Verilog must do so after resets, under stalls, with full queues, and at its interval.
+        """
+        np.testing.assert_array_equal(self.block.model(operands), results, "the golden model")
+        driver, encode = self._driver, self._packets.encode_packet
+        sent, expected = encode("i", operands), encode("o", results)
+        await driver.reset()
+        await driver.interrupt(sent, expected, times=6)
+        for n, stalls in enumerate(STALLS[1:]):
+            await driver.exchange(sent[n::3], expected[n::3], stalls)
+        await driver.exchange(sent, expected, blocked=1000 + self.block.latency)
+        cycles = await driver.exchange(sent, expected)
+        # A solver's lanes finish together, so the span has a multiple of their number.
+        interval = (cycles[-1] - cycles[-129]) / 128
+        assert interval == self.block.interval, f"a result comes every {interval} cycles"

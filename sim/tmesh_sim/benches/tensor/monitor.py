@@ -1,0 +1,163 @@
+"""The contracts between the tensor engine's blocks, and the functional points of its test plan.
+
+Like SystemVerilog's ``bind``, a `TensorMonitor` joins a finished design, and only reads the ports
+of its components. No export or bitstream contains it.
+"""
+
+from collections.abc import Iterator
+from typing import Any
+
+from amaranth import Cat, Module, ResetInserter, ResetSignal, Signal, Value
+from amaranth.hdl import Assert, Fragment, Print
+
+from tmesh.core.isa.packets import Status
+from tmesh_hw.blocks import BlockQueue, Queue
+from tmesh_hw.engine.tensor_port import TensorPort
+from tmesh_hw.numbers.pipeline import add_delays, delay_pulse
+from tmesh_hw.tensor import TensorJacobi, TensorKronecker, TensorMac
+from tmesh_hw.tensor.dispatcher import COMMANDS, OPTIONS, Dispatcher
+from tmesh_hw.tensor.normalise import TensorNormalise
+from tmesh_hw.tensor.partial_swap import PartialSwap
+from tmesh_hw.tensor.scheduler import StepScheduler
+from tmesh_hw.tensor.state_memory import StateMemory
+from tmesh_hw.tensor.streamer import Streamer
+from tmesh_hw.tensor.sweeper import Sweeper
+
+
+def _list_parts(fragment: Fragment, path: str = "") -> Iterator[tuple[str, Any]]:
+    """Yield each component of an elaborated design, with its dotted path."""
+    yield from ((path, origin) for origin in fragment.origins or ())
+    for child, name, _ in fragment.subfragments:
+        yield from _list_parts(child, f"{path}.{name}")
+
+
+class TensorMonitor:
+    """Adds a submodule to a `design` with one clock, which the bit `held` also resets.
+
+    A broken contract stops the simulation. Each of the `points` prints its name when first hit.
+    """
+
+    def __init__(self, design: Fragment, held: Value) -> None:
+        self._m, self.points = Module(), list[str]()
+        self._runs = ~ResetSignal() & ~held
+        for path, part in _list_parts(design):
+            self._name = ".".join(path.split(".")[-2:])
+            self._watch_part(part, path)
+        design.add_subfragment(Fragment.get(ResetInserter(held)(self._m), None), "monitor")
+
+    def _require(self, rule: str, when: Value, holds: Value) -> None:
+        with self._m.If(when & self._runs):
+            self._m.d.sync += Assert(holds, f"broken contract: {self._name} {rule}\n")
+
+    def _cover(self, event: str, happens: Value) -> None:
+        self.points.append(f"{self._name} {event}")
+        is_hit = Signal(reset_less=True)
+        with self._m.If(happens & ~is_hit & self._runs):
+            self._m.d.sync += [is_hit.eq(1), Print(f"hit: {self.points[-1]}")]
+
+    def _cover_ties(self, valid: Value, number: Value, shift: int) -> None:
+        for way, bits in (("down", 0b01), ("up", 0b11)):
+            self._cover(f"rounds a tie {way}", valid & (number[: shift + 1] == bits << shift - 1))
+
+    def _was(self, value: Any, cycles: int = 1) -> Any:
+        return add_delays(self._m, value, cycles)[-1]
+
+    def _require_pause(self, valid: Value, cycles: int) -> None:
+        recent = delay_pulse(self._m, valid, cycles - 1)[1:]
+        self._require(f"gets at most one operand in {cycles} cycles", valid, ~recent.any())
+
+    def _watch_part(self, part: Any, path: str) -> None:
+        match part:
+            case TensorKronecker() | TensorMac() | TensorNormalise() | PartialSwap():
+                self._watch_arithmetic(part)
+            case TensorJacobi():
+                self._watch_solver(part)
+            case StepScheduler():
+                self._watch_hazards(part)
+            case StateMemory():
+                owed = Signal(8)
+                self._m.d.sync += owed.eq(owed + part.steps.valid - part.finished)
+                self._require("gets results only for its steps", part.results.valid, owed != 0)
+                is_used = part.read.valid | part.write.valid
+                self._require("serves the host only between sweeps", is_used, owed == 0)
+            case Streamer():
+                changes = part.command != self._was(part.command)
+                self._require("changes its command only while idle", changes, part.idle)
+                self._require("gets quads only while it accepts", part.i.valid, part.accepts)
+                conjugates = part.joint.valid & part.command.CONJUGATE
+                self._cover_ties(conjugates, part.joint.payload.y[0][0], 16)
+            case Sweeper():
+                is_used = part.i.valid | part.write.valid
+                self._require("gets orders only while idle", is_used, part.idle)
+            case Dispatcher():
+                for name in COMMANDS.members:
+                    self._cover(f"delivers {name}", part.delivers[name])
+                for name in OPTIONS.members:
+                    self._cover(f"has the option {name}", part.options[name])
+            case TensorPort():
+                for status in Status.OK, Status.BAD_LENGTH, Status.BAD_ADDRESS:
+                    is_given = part.verdict.valid & (part.verdict.payload == status)
+                    self._cover(f"answers {status.name}", is_given)
+            case Queue() if ".unit." in path or path.endswith((".owed", ".ahead")):
+                self._require("never overflows", part.i.valid, part.i.ready)  # it gets pulses
+            case Queue() | BlockQueue():
+                self._cover("is full", ~part.i.ready & part.o.valid)
+
+    def _watch_arithmetic(self, block: Any) -> None:
+        i, o, m = block.i, block.o, self._m
+        self._require_pause(i.valid, block.interval)
+        is_due = delay_pulse(m, i.valid, block.latency)[-1]
+        self._require("keeps its latency", is_due | o.valid, is_due & o.valid)
+        if isinstance(block, PartialSwap):
+            self._cover("refuses a rotation", o.valid & ~o.payload.fits)
+            return
+        self._cover("runs at its full rate", i.valid & delay_pulse(m, i.valid, block.interval)[-1])
+        saturates = o.valid & o.payload.saturated
+        if isinstance(block, TensorKronecker):
+            self._cover_ties(i.valid & ~i.payload.general, i.payload.a[0] * i.payload.b[0], 15)
+        else:
+            saturates &= ~delay_pulse(m, i.payload.saturated, block.latency)[-1]
+        self._cover("saturates", saturates)
+        if isinstance(block, TensorMac):
+            column = (self._was(row[0], block.rows_lag) for row in i.payload.x)
+            t = sum(u.re * x.re - u.im * x.im for u, x in zip(block.u[0], column, strict=True))
+            self._cover_ties(self._was(i.valid, block.rows_lag), t, 16)
+        if isinstance(block, TensorNormalise):
+            self._cover("finds a vanished trace", o.valid & o.payload.vanished)
+
+    def _watch_solver(self, solver: TensorJacobi) -> None:
+        i, o, changes = solver.i, solver.o, solver.task != self._was(solver.task)
+        self._require_pause(i.valid, 3)
+        self._require("changes its task only while idle", changes, solver.idle)
+        self._require("knows its task in time", i.valid, ~delay_pulse(self._m, changes, 3).any())
+        accepted = delay_pulse(self._m, solver.accepts, 12).any()
+        self._require("gets no quad long after it stops accepting", i.valid, accepted)
+        for task, name in enumerate(("4x4 values", "2x2 values", "4x4 vectors", "2x2 vectors")):
+            self._cover(f"finds {name}", o.valid & (solver.task.as_value() == task))
+        self._cover("saturates", o.valid & o.payload.saturated)
+        self._cover("is full", ~solver.accepts & ~solver.idle)
+        self._cover("waits for room", ~solver.room & ~solver.idle)
+        self._cover_ties(o.valid, o.payload.number, 6)
+
+    def _watch_hazards(self, scheduler: StepScheduler) -> None:
+        m, launches, states = self._m, scheduler.o.valid, scheduler.o.payload.states
+        earlier = [Signal.like(states) for _ in range(scheduler.window + 1)]
+        # A bit for each earlier step. Steps are `recent` until the pipeline has long been empty.
+        shares, unfinished, recent = (Signal(len(earlier)) for _ in range(3))
+        m.d.comb += shares.eq(
+            Cat(Cat(a == b for a in states for b in step).any() for step in earlier)
+        )
+        was_busy = delay_pulse(m, unfinished[0], 3).any()
+        left = unfinished >> scheduler.finished
+        m.d.sync += unfinished.eq(left)
+        with m.If(launches):
+            m.d.sync += Cat(earlier).eq(Cat(states, earlier))
+            m.d.sync += [unfinished.eq(Cat(1, left)), recent.eq(Cat(1, recent))]
+        with m.Elif(~was_busy):
+            m.d.sync += recent.eq(0)
+        self._require("launches no step on a stale state", launches, (shares & unfinished) == 0)
+        for k in range(len(earlier)):
+            is_nearest = recent[k] & (shares[: k + 1] == 1 << k)
+            self._cover(f"meets a hazard at the distance {k + 1}", launches & is_nearest)
+        self._cover("launches a link with i = j", launches & (states[0] == states[1]))
+        self._cover("is full", ~scheduler.room & unfinished[0])

@@ -1,0 +1,103 @@
+"""The exports of the tensor engine and of its blocks work in other people's tools."""
+
+import re
+import shutil
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+from tests.hw.ip.test_design import run
+from tmesh.cli import main
+from tmesh.core.config import CONFIGS
+from tmesh.core.golden.engine import EngineModel
+from tmesh.core.isa.commands import TENSOR, Command
+from tmesh_hw.ip.design import FILES, Design
+from tmesh_hw.ip.tensor import TENSOR_BLOCKS
+from tmesh_sim.benches.runner import quick
+from tmesh_sim.exports import findings
+from tmesh_sim.tensor_packets import build_packet
+
+ROOT = Path(__file__).parents[3]
+
+needs_icarus = pytest.mark.skipif(not shutil.which("iverilog"), reason="iverilog is not on PATH")
+
+
+@needs_icarus
+@pytest.mark.slow
+@pytest.mark.long_cases(name=["tensor-jacobi"])
+@pytest.mark.parametrize("name", TENSOR_BLOCKS)
+def test_a_block_passes_the_linters_and_its_own_testbench(name, tmp_path):
+    assert main(["verilog", name, "--name=mine", f"--folder={tmp_path}"]) == 0
+    found = findings((tmp_path / "mine.v").read_text("utf-8"))
+    assert (found.icarus, found.verilator, found.paths) == ("", "", set())
+    assert "PASS: 32 beats" in run(
+        tmp_path, *["fusesoc", "--cores-root", ".", "run", "--target", "sim", "mine"]
+    )
+
+
+@needs_icarus
+@pytest.mark.slow
+@pytest.mark.parametrize("options", [["--beat=32"], ["--beat=128", "--flag-word"]])
+def test_a_testbench_follows_the_framing_and_finds_a_fault(options, tmp_path):
+    main(["verilog", "tensor-partial-trace", "--name=mine", f"--folder={tmp_path}", *options])
+    command = re.search("iverilog .*", (tmp_path / "mine.tb.v").read_text("utf-8"))[0]
+    assert "PASS" in run(tmp_path, "sh", "-c", command)
+    source = tmp_path / "mine.v"
+    source.write_text(source.read_text("utf-8").replace(") + $signed(", ") - $signed(", 1), "utf-8")
+    with pytest.raises(AssertionError, match=r"FAIL: beat \d+ is \w+, not"):
+        run(tmp_path, "sh", "-c", command)
+
+
+def test_an_older_block_points_to_its_successor(tmp_path, capsys):
+    main(["verilog", "partial-trace width=4 keep=0", "--name=old", f"--folder={tmp_path}"])
+    for text in capsys.readouterr().err, (tmp_path / "old.md").read_text("utf-8"):
+        assert "tensor-partial-trace" in text
+
+
+@pytest.mark.parametrize("name", ["ulx3s-25f-tensor", "ecpix5-tensor"])
+def test_the_header_packs_like_the_host_and_the_sheet_has_each_command(name, tmp_path):
+    design = Design("e", "", "", [], 1e8, config=CONFIGS[name])
+    assert all(f"| {each.name} | 0x{each:02X} |" in FILES["md"](design) for each in TENSOR)
+    (tmp_path / "e.h").write_text(FILES["h"](design), "utf-8")
+    (tmp_path / "main.c").write_text("""
+        #include <stdio.h>
+        #include "e.h"
+        int main(void) {
+          int32_t x[] = {-131072, 131071, -1, 0, 1, 2, -3, 4};
+          uint8_t packet[E_PACKET_BYTES(2)];
+          uint32_t size = e_pack(packet, E_STEP, 0x1234, e_argument(1, E_OPTION_EACH, 200), x, 2);
+          for (uint32_t n = 0; n < size; n++) printf("%02x", packet[n]);
+        }""")
+    run(tmp_path, "gcc", "-std=c99", "-pedantic", "-Wall", "-Wconversion", "-Werror", "main.c")
+    record = np.array([[-131072, 131071, -1, 0, 1, 2, -3, 4]])
+    words = build_packet(CONFIGS[name], Command.STEP, record, 1, 200)
+    words[0, 0] |= 0x1234 << 16
+    assert run(tmp_path, "./a.out") == words.tobytes().hex()
+
+
+def test_the_worked_packet_of_the_manual_stores_its_qubit():
+    words = re.findall(r"^    ([0-9A-F]{8})  ", (ROOT / "docs/ip.md").read_text("utf-8"), re.M)
+    config, sent = CONFIGS["ulx3s-25f-tensor"], np.array([[int(x, 16)] for x in words], np.uint32)
+    wanted = build_packet(config, Command.PUT_STATES, np.array([[1, 1, 0, -1]]) << 15, address=5)
+    wanted[0, 0] |= 7 << 16
+    np.testing.assert_array_equal(sent, wanted)
+    assert EngineModel(config, 0).execute(sent).ravel().tolist() == [0x70000, 0, 0, 0, 0, 0]
+
+
+@pytest.mark.slow
+def test_the_c_example_gossips_on_the_verilated_export(tmp_path):
+    shutil.copytree(ROOT / "examples/verilog", tmp_path, dirs_exist_ok=True)
+    commands = re.findall(r"^ \*     (.*)", (tmp_path / "sweep.c").read_text("utf-8"), re.M)
+    printed = run(
+        tmp_path, "sh", "-ec", "\n".join([f'MAKEFLAGS="$MAKEFLAGS {quick()}"', *commands])
+    )
+
+    u = ((1 + 1j) * np.eye(4) + (1 - 1j) * np.eye(4)[[0, 2, 1, 3]]) / 2
+    qubits = np.array([[[2, 0], [0, 0]], [[1, 1], [1, 1]], [[1, -1j], [1j, 1]]]) / 2
+    for i, j in [(0, 1), (1, 2)] * 4:
+        y = (u @ np.kron(qubits[i], qubits[j]) @ u.conj().T).reshape(2, 2, 2, 2)
+        qubits[i], qubits[j] = np.einsum("ikjk->ij", y), np.einsum("kikj->ij", y)
+    found = np.loadtxt(re.findall(r"^qubit \d:(.*)", printed, re.M))
+    assert found == pytest.approx(qubits.view(float).reshape(3, 8)[:, [0, 6, 2, 3]], abs=1e-4)
+    assert "\n0 steps saturated" in printed
