@@ -5,7 +5,7 @@ import os
 import re
 from collections.abc import Iterator, Mapping
 from pathlib import Path
-from statistics import fmean
+from statistics import fmean, linear_regression
 from typing import Any, NamedTuple
 
 from tmesh.support.errors import NotSupported
@@ -21,6 +21,7 @@ class Pin(NamedTuple):
     A register's input takes `energy` while its clock is high, and `unclocked` while it is low.
     `function` is an output's Boolean expression. A macro's clock has `accesses` in place of an
     energy: the pJ of a cycle, by the Boolean expression of the pins that select the access.
+    In SG13G2, an output follows after `delay` ns, plus `resistance` ns for each pF of its load.
     """
 
     output: bool
@@ -29,6 +30,8 @@ class Pin(NamedTuple):
     unclocked: float
     function: str
     accesses: Mapping[str, float]
+    delay: float = 0.0
+    resistance: float = 0.0
 
 
 class CellType(NamedTuple):
@@ -100,7 +103,17 @@ def _read_pin(pin: dict[str, Any], scale: float) -> Pin:
     high = [group for group in groups if group.get("when") == "CLK"]
     low = [group for group in groups if group.get("when") in ("!CLK", "(!CLK * RESET_B)")]
     energy, unclocked = (_average(chosen or groups) * scale for chosen in (high, low))
-    return Pin(output, capacitance, energy, unclocked, pin.get("function", ""), {})
+    timing = map(fmean, zip(*_fit_delays(pin), strict=True))
+    return Pin(output, capacitance, energy, unclocked, pin.get("function", ""), {}, *timing)
+
+
+def _fit_delays(pin: dict[str, Any]) -> Iterator[tuple[float, float]]:
+    """Yield the delay and the resistance of each arc and edge, at the tables' second slope."""
+    for arc in pin.get("timing", []):
+        for table in arc.get("cell_rise", []) + arc.get("cell_fall", []):
+            rows = table["index_2"].strip('" '), re.findall(r'"([^"]*)"', table["values"])[1]
+            line = linear_regression(*([float(x) for x in row.split(",")] for row in rows))
+            yield line.intercept, line.slope
 
 
 def _average(groups: list[dict[str, Any]]) -> float:

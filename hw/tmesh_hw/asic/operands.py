@@ -5,10 +5,13 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from tmesh.core.golden import fixed
+from tmesh.core.golden.quads import pack_hermitian
 from tmesh.core.golden.reference import partial_swap
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.opcodes import Opcode
-from tmesh.core.numeric import IntArray, Q
+from tmesh.core.isa.tensor import FRACTION
+from tmesh.core.numeric import FloatArray, IntArray, Q
+from tmesh.core.numeric.states import density
 from tmesh.legacy.resident import pauli
 from tmesh_hw.asic.ring import LINK_ROWS, build_ring
 from tmesh_hw.blocks import ComplexMultiply, Cordic
@@ -18,12 +21,12 @@ from tmesh_hw.ip.gossip import GossipBlock
 from tmesh_hw.ip.pace import OPINIONS, SQUARINGS, pace
 from tmesh_hw.ip.registration import RegistrationBlock
 from tmesh_hw.ip.relax import RelaxBlock
+from tmesh_hw.ip.tensor import TensorJacobiBlock, TensorKroneckerBlock, TensorMacBlock
 from tmesh_hw.legacy.resident import PatientLane
 from tmesh_hw.legacy.rounds import Auditor
 from tmesh_hw.matrix import TwoBodyDatapath
-from tmesh_sim.geometry_packets import draw_units
 from tmesh_sim.harness import VerilatedCore
-from tmesh_sim.operands import operators, spectra, states
+from tmesh_sim.operands import hermitian, spectra
 from tmesh_sim.payload_rows import fields, ports, rows
 
 #: Pairs of points in a set of the registration's workload.
@@ -90,9 +93,27 @@ def _time_relaxation(block: RelaxBlock) -> Stimulus:
     return Stimulus(operands, len(reads) + 2 * answers, interval, latency, len(setup), steps)
 
 
+def _draw_units(rng: np.random.Generator, *shape: int) -> FloatArray:
+    """Draw unit vectors evenly. The tests' generators favour zeros, which take little energy."""
+    vectors = rng.normal(size=shape)
+    return np.asarray(vectors / np.linalg.norm(vectors, axis=-1, keepdims=True))
+
+
+def _draw_states(rng: np.random.Generator, count: int, f: int) -> IntArray:
+    """Draw density matrices (count, 2, 2, 2) that fill the Bloch ball evenly."""
+    bloch = _draw_units(rng, count, 3) * rng.random((count, 1)) ** (1 / 3)
+    return hermitian(density(bloch), f)
+
+
+def _draw_unitaries(rng: np.random.Generator, count: int, f: int) -> IntArray:
+    """Draw dense unitaries (count, 4, 4, 2)."""
+    u = np.linalg.qr(rng.normal(size=(count, 4, 4, 2)) @ np.array([1, 1j]))[0]
+    return Q(2, f).quantise(np.stack([u.real, u.imag], axis=-1))
+
+
 def _set_rows(rng: np.random.Generator, count: int, f: int) -> IntArray:
     """Return `count` sets of `PAIRS` points of equal weight, each beside a turned, noisy copy."""
-    b = 0.7 * draw_units(rng, count, PAIRS, 3)
+    b = 0.7 * _draw_units(rng, count, PAIRS, 3)
     turns = np.linalg.qr(rng.normal(size=(count, 3, 3)))[0]
     a = b @ (turns * np.linalg.det(turns)[:, None, None]) + rng.normal(0, 0.01, b.shape)
     q = Q(2, f)
@@ -109,7 +130,7 @@ def _sweep_rows(rng: np.random.Generator, count: int, block: GossipBlock) -> Int
     q, agents, links = Q(2, block.f), np.arange(block.agents), np.arange(block.links)
     # Each permutation is a colour: its links share no agent.
     ends = np.concatenate([rng.permutation(agents)[: len(agents) // 2 * 2] for _ in links])
-    axes, turns = draw_units(rng, len(agents), 3, 3), draw_units(rng, len(links), 4)
+    axes, turns = _draw_units(rng, len(agents), 3, 3), _draw_units(rng, len(links), 4)
     mesh = rows(links, ends.reshape(-1, 2)[: len(links)], q.quantise(turns))
     sweep = [Command.PAULI_SWEEP, links[-1], *q.quantise(np.array([np.cos(0.3), np.sin(0.3)]))]
     commands = [
@@ -129,19 +150,28 @@ def _rows(component: Any, count: int) -> IntArray:
     """
     rng = np.random.default_rng(0)
     match component:
+        case TensorKroneckerBlock():
+            a, b = (pack_hermitian(_draw_states(rng, count, FRACTION)) for _ in range(2))
+            return rows(a, b, np.zeros(count))
+        case TensorMacBlock():
+            x = spectra(rng, count, 4, FRACTION + 1)["density matrices"]
+            return rows(x, np.zeros(count), _draw_unitaries(rng, count, FRACTION))
+        case TensorJacobiBlock():
+            x = spectra(rng, count, 4, FRACTION)["density matrices"]
+            return rows(pack_hermitian(x), np.zeros((count, 2)))
         case TriangleJacobi():
             solver = component.solver
             x = spectra(rng, count, solver.n, solver.format.f)["density matrices"]
             return rows(component.triangle(x), np.zeros(count), np.full(count, solver.vectors))
         case Cordic():
             f, top = component.format.f, 1 << component.format.angle
-            entries = states(rng, count, f)[:, 0, 1] << component.format.fraction - f
+            entries = _draw_states(rng, count, f)[:, 0, 1] << component.format.fraction - f
             return rows(entries, rng.integers(-top, top, count), np.arange(count) % 2)
         case ComplexMultiply():
-            pairs = states(rng, 2 * count, component.width - 2)[:, 0, 1].reshape(count, 4)
+            pairs = _draw_states(rng, 2 * count, component.width - 2)[:, 0, 1].reshape(count, 4)
             return rows(pairs, np.zeros(count))
         case Auditor():
-            up = states(rng, count * OPINIONS, component.f)[:, 0, 0, 0]
+            up = _draw_states(rng, count * OPINIONS, component.f)[:, 0, 0, 0]
             z = 2 * up.reshape(count, OPINIONS) - (1 << component.f)
             right = component.model(z, np.full(count, OPINIONS), SQUARINGS)
             last = np.arange(OPINIONS + 1) == OPINIONS
@@ -149,8 +179,8 @@ def _rows(component: Any, count: int) -> IntArray:
             return rows(sent, np.full(len(sent), SQUARINGS), np.tile(last, count))
         case TwoBodyDatapath():
             f = component.config.f
-            x = fixed.block_diagonal(states(rng, count, f), states(rng, count, f))
-            return rows(np.full(count, Opcode.EVOLVE), operators(rng, count, f), x)
+            x = fixed.block_diagonal(_draw_states(rng, count, f), _draw_states(rng, count, f))
+            return rows(np.full(count, Opcode.EVOLVE), _draw_unitaries(rng, count, f), x)
         case PatientLane():
             return _lane_rows(rng, count, component.f)
         case RegistrationBlock():

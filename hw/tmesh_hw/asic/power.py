@@ -7,6 +7,7 @@ import numpy as np
 
 from tmesh.core.numeric import FloatArray
 from tmesh.support.errors import SimulationError
+from tmesh_hw.asic.glitches import TimedSimulator, list_delays
 from tmesh_hw.asic.library import find_cell
 from tmesh_hw.asic.netlist import Netlist
 from tmesh_hw.asic.operands import Stimulus
@@ -56,12 +57,14 @@ def count_energy(
     return energies
 
 
-def measure(component: Any, netlist: Netlist, lengths: FloatArray, work: Stimulus) -> float:
+def measure(
+    component: Any, netlist: Netlist, lengths: FloatArray, work: Stimulus, glitches: bool = False
+) -> float:
     """Return a block's pJ per cycle at full throughput, without leakage, by simulating `netlist`.
 
     `work` has the inputs to apply, and `lengths` the length of each net in µm. `component` is the
     Amaranth design from which the netlist was synthesised. Raises `SimulationError` if the two give
-    different outputs.
+    different outputs. With `glitches`, the cells have delays.
     """
     # The work runs once and then twice. The difference lacks the setup, and the pipeline's filling.
     energies, cycles, source = [], list[int](), simulation_verilog(component)
@@ -69,7 +72,11 @@ def measure(component: Any, netlist: Netlist, lengths: FloatArray, work: Stimulu
         answers = work.operations * (len(cycles) + 1)
         with VerilatedCore(ports(component), source) as core:
             wanted, _ = core.run(rows, answers)
-        simulator = GateSimulator(ports(component), netlist)
+        simulator = (
+            TimedSimulator(ports(component), netlist, list_delays(netlist, lengths))
+            if glitches
+            else GateSimulator(ports(component), netlist)
+        )
         if not np.array_equal(simulator.run(rows, answers, PATIENCE)[0], wanted):
             raise SimulationError("the netlist gives other bits than its source")
         energies.append(count_energy(netlist, lengths, simulator).sum())

@@ -11,6 +11,7 @@ from amaranth.lib import wiring
 
 from tmesh.core.config import CONFIGS, CoreConfig
 from tmesh.support import checks
+from tmesh.support.errors import InvalidInput
 from tmesh.support.extras import require_package
 from tmesh.support.figures import check_suffix
 from tmesh.support.files import check_writable, write_text
@@ -55,6 +56,9 @@ LAYOUT_PERIOD = 10.0
 #: PDK_ROOT, and tries to download the process.
 LAYOUT_COMMAND = 'librelane --manual-pdk --pdk-root "$PDK_ROOT" --pdk ihp-sg13g2 config.json'
 
+#: The script that connects the macros to the power grid.
+_POWER = Path(__file__).with_name("macro_power.tcl")
+
 #: The rows of an engine's table: the keys that lead to each figure, and its decimals.
 _FIGURES = {
     "standard cells, mm²": ("mm2", 3),
@@ -95,6 +99,7 @@ def layouts(names: Sequence[str], folder: Path) -> Iterator[Path]:
             netlist = map_engine(made) if isinstance(made, CoreConfig) else read(gates(made))
             text = netlist.verilog.replace(f"module {TOP} ", f"module {module} ", 1)
             settings |= _describe_macros(netlist)
+            write_text(job / _POWER.name, _POWER.read_text(encoding="utf-8"))
         write_text(job / f"{module}.v", text)
         write_text(job / "config.json", json.dumps(settings, indent=2) + "\n")
         write_text(job / "layout.sh", f'cd "$(dirname "$0")" && {LAYOUT_COMMAND}\n')
@@ -116,6 +121,7 @@ def _describe_macros(netlist: Netlist) -> dict[str, Any]:
         "FP_SIZING": "absolute",
         "DIE_AREA": [0, 0, *np.ceil(die + 2 * HALO).tolist()],
         "MACROS": {SRAM: macro | {"instances": instances}},
+        "PDN_CFG": f"dir::{_POWER.name}",
         "PDN_MACRO_CONNECTIONS": [
             f"{name} VPWR VGND {pin} VSS!" for name in instances for pin in ("VDD!", "VDDARRAY!")
         ],
@@ -123,12 +129,17 @@ def _describe_macros(netlist: Netlist) -> dict[str, Any]:
 
 
 def report(
-    names: Sequence[str], picture: Path | None = None, *, proves: bool = True
+    names: Sequence[str],
+    picture: Path | None = None,
+    *,
+    proves: bool = True,
+    glitches: bool = False,
 ) -> list[dict[str, Any]]:
     """Measure the named blocks and tensor engines, print Markdown tables, and return their rows.
 
     picture: a file for a drawing of the first one's placed cells.
     proves: whether ABC compares each netlist without a macro with its source.
+    glitches: whether to simulate each block with its cells' delays, too.
 
     Raises `NotSupported` without the placer or the process, and `ToolError` without OpenSTA.
     """
@@ -139,7 +150,13 @@ def report(
     if picture:
         check_suffix(picture)
     blocks = {name: made for name, made in designs.items() if not isinstance(made, CoreConfig)}
-    rows = _report_blocks(blocks, picture if names[0] in blocks else None, proves) if blocks else {}
+    if glitches and len(blocks) < len(designs):
+        raise InvalidInput("--glitches simulates only blocks, and no engine")
+    rows = (
+        _report_blocks(blocks, picture if names[0] in blocks else None, proves, glitches)
+        if blocks
+        else {}
+    )
     for name, config in designs.items():
         if isinstance(config, CoreConfig):
             row = measure_engine(config, picture if name == names[0] else None)
@@ -151,6 +168,7 @@ def report(
 def _print_engine(row: dict[str, Any]) -> None:
     """Print an engine's figures in both libraries, and where its energy goes in SG13G2."""
     print(f"\n{row['block']} has {row['macros']} macros, and meets the hold times of both corners.")
+    print("Its energies are lower bounds, since they leave out glitches.")
     print("ASAP7 is a predictive library, here without memories, wires or a clock tree.\n")
     print("| simulated | SG13G2 | ASAP7 |\n|---|--:|--:|")
     for label, (keys, digits) in _FIGURES.items():
@@ -167,7 +185,7 @@ def _print_engine(row: dict[str, Any]) -> None:
 
 
 def _report_blocks(
-    blocks: dict[str, wiring.Component], picture: Path | None, proves: bool
+    blocks: dict[str, wiring.Component], picture: Path | None, proves: bool, glitches: bool
 ) -> dict[str, dict[str, Any]]:
     """Measure `blocks`, print their tables, and return their rows by name."""
     print(f"Areas count cells and macros. Placed cells fill at most {FULL:.0%} of their rows.\n")
@@ -201,6 +219,9 @@ def _report_blocks(
             "milliwatt": (energy * CLOCK + leakage) / 1e3,
             "proven": proven(source, mapped) if proves and SRAM not in source else None,
         }
+        if glitches:
+            timed = measure(made, netlist, lengths(netlist, places), work, glitches=True)
+            row["glitch_factor"] = timed / energy
         rows[name] = row
         figures = f"{row['mm2']:.3f} | {row['kge']:.1f} | {row['typical']:.0f} | {row['slow']:.0f}"
         print(f"| {name} | {row['cells']:,} | {figures} | {row['density']:,.2f} |", flush=True)
@@ -209,4 +230,9 @@ def _report_blocks(
     for row in rows.values():
         points = "–" if row["proven"] is None else f"{row['proven']:,}"
         print(f"| {row['block']} | {row['picojoule']:,.0f} | {row['milliwatt']:.1f} | {points} |")
+    if glitches:
+        print("\n| an operation | pJ without delays | pJ with delays | factor |\n|---|--:|--:|--:|")
+        for name, row in rows.items():
+            energy, factor = row["picojoule"], row["glitch_factor"]
+            print(f"| `{name}` | {energy:,.1f} | {energy * factor:,.1f} | {factor:.2f} |")
     return rows

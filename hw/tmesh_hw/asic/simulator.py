@@ -18,7 +18,7 @@ from tmesh_hw.vendor.sg13g2 import BITS, ROWS, SRAM
 from tmesh_sim.payload_rows import fields, pack, unpack
 
 #: The kinds of nodes. A node drives the net of its number, and a macro has one for each port.
-_LOGIC, _GATE, _REGISTER, _PORT = range(4)
+LOGIC, _GATE, _REGISTER, _PORT = range(4)
 
 #: The pins of a macro's port that select the kind of access.
 CONTROLS = ("MEN", "WEN", "REN")
@@ -54,7 +54,7 @@ class GateSimulator:
             pins = find_cell(cell.kind).pins
             inputs = tuple(sorted((p for p in pins if not pins[p].output), key="CLK".__ne__))
             (output,) = cell.pins.keys() - inputs
-            kind, function = _LOGIC, pins[output].function
+            kind, function = LOGIC, pins[output].function
             if output == "GCLK":
                 kind, function = _GATE, "+".join(inputs[1:])
             elif cell.is_clocked:

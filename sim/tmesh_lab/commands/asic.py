@@ -28,6 +28,9 @@ def asic(
         bool, typer.Option(help="Prove each netlist equal to its source, for up to 20 minutes.")
     ] = True,
     json_path: JsonPath = Path("build/asic.json"),
+    glitches: Annotated[
+        bool, typer.Option("--glitches", help="Also measure each block's energy with cell delays.")
+    ] = False,
 ) -> None:
     """Measure the area, clock rate and energy of designs in SG13G2, an open 130 nm ASIC process.
 
@@ -44,4 +47,4 @@ def asic(
         print(*layouts(blocks or BLOCKS, layout), sep="\n")
         return
     check_outputs(json_path, picture)
-    write_json(json_path, report(blocks or BLOCKS, picture, proves=proof))
+    write_json(json_path, report(blocks or BLOCKS, picture, proves=proof, glitches=glitches))

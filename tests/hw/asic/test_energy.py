@@ -13,11 +13,14 @@ from amaranth.lib.wiring import In, Out
 
 from tmesh.support.errors import SimulationError
 from tmesh_hw.asic.equivalence import proven
+from tmesh_hw.asic.glitches import TimedSimulator
 from tmesh_hw.asic.library import find_asap7, find_cell
 from tmesh_hw.asic.netlist import Netlist, StandardCell, map_cells, read, synthesise
+from tmesh_hw.asic.operands import workload
 from tmesh_hw.asic.power import PARTS, count_energy
 from tmesh_hw.asic.simulator import GateSimulator
 from tmesh_hw.asic.timing import analyse
+from tmesh_hw.catalogue import block
 from tmesh_hw.export import to_rtlil
 from tmesh_hw.numbers.pipeline import add_delays, delay_pulse
 from tmesh_hw.vendor import Sg13g2, vendor_of
@@ -102,6 +105,36 @@ def test_a_register_behind_a_shut_gate_takes_energy_when_its_input_toggles() -> 
     charge, output = 1.4 * 1.2**2 / 2, (25.1 + 26.1) / 2
     by_hand = {"s_axis_tvalid": (1.4 + 1.1) / 2 + charge + output, "low": (11.7 + 8.7) / 2 + charge}
     assert spent == pytest.approx({key: 100 * fj / 1e3 for key, fj in by_hand.items()}, rel=0.01)
+
+
+@pytest.mark.parametrize(("inverter_ns", "toggles"), [(0.2, 200), (0.05, 0)])
+def test_a_glitch_counts_if_it_outlasts_the_delay_of_its_cell(inverter_ns, toggles) -> None:
+    """The XOR of a bit and its inverse falls while the inverter lags."""
+    plain = wire_toggler()
+    xor = StandardCell("sg13g2_xor2_1", {"A": "m_axis_tdata", "B": "inverse", "X": "hazard"})
+    netlist = Netlist(plain.ports, {**plain.cells, "xor": xor})
+    simulator = TimedSimulator((1, 1), netlist, {"inverse": inverter_ns, "hazard": 0.1})
+    before = simulator.toggles.copy()
+    simulator.run(np.zeros((100, 1), np.int64), 0, 1)
+    simulator.wait(1)
+    counts = (simulator.toggles - before)[[simulator.nets["inverse"], simulator.nets["hazard"]]]
+    assert counts.tolist() == [100, toggles]
+
+
+@pytest.mark.parametrize(
+    ("name", "columns"),
+    [
+        ("complex-multiplier width=18", range(4)),
+        ("cordic f=16", range(2)),
+        ("datapath", range(1, 33)),
+        ("registration f=16", range(6)),
+        ("tensor-kronecker", range(8)),
+        ("tensor-mac", range(33, 65)),
+        ("tensor-jacobi", range(16)),
+    ],
+)
+def test_a_workload_has_hardly_any_zero_operand(name, columns) -> None:
+    assert np.mean(workload(block(name), 64).rows[:, columns] == 0) < 0.01
 
 
 def test_a_macro_s_leakage_counts_as_sram() -> None:

@@ -1,6 +1,7 @@
 """The whole flow on designs with memory macros."""
 
 import json
+import re
 import shutil
 from pathlib import Path
 from unittest import mock
@@ -15,7 +16,7 @@ from tmesh_hw.asic.placement import MACRO, lengths, measure_cells, place
 from tmesh_hw.asic.report import layouts
 from tmesh_hw.asic.timing import analyse, repair_hold
 from tmesh_hw.blocks import BlockQueue
-from tmesh_hw.vendor.sg13g2 import CORNERS, SRAM
+from tmesh_hw.vendor.sg13g2 import CORNERS, SRAM, liberty
 
 pytestmark = pytest.mark.usefixtures("pdk")
 needs_timer = pytest.mark.skipif(not shutil.which("sta"), reason="OpenSTA is missing")
@@ -72,6 +73,12 @@ def test_a_layout_places_each_macro_of_its_netlist_on_the_die(tmp_path: Path) ->
     assert text.count(SRAM) == text.count(f"{SRAM} {name} (") == 1
     assert min(instance["location"]) > 0
     assert (np.add(instance["location"], MACRO) < settings["DIE_AREA"][2:]).all()
+    script = (job / settings["PDN_CFG"].removeprefix("dir::")).read_text()
+    vias = dict(re.findall(r"add_pdn_connect -grid macro -layers \{(\w+) (\w+)\}", script))
+    lef = (liberty(name=SRAM).parents[1] / "lef" / f"{SRAM}.lef").read_text()
+    (layer,) = set(re.findall(r"USE (?:POWER|GROUND) ;.*?LAYER (\w+)", lef, re.DOTALL))
+    assert f"add_pdn_stripe -grid macro -layer {vias[layer]} " in script
+    assert vias[vias[layer]] == "TopMetal1"
 
 
 @pytest.fixture(scope="module")
