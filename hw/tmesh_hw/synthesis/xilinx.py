@@ -16,6 +16,9 @@ from tmesh_hw.synthesis.families import count_resources
 #: A module with more lines of RTLIL than this, its small submodules included, is synthesised alone.
 LARGE_LINES = 8000
 
+#: The configurations that are counted, each with its chip.
+ENGINES = {"ecpix5-tensor": "k26", **{f"{chip}-trail": chip for chip in PARTS}}
+
 _MODULE = re.compile(r"^module \\(\S+)\n(.*?)^end\n", re.MULTILINE | re.DOTALL)
 _INSTANCE = re.compile(r"^  cell \\(\S+)(.*?^  end\n)", re.MULTILINE | re.DOTALL)
 
@@ -67,20 +70,22 @@ def _number_ports(text: str, module: str, behind: str = "") -> str:
 @functools.cache
 def _synthesise(rtlil: str, top: str, family: str) -> dict[str, int]:
     synthesis = f"synth_xilinx -family {family} -top {top} -flatten -noiopad -noclkbuf -uram"
-    statistics = json.loads(yosys.run(rtlil, synthesis, "tee -q -o {out} stat -json"))
+    # Without these passes, Yosys 0.70 fails an assertion on a wire's name after ABC.
+    purge = f"hierarchy -top {top}", "proc", "flatten", "opt_clean -purge"
+    statistics = json.loads(yosys.run(rtlil, *purge, synthesis, "tee -q -o {out} stat -json"))
     return dict(statistics["modules"][f"\\{top}"]["num_cells_by_type"])
 
 
 def report() -> list[dict[str, Any]]:
     """Print a Markdown table of each engine's share of its chip, and return the counts."""
-    print("| configuration | lanes | LUT, % | FF, % | DSP, % | block RAM, % | UltraRAM, % |")
-    print("|---|--:|--:|--:|--:|--:|--:|")
+    print("| configuration | part | LUT, % | FF, % | DSP, % | block RAM, % | UltraRAM, % |")
+    print("|---|---|--:|--:|--:|--:|--:|")
     rows = []
-    for chip, part in PARTS.items():
-        name = f"{chip}-trail"
+    for name, chip in ENGINES.items():
+        part = PARTS[chip]
         cells = count_cells(convert_engine(CONFIGS[name], chip), part.family)
         used = count_resources(cells) | {"uram": cells["URAM288"]}
         rows.append({"configuration": name, **used})
         shares = (f"{100 * n / getattr(part, key):.0f}" if n else "–" for key, n in used.items())
-        print(f"| {name} | {CONFIGS[name].relax_lanes} | {' | '.join(shares)} |", flush=True)
+        print(f"| {name} | {chip} | {' | '.join(shares)} |", flush=True)
     return rows
