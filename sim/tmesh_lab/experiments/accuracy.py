@@ -210,24 +210,29 @@ def spectral_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[Accuracy
 
     They cover random Hermitian matrices in Q(2, f), from families such as pure states and
     rank-deficient matrices. Each family has `n` matrices of sizes 2×2 and 4×4, and n/20 of 8×8.
+    The solver is the tensor engine's, except for 8×8, which only version 1 solves.
     """
     for size in (2, 4, 8):
-        count = n if size < 8 else max(1, n // 20)
+        count, version = (n, 2) if size < 8 else (max(1, n // 20), 1)
         for kind, x in spectra(rng, count, size, f).items():
             name = f"{size}×{size} {kind}"
             exact = _value(x, f)
             values_only, with_vectors = (
-                jacobi.eigh(x, f, vectors=vectors) for vectors in (False, True)
+                jacobi.eigh(x, f, vectors=vectors, arithmetic=version) for vectors in (False, True)
             )
             alone, beside = (
                 _lsb(Q(2, f).value(jacobi.to_format(spectrum.values, f)[0]) - wanted, f)
                 for wanted in [np.linalg.eigvalsh(exact)]
                 for spectrum in (values_only, with_vectors)
             )
-            residual, orthogonality = vector_errors(x, f)
+            residual, orthogonality = vector_errors(x, f, None, version)
             for work, errors, limits in (
                 ("eigvalsh", alone, bounds.EIGENVALUE),
-                ("eigvalsh, unrounded", eigenvalue_errors(x, f), bounds.INNER_EIGENVALUE),
+                (
+                    "eigvalsh, unrounded",
+                    eigenvalue_errors(x, f, None, version),
+                    bounds.INNER_EIGENVALUE,
+                ),
                 ("eigh, eigenvalues", beside, bounds.EIGENVALUE),
                 ("eigh, residual", residual, bounds.RESIDUAL),
                 ("eigh, orthogonality", orthogonality, bounds.ORTHOGONALITY),

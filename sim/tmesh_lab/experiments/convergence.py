@@ -13,6 +13,7 @@ import numpy as np
 
 from tmesh.core.golden import bounds, jacobi
 from tmesh.core.golden.cordic import CordicFormat
+from tmesh.core.golden.quads import pack_hermitian
 from tmesh.core.golden.reference import dagger
 from tmesh.core.numeric import ComplexArray, FloatArray, IntArray
 from tmesh.support import checks
@@ -170,14 +171,20 @@ def differ(x: IntArray, f: int, arithmetic: int = 1) -> int:
     # Only this function needs the gateware.
     from tmesh_hw.eigen import HermitianJacobi
     from tmesh_hw.export import simulation_verilog
+    from tmesh_hw.ip.tensor import TensorJacobiBlock
     from tmesh_sim.harness import VerilatedCore
-    from tmesh_sim.payload_rows import rows
+    from tmesh_sim.payload_rows import ports, rows
 
     n = x.shape[-2]
+    if (f, arithmetic) == (16, 2):  # the tensor engine's solver, with and without vectors
+        block, packed = TensorJacobiBlock(), pack_hermitian(np.tile(x, (2, 4 // n, 4 // n, 1)))
+        sent = rows(packed, np.repeat([[n == 2, 0], [n == 2, 1]], len(x), axis=0))
+        with VerilatedCore(ports(block), simulation_verilog(block, None)) as core:
+            is_wrong = core.run(sent)[0] != block.model(sent)
+        return int(is_wrong.reshape(2, len(x), -1).any(axis=(0, 2)).sum())
     dut = HermitianJacobi(f=f, n=n, cordics=4, vectors=True, arithmetic=arithmetic)
     wanted = np.arange(len(x)) % 8 < 6
-    layouts = dut.i.payload.shape(), dut.o.payload.shape()
-    with VerilatedCore(layouts, simulation_verilog(dut)) as core:
+    with VerilatedCore(ports(dut), simulation_verilog(dut)) as core:
         replies, _ = core.run(rows(x, np.zeros(len(x)), wanted))
     short, whole = dut.model(x, vectors=False), dut.model(x)
     assert whole.vectors is not None
