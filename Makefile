@@ -53,7 +53,7 @@ bitstream: fpga ## bitstreams of ulx3s-25f-tensor and ulx3s-25f-trail, or of one
 bitstream-%: fpga
 	PYTHONHASHSEED=0 $(TMESH) bitstream "$*" $(if $(SEED),--seed $(SEED)) $(if $(ADDRESS),--address "$(ADDRESS)")
 
-# BLOCK="cordic f=16" exports a block, with options in ARGS.
+# BLOCK=tensor-mac exports a block, with options in ARGS.
 verilog: $(VENV)/.run ## an engine as Verilog with AXI ports; CONFIG=ecpix5-tensor is the tensor engine
 	$(TMESH) verilog $(if $(BLOCK),"$(BLOCK)",$(if $(CONFIG),--config $(CONFIG))) $(ARGS)
 
@@ -138,7 +138,7 @@ lock: $(VENV)/.uv ## pin the versions in requirements/ after a change of pyproje
 long: setup ## further cases, formats, vendors and boards, the older engines, and legacy code
 	$(PYTEST) -m long
 
-# SEED draws the changes. ONLY="consensus queue" names rooms and blocks. Fails if under FLOOR % are noticed.
+# SEED draws the changes. ONLY="consensus tensor queue" names rooms and blocks. Fails if under FLOOR % are noticed.
 SAMPLE ?= 60
 FLOOR ?= 0
 mutants: setup $(VENV)/.mutants ## plant SAMPLE small faults, and list those that no test notices

@@ -60,10 +60,16 @@ PRESET = "(commands|replies|waited|blocked)"
 #: RELAX's unit without the pipelines that have their own vectors. Most of the rest only carries
 #: numbers, so `relax_control` draws from the parts that decide.
 OUTSIDE_PIPELINES = r"(?!.*\b(mac|kronecker|motions|forces|mover\d)\.)"
+#: All of `tmesh_hw.tensor`: its blocks without their wrappers, and the rest of its unit.
+TENSOR = [name for name in WITH_VECTORS if name.startswith("tensor_")]
 PARTS = {
     **dict.fromkeys(("relax_unit", "relax_clusters"), ("relax_unit", OUTSIDE_PIPELINES)),
     "relax_control": ("relax_unit", r"(?!.*\bentry\.).*\b(sequencer|scheduler|losses)\."),
-    "tensor_engine": ("tensor_engine", r"(?!.*\b(kronecker|mac|normalise|jacobi|counters)\.)"),
+    **{name: (name, r".*-cell \S*\bblock\.") for name in TENSOR},
+    "tensor_engine": (
+        "tensor_engine",
+        r".*-cell \S*\bunit\.(?!\\?(kronecker|mac|partial_trace|normalise|jacobi)\.)",
+    ),
     "interlock": ("engine", r".*\binterlock\."),
     "spectra_port": ("spectra_port", r".*\bport\."),
     **{name: (name, r"(?!.*\bcordic\.)") for name in ("align", "folded_align")},
@@ -296,7 +302,9 @@ def measure(name: str, sample: int, seed: int) -> list[tuple[str, bool]]:
     lanes = 8 if name == "relax_clusters" else 1
     dut = LINKS[name](link=64) if name in LINKS else build(whole, f=14, lanes=lanes)
     converters = {"axi_top": ip.package.to_rtlil, "datagram_link": convert}
-    circuit = yosys.run(converters.get(name, to_rtlil)(dut), *PREPARE, "write_rtlil {out}")
+    # Yosys 0.70 finds conflicting initial values on the engine's unused wires.
+    purge = ("proc", "flatten", "opt_clean -purge") if name == "tensor_engine" else ()
+    circuit = yosys.run(converters.get(name, to_rtlil)(dut), *purge, *PREPARE, "write_rtlil {out}")
     text, faults = drawn(circuit, sample, seed, part)
     if name == "gateware_link":
         fails = garbles

@@ -3,7 +3,7 @@
 `python tests/mutants/report.py SAMPLE SEED FLOOR [NAME …]` draws mutants of each package and
 gateware block, or of the named ones. It prints a line for each, and the mutants that no test
 noticed. All results are in build/mutants.json. The exit status is 1 if fewer than FLOOR percent
-were noticed.
+were noticed. The name `tensor` stands for the six parts of the tensor engine.
 """
 
 import itertools
@@ -37,6 +37,7 @@ def measured(
 def main() -> int:
     """Measure, print and write."""
     sample, seed, floor, *names = sys.argv[1:]
+    names = [part for name in names for part in (blocks.TENSOR if name == "tensor" else [name])]
     every = [*packages.NAMED, *blocks.BLOCKS]
     for name in names:
         if name not in every:
