@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from amaranth import ClockSignal, Module, Mux, Signal
+from amaranth import ClockSignal, Module, Mux, ResetSignal, Signal
 from amaranth.hdl import ShapeLike
 from amaranth.lib import stream, wiring
 from amaranth.lib.wiring import In, Out
@@ -50,6 +50,9 @@ class PatientPipeline(wiring.Component):
             operands.eq(Mux(takes, self.i.payload, 0)),
             results.i.valid.eq(since[-1]),
         ]
+        if isinstance(block, RowSums):  # its sums have no reset, so its owner clears them
+            with m.If(ResetSignal()):
+                m.d.comb += operands.levers.clears.eq(1)
         if isinstance(block, RowResidual | RowSums):
             _connect_stage(Dataflow(m, platform), block, operands, results.i.payload)
             return m

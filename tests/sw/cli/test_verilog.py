@@ -21,8 +21,22 @@ def test_only_an_export_without_a_configuration_points_to_the_tensor_engine(
 ) -> None:
     """The hint goes to standard error, since scripts read the paths from standard output."""
     # A real export of `default` is slow, and tests/hw/ip checks the exports.
-    monkeypatch.setattr(package, "write", lambda chosen, folder, _: [folder / f"{chosen}.v"])
+    monkeypatch.setattr(package, "write", lambda chosen, folder, _, part: [folder / f"{chosen}.v"])
     assert main(["verilog", "--folder", str(tmp_path), *options]) == 0
     printed = capsys.readouterr()
     assert printed.out == f"{tmp_path / config}.v\n"
     assert ["--config ecpix5-tensor" in line for line in printed.err.splitlines()] == [True] * hints
+
+
+@pytest.mark.parametrize(
+    ("arguments", "error"),
+    [
+        (["tensor-mac", "--part=k26"], "part: only an engine has one"),
+        (["tensor-mac interval=3"], "interval must be one of"),
+        (["tensor-partial-trace keep=0"], "is no parameter; it has none"),
+    ],
+)
+def test_a_bad_export_of_a_tensor_block_gets_one_line(arguments, error, tmp_path, capsys):
+    assert main(["verilog", f"--folder={tmp_path}", *arguments])
+    (line,) = capsys.readouterr().err.splitlines()
+    assert error in line
