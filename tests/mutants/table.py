@@ -9,7 +9,7 @@ import runpy
 from pathlib import Path
 from typing import Any
 
-from blocks import BLOCKS
+from blocks import BLOCKS, TENSOR
 from equivalent import judged
 
 from tmesh.support.files import write_text
@@ -20,9 +20,10 @@ TITLES = "| subject | mutants | noticed | % |\n|---|--:|--:|--:|\n"
 
 
 def replace_rows(page: str, results: dict[str, dict[str, Any]]) -> str:
-    """Return the page with one row for all blocks of gateware, and one for each package."""
-    gateware = [result for name, result in results.items() if name in BLOCKS]
-    subjects = {f"{len(gateware)} blocks of gateware": gateware}
+    """Return the page with rows for the tensor engine, all other gateware, and each package."""
+    gateware = [result for name, result in results.items() if name in {*BLOCKS} - {*TENSOR}]
+    subjects = {"`tensor`": [results[name] for name in TENSOR]}
+    subjects[f"{len(gateware)} other blocks of gateware"] = gateware
     subjects |= {f"`{name}`": [result] for name, result in results.items() if name not in BLOCKS}
     table = TITLES
     for subject, runs in subjects.items():
