@@ -15,7 +15,7 @@ from tmesh_sim.payload_rows import rows
 @cocotb.test()
 async def the_spectra_are_those_of_eigh(dut: Any) -> None:
     checker = BlockChecker(dut)
-    # Sixteen kinds of spectrum in Q(2,16), and overflows, for each of the four tasks.
+    # Draws from sixteen kinds of spectrum in Q(2,16), and overflows. A 2×2 task takes a corner.
     packed = pack_hermitian(draw_solver_inputs(checker.rng, 200, 4, 16))
     small, vectors = np.repeat([[1, 1, 0, 0], [0, 1, 1, 0]], [16, 16, 16, 152], axis=1)
     operands = rows(packed, small, vectors)
