@@ -274,7 +274,7 @@ def fuse(
     from tmesh.formats.logs import read_log
     from tmesh.formats.ros.ranges import parse_pairs
     from tmesh.fusion import Frames
-    from tmesh.fusion.frame_review import CORRECTED
+    from tmesh.fusion.frame_review import describe_check
     from tmesh.fusion.frames import ENGINE
     from tmesh.fusion.offline import choose_config
 
@@ -354,11 +354,10 @@ def fuse(
         results = [
             _fuse_questions(files[0], part, faults, opened, wanted, is_checked) for part in parts
         ]
-        corrected = [fused.corrected for fused in results[0]]
-        used = core_config(ENGINE) if all(corrected) else opened.config
-    if any(corrected):
-        groups = f"in {sum(corrected):,} of {len(corrected):,} groups, " * (len(corrected) > 1)
-        _remark(remarks, [groups + CORRECTED])
+        used = core_config(ENGINE) if all(f.corrected for f in results[0]) else opened.config
+    if findings := [*filter(None, map(describe_check, results[0], (q.names for q in questions)))]:
+        groups = f"arithmetic 4 objects to {len(findings):,} of the groups; in the first, "
+        _remark(remarks, [groups * (len(questions) > 1) + findings[0]])
     records = [
         build_record(*pair, faults, frame) for pair in zip(questions, results[0], strict=True)
     ]

@@ -47,9 +47,9 @@ class FoundFrames:
 
 
 def find_frames(
-    pairs: npt.ArrayLike,
+    pairs: "npt.ArrayLike",
     rotations: "Rotation | npt.ArrayLike",
-    weights: npt.ArrayLike | None = None,
+    weights: "npt.ArrayLike | None" = None,
     tolerance_degrees: float = rays.DEFAULT_TOLERANCE_DEGREES,
     device: "TensorCore | str | None" = None,
 ) -> FoundFrames:
@@ -71,6 +71,12 @@ def find_frames(
         The angle by which a true link may miss; about four times its root mean square error.
     device
         An open device, which stays open, or the name of one; ``model`` by default.
+
+    Returns
+    -------
+    FoundFrames
+        The `frames`, the agents that are `granted` one, the links that are `kept`, and whether
+        the whole is `backed`.
 
     Raises
     ------

@@ -26,9 +26,11 @@ from tmesh.fusion.sheaf import motions
 from tmesh.fusion.value import Value
 
 if TYPE_CHECKING:
+    from scipy.spatial.transform import Rotation
+
     from tmesh.core.devices import TensorCore
 
-CORRECTED = (
+_CORRECTED = (
     "the frames are those of arithmetic 4, since those of the default arithmetic 1 differ grossly "
     "and fit the links worse"
 )
@@ -46,8 +48,9 @@ def correct_frames(fused: Fused, reports: Decoded, agents: int, faults: int) -> 
         return fused
     with open_device("model", ENGINE) as device:
         second = collapse_decoded(reports, agents, faults, device, fused.stages is not None)
-        if second.unconfirmed:  # the mesh is torn
-            fused = dataclasses.replace(fused, unconfirmed=True)
+        doubted = tuple(agent for agent in second.withheld if agent in fused.verdict.answer.frames)
+        is_torn = fused.unconfirmed or second.unconfirmed
+        fused = dataclasses.replace(fused, doubted=doubted, unconfirmed=is_torn)
         core = CountingCore(device)
         mesh = _rebuild_mesh(reports, core)
         (old, had), (new, has) = _read_frames(mesh, fused), _read_frames(mesh, second)
@@ -68,6 +71,15 @@ def correct_frames(fused: Fused, reports: Decoded, agents: int, faults: int) -> 
     if score(second, new) < score(fused, old):
         return explain_frames(dataclasses.replace(second, corrected=True), agents, reports)
     return fused
+
+
+def describe_check(fused: Fused, names: Sequence[object]) -> str:
+    """Say what `correct_frames` has found, with the agents' `names`; "" if nothing."""
+    if fused.corrected or not fused.doubted:
+        return _CORRECTED * fused.corrected
+    listed = ", ".join(str(names[agent]) for agent in fused.doubted[:5])
+    more = f" and {len(fused.doubted) - 5:,} more" * (len(fused.doubted) > 5)
+    return f"some frames are guesses, which arithmetic 4 withholds: those of {listed}{more}"
 
 
 def explain_frames(fused: Fused, agents: int, reports: Decoded) -> Fused:
@@ -92,18 +104,25 @@ def explain_frames(fused: Fused, agents: int, reports: Decoded) -> Fused:
 def refit_frames(
     fused: Fused,
     evidence: Sequence[Evidence | None],
-    weights: Mapping[Link, float],
+    weights: Mapping[Link, tuple[float, "Rotation"]],
     device: "TensorCore",
 ) -> Fused:
-    """Fit the frames to their kept links again, by positive `weights`. No swarm does that."""
+    """Fit the frames to their kept links again, by the `weights` and weighted mean of each.
+
+    No swarm does that.
+    """
     if not fused.verdict.answer.frames:
         return fused
     core = CountingCore(device)
     mesh = _rebuild_mesh(round_evidence(evidence), core)
     frames, has = _read_frames(mesh, fused)
     used = _mark_kept(mesh, fused) & has[mesh.links.ends].all(axis=0)
-    given = np.array([weights[link] for link in mesh.list_links(used)])
-    frames, is_settled = weight_frames(mesh.links.select(used), given, frames, core)
+    given = [weights[link] for link in mesh.list_links(used)]
+    means = np.reshape([mean.as_quat(scalar_first=True) for _, mean in given], (-1, 4)).T
+    links = dataclasses.replace(mesh.links.select(used), rotations=means)
+    frames, is_settled = weight_frames(
+        links, np.array([weight for weight, _ in given]), frames, core
+    )
     table = mesh.build_alignment(frames, has, used, False).frames
     answer = dataclasses.replace(fused.verdict.answer, frames=table)
     verdict = Value.from_answer(KINDS["frames"], answer, fused.verdict.backed and is_settled)

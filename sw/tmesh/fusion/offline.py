@@ -8,7 +8,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from tmesh.core.config import ARITHMETICS, CoreConfig, core_config
-from tmesh.fusion.frame_review import CORRECTED, correct_frames, explain_frames
+from tmesh.fusion.frame_review import correct_frames, describe_check, explain_frames
 from tmesh.fusion.frames import ENGINE, MAX_NEIGHBOURS, Frames, check_size
 from tmesh.fusion.kinds import KINDS, Evidence, check_device
 from tmesh.fusion.maps.kind import MapKind
@@ -113,8 +113,8 @@ def fuse(
     fused = explain_frames(fused, len(entries), reports)
     if is_bare and device.config.arithmetic == 1:
         fused = correct_frames(fused, reports, len(entries), faults)
-    if fused.corrected:
-        log.warning(CORRECTED)
+    if finding := describe_check(fused, range(len(entries))):
+        log.warning(finding)
     return fused
 
 

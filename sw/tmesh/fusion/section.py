@@ -50,6 +50,10 @@ class Fused(Diagnostics):
     _private: tuple[frozenset[int], bytes] | None = dataclasses.field(default=None, repr=False)
     #: Whether `tmesh.fuse` has replaced frames of its default arithmetic by those of arithmetic 4.
     corrected: bool = dataclasses.field(default=False, repr=False, kw_only=True)
+    #: If it has kept them, the agents whose frames are guesses, which arithmetic 4 would withhold.
+    doubted: tuple[int, ...] = dataclasses.field(
+        default=(), compare=False, repr=False, kw_only=True
+    )
 
     @property
     def value(self) -> Any:

@@ -33,3 +33,9 @@ def test_each_agent_without_a_frame_has_a_reason(arithmetic):
         [*evidence, tmesh.Frames({0: Rotation.identity()}), None], arithmetic=arithmetic
     )
     assert fused.withheld == {3: "disconnected", 4: "disconnected", 5: "unmatched", 6: "unlinked"}
+
+
+def test_the_default_names_a_frame_that_it_has_guessed(caplog):
+    yaws = {(i, j): 0 for j in range(5) for i in range(j)} | {(0, 5): 0, (1, 5): 90}
+    assert tmesh.fuse(state_yaws(yaws)).doubted == (5,)
+    assert "those of 5" in caplog.text

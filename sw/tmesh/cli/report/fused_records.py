@@ -60,6 +60,7 @@ def build_record(
         return record | {"pruned": [names[agent] for agent in fused.pruned]}
     reasons = {names[agent]: reason for agent, reason in fused.withheld.items()}
     record |= {"withheld": reasons, "settled": fused.settled, "corrected": fused.corrected}
+    record["doubted"] = [names[agent] for agent in fused.doubted]
     links = {"links": fused.links, "pruned": fused.pruned, "unmatched": fused.unmatched}
     return record | {key: [[names[i], names[j]] for i, j in pairs] for key, pairs in links.items()}
 

@@ -1,16 +1,17 @@
 """Recognises the ends and the weights of links, under the titles that other programs give them."""
 
-import math
 from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import replace
-from fractions import Fraction
+
+from scipy.spatial.transform import Rotation
 
 from tmesh.formats.evidence.layouts import TableLayout, find_link_ends
+from tmesh.formats.evidence.rotations import read_rotation
 from tmesh.formats.messages import quote_cell
 from tmesh.formats.options import ReadOptions
 from tmesh.formats.tables.ids import read_name
-from tmesh.formats.tables.numbers import NO_NUMBER, parse_number
+from tmesh.formats.tables.numbers import parse_number
 from tmesh.formats.tables.table import Column, Table, list_titles
 from tmesh.fusion.kind import Link
 
@@ -65,21 +66,28 @@ def find_weight_column(table: Table) -> Column | None:
     return next((c for key in _WEIGHT_POWERS for c in table.columns if c.key == key), None)
 
 
-def read_weights(table: Table, layout: TableLayout, names: Sequence[str]) -> dict[Link, float]:
-    """Sum the inverse variances of each link's rows. Raises `InvalidInput` for a bad one."""
+def read_weights(
+    table: Table, layout: TableLayout, names: Sequence[str]
+) -> dict[Link, tuple[float, Rotation]]:
+    """Return the total weight and the weighted mean of each link's rows. Raises `InvalidInput`."""
     assert layout.agent and layout.neighbour
     column = find_weight_column(table)
     if not column or not any(row.cells[column.position] for row in table.rows):
         fix = "--rename a column to weight, variance or sigma, or leave out --weighted"
         raise table.blame_header("the links have no weights", fix)
-    numbers, weights = {name: n for n, name in enumerate(names)}, defaultdict[Link, float](float)
+    numbers, power = {name: n for n, name in enumerate(names)}, _WEIGHT_POWERS[column.key]
+    weights, turns = defaultdict(list), defaultdict(list)
     for row in table.rows:
-        if all(row.cells[each.position] in NO_NUMBER for each in layout.values):
+        if (turn := read_rotation(table, row, layout)) is None:
             continue
-        number = parse_number(cell := row.cells[column.position]) or math.nan
-        if not 1e-100 < number < 1e100:
+        number = parse_number(cell := row.cells[column.position])
+        if number is None or not 0 <= number < 1e50:
             cause = f"the {column.key} {quote_cell(cell)} is not a positive number"
             raise table.blame_row(row, cause, "correct it, or remove the link")
         i, j = (numbers[read_name(table, row, end)] for end in (layout.agent, layout.neighbour))
-        weights[min(i, j), max(i, j)] += float(Fraction(number) ** _WEIGHT_POWERS[column.key])
-    return dict(weights)
+        weights[min(i, j), max(i, j)].append(max(number, 1e-50) ** power)
+        turns[min(i, j), max(i, j)].append(turn if i < j else turn.inv())
+    return {
+        link: (sum(own), Rotation.concatenate(turns[link]).mean(own))
+        for link, own in weights.items()
+    }

@@ -5,6 +5,8 @@ from dataclasses import dataclass, field, replace
 from os import PathLike
 from pathlib import Path
 
+from scipy.spatial.transform import Rotation
+
 from tmesh.formats.evidence.choices import read_choices
 from tmesh.formats.evidence.layouts import Notation, TableLayout
 from tmesh.formats.evidence.link_columns import (
@@ -69,8 +71,10 @@ class EvidenceTable:
     units: Sequence[str] = field(default=(), compare=False)
     #: For frames from a table, the titles of the columns that hold a link's source and target.
     ends: Sequence[str] = field(default=(), compare=False)
-    #: For frames with `ReadOptions.weighted`, the inverse variance of each link i < j.
-    weights: Mapping[tuple[int, int], float] = field(default_factory=dict, compare=False)
+    #: For frames with `ReadOptions.weighted`, the inverse variance and the mean of each link i < j.
+    weights: Mapping[tuple[int, int], tuple[float, Rotation]] = field(
+        default_factory=dict, compare=False
+    )
 
 
 def read_evidence(

@@ -57,8 +57,9 @@ def prune_wide_links(
         misses = links.measure_misses(frames)
         kept = misses <= limit
         # Any frames fit a tree. A tolerance is four times the noise, and stands in for it.
-        cycles = max(int(kept.sum()) - links.agents + 1, 0) + _STAND_INS
-        noise = (motions.sum_all(misses[kept]) + _STAND_INS * limit / 16) / cycles
+        cycles = max(int(kept.sum()) - links.agents + 1, 1)
+        squares = motions.sum_all(misses[kept])
+        noise = (squares + _STAND_INS * limit / 16) / (cycles + _STAND_INS)
 
         has_failed, readmitted = (readmitted & ~kept).any(), np.zeros_like(kept)
         variances = hierarchy.estimate_variances(links.ends.compress(~kept, 1))
@@ -74,7 +75,7 @@ def prune_wide_links(
     else:
         is_settled = False
     # A gross miss is noise only in a mesh that has no false link, and no more noise than stated.
-    is_guess = is_bold and bool(4 * noise > limit or not kept.all())
+    is_guess = is_bold and bool(4 * squares > limit * cycles or not kept.all())
     return Candidate(frames, misses, kept, is_settled, is_guess)
 
 

@@ -200,3 +200,9 @@ def test_agents_that_bias_their_links_within_the_tolerance_lose_their_weight():
     assert result.error < 1.5 * result.least_error
     with switch_off("discounting noisy agents"):
         assert score(mesh)[1].error > 2 * result.least_error
+
+
+@pytest.mark.parametrize(("degrees", "backed"), [(20, True), (60, False)])
+def test_a_ring_absorbs_only_a_miss_that_its_noise_explains(degrees, backed):
+    turns = Rotation.from_euler("z", degrees * np.eye(65, 1), degrees=True)
+    assert tmesh.find_frames(list(nx.cycle_graph(65).edges), turns).backed == backed
