@@ -35,7 +35,6 @@ RULES: dict[str, tuple[str, Any]] = {
 WIDE_RULES: dict[str, tuple[str, Any]] = {
     "squares": ("squares.MAX_SQUARES", 0),
     "standing": ("standing.POWER", 0),
-    "a least standing": ("standing.PRIOR", 0),
     "less standing for many links": ("standing.BUSY", math.inf),
     "ending at a narrow level": ("gluing.NARROW", 2),
     "gossip in the gluing": ("gluing.fade_misses", lambda _, __, frames, ___: frames),

@@ -62,7 +62,7 @@ def measure_hyperedges(seeds: range, paths: Sequence[Path]) -> Iterator[Row]:
     lies = [LIES[label] for label in ("30 % random", "deceive", "invent-turned", "bias")]
     cases = itertools.product(SHAPES, (100, 2000), lies, seeds)
     meshes = [draw_wide_mesh(shape, agents, *lie, seed) for shape, agents, lie, seed in cases]
-    for shape, agents in ("random neighbours", 10_000), ("square", 60_000):
+    for shape, agents in ("random neighbours", 30_000), ("square", 60_000):
         meshes.append(draw_wide_mesh(shape, agents, *lies[0], seeds[0]))
     graphs, others = split_graphs(paths)
     views = {path.stem: ViewGraph.read(path) for path in others}

@@ -117,4 +117,4 @@ SAMPLES = {
 }
 
 #: Frames on hyperedges, which only arithmetic 4 has.
-WIDE_SAMPLE = SampleSwarm(_state_sequence, ("3d8b994b14f9a817",))
+WIDE_SAMPLE = SampleSwarm(_state_sequence, ("0966cf7e5ad99d67",))

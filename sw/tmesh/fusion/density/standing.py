@@ -18,9 +18,6 @@ from tmesh.fusion.sheaf.links import Links
 #: A link's vote is this power of the standing of each end.
 POWER = 3
 
-#: Is added to each standing, since a few chance cycles among strangers mean nothing.
-PRIOR = 1 / 16
-
 #: An agent with more links than this multiple of the median loses standing in proportion, down to
 #: a third: it may have invented them, or be a true hub.
 BUSY = 1.5
@@ -42,9 +39,7 @@ def credit_links(
     few, many = np.minimum(*degrees[links.ends]), np.maximum(*degrees[links.ends])
     closed = triangles.closed + count_squares(links, triangles.total == 0, core) / few
     pairs = degrees * np.minimum(degrees - 1, MAX_TRIANGLES)
-    standing = _cap_weights(
-        PRIOR + (sum_weights(links.ends, closed, links.agents) + 1) / (pairs + 1)
-    )
+    standing = _cap_weights((sum_weights(links.ends, closed, links.agents) + 1) / (pairs + 1))
     standing *= (BUSY * np.median(degrees) / degrees).clip(1 / 3, 1)
     first, second = np.multiply.reduce(np.tile(standing, (POWER, 1)))[links.ends]
     votes = first * second * np.where(authors[0] & authors[1], 1, ONE_SIDED)
