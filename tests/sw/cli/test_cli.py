@@ -48,7 +48,7 @@ MISTAKES = {
     "arena --runs {}/zero.toml": "zero.toml: line 1 is no result",
     "arena --runs {}": "it is a folder",
     "board --config sim-eigen": "config has no engine (matrix_engine = False)",
-    "verilog cordik": "block must be 'kronecker', 'operator-mac', ",
+    "verilog cordik": "block must be 'tensor-kronecker', 'tensor-mac', ",
     "verilog 'cordic f=8' --config default": "config: only an engine has one",
     "verilog --beat 32": "beat: only a block has one",
     "verilog 'cordic g=8'": "cordic: 'g' is no parameter; it has f, iterative",

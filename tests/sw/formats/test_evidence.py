@@ -184,7 +184,10 @@ REFUSALS = {
     "line 2: agent '0' is linked to itself": ("i,j,yaw\n0,0,0\n", {}),
     "line 4: this link differs by 40.0° .* line 2": ("i,j,yaw_deg\n0,1,0\n1,0,0\n0,1,40\n", {}),
     "line 1: the graph has no edges": ("VERTEX_SE2 0 0 0 0\n", {}),
-    "line 2: EDGE_SE2 takes 11 numbers, not 5": ("# cut short\nEDGE_SE2 0 1 0 0 0.1", {}),
+    "line 2: EDGE_SE2 takes 11 numbers, not 5": (
+        f"EDGE_SE2 1 2 0 0 0 {SE2_INFORMATION}\nEDGE_SE2 0 1 0 0 0.1\n",
+        {},
+    ),
     "line 1: the angle 'nan'": (f"EDGE_SE2 0 1 0 0 nan {SE2_INFORMATION}\n", {}),
 }
 
