@@ -69,7 +69,7 @@ SHAPES: dict[str, Callable[[int, np.random.Generator], _Layout]] = {
 }
 
 
-class Score(NamedTuple):
+class MeshScore(NamedTuple):
     """How well a solver did on one mesh."""
 
     is_off: bool  #: whether a judged agent lies beyond the tolerance from least squares
@@ -103,15 +103,15 @@ class WideMesh:
         """The frames that fit the true links best."""
         return refine_frames(self.pairs[self.is_true], self.rotations[self.is_true], self.truth)
 
-    def score_frames(self, frames: Rotation, granted: BoolArray) -> Score:
+    def score_frames(self, frames: Rotation, granted: BoolArray) -> MeshScore:
         """Compare the `granted` ones of a solver's `frames` with least squares and the truth."""
         framed = float(granted[self.honest].mean())
         if not (judged := self.judged & granted).any():
-            return Score(False, framed, 0, 0)
+            return MeshScore(False, framed, 0, 0)
         ours, least, truth = frames[judged], self.least_squares[judged], self.truth[judged]
         errors = (math.sqrt(np.mean(measure_distances(x, truth) ** 2)) for x in (ours, least))
         is_off = bool(measure_distances(ours, least).max() > DEFAULT_TOLERANCE_DEGREES)
-        return Score(is_off, framed, *errors)
+        return MeshScore(is_off, framed, *errors)
 
 
 def draw_wide_mesh(shape: str, agents: int, lie: str, share: float, seed: int) -> WideMesh:

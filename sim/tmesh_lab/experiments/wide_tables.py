@@ -20,7 +20,7 @@ from tmesh_lab.experiments.frame_peers import index_links, list_peers, time_best
 from tmesh_lab.experiments.frame_rules import WIDE_RULES, switch_off
 from tmesh_lab.experiments.fusion import Row
 from tmesh_lab.experiments.rotation_graphs import split_graphs
-from tmesh_lab.experiments.wide_meshes import SHAPES, Score, WideMesh, draw_wide_mesh
+from tmesh_lab.experiments.wide_meshes import SHAPES, MeshScore, WideMesh, draw_wide_mesh
 
 #: By its label, each lie and its share of the links or agents.
 LIES = {
@@ -38,7 +38,7 @@ SCALES = (
 
 
 class _Run(NamedTuple):
-    score: Score
+    score: MeshScore
     is_backed: bool
     steps: float  #: for each link
 
@@ -140,7 +140,7 @@ def draw_scale(rows: Sequence[Row], path: Path) -> None:
     write(figure, path)
 
 
-def _run_peers(mesh: WideMesh, turns: int) -> dict[str, tuple[float, Score]]:
+def _run_peers(mesh: WideMesh, turns: int) -> dict[str, tuple[float, MeshScore]]:
     links, results = index_links(mesh.pairs, mesh.rotations), {}
     for name, plan in list_peers(with_gtsam=False).items():
         best = math.inf

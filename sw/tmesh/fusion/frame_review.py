@@ -13,7 +13,7 @@ from tmesh.fusion.core import CountingCore
 from tmesh.fusion.density.gluing import MAX_HYPEREDGE
 from tmesh.fusion.density.interference import Candidate
 from tmesh.fusion.density.polish import weight_frames
-from tmesh.fusion.density.rivals import Jury, Score
+from tmesh.fusion.density.rivals import Jury, JuryScore
 from tmesh.fusion.density.triangles import check_triangles
 from tmesh.fusion.density.weights import sum_weights
 from tmesh.fusion.frame_mesh import FrameMesh, build_mesh
@@ -63,7 +63,7 @@ def correct_frames(fused: Fused, reports: Decoded, agents: int, faults: int) -> 
             mesh.links, mesh.mark_authors(), check_triangles(mesh.links, core).noise, faults
         )
 
-    def score(result: Fused, frames: FloatArray) -> tuple[Score, float]:
+    def score(result: Fused, frames: FloatArray) -> tuple[JuryScore, float]:
         kept = _mark_kept(mesh, result)
         misses = mesh.links.measure_misses(frames) * (had & has)[mesh.links.ends].all(axis=0)
         return jury.score_frames(Candidate(frames, misses, kept)), motions.sum_all(misses[kept])

@@ -17,7 +17,7 @@ from tmesh.fusion.density.interference import fade_links, prune_links
 from tmesh.fusion.density.mending import Mender
 from tmesh.fusion.density.pruning import discount_noisy, prune_wide_links
 from tmesh.fusion.density.qubits import draw_qubits
-from tmesh.fusion.density.recording import Recorder
+from tmesh.fusion.density.recording import StageRecorder
 from tmesh.fusion.density.rivals import Contest, Jury
 from tmesh.fusion.density.standing import credit_links
 from tmesh.fusion.density.triangles import Triangles, check_triangles
@@ -30,7 +30,7 @@ from tmesh.support.progress import report_stage
 MAX_CONTEST = 512, 8192
 
 
-class Outcome(NamedTuple):
+class StageResults(NamedTuple):
     """The results of the stages."""
 
     triangles: Triangles
@@ -45,8 +45,8 @@ def run_protocol(
     faults: int,
     tolerance: int,
     core: CountingCore,
-    recorder: Recorder | None = None,
-) -> Outcome:
+    recorder: StageRecorder | None = None,
+) -> StageResults:
     """Find the frames of a connected mesh. The `tolerance` is in hundredths of a degree."""
     report_stage("sheaf check", 0)
     triangles = check_triangles(links, core)
@@ -56,11 +56,15 @@ def run_protocol(
     report_stage("collapse", 0.9)
     limit = states.compute_entropy_limit(tolerance, 4, core.f)
     collapse = collapse_mixtures(links, contest.winner, doubtful, limit, core)
-    return Outcome(triangles, contest, collapse, is_ambiguous or collapse.is_unconfirmed)
+    return StageResults(triangles, contest, collapse, is_ambiguous or collapse.is_unconfirmed)
 
 
 def _gossip_as_one(
-    links: Links, triangles: Triangles, jury: Jury, core: CountingCore, recorder: Recorder | None
+    links: Links,
+    triangles: Triangles,
+    jury: Jury,
+    core: CountingCore,
+    recorder: StageRecorder | None,
 ) -> tuple[Contest, BoolArray, bool]:
     """Return the contest, the agents in doubt, and whether the whole is ambiguous."""
     gossip = QubitGossip(links, core, traced=bool(recorder))
@@ -73,7 +77,11 @@ def _gossip_as_one(
 
 
 def _gossip_on_hyperedges(
-    links: Links, triangles: Triangles, jury: Jury, core: CountingCore, recorder: Recorder | None
+    links: Links,
+    triangles: Triangles,
+    jury: Jury,
+    core: CountingCore,
+    recorder: StageRecorder | None,
 ) -> tuple[Contest, BoolArray, bool]:
     """Do the work of `_gossip_as_one` for a wide mesh."""
     credit = credit_links(links, triangles, jury.authors, core)
@@ -103,7 +111,7 @@ def find_frames(
     mesh: FrameMesh, testimony: Testimony[RotationTable], core: CountingCore
 ) -> tuple[Alignment, Diagnostics]:
     """Run the protocol on the mesh of a swarm's reports."""
-    recorder = Recorder(mesh, core) if testimony.traced else None
+    recorder = StageRecorder(mesh, core) if testimony.traced else None
     triangles, contest, collapse, is_ambiguous = run_protocol(
         mesh.links, mesh.mark_authors(), testimony.faults, testimony.tolerance, core, recorder
     )

@@ -20,7 +20,7 @@ from tmesh.fusion.frame_mesh import FrameMesh
 from tmesh.fusion.sheaf import motions
 
 
-class Recorder:
+class StageRecorder:
     """Collects the moments of a gossip, and in a wide mesh its levels."""
 
     def __init__(self, mesh: FrameMesh, core: CountingCore) -> None:

@@ -32,7 +32,7 @@ MAX_VOTES = 4
 Polish = Callable[[FloatArray, BoolArray], Candidate]
 
 
-class Score(NamedTuple):
+class JuryScore(NamedTuple):
     """How badly frames explain the links. The fields are compared in order, and lower is better."""
 
     is_strained: bool
@@ -90,9 +90,9 @@ class Jury(NamedTuple):
         entrants = [own.kept, *(fit & mask for fit, mask in zip(fits, exact, strict=True))]
         return Contest(winner, entrants, winner is own)
 
-    def score_frames(self, candidate: Candidate) -> Score:
+    def score_frames(self, candidate: Candidate) -> JuryScore:
         """Return the score by which the jury ranks a candidate."""
-        return Score(self.is_strained(candidate), *self.rank_links(candidate.kept))
+        return JuryScore(self.is_strained(candidate), *self.rank_links(candidate.kept))
 
     def is_strained(self, candidate: Candidate) -> bool:
         """Tell whether the kept links miss by more than their noise explains."""
