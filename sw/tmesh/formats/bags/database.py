@@ -38,7 +38,8 @@ class Database(Container):
 
     def list_foreign_tables(self) -> list[str]:
         """List the tables of an intact database that is no bag; none for a bag, or in doubt."""
-        with contextlib.suppress(sqlite3.DatabaseError), self._connect() as database:
+        errors = sqlite3.DatabaseError, UnicodeDecodeError  # an error may quote a damaged schema
+        with contextlib.suppress(*errors), self._connect() as database:
             query = "SELECT name FROM sqlite_master WHERE type = 'table'"
             tables = [str(name) for (name,) in database.execute(query)]
             if not self.is_damaged and {"topics", "schema"}.isdisjoint(tables):
