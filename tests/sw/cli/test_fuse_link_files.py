@@ -136,6 +136,6 @@ def test_the_intel_graph_gets_the_frames_of_least_squares(device):
 
 
 def test_repeats_of_a_link_count_by_their_weights_from_either_end():
-    lines = ["i,j,yaw_deg,weight", "0,1,0,4", "0,1,-6,1", "1,0,6,1", "0,1,-3,0"]
+    lines = ["i,j,yaw_deg,weight", '0,1,0,"2,000.0"', "0,1,-6,500", "1,0,6,500", "0,1,-3,0"]
     result, _ = fuse("links.csv", lines, "--weighted")
     assert read_yaws(result) == pytest.approx([0, 2], abs=0.02)

@@ -11,7 +11,7 @@ from tmesh.formats.evidence.rotations import read_rotation
 from tmesh.formats.messages import quote_cell
 from tmesh.formats.options import ReadOptions
 from tmesh.formats.tables.ids import read_name
-from tmesh.formats.tables.numbers import parse_number
+from tmesh.formats.tables.numbers import check_decimal_marks, parse_number, remove_digit_groups
 from tmesh.formats.tables.table import Column, Table, list_titles
 from tmesh.fusion.kind import Link
 
@@ -75,6 +75,8 @@ def read_weights(
     if not column or not any(row.cells[column.position] for row in table.rows):
         fix = "--rename a column to weight, variance or sigma, or leave out --weighted"
         raise table.blame_header("the links have no weights", fix)
+    table = remove_digit_groups(table, [column])
+    check_decimal_marks(table, [column, *layout.values])
     numbers, power = {name: n for n, name in enumerate(names)}, _WEIGHT_POWERS[column.key]
     weights, turns = defaultdict(list), defaultdict(list)
     for row in table.rows:
