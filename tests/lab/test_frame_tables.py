@@ -79,7 +79,7 @@ def test_an_easy_wide_mesh_needs_no_single_rule(rule):
 
 
 def test_sparse_least_squares_equal_dense_ones_and_expose_one_turned_agent():
-    mesh = draw_wide_mesh("square", 80, "random", 0.1, 0)
+    mesh = draw_wide_mesh("sequence", 80, "random", 0.1, 0)
     true = frame_peers.index_links(mesh.pairs[mesh.is_true], mesh.rotations[mesh.is_true])
     frames, granted = Rotation.concatenate([*solve_least_squares(true).values()]), mesh.honest
     assert measure_distances(frames, mesh.least_squares).max() < 0.02
