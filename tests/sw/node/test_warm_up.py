@@ -1,16 +1,19 @@
 """A node compiles and checks its kernels while it starts. Several nodes compile only once."""
 
+import asyncio
 import functools
 import os
 import pkgutil
 import subprocess
 import sys
 from pathlib import Path
+from unittest import mock
 
 import pytest
 
 import tmesh
 from tests.waiting import run_patiently
+from tmesh.consensus.genesis import SectionRules
 from tmesh.core.config import ARITHMETICS, CoreConfig
 from tmesh.fusion.samples import SAMPLES, WIDE_SAMPLE
 from tmesh.node import warm_up
@@ -37,7 +40,7 @@ async def main(folder, *files):
     async with tmesh.Node(folder):
         print(count_compiled())
         for file in files:
-            tmesh.fuse(read_evidence(pathlib.Path(file)).evidence)
+            tmesh.fuse(read_evidence(pathlib.Path(file)).evidence, device="model")  # as a node
         print(count_compiled())
 
 asyncio.run(main(*sys.argv[1:]))
@@ -167,3 +170,12 @@ def test_a_filled_cache_has_all_kernels_of_a_mission_on_threads(tmp_path):
     filled = list_kernels_after("1", "doctor", "--compile")
     assert filled
     assert list_kernels_after("4", "run", "mission", "--device", "model") == filled
+
+
+@pytest.mark.parametrize(("agents", "calls"), [(64, 0), (65, 1)])
+def test_only_a_wide_swarm_compiles_the_hyperedges_at_its_start(agents, calls):
+    with mock.patch.object(
+        warm_up, "_compile_hyperedges", wraps=warm_up._compile_hyperedges
+    ) as spy:
+        asyncio.run(warm_up.compile_fusion(SectionRules(arithmetic=4), agents))
+    assert spy.call_count == calls
