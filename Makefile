@@ -104,7 +104,7 @@ $(EXTRAS:%=$(VENV)/.%): $(VENV)/.%: requirements/%.lock $(VENV)/.run
 ##@ Develop
 
 # A new folder of tests/sw needs no entry here.
-LONG_TESTS := cli core/devices core/link legacy node simulation
+LONG_TESTS := cli core/devices core/link legacy node poses/ros simulation
 quick: setup ## the fast tests of the software
 	$(PYTEST) -m "not slow" tests/sw tests/test_imports.py $(LONG_TESTS:%=--ignore tests/sw/%)
 

@@ -20,8 +20,8 @@ from tmesh.support.errors import TMeshError
 from tmesh.support.extras import suggest_install
 
 try:
-    from tmesh.node.ros import messages as msg
-    from tmesh.node.ros.dds import Participant, take_messages
+    from tmesh.poses.ros import messages as msg
+    from tmesh.poses.ros.dds import Participant, take_messages
 except ModuleNotFoundError as error:
     sys.exit(f"this example needs {error.name}: {suggest_install('ros')}")
 

@@ -14,9 +14,9 @@ from typer.testing import CliRunner
 from tests.waiting import run_patiently
 from tmesh.cli import app
 from tmesh.consensus.sections import agent
-from tmesh.legacy.importer import find_moved_module
-from tmesh.legacy.old_paths import MOVED
 from tmesh.support.errors import InvalidInput
+from tmesh.support.importer import find_moved_module
+from tmesh.support.old_paths import MOVED
 from tmesh_lab.protocols import PROTOCOLS
 
 ROOT = Path(__file__).parents[1]

@@ -73,12 +73,12 @@ REACH_LEGACY = {
     # Classes with released attributes or pickles
     "tmesh.consensus.finality.certificate",
     "tmesh.consensus.genesis.genesis",
-    "tmesh.fusion.trails.frontend.trail",
+    "tmesh.poses.trails.frontend.trail",
     "tmesh.simulation.swarm.released",
     # Classes with calls on resident states, or on the older sweep unit
     "tmesh.core.devices.client",
     "tmesh.core.devices.resident",
-    "tmesh.core.golden.engine",
+    "tmesh.core.devices.golden_engine",
 }
 
 #: The models of the legacy gateware, and the packages and modules that may import them.
@@ -137,15 +137,15 @@ def test_no_module_imports_a_higher_room(downwards) -> None:
     assert upwards == set()
 
 
-#: The parts of `tmesh.fusion.trails`, from the bottom up. Its other modules lie above them.
+#: The parts of `tmesh.poses.trails`, from the bottom up. Its other modules lie above them.
 TRAIL_PARTS = "messages frontend graph solver integrity acquisition tracking"
 
 
 def test_no_part_of_trails_imports_a_higher_one(graph) -> None:
-    parts = [f"tmesh.fusion.trails.{part}" for part in TRAIL_PARTS.split()]
+    parts = [f"tmesh.poses.trails.{part}" for part in TRAIL_PARTS.split()]
     for level, part in enumerate(parts, 1):
         imports = {other for name, other in graph.edges if is_within(name, part)}
-        imports = {other for other in imports if is_within(other, "tmesh.fusion.trails")}
+        imports = {other for other in imports if is_within(other, "tmesh.poses.trails")}
         assert imports
         assert {other for other in imports if not is_within(other, *parts[:level])} == set(), part
 
@@ -196,7 +196,7 @@ assert tmesh.fuse([seen] * 4).backed
     ),
     "trail": (
         """
-from tmesh.fusion.trails.sample import record_sample
+from tmesh.poses.trails.sample import record_sample
 assert tmesh.fuse(record_sample(), faults=1).value is not None
 """,
         ("consensus", "node", "simulation", "cli"),
@@ -244,7 +244,7 @@ def test_the_product_loads_only_the_table_of_old_paths_from_legacy(name, tmp_pat
     loaded = {module for module in done.stdout.split() if is_within(module, *unwanted)}
     # A node checks its bits for frames, whose default arithmetic is the older one.
     loaded -= {module for module in loaded if name == "node" and ".legacy.frames" in module}
-    assert loaded == {"tmesh.legacy", "tmesh.legacy.importer", "tmesh.legacy.old_paths"}
+    assert loaded == {"tmesh.legacy", "tmesh.support.importer", "tmesh.support.old_paths"}
 
 
 @pytest.mark.slow
@@ -267,7 +267,7 @@ assert list_members() == before
 
 def test_public_classes_outside_legacy_have_distinct_names() -> None:
     """The classes of ROS messages bear the names that ROS gives them."""
-    exempt = ("tmesh.legacy", "tmesh_hw.legacy", "tmesh.node.ros.messages")
+    exempt = ("tmesh.legacy", "tmesh_hw.legacy", "tmesh.poses.ros.messages")
     homes = collections.defaultdict(set)
     for name, path in MODULES.items():
         for node in ast.parse(path.read_text(encoding="utf-8")).body:

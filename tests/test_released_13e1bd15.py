@@ -39,8 +39,8 @@ from tests.test_released_c4705b8 import (
     run_fuse,
 )
 from tests.waiting import run_patiently
-from tmesh.core.golden.relax import relax
-from tmesh.core.isa import relax as operands
+from tmesh.core.relax import commands as operands
+from tmesh.core.relax.golden.relax import relax
 from tmesh.fusion.plain import describe_value, parse_evidence, to_plain
 from tmesh.fusion.section import collapse
 from tmesh.fusion.value import Value

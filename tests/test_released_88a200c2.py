@@ -49,8 +49,8 @@ from tests.test_released_c4705b8 import check_arguments_and_flags, check_keys, r
 from tmesh.consensus.genesis import Genesis
 from tmesh.consensus.sections.certificate import SlotCertificate
 from tmesh.core.config import core_config
+from tmesh.core.devices.golden_engine import EngineModel
 from tmesh.core.devices.verilator import VerilatorDevice
-from tmesh.core.golden.engine import EngineModel
 from tmesh.fusion import Value
 from tmesh.fusion.plain import describe_value, parse_evidence, to_plain
 from tmesh.simulation.swarm.sensors import frame_errors

@@ -35,9 +35,9 @@ from tests.test_released_b462a5ac import check_names, check_stored_nodes, run_pr
 from tests.test_released_c4705b8 import check_arguments_and_flags, check_keys
 from tmesh.consensus.sections.certificate import SlotCertificate
 from tmesh.core.config import core_config
+from tmesh.core.devices.golden_engine import EngineModel
 from tmesh.core.devices.verilator import VerilatorDevice
-from tmesh.core.golden.engine import EngineModel
-from tmesh.core.golden.sweeps import ColouredLinks
+from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.fusion import Value
 
 pytestmark = pytest.mark.filterwarnings("ignore::tmesh.support.deprecation.Deprecated")

@@ -19,7 +19,7 @@ _TABLE = {
         ".": "fuzz proofs",
         "hw": "asic boards engine/test_imports.py ethernet export ip link synthesis vendor",
         "sim": "test_cells.py test_harness.py test_signed.py",
-        "sw": "core/devices/test_arguments.py core/link fusion/maps support",
+        "sw": "core/devices/test_arguments.py core/link poses/maps support",
         "sw/cli": "test_campaign_files.py test_fuse_graphs.py test_fuse_maps.py test_node.py "
         "test_run_questions.py",
         "sw/consensus/sections": "test_aggregation.py test_hostile_load.py test_memory.py",

@@ -10,9 +10,9 @@ import numpy as np
 from tmesh.core.config import CoreConfig
 from tmesh.core.devices import Device, open_device
 from tmesh.core.devices.verilator import VerilatorDevice
-from tmesh.core.golden.sweeps import ColouredLinks
 from tmesh.core.numeric import FloatArray
 from tmesh.core.numeric.states import density
+from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.support.errors import SimulationError
 from tmesh_hw.asic.fan_out import buffered
 from tmesh_hw.asic.library import find_asap7

@@ -8,9 +8,9 @@ from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.golden import fixed
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import BoolArray, IntArray
+from tmesh.core.tensor.golden import fixed
 from tmesh_hw.blocks import Queue
 from tmesh_hw.engine.spectra_port import SpectraPort
 from tmesh_hw.matrix import EntrywiseKronecker, EntrywisePartialTrace

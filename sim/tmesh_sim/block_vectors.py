@@ -8,9 +8,10 @@ import itertools
 
 import numpy as np
 
-from tmesh.core.golden import align, fixed, jacobi, reference
+from tmesh.core.geometry.golden import align
 from tmesh.core.isa.opcodes import SPECTRAL, Opcode
 from tmesh.core.numeric import IntArray, Q
+from tmesh.core.tensor.golden import fixed, jacobi, reference
 from tmesh.legacy.resident import pauli
 from tmesh_hw.blocks import (
     ComplexMultiply,

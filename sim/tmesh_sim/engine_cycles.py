@@ -16,20 +16,22 @@ import numpy as np
 
 from tmesh.core.config import CoreConfig
 from tmesh.core.devices.engine import RelaxingDevice
-from tmesh.core.devices.geometry import GeometryClient
 from tmesh.core.devices.model import ModelDevice
-from tmesh.core.devices.relax import RelaxClient
-from tmesh.core.devices.relax_operands import CheckedCall
-from tmesh.core.devices.requests import Batch, Replies, Script, Words
-from tmesh.core.devices.spectra import SpectraClient
-from tmesh.core.golden import fixed
-from tmesh.core.golden.align import AlignReply
-from tmesh.core.isa import packets, relax, relax_records
+from tmesh.core.geometry.client import GeometryClient
+from tmesh.core.geometry.golden.align import AlignReply
+from tmesh.core.geometry.spectra_client import SpectraClient
+from tmesh.core.isa import packets
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.opcodes import Opcode
-from tmesh.core.isa.relax import COORDINATES, RelaxReply, Table
-from tmesh.core.isa.relax_records import MIN_LINK_CYCLES, PUSH_CYCLES
+from tmesh.core.isa.requests import Batch, Replies, Script, Words
 from tmesh.core.numeric import IntArray
+from tmesh.core.relax import commands as relax
+from tmesh.core.relax import records as relax_records
+from tmesh.core.relax.client import RelaxClient
+from tmesh.core.relax.commands import COORDINATES, RelaxReply, Table
+from tmesh.core.relax.operands import CheckedCall
+from tmesh.core.relax.records import MIN_LINK_CYCLES, PUSH_CYCLES
+from tmesh.core.tensor.golden import fixed
 from tmesh.support.errors import InvalidInput
 from tmesh_hw.boards.simulated_clocks import find_clock_ratio
 from tmesh_hw.relax.formats import is_compact

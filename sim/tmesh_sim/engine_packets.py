@@ -8,14 +8,14 @@ import numpy as np
 import numpy.typing as npt
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.golden import fixed
-from tmesh.core.golden.engine import EngineModel, Words
+from tmesh.core.devices.golden_engine import EngineModel, Words
 from tmesh.core.isa import packets
 from tmesh.core.isa.commands import ROUNDS, Command, Unit
 from tmesh.core.isa.identity import PARTS
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.isa.packets import Counter
 from tmesh.core.numeric import IntArray
+from tmesh.core.tensor.golden import fixed
 from tmesh.legacy.resident import fractions, pauli
 
 #: An arbitrary 128-bit build digest for the engines under test.

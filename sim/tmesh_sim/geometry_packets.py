@@ -6,9 +6,9 @@ from collections.abc import Iterator
 import numpy as np
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.golden.engine import EngineModel
-from tmesh.core.golden.geometry_unit import GeometryModel
-from tmesh.core.golden.spectra import pack_records
+from tmesh.core.devices.golden_engine import EngineModel
+from tmesh.core.geometry.golden.spectra import pack_records
+from tmesh.core.geometry.golden.unit import GeometryModel
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.isa.packets import Counter

@@ -2,8 +2,8 @@
 
 import numpy as np
 
-from tmesh.core.golden import fixed
 from tmesh.core.numeric import ComplexArray, FloatArray, IntArray, Q
+from tmesh.core.tensor.golden import fixed
 
 
 def integers(rng: np.random.Generator, shape: tuple[int, ...], width: int) -> IntArray:

@@ -2,9 +2,9 @@
 
 import numpy as np
 
-from tmesh.core.isa import relax
-from tmesh.core.isa.relax import COORDINATES, HEADING, HYPOTHESES, Field, Framework, Table
 from tmesh.core.numeric import BoolArray, IntArray
+from tmesh.core.relax import commands as relax
+from tmesh.core.relax.commands import COORDINATES, HEADING, HYPOTHESES, Field, Framework, Table
 
 
 def draw_operands(

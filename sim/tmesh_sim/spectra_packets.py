@@ -5,8 +5,8 @@ from collections.abc import Iterator
 import numpy as np
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.golden.spectra import Records, pack_records, unpack_records
-from tmesh.core.isa import spectra
+from tmesh.core.geometry import commands as spectra
+from tmesh.core.geometry.golden.spectra import Records, pack_records, unpack_records
 from tmesh.core.isa.packets import INTEGER
 from tmesh.core.numeric import IntArray
 from tmesh_sim.bench_adapters import EchoedSpectra

@@ -7,13 +7,14 @@ from collections.abc import Iterator
 import numpy as np
 
 from tmesh.core.config import CONFIGS, CoreConfig
-from tmesh.core.golden.engine import Words
-from tmesh.core.golden.quads import encode_quads, pack_hermitian
-from tmesh.core.isa import packets, tensor
+from tmesh.core.devices.golden_engine import Words
+from tmesh.core.isa import packets
 from tmesh.core.isa.commands import TENSOR, Command
 from tmesh.core.isa.identity import PARTS
-from tmesh.core.isa.tensor import FRACTION, MAX_RECORDS, WIDTH, Option
 from tmesh.core.numeric import IntArray
+from tmesh.core.tensor import commands as tensor
+from tmesh.core.tensor.commands import FRACTION, MAX_RECORDS, WIDTH, Option
+from tmesh.core.tensor.golden.quads import encode_quads, pack_hermitian
 from tmesh_sim import operands
 from tmesh_sim.engine_packets import answer_packets, packet
 

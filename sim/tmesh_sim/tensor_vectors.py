@@ -8,10 +8,10 @@ from typing import Any
 
 import numpy as np
 
-from tmesh.core.golden import fixed
-from tmesh.core.golden.quads import pack_hermitian
-from tmesh.core.isa.tensor import FRACTION, WIDTH
 from tmesh.core.numeric import BoolArray, IntArray
+from tmesh.core.tensor.commands import FRACTION, WIDTH
+from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.golden.quads import pack_hermitian
 from tmesh_hw.ip.patient import PatientBlock
 from tmesh_hw.tensor.formats import JOINT_WIDTH, TRACE_WIDTH
 from tmesh_sim import operands

@@ -7,7 +7,8 @@ import importlib
 import importlib.util
 from typing import TYPE_CHECKING
 
-from tmesh.legacy.importer import serve_old_paths
+from tmesh.support.importer import serve_old_paths
+from tmesh.support.lazy import import_on_demand
 
 if TYPE_CHECKING:
     from tmesh.core.config import CoreConfig
@@ -70,29 +71,13 @@ __all__ = [
     "run",
 ]
 
-#: The module of each public name.
-_MODULES = {
-    name: module
-    for module, names in {
-        "support.errors": "InvalidInput LinkError NotSupported TMeshError",
-        "core.config": "CoreConfig",
-        "core.devices": "Device DeviceInfo open_device",
-        "core.numeric.states": "bloch density",
-        "fusion": "Attitude Choice Direction Drift Evidence Frames Fused Map Point Sensor "
-        "Sightings Trail TrailMap find_frames fuse",
-        "node.client": "Client",
-        "node.node": "Node",
-        "simulation.swarm": "Scenario run",
-        "legacy.rounds.swarm.result": "Result",
-    }.items()
-    for name in names.split()
-}
+_load_name = import_on_demand(__name__)
 
 
 def __getattr__(name: str) -> object:
     """Import a public name, a room or an old module on first use (PEP 562)."""
-    if name in _MODULES:
-        globals()[name] = getattr(importlib.import_module(f"tmesh.{_MODULES[name]}"), name)
+    if name in __all__:
+        globals()[name] = _load_name(name)
         return globals()[name]
     if name.isidentifier() and name[0] != "_" and importlib.util.find_spec(f"tmesh.{name}"):
         return importlib.import_module(f"tmesh.{name}")

@@ -14,9 +14,9 @@ import pytest
 
 import tmesh
 from tests.test_released import ROOT, check_commands, check_make_targets, keeps_name
-from tmesh.legacy.old_paths import MOVED, SCRIPTS
 from tmesh.simulation.network import Channel, Topology
 from tmesh.support.deprecation import Deprecated
+from tmesh.support.old_paths import MOVED, SCRIPTS
 
 pytestmark = pytest.mark.filterwarnings("ignore::tmesh.support.deprecation.Deprecated")
 

@@ -14,7 +14,7 @@ import pytest
 
 import tmesh
 from tmesh.fusion import Reason
-from tmesh.fusion.trails.recipe import RECIPE
+from tmesh.poses.trails.recipe import RECIPE
 
 pytestmark = pytest.mark.filterwarnings("ignore::tmesh.support.deprecation.Deprecated")
 
@@ -51,7 +51,7 @@ def record(times, trails=None):
 
 
 def write_pickle():
-    from tmesh.fusion.trails.checkpoint import decode_checkpoint
+    from tmesh.poses.trails.checkpoint import decode_checkpoint
 
     trails = record(PICKLED)
     fused = tmesh.fuse([*trails, None], 1, trace=True)

@@ -8,10 +8,10 @@ import numpy as np
 import pytest
 
 import tmesh
-from tests.sw.fusion.trails.graph.test_evidence import RADIO, RTK, Team
-from tests.sw.fusion.trails.tracking.test_continuity import LoggedWorld, rebuild
-from tmesh.core.isa.relax import Framework
-from tmesh.fusion.trails.messages.checkpoint import decode_checkpoint
+from tests.sw.poses.trails.graph.test_evidence import RADIO, RTK, Team
+from tests.sw.poses.trails.tracking.test_continuity import LoggedWorld, rebuild
+from tmesh.core.relax.commands import Framework
+from tmesh.poses.trails.messages.checkpoint import decode_checkpoint
 from tmesh.support.errors import InvalidInput
 from tmesh_sim.engine_cycles import CountingDevice
 

@@ -22,7 +22,7 @@ from scipy.stats import entropy
 import tmesh
 from tests.public_data import find_data
 from tests.sw.cli.test_fuse_maps import TRUTH
-from tests.sw.node.ros.ports import find_free_ports
+from tests.sw.poses.ros.ports import find_free_ports
 from tests.waiting import PATIENCE, run_patiently
 
 ROOT = Path(__file__).resolve().parents[2]

@@ -14,7 +14,7 @@ from scipy.spatial.distance import pdist
 
 import tmesh
 from tests.public_data import find_data
-from tests.sw.node.ros.ports import find_free_ports
+from tests.sw.poses.ros.ports import find_free_ports
 
 EXAMPLES = Path(__file__).parents[2] / "examples"
 

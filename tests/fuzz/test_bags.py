@@ -10,8 +10,14 @@ from scipy.spatial.transform import RigidTransform
 
 from tests.fuzz.test_logs import check_file
 from tests.fuzz.test_tables import RUNS, damage_sample
-from tests.sw.formats.recordings import CUSTOM, Message, make_pose, make_transforms, write_bag
-from tests.sw.formats.test_bag_trails import NODES, make_nodes, make_odometry, make_range, make_tree
+from tests.sw.poses.bags.recordings import CUSTOM, Message, make_pose, make_transforms, write_bag
+from tests.sw.poses.bags.test_bag_trails import (
+    NODES,
+    make_nodes,
+    make_odometry,
+    make_range,
+    make_tree,
+)
 from tmesh.formats import ReadOptions, read_trails
 from tmesh.fusion import check_report, encode_evidence
 from tmesh.support.errors import InvalidInput

@@ -8,8 +8,8 @@ from hypothesis import given, settings
 
 from tests.fuzz.test_tables import RUNS, damage_sample
 from tmesh.formats import ReadOptions, read_questions
-from tmesh.formats.logs import read_log
 from tmesh.fusion import check_report, encode_evidence
+from tmesh.poses.replay import read_log
 from tmesh.support.errors import InvalidInput
 
 FUZZ = settings(max_examples=RUNS)

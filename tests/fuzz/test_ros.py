@@ -10,17 +10,17 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from tmesh import InvalidInput
-from tmesh.formats.ros.ranges import RangeRules, parse_pairs
-from tmesh.formats.ros.transforms import TransformBuffer
 from tmesh.fusion import check_report, encode_evidence
-from tmesh.node.ros.settings import BridgeSettings, parse_domain
+from tmesh.poses.ros.settings import BridgeSettings, parse_domain
+from tmesh.poses.topics.ranges import RangeRules, parse_pairs
+from tmesh.poses.topics.transforms import TransformBuffer
 
 pytest.importorskip("cyclonedds", reason="`make robots` installs cyclonedds")
 
-from tmesh.node.ros import messages as msg
-from tmesh.node.ros.recorder import TrailRecorder
-from tmesh.node.ros.sightings import SightingBuffer
-from tmesh.node.ros.translator import Translator
+from tmesh.poses.ros import messages as msg
+from tmesh.poses.ros.recorder import TrailRecorder
+from tmesh.poses.ros.sightings import SightingBuffer
+from tmesh.poses.ros.translator import Translator
 
 #: `make fuzz` sets the number of inputs, and a seed.
 FUZZ = settings(max_examples=int(os.environ.get("TMESH_FUZZ", "150")))

@@ -11,7 +11,7 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from tests.fuzz.test_fusion import damage_bytes
-from tests.sw.fusion.trails.messages.test_formats import (
+from tests.sw.poses.trails.messages.test_formats import (
     CHART,
     ROWS,
     TAILS,
@@ -25,8 +25,8 @@ from tmesh import InvalidInput, Trail, open_device
 from tmesh.fusion import Value, collapse, encode_evidence
 from tmesh.fusion.plain import describe_value
 from tmesh.fusion.reports import decode_report
-from tmesh.fusion.trails.messages.checkpoint import Checkpoint, decode_checkpoint
-from tmesh.fusion.trails.sample import record_sample
+from tmesh.poses.trails.messages.checkpoint import Checkpoint, decode_checkpoint
+from tmesh.poses.trails.sample import record_sample
 from tmesh.simulation.swarm.flights import draw_flight
 
 #: `make fuzz` sets the number of inputs, and a seed.

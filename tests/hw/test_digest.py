@@ -8,10 +8,11 @@ from tmesh_hw.digest import SOURCES
 
 
 def test_the_digest_has_all_that_the_gateware_imports() -> None:
-    covered = {source.removesuffix(".py") for source in SOURCES}
+    covered = {source.removesuffix(".py") + "/" for source in SOURCES}
     for path in Path(str(tmesh_hw.__file__)).parent.rglob("*.py"):
         for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
             if isinstance(node, ast.ImportFrom) and (node.module or "").startswith("tmesh."):
-                part = "/".join((node.module or "").split(".")[:3])
-                # The helpers change no circuit, only texts of errors, files and pictures.
-                assert part in covered or part.startswith("tmesh/support"), (path.name, part)
+                for alias in node.names:
+                    name = f"{node.module}.{alias.name}.".replace(".", "/")
+                    # The helpers change no circuit, only texts of errors, files and pictures.
+                    assert name.startswith((*covered, "tmesh/support/")), (path.name, name)

@@ -7,8 +7,8 @@ import numpy as np
 import pytest
 
 from tmesh.cli import main
-from tmesh.core.golden import bounds, jacobi
 from tmesh.core.numeric import IntArray
+from tmesh.core.tensor.golden import bounds, jacobi
 from tmesh_lab.experiments.convergence import (
     climb,
     eigenvalue_errors,

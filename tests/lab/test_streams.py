@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from tests.public_data import find_data
-from tests.sw.node.ros.ports import find_free_ports
+from tests.sw.poses.ros.ports import find_free_ports
 from tmesh.support.errors import InvalidInput
 from tmesh_lab.experiments import live, streams
 from tmesh_lab.legacy.experiments import tracks

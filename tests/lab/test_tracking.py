@@ -8,7 +8,7 @@ import pytest
 
 from tests.public_data import find_data
 from tmesh import Drift, Sensor, fuse
-from tmesh.fusion.trails.messages.encoded_map import Chart
+from tmesh.poses.trails.messages.encoded_map import Chart
 from tmesh.simulation.geometry import relate_poses
 from tmesh.simulation.swarm.flights import draw_flight
 from tmesh.simulation.swarm.kalman import Epoch, KalmanFilter, filter_flight

@@ -8,7 +8,7 @@ from scipy.optimize import least_squares
 from scipy.spatial.transform import Rotation
 
 from tests.public_data import find_data
-from tmesh.fusion.trails.messages.encoded_map import Reason
+from tmesh.poses.trails.messages.encoded_map import Reason
 from tmesh.simulation.geometry import compute_distances
 from tmesh.simulation.swarm.flights import draw_flight
 from tmesh.simulation.swarm.scores import score_places

@@ -9,7 +9,7 @@ import pytest
 from scipy.spatial.transform import RigidTransform
 from typer.testing import CliRunner
 
-from tests.sw.node.ros.ports import find_free_ports
+from tests.sw.poses.ros.ports import find_free_ports
 from tmesh.cli.main import app
 from tmesh.support.errors import InvalidInput
 from tmesh_lab.experiments import live

@@ -70,15 +70,15 @@ NODE_TESTS = (
 PACKAGES = {
     "numeric": Package("tmesh/core/numeric/*", ("tests/sw/core/numeric",)),
     "golden": Package(
-        "tmesh/core/golden/*",
+        "tmesh/core/tensor/golden/*",
         (
             "tests/hw/blocks/test_blocks.py",
-            "tests/sw/core/golden",
+            "tests/sw/core/tensor",
             "tests/sw/fusion/test_same_bits.py",
         ),
         (
             "tests/sw/fusion/test_frames.py",
-            "tests/sw/fusion/test_interference.py",
+            "tests/sw/fusion/test_robust_mean.py",
             "tests/sw/core/devices/test_devices.py",
             "tests/hw/eigen/test_eigen.py",
             "tests/lab/test_accuracy.py",
@@ -91,7 +91,7 @@ PACKAGES = {
     ),
     "kernels": Package(
         "tmesh/fusion/*",
-        ("tests/sw/fusion/sheaf", "tests/sw/fusion/maps", "tests/sw/fusion/test_same_bits.py"),
+        ("tests/sw/fusion/sheaf", "tests/sw/poses/maps", "tests/sw/fusion/test_same_bits.py"),
         skipped=("test_maps", "test_reports"),  # whole swarms take minutes without Numba
         kernels=True,
     ),
@@ -110,7 +110,7 @@ PACKAGES = {
         ),
         spared=(
             "tmesh/node/network/zenoh.py",
-            "tmesh/node/ros/*",
+            "tmesh/poses/ros/*",
             "tmesh/node/storage/*",
             "tmesh/node/testnet.py",
         ),
@@ -133,8 +133,8 @@ NAMED = PACKAGES | {
     for name in ("wire", "genesis", "finality", "sections", "streams")
 }
 NAMED["trails"] = Package(
-    "tmesh/fusion/trails/*",
-    ("tests/sw/fusion/trails",),
+    "tmesh/poses/trails/*",
+    ("tests/sw/poses/trails",),
     skipped=("verilated_core", "random_missions"),
 )
 NAMED["node-streams"] = Package(

@@ -10,7 +10,7 @@ from amaranth.hdl import Assert, Elaboratable
 from amaranth.lib import stream, wiring
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.isa import spectra
+from tmesh.core.geometry import commands as spectra
 from tmesh_hw.engine.spectra_port import SpectraPort
 from tmesh_sim.solver import proven
 

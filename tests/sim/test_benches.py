@@ -7,7 +7,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from tmesh.core.golden import reference
+from tmesh.core.tensor.golden import reference
 from tmesh.legacy.resident import pauli
 from tmesh_hw.export import TOP, simulation_verilog, verilog
 from tmesh_sim.benches import runner

@@ -7,8 +7,8 @@ import tmesh
 from tests.waiting import PATIENCE
 from tmesh.core.config import CoreConfig
 from tmesh.core.devices.link import UdpDevice
-from tmesh.core.golden.reference import partial_swap
 from tmesh.core.link import UdpTransport
+from tmesh.core.tensor.golden.reference import partial_swap
 from tmesh_sim.ethernet_board import SimulatedEthernetBoard
 
 pytestmark = pytest.mark.slow

@@ -11,8 +11,8 @@ from unittest import mock
 import numpy as np
 
 from tmesh.core.config import core_config
+from tmesh.core.devices.golden_engine import EngineModel
 from tmesh.core.devices.link import UdpDevice
-from tmesh.core.golden.engine import EngineModel
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.frames import Kind
 from tmesh.core.link.framing import Header

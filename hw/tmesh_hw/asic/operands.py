@@ -4,14 +4,14 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from tmesh.core.golden import fixed
-from tmesh.core.golden.quads import pack_hermitian
-from tmesh.core.golden.reference import partial_swap
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.opcodes import Opcode
-from tmesh.core.isa.tensor import FRACTION
 from tmesh.core.numeric import FloatArray, IntArray, Q
 from tmesh.core.numeric.states import density
+from tmesh.core.tensor.commands import FRACTION
+from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.golden.quads import pack_hermitian
+from tmesh.core.tensor.golden.reference import partial_swap
 from tmesh.legacy.resident import pauli
 from tmesh_hw.asic.ring import LINK_ROWS, build_ring
 from tmesh_hw.blocks import ComplexMultiply, Cordic

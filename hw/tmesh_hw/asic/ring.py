@@ -8,8 +8,8 @@ import numpy as np
 import numpy.typing as npt
 
 from tmesh.core.isa.commands import Command
-from tmesh.core.isa.relax import FRACTION_BITS, HEADING_BITS, OCTAVE, OFF
 from tmesh.core.numeric import IntArray
+from tmesh.core.relax.commands import FRACTION_BITS, HEADING_BITS, OCTAVE, OFF
 from tmesh_hw.ip.relax import RelaxBlock
 from tmesh_sim.payload_rows import fields
 

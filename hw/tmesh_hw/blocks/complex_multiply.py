@@ -7,8 +7,8 @@ from amaranth.hdl import ValueLike
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.golden import fixed
 from tmesh.core.numeric import MULTIPLIER_WIDTH, IntArray
+from tmesh.core.tensor.golden import fixed
 from tmesh_hw.blocks.checks import check_choice
 from tmesh_hw.numbers import Complex
 from tmesh_hw.vendor import MULTIPLY_LATENCY, vendor_of

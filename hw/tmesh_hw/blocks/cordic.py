@@ -7,9 +7,9 @@ from amaranth.hdl import ValueLike
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.golden import cordic
-from tmesh.core.golden.cordic import GUARD, HALF, CordicFormat
 from tmesh.core.numeric import IntArray
+from tmesh.core.tensor.golden import cordic
+from tmesh.core.tensor.golden.cordic import GUARD, HALF, CordicFormat
 from tmesh_hw.vendor import vendor_of
 
 

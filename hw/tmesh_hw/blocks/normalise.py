@@ -8,9 +8,9 @@ from amaranth.hdl import ValueLike
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.golden import fixed
 from tmesh.core.isa.packets import WEIGHT_BITS
 from tmesh.core.numeric import IntArray
+from tmesh.core.tensor.golden import fixed
 from tmesh.support.errors import InvalidInput
 from tmesh_hw.blocks.checks import check_fraction
 from tmesh_hw.blocks.reciprocal import Reciprocal

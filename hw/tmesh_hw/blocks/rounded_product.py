@@ -6,10 +6,10 @@ from amaranth import Cat, Module, Mux, Signal, signed
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.golden import fixed
 from tmesh.core.numeric import BoolArray, IntArray, any_flag
 from tmesh.core.numeric import round_shift as rounded_shift
 from tmesh.core.numeric import saturate as clipped
+from tmesh.core.tensor.golden import fixed
 from tmesh_hw.blocks.checks import check_fraction
 from tmesh_hw.blocks.complex_multiply import ComplexMultiply
 from tmesh_hw.numbers import Complex, round_shift, saturate

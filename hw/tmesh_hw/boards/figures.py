@@ -14,7 +14,7 @@ from typing import Any
 import numpy as np
 
 import tmesh
-from tmesh.core.golden.reference import partial_swap
+from tmesh.core.tensor.golden.reference import partial_swap
 from tmesh.support.errors import InvalidInput, ToolError
 from tmesh.support.files import write_text
 from tmesh_hw.boards.board import BOARDS, Board, board

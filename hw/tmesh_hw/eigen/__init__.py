@@ -6,7 +6,7 @@ fixed when the gateware is generated. `Eigensystem` answers the core's commands 
 
 from .eigensystem import Eigensystem
 from .entropy import Entropy
+from .packed_solver import TriangleJacobi
 from .solver import HermitianJacobi
-from .triangle import TriangleJacobi
 
 __all__ = ["Eigensystem", "Entropy", "HermitianJacobi", "TriangleJacobi"]

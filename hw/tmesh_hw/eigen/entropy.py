@@ -8,9 +8,10 @@ from amaranth.lib import data, stream, wiring
 from amaranth.lib.memory import Memory
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.golden import entropy
-from tmesh.core.golden.cordic import CordicFormat
-from tmesh.core.golden.entropy import (
+from tmesh.core.numeric import IntArray
+from tmesh.core.tensor.golden import entropy
+from tmesh.core.tensor.golden.cordic import CordicFormat
+from tmesh.core.tensor.golden.entropy import (
     FACTOR,
     LOG_FRACTION,
     MANTISSA,
@@ -18,7 +19,6 @@ from tmesh.core.golden.entropy import (
     SEGMENT_BITS,
     SUM_FRACTION,
 )
-from tmesh.core.numeric import IntArray
 from tmesh_hw.blocks.checks import check_choice
 from tmesh_hw.numbers import round_shift
 from tmesh_hw.numbers.leading_zeros import count_leading_zeros

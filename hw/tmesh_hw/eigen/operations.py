@@ -1,6 +1,6 @@
 """Records the CORDIC and adder operations of the eigensolver, so that they can be scheduled.
 
-The algorithm is `tmesh.core.golden.real_jacobi`. It is recorded once, when the gateware is
+The algorithm is `tmesh.core.tensor.golden.real_jacobi`. It is recorded once, when the gateware is
 generated.
 """
 
@@ -8,7 +8,7 @@ import dataclasses
 from collections.abc import Sequence
 from typing import Self
 
-from tmesh.core.golden import real_jacobi
+from tmesh.core.tensor.golden import real_jacobi
 
 
 @dataclasses.dataclass(frozen=True)
@@ -47,9 +47,9 @@ class UnitOperation:
 class OperationList:
     """The list of CORDIC and adder operations that diagonalise one n×n matrix.
 
-    The constructor runs the algorithm `tmesh.core.golden.real_jacobi` with this object in place of
-    the arithmetic units. Each call to a unit is recorded instead of computed. The matrix's numbers
-    arrive in the given `order`, by default that of `real_jacobi.list_entries`.
+    The constructor runs the algorithm `tmesh.core.tensor.golden.real_jacobi` with this object in
+    place of the arithmetic units. Each call to a unit is recorded instead of computed. The matrix's
+    numbers arrive in the given `order`, by default that of `real_jacobi.list_entries`.
 
     Attributes
     ----------

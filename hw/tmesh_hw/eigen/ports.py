@@ -5,7 +5,7 @@ from amaranth.hdl import ShapeLike
 from amaranth.lib import data, stream
 from amaranth.lib.wiring import In, Member, Out
 
-from tmesh.core.golden.cordic import CordicFormat
+from tmesh.core.tensor.golden.cordic import CordicFormat
 from tmesh_hw.numbers import matrix
 
 

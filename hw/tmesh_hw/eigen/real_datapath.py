@@ -10,7 +10,7 @@ from amaranth.lib import data, wiring
 from amaranth.lib.memory import Memory
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.golden import jacobi
+from tmesh.core.tensor.golden import jacobi
 from tmesh_hw.blocks.cordic import Cordic
 from tmesh_hw.eigen.program import BANKS, PORTS
 from tmesh_hw.numbers import onehot_mux

@@ -16,7 +16,7 @@ from amaranth.hdl import ShapeLike
 from amaranth.lib import data, wiring
 from amaranth.lib.memory import Memory
 
-from tmesh.core.golden import real_jacobi
+from tmesh.core.tensor.golden import real_jacobi
 from tmesh_hw.blocks.cordic import Cordic
 from tmesh_hw.eigen.ports import solver_ports
 from tmesh_hw.eigen.program import Program, schedule_program, size_banks
@@ -43,8 +43,8 @@ class RealLane(wiring.Component):
 
     Stream `i` takes n×n matrices with `f` fraction bits, where `n` is 2 or 4. Stream `o` gives
     their eigenvalues, and eigenvectors too if `vectors` is set. The solver has one CORDIC unit, and
-    matches `tmesh.core.golden.real_jacobi` bit for bit. `HermitianJacobi` lists the streams' fields
-    and the other parameters.
+    matches `tmesh.core.tensor.golden.real_jacobi` bit for bit. `HermitianJacobi` lists the streams'
+    fields and the other parameters.
 
     It has a separate program for each kind of input: 2×2 or n×n, with or without eigenvectors. The
     matrices in flight all run the same program. The whole datapath pauses while a result waits for

@@ -7,9 +7,9 @@ from amaranth import Module, Mux, Signal
 from amaranth.hdl import ShapeLike
 from amaranth.lib import wiring
 
-from tmesh.core.golden import jacobi
-from tmesh.core.golden.cordic import CordicFormat
 from tmesh.core.numeric import IntArray
+from tmesh.core.tensor.golden import jacobi
+from tmesh.core.tensor.golden.cordic import CordicFormat
 from tmesh.support.errors import InvalidInput, NotSupported
 from tmesh_hw.blocks.checks import check_choice
 from tmesh_hw.eigen.real_lane import RealLane

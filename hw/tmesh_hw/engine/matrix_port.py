@@ -7,11 +7,11 @@ from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.golden import fixed
 from tmesh.core.isa import packets
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.isa.packets import SATURATED, Status
 from tmesh.core.numeric import IntArray
+from tmesh.core.tensor.golden import fixed
 from tmesh_hw.blocks import Queue, StreamRegister
 from tmesh_hw.layouts import TAG, reply_layout
 from tmesh_hw.matrix.core import Core, core_layouts

@@ -8,10 +8,10 @@ from amaranth.lib import stream, wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.isa import tensor
 from tmesh.core.isa.commands import TENSOR, Command
 from tmesh.core.isa.packets import Status
-from tmesh.core.isa.tensor import MAX_RECORDS, QUAD_BYTES, Option, QuadSpec
+from tmesh.core.tensor import commands as tensor
+from tmesh.core.tensor.commands import MAX_RECORDS, QUAD_BYTES, Option, QuadSpec
 from tmesh_hw.blocks import BlockQueue, Queue
 from tmesh_hw.blocks.crossing import ClockCrossing
 from tmesh_hw.blocks.gearbox import Gearbox

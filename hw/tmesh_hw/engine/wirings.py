@@ -10,11 +10,11 @@ from amaranth.lib import wiring
 from amaranth.lib.wiring import PureInterface
 
 from tmesh.core.config import CoreConfig
+from tmesh.core.geometry.commands import TRIANGLE
 from tmesh.core.isa import packets
 from tmesh.core.isa.commands import TENSOR, Command, Unit
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.isa.packets import Counter, Status
-from tmesh.core.isa.spectra import TRIANGLE
 from tmesh_hw.engine.geometry_port import GeometryPort
 from tmesh_hw.engine.interface import Bus, UnitAnswer, UnitWiring
 from tmesh_hw.engine.matrix_port import MatrixPort

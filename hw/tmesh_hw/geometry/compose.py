@@ -6,7 +6,7 @@ from amaranth import Cat, Module, Mux, Signal
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.golden import compose
+from tmesh.core.geometry.golden import compose
 from tmesh.core.numeric import BoolArray, IntArray
 from tmesh_hw.blocks import Queue
 from tmesh_hw.geometry.formats import numbers

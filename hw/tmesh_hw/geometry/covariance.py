@@ -6,7 +6,7 @@ from amaranth import Cat, Module, Signal
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.golden.cordic import CordicFormat
+from tmesh.core.tensor.golden.cordic import CordicFormat
 from tmesh_hw.geometry.formats import numbers
 from tmesh_hw.geometry.moments import sums_layout
 from tmesh_hw.numbers import onehot_mux, round_shift

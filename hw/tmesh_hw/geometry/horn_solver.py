@@ -6,7 +6,7 @@ from amaranth import C, Cat, Module, Mux, Signal, Value
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.golden import align
+from tmesh.core.geometry.golden import align
 from tmesh_hw.blocks import Cordic
 from tmesh_hw.eigen.operations import Operand, OperationList
 from tmesh_hw.eigen.program import Program, size_banks
@@ -21,7 +21,7 @@ from tmesh_hw.vendor import vendor_of
 
 
 class _HornRecording(OperationList):
-    """The operations of `tmesh.core.golden.align.solve_horn`."""
+    """The operations of `tmesh.core.geometry.golden.align.solve_horn`."""
 
     def __init__(self) -> None:
         self.operations = []
@@ -33,9 +33,9 @@ class _HornRecording(OperationList):
 class HornSolver(wiring.Component):
     """Finds the rotation and the spectrum that belong to a 3×3 covariance matrix.
 
-    It runs the microcode of `tmesh.core.golden.align.solve_horn` on the eigensolver's datapath,
-    which has one CORDIC. A pass of the microcode starts the matrices that have arrived, which makes
-    one in `interval` cycles. The results keep their order, and never stall.
+    It runs the microcode of `tmesh.core.geometry.golden.align.solve_horn` on the eigensolver's
+    datapath, which has one CORDIC. A pass of the microcode starts the matrices that have arrived,
+    which makes one in `interval` cycles. The results keep their order, and never stall.
 
     Parameters
     ----------

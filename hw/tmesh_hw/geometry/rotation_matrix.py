@@ -20,7 +20,7 @@ def _list_ports(f: int) -> dict[str, wiring.Member]:
 
 
 class RotationMatrix(wiring.Component):
-    """Converts a quaternion in each cycle, like `tmesh.core.golden.pauli_sweeps.to_matrices`.
+    """Converts a quaternion in each cycle, like `core.geometry.golden.pauli_sweeps.to_matrices`.
 
     Its ten multipliers halve the memory of links, which would otherwise hold matrices.
 

@@ -14,7 +14,7 @@ from tmesh_hw.vendor.vendor import MULTIPLY_LATENCY
 
 
 class VectorMac(wiring.Component):
-    """Multiplies a matrix by a vector in each cycle, like `tmesh.core.golden.pauli_sweeps.mac`.
+    """Multiplies a matrix by a vector in each cycle, like `core.geometry.golden.pauli_sweeps.mac`.
 
     It has a multiplier for each entry of the matrix, and rounds each sum once.
 

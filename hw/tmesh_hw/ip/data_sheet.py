@@ -13,7 +13,7 @@ from typing import Any
 
 from amaranth.lib.wiring import Component
 
-from tmesh.core.golden import bounds
+from tmesh.core.tensor.golden import bounds
 from tmesh_hw.blocks import Cordic
 from tmesh_hw.eigen import TriangleJacobi
 from tmesh_hw.export import Packets

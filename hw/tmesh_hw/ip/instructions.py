@@ -6,8 +6,9 @@ from pathlib import Path
 from string import Template
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.isa import packets, tensor
+from tmesh.core.isa import packets
 from tmesh.core.isa.commands import TENSOR, Command
+from tmesh.core.tensor import commands as tensor
 
 
 def declare_commands(name: str, config: CoreConfig) -> Iterator[str]:

@@ -7,7 +7,7 @@ from amaranth import Cat, Module, Mux, Signal, Value
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.golden.bounds import ALIGN_ROTATION, ALIGN_VALUE
+from tmesh.core.tensor.golden.bounds import ALIGN_ROTATION, ALIGN_VALUE
 from tmesh.support import checks
 from tmesh_hw.blocks import Queue
 from tmesh_hw.geometry import Align

@@ -11,10 +11,10 @@ from amaranth import Array, Cat, Module, Signal, Value
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.golden import fixed
-from tmesh.core.golden.quads import pack_vectors, unpack_hermitian
-from tmesh.core.isa.tensor import FRACTION, PACKED, WIDTH
 from tmesh.core.numeric import IntArray
+from tmesh.core.tensor.commands import FRACTION, PACKED, WIDTH
+from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.golden.quads import pack_vectors, unpack_hermitian
 from tmesh_hw.export.packets import LabelledArray
 from tmesh_hw.ip.patient import PatientBlock, PatientJacobi
 from tmesh_hw.layouts import struct

@@ -7,9 +7,9 @@ from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.golden import fixed
 from tmesh.core.isa.opcodes import SPECTRAL, Opcode
 from tmesh.core.numeric import IntArray
+from tmesh.core.tensor.golden import fixed
 from tmesh_hw.blocks import Queue, StreamRegister
 from tmesh_hw.eigen.eigensystem import Eigensystem
 from tmesh_hw.matrix.operand_reader import command_layout
@@ -32,7 +32,7 @@ def core_layouts(config: CoreConfig) -> tuple[data.StructLayout, data.StructLayo
 
 
 class Core(wiring.Component):
-    """Executes matrix commands, with the same bits as the model `tmesh.core.golden.fixed.execute`.
+    """Executes matrix commands, with the same bits as the model `core.tensor.golden.fixed.execute`.
 
     Eigenvalue commands go to `Eigensystem`, other commands to `TwoBodyDatapath`. Both work at the
     same time, and replies keep the order of the commands. Opcodes are not validated. The host must

@@ -7,8 +7,8 @@ from amaranth import Array, Cat, Module, Mux, Signal, Value
 from amaranth.lib import data, wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.golden import fixed
 from tmesh.core.numeric import BoolArray, IntArray
+from tmesh.core.tensor.golden import fixed
 from tmesh_hw.blocks import RoundedProduct
 from tmesh_hw.blocks.checks import check_choice
 from tmesh_hw.matrix.entries import choose_entry, list_entries

@@ -8,8 +8,8 @@ from amaranth.hdl import ShapeLike, ValueLike
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.golden import fixed
 from tmesh.core.numeric import BoolArray, IntArray
+from tmesh.core.tensor.golden import fixed
 from tmesh_hw.blocks.checks import check_choice, check_fraction
 from tmesh_hw.blocks.complex_multiply import ComplexMultiply
 from tmesh_hw.matrix.mac_scheduler import MacScheduler

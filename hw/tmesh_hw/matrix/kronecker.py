@@ -6,8 +6,8 @@ from amaranth import Array, Cat, Module, Mux, Signal
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.golden import fixed
 from tmesh.core.numeric import BoolArray, IntArray
+from tmesh.core.tensor.golden import fixed
 from tmesh_hw.blocks.checks import check_choice, check_fraction
 from tmesh_hw.blocks.rounded_product import RoundedProduct
 from tmesh_hw.numbers import matrix

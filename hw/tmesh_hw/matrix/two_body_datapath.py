@@ -8,9 +8,9 @@ from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.golden import fixed
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import IntArray
+from tmesh.core.tensor.golden import fixed
 from tmesh_hw.blocks import Normalise, RoundedProduct, StreamRegister
 from tmesh_hw.matrix.entrywise_mac import EntrywiseMac
 from tmesh_hw.matrix.entrywise_partial_trace import EntrywisePartialTrace
@@ -34,7 +34,7 @@ class TwoBodyDatapath(wiring.Component):
 
     One transfer on a port carries a whole command or reply, and replies keep the commands' order.
     Inside, matrices move entry by entry, without stalls, in the formats of
-    `tmesh.core.golden.fixed`.
+    `tmesh.core.tensor.golden.fixed`.
 
     With 1, 4 or 16 complex multipliers for the matrix products (``config.lanes``), an EVOLVE can
     start every 104, 26 or 7 cycles. The Kronecker stage needs 4 real multipliers for each entry

@@ -1,6 +1,7 @@
 """The roundings and logarithms of RELAX as stages of a `Dataflow`.
 
-Each function has the bits of its namesake in `tmesh.core.golden.logarithms` or `golden.relax`.
+Each function has the bits of its namesake in `tmesh.core.relax.golden.logarithms` or
+`golden.relax`.
 """
 
 import operator
@@ -8,8 +9,8 @@ from collections.abc import Callable
 
 from amaranth import C, Cat, Mux, Value, signed
 
-from tmesh.core.golden.logarithms import MAX_SCALE, MIN_SCALE
-from tmesh.core.isa.relax import OCTAVE
+from tmesh.core.relax.commands import OCTAVE
+from tmesh.core.relax.golden.logarithms import MAX_SCALE, MIN_SCALE
 from tmesh_hw.numbers import saturate
 from tmesh_hw.numbers.dataflow import Dataflow, Tap
 

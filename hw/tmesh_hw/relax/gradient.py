@@ -7,8 +7,8 @@ from amaranth import Module, Mux
 from amaranth.lib import wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.golden.logarithms import SINE_BITS
-from tmesh.core.golden.relax import ARM_BITS, SUM_BITS
+from tmesh.core.relax.golden.logarithms import SINE_BITS
+from tmesh.core.relax.golden.relax import ARM_BITS, SUM_BITS
 from tmesh_hw.layouts import struct
 from tmesh_hw.numbers.dataflow import Dataflow, Tap
 from tmesh_hw.relax.arithmetic import limit, rotate, round_shift, shift_by, shorten
@@ -16,7 +16,7 @@ from tmesh_hw.relax.formats import FRAME, LEVER_SHIFTS, SINE_WIDTH, SUMS, vector
 
 
 class LinkGradient(wiring.Component):
-    """Computes `tmesh.core.golden.relax.partial_trace` of one link and lane in each cycle.
+    """Computes `tmesh.core.relax.golden.relax.partial_trace` of one link and lane in each cycle.
 
     A planar link's first torque is that of `golden.relax.carry_torque`.
 

@@ -7,8 +7,8 @@ from amaranth import Module, Mux, Signal, signed
 from amaranth.lib import wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.golden.relax import LOSS_SCALE, SUM_BITS
-from tmesh.core.isa.relax import OCTAVE
+from tmesh.core.relax.commands import OCTAVE
+from tmesh.core.relax.golden.relax import LOSS_SCALE, SUM_BITS
 from tmesh_hw.layouts import struct
 from tmesh_hw.numbers.dataflow import Dataflow, Tap
 from tmesh_hw.relax.arithmetic import limit, log, log_one_plus, scale, split_factor

@@ -8,7 +8,7 @@ from amaranth.lib import data, wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.isa.relax import PLACE_BITS
+from tmesh.core.relax.commands import PLACE_BITS
 from tmesh_hw.blocks import Queue
 from tmesh_hw.layouts import struct
 from tmesh_hw.numbers.dataflow import Dataflow

@@ -7,9 +7,9 @@ from amaranth import Module, Mux, Signal, signed
 from amaranth.lib import data, wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.golden.logarithms import ANGLE_BITS, SINE_BITS
-from tmesh.core.golden.relax import SHIFT_BITS
-from tmesh.core.isa.relax import FRACTION_BITS, PLACE_BITS
+from tmesh.core.relax.commands import FRACTION_BITS, PLACE_BITS
+from tmesh.core.relax.golden.logarithms import ANGLE_BITS, SINE_BITS
+from tmesh.core.relax.golden.relax import SHIFT_BITS
 from tmesh_hw.layouts import struct
 from tmesh_hw.numbers.dataflow import Dataflow, Tap
 from tmesh_hw.relax.arithmetic import limit, rotate, round_shift
@@ -21,7 +21,7 @@ _TURNING = 5
 
 
 class MotionPipeline(wiring.Component):
-    """Computes `tmesh.core.golden.relax.relate_bodies` for one link and lane in each cycle.
+    """Computes `tmesh.core.relax.golden.relax.relate_bodies` for one link and lane in each cycle.
 
     Members
     -------

@@ -7,8 +7,8 @@ from amaranth import Cat, Module, Mux, Signal, signed
 from amaranth.lib import wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.golden.relax import MOMENTUM_BITS, TURN_BITS
-from tmesh.core.isa.relax import BIAS, COORDINATES, HEADING, OFF, PLACE_BITS, Z
+from tmesh.core.relax.commands import BIAS, COORDINATES, HEADING, OFF, PLACE_BITS, Z
+from tmesh.core.relax.golden.relax import MOMENTUM_BITS, TURN_BITS
 from tmesh_hw.layouts import struct
 from tmesh_hw.numbers import onehot_mux, saturate
 from tmesh_hw.numbers.dataflow import Dataflow, Tap
@@ -25,7 +25,7 @@ _RESULTS = struct(pose=POSE, momenta=MOMENTA, saturated=1)
 
 
 class Mover(wiring.Component):
-    """Computes `tmesh.core.golden.relax.move_bodies` for one body and lane in each cycle.
+    """Computes `tmesh.core.relax.golden.relax.move_bodies` for one body and lane in each cycle.
 
     Members
     -------

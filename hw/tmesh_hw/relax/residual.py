@@ -7,10 +7,10 @@ from amaranth import Cat, Module, Mux, Value, signed
 from amaranth.lib import wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.golden.logarithms import SINE_BITS
-from tmesh.core.golden.relax import LOSS_SCALE, OFFSET_BITS, PULL_SCALE
-from tmesh.core.isa.relax import OCTAVE
 from tmesh.core.numeric import MULTIPLIER_WIDTH
+from tmesh.core.relax.commands import OCTAVE
+from tmesh.core.relax.golden.logarithms import SINE_BITS
+from tmesh.core.relax.golden.relax import LOSS_SCALE, OFFSET_BITS, PULL_SCALE
 from tmesh_hw.layouts import struct
 from tmesh_hw.numbers.dataflow import Dataflow, Tap
 from tmesh_hw.relax.arithmetic import exp, halve, limit, log, log_one_plus, round_shift, shift_by
@@ -40,7 +40,7 @@ _NORMAL_FRACTION = _DIRECTION_FRACTION + 2
 
 
 class RowResidual(wiring.Component):
-    """Computes one row's force and loss in each cycle, like `tmesh.core.golden.relax.mac`.
+    """Computes one row's force and loss in each cycle, like `tmesh.core.relax.golden.relax.mac`.
 
     The residual z counts the sweep's row width. The force is z times the Cauchy weight
     1 / (1 + z²), and so descends ln(1 + z²). The output `loss` is z² times the same weight.

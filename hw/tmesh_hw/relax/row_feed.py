@@ -8,8 +8,8 @@ from amaranth.lib import data, wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.golden.relax import LEVER_BITS, seed_generators
-from tmesh.core.isa.relax import HYPOTHESES, SEED_BITS
+from tmesh.core.relax.commands import HYPOTHESES, SEED_BITS
+from tmesh.core.relax.golden.relax import LEVER_BITS, seed_generators
 from tmesh_hw.blocks.deep_memory import DeepMemory
 from tmesh_hw.layouts import struct
 from tmesh_hw.numbers.dataflow import Dataflow, Tap

@@ -7,7 +7,7 @@ from amaranth import Array, Cat, Module, Mux, Signal
 from amaranth.lib import wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.golden.logarithms import ANGLE_BITS, SINE_BITS, cosine, sine
+from tmesh.core.relax.golden.logarithms import ANGLE_BITS, SINE_BITS, cosine, sine
 from tmesh_hw.blocks import BlockMemory
 from tmesh_hw.numbers.pipeline import add_delays
 from tmesh_hw.relax.formats import TURN
@@ -20,7 +20,7 @@ _REST_BITS = 9
 
 
 class SineTable(wiring.Component):
-    """Gives `tmesh.core.golden.logarithms.sine` and `cosine` of one angle in each cycle.
+    """Gives `tmesh.core.relax.golden.logarithms.sine` and `cosine` of one angle in each cycle.
 
     Members
     -------

@@ -8,8 +8,8 @@ from amaranth.lib.memory import Memory
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.golden.relax import MOMENTUM_BITS
-from tmesh.core.isa.relax import BIAS, PLACE_BITS
+from tmesh.core.relax.commands import BIAS, PLACE_BITS
+from tmesh.core.relax.golden.relax import MOMENTUM_BITS
 from tmesh_hw.layouts import struct
 from tmesh_hw.numbers import saturate
 from tmesh_hw.numbers.pipeline import add_delays

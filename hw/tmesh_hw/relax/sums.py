@@ -6,7 +6,7 @@ from amaranth import Module, Signal
 from amaranth.lib import wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.golden.relax import LEVER_BITS
+from tmesh.core.relax.golden.relax import LEVER_BITS
 from tmesh_hw.layouts import struct
 from tmesh_hw.numbers.dataflow import Dataflow
 from tmesh_hw.relax.arithmetic import shorten
@@ -16,7 +16,7 @@ from tmesh_hw.vendor import MULTIPLY_LATENCY
 
 
 class RowSums(wiring.Component):
-    """Adds one row's `tmesh.core.golden.relax.kronecker`, pull and loss to the sums in each cycle.
+    """Adds one row's `core.relax.golden.relax.kronecker`, pull and loss to the sums in each cycle.
 
     Parameters
     ----------

@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from amaranth import Cat, Mux, Value, signed
 
-from tmesh.core.isa.tensor import WIDTH
+from tmesh.core.tensor.commands import WIDTH
 from tmesh_hw.numbers import saturate
 from tmesh_hw.numbers.dataflow import Dataflow, Tap
 

@@ -7,7 +7,7 @@ from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.isa.commands import TENSOR
-from tmesh.core.isa.tensor import Option
+from tmesh.core.tensor.commands import Option
 from tmesh_hw.blocks import StreamRegister
 from tmesh_hw.layouts import struct
 from tmesh_hw.numbers.pipeline import delay_pulse

@@ -8,8 +8,9 @@ from amaranth import Array, C, Cat, Module, Mux, Signal, Value
 from amaranth.lib import wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.golden import entropy
-from tmesh.core.golden.entropy import (
+from tmesh.core.tensor.commands import FRACTION, WIDTH, Notes
+from tmesh.core.tensor.golden import entropy
+from tmesh.core.tensor.golden.entropy import (
     FACTOR,
     LOG_FRACTION,
     MANTISSA,
@@ -17,7 +18,6 @@ from tmesh.core.golden.entropy import (
     SEGMENT_BITS,
     SUM_FRACTION,
 )
-from tmesh.core.isa.tensor import FRACTION, WIDTH, Notes
 from tmesh_hw.layouts import pulses
 from tmesh_hw.numbers import round_shift
 from tmesh_hw.numbers.dataflow import Dataflow, Tap
@@ -46,9 +46,9 @@ class SpectrumWriter(wiring.Component):
 
     Numerics
     --------
-    The entropy −Σ λ ln λ has the bits of `tmesh.core.golden.entropy.entropy`. It is computed before
-    the eigenvalues are rounded to Q(2,16), half to even. An eigenvalue that rounds to 2 clips, and
-    counts as saturated.
+    The entropy −Σ λ ln λ has the bits of `tmesh.core.tensor.golden.entropy.entropy`. It is computed
+    before the eigenvalues are rounded to Q(2,16), half to even. An eigenvalue that rounds to 2
+    clips, and counts as saturated.
 
     Resources
     ---------

@@ -5,15 +5,16 @@ from typing import Any
 from amaranth import Value, signed
 from amaranth.lib import data
 
-from tmesh.core.isa import tensor
-from tmesh.core.isa.tensor import WIDTH
+from tmesh.core.tensor import commands as tensor
+from tmesh.core.tensor.commands import WIDTH
 from tmesh_hw.layouts import struct
 from tmesh_hw.numbers import Complex, matrix
 
 #: The cycles between two steps for which the blocks can be built.
 INTERVALS = (2, 4, 16)
 
-#: A number of Q(2,16) or of Q(1,17), and four of them. `tmesh.core.isa.tensor` lists their orders.
+#: A number of Q(2,16) or of Q(1,17), and four of them. `tmesh.core.tensor.commands` lists their
+#: orders.
 NUMBER = signed(WIDTH)
 QUAD = data.ArrayLayout(NUMBER, 4)
 

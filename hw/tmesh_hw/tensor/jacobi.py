@@ -7,10 +7,10 @@ from amaranth import Array, Cat, Module, Mux, Signal, Value, signed
 from amaranth.lib import data, wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.golden import jacobi
-from tmesh.core.golden.quads import unpack_hermitian
-from tmesh.core.isa.tensor import FRACTION, WIDTH
 from tmesh.core.numeric import IntArray, saturate
+from tmesh.core.tensor.commands import FRACTION, WIDTH
+from tmesh.core.tensor.golden import jacobi
+from tmesh.core.tensor.golden.quads import unpack_hermitian
 from tmesh_hw.blocks.checks import check_choice
 from tmesh_hw.layouts import pulses, struct
 from tmesh_hw.numbers.pipeline import add_delays, delay_pulse, hold
@@ -31,8 +31,8 @@ class TensorJacobi(wiring.Component):
 
     Phase shifts and plane rotations first make a matrix real and tridiagonal (Givens 1954). Ten or
     eleven Jacobi steps then diagonalise it, each with two rotations. CORDIC finds and applies all
-    angles, so the solver has no multiplier. `tmesh.core.golden.real_jacobi` has the algorithm, and
-    the microcode is recorded from that very function.
+    angles, so the solver has no multiplier. `tmesh.core.tensor.golden.real_jacobi` has the
+    algorithm, and the microcode is recorded from that very function.
 
     Matrices go to the `JacobiLane`s in turn. One sequencer drives all lanes, and each lane's CORDIC
     starts an operation in nearly every cycle. A finished result waits in its lane until it is read
@@ -61,9 +61,9 @@ class TensorJacobi(wiring.Component):
 
     Numerics
     --------
-    The bits are those of `tmesh.core.golden.jacobi.eigh` in arithmetic 2. The input is in Q(2,16),
-    with ‖X‖₂ < 2, and results have 22 fraction bits. The manual's page on the eigensolver has the
-    measured error. If any number reaches ±3, the result is zero and `saturated` is set.
+    The bits are those of `tmesh.core.tensor.golden.jacobi.eigh` in arithmetic 2. The input is in
+    Q(2,16), with ‖X‖₂ < 2, and results have 22 fraction bits. The manual's page on the eigensolver
+    has the measured error. If any number reaches ±3, the result is zero and `saturated` is set.
 
     Resources
     ---------

@@ -7,9 +7,9 @@ from amaranth import Array, C, Cat, Module, Mux, Signal, Value
 from amaranth.lib import stream, wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.golden import jacobi
-from tmesh.core.golden.cordic import CordicFormat
-from tmesh.core.isa.tensor import FRACTION, WIDTH
+from tmesh.core.tensor.commands import FRACTION, WIDTH
+from tmesh.core.tensor.golden import jacobi
+from tmesh.core.tensor.golden.cordic import CordicFormat
 from tmesh_hw.blocks import BlockMemory, Cordic, Queue
 from tmesh_hw.eigen.program import PORTS
 from tmesh_hw.layouts import pulses, struct
@@ -33,7 +33,7 @@ _WANTED_QUADS = 7
 
 
 class JacobiLane(wiring.Component):
-    """Runs the operations of `tmesh.core.golden.real_jacobi` on many matrices at once.
+    """Runs the operations of `tmesh.core.tensor.golden.real_jacobi` on many matrices at once.
 
     In each cycle, a row of microcode picks the operands of the CORDIC and of the adder from the
     *banks*, which hold the input and each output of those two units. Nothing ever stalls. Every

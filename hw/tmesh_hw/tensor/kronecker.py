@@ -7,10 +7,10 @@ from amaranth import Cat, Module, Mux, Signal, Value
 from amaranth.lib import wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.golden import fixed
-from tmesh.core.golden.quads import unpack_hermitian
-from tmesh.core.isa.tensor import FRACTION, WIDTH
 from tmesh.core.numeric import BoolArray, IntArray
+from tmesh.core.tensor.commands import FRACTION, WIDTH
+from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.golden.quads import unpack_hermitian
 from tmesh_hw.blocks.checks import check_choice
 from tmesh_hw.layouts import pulses, struct
 from tmesh_hw.numbers.dataflow import Dataflow, Tap
@@ -58,9 +58,9 @@ class TensorKronecker(wiring.Component):
 
     Numerics
     --------
-    The bits are those of `tmesh.core.golden.fixed.kron`. Each part is rounded once, half to even:
-    `k` to Q(1,17), and `row` to Q(2,16). An overflow clips and sets `saturated`, except that `k`
-    may exceed its format by `fixed.SLACK` steps, as the 1.0 of a pure state does.
+    The bits are those of `tmesh.core.tensor.golden.fixed.kron`. Each part is rounded once, half to
+    even: `k` to Q(1,17), and `row` to Q(2,16). An overflow clips and sets `saturated`, except that
+    `k` may exceed its format by `fixed.SLACK` steps, as the 1.0 of a pure state does.
 
     Resources
     ---------

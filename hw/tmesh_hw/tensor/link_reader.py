@@ -7,8 +7,8 @@ from amaranth.lib import data, wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.isa import tensor
 from tmesh.core.isa.packets import AXES
+from tmesh.core.tensor import commands as tensor
 from tmesh_hw.blocks.wide_memory import WideMemory
 from tmesh_hw.layouts import pulses, struct
 from tmesh_hw.numbers.pipeline import add_delays, delay_pulse
@@ -23,7 +23,7 @@ class LinkReader(wiring.Component):
 
     Members
     -------
-    write: pulses of ``{quad, address}``, a link as `tmesh.core.isa.tensor` packs it
+    write: pulses of ``{quad, address}``, a link as `tmesh.core.tensor.commands` packs it
     rotates: whether the links name rotations
     start: pulses of ``{last_link, last_sweep}``, only while `running` is low
     room: a further step may be listed; it takes `latency` cycles

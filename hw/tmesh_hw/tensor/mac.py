@@ -8,10 +8,10 @@ from amaranth import Cat, Module, Mux, Signal, Value, signed
 from amaranth.lib import data, wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.golden import fixed
-from tmesh.core.golden.quads import pack_hermitian
-from tmesh.core.isa.tensor import FRACTION, WIDTH
 from tmesh.core.numeric import BoolArray, IntArray
+from tmesh.core.tensor.commands import FRACTION, WIDTH
+from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.golden.quads import pack_hermitian
 from tmesh_hw.blocks.checks import check_choice
 from tmesh_hw.layouts import pulses, struct
 from tmesh_hw.numbers import Complex, matrix
@@ -71,9 +71,10 @@ class TensorMac(wiring.Component):
 
     Numerics
     --------
-    The bits are those of `tmesh.core.golden.fixed.operator_mac`, for any operands: U is in Q(2,16),
-    and X in any format of 18 bits. T is rounded once, half to even, to the format of X. It clips,
-    and sets `saturated` beyond `fixed.SLACK` steps. Y is exact, with 16 more fraction bits than X.
+    The bits are those of `tmesh.core.tensor.golden.fixed.operator_mac`, for any operands: U is in
+    Q(2,16), and X in any format of 18 bits. T is rounded once, half to even, to the format of X. It
+    clips, and sets `saturated` beyond `fixed.SLACK` steps. Y is exact, with 16 more fraction bits
+    than X.
 
     Resources
     ---------

@@ -8,8 +8,8 @@ from amaranth import Array, Module, Mux, Signal
 from amaranth.lib import data, wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.golden.cordic import CordicFormat
-from tmesh.core.isa.tensor import FRACTION, PACKED
+from tmesh.core.tensor.commands import FRACTION, PACKED
+from tmesh.core.tensor.golden.cordic import CordicFormat
 from tmesh_hw.blocks import BlockMemory
 from tmesh_hw.blocks.cordic import count_stages
 from tmesh_hw.eigen.operations import OperationList

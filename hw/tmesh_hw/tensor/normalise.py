@@ -7,11 +7,11 @@ from amaranth import C, Cat, Module, Mux, Signal, Value, signed
 from amaranth.lib import data, wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.golden import fixed
-from tmesh.core.golden.quads import unpack_hermitian
 from tmesh.core.isa.packets import WEIGHT_BITS
-from tmesh.core.isa.tensor import FRACTION, WIDTH
 from tmesh.core.numeric import IntArray
+from tmesh.core.tensor.commands import FRACTION, WIDTH
+from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.golden.quads import unpack_hermitian
 from tmesh_hw.blocks.checks import check_choice
 from tmesh_hw.layouts import pulses, struct
 from tmesh_hw.numbers.dataflow import Dataflow, Tap
@@ -48,9 +48,9 @@ class TensorNormalise(wiring.Component):
 
     Numerics
     --------
-    The bits are those of `tmesh.core.golden.fixed.normalise`. Both states have a trace of exactly
-    1. If p < 2⁻⁸, `vanished` is set and both are I/2. A p of 2 or more sets `saturated`, and so
-    does a component that exceeds the shifted p's range by more than `fixed.SLACK` steps.
+    The bits are those of `tmesh.core.tensor.golden.fixed.normalise`. Both states have a trace of
+    exactly 1. If p < 2⁻⁸, `vanished` is set and both are I/2. A p of 2 or more sets `saturated`,
+    and so does a component that exceeds the shifted p's range by more than `fixed.SLACK` steps.
 
     Resources
     ---------

@@ -7,7 +7,7 @@ from amaranth.lib import data, wiring
 from amaranth.lib.memory import Memory
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.isa.tensor import OPERATOR_QUADS, WEIGHTS, WIDTH
+from tmesh.core.tensor.commands import OPERATOR_QUADS, WEIGHTS, WIDTH
 from tmesh_hw.blocks.wide_memory import WideMemory
 from tmesh_hw.layouts import pulses, struct
 from tmesh_hw.numbers import onehot_mux

@@ -1,4 +1,4 @@
-"""Builds a link's operator, the partial swap of `tmesh.core.golden.sweeps`, from its rotation."""
+"""Builds a link's operator, the partial swap of `core.tensor.golden.sweeps`, from its rotation."""
 
 import operator
 from typing import Any
@@ -7,9 +7,9 @@ from amaranth import Module, Signal, Value
 from amaranth.lib import wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.golden import tensor_unit
-from tmesh.core.isa.tensor import FRACTION, WIDTH
 from tmesh.core.numeric import IntArray
+from tmesh.core.tensor.commands import FRACTION, WIDTH
+from tmesh.core.tensor.golden import unit as tensor_unit
 from tmesh_hw.layouts import pulses, struct
 from tmesh_hw.numbers import matrix
 from tmesh_hw.numbers.dataflow import Dataflow
@@ -53,9 +53,9 @@ class PartialSwap(wiring.Component):
 
     Numerics
     --------
-    The bits are those of `tmesh.core.golden.sweeps.build_operators`: G is rounded to Q(2,16), half
-    to even, and so is its product with the sine. `fits` is low, and `u` is wrong, if the sine or an
-    entry of G's diagonal lies outside ±1.25. No unit quaternion gets there.
+    The bits are those of `tmesh.core.tensor.golden.sweeps.build_operators`: G is rounded to
+    Q(2,16), half to even, and so is its product with the sine. `fits` is low, and `u` is wrong, if
+    the sine or an entry of G's diagonal lies outside ±1.25. No unit quaternion gets there.
 
     Resources
     ---------

@@ -7,9 +7,9 @@ from amaranth import Module, Signal
 from amaranth.lib import wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.golden import fixed
-from tmesh.core.golden.quads import pack_hermitian
 from tmesh.core.numeric import IntArray
+from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.golden.quads import pack_hermitian
 from tmesh_hw.layouts import pulses
 from tmesh_hw.tensor.formats import JOINT, TRACES
 
@@ -36,8 +36,8 @@ class TensorPartialTrace(wiring.Component):
 
     Numerics
     --------
-    The sums are exact, like those of `tmesh.core.golden.fixed.partial_trace`. They have one bit
-    more than Y, and cannot overflow.
+    The sums are exact, like those of `tmesh.core.tensor.golden.fixed.partial_trace`. They have one
+    bit more than Y, and cannot overflow.
 
     Resources
     ---------

@@ -8,7 +8,7 @@ from amaranth import C, Cat, Module, Mux, Signal, Value
 from amaranth.lib import wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.isa.tensor import FRACTION, OPERATOR_QUADS, PACKED, WIDTH, Notes
+from tmesh.core.tensor.commands import FRACTION, OPERATOR_QUADS, PACKED, WIDTH, Notes
 from tmesh_hw.layouts import pulses, struct
 from tmesh_hw.numbers import matrix, onehot_mux
 from tmesh_hw.numbers.dataflow import Dataflow, Tap

@@ -7,7 +7,7 @@ from amaranth.lib import wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.isa.tensor import WEIGHTS, Notes
+from tmesh.core.tensor.commands import WEIGHTS, Notes
 from tmesh_hw.layouts import pulses, struct
 from tmesh_hw.numbers.pipeline import add_delays
 from tmesh_hw.tensor.formats import QUAD, STEPPED, step_layout

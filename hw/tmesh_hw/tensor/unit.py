@@ -47,7 +47,7 @@ class TensorUnit(wiring.Component):
         packet or StateMemory ─ Jacobi ─ SpectrumWriter
 
     The `Streamer` puts a packet's operands into the same pipeline, and taps it behind any block.
-    `tmesh.core.golden.tensor_unit` defines the bits.
+    `tmesh.core.tensor.golden.unit` defines the bits.
 
     Members
     -------

@@ -12,10 +12,10 @@ from typing import Any
 
 import numpy as np
 
-from tmesh.core.golden import bounds, cordic, entropy, fixed, jacobi, reference
-from tmesh.core.golden.cordic import CordicFormat
-from tmesh.core.golden.reference import SYMMETRIC
 from tmesh.core.numeric import ComplexArray, FloatArray, IntArray, Q
+from tmesh.core.tensor.golden import bounds, cordic, entropy, fixed, jacobi, reference
+from tmesh.core.tensor.golden.cordic import CordicFormat
+from tmesh.core.tensor.golden.reference import SYMMETRIC
 from tmesh.legacy.resident import floats, fractions, pauli
 from tmesh_lab.experiments.convergence import eigenvalue_errors, vector_errors
 from tmesh_lab.experiments.geometry_accuracy import measure_align, measure_compose, measure_step

@@ -11,11 +11,11 @@ from typing import Any
 
 import numpy as np
 
-from tmesh.core.golden import bounds, jacobi
-from tmesh.core.golden.cordic import CordicFormat
-from tmesh.core.golden.quads import pack_hermitian
-from tmesh.core.golden.reference import dagger
 from tmesh.core.numeric import ComplexArray, FloatArray, IntArray
+from tmesh.core.tensor.golden import bounds, jacobi
+from tmesh.core.tensor.golden.cordic import CordicFormat
+from tmesh.core.tensor.golden.quads import pack_hermitian
+from tmesh.core.tensor.golden.reference import dagger
 from tmesh.support import checks
 from tmesh_sim.operands import hermitian, spectra
 

@@ -5,9 +5,10 @@ import itertools
 import numpy as np
 from scipy.spatial.transform import Rotation
 
-from tmesh.core.golden import align, compose, pauli_sweeps, reference
+from tmesh.core.geometry.golden import align, compose, pauli_sweeps
 from tmesh.core.numeric import Q
 from tmesh.core.numeric.states import density
+from tmesh.core.tensor.golden import reference
 from tmesh_sim.geometry_packets import draw_units, draw_weights
 
 

@@ -10,8 +10,8 @@ from typing import Any
 import numpy as np
 import qutip
 
-from tmesh.core.golden.reference import dagger
 from tmesh.core.numeric import ComplexArray
+from tmesh.core.tensor.golden.reference import dagger
 
 #: Matrices that are computed at a time, so that temporary arrays stay in the processor's cache.
 CHUNKS = 1000, 2500, 5000, 10_000

@@ -10,9 +10,9 @@ import numpy as np
 import qutip
 
 from tmesh.core.devices import open_device
-from tmesh.core.golden.reference import dagger
 from tmesh.core.numeric import ComplexArray
 from tmesh.core.numeric.states import density
+from tmesh.core.tensor.golden.reference import dagger
 from tmesh.support.errors import SimulationError
 from tmesh_lab.experiments import matrix_peers as peers
 from tmesh_lab.experiments.blas import call_with_best_blas, keep_large_blocks, name_blas

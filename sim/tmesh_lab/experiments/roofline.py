@@ -6,7 +6,7 @@ from pathlib import Path
 import numpy as np
 from matplotlib.figure import Figure
 
-from tmesh.core.isa.tensor import OPERATOR_QUADS, QUAD_BYTES
+from tmesh.core.tensor.commands import OPERATOR_QUADS, QUAD_BYTES
 from tmesh.support.figures import write
 from tmesh_lab.experiments import engine_speed
 from tmesh_lab.experiments.engine_speed import CONFIG, EngineCall

@@ -17,13 +17,13 @@ from scipy.spatial.transform import Rotation
 
 from tmesh.core.config import CONFIGS
 from tmesh.core.devices import Device
-from tmesh.core.golden.reference import dagger
-from tmesh.core.golden.sweeps import ColouredLinks
 from tmesh.core.numeric import ComplexArray, FloatArray, IntArray
+from tmesh.core.tensor.golden.reference import dagger
+from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.fusion import fuse
-from tmesh.fusion.maps.kind import MapKind
 from tmesh.fusion.schedule import plan_couplings
 from tmesh.fusion.sheaf.graph import Graph
+from tmesh.poses.maps.kind import MapKind
 from tmesh.simulation.swarm.sensors import draw_noise
 from tmesh.support.errors import SimulationError
 from tmesh_lab.experiments import peers

@@ -10,8 +10,8 @@ import numpy.typing as npt
 
 from tmesh.core.config import CoreConfig
 from tmesh.core.devices.client import EngineClient
-from tmesh.core.devices.requests import Words
-from tmesh.core.golden.engine import EngineModel
+from tmesh.core.devices.golden_engine import EngineModel
+from tmesh.core.isa.requests import Words
 from tmesh.core.numeric import IntArray
 from tmesh_hw.digest import build_digest
 from tmesh_hw.engine import Engine

@@ -270,13 +270,13 @@ def fuse(
     from tmesh.core.config import core_config
     from tmesh.core.devices import open_device
     from tmesh.formats import ReadOptions, TrailLog, read_questions
-    from tmesh.formats.bags.files import is_bag, list_files
-    from tmesh.formats.logs import read_log
-    from tmesh.formats.ros.ranges import parse_pairs
     from tmesh.fusion import Frames
     from tmesh.fusion.frame_review import describe_check
     from tmesh.fusion.frames import ENGINE
     from tmesh.fusion.offline import choose_config
+    from tmesh.poses.bags.files import is_bag, list_files
+    from tmesh.poses.replay import read_log
+    from tmesh.poses.topics.ranges import parse_pairs
 
     is_bare = device is None and config is None and arithmetic is None
     device = "model" if device is None else device
@@ -399,9 +399,9 @@ def _read_files(
 
     Without `--kind`, trails come last, so that a file which fits another kind keeps that kind.
     """
-    from tmesh.formats.bags.files import is_bag
-    from tmesh.formats.bags.trails import list_bag_options
-    from tmesh.formats.trails.files import find_trails, read_trails
+    from tmesh.poses.bags.files import is_bag
+    from tmesh.poses.bags.trails import list_bag_options
+    from tmesh.poses.logs.files import find_trails, read_trails
 
     has_bags = bool(topics) or any(map(is_bag, files))
     given = list_bag_options(options) + ["--anchors"] * (options.anchors is not None)

@@ -20,7 +20,7 @@ from tmesh.core.devices import open_device
 from tmesh.formats import EvidenceTable, ReadOptions
 from tmesh.fusion import Frames, Fused, Sensor, Sightings
 from tmesh.fusion.batches import fuse_each
-from tmesh.fusion.maps.sightings import SENSOR_LIMITS
+from tmesh.poses.maps.sightings import SENSOR_LIMITS
 from tmesh.support.errors import TMeshError
 
 #: The work that the trials for one piece of advice may take: about ten seconds. Its unit is the

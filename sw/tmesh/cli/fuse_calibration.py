@@ -14,12 +14,12 @@ from tmesh.core.devices import open_device
 from tmesh.core.numeric import FloatArray
 from tmesh.formats import TrailLog
 from tmesh.fusion import Drift, Sensor, Trail
-from tmesh.fusion.calibration.estimate import Calibration, estimate_noise
-from tmesh.fusion.calibration.windows import choose_ticks, cut_windows, is_parked
-from tmesh.fusion.maps.sightings import USUAL_BIAS
-from tmesh.fusion.trails.frontend.odometry import KEPT_KEYFRAMES
-from tmesh.fusion.trails.kind import TrailKind
-from tmesh.fusion.trails.messages.encoded_map import TrailMap
+from tmesh.poses.calibration.estimate import Calibration, estimate_noise
+from tmesh.poses.calibration.windows import choose_ticks, cut_windows, is_parked
+from tmesh.poses.maps.sightings import USUAL_BIAS
+from tmesh.poses.trails.frontend.odometry import KEPT_KEYFRAMES
+from tmesh.poses.trails.kind import TrailKind
+from tmesh.poses.trails.messages.encoded_map import TrailMap
 
 _STEPS = (0.1, 0.2, 0.5, 1.0, 2.0, 4.0, 8.0, 15.0, 30.0, 60.0)
 

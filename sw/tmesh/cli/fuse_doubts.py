@@ -12,9 +12,9 @@ from tmesh.cli.report.plurals import format_count
 from tmesh.formats import TrailLog
 from tmesh.formats.messages import blame_file, list_names
 from tmesh.formats.tables.ids import sort_ids
-from tmesh.formats.trails.checks.motion import collect_heights
-from tmesh.fusion.calibration.graph import MIN_PAIRS
-from tmesh.fusion.maps.sightings import USUAL_BIAS, Sensor
+from tmesh.poses.calibration.graph import MIN_PAIRS
+from tmesh.poses.logs.checks.motion import collect_heights
+from tmesh.poses.maps.sightings import USUAL_BIAS, Sensor
 
 #: Above this median loss of the edges, in squared σ, the residuals contradict the stated noise.
 _MAX_MISFIT = 1.2

@@ -8,15 +8,15 @@ from tmesh.cli.fuse_doubts import doubt_noise
 from tmesh.cli.report.fused_trails import FusedTick
 from tmesh.cli.report.watch import watched
 from tmesh.core.devices import Device
-from tmesh.core.isa.relax import BIAS
+from tmesh.core.relax.commands import BIAS
 from tmesh.formats import TrailLog
 from tmesh.fusion import Fused
 from tmesh.fusion.offline import fuse
-from tmesh.fusion.trails.frontend.odometry import KEPT_KEYFRAMES
-from tmesh.fusion.trails.graph.ranks import find_median
-from tmesh.fusion.trails.messages.checkpoint import FLOOR, decode_checkpoint
-from tmesh.fusion.trails.messages.report import MILLI, TrailReport
-from tmesh.fusion.trails.tracking.packing import RESOLUTION
+from tmesh.poses.trails.frontend.odometry import KEPT_KEYFRAMES
+from tmesh.poses.trails.graph.ranks import find_median
+from tmesh.poses.trails.messages.checkpoint import FLOOR, decode_checkpoint
+from tmesh.poses.trails.messages.report import MILLI, TrailReport
+from tmesh.poses.trails.tracking.packing import RESOLUTION
 
 #: The most keyframes between two ticks of the tracker, whatever the rate of the output.
 _KEYFRAMES_PER_TICK = 5

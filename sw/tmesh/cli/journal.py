@@ -5,6 +5,8 @@ from typing import Annotated
 
 import typer
 
+from tmesh.support import older
+
 journal = typer.Typer(no_args_is_help=True, help="The records of a node.")
 
 
@@ -30,9 +32,7 @@ def show(
     try:
         lines = describe_journal(path)
     except InvalidInput:  # a program may have written it without a node
-        from tmesh.legacy.first_release.library_files import describe_library_journal
-
-        if (library_lines := describe_library_journal(path)) is None:
+        if (library_lines := older.describe_library_journal(path)) is None:
             raise
         lines = iter(library_lines)
     for line in lines:

@@ -17,13 +17,13 @@ from tmesh.consensus.wire.bitmasks import BYTES
 from tmesh.fusion import Evidence, Sightings
 from tmesh.fusion.explanation import explain_unbacked
 from tmesh.fusion.plain import parse_evidence
-from tmesh.fusion.trails.frontend.trail import take_snapshot
-from tmesh.fusion.trails.plain import describe_chart, parse_trail
 from tmesh.node.client import Client
 from tmesh.node.members import Swarm
 from tmesh.node.own_frame import get_frames_digest
 from tmesh.node.replies import describe_result
 from tmesh.node.storage.beliefs import parse_numbers
+from tmesh.poses.trails.frontend.trail import take_snapshot
+from tmesh.poses.trails.plain import describe_chart, parse_trail
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 from tmesh.support.files import named, read_at_most

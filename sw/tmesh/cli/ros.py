@@ -154,12 +154,12 @@ def ros(
     import os
     import signal
 
-    from tmesh.formats.ros.ranges import RangeRules, parse_pairs
-    from tmesh.formats.trails.anchors import read_anchors
     from tmesh.fusion import Sensor
     from tmesh.node.client import Client
-    from tmesh.node.ros.settings import BridgeSettings, parse_domain, parse_kinds, parse_remaps
     from tmesh.node.service import list_stop_signals
+    from tmesh.poses.logs.anchors import read_anchors
+    from tmesh.poses.ros.settings import BridgeSettings, parse_domain, parse_kinds, parse_remaps
+    from tmesh.poses.topics.ranges import RangeRules, parse_pairs
     from tmesh.support.extras import require_package
 
     kinds = parse_kinds(resources)
@@ -202,8 +202,8 @@ def ros(
     )
     print_file_notes(notes)
     require_package("cyclonedds", "ros", "the bridge to ROS 2")
-    from tmesh.node.ros.bridge import Bridge
-    from tmesh.node.ros.dds import Participant
+    from tmesh.poses.ros.bridge import Bridge
+    from tmesh.poses.ros.dds import Participant
 
     client = Client(folder)
     agent = client.status()["agent"]  # without a node, this fails before DDS starts

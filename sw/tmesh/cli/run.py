@@ -23,6 +23,7 @@ from tmesh.cli.options import (
     write_json,
 )
 from tmesh.cli.outputs import check_files
+from tmesh.support import older
 from tmesh.support.deprecation import warn_deprecated
 from tmesh.support.errors import InvalidInput
 from tmesh.support.extras import diagnose_verilator, require_package
@@ -285,9 +286,7 @@ def _catch_first_interrupt() -> Iterator[Callable[[], bool]]:
 
 
 def _run_linear_baseline(seed: int, json_path: Path | None) -> None:
-    from tmesh.legacy.rounds.swarm.linear import linear
-
-    result = linear(seed=seed)
+    result = older.linear(seed=seed)
     write_json(json_path, dataclasses.asdict(result))
     console.print(
         f"linear baseline, {result.seeds} seeds: coherence {result.coherence_before:.3f} before, "

@@ -17,12 +17,12 @@ from tmesh.consensus.streams import TickCertificate
 from tmesh.consensus.streams.lineage import Lineage, TrackSummary
 from tmesh.fusion import Evidence, Value
 from tmesh.fusion.plain import describe_evidence, to_plain
-from tmesh.fusion.trails.plain import TrailLines
 from tmesh.node.own_frame import find_mismatch
 from tmesh.node.storage.beliefs import uses_agent_numbers
 from tmesh.node.streams.client import ClientStream, ClientTick
 from tmesh.node.streams.lines import describe_certificate, describe_estimate
 from tmesh.node.streams.recording import read_certificates
+from tmesh.poses.trails.plain import TrailLines
 from tmesh.support.errors import InvalidCertificate, InvalidInput
 from tmesh.support.settings import within
 from tmesh.support.text import escape_controls

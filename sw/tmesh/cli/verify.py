@@ -7,6 +7,7 @@ from typing import Annotated
 import typer
 
 from tmesh.cli.options import AsJson
+from tmesh.support import older
 
 
 def verify(
@@ -46,15 +47,12 @@ def verify(
     if keys is None and holds_ticks(certificate):
         verify_ticks(certificate, swarm, as_json, backed)
         return
-    if keys is not None or may_be_old(certificate):
-        from tmesh.legacy.first_release import library_files
-
-        if keys is not None or library_files.is_of_first_release(certificate):
-            if backed:
-                raise InvalidInput("--backed: a file of this kind does not count its witnesses")
-            for finding in library_files.verify_library_file(certificate, keys):
-                print(json.dumps(finding) if as_json else escape_controls(finding["text"]))
-            return
+    if keys is not None or (may_be_old(certificate) and older.is_of_first_release(certificate)):
+        if backed:
+            raise InvalidInput("--backed: a file of this kind does not count its witnesses")
+        for finding in older.verify_library_file(certificate, keys):
+            print(json.dumps(finding) if as_json else escape_controls(finding["text"]))
+        return
     result = read_certificate(certificate)
     members = read_swarm(swarm)
     try:

@@ -1,16 +1,14 @@
 """Readers for users' tables, graphs and logs. Column names determine how each column is read.
 
 `sources` opens files and folders, and applies the `options`. `text` decodes a file, with the help
-of `workbook`, and `tables` parses it. Three packages interpret the result:
+of `workbook`, and `tables` parses it. `evidence` interprets it as measurements, and `surveys` as
+the links of a mesh. `npz` reads NumPy archives. The readers of logs and bags are in `tmesh.poses`.
 
-- `trails` reads logs of odometry and ranges, also from the recordings in `bags`.
-- `evidence` reads the measurements of all other kinds. `logs` replays them, cut into `instants`.
-- `surveys` reads the links of a mesh.
-
-`npz` reads meshes and probabilities from NumPy archives. `clocks` chooses between stamps and times
-of receipt. A bad or ambiguous file raises `InvalidInput` with its line, the cause and the fix.
+A bad or ambiguous file raises `InvalidInput` with its line, the cause and the fix.
 Whenever a reader has to guess, it records a note for the user.
 """
+
+from typing import TYPE_CHECKING
 
 from tmesh.formats.evidence.questions import (
     EvidenceTable,
@@ -18,10 +16,16 @@ from tmesh.formats.evidence.questions import (
     read_evidence,
     read_questions,
 )
-from tmesh.formats.logs import read_log
 from tmesh.formats.surveys.edges import EdgeList, EdgeOptions, read_edges
-from tmesh.formats.trails.files import read_trails
-from tmesh.formats.trails.log import TrailLog
+from tmesh.support.lazy import import_on_demand
+
+if TYPE_CHECKING:
+    from tmesh.poses.logs.files import read_trails
+    from tmesh.poses.logs.log import TrailLog
+    from tmesh.poses.replay import read_log
+else:
+    __getattr__ = import_on_demand(__name__)
+
 
 __all__ = [
     "EdgeList",
@@ -35,3 +39,7 @@ __all__ = [
     "read_questions",
     "read_trails",
 ]
+
+
+def __dir__() -> list[str]:
+    return sorted({*globals(), *__all__})

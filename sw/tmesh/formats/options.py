@@ -6,10 +6,8 @@ from pathlib import Path
 
 from tmesh.formats.evidence.layouts import KINDS
 from tmesh.formats.evidence.rotations import ANGLE_UNITS
-from tmesh.fusion import Sensor
 from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES, check_tolerance
-from tmesh.fusion.trails.messages.drift import Drift
-from tmesh.support import checks
+from tmesh.support import checks, plugs
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -38,14 +36,14 @@ class ReadOptions:
     #: The columns to leave out, as names or patterns.
     ignore: Sequence[str] = ()
     #: For a map or trails: the noise. By default it is ``Sensor()``, or a graph's own.
-    sensor: Sensor | None = None
+    sensor: "plugs.Sensor | None" = None
     #: For a map: the direction against gravity, for each observer whose rows state none.
     up: Sequence[float] | None = None
     #: For a map: whether a table's targets that have an orientation and observe nothing are
     #: ``agents`` or ``landmarks``. By default, those named like the observers are agents.
     posed_targets: str | None = None
     #: For trails: the arguments of every `Trail`. By default, the file or `Trail` sets them.
-    drift: Drift | None = None
+    drift: "plugs.Drift | None" = None
     flat: bool | None = None
     antenna: Sequence[float] | None = None
     step: float | None = None

@@ -12,22 +12,30 @@ neither signatures nor networking. docs/fusion.md specifies it, and `tmesh.fusio
 to start reading.
 """
 
+from typing import TYPE_CHECKING
+
 from tmesh.fusion.attitude import Attitude
 from tmesh.fusion.choice import Choice
 from tmesh.fusion.direction import Direction
 from tmesh.fusion.frame_arrays import FoundFrames, find_frames
 from tmesh.fusion.frames import Frames
 from tmesh.fusion.kinds import KINDS, Evidence, check_device
-from tmesh.fusion.maps.atlas import Map
-from tmesh.fusion.maps.sightings import Sensor, Sightings
 from tmesh.fusion.offline import fuse
 from tmesh.fusion.point import Point
 from tmesh.fusion.reports import MAX_REPORT_BYTES, check_report, encode_evidence
 from tmesh.fusion.section import ARITHMETIC, Fused, collapse, early_value
-from tmesh.fusion.trails.frontend.trail import Trail
-from tmesh.fusion.trails.messages.drift import Drift
-from tmesh.fusion.trails.messages.encoded_map import Reason, TrailMap
 from tmesh.fusion.value import Value
+from tmesh.support.lazy import import_on_demand
+
+if TYPE_CHECKING:
+    from tmesh.poses.maps.atlas import Map
+    from tmesh.poses.maps.sightings import Sensor, Sightings
+    from tmesh.poses.trails.frontend.trail import Trail
+    from tmesh.poses.trails.messages.drift import Drift
+    from tmesh.poses.trails.messages.encoded_map import Reason, TrailMap
+else:
+    __getattr__ = import_on_demand(__name__)
+
 
 __all__ = [
     "ARITHMETIC",
@@ -57,3 +65,7 @@ __all__ = [
     "find_frames",
     "fuse",
 ]
+
+
+def __dir__() -> list[str]:
+    return sorted({*globals(), *__all__})

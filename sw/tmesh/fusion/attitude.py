@@ -5,11 +5,10 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from tmesh.core.golden import quaternions
 from tmesh.core.isa.opcodes import Opcode
-from tmesh.core.numeric import IntArray
+from tmesh.core.numeric import IntArray, quaternions
 from tmesh.fusion import rays, states
-from tmesh.fusion.interference import FramesValue, Mean, PureStateKind, check_frames
+from tmesh.fusion.robust_mean import FramesValue, Mean, PureStateKind, check_frames
 
 if TYPE_CHECKING:
     from scipy.spatial.transform import Rotation

@@ -7,11 +7,11 @@ the agents' frames into the common one.
 
 import numpy as np
 
-from tmesh.core.golden.sweeps import ColouredLinks
 from tmesh.core.isa.packets import AXES
 from tmesh.core.numeric import FloatArray, IntArray
+from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.fusion import states
-from tmesh.fusion.core import CountingCore
+from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.schedule import SWEEPS_PER_PROJECTION, plan_couplings
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.graph import Graph

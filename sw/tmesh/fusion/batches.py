@@ -12,16 +12,15 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from tmesh.core.golden import quaternions
-from tmesh.core.numeric import BoolArray, IntArray
+from tmesh.core.numeric import BoolArray, IntArray, quaternions
 from tmesh.fusion import rays, states
 from tmesh.fusion.attitude import Attitude, AttitudeKind
-from tmesh.fusion.core import BLOCKS, CountingCore
+from tmesh.fusion.counting import BLOCKS, CountingCore
 from tmesh.fusion.direction import Direction, DirectionKind
-from tmesh.fusion.interference import Mean, PureStateKind
 from tmesh.fusion.kind import Testimony
 from tmesh.fusion.kinds import Evidence, check_device
 from tmesh.fusion.offline import fuse
+from tmesh.fusion.robust_mean import Mean, PureStateKind
 from tmesh.fusion.section import Fused
 from tmesh.fusion.value import Value
 

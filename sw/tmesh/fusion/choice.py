@@ -10,7 +10,7 @@ import reprlib
 from collections import Counter
 from collections.abc import Iterable, Mapping
 
-from tmesh.fusion.core import CountingCore
+from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.encoding import Reader, encode_label, encode_varint, normalise_label, read_label
 from tmesh.fusion.kind import Diagnostics, Kind, Report, Testimony
 from tmesh.support import checks

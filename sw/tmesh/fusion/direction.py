@@ -5,11 +5,10 @@ import dataclasses
 import numpy as np
 import numpy.typing as npt
 
-from tmesh.core.golden import quaternions, series
 from tmesh.core.isa.opcodes import Opcode
-from tmesh.core.numeric import FloatArray, IntArray
+from tmesh.core.numeric import FloatArray, IntArray, quaternions, series
 from tmesh.fusion import rays, states
-from tmesh.fusion.interference import FramesValue, Mean, PureStateKind, check_frames
+from tmesh.fusion.robust_mean import FramesValue, Mean, PureStateKind, check_frames
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 

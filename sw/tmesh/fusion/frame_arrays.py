@@ -9,7 +9,7 @@ import numpy.typing as npt
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion import rays
-from tmesh.fusion.core import CountingCore
+from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.density.polish import weight_frames
 from tmesh.fusion.density.protocol import run_protocol
 from tmesh.fusion.frame_mesh import convert_tolerance, relate_frames

@@ -9,10 +9,9 @@ from collections.abc import Mapping
 
 import numpy as np
 
-from tmesh.core.golden import quaternions
-from tmesh.core.numeric import BoolArray, FloatArray, IntArray
+from tmesh.core.numeric import BoolArray, FloatArray, IntArray, quaternions
 from tmesh.fusion import rays
-from tmesh.fusion.core import CountingCore
+from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.kind import Diagnostics, Link, Testimony
 from tmesh.fusion.rays import Ray
 from tmesh.fusion.sheaf import motions

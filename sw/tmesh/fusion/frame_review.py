@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray
-from tmesh.fusion.core import CountingCore
+from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.density.gluing import MAX_HYPEREDGE
 from tmesh.fusion.density.interference import Candidate
 from tmesh.fusion.density.polish import weight_frames

@@ -14,13 +14,13 @@ import numpy as np
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.fusion import rays
-from tmesh.fusion.core import CountingCore
+from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.density.protocol import find_frames
 from tmesh.fusion.encoding import MAX_AGENTS, Reader, encode_varint
 from tmesh.fusion.frame_mesh import Alignment, RotationTable, build_mesh
 from tmesh.fusion.kind import Diagnostics, Kind, Link, Report, Testimony
 from tmesh.fusion.synchronisation import synchronise_frames
-from tmesh.support import checks
+from tmesh.support import checks, older
 from tmesh.support.errors import InvalidInput
 
 if TYPE_CHECKING:
@@ -136,9 +136,7 @@ class FramesKind(Kind[Frames, RotationTable, Alignment]):
     ) -> tuple[Alignment, Diagnostics]:
         (one_sided,) = testimony.options
         if core.arithmetic < 3:
-            from tmesh.legacy.frames.protocol import align_frames
-
-            return align_frames(testimony, bool(one_sided), core)
+            return older.align_frames(testimony, bool(one_sided), core)
         if not any(testimony.readings.values()):
             return Alignment({}), Diagnostics()
         mesh = build_mesh(testimony, bool(one_sided), core)

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Generic, TypeVar
 
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import FloatArray, IntArray
-from tmesh.fusion.core import CountingCore
+from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.encoding import Reader
 from tmesh.support.errors import InvalidInput
 

@@ -1,7 +1,8 @@
 """The registry of the kinds of question, such as trail, map and choice."""
 
-from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any, TypeAlias
+from collections import UserDict
+from collections.abc import Mapping, MutableMapping
+from typing import TYPE_CHECKING, Any, ForwardRef, TypeAlias
 
 from tmesh.core.config import core_config
 from tmesh.fusion.attitude import Attitude, AttitudeKind
@@ -10,47 +11,47 @@ from tmesh.fusion.direction import Direction, DirectionKind
 from tmesh.fusion.encoding import Reader
 from tmesh.fusion.frames import Frames, FramesKind
 from tmesh.fusion.kind import Kind
-from tmesh.fusion.maps.kind import MapKind
-from tmesh.fusion.maps.sightings import Sightings
 from tmesh.fusion.point import Point, PointKind
-from tmesh.fusion.trails.frontend.trail import Trail
-from tmesh.fusion.trails.kind import TrailKind
-from tmesh.fusion.trails.messages.report import TrailReport
-from tmesh.support import checks
+from tmesh.support import checks, plugs
 from tmesh.support.errors import InvalidInput, NotSupported
 
 if TYPE_CHECKING:
     from tmesh.core.devices import TensorCore
 
+    _PoseEvidence: TypeAlias = plugs.Trail | plugs.TrailReport | plugs.Sightings
+else:
+    _PoseEvidence = ForwardRef("plugs.Trail | plugs.TrailReport | plugs.Sightings", module=__name__)
+
 #: One agent's measurement. A plain mapping or label is a `Choice`.
 Evidence: TypeAlias = (
-    Trail
-    | TrailReport
-    | Sightings
-    | Choice
-    | Point
-    | Direction
-    | Attitude
-    | Frames
-    | Mapping[str, float]
-    | str
+    _PoseEvidence | Choice | Point | Direction | Attitude | Frames | Mapping[str, float] | str
 )
 
 AnyKind: TypeAlias = Kind[Any, Any, Any]
 
-#: The kinds by name.
-KINDS: dict[str, AnyKind] = {
-    kind.name: kind
-    for kind in (
-        ChoiceKind(),
-        PointKind(),
-        DirectionKind(),
-        AttitudeKind(),
-        FramesKind(),
-        MapKind(),
-        TrailKind(),
-    )
-}
+#: The first byte of a trail's report, which a relay tells without loading the kind.
+TRAIL_CODE = 129
+
+
+class _Kinds(UserDict[str, Any]):
+    """Kinds by name. One given by its name in `plugs` is loaded when it is looked up."""
+
+    def __getitem__(self, name: str) -> AnyKind:
+        if isinstance(kind := self.data[name], str):
+            kind = self.data[name] = getattr(plugs, kind)()
+        return kind
+
+
+#: The kinds by name. Those of poses come last, so that a search for another kind never loads them.
+KINDS: MutableMapping[str, AnyKind] = _Kinds(
+    choice=ChoiceKind(),
+    point=PointKind(),
+    direction=DirectionKind(),
+    attitude=AttitudeKind(),
+    frames=FramesKind(),
+    map="MapKind",
+    trail="TrailKind",
+)
 
 
 def read_kind(reader: Reader) -> AnyKind:

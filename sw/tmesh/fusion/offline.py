@@ -1,9 +1,8 @@
 """`tmesh.fuse`: the result that a swarm would certify, without keys or a network."""
 
 import contextlib
-import dataclasses
 import logging
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -11,12 +10,9 @@ from tmesh.core.config import ARITHMETICS, CoreConfig, core_config
 from tmesh.fusion.frame_review import correct_frames, describe_check, explain_frames
 from tmesh.fusion.frames import ENGINE, MAX_NEIGHBOURS, Frames, check_size
 from tmesh.fusion.kinds import KINDS, Evidence, check_device
-from tmesh.fusion.maps.kind import MapKind
-from tmesh.fusion.reports import Decoded, round_evidence
+from tmesh.fusion.reports import round_evidence
 from tmesh.fusion.section import Fused, check_swarm, collapse_decoded
-from tmesh.fusion.trails.messages.checkpoint import decode_checkpoint, mark_private
-from tmesh.fusion.trails.messages.report import MILLI
-from tmesh.support import checks
+from tmesh.support import checks, plugs
 from tmesh.support.errors import InvalidInput, NotSupported
 from tmesh.support.progress import report_stage
 
@@ -87,7 +83,7 @@ def fuse(
     reports = round_evidence(entries)
     names = {kind.name for kind, _ in reports.values()}
     kind = names.pop() if len(names) == 1 else None
-    checkpoint = None if previous is None else _check_previous(previous, reports, len(entries))
+    checkpoint = None if previous is None else plugs.check_previous(previous, reports, len(entries))
     is_bare = device is None and config is None and arithmetic is None
     with contextlib.ExitStack() as stack:
         if not isinstance(device, TensorCore):
@@ -104,7 +100,7 @@ def fuse(
             check_device(kind, device)  # the collapse would bypass it in silence
         collapse = partial(collapse_decoded, reports, len(entries), faults, device, trace)
         if previous and checkpoint and len(reports) <= faults:
-            return _track_privately(collapse, frozenset(reports), previous)
+            return plugs.track_privately(collapse, frozenset(reports), previous)
         if kind == "frames" and device.config.arithmetic < 4:
             report_stage(f"arithmetic {device.config.arithmetic}", 0)
         fused = collapse(checkpoint)
@@ -116,20 +112,6 @@ def fuse(
     if finding := describe_check(fused, range(len(entries))):
         log.warning(finding)
     return fused
-
-
-def _track_privately(
-    collapse: Callable[[bytes], Fused], group: frozenset[int], previous: Fused
-) -> Fused:
-    """Let a `group` of at most f robots follow a checkpoint of its own, as in a stream.
-
-    They may all be lying, so the swarm's checkpoint stays as it is until more robots report.
-    """
-    members, own = previous._private or (frozenset(), b"")
-    is_same = bool(own) and group <= members
-    fused = collapse(mark_private(own if is_same else previous.checkpoint))
-    private = (members if is_same else group, fused.checkpoint)
-    return dataclasses.replace(fused, checkpoint=previous.checkpoint, _private=private)
 
 
 def choose_config(
@@ -152,35 +134,12 @@ def choose_config(
     if config is None and kind and KINDS[kind].config:
         return KINDS[kind].config
     if config is None and arithmetic == 3:
-        return MapKind.config
+        return KINDS["map"].config
     if config is None and (arithmetic == 4 or (arithmetic is None and neighbours > MAX_NEIGHBOURS)):
         return ENGINE
     if arithmetic is None:
         return config
     return core_config("default" if config is None else config).with_arithmetic(arithmetic)
-
-
-def _check_previous(previous: object, reports: Decoded, agents: int) -> bytes | None:
-    """Return the checkpoint of `previous`, if it has one. Refuse one that cannot fit `reports`."""
-    if not isinstance(previous, Fused):
-        raise InvalidInput(f"previous must be a result of fuse, not a {type(previous).__name__}")
-    trails = {i: report.reading for i, (kind, report) in reports.items() if kind.name == "trail"}
-    if reports and not trails:
-        raise InvalidInput("previous: only trails can be tracked, and the evidence has none")
-    if not previous.checkpoint:
-        if previous.kind not in ("", "trail"):
-            raise InvalidInput(f"previous must be a result of trails, not of a {previous.kind}")
-        return None
-    times = decode_checkpoint(previous.checkpoint).times
-    if max(times) >= agents:
-        raise InvalidInput(
-            f"previous has agent {max(times)}, but the evidence has {agents} entries; "
-            "give None for an absent robot"
-        )
-    leads = (times[i] - trail.times.item(-1) for i, trail in trails.items() if i in times)
-    if (first := next(leads, 0)) > 0 and (lead := min([first, *leads])) > 0:
-        raise InvalidInput(f"previous is {lead / MILLI:g} s newer than the trails")
-    return previous.checkpoint
 
 
 def _check_arithmetic(kind: str | None, arithmetic: int | None) -> int | None:

@@ -10,42 +10,26 @@ from tmesh.fusion.choice import Choice
 from tmesh.fusion.direction import Direction
 from tmesh.fusion.frames import Frames
 from tmesh.fusion.kinds import KINDS, Evidence
-from tmesh.fusion.maps.atlas import Map
-from tmesh.fusion.maps.plain import (
-    describe_atlas,
-    describe_map,
-    describe_sightings,
-    parse_sightings,
-)
-from tmesh.fusion.maps.sightings import Sightings
 from tmesh.fusion.point import Point
 from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES, describe_rotation, parse_rotation
-from tmesh.fusion.trails.frontend.trail import Trail
-from tmesh.fusion.trails.messages.encoded_map import TrailMap
-from tmesh.fusion.trails.messages.report import TrailReport
-from tmesh.fusion.trails.plain import (
-    TrailLines,
-    describe_chart,
-    describe_trail,
-    describe_trail_map,
-    parse_trail,
-)
 from tmesh.fusion.value import Value
-from tmesh.support import checks
+from tmesh.support import checks, plugs
 from tmesh.support.errors import InvalidInput
 
 
 def to_plain(result: Any) -> Any:
     """Convert a result (map, label, array, rotation, or rotations by agent) to JSON types."""
-    if isinstance(result, TrailMap):
-        return describe_trail_map(result)
-    if isinstance(result, Map):
-        return describe_map(result)
+    if result is None or isinstance(result, str):
+        return result
     if isinstance(result, Mapping):
         return {str(agent): to_plain(frame) for agent, frame in result.items()}
     if hasattr(result, "as_quat"):
         return describe_rotation(result)
-    return result.tolist() if isinstance(result, np.ndarray) else result
+    if isinstance(result, np.ndarray):
+        return result.tolist()
+    if isinstance(result, plugs.TrailMap):
+        return plugs.describe_trail_map(result)
+    return plugs.describe_map(result) if isinstance(result, plugs.Map) else result
 
 
 def describe_value(value: Value) -> dict[str, Any]:
@@ -56,8 +40,13 @@ def describe_value(value: Value) -> dict[str, Any]:
     flags = {"backed": value.backed, "contested": value.contested, "ambiguous": value.ambiguous}
     if value.kind == "trail":
         reasons = {str(agent): reason.value for agent, reason in value.reasons.items()}
-        return {"kind": "trail", "value": describe_chart(value.answer), **flags, "reasons": reasons}
-    plain = describe_atlas(value.answer) if value.kind == "map" else to_plain(value.result)
+        return {
+            "kind": "trail",
+            "value": plugs.describe_chart(value.answer),
+            **flags,
+            "reasons": reasons,
+        }
+    plain = plugs.describe_atlas(value.answer) if value.kind == "map" else to_plain(value.result)
     return {"kind": value.kind, "value": plain, **flags}
 
 
@@ -70,10 +59,10 @@ def describe_evidence(evidence: Evidence | None) -> dict[str, Any]:
     match evidence:
         case None:
             return {"evidence": None}
-        case Trail() | TrailReport():
-            return {"kind": "trail", "evidence": describe_trail(evidence)}
-        case Sightings():
-            return {"kind": "map", "evidence": describe_sightings(evidence)}
+        case plugs.Trail() | plugs.TrailReport():
+            return {"kind": "trail", "evidence": plugs.describe_trail(evidence)}
+        case plugs.Sightings():
+            return {"kind": "map", "evidence": plugs.describe_sightings(evidence)}
         case Point():
             return {"kind": "point", "evidence": list(evidence.coordinates)}
         case Frames():
@@ -101,7 +90,9 @@ def read_weights(choice: Choice | Mapping[str, float] | str) -> dict[str, float]
     return dict(zip(labels, weights.values(), strict=True))
 
 
-def parse_evidence(fields: Mapping[str, Any], lines: TrailLines | None = None) -> Evidence | None:
+def parse_evidence(
+    fields: Mapping[str, Any], lines: "plugs.TrailLines | None" = None
+) -> Evidence | None:
     """Build evidence from the JSON object `fields`, in which only the key `evidence` is required.
 
     - evidence: the measurement. If it is null, the agent abstains, and the result is None.
@@ -127,9 +118,9 @@ def parse_evidence(fields: Mapping[str, Any], lines: TrailLines | None = None) -
     if kind == "choice":
         return read_weights(data)
     if kind == "trail":
-        return parse_trail(data) if lines is None else lines.parse(data)
+        return plugs.parse_trail(data) if lines is None else lines.parse(data)
     if kind == "map":
-        return parse_sightings(data)
+        return plugs.parse_sightings(data)
     if kind == "point":
         return Point(data)
     if kind == "direction":

@@ -13,7 +13,7 @@ import numpy as np
 import numpy.typing as npt
 
 from tmesh.core.numeric import FloatArray
-from tmesh.fusion.core import CountingCore
+from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.encoding import Reader
 from tmesh.fusion.kind import Diagnostics, Kind, Report, Testimony
 from tmesh.support import checks

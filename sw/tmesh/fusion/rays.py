@@ -15,9 +15,8 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from tmesh.core.golden import quaternions
-from tmesh.core.golden.series import DEGREE, HALF_TURN
-from tmesh.core.numeric import FloatArray, IntArray
+from tmesh.core.numeric import FloatArray, IntArray, quaternions
+from tmesh.core.numeric.series import DEGREE, HALF_TURN
 from tmesh.fusion.encoding import Reader
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput

@@ -9,7 +9,7 @@ from typing import Any
 from tmesh.fusion.choice import Choice
 from tmesh.fusion.encoding import MAX_AGENTS, Reader
 from tmesh.fusion.kind import Report
-from tmesh.fusion.kinds import KINDS, AnyKind, Evidence, read_kind
+from tmesh.fusion.kinds import KINDS, TRAIL_CODE, AnyKind, Evidence, read_kind
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 
@@ -24,7 +24,7 @@ MAX_REPORT_BYTES = 60_000
 _CACHED_REPORTS, _MAX_CACHED_BYTES = 4096, 384
 
 # Trails are longer and slow to read. This cache holds three ticks of 160 robots, in at most 20 MB.
-_CACHED_TRAILS, _TRAIL_CODE = 512, bytes([KINDS["trail"].code])
+_CACHED_TRAILS, _TRAIL_CODE = 512, bytes([TRAIL_CODE])
 
 
 def encode_evidence(evidence: Evidence | None, author: int) -> bytes:
@@ -56,10 +56,15 @@ def round_evidence(evidence: Sequence[Evidence | None]) -> Decoded:
     """
     rounded: Decoded = {}
     examples = {type(entry): entry for entry in evidence}  # a kind accepts whole types
-    for kind in KINDS.values():
-        types = {own for own, entry in examples.items() if kind.accepts(entry)}
-        batch = types and {i: entry for i, entry in enumerate(evidence) if type(entry) in types}
-        if batch and (reports := kind.round_batch([*batch.values()])):
+    kinds = {
+        own: next((kind.name for kind in KINDS.values() if kind.accepts(entry)), None)
+        for own, entry in examples.items()
+        if not isinstance(entry, str | Mapping | None)
+    }
+    for name in filter(None, dict.fromkeys(kinds.values())):
+        kind = KINDS[name]
+        batch = {i: entry for i, entry in enumerate(evidence) if kinds.get(type(entry)) == name}
+        if reports := kind.round_batch([*batch.values()]):
             rounded |= {agent: (kind, report) for agent, report in zip(batch, reports, strict=True)}
     for agent, entry in enumerate(evidence):
         try:

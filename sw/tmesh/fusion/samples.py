@@ -8,19 +8,17 @@ docs/fusion-vectors.json.
 import itertools
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
-import numpy as np
-from scipy.spatial.transform import RigidTransform, Rotation
+from scipy.spatial.transform import Rotation
 
 from tmesh.fusion.attitude import Attitude
 from tmesh.fusion.direction import Direction
 from tmesh.fusion.frames import Frames
 from tmesh.fusion.kinds import Evidence
-from tmesh.fusion.maps.sightings import Sightings
 from tmesh.fusion.reports import encode_evidence
 from tmesh.fusion.section import collapse
-from tmesh.fusion.trails.sample import record_sample
+from tmesh.support import plugs
 
 if TYPE_CHECKING:
     from tmesh.core.devices import TensorCore
@@ -46,7 +44,7 @@ class SampleSwarm(NamedTuple):
 
 def compile_trail_reader() -> None:
     """Compile the kernels that read a trail's report, without those that fuse it."""
-    encode_evidence(record_sample()[0], 0)
+    encode_evidence(plugs.record_sample()[0], 0)
 
 
 def _state_directions() -> list[Direction]:
@@ -78,30 +76,6 @@ def _state_sequence() -> list[Frames]:
     return [Frames(stated, one_sided=True) for stated in links]
 
 
-def _state_sightings(*, anchored: bool) -> list[Sightings]:
-    """Return five views with small errors, in which agent 3 lies about half of what it sees."""
-    places = np.array(
-        [[0, 0, 0], [9, 1, 2], [2, 8, 1], [10, 9, 3], [5, 4, 6], [5, 3, 0], [14, 2, 1]]
-    )
-    turns = [Rotation.from_quat([i, 2 - i, i * i, 3]) for i in range(5)]
-    views = []
-    for i, turn in enumerate(turns):
-        seen: dict[Any, Any] = {}
-        for j, key in enumerate([*range(5), "pad", "mast"]):
-            error = np.array([i - j, j % 3, 1]) / 100 + (4 * j if i == 3 and j % 2 == 0 else 0)
-            seen[key] = turn.inv().apply(places[j] - places[i]) + error
-        del seen[i]
-        if anchored and i:
-            seen[i - 1] = RigidTransform.from_components(seen[i - 1], turn.inv() * turns[i - 1])
-        # Two parts of one `up` are equal. Unrounded, the processor's last bit would break that tie.
-        up = turn.inv().apply([0, 0, 1]).round(9)
-        position = 10 * (i == 1) + places[i] + [4e5, 5e6, i / 4]
-        views.append(
-            Sightings(seen, None, up, position, {"pad": 0.1}) if anchored else Sightings(seen)
-        )
-    return views
-
-
 SAMPLES = {
     "direction": SampleSwarm(_state_directions, 4 * ("011b0ba88cea4790",)),
     "attitude": SampleSwarm(_state_attitudes, ("7186d95fc3359568", *3 * ("2c4a3a3755b78a50",))),
@@ -109,11 +83,13 @@ SAMPLES = {
         _state_links,
         ("2b17fcdcb24a8bbf", "dc5d3d312f313a57", "d59709b07288df2f", "bd49430be90f98a1"),
     ),
-    "map": SampleSwarm(partial(_state_sightings, anchored=False), 4 * ("d00b03aa41873e59",)),
+    "map": SampleSwarm(partial(plugs.sight_sample, anchored=False), 4 * ("d00b03aa41873e59",)),
     "anchored map": SampleSwarm(
-        partial(_state_sightings, anchored=True), 4 * ("4eed4bf42c98a495",)
+        partial(plugs.sight_sample, anchored=True), 4 * ("4eed4bf42c98a495",)
     ),
-    "trail": SampleSwarm(record_sample, 4 * ("c78f29f30cfc1822",), partial(record_sample, 18)),
+    "trail": SampleSwarm(
+        plugs.record_sample, 4 * ("c78f29f30cfc1822",), partial(plugs.record_sample, 18)
+    ),
 }
 
 #: Frames on hyperedges, which only arithmetic 4 has.

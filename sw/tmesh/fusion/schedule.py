@@ -9,9 +9,8 @@ import math
 
 import numpy as np
 
-from tmesh.core.golden import quaternions, series
 from tmesh.core.isa.packets import AXES
-from tmesh.core.numeric import IntArray, round_shift
+from tmesh.core.numeric import IntArray, quaternions, round_shift, series
 from tmesh.fusion.sheaf.graph import Graph
 
 #: Sweeps for each link of the diameter, before the division by the agents' degree.

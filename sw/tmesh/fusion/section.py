@@ -8,14 +8,13 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
 from tmesh.fusion.choice import count_favourites
-from tmesh.fusion.core import BLOCKS, CountingCore
+from tmesh.fusion.counting import BLOCKS, CountingCore
 from tmesh.fusion.encoding import MAX_AGENTS
 from tmesh.fusion.kind import Diagnostics, Report, Testimony
 from tmesh.fusion.kinds import KINDS, check_device, has_arithmetic
 from tmesh.fusion.reports import Decoded, decode_report
-from tmesh.fusion.trails.messages.encoded_map import Reason
 from tmesh.fusion.value import NO_WITNESSES, Value
-from tmesh.support import checks
+from tmesh.support import checks, plugs
 from tmesh.support.errors import InvalidInput
 
 if TYPE_CHECKING:
@@ -66,7 +65,7 @@ class Fused(Diagnostics):
         return self.verdict.result
 
     @property
-    def reasons(self) -> Mapping[int, Reason]:
+    def reasons(self) -> "Mapping[int, plugs.Reason]":
         """For trails, why each witness without a pose has none. Frames have `withheld`."""
         return self.verdict.reasons
 

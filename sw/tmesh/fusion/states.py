@@ -1,16 +1,16 @@
 """Directions and rotations as density matrices, and back.
 
-Vectors and quaternions have the format of `tmesh.core.golden.quaternions`. Matrices have that of
-`tmesh.core.golden.fixed`: integers with a last axis for the real and imaginary part.
+Vectors and quaternions have the format of `tmesh.core.numeric.quaternions`. Matrices have that of
+`tmesh.core.tensor.golden.fixed`: integers with a last axis for the real and imaginary part.
 """
 
 import functools
 
 import numpy as np
 
-from tmesh.core.golden import entropy, fixed, quaternions, series
-from tmesh.core.golden.cordic import CordicFormat
-from tmesh.core.numeric import FloatArray, IntArray, round_shift
+from tmesh.core.numeric import FloatArray, IntArray, quaternions, round_shift, series
+from tmesh.core.tensor.golden import entropy, fixed
+from tmesh.core.tensor.golden.cordic import CordicFormat
 
 #: The least entropy limit in steps of 2⁻ᶠ, which is 0.001 nat at f = 16. Rounding alone gives a
 #: pure state up to a third of this entropy.

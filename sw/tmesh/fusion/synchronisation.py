@@ -18,7 +18,7 @@ import numpy as np
 from tmesh.core.numeric import FloatArray
 from tmesh.fusion import states
 from tmesh.fusion.averaging import Trace, average_rotations, measure_entropies
-from tmesh.fusion.core import CountingCore
+from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.frame_mesh import Alignment, FrameMesh, RotationTable
 from tmesh.fusion.kind import Diagnostics, Testimony
 from tmesh.fusion.sheaf.doubt import is_unconfirmed, weigh_doubt

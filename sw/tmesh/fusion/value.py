@@ -8,10 +8,9 @@ from typing import Any, Self
 
 from tmesh.core.numeric import IntArray
 from tmesh.fusion.encoding import Reader
-from tmesh.fusion.interference import check_frames
 from tmesh.fusion.kinds import KINDS, AnyKind, read_kind
-from tmesh.fusion.trails.messages.encoded_map import Chart, Reason
-from tmesh.support import checks
+from tmesh.fusion.robust_mean import check_frames
+from tmesh.support import checks, plugs
 from tmesh.support.errors import InvalidInput
 
 #: The encoded value of a section without witnesses.
@@ -64,19 +63,19 @@ class Value:
         return bool(self.kind) and KINDS[self.kind].is_ambiguous(self.answer)
 
     @property
-    def reasons(self) -> Mapping[int, Reason]:
+    def reasons(self) -> "Mapping[int, plugs.Reason]":
         """For trails, why each witness without a pose has none. It is empty for other kinds."""
-        return dict(self.answer.reasons) if isinstance(self.answer, Chart) else {}
+        return dict(self.answer.reasons) if self.kind == "trail" else {}
 
     @property
     def checkpoint(self) -> bytes:
         """For a tick of trails that advanced the track, the filter's new state; else empty."""
-        return self.answer.checkpoint if isinstance(self.answer, Chart) else b""
+        return self.answer.checkpoint if self.kind == "trail" else b""
 
     @property
     def track(self) -> str | None:
         """For trails, `TrailMap.track`. A track keeps its name through ticks without any pose."""
-        return self.answer.track if isinstance(self.answer, Chart) else None
+        return self.answer.track if self.kind == "trail" else None
 
     @functools.cached_property
     def digest(self) -> bytes:

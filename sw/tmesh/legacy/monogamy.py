@@ -8,8 +8,9 @@ of one vote is real: it prevents a double spend, and the protocol enforces it wi
 import numpy as np
 import numpy.typing as npt
 
-from tmesh.core.devices import Device, operands
+from tmesh.core.devices import Device
 from tmesh.core.numeric import ComplexArray, FloatArray, IntArray
+from tmesh.core.tensor import operands
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 

@@ -4,10 +4,10 @@ import collections
 import math
 from typing import Any
 
-from tmesh.fusion.trails.frontend import cells, odometry
-from tmesh.fusion.trails.frontend.keyframe_table import KeyframeTable
-from tmesh.fusion.trails.frontend.trail import Trail
-from tmesh.fusion.trails.messages.report import MILLI
+from tmesh.poses.trails.frontend import cells, odometry
+from tmesh.poses.trails.frontend.keyframe_table import KeyframeTable
+from tmesh.poses.trails.frontend.trail import Trail
+from tmesh.poses.trails.messages.report import MILLI
 
 #: A keyframe with its measurements. 0.4.0 has no delays.
 PackedInstant = collections.namedtuple(

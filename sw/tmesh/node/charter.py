@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 from functools import cached_property
-from typing import TYPE_CHECKING, Annotated, Any, Self
+from typing import Annotated, Any, Self
 
 from pydantic import (
     BeforeValidator,
@@ -15,10 +15,8 @@ from pydantic import (
 
 from tmesh.consensus.genesis import SectionRules
 from tmesh.node.protocols import load_rounds
+from tmesh.support import older
 from tmesh.support.settings import Settings
-
-if TYPE_CHECKING:
-    from tmesh.legacy.rounds.rules import SwarmRules
 
 #: The default of the table `rules`, which every swarm file has and only *rounds* obeys.
 ROUNDS_TABLE: Mapping[str, Any] = {
@@ -59,7 +57,7 @@ class Charter(Settings):
     """Rules of *sections*."""
 
     @cached_property
-    def rules(self) -> "SwarmRules":
+    def rules(self) -> "older.SwarmRules":
         """The rules of *rounds*. A swarm of *sections* repeats its `beat` and `f` here."""
         return load_rounds().rules_type.model_validate(dict(self.rounds_table))
 

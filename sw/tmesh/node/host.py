@@ -9,7 +9,7 @@ import reprlib
 from collections import deque
 from collections.abc import AsyncGenerator, Callable, Iterable, Iterator, Mapping
 from functools import partial
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any, TypeVar
 
 from tmesh.consensus.finality import Certificate, ValueCertificate
 from tmesh.consensus.finality.labels import check_labels
@@ -29,11 +29,9 @@ from tmesh.node.storage.archive import Archive
 from tmesh.node.storage.beliefs import Beliefs
 from tmesh.node.storage.journal import Journal
 from tmesh.node.storage.records import Records
+from tmesh.support import older
 from tmesh.support.errors import FileError, InvalidInput, NotSupported, TMeshError
 from tmesh.support.text import escape_controls
-
-if TYPE_CHECKING:
-    from tmesh.legacy.rounds.decision import Decision
 
 log = logging.getLogger("tmesh.node")
 
@@ -158,7 +156,7 @@ class Host(abc.ABC):
         """Wait for a slot's certificate. Raises `LinkError` if the node stops."""
 
     @abc.abstractmethod
-    async def wait_decision(self, decision: "Decision") -> Certificate:
+    async def wait_decision(self, decision: "older.Decision") -> Certificate:
         """Wait for a slot's certificate, with the labels of `decision` if that is possible."""
 
     @abc.abstractmethod

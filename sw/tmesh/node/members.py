@@ -4,7 +4,7 @@ import logging
 from collections.abc import Callable, Iterator, Sequence
 from functools import cached_property, partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, Any, Self, TypeAlias
+from typing import Annotated, Any, Self, TypeAlias
 
 from pydantic import Field
 
@@ -22,9 +22,6 @@ from tmesh.support.errors import InvalidCertificate, InvalidInput
 from tmesh.support.files import write_text
 from tmesh.support.settings import read_json, within
 
-if TYPE_CHECKING:
-    from tmesh.legacy.rounds.rules import SwarmRules
-
 log = logging.getLogger("tmesh.node")
 
 #: The most bytes of a swarm file.
@@ -35,7 +32,7 @@ LARGEST = 1 << 26
 MAX_SENT_VALUES = 1 << 15
 
 #: The rules of either protocol. Their type selects the protocol.
-ProtocolRules: TypeAlias = "SectionRules | SwarmRules"
+ProtocolRules: TypeAlias = "SectionRules | older.SwarmRules"
 
 
 # Other nodes send swarm files, and the errors of a long list would take seconds: hence `fail_fast`.

@@ -6,7 +6,7 @@ import logging
 import math
 from collections.abc import AsyncGenerator, Iterable, Iterator, Mapping, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Any, NoReturn
+from typing import Any, NoReturn
 
 import cbor2
 
@@ -26,10 +26,8 @@ from tmesh.node.network.envelope import Envelope, Subject
 from tmesh.node.network.parts import LARGEST
 from tmesh.node.network.reach import Reach
 from tmesh.node.network.transport import MAX_COST
+from tmesh.support import older
 from tmesh.support.errors import InvalidInput
-
-if TYPE_CHECKING:
-    from tmesh.legacy.rounds.decision import Decision
 
 log = logging.getLogger("tmesh.node")
 
@@ -90,7 +88,7 @@ class MeshHost(Host):
     async def wait_final(self, slot: Slot, labels: Sequence[str] = ()) -> Certificate:
         return await self._wait_for(slot, partial(self._find_final, slot, labels))
 
-    async def wait_decision(self, decision: "Decision") -> Certificate:
+    async def wait_decision(self, decision: "older.Decision") -> Certificate:
         return await self.wait_final(decision.slot, decision.labels)
 
     async def amend(self, proposal: Swarm) -> Certificate:

@@ -9,14 +9,13 @@ import time
 import weakref
 from collections.abc import AsyncGenerator, Iterable
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Literal, Self
+from typing import Any, Literal, Self
 
 from tmesh.consensus.finality import Certificate
 from tmesh.consensus.finality.slot import SUCCESSION, Slot
 from tmesh.consensus.sections import Provisional
 from tmesh.consensus.streams import StreamName
 from tmesh.fusion import Evidence
-from tmesh.fusion.trails.frontend.trail import take_snapshot
 from tmesh.node.cards import link_key
 from tmesh.node.handover.heritage import check_not_sealed
 from tmesh.node.home import Home
@@ -33,10 +32,8 @@ from tmesh.node.storage.beliefs import describe_limits
 from tmesh.node.streams.recording import RECORD_BYTES, Recorder
 from tmesh.node.streams.stream import Stream
 from tmesh.node.streams.ticks import check_max_age
+from tmesh.support import older, plugs
 from tmesh.support.errors import InvalidInput, LinkError, NotSupported, TMeshError
-
-if TYPE_CHECKING:
-    from tmesh.legacy.rounds.decision import Decision
 
 log = logging.getLogger("tmesh.node")
 
@@ -147,7 +144,7 @@ class Node:
         Any member can spend the resource's numbers on this evidence. The belief therefore can end
         after `max_age` seconds, and cover only `numbers`. Raises `InvalidInput` for a bad argument.
         """
-        evidence = take_snapshot(evidence)
+        evidence = plugs.take_snapshot(evidence)
         list_labels(evidence)  # bad labels fail now, and not at the start
         self._name_slot(resource)
         limits = describe_limits(max_age, numbers)
@@ -193,7 +190,7 @@ class Node:
         InvalidInput
             For bad evidence, or a resource of a team without this node.
         """
-        begin, evidence = time.monotonic(), take_snapshot(evidence)
+        begin, evidence = time.monotonic(), plugs.take_snapshot(evidence)
         if number == "next":
             certificate = await self._host.decide_next(self._name_slot(resource).resource, evidence)
         else:
@@ -279,7 +276,7 @@ class Node:
             raise InvalidInput("swarm: it does not replace the present one")
         return await self._host.amend(proposal)
 
-    async def final(self, decision: "str | Decision", number: int = 0) -> Certificate:
+    async def final(self, decision: "str | older.Decision", number: int = 0) -> Certificate:
         """Wait for a slot's certificate, without submitting evidence or an abstention.
 
         `decision` is the slot's resource. It may instead be the result of `Node.decision`.
@@ -288,7 +285,9 @@ class Node:
             return await self._host.wait_final(self._name_slot(decision, number))
         return await self._host.wait_decision(decision)
 
-    def decision(self, resource: str, outcomes: Iterable[str] = (), number: int = 0) -> "Decision":
+    def decision(
+        self, resource: str, outcomes: Iterable[str] = (), number: int = 0
+    ) -> "older.Decision":
         """Describe a slot and its `outcomes` as *rounds* does, for `Node.final`."""
         slot = self._name_slot(resource, number)
         return load_rounds().build_decision(self._home.swarm.genesis, slot, outcomes)

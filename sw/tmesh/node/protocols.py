@@ -16,9 +16,9 @@ from tmesh.consensus.sections.records import Content, JournalEntry
 from tmesh.core.config import CoreConfig
 from tmesh.fusion import Value
 from tmesh.node.warm_up import compile_fusion
+from tmesh.support import older
 
 if TYPE_CHECKING:
-    from tmesh.legacy.rounds.node_protocol import Rounds
     from tmesh.node.host import Host
 
 
@@ -151,8 +151,6 @@ def find_writing_protocol(records: Sequence[bytes]) -> type[NodeProtocol]:
     return load_rounds() if records and records[0][:1] < bytes([min(Content)]) else Sections
 
 
-def load_rounds() -> "type[Rounds]":
+def load_rounds() -> "type[older.Rounds]":
     """Import the protocol *rounds*, for its swarms, its stored data or its released arguments."""
-    from tmesh.legacy.rounds.node_protocol import Rounds
-
-    return Rounds
+    return older.Rounds

@@ -44,7 +44,6 @@ from tmesh.fusion import (
 )
 from tmesh.fusion.reports import is_trail
 from tmesh.fusion.section import measure_spread
-from tmesh.fusion.trails.frontend.trail import take_snapshot
 from tmesh.node.collapser import CollapseQueue, Collapser
 from tmesh.node.faults import build_sections_adversary
 from tmesh.node.feeds import Feed
@@ -59,6 +58,7 @@ from tmesh.node.network.multicast import Multicast
 from tmesh.node.own_frame import OwnFrame, find_mismatch
 from tmesh.node.storage.archive import Archive
 from tmesh.node.streams.host import StreamHost
+from tmesh.support import plugs
 from tmesh.support.errors import InvalidInput
 
 log = logging.getLogger("tmesh.node")
@@ -276,7 +276,7 @@ class SectionsHost(MeshHost):
         has_stated = slot not in self._delayed and self.agent.find_report(slot) is not None
         if self._kernels.is_ready or not is_decider or not needs_kernels or has_stated:
             return state(slot, evidence)
-        snapshot = take_snapshot(evidence)
+        snapshot = plugs.take_snapshot(evidence)
 
         def resume() -> None:
             self._delayed.discard(slot)

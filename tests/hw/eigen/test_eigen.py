@@ -5,7 +5,7 @@ from collections.abc import Callable
 import numpy as np
 import pytest
 
-from tmesh.core.golden import jacobi
+from tmesh.core.tensor.golden import jacobi
 from tmesh_hw.eigen import HermitianJacobi
 from tmesh_hw.legacy.ring.schedule import Schedule, operations
 from tmesh_sim.batches import check, check_clocks, verilated

@@ -7,9 +7,9 @@ import pytest
 from amaranth.sim import Simulator
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.golden import fixed
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import IntArray
+from tmesh.core.tensor.golden import fixed
 from tmesh_hw.eigen.eigensystem import Eigensystem
 from tmesh_sim.payload_rows import fields, pack, unpack
 

@@ -10,12 +10,12 @@ from tmesh import CoreConfig, Device, fuse, open_device
 from tmesh.core.config import CONFIGS
 from tmesh.core.devices.client import EngineClient
 from tmesh.core.devices.engine import EngineDevice
-from tmesh.core.golden.engine import EngineModel
-from tmesh.core.golden.spectra import pack_records
-from tmesh.core.golden.sweeps import ColouredLinks
+from tmesh.core.devices.golden_engine import EngineModel
+from tmesh.core.geometry.commands import BATCH
+from tmesh.core.geometry.golden.spectra import pack_records
 from tmesh.core.isa.commands import GEOMETRY, Command
 from tmesh.core.isa.packets import Status
-from tmesh.core.isa.spectra import BATCH
+from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh_lab.experiments.worlds import draw_world
 from tmesh_sim.batches import STALLS
 from tmesh_sim.board import SimulatedBoard

@@ -47,4 +47,4 @@ print(*sorted(name for name in sys.modules if ".legacy." in name))
 def test_the_tensor_engine_computes_without_legacy_code() -> None:
     """`import tmesh` always loads the table of old paths."""
     loaded = subprocess.check_output([sys.executable, "-c", USE], text=True).split()
-    assert loaded == ["tmesh.legacy.importer", "tmesh.legacy.old_paths"]
+    assert loaded == ["tmesh.support.importer", "tmesh.support.old_paths"]

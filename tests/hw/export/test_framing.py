@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.golden.engine import EngineModel
+from tmesh.core.devices.golden_engine import EngineModel
 from tmesh.core.isa.commands import Command
 from tmesh_hw.catalogue import block, blocks
 from tmesh_hw.engine import Engine

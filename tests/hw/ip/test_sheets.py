@@ -12,10 +12,10 @@ import pytest
 from amaranth.lib import data
 from scipy.spatial.transform import Rotation
 
-from tmesh.core.golden import jacobi
-from tmesh.core.golden.align import align
-from tmesh.core.golden.quads import pack_hermitian
-from tmesh.core.golden.relax import mix_seed
+from tmesh.core.geometry.golden.align import align
+from tmesh.core.relax.golden.relax import mix_seed
+from tmesh.core.tensor.golden import jacobi
+from tmesh.core.tensor.golden.quads import pack_hermitian
 from tmesh_hw.catalogue import block, blocks
 from tmesh_hw.export import simulation_verilog
 from tmesh_hw.ip.data_sheet import describe_function

@@ -10,7 +10,7 @@ import pytest
 from tests.hw.ip.test_design import run
 from tmesh.cli import main
 from tmesh.core.config import CONFIGS
-from tmesh.core.golden.engine import EngineModel
+from tmesh.core.devices.golden_engine import EngineModel
 from tmesh.core.isa.commands import TENSOR, Command
 from tmesh_hw.ip.design import FILES, Design
 from tmesh_hw.ip.tensor import TENSOR_BLOCKS

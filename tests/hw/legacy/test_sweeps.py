@@ -11,10 +11,10 @@ from tmesh import CoreConfig, Device, density, open_device
 from tmesh.core.config import CONFIGS
 from tmesh.core.devices.client import EngineClient
 from tmesh.core.devices.engine import EngineDevice
-from tmesh.core.golden.engine import EngineModel
-from tmesh.core.golden.sweeps import ColouredLinks
+from tmesh.core.devices.golden_engine import EngineModel
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.packets import COUPLINGS
+from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.fusion.sheaf.graph import Graph
 from tmesh_sim.engine_packets import list_refused, packet
 from tmesh_sim.legacy.sweep_commands import draw_requests

@@ -12,8 +12,8 @@ import pytest
 from amaranth.hdl import Fragment, Instance
 
 from tmesh.core.config import CONFIGS
-from tmesh.core.golden import logarithms, relax
-from tmesh.core.isa.relax import HEADING, LINK, ROW, SWEEP
+from tmesh.core.relax.commands import HEADING, LINK, ROW, SWEEP
+from tmesh.core.relax.golden import logarithms, relax
 from tmesh_hw.relax import RelaxUnit
 from tmesh_hw.vendor import Ecp5
 

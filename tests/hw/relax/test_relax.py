@@ -9,9 +9,9 @@ from amaranth.sim import Simulator
 
 from tmesh import Device, open_device
 from tmesh.core.config import CONFIGS
-from tmesh.core.golden.engine import EngineModel
-from tmesh.core.golden.logarithms import ANGLE_BITS, cosine, sine
-from tmesh.core.isa.relax import Framework, RelaxCall
+from tmesh.core.devices.golden_engine import EngineModel
+from tmesh.core.relax.commands import Framework, RelaxCall
+from tmesh.core.relax.golden.logarithms import ANGLE_BITS, cosine, sine
 from tmesh_hw.export import simulation_verilog
 from tmesh_hw.relax.sine_table import SineTable
 from tmesh_hw.vendor import Ecp5

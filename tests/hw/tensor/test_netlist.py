@@ -14,11 +14,11 @@ import pytest
 
 from tests.waiting import PATIENCE
 from tmesh.core.config import CONFIGS
-from tmesh.core.golden.quads import pack_hermitian
-from tmesh.core.isa import tensor
 from tmesh.core.isa.commands import Command
-from tmesh.core.isa.tensor import FRACTION, Option
 from tmesh.core.numeric import IntArray
+from tmesh.core.tensor import commands as tensor
+from tmesh.core.tensor.commands import FRACTION, Option
+from tmesh.core.tensor.golden.quads import pack_hermitian
 from tmesh_hw.engine import component
 from tmesh_hw.synthesis.netlist import netlist
 from tmesh_hw.vendor import Ecp5

@@ -4,7 +4,7 @@ import numpy as np
 
 import tmesh
 from tests.waiting import PATIENCE
-from tmesh.core.golden.reference import partial_swap
+from tmesh.core.tensor.golden.reference import partial_swap
 from tmesh_hw.boards import BOARDS
 from tmesh_sim.board import SimulatedBoard
 

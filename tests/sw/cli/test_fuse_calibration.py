@@ -13,7 +13,7 @@ import pytest
 import tmesh
 from tests.public_data import find_data
 from tests.sw.cli.noisy_logs import Drive
-from tests.sw.formats.journeys import format_rows, make_journey
+from tests.sw.poses.logs.journeys import format_rows, make_journey
 from tmesh.cli import main
 from tmesh_lab.experiments.trails.calibrated import score_command
 from tmesh_lab.experiments.trails.recorded_missions import UWB_NOISE

@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 from scipy.spatial.transform import RigidTransform, Rotation
 
-from tests.sw.formats.recordings import START, Message, make_pose, make_transforms, write_bag
+from tests.sw.poses.bags.recordings import START, Message, make_pose, make_transforms, write_bag
 from tmesh.cli import main
 
 

@@ -10,7 +10,7 @@ import pytest
 from scipy.spatial.transform import Rotation
 
 from tests.public_data import find_data
-from tests.sw.formats.surveyed_logs import (
+from tests.sw.poses.logs.surveyed_logs import (
     Site,
     change_unit,
     make_site,

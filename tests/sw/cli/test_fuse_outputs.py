@@ -7,7 +7,7 @@ import pytest
 from scipy.spatial.transform import RigidTransform, Rotation
 
 from tests.sw.cli.test_fuse_trails import fuse, list_rows
-from tests.sw.formats.journeys import format_rows, make_journey
+from tests.sw.poses.logs.journeys import format_rows, make_journey
 from tmesh.cli import main
 from tmesh.formats import ReadOptions, TrailLog, read_trails
 

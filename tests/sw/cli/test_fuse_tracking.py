@@ -7,7 +7,7 @@ import pytest
 from scipy.spatial.transform import RigidTransform
 
 from tests.sw.cli.test_fuse_trails import fuse, into_odometry
-from tests.sw.formats.journeys import format_rows, make_journey
+from tests.sw.poses.logs.journeys import format_rows, make_journey
 from tmesh.cli import main
 from tmesh.formats import ReadOptions, read_trails
 

@@ -15,7 +15,7 @@ from scipy.spatial.transform import RigidTransform, Rotation
 
 import tmesh
 from tests.public_data import find_data
-from tests.sw.formats.journeys import DOCK, Journey, format_rows, make_example, make_journey
+from tests.sw.poses.logs.journeys import DOCK, Journey, format_rows, make_example, make_journey
 from tmesh.cli import main
 from tmesh.formats import ReadOptions, read_trails
 

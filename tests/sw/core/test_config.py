@@ -12,7 +12,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from tmesh.core.config import CONFIGS, CoreConfig
-from tmesh.core.golden.engine import EngineModel
+from tmesh.core.devices.golden_engine import EngineModel
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import Q
 from tmesh_hw.digest import build_digest

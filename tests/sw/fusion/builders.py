@@ -4,12 +4,12 @@ import numpy as np
 from scipy.spatial.transform import RigidTransform, Rotation
 
 from tmesh import Frames, Sensor, Sightings, open_device
-from tmesh.fusion.core import CountingCore
+from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.density.cocycle import Cocycle
-from tmesh.fusion.maps.gluing import Layout
-from tmesh.fusion.maps.survey import MapSurvey
-from tmesh.fusion.maps.view import round_sightings
 from tmesh.fusion.sheaf.links import Links, Poses
+from tmesh.poses.maps.gluing import Layout
+from tmesh.poses.maps.survey import MapSurvey
+from tmesh.poses.maps.view import round_sightings
 
 #: It errs by 1/8 m along every axis and at any distance, which keeps the variances exact.
 ROUND = Sensor(metres=0.125, range_share=0, bearing_degrees=0)

@@ -9,7 +9,7 @@ from tests.sw.fusion.builders import stand_at, state_yaws, to_poses
 from tmesh import Frames, fuse, open_device
 from tmesh.fusion import Value, synchronisation
 from tmesh.fusion.averaging import average_rotations
-from tmesh.fusion.core import CountingCore
+from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.sheaf.links import Links
 from tmesh.fusion.sheaf.search import search_poses
 from tmesh.simulation.swarm.sensors import frame_errors

@@ -11,7 +11,7 @@ import pytest
 import tmesh
 from tmesh.core.devices import Device
 from tmesh.core.devices.model import GoldenDevice, ModelDevice
-from tmesh.core.golden import entropy, fixed, jacobi
+from tmesh.core.tensor.golden import entropy, fixed, jacobi
 from tmesh.legacy.sweeps.client import SweepClient
 from tmesh.legacy.sweeps.unit_model import SweepUnitModel
 from tmesh.simulation.swarm import Scenario, SectionResult

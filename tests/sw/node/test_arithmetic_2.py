@@ -9,7 +9,7 @@ from scipy.spatial.transform import Rotation
 import tmesh
 from tmesh.core.config import CONFIGS, CoreConfig
 from tmesh.core.devices.client import EngineClient
-from tmesh.core.golden.engine import EngineModel
+from tmesh.core.devices.golden_engine import EngineModel
 from tmesh.node.home import SETTINGS
 from tmesh.simulation.swarm import Scenario
 from tmesh.support.errors import EngineError

@@ -143,7 +143,7 @@ async def test_a_node_with_a_wrong_kernel_does_not_start(tmp_path, plant, kernel
 
 @pytest.mark.slow
 def test_a_node_with_a_wrong_kernel_for_trails_stops_before_it_signs_one(tmp_path, plant):
-    plant("tmesh.core.tuned.relax.relax", flip_last_bits)
+    plant("tmesh.core.relax.tuned.relax.relax", flip_last_bits)
     trail, (folder,) = tmesh.Trail(), make_swarm(tmp_path, 1)
     trail.add_odometry(0, (0, 0, 0, 0))
 

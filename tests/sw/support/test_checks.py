@@ -15,11 +15,11 @@ from hypothesis import strategies as st
 import tmesh
 from tests.sw import hostile
 from tmesh.core.config import CONFIGS
-from tmesh.core.golden import bounds, cordic, fixed, jacobi, reference
-from tmesh.core.golden.cordic import CordicFormat
-from tmesh.core.golden.engine import EngineModel
+from tmesh.core.devices.golden_engine import EngineModel
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import Q, round_shift, saturate
+from tmesh.core.tensor.golden import bounds, cordic, fixed, jacobi, reference
+from tmesh.core.tensor.golden.cordic import CordicFormat
 from tmesh.legacy.monogamy import concurrence, residual_tangle, support
 from tmesh.legacy.resident import floats, levels, schedule
 from tmesh.legacy.rounds.model.course import decide

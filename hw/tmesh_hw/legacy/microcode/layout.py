@@ -5,10 +5,10 @@ import enum
 import itertools
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.golden import entropy
 from tmesh.core.isa import packets
 from tmesh.core.isa.identity import identity
 from tmesh.core.isa.packets import Counter
+from tmesh.core.tensor.golden import entropy
 from tmesh_hw.legacy.microcode.instruction import PAGE
 
 #: Words of a state (x, y, z and one unused), of a row of an operator, of an operator.

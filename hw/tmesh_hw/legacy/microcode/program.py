@@ -11,9 +11,9 @@ from tmesh_hw.legacy.microcode.spectra import Spectra
 class Program(Commands, Meetings, Rounds, Spectra):
     """The complete microcode program of an engine with the configuration `config`.
 
-    The program's replies equal those of the software model in `tmesh.core.golden.engine`. Raises
-    ``ValueError`` for any format but Q(2, 14), because the microcode has that format's loop counts,
-    shifts and thresholds built in.
+    The program's replies equal those of the software model in `tmesh.core.devices.golden_engine`.
+    Raises ``ValueError`` for any format but Q(2, 14), because the microcode has that format's loop
+    counts, shifts and thresholds built in.
     """
 
     #: Fraction bits.

@@ -10,7 +10,7 @@ from tmesh_hw.legacy.microcode.macros import READ, Macros, reading
 class Spectra(Macros):
     """The microcode of the command OBSERVE, which finds a state's eigenvalues and entropy.
 
-    Its entropy equals that of the integer model in `tmesh.core.golden.entropy`.
+    Its entropy equals that of the integer model in `tmesh.core.tensor.golden.entropy`.
     """
 
     def _observe(self) -> None:
@@ -76,7 +76,7 @@ class Spectra(Macros):
     def _entropy(self) -> None:
         """Emit the routine that leaves a 2×2 state's von Neumann entropy in the accumulator.
 
-        The result equals that of `tmesh.core.golden.entropy`.
+        The result equals that of `tmesh.core.tensor.golden.entropy`.
         """
         p = self._p
         p.label("entropy")

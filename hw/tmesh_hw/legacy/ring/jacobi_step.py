@@ -9,8 +9,8 @@ from typing import Any
 from amaranth import C, Cat, Module, Mux, Signal, Value, signed
 from amaranth.hdl import ValueLike
 
-from tmesh.core.golden import jacobi
-from tmesh.core.golden.cordic import CordicFormat
+from tmesh.core.tensor.golden import jacobi
+from tmesh.core.tensor.golden.cordic import CordicFormat
 from tmesh_hw.blocks.cordic import Cordic
 from tmesh_hw.legacy.ring.ring_control import RingControl
 from tmesh_hw.legacy.ring.schedule import Operation, Schedule
@@ -127,7 +127,7 @@ class JacobiStep:
         """Return a flag that is high if the Jacobi rotation for the entry `pivot` is to be skipped.
 
         A rotation serves to zero that off-diagonal entry, and is skipped if the entry is already
-        tiny. `tmesh.core.golden.jacobi.SPARED` sets the threshold.
+        tiny. `tmesh.core.tensor.golden.jacobi.SPARED` sets the threshold.
         """
         step = self._control.token_at(pivot.time).step
         alone: Any = C(0)

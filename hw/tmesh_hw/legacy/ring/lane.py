@@ -8,7 +8,7 @@ from amaranth.hdl import ShapeLike, ValueLike
 from amaranth.lib import wiring
 from amaranth.lib.memory import Memory
 
-from tmesh.core.golden import jacobi
+from tmesh.core.tensor.golden import jacobi
 from tmesh_hw.eigen.ports import solver_ports
 from tmesh_hw.legacy.ring.ring import JacobiRing
 from tmesh_hw.legacy.ring.sort import LEVEL, sorted_pairs

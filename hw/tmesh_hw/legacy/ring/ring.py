@@ -7,8 +7,8 @@ from amaranth import C, Module, Mux, Signal, signed
 from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.golden import jacobi
-from tmesh.core.golden.cordic import CordicFormat
+from tmesh.core.tensor.golden import jacobi
+from tmesh.core.tensor.golden.cordic import CordicFormat
 from tmesh_hw.blocks.cordic import Cordic
 from tmesh_hw.legacy.ring.jacobi_step import JacobiStep, Key
 from tmesh_hw.legacy.ring.ring_control import RingControl

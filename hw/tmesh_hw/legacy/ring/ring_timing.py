@@ -2,7 +2,7 @@
 
 import dataclasses
 
-from tmesh.core.golden import jacobi
+from tmesh.core.tensor.golden import jacobi
 from tmesh_hw.legacy.ring.schedule import Schedule
 
 

@@ -8,8 +8,8 @@ from amaranth.lib import data, stream, wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.golden.cordic import CordicFormat
 from tmesh.core.isa.packets import SATURATED, Status
+from tmesh.core.tensor.golden.cordic import CordicFormat
 from tmesh_hw.blocks import Queue
 from tmesh_hw.eigen import Entropy
 from tmesh_hw.layouts import TAG, place_layout, reply_layout

@@ -17,8 +17,9 @@ from tmesh_hw.vendor import MULTIPLY_LATENCY
 class KroneckerColumns(wiring.Component):
     """Computes the Kronecker product a ⊗ b of two 2×2 density matrices, one column per cycle.
 
-    The result is in Q(1, f+1), and equals that of `tmesh.core.golden.fixed.kron`. An entry that
-    does not fit wraps around, and sets its column's overflow flag. The block uses nine multipliers.
+    The result is in Q(1, f+1), and equals that of `tmesh.core.tensor.golden.fixed.kron`. An entry
+    that does not fit wraps around, and sets its column's overflow flag. The block uses nine
+    multipliers.
 
     The attribute `latency` gives the cycles from an input to its first column. Inputs must be at
     least four cycles apart (the attribute `interval`).

@@ -63,7 +63,7 @@ class ScaledExchange(wiring.Component):
 
     The angle η sets how strongly the two agents' qubits mix. The matrix G swaps these qubits and
     rotates each into the other's frame. G follows from the link's rotation, a unit quaternion. The
-    result equals that of `tmesh.core.golden.sweeps.build_operators`.
+    result equals that of `tmesh.core.tensor.golden.sweeps.build_operators`.
 
     Up to sign, G's entries consist of only ten real numbers, listed in `PARTS`. Three multipliers
     compute one of them per cycle. The output's overflow flag rises if any of the ten reaches 1.5,

@@ -21,7 +21,7 @@ class TangentNormalise(wiring.Component):
 
     For a trace of 1 + ε with a small ε, the quotient x / (1 + ε) is x − εx to within rounding. One
     multiplication and one addition thus replace each division. The two matrices share three
-    multipliers. The result equals that of `tmesh.core.golden.fixed.normalise` bit for bit.
+    multipliers. The result equals that of `tmesh.core.tensor.golden.fixed.normalise` bit for bit.
 
     The class attribute `latency` gives the cycles from an input to its first result. `interval`
     gives the fewest cycles between two inputs.

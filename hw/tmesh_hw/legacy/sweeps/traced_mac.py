@@ -33,8 +33,8 @@ class TracedMac(wiring.Component):
 
     K arrives one column per cycle. From each, 64 multipliers compute the matching column of
     T = U K. Another 24 multipliers accumulate only those entries of T U† that the partial traces
-    need. The arithmetic equals that of `tmesh.core.golden.fixed.operator_mac`, except that an entry
-    of T that overflows wraps around instead of saturating.
+    need. The arithmetic equals that of `tmesh.core.tensor.golden.fixed.operator_mac`, except that
+    an entry of T that overflows wraps around instead of saturating.
 
     Parameters
     ----------

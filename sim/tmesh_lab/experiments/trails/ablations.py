@@ -8,16 +8,16 @@ import numpy as np
 
 from tmesh.core.devices import TensorCore, open_device
 from tmesh.fusion import Sensor
-from tmesh.fusion.core import CountingCore
+from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.kind import Testimony
-from tmesh.fusion.trails import pipeline
-from tmesh.fusion.trails.acquisition.starts import _lay_out
-from tmesh.fusion.trails.graph.window import _read_noise
-from tmesh.fusion.trails.integrity.alignment import _weigh_members
-from tmesh.fusion.trails.integrity.one_sided import plan_silence
-from tmesh.fusion.trails.integrity.rivals import find_doubted
-from tmesh.fusion.trails.kind import TrailKind
-from tmesh.fusion.trails.recipe import RECIPE
+from tmesh.poses.trails import pipeline
+from tmesh.poses.trails.acquisition.starts import _lay_out
+from tmesh.poses.trails.graph.window import _read_noise
+from tmesh.poses.trails.integrity.alignment import _weigh_members
+from tmesh.poses.trails.integrity.one_sided import plan_silence
+from tmesh.poses.trails.integrity.rivals import find_doubted
+from tmesh.poses.trails.kind import TrailKind
+from tmesh.poses.trails.recipe import RECIPE
 from tmesh.simulation.geometry import compute_distances, turn_about_z
 from tmesh.simulation.swarm.flights import Flight
 from tmesh_lab.experiments.fusion import Row

@@ -6,9 +6,9 @@ import functools
 import numpy as np
 
 from tmesh.core.config import CONFIGS, CoreConfig
-from tmesh.core.isa.relax import HYPOTHESES, MAX_ROWS
-from tmesh.core.tuned.relax import MIN_SHARED_STEPS, relax
-from tmesh.core.tuned.short_lanes import NeonEmitter
+from tmesh.core.relax.commands import HYPOTHESES, MAX_ROWS
+from tmesh.core.relax.tuned.relax import MIN_SHARED_STEPS, relax
+from tmesh.core.relax.tuned.short_lanes import NeonEmitter
 from tmesh_lab.experiments.trails.small_core import A53, A76, ArmCore, estimate_step
 from tmesh_lab.experiments.trails.stopwatch import time_call
 from tmesh_lab.experiments.trails.workload import FusionSeries, HostWork

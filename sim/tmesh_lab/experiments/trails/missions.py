@@ -14,8 +14,8 @@ import numpy as np
 from tmesh.core.devices import open_device
 from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.fusion import Fused, fuse
-from tmesh.fusion.trails.kind import TrailKind
-from tmesh.fusion.trails.messages.encoded_map import Chart
+from tmesh.poses.trails.kind import TrailKind
+from tmesh.poses.trails.messages.encoded_map import Chart
 from tmesh.simulation.geometry import relate_poses
 from tmesh.simulation.swarm.scores import OFF_METRES
 from tmesh.simulation.swarm.tracks import (

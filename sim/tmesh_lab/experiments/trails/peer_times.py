@@ -6,8 +6,8 @@ from collections.abc import Callable, Iterable
 
 import numpy as np
 
-from tmesh.core.isa.relax import HYPOTHESES
 from tmesh.core.numeric import FloatArray
+from tmesh.core.relax.commands import HYPOTHESES
 from tmesh.simulation.swarm.flights import Flight
 from tmesh.simulation.swarm.kalman import KalmanFilter, list_epochs
 from tmesh.simulation.swarm.scores import OFF_METRES, score_places

@@ -14,14 +14,14 @@ import numpy as np
 from tmesh.core.devices import Device, open_device
 from tmesh.core.numeric import FloatArray
 from tmesh.fusion import fuse
-from tmesh.fusion.core import CountingCore
-from tmesh.fusion.trails.acquisition.starts import scatter_nodes
-from tmesh.fusion.trails.graph.factor_graph import build_factor_graph
-from tmesh.fusion.trails.graph.known import fix_anchors
-from tmesh.fusion.trails.graph.poses import XYZ
-from tmesh.fusion.trails.graph.window import Window
-from tmesh.fusion.trails.recipe import RECIPE
-from tmesh.fusion.trails.solver.bodies import Bodies
+from tmesh.fusion.counting import CountingCore
+from tmesh.poses.trails.acquisition.starts import scatter_nodes
+from tmesh.poses.trails.graph.factor_graph import build_factor_graph
+from tmesh.poses.trails.graph.known import fix_anchors
+from tmesh.poses.trails.graph.poses import XYZ
+from tmesh.poses.trails.graph.window import Window
+from tmesh.poses.trails.recipe import RECIPE
+from tmesh.poses.trails.solver.bodies import Bodies
 from tmesh.simulation.swarm.scores import OFF_METRES, score_places
 from tmesh.support.errors import SimulationError
 from tmesh_lab.experiments.trails.cases import Case, SwarmSetup, to_graph

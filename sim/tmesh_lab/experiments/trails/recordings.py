@@ -13,11 +13,11 @@ from scipy.spatial.transform import RigidTransform
 
 from tmesh.core.numeric import FloatArray
 from tmesh.formats.text import read_text
-from tmesh.formats.trails.assembly import build_log
-from tmesh.formats.trails.entries import Entry
-from tmesh.formats.trails.files import read_trails
-from tmesh.formats.trails.log import TrailLog
 from tmesh.fusion import Drift, Sensor, Trail
+from tmesh.poses.logs.assembly import build_log
+from tmesh.poses.logs.entries import Entry
+from tmesh.poses.logs.files import read_trails
+from tmesh.poses.logs.log import TrailLog
 from tmesh.support.errors import InvalidInput
 
 CLEAN_RADIO = Sensor(0.06, range_share=0)

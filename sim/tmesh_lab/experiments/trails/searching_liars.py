@@ -12,9 +12,9 @@ import numpy as np
 
 from tmesh.core.numeric import FloatArray
 from tmesh.fusion import Fused, Trail
-from tmesh.fusion.trails.graph.poses import RADIAN
-from tmesh.fusion.trails.messages.checkpoint import decode_checkpoint
-from tmesh.fusion.trails.messages.report import MILLI, NO_RANGE, TrailReport
+from tmesh.poses.trails.graph.poses import RADIAN
+from tmesh.poses.trails.messages.checkpoint import decode_checkpoint
+from tmesh.poses.trails.messages.report import MILLI, NO_RANGE, TrailReport
 from tmesh.simulation.geometry import relate_poses, turn_about_z
 from tmesh.simulation.swarm.flights import Flight
 from tmesh.simulation.swarm.levels import compare_levels

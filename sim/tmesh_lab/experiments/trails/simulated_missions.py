@@ -11,7 +11,7 @@ import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.fusion import Drift, Trail
-from tmesh.fusion.trails.messages.encoded_map import MAX_PROTECTED
+from tmesh.poses.trails.messages.encoded_map import MAX_PROTECTED
 from tmesh.simulation.adversaries.false_ranges import TRAIL_LIES, falsify, shift_drones
 from tmesh.simulation.swarm.flights import ECHO_METRES, ECHO_SHARE, Flight, draw_flight
 from tmesh.simulation.swarm.kalman import filter_flight

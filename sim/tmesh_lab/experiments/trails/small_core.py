@@ -17,8 +17,9 @@ import numba
 import numpy as np
 from llvmlite import binding, ir
 
-from tmesh.core.tuned import relax, relax_rows, short_lanes
-from tmesh.core.tuned.short_lanes import NeonEmitter
+from tmesh.core.relax.tuned import relax, short_lanes
+from tmesh.core.relax.tuned import rows as relax_rows
+from tmesh.core.relax.tuned.short_lanes import NeonEmitter
 from tmesh.support.compiled import compiled
 from tmesh.support.errors import ToolError
 
@@ -36,7 +37,7 @@ class ArmCore(NamedTuple):
 A76, A53 = ArmCore("cortex-a76", 2.4e9), ArmCore("cortex-a53", 1.333e9)
 A55 = ArmCore("cortex-a55", 1.8e9)
 
-#: The loops of `tmesh.core.tuned.relax_rows` through which a range row passes.
+#: The loops of `tmesh.core.relax.tuned.rows` through which a range row passes.
 LOOPS = 5
 
 _ITERATIONS = 100

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import cache, cached_property, partial
 
 from tmesh.core.config import CoreConfig
-from tmesh.fusion.trails.recipe import RECIPE
+from tmesh.poses.trails.recipe import RECIPE
 from tmesh.simulation.swarm.flights import draw_flight
 from tmesh.support.errors import NotSupported, ToolError
 from tmesh_lab.experiments.fusion import Row

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 from typing import Any, TypeVar
 
 from tmesh.core.devices import open_device
-from tmesh.fusion.trails.kind import TrailKind
+from tmesh.poses.trails.kind import TrailKind
 
 T = TypeVar("T")
 

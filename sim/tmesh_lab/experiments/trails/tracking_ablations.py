@@ -9,8 +9,8 @@ from unittest import mock
 
 import numpy as np
 
-from tmesh.fusion.trails import pipeline
-from tmesh.fusion.trails.recipe import RECIPE
+from tmesh.poses.trails import pipeline
+from tmesh.poses.trails.recipe import RECIPE
 from tmesh_lab.experiments.fusion import Row
 from tmesh_lab.experiments.trails.cases import Plan, compute_median, format_figure, format_share
 from tmesh_lab.experiments.trails.missions import MissionScore, compute_excess
@@ -56,7 +56,7 @@ def ablate(changes: dict[str, Any]) -> Iterator[None]:
     with contextlib.ExitStack() as stack:
         for name, value in {**changes, "pipeline.locate_trails": locate}.items():
             if name not in fields:
-                stack.enter_context(mock.patch(f"tmesh.fusion.trails.{name}", value))
+                stack.enter_context(mock.patch(f"tmesh.poses.trails.{name}", value))
         yield
 
 

@@ -10,12 +10,12 @@ from unittest import mock
 from tmesh.core.config import CoreConfig
 from tmesh.core.devices import Device
 from tmesh.core.devices.model import ModelDevice
-from tmesh.core.devices.relax import count_room
-from tmesh.core.devices.relax_operands import Operands
-from tmesh.core.devices.requests import Script
-from tmesh.core.isa.relax import HYPOTHESES, RelaxReply
+from tmesh.core.isa.requests import Script
+from tmesh.core.relax.client import count_room
+from tmesh.core.relax.commands import HYPOTHESES, RelaxReply
+from tmesh.core.relax.operands import Operands
 from tmesh.fusion import fuse
-from tmesh.fusion.trails.kind import TrailKind
+from tmesh.poses.trails.kind import TrailKind
 from tmesh.simulation.swarm.flights import Flight
 from tmesh_lab.experiments.trails.cases import LARGE
 from tmesh_lab.experiments.trails.stopwatch import time_call

@@ -17,9 +17,9 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
 from tmesh.consensus.wire import KeySet
 from tmesh.core.config import CONFIGS, CoreConfig
 from tmesh.core.devices import Device, open_device
-from tmesh.core.golden import reference
 from tmesh.core.numeric import ComplexArray, FloatArray, IntArray
 from tmesh.core.numeric.states import density
+from tmesh.core.tensor.golden import reference
 from tmesh.legacy.resident import floats, pauli
 from tmesh.legacy.resident.levels import in_levels
 from tmesh.legacy.rounds.agent.opinion import Work, evaluate

@@ -16,9 +16,9 @@ from matplotlib.figure import Figure
 from tmesh.core.config import CoreConfig
 from tmesh.core.devices import Device, open_device
 from tmesh.core.devices.engine import EngineDevice
-from tmesh.core.golden.reference import SYMMETRIC, partial_swap
 from tmesh.core.isa.packets import Counter
 from tmesh.core.numeric import IntArray
+from tmesh.core.tensor.golden.reference import SYMMETRIC, partial_swap
 from tmesh.legacy.resident import schedule
 from tmesh.legacy.resident.client import EVENTS as PACKET
 from tmesh.support.figures import write

@@ -9,10 +9,10 @@ import numpy as np
 from scipy.spatial.transform import Rotation
 
 from tmesh.core.devices import open_device
-from tmesh.core.golden.align import AlignReply
-from tmesh.core.golden.reference import dagger
+from tmesh.core.geometry.golden.align import AlignReply
 from tmesh.core.numeric import ComplexArray, FloatArray
-from tmesh.fusion.maps.kind import MapKind
+from tmesh.core.tensor.golden.reference import dagger
+from tmesh.poses.maps.kind import MapKind
 from tmesh_lab.experiments import peers, workloads
 from tmesh_lab.experiments.workloads import (
     CONFIG,

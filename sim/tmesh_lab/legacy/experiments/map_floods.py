@@ -10,8 +10,8 @@ from scipy.spatial.transform import RigidTransform, Rotation
 
 from tmesh.core.devices import open_device
 from tmesh.fusion import Sightings, collapse, encode_evidence
-from tmesh.fusion.maps.kind import MapKind
-from tmesh.fusion.maps.sightings import MAX_SIGHTINGS
+from tmesh.poses.maps.kind import MapKind
+from tmesh.poses.maps.sightings import MAX_SIGHTINGS
 from tmesh_lab.experiments.fusion import Row
 from tmesh_lab.experiments.worlds import World, draw_world
 

@@ -18,13 +18,13 @@ from tmesh.core.devices import open_device
 from tmesh.formats import read_evidence
 from tmesh.fusion import Sightings, fuse
 from tmesh.fusion.averaging import average_rotations
-from tmesh.fusion.core import CountingCore
-from tmesh.fusion.maps.gluing import Layout
-from tmesh.fusion.maps.kind import MapKind
-from tmesh.fusion.maps.mapping import search_layout
-from tmesh.fusion.maps.survey import MapSurvey
-from tmesh.fusion.maps.view import round_sightings
+from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.sheaf.links import Poses
+from tmesh.poses.maps.gluing import Layout
+from tmesh.poses.maps.kind import MapKind
+from tmesh.poses.maps.mapping import search_layout
+from tmesh.poses.maps.survey import MapSurvey
+from tmesh.poses.maps.view import round_sightings
 from tmesh_lab.experiments.fusion import Row, compute_rms
 from tmesh_lab.experiments.map_peers import Problem
 from tmesh_lab.experiments.maps import OFF_METRES, draw_attack

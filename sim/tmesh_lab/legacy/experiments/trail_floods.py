@@ -6,8 +6,8 @@ from collections.abc import Iterator, Sequence
 import numpy as np
 
 from tmesh.fusion import fuse
-from tmesh.fusion.trails.messages.report import TrailReport
-from tmesh.simulation.adversaries.false_ranges import FLOODS, flood_reports
+from tmesh.poses.trails.messages.report import TrailReport
+from tmesh.simulation.adversaries.false_reports import FLOODS, flood_reports
 from tmesh_lab.experiments.fusion import Row
 from tmesh_lab.experiments.trails.cases import Case, Plan, SwarmSetup
 

@@ -4,7 +4,7 @@ import numpy as np
 from scipy.sparse.csgraph import connected_components
 
 from tmesh.core.numeric import BoolArray, FloatArray
-from tmesh.fusion.trails.messages.encoded_map import Reason
+from tmesh.poses.trails.messages.encoded_map import Reason
 
 #: A pose is vague beyond these deviations of x, y, z and heading. They are half the limits for a
 #: pose, since they leave out the drift.

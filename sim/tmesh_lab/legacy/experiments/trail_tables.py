@@ -6,8 +6,8 @@ from collections.abc import Iterator
 
 import numpy as np
 
-from tmesh.fusion.trails.messages.encoded_map import Reason
-from tmesh.fusion.trails.messages.report import MAX_TARGETS
+from tmesh.poses.trails.messages.encoded_map import Reason
+from tmesh.poses.trails.messages.report import MAX_TARGETS
 from tmesh.simulation.swarm.scores import score_places
 from tmesh.support.errors import InvalidInput
 from tmesh_lab.experiments.fusion import Row

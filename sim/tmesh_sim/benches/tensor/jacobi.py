@@ -5,8 +5,8 @@ from typing import Any
 import cocotb
 import numpy as np
 
-from tmesh.core.golden import bounds
-from tmesh.core.golden.quads import pack_hermitian, unpack_hermitian
+from tmesh.core.tensor.golden import bounds
+from tmesh.core.tensor.golden.quads import pack_hermitian, unpack_hermitian
 from tmesh_sim.benches.tensor.checks import BlockChecker, to_complex
 from tmesh_sim.operands import draw_solver_inputs
 from tmesh_sim.payload_rows import rows

@@ -5,7 +5,7 @@ from typing import Any
 import cocotb
 import numpy as np
 
-from tmesh.core.golden.quads import pack_hermitian, unpack_hermitian
+from tmesh.core.tensor.golden.quads import pack_hermitian, unpack_hermitian
 from tmesh_sim.benches.tensor.checks import BlockChecker, clip_parts, round_parts, to_complex
 from tmesh_sim.operands import states
 from tmesh_sim.payload_rows import rows

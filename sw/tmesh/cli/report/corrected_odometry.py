@@ -12,7 +12,7 @@ from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.formats import TrailLog
 from tmesh.formats.instants import format_instant
 from tmesh.formats.messages import list_names, quote_cell
-from tmesh.fusion.trails.frontend.odometry import (
+from tmesh.poses.trails.frontend.odometry import (
     KEPT_KEYFRAMES,
     MAX_GAP,
     SAMPLES_PER_STEP,

@@ -6,7 +6,7 @@ from tmesh.cli.report.fused_records import Record
 from tmesh.cli.report.fused_summary import MAX_ROWS
 from tmesh.formats import TrailLog
 from tmesh.fusion import Drift, Sensor
-from tmesh.fusion.calibration.estimate import MINOR_TERMS, Calibration
+from tmesh.poses.calibration.estimate import MINOR_TERMS, Calibration
 from tmesh.support.text import escape_controls
 
 #: A σ is called vague if it is uncertain by more than this factor.

@@ -6,8 +6,9 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
 from tmesh.formats import EvidenceTable
-from tmesh.fusion import Fused, Map
+from tmesh.fusion import Fused
 from tmesh.fusion.plain import to_plain
+from tmesh.support import plugs
 from tmesh.support.text import protect_cell
 
 #: One question's result in plain types, with agents under their ids. docs/files.md has the keys.
@@ -19,7 +20,9 @@ _CSV_KEYS = ("backed", "contested", "witnesses", "pruned", "entropy", "digest", 
 _QUATERNION = ("qw", "qx", "qy", "qz")
 
 
-def view_map(value: Map, names: Sequence[str], robot: str | None) -> tuple[Map, str | None]:
+def view_map(
+    value: "plugs.Map", names: Sequence[str], robot: str | None
+) -> "tuple[plugs.Map, str | None]":
     """Return a map in the frame of `robot`, or as it is if that has no pose.
 
     Also return the id of the agent whose frame the map then has, or None for the shared frame.
@@ -37,7 +40,7 @@ def build_record(
     A map is given in the frame of `robot`.
     """
     names, value, frame = question.names, fused.value, None
-    if isinstance(value, Map):
+    if value is not None and fused.kind in ("map", "trail"):
         value, frame = view_map(value, names, robot)
     record = {
         "group": dict(question.group),
@@ -85,7 +88,7 @@ def convert_value(question: EvidenceTable, value: Any) -> object:
     return value.tolist()
 
 
-def convert_map(names: Sequence[str], value: Map) -> dict[str, Any]:
+def convert_map(names: Sequence[str], value: "plugs.Map") -> dict[str, Any]:
     """Convert a map to JSON types, with each agent under its id."""
     fields = to_plain(value)
     for table, default in ((fields, None), (fields["support"], 0)):

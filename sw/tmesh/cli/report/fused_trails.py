@@ -7,7 +7,7 @@ from typing import Any, NamedTuple
 from tmesh.cli.report.fused_records import Record, convert_map, format_rows
 from tmesh.formats.instants import TIME, format_instant
 from tmesh.fusion import Fused
-from tmesh.fusion.trails.messages.encoded_map import TrailMap
+from tmesh.poses.trails.messages.encoded_map import TrailMap
 
 COMPONENTS = ("x", "y", "z", "qw", "qx", "qy", "qz")
 

@@ -29,8 +29,8 @@ from tmesh.cli.report.symbols import (
 )
 from tmesh.core.numeric import FloatArray
 from tmesh.formats import TrailLog
-from tmesh.fusion.trails.frontend.odometry import KEPT_KEYFRAMES
-from tmesh.fusion.trails.messages.encoded_map import Reason, TrailMap
+from tmesh.poses.trails.frontend.odometry import KEPT_KEYFRAMES
+from tmesh.poses.trails.messages.encoded_map import Reason, TrailMap
 from tmesh.support.text import escape_controls
 
 #: The colour and the hatching of each state in the timeline.

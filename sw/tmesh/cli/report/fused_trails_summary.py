@@ -14,11 +14,11 @@ from tmesh.cli.report.levels import format_level, name_threat
 from tmesh.cli.report.plurals import format_count
 from tmesh.formats import TrailLog
 from tmesh.formats.instants import TIME
-from tmesh.formats.trails.checks.motion import stays_level
-from tmesh.fusion.maps.sightings import ALL_SENSOR_LIMITS, Sensor
-from tmesh.fusion.trails.frontend.odometry import KEPT_KEYFRAMES
-from tmesh.fusion.trails.messages.encoded_map import Reason
-from tmesh.fusion.trails.messages.report import MAX_STEP, MILLI
+from tmesh.poses.logs.checks.motion import stays_level
+from tmesh.poses.maps.sightings import ALL_SENSOR_LIMITS, Sensor
+from tmesh.poses.trails.frontend.odometry import KEPT_KEYFRAMES
+from tmesh.poses.trails.messages.encoded_map import Reason
+from tmesh.poses.trails.messages.report import MAX_STEP, MILLI
 from tmesh.support.text import escape_controls
 
 _ADVICE: dict[str, str] = {

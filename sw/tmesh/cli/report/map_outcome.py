@@ -9,7 +9,7 @@ from scipy.spatial.transform import RigidTransform
 from tmesh.cli.report.plurals import format_count
 from tmesh.core.numeric import FloatArray
 from tmesh.fusion import Map
-from tmesh.fusion.maps.sightings import Key
+from tmesh.poses.maps.sightings import Key
 from tmesh.simulation.swarm.result import Answer, SectionResult
 from tmesh.simulation.swarm.site import PAD, Site, select_placed
 

@@ -17,7 +17,7 @@ from tmesh.cli.report.map_outcome import (
 from tmesh.cli.report.plurals import format_count
 from tmesh.cli.report.symbols import GREY, Panel, draw_lines, draw_links, draw_symbols
 from tmesh.core.numeric import FloatArray
-from tmesh.fusion.maps.sightings import Key
+from tmesh.poses.maps.sightings import Key
 from tmesh.simulation.swarm.result import Answer, SectionResult
 from tmesh.simulation.swarm.site import PAD, get_point
 

@@ -1,6 +1,5 @@
 """Animates a simulated swarm's trails: the flight, the hypotheses as they relax, and the map."""
 
-import io
 import itertools
 from collections.abc import Iterator
 from functools import partial
@@ -12,12 +11,10 @@ from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 from PIL import Image
 
+from tmesh.cli.report.gif import _DPI, _INCHES, capture_frame, write_gif
 from tmesh.cli.report.run_picture import apply_style
 from tmesh.cli.report.run_trail_panels import TrailScene
 from tmesh.cli.report.symbols import SYMBOLS, Panel
-from tmesh.support.files import replacing
-
-_INCHES, _DPI, _COLOURS = (9.6, 4.1), 100, 48
 
 #: A frame lasts this many milliseconds, and this many frames lead from one stage to the next.
 _FRAME_MS, _STEPS = 110, 3
@@ -43,23 +40,6 @@ def save_animation(scene: TrailScene, path: Path) -> None:
             frames.append(capture_frame(figure))
             durations.append(milliseconds)
     write_gif(frames, durations, path)
-
-
-def capture_frame(figure: Figure) -> Image.Image:
-    """Render a figure as it is now."""
-    figure.savefig(pixels := io.BytesIO(), format="rgba", dpi=figure.dpi)
-    size = figure.canvas.get_width_height()
-    return Image.frombytes("RGBA", size, pixels.getvalue()).convert("RGB")
-
-
-def write_gif(frames: list[Image.Image], durations: list[int], path: Path) -> None:
-    """Write frames, with their milliseconds. The last also comes first, for viewers of stills."""
-    # One palette lets each frame store only the pixels that change.
-    palette = frames[-1].quantize(_COLOURS, Image.Quantize.FASTOCTREE)
-    *others, last = (frame.quantize(palette=palette, dither=Image.Dither.NONE) for frame in frames)
-    with replacing(path) as new:
-        timing = [durations[-1] // 2, *durations[:-1], durations[-1] // 2]
-        last.save(new, "GIF", save_all=True, append_images=[*others, last], duration=timing, loop=0)
 
 
 def _explain_task(scene: TrailScene, axes: Axes) -> None:

@@ -9,7 +9,7 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 
-from tmesh.cli.report.run_animation import capture_frame, write_gif
+from tmesh.cli.report.gif import capture_frame, write_gif
 from tmesh.cli.report.run_picture import apply_style, save_figure
 from tmesh.cli.report.symbols import (
     BLUE,

@@ -18,11 +18,9 @@ from matplotlib.lines import Line2D
 from matplotlib.ticker import FixedLocator, MaxNLocator, PercentFormatter
 
 from tmesh.cli.options import print_warning
-from tmesh.cli.report.map_panels import list_map_panels
 from tmesh.cli.report.run_arrows import Arrows, aim_arrows
 from tmesh.cli.report.run_stage_panels import StageScene
 from tmesh.cli.report.run_summary import state_outcome
-from tmesh.cli.report.run_trail_panels import list_trail_panels
 from tmesh.cli.report.symbols import (
     BLUE,
     GREY,
@@ -37,6 +35,7 @@ from tmesh.cli.report.symbols import (
 from tmesh.core.numeric import FloatArray
 from tmesh.formats.messages import quote_cell
 from tmesh.simulation.swarm.result import Answer, SectionResult
+from tmesh.support import older
 from tmesh.support.figures import write
 
 PANEL_INCHES = 3.7
@@ -108,15 +107,17 @@ def list_panels(result: SectionResult, answer: Answer) -> list[Panel]:
     during fusion. Trails, maps and recorded stages have their own panels instead.
     """
     if answer.question.kind == "trail":
+        from tmesh.cli.report.run_trail_panels import list_trail_panels
+
         return list_trail_panels(result, answer)
     if answer.question.kind == "map":
+        from tmesh.cli.report.map_panels import list_map_panels
+
         return list_map_panels(result, answer)
     if scene := StageScene.collect(result, answer):
         return scene.list_panels()
     if answer.fused and (stages := answer.fused.stages) and stages.snapshots:
-        from tmesh.legacy.frames.panels import list_stage_panels
-
-        return list_stage_panels(result, answer, stages)
+        return older.list_stage_panels(result, answer, stages)
     before, after = aim_arrows(result, answer)
     panels: list[Panel] = [
         partial(_draw_before, result, answer, before),

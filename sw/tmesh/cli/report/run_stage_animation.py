@@ -9,8 +9,8 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 
+from tmesh.cli.report.gif import capture_frame, write_gif
 from tmesh.cli.report.plurals import format_count
-from tmesh.cli.report.run_animation import capture_frame, write_gif
 from tmesh.cli.report.run_picture import apply_style, draw_picture
 from tmesh.cli.report.run_stage_panels import StageScene
 from tmesh.cli.report.run_stages import describe_contest, describe_level, describe_triangles

@@ -9,6 +9,7 @@ from tmesh.cli.report.plurals import format_count, inflect_noun, join_words
 from tmesh.core.numeric import BoolArray
 from tmesh.fusion.density.stages import STEP, HyperedgeLevel, Stages
 from tmesh.simulation.swarm.result import Answer, SectionResult
+from tmesh.support import older
 from tmesh.support.text import escape_controls
 
 Rows = Iterator[tuple[str, str]]
@@ -19,9 +20,7 @@ def format_stages(result: SectionResult, answer: Answer, columns: int) -> str:
     if not (answer.fused and (stages := answer.fused.stages)):
         return ""
     if stages.triangles is None:
-        from tmesh.legacy.frames.report import tell_stages
-
-        middle = tell_stages(stages, answer.table.names)
+        middle = older.tell_stages(stages, answer.table.names)
     else:
         middle = {
             "Sheaf check: true rotations compose to the identity around a triangle": (

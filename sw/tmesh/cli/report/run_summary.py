@@ -9,10 +9,8 @@ from collections.abc import Iterator
 
 from tmesh.cli.report.fused_records import convert_value, name_components
 from tmesh.cli.report.fused_summary import describe_value
-from tmesh.cli.report.map_outcome import list_map_rows
 from tmesh.cli.report.plurals import format_count, inflect_noun, join_words
 from tmesh.cli.report.run_stages import format_stages
-from tmesh.cli.report.run_trail_summary import list_trail_rows
 from tmesh.fusion import Fused, Value
 from tmesh.fusion.explanation import explain_unbacked
 from tmesh.simulation.swarm.result import Answer, SectionResult
@@ -97,8 +95,12 @@ def list_answer_rows(result: SectionResult, answer: Answer) -> list[Row]:
     """
     kind, fused, rows = answer.question.kind, answer.fused, list[Row]()
     if kind == "trail":
+        from tmesh.cli.report.run_trail_summary import list_trail_rows
+
         return list_trail_rows(result, answer)
     if kind == "map":
+        from tmesh.cli.report.map_outcome import list_map_rows
+
         return list_map_rows(result, answer)
     if answer.error is not None and kind == "choice":
         truth = f"most honest agents favour '{answer.truth}'"

@@ -6,7 +6,7 @@ import hashlib
 import inspect
 from collections.abc import Callable, Iterable, Mapping
 from functools import cached_property, partial
-from typing import TYPE_CHECKING, Any, Self
+from typing import Any, Self
 
 import cbor2
 
@@ -19,11 +19,8 @@ from tmesh.consensus.wire.bls import BLS_SIGNATURE_BYTES
 from tmesh.consensus.wire.encoding import array, check_version, loaded, number, octets, shown
 from tmesh.consensus.wire.keys import SIGNATURE_BYTES
 from tmesh.fusion import Value
+from tmesh.support import older
 from tmesh.support.errors import InvalidCertificate, InvalidInput
-
-if TYPE_CHECKING:
-    from tmesh.legacy.rounds.certificate import RoundsCertificate
-    from tmesh.legacy.rounds.decision import Decision
 
 #: The first item of an encoded certificate: of *sections*, of *rounds*, and of the first release.
 VALUE_CERTIFICATE = "tmesh value certificate 1"
@@ -149,7 +146,7 @@ class Certificate(abc.ABC):
 
     __match_args__ = ("decision", "vote", "signers", "signatures")
 
-    decision: "Decision"
+    decision: "older.Decision"
     vote: Vote
 
     def __new__(
@@ -166,8 +163,8 @@ class Certificate(abc.ABC):
 
     @classmethod
     def of(
-        cls, decision: "Decision", vote: Vote, signed: Mapping[int, bytes]
-    ) -> "RoundsCertificate":
+        cls, decision: "older.Decision", vote: Vote, signed: Mapping[int, bytes]
+    ) -> "older.RoundsCertificate":
         """Build a certificate of *rounds*; see `RoundsCertificate.assemble`."""
         return _load_rounds_certificate(cls).assemble(decision, vote, signed)
 
@@ -212,7 +209,7 @@ class ValueCertificate(Certificate):
 
     def __init__(
         self,
-        decision: "Decision | None" = None,
+        decision: "older.Decision | None" = None,
         vote: Vote | None = None,
         signers: int = 0,
         signatures: bytes = b"",
@@ -231,9 +228,7 @@ class ValueCertificate(Certificate):
         spread: tuple[float, ...] = (),
     ) -> None:
         if decision is not None:
-            from tmesh.legacy.rounds.decision import split_decision
-
-            slot, deciders, labels = split_decision(decision)
+            slot, deciders, labels = older.split_decision(decision)
         if slot is None or deciders is None or verdict is None:
             raise InvalidInput("certificate: it needs a slot, its deciders and a verdict")
         placed, index = place_winner(slot, verdict, labels)
@@ -335,15 +330,13 @@ class ValueCertificate(Certificate):
         vars(self).update(state)
 
     @cached_property
-    def decision(self) -> "Decision":  # type: ignore[override]
+    def decision(self) -> "older.Decision":  # type: ignore[override]
         """The slot, deciders and labels as a `Decision`."""
-        from tmesh.legacy.rounds.decision import Decision
-
-        return Decision(self.resource, *self.deciders, self.labels, self.slot.number)
+        return older.Decision(self.resource, *self.deciders, self.labels, self.slot.number)
 
     @classmethod
     def label_votes(
-        cls, decision: "Decision", vote: Vote, signers: int, signatures: bytes, verdict: Value
+        cls, decision: "older.Decision", vote: Vote, signers: int, signatures: bytes, verdict: Value
     ) -> Self:
         """Build a certificate of `verdict`, whose winner joins `decision.labels`."""
         labels, outcome = place_winner(decision.slot, verdict, decision.labels)
@@ -390,7 +383,5 @@ def _read_value_certificate(parts: list[Any], screen: _Screen | None) -> ValueCe
     )
 
 
-def _load_rounds_certificate(base: type = Certificate) -> "type[RoundsCertificate]":
-    from tmesh.legacy.rounds.certificate import complete_class
-
-    return complete_class(base)
+def _load_rounds_certificate(base: type = Certificate) -> "type[older.RoundsCertificate]":
+    return older.complete_class(base)

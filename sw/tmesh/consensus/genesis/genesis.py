@@ -4,7 +4,7 @@ import hashlib
 import itertools
 from collections.abc import Mapping, Sequence
 from functools import cached_property
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import cbor2
 
@@ -16,10 +16,8 @@ from tmesh.consensus.wire.bls import BLS_KEY_BYTES, BLS_SIGNATURE_BYTES
 from tmesh.consensus.wire.encoding import array, check_version, loaded, number, octets, shown
 from tmesh.consensus.wire.keys import KEY_BYTES, SWARM_BYTES
 from tmesh.consensus.wire.vote_keys import VoteKey, VoteKeys
+from tmesh.support import older
 from tmesh.support.errors import InvalidInput
-
-if TYPE_CHECKING:
-    from tmesh.legacy.rounds.rules import SwarmRules
 
 #: First in the bytes of a genesis: of the protocol *rounds*, and of *sections*.
 DOMAIN, SECTIONS_DOMAIN = "tmesh genesis 1", "tmesh genesis of sections 1"
@@ -48,7 +46,7 @@ class Genesis:
         keys: KeySet,
         faults: int,
         links: Sequence[tuple[int, int]] | None = None,
-        rules: "SwarmRules | None" = None,
+        rules: "older.SwarmRules | None" = None,
         previous: bytes = b"",
         *,
         sections: SectionRules | None = None,
@@ -108,7 +106,7 @@ class Genesis:
         return genesis
 
     @cached_property
-    def rules(self) -> "SwarmRules":
+    def rules(self) -> "older.SwarmRules":
         """The settings of the protocol *rounds*, which a swarm of *sections* ignores."""
         return self._rules or _load_swarm_rules().model_validate(self._rounds_table)
 
@@ -166,10 +164,8 @@ class Genesis:
         return hash(self.id)
 
 
-def _load_swarm_rules() -> "type[SwarmRules]":
-    from tmesh.legacy.rounds.rules import SwarmRules
-
-    return SwarmRules
+def _load_swarm_rules() -> "type[older.SwarmRules]":
+    return older.SwarmRules
 
 
 def _split_keys(entries: Sequence[object]) -> tuple[list[bytes], VoteKeys]:

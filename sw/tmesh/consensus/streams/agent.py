@@ -22,8 +22,7 @@ from tmesh.consensus.streams.scope import StreamScope
 from tmesh.consensus.streams.tracker import Tracker
 from tmesh.consensus.wire import Signer
 from tmesh.fusion import Evidence, Value, check_report, encode_evidence
-from tmesh.fusion.trails.frontend.trail import take_snapshot
-from tmesh.fusion.trails.messages.report import TrailReport
+from tmesh.support import plugs
 from tmesh.support.errors import InvalidInput
 
 #: The seconds of ticks that one stored bound covers.
@@ -129,13 +128,13 @@ class StreamAgent:
         `time` is when the evidence was measured, in seconds. After `max_age` seconds from `now`,
         the agent abstains. Raises `InvalidInput` for evidence that other members would refuse.
         """
-        evidence = take_snapshot(evidence)
+        evidence = plugs.take_snapshot(evidence)
         report = encode_evidence(evidence, self.me)
         check_report(report, self.me, len(self.genesis.keys))
         if len(report) > REPORT_BYTES:
             raise InvalidInput(f"evidence: a stream takes {REPORT_BYTES} bytes, not {len(report)}")
         self._scope.now = now
-        trail = evidence if isinstance(evidence, TrailReport) else None
+        trail = evidence if isinstance(evidence, plugs.TrailReport) else None
         self.trackers[stream.id].update(report, encode_time(time), max_age, trail)
 
     def connect(self, neighbours: int) -> None:

@@ -43,9 +43,7 @@ from tmesh.consensus.streams.scope import StreamScope
 from tmesh.consensus.wire.bitmasks import bitmap, bits
 from tmesh.fusion import Value, encode_evidence
 from tmesh.fusion.section import measure_spread
-from tmesh.fusion.trails.frontend.backlog import TrailBacklog
-from tmesh.fusion.trails.messages.checkpoint import fork_track, mark_private
-from tmesh.fusion.trails.messages.report import TrailReport
+from tmesh.support import plugs
 
 #: The periods that a section waits for the authors of the tick before.
 WINDOW = 1 / 3
@@ -140,8 +138,8 @@ class Tracker:
         # The first opening waits a period, for the user's evidence and the neighbours' openings.
         self._due, self._may_advance = scope.now + self._period, relay.rear >= last
         self._report, self._time, self._stale_at = b"", 0, -math.inf
-        self._trail: TrailReport | None = None
-        self._backlog = TrailBacklog(scope.signer.author)
+        self._trail: plugs.TrailReport | None = None
+        self._backlog = plugs.TrailBacklog(scope.signer.author)
         self._turns: list[_Turn] = []
         #: The recent ticks in which the agent has not proposed, even if their turns have ended.
         self._unproposed: list[tuple[_Turn, TickPool]] = []
@@ -172,7 +170,7 @@ class Tracker:
         return deadline
 
     def update(
-        self, report: bytes, time: int, max_age: float, trail: TrailReport | None = None
+        self, report: bytes, time: int, max_age: float, trail: "plugs.TrailReport | None" = None
     ) -> None:
         """Replace the evidence for the next openings. After `max_age` seconds, they abstain.
 
@@ -251,7 +249,9 @@ class Tracker:
         """Handle an uncertified value that carries a checkpoint, and took `seconds` to compute."""
         if not turn.is_whole and turn.estimate is None:
             is_same = self._private and group == self._group
-            self._private = verdict.checkpoint if is_same else fork_track(verdict.checkpoint, group)
+            self._private = (
+                verdict.checkpoint if is_same else plugs.fork_track(verdict.checkpoint, group)
+            )
             self._group = group
         elif seconds > self._period and turn.pool is not None:
             # The next tick would repeat this work, so the other devices get as long again.
@@ -489,7 +489,7 @@ class Tracker:
         times = [openings[author].time for author in reports]
         if number is None:
             proposal = None
-            start = mark_private(self._private or relay.checkpoints[relay.checkpoints.newest])
+            start = plugs.mark_private(self._private or relay.checkpoints[relay.checkpoints.newest])
         else:
             proposal, start = Proposal(join_references(items), number), relay.checkpoints[number]
         job = Collapse(turn.token, reports, len(self._scope.genesis.keys), faults, start)

@@ -8,8 +8,8 @@ from pathlib import Path
 from typing import Any
 
 from tmesh.core.config import CoreConfig, core_config
+from tmesh.core.devices.commands import TensorCore
 from tmesh.core.devices.interface import Device, DeviceInfo
-from tmesh.core.devices.tensor_core import TensorCore
 from tmesh.support.errors import InvalidInput, LinkError, NotSupported
 from tmesh.support.extras import suggest_install
 

@@ -3,17 +3,14 @@
 import dataclasses
 import itertools
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import numpy as np
 import numpy.typing as npt
 
 from tmesh.core.config import ARITHMETICS, CONFIGS, CoreConfig
-from tmesh.core.devices.geometry import GeometryClient
-from tmesh.core.devices.relax import RelaxClient
-from tmesh.core.devices.requests import Batch, Packer, Replies, Request, Script, Words
-from tmesh.core.devices.spectra import SpectraClient
-from tmesh.core.golden import fixed
+from tmesh.core.geometry.client import GeometryClient
+from tmesh.core.geometry.spectra_client import SpectraClient
 from tmesh.core.isa import packets
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.identity import (
@@ -27,16 +24,15 @@ from tmesh.core.isa.identity import (
 )
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.isa.packets import Counter, Status
+from tmesh.core.isa.requests import Batch, Packer, Replies, Request, Script, Words
 from tmesh.core.numeric import BoolArray, IntArray
+from tmesh.core.relax.client import RelaxClient
 from tmesh.core.tensor.channel import TensorChannel
+from tmesh.core.tensor.golden import fixed
 from tmesh.core.tensor.streamer import StreamerClient
 from tmesh.core.tensor.sweeper import SweeperClient
+from tmesh.support import older
 from tmesh.support.errors import EngineError, InvalidInput
-
-if TYPE_CHECKING:
-    from tmesh.legacy.resident.client import ResidentClient
-    from tmesh.legacy.resident.fractions import Observation
-    from tmesh.legacy.sweeps.client import SweepClient
 
 
 class EngineClient:
@@ -65,7 +61,7 @@ class EngineClient:
         #: The number of replies so far with the flag SATURATED.
         self.flagged = 0
         #: The sweep unit, if `identify` found one. Bitstreams of one configuration differ in that.
-        self.sweep_unit: SweepClient | None = None
+        self.sweep_unit: older.SweepClient | None = None
         #: The geometry unit, which replaces the sweep unit in arithmetic 3. RELAX brings its ALIGN.
         self.geometry: GeometryClient | None = None
         #: The command SPECTRA, which comes with any of these units.
@@ -111,9 +107,7 @@ class EngineClient:
         if (links > 0 or has_spectra) and self.config.arithmetic >= 3:
             self.geometry = GeometryClient(self.send_requests, self.config, agents, links)
         elif links > 0:
-            from tmesh.legacy.sweeps.client import SweepClient
-
-            self.sweep_unit = SweepClient(self.send_requests, self.config.f, agents, links)
+            self.sweep_unit = older.SweepClient(self.send_requests, self.config.f, agents, links)
         self.spectra = SpectraClient(self.send_requests, self.config) if has_spectra else None
         if sizes["relax_lanes"]:
             has_seed = bool(replies["relax"][-1] & RELAX_HAS_SEED)
@@ -225,10 +219,8 @@ class EngineClient:
 
     # The commands on resident states. `ResidentClient` describes and sends them.
 
-    def _open_resident(self) -> "ResidentClient":
-        from tmesh.legacy.resident.client import ResidentClient
-
-        return ResidentClient(self)
+    def _open_resident(self) -> "older.ResidentClient":
+        return older.ResidentClient(self)
 
     def write_states(self, agents: IntArray, r: IntArray) -> None:
         """Store Bloch vectors, by WRITE_STATE."""
@@ -258,7 +250,7 @@ class EngineClient:
         """Average and purify groups of states, by UPDATE."""
         return self._open_resident().update(members, squarings, dephase)
 
-    def observe(self, agents: IntArray) -> "Observation":
+    def observe(self, agents: IntArray) -> "older.RawObservation":
         """Return the spectra of states, by OBSERVE."""
         return self._open_resident().observe(agents)
 

@@ -8,24 +8,24 @@ import numpy as np
 
 from tmesh.core.config import CoreConfig
 from tmesh.core.devices.client import EngineClient
-from tmesh.core.devices.core import CoreDevice
-from tmesh.core.devices.geometry import GeometryClient
 from tmesh.core.devices.model import ModelDevice, is_batch
-from tmesh.core.devices.relax import RelaxClient
-from tmesh.core.devices.relax_operands import CheckedCall, Operands, check_call
-from tmesh.core.devices.requests import Request
-from tmesh.core.devices.rounding import TriangleBatch
-from tmesh.core.devices.spectra import SpectraClient
-from tmesh.core.devices.triangles import Spectra
 from tmesh.core.devices.turns import take_turns
-from tmesh.core.golden import fixed
-from tmesh.core.golden.align import AlignReply
-from tmesh.core.golden.sweeps import ColouredLinks
+from tmesh.core.geometry.client import GeometryClient
+from tmesh.core.geometry.golden.align import AlignReply
+from tmesh.core.geometry.spectra_client import SpectraClient
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.isa.packets import AXES, Counter
-from tmesh.core.isa.relax import RelaxCall, RelaxReply
+from tmesh.core.isa.requests import Request
 from tmesh.core.numeric import BoolArray, IntArray
+from tmesh.core.relax.client import RelaxClient
+from tmesh.core.relax.commands import RelaxCall, RelaxReply
+from tmesh.core.relax.operands import CheckedCall, Operands, check_call
+from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.golden.sweeps import ColouredLinks
+from tmesh.core.tensor.matrices import CoreDevice
+from tmesh.core.tensor.packing import Spectra
+from tmesh.core.tensor.rounding import TriangleBatch
 from tmesh.core.tensor.streamer import StreamerClient
 from tmesh.core.tensor.sweeper import SweeperClient
 
@@ -129,7 +129,7 @@ class EngineDevice(RelaxingDevice):
         if opcode == Opcode.EIGENVALUES_4 and len(x) and (unit := self._get_spectra()):
             return unit.run_command(x)
         if not opcode.available(self.config):
-            from tmesh.core.tuned import spectra
+            from tmesh.core.tensor.tuned import spectra
 
             self.fallbacks["eigenvalues"] += 1
             return spectra.solve(x, 4, self.config.f, self.config.arithmetic, vectors=False)
@@ -196,7 +196,7 @@ class EngineDevice(RelaxingDevice):
         if swept is not None:
             return swept, 0
         self._count_fallback(len(links.pairs))
-        from tmesh.core.tuned.pauli_sweeps import run_sweeps
+        from tmesh.core.geometry.tuned.pauli_sweeps import run_sweeps
 
         return run_sweeps(axes, links, couplings, self.config.f)
 
@@ -215,7 +215,7 @@ class EngineDevice(RelaxingDevice):
             self.fallbacks["eigenvalues"] += 1
         else:
             self._count_fallback(len(a))
-        from tmesh.core.tuned.align import align
+        from tmesh.core.geometry.tuned.align import align
 
         return align(a, b, weights, starts, self.config.f)
 
@@ -233,7 +233,7 @@ class EngineDevice(RelaxingDevice):
         return self._client.relax if self.config.has_engine else None  # or a bare core
 
     def _run_relax(self, operands: Operands) -> RelaxReply:
-        from tmesh.core.tuned.relax import relax
+        from tmesh.core.relax.tuned.relax import relax
 
         return relax(*operands)
 

@@ -11,18 +11,18 @@ import numpy.typing as npt
 
 from tmesh.core.config import SOC_CLOCK_RATIO, CoreConfig, core_config
 from tmesh.core.devices.client import EngineClient
-from tmesh.core.devices.core import device_info
 from tmesh.core.devices.engine import EngineDevice
 from tmesh.core.devices.interface import DeviceInfo
-from tmesh.core.devices.requests import Packer, Words
 from tmesh.core.devices.turns import take_turns
 from tmesh.core.isa import packets
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.datagrams import count_engine_cycles
 from tmesh.core.isa.packets import Counter
+from tmesh.core.isa.requests import Packer, Words
 from tmesh.core.link import DatagramLink, Link, SerialTransport, Transport, UdpTransport
 from tmesh.core.link.dma import DmaLink
 from tmesh.core.numeric import BoolArray
+from tmesh.core.tensor.matrices import device_info
 from tmesh.support import checks
 from tmesh.support.errors import EngineError, InvalidInput, NotSupported, WrongWordSize
 

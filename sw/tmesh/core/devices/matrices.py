@@ -7,14 +7,15 @@ from typing import Literal, overload
 import numpy as np
 import numpy.typing as npt
 
-from tmesh.core.devices import operands, registration
-from tmesh.core.devices.operands import KAPPAS, MatrixOperand
-from tmesh.core.devices.registration import Registration
-from tmesh.core.devices.tensor_core import TensorCore
+from tmesh.core.devices.commands import TensorCore
 from tmesh.core.devices.turns import take_turns
-from tmesh.core.golden.reference import SYMMETRIC
+from tmesh.core.geometry import registration
+from tmesh.core.geometry.registration import Registration
 from tmesh.core.isa.packets import WEIGHT_BITS
 from tmesh.core.numeric import ComplexArray, FloatArray, IntArray, Q
+from tmesh.core.tensor import operands
+from tmesh.core.tensor.golden.reference import SYMMETRIC
+from tmesh.core.tensor.operands import KAPPAS, MatrixOperand
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 

@@ -2,21 +2,21 @@
 
 import numpy as np
 
-from tmesh.core.devices.core import FEW_MATRICES, CoreDevice, device_info
 from tmesh.core.devices.interface import DeviceInfo
 from tmesh.core.devices.matrices import refuse_vanished
-from tmesh.core.devices.operands import MatrixOperand
-from tmesh.core.devices.relax_operands import Operands
-from tmesh.core.devices.rounding import TriangleBatch
-from tmesh.core.devices.triangles import Spectra
-from tmesh.core.golden import fixed
-from tmesh.core.golden.align import AlignReply
-from tmesh.core.golden.sweeps import ColouredLinks
+from tmesh.core.geometry.golden.align import AlignReply
 from tmesh.core.isa.opcodes import SPECTRAL, Opcode
-from tmesh.core.isa.relax import HYPOTHESES, RelaxReply
 from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray, IntArray, Q
+from tmesh.core.relax.commands import HYPOTHESES, RelaxReply
+from tmesh.core.relax.operands import Operands
+from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.golden.sweeps import ColouredLinks
+from tmesh.core.tensor.matrices import FEW_MATRICES, CoreDevice, device_info
+from tmesh.core.tensor.operands import MatrixOperand
+from tmesh.core.tensor.packing import Spectra
+from tmesh.core.tensor.rounding import TriangleBatch
 
-#: The commands of `tmesh.core.tuned.datapath`.
+#: The commands of `tmesh.core.tensor.tuned.datapath`.
 DATAPATH = (Opcode.KRON, Opcode.CONJUGATE, Opcode.PARTIAL_TRACE, Opcode.EVOLVE, Opcode.SQUARE)
 
 
@@ -28,7 +28,7 @@ def is_batch(x: IntArray, q: Q) -> bool:
 
 
 class GoldenDevice(CoreDevice):
-    """A device that runs the plain integer models of `tmesh.core.golden`, block by block."""
+    """A device that runs the plain integer models of `tmesh.core.tensor.golden`, block by block."""
 
     name = "model"
 
@@ -44,7 +44,7 @@ class GoldenDevice(CoreDevice):
 
 
 class ModelDevice(GoldenDevice):
-    """The device ``model``: it gives the golden models' bits, by the kernels of `tmesh.core.tuned`.
+    """The device ``model``: it gives the golden models' bits, by the kernels of `core.tensor.tuned`.
 
     Each method imports its kernel, so that a program loads no compiler that it does not need.
     """
@@ -58,7 +58,7 @@ class ModelDevice(GoldenDevice):
     def _kron(self, a: MatrixOperand, b: MatrixOperand) -> ComplexArray:
         if not self._is_worth_compiling(Opcode.KRON, a.rows):
             return super()._kron(a, b)
-        from tmesh.core.tuned import matrices
+        from tmesh.core.tensor.tuned import matrices
 
         y, saturations = matrices.kron(a, b)
         self.saturations += saturations
@@ -67,7 +67,7 @@ class ModelDevice(GoldenDevice):
     def _conjugate(self, u: MatrixOperand, x: MatrixOperand) -> ComplexArray:
         if not self._is_worth_compiling(Opcode.CONJUGATE, x.rows):
             return super()._conjugate(u, x)
-        from tmesh.core.tuned import matrices
+        from tmesh.core.tensor.tuned import matrices
 
         y, saturations = matrices.conjugate(u, x)
         self.saturations += saturations
@@ -76,7 +76,7 @@ class ModelDevice(GoldenDevice):
     def _partial_trace(self, x: MatrixOperand, keep: int) -> ComplexArray:
         if not self._is_worth_compiling(Opcode.PARTIAL_TRACE, x.rows):
             return super()._partial_trace(x, keep)
-        from tmesh.core.tuned import matrices
+        from tmesh.core.tensor.tuned import matrices
 
         y, saturations = matrices.partial_trace(x, keep)
         self.saturations += saturations
@@ -87,7 +87,7 @@ class ModelDevice(GoldenDevice):
     ) -> tuple[ComplexArray, ComplexArray, FloatArray]:
         if not self._is_worth_compiling(Opcode.EVOLVE, u.rows):
             return super()._evolve(u, a, b)
-        from tmesh.core.tuned import matrices
+        from tmesh.core.tensor.tuned import matrices
 
         first, second, p, saturations, vanished = matrices.evolve(u, a, b)
         self.saturations += saturations
@@ -97,7 +97,7 @@ class ModelDevice(GoldenDevice):
     def _solve_spectra(
         self, x: TriangleBatch, *, values: bool, vectors: bool, entropy: bool
     ) -> Spectra:
-        from tmesh.core.tuned import spectra
+        from tmesh.core.tensor.tuned import spectra
 
         return spectra.solve_triangles(x.round_all(), self.config, vectors=vectors, entropy=entropy)
 
@@ -108,10 +108,10 @@ class ModelDevice(GoldenDevice):
         if not is_tuned:
             return super()._execute(opcode, u, x)
         if opcode in DATAPATH:
-            from tmesh.core.tuned import datapath
+            from tmesh.core.tensor.tuned import datapath
 
             return datapath.execute(opcode, u, x, self.config.f)
-        from tmesh.core.tuned import spectra
+        from tmesh.core.tensor.tuned import spectra
 
         vectors = opcode in (Opcode.EIGENVECTORS_2, Opcode.EIGENVECTORS_4)
         return spectra.solve(x, n, self.config.f, self.config.arithmetic, vectors=vectors)
@@ -124,7 +124,7 @@ class ModelDevice(GoldenDevice):
         return self._run_pairs_on_host(operators, states, pairs, repeats)
 
     def _run_sweeps(self, states: IntArray, links: ColouredLinks, couplings: IntArray) -> IntArray:
-        from tmesh.core.tuned.sweeps import are_hermitian, run_sweeps
+        from tmesh.core.tensor.tuned.sweeps import are_hermitian, run_sweeps
 
         if not are_hermitian(states):
             return super()._run_sweeps(states, links, couplings)
@@ -135,24 +135,24 @@ class ModelDevice(GoldenDevice):
     def _run_pauli_sweeps(
         self, axes: IntArray, links: ColouredLinks, couplings: IntArray
     ) -> tuple[IntArray, int]:
-        from tmesh.core.tuned.pauli_sweeps import run_sweeps
+        from tmesh.core.geometry.tuned.pauli_sweeps import run_sweeps
 
         return run_sweeps(axes, links, couplings, self.config.f)
 
     def _run_compose(self, a: IntArray, b: IntArray) -> tuple[IntArray, BoolArray]:
-        from tmesh.core.tuned.compose import compose
+        from tmesh.core.geometry.tuned.compose import compose
 
         return compose(a, b, self.config.f)
 
     def _run_align(
         self, a: IntArray, b: IntArray, weights: IntArray, starts: IntArray
     ) -> AlignReply:
-        from tmesh.core.tuned.align import align
+        from tmesh.core.geometry.tuned.align import align
 
         return align(a, b, weights, starts, self.config.f)
 
     def _run_relax(self, operands: Operands) -> RelaxReply:
-        from tmesh.core.tuned.relax import relax
+        from tmesh.core.relax.tuned.relax import relax
 
         return relax(*operands)
 
@@ -161,6 +161,6 @@ class ThreadedDevice(ModelDevice):
     """A `model` that spreads even a small RELAX over threads, to check their kernel."""
 
     def _run_relax(self, operands: Operands) -> RelaxReply:
-        from tmesh.core.tuned.relax import relax
+        from tmesh.core.relax.tuned.relax import relax
 
         return relax(*operands, threads=HYPOTHESES)

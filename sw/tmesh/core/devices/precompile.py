@@ -2,12 +2,12 @@
 
 import numpy as np
 
-from tmesh.core.devices import operands
-from tmesh.core.devices.core import FEW_MATRICES, CoreDevice
-from tmesh.core.devices.link_order import order_pairs
 from tmesh.core.devices.model import ModelDevice
-from tmesh.core.golden.sweeps import ColouredLinks
-from tmesh.core.tensor import quads
+from tmesh.core.tensor import operands
+from tmesh.core.tensor.golden.sweeps import ColouredLinks
+from tmesh.core.tensor.link_order import order_pairs
+from tmesh.core.tensor.matrices import FEW_MATRICES, CoreDevice
+from tmesh.core.tensor.tuned import quads
 
 
 class StagedDevice(ModelDevice):

@@ -2,13 +2,13 @@
 
 import numpy as np
 
-from tmesh.core.devices import operands, results
 from tmesh.core.devices.interface import Device, DeviceInfo
 from tmesh.core.devices.matrices import MINIMUM_WEIGHT, refuse_vanished
-from tmesh.core.devices.operands import MatrixOperand
-from tmesh.core.devices.pairs import split_levels
-from tmesh.core.golden import bounds, fixed, reference
 from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray, IntArray, Q
+from tmesh.core.tensor import operands, results
+from tmesh.core.tensor.golden import bounds, fixed, reference
+from tmesh.core.tensor.operands import MatrixOperand
+from tmesh.core.tensor.pairs import split_levels
 
 
 class ReferenceDevice(Device):

@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Literal
+from typing import Literal
 
 import numpy.typing as npt
 
 from tmesh.core.devices.turns import take_turns
 from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray, IntArray
-
-if TYPE_CHECKING:
-    from tmesh.legacy.resident.store import Observation, StateStore
+from tmesh.support import older
 
 
 @take_turns
@@ -20,13 +18,11 @@ class ResidentStates:
     `tmesh.legacy.resident.store.StateStore` describes and executes each call.
     """
 
-    _store: StateStore | None = None
+    _store: older.StateStore | None = None
 
-    def _open_store(self) -> StateStore:
+    def _open_store(self) -> older.StateStore:
         if self._store is None:
-            from tmesh.legacy.resident.opening import open_store
-
-            self._store = open_store(self)
+            self._store = older.open_store(self)
         return self._store
 
     def load(self, r: npt.ArrayLike) -> None:
@@ -84,6 +80,6 @@ class ResidentStates:
         """Return the two-qubit states U (a⊗b) U†, (m, 4, 4), for `pairs` (m, 2) of agents."""
         return self._open_store().joint(pairs, u)
 
-    def observe(self, agents: npt.ArrayLike) -> Observation:
+    def observe(self, agents: npt.ArrayLike) -> older.Observation:
         """Return the eigenvalues, entropy, purity and diagonal of each agent's state."""
         return self._open_store().observe(agents)

@@ -9,18 +9,18 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.devices import operands
 from tmesh.core.devices.engine import EngineDevice
 from tmesh.core.devices.interface import Device
 from tmesh.core.devices.model import ModelDevice
-from tmesh.core.golden.sweeps import ColouredLinks
-from tmesh.core.isa import relax
 from tmesh.core.isa.commands import Unit
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.isa.packets import AXES, Counter
-from tmesh.core.isa.tensor import OPERATOR_QUADS
 from tmesh.core.numeric import ComplexArray, FloatArray, IntArray
 from tmesh.core.numeric.states import density
+from tmesh.core.relax import commands as relax
+from tmesh.core.tensor import operands
+from tmesh.core.tensor.commands import OPERATOR_QUADS
+from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.support.errors import EngineError, InvalidInput
 
 Rng = np.random.Generator

@@ -8,15 +8,15 @@ import numpy.typing as npt
 
 from tmesh.core.config import CoreConfig
 from tmesh.core.devices.client import EngineClient
-from tmesh.core.devices.core import device_info
 from tmesh.core.devices.engine import EngineDevice
-from tmesh.core.devices.geometry import LINKS_PER_COMMAND
 from tmesh.core.devices.interface import DeviceInfo
-from tmesh.core.devices.requests import Words
 from tmesh.core.devices.turns import take_turns
-from tmesh.core.golden import fixed
+from tmesh.core.geometry.client import LINKS_PER_COMMAND
 from tmesh.core.isa.opcodes import Opcode
+from tmesh.core.isa.requests import Words
 from tmesh.core.numeric import IntArray
+from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.matrices import device_info
 from tmesh.core.tensor.sweeper import find_longest_silence
 
 if TYPE_CHECKING:

@@ -1,1 +1,8 @@
-"""The host's driver of the tensor engine. It needs only a function that exchanges packets."""
+"""The tensor unit as the host sees it: Kronecker product, MAC, partial trace and eigensolver.
+
+`commands` has its formats, `golden` its NumPy model, and `tuned` the same bits from compiled
+kernels. A call such as `Device.evolve_pairs` takes this way::
+
+    operands ─▶ matrices, rounding ─▶ driver ─▶ sweeper or streamer ─▶ channel ─▶ packets
+     checks     floats to integers       └─▶ host: golden or tuned
+"""

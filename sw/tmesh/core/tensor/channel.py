@@ -6,18 +6,18 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tmesh.core.devices.requests import Replies, Request, Script, Words, cut_evenly
-from tmesh.core.golden.quads import Bytes
 from tmesh.core.isa.commands import Command
-from tmesh.core.isa.tensor import (
+from tmesh.core.isa.requests import Replies, Request, Script, Words, cut_evenly
+from tmesh.core.numeric import IntArray
+from tmesh.core.tensor.commands import (
     MAX_RECORDS,
     QUAD_BYTES,
     build_argument,
     count_words,
     split_argument,
 )
-from tmesh.core.numeric import IntArray
-from tmesh.core.tensor import quads
+from tmesh.core.tensor.golden.quads import Bytes
+from tmesh.core.tensor.tuned import quads
 
 #: This many packets bound the memory of an exchange.
 PACKETS_PER_EXCHANGE = 4096

@@ -5,22 +5,22 @@ from collections.abc import Callable, Iterator
 import numpy as np
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.devices import triangles
-from tmesh.core.devices.triangles import Spectra
-from tmesh.core.golden import fixed
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.opcodes import SPECTRAL, Opcode
-from tmesh.core.isa.tensor import FRACTION, MAX_RECORDS, Notes, Option
 from tmesh.core.numeric import IntArray
+from tmesh.core.tensor import packing
 from tmesh.core.tensor.channel import Packet, TensorChannel, cut_packets
-from tmesh.core.tensor.quads import read_results
+from tmesh.core.tensor.commands import FRACTION, MAX_RECORDS, Notes, Option
+from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.packing import Spectra
+from tmesh.core.tensor.tuned.quads import read_results
 
 #: The step on ½[[1, 1], [1, −1]] and I, whose U has the rows of (ρ ρ) as rows 0 and 2, squares ρ.
 _SQUARED_PAIR = np.array([1, -1, 1, 0, 2, 2, 0, 0]) << FRACTION - 1
 
 
 class StreamerClient:
-    """A client that gives the bits of `tmesh.core.golden.fixed.execute` on a tensor engine."""
+    """A client that gives the bits of `core.tensor.golden.fixed.execute` on a tensor engine."""
 
     def __init__(self, channel: TensorChannel, config: CoreConfig) -> None:
         self._channel, self._config = channel, config
@@ -36,7 +36,7 @@ class StreamerClient:
     ) -> Spectra:
         """Return the entropy of `count` ≥ 1 n×n matrices, and what else is wanted.
 
-        `select` returns some of them as `tmesh.core.devices.triangles`.
+        `select` returns some of them as `tmesh.core.tensor.packing`.
         """
         options = Option.SMALL * (n == 2) | Option.VALUES * values | Option.VECTORS * vectors
         replies = self._channel.stream(Command.SOLVE, options, count, select)
@@ -82,7 +82,7 @@ class StreamerClient:
 
     def _solve(self, opcode: Opcode, x: IntArray) -> fixed.Reply:
         n, vectors = int(opcode.name[-1]), "VECTORS" in opcode.name
-        packed = triangles.compress(x[:, :n, :n])
+        packed = packing.compress(x[:, :n, :n])
         saturated, *floats = self.solve_triangles(
             packed.__getitem__, len(x), n, values=True, vectors=vectors
         )
@@ -112,7 +112,7 @@ class StreamerClient:
         is_whole = command == Command.CONJUGATE
         quads = self._channel.exchange(self._plan_packets(command, u, packed))
         quads = quads.reshape(len(x), 5 if is_whole else 3, 4)
-        y = triangles.expand(quads[:, :4].reshape(-1, 16), 4) if is_whole else _join_qubits(quads)
+        y = packing.expand(quads[:, :4].reshape(-1, 16), 4) if is_whole else _join_qubits(quads)
         is_clipped = y[..., 1].max(initial=0) >= self._config.q.max
         return None if is_clipped else _build_reply(y, quads[:, -1])
 
@@ -130,13 +130,13 @@ class StreamerClient:
 
 def pack_triangles(x: IntArray) -> IntArray | None:
     """Return the triangles of matrices `x` (m, n, n, 2), or None unless all are Hermitian."""
-    packed = triangles.compress(x)
-    return packed if np.array_equal(triangles.expand(packed, x.shape[1]), x) else None
+    packed = packing.compress(x)
+    return packed if np.array_equal(packing.expand(packed, x.shape[1]), x) else None
 
 
 def _join_qubits(quads: IntArray) -> IntArray:
     """Return the first two of each record's `quads` (m, k, 4) as diagonal blocks."""
-    return fixed.block_diagonal(*(triangles.expand(quads[:, n], 2) for n in (0, 1)))
+    return fixed.block_diagonal(*(packing.expand(quads[:, n], 2) for n in (0, 1)))
 
 
 def _locate_vectors(size: int, n: int) -> IntArray:

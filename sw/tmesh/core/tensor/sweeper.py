@@ -6,16 +6,16 @@ from collections.abc import Iterable, Iterator
 import numpy as np
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.devices import triangles
-from tmesh.core.devices.core import FEW_MATRICES
-from tmesh.core.devices.link_order import order_pairs
-from tmesh.core.golden.sweeps import ColouredLinks
-from tmesh.core.isa import tensor
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.packets import AXES
-from tmesh.core.isa.tensor import Notes
 from tmesh.core.numeric import IntArray
+from tmesh.core.tensor import commands as tensor
+from tmesh.core.tensor import packing
 from tmesh.core.tensor.channel import Packet, TensorChannel, cut_packets
+from tmesh.core.tensor.commands import Notes
+from tmesh.core.tensor.golden.sweeps import ColouredLinks
+from tmesh.core.tensor.link_order import order_pairs
+from tmesh.core.tensor.matrices import FEW_MATRICES
 from tmesh.core.tensor.streamer import pack_triangles
 
 #: A packet has at most this many steps, or one sweep. The engine is silent until it ends, and a
@@ -76,7 +76,7 @@ class SweeperClient:
         records = np.tile(couplings, tensor.WEIGHTS if is_plain else 1).reshape(len(couplings), -1)
         sweeps = cut_packets(Command.SWEEP_ROTATIONS, records, address=count - 1, size=size)
         swept, saturated, vanished = self._sweep(qubits, rotations, stored, sweeps)
-        swept = triangles.expand(swept, 2)
+        swept = packing.expand(swept, 2)
         # The chip builds no operator from a rotation that is far too long, and its steps vanish.
         return None if vanished else (swept.reshape(states.shape).astype(states.dtype), saturated)
 

@@ -21,20 +21,14 @@ from tmesh.formats.evidence.parsed_files import (
     ParsedFile,
     find_layout,
     is_one_file,
-    match_all,
-    name_observers,
     open_files,
 )
 from tmesh.formats.evidence.rotations import settle_angle_unit
 from tmesh.formats.evidence.sighting_columns import (
-    SightingColumns,
     find_ends,
-    find_sighting_columns,
     has_sighting_columns,
 )
-from tmesh.formats.evidence.sightings import find_robots, note_roles, read_sightings
 from tmesh.formats.options import ReadOptions as ReadOptions
-from tmesh.formats.sources import merge_notes
 from tmesh.formats.tables.ids import (
     SPLIT_THE_ROWS,
     note_similar_names,
@@ -42,9 +36,10 @@ from tmesh.formats.tables.ids import (
 )
 from tmesh.formats.tables.numbers import MISSING, check_decimal_marks, remove_digit_groups
 from tmesh.formats.tables.table import Column, Table, list_titles
-from tmesh.fusion import Evidence, Sensor
+from tmesh.fusion import Evidence
 from tmesh.fusion.encoding import MAX_AGENTS
 from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES
+from tmesh.support import plugs
 from tmesh.support.errors import InvalidInput
 
 _REPLAY = "give --every to replay a log for each robot"
@@ -143,7 +138,11 @@ def read_questions(
     paths = list_paths(path)
     if is_one_file(paths):
         [file] = open_files(paths, options)
-        return read_maps([file], options) if holds_map(file, options) else read_other(file, options)
+        return (
+            plugs.read_maps([file], options)
+            if holds_map(file, options)
+            else read_other(file, options)
+        )
     if options.kind not in (None, "map"):
         fix = "" if options.kind == "frames" else f", or {_REPLAY}"
         cause = f"the kind {options.kind} takes one file"
@@ -152,7 +151,7 @@ def read_questions(
     if options.kind is None and not any(find_ends(file.table)[1] for file in files):
         cause = "several files form a map, but none has the columns observer,target"
         raise files[0].table.blame_header(cause, f"--rename these, or {_REPLAY}")
-    return read_maps(files, options)
+    return plugs.read_maps(files, options)
 
 
 def list_paths(path: Path | str | Sequence[Path | str]) -> list[Path]:
@@ -186,45 +185,6 @@ def holds_map(file: ParsedFile, options: ReadOptions) -> bool:
     return False
 
 
-def read_maps(files: Sequence[ParsedFile], options: ReadOptions) -> list[EvidenceTable]:
-    """Read the sightings of all `files` together. Raises `InvalidInput`."""
-    groups: dict[tuple[str, ...], list[tuple[Table, SightingColumns]]] = {}
-    whole = []
-    for file in name_observers(files):
-        chosen = match_all(file.table, options.columns)
-        columns = find_sighting_columns(file.table, chosen, options.angles)
-        table = remove_digit_groups(file.table, columns.numbers)
-        check_decimal_marks(table, columns.numbers)
-        whole.append((table, columns))
-        ends = [column.position for column in (columns.observer, columns.target) if column]
-        ids = {row.cells[end] for row in table.rows for end in ends}
-        note_similar_names(table, "ids", ids - {""})
-        for cells, group in file._replace(table=table).split_rows().items():
-            _check_size(group, [columns.observer])
-            groups.setdefault(cells, []).append((group, columns))
-    sensor = next((file.sensor for file in files if file.sensor), Sensor())
-    robots, notes = find_robots(whole, options.posed_targets), list[str]()
-    questions, reports = [], []
-    for cells, tables in groups.items():
-        is_flat = all(columns.is_flat for _, columns in tables)
-        up = (0, 0, 1) if options.up is None and is_flat else options.up
-        evidence = read_sightings(tables, robots, sensor, up)
-        reports.append(evidence)
-        question = EvidenceTable(
-            kind="map",
-            names=list(evidence),
-            evidence=list(evidence.values()),
-            titles=[column.title for column in tables[0][1].numbers],
-            group=files[0].name_group(cells),
-            line=tables[0][0].rows[0].line,
-            notes=notes,
-        )
-        questions.append(question)
-    notes += merge_notes({table.path: table.notes for table, *_ in files})
-    notes += note_roles(reports)
-    return questions
-
-
 def read_other(file: ParsedFile, options: ReadOptions) -> list[EvidenceTable]:
     """Read a file's questions of any kind but map. Raises `InvalidInput`."""
     options = replace(options, one_sided=file.one_sided)
@@ -237,7 +197,7 @@ def read_other(file: ParsedFile, options: ReadOptions) -> list[EvidenceTable]:
         table = table.keep_rows(column, cell)
     groups = table.group_rows(grouping)
     for group in groups.values():
-        _check_size(group, [layout.agent, layout.neighbour])
+        check_agents(group, [layout.agent, layout.neighbour])
     reports = _read_reports(table, list(groups.values()), layout, options)
     note_similar_names(table, "ids", (name for by_name in reports for name in by_name))
     for column in grouping:
@@ -265,7 +225,7 @@ def read_other(file: ParsedFile, options: ReadOptions) -> list[EvidenceTable]:
     return questions
 
 
-def _check_size(group: Table, ids: Sequence[Column | None]) -> None:
+def check_agents(group: Table, ids: Sequence[Column | None]) -> None:
     """Refuse a question with too many agents, before its rows become evidence."""
     if len(group.rows) * len(ids) <= MAX_AGENTS:
         return

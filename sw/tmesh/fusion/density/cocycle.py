@@ -15,8 +15,7 @@ from collections.abc import Callable
 
 import numpy as np
 
-from tmesh.core.golden import quaternions
-from tmesh.core.numeric import BoolArray, IntArray
+from tmesh.core.numeric import BoolArray, IntArray, quaternions
 from tmesh.fusion.sheaf.graph import Graph
 
 #: Multiplies two batches of rotations (m, 4), up to sign. A collapse passes the core's 4×4 MAC.

@@ -12,7 +12,7 @@ import numpy.typing as npt
 
 from tmesh.core.numeric import BoolArray, IntArray
 from tmesh.fusion.averaging import measure_entropies
-from tmesh.fusion.core import CountingCore
+from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.density.interference import Candidate
 from tmesh.fusion.sheaf.doubt import mark_firm
 from tmesh.fusion.sheaf.links import Links

@@ -10,7 +10,7 @@ from typing import NamedTuple
 import numpy as np
 
 from tmesh.core.numeric import FloatArray, IntArray
-from tmesh.fusion.core import CountingCore
+from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.density.gossip import QubitGossip
 from tmesh.fusion.density.hyperedges import Hyperedges, form_hyperedges
 from tmesh.fusion.density.interference import fade_links

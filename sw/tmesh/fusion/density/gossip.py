@@ -1,8 +1,9 @@
 """The gossip: neighbours mix their qubits, by the step ρᵢ′ = Trⱼ(U (ρᵢ ⊗ ρⱼ) U†).
 
-U is a partial swap that also converts between the two agents' frames; `tmesh.core.golden.sweeps`
-has its formula. Whatever contradicts the mesh interferes and decays, so one common frame survives.
-Every agent replays the steps of the whole swarm on its own core.
+U is a partial swap that also converts between the two agents' frames;
+`tmesh.core.tensor.golden.sweeps` has its formula. Whatever contradicts the mesh interferes and
+decays, so one common frame survives. Every agent replays the steps of the whole swarm on its own
+core.
 """
 
 import itertools
@@ -10,11 +11,10 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tmesh.core.golden import series
-from tmesh.core.golden.sweeps import ColouredLinks
-from tmesh.core.isa.tensor import WEIGHTS
-from tmesh.core.numeric import FloatArray, IntArray
-from tmesh.fusion.core import CountingCore
+from tmesh.core.numeric import FloatArray, IntArray, series
+from tmesh.core.tensor.commands import WEIGHTS
+from tmesh.core.tensor.golden.sweeps import ColouredLinks
+from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.density.qubits import encode_frames, read_frames, rescale_qubits
 from tmesh.fusion.density.weights import balance_weights
 from tmesh.fusion.schedule import count_sweeps, limit_sweeps

@@ -6,7 +6,7 @@ from typing import NamedTuple
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
-from tmesh.fusion.core import CountingCore
+from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.density.hyperedges import form_hyperedges
 from tmesh.fusion.density.polls import hold_polls
 from tmesh.fusion.density.standing import Credit

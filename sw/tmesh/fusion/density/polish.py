@@ -13,7 +13,7 @@ from typing import NamedTuple
 import numpy as np
 
 from tmesh.core.numeric import FloatArray, IntArray
-from tmesh.fusion.core import CountingCore
+from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.density.hyperedges import Hyperedges, form_hyperedges
 from tmesh.fusion.density.short_gossip import ShortGossip, apply_turns, find_step
 from tmesh.fusion.density.weights import share_weights, sum_weights

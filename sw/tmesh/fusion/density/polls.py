@@ -9,7 +9,7 @@ from typing import NamedTuple
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
-from tmesh.fusion.core import CountingCore
+from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.density.qubits import find_dominant_rotations
 from tmesh.fusion.sheaf.motions import add_projector, get_rotation, measure_chord
 from tmesh.fusion.sheaf.walks import sort_keys

@@ -8,7 +8,7 @@ import numpy as np
 
 from tmesh.core.numeric import BoolArray
 from tmesh.fusion import states
-from tmesh.fusion.core import CountingCore
+from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.density.collapse import FrameCollapse, collapse_mixtures
 from tmesh.fusion.density.gluing import MAX_HYPEREDGE, descend_levels, glue_sections
 from tmesh.fusion.density.gossip import QubitGossip

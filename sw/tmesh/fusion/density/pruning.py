@@ -9,7 +9,7 @@ from functools import partial
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray
-from tmesh.fusion.core import CountingCore
+from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.density.interference import Candidate
 from tmesh.fusion.density.polish import Hierarchy, weight_frames
 from tmesh.fusion.density.triangles import Triangles

@@ -12,7 +12,7 @@ import numpy as np
 from tmesh.core.isa.packets import AXES
 from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.fusion import states
-from tmesh.fusion.core import CountingCore
+from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.links import Links
 

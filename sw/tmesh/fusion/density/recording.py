@@ -2,11 +2,10 @@
 
 import numpy as np
 
-from tmesh.core.golden import quaternions
-from tmesh.core.numeric import FloatArray, IntArray
+from tmesh.core.numeric import FloatArray, IntArray, quaternions
 from tmesh.fusion import states
 from tmesh.fusion.averaging import measure_entropies
-from tmesh.fusion.core import CountingCore
+from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.density.cocycle import Cocycle
 from tmesh.fusion.density.collapse import FrameCollapse
 from tmesh.fusion.density.gluing import LocalSections

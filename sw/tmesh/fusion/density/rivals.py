@@ -10,7 +10,7 @@ from typing import NamedTuple
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray
-from tmesh.fusion.core import CountingCore
+from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.density.interference import Candidate
 from tmesh.fusion.density.triangles import ONE_SIDED
 from tmesh.fusion.sheaf import motions

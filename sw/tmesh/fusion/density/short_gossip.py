@@ -13,10 +13,10 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tmesh.core.golden.sweeps import ColouredLinks
-from tmesh.core.isa.tensor import WEIGHTS
 from tmesh.core.numeric import FloatArray, IntArray
-from tmesh.fusion.core import CountingCore
+from tmesh.core.tensor.commands import WEIGHTS
+from tmesh.core.tensor.golden.sweeps import ColouredLinks
+from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.density.gossip import LEVELS, colour_links, round_weights
 from tmesh.fusion.density.qubits import LENGTH, encode_vectors
 from tmesh.fusion.sheaf.motions import (

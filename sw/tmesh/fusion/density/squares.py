@@ -3,7 +3,7 @@
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, IntArray
-from tmesh.fusion.core import CountingCore
+from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.links import Links
 from tmesh.support.compiled import compiled

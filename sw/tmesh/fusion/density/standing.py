@@ -9,7 +9,7 @@ from typing import NamedTuple
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray
-from tmesh.fusion.core import CountingCore
+from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.density.squares import count_squares
 from tmesh.fusion.density.triangles import MAX_TRIANGLES, ONE_SIDED, Triangles
 from tmesh.fusion.density.weights import sum_weights

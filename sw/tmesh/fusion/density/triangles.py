@@ -11,7 +11,7 @@ import numpy as np
 import numpy.typing as npt
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
-from tmesh.fusion.core import CountingCore
+from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.links import Links
 from tmesh.fusion.sheaf.motions import Parts, get_rotation, overlap

@@ -7,8 +7,8 @@ from typing import Annotated, Any, NoReturn
 
 import typer
 
-from tmesh.legacy.old_paths import SCRIPTS
 from tmesh.support.deprecation import Deprecated, warn_deprecated
+from tmesh.support.old_paths import SCRIPTS
 
 
 def _declare_flag(flag: str, advice: str) -> Any:

@@ -9,10 +9,9 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tmesh.core.golden import quaternions
-from tmesh.core.numeric import IntArray
+from tmesh.core.numeric import IntArray, quaternions
 from tmesh.fusion import rays
-from tmesh.fusion.core import CountingCore
+from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.density.cocycle import Cocycle
 from tmesh.fusion.frame_mesh import RotationTable
 

@@ -1,8 +1,9 @@
 """The gossip: neighbours mix their qubits, by the step ρᵢ′ = Trⱼ(U (ρᵢ ⊗ ρⱼ) U†).
 
-U is a partial swap that also converts between the two agents' frames; `tmesh.core.golden.sweeps`
-has its formula. Repeated steps spread the measurement error around each cycle of the mesh evenly
-over the cycle's links. Every agent replays the steps of the whole swarm on its own core.
+U is a partial swap that also converts between the two agents' frames;
+`tmesh.core.tensor.golden.sweeps` has its formula. Repeated steps spread the measurement error
+around each cycle of the mesh evenly over the cycle's links. Every agent replays the steps of the
+whole swarm on its own core.
 
 With m edges, the degrees dᵢ and the diameter D, a pass has S = max(12, min(⌊mean of ⌊32 D / dᵢ⌋⌋,
 ⌊2²³ / 3m⌋)) sweeps. Their coupling tan² η falls geometrically from S/16 to 1/64.
@@ -10,10 +11,9 @@ With m edges, the degrees dᵢ and the diameter D, a pass has S = max(12, min(�
 
 import numpy as np
 
-from tmesh.core.golden import quaternions
-from tmesh.core.golden.sweeps import ColouredLinks
-from tmesh.core.numeric import IntArray, round_shift
-from tmesh.fusion.core import CountingCore
+from tmesh.core.numeric import IntArray, quaternions, round_shift
+from tmesh.core.tensor.golden.sweeps import ColouredLinks
+from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.density.cocycle import Cocycle
 from tmesh.fusion.density.stages import GossipSnapshot
 from tmesh.fusion.schedule import SWEEPS_PER_PROJECTION, plan_couplings

@@ -5,10 +5,9 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from tmesh.core.golden import quaternions
-from tmesh.core.numeric import BoolArray, IntArray
+from tmesh.core.numeric import BoolArray, IntArray, quaternions
 from tmesh.fusion import rays, states
-from tmesh.fusion.core import CountingCore
+from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.density.cocycle import Cocycle, Compose
 from tmesh.fusion.density.stages import Stages
 from tmesh.fusion.frame_mesh import Alignment, RotationTable

@@ -7,11 +7,10 @@ agents, and its last index selects the real or imaginary part.
 
 import numpy as np
 
-from tmesh.core.golden import quaternions
 from tmesh.core.isa.packets import AXES
-from tmesh.core.numeric import IntArray, round_shift
+from tmesh.core.numeric import IntArray, quaternions, round_shift
 from tmesh.fusion import states
-from tmesh.fusion.core import CountingCore
+from tmesh.fusion.counting import CountingCore
 
 _UNIT_AXES = np.eye(AXES, dtype=np.int64) * quaternions.ONE
 

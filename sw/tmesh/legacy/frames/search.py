@@ -11,9 +11,8 @@ from collections.abc import Iterable, Sequence
 
 import numpy as np
 
-from tmesh.core.golden import quaternions
-from tmesh.core.golden.quaternions import BITS, IDENTITY
-from tmesh.core.numeric import IntArray
+from tmesh.core.numeric import IntArray, quaternions
+from tmesh.core.numeric.quaternions import BITS, IDENTITY
 from tmesh.fusion.density.cocycle import Cocycle
 
 #: An agent weighs the proposals of this many neighbours at most. One-sided links can give it

@@ -18,8 +18,7 @@ from collections.abc import Iterator
 
 import numpy as np
 
-from tmesh.core.golden import quaternions
-from tmesh.core.numeric import BoolArray, IntArray
+from tmesh.core.numeric import BoolArray, IntArray, quaternions
 from tmesh.fusion.density.cocycle import Cocycle, Compose
 from tmesh.legacy.frames.search import FrameSearch
 

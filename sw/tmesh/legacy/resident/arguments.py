@@ -2,11 +2,11 @@
 
 import numpy as np
 
-from tmesh.core.devices import norms
-from tmesh.core.devices.operands import RESIDENT, TOLERANCE
-from tmesh.core.golden.reference import dagger
 from tmesh.core.isa import packets
 from tmesh.core.numeric import ComplexArray, FloatArray, IntArray, Q
+from tmesh.core.tensor import norms
+from tmesh.core.tensor.golden.reference import dagger
+from tmesh.core.tensor.operands import RESIDENT, TOLERANCE
 from tmesh.legacy.resident import pauli
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput

@@ -6,10 +6,10 @@ import numpy as np
 import numpy.typing as npt
 
 from tmesh.core.devices.client import EngineClient
-from tmesh.core.devices.requests import Replies
 from tmesh.core.isa import packets
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.packets import Status
+from tmesh.core.isa.requests import Replies
 from tmesh.core.numeric import BoolArray, IntArray
 from tmesh.legacy.resident import fractions, schedule
 

@@ -6,9 +6,9 @@ from collections.abc import Iterator
 import numpy as np
 
 from tmesh.core.devices.engine import EngineDevice
-from tmesh.core.devices.operands import KAPPAS
 from tmesh.core.isa.packets import Counter
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
+from tmesh.core.tensor.operands import KAPPAS
 from tmesh.legacy.resident.client import ABSENT, ResidentClient
 from tmesh.legacy.resident.integer_store import IntegerStore
 from tmesh.legacy.resident.store import Observation

@@ -24,10 +24,10 @@ import dataclasses
 
 import numpy as np
 
-from tmesh.core.golden import entropy as entropies
-from tmesh.core.golden.cordic import CordicFormat
 from tmesh.core.isa.packets import WEIGHT_BITS
 from tmesh.core.numeric import BoolArray, IntArray, round_shift, saturate
+from tmesh.core.tensor.golden import entropy as entropies
+from tmesh.core.tensor.golden.cordic import CordicFormat
 from tmesh.legacy.resident import pauli
 
 

@@ -2,11 +2,11 @@
 
 import numpy as np
 
-from tmesh.core.devices import operands, results
-from tmesh.core.devices.core import CoreDevice
-from tmesh.core.golden import fixed
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import ComplexArray, FloatArray, IntArray
+from tmesh.core.tensor import operands, results
+from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.matrices import CoreDevice
 from tmesh.legacy.resident import arguments, fractions
 from tmesh.legacy.resident.store import Observation, StateStore
 

@@ -4,9 +4,9 @@ from collections.abc import Iterator
 
 import numpy as np
 
-from tmesh.core.devices.core import CoreDevice
-from tmesh.core.devices.operands import KAPPAS
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
+from tmesh.core.tensor.matrices import CoreDevice
+from tmesh.core.tensor.operands import KAPPAS
 from tmesh.legacy.resident import fractions, pauli
 from tmesh.legacy.resident.integer_store import IntegerStore
 from tmesh.legacy.resident.levels import in_levels

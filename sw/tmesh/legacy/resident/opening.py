@@ -1,9 +1,9 @@
 """Chooses the store of resident states that fits a device."""
 
-from tmesh.core.devices.core import CoreDevice
 from tmesh.core.devices.engine import EngineDevice
 from tmesh.core.devices.reference import ReferenceDevice
 from tmesh.core.devices.resident import ResidentStates
+from tmesh.core.tensor.matrices import CoreDevice
 from tmesh.legacy.resident.engine_store import EngineStore
 from tmesh.legacy.resident.model_store import ModelStore
 from tmesh.legacy.resident.reference_store import ReferenceStore

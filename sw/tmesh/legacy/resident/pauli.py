@@ -33,8 +33,8 @@ from typing import TypeVar
 import numpy as np
 import numpy.typing as npt
 
-from tmesh.core.golden import reference
 from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray, IntArray
+from tmesh.core.tensor.golden import reference
 from tmesh.legacy.resident.levels import in_levels
 
 #: Units of 2^-(f+1) by which M may exceed 1.0, clipped and not flagged. Identity and swap have

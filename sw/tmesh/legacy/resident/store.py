@@ -7,11 +7,11 @@ from typing import Literal
 import numpy as np
 import numpy.typing as npt
 
-from tmesh.core.devices import operands
 from tmesh.core.devices.interface import Device
-from tmesh.core.devices.operands import KAPPAS
 from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray, IntArray
 from tmesh.core.numeric.states import density
+from tmesh.core.tensor import operands
+from tmesh.core.tensor.operands import KAPPAS
 from tmesh.legacy.resident import arguments, pauli
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput, NotSupported

@@ -7,7 +7,7 @@ import numpy as np
 import numpy.typing as npt
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.golden.engine import Words
+from tmesh.core.devices.golden_engine import Words
 from tmesh.core.isa import packets
 from tmesh.core.isa.commands import Argument, Command
 from tmesh.core.isa.packets import Counter, Status

@@ -9,12 +9,12 @@ from collections.abc import Iterator
 import numpy as np
 import numpy.typing as npt
 
-from tmesh.core.devices.geometry import LINKS_PER_COMMAND
-from tmesh.core.devices.requests import Request, Send
-from tmesh.core.golden.sweeps import ColouredLinks
+from tmesh.core.geometry.client import LINKS_PER_COMMAND
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.packets import AXES, COUPLINGS
+from tmesh.core.isa.requests import Request, Send
 from tmesh.core.numeric import IntArray
+from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.legacy.sweeps.unit_model import fits_qubit, pack_qubits, unpack_qubits
 
 Records = npt.NDArray[np.void]

@@ -3,17 +3,17 @@
 One step applies an operator to the qubits at the two ends of a mesh link. Unitary operators keep
 the trace at 1 and all numbers in range, so the unit is built without a divider and without
 clipping. It skips and counts a step that would need either. All other steps give the same bits as
-`tmesh.core.golden.fixed.evolve`.
+`tmesh.core.tensor.golden.fixed.evolve`.
 """
 
 import numpy as np
 import numpy.typing as npt
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.golden import fixed, sweeps
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.packets import AXES, COUPLINGS, Status
 from tmesh.core.numeric import BoolArray, IntArray, round_shift
+from tmesh.core.tensor.golden import fixed, sweeps
 
 
 def count_window_bits(f: int) -> int:

@@ -7,9 +7,9 @@ from typing import Any
 
 from tmesh.consensus.streams import TickCertificate
 from tmesh.fusion.plain import parse_evidence
-from tmesh.fusion.trails.plain import TrailLines
 from tmesh.node.streams.lines import encode_end, encode_estimate
 from tmesh.node.streams.stream import Stream, Tick
+from tmesh.support import plugs
 from tmesh.support.errors import InvalidInput, TMeshError
 
 #: Parses a line of evidence, and raises `InvalidInput` for a missing or misspelt key.
@@ -28,7 +28,7 @@ async def serve_stream(
     `first` has the command's arguments, which may hold evidence. Raises `InvalidInput` for a bad
     line, and `LinkError` if the node stops.
     """
-    lines = TrailLines()
+    lines = plugs.TrailLines()
     if "evidence" in first:
         stream.update(parse_evidence(first, lines), first.get("time"))
 

@@ -12,11 +12,9 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from tmesh.core.numeric import BoolArray, FloatArray, IntArray
-from tmesh.fusion.maps.sightings import Key
-from tmesh.fusion.trails.messages.report import MAX_KEYFRAMES, MAX_TARGETS, TrailReport
+from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.simulation.geometry import compute_distances, turn_about_z
-from tmesh.support import checks
+from tmesh.support import checks, plugs
 
 if TYPE_CHECKING:
     from tmesh.simulation.swarm.flights import Flight
@@ -31,8 +29,6 @@ SHRUNK = 0.85
 #: their distance, or rotate the swarm by so many radians a second.
 FAR_SHIFT_METRES, MAX_PULL, SPIN_RATE = 6.0, 0.8, math.radians(0.4)
 
-#: With what colluders fill the free targets of their reports.
-FLOODS = "private landmarks", "shared landmarks", "each other", "any robots"
 
 #: A lie takes a flight and a mask of the colluders, and returns the flight as it is reported.
 TrailLie = Callable[["Flight", BoolArray, np.random.Generator], "Flight"]
@@ -102,7 +98,7 @@ def invent_links(flight: "Flight", lying: BoolArray, rng: np.random.Generator) -
     for liar in np.flatnonzero(lying):
         nearest = np.argsort(distances[liar].mean(axis=1))
         unheard = nearest[~links[liar, nearest] & (nearest != liar)]
-        for peer in unheard[: MAX_TARGETS - links[liar].sum()]:
+        for peer in unheard[: plugs.MAX_TARGETS - links[liar].sum()]:
             ranges[liar, peer] = invented[min(liar, peer), max(liar, peer)]
     return dataclasses.replace(flight, ranges=ranges)
 
@@ -173,65 +169,6 @@ TRAIL_LIES: dict[str, TrailLie] = {
     "fast-shrink": partial(pull_all, speed=0.1),
     "spin": spin_swarm,
 }
-
-
-def halve_odometry(report: TrailReport) -> TrailReport:
-    """Return the lie of a lone drone. Its ranges stay true, so the other ends confirm them."""
-    return dataclasses.replace(report, points=report.points // 2, ways=report.ways // 2)
-
-
-def flood_reports(
-    reports: Sequence[TrailReport], colluders: Sequence[int], flood: str, seed: int
-) -> list[TrailReport]:
-    """Fill the colluders' reports to their bounds, to slow the collapse. `flood` is in `FLOODS`.
-
-    Each keeps its ranges, which the other ends confirm. Those that fail make the search retry.
-    """
-    flood, flooded = checks.choice("flood", flood, FLOODS), list(reports)
-    rng = np.random.default_rng(checks.seed("seed", seed))
-    for liar in colluders:
-        robots = {"each other": colluders, "any robots": rng.permutation(len(reports)).tolist()}
-        names = [f"{liar * (flood != 'shared landmarks')}-{k}" for k in range(MAX_TARGETS)]
-        keys = dict.fromkeys([*reports[liar].targets, *robots.get(flood, []), *names])
-        targets = [key for key in keys if key != liar][:MAX_TARGETS]
-        targets.sort(key=lambda key: (isinstance(key, str), key))
-        flooded[liar] = _fill_report(reports[liar], tuple(targets), rng)
-    return flooded
-
-
-def _fill_report(
-    report: TrailReport, targets: tuple[Key, ...], rng: np.random.Generator
-) -> TrailReport:
-    """Range and sight all `targets` at all instants, which lie off the grid and so never merge."""
-    times = np.linspace(report.times[0], report.times[-1], MAX_KEYFRAMES).astype(np.int64)
-    times[1:-1] += rng.integers(100, size=MAX_KEYFRAMES - 2)
-
-    def resample(series: IntArray) -> IntArray:
-        return np.interp(times, report.times, series).astype(np.int64)
-
-    points = np.array([*map(resample, report.points.T)]).T
-    vectors = points[-1] + rng.integers(-4000, 4000, (len(targets), 1, 3)) - points
-    ranges = np.linalg.norm(vectors, axis=2).astype(np.int64)
-    for key, measured in zip(report.targets, report.ranges, strict=True):
-        ranges[targets.index(key)] = resample(measured)
-    cells, instants = np.argwhere(ranges >= 0), np.arange(MAX_KEYFRAMES)
-    delays = (
-        rng.choice(times, len(cells)) - times[cells[:, 1]]
-    )  # they spread a link over all bodies
-    return dataclasses.replace(
-        report,
-        times=times,
-        points=points,
-        antennas=0 * points,
-        ways=resample(report.ways),
-        turns=resample(report.turns),
-        targets=targets,
-        peers=frozenset(targets),
-        ranges=ranges,
-        sightings=np.column_stack([cells, delays, vectors.reshape(-1, 3)]),
-        heights=np.column_stack([instants, points[:, 2]]),
-        positions=np.column_stack([instants, points]),
-    )
 
 
 def _fit_ranges(flight: "Flight", lying: BoolArray, distances: FloatArray) -> "Flight":

@@ -6,13 +6,17 @@ an honest sensor. The colluders' reports therefore agree with each other, and lo
 
 import dataclasses
 from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING
 
 import numpy as np
 from scipy.spatial.transform import RigidTransform, Rotation
 
 from tmesh.core.numeric import BoolArray, FloatArray
-from tmesh.fusion import Sensor
 from tmesh.simulation.adversaries.false_links import TURN_DEGREES
+
+if TYPE_CHECKING:
+    from tmesh.fusion import Sensor
+
 
 #: The false displacements of the landmarks (8 m) and of the right half (8.5 m), in metres.
 LANDMARK_SHIFT, SLIDE = (8.0, 0.0, 0.0), (6.0, 6.0, 0.0)
@@ -26,7 +30,7 @@ class Scenery:
     """The world that one author reports on. Its z axis points up."""
 
     author: int
-    sensor: Sensor
+    sensor: "Sensor"
     #: The number of agents.
     agents: int
     #: The poses of all agents, followed by those of the landmarks.

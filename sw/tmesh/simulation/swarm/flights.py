@@ -2,17 +2,21 @@
 
 import dataclasses
 import math
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray
-from tmesh.fusion.maps.sightings import Sensor
-from tmesh.fusion.trails.frontend.trail import Trail
-from tmesh.fusion.trails.messages.drift import Drift
-from tmesh.fusion.trails.messages.report import MAX_TARGETS
+from tmesh.poses.maps.sightings import Sensor
+from tmesh.poses.trails.frontend.trail import Trail
+from tmesh.poses.trails.messages.drift import Drift
+from tmesh.poses.trails.messages.report import MAX_TARGETS
 from tmesh.simulation.geometry import compute_distances, turn_about_z
 from tmesh.simulation.swarm.missions import FREE_SECONDS, MISSIONS
+from tmesh.simulation.swarm.motions import (
+    MOTIONS,
+    wander,
+)
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 
@@ -27,8 +31,6 @@ DETOUR_METRES = (0.5, 2.0)
 
 DRIFT = Drift(metres=0.03, degrees=0.6)
 
-#: The root mean square speeds of a wandering drone along x, y and z, and of its heading.
-_WANDER_SPEEDS = (0.8, 0.8, 1 / 3, 0.3)
 
 #: A hovering drone sways at this share of those speeds, by a few centimetres.
 _HOVER_SHARE = 0.01
@@ -171,7 +173,7 @@ def draw_flight(
     if mission is not None:
         fly = MISSIONS[checks.choice("mission", mission, list(MISSIONS))]
         truth = fly(truth, homes, flown - FREE_SECONDS, checks.positive("speed", speed))
-    sway = _wander(0 * homes, times - flown, paths)
+    sway = wander(0 * homes, times - flown, paths)
     truth = truth + _HOVER_SHARE * (sway - sway[:, :1])
 
     distances = compute_distances(truth)
@@ -196,53 +198,6 @@ def draw_flight(
         ),
         DRIFT,
     )
-
-
-def _wander(homes: FloatArray, times: FloatArray, rng: np.random.Generator) -> FloatArray:
-    """Swing each coordinate round its home by three waves, with periods of 10 to 40 s."""
-    shape = (3, len(homes), 1, 4)
-    rates, phases = rng.uniform(0.15, 0.6, shape), rng.uniform(0, math.tau, shape)
-    waves = np.sin(rates * times[:, None] + phases) / rates
-    return np.asarray(homes + math.sqrt(2 / 3) * waves.sum(axis=0) * _WANDER_SPEEDS)
-
-
-def _park(homes: FloatArray, times: FloatArray, rng: np.random.Generator) -> FloatArray:
-    return np.repeat(homes, len(times), axis=1)
-
-
-def _take_off(homes: FloatArray, times: FloatArray, rng: np.random.Generator) -> FloatArray:
-    paths = _park(homes, times, rng)
-    paths[..., 2] *= times / max(times[-1], 1)
-    return paths
-
-
-def _keep_formation(homes: FloatArray, times: FloatArray, rng: np.random.Generator) -> FloatArray:
-    return homes + _wander(0 * homes[:1], times, rng)
-
-
-def _fly_lines(homes: FloatArray, times: FloatArray, rng: np.random.Generator) -> FloatArray:
-    paths = _park(homes, times, rng)
-    ahead = np.outer(times - times[-1] / 2, [1, 0, 0])
-    paths[..., :3] += turn_about_z(ahead, homes[..., 3])
-    return paths
-
-
-def _fly_level(homes: FloatArray, times: FloatArray, rng: np.random.Generator) -> FloatArray:
-    paths = _wander(homes, times, rng)
-    paths[..., 2] = homes[..., 2]
-    return paths
-
-
-#: The motions by name. Each turns homes (n, 1, 4) and times (k,) into paths (n, k, 4).
-MOTIONS: dict[str, Callable[[FloatArray, FloatArray, np.random.Generator], FloatArray]] = {
-    "wander": _wander,
-    "parked": _park,
-    "take-off": _take_off,
-    "formation": _keep_formation,
-    "lines": _fly_lines,
-    "level": _fly_level,
-    "two-groups": _wander,
-}
 
 
 def _choose_links(distances: FloatArray, audible: BoolArray, neighbours: int) -> BoolArray:

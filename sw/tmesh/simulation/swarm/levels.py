@@ -5,7 +5,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray
-from tmesh.fusion.trails.messages.encoded_map import Chart, ProtectionLevel
+from tmesh.poses.trails.messages.encoded_map import Chart, ProtectionLevel
 from tmesh.simulation.swarm.tracks import (
     measure_aligned,
     read_levels,

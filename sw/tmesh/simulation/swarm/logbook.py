@@ -9,8 +9,8 @@ import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.fusion import Value
-from tmesh.fusion.trails.messages.encoded_map import Chart
-from tmesh.fusion.trails.messages.report import MILLI
+from tmesh.poses.trails.messages.encoded_map import Chart
+from tmesh.poses.trails.messages.report import MILLI
 from tmesh.simulation.swarm.flights import Flight
 from tmesh.simulation.swarm.kalman import filter_flight
 from tmesh.simulation.swarm.levels import LevelScore, compare_levels, score_levels

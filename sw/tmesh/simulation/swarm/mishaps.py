@@ -1,17 +1,21 @@
 """Faults of honest drones in a simulated flight. The functions count time in keyframes."""
 
+from __future__ import annotations
+
 import dataclasses
 from collections.abc import Sequence
-from typing import Annotated, Self
+from typing import TYPE_CHECKING, Annotated, Self
 
 import numpy as np
 from pydantic import Field, model_validator
 
 from tmesh.simulation.geometry import relate_poses
 from tmesh.simulation.network.channel import Seconds
-from tmesh.simulation.swarm.flights import Flight
 from tmesh.support.errors import InvalidInput
 from tmesh.support.settings import Settings
+
+if TYPE_CHECKING:
+    from tmesh.simulation.swarm.flights import Flight
 
 
 class Reboot(Settings):

@@ -7,7 +7,7 @@ import numpy as np
 from scipy import sparse
 
 from tmesh.core.numeric import FloatArray, IntArray
-from tmesh.fusion.trails.messages.report import MILLI, NO_RANGE, TrailReport
+from tmesh.poses.trails.messages.report import MILLI, NO_RANGE, TrailReport
 from tmesh.simulation.geometry import turn_about_z
 from tmesh.simulation.swarm.flights import Flight
 from tmesh.simulation.swarm.least_squares import minimise_squares

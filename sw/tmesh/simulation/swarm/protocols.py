@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 from tmesh.core.devices import Device
 from tmesh.simulation.swarm.sections import SimulatedSections
 from tmesh.simulation.swarm.stream import SimulatedStream
+from tmesh.support import older
 
 if TYPE_CHECKING:
     from tmesh.simulation.swarm.scenario import Scenario
@@ -89,6 +90,4 @@ def choose_protocol(scenario: "Scenario") -> SimulatedProtocol:
     if scenario.question is not None:
         slots = SimulatedSections(scenario, scenario.question.chain)
         return slots if scenario.hertz is None else SimulatedStream(slots)
-    from tmesh.legacy.rounds.swarm.protocol import SimulatedRounds
-
-    return SimulatedRounds(scenario)
+    return older.SimulatedRounds(scenario)

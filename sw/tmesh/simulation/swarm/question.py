@@ -7,15 +7,17 @@ from pydantic import AfterValidator, Field, model_validator
 
 from tmesh.fusion import KINDS
 from tmesh.simulation.network.channel import Seconds
-from tmesh.simulation.swarm.flights import MOTIONS
 from tmesh.simulation.swarm.missions import MISSIONS
-from tmesh.simulation.swarm.site import SENSORS, Extra
+from tmesh.simulation.swarm.motions import MOTIONS
+from tmesh.simulation.swarm.sensors import SENSOR_NOISE, Extra
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 from tmesh.support.settings import Settings
 
 Magnitude = Annotated[float, Field(ge=0, le=1e6, allow_inf_nan=False)]
-SensorName = Annotated[str, AfterValidator(partial(checks.choice, "it", options=list(SENSORS)))]
+SensorName = Annotated[
+    str, AfterValidator(partial(checks.choice, "it", options=list(SENSOR_NOISE)))
+]
 MotionName = Annotated[str, AfterValidator(partial(checks.choice, "it", options=list(MOTIONS)))]
 MissionName = Annotated[str, AfterValidator(partial(checks.choice, "it", options=list(MISSIONS)))]
 Share = Annotated[float, Field(ge=0, le=1, allow_inf_nan=False)]

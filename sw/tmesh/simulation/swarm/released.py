@@ -4,10 +4,9 @@
 """
 
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-if TYPE_CHECKING:
-    from tmesh.legacy.rounds.rules import SwarmRules
+from tmesh.support import older
 
 
 class _OldMember:
@@ -17,9 +16,7 @@ class _OldMember:
         self._name = name
 
     def __get__(self, scenario: object, owner: type) -> Any:
-        from tmesh.legacy.first_release.scenario_members import find_member
-
-        return find_member(self._name).__get__(scenario, owner)
+        return older.find_member(self._name).__get__(scenario, owner)
 
 
 class _OldKey(_OldMember):
@@ -60,11 +57,9 @@ class ReleasedMembers:
     initial_states = _OldMember()
     round_seconds = _OldMember()
 
-    def swarm_rules(self: Any, f: int) -> "SwarmRules":
+    def swarm_rules(self: Any, f: int) -> "older.SwarmRules":
         """Return the rules of *rounds*, for opinions with `f` fraction bits."""
-        from tmesh.legacy.rounds.swarm.protocol import SimulatedRounds
-
-        return SimulatedRounds(self).build_rules(f)
+        return older.SimulatedRounds(self).build_rules(f)
 
 
 #: `faulty` is an old key too, but still a property of `Scenario`.
@@ -78,6 +73,4 @@ def translate_old_keys(values: dict[str, Any], folder: Path = Path()) -> dict[st
     """Replace a scenario's deprecated keys with today's. Their paths are relative to `folder`."""
     if OLD_KEYS.isdisjoint(values):
         return values
-    from tmesh.legacy.first_release.scenario_keys import translate_keys
-
-    return translate_keys(values, folder)
+    return older.translate_keys(values, folder)

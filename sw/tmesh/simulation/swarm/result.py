@@ -4,7 +4,7 @@ import dataclasses
 import json
 from collections.abc import Mapping
 from functools import cached_property
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 from scipy.spatial.transform import Rotation
@@ -17,13 +17,11 @@ from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.formats import EvidenceTable
 from tmesh.fusion import KINDS, Evidence, Fused, Value, collapse, states
 from tmesh.fusion.plain import to_plain
-from tmesh.fusion.trails.frontend.trail import Trail
-from tmesh.simulation.swarm.flights import Flight
-from tmesh.simulation.swarm.least_squares import fit_least_squares
-from tmesh.simulation.swarm.levels import LevelScore
-from tmesh.simulation.swarm.plain_ranges import fit_plainly
 from tmesh.simulation.swarm.question import Question
-from tmesh.simulation.swarm.site import Site
+
+if TYPE_CHECKING:
+    from tmesh.simulation.swarm.levels import LevelScore
+
 
 #: The most reports that the baseline of a map fits. More would take it minutes.
 MAX_BASELINE_REPORTS = 256
@@ -105,7 +103,7 @@ class Answer:
     #: For trails and maps, the share of the honest agents with a pose. None without a certificate.
     placed: float | None = None
     #: For a certified map of a simulated flight, the score of the honest agents' protection levels.
-    protection: LevelScore | None = None
+    protection: "LevelScore | None" = None
 
     @property
     def value(self) -> Any:
@@ -144,6 +142,12 @@ class Answer:
 
         The dict is empty for kinds other than trail and map, and for more than 256 reports.
         """
+        from tmesh.poses.trails.frontend.trail import Trail
+        from tmesh.simulation.swarm.flights import Flight
+        from tmesh.simulation.swarm.least_squares import fit_least_squares
+        from tmesh.simulation.swarm.plain_ranges import fit_plainly
+        from tmesh.simulation.swarm.site import Site
+
         if not isinstance(self.truth, Site | Flight) or len(self.reports) > MAX_BASELINE_REPORTS:
             return {}
         if isinstance(self.truth, Flight):

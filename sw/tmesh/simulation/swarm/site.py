@@ -4,15 +4,16 @@ import dataclasses
 import math
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from functools import cached_property
-from typing import Any, Literal, Self
+from typing import Any, Self
 
 import numpy as np
 from scipy.spatial.transform import RigidTransform, Rotation
 
 from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.fusion import Map, Sensor, Sightings
-from tmesh.fusion.maps.sightings import MAX_SIGHTINGS
+from tmesh.poses.maps.sightings import MAX_SIGHTINGS
 from tmesh.simulation.adversaries.false_worlds import MapLie, Scenery
+from tmesh.simulation.swarm.sensors import SENSOR_NOISE, Extra
 
 #: A site for 64 agents measures 100 × 100 × 10 m and has 16 landmarks. Others are as dense.
 SQUARE_METRES_PER_AGENT, HEIGHT_METRES, AGENTS_PER_LANDMARK = 100**2 / 64, 10.0, 4
@@ -20,10 +21,8 @@ SQUARE_METRES_PER_AGENT, HEIGHT_METRES, AGENTS_PER_LANDMARK = 100**2 / 64, 10.0,
 #: The name of the first landmark.
 PAD = "pad"
 
-#: The optional parts of a report: the seen agents' orientations, `up` and `position`.
-Extra = Literal["orientations", "up", "position"]
 
-#: Typical sensors by name. A camera knows bearings better than ranges, and a radio the reverse.
+#: Typical sensors by name.
 SENSORS = {
     name: Sensor(
         metres=metres,
@@ -32,11 +31,7 @@ SENSORS = {
         bearing_degrees=math.degrees(bearing),
         max_range=30,
     )
-    for name, metres, range_share, across_metres, bearing in (
-        ("round", 0.05, 0.01, 0.05, 0.01),
-        ("camera", 0.03, 0.04, 0.01, 0.004),
-        ("radio", 0.08, 0.0, 0.02, 0.05),
-    )
+    for name, (metres, range_share, across_metres, bearing) in SENSOR_NOISE.items()
 }
 
 

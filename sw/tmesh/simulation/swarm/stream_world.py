@@ -19,11 +19,11 @@ from tmesh.simulation.network import Network
 from tmesh.simulation.network.topology import links_of
 from tmesh.simulation.streams import Computer, StreamSimulation
 from tmesh.simulation.swarm.event_loop import KILLING
-from tmesh.simulation.swarm.logbook import Logbook
-from tmesh.simulation.swarm.trials import TrailTrial, draw_trial
+from tmesh.simulation.swarm.trials import draw_trial
 from tmesh.simulation.swarm.world import check_core, draw_scene
 
 if TYPE_CHECKING:
+    from tmesh.simulation.swarm.logbook import Logbook
     from tmesh.simulation.swarm.scenario import Scenario
 
 
@@ -61,7 +61,7 @@ class StreamResult:
     #: The clock cycles of a simulated core. Agents with the same section share one collapse.
     cycles: int | None = None
     #: For a simulated flight, the errors over time.
-    logbook: Logbook | None = dataclasses.field(default=None, compare=False)
+    logbook: "Logbook | None" = dataclasses.field(default=None, compare=False)
 
     def to_dict(self) -> dict[str, Any]:
         """Return the fields as JSON values."""
@@ -97,9 +97,7 @@ class StreamWorld:
         for reboot in scenario.reboots:
             self._simulation.call_at(reboot.start, partial(self._simulation.kill, reboot.agent))
             self._simulation.call_at(reboot.end, partial(self._boot, reboot.agent))
-        self._first_cycle, self._logbook = device.cycles or 0, None
-        if isinstance(trial, TrailTrial) and trial.question.has_flight:
-            self._logbook = Logbook(trial.flight, scene.honest)
+        self._first_cycle, self._logbook = device.cycles or 0, trial.open_logbook()
         self._near = [bitmap(near.tolist()) for near in scene.mesh.neighbours]
         self._ticks = self._backed = 0
         self._estimate_delays, self._certificate_delays = list[float](), list[float]()

@@ -8,7 +8,7 @@ import math
 import numpy as np
 
 from tmesh.core.numeric import FloatArray
-from tmesh.fusion.trails.messages.encoded_map import TRIANGLE, Chart
+from tmesh.poses.trails.messages.encoded_map import TRIANGLE, Chart
 from tmesh.simulation.geometry import turn_about_z
 
 

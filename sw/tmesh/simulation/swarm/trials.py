@@ -3,35 +3,27 @@
 import abc
 import dataclasses
 import math
+import pkgutil
 from collections import Counter
 from collections.abc import Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
-from scipy.spatial.transform import RigidTransform, Rotation
+from scipy.spatial.transform import Rotation
 
 from tmesh.core.numeric import FloatArray
 from tmesh.formats import EvidenceTable, ReadOptions, read_questions
-from tmesh.formats.trails.files import read_trails
-from tmesh.fusion import Attitude, Choice, Direction, Evidence, Frames, Point, Sightings, Value
-from tmesh.fusion.trails.frontend.trail import Trail
+from tmesh.fusion import Attitude, Choice, Direction, Evidence, Frames, Point, Value
 from tmesh.simulation.adversaries.colluders import Colluder
 from tmesh.simulation.adversaries.false_links import LINK_LIES
-from tmesh.simulation.adversaries.false_ranges import TRAIL_LIES, falsify, halve_odometry
-from tmesh.simulation.adversaries.false_worlds import MAP_LIES
 from tmesh.simulation.network import Mesh
-from tmesh.simulation.swarm.flights import Flight, draw_flight
-from tmesh.simulation.swarm.limits import MAX_RANGES, check_size
-from tmesh.simulation.swarm.mishaps import cut_radio, reboot
-from tmesh.simulation.swarm.missions import FIRST_KEYFRAME, FREE_SECONDS, find_keyframe
 from tmesh.simulation.swarm.question import Question
-from tmesh.simulation.swarm.scores import OFF_METRES, measure_misses
 from tmesh.simulation.swarm.sensors import draw_noise, frame_errors, measure_links
-from tmesh.simulation.swarm.site import SENSORS, Site, Surveyor, get_point, select_placed
 from tmesh.support.errors import InvalidInput
 
 if TYPE_CHECKING:
+    from tmesh.simulation.swarm.logbook import Logbook
     from tmesh.simulation.swarm.scenario import Scenario
 
 
@@ -81,6 +73,10 @@ class Trial(abc.ABC):
 
     def measure_again(self, now: float) -> None:  # noqa: B027
         """Renew the truth and the evidence for the simulated time `now`, if the agents move."""
+
+    def open_logbook(self) -> "Logbook | None":
+        """Return a record for the ticks of a stream, if the agents follow a simulated flight."""
+        return None
 
     @abc.abstractmethod
     def measure_errors(self, value: Value, frames: Value | None) -> FloatArray:
@@ -306,143 +302,15 @@ class FramesTrial(Trial):
         return Frames(links, evidence.tolerance_degrees, evidence.one_sided)
 
 
-class MapTrial(Trial):
-    """Simulated evidence for a map: each agent sights the agents and landmarks around it.
-
-    The ground truth is a `Site`.
-    """
-
-    unit = "m"
-
-    #: A map is wrong if it places an honest agent farther than this from the truth.
-    TOLERANCE_METRES = 2.0
-
-    #: A liar without a joint lie multiplies its distances by this factor.
-    SHRINK = 0.7
-
-    def measure_errors(self, value: Value, frames: Value | None) -> FloatArray:
-        site: Site = self.truth
-        return site.measure_errors(select_placed(value.result, self._scene.honest))
-
-    def accepts(self, errors: FloatArray) -> bool:
-        # An agent at the swarm's edge may see too little to be placed, which is no error.
-        places_most = 2 * len(errors) > len(self._scene.honest)
-        return places_most and bool(errors.max() <= self.TOLERANCE_METRES)
-
-    def measure_again(self, now: float) -> None:
-        if self.truth is not None:
-            if (places := self._scene.mesh.positions) is not None:
-                self.truth = self.truth.move(places)
-            self.measured = self._sight()
-
-    def _generate(self) -> list[Any]:
-        self.truth = Site.draw(self._scene.positions, self._scene.bodies.inv(), self._rng)
-        return self._sight()
-
-    def _sight(self) -> list[Any]:
-        scene, question, rng = self._scene, self.question, self._rng
-        sensor, confusion = SENSORS[question.sensor], question.wrong_identities
-        extras = [extra for extra in question.measures if extra != "height"]
-        surveyor = Surveyor(self.truth, sensor, wrong_identities=confusion, measures=extras)
-        reports = [surveyor.sight(agent, rng) for agent in range(scene.scenario.agents)]
-        for name, lie in MAP_LIES.items():
-            liars = [agent for agent, kind in scene.colluders.items() if kind.map_lie == name]
-            for liar in liars:
-                reports[liar] = surveyor.sight_falsely(liar, lie, liars, rng)
-        return reports
-
-    def _falsify(self, evidence: Sightings, agent: int) -> Evidence:
-        if self.truth is not None and self._scene.colluders[agent].map_lie:
-            return evidence  # it holds the colluders' joint lie already
-        seen: dict[Any, Any] = {}
-        for key, sighting in evidence.seen.items():
-            seen[key] = self.SHRINK * get_point(sighting)
-            if isinstance(sighting, RigidTransform):
-                seen[key] = RigidTransform.from_components(seen[key], sighting.rotation)
-        return dataclasses.replace(evidence, seen=seen)
-
-
-class TrailTrial(Trial):
-    """Simulated evidence for trails: drones fly, and range to each other once a second.
-
-    The ground truth is a `Flight` of the last 30 seconds, and `flight` is the whole one.
-    """
-
-    unit = "m"
-
-    def measure_errors(self, value: Value, frames: Value | None) -> FloatArray:
-        """Compare each drone's present odometry, after its correction, with its present place."""
-        flight: Flight = self.truth
-        corrections, odometry = value.result.corrections, flight.odometry[:, -1, :3].copy()
-        times, now = value.result.times, flight.times[-1]
-        reset = {agent for agent, time in flight.reboots if times.get(agent, now) < time <= now}
-        placed = [agent for agent in self._scene.honest if agent in corrections.keys() - reset]
-        places = {agent: corrections[agent].apply(odometry[agent]) for agent in placed}
-        # A lone place would fit any truth.
-        return measure_misses(places if len(places) > 1 else {}, flight.truth[:, -1])
-
-    def accepts(self, errors: FloatArray) -> bool:
-        return 2 * len(errors) > len(self._scene.honest) and bool(errors.max() <= OFF_METRES)
-
-    def measure_again(self, now: float) -> None:
-        if self.truth is not None and int(now) != self.truth.times[0]:
-            self.measured = self._record(int(now))
-
-    def _generate(self) -> list[Any]:
-        scene, scenario, question = self._scene, self._scene.scenario, self.question
-        seconds = FREE_SECONDS + (math.ceil(scenario.seconds) if scenario.hertz else 0)
-        check_size("trail: agents² × seconds of flight", scenario.agents**2 * seconds, MAX_RANGES)
-        seed = int(self._rng.integers(1 << 63))
-        flight = draw_flight(
-            scenario.agents,
-            seed,
-            motion=question.motion,
-            mission=question.mission,
-            seconds=seconds,
-            blocked=question.blocked,
-            bias=question.bias,
-            heights="height" in question.measures,
-            gps=float("position" in question.measures),
-            places=scene.mesh.positions,
-        )
-        self._lie_start = find_keyframe(question.lie_start if scenario.hertz else None)
-        for lie in TRAIL_LIES:
-            if liars := [agent for agent, kind in scene.colluders.items() if kind.trail_lie == lie]:
-                flight = falsify(flight, liars, lie, seed, self._lie_start)
-        for cut in scenario.partitions if question.mission and scenario.hertz else ():
-            for group in cut.groups:
-                flight = cut_radio(flight, group, find_keyframe(cut.start), find_keyframe(cut.end))
-        for off in scenario.reboots:
-            flight = reboot(flight, off.agent, find_keyframe(off.start), find_keyframe(off.end))
-        self.flight, self._replay = flight, enumerate(flight.replay())
-        return self._record(0)
-
-    def _parse_file(self, path: Path, options: ReadOptions) -> EvidenceTable:
-        """Return the trails as they are at the end of a log."""
-        log = read_trails(path, options)
-        [trails] = log.replay(log.list_ticks())
-        return EvidenceTable("trail", log.names, trails, (), group={}, line=0, notes=log.notes)
-
-    def _record(self, start: int) -> list[Any]:
-        self.truth = self.flight.cut(start, start + FREE_SECONDS)
-        return next(trails for now, trails in self._replay if now == FIRST_KEYFRAME + start)
-
-    def _falsify(self, evidence: Trail, agent: int) -> Evidence:
-        if self.truth is not None and self.truth.times[-1] < self._lie_start:
-            return evidence
-        if self.truth is not None and self._scene.colluders[agent].trail_lie:
-            return evidence  # it holds the colluders' joint lie already
-        return halve_odometry(evidence.to_report())
-
-
-_TRIALS: dict[str, type[Trial]] = {
-    "choice": ChoiceTrial,
-    "point": PointTrial,
-    "direction": DirectionTrial,
-    "attitude": AttitudeTrial,
-    "frames": FramesTrial,
-    "map": MapTrial,
-    "trail": TrailTrial,
+#: The trial of each kind, by its module and class. A run loads only those that it needs.
+_TRIALS = {
+    "choice": "trials:ChoiceTrial",
+    "point": "trials:PointTrial",
+    "direction": "trials:DirectionTrial",
+    "attitude": "trials:AttitudeTrial",
+    "frames": "trials:FramesTrial",
+    "map": "pose_trials:MapTrial",
+    "trail": "pose_trials:TrailTrial",
 }
 
 
@@ -454,7 +322,7 @@ def draw_trial(question: Question, scene: Scene, rng: np.random.Generator) -> Tr
     """
     if question.kind not in _TRIALS:
         raise InvalidInput(f"question: the simulator has no sensor for the kind {question.kind}")
-    return _TRIALS[question.kind](question, scene, rng)
+    return pkgutil.resolve_name(f"{__package__}.{_TRIALS[question.kind]}")(question, scene, rng)
 
 
 def get_weights(choice: Any) -> Mapping[str, float]:

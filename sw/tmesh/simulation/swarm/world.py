@@ -15,17 +15,15 @@ from tmesh.consensus.wire.vote_keys import VoteKeys
 from tmesh.core.devices import Device
 from tmesh.core.numeric import FloatArray
 from tmesh.fusion import Evidence, Value, check_device
-from tmesh.fusion.core import BLOCKS
+from tmesh.fusion.counting import BLOCKS
 from tmesh.simulation.adversaries.colluders import Colluder, Collusion, MuteColluder, find_colluder
 from tmesh.simulation.network import Mesh, Network, RadioChannel, RadioNetwork
 from tmesh.simulation.network.radio import RadioMedium
 from tmesh.simulation.network.topology import links_of
 from tmesh.simulation.swarm.event_loop import KILLING
-from tmesh.simulation.swarm.levels import compare_levels, score_levels
 from tmesh.simulation.swarm.result import Air, Answer, ProvisionalValue, SectionResult, Suspect
 from tmesh.simulation.swarm.signatures import CountingKeys
 from tmesh.simulation.swarm.simulation import SectionSimulation
-from tmesh.simulation.swarm.site import select_placed
 from tmesh.simulation.swarm.stand_in import StandIn
 from tmesh.simulation.swarm.trials import Scene, draw_trial
 from tmesh.support.errors import NotSupported
@@ -209,8 +207,12 @@ class SectionWorld:
             errors = trial.measure_errors(value, frames)
         placed = protection = None
         if value is not None and trial.question.kind in ("trail", "map"):
+            from tmesh.simulation.swarm.site import select_placed
+
             placed = len(select_placed(value.result, self.scene.honest)) / len(self.scene.honest)
         if value is not None and value.answer is not None and trial.question.has_flight:
+            from tmesh.simulation.swarm.levels import compare_levels, score_levels
+
             honest = np.isin(range(self.scenario.agents), self.scene.honest)
             truth = trial.truth.truth[:, -1]
             protection = score_levels(*compare_levels(value.answer, truth, honest))

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 import tmesh
 from tests.sw import hostile
 from tmesh.core.devices import Device
-from tmesh.core.golden.reference import SYMMETRIC
+from tmesh.core.tensor.golden.reference import SYMMETRIC
 
 LSB = 2.0**-16
 RHO = np.array([[0.75, 0.125 - 0.25j], [0.125 + 0.25j, 0.25]])

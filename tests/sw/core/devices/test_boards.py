@@ -13,7 +13,7 @@ from tests.sw.node.test_maps import World
 from tmesh.cli import main
 from tmesh.core.config import CONFIGS
 from tmesh.core.devices.client import EngineClient
-from tmesh.core.golden.engine import EngineModel
+from tmesh.core.devices.golden_engine import EngineModel
 from tmesh.core.isa.commands import Command
 from tmesh.fusion import collapse, encode_evidence
 from tmesh.support.errors import EngineError, TakenOver

@@ -10,9 +10,9 @@ import tmesh
 from tmesh.core.config import CoreConfig
 from tmesh.core.devices import Device
 from tmesh.core.devices.verilator import VerilatorDevice
-from tmesh.core.golden import reference
-from tmesh.core.golden.reference import SYMMETRIC, partial_swap
 from tmesh.core.numeric import ComplexArray
+from tmesh.core.tensor.golden import reference
+from tmesh.core.tensor.golden.reference import SYMMETRIC, partial_swap
 from tmesh_hw.export import simulation_verilog
 from tmesh_hw.matrix import Core
 from tmesh_sim.board import SimulatedBoard

@@ -10,9 +10,9 @@ import pytest
 
 from tmesh.core.config import CoreConfig
 from tmesh.core.devices.model import GoldenDevice, ModelDevice
-from tmesh.core.golden.sweeps import ColouredLinks
 from tmesh.core.isa.opcodes import SPECTRAL, Opcode
 from tmesh.core.isa.packets import MAX_PAIRS
+from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.legacy.sweeps.unit_model import unpack_qubits
 from tmesh.support.errors import InvalidInput, NotSupported
 

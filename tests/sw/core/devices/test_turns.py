@@ -10,9 +10,10 @@ import pytest
 
 from tests.sw.modelled_board import ModelledBoard
 from tmesh import open_device
+from tmesh.core.compiler import tracing
 from tmesh.core.isa.commands import Command
 from tmesh.core.tensor.channel import TensorChannel, cut_packets
-from tmesh.core.tuned import programs, tracing
+from tmesh.core.tensor.tuned import programs
 from tmesh.support import threads
 
 from .test_tensor_engine import (

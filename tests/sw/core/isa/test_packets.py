@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from tmesh.core.golden.engine import EngineModel
+from tmesh.core.devices.golden_engine import EngineModel
 from tmesh.core.isa import packets, tables
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.packets import Status

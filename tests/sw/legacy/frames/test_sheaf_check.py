@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from tests.sw.fusion.builders import list_marked, make_cocycle, to_degrees, to_quaternions
-from tmesh.core.golden.quaternions import multiply
+from tmesh.core.numeric.quaternions import multiply
 from tmesh.legacy.frames.search import FrameSearch
 from tmesh.legacy.frames.sheaf_check import check_cycles
 

@@ -4,8 +4,8 @@ import numpy as np
 import pytest
 
 import tmesh
-from tmesh.core.golden import bounds, reference
 from tmesh.core.numeric import ComplexArray
+from tmesh.core.tensor.golden import bounds, reference
 from tmesh.legacy.resident import floats, fractions, pauli
 
 

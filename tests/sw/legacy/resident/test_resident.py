@@ -15,9 +15,9 @@ from tmesh.core.devices import Device
 from tmesh.core.devices.client import EngineClient
 from tmesh.core.devices.netlist import NetlistDevice
 from tmesh.core.devices.verilator import VerilatorDevice
-from tmesh.core.golden import reference
-from tmesh.core.golden.reference import partial_swap
 from tmesh.core.numeric import ComplexArray, FloatArray, IntArray
+from tmesh.core.tensor.golden import reference
+from tmesh.core.tensor.golden.reference import partial_swap
 from tmesh.legacy.rounds.agent import Work, evaluate
 from tmesh.support.errors import EngineError
 from tmesh_hw.engine import Engine, component

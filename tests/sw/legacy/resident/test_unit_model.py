@@ -10,10 +10,10 @@ import tmesh
 from tmesh.core.config import CoreConfig
 from tmesh.core.devices import DeviceInfo
 from tmesh.core.devices.client import EngineClient, Words
-from tmesh.core.devices.core import device_info
 from tmesh.core.devices.engine import EngineDevice
-from tmesh.core.golden.engine import EngineModel
-from tmesh.core.golden.reference import SYMMETRIC, partial_swap
+from tmesh.core.devices.golden_engine import EngineModel
+from tmesh.core.tensor.golden.reference import SYMMETRIC, partial_swap
+from tmesh.core.tensor.matrices import device_info
 
 
 class PacketDevice(EngineDevice):

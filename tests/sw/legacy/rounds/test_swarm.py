@@ -10,7 +10,7 @@ import tmesh
 from tmesh.consensus.finality import Certificate, quorum
 from tmesh.consensus.genesis import Genesis
 from tmesh.consensus.wire.bitmasks import bits
-from tmesh.core.golden.reference import partial_swap
+from tmesh.core.tensor.golden.reference import partial_swap
 from tmesh.legacy.rounds.agent import Send
 from tmesh.legacy.rounds.agent.message import Bundle, Exposure, Request, decode
 from tmesh.legacy.rounds.swarm.linear import linear

@@ -9,9 +9,9 @@ import pytest
 from amaranth import Module, Mux, Signal, Value
 
 from tmesh.core.config import core_config
-from tmesh.core.devices.requests import Request
 from tmesh.core.devices.verilator import VerilatorDevice
 from tmesh.core.isa.commands import Command
+from tmesh.core.isa.requests import Request
 from tmesh_hw.digest import build_digest
 from tmesh_hw.engine import component
 from tmesh_hw.engine.decoder import PacketDecoder

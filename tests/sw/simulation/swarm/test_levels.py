@@ -5,7 +5,7 @@ import math
 import numpy as np
 import pytest
 
-from tmesh.fusion.trails.messages.encoded_map import Chart, Fix, ProtectionLevel
+from tmesh.poses.trails.messages.encoded_map import Chart, Fix, ProtectionLevel
 from tmesh.simulation.swarm.levels import compare_levels, score_levels
 
 #: In metres. Drone 3 has no levels, drone 4 lies, and drone 5 has no pose.

@@ -11,7 +11,8 @@ import pytest
 import tmesh
 from tests.sw.simulation.swarm.faulty_cores import open_faulty_core
 from tmesh.core.devices.model import GoldenDevice
-from tmesh.core.golden import align, compose, entropy, real_jacobi
+from tmesh.core.geometry.golden import align, compose
+from tmesh.core.tensor.golden import entropy, real_jacobi
 from tmesh.fusion import collapse
 from tmesh.simulation.swarm import Scenario, SectionResult
 from tmesh_hw.eigen.entropy import Entropy

@@ -11,7 +11,8 @@ import pytest
 import tmesh
 from tests.sw.simulation.swarm.faulty_cores import open_faulty_core
 from tmesh.core.devices.model import GoldenDevice
-from tmesh.core.golden import entropy, jacobi, relax
+from tmesh.core.relax.golden import relax
+from tmesh.core.tensor.golden import entropy, jacobi
 from tmesh.fusion import collapse
 from tmesh.simulation import streams
 from tmesh.simulation.swarm import Scenario, SectionResult

@@ -10,9 +10,9 @@ import dataclasses
 
 import numpy as np
 
-from tmesh.core.golden.reference import entropy
 from tmesh.core.numeric import FloatArray
 from tmesh.core.numeric.states import density
+from tmesh.core.tensor.golden.reference import entropy
 from tmesh.support import checks
 
 AGENTS, STEPS = 5, 15

@@ -1,0 +1,1 @@
+"""Turns the tuned kernels of all units into vector code for the processor."""

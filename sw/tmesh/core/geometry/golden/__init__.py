@@ -1,0 +1,1 @@
+"""The NumPy golden model of the geometry unit, which defines its bits."""

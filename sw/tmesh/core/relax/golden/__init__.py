@@ -1,0 +1,1 @@
+"""The NumPy golden model of RELAX, which defines its bits."""

@@ -1,0 +1,154 @@
+"""Error bounds of the fixed-point model against exact mathematics, in LSB of Q(2, f).
+
+Tests check every bound. The eigensolver's bounds come from measured errors, and the others are
+derived worst cases. A bound holds for the real and the imaginary part of every entry of a result,
+if the format represents the operands exactly. Products of two rounding errors are ignored, except
+where a division amplifies them.
+
+The derivations follow `tmesh.core.tensor.golden.fixed`, which applies an operator U to two states a
+and b. It computes K = a ⊗ b and T = U K. The new states are the two partial traces of T U†, each
+divided by the weight p = Tr T U†.
+"""
+
+import math
+
+from tmesh.core.numeric import MULTIPLIER_WIDTH
+from tmesh.support import checks
+
+# K and T are rounded to steps of h = ½ LSB, so an entry errs by at most h/√2. An entry of exactly 1
+# is clipped by h. The error E_K of K is Hermitian, so ‖E_K‖_F² ≤ (3·¼ + 1 + 12·½) h² and ‖E_K‖_F ≤
+# 2.78 h. Each row of the error E_T of T has a norm of at most √2 h.
+
+#: The error of a Kronecker product, which is rounded once.
+KRON = 0.5
+
+#: The error of U X U†: √2 from the rounded rows of T = U X, and ½ from rounding the result.
+CONJUGATE = 2**0.5 + 0.5
+
+#: The error that normalisation adds: numerators ¼, reciprocal ⅛, result ½. The truncations of p and
+#: of 1/p have opposite signs, so the reciprocal counts them once.
+NORMALISE = 0.875
+
+#: Interference, U = ½(I + SWAP), whose entries are exact. Rows 0 and 3 of T are not rounded, and
+#: rows 1 and 2 are equal. A Bloch component then takes 4h from K and 2h from T. The density matrix
+#: errs by 3h/p, and p is never below ½.
+INTERFERE = 3 + NORMALISE
+
+#: The error of a Bloch component after a two-body operation; the density matrix errs by half as
+#: much. The rounded coefficients add ½·(1 + √3)², the rounded M ¼·√3, and the result ½. The
+#: correction of the length adds ½, and its own rounding.
+MEET = 0.5 * (1 + 3**0.5) ** 2 + 0.25 * 3**0.5 + 0.5 + 1.5
+
+#: The error of a Bloch component after a swap test: ½ from the quotient, and the rest from the
+#: correction of the length.
+SWAP_TEST = 0.5 + 1.5
+
+#: The error of a Bloch component after a non-unitary operation, times the weight p ≤ 1. Numerator
+#: and weight each err through the coefficients and M. The quotient and the correction of the length
+#: add their errors last.
+WEIGHTED = 2 * (0.5 * (1 + 3**0.5) ** 2 + 0.25 * 3**0.5) + SWAP_TEST
+
+
+def agent_round(kappa: int) -> float:
+    """Return the error bound, in LSB, of a Bloch component after averaging and purifying.
+
+    Purifying a state ρ computes ρ^κ/Tr ρ^κ by repeated squaring. The exponent κ = `kappa` must be a
+    power of two.
+    """
+    # Rounding the mean moves the Bloch vector by at most √3/2 LSB. Each squaring doubles the error
+    # and adds √3/2 again. Shortening a result that is longer than 1 adds 1.5 LSB.
+    return 0.5 * 3**0.5 * (2 * checks.power_of_two("kappa", kappa) - 1) + 1.5
+
+
+#: The error of the weight p of an evolve: 2·2.78 h from K, 4√2 h from T, and ½ LSB from rounding p.
+WEIGHT = 6.2
+
+#: The errors of a CORDIC rotation and of a vectoring's length, for vectors of length up to 2. The
+#: error of the length has only the last two of these parts:
+#:
+#: - ½ for the angle that is left, 2^-(f+2) rad;
+#: - 0.24 for f + 3 rounded angles, π·2^-(f+9) rad each;
+#: - 0.14 for two roundings in each micro-rotation, √½ units of 2^-(f+6), scaled like the vector;
+#: - 0.06 for the gain: eight truncations of ⅛ unit, a rounding, and 2.3·10⁻⁷ left of its digits.
+CORDIC_ROTATION, CORDIC_LENGTH = 0.95, 0.2
+
+#: The error of an eigenvalue by matrix size: before it is rounded to Q(2, f), and after.
+INNER_EIGENVALUE = {2: 0.5, 4: 1.5, 8: 3.5}
+EIGENVALUE = {n: inner + 0.5 for n, inner in INNER_EIGENVALUE.items()}
+
+#: ‖Xv − λv‖ of an eigenvector whose parts are rounded to the format. That rounding alone may take
+#: ‖X − λ‖·½·√(2n) = 2·√(2n): 4, 5.7, 8.
+RESIDUAL = {2: 6.0, 4: 9.0, 8: 16.0}
+
+#: The largest entry of V†V − I for rounded eigenvectors V, by matrix size.
+ORTHOGONALITY = {2: 3.0, 4: 4.0, 8: 7.0}
+
+# The Pauli step, for unit axes, against the exact rotation and angle before they were rounded. In
+# LSB of an axis, R errs by 2 from the quaternion and 1.5 from its own rounding, and rounding a
+# vector adds 0.87. So b̃ errs by 4.37, which d inherits at most once. The weights add 2·1.5 and
+# 0.86 to d, the cross product 0.22, and its rounding 0.87. Rᵀ d adds 3.5·|d| ≤ 7, and 0.87.
+
+#: The error of a density matrix after a Pauli step. Its entries hold a quarter of an axis.
+PAULI_STEP = (4.37 + 3 + 0.86 + 0.22 + 0.87 + 7 + 0.87) / 4
+
+#: The error of a product of quaternions, which is rounded once.
+COMPOSE = 0.5
+
+#: The norm of the error of Horn's matrix, for points in the unit ball. Each rounded centroid adds
+#: √3/2, and the rounded covariance less than 0.05.
+HORN = 3**0.5 + 0.05
+
+#: The errors of ALIGN: of an eigenvalue; and of the rotation in radians, times the spectrum's gap.
+#: The eigenvector turns by at most its residual over the gap, and the rotation by twice as much.
+ALIGN_VALUE, ALIGN_ROTATION = HORN + EIGENVALUE[4], 2 * (HORN + RESIDUAL[4])
+
+
+def entropy(f: int) -> float:
+    """Return the error bound, in nats, of the entropy that the core computes for a 4×4 matrix.
+
+    `f` is the number of fraction bits of the core's format. The worst case is a pure state, because
+    the entropy is most sensitive to errors in eigenvalues near zero.
+    """
+    f = checks.integer("f", f, least=2, most=MULTIPLIER_WIDTH - 2)
+    delta = INNER_EIGENVALUE[4] * 2.0**-f
+    # Each of three zero eigenvalues that errs by δ adds δ − δ ln δ. Interpolating the logarithm in
+    # 64 segments costs at most 64⁻²/8 = 3·10⁻⁵, and with its truncation to 2⁻¹⁴ at most 10⁻⁴.
+    # Rounding the result adds ½ LSB.
+    return 3 * delta * (1 - math.log(delta)) + 1e-4 + 2.0 ** -(f + 1)
+
+
+def evolve(p: float, f: int) -> float:
+    """Return the error bound, in LSB, of both density matrices that `fixed.evolve` computes.
+
+    That function applies an operator U with ‖U‖₂ ≤ 1 to the states a and b, and divides by the
+    weight `p` = Tr U(a⊗b)U†. A smaller weight therefore gives a larger bound. The bound is infinite
+    if the rounding error of the weight can reach `p` itself, as it can with `f` < 11 fraction bits.
+    """
+    p, f = checks.positive("p", p), checks.integer("f", f, least=2, most=MULTIPLIER_WIDTH - 2)
+    # E_K and E_T are the errors from rounding K = a ⊗ b and T = U K to steps of h = ½ LSB. Let A be
+    # σ_k ⊗ I or I ⊗ σ_k. A Bloch component r errs by Re Tr((A − r) E)/p to first order, where E = U
+    # E_K U† + E_T U†.
+    #
+    # Since ‖U†(A − r)U‖_F ≤ 2√2 and ‖E_K‖_F ≤ 2.78 h, the first term is at most 7.87 h. The core
+    # takes the upper triangle of T U†. The rows that weigh E_T then have norms of at most 3, 3, 1
+    # and 1, so the second term is at most 8√2 h = 11.3 h.
+    #
+    # The density matrix has half of that error, 4.8/p LSB. The factor 1/(1 − share) covers the
+    # higher orders.
+    share = WEIGHT * 2.0**-f / p
+    return 4.8 / p / (1 - share) + NORMALISE if share < 1 else float("inf")
+
+
+def purify(kappa: int) -> float:
+    """Return the error bound, in LSB, of purifying a state ρ to ρ^κ/Tr ρ^κ, with κ = `kappa`.
+
+    The core squares and normalises the state log₂ κ times. Each squaring at most doubles the error
+    so far, and adds the rounding error of one division.
+    """
+    bound, earlier, kappa = 0.0, 0.0, checks.power_of_two("kappa", kappa)
+    while kappa > 1:
+        bound = 2 * earlier + NORMALISE
+        # A later squaring can move error between the three components, hence the factor √3.
+        earlier = 2 * earlier + 3**0.5 * NORMALISE
+        kappa //= 2
+    return bound

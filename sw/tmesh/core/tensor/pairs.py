@@ -1,0 +1,125 @@
+"""The order in which `Device.evolve_pairs` runs its steps, and its plain version on integers.
+
+A step must wait only for the earlier pairs that share one of its states. Its *level* is the length
+of the longest such chain. The pairs of one level are independent, so they can run as one batch.
+"""
+
+import itertools
+from collections.abc import Callable
+
+import numpy as np
+
+from tmesh.core.devices.matrices import refuse_vanished
+from tmesh.core.numeric import BoolArray, ComplexArray, IntArray, Q
+from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.operands import find_state_limit
+from tmesh.core.tensor.packing import compress, expand
+
+#: The signature of `CoreDevice._run_pairs`.
+PairRunner = Callable[[IntArray, IntArray, IntArray, int], tuple[IntArray, int, int]]
+
+#: The most steps of one state in a call, as shares of 2^f: of any operators, and with a weak one.
+MAX_STEPS, MAX_WEAK_STEPS = 1 / 16, 1 / 128
+
+#: A weak operator has less than so many LSB of its squared norm beside the identity.
+WEAK = 16
+
+
+def find_levels(pairs: IntArray, states: int) -> IntArray:
+    """Return the level of each of `pairs` (m, 2) among so many `states`, counted from 0."""
+    ready, levels = [0] * states, []
+    for first, second in zip(*pairs.T.tolist(), strict=True):
+        level = ready[first] if ready[first] > ready[second] else ready[second]  # `max` is slow
+        ready[first] = ready[second] = level + 1
+        levels.append(level)
+    return np.array(levels, dtype=np.int64)
+
+
+def split_levels(pairs: IntArray, states: int) -> list[IntArray]:
+    """Return the rows of `pairs` in each level, from the first level to the last."""
+    levels = find_levels(pairs, states)
+    order, ends = np.argsort(levels, kind="stable"), np.cumsum(np.bincount(levels))
+    return [order[start:end] for start, end in itertools.pairwise([0, *ends])]
+
+
+def run_pairs(
+    evolve: Callable[[IntArray, IntArray], fixed.Reply],
+    operators: IntArray,
+    states: IntArray,
+    pairs: IntArray,
+    repeats: int,
+) -> tuple[IntArray, int, int]:
+    """Do the work of `CoreDevice._run_pairs`, with one command `evolve` for each level."""
+    states, saturated, vanished = expand(states, 2), 0, 0
+    batches = [
+        (np.broadcast_to(_select(operators, rows), (len(rows), 4, 4, 2)), *pairs[rows].T)
+        for rows in split_levels(pairs, len(states))
+    ]
+    for _ in range(repeats):
+        for u, first, second in batches:
+            reply = evolve(u, fixed.block_diagonal(states[first], states[second]))
+            states[first], states[second] = reply.y[:, :2, :2], reply.y[:, 2:, 2:]
+            saturated += int(np.count_nonzero(reply.saturated))
+            vanished += int(np.count_nonzero(reply.vanished))
+    return compress(states), saturated, vanished
+
+
+def refuse_pair(
+    run: PairRunner, operators: IntArray, states: IntArray, pairs: IntArray, repeats: int, q: Q
+) -> None:
+    """Find the first step whose weight vanishes, and raise the error that names its pair.
+
+    A device reports only the number of such steps, so `run` repeats the work to bisect the repeats.
+    No error is raised if that step's states had strayed, since U is then not at fault.
+    """
+    while repeats > 1:
+        later, _, vanished = run(operators, states, pairs, repeats // 2)
+        states, repeats = (states, repeats // 2) if vanished else (later, repeats - repeats // 2)
+    states = expand(states, 2)
+    for rows in split_levels(pairs, len(states)):
+        first, second = pairs[rows].T
+        step = fixed.evolve(_select(operators, rows), states[first], states[second], q.f)
+        if step.vanished.any():
+            is_lost = step.vanished & ~mark_strays(compress(states[pairs[rows]]), q).any(axis=1)
+            refuse_vanished(q.value(step.weight[is_lost]), rows[is_lost], (len(pairs),), q)
+            return
+        states[first], states[second] = step.states[:, 0], step.states[:, 1]
+
+
+def mark_strays(states: IntArray, q: Q) -> BoolArray:
+    """Mark the triangles `states` (..., 4) that lie too far outside the Bloch ball."""
+    top, bottom, re, im = (states[..., k] for k in range(4))
+    limit = find_state_limit(q) / q.lsb
+    return np.asarray((top + limit) * (bottom + limit) < re * re + im * im)
+
+
+def describe_drift(u: ComplexArray, pairs: IntArray, repeats: int, q: Q) -> str | None:
+    """Return a warning if a call lies beyond the range in which rounding errors stay small."""
+    steps, u = int(np.bincount(pairs.ravel()).max()) * repeats, u.reshape(-1, 4, 4)
+    if steps > MAX_WEAK_STEPS / q.lsb:
+        is_weak = _mark_weak(u, q).any()
+    else:  # many short calls lose as much as a long one
+        is_weak = _mark_weak(u[:1], q).all() and _mark_weak(u, q).all()
+    if is_weak:
+        return (
+            "evolve_pairs: u is so close to the identity that rounding may swallow its effect: "
+            "take fewer and stronger steps, or compare with the device reference"
+        )
+    if steps > MAX_STEPS / q.lsb:
+        return (
+            f"evolve_pairs: a state takes over {MAX_STEPS / q.lsb:.0f} steps, whose rounding "
+            "errors may add up: compare with the device reference"
+        )
+    return None
+
+
+def _mark_weak(u: ComplexArray, q: Q) -> BoolArray:
+    """Mark the operators (m, 4, 4) that are almost, but not exactly, multiples of the identity."""
+    parts = np.ascontiguousarray(u).reshape(-1, 16).view(np.float64)
+    square = np.einsum("ij,ij->i", parts, parts)
+    rest = square - abs(np.einsum("ijj->i", u)) ** 2 / 4
+    return np.asarray((rest > 1e-14 * square) & (rest < WEAK * q.lsb * square))
+
+
+def _select(operators: IntArray, rows: IntArray) -> IntArray:
+    return operators if len(operators) == 1 else operators[rows]

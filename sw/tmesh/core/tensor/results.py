@@ -1,0 +1,41 @@
+"""Conversion and clean-up of results, so that a device returns only valid states."""
+
+import numpy as np
+
+from tmesh.core.numeric import ComplexArray, FloatArray, IntArray, Q
+from tmesh.core.tensor.operands import TOLERANCE, length, lowest_eigenvalue, on_grid
+
+
+def convert_matrices(y: IntArray, q: Q) -> ComplexArray:
+    """Convert integers (..., 2) of the format `q` to complex numbers (...)."""
+    return np.multiply(y, q.lsb, order="C").view(np.complex128)[..., 0]
+
+
+def states(rho: ComplexArray, q: Q) -> ComplexArray:
+    """Correct computed density matrices `rho` (m, 2, 2) for rounding, so that they are valid.
+
+    The results have trace 1 and a diagonal between 0 and 1. If an eigenvalue lies over `TOLERANCE`
+    LSB below 0, the Bloch vector is scaled to length 1, rounding towards zero in the format `q`.
+    """
+    half = (rho[..., 0, 0].real - rho[..., 1, 1].real) / 2
+    across, long, limit = rho[..., 0, 1], length(rho), TOLERANCE * q.lsb
+    result = _assemble(half, across)
+    # Rounding to the format can lengthen the vector.
+    outside = (long > 1 + 2 * limit) | (lowest_eigenvalue(on_grid(result, q)) < -limit)
+    if outside.any():
+        scale = 1 / np.maximum(long[outside], 1)
+        z, re, im = (
+            np.trunc(part[outside] * scale * 2.0**q.f) * q.lsb
+            for part in (half, across.real, across.imag)
+        )
+        result[outside] = _assemble(z, re + 1j * im)
+    return result
+
+
+def _assemble(half: FloatArray, across: ComplexArray) -> ComplexArray:
+    """Build the matrices of trace 1 with ρ₀₀ = ½ + `half`, clipped, and ρ₀₁ = `across`."""
+    result = np.empty((*half.shape, 2, 2), dtype=np.complex128)
+    result[..., 0, 0] = first = np.clip(0.5 + half, 0, 1)
+    result[..., 0, 1], result[..., 1, 0] = across, np.conj(across)
+    result[..., 1, 1] = 1 - first
+    return result

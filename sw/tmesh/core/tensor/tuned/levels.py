@@ -1,0 +1,75 @@
+"""Sorts pairs by the levels of `tmesh.core.tensor.pairs`, in linear time."""
+
+from typing import NamedTuple
+
+import numpy as np
+
+from tmesh.core.compiler.emitting import INT64, EmittedKernel, Routine, Symbol
+from tmesh.core.compiler.helpers import Int32Array
+from tmesh.core.compiler.tracing import GROUP
+from tmesh.core.numeric import IntArray
+
+
+class PairSchedule(NamedTuple):
+    """Pairs in the order of their levels. A level repeats its last pair to fill its last group."""
+
+    rows: Int32Array  #: (slots,): the pair in each slot
+    firsts: Int32Array  #: (slots,): its first state
+    seconds: Int32Array
+    spans: IntArray  #: (levels, 2): a level's first slot, and the slot behind its last pair
+
+
+def number_levels(pairs: IntArray, states: int) -> tuple[Int32Array, int]:
+    """Return the level of each of the contiguous `pairs` (m, 2), and the number of levels."""
+    levels = np.empty(len(pairs), np.int32)
+    return levels, _number_levels(len(pairs), pairs, np.zeros(states, np.int32), levels)
+
+
+def plan_schedule(pairs: IntArray, states: int, stride: int = 1) -> PairSchedule:
+    """Sort `pairs` (m, 2) among so many `states`, whose numbers are multiplied by `stride`."""
+    pairs = np.ascontiguousarray(pairs, np.int64)
+    levels, depth = number_levels(pairs, states)
+    room, spans = len(pairs) + (GROUP - 1) * depth, np.zeros((depth, 2), np.int64)
+    slots = np.empty((3, room), np.int32)
+    used = _fill_slots(len(pairs), depth, room, stride, pairs, levels, spans, slots)
+    return PairSchedule(slots[0, :used], slots[1, :used], slots[2, :used], spans)
+
+
+@EmittedKernel
+def _number_levels(code: Routine, *symbols: Symbol) -> Symbol:
+    count, pairs, ready, levels = symbols
+    depth = code.allocate(INT64)
+    depth[0] = 0
+    with code.loop(0, count) as n:
+        i, j = pairs[n * 2], pairs[n * 2 + 1]
+        levels[n] = level = code.maximum(ready[i], ready[j])
+        ready[i] = ready[j] = level + 1
+        depth[0] = code.maximum(depth[0], level + 1)
+    return depth[0]
+
+
+@EmittedKernel
+def _fill_slots(code: Routine, *symbols: Symbol) -> Symbol:
+    """Run a counting sort, and return the number of slots that it has used."""
+    count, depth, room, stride, pairs, levels, starts, rows = symbols
+    firsts, seconds, stops = rows.skip(room), rows.skip(room * 2), starts.skip(1)
+    used = code.allocate(INT64)
+    used[0] = 0
+    with code.loop(0, count) as n:
+        stops[levels[n] * 2] += 1
+    with code.loop(0, depth * 2, 2) as span:
+        size = stops[span]
+        starts[span] = stops[span] = used[0]
+        used[0] += (size + GROUP - 1) & -GROUP
+    with code.loop(0, count) as n:
+        span = levels[n] * 2
+        slot = stops[span]
+        stops[span], rows[slot] = slot + 1, n
+        firsts[slot], seconds[slot] = pairs[n * 2] * stride, pairs[n * 2 + 1] * stride
+    with (
+        code.loop(0, depth * 2, 2) as span,
+        code.loop(stops[span], (stops[span] + GROUP - 1) & -GROUP) as slot,
+    ):
+        for column in rows, firsts, seconds:
+            column[slot] = column[slot - 1]
+    return used[0]

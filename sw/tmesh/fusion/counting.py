@@ -1,0 +1,235 @@
+"""The interface through which fusion computes on a device, and counts the work done.
+
+Operands and results are batches of fixed-point integers.
+"""
+
+import contextlib
+import dataclasses
+from collections.abc import Iterator, Sequence
+from typing import TYPE_CHECKING
+
+import numpy as np
+
+from tmesh.core.isa.opcodes import Opcode
+from tmesh.core.numeric import BoolArray, FloatArray, IntArray, quaternions, round_shift
+from tmesh.core.relax.commands import HYPOTHESES, Framework, RelaxCall, RelaxReply, Table
+from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.golden.sweeps import ColouredLinks
+from tmesh.fusion import states
+from tmesh.fusion.sheaf import motions
+
+if TYPE_CHECKING:
+    from tmesh.core.devices import TensorCore
+
+BLOCKS = ("kronecker", "mac", "partial_trace", "jacobi", "entropy")
+
+#: The blocks that each command passes through.
+_PATHS = {
+    Opcode.KRON: ("kronecker",),
+    Opcode.CONJUGATE: ("mac",),
+    Opcode.EVOLVE: ("kronecker", "mac", "partial_trace"),
+    Opcode.EIGENVALUES_4: ("jacobi", "entropy"),
+    Opcode.EIGENVECTORS_2: ("jacobi", "entropy"),
+    Opcode.EIGENVECTORS_4: ("jacobi", "entropy"),
+}
+
+
+@dataclasses.dataclass(frozen=True)
+class FittedMotions:
+    """The motions that take the second points of m sets of pairs to the first."""
+
+    rotations: FloatArray  #: (4, m)
+    centroids: FloatArray  #: (2, 3, m): of the first points, and of the second
+    #: (m,): between the two greatest eigenvalues. It is twice the points' least moment of inertia.
+    gaps: FloatArray
+
+
+class CountingCore:
+    """Runs the matrix operations of one fusion on a device, and counts them.
+
+    `operations` holds how often each hardware block was used, such as the Kronecker product or the
+    eigensolver. `host_operations` holds those among them that the device left to the host.
+
+    Matrices and entropies are integers in Q(2, f). Rotations are integer quaternions, in the format
+    of `tmesh.core.numeric.quaternions`. Only `compose` and `align` take and return the float64
+    batches of `tmesh.fusion.sheaf.motions`.
+    """
+
+    def __init__(self, device: "TensorCore") -> None:
+        self._device = device
+        self.f, self.arithmetic = device.config.f, device.config.arithmetic
+        self.operations = dict.fromkeys(BLOCKS, 0)
+        self.host_operations = dict.fromkeys(BLOCKS, 0)
+        self.sweeps = 0
+
+    def open_model(self) -> "CountingCore":
+        """Return a bit-identical software core, for diagnostics that must not use the device."""
+        from tmesh.core.devices import open_device
+
+        return CountingCore(open_device("model", self._device.config))
+
+    def join_qubits(self, a: IntArray, b: IntArray) -> IntArray:
+        """Return the Kronecker products a ⊗ b, (..., 4, 4, 2), of qubits (..., 2, 2, 2).
+
+        The last axis holds real and imaginary parts. The leading axes of `a` and `b` broadcast.
+        """
+        operands = fixed.block_diagonal(a, b)
+        reply = self._run_command(Opcode.KRON, None, operands.reshape(-1, 4, 4, 2))
+        return reply.y.reshape(operands.shape)
+
+    def carry_rotations(self, a: IntArray, b: IntArray) -> IntArray:
+        """Compose the rotations `a` and `b`, quaternions (m, 4), and return density matrices.
+
+        Each product q = a·b is returned as the matrix q qᵀ. The array is (m, 4, 4, 2), with real
+        and imaginary parts in the last axis. The core computes q qᵀ as U (b bᵀ) U†, where the
+        matrix U multiplies a quaternion by `a` from the left.
+        """
+        left = quaternions.to_left_matrix(round_shift(a, quaternions.BITS - self.f))
+        u, rho = states.to_complex(left), states.to_projectors(b, self.f)
+        return self._run_command(Opcode.CONJUGATE, u, rho).y
+
+    def compose_rotations(self, a: IntArray, b: IntArray) -> IntArray:
+        """Return the products a·b of unit quaternions (m, 4), computed on the core.
+
+        A product may come out negated, which is the same rotation.
+        """
+        projectors = self.carry_rotations(a, b)[..., 0]
+        # Every row of q qᵀ is a multiple of q. The longest has the largest diagonal entry.
+        longest = np.argmax(np.diagonal(projectors, axis1=1, axis2=2), axis=1)
+        return quaternions.normalise(projectors[np.arange(len(projectors)), longest])
+
+    def run_sweeps(self, qubits: IntArray, links: ColouredLinks, couplings: IntArray) -> IntArray:
+        """Mix the `qubits` of neighbouring agents by gossip, and return the new qubits.
+
+        A sweep is one pass over all `links`. `couplings` has a row for each sweep: the cosine and
+        sine of an angle that sets how strongly it mixes. `tmesh.Device.run_sweeps` lists the shapes
+        and formats.
+        """
+        steps = len(couplings) * len(links.pairs) * qubits.shape[1]
+        self.sweeps += len(couplings)
+        with self._count_call(**dict.fromkeys(_PATHS[Opcode.EVOLVE], steps)):
+            return self._device.run_sweeps(qubits, links, couplings)
+
+    def quantise(self, batch: FloatArray) -> IntArray:
+        """Round a batch of numbers to Q(2, f) with clipping, and move its first axis last."""
+        limit = (2 << self.f) - 1
+        rounded = batch * 2.0**self.f
+        np.rint(rounded, out=rounded).clip(-limit, limit, out=rounded)
+        return rounded.transpose(*range(1, batch.ndim), 0).astype(np.int64, order="C")
+
+    def quantise_both_ways(self, rotations: FloatArray) -> IntArray:
+        """Round `rotations` (4, m) to quaternions (2m, 4): first those, and then their inverses."""
+        turns = np.tile(self.quantise(rotations), (2, 1))
+        turns[len(turns) // 2 :, 1:] *= -1
+        return turns
+
+    def run_pauli_sweeps(
+        self, axes: IntArray, links: ColouredLinks, couplings: IntArray
+    ) -> IntArray:
+        """Run the sweeps of arithmetic 3, as `tmesh.Device.run_pauli_sweeps` does."""
+        steps = len(couplings) * len(links.pairs) * axes.shape[1]
+        with self._count_call(**dict.fromkeys(_PATHS[Opcode.EVOLVE], steps)):
+            return self._device.run_pauli_sweeps(axes, links, couplings)
+
+    def compose(self, a: FloatArray, b: FloatArray) -> FloatArray:
+        """Return the products a b of rotations (4, m), computed on the MAC."""
+        return _to_rotations(self.run_compose(self.quantise(a), self.quantise(b)))
+
+    def run_compose(self, a: IntArray, b: IntArray) -> IntArray:
+        """Return the products a b of quaternions (m, 4) in Q(2, f), as the device rounds them."""
+        with self._count_call(mac=len(a)):
+            return self._device.run_compose(a, b)
+
+    def align(
+        self, a: FloatArray, b: FloatArray, weights: FloatArray, sets: IntArray
+    ) -> FittedMotions:
+        """Register pairs of points `a` and `b` (3, p) in the unit ball, with positive `weights`.
+
+        `sets` (p,) numbers each pair's set; it ascends from 0 without a gap.
+        """
+        one, count = 2**self.f, int(sets[-1]) + 1
+        starts = np.searchsorted(sets, np.arange(count + 1))
+        # Rounding the running sum of the shares makes those of each set add up exactly.
+        running = np.add.accumulate(weights / np.bincount(sets, weights)[sets])
+        shares = np.diff(np.rint(running * one).astype(np.int64), prepend=0)
+        with self._count_call(kronecker=len(sets), partial_trace=count, jacobi=count):
+            reply = self._device.run_align(self.quantise(a), self.quantise(b), shares, starts)
+        centroids = np.array([reply.centroid_a.T, reply.centroid_b.T]) / one
+        gaps = (reply.values[:, 3] - reply.values[:, 2]) / one
+        return FittedMotions(_to_rotations(reply.rotation), centroids, gaps)
+
+    def relax(
+        self,
+        framework: Framework,
+        coordinates: IntArray,
+        silenced: BoolArray,
+        schedule: Table,
+        *,
+        noisy: bool = False,
+        seed: int = 0,
+        exempt: BoolArray | None = None,
+        judged: int = HYPOTHESES,
+        bodies: IntArray | None = None,
+    ) -> RelaxReply:
+        """Sweep over the links of all hypotheses, as `tmesh.Device.run_relax` does."""
+        operands = framework, coordinates, silenced, schedule
+        return self.relax_batch([RelaxCall(*operands, noisy, seed, exempt, judged, bodies)])[0]
+
+    def relax_batch(self, calls: Sequence[RelaxCall]) -> list[RelaxReply]:
+        """Run independent `calls` of `relax`. An engine gets them in one exchange."""
+        with self._count_relax(calls):
+            return self._device.run_relax_batch(calls)
+
+    def find_dominant(self, mixtures: IntArray) -> tuple[IntArray, IntArray]:
+        """Return the dominant eigenvector and the entropy of each of m density matrices.
+
+        `mixtures` is (m, k, k, 2), with real and imaginary parts in the last axis. The eigenvectors
+        are (m, k, 2), and the entropies (m,).
+        """
+        size = mixtures.shape[1]
+        operands = np.zeros((len(mixtures), 4, 4, 2), dtype=np.int64)
+        operands[:, :size, :size] = mixtures
+        opcode = Opcode.EIGENVECTORS_2 if size == 2 else Opcode.EIGENVECTORS_4
+        reply = self._run_command(opcode, None, operands)
+        return reply.y[:, :size, size - 1], reply.entropy
+
+    def measure_entropies(self, mixtures: IntArray) -> IntArray:
+        """Return the entropy, in nats, of each of m density matrices.
+
+        `mixtures` is (m, 4, 4, 2), with real and imaginary parts in the last axis.
+        """
+        return self._run_command(Opcode.EIGENVALUES_4, None, mixtures).entropy
+
+    def _run_command(self, opcode: Opcode, u: IntArray | None, x: IntArray) -> fixed.Reply:
+        with self._count_call(**dict.fromkeys(_PATHS[opcode], len(x))):
+            return self._device.run_command(opcode, u, x)
+
+    @contextlib.contextmanager
+    def _count_call(self, **counts: int) -> Iterator[None]:
+        """Count, by block, the operations of a call that the device may leave to the host."""
+        fallbacks = self._device.fallbacks.total()
+        yield
+        for block, count in counts.items():
+            self.operations[block] += count
+            if self._device.fallbacks.total() > fallbacks:
+                self.host_operations[block] += count
+
+    @contextlib.contextmanager
+    def _count_relax(self, calls: Sequence[RelaxCall]) -> Iterator[None]:
+        """Count the operations of `calls`, of which the device may leave only some to the host."""
+        device, fallbacks = self._device, self._device.fallbacks.total()
+        yield
+        for call in calls:
+            is_on_host = device.fallbacks.total() > fallbacks and device.find_relax_fallback(call)
+            sweeps, framework = len(call.schedule) * HYPOTHESES, call.framework
+            steps, links = sweeps * len(framework.rows), sweeps * len(framework.links)
+            for block, count in ("mac", steps), ("kronecker", steps), ("partial_trace", links):
+                self.operations[block] += count
+                self.host_operations[block] += count if is_on_host else 0
+
+
+def _to_rotations(quaternions: IntArray) -> FloatArray:
+    """Normalise the core's quaternions (m, 4) into a batch (4, m). Zeros become the identity."""
+    batch = quaternions.T.astype(np.float64, order="C")
+    batch[0] += motions.overlap(batch, batch) == 0
+    return np.array(motions.normalise(batch))

@@ -1,0 +1,52 @@
+"""The stream of a map in the bridge."""
+
+import collections
+import time
+from functools import partial
+
+from tmesh.consensus.streams import TickCertificate
+from tmesh.poses.ros import messages
+from tmesh.poses.ros.problems import log
+from tmesh.poses.ros.sightings import SightingBuffer, Snapshot, find_snapshot
+from tmesh.poses.ros.tracker import UPDATES_PER_PERIOD, BridgeTracker
+from tmesh.poses.ros.transforms import Tree
+from tmesh.poses.ros.translator import check_verdict
+from tmesh.poses.ros.tree import TreeBuilder
+
+
+class MapTracker(BridgeTracker):
+    """States the robot's newest sightings, and holds each certified map until the next."""
+
+    def _start_afresh(self, agents: int, faults: int) -> None:
+        settings, agent, warn = self._settings, self._agent, self._problems.warn
+        dropped = partial(warn, f"{self._name}: sighting dropped")
+        unfixed = partial(warn, f"{self._name}: following odometry")
+        self._sightings = SightingBuffer(settings, agent, agents, self._transforms, dropped)
+        self._builder = TreeBuilder(settings, agent, self._prefix, faults, unfixed)
+        #: The last snapshots, each with the monotonic time at which it went to the node.
+        self._stated = collections.deque[tuple[float, Snapshot]](maxlen=16 * UPDATES_PER_PERIOD)
+        self._tree: Tree = {}
+        if settings.lead:
+            text = "%s: transforms are dated %g s ahead; --lead 0 gives their evidence's time"
+            log.info(text, self._name, settings.lead)
+
+    def _add_sighting(self, name: str, stamped: messages.TransformStamped) -> None:
+        self._sightings.add(name, stamped, self._now)
+
+    def _update_evidence(self) -> None:
+        if snapshot := self._sightings.take_snapshot(self._now):
+            self._stream.update(snapshot.sightings, snapshot.time)
+            self._stated.append((time.monotonic(), snapshot))
+
+    def _adopt(self, certificate: TickCertificate, opened: float) -> None:
+        check_verdict(certificate.verdict, "map", self._settings)
+        self._settings.check_stamp(certificate.time, min(certificate.time, self._now))
+        earlier = [snapshot for stated, snapshot in self._stated if stated <= opened]
+        own = find_snapshot(earlier[-2 * UPDATES_PER_PERIOD :], certificate.value, self._agent)
+        self._tree = self._builder.build(certificate.value, own)
+
+    def _build_tree(self, stamp: float) -> Tree:
+        return self._tree
+
+    def _explain(self, reason: str) -> None:
+        self._problems.report(f"{self._name}: no map", reason)

@@ -1,0 +1,93 @@
+"""Turns the spread of the hypotheses into each pose's covariance, and into samples of its error."""
+
+import numpy as np
+
+from tmesh.core.compiler.helpers import to_plain
+from tmesh.core.numeric import BoolArray, FloatArray
+from tmesh.core.relax.commands import HEADING, Z
+from tmesh.fusion.sheaf.motions import sum_all
+from tmesh.poses.trails.graph.factor_graph import FactorGraph
+from tmesh.poses.trails.graph.poses import RADIAN, XYZ, move_into
+from tmesh.poses.trails.graph.ranks import find_median
+from tmesh.poses.trails.integrity.estimate import Grants
+from tmesh.poses.trails.integrity.gps_errors import displace_points
+from tmesh.poses.trails.integrity.parameters import IntegrityParams
+from tmesh.poses.trails.integrity.spread import estimate_covariances, sample_errors
+from tmesh.poses.trails.integrity.widening import widen_heights
+
+#: A heading's error comes from the drift, so precise measurements do not narrow it.
+_LEAST_MISFITS = np.array([[0.0], [0.0], [0.0], [1.0]])
+
+
+def measure_misfit(
+    graph: FactorGraph, kept: BoolArray, losses: FloatArray, params: IntegrityParams
+) -> float | None:
+    """Return the factor by which the variances seem to exceed the stated ones, if edges tell it."""
+    counted = kept & graph.firm  # liars can add any number of other edges
+    (least, most), losses = params.misfits, losses[counted]
+    return float(min(max(find_median(losses), least), most)) if len(losses) else None
+
+
+def sample_acquired_errors(
+    graph: FactorGraph,
+    poses: FloatArray,
+    misfit: float,
+    displacement: FloatArray | None,
+    params: IntegrityParams,
+) -> tuple[FloatArray, FloatArray]:
+    """Return the covariances (nodes, 4, 4) and the samples (nodes, 4, h − 1) of an acquisition.
+
+    Only an anchored map has a `displacement`. Its errors count against the shared frame.
+    """
+    window, nodes = graph.window, np.arange(graph.window.nodes)
+    samples = _sample_errors(graph, poses, np.sqrt(misfit), displacement)
+    # A heading is the mean of its newest body, and has drifted since. No hypothesis shows that.
+    middle, drift = window.newest - window.lengths // (2 * params.pieces), window.yaw_drift
+    unseen = np.tile(_estimate_rounding(graph), (window.nodes, 1, 1))
+    unseen[:, HEADING, HEADING] += drift[nodes, window.newest] - drift[nodes, middle]
+    return estimate_covariances(samples) + misfit * unseen, samples
+
+
+def sample_tracked_errors(
+    graph: FactorGraph,
+    poses: FloatArray,
+    misfits: FloatArray,
+    grants: Grants,
+    displacement: FloatArray | None,
+    params: IntegrityParams,
+) -> tuple[FloatArray, FloatArray]:
+    """Return the covariances and the samples of a tick. `misfits` scales each node's variances."""
+    misfits = np.maximum(misfits[:, None, None], _LEAST_MISFITS)
+    samples = _sample_errors(graph, poses, np.sqrt(misfits), displacement)
+    if displacement is None and _is_single_file(poses[grants.has_pose, :Z, 0], params):
+        # Odometry then fixes only the square of the file's rotation, which halves the spread.
+        samples[:, HEADING] += find_median(samples[grants.has_pose, HEADING])
+    widen_heights(graph, grants.has_position, samples[:, Z])
+    return estimate_covariances(samples) + _estimate_rounding(graph), samples
+
+
+def _sample_errors(
+    graph: FactorGraph, poses: FloatArray, factors: FloatArray, displacement: FloatArray | None
+) -> FloatArray:
+    if displacement is None:
+        return sample_errors(poses) * factors
+    poses = move_into(poses, poses[graph.window.frame])
+    lasting = displace_points(displacement, poses[:, XYZ, 0])
+    return sample_errors(poses) * factors + lasting
+
+
+def _estimate_rounding(graph: FactorGraph) -> FloatArray:
+    """Return the covariance (4, 4) that the core's resolution adds to each pose."""
+    covariance, square = np.zeros((4, 4)), graph.unit * graph.unit
+    covariance.flat[::5] = square, square, square * (not graph.window.flat), 1 / (RADIAN * RADIAN)
+    return covariance
+
+
+def _is_single_file(points: FloatArray, params: IntegrityParams) -> bool:
+    """Tell whether three or more `points` (m, 2) lie nearly on one line."""
+    if len(points) < 3:
+        return False
+    centred = to_plain((points - sum_all(points.T) / len(points)).T[None])
+    [[(xx, xy), (_, yy)]] = estimate_covariances(centred).tolist()
+    width = params.file_width * (xx + yy)
+    return bool(xx * yy - xy * xy < width * width)

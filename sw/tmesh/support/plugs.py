@@ -1,0 +1,40 @@
+"""The table through which `tmesh.poses` plugs into lower rooms. A name loads at its first use."""
+
+# mypy: implicit-reexport
+# ruff: noqa: F401
+
+from typing import TYPE_CHECKING
+
+from tmesh.support.lazy import import_on_demand
+
+if TYPE_CHECKING:
+    from tmesh.poses.logs.pose_graphs import parse_pose_graph
+    from tmesh.poses.logs.sightings import read_maps
+    from tmesh.poses.maps.atlas import Map
+    from tmesh.poses.maps.kind import MapKind
+    from tmesh.poses.maps.plain import (
+        describe_atlas,
+        describe_map,
+        describe_sightings,
+        parse_sightings,
+    )
+    from tmesh.poses.maps.sample import sight_sample
+    from tmesh.poses.maps.sightings import Sensor, Sightings
+    from tmesh.poses.trails.frontend.backlog import TrailBacklog
+    from tmesh.poses.trails.frontend.trail import Trail, take_snapshot
+    from tmesh.poses.trails.kind import TrailKind
+    from tmesh.poses.trails.messages.checkpoint import fork_track, mark_private
+    from tmesh.poses.trails.messages.drift import Drift
+    from tmesh.poses.trails.messages.encoded_map import Reason, TrailMap
+    from tmesh.poses.trails.messages.report import MAX_TARGETS, TrailReport
+    from tmesh.poses.trails.plain import (
+        TrailLines,
+        describe_chart,
+        describe_trail,
+        describe_trail_map,
+        parse_trail,
+    )
+    from tmesh.poses.trails.previous import check_previous, track_privately
+    from tmesh.poses.trails.sample import record_sample
+else:
+    __getattr__ = import_on_demand(__name__)

@@ -1,0 +1,104 @@
+"""A new process computes under any usual setting of Numba, and with any state of the cache."""
+
+import os
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+from unittest import mock
+
+import numpy as np
+import pytest
+
+from tmesh import open_device
+from tmesh.core.compiler import emitting
+from tmesh.support import machine_code
+
+MATRIX_CALLS = """
+device = tmesh.open_device("model", tmesh.CoreConfig(f=14))
+for count in (1, 300):
+    a, u = tmesh.density([[0, 0, 1]] * count * 2), [np.eye(4)] * count
+    x = device.conjugate(u, device.kron(*device.evolve(u[0], a[::2], a[1::2])))
+    a = device.evolve_pairs(u, a, np.arange(2 * count).reshape(-1, 2), 200)
+    device.eigh(x), device.eigvalsh(a), device.entropy(x), device.purity(device.partial_trace(x))
+"""
+
+
+def run_python(program, **settings):
+    command = [sys.executable, "-c", f"import sys, numpy as np, tmesh\n{program}"]
+    done = subprocess.run(command, env=os.environ | settings, capture_output=True, text=True)
+    assert (done.returncode, done.stderr) == (0, "")
+
+
+def test_matrix_calls_do_not_load_numba():
+    run_python(f"{MATRIX_CALLS}assert 'numba' not in sys.modules")
+
+
+@pytest.mark.slow
+def test_a_filled_cache_has_the_kernels_of_all_matrix_calls(tmp_path):
+    fill = "from tmesh.core.devices.precompile import *; compile_matrix_kernels()"
+    run_python(fill, NUMBA_CACHE_DIR=str(tmp_path))
+    filled = set(tmp_path.rglob("*.code"))
+    run_python(MATRIX_CALLS, NUMBA_CACHE_DIR=str(tmp_path))
+    assert filled
+    assert set(tmp_path.rglob("*.code")) == filled
+
+
+@pytest.mark.slow
+def test_settings_for_a_users_own_numba_code_leave_the_kernels_and_their_cache_alone(tmp_path):
+    program = """
+import numba
+points = np.eye(3)
+assert tmesh.open_device("model").align_points(points, points).gap > 0.1
+assert numba.config.DISABLE_JIT and numba.config.CACHE_LOCATOR_CLASSES
+"""
+    settings = {"NUMBA_DISABLE_JIT": "1", "NUMBA_CACHE_LOCATOR_CLASSES": "IPythonCacheLocator"}
+    run_python(program, TMESH_CACHE=str(tmp_path), NUMBA_CACHE_DIR="", **settings)
+    assert list(tmp_path.rglob("*.nbc"))
+
+
+@pytest.fixture
+def restart(tmp_path, monkeypatch):
+    monkeypatch.setenv("NUMBA_CACHE_DIR", str(tmp_path / "cache"))
+    monkeypatch.setattr(machine_code, "failures", [])
+
+    def restart():
+        """Forget all kernels, multiply the quaternions i and j, and tell whether that compiled."""
+        monkeypatch.setattr(emitting, "_functions", {})
+        _, i, j, k = np.eye(4, dtype=int)[:, None] << 16
+        compiler = mock.Mock(wraps=machine_code._compile_module)
+        with mock.patch.object(machine_code, "_compile_module", compiler):
+            assert np.array_equal(open_device("model").run_compose(i, j), k)
+        return compiler.called
+
+    return restart
+
+
+def test_the_cache_serves_a_kernel_unless_its_file_is_damaged(restart, tmp_path):
+    assert [restart(), restart()] == [True, False]
+    [path] = tmp_path.rglob("*.code")
+    path.write_bytes(path.read_bytes()[:-100])
+    assert [restart(), restart()] == [True, False]
+
+
+def test_the_cache_notices_a_change_of_a_formula(restart, tmp_path, monkeypatch):
+    tuned = shutil.copytree(Path(emitting.__file__).parent, tmp_path / "core" / "tuned")
+    monkeypatch.setattr(emitting, "__file__", tuned / "emitting.py")
+    monkeypatch.setattr(emitting, "_SOURCES", emitting._hash_sources())
+    assert [restart(), restart()] == [True, False]
+    (tuned / "formulas.py").write_text("SLACK = 1")
+    shutil.rmtree(tmp_path / "cache")
+    assert [restart(), restart()] == [True, True], (
+        "a running program stores nothing after an update"
+    )
+    monkeypatch.setattr(emitting, "_SOURCES", emitting._hash_sources())
+    assert [restart(), restart()] == [True, False]
+    monkeypatch.setattr(emitting, "_SOURCES", "of another formula")
+    assert restart()
+
+
+def test_a_cache_that_cannot_be_written_is_reported_once(restart, tmp_path, caplog):
+    (tmp_path / "cache").touch()
+    assert [restart(), restart()] == [True, True]
+    [message] = caplog.messages
+    assert "without a cache" in message
