@@ -22,11 +22,12 @@ import numpy as np
 
 from tmesh import Drift, density, open_device
 from tmesh.core.config import ARITHMETICS, CoreConfig
-from tmesh.core.devices.model import DATAPATH, GoldenDevice, ModelDevice
+from tmesh.core.devices.model import GoldenDevice, ModelDevice
 from tmesh.core.isa.opcodes import SPECTRAL
 from tmesh.core.relax.golden.relax import relax as golden_relax
 from tmesh.core.relax.tuned.relax import relax as tuned_relax
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
+from tmesh.core.tensor.host import DATAPATH
 from tmesh.core.tensor.operands import integers
 from tmesh.fusion import collapse, encode_evidence
 from tmesh_sim.relax_operands import draw_operands

@@ -1,11 +1,12 @@
 """The programs that build bitstreams: where they are, and their versions."""
 
-import fcntl
 import os
 import subprocess
 import sys
 from importlib.metadata import version
 from pathlib import Path
+
+from tmesh.support.locks import lock_file
 
 #: A tool's name in a build plan, the variable that selects another one, and the wheel that has it.
 TOOLS = {
@@ -41,7 +42,7 @@ def prepare_tool(name: str) -> None:
     if wheel.startswith("yowasp") and not os.environ.get(variable):
         (program,) = tool(name)
         with Path(program).open("rb") as lock:
-            fcntl.flock(lock, fcntl.LOCK_EX)
+            lock_file(lock)
             subprocess.run([program, "--help"], capture_output=True)
 
 

@@ -9,15 +9,17 @@ loss.
 """
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any
 
 import numpy as np
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.devices.engine import RelaxingDevice
+from tmesh.core.devices.commands import Drivers
 from tmesh.core.devices.model import ModelDevice
+from tmesh.core.devices.turns import take_turns
 from tmesh.core.geometry.client import GeometryClient
+from tmesh.core.geometry.driver import TunedGeometry
 from tmesh.core.geometry.golden.align import AlignReply
 from tmesh.core.geometry.spectra_client import SpectraClient
 from tmesh.core.isa import packets
@@ -29,9 +31,11 @@ from tmesh.core.relax import commands as relax
 from tmesh.core.relax import records as relax_records
 from tmesh.core.relax.client import RelaxClient
 from tmesh.core.relax.commands import COORDINATES, RelaxReply, Table
+from tmesh.core.relax.driver import RelaxDriver
 from tmesh.core.relax.operands import CheckedCall
 from tmesh.core.relax.records import MIN_LINK_CYCLES, PUSH_CYCLES
 from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.host import TunedTensor
 from tmesh.support.errors import InvalidInput
 from tmesh_hw.boards.simulated_clocks import find_clock_ratio
 from tmesh_hw.relax.formats import is_compact
@@ -61,7 +65,25 @@ _SOLVERS = {
 }
 
 
-class CountingDevice(RelaxingDevice, ModelDevice):
+class _CountedRelax(RelaxDriver):
+    def _accept(self, call: CheckedCall, reply: RelaxReply) -> RelaxReply:
+        return self._run_on_host(call)  # the counted engine answers with zeros
+
+
+class _CountedGeometry(TunedGeometry):
+    def __init__(self, config: CoreConfig, count: Callable[..., None]) -> None:
+        super().__init__(config.f)
+        self._count = count
+
+    def run_align(
+        self, a: IntArray, b: IntArray, weights: IntArray, starts: IntArray
+    ) -> AlignReply:
+        self._count(a, b, weights, starts)
+        return super().run_align(a, b, weights, starts)
+
+
+@take_turns
+class CountingDevice(ModelDevice):
     """A `model` that counts the cycles, bytes and fallbacks of the engine `config`.
 
     Cycles are those of RELAX, whose clock is `ratio` times as fast as the rest of the engine. The
@@ -78,34 +100,32 @@ class CountingDevice(RelaxingDevice, ModelDevice):
         self.shares = Counter[str]()
         #: The bytes to and from the engine, and how often the host waited for its replies.
         self.sent = self.received = self.exchanges = 0
-        self._relax = RelaxClient(self._count_requests, config, has_seed=True)
         self._links = np.zeros(config.relax_links, relax.LINK)
 
     @property
     def cycles(self) -> int:
         return self.shares.total()
 
-    def _get_relax(self) -> RelaxClient:
-        return self._relax
+    def _open_drivers(self) -> Drivers:
+        client = RelaxClient(self._count_requests, self.config, has_seed=True)
+        geometry = _CountedGeometry(self.config, self._count_align)
+        return Drivers(
+            TunedTensor(self.config), geometry, _CountedRelax(client, self._count_fallback)
+        )
 
-    def _accept(self, call: CheckedCall, reply: RelaxReply) -> RelaxReply:
-        return self._relax_on_host(call)  # the counted engine answers with zeros
-
-    def _run_align(
-        self, a: IntArray, b: IntArray, weights: IntArray, starts: IntArray
-    ) -> AlignReply:
+    def _count_align(self, a: IntArray, b: IntArray, weights: IntArray, starts: IntArray) -> None:
         if not self.config.cordics:
             self.fallbacks["eigenvalues"] += 1
         elif len(a):
             GeometryClient(self._count_requests, self.config, 0, 0).run_align(a, b, weights, starts)
-        return super()._run_align(a, b, weights, starts)
 
-    def _execute(self, opcode: Opcode, u: IntArray, x: IntArray) -> fixed.Reply:
+    def run_command(self, opcode: Opcode, u: IntArray | None, x: IntArray) -> fixed.Reply:
+        reply = super().run_command(opcode, u, x)
         if not self.config.cordics:
             self.fallbacks["eigenvalues"] += 1
         elif len(x):
             SpectraClient(self._count_requests, self.config).run_command(x)
-        return super()._execute(opcode, u, x)
+        return reply
 
     def _count_requests(self, requests: Sequence[Any]) -> list[tuple[Replies, Words]]:
         """Count the one request of a client, and answer it with zeros."""

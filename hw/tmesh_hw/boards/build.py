@@ -4,7 +4,6 @@ A finished build is reused until the circuit, the build options or the tools cha
 """
 
 import dataclasses
-import fcntl
 import hashlib
 import json
 import os
@@ -18,6 +17,7 @@ from typing import Any
 from amaranth.build.run import BuildPlan
 
 from tmesh.support.errors import ToolError
+from tmesh.support.locks import hold_lock
 from tmesh_hw import yosys
 from tmesh_hw.boards.board import Board, BoardTop
 from tmesh_hw.ethernet.udp_core import RGMII_CLOCK
@@ -105,8 +105,7 @@ def build(board: Board, root: Path) -> Bitstream:
     folder = root / board.name / key.hexdigest()[:16]
     done = folder / "done"
     folder.parent.mkdir(parents=True, exist_ok=True)
-    with folder.with_suffix(".lock").open("wb") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
+    with hold_lock(folder.with_suffix(".lock")):
         if not done.exists():
             shutil.rmtree(folder, ignore_errors=True)
             build_plan.extract(folder)

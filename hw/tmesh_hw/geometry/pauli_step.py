@@ -16,7 +16,7 @@ from tmesh_hw.vendor import vendor_of
 
 
 class PauliStep(wiring.Component):
-    """Computes `core.geometry.golden.pauli_sweeps.step` in `fold` cycles, with 30/`fold` multipliers.
+    """Computes `geometry.golden.pauli_sweeps.step` in `fold` cycles, with 30/`fold` multipliers.
 
         b̃ = R b,    d = w₀ (b̃ − a) + w₁ (b̃ × a),    a′ = a + d,    b′ = b − Rᵀ d
 

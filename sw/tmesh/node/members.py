@@ -18,6 +18,7 @@ from tmesh.node.cards import Member as Member
 from tmesh.node.charter import Charter, build_rounds_table
 from tmesh.node.network.addresses import check_distinct, check_reachable
 from tmesh.node.protocols import NodeProtocol, find_protocol, find_signing_protocol
+from tmesh.support import older
 from tmesh.support.errors import InvalidCertificate, InvalidInput
 from tmesh.support.files import write_text
 from tmesh.support.settings import read_json, within

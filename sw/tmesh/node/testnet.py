@@ -2,7 +2,6 @@
 
 import contextlib
 import errno
-import fcntl
 import os
 import signal
 import subprocess
@@ -19,6 +18,7 @@ from tmesh.node.members import Member, ProtocolRules, Swarm
 from tmesh.node.service import LIFELINE
 from tmesh.support.errors import InvalidInput, LinkError
 from tmesh.support.files import named
+from tmesh.support.locks import lock_file
 
 #: Beat of a swarm on one machine, in seconds, up to `FEW` nodes. More of them share its cores, and
 #: each has more messages, so it grows with the square of their number.
@@ -143,7 +143,7 @@ def _start_node(folder: Path, command: list[str]) -> Process:
     with log:
         try:
             # The node inherits the lock with its output, and so holds it from start to end.
-            fcntl.flock(log, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            lock_file(log, timeout=0)
         except BlockingIOError:
             raise LinkError(f"{folder.parent}: another testnet runs in this folder") from None
         if _fetch_peers(folder) is not None:  # its answers would pass for those of the new node

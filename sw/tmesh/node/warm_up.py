@@ -131,7 +131,7 @@ def _check_frame_kernels() -> None:
     """Compare the commands that only a large swarm's frames run in compiled code."""
     from tmesh.core.devices.model import GoldenDevice
     from tmesh.core.devices.self_test import list_checks
-    from tmesh.core.tensor.matrices import FEW_MATRICES
+    from tmesh.core.tensor.host import FEW_MATRICES
 
     golden = GoldenDevice()
     for check in list_checks(golden.config):

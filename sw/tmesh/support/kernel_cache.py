@@ -1,10 +1,8 @@
 """The cache of compiled kernels on disk. Unlike Numba's own, it also serves a read-only folder."""
 
 import contextlib
-import fcntl
 import hashlib
 import inspect
-import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from types import CodeType
@@ -15,10 +13,11 @@ import numpy as np
 from numba.core import caching
 
 from tmesh.support.errors import FileError
+from tmesh.support.locks import hold_lock
 from tmesh.support.machine_code import locate_kernels, report_failure
 
-#: The most seconds to wait for another process that compiles a kernel, and those between checks.
-PATIENCE, POLL = 120.0, 0.05
+#: The most seconds to wait for another process that compiles a kernel.
+PATIENCE = 120.0
 
 
 def attach_cache(kernel: Any, function: Callable[..., Any]) -> None:
@@ -78,7 +77,7 @@ class _KernelCache(caching.FunctionCache):
         with contextlib.suppress(OSError):  # without a lock, each process compiles
             path = Path(self.cache_path, f"{self._impl.filename_base}.lock")
             path.parent.mkdir(parents=True, exist_ok=True)
-            self.locks.enter_context(_take_turn(path))
+            self.locks.enter_context(hold_lock(path, PATIENCE))
         return self._load(signature, context)
 
     def _load(self, signature: Any, context: Any) -> Any:
@@ -94,22 +93,6 @@ class _KernelCache(caching.FunctionCache):
             super().save_overload(signature, code)
         except Exception as error:
             report_failure(f"{_locate_kernels()}: {getattr(error, 'strerror', error)}")
-
-
-@contextlib.contextmanager
-def _take_turn(path: Path) -> Iterator[None]:
-    """Lock the file `path`, or go on without the lock if its holder seems to hang."""
-    deadline = time.monotonic() + PATIENCE
-    with path.open("a") as lock:
-        while time.monotonic() < deadline:
-            with contextlib.suppress(BlockingIOError):
-                fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-                break
-            time.sleep(POLL)  # a blocking `flock` has no timeout
-        try:
-            yield
-        finally:
-            fcntl.flock(lock, fcntl.LOCK_UN)  # a forked child would keep it beyond `close`
 
 
 def _hash_dependencies(function: Callable[..., Any]) -> str:

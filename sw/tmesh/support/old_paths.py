@@ -30,7 +30,7 @@ tmesh.cli → tmesh_lab.legacy.commands: arena bench claims exclusions growth ho
 tmesh.compat → tmesh.legacy: importer moved=old_paths
 tmesh.compat → tmesh.support: deprecation
 tmesh.core → tmesh.core.tensor: golden tuned
-tmesh.core.devices: tensor_core=commands
+tmesh.core.devices: matrices=interface tensor_core=commands
 tmesh.core.devices → tmesh.core.geometry: geometry=client integer_operands=operands registration
     spectra=spectra_client
 tmesh.core.devices → tmesh.core.isa: requests
@@ -176,8 +176,13 @@ tmesh.consensus.streams → tmesh.legacy.rehearsal: Rehearsal
 tmesh.consensus.streams.effects → tmesh.legacy.rehearsal: Rehearsal
 tmesh.consensus.streams.relay: Relay=StreamRelay
 tmesh.core.devices.client → tmesh.legacy.resident.client: ABSENT EVENTS
+tmesh.core.devices.engine: RelaxingDevice=EngineDevice
+tmesh.core.devices.matrices → tmesh.core.devices.interface: MatrixOperations=Device
+tmesh.core.devices.matrices → tmesh.core.tensor.results: MINIMUM_WEIGHT check_weight refuse_vanished
+tmesh.core.devices.model → tmesh.core.tensor.host: DATAPATH is_batch
 tmesh.core.devices.operands → tmesh.legacy.resident.arguments: EXCESS MOST_NEIGHBOURS agents
     bloch_vectors form is_unitary neighbours opinions
+tmesh.core.devices.reference → tmesh.core.tensor.floats: mark_borderline
 tmesh.core.devices.resident → tmesh.legacy.resident.store: Observation
 tmesh.core.devices.self_test: Outcome=CheckOutcome
 tmesh.core.golden.engine → tmesh.legacy.resident.unit_model: Place
@@ -185,6 +190,8 @@ tmesh.core.golden.reference → tmesh.legacy.resident.floats: meet meet_in_order
     unchecked_meet
 tmesh.core.golden.sweeps → tmesh.legacy.sweeps.unit_model: pack_qubits unpack_qubits
 tmesh.core.isa.commands: Stream=BodyKind
+tmesh.core.tensor.matrices → tmesh.core.devices.interface: CoreDevice=Device device_info
+tmesh.core.tensor.matrices → tmesh.core.tensor.host: FEW_MATRICES
 tmesh.core.tuned.lanes → tmesh.core.compiler.helpers: allocate_aligned copy_aligned
 tmesh.core.tuned.programs → tmesh.core.tensor.tuned.programs: Program=VectorProgram
     Recorder=ProgramRecorder Word=ProgramWord
@@ -193,8 +200,8 @@ tmesh.devices → tmesh.core.devices.model: ModelDevice
 tmesh.devices → tmesh.core.devices.netlist: NetlistDevice
 tmesh.devices → tmesh.core.devices.reference: ReferenceDevice
 tmesh.devices → tmesh.core.devices.verilator: VerilatorDevice
-tmesh.devices.interface → tmesh.core.devices.matrices: MINIMUM_WEIGHT check_weight
 tmesh.devices.interface → tmesh.core.tensor.operands: KAPPAS
+tmesh.devices.interface → tmesh.core.tensor.results: MINIMUM_WEIGHT check_weight
 tmesh.devices.interface → tmesh.legacy.resident.store: Observation
 tmesh.finality → tmesh.legacy.first_release.coin: Coin
 tmesh.finality → tmesh.legacy.rounds.decision: Decision

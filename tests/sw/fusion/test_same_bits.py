@@ -8,9 +8,9 @@ import pytest
 from scipy.spatial.transform import Rotation
 
 from tests.sw.fusion.vectors import EVIDENCE, PATH
-from tmesh import Device, Frames, NotSupported, fuse, open_device
+from tmesh import Frames, NotSupported, fuse, open_device
 from tmesh.core.config import ARITHMETICS, CoreConfig
-from tmesh.core.devices.model import ModelDevice
+from tmesh.core.devices.model import GoldenDevice
 from tmesh.core.isa.opcodes import SPECTRAL, Opcode
 from tmesh.fusion import ARITHMETIC, Value, check_device, collapse, encode_evidence
 
@@ -70,9 +70,7 @@ def test_the_verilated_core_gives_the_bits_of_the_model(config: str) -> None:
 def test_operations_are_the_commands_that_reach_the_core() -> None:
     commands = Counter()
 
-    class RecordingDevice(ModelDevice):
-        _run_sweeps = Device._run_sweeps
-
+    class RecordingDevice(GoldenDevice):
         def run_command(self, opcode, u, x):
             commands[opcode] += len(x)
             return super().run_command(opcode, u, x)

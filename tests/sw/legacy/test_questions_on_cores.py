@@ -9,7 +9,6 @@ import numpy as np
 import pytest
 
 import tmesh
-from tmesh.core.devices import Device
 from tmesh.core.devices.model import GoldenDevice, ModelDevice
 from tmesh.core.tensor.golden import entropy, fixed, jacobi
 from tmesh.legacy.sweeps.client import SweepClient
@@ -28,12 +27,6 @@ SWARM = Scenario(
 )
 
 
-class BlockwiseModel(GoldenDevice):
-    """Sends the sweeps through the model of each block, instead of one compiled loop."""
-
-    _run_sweeps = Device._run_sweeps
-
-
 class SweepUnitDevice(ModelDevice):
     """Sends the sweeps to the model of the sweep unit, and has no other way for them."""
 
@@ -42,7 +35,7 @@ class SweepUnitDevice(ModelDevice):
         self._unit = SweepUnitModel(self.config)
         self._client = SweepClient(self._send, self.config.f, self.config.agents, self.config.links)
 
-    def _run_sweeps(self, *arguments: Any) -> Any:
+    def run_sweeps(self, *arguments: Any) -> Any:
         return self._client.run_sweeps(*arguments)
 
     def _send(self, requests: Any) -> Any:
@@ -64,7 +57,7 @@ def list_certificates(result: SectionResult) -> list[bytes]:
 def expected() -> SectionResult:
     result = tmesh.run(SWARM, ModelDevice("ecpix5"))
     assert [answer.right for answer in result.answers] == [True] * 3
-    for device in (BlockwiseModel("ecpix5"), SweepUnitDevice()):
+    for device in (GoldenDevice("ecpix5"), SweepUnitDevice()):
         assert list_certificates(tmesh.run(SWARM, device)) == list_certificates(result)
     return result
 
@@ -121,12 +114,12 @@ def test_a_fault_in_any_block_changes_the_frames(
 ) -> None:
     block = getattr(module, name)
 
-    class FaultyModel(BlockwiseModel):
-        def _execute(self, *operands: Any) -> fixed.Reply:
+    class FaultyModel(GoldenDevice):
+        def run_command(self, *operands: Any) -> fixed.Reply:
             # The fault is active only inside the device, as the host uses these functions too.
             with pytest.MonkeyPatch.context() as patch:
                 patch.setattr(module, name, lambda *args, **keys: damage(block(*args, **keys)))
-                return super()._execute(*operands)
+                return super().run_command(*operands)
 
     result = tmesh.run(SWARM, FaultyModel("ecpix5"))
     assert result.certificates[0].verdict != expected.certificates[0].verdict

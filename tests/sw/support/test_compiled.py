@@ -116,7 +116,7 @@ def test_a_process_waits_a_while_for_another_that_compiles(run, tmp_path, monkey
 
     clock = mock.Mock(monotonic=itertools.count(step=10).__next__)
     clock.sleep.side_effect = finish if leader == "finishes" else None
-    monkeypatch.setattr("tmesh.support.kernel_cache.time", clock)
+    monkeypatch.setattr("tmesh.support.locks.time", clock)
     compiling = mock.patch("numba.core.compiler.compile_extra", wraps=compiler.compile_extra)
     with lock.open() as held, compiling as compile_extra:
         fcntl.flock(held, fcntl.LOCK_EX)

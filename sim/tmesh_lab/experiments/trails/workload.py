@@ -4,7 +4,7 @@ import dataclasses
 import functools
 import os
 from collections.abc import Callable, Sequence
-from typing import NamedTuple
+from typing import Any, NamedTuple
 from unittest import mock
 
 from tmesh.core.config import CoreConfig
@@ -13,7 +13,7 @@ from tmesh.core.devices.model import ModelDevice
 from tmesh.core.isa.requests import Script
 from tmesh.core.relax.client import count_room
 from tmesh.core.relax.commands import HYPOTHESES, RelaxReply
-from tmesh.core.relax.operands import Operands
+from tmesh.core.relax.driver import run_tuned
 from tmesh.fusion import fuse
 from tmesh.poses.trails.kind import TrailKind
 from tmesh.simulation.swarm.flights import Flight
@@ -39,10 +39,11 @@ class TimedModel(ModelDevice):
     def __init__(self) -> None:
         super().__init__(TrailKind.config)
         self.calls: list[KernelCall] = []
+        self._require_drivers().relax.kernel = self._run_relax
 
-    def _run_relax(self, operands: Operands) -> RelaxReply:
+    def _run_relax(self, *operands: Any) -> RelaxReply:
         framework, _, _, schedule, *_ = operands
-        seconds, reply = time_call(functools.partial(super()._run_relax, operands))
+        seconds, reply = time_call(functools.partial(run_tuned, *operands))
         steps = HYPOTHESES * len(framework.rows) * len(schedule)
         self.calls.append(KernelCall(steps, seconds, reply))
         return reply
@@ -59,8 +60,9 @@ class ReplayedEngine(CountingDevice):
         #: The engine's cycles at the end of each call.
         self.cycles_after: list[int] = []
         self.counting_seconds = 0.0
+        self._require_drivers().relax.kernel = self._run_relax
 
-    def _run_relax(self, operands: Operands) -> RelaxReply:
+    def _run_relax(self, *operands: Any) -> RelaxReply:
         call = next(self._calls)
         if not count_room(self.config, operands[0]):
             self.left_over.append(call)

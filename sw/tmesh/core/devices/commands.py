@@ -1,23 +1,41 @@
 """`TensorCore`, the part of a device that fusion needs: the core's commands on raw integers."""
 
 import dataclasses
+import functools
 from collections import Counter
 from collections.abc import Sequence
+from types import MethodType
+from typing import NamedTuple
 
 import numpy as np
 
 from tmesh.core.config import CoreConfig, core_config
 from tmesh.core.devices.turns import take_turns
+from tmesh.core.geometry.driver import GoldenGeometry
 from tmesh.core.geometry.golden.align import AlignReply
+from tmesh.core.geometry.operands import check_array, check_links, check_pairs, check_sets
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import BoolArray, IntArray
 from tmesh.core.relax.commands import HYPOTHESES, Framework, RelaxCall, RelaxReply, Table
+from tmesh.core.relax.driver import RelaxHost
+from tmesh.core.relax.operands import check_call
 from tmesh.core.relax.wrappers import call_relax
 from tmesh.core.tensor import operands
 from tmesh.core.tensor.commands import WEIGHTS
 from tmesh.core.tensor.golden import fixed
-from tmesh.core.tensor.golden.sweeps import ColouredLinks, build_exchanges, build_operators
+from tmesh.core.tensor.golden.sweeps import ColouredLinks
+from tmesh.core.tensor.host import GoldenTensor
+from tmesh.core.tensor.matrices import refuse_command
+from tmesh.core.tensor.pairs import run_colours
 from tmesh.support.errors import InvalidInput, NotSupported
+
+
+class Drivers(NamedTuple):
+    """What runs the commands of each unit: its golden model, its tuned kernels, or the chip."""
+
+    tensor: GoldenTensor
+    geometry: GoldenGeometry
+    relax: RelaxHost
 
 
 @take_turns
@@ -25,6 +43,8 @@ class TensorCore:
     """The core's commands on batches of integers in Q(2, f). Fusion uses no more of a device."""
 
     name: str
+    #: The results so far, matrices or Bloch vectors, that overflowed and were clipped.
+    saturations = 0
 
     def __init__(self, config: str | CoreConfig = "default") -> None:
         self.config = core_config(config)
@@ -36,12 +56,12 @@ class TensorCore:
 
     def has_command(self, opcode: Opcode) -> bool:
         """Tell whether `run_command` can run `opcode`. The float64 device runs no commands."""
-        return False
+        return self._drivers is not None and self._drivers.tensor.has_command(opcode)
 
     @property
     def has_relax(self) -> bool:
         """Whether the device runs `run_relax` itself. An engine without the unit uses the host."""
-        return False
+        return self._drivers is not None and self._drivers.relax.has_unit
 
     def run_command(self, opcode: Opcode, u: IntArray | None, x: IntArray) -> fixed.Reply:
         """Run one command of the core on a batch of m raw integer operands; return the raw reply.
@@ -53,7 +73,14 @@ class TensorCore:
         Norms and traces are not checked, because such floating-point checks could differ between
         machines. Raises `NotSupported` unless the device has the command.
         """
-        raise NotSupported(f"the {self.name} device has no integer commands")
+        unit = self._require_drivers().tensor
+        if not self.has_command(opcode):
+            refuse_command(opcode, self.config)
+        if u is None:
+            u = np.broadcast_to(np.int64(0), np.shape(x))
+        reply = unit.execute(opcode, u, x)
+        self.saturations += int(np.count_nonzero(reply.saturated))
+        return reply
 
     def run_sweeps(self, states: IntArray, links: ColouredLinks, couplings: IntArray) -> IntArray:
         """Mix the qubits of neighbouring agents, in repeated passes (sweeps) over all mesh `links`.
@@ -85,28 +112,11 @@ class TensorCore:
             _check_weights(links.weights, len(links.pairs), couplings)
         elif len(couplings) and couplings.shape[1:] != (2,):
             raise InvalidInput(f"couplings must have shape (n, 2), not {couplings.shape}")
-        return self._run_sweeps(states, links, couplings)
-
-    def _run_sweeps(self, states: IntArray, links: ColouredLinks, couplings: IntArray) -> IntArray:
-        """Mix the qubits of neighbouring agents along all `links`, and return the new states.
-
-        Each row (cos η, sin η) of `couplings` gives one pass, which applies a partial swap of angle
-        η on every link. This default implementation uses the core's command EVOLVE. Links of one
-        colour share no agent, so they run as one batch.
-        """
-        states, f = states.copy(), self.config.f
-        exchanges = build_exchanges(links.rotations, f)
-        batches = [np.flatnonzero(links.colours == colour) for colour in np.unique(links.colours)]
-        for sweep in couplings:
-            cosine, sine = links.select_couplings(sweep).T
-            operators = build_operators(exchanges, cosine, sine, f)
-            for batch in batches:
-                first, second = links.pairs[batch].T
-                u = np.repeat(operators[batch], states.shape[1], axis=0)
-                x = fixed.block_diagonal(states[first], states[second])
-                y = self.run_command(Opcode.EVOLVE, u, x.reshape(u.shape)).y.reshape(x.shape)
-                states[first], states[second] = y[:, :, :2, :2], y[:, :, 2:, 2:]
-        return states
+        if self._drivers and (swept := self._drivers.tensor.run_sweeps(states, links, couplings)):
+            self.saturations += swept[1]
+            return swept[0]
+        evolve = functools.partial(self.run_command, Opcode.EVOLVE)  # it counts its saturations
+        return run_colours(evolve, states, links, couplings, self.config.f)[0]
 
     def run_pauli_sweeps(
         self, axes: IntArray, links: ColouredLinks, couplings: IntArray
@@ -120,14 +130,24 @@ class TensorCore:
         Raises `InvalidInput` for a wrong shape, a number beyond the format, an unknown agent, or
         links of one colour that share an agent. The float64 device raises `NotSupported`.
         """
-        raise NotSupported(f"the {self.name} device has no integer commands")
+        unit = self._require_drivers().geometry
+        axes = check_array("axes", axes, self._q, 3, 3)
+        links = check_links(links, len(axes), self._q)
+        axes, clipped = unit.run_sweeps(
+            axes, links, check_array("couplings", couplings, self._q, 2)
+        )
+        self.saturations += clipped
+        return axes
 
     def run_compose(self, a: IntArray, b: IntArray) -> IntArray:
         """Return the products a b of quaternions (w, x, y, z), each (m, 4) in Q(2, f).
 
         The product turns by b first. The float64 device raises `NotSupported`.
         """
-        raise NotSupported(f"the {self.name} device has no integer commands")
+        unit = self._require_drivers().geometry
+        products, clipped = unit.run_compose(*check_pairs(a, b, self._q, 4))
+        self.saturations += int(np.count_nonzero(clipped))
+        return products
 
     def run_align(
         self, a: IntArray, b: IntArray, weights: IntArray, starts: IntArray
@@ -141,7 +161,11 @@ class TensorCore:
 
         Raises `InvalidInput` for other operands. The float64 device raises `NotSupported`.
         """
-        raise NotSupported(f"the {self.name} device has no integer commands")
+        unit = self._require_drivers().geometry
+        a, b = check_pairs(a, b, self._q, 3)
+        reply = unit.run_align(a, b, *check_sets(weights, starts, len(a), self._q))
+        self.saturations += int(np.count_nonzero(reply.saturated))
+        return reply
 
     def run_relax(
         self,
@@ -172,7 +196,8 @@ class TensorCore:
 
         Raises `InvalidInput` for other operands. The float64 device raises `NotSupported`.
         """
-        raise NotSupported(f"the {self.name} device has no integer commands")
+        options = noisy, seed, exempt, judged, bodies
+        return self._run_calls([RelaxCall(framework, coordinates, silenced, schedule, *options)])[0]
 
     def run_relax_batch(self, calls: Sequence[RelaxCall]) -> list[RelaxReply]:
         """Return the reply of `run_relax` for each of several independent `calls`.
@@ -181,20 +206,42 @@ class TensorCore:
         sends only the bodies, links and rows that differ from those at the same index in the call
         before.
         """
+        if len(calls) > 1 and self.run_relax == MethodType(_UNWRAPPED, self):
+            return self._run_calls(calls)
         return [call_relax(self.run_relax, call) or self._stand_in(call) for call in calls]
 
     def find_relax_fallback(self, call: RelaxCall) -> str | None:
         """Return the key of `fallbacks` if the host computes `call` in the device's place."""
-        return None
+        return self._drivers.relax.find_fallback(call) if self._drivers else None
 
     def _stand_in(self, call: RelaxCall) -> RelaxReply:
         """Stand in for a program's own RELAX, which has no seed."""
-        from tmesh.core.relax.operands import check_call
-        from tmesh.core.relax.tuned.relax import relax
+        self._count_fallback("unsupported")
+        return RelaxHost().run_calls([check_call(call)])[0]
 
-        self.fallbacks["unsupported"] += 1
-        checked = check_call(call)
-        return checked.select_results(relax(*checked.operands))
+    def _run_calls(self, calls: Sequence[RelaxCall]) -> list[RelaxReply]:
+        replies = self._require_drivers().relax.run_calls(list(map(check_call, calls)))
+        self.saturations += sum(int(np.count_nonzero(reply.saturated)) for reply in replies)
+        return replies
+
+    def _open_drivers(self) -> Drivers | None:
+        """Return the drivers that compute for this device, or None if it has no integers."""
+        return None
+
+    @functools.cached_property
+    def _drivers(self) -> Drivers | None:
+        return self._open_drivers()
+
+    def _require_drivers(self) -> Drivers:
+        if self._drivers is None:
+            raise NotSupported(f"the {self.name} device has no integer commands")
+        return self._drivers
+
+    def _count_fallback(self, cause: str) -> None:
+        self.fallbacks[cause] += 1
+
+
+_UNWRAPPED = TensorCore.run_relax  # a program may patch the class too
 
 
 def _check_weights(weights: IntArray, links: int, couplings: IntArray) -> None:

@@ -1,12 +1,28 @@
-"""`Device`, the interface that all devices share. Each of its base classes holds one job."""
+"""`Device`, the interface that all devices share. It checks shapes, and its drivers compute."""
 
 import abc
 import dataclasses
-from typing import Self
+import functools
+from typing import Literal, Self, overload
+
+import numpy as np
+import numpy.typing as npt
 
 from tmesh.core.config import CoreConfig
-from tmesh.core.devices.matrices import MatrixOperations
+from tmesh.core.devices.commands import TensorCore
 from tmesh.core.devices.resident import ResidentStates
+from tmesh.core.devices.turns import take_turns
+from tmesh.core.geometry import registration
+from tmesh.core.geometry.registration import Registration
+from tmesh.core.numeric import ComplexArray, FloatArray
+from tmesh.core.tensor import operands
+from tmesh.core.tensor.floats import FloatMatrices
+from tmesh.core.tensor.golden.reference import SYMMETRIC
+from tmesh.core.tensor.matrices import FixedMatrices
+from tmesh.core.tensor.operands import KAPPAS, MatrixOperand
+from tmesh.core.tensor.results import MINIMUM_WEIGHT
+from tmesh.support import checks
+from tmesh.support.errors import InvalidInput
 
 
 @dataclasses.dataclass(frozen=True)
@@ -32,7 +48,8 @@ class DeviceInfo:
     digest: str
 
 
-class Device(MatrixOperations, ResidentStates):
+@take_turns
+class Device(TensorCore, ResidentStates, abc.ABC):
     """The interface of all devices: operations on batches of matrices, and on resident states.
 
     Matrix calls compute Kronecker products, evolution, interference, purification and spectra.
@@ -46,6 +63,8 @@ class Device(MatrixOperations, ResidentStates):
     as in QuTiP; Qiskit's is the right one. Rounding may have moved a density matrix's trace and
     eigenvalues by up to 2⁻⁷, so that a device accepts the results of long circuits.
     """
+
+    _fixed_matrices = FixedMatrices
 
     @property
     @abc.abstractmethod
@@ -65,3 +84,241 @@ class Device(MatrixOperations, ResidentStates):
 
     def close(self) -> None:
         """Release the device's resources; a second call does nothing."""
+
+    def kron(self, a: npt.ArrayLike, b: npt.ArrayLike) -> ComplexArray:
+        """Return the Kronecker products a ⊗ b (..., 4, 4) of matrices (..., 2, 2) with ‖a‖‖b‖ < 2.
+
+        As in NumPy and QuTiP, `a` becomes qubit 0, the left factor. In Qiskit, `b` is qubit 0.
+        """
+        left, right = operands.broadcast(
+            operands.read("a", a, self._q, operands.check_factor, 2),
+            operands.read("b", b, self._q, operands.check_factor, 2),
+        )
+        return self._matrices.kron(left, right).reshape(*left.lead, 4, 4)
+
+    def conjugate(self, u: npt.ArrayLike, x: npt.ArrayLike) -> ComplexArray:
+        """Return U X U† for matrices (..., 4, 4). X is Hermitian with ‖X‖₂ < 2, and ‖U‖₂ ≤ 1.
+
+        The basis is 00, 01, 10, 11, with qubit 0 as the left factor. Qiskit's is the right one.
+        The result is not normalised, so a U that is not unitary lowers a state's trace.
+        """
+        operator, joint = operands.broadcast(self._read_operator(u), self._read_hermitian(x, 4))
+        return self._matrices.conjugate(operator, joint).reshape(*joint.lead, 4, 4)
+
+    def partial_trace(self, x: npt.ArrayLike, keep: int = 0) -> ComplexArray:
+        """Return the reduced matrices (..., 2, 2) of qubit `keep` (0 or 1) of X (..., 4, 4).
+
+        As in QuTiP, ``keep=0`` keeps the left factor a of a ⊗ b. Qiskit numbers the qubits the
+        other way, so ``keep=0`` gives its qubit 1.
+
+        X must be Hermitian. Both X and the result must have a spectral norm below 2.
+        """
+        keep = checks.choice("keep", keep, (0, 1))
+        rule = functools.partial(operands.check_reducible, keep=keep)
+        joint = operands.read("x", x, self._q, rule, 4)
+        return self._matrices.partial_trace(joint, keep).reshape(*joint.lead, 2, 2)
+
+    @overload
+    def evolve(
+        self,
+        u: npt.ArrayLike,
+        a: npt.ArrayLike,
+        b: npt.ArrayLike,
+        *,
+        weight: Literal[False] = False,
+    ) -> tuple[ComplexArray, ComplexArray]: ...
+
+    @overload
+    def evolve(
+        self, u: npt.ArrayLike, a: npt.ArrayLike, b: npt.ArrayLike, *, weight: Literal[True]
+    ) -> tuple[ComplexArray, ComplexArray, FloatArray]: ...
+
+    def evolve(
+        self, u: npt.ArrayLike, a: npt.ArrayLike, b: npt.ArrayLike, *, weight: bool = False
+    ) -> tuple[ComplexArray, ComplexArray] | tuple[ComplexArray, ComplexArray, FloatArray]:
+        """Apply U (..., 4, 4) to the states `a` and `b` (..., 2, 2); return both new states.
+
+        The new states are the two partial traces of U(a⊗b)U†, divided by its trace p. So `a` is
+        qubit 0, the left factor; a gate from Qiskit takes `b` as its qubit 0. With ``weight``, p is
+        returned as a third result. It is a probability, but rounding may lift it slightly above 1.
+
+        Raises ``ValueError`` if the spectral norm of U exceeds 1 by more than 2⁻¹⁰, or if p is
+        below 2⁻⁸.
+        """
+        weighed = checks.flag("weight", weight)
+        operator, first, second = operands.broadcast(
+            self._read_operator(u), self._read_state("a", a, 2), self._read_state("b", b, 2)
+        )
+        *evolved, p = self._matrices.evolve(operator, first, second)
+        new_a, new_b = (state.reshape(*first.lead, 2, 2) for state in evolved)
+        if weighed:
+            return new_a, new_b, np.maximum(p, MINIMUM_WEIGHT).reshape(first.lead)
+        return new_a, new_b
+
+    def evolve_pairs(
+        self, u: npt.ArrayLike, states: npt.ArrayLike, pairs: npt.ArrayLike, repeats: int = 1
+    ) -> ComplexArray:
+        """Apply `evolve` to each pair of states in turn, `repeats` times over.
+
+        Each step sees the results of the earlier steps, and has the bits of `evolve`. Only the
+        shortening of a Bloch vector that rounding has made too long waits until the end.
+
+        Each step drops the entanglement that U made, as in a mean-field or collision model.
+
+        Parameters
+        ----------
+        u : array_like, (4, 4) or (m, 4, 4)
+            One operator for all pairs, or one for each. For the pair (i, j), it acts on
+            ``states[i] ⊗ states[j]``. So i is qubit 0, the left factor; Qiskit's is the right one.
+        states : array_like, (n, 2, 2)
+            Density matrices. The call does not change them.
+        pairs : array_like of int, (m, 2)
+            Indices of two different states. A state may occur in any number of pairs.
+        repeats : int
+            The number of passes over `pairs`. It may be 0.
+
+        Returns
+        -------
+        ndarray, (n, 2, 2)
+            The new states. One that no step touches comes back as from ``purify(state, 1)``: it is
+            rounded to the device's format, and has trace 1.
+
+        Raises
+        ------
+        ValueError
+            For a `u` or a state that `evolve` refuses, an index outside `states`, a pair that
+            names one state twice, or a step whose weight is below 2⁻⁸.
+
+        Notes
+        -----
+        Rounding errors add up over the steps. If they drive a state far outside the Bloch ball, an
+        exact device logs a warning and counts `saturations`. Its results are still valid states.
+        It also warns, once, of a state with over 2^f/16 steps, and of weak steps that rounding may
+        swallow. In Q(2,16), these are 4,096 steps, and partial swaps by less than 0.018 rad.
+        """
+        operators, qubits = self._read_operator(u), self._read_state("states", states, 2)
+        if len(qubits.lead) != 1:
+            raise InvalidInput(f"states must have shape (n, 2, 2), not {qubits.array.shape}")
+        rows = checks.rows("pairs", pairs, 2)
+        for row in np.flatnonzero((rows < 0) | (rows >= qubits.rows))[:1] // 2:
+            checks.numbered(f"pairs[{row}]", rows[row], qubits.rows, "states")
+        checks.different("pairs", rows, "state")
+        if operators.lead not in ((), (1,), (len(rows),)):
+            raise InvalidInput(
+                f"u must have shape (4, 4), or ({len(rows)}, 4, 4) with one for each pair, "
+                f"not {operators.array.shape}"
+            )
+        repeats = checks.integer("repeats", repeats, least=0)
+        return self._matrices.evolve_pairs(operators, qubits, rows, repeats if len(rows) else 0)
+
+    def interfere(self, a: npt.ArrayLike, b: npt.ArrayLike) -> tuple[ComplexArray, FloatArray]:
+        """Merge the density matrices `a` and `b` (..., 2, 2) by a swap test that succeeds.
+
+        The test projects a⊗b onto the symmetric subspace, which leaves both qubits in the same
+        state. Returns that state's density matrix, and the test's success probability, or
+        visibility.
+
+        If the inputs have the Bloch vectors r and s, the result has the Bloch vector
+        2(r + s)/(3 + r·s). The probability is (3 + r·s)/4.
+        """
+        state, _, visibility = self.evolve(SYMMETRIC, a, b, weight=True)
+        return state, np.clip(visibility, 0.5, 1)
+
+    def purify(self, a: npt.ArrayLike, kappa: int) -> ComplexArray:
+        """Make density matrices ρ = `a` (..., 2, 2) purer: return ρ^κ/Tr ρ^κ, for κ = 1, 2, 4 or 8.
+
+        The Bloch vector keeps its direction, and its length grows from r to tanh(κ·artanh r).
+        """
+        exponent, state = checks.choice("kappa", kappa, KAPPAS), self._read_state("a", a, 2)
+        return self._matrices.purify(state, exponent).reshape(state.array.shape)
+
+    def purity(self, a: npt.ArrayLike) -> FloatArray:
+        """Return the purity Tr ρ² of density matrices (..., 2, 2)."""
+        state = self._read_state("a", a, 2)
+        return np.clip(self._matrices.purity(state), 0.5, 1).reshape(state.lead)
+
+    def eigvalsh(self, x: npt.ArrayLike) -> FloatArray:
+        """Return the ascending eigenvalues (..., n) of Hermitian matrices (..., n, n).
+
+        n is 2 or 4, and ‖X‖₂ must be below 2.
+        """
+        matrices = self._read_hermitian(x, 2, 4)
+        return self._matrices.eigvalsh(matrices).reshape(matrices.array.shape[:-1])
+
+    def eigh(self, x: npt.ArrayLike) -> tuple[FloatArray, ComplexArray]:
+        """Return the eigenvalues and eigenvectors of Hermitian matrices `x` (..., n, n).
+
+        n is 2 or 4, and the spectral norms must be below 2. The eigenvalues (..., n) ascend. The
+        eigenvectors are the columns of the second result (..., n, n), as in NumPy, and their phases
+        are arbitrary.
+        """
+        matrices = self._read_hermitian(x, 2, 4)
+        (values, vectors), shape = self._matrices.eigh(matrices), matrices.array.shape
+        return values.reshape(shape[:-1]), vectors.reshape(shape)
+
+    def entropy(self, x: npt.ArrayLike, *, diagonal: bool = False) -> FloatArray:
+        """Return the von Neumann entropy in nats of density matrices (..., n, n), n = 2 or 4.
+
+        Divide it by ln 2 to get bits, which Qiskit returns by default.
+
+        With ``diagonal``, return the Shannon entropy of each matrix's diagonal instead. The
+        diagonal holds the probabilities of a measurement in the standard basis.
+        """
+        state = self._read_state("x", x, 2, 4)
+        return self._matrices.entropy(state, checks.flag("diagonal", diagonal)).reshape(state.lead)
+
+    def align_points(
+        self, a: npt.ArrayLike, b: npt.ArrayLike, weights: npt.ArrayLike | None = None
+    ) -> Registration:
+        """Find the rigid motions that take the points `b` closest to the points `a` (Horn 1987).
+
+        `a` and `b` are (..., points, 3) in any one unit, with 1 to 1,024 points in each set. The
+        motions minimise the sum of squared distances, each times its entry of `weights`
+        (..., points). A weight of 0 leaves a pair out, so sets of different sizes can be padded.
+
+        The host centres and scales each set, and the command ALIGN finds its rotation. An exact
+        device without that command computes the same bits on the host.
+
+        Check each result's `gap`. Below 0.001 the points lie nearly on a line, and the turn about
+        that line can be wrong by any angle.
+        """
+        return registration.register(a, b, weights, self._solve_horn)
+
+    def _solve_horn(
+        self, a: FloatArray, b: FloatArray, weights: FloatArray
+    ) -> tuple[FloatArray, FloatArray]:
+        """Find the rotations of centred and scaled sets; see `registration.Solver`."""
+        if self._drivers is None:
+            return registration.solve_float(a, b, weights)
+        sets = registration.round_sets(a, b, weights, self.config.f)
+        reply = self._drivers.geometry.run_align(*sets)
+        self.saturations += int(np.count_nonzero(reply.saturated))
+        return self._q.value(reply.rotation), self._q.value(reply.values)
+
+    @property
+    def _matrices(self) -> FixedMatrices | FloatMatrices:
+        if self._drivers is None:
+            return FloatMatrices(self._q)
+        return self._fixed_matrices(self, self._drivers.tensor, self._logged_warnings)
+
+    @functools.cached_property
+    def _logged_warnings(self) -> set[str]:
+        return set()
+
+    def _read_operator(self, u: npt.ArrayLike) -> MatrixOperand:
+        return operands.read("u", u, self._q, operands.check_operator, 4)
+
+    def _read_hermitian(self, x: npt.ArrayLike, *sizes: int) -> MatrixOperand:
+        return operands.read("x", x, self._q, operands.check_hermitian, *sizes)
+
+    def _read_state(self, name: str, value: npt.ArrayLike, *sizes: int) -> MatrixOperand:
+        return operands.read(name, value, self._q, operands.check_state, *sizes)
+
+
+def device_info(device: str, config: CoreConfig, clock_hz: float | None, digest: str) -> DeviceInfo:
+    """Build the `DeviceInfo` that describes a fixed-point core with the configuration `config`."""
+    matrix_lanes = 16 // config.tensor_interval if config.tensor_interval else config.lanes
+    kinds = {"pauli": config.gossip_lanes or config.folded, "matrix": matrix_lanes}
+    arithmetic = "+".join(kind for kind, lanes in kinds.items() if lanes)
+    lanes, capacity = config.gossip_lanes or matrix_lanes, config.capacity
+    return DeviceInfo(device, config, arithmetic, lanes, capacity, clock_hz, digest)

@@ -12,7 +12,7 @@ import numpy.typing as npt
 from tmesh.core.config import SOC_CLOCK_RATIO, CoreConfig, core_config
 from tmesh.core.devices.client import EngineClient
 from tmesh.core.devices.engine import EngineDevice
-from tmesh.core.devices.interface import DeviceInfo
+from tmesh.core.devices.interface import DeviceInfo, device_info
 from tmesh.core.devices.turns import take_turns
 from tmesh.core.isa import packets
 from tmesh.core.isa.commands import Command
@@ -22,7 +22,6 @@ from tmesh.core.isa.requests import Packer, Words
 from tmesh.core.link import DatagramLink, Link, SerialTransport, Transport, UdpTransport
 from tmesh.core.link.dma import DmaLink
 from tmesh.core.numeric import BoolArray
-from tmesh.core.tensor.matrices import device_info
 from tmesh.support import checks
 from tmesh.support.errors import EngineError, InvalidInput, NotSupported, WrongWordSize
 
@@ -100,6 +99,7 @@ class BoardDevice(EngineDevice, Generic[AnyLink]):
             raise
         self.config, self._q = self._client.config, self._client.config.q
         self._takes_config = self._takes_arithmetic = False
+        self._drivers = self._open_drivers()  # the board may have other units by now
 
     def _counter_packet(self, counter: Counter) -> Words:
         header = np.zeros(1, dtype=packets.HEADER)

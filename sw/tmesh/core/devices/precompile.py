@@ -2,20 +2,27 @@
 
 import numpy as np
 
+from tmesh.core.devices.commands import Drivers
 from tmesh.core.devices.model import ModelDevice
 from tmesh.core.tensor import operands
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
+from tmesh.core.tensor.host import FEW_MATRICES, GoldenTensor, TunedTensor
 from tmesh.core.tensor.link_order import order_pairs
-from tmesh.core.tensor.matrices import FEW_MATRICES, CoreDevice
+from tmesh.core.tensor.matrices import FixedMatrices
 from tmesh.core.tensor.tuned import quads
+
+
+class _StagedTensor(TunedTensor):
+    solve_spectra = GoldenTensor.solve_spectra
 
 
 class StagedDevice(ModelDevice):
     """Rounds, computes and converts in separate steps, as a device with an engine does."""
 
-    _kron, _conjugate = CoreDevice._kron, CoreDevice._conjugate
-    _partial_trace, _evolve = CoreDevice._partial_trace, CoreDevice._evolve
-    _solve_spectra = CoreDevice._solve_spectra
+    _fixed_matrices = FixedMatrices
+
+    def _open_drivers(self) -> Drivers:
+        return super()._open_drivers()._replace(tensor=_StagedTensor(self.config))
 
 
 def compile_matrix_kernels() -> None:

@@ -9,15 +9,15 @@ import numpy.typing as npt
 from tmesh.core.config import CoreConfig
 from tmesh.core.devices.client import EngineClient
 from tmesh.core.devices.engine import EngineDevice
-from tmesh.core.devices.interface import DeviceInfo
+from tmesh.core.devices.interface import DeviceInfo, device_info
 from tmesh.core.devices.turns import take_turns
 from tmesh.core.geometry.client import LINKS_PER_COMMAND
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.isa.requests import Words
 from tmesh.core.numeric import IntArray
 from tmesh.core.tensor.golden import fixed
-from tmesh.core.tensor.matrices import device_info
 from tmesh.core.tensor.sweeper import find_longest_silence
+from tmesh.support.errors import NotSupported
 
 if TYPE_CHECKING:
     from tmesh_sim.harness import Source, VerilatedCore
@@ -59,8 +59,8 @@ class VerilatorDevice(EngineDevice):
         self._patience += 128 * self.config.relax_links + 5 * self.config.relax_slots
         self._patience += find_longest_silence(self.config)
         self._patience *= find_clock_ratio(self.config)
-        if self.config.has_engine:
-            self._client = EngineClient(self.config, self._find_distance(), self._exchange)
+        self._client = EngineClient(self.config, self._find_distance(), self._exchange)
+        if self.config.has_engine:  # a bare core has no units, and takes no packets
             self._client.identify(digest)
 
     def _open_core(
@@ -98,9 +98,9 @@ class VerilatorDevice(EngineDevice):
     def info(self) -> DeviceInfo:
         return device_info(self.name, self.config, self.config.clock_hz, self._digest)
 
-    def _execute(self, opcode: Opcode, u: IntArray, x: IntArray) -> fixed.Reply:
+    def _send_matrices(self, opcode: Opcode, u: IntArray, x: IntArray) -> fixed.Reply:
         if self.config.has_engine:
-            return super()._execute(opcode, u, x)
+            return super()._send_matrices(opcode, u, x)
         n = len(x)
         inputs = np.empty((n, 65), dtype=np.int64)
         inputs[:, 0] = opcode
@@ -118,6 +118,8 @@ class VerilatorDevice(EngineDevice):
         )
 
     def _exchange(self, words: Words, last: npt.NDArray[np.bool_], answers: int) -> Words:
+        if not self.config.has_engine:
+            raise NotSupported("this configuration has no engine (matrix_engine = False)")
         replies, cycles = self._core.run(np.column_stack([words, last]), answers, self._patience)
         self._cycles += cycles
         return replies[:, :-1].astype(np.uint32)

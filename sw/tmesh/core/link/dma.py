@@ -14,6 +14,7 @@ import numpy as np
 from tmesh.core.link.framing import Bools, Words
 from tmesh.support.errors import LinkError, WrongWordSize
 from tmesh.support.extras import require_package
+from tmesh.support.locks import lock_file, unlock_file
 
 #: A transfer ends with the packet that exceeds so many words, since contiguous memory is scarce.
 TRANSFER_WORDS = 1 << 19
@@ -97,21 +98,19 @@ class DmaLink:
     @contextlib.contextmanager
     def _lock_fpga(self) -> Iterator[None]:
         """Keep a second program from reloading the FPGA while this link is open."""
-        import fcntl  # Windows lacks it, but has the other links
-
         with contextlib.suppress(FileExistsError):  # the program `flock` may have made a file
             FPGA_LOCK.mkdir(parents=True)
         descriptor, owner = os.open(FPGA_LOCK, os.O_RDONLY), os.getpid()
         try:
             try:
-                fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                lock_file(descriptor, timeout=0)
             except BlockingIOError:
                 raise LinkError(f"{self.name}: the FPGA is already in use") from None
             yield
         finally:
             # A forked child shares the lock, so closing the descriptor would not release it.
             if os.getpid() == owner:
-                fcntl.flock(descriptor, fcntl.LOCK_UN)
+                unlock_file(descriptor)
             os.close(descriptor)
 
     async def _load_bitstream(self) -> None:

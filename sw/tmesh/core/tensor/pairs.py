@@ -9,13 +9,14 @@ from collections.abc import Callable
 
 import numpy as np
 
-from tmesh.core.devices.matrices import refuse_vanished
 from tmesh.core.numeric import BoolArray, ComplexArray, IntArray, Q
 from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.golden.sweeps import ColouredLinks, build_exchanges, build_operators
 from tmesh.core.tensor.operands import find_state_limit
 from tmesh.core.tensor.packing import compress, expand
+from tmesh.core.tensor.results import refuse_vanished
 
-#: The signature of `CoreDevice._run_pairs`.
+#: A function that does the work of `run_pairs`, from its other arguments.
 PairRunner = Callable[[IntArray, IntArray, IntArray, int], tuple[IntArray, int, int]]
 
 #: The most steps of one state in a call, as shares of 2^f: of any operators, and with a weak one.
@@ -49,7 +50,13 @@ def run_pairs(
     pairs: IntArray,
     repeats: int,
 ) -> tuple[IntArray, int, int]:
-    """Do the work of `CoreDevice._run_pairs`, with one command `evolve` for each level."""
+    """Step along `pairs` (m, 2), `repeats` times over, with one command `evolve` for each level.
+
+    `operators` (1 or m, 4, 4, 2) and the triangles `states` (n, 4) are in Q(2, f). All arrays are
+    checked and contiguous, and stay unchanged. There is at least one step.
+
+    Returns the new states, and the numbers of steps that saturated and that vanished.
+    """
     states, saturated, vanished = expand(states, 2), 0, 0
     batches = [
         (np.broadcast_to(_select(operators, rows), (len(rows), 4, 4, 2)), *pairs[rows].T)
@@ -62,6 +69,30 @@ def run_pairs(
             saturated += int(np.count_nonzero(reply.saturated))
             vanished += int(np.count_nonzero(reply.vanished))
     return compress(states), saturated, vanished
+
+
+def run_colours(
+    evolve: Callable[[IntArray, IntArray], fixed.Reply],
+    states: IntArray,
+    links: ColouredLinks,
+    couplings: IntArray,
+    f: int,
+) -> tuple[IntArray, int]:
+    """Run `Device.run_sweeps` with one command `evolve` for each colour; count the saturations."""
+    states, exchanges, saturated = states.copy(), build_exchanges(links.rotations, f), 0
+    batches = [np.flatnonzero(links.colours == colour) for colour in np.unique(links.colours)]
+    for sweep in couplings:
+        cosine, sine = links.select_couplings(sweep).T
+        operators = build_operators(exchanges, cosine, sine, f)
+        for batch in batches:
+            first, second = links.pairs[batch].T
+            u = np.repeat(operators[batch], states.shape[1], axis=0)
+            x = fixed.block_diagonal(states[first], states[second])
+            reply = evolve(u, x.reshape(u.shape))
+            y = reply.y.reshape(x.shape)
+            states[first], states[second] = y[:, :, :2, :2], y[:, :, 2:, 2:]
+            saturated += int(np.count_nonzero(reply.saturated))
+    return states, saturated
 
 
 def refuse_pair(

@@ -2,8 +2,18 @@
 
 import numpy as np
 
+from tmesh.core.isa.packets import WEIGHT_BITS
 from tmesh.core.numeric import ComplexArray, FloatArray, IntArray, Q
-from tmesh.core.tensor.operands import TOLERANCE, length, lowest_eigenvalue, on_grid
+from tmesh.core.tensor.operands import (
+    TOLERANCE,
+    length,
+    lowest_eigenvalue,
+    on_grid,
+)
+from tmesh.support.errors import InvalidInput
+
+#: Weights below this are refused: the result would be noise.
+MINIMUM_WEIGHT = 2.0**-WEIGHT_BITS
 
 
 def convert_matrices(y: IntArray, q: Q) -> ComplexArray:
@@ -39,3 +49,29 @@ def _assemble(half: FloatArray, across: ComplexArray) -> ComplexArray:
     result[..., 0, 1], result[..., 1, 0] = across, np.conj(across)
     result[..., 1, 1] = 1 - first
     return result
+
+
+def check_weight(p: FloatArray) -> FloatArray:
+    """Return the traces `p` of evolved two-qubit states, if they are large enough to divide by.
+
+    Raises `InvalidInput` with the index of the first trace below 2⁻⁸.
+    """
+    if (faults := ~(p >= MINIMUM_WEIGHT)).any():
+        index = np.argwhere(faults)[0].tolist()
+        place = f" of pair {index}" if index else ""
+        raise InvalidInput(
+            f"u: the weight {p[faults][0]:.6g}{place} is below 2⁻⁸: "
+            "U leaves too little of these states to normalise"
+        )
+    return p
+
+
+def refuse_vanished(weights: FloatArray, vanished: IntArray, lead: tuple[int, ...], q: Q) -> None:
+    """Raise the error of `check_weight` if the core reports `vanished` rows of a batch.
+
+    The batch has the shape `lead`, and `weights` has an entry for each vanished row.
+    """
+    if len(vanished):
+        p = np.ones(lead)
+        p.flat[vanished] = np.minimum(weights, MINIMUM_WEIGHT - q.lsb)  # rounding can reach 2⁻⁸
+        check_weight(p)

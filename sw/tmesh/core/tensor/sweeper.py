@@ -14,8 +14,8 @@ from tmesh.core.tensor import packing
 from tmesh.core.tensor.channel import Packet, TensorChannel, cut_packets
 from tmesh.core.tensor.commands import Notes
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
+from tmesh.core.tensor.host import FEW_MATRICES
 from tmesh.core.tensor.link_order import order_pairs
-from tmesh.core.tensor.matrices import FEW_MATRICES
 from tmesh.core.tensor.streamer import pack_triangles
 
 #: A packet has at most this many steps, or one sweep. The engine is silent until it ends, and a
@@ -45,7 +45,7 @@ class SweeperClient:
     def run_pairs(
         self, operators: IntArray, states: IntArray, pairs: IntArray, repeats: int
     ) -> tuple[IntArray, int, int] | None:
-        """Do the work of `CoreDevice._run_pairs`."""
+        """Do the work of `tmesh.core.tensor.pairs.run_pairs`."""
         if not self._has_room(len(states), 0, len(pairs)):
             return None
         quads, places = _merge_operators(operators)

@@ -21,7 +21,7 @@ class EngineStore(IntegerStore):
 
     @property
     def _client(self) -> ResidentClient:
-        return ResidentClient(self._device._client)  # a bare core has no client
+        return ResidentClient(self._device._client)
 
     def _load(self, r: FloatArray) -> None:
         self._write(np.arange(len(r)), r)

@@ -2,11 +2,11 @@
 
 import numpy as np
 
+from tmesh.core.devices.interface import Device
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import ComplexArray, FloatArray, IntArray
 from tmesh.core.tensor import operands, results
 from tmesh.core.tensor.golden import fixed
-from tmesh.core.tensor.matrices import CoreDevice
 from tmesh.legacy.resident import arguments, fractions
 from tmesh.legacy.resident.store import Observation, StateStore
 
@@ -14,7 +14,7 @@ from tmesh.legacy.resident.store import Observation, StateStore
 class IntegerStore(StateStore):
     """A store that holds integers in Q(2, f), and counts saturations on its device."""
 
-    def __init__(self, device: CoreDevice) -> None:
+    def __init__(self, device: Device) -> None:
         super().__init__(device)
         self._device = device
 

@@ -4,8 +4,8 @@ from collections.abc import Iterator
 
 import numpy as np
 
+from tmesh.core.devices.interface import Device
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
-from tmesh.core.tensor.matrices import CoreDevice
 from tmesh.core.tensor.operands import KAPPAS
 from tmesh.legacy.resident import fractions, pauli
 from tmesh.legacy.resident.integer_store import IntegerStore
@@ -16,7 +16,7 @@ from tmesh.legacy.resident.store import Observation
 class ModelStore(IntegerStore):
     """A store that runs the integer models `pauli` and `fractions`."""
 
-    def __init__(self, device: CoreDevice) -> None:
+    def __init__(self, device: Device) -> None:
         super().__init__(device)
         self._states: IntArray = np.zeros((0, 3), dtype=np.int64)
 

@@ -1,9 +1,9 @@
 """Chooses the store of resident states that fits a device."""
 
 from tmesh.core.devices.engine import EngineDevice
+from tmesh.core.devices.model import GoldenDevice
 from tmesh.core.devices.reference import ReferenceDevice
 from tmesh.core.devices.resident import ResidentStates
-from tmesh.core.tensor.matrices import CoreDevice
 from tmesh.legacy.resident.engine_store import EngineStore
 from tmesh.legacy.resident.model_store import ModelStore
 from tmesh.legacy.resident.reference_store import ReferenceStore
@@ -15,7 +15,7 @@ def open_store(device: ResidentStates) -> StateStore:
     """Return an empty store for `device`."""
     if isinstance(device, EngineDevice):
         return EngineStore(device)
-    if isinstance(device, CoreDevice):
+    if isinstance(device, GoldenDevice):
         return ModelStore(device)
     if isinstance(device, ReferenceDevice):
         return ReferenceStore(device)

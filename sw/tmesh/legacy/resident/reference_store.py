@@ -2,10 +2,11 @@
 
 import numpy as np
 
-from tmesh.core.devices.matrices import MINIMUM_WEIGHT
-from tmesh.core.devices.reference import ReferenceDevice, mark_borderline
+from tmesh.core.devices.reference import ReferenceDevice
 from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray, IntArray
+from tmesh.core.tensor.floats import mark_borderline
 from tmesh.core.tensor.golden import reference
+from tmesh.core.tensor.results import MINIMUM_WEIGHT
 from tmesh.legacy.resident import arguments, floats, fractions, pauli
 from tmesh.legacy.resident.levels import in_levels
 from tmesh.legacy.resident.store import Observation, StateStore

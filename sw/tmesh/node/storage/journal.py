@@ -2,7 +2,6 @@
 
 import contextlib
 import errno
-import fcntl
 import hashlib
 import os
 import re
@@ -14,6 +13,7 @@ from typing import Self
 from tmesh.consensus.wire.encoding import octets
 from tmesh.support.errors import CorruptJournal, FileError, InvalidInput, UnknownVersion
 from tmesh.support.files import named, sync_folder
+from tmesh.support.locks import lock_file
 
 #: The file begins with this, a salt, and the salt's digest. Each record follows as its length (4
 #: bytes, little-endian, XOR a mask), its digest and its content. Other agents choose the content,
@@ -55,7 +55,7 @@ class Journal:
         try:
             with named(self.path):
                 self._lock = os.open(f"{self.path}.lock", os.O_RDWR | os.O_CREAT, 0o600)
-                fcntl.flock(self._lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                lock_file(self._lock, timeout=0)
                 if self.path.exists():
                     self._open()
                 else:

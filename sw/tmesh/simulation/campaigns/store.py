@@ -2,7 +2,6 @@
 
 import contextlib
 import errno
-import fcntl
 import json
 import os
 import re
@@ -12,6 +11,7 @@ from typing import Any, Self
 
 from tmesh.support.errors import FileError, InvalidInput
 from tmesh.support.files import check_writable, named, sync_folder
+from tmesh.support.locks import lock_file
 
 #: The first bytes of each line.
 BEGIN = b'{"tmesh run": "'
@@ -97,7 +97,7 @@ class Store:
     def _lock(self) -> None:
         try:
             with _if_supported():
-                fcntl.flock(self._file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                lock_file(self._file, timeout=0)
         except BlockingIOError:
             raise FileError(f"{self.path}: another process is adding results") from None
 

@@ -8,15 +8,7 @@ from unittest import mock
 import numpy as np
 import pytest
 
-from tests.sw.modelled_board import ModelledBoard
-from tmesh import open_device
-from tmesh.core.compiler import tracing
-from tmesh.core.isa.commands import Command
-from tmesh.core.tensor.channel import TensorChannel, cut_packets
-from tmesh.core.tensor.tuned import programs
-from tmesh.support import threads
-
-from .test_tensor_engine import (
+from tests.sw.core.tensor.test_driver import (
     GOLDEN,
     LARGE,
     SMALL,
@@ -25,6 +17,13 @@ from .test_tensor_engine import (
     draw_sweeps,
     draw_unitaries,
 )
+from tests.sw.modelled_board import ModelledBoard
+from tmesh import open_device
+from tmesh.core.compiler import tracing
+from tmesh.core.isa.commands import Command
+from tmesh.core.tensor.channel import TensorChannel, cut_packets
+from tmesh.core.tensor.tuned import programs
+from tmesh.support import threads
 
 
 @pytest.mark.parametrize("name", ["model", "verilator", "board"])

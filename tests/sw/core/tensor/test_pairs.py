@@ -5,6 +5,8 @@ from unittest import mock
 import numpy as np
 import pytest
 
+from tests.sw.core.devices.test_host import CountingDevice
+from tests.sw.core.devices.test_tuned import draw_operands
 from tmesh import CoreConfig, InvalidInput, bloch, density, open_device
 from tmesh.core.devices.model import GoldenDevice, ModelDevice
 from tmesh.core.numeric import Q
@@ -13,8 +15,6 @@ from tmesh.core.tensor.operands import integers
 from tmesh.core.tensor.packing import compress, expand
 from tmesh.core.tensor.tuned import pairs as tuned
 
-from .test_host import CountingDevice
-from .test_tuned import draw_operands
 from .test_tuned_matrices import SWAP, draw_states, draw_unitaries, retarget
 
 LSB = 2.0**-16
@@ -81,14 +81,16 @@ def test_extreme_integers_get_the_golden_bits_and_counts(f, monkeypatch):
     expected = run_in_turn(*work, f)
     assert min(expected[1:]) > 0
     for kind in (GoldenDevice, ModelDevice):
-        np.testing.assert_equal(kind(CoreConfig(f=f))._run_pairs(*work), expected)
+        np.testing.assert_equal(kind(CoreConfig(f=f))._matrices._run_pairs(*work), expected)
 
 
 @pytest.mark.parametrize("features", ["", "+avx512f"])
 def test_the_vectors_of_other_processors_give_the_golden_bits(features, monkeypatch):
     retarget(monkeypatch, features)
     rng, work = np.random.default_rng(0), draw_extreme_work(16)
-    np.testing.assert_equal(ModelDevice()._run_pairs(*work), GoldenDevice()._run_pairs(*work))
+    np.testing.assert_equal(
+        ModelDevice()._matrices._run_pairs(*work), GoldenDevice()._matrices._run_pairs(*work)
+    )
     valid = draw_unitaries(rng, 75), draw_states(rng, 150), *work[2:]
     assert np.array_equal(ModelDevice().evolve_pairs(*valid), GoldenDevice().evolve_pairs(*valid))
 
@@ -186,9 +188,11 @@ def test_a_run_that_amplifies_rounding_gives_valid_states_and_a_warning(caplog):
     bases = np.array([np.kron(turn, turn) for turn in turns]).repeat(2, axis=0)
     states = (turns @ density([1, 0, 0]) @ turns.conj().mT).repeat(2, axis=0)
     pairs = np.column_stack([np.arange(200), np.arange(200) ^ 1])
-    with mock.patch.object(device, "_run_pairs", wraps=device._run_pairs) as run:
+    with mock.patch.object(
+        unit := device._drivers.tensor, "run_pairs", wraps=unit.run_pairs
+    ) as run:
         assert_valid(device.evolve_pairs(bases @ CNOT @ bases.conj().mT, states, pairs, 50))
-    assert device._run_pairs(*run.call_args.args)[2], "no weight vanished"
+    assert unit.run_pairs(*run.call_args.args)[2], "no weight vanished"
     assert device.saturations
     assert "outside the Bloch ball" in caplog.text
 

@@ -10,21 +10,20 @@ from unittest import mock
 import numpy as np
 import pytest
 
+from tests.sw.core.devices.test_tuned import FORMATS, compare, draw_hermitian, draw_operands
 from tmesh import density
 from tmesh.core.compiler import emitting, tracing
 from tmesh.core.config import CoreConfig
-from tmesh.core.devices.model import DATAPATH, GoldenDevice, ModelDevice
+from tmesh.core.devices.model import GoldenDevice, ModelDevice
 from tmesh.core.devices.precompile import StagedDevice
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import Q
 from tmesh.core.tensor import results
 from tmesh.core.tensor.golden import fixed
-from tmesh.core.tensor.matrices import FEW_MATRICES
+from tmesh.core.tensor.host import DATAPATH, FEW_MATRICES
 from tmesh.core.tensor.operands import MatrixOperand, integers
 from tmesh.core.tensor.tuned import matrices, vector_machine
 from tmesh.support.errors import InvalidInput, NotSupported
-
-from .test_tuned import FORMATS, compare, draw_hermitian, draw_operands
 
 #: A batch that is long enough for the kernels, and ends within a vector.
 COUNT = FEW_MATRICES + 3
@@ -273,7 +272,9 @@ def test_a_loop_on_pure_states_stays_in_compiled_code(kind):
 
 def test_an_engine_gets_no_copies_of_a_shared_or_missing_operator():
     a, device = draw_states(np.random.default_rng(0), 2, COUNT), StagedDevice()
-    with mock.patch.object(device, "_execute", wraps=device._execute) as execute:
+    with mock.patch.object(
+        unit := device._drivers.tensor, "execute", wraps=unit.execute
+    ) as execute:
         device.eigh(device.kron(*device.evolve(SWAP, a, a)))
     operators = [call.args[1] for call in execute.call_args_list]
     assert [(u.shape, u.strides[0]) for u in operators] == [((2 * COUNT, 4, 4, 2), 0)] * 3

@@ -52,9 +52,9 @@ def test_the_gossip_alone_is_about_as_accurate_as_least_squares_that_knows_the_l
 
 def test_without_rivals_and_with_the_identity_for_u_no_frames_are_found():
     class IdleCore(ModelDevice):
-        def _run_sweeps(self, states, links, couplings):
+        def run_sweeps(self, states, links, couplings):
             identities = np.broadcast_to([1 << 16, 0], couplings.shape)
-            return super()._run_sweeps(states, links, identities)
+            return super().run_sweeps(states, links, identities)
 
     trial = draw_trial("64 honest")
     with switch_off("rivals"):

@@ -43,7 +43,7 @@ def test_a_sweep_is_the_unitary_step_on_each_link():
 @pytest.mark.parametrize("config", ["ulx3s-tensor", "ecpix5-tensor"])
 def test_the_snapshots_hold_the_states_of_the_device(config):
     class FrozenDevice(ModelDevice):
-        def _run_sweeps(self, states, links, couplings):
+        def run_sweeps(self, states, links, couplings):
             return states
 
     evidence = measure_graph(nx.complete_graph(5), np.random.default_rng(2)).to_evidence()

@@ -12,8 +12,8 @@ from tmesh.core.devices import DeviceInfo
 from tmesh.core.devices.client import EngineClient, Words
 from tmesh.core.devices.engine import EngineDevice
 from tmesh.core.devices.golden_engine import EngineModel
+from tmesh.core.devices.interface import device_info
 from tmesh.core.tensor.golden.reference import SYMMETRIC, partial_swap
-from tmesh.core.tensor.matrices import device_info
 
 
 class PacketDevice(EngineDevice):

@@ -1,4 +1,4 @@
-"""The gossip of `core.geometry.golden.pauli_sweeps`, with a link's three axes in one vector of floats.
+"""The gossip of `golden.pauli_sweeps`, with a link's three axes in one vector of floats.
 
 Every product and sum of the step is exact in float64, so rounding gives the integer model's bits.
 """

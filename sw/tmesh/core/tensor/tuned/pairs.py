@@ -23,7 +23,7 @@ STEPS_PER_CALL = 1 << 18
 def run_pairs(
     operators: IntArray, states: IntArray, pairs: IntArray, repeats: int, f: int
 ) -> tuple[IntArray, int, int]:
-    """Do the work of `CoreDevice._run_pairs`."""
+    """Do the work of `tmesh.core.tensor.pairs.run_pairs`."""
     schedule, lines = plan_schedule(pairs, len(states)), operators.reshape(-1, 8)
     rows = allocate_aligned(states.shape, np.float64)
     rows[:] = states

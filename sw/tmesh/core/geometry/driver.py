@@ -1,0 +1,99 @@
+"""Runs the geometry unit's commands on checked operands: on the host, or on the chip."""
+
+from collections.abc import Callable
+
+from tmesh.core.geometry.client import GeometryClient
+from tmesh.core.geometry.golden import align, compose, pauli_sweeps
+from tmesh.core.geometry.golden.align import AlignReply
+from tmesh.core.numeric import BoolArray, IntArray
+from tmesh.core.tensor.golden.sweeps import ColouredLinks
+
+
+class GoldenGeometry:
+    """Runs the golden model in Q(2, `f`). `Device` describes the operands."""
+
+    def __init__(self, f: int) -> None:
+        self._f = f
+
+    def run_sweeps(
+        self, axes: IntArray, links: ColouredLinks, couplings: IntArray
+    ) -> tuple[IntArray, int]:
+        """Return the new axes, and the number of saturations."""
+        return pauli_sweeps.run_sweeps(axes, links, couplings, self._f)
+
+    def run_compose(self, a: IntArray, b: IntArray) -> tuple[IntArray, BoolArray]:
+        """Return the products of quaternions, and a mask of the clipped ones."""
+        return compose.compose(a, b, self._f)
+
+    def run_align(
+        self, a: IntArray, b: IntArray, weights: IntArray, starts: IntArray
+    ) -> AlignReply:
+        """Register sets of pairs of points."""
+        return align.align(a, b, weights, starts, self._f)
+
+
+class TunedGeometry(GoldenGeometry):
+    """Runs the tuned kernels. Each is imported at its first use, since it loads a compiler."""
+
+    def run_sweeps(
+        self, axes: IntArray, links: ColouredLinks, couplings: IntArray
+    ) -> tuple[IntArray, int]:
+        from tmesh.core.geometry.tuned.pauli_sweeps import run_sweeps
+
+        return run_sweeps(axes, links, couplings, self._f)
+
+    def run_compose(self, a: IntArray, b: IntArray) -> tuple[IntArray, BoolArray]:
+        from tmesh.core.geometry.tuned.compose import compose
+
+        return compose(a, b, self._f)
+
+    def run_align(
+        self, a: IntArray, b: IntArray, weights: IntArray, starts: IntArray
+    ) -> AlignReply:
+        from tmesh.core.geometry.tuned.align import align
+
+        return align(a, b, weights, starts, self._f)
+
+
+class GeometryDriver(TunedGeometry):
+    """Sends the work that fits through `client`, and tells `count_fallback` about the rest.
+
+    A chip that `has_relax` lacks ALIGN only if it has no room for an eigensolver.
+    """
+
+    def __init__(
+        self,
+        f: int,
+        client: GeometryClient | None,
+        count_fallback: Callable[[str], None],
+        has_relax: bool,
+    ) -> None:
+        super().__init__(f)
+        self._client, self._count_fallback, self._has_relax = client, count_fallback, has_relax
+        self._whole_unit = client if client and client.has_links else None
+
+    def run_sweeps(
+        self, axes: IntArray, links: ColouredLinks, couplings: IntArray
+    ) -> tuple[IntArray, int]:
+        unit = self._whole_unit
+        if unit and (swept := unit.run_sweeps(axes, links, couplings)) is not None:
+            return swept, 0
+        if len(links.pairs):
+            self._count_fallback("capacity" if unit else "unsupported")
+        return super().run_sweeps(axes, links, couplings)
+
+    def run_compose(self, a: IntArray, b: IntArray) -> tuple[IntArray, BoolArray]:
+        if len(a) and self._whole_unit:
+            return self._whole_unit.run_compose(a, b)
+        if len(a):
+            self._count_fallback("unsupported")
+        return compose.compose(a, b, self._f)
+
+    def run_align(
+        self, a: IntArray, b: IntArray, weights: IntArray, starts: IntArray
+    ) -> AlignReply:
+        if len(a) and self._client:
+            return self._client.run_align(a, b, weights, starts)
+        if len(a):
+            self._count_fallback("eigenvalues" if self._has_relax else "unsupported")
+        return super().run_align(a, b, weights, starts)

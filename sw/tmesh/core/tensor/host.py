@@ -1,0 +1,121 @@
+"""Runs the tensor unit's commands on the host: by the golden model, or by the tuned kernels."""
+
+import functools
+
+import numpy as np
+
+from tmesh.core.config import CoreConfig
+from tmesh.core.isa.opcodes import SPECTRAL, Opcode
+from tmesh.core.numeric import IntArray, Q
+from tmesh.core.tensor import packing
+from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.golden.sweeps import ColouredLinks
+from tmesh.core.tensor.packing import Spectra
+from tmesh.core.tensor.pairs import run_pairs
+from tmesh.core.tensor.rounding import TriangleBatch
+
+#: So few matrices stay with NumPy. They take 1 to 2 ms, and loading a compiler takes longer.
+FEW_MATRICES = 128
+
+#: The commands of `tmesh.core.tensor.tuned.datapath`.
+DATAPATH = (Opcode.KRON, Opcode.CONJUGATE, Opcode.PARTIAL_TRACE, Opcode.EVOLVE, Opcode.SQUARE)
+
+
+class GoldenTensor:
+    """Runs the golden model. Its subclasses give the same bits faster, or on the chip."""
+
+    def __init__(self, config: CoreConfig) -> None:
+        self._config, self._q = config, config.q
+
+    def has_command(self, opcode: Opcode) -> bool:
+        """Tell whether `execute` runs `opcode`."""
+        # A trail needs these few eigenvalues. The host solves them for a core without the room.
+        is_for_trails = opcode == Opcode.EIGENVALUES_4 and self._config.relax_lanes > 0
+        return opcode.available(self._config) or is_for_trails
+
+    def is_worth_compiling(self, opcode: Opcode, rows: int) -> bool:
+        """Tell whether compiled kernels should do the host's work on a batch."""
+        return False
+
+    def execute(self, opcode: Opcode, u: IntArray, x: IntArray) -> fixed.Reply:
+        """Run the matrix operation `opcode` on n pairs of operands `u` and `x`.
+
+        Both hold complex 4×4 matrices as integers (n, 4, 4, 2) in Q(2, f). A shared or missing
+        operator comes as a read-only view whose first stride is 0.
+        """
+        return fixed.execute(opcode, u, x, self._q.f, self._config.arithmetic)
+
+    def solve_spectra(
+        self, x: TriangleBatch, *, values: bool, vectors: bool, entropy: bool
+    ) -> Spectra:
+        """Run the eigensolver on `x`. The flags tell which results the caller will read."""
+        n, matrices = x.order, packing.expand(x.round_all(), 4)
+        opcode = packing.choose_opcode(n, vectors=vectors)
+        reply = self.execute(opcode, np.broadcast_to(np.int64(0), matrices.shape), matrices)
+        results = reply.values[:, :n], reply.y[:, :n, :n], reply.entropy
+        return Spectra(reply.saturated, *map(self._q.value, results))
+
+    def run_pairs(
+        self, operators: IntArray, states: IntArray, pairs: IntArray, repeats: int
+    ) -> tuple[IntArray, int, int] | None:
+        """Do the work of `pairs.run_pairs` in one go, or return None for single commands."""
+        return None
+
+    def run_sweeps(
+        self, states: IntArray, links: ColouredLinks, couplings: IntArray
+    ) -> tuple[IntArray, int] | None:
+        """Do the work of `pairs.run_colours` in one go, or return None likewise."""
+        return None
+
+
+class TunedTensor(GoldenTensor):
+    """Runs the tuned kernels. Each is imported at its first use, since it loads a compiler."""
+
+    def is_worth_compiling(self, opcode: Opcode, rows: int) -> bool:
+        is_tuned = opcode in SPECTRAL or (opcode in DATAPATH and rows > FEW_MATRICES)
+        return is_tuned and self.has_command(opcode)
+
+    def execute(self, opcode: Opcode, u: IntArray, x: IntArray) -> fixed.Reply:
+        is_valid = is_batch(x, self._q) and is_batch(u, self._q) and len(u) == len(x)
+        if not (is_valid and self.is_worth_compiling(opcode, len(x))):
+            return super().execute(opcode, u, x)
+        if opcode in DATAPATH:
+            from tmesh.core.tensor.tuned import datapath
+
+            return datapath.execute(opcode, u, x, self._q.f)
+        from tmesh.core.tensor.tuned import spectra
+
+        n = 2 if opcode in (Opcode.EIGENVALUES_2, Opcode.EIGENVECTORS_2) else 4
+        vectors = opcode in (Opcode.EIGENVECTORS_2, Opcode.EIGENVECTORS_4)
+        return spectra.solve(x, n, self._q.f, self._config.arithmetic, vectors=vectors)
+
+    def solve_spectra(
+        self, x: TriangleBatch, *, values: bool, vectors: bool, entropy: bool
+    ) -> Spectra:
+        from tmesh.core.tensor.tuned.spectra import solve_triangles
+
+        return solve_triangles(x.round_all(), self._config, vectors=vectors, entropy=entropy)
+
+    def run_pairs(
+        self, operators: IntArray, states: IntArray, pairs: IntArray, repeats: int
+    ) -> tuple[IntArray, int, int]:
+        if len(pairs) * repeats <= FEW_MATRICES:
+            evolve = functools.partial(fixed.execute, Opcode.EVOLVE, f=self._q.f)
+            return run_pairs(evolve, operators, states, pairs, repeats)
+        from tmesh.core.tensor.tuned import pairs as tuned
+
+        return tuned.run_pairs(operators, states, pairs, repeats, self._q.f)
+
+    def run_sweeps(
+        self, states: IntArray, links: ColouredLinks, couplings: IntArray
+    ) -> tuple[IntArray, int] | None:
+        from tmesh.core.tensor.tuned.sweeps import are_hermitian, run_sweeps
+
+        return run_sweeps(states, links, couplings, self._q.f) if are_hermitian(states) else None
+
+
+def is_batch(x: IntArray, q: Q) -> bool:
+    """Tell whether `x` holds valid operands (m, 4, 4, 2). The golden model handles all else."""
+    if not (type(x) is np.ndarray and x.dtype == np.int64 and x.shape[1:] == (4, 4, 2)):
+        return False
+    return q.holds(x if x.strides[0] else x[:1])
