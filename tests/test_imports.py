@@ -2,6 +2,7 @@
 
 import ast
 import collections
+import importlib
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -55,35 +56,20 @@ def graph() -> nx.DiGraph:
 
 
 #: The rooms, from the bottom up. `tmesh` itself is the entry point above them.
-ROOMS = ("support", "core", "fusion", "consensus", "formats", "node", "simulation", "cli", "legacy")
+ROOMS = (
+    *("support", "core", "fusion", "consensus", "formats"),
+    *("node", "poses", "simulation", "cli", "legacy"),
+)
 
-#: The modules of the product that may import `legacy`, each inside of a function.
+#: The only imports of a higher room, each inside of a function.
+UPWARDS = {("tmesh.node.faults", "tmesh.simulation"), ("tmesh.cli.protocols", "tmesh_lab")}
+
+#: These export, check or measure older blocks beside the present ones. All other modules reach
+#: `legacy` by name, through the two tables `older`.
 REACH_LEGACY = {
-    # The two interfaces
-    "tmesh.node.protocols",
-    "tmesh.simulation.swarm.protocols",
-    # Entry points that take files or flags of earlier releases
-    "tmesh.cli.journal",
-    "tmesh.cli.run",
-    "tmesh.cli.verify",
-    # Frames in arithmetic 1 and 2
-    "tmesh.cli.report.run_picture",
-    "tmesh.cli.report.run_stages",
-    "tmesh.fusion.frames",
-    # Classes with released attributes or pickles
-    "tmesh.consensus.finality.certificate",
-    "tmesh.consensus.genesis.genesis",
-    "tmesh.poses.trails.frontend.trail",
-    "tmesh.simulation.swarm.released",
-    # Classes with calls on resident states, or on the older sweep unit
-    "tmesh.core.devices.client",
-    "tmesh.core.devices.resident",
-    "tmesh.core.devices.golden_engine",
+    *("tmesh_hw.catalogue", "tmesh_hw.asic.operands", "tmesh_sim.batches", "tmesh_sim.vectors"),
+    *(f"tmesh_lab.experiments.{name}" for name in ("accuracy", "live", "protocols")),
 }
-
-#: The models of the legacy gateware, and the packages and modules that may import them.
-LEGACY_MODELS = ("tmesh.legacy.resident", "tmesh.legacy.sweeps")
-MODEL_USERS = ("tmesh_hw.legacy", "tmesh_hw.asic.operands", "tmesh_sim")
 
 
 def is_within(module: str, *packages: str) -> bool:
@@ -109,32 +95,31 @@ def test_the_package_has_only_its_rooms() -> None:
     assert children == {*ROOMS, "__main__"}
 
 
-@pytest.fixture(scope="module")
-def downwards(graph) -> nx.DiGraph:
-    """The graph without the imports on demand, which the tests below list."""
-    on_demand = [
-        (name, other)
-        for name, other in graph.edges
-        if (name in REACH_LEGACY and is_within(other, "tmesh.legacy"))
-        or (is_within(name, *MODEL_USERS) and is_within(other, *LEGACY_MODELS))
-        or (name == "tmesh.node.faults" and is_within(other, "tmesh.simulation"))
-        or (name == "tmesh.cli.protocols" and is_within(other, "tmesh_lab"))
-    ]
-    return nx.restricted_view(graph, [], on_demand)
+def test_no_module_imports_itself_through_others(graph) -> None:
+    assert graph.number_of_edges() > 500
+    assert [some for some in nx.strongly_connected_components(graph) if len(some) > 1] == []
 
 
-def test_no_module_imports_itself_through_others(downwards) -> None:
-    assert downwards.number_of_edges() > 500
-    assert [some for some in nx.strongly_connected_components(downwards) if len(some) > 1] == []
-
-
-def test_no_module_imports_a_higher_room(downwards) -> None:
+def test_a_room_imports_only_those_below_it_and_legacy_is_a_leaf(graph) -> None:
+    live = [(name, other) for name, other in graph.edges if ".legacy" not in name]
+    assert {name for name, other in live if ".legacy" in other} == REACH_LEGACY
     upwards = {
         (name, other)
-        for name, other in downwards.edges
-        if find_level(other) > find_level(name) and other != "tmesh"
+        for name, other in live
+        if find_level(other) > find_level(name) and other != "tmesh" and ".legacy" not in other
+        if not any(name == own and is_within(other, room) for own, room in UPWARDS)
     }
     assert upwards == set()
+
+
+@pytest.mark.parametrize("table", ["tmesh.support.plugs", "tmesh.support.older", "tmesh_hw.older"])
+def test_a_table_loads_each_of_its_names_and_no_other(table) -> None:
+    module, tree = importlib.import_module(table), ast.parse(MODULES[table].read_bytes())
+    for node in tree.body[-1].body:
+        for alias in node.names:
+            source = importlib.import_module(node.module)
+            assert getattr(module, alias.asname or alias.name) is getattr(source, alias.name)
+    assert not hasattr(module, "nothing")
 
 
 #: The parts of `tmesh.poses.trails`, from the bottom up. Its other modules lie above them.
@@ -150,23 +135,9 @@ def test_no_part_of_trails_imports_a_higher_one(graph) -> None:
         assert {other for other in imports if not is_within(other, *parts[:level])} == set(), part
 
 
-def test_only_interfaces_entry_points_and_released_attributes_reach_legacy(graph) -> None:
-    importers = list_importers(graph, "tmesh.legacy", "tmesh_lab", *MODEL_USERS)
-    assert importers == {"tmesh", *REACH_LEGACY}
-
-
 def test_only_commands_reach_the_lab(graph) -> None:
     """`tmesh measure` and `tmesh check` find theirs by name."""
     assert list_importers(graph, "tmesh_lab") == {"tmesh.cli.protocols"}
-
-
-def test_only_the_lists_of_units_reach_the_legacy_gateware(graph) -> None:
-    importers = list_importers(graph, "tmesh_hw.legacy", "tmesh.legacy", "tmesh_lab", "tmesh_sim")
-    assert importers == {
-        *("tmesh_hw.engine", "tmesh_hw.engine.wirings", "tmesh.core.devices.verilator"),
-        *("tmesh_hw.catalogue", "tmesh_hw.eigen.solver", "tmesh_hw.ip.pace"),
-        *("tmesh_hw.asic.operands", "tmesh_hw.synthesis.timing"),
-    }
 
 
 @pytest.mark.parametrize("room", ["tmesh.consensus", "tmesh.legacy.rounds.agent"])
@@ -187,6 +158,21 @@ PRODUCT = [
 
 #: Programs, each with the rooms that it must not load besides `legacy` and the lab.
 PROGRAMS = {
+    "gossip": (
+        """
+from tmesh.cli import main
+assert main(["run", "gossip", "--json", "run.json", "--picture", "run.svg"]) == 0
+""",
+        ("poses", "node.node"),
+    ),
+    "arrays": (
+        """
+import numpy as np
+assert tmesh.find_frames([[0, 1], [1, 2], [0, 2]], [np.eye(3)] * 3).granted.all()
+tmesh.open_device("model").evolve_pairs(np.eye(4), [np.eye(2) / 2] * 2, [[0, 1]], 200)
+""",
+        ("poses", "consensus", "formats", "node", "simulation", "cli"),
+    ),
     "fuse": (
         """
 seen = tmesh.Sightings({"a": [1, 0, 0], "b": [0, 2, 0], "c": [0, 0, 3], "d": [4, 4, 1]})
@@ -217,7 +203,7 @@ asyncio.run(decide())
 scenario = tmesh.Scenario(agents=4, device="model", question={"kind": "point"})
 assert tmesh.run(scenario).decided
 """,
-        ("node.node", "cli"),
+        ("poses", "node.node", "cli"),
     ),
     "every module": (
         f"""
@@ -230,9 +216,8 @@ for name in {PRODUCT}:
 
 
 @pytest.mark.slow
-@pytest.mark.slow_cases(name=["fuse", "run", "trail", "node"])
 @pytest.mark.parametrize("name", PROGRAMS)
-def test_the_product_loads_only_the_table_of_old_paths_from_legacy(name, tmp_path, monkeypatch):
+def test_a_program_loads_only_the_rooms_that_it_needs(name, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     assert main(["node", "init", "robot", "--address", f"127.0.0.1:{find_free_port()}"]) == 0
     assert main(["genesis", "robot/member.json", "--output", "robot/swarm.json"]) == 0
@@ -240,11 +225,16 @@ def test_the_product_loads_only_the_table_of_old_paths_from_legacy(name, tmp_pat
     program = f"import asyncio, importlib, sys, tmesh\n{program}\nprint(*sys.modules)"
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
-    unwanted = ["tmesh_lab", "tmesh.legacy", *(f"tmesh.{room}" for room in rooms)]
+    unwanted = [
+        "tmesh_lab",
+        "tmesh.legacy",
+        "tmesh_hw.legacy",
+        *(f"tmesh.{room}" for room in rooms),
+    ]
     loaded = {module for module in done.stdout.split() if is_within(module, *unwanted)}
     # A node checks its bits for frames, whose default arithmetic is the older one.
     loaded -= {module for module in loaded if name == "node" and ".legacy.frames" in module}
-    assert loaded == {"tmesh.legacy", "tmesh.support.importer", "tmesh.support.old_paths"}
+    assert loaded <= ({"tmesh.legacy"} if name == "node" else set())
 
 
 @pytest.mark.slow
@@ -267,7 +257,7 @@ assert list_members() == before
 
 def test_public_classes_outside_legacy_have_distinct_names() -> None:
     """The classes of ROS messages bear the names that ROS gives them."""
-    exempt = ("tmesh.legacy", "tmesh_hw.legacy", "tmesh.poses.ros.messages")
+    exempt = ("tmesh.legacy", "tmesh_hw.legacy", "tmesh_sim.legacy", "tmesh.poses.ros.messages")
     homes = collections.defaultdict(set)
     for name, path in MODULES.items():
         for node in ast.parse(path.read_text(encoding="utf-8")).body:

@@ -63,7 +63,9 @@ from tmesh_sim import (
 )
 from tmesh_sim.bench_adapters import EchoedSpectra, WholeKronecker, WholeTraces
 from tmesh_sim.block_vectors import Vectors
-from tmesh_sim.engine_packets import DIGEST, engine_config
+from tmesh_sim.engine_packets import DIGEST
+from tmesh_sim.legacy import block_vectors as old
+from tmesh_sim.legacy.engine_packets import engine_config
 from tmesh_sim.legacy.sweep_commands import draw_rows, sweep_config
 from tmesh_sim.relax_adapters import MailedQueue, PatientPipeline
 
@@ -176,14 +178,14 @@ BLOCKS = {
     ),
     "operator_mac": BlockBench(
         lambda f, lanes: OperatorMac(f=f, lanes=lanes, carry=_CARRY),
-        plain.draw_operator_mac,
+        old.draw_operator_mac,
         _LANED,
     ),
     "partial_trace_0": BlockBench(
-        lambda f, _: PartialTrace(width=f + 2, keep=0), plain.draw_partial_trace
+        lambda f, _: PartialTrace(width=f + 2, keep=0), old.draw_partial_trace
     ),
     "partial_trace_1": BlockBench(
-        lambda f, _: PartialTrace(width=f + 2, keep=1), plain.draw_partial_trace
+        lambda f, _: PartialTrace(width=f + 2, keep=1), old.draw_partial_trace
     ),
     "partial_traces": BlockBench(
         lambda f, lanes: WholeTraces(width=f + 2, units=max(1, lanes // 4)),
@@ -241,9 +243,9 @@ BLOCKS = {
         is_large=True,
         share=lambda dut: 8 if dut.config.iterative else 1,
     ),
-    "quotient": BlockBench(lambda f, _: Quotient(f=f, carry=_CARRY), plain.draw_quotient),
-    "auditor": BlockBench(lambda f, _: Auditor(f=f), plain.draw_auditor),
-    "square_root": BlockBench(lambda f, _: SquareRoot(width=f + 7), plain.draw_square_root),
+    "quotient": BlockBench(lambda f, _: Quotient(f=f, carry=_CARRY), old.draw_quotient),
+    "auditor": BlockBench(lambda f, _: Auditor(f=f), old.draw_auditor),
+    "square_root": BlockBench(lambda f, _: SquareRoot(width=f + 7), old.draw_square_root),
     "stream_register": BlockBench(
         lambda f, lanes: StreamRegister(_make_payload(f), every=3 if lanes == 1 else 2),
         plain.draw_unchanged,
@@ -253,7 +255,7 @@ BLOCKS = {
     "block_queue": BlockBench(
         lambda f, _: BlockQueue(_make_payload(f), depth=8), plain.draw_unchanged
     ),
-    "pauli_lane": BlockBench(lambda f, _: PatientLane(f=f), plain.draw_pauli_lane),
+    "pauli_lane": BlockBench(lambda f, _: PatientLane(f=f), old.draw_pauli_lane),
     "sweep_unit": _commanded(
         lambda f, _: SweepUnit(config=sweep_config(f)), _draw_packets(draw_rows)
     ),
@@ -302,15 +304,15 @@ BLOCKS = {
     # Older engines. The first is the board's in Q(2,16), and else has the solver of arithmetic 2.
     "matrix_engine": _commanded(
         lambda f, _: _build_engine(CONFIGS["ulx3s-tensor"], f=f, arithmetic=1 if f == 16 else 2),
-        plain.draw_matrix_engine,
+        old.draw_matrix_engine,
         share=lambda dut: 8 if dut.config.iterative else 1,
     ),
     "engine": _commanded(
-        lambda f, lanes: _build_engine(engine_config(f, lanes)), plain.draw_engine, _LANED
+        lambda f, lanes: _build_engine(engine_config(f, lanes)), old.draw_engine, _LANED
     ),
     "microcoded_engine": _commanded(
         lambda f, lanes: _build_engine(engine_config(f, lanes), microcoded=True),
-        plain.draw_engine,
+        old.draw_engine,
         formats=(14,),
     ),
 }

@@ -16,6 +16,7 @@ import tmesh
 from tests.test_released import ROOT, check_commands, check_make_targets, keeps_name
 from tmesh.simulation.network import Channel, Topology
 from tmesh.support.deprecation import Deprecated
+from tmesh.support.importer import find_moved_module, find_moved_name
 from tmesh.support.old_paths import MOVED, SCRIPTS
 
 pytestmark = pytest.mark.filterwarnings("ignore::tmesh.support.deprecation.Deprecated")
@@ -108,13 +109,16 @@ def test_scenarios_take_each_old_adversary(surface):
 
 @pytest.mark.parametrize(("old", "new"), MOVED.items())
 def test_a_row_leads_to_a_present_place_with_a_warning(old, new):
-    if old.startswith("tmesh.ros.translator"):  # it needed the extra in its release, too
+    if ".ros." in old:  # it needed the extra in its release, too
         pytest.importorskip("cyclonedds", reason="`make robots` installs cyclonedds")
-    with warnings.catch_warnings(action="error", category=Deprecated):  # no row leads to another
+    new = ":".join(find_moved_name(*new.split(":"))) if ":" in new else find_moved_module(old)
+    with warnings.catch_warnings(action="error", category=Deprecated):
         target = pkgutil.resolve_name(new)
     if ":" not in old:
         names = [name for name, value in vars(target).items() if not inspect.ismodule(value)]
-        name = next((name for name in names if name[0] != "_"), None)
+        name = next(
+            (name for name in names if name[0] != "_" and f"{old}:{name}" not in MOVED), None
+        )
         if name is None:  # a package that exports nothing itself
             assert list(importlib.import_module(old).__path__) == list(target.__path__)
             return

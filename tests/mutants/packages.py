@@ -70,10 +70,14 @@ NODE_TESTS = (
 PACKAGES = {
     "numeric": Package("tmesh/core/numeric/*", ("tests/sw/core/numeric",)),
     "golden": Package(
-        "tmesh/core/tensor/golden/*",
+        "tmesh/core/*/golden/*",
         (
             "tests/hw/blocks/test_blocks.py",
-            "tests/sw/core/tensor",
+            *(f"tests/sw/core/{unit}/test_golden.py" for unit in ("relax", "geometry")),
+            *(
+                f"tests/sw/core/tensor/test_{name}.py"
+                for name in ("jacobi", "limits", "real_jacobi", "sweeps")
+            ),
             "tests/sw/fusion/test_same_bits.py",
         ),
         (
@@ -110,7 +114,6 @@ PACKAGES = {
         ),
         spared=(
             "tmesh/node/network/zenoh.py",
-            "tmesh/poses/ros/*",
             "tmesh/node/storage/*",
             "tmesh/node/testnet.py",
         ),
@@ -132,6 +135,7 @@ NAMED = PACKAGES | {
     )
     for name in ("wire", "genesis", "finality", "sections", "streams")
 }
+NAMED["maps"] = Package("tmesh/poses/maps/*", ("tests/sw/poses/maps",), skipped=("verilated_core",))
 NAMED["trails"] = Package(
     "tmesh/poses/trails/*",
     ("tests/sw/poses/trails",),

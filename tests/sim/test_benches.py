@@ -12,8 +12,8 @@ from tmesh.legacy.resident import pauli
 from tmesh_hw.export import TOP, simulation_verilog, verilog
 from tmesh_sim.benches import runner
 from tmesh_sim.benches.runner import BENCHES, run
-from tmesh_sim.engine_packets import engine_config
 from tmesh_sim.legacy import rate
+from tmesh_sim.legacy.engine_packets import engine_config
 
 #: The benches of `make test`: the tensor engine's four blocks, and RELAX with one lane. tests/hw
 #: checks every block without cocotb.

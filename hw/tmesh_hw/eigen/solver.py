@@ -1,7 +1,7 @@
 """Eigenvalues and eigenvectors of Hermitian matrices by cyclic Jacobi."""
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from amaranth import Module, Mux, Signal
 from amaranth.hdl import ShapeLike
@@ -11,12 +11,9 @@ from tmesh.core.numeric import IntArray
 from tmesh.core.tensor.golden import jacobi
 from tmesh.core.tensor.golden.cordic import CordicFormat
 from tmesh.support.errors import InvalidInput, NotSupported
+from tmesh_hw import older
 from tmesh_hw.blocks.checks import check_choice
 from tmesh_hw.eigen.real_lane import RealLane
-
-if TYPE_CHECKING:
-    from tmesh_hw.legacy.ring.lane import RingLane
-    from tmesh_hw.legacy.ring.schedule import Schedule
 
 
 class HermitianJacobi(wiring.Component):
@@ -78,16 +75,14 @@ class HermitianJacobi(wiring.Component):
         if iterative and cordics != 1:
             raise InvalidInput(f"an iterative solver has one cordic, not {cordics!r}")
         self.arithmetic = jacobi.check_arithmetic(arithmetic, self.n)
-        self._lanes: Sequence[RingLane | RealLane]
+        self._lanes: Sequence[older.RingLane | RealLane]
         if self.arithmetic >= 2:
             self._lanes = [
                 RealLane(f=f, n=n, iterative=iterative, vectors=vectors, carry=carry)
                 for _ in range(cordics)
             ]
         else:
-            from tmesh_hw.legacy.ring.lane import build_lanes
-
-            self._lanes = build_lanes(
+            self._lanes = older.build_lanes(
                 f=f,
                 n=n,
                 cordics=cordics,
@@ -100,7 +95,7 @@ class HermitianJacobi(wiring.Component):
         super().__init__(dict(self._lanes[0].signature.members.items()))
 
     @property
-    def schedule(self) -> "Schedule":
+    def schedule(self) -> "older.Schedule":
         """The timetable of a Jacobi step: which CORDIC unit runs each operation, and when.
 
         Raises `NotSupported` for ``arithmetic=2``, whose solver runs microcode instead.

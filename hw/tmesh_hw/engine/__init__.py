@@ -3,6 +3,7 @@
 from typing import Any
 
 from tmesh.core.config import CoreConfig
+from tmesh_hw import older
 from tmesh_hw.matrix import Core
 
 from .engine import Engine
@@ -19,9 +20,7 @@ def component(config: CoreConfig, digest: int = 0) -> Any:
     `digest` is a 128-bit number by which an engine identifies its build to the host.
     """
     if config.microcoded:
-        from tmesh_hw.legacy.microcode import MicrocodedEngine
-
-        return MicrocodedEngine(config=config, digest=digest)
+        return older.MicrocodedEngine(config=config, digest=digest)
     if config.has_engine:
         return Engine(config=config, digest=digest)
     return Core(config=config)

@@ -15,6 +15,7 @@ from tmesh.core.isa import packets
 from tmesh.core.isa.commands import TENSOR, Command, Unit
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.isa.packets import Counter, Status
+from tmesh_hw import older
 from tmesh_hw.engine.geometry_port import GeometryPort
 from tmesh_hw.engine.interface import Bus, UnitAnswer, UnitWiring
 from tmesh_hw.engine.matrix_port import MatrixPort
@@ -30,19 +31,14 @@ def list_units(config: CoreConfig, fast_clock: Value | None) -> list[UnitWiring]
     """Return the units of an engine. `fast_clock` is that of the tensor unit, or of RELAX."""
     units: list[UnitWiring] = []
     if config.gossip_lanes:
-        from tmesh_hw.legacy.resident.engine_wiring import StateWiring
-        from tmesh_hw.legacy.rounds.engine_wiring import RoundWiring
-
-        states = StateWiring(config)
-        units += [states, RoundWiring(config, states)] if config.rounds else [states]
+        states = older.StateWiring(config)
+        units += [states, older.RoundWiring(config, states)] if config.rounds else [states]
     if Unit.MATRICES.available(config):
         matrices = MatrixWiring(config)
         units += [matrices]
         units += [SpectraWiring(config, matrices)] if Unit.SPECTRA.available(config) else []
     if Unit.SWEEPS.available(config):
-        from tmesh_hw.legacy.sweeps.engine_wiring import SweepWiring
-
-        units.append(SweepWiring(config))
+        units.append(older.SweepWiring(config))
     if commands := list_commands(config):
         port = GeometryPort(config=config, relax_clock=fast_clock)
         units.append(BatchWiring("geometry", port, commands))
@@ -63,9 +59,7 @@ def find_interval(config: CoreConfig) -> float:
         return EntrywiseMac.cycles(config.lanes, hermitian=True)
     if Unit.GEOMETRY.available(config):
         return (FoldedDatapath if config.folded else LinkDatapath).interval
-    from tmesh_hw.legacy.sweeps import SweepUnit
-
-    return SweepUnit.interval
+    return older.SweepUnit.interval
 
 
 class BatchWiring(UnitWiring):

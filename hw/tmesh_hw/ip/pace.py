@@ -2,8 +2,7 @@
 
 from typing import Any, NamedTuple
 
-from tmesh_hw.legacy.rounds import Auditor
-from tmesh_hw.matrix import OperatorMac
+from tmesh_hw import older
 
 #: The auditor's typical workload: opinions per statement, and squarings of their mean. These are
 #: the numbers of `tmesh.legacy.rounds.rules.SwarmRules`.
@@ -30,12 +29,12 @@ def pace(component: Any) -> Pace:
     """
     interval, latency = component.interval, component.latency
     match component:
-        case Auditor():
+        case _ if not callable(interval):
+            return Pace(interval, latency)
+        case older.Auditor():
             every = interval(SQUARINGS, OPINIONS)
             return Pace(every, OPINIONS + latency(SQUARINGS), OPINIONS + 1)
-        case OperatorMac():
+        case older.OperatorMac():
             return Pace(interval(hermitian=False), latency(hermitian=False))
-        case _ if callable(interval):
-            return Pace(interval(), latency())
         case _:
-            return Pace(interval, latency)
+            return Pace(interval(), latency())

@@ -7,10 +7,10 @@ import dataclasses
 import hashlib
 import re
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from tmesh.core.config import CONFIGS, CoreConfig, core_config
 from tmesh.support.errors import InvalidInput
+from tmesh_hw import older
 from tmesh_hw.digest import build_digest
 from tmesh_hw.engine import Engine, component
 from tmesh_hw.export import TOP, convert
@@ -19,9 +19,6 @@ from tmesh_hw.ip import design, soc
 from tmesh_hw.ip.registers import REGISTERS
 from tmesh_hw.ip.top import IpTop, ports
 from tmesh_hw.vendor import Portable
-
-if TYPE_CHECKING:
-    from tmesh_hw.legacy.microcode import MicrocodedEngine
 
 _SLOWER_UNITS = (
     "The constraints ask RELAX's clock of the whole engine. On an ECP5, lower it: the ECPIX-5 runs "
@@ -41,13 +38,13 @@ def module_name(config: str | CoreConfig) -> str:
     return f"tmesh_{config.replace('-', '_')}"
 
 
-def to_rtlil(engine: "Engine | MicrocodedEngine") -> str:
+def to_rtlil(engine: "Engine | older.MicrocodedEngine") -> str:
     """Wrap `engine` in its AXI ports, and return the design as RTLIL, Yosys's netlist format."""
     top = IpTop(engine)
     return convert(top, Portable(), ports=list(top.signals.values()))
 
 
-def verilog(engine: "Engine | MicrocodedEngine", name: str) -> str:
+def verilog(engine: "Engine | older.MicrocodedEngine", name: str) -> str:
     """Return the Verilog of `engine` with AXI ports, as one module called `name`.
 
     The same engine always gives the same text.

@@ -1,20 +1,18 @@
 """The exported top module: an engine with AXI4-Stream and AXI4-Lite ports."""
 
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from amaranth import Const, Elaboratable, Module, Mux, ResetInserter, Signal
 from amaranth.lib.wiring import In
 
 from tmesh.core.config import CoreConfig
 from tmesh.core.isa import packets
+from tmesh_hw import older
 from tmesh_hw.axi import add_axi_reset
 from tmesh_hw.engine import Engine
 from tmesh_hw.ip.design import RELAX_CLOCK, Port
 from tmesh_hw.ip.dma_framing import DmaFraming, ends_packet
 from tmesh_hw.ip.registers import ADDRESS_BITS, MAGIC, AxiLiteRegisters
-
-if TYPE_CHECKING:
-    from tmesh_hw.legacy.microcode import MicrocodedEngine
 
 
 def ports(config: CoreConfig, for_soc: bool = False) -> list[Port]:
@@ -83,7 +81,7 @@ class IpTop(Elaboratable):
     """
 
     def __init__(
-        self, engine: "Engine | MicrocodedEngine", relax_clock: Signal | None = None
+        self, engine: "Engine | older.MicrocodedEngine", relax_clock: Signal | None = None
     ) -> None:
         self.engine, self._for_dma = engine, relax_clock is not None
         self.held = Signal()  #: whether the register `control` holds the engine in reset

@@ -4,18 +4,25 @@
 `EntrywiseMac` and `EntrywisePartialTrace` process matrices entry by entry. `Core` adds an
 eigensolver to that pipeline, and the engine `ulx3s-tensor` puts a `Core` behind packets.
 
-`Kronecker`, `OperatorMac` and `PartialTrace` take whole matrices at once. They are standalone
-blocks for users' own designs.
+`Kronecker`, `OperatorMac` and `PartialTrace` take whole matrices at once. They are the standalone
+blocks of earlier releases, and load from `tmesh_hw.legacy`.
 """
+
+from typing import TYPE_CHECKING
+
+from tmesh.support.lazy import import_on_demand
 
 from .core import Core, core_layouts
 from .entrywise_kronecker import EntrywiseKronecker
 from .entrywise_mac import EntrywiseMac
 from .entrywise_partial_trace import EntrywisePartialTrace
-from .kronecker import Kronecker
-from .operator_mac import OperatorMac
-from .partial_trace import PartialTrace
 from .two_body_datapath import TwoBodyDatapath
+
+if TYPE_CHECKING:
+    from tmesh_hw.older import Kronecker, OperatorMac, PartialTrace
+else:
+    __getattr__ = import_on_demand(__name__)
+
 
 __all__ = [
     "Core",

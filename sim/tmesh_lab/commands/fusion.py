@@ -1,6 +1,7 @@
 """`tmesh measure fusion`: accuracy and cost of fusing evidence."""
 
 import functools
+import pkgutil
 from collections.abc import Callable, Collection, Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
@@ -51,13 +52,12 @@ def fusion(
     from tmesh.support import checks
     from tmesh_lab.experiments import frame_tables, wide_tables
     from tmesh_lab.experiments.gossip_runs import measure_gossip
-    from tmesh_lab.legacy.experiments import fusion_tables
 
     if arithmetic is None:
         arithmetic = 4 if table == "gossip" else 1
     tables: dict[str, Callable[[range], Iterable[Row]]] = {
         "frames": functools.partial(
-            fusion_tables.measure_frames, with_gtsam=gtsam, arithmetic=arithmetic
+            _measure_older, "frames", with_gtsam=gtsam, arithmetic=arithmetic
         ),
         "gossip": functools.partial(measure_gossip, arithmetic=arithmetic),
         "lies": functools.partial(frame_tables.measure_lies, with_gtsam=gtsam),
@@ -67,10 +67,10 @@ def fusion(
         "hyperedges": functools.partial(wide_tables.measure_hyperedges, paths=graph or ()),
         "scale": wide_tables.measure_scale,
         "speed": frame_tables.measure_speed,
-        "warnings": functools.partial(fusion_tables.measure_warnings, arithmetic=arithmetic),
-        "honest": functools.partial(fusion_tables.measure_honest, arithmetic=arithmetic),
-        "attitude": fusion_tables.measure_attitude,
-        "cost": functools.partial(fusion_tables.measure_cost, arithmetic=arithmetic),
+        "warnings": functools.partial(_measure_older, "warnings", arithmetic=arithmetic),
+        "honest": functools.partial(_measure_older, "honest", arithmetic=arithmetic),
+        "attitude": functools.partial(_measure_older, "attitude"),
+        "cost": functools.partial(_measure_older, "cost", arithmetic=arithmetic),
     }
     measure_rows = tables[checks.choice("table", table, list(tables))]
     if gtsam and table not in ("frames", "lies", "graphs"):
@@ -87,6 +87,11 @@ def fusion(
     write_json(json_path, rows := print_tables(measure_rows(range(seed, seed + runs))))
     if picture:
         wide_tables.draw_scale(rows, picture)
+
+
+def _measure_older(table: str, seeds: range, **options: object) -> Iterable["Row"]:
+    module = "tmesh_lab.legacy.experiments.fusion_tables"
+    return pkgutil.resolve_name(f"{module}:measure_{table}")(seeds, **options)
 
 
 def print_tables(rows: Iterable["Row"], hidden: Collection[str] = ()) -> list["Row"]:

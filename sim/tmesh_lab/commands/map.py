@@ -1,5 +1,6 @@
 """`tmesh measure map`: accuracy and cost of maps."""
 
+import pkgutil
 from pathlib import Path
 from typing import Annotated
 
@@ -9,14 +10,22 @@ from tmesh.cli.options import JsonPath, Seed, check_outputs, write_json
 from tmesh.support.errors import InvalidInput
 from tmesh_lab.commands.fusion import print_tables
 
-_SIMULATED, _PUBLIC = (
-    ("honest", "colluders", "backing", "probing", "steps", "speed", "floods", "cost"),
-    ("scans", "graphs", "ablations"),
-)
+#: The module of `tmesh_lab` that measures each table.
+_TABLES = {
+    **dict.fromkeys(("honest", "colluders", "backing"), "experiments.maps"),
+    "scans": "experiments.public_maps",
+    **dict.fromkeys(
+        ("probing", "steps", "speed", "cost", "graphs"), "legacy.experiments.map_tables"
+    ),
+    "floods": "legacy.experiments.map_floods",
+    "ablations": "legacy.experiments.map_ablations",
+}
+
+_PUBLIC = "scans", "graphs", "ablations"
 
 
 def map(
-    table: Annotated[str, typer.Argument(help=f"The table: {', '.join(_SIMULATED + _PUBLIC)}.")],
+    table: Annotated[str, typer.Argument(help=f"The table: {', '.join(_TABLES)}.")],
     data: Annotated[
         Path | None,
         typer.Option(help="The folder of the public data, for scans, graphs and ablations."),
@@ -29,16 +38,12 @@ def map(
 ) -> None:
     """Measure the accuracy, speed and memory of maps. Most tables compare them with GTSAM."""
     from tmesh.support import checks
-    from tmesh_lab.experiments import maps, public_maps
-    from tmesh_lab.legacy.experiments import map_ablations, map_floods, map_tables
 
-    checks.choice("table", table, _SIMULATED + _PUBLIC)
+    checks.choice("table", table, list(_TABLES))
     if (table in _PUBLIC) != (data is not None):
         raise InvalidInput(
             "--data must name a folder for the tables scans, graphs and ablations, and no other"
         )
     check_outputs(json_path)
-    modules = {"ablations": map_ablations, "floods": map_floods}
-    modules |= dict.fromkeys(("probing", "steps", "cost", "speed", "graphs"), map_tables)
-    measure_rows = getattr(modules.get(table, public_maps if data else maps), f"measure_{table}")
+    measure_rows = pkgutil.resolve_name(f"tmesh_lab.{_TABLES[table]}:measure_{table}")
     write_json(json_path, print_tables(measure_rows(data or range(seed, seed + runs))))

@@ -144,16 +144,18 @@ tmesh_hw.engine → tmesh_hw.legacy.resident: interlock lookback=last_writer_tab
 tmesh_hw.engine → tmesh_hw.legacy.rounds: gather=operand_fetch rounds weigh=fraction_unit
 tmesh_hw.engine → tmesh_hw.matrix: core gossip=two_body_datapath
 tmesh_hw.engine.microcode → tmesh_hw.legacy.microcode: pieces=macros
+tmesh_hw.matrix → tmesh_hw.legacy.matrix: kronecker operator_mac partial_trace
 tmesh_hw.numbers → tmesh.legacy.first_release: add_subtract=arithmetic copies=arithmetic
     delayed=arithmetic multiply=arithmetic
 tmesh_hw.numbers: one_of=onehot_mux
 tmesh_hw.relax: kronecker=sums mac=residual partial_trace=gradient
 tmesh_hw.synthesis → tmesh_hw.vendor.ecp5: floorplan
+tmesh_hw.synthesis → tmesh_lab.legacy.experiments: timing
 tmesh_lab.commands → tmesh_lab.legacy.commands: arena bench claims exclusions groups growth hops
     kernels live outage overload reality scale start swarms ties timing traces tracks vectors votes
-tmesh_lab.experiments → tmesh_lab.legacy.experiments: arena bench claims exclusions groups growth
-    hops kernels map_ablations map_floods outage overload raft reality scale start swarms ties
-    traces tracks vectors votes
+tmesh_lab.experiments → tmesh_lab.legacy.experiments: arena bench claims ether exclusions groups
+    growth hops kernels map_ablations map_floods outage overload raft reality scale start swarms
+    ties traces tracks vectors votes
 tmesh_lab.experiments.trails → tmesh_lab.legacy.experiments: floods=trail_floods
     reasons=trail_reasons
 tmesh_sim → tmesh_hw.ip: tensor_adapters=patient
@@ -172,19 +174,24 @@ tmesh.adversaries.lone → tmesh.legacy.rounds.host: build_rounds_adversary
 tmesh.campaigns.campaign → tmesh.simulation.campaigns.code: sources_digest
 tmesh.cli.findings: Finding=ToolFinding
 tmesh.cli.report.run_animation → tmesh.cli.report.gif: capture_frame write_gif
+tmesh.cli.report.run_stage_panels → tmesh.legacy.frames.panels: list_stage_panels
 tmesh.consensus.streams → tmesh.legacy.rehearsal: Rehearsal
 tmesh.consensus.streams.effects → tmesh.legacy.rehearsal: Rehearsal
 tmesh.consensus.streams.relay: Relay=StreamRelay
+tmesh.consensus.streams.tracker → tmesh.consensus.streams.pool: find_first_proposer
 tmesh.core.devices.client → tmesh.legacy.resident.client: ABSENT EVENTS
 tmesh.core.devices.engine: RelaxingDevice=EngineDevice
 tmesh.core.devices.matrices → tmesh.core.devices.interface: MatrixOperations=Device
 tmesh.core.devices.matrices → tmesh.core.tensor.results: MINIMUM_WEIGHT check_weight refuse_vanished
-tmesh.core.devices.model → tmesh.core.tensor.host: DATAPATH is_batch
+tmesh.core.devices.model → tmesh.core.tensor.host: DATAPATH FEW_MATRICES is_batch
+tmesh.core.devices.model → tmesh.legacy.adapters: FEW_QUBITS
 tmesh.core.devices.operands → tmesh.legacy.resident.arguments: EXCESS MOST_NEIGHBOURS agents
     bloch_vectors form is_unitary neighbours opinions
 tmesh.core.devices.reference → tmesh.core.tensor.floats: mark_borderline
+tmesh.core.devices.relax_operands → tmesh.core.relax.operands: check_bodies=_check_bodies
 tmesh.core.devices.resident → tmesh.legacy.resident.store: Observation
 tmesh.core.devices.self_test: Outcome=CheckOutcome
+tmesh.core.devices.tensor_packets → tmesh.legacy.adapters: FEW_QUADS exchange_packets
 tmesh.core.golden.engine → tmesh.legacy.resident.unit_model: Place
 tmesh.core.golden.reference → tmesh.legacy.resident.floats: meet meet_in_order squared
     unchecked_meet
@@ -193,8 +200,14 @@ tmesh.core.isa.commands: Stream=BodyKind
 tmesh.core.tensor.matrices → tmesh.core.devices.interface: CoreDevice=Device device_info
 tmesh.core.tensor.matrices → tmesh.core.tensor.host: FEW_MATRICES
 tmesh.core.tuned.lanes → tmesh.core.compiler.helpers: allocate_aligned copy_aligned
+tmesh.core.tuned.lanes → tmesh.legacy.adapters: INTEGERS
+tmesh.core.tuned.matrices → tmesh.core.tensor.tuned.screening: MARGIN
+tmesh.core.tuned.pairs → tmesh.legacy.adapters: pack_states unpack_states
 tmesh.core.tuned.programs → tmesh.core.tensor.tuned.programs: Program=VectorProgram
     Recorder=ProgramRecorder Word=ProgramWord
+tmesh.core.tuned.programs → tmesh.core.tensor.tuned.vector_machine: ADD AND DOWN FIRST_FREE
+    LAST_DOWN LEFT LOOK_UP MULTIPLY OPPOSITE OR READ RIGHT ROTATE STEER SUBTRACT VECTOR WRITE XOR
+tmesh.core.tuned.tracing → tmesh.legacy.adapters: list_features
 tmesh.devices → tmesh.core.devices.link: SerialDevice UdpDevice
 tmesh.devices → tmesh.core.devices.model: ModelDevice
 tmesh.devices → tmesh.core.devices.netlist: NetlistDevice
@@ -203,6 +216,8 @@ tmesh.devices → tmesh.core.devices.verilator: VerilatorDevice
 tmesh.devices.interface → tmesh.core.tensor.operands: KAPPAS
 tmesh.devices.interface → tmesh.core.tensor.results: MINIMUM_WEIGHT check_weight
 tmesh.devices.interface → tmesh.legacy.resident.store: Observation
+tmesh.devices.interface → tmesh.support.errors: NotSupported
+tmesh.experiments.speedup → tmesh_lab.experiments.workloads: draw_density_matrices
 tmesh.finality → tmesh.legacy.first_release.coin: Coin
 tmesh.finality → tmesh.legacy.rounds.decision: Decision
 tmesh.finality → tmesh.legacy.rounds.voter: Signed Summary Voter pack unpack
@@ -211,6 +226,7 @@ tmesh.finality.certificate → tmesh.consensus.finality.slot: RESOURCE_BYTES
 tmesh.finality.certificate → tmesh.legacy.rounds.decision: DECISION Decision FIRST_DECISION
     FirstDecision VOTE
 tmesh.formats.beliefs → tmesh.formats.evidence.beliefs: Beliefs=BeliefTable
+tmesh.formats.evidence → tmesh.formats.evidence.parsed_files: ParsedFile find_layout
 tmesh.formats.evidence → tmesh.formats.evidence.questions: EvidenceTable ReadOptions holds_map
     list_paths read_evidence read_other read_questions
 tmesh.formats.evidence → tmesh.poses.logs.sightings: read_maps
@@ -218,7 +234,9 @@ tmesh.formats.evidence.g2o → tmesh.poses.logs.pose_graphs: parse_pose_graph
 tmesh.formats.evidence.questions → tmesh.poses.logs.sightings: read_maps
 tmesh.formats.g2o_records → tmesh.formats.evidence.g2o_records: Records=G2oRecords
 tmesh.formats.layouts → tmesh.formats.evidence.layouts: Form=Notation Layout=TableLayout
+tmesh.formats.trails.log → tmesh.poses.logs.entries: Sort
 tmesh.frames → tmesh.core.isa.tables: tables=of_frames
+tmesh.fusion.calibration.estimate → tmesh.poses.calibration.graph: MIN_PAIRS
 tmesh.fusion.choice → tmesh.fusion.encoding: MAX_LABEL_BYTES
 tmesh.fusion.density.cocycle → tmesh.legacy.frames.protocol: match_ends
 tmesh.fusion.density.collapse → tmesh.legacy.frames.collapse: CollapsedFrames collapse_frames
@@ -228,8 +246,10 @@ tmesh.fusion.density.gossip → tmesh.legacy.frames.gossip: FrameGossip Gossip=F
     SWEEPS_PER_PROJECTION
 tmesh.fusion.density.protocol → tmesh.legacy.frames.protocol: MAX_PASSES align_frames
 tmesh.fusion.density.qubits → tmesh.legacy.frames.qubits: fit_frames prepare_qubits
+tmesh.fusion.density.recording → tmesh.legacy.adapters: record_stages
 tmesh.fusion.maps.survey → tmesh.poses.maps.survey: Survey=MapSurvey
 tmesh.fusion.plain → tmesh.fusion.rays: LENGTH_SLACK
+tmesh.fusion.sheaf.attempts → tmesh.fusion.sheaf.holonomy: Compose
 tmesh.fusion.sheaf.search → tmesh.legacy.frames.search: FrameSearch MAX_PROPOSALS
 tmesh.fusion.trails.bodies → tmesh.poses.trails.graph.odometry_noise: add_drift estimate_stretches
 tmesh.fusion.trails.cells → tmesh.legacy.trail_pickles: Cell
@@ -269,6 +289,7 @@ tmesh.golden.sweeps → tmesh.core.tensor.tuned.sweeps: run_sweeps
 tmesh.ledger.reconcile → tmesh.consensus.wire.reconciliation: BYTES CUTS IDS LISTED RANGES
 tmesh.ledger.reconcile → tmesh.support.errors: InvalidMessage
 tmesh.legacy.frames.gossip: Gossip=FrameGossip
+tmesh.network.network → tmesh.simulation.network.channel: BLOCK
 tmesh.node.catch_up → tmesh.legacy.rounds.host: concerns
 tmesh.node.catch_up: Kind=MessageKind
 tmesh.node.members → tmesh.consensus.finality.slot: SUCCESSION
@@ -280,16 +301,23 @@ tmesh.node.members → tmesh.node.network.addresses: checked_address split_addre
 tmesh.node.members → tmesh.node.protocols: name_reserved_slot
 tmesh.node.network.transport: Transport=NodeTransport
 tmesh.node.node → tmesh.legacy.rounds.host: FAREWELL
+tmesh.node.ros.transforms → tmesh.poses.topics.transforms: MAX_DEPTH MAX_SAMPLES NORM_TOLERANCE
+    read_motion read_quaternion read_time
+tmesh.node.ros.tree → tmesh.poses.ros.survey: WIDTH_PER_ERROR
+tmesh.node.session → tmesh.node.network.replay_window: WINDOW
+tmesh.node.streams.host → tmesh.node.collapser: LIGHT_CODES=_LIGHT_CODES
 tmesh.packets → tmesh.core.isa.commands: Command ROUNDS
 tmesh.packets → tmesh.core.isa.tables: tables=of_packets
 tmesh.report.arena → tmesh.legacy.rounds.model.campaign: EPOCHS
 tmesh.report.arena → tmesh.simulation.studies.cells: cell_of=encode_cell
 tmesh.report.picture → tmesh.support.figures: check_suffix
 tmesh.report.study → tmesh.cli.report.bands: check_picture
-tmesh.report.study → tmesh.simulation.studies.variation: Steps
+tmesh.report.study → tmesh.simulation.studies.variation: Finite MOST_VALUES Steps
 tmesh.ros.bridge → tmesh.poses.ros.problems: WARNING_INTERVAL
 tmesh.ros.translator → tmesh.poses.topics.transforms: NORM_TOLERANCE
 tmesh.schedule → tmesh.legacy.resident.schedule: bundles
+tmesh.sheaf → tmesh.legacy.sheaf.cellular: EXPLAINED FITS REFINEMENTS SHIFT
+tmesh.sheaf → tmesh.legacy.sheaf.linear_algebra: Matrix TOLERANCE
 tmesh.simulation.adversaries.false_ranges → tmesh.simulation.adversaries.false_reports: FLOODS
     flood_reports halve_odometry
 tmesh.simulation.campaigns.chunks: Answer=ChunkReply
@@ -297,18 +325,21 @@ tmesh.simulation.swarm.flights → tmesh.simulation.swarm.motions: MOTIONS
 tmesh.simulation.swarm.result: Estimate=ProvisionalValue
 tmesh.simulation.swarm.site → tmesh.simulation.swarm.sensors: Extra
 tmesh.simulation.swarm.trials → tmesh.simulation.swarm.pose_trials: MapTrial TrailTrial
-tmesh.support.kernel_cache → tmesh.support.machine_code: failures
+tmesh.support.kernel_cache → tmesh.support.locks: POLL
+tmesh.support.kernel_cache → tmesh.support.machine_code: failures log
 tmesh.swarm → tmesh.legacy.first_release.sweep: Sweep sweep
 tmesh.swarm → tmesh.legacy.rounds.swarm.linear: genesis=linear linear
 tmesh.swarm → tmesh.legacy.rounds.swarm.result: Result
 tmesh.swarm.genesis → tmesh.legacy.rounds.swarm.linear: Genesis=Linear genesis=linear
 tmesh.swarm.limits → tmesh.legacy.rounds.swarm.protocol: MAX_DELIBERATIONS MAX_PROBABILITIES
 tmesh.swarm.outcomes → tmesh.simulation.network.topology: links_of
-tmesh.swarm.rounds → tmesh.legacy.first_release.sweep: Sweep sweep
+tmesh.swarm.rounds → tmesh.legacy.first_release.sweep: DECIDED Sweep sweep
 tmesh.swarm.runner → tmesh.legacy.rounds.swarm.runner: World
+tmesh.swarm.runner → tmesh.simulation.swarm.event_loop: KILLING
 tmesh.swarm.runner → tmesh.support.garbage: COLLECT_AFTER
 tmesh.swarm.studies.measures → tmesh.legacy.rounds.model.campaign: EPOCHS play_rounds
 tmesh.swarm.studies.measures → tmesh.simulation.studies.measures: play_questions=play_messages
+tmesh.swarm.tables → tmesh.legacy.first_release.states_file: TOLERANCE=_TOLERANCE
 tmesh.swarm.unused → tmesh.legacy.rounds.model.campaign: UNUSED_IN_ROUND_MODEL
 tmesh_hw.asic.library: Kind=CellType
 tmesh_hw.asic.netlist: Cell=StandardCell
@@ -319,10 +350,14 @@ tmesh_hw.blocks → tmesh_hw.legacy.rounds.quotient: Quotient
 tmesh_hw.blocks → tmesh_hw.legacy.rounds.square_root: SquareRoot
 tmesh_hw.blocks → tmesh_hw.matrix: EntrywiseMac Kronecker OperatorMac PartialTrace
     PartialTraces=EntrywisePartialTrace
+tmesh_hw.blocks.block_memory → tmesh_hw.vendor.ecp5.macros: SHAPES
+tmesh_hw.blocks.crossing → tmesh.core.isa.datagrams: FASTEST_LINK count_engine_cycles
 tmesh_hw.blocks.partial_traces → tmesh_hw.matrix: PartialTraces=EntrywisePartialTrace
 tmesh_hw.boards.build: Report=RoutingReport
+tmesh_hw.boards.build → tmesh_hw.tools: TOOLS
 tmesh_hw.concise → tmesh_hw.export.simplify_verilog: concise=simplify_verilog
 tmesh_hw.eigen.operations: Recording=OperationList
+tmesh_hw.eigen.ring → tmesh_hw.legacy.ring.jacobi_step: GROUP
 tmesh_hw.engine → tmesh_hw.eigen: Eigensystem
 tmesh_hw.engine → tmesh_hw.layouts: word_layout
 tmesh_hw.engine → tmesh_hw.legacy.microcode: MicrocodedEngine
@@ -330,6 +365,7 @@ tmesh_hw.engine → tmesh_hw.legacy.resident: Interlock Lookback=LastWriterTable
 tmesh_hw.engine → tmesh_hw.legacy.rounds: Rounds
 tmesh_hw.engine → tmesh_hw.matrix: GossipDatapath=TwoBodyDatapath core_layouts
 tmesh_hw.engine.decoder: Decoder=PacketDecoder
+tmesh_hw.engine.engine → tmesh_hw.legacy.resident.operators: COEFFICIENTS
 tmesh_hw.engine.gather → tmesh_hw.legacy.rounds.operand_fetch: Gather=OperandFetch
 tmesh_hw.engine.gossip → tmesh_hw.matrix: GossipDatapath=TwoBodyDatapath
 tmesh_hw.engine.lookback → tmesh_hw.legacy.resident: Lookback=LastWriterTable
@@ -345,6 +381,7 @@ tmesh_hw.link.link: Link=BoardLink
 tmesh_hw.numbers → tmesh.legacy.first_release.arithmetic: add_subtract copies delayed multiply
 tmesh_hw.numbers: one_of=onehot_mux
 tmesh_hw.numbers → tmesh_hw.vendor: MULTIPLY_LATENCY
+tmesh_hw.numbers.delayed → tmesh_hw.vendor.simulation: LEAST
 tmesh_hw.numbers.multiply → tmesh_hw.vendor: MULTIPLY_LATENCY
 tmesh_hw.numbers.one_of → tmesh_hw.numbers: one_of=onehot_mux
 tmesh_hw.relax.kronecker → tmesh_hw.relax.sums: RowKronecker=RowSums
@@ -353,7 +390,7 @@ tmesh_hw.relax.partial_trace → tmesh_hw.relax.gradient: LinkTrace=LinkGradient
 tmesh_hw.sweeps.formats → tmesh_hw.layouts: pulses
 tmesh_hw.sweeps.formats → tmesh_hw.numbers.pipeline: delay_pulse hold
 tmesh_hw.sweeps.formats → tmesh_hw.numbers.rounding: exceeds
-tmesh_hw.synthesis.timing: Design=TimedDesign
+tmesh_hw.synthesis.timing → tmesh_lab.legacy.experiments.timing: Design=TimedDesign
 tmesh_hw.vendor: Verilator=Simulation
 tmesh_lab.experiments.accuracy: Row=AccuracyRow
 tmesh_lab.experiments.etcd: Client=EtcdClient Member=EtcdMember
@@ -374,6 +411,8 @@ tmesh_lab.experiments.trails.accuracy → tmesh_lab.legacy.experiments.trail_tab
     measure_backed measure_covariances measure_honest measure_motions measure_real
 tmesh_lab.experiments.trails.peers: FactorGraph=GtsamGraph
 tmesh_lab.experiments.trails.recordings: Window=RecordedWindow
+tmesh_lab.experiments.trails.speed → tmesh_lab.experiments.trails.stopwatch: T
+tmesh_lab.experiments.trails.speed → tmesh_lab.experiments.trails.workload: TURNS
 tmesh_lab.experiments.workloads: Peer=PeerSoftware
 tmesh_lab.legacy.experiments.arena: Row=ArenaRow
 tmesh_lab.legacy.experiments.bench: Row=BenchRow
@@ -386,12 +425,20 @@ tmesh_sim.benches.axi_rules: Channel=AxiChannel
 tmesh_sim.benches.ethernet_host: Host=EthernetHost
 tmesh_sim.benches.lan_traffic: Station=LanStation
 tmesh_sim.benches.stream_bench → tmesh_sim.benches.driver: list_payload_ports
+tmesh_sim.benches.stream_bench → tmesh_sim.legacy.stream_bench: StreamBench a_reset_obeys_axi
+tmesh_sim.block_vectors → tmesh_sim.legacy.block_vectors: draw_auditor draw_engine
+    draw_matrix_engine draw_operator_mac draw_partial_trace draw_pauli_lane draw_quotient
+    draw_square_root
 tmesh_sim.echo → tmesh_sim.loopback: Echo=Loopback
+tmesh_sim.engine_packets → tmesh_sim.legacy.engine_packets: bundles draw_matrix_sections
+    engine_config list_refused sections
 tmesh_sim.fuzz: Noise=NoisyConnection
 tmesh_sim.harness → tmesh_sim.toolchain: CXXFLAGS
 tmesh_sim.owners → tmesh_hw.legacy.resident: PatientLane
 tmesh_sim.payload_rows: Field=PayloadField
-tmesh_sim.vectors → tmesh_sim.operands: eigenvalues hermitian highest spectra
+tmesh_sim.relax_adapters → tmesh_hw.boards.simulated_clocks: TwoClockEngine
+tmesh_sim.vectors → tmesh_sim.operands: at_limits eigenvalues hermitian highest integers near_tie
+    near_ties operators spectra states
 """
 
 

@@ -19,9 +19,10 @@ from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh_lab.experiments.worlds import draw_world
 from tmesh_sim.batches import STALLS
 from tmesh_sim.board import SimulatedBoard
-from tmesh_sim.engine_packets import list_refused, packet
+from tmesh_sim.engine_packets import packet
 from tmesh_sim.ethernet_board import SimulatedEthernetBoard
 from tmesh_sim.geometry_packets import draw_pairs, draw_requests, draw_vectors, geometry_config
+from tmesh_sim.legacy.engine_packets import list_refused
 
 BOARD, FOLDED = CONFIGS["ecpix5-map"], CONFIGS["ulx3s-25f-map"]
 Q = BOARD.q

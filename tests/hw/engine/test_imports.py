@@ -45,6 +45,5 @@ print(*sorted(name for name in sys.modules if ".legacy." in name))
 
 @pytest.mark.slow
 def test_the_tensor_engine_computes_without_legacy_code() -> None:
-    """`import tmesh` always loads the table of old paths."""
     loaded = subprocess.check_output([sys.executable, "-c", USE], text=True).split()
-    assert loaded == ["tmesh.support.importer", "tmesh.support.old_paths"]
+    assert loaded == []

@@ -26,7 +26,8 @@ from tmesh_hw.legacy.microcode.memory import SinglePortMemory
 from tmesh_hw.legacy.microcode.program import Program
 from tmesh_hw.vendor import Ice40
 from tmesh_sim.batches import verilated
-from tmesh_sim.engine_packets import DIGEST, engine_config, packet
+from tmesh_sim.engine_packets import DIGEST, packet
+from tmesh_sim.legacy.engine_packets import engine_config
 from tmesh_sim.vectors import build
 
 #: Registers of an ``SB_MAC16`` that has one, between 8×8 products and their sum, and that sum as

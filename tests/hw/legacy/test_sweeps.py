@@ -16,7 +16,8 @@ from tmesh.core.isa.commands import Command
 from tmesh.core.isa.packets import COUPLINGS
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.fusion.sheaf.graph import Graph
-from tmesh_sim.engine_packets import list_refused, packet
+from tmesh_sim.engine_packets import packet
+from tmesh_sim.legacy.engine_packets import list_refused
 from tmesh_sim.legacy.sweep_commands import draw_requests
 
 BOARD = CONFIGS["ecpix5"]

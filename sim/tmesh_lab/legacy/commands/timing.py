@@ -30,7 +30,7 @@ def timing(
 
     Routing all designs takes hours. Each design's figures are saved as soon as it is routed.
     """
-    from tmesh_hw.synthesis.timing import update
+    from tmesh_lab.legacy.experiments.timing import update
 
     check_outputs(report, picture)
     update(report, picture, only, seeds, missing=missing)

@@ -22,7 +22,7 @@ from tmesh.node.client import Client
 from tmesh.node.testnet import folders, running
 from tmesh.simulation.network import Channel, Medium
 from tmesh.support.errors import InvalidInput
-from tmesh_lab.experiments.ether import Ether
+from tmesh_lab.legacy.experiments.ether import Ether
 
 #: Seconds that a packet takes over a link, and after which a decision has failed.
 DELAY, PATIENCE = 0.005, 120.0

@@ -1,6 +1,6 @@
 """`tmesh measure outage`: cuts off two of seven machines for a while, with T-MESH and etcd.
 
-Each machine is a network namespace (`tmesh_lab.experiments.ether`), and packets take `DELAY`
+Each machine is a network namespace (`tmesh_lab.legacy.experiments.ether`), and packets take `DELAY`
 seconds between them. etcd's leader is among the two cut-off machines, which is etcd's worst case.
 T-MESH has no leader.
 """
@@ -18,8 +18,8 @@ from tmesh.node.client import Client
 from tmesh.node.testnet import folders, running
 from tmesh.simulation.network import GilbertElliott
 from tmesh_lab.experiments import etcd
-from tmesh_lab.experiments.ether import Ether
 from tmesh_lab.experiments.live import DELAY, EVIDENCE
+from tmesh_lab.legacy.experiments.ether import Ether
 
 MACHINES, APART = 7, 2
 

@@ -75,7 +75,7 @@ class VerilatorDevice(EngineDevice):
         """Return the pipeline depth of the lanes for resident states, or 0 if the core has none."""
         if not self.config.gossip_lanes:
             return 0
-        from tmesh_hw.legacy.resident import distance
+        from tmesh_hw.older import distance
 
         return distance(self.config.gossip_lanes)
 

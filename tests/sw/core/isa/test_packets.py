@@ -6,7 +6,8 @@ from tmesh.core.devices.golden_engine import EngineModel
 from tmesh.core.isa import packets, tables
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.packets import Status
-from tmesh_sim.engine_packets import engine_config, packet
+from tmesh_sim.engine_packets import packet
+from tmesh_sim.legacy.engine_packets import engine_config
 
 ROOT = Path(__file__).parents[4]
 PAGES = "docs/reference/packets.md", "sw/tmesh/legacy/FORMATS.md"

@@ -17,7 +17,7 @@ from tmesh.legacy.rounds.model.course import decide
 from tmesh.simulation.campaigns import Store, spawn_seeds
 from tmesh.simulation.network import GilbertElliott
 from tmesh.simulation.studies.study import Runs, Study
-from tmesh_lab.experiments import ether
+from tmesh_lab.legacy.experiments import ether
 
 STUDY = """
 scenario = "base.toml"

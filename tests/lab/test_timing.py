@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from tmesh_hw.synthesis import timing
+from tmesh_lab.legacy.experiments import timing
 
 
 def _row(design: timing.TimedDesign, seeds: Sequence[int]) -> dict[str, Any]:

@@ -1,0 +1,1 @@
+from tmesh.core.geometry.registration import *

@@ -1,0 +1,1 @@
+from tmesh.core.tensor.golden.reference import *

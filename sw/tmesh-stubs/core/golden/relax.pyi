@@ -1,0 +1,1 @@
+from tmesh.core.relax.golden.relax import *

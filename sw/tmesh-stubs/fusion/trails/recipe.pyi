@@ -1,0 +1,1 @@
+from tmesh.poses.trails.recipe import *

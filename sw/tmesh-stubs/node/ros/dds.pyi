@@ -1,0 +1,1 @@
+from tmesh.poses.ros.dds import *
