@@ -1,5 +1,6 @@
 """`tmesh run`, `campaign`, `protocols` and `arena` on scenarios with a `[question]`."""
 
+import dataclasses
 import html
 import itertools
 import re
@@ -16,6 +17,7 @@ import tmesh
 from tmesh.cli import main
 from tmesh.cli.report.run_arrows import aim_arrows
 from tmesh.cli.report.run_picture import PANEL_INCHES, apply_style, draw_progress
+from tmesh.cli.report.run_summary import state_outcome
 from tmesh.simulation.studies.cells import encode_cell
 from tmesh.simulation.studies.study import Study
 from tmesh.simulation.swarm import Scenario
@@ -46,6 +48,15 @@ def write_swarm(*lines: str, mesh: str = "complete") -> Scenario:
     start = ["agents = 7", "seconds = 5", 'device = "model"', f'topology.kind = "{mesh}"']
     Path("swarm.toml").write_text("\n".join([*start, *lines]))
     return Scenario.load("swarm.toml")
+
+
+def test_the_headline_calls_ambiguous_frames_ambiguous() -> None:
+    result = tmesh.run(write_swarm('question.kind = "frames"', "rules.arithmetic = 4"))
+    [answer] = result.answers
+    assert "certified a common frame for 7 of 7" in state_outcome(result)
+    doubted = dataclasses.replace(answer, fused=dataclasses.replace(answer.fused, unconfirmed=True))
+    headline = state_outcome(dataclasses.replace(result, answers=(doubted,)))
+    assert "certified an ambiguous common frame for 7 of 7" in headline
 
 
 @pytest.mark.long

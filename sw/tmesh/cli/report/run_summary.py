@@ -268,8 +268,9 @@ def _name_value(answer: Answer, value: Value) -> str:
         landmarks = format_count(len(value.result.landmarks), "landmark")
         return f"a map of {format_count(len(value.result.positions), 'agent')} and {landmarks}"
     if kind == "frames":
-        return (
-            f"a common frame for {len(value.result):,} of {format_count(len(table.names), 'agent')}"
-        )
+        # The value of a small mesh lacks one of the doubts that its fusion has.
+        judged = answer.fused if answer.fused and answer.fused.verdict == value else value
+        frame = "an ambiguous common frame" if judged.ambiguous else "a common frame"
+        return f"{frame} for {len(value.result):,} of {format_count(len(table.names), 'agent')}"
     plain = convert_value(table, value.result)
     return f"the {kind} {describe_value(kind, name_components(table), plain)}"
