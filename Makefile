@@ -53,9 +53,11 @@ bitstream: fpga ## bitstreams of ulx3s-25f-tensor and ulx3s-25f-trail, or of one
 bitstream-%: fpga
 	PYTHONHASHSEED=0 $(TMESH) bitstream "$*" $(if $(SEED),--seed $(SEED)) $(if $(ADDRESS),--address "$(ADDRESS)")
 
-# BLOCK=tensor-mac exports a block, with options in ARGS.
-verilog: $(VENV)/.run ## an engine as Verilog with AXI ports; CONFIG=ecpix5-tensor is the tensor engine
-	$(TMESH) verilog $(if $(BLOCK),"$(BLOCK)",$(if $(CONFIG),--config $(CONFIG))) $(ARGS)
+# ARGS has further options. Without BLOCK or CONFIG, the notice names a command of make, since
+# `tmesh` may not be on the PATH.
+verilog: $(VENV)/.run ## Verilog with AXI ports, of a BLOCK=tensor-mac or an engine, CONFIG=ecpix5-tensor
+	@$(if $(BLOCK)$(CONFIG)$(ARGS),,echo "tmesh: this is the older engine 'default'. For the tensor engine, run: make verilog CONFIG=ecpix5-tensor" >&2)
+	$(TMESH) verilog $(if $(BLOCK),"$(BLOCK)",$(if $(CONFIG),--config $(CONFIG),$(if $(ARGS),,--config default))) $(ARGS)
 
 ##@ Install
 

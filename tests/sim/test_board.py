@@ -214,9 +214,9 @@ def test_the_commands(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Non
     assert on_board == on_model
     assert main(["run", "--device", device, "--config", "board"]) == 2
     os.close(port)
-    said = capsys.readouterr().err
-    assert said.startswith(f"tmesh: {device}: could not open port")
-    assert said.count("\n") == 1
+    notice, error = capsys.readouterr().err.splitlines()
+    assert notice.endswith("tmesh run gossip")
+    assert error.startswith(f"tmesh: {device}: could not open port")
 
 
 @pytest.mark.long

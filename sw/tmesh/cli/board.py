@@ -8,14 +8,17 @@ from typing import Annotated
 
 import typer
 
-from tmesh.cli.options import JsonPath, write_json
+from tmesh.cli.options import JsonPath, note_older_design, write_json
 from tmesh.cli.outputs import check_files
 
 
 def board(
     config: Annotated[
-        str, typer.Option(help="Name of the core's configuration, such as ulx3s-25f-tensor.")
-    ] = "board",
+        str | None,
+        typer.Option(
+            help="Configuration, such as ulx3s-25f-tensor. If omitted, the older 'board'."
+        ),
+    ] = None,
     divisor: Annotated[
         int,
         typer.Option(
@@ -30,7 +33,7 @@ def board(
         bool,
         typer.Option(
             "--ethernet",
-            help="Use UDP on 127.0.0.1 instead of a serial line. --config ecpix5 implies this.",
+            help="Use UDP on 127.0.0.1 instead of a serial line. An ECPIX-5 implies this.",
         ),
     ] = False,
 ) -> None:
@@ -40,6 +43,10 @@ def board(
     from tmesh_sim.ethernet_board import SimulatedEthernetBoard
 
     check_files({"--json": json_path, "--trace": trace})
+    if config is None:
+        config, present = "board", "ecpix5-tensor" if ethernet else "ulx3s-25f-tensor"
+        older = "this is the older engine 'board'"
+        note_older_design(older, "the tensor engine", "board", "--config", present)
     if sys.stderr.isatty():
         print("starting the simulator; its first build takes minutes", file=sys.stderr)
     simulated: ServedBoard

@@ -6,6 +6,7 @@ from typing import Annotated
 
 import typer
 
+from tmesh.cli.options import note_older_design
 from tmesh.cli.outputs import check_files
 
 
@@ -43,9 +44,9 @@ def genesis(
     arithmetic: Annotated[
         int | None,
         typer.Option(
-            help="Version of the arithmetic: 1, 2 as on the board ecpix5, 3 as on the boards for "
-            "maps, or 4 as on the tensor engines. Version 4 is the best for frames, and maps "
-            "always use 3."
+            help="Version of the arithmetic. Give 4, which the tensor engines have, and which "
+            "finds the best frames. Default: that of --replaces, or else the older 1. The board "
+            "ecpix5 has 2. Maps and trails always use 3."
         ),
     ] = None,
 ) -> None:
@@ -65,6 +66,11 @@ def genesis(
         raise InvalidInput(f"{output}: a node cannot run a proposal; name another --output")
     check_files({"--output": output}, [*(cards or ()), rules, replaces], node_files=(SWARM, NEXT))
     swarm.save(output)
+    if present is None and swarm.sections and "arithmetic" not in swarm.sections.model_fields_set:
+        options = {"--output": output, "--faults": faults, "--rules": rules, "--arithmetic": 4}
+        given = (word for option in options.items() if option[1] is not None for word in option)
+        older = "this swarm has the older arithmetic 1"
+        note_older_design(older, "the tensor engine's", "genesis", *(cards or ()), *given)
     print(
         escape_controls(f"{output}: {len(swarm.members)} members, {swarm.faults} may be Byzantine")
     )

@@ -1,6 +1,7 @@
 """Options that several commands share, and helpers to print warnings and write results."""
 
 import contextlib
+import shlex
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
@@ -50,6 +51,12 @@ def check_outputs(*paths: Path | None) -> None:
 def print_warning(message: str) -> None:
     """Print a warning as one line on standard error."""
     notes.out(f"tmesh: warning: {escape_controls(message)}")
+
+
+def note_older_design(older: str, present: str, *arguments: object) -> None:
+    """Say on standard error that a default picks an older design, and give the command to type."""
+    command = shlex.join(["tmesh", *map(str, arguments)])
+    notes.out(escape_controls(f"tmesh: {older}. For {present}, run: {command}"))
 
 
 def warn_of_unused_settings(scenario: "Scenario") -> None:

@@ -16,6 +16,7 @@ from tmesh.cli.options import (
     JsonPath,
     Seed,
     console,
+    note_older_design,
     notes,
     print_file_notes,
     print_warning,
@@ -103,7 +104,7 @@ def run(
             print_warning("only --seed and --json have an effect with --linear")
         _run_linear_baseline(seed, json_path)
         return
-    chosen = _choose_scenario(scenario, device, config, changes or [])
+    chosen, missing = _choose_scenario(scenario, device, config, changes or [])
     check_files(outputs, [scenario, *list_inputs(chosen)])
     has_flight = chosen.question is not None and chosen.question.has_flight
     if chosen.hertz is not None and (report or (picture_path and not has_flight)):
@@ -113,6 +114,10 @@ def run(
         )
     view: RunReport = chosen.protocol.report or SectionReport()
     _check_drawing(chosen, view, picture_path, report)
+    if scenario is None and chosen.question is None:
+        note_older_design("this is the older protocol rounds", "the present one", "run", "gossip")
+    if missing:
+        notes.print(f"tmesh: using the device model, with the same bits. Verilator needs {missing}")
     print_file_notes(chosen.list_file_notes())
     warn_of_unused_settings(chosen)
     if chosen.hertz is not None:
@@ -136,10 +141,6 @@ def run(
             console.print(escape_controls(f"{name}: {path}"))
     if interruption:
         raise interruption
-    if scenario is None:
-        notes.print(
-            "tmesh: this was the older protocol rounds. For the present one, try: tmesh run gossip"
-        )
 
 
 def _run_stream(
@@ -204,11 +205,12 @@ def _simulate(
 
 def _choose_scenario(
     path: Path | None, device: str | None, config: str | None, changes: list[str]
-) -> "Scenario":
+) -> tuple["Scenario", str | None]:
     """Load the scenario to run, and apply the options --set, --device and --config.
 
     If Verilator is missing and no device was given, a shipped scenario falls back to the software
-    model. On a board, a shipped scenario takes the board's configuration.
+    model, and the second result names the missing tool. On a board, a shipped scenario takes the
+    board's configuration.
     """
     from tmesh.core.devices import is_board
     from tmesh.simulation.studies.variation import vary_scenario
@@ -222,13 +224,11 @@ def _choose_scenario(
     is_ours = path is None or is_shipped(path)
     if is_ours and config is None and device is not None and is_board(device):
         config = "default"
-    may_fall_back = device is None and is_ours
-    if may_fall_back and scenario.device != "model" and (missing := diagnose_verilator()):
-        device = "model"
-        note = f"tmesh: using the device model, with the same bits. Verilator needs {missing}"
-        notes.print(note)
-    options = {"device": device, "config": config}
-    return scenario.varied(**{key: value for key, value in options.items() if value is not None})
+    may_fall_back = device is None and is_ours and scenario.device != "model"
+    missing = diagnose_verilator() if may_fall_back else None
+    options = {"device": "model" if missing else device, "config": config}
+    given = {key: value for key, value in options.items() if value is not None}
+    return scenario.varied(**given), missing
 
 
 def _parse_change(text: str) -> tuple[str, Any]:

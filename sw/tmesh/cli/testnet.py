@@ -5,7 +5,7 @@ from typing import Annotated
 
 import typer
 
-from tmesh.cli.options import console
+from tmesh.cli.options import console, note_older_design
 from tmesh.support.text import escape_controls
 
 
@@ -18,6 +18,13 @@ def testnet(
         ),
     ] = None,
     port: Annotated[int, typer.Option(min=1, max=65535, help="The first node's port.")] = 7400,
+    arithmetic: Annotated[
+        int | None,
+        typer.Option(
+            help="Version of the arithmetic. Give 4, which the tensor engines have. Default: that "
+            "of the swarm in --folder, or else the older 1."
+        ),
+    ] = None,
 ) -> None:
     """Run a swarm on this machine until Ctrl-C, one process for each node."""
     import contextlib
@@ -26,16 +33,20 @@ def testnet(
     import tempfile
 
     from tmesh.node.service import list_stop_signals
-    from tmesh.node.testnet import find_members, folders, running, watch
+    from tmesh.node.testnet import find_members, folders, read_arithmetic, running, watch
     from tmesh.support.errors import InvalidInput
 
     for number in list_stop_signals():  # scripts start it with Ctrl-C ignored
         signal.signal(number, signal.default_int_handler)
     with contextlib.suppress(KeyboardInterrupt), tempfile.TemporaryDirectory() as new:
         place = folder or Path(new)
-        members = find_members(folders(place, nodes, port))
+        members = find_members(folders(place, nodes, port, arithmetic=arithmetic))
         if not members:
             raise InvalidInput(f"{place}: all its nodes have left their swarm")
+        if arithmetic is None and read_arithmetic(next(iter(members))) == 1:
+            older = "this swarm has the older arithmetic 1"
+            command = "testnet", nodes, "--port", port, "--arithmetic", 4
+            note_older_design(older, "a new swarm with the tensor engine's", *command)
         with running(list(members), in_range=lambda _, peer: peer in members.values()) as started:
             console.print(f"{len(members)} nodes hear each other. In another terminal:")
             evidence = "east=0.7 west=0.3 --certificate pad3.cert"

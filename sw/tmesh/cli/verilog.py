@@ -5,7 +5,7 @@ from typing import Annotated
 
 import typer
 
-from tmesh.cli.options import notes
+from tmesh.cli.options import note_older_design
 from tmesh.support.errors import InvalidInput
 from tmesh.support.text import escape_controls
 
@@ -60,17 +60,13 @@ def verilog(
         made_of = f"{block}, beats of {beat} bits" if beat else block
         component = blocks.block(block)
         design = ip.block_design(component, made_of, name, beat, flag_word=flag_word)
-        written = ip.write(design, folder)
         if successor := SUCCESSORS.get(type(component)):
-            notes.out(
-                f"This is an older block. The tensor engine's is `tmesh verilog {successor}`."
-            )
+            note_older_design("this is an older block", "the tensor engine's", "verilog", successor)
+        written = ip.write(design, folder)
     else:
         if config is None:
-            notes.out(
-                "Exporting `default`, which has older units. The tensor engine is "
-                "`--config ecpix5-tensor`, or `make verilog CONFIG=ecpix5-tensor`."
-            )
+            older = "this is the older engine 'default'"
+            note_older_design(older, "the tensor engine", "verilog", "--config", "ecpix5-tensor")
         written = package.write(config or "default", folder, name, part)
     for path in written:
         print(escape_controls(str(path)))

@@ -12,10 +12,12 @@ from functools import partial
 from pathlib import Path
 
 from tmesh.consensus.genesis import SectionRules
+from tmesh.core.config import ARITHMETICS
 from tmesh.node.client import Client
 from tmesh.node.home import CARD, SECRET, SWARM, Home
 from tmesh.node.members import Member, ProtocolRules, Swarm
 from tmesh.node.service import LIFELINE
+from tmesh.support import checks
 from tmesh.support.errors import InvalidInput, LinkError
 from tmesh.support.files import named
 from tmesh.support.locks import lock_file
@@ -52,16 +54,26 @@ def folders(
     port: int,
     host: Callable[[int], str] = lambda node: "127.0.0.1",
     rules: "ProtocolRules | None" = None,
+    arithmetic: int | None = None,
 ) -> list[Path]:
     """Return the folders of a testnet's nodes inside `folder`, creating them if it has none.
 
     In a new swarm, agent i listens at `host(i)` on `port` + i, and `rules` replace the default
-    rules. Raises `InvalidInput` for too many nodes, or if `folder` already holds a testnet of
-    another size.
+    rules. Without them, `arithmetic` sets the version of the core's arithmetic. Raises
+    `InvalidInput` for too many nodes, or if `folder` already holds a testnet of another size or
+    `arithmetic`.
     """
+    if arithmetic is not None:
+        checks.choice("arithmetic", arithmetic, ARITHMETICS)
+        if rules is not None:
+            raise InvalidInput("arithmetic: state it in the rules")
     folder = Path(folder)
     existing = sorted(path.parent for path in folder.glob(f"*/{SECRET}"))
     if len(existing) == nodes:
+        if arithmetic is not None and arithmetic not in map(read_arithmetic, existing):
+            raise InvalidInput(
+                f"{folder}: its swarm lacks arithmetic {arithmetic}; use a new folder"
+            )
         return sorted(existing, key=lambda path: len(path.name))
     if existing:
         raise InvalidInput(f"{folder}: it has {len(existing)} nodes, not {nodes}")
@@ -77,11 +89,18 @@ def folders(
             home.add_vote_key()
     cards = [Member.load(home.folder / CARD) for home in homes]
     beat = BEAT * max(1.0, nodes / FEW) ** 2
-    rules = rules or SectionRules(beat=beat, delta=5 * beat, hashed_proposals=True)
+    rules = rules or SectionRules(
+        beat=beat, delta=5 * beat, hashed_proposals=True, arithmetic=arithmetic or 1
+    )
     swarm = Swarm.in_order(cards, rules=rules)
     for home in homes:
         swarm.save(home.folder / SWARM)
     return [home.folder for home in homes]
+
+
+def read_arithmetic(folder: Path) -> int:
+    """Return the version of the arithmetic in the swarm file of a node's folder."""
+    return Home(folder).swarm.protocol.arithmetic
 
 
 def find_members(folders: Sequence[Path]) -> dict[Path, int]:

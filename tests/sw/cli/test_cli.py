@@ -22,13 +22,13 @@ MISTAKES = {
     "run {}/digits.toml": "digits.toml: not TOML: ",
     "run {}/loops.toml": "loops.csv: line 1: the file names 2 agents, not 64",
     "run --device quantum": "device must be one of reference, model, verilator, netlist,",
-    "run --device udp:127.0.0.1:x": "udp address must be HOST or HOST:PORT",
+    "run gossip --device udp:127.0.0.1:x": "udp address must be HOST or HOST:PORT",
     "bitstream ecpix5 --address 10.0.0": "address must be IPv4",
     "bitstream ecpix5 --address 224.0.0.1": "address must be that of a host",
     "bitstream icebreaker --address 192.0.2.1": "the iCEBreaker has no Ethernet",
     "measure boards --file {}/none.json": "none.json: no such file; run this in a checkout",
     "check sim --only warp": "no bench's name contains 'warp'; try relax",
-    "run --device serial:quantum://x": "quantum",
+    "run gossip --device serial:quantum://x": "quantum",
     "run --config huge": "config must be one of default, ",
     "run --linear --json /dev/null/x": "/dev/null/x: File exists",
     "run --linear --seed -1": "--seed",
@@ -58,7 +58,7 @@ MISTAKES = {
     "protocols --only *": "only: '*' is no pattern: ",
     "live --only *ours": "only: '*ours' is no pattern: ",
     "protocols --only paxos": "only: 'paxos' is in none of T-MESH; T-MESH, rounds; ",
-    "board --trace {}/core.wav": "trace must end in .fst or .vcd, not 'core.wav'",
+    "board --config board --trace {}/core.wav": "trace must end in .fst or .vcd, not 'core.wav'",
 }
 
 
@@ -89,7 +89,7 @@ def test_a_missing_compiler_is_one_line_with_its_remedy(
 ) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
     monkeypatch.setenv("TMESH_CACHE", str(tmp_path / "cache"))
-    assert main(["run", "--device", "verilator"]) == 2
+    assert main(["run", "gossip", "--device", "verilator"]) == 2
     shown = capsys.readouterr().err
     assert shown == "tmesh: g++ not found; install it (Debian: apt-get install g++)\n"
 

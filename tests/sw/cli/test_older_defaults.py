@@ -1,0 +1,98 @@
+"""A command that picks an older design says so first, and gives a command that works."""
+
+import contextlib
+import os
+import shlex
+import subprocess
+from pathlib import Path
+from unittest.mock import Mock
+
+import pytest
+from typer.testing import CliRunner
+
+from tmesh.cli import app, main
+from tmesh.core.config import CONFIGS
+from tmesh.node import testnet
+from tmesh.node.members import Swarm
+
+ROOT = Path(__file__).parents[3]
+
+
+@pytest.fixture(autouse=True)
+def isolate_command(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr("signal.signal", Mock())
+
+
+def run_tmesh(command, status=0):
+    """Run a command, and return the one that its notice gives, or None without a notice."""
+    result = CliRunner().invoke(app, shlex.split(command)[1:], catch_exceptions=False)
+    assert result.exit_code == status, result.output
+    first, _, rest = result.output.partition("\n")
+    assert "older" not in result.stdout + rest
+    return first.partition(", run: ")[2] or None
+
+
+def test_a_bare_run_points_to_gossip_before_it_starts(monkeypatch):
+    simulate = Mock(side_effect=SystemExit(9))
+    monkeypatch.setattr("tmesh.cli.run._simulate", simulate)
+    monkeypatch.setattr("tmesh.cli.run.diagnose_verilator", lambda: "g++")
+    assert run_tmesh(run_tmesh("tmesh run", 9), 9) is None
+    assert [call.args[0].arithmetic for call in simulate.call_args_list] == [1, 4]
+
+
+def test_a_bare_genesis_gives_the_command_for_the_same_swarm_in_arithmetic_4():
+    run_tmesh("tmesh node init 'my robot' --address 127.0.0.1:7400")
+    bare = "tmesh genesis 'my robot/member.json' --rules rules.toml --output it.json --faults 0"
+    Path("rules.toml").write_text("window = 5")
+    advice = run_tmesh(bare)
+    before = Swarm.load("it.json").sections.model_dump()
+    assert before["arithmetic"] == 1
+    assert run_tmesh(advice) is None
+    assert Swarm.load("it.json").sections.model_dump() == before | {"arithmetic": 4}
+    assert run_tmesh(f"{bare} --arithmetic 1") is None
+    Path("rules.toml").write_text("arithmetic = 1")
+    assert run_tmesh(bare) is None
+
+
+def test_a_testnet_gets_the_given_arithmetic_and_its_folder_keeps_it(monkeypatch, capsys):
+    versions = []
+
+    def start_no_node(folders, in_range):
+        versions.append(Swarm.load(folders[0] / "swarm.json").sections.arithmetic)
+        return contextlib.nullcontext({})
+
+    monkeypatch.setattr(testnet, "running", start_no_node)
+    assert run_tmesh(run_tmesh("tmesh testnet 2 --folder one")) is None
+    assert run_tmesh("tmesh testnet 2 --folder four --arithmetic 4") is None
+    assert run_tmesh("tmesh testnet 2 --folder four") is None
+    assert versions == [1, 4, 4, 4]
+    assert main(["testnet", "2", "--folder=one", "--arithmetic=4"]) == 2
+    assert "use a new folder" in capsys.readouterr().err
+    assert main(["testnet", "2", "--folder=none", "--arithmetic=0"]) == 2
+    assert not Path("none").exists()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("option", "simulator"),
+    [("", "board.SimulatedBoard"), ("--ethernet", "ethernet_board.SimulatedEthernetBoard")],
+)
+def test_a_bare_board_points_to_a_tensor_engine_on_the_same_link(option, simulator, monkeypatch):
+    monkeypatch.setattr(f"tmesh_sim.{simulator}", board := Mock())
+    assert run_tmesh(run_tmesh(f"tmesh board {option}")) is None
+    bare, advised = (call.args[0] for call in board.call_args_list)
+    assert bare == "board"
+    assert CONFIGS[advised].tensor_interval
+
+
+def test_a_bare_make_verilog_gives_a_command_of_make():
+    def run_make(command):
+        words = [*command.split(), "-s", "--old-file=.venv/.run", "TMESH=echo"]
+        environment = {"PATH": os.environ["PATH"]}  # an outer make would pass its variables on
+        return subprocess.run(words, cwd=ROOT, env=environment, capture_output=True, text=True)
+
+    bare = run_make("make verilog")
+    assert bare.stdout == "verilog --config default\n"
+    advised = run_make(bare.stderr.partition(", run: ")[2])
+    assert (advised.stdout, advised.stderr) == ("verilog --config ecpix5-tensor\n", "")
