@@ -7,20 +7,28 @@ each command with the commit that was measured. A test fails while a page shows 
 Each selector chooses commands: `area` all tables of `tmesh measure area`, `"tmesh measure area"`
 exactly that command, and any other text the commands that contain it. Commands on public data read
 the folder that the environment variable TMESH_DATA names. Several processes may measure at once.
+
+A measurement also stores which of the project's Python files its processes loaded. `--stale` lists
+the tables of which such a file has changed since. It compares top-level statements, wherever they
+stand now, so moves, imports, comments and docstrings do not count. Sources in other languages count
+for every table. Changes of libraries, tools and data sets go unnoticed.
 """
 
 import argparse
+import ast
 import fcntl
+import functools
 import json
 import os
 import re
 import shlex
 import subprocess
 import sys
+import tempfile
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
-from typing import TypedDict
+from typing import NotRequired, TypedDict
 
 from tmesh.cli.entry import guarded
 from tmesh.support.errors import InvalidInput, ToolError
@@ -35,23 +43,56 @@ TABLE = re.compile(
     re.MULTILINE,
 )
 
+#: The folders of the measured code, and the suffixes of its sources in other languages.
+CODE = "hw sim sw tests examples"
+OTHER_SOURCES = ".c", ".cpp", ".h", ".in", ".tcl", ".toml", ".v"
+
+#: A `sitecustomize` module, with which each process of a command logs the files that it imports.
+TRACER = """
+from importlib.machinery import SourceFileLoader
+
+def get_code(loader, name, load=SourceFileLoader.get_code):
+    with open(__file__ + ".log", "a", encoding="utf-8") as log:
+        log.write(f"{loader.path}\\n")
+    return load(loader, name)
+
+SourceFileLoader.get_code = get_code
+"""
+
 
 class Measurement(TypedDict):
     """What the store keeps of one command."""
 
     commit: str
     rows: list[str]
+    #: The names of the loaded modules, by folder. Without it, all of hw, sim and sw counts.
+    loaded: NotRequired[dict[str, str]]
 
 
-def run_command(command: str, folder: Path) -> str:
+def run_command(command: str, folder: Path, **variables: str) -> str:
     """Return the output of a command. `python` and `tmesh` are those of this interpreter."""
     name, *arguments = map(os.path.expandvars, shlex.split(command))
     tools = {"python": Path(sys.executable), "tmesh": Path(sys.executable).with_name("tmesh")}
     words = [tools.get(name, name), *arguments]
-    process = subprocess.run(words, cwd=folder, stdout=subprocess.PIPE)
+    process = subprocess.run(words, cwd=folder, env=os.environ | variables, stdout=subprocess.PIPE)
     if process.returncode:
         raise ToolError(f"`{command}` failed with status {process.returncode}")
     return process.stdout.decode()
+
+
+def trace_command(command: str, root: Path) -> tuple[str, dict[str, str]]:
+    """Run a command. Return its output, and the project's modules that it loaded, by folder."""
+    with tempfile.TemporaryDirectory() as place:
+        Path(place, "sitecustomize.py").write_text(TRACER, encoding="utf-8")
+        (log := Path(place, "sitecustomize.py.log")).touch()
+        search_path = os.pathsep.join(filter(None, [place, os.environ.get("PYTHONPATH")]))
+        output = run_command(command, root, PYTHONPATH=search_path)
+        paths = log.read_text(encoding="utf-8").splitlines()
+    loaded = dict[str, list[str]]()
+    for path in sorted({Path(os.path.relpath(root / path, root)) for path in paths}):
+        if path.parts[0] in CODE.split():
+            loaded.setdefault(path.parent.as_posix(), []).append(path.stem)
+    return output, {folder: " ".join(names) for folder, names in loaded.items()}
 
 
 def describe_commit(root: Path) -> str:
@@ -162,9 +203,9 @@ def measure_tables(docs: Path, selectors: Sequence[str]) -> None:
     """Run the selected commands, and record the rows of each as soon as it ends."""
     for command in select_commands(list_commands(docs), selectors):
         commit = describe_commit(docs.parent)
-        lines = run_command(command, docs.parent).splitlines()
-        rows = [line for line in lines if line.startswith("| ")]
-        record_measurements(docs, {command: {"commit": commit, "rows": rows}})
+        output, loaded = trace_command(command, docs.parent.resolve())
+        rows = [line for line in output.splitlines() if line.startswith("| ")]
+        record_measurements(docs, {command: {"commit": commit, "rows": rows, "loaded": loaded}})
 
 
 def copy_tables(docs: Path, selectors: Sequence[str], store: Path) -> None:
@@ -175,14 +216,85 @@ def copy_tables(docs: Path, selectors: Sequence[str], store: Path) -> None:
         raise InvalidInput(f"{store} lacks `{'`, `'.join(missing)}`")
 
 
+class ProseRemover(ast.NodeTransformer):
+    """Removes the docstrings and imports from a syntax tree."""
+
+    def visit(self, node: ast.AST) -> ast.AST | None:
+        match node:
+            case ast.Import() | ast.ImportFrom() | ast.Expr(ast.Constant()):
+                return None
+            case ast.If(ast.Name("TYPE_CHECKING")) | ast.Assign([ast.Name("__all__")]):
+                return None
+        return self.generic_visit(node)
+
+
+@functools.cache
+def list_statements(source: str, suffix: str) -> frozenset[str]:
+    """Return the top-level statements of Python code without their prose, or another text whole."""
+    if suffix != ".py":
+        return frozenset([source])
+    ProseRemover().visit(module := ast.parse(source))
+    return frozenset(map(ast.dump, module.body))
+
+
+@functools.cache
+def list_changed_files(commit: str, root: Path) -> list[Path]:
+    """List the sources of `commit` with a statement that has neither stayed nor moved."""
+
+    def list_sources(command: str) -> list[Path]:
+        paths = map(Path, run_command(f"git {command} -z -- {CODE}", root).split("\0"))
+        return [path for path in paths if path.suffix in (".py", *OTHER_SOURCES)]
+
+    diff = f"diff {commit} --name-only --no-renames --diff-filter"
+    old = {
+        path: list_statements(run_command(f"git show '{commit}:{path}'", root), path.suffix)
+        for path in list_sources(f"{diff}=MD")
+    }
+    new = {
+        path: list_statements((root / path).read_text(encoding="utf-8"), path.suffix)
+        for path in list_sources(f"{diff}=MA") + list_sources("ls-files -o --exclude-standard")
+    }
+    arrived = {statement for path in new for statement in new[path].difference(old.get(path, ()))}
+    return [path for path in old if old[path].difference(new.get(path, ()), arrived)]
+
+
+def depends_on(measurement: Measurement, path: Path) -> bool:
+    """Tell whether a source of the measured commit may have shaped the measurement."""
+    if path.suffix == ".py" and "loaded" in measurement:
+        if path.parts[0] == "hw":  # a cached simulator imports only a part of its gateware
+            return any(folder.startswith("hw/") for folder in measurement["loaded"])
+        return path.stem in measurement["loaded"].get(path.parent.as_posix(), "").split()
+    return path.parts[0] in ("hw", "sim", "sw")
+
+
+def list_stale_tables(docs: Path, selectors: Sequence[str]) -> Iterator[tuple[str, str]]:
+    """Yield each selected command whose code has changed since its measurement, with the reason."""
+    stored, root = read_store(docs / STORE), docs.parent
+    for command in select_commands(stored, selectors):
+        commit = stored[command]["commit"]
+        if commit.endswith("+"):
+            yield command, "it was measured with uncommitted changes"
+        elif not run_command(f"git rev-parse --disambiguate={commit}", root):
+            yield command, f"this clone lacks the measured commit {commit}"
+        else:
+            changed = list_changed_files(commit, root)
+            if files := [str(path) for path in changed if depends_on(stored[command], path)]:
+                rest = f" and {len(files) - 3} more" if files[3:] else ""
+                yield command, f"changed since {commit}: {', '.join(files[:3])}{rest}"
+
+
 def main() -> None:
-    """Measure the tables that the arguments select, or copy them from a store."""
+    """Measure the tables that the arguments select, copy them from a store, or list stale ones."""
     parser = argparse.ArgumentParser(description=__doc__, allow_abbrev=False)
     parser.add_argument("selectors", nargs="*")
     parser.add_argument("--stored", type=Path, help="take the rows from this tables.json")
+    parser.add_argument("--stale", action="store_true", help="list tables whose code has changed")
     # A selector may be an option of a measured command, such as `--soc`.
     arguments, options = parser.parse_known_args()
-    if arguments.stored:
+    if arguments.stale:
+        for command, reason in list_stale_tables(DOCS, arguments.selectors + options):
+            print(f"{command}\n    {reason}")
+    elif arguments.stored:
         copy_tables(DOCS, arguments.selectors + options, arguments.stored)
     else:
         measure_tables(DOCS, arguments.selectors + options)

@@ -255,7 +255,7 @@ def test_a_measurement_stores_its_rows_and_commit_and_spares_other_tables(
     monkeypatch.setitem(
         measure_tables.__globals__,
         "run_command",
-        lambda command, _: outputs[" ".join(command.split()[:2])],
+        lambda command, _, **variables: outputs[" ".join(command.split()[:2])],
     )
     table = "    tmesh {}\n\n| row | count |\n|---|---|\n| shown | {} |\n\n".format
     old = {"tmesh old": {"commit": "aaaaaaaaaa", "rows": ["| shown | 1 |"]}}
@@ -264,11 +264,52 @@ def test_a_measurement_stores_its_rows_and_commit_and_spares_other_tables(
     store.write_text(json.dumps(old), encoding="utf-8")
     measure_tables(tmp_path, ["new"])
     assert page.read_text(encoding="utf-8") == table("old", 1) + table("new", 7)
-    new = {"tmesh new": {"commit": "0123456789+", "rows": ["| shown | 7 |", "| hidden | 8 |"]}}
+    rows = ["| shown | 7 |", "| hidden | 8 |"]
+    new = {"tmesh new": {"commit": "0123456789+", "rows": rows, "loaded": {}}}
     assert json.loads(store.read_text(encoding="utf-8")) == old | new
     outputs["tmesh new"] = "| renamed | 7 |\n"
     with pytest.raises(InvalidInput, match=r"`tmesh new` has no row like \| shown"):
         measure_tables(tmp_path, ["new"])
+
+
+@pytest.mark.parametrize(
+    ("edits", "reason"),
+    [
+        ({"sw/unused.py": "SIZE = 2"}, None),
+        ({"sw/used.py": '"""Prose."""\nimport os\nSIZE = 1  # metres'}, None),
+        ({"sw/used.py": "from sw.moved import SIZE", "sw/moved.py": "SIZE = 1"}, None),
+        ({"sw/used.py": "SIZE = 2", "sw/unused.py": "SIZE = 1  # metres"}, "sw/used.py"),
+        ({"sw/peer.c": "long size;"}, "sw/peer.c"),
+        ({"docs/tables.json": '{"python -m sw.it": {"commit": "0123456789+"}}'}, "changes"),
+        ({"docs/tables.json": '{"python -m sw.it": {"commit": "0123456789"}}'}, "0123456789"),
+    ],
+    ids=["unused", "prose", "moved", "changed", "other language", "uncommitted", "lost commit"],
+)
+def test_a_table_is_stale_if_code_that_it_loaded_has_changed(
+    edits: dict[str, str], reason: str | None, tmp_path: Path
+) -> None:
+    def write_files(files: dict[str, str]) -> None:
+        for name, text in files.items():
+            (tmp_path / name).parent.mkdir(exist_ok=True)
+            (tmp_path / name).write_text(text, encoding="utf-8")
+
+    write_files(
+        {
+            ".gitignore": "__pycache__",
+            "docs/page.md": "    python -m sw.it\n\n| row | m |\n|---|--:|\n| size | 0 |\n",
+            "docs/tables.json": "{}",
+            "sw/it.py": "from sw.used import SIZE\nprint(f'| size | {SIZE} |')",
+            "sw/used.py": "SIZE = 1",
+            "sw/unused.py": "SIZE = 1",
+            "sw/peer.c": "int size;",
+        }
+    )
+    for words in "init", "add .", "-c user.name=a -c user.email=a commit --no-gpg-sign -m a":
+        TABLES["run_command"](f"git {words}", tmp_path)
+    TABLES["measure_tables"](tmp_path / "docs", [])
+    write_files(edits)
+    stale = dict(TABLES["list_stale_tables"](tmp_path / "docs", []))
+    assert stale["python -m sw.it"].endswith(reason) if reason else not stale
 
 
 @pytest.mark.slow
