@@ -30,5 +30,6 @@ print("the swarm certifies the pad at", answer.value.seen_from(0).landmarks["pad
 beliefs = [{"east": 0.9, "west": 0.1}, {"east": 0.7, "west": 0.3}, "east", "west"]
 points = [tmesh.Point(xy) for xy in ([12.0, 4.5], [12.2, 4.4], [11.9, 4.6], [500, 500])]
 rays = [tmesh.Direction(ray) for ray in ([1, 0, 0], [1, 0.02, 0], [1, 0, -0.03], [0, 1, 0])]
-choice, point, direction = (tmesh.fuse(evidence).value for evidence in (beliefs, points, rays))
+choice, point = tmesh.fuse(beliefs).value, tmesh.fuse(points).value
+direction = tmesh.fuse(rays, arithmetic=4).value
 print(f"choice: {choice}, point: {point}, direction: {direction.round(2)}")

@@ -4,7 +4,7 @@ import tmesh
 
 up, down, tilted = tmesh.density([[0, 0, 1], [0, 0, -1], [0.6, 0, 0.5]])  # from Bloch vectors
 
-with tmesh.open_device("model") as device:  # "verilator" simulates the core itself: the same bits
+with tmesh.open_device("model", "ulx3s-25f-tensor") as device:  # or "verilator": the same bits
     cancelled, visibility = device.interfere(up, down)
     print(f"up and down: purity {device.purity(cancelled):.3f}, visibility {visibility:.3f}")
 

@@ -1,5 +1,5 @@
 // Eigenvalues of a noisy Bell state, by the module that this command writes:
-//   tmesh verilog 'eigensolver f=16 n=4 cordics=1 iterative=true' --beat 32 --name solver
+//   tmesh verilog 'tensor-jacobi lanes=1' --beat 32 --name solver
 // Icarus:         iverilog -g2005 -o bell eigensolver_tb.v solver.v && vvp bell
 // With Verilator: verilator --binary -Wno-fatal --top eigensolver_tb eigensolver_tb.v solver.v
 `timescale 1ns / 1ps
@@ -10,17 +10,16 @@ module eigensolver_tb;
   wire signed [31:0] value;
   integer found = 0;
 
-  // 0.8 |Φ+><Φ+| + 0.2 I/4 in Q(2, 16): the upper triangle row by row, each diagonal entry alone,
-  // the others as real and imaginary part.
+  // 0.8 |Φ+><Φ+| + 0.2 I/4 in Q(2, 16), in the order of the data sheet solver.md.
   reg signed [31:0] state [0:15];
   integer n;
   initial begin
     for (n = 0; n < 16; n = n + 1) state[n] = 0;
     state[0] = 29491;   // 0.45: row 0, column 0
-    state[5] = 26214;   // 0.40: row 0, column 3
-    state[7] = 3277;    // 0.05: row 1, column 1
-    state[12] = 3277;   // 0.05: row 2, column 2
-    state[15] = 29491;  // 0.45: row 3, column 3
+    state[1] = 3277;    // 0.05: row 1, column 1
+    state[2] = 3277;    // 0.05: row 2, column 2
+    state[3] = 29491;   // 0.45: row 3, column 3
+    state[12] = 26214;  // 0.40: row 0, column 3
   end
 
   solver solver (
@@ -44,8 +43,8 @@ module eigensolver_tb;
     end
     if (given) begin
       found = found + 1;
-      // Eigenvalues have six fraction bits more.
-      $display("eigenvalue %0d: %.4f", found, $itor(value) / 4194304.0);
+      // Eigenvalues have six fraction bits more. The further words are for eigenvectors.
+      if (found <= 4) $display("eigenvalue %0d: %.4f", found, $itor(value) / 4194304.0);
       if (last) $finish;
     end
   end
