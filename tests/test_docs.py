@@ -8,6 +8,7 @@ import runpy
 from pathlib import Path
 
 import pytest
+from amaranth import Shape
 from typer.main import get_command
 from typer.testing import CliRunner
 
@@ -17,6 +18,8 @@ from tmesh.consensus.sections import agent
 from tmesh.support.errors import InvalidInput
 from tmesh.support.importer import find_moved_module
 from tmesh.support.old_paths import MOVED
+from tmesh_hw.tensor import formats
+from tmesh_hw.tensor.jacobi import SOLVED
 from tmesh_lab.protocols import PROTOCOLS
 
 ROOT = Path(__file__).parents[1]
@@ -39,20 +42,18 @@ SPECIFIED = {
     ("formats", "bit"),
     ("fusion", "kind"),
     *(("link", title) for title in ("header", "`kind`", "kind", "field")),
-    ("swarm", "profile"),
+    ("pose-units", "configuration"),
 }
 
 #: The tables that other tests compare with docs/boards.json and docs/mutants.json.
-STORED_APART = {("boards", "design"), ("older-units", "design"), ("verification", "subject")}
+STORED_APART = {("boards", "design"), ("verification", "subject")}
 
 #: The README's numerals that no command prints: targets of links, names, the design's constants,
 #: and the times of make's targets.
-NO_FIGURE = re.compile(
-    r"\]\(.*?\)|Pi 5|ROS 2|Python ≥ 3\.11|License 2\.0|2×2|4×4|32 random|31 filters|\d+ minutes"
-)
+NO_FIGURE = re.compile(r"\]\(.*?\)|Pi 5|ROS 2|Python ≥ 3\.11|License 2\.0|2×2|4×4|\d+ minutes")
 
 
-@pytest.mark.slow_cases(page=["docs/fusion.md", "docs/ip.md", "docs/link.md"])
+@pytest.mark.slow_cases(page=["docs/fusion.md", "docs/ip.md", "docs/link.md", "docs/tutorial.md"])
 @pytest.mark.parametrize(("page", "block"), BLOCKS)
 def test_block_runs(page: str, block: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
@@ -191,6 +192,9 @@ def find_unstored_figures(text: str, pages: dict[str, str]) -> list[str]:
                 if to_anchor(section.partition("\n")[0]) == anchor:
                     for table in TABLES["TABLE"].finditer(section):
                         stored |= list_numerals(table["table"])
+                    for title, rows in re.findall(r"^\| (.*?) \|.*\n((?:\|.*\n)+)", section, re.M):
+                        if (Path(page).stem, title) in STORED_APART:
+                            stored |= list_numerals(rows)
         unstored += sorted(list_numerals(NO_FIGURE.sub("", line)) - stored)
     return unstored
 
@@ -202,6 +206,24 @@ def test_each_figure_of_the_readme_is_in_a_measured_table_that_it_links() -> Non
     assert find_unstored_figures(sample, pages) == ["204.5", "7.5", "8", "1,204.5"]
     unstored = find_unstored_figures(TEXTS["README.md"], TEXTS)
     assert not unstored, "their lines in README.md link to no measured table that has them"
+
+
+def test_the_drawing_of_the_pipeline_has_the_widths_of_the_gateware() -> None:
+    shapes = {
+        "states": formats.quads(2),
+        "product": formats.PRODUCT["k"].shape,
+        "joint": formats.JOINT["y"].shape,
+        "traces": formats.TRACES["traces"].shape,
+        "rows": formats.count_rows(2) * formats.ROW.size,
+        "stepped": formats.STEPPED["states"].shape,
+        "matrix": formats.QUAD,
+        "solved": SOLVED["number"].shape,
+        "spectrum": formats.QUAD,
+    }
+    drawing = (ROOT / "docs/pipeline.svg").read_text(encoding="utf-8")
+    buses = re.findall(r'id="(\w+)">(\d+) × (\d+) bits', drawing)
+    drawn = {name: int(count) * int(bits) for name, count, bits in buses}
+    assert drawn == {name: Shape.cast(shape).width for name, shape in shapes.items()}
 
 
 def test_a_command_may_have_backslashes_and_several_lines() -> None:
@@ -296,7 +318,7 @@ def test_a_table_is_stale_if_code_that_it_loaded_has_changed(
     write_files(
         {
             ".gitignore": "__pycache__",
-            "docs/page.md": "    python -m sw.it\n\n| row | m |\n|---|--:|\n| size | 0 |\n",
+            "docs/index.md": "    python -m sw.it\n\n| row | m |\n|---|--:|\n| size | 0 |\n",
             "docs/tables.json": "{}",
             "sw/it.py": "from sw.used import SIZE\nprint(f'| size | {SIZE} |')",
             "sw/used.py": "SIZE = 1",
@@ -313,11 +335,13 @@ def test_a_table_is_stale_if_code_that_it_loaded_has_changed(
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("number", "scenario"), [(1, "gossip"), (2, "mission")])
-def test_the_readme_shows_the_results_of_the_shipped_scenarios(number: int, scenario: str) -> None:
+@pytest.mark.parametrize(
+    ("page", "scenario"), [("README.md", "gossip"), ("docs/tutorial.md", "mission")]
+)
+def test_pages_show_the_results_of_the_shipped_scenarios(page: str, scenario: str) -> None:
     """All devices give the same bits, and so the same result."""
     printed = CliRunner().invoke(app, ["run", scenario, "--device", "model"]).stdout.splitlines()
-    sample = TEXTS["README.md"].split("includes these rows:\n\n")[number]
+    sample = TEXTS[page].split("includes these rows:\n\n")[1]
     shown = {tuple(line.split()) for line in sample.partition("\n\n")[0].splitlines()}
     assert len(shown) >= 3
     assert shown <= {tuple(line.split()) for line in printed}

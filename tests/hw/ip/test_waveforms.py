@@ -1,4 +1,4 @@
-"""The waveforms in docs/ip.md are those of simulated exports."""
+"""The waveforms in the manual are those of simulated exports."""
 
 from pathlib import Path
 from typing import Any
@@ -11,7 +11,7 @@ from tmesh_hw.catalogue import block
 from tmesh_hw.export import Packets
 from tmesh_hw.export.tops import AxiStreamTop
 
-PAGE = (Path(__file__).parents[3] / "docs" / "ip.md").read_text(encoding="utf-8")
+DOCS = Path(__file__).parents[3] / "docs"
 SHOWN = "aresetn", "s_axis_tvalid", "s_axis_tready", "m_axis_tvalid", "m_axis_tready"
 
 
@@ -51,7 +51,7 @@ def drawn(rows: dict[str, str]) -> str:
 def test_the_page_shows_the_handshake_of_a_multiplier(reset: str, valid: str, ready: str) -> None:
     inputs = {"aresetn": reset, "s_axis_tvalid": valid, "m_axis_tready": ready}
     picture = drawn(simulated("complex-multiplier width=18", **inputs))
-    assert picture in PAGE, picture
+    assert picture in (DOCS / "ip.md").read_text("utf-8"), picture
 
 
 @pytest.mark.long
@@ -63,4 +63,4 @@ def test_the_page_shows_the_bursts_of_a_solver() -> None:
     for name, port in (("matrices in", "s_axis_tready"), ("results out", "m_axis_tvalid")):
         counts = (np.array(list(levels[port])) == "‾").reshape(-1, 18).sum(axis=1)
         rows[name] = "".join(str(count or "_") for count in counts)
-    assert drawn(rows) in PAGE, drawn(rows)
+    assert drawn(rows) in (DOCS / "older-units.md").read_text("utf-8"), drawn(rows)
