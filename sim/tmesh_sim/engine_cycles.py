@@ -19,8 +19,8 @@ from tmesh.core.devices.commands import Drivers
 from tmesh.core.devices.model import ModelDevice
 from tmesh.core.devices.turns import take_turns
 from tmesh.core.geometry.client import GeometryClient
-from tmesh.core.geometry.driver import TunedGeometry
 from tmesh.core.geometry.golden.align import AlignReply
+from tmesh.core.geometry.host import TunedGeometry
 from tmesh.core.geometry.spectra_client import SpectraClient
 from tmesh.core.isa import packets
 from tmesh.core.isa.commands import Command

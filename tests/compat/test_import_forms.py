@@ -4,6 +4,7 @@ import hashlib
 import importlib.resources
 import pickle
 import pkgutil
+import py_compile
 from pathlib import Path
 from unittest import mock
 
@@ -89,3 +90,26 @@ def test_a_subclass_of_certificate_builds_certificates_of_rounds():
 
 def test_the_table_of_devices_holds_classes():
     assert isinstance(tmesh.open_device("model"), DEVICES["model"])
+
+
+def test_evidence_is_a_union_of_classes():
+    assert isinstance(tmesh.Point([1, 2]), tmesh.Evidence)
+    assert {tmesh.Trail, tmesh.Sightings} < set(pickle.loads(pickle.dumps(tmesh.Evidence)).__args__)
+
+
+def test_a_subclass_of_the_old_core_device_computes_by_its_own_method():
+    from tmesh.core.devices.core import CoreDevice
+    from tmesh.core.golden import fixed
+
+    class HalvingCore(CoreDevice):
+        name, info = "halving", None
+
+        def _execute(self, opcode, u, x):
+            return fixed.execute(opcode, u, x // 2, 16)
+
+    assert HalvingCore().kron([[1, 0], [0, 0]], [[1, 0], [0, 0]])[0, 0] == 0.25
+
+
+def test_a_table_of_names_needs_no_source():
+    py_compile.compile(importlib.util.find_spec("tmesh.support.plugs").origin, "table.pyc")
+    assert run_python("-c", "import table; print(table.Drift.__name__)").stdout == "Drift\n"

@@ -1,6 +1,6 @@
 """`tmesh measure convergence`: a search for matrices on which the Jacobi solver is slowest.
 
-It first samples random matrices of every kind in `tmesh_sim.vectors.spectra`. Hill climbing then
+It first samples random matrices of every kind in `tmesh_sim.operands.spectra`. Hill climbing then
 perturbs the matrices with the largest errors, generation after generation. The result shows how
 many steps suffice for hard matrices too.
 """

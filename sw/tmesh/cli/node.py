@@ -12,7 +12,7 @@ from tmesh.cli.sighting_options import SensorFields, Up, parse_view_options
 from tmesh.support.text import escape_controls, format_json
 
 if TYPE_CHECKING:
-    from tmesh.fusion import Evidence
+    from tmesh.fusion.kinds import Evidence
 
 Folder = Annotated[Path, typer.Argument(help="The node's folder.")]
 Resource = Annotated[

@@ -14,8 +14,9 @@ from tmesh.consensus.finality import Certificate, ValueCertificate
 from tmesh.consensus.finality.certificate import VALUE_CERTIFICATE
 from tmesh.consensus.sections import Provisional
 from tmesh.consensus.wire.bitmasks import BYTES
-from tmesh.fusion import Evidence, Sightings
+from tmesh.fusion import Sightings
 from tmesh.fusion.explanation import explain_unbacked
+from tmesh.fusion.kinds import Evidence
 from tmesh.fusion.plain import parse_evidence
 from tmesh.node.client import Client
 from tmesh.node.members import Swarm

@@ -15,7 +15,8 @@ from tmesh.cli.report.levels import summarise_levels
 from tmesh.cli.report.plurals import format_count
 from tmesh.consensus.streams import TickCertificate
 from tmesh.consensus.streams.lineage import Lineage, TrackSummary
-from tmesh.fusion import Evidence, Value
+from tmesh.fusion import Value
+from tmesh.fusion.kinds import Evidence
 from tmesh.fusion.plain import describe_evidence, to_plain
 from tmesh.node.own_frame import find_mismatch
 from tmesh.node.storage.beliefs import uses_agent_numbers

@@ -19,7 +19,7 @@ from tmesh.fusion.choice import Choice
 from tmesh.fusion.direction import Direction
 from tmesh.fusion.frame_arrays import FoundFrames, find_frames
 from tmesh.fusion.frames import Frames
-from tmesh.fusion.kinds import KINDS, Evidence, check_device
+from tmesh.fusion.kinds import KINDS, check_device
 from tmesh.fusion.offline import fuse
 from tmesh.fusion.point import Point
 from tmesh.fusion.reports import MAX_REPORT_BYTES, check_report, encode_evidence
@@ -28,6 +28,7 @@ from tmesh.fusion.value import Value
 from tmesh.support.lazy import import_on_demand
 
 if TYPE_CHECKING:
+    from tmesh.poses.evidence import Evidence
     from tmesh.poses.maps.atlas import Map
     from tmesh.poses.maps.sightings import Sensor, Sightings
     from tmesh.poses.trails.frontend.trail import Trail

@@ -22,10 +22,12 @@ if TYPE_CHECKING:
 else:
     _PoseEvidence = ForwardRef("plugs.Trail | plugs.TrailReport | plugs.Sightings", module=__name__)
 
-#: One agent's measurement. A plain mapping or label is a `Choice`.
-Evidence: TypeAlias = (
-    _PoseEvidence | Choice | Point | Direction | Attitude | Frames | Mapping[str, float] | str
+SimpleEvidence: TypeAlias = (
+    Choice | Point | Direction | Attitude | Frames | Mapping[str, float] | str
 )
+
+#: `tmesh.Evidence` for annotations, which must not load poses.
+Evidence: TypeAlias = _PoseEvidence | SimpleEvidence
 
 AnyKind: TypeAlias = Kind[Any, Any, Any]
 

@@ -59,10 +59,6 @@ def describe_evidence(evidence: Evidence | None) -> dict[str, Any]:
     match evidence:
         case None:
             return {"evidence": None}
-        case plugs.Trail() | plugs.TrailReport():
-            return {"kind": "trail", "evidence": plugs.describe_trail(evidence)}
-        case plugs.Sightings():
-            return {"kind": "map", "evidence": plugs.describe_sightings(evidence)}
         case Point():
             return {"kind": "point", "evidence": list(evidence.coordinates)}
         case Frames():
@@ -72,6 +68,10 @@ def describe_evidence(evidence: Evidence | None) -> dict[str, Any]:
             fields = {"kind": "direction", "evidence": list(evidence.vector)}
         case Attitude():
             fields = {"kind": "attitude", "evidence": to_plain(evidence.rotation)}
+        case plugs.Trail() | plugs.TrailReport():
+            return {"kind": "trail", "evidence": plugs.describe_trail(evidence)}
+        case plugs.Sightings():
+            return {"kind": "map", "evidence": plugs.describe_sightings(evidence)}
         case _:
             return {"evidence": read_weights(evidence)}
     if frames := getattr(evidence, "frames", None):

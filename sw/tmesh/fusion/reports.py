@@ -57,7 +57,7 @@ def round_evidence(evidence: Sequence[Evidence | None]) -> Decoded:
     rounded: Decoded = {}
     examples = {type(entry): entry for entry in evidence}  # a kind accepts whole types
     kinds = {
-        own: next((kind.name for kind in KINDS.values() if kind.accepts(entry)), None)
+        own: next((name for name, kind in KINDS.items() if kind.accepts(entry)), None)
         for own, entry in examples.items()
         if not isinstance(entry, str | Mapping | None)
     }

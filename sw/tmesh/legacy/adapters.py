@@ -6,6 +6,8 @@ from typing import Any
 import numpy as np
 
 from tmesh.core.compiler.helpers import copy_aligned
+from tmesh.core.devices.commands import Drivers
+from tmesh.core.devices.model import GoldenDevice
 from tmesh.core.isa.requests import Send
 from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.core.tensor import packing
@@ -15,6 +17,13 @@ from tmesh.fusion.density.stages import Stages
 
 #: Sizes that no kernel reads any more.
 FEW_QUBITS, FEW_QUADS, INTEGERS = 16, 512, 32
+
+
+def adapt_core(device: Any) -> Drivers:
+    """Return the drivers of a subclass of `CoreDevice`, which had to implement `_execute`."""
+    drivers = GoldenDevice(device.config)._open_drivers()
+    vars(drivers.tensor)["execute"] = device._execute
+    return drivers
 
 
 def exchange_packets(send: Send, link: int, packets: Iterable[Packet]) -> IntArray:

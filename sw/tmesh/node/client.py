@@ -13,7 +13,7 @@ from typing import Any, Literal
 from tmesh.consensus.finality import Certificate
 from tmesh.consensus.sections import Provisional
 from tmesh.consensus.streams import StreamName
-from tmesh.fusion import Evidence
+from tmesh.fusion.kinds import Evidence
 from tmesh.fusion.plain import describe_evidence
 from tmesh.node.inquiry import Inquiry
 from tmesh.node.replies import parse_certificate, parse_provisional

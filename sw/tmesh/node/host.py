@@ -16,7 +16,8 @@ from tmesh.consensus.finality.labels import check_labels
 from tmesh.consensus.finality.slot import Slot
 from tmesh.consensus.seam import Machine, Persist, Send, SetTimer
 from tmesh.consensus.sections import Provisional
-from tmesh.fusion import Choice, Evidence
+from tmesh.fusion import Choice
+from tmesh.fusion.kinds import Evidence
 from tmesh.fusion.plain import describe_value, read_weights
 from tmesh.node.accelerator import Accelerator
 from tmesh.node.catch_up import CatchUp

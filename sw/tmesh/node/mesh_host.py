@@ -15,7 +15,7 @@ from tmesh.consensus.finality.slot import Slot
 from tmesh.consensus.sections import Provisional
 from tmesh.consensus.shares import Shares
 from tmesh.consensus.wire.encoding import array, loaded
-from tmesh.fusion import Evidence
+from tmesh.fusion.kinds import Evidence
 from tmesh.node.directory import Directory
 from tmesh.node.handover.membership import Letter, Membership
 from tmesh.node.home import Home

@@ -15,7 +15,7 @@ from tmesh.consensus.finality import Certificate
 from tmesh.consensus.finality.slot import SUCCESSION, Slot
 from tmesh.consensus.sections import Provisional
 from tmesh.consensus.streams import StreamName
-from tmesh.fusion import Evidence
+from tmesh.fusion.kinds import Evidence
 from tmesh.node.cards import link_key
 from tmesh.node.handover.heritage import check_not_sealed
 from tmesh.node.home import Home

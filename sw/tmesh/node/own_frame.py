@@ -4,7 +4,8 @@ import contextlib
 import dataclasses
 
 from tmesh.consensus.finality import ValueCertificate
-from tmesh.fusion import Evidence, Value
+from tmesh.fusion import Value
+from tmesh.fusion.kinds import Evidence
 from tmesh.fusion.plain import describe_evidence
 from tmesh.node.members import Swarm
 from tmesh.node.storage.archive import Archive

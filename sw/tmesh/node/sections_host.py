@@ -35,13 +35,8 @@ from tmesh.consensus.sections.items import DIGEST_BYTES
 from tmesh.consensus.sections.records import Content
 from tmesh.consensus.wire.bitmasks import bitmap
 from tmesh.consensus.wire.encoding import octets
-from tmesh.fusion import (
-    KINDS,
-    Evidence,
-    Value,
-    check_report,
-    encode_evidence,
-)
+from tmesh.fusion import KINDS, Value, check_report, encode_evidence
+from tmesh.fusion.kinds import Evidence
 from tmesh.fusion.reports import is_trail
 from tmesh.fusion.section import measure_spread
 from tmesh.node.collapser import CollapseQueue, Collapser

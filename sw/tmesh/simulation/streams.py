@@ -20,7 +20,8 @@ from tmesh.consensus.streams import (
     StreamName,
 )
 from tmesh.consensus.wire import Signer
-from tmesh.fusion import Evidence, Value, collapse
+from tmesh.fusion import Value, collapse
+from tmesh.fusion.kinds import Evidence
 from tmesh.node.network.channel import Medium
 
 if TYPE_CHECKING:

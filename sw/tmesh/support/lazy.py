@@ -1,36 +1,39 @@
 """Names that load at their first use, while type checkers see ordinary imports."""
 
+import dis
 import functools
 import importlib
+import itertools
 import sys
 from collections.abc import Callable
+from types import CodeType
 from typing import Any
 
 
 def import_on_demand(module: str) -> Callable[[str], Any]:
     """Return a `__getattr__` (PEP 562) for the names that `module` imports for type checkers.
 
-    Its block ``if TYPE_CHECKING:`` is thus the only list of these names.
+    Call it from that module's top level. Its block ``if TYPE_CHECKING:`` is thus the only list of
+    these names. The list is read from the bytecode, since an installation may lack the source.
     """
+    list_sources = functools.cache(functools.partial(_list_imports, sys._getframe(1).f_code))
 
     def load_name(name: str) -> Any:
-        if name.startswith("_") or not (source := _list_sources(module).get(name)):
+        if name.startswith("_") or name not in list_sources():
             raise AttributeError(f"module {module!r} has no attribute {name!r}")
-        return getattr(importlib.import_module(source[0]), source[1])
+        source, original = list_sources()[name]
+        return getattr(importlib.import_module(source), original)
 
     return load_name
 
 
-@functools.cache
-def _list_sources(module: str) -> dict[str, tuple[str, str]]:
-    import ast  # `import tmesh` stays fast without it
-
-    loader: Any = sys.modules[module].__loader__
-    statements = ast.parse(loader.get_source(module)).body
-    block = next(each for each in statements if isinstance(each, ast.If))
-    imports = (each for each in block.body if isinstance(each, ast.ImportFrom))
-    return {
-        alias.asname or alias.name: (str(each.module), alias.name)
-        for each in imports
-        for alias in each.names
-    }
+def _list_imports(code: CodeType) -> dict[str, tuple[str, str]]:
+    """Map the `name` of each ``from source import original as name`` to the other two."""
+    steps = (step for step in dis.get_instructions(code) if step.opcode in dis.hasname)
+    imports, source = {}, ""
+    for step, store in itertools.pairwise(steps):
+        if step.opname == "IMPORT_NAME":
+            source = step.argval
+        elif step.opname == "IMPORT_FROM":
+            imports[store.argval] = source, step.argval
+    return imports

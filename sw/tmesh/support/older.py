@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from tmesh.support.lazy import import_on_demand
 
 if TYPE_CHECKING:
+    from tmesh.legacy.adapters import adapt_core
     from tmesh.legacy.first_release.library_files import (
         describe_library_journal,
         is_of_first_release,

@@ -13,7 +13,7 @@ from tmesh.core.devices.model import ModelDevice
 from tmesh.core.isa.requests import Script
 from tmesh.core.relax.client import count_room
 from tmesh.core.relax.commands import HYPOTHESES, RelaxReply
-from tmesh.core.relax.driver import run_tuned
+from tmesh.core.relax.host import run_tuned
 from tmesh.fusion import fuse
 from tmesh.poses.trails.kind import TrailKind
 from tmesh.simulation.swarm.flights import Flight

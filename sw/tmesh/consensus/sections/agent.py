@@ -19,7 +19,8 @@ from tmesh.consensus.sections.station import Station
 from tmesh.consensus.wire import Signer
 from tmesh.consensus.wire.bitmasks import bits
 from tmesh.core.config import ARITHMETICS
-from tmesh.fusion import Evidence, Value, check_report, encode_evidence
+from tmesh.fusion import Value, check_report, encode_evidence
+from tmesh.fusion.kinds import Evidence
 from tmesh.support.errors import InvalidInput, NotSupported
 
 _ROTATION: Timer = (b"", 0)

@@ -21,7 +21,8 @@ from tmesh.consensus.streams.relay import StreamRelay
 from tmesh.consensus.streams.scope import StreamScope
 from tmesh.consensus.streams.tracker import Tracker
 from tmesh.consensus.wire import Signer
-from tmesh.fusion import Evidence, Value, check_report, encode_evidence
+from tmesh.fusion import Value, check_report, encode_evidence
+from tmesh.fusion.kinds import Evidence
 from tmesh.support import plugs
 from tmesh.support.errors import InvalidInput
 

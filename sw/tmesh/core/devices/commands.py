@@ -11,13 +11,13 @@ import numpy as np
 
 from tmesh.core.config import CoreConfig, core_config
 from tmesh.core.devices.turns import take_turns
-from tmesh.core.geometry.driver import GoldenGeometry
 from tmesh.core.geometry.golden.align import AlignReply
+from tmesh.core.geometry.host import GoldenGeometry
 from tmesh.core.geometry.operands import check_array, check_links, check_pairs, check_sets
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import BoolArray, IntArray
 from tmesh.core.relax.commands import HYPOTHESES, Framework, RelaxCall, RelaxReply, Table
-from tmesh.core.relax.driver import RelaxHost
+from tmesh.core.relax.host import RelaxHost
 from tmesh.core.relax.operands import check_call
 from tmesh.core.relax.wrappers import call_relax
 from tmesh.core.tensor import operands
@@ -27,6 +27,7 @@ from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.core.tensor.host import GoldenTensor
 from tmesh.core.tensor.matrices import refuse_command
 from tmesh.core.tensor.pairs import run_colours
+from tmesh.support import older
 from tmesh.support.errors import InvalidInput, NotSupported
 
 
@@ -226,7 +227,7 @@ class TensorCore:
 
     def _open_drivers(self) -> Drivers | None:
         """Return the drivers that compute for this device, or None if it has no integers."""
-        return None
+        return older.adapt_core(self) if hasattr(self, "_execute") else None
 
     @functools.cached_property
     def _drivers(self) -> Drivers | None:

@@ -4,10 +4,10 @@ import functools
 
 from tmesh.core.devices.commands import Drivers
 from tmesh.core.devices.interface import Device, DeviceInfo, device_info
-from tmesh.core.geometry.driver import GoldenGeometry, TunedGeometry
+from tmesh.core.geometry.host import GoldenGeometry, TunedGeometry
 from tmesh.core.relax.commands import HYPOTHESES
-from tmesh.core.relax.driver import RelaxHost, run_tuned
 from tmesh.core.relax.golden.relax import relax
+from tmesh.core.relax.host import RelaxHost, run_tuned
 from tmesh.core.tensor.host import GoldenTensor, TunedTensor
 from tmesh.core.tensor.matrices import FixedMatrices, OnePassMatrices
 

@@ -1,5 +1,5 @@
 """The geometry unit as the host sees it: ALIGN, COMPOSE, SPECTRA and the gossip of maps.
 
 `commands` has its formats, `golden` its NumPy model, and `tuned` the same bits from compiled
-kernels. `driver` runs a call on any of these, or on the chip through `client`.
+kernels. `host` runs a call on either, and `driver` on the chip through `client`.
 """

@@ -25,7 +25,7 @@ class SpectraClient:
         self._result_size = spectra.count_integers(spectra.RESULT_NUMBERS, config)
 
     def solve_triangles(self, x: IntArray) -> Spectra:
-        """Return the eigenvalues and the entropy of `tmesh.core.tensor.packing` `x` (m, 16)."""
+        """Return the eigenvalues and the entropy of packed triangles `x` (m, 16)."""
         numbers = self.solve_records(pack_records([x.take(_COLUMNS, axis=1)], self._config))
         floats = self._config.q.value(numbers)
         return Spectra(numbers[:, 5] != 0, values=floats[:, :4], entropy=floats[:, 4])

@@ -1,39 +1,11 @@
-"""Runs checked calls of RELAX: on the host, or on the chip as far as they fit."""
+"""The driver of RELAX. It leaves to the host only the calls that the chip cannot run."""
 
 from collections.abc import Callable, Sequence
-from typing import Any
 
 from tmesh.core.relax.client import RelaxClient
 from tmesh.core.relax.commands import RelaxCall, RelaxReply
+from tmesh.core.relax.host import RelaxHost
 from tmesh.core.relax.operands import CheckedCall, check_call
-
-
-def run_tuned(*operands: Any, **options: Any) -> RelaxReply:
-    """Run the tuned kernel, whose import loads a compiler."""
-    from tmesh.core.relax.tuned.relax import relax
-
-    return relax(*operands, **options)
-
-
-class RelaxHost:
-    """Runs each call by a `kernel`, which takes the operands of the golden model."""
-
-    #: False if the host only stands in for a unit that the chip lacks.
-    has_unit = True
-
-    def __init__(self, kernel: Callable[..., RelaxReply] = run_tuned) -> None:
-        self.kernel = kernel
-
-    def find_fallback(self, call: RelaxCall) -> str | None:
-        """Return the key of `Device.fallbacks` if the host computes `call` in the chip's place."""
-        return None
-
-    def run_calls(self, calls: Sequence[CheckedCall]) -> list[RelaxReply]:
-        """Return the results that each call asks for."""
-        return list(map(self._run_on_host, calls))
-
-    def _run_on_host(self, call: CheckedCall) -> RelaxReply:
-        return call.select_results(self.kernel(*call.operands))
 
 
 class RelaxDriver(RelaxHost):

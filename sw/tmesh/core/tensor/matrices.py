@@ -136,9 +136,12 @@ class FixedMatrices:
         evolve = functools.partial(self._device.run_command, Opcode.EVOLVE)
         return self._unit.run_pairs(*work) or run_pairs(evolve, *work)
 
+    def _is_worth_compiling(self, opcode: Opcode, rows: int) -> bool:
+        return self._unit.is_worth_compiling(opcode, rows) and self._device.has_command(opcode)
+
     def _choose_rounding(self, opcode: Opcode, rows: int) -> Rounding:
         """Return the code that checks, rounds and converts a batch of `rows` for `opcode`."""
-        if not self._unit.is_worth_compiling(opcode, rows):
+        if not self._is_worth_compiling(opcode, rows):
             return Rounding(self._q)
         from tmesh.core.tensor.tuned.rounding import CompiledRounding
 
@@ -149,7 +152,7 @@ class OnePassMatrices(FixedMatrices):
     """Rounds and computes four calls in one pass on the host, as rounding would dominate them."""
 
     def kron(self, a: MatrixOperand, b: MatrixOperand) -> ComplexArray:
-        if not self._unit.is_worth_compiling(Opcode.KRON, a.rows):
+        if not self._is_worth_compiling(Opcode.KRON, a.rows):
             return super().kron(a, b)
         from tmesh.core.tensor.tuned import matrices
 
@@ -158,7 +161,7 @@ class OnePassMatrices(FixedMatrices):
         return y
 
     def conjugate(self, u: MatrixOperand, x: MatrixOperand) -> ComplexArray:
-        if not self._unit.is_worth_compiling(Opcode.CONJUGATE, x.rows):
+        if not self._is_worth_compiling(Opcode.CONJUGATE, x.rows):
             return super().conjugate(u, x)
         from tmesh.core.tensor.tuned import matrices
 
@@ -167,7 +170,7 @@ class OnePassMatrices(FixedMatrices):
         return y
 
     def partial_trace(self, x: MatrixOperand, keep: int) -> ComplexArray:
-        if not self._unit.is_worth_compiling(Opcode.PARTIAL_TRACE, x.rows):
+        if not self._is_worth_compiling(Opcode.PARTIAL_TRACE, x.rows):
             return super().partial_trace(x, keep)
         from tmesh.core.tensor.tuned import matrices
 
@@ -178,7 +181,7 @@ class OnePassMatrices(FixedMatrices):
     def evolve(
         self, u: MatrixOperand, a: MatrixOperand, b: MatrixOperand
     ) -> tuple[ComplexArray, ComplexArray, FloatArray]:
-        if not self._unit.is_worth_compiling(Opcode.EVOLVE, u.rows):
+        if not self._is_worth_compiling(Opcode.EVOLVE, u.rows):
             return super().evolve(u, a, b)
         from tmesh.core.tensor.tuned import matrices
 

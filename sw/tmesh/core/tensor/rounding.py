@@ -38,7 +38,7 @@ class Rounding:
         return fixed.block_diagonal(first, first if b is a else self._round(b))
 
     def round_triangles(self, x: MatrixOperand) -> IntArray:
-        """Return Hermitian matrices or states as `tmesh.core.tensor.packing`."""
+        """Return Hermitian matrices or states as packed triangles."""
         return packing.compress(self._round(x))
 
     def convert_states(self, y: IntArray) -> ComplexArray:
@@ -61,7 +61,7 @@ class TriangleBatch:
         self.rows, self.order, self._matrices = x.rows, x.order, x.flatten(x.array)
 
     def round_all(self) -> IntArray:
-        """Check all matrices, and return them as `tmesh.core.tensor.packing`."""
+        """Check all matrices, and return them as packed triangles."""
         return self._round(self._x)
 
     def round_piece(self, rows: slice) -> IntArray:

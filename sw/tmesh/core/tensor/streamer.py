@@ -36,7 +36,7 @@ class StreamerClient:
     ) -> Spectra:
         """Return the entropy of `count` ≥ 1 n×n matrices, and what else is wanted.
 
-        `select` returns some of them as `tmesh.core.tensor.packing`.
+        `select` returns some of them as packed triangles.
         """
         options = Option.SMALL * (n == 2) | Option.VALUES * values | Option.VECTORS * vectors
         replies = self._channel.stream(Command.SOLVE, options, count, select)

@@ -11,7 +11,8 @@ from tmesh.formats.tables.ids import assign_rows
 from tmesh.formats.tables.numbers import parse_number, read_numbers
 from tmesh.formats.tables.table import Row, Table, list_titles
 from tmesh.formats.tables.units import METRES, RADIANS, UNIT_WORDS
-from tmesh.fusion import Attitude, Direction, Evidence, Point
+from tmesh.fusion import Attitude, Direction, Point
+from tmesh.fusion.kinds import Evidence
 
 
 def settle_units(table: Table, layout: TableLayout) -> TableLayout:

@@ -36,8 +36,8 @@ from tmesh.formats.tables.ids import (
 )
 from tmesh.formats.tables.numbers import MISSING, check_decimal_marks, remove_digit_groups
 from tmesh.formats.tables.table import Column, Table, list_titles
-from tmesh.fusion import Evidence
 from tmesh.fusion.encoding import MAX_AGENTS
+from tmesh.fusion.kinds import Evidence
 from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES
 from tmesh.support import plugs
 from tmesh.support.errors import InvalidInput

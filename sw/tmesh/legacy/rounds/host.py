@@ -15,7 +15,8 @@ from tmesh.consensus.finality import Certificate
 from tmesh.consensus.finality.slot import Slot
 from tmesh.consensus.genesis import Genesis
 from tmesh.consensus.wire import Signer
-from tmesh.fusion import Choice, Evidence
+from tmesh.fusion import Choice
+from tmesh.fusion.kinds import Evidence
 from tmesh.legacy.rounds.agent import Agent, Compute, Decided, Exposed, Failed, Persist, evaluate
 from tmesh.legacy.rounds.agent.agent import undecided
 from tmesh.legacy.rounds.agent.records import RecordKind

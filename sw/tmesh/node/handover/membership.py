@@ -14,7 +14,8 @@ import cbor2
 from tmesh.consensus.finality.slot import Slot
 from tmesh.consensus.sections.mandate import Mandate
 from tmesh.consensus.wire.encoding import array, loaded, octets
-from tmesh.fusion import Evidence, Value, encode_evidence
+from tmesh.fusion import Value, encode_evidence
+from tmesh.fusion.kinds import Evidence
 from tmesh.node.handover.heritage import Heritage
 from tmesh.node.handover.seal import read_lock
 from tmesh.node.handover.seal_transfer import SealTransfer

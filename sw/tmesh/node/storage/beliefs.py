@@ -9,7 +9,7 @@ from typing import Any
 
 from tmesh.consensus.finality.slot import Slot
 from tmesh.consensus.wire.encoding import NUMBERS, shown
-from tmesh.fusion import Evidence
+from tmesh.fusion.kinds import Evidence
 from tmesh.fusion.plain import describe_evidence, parse_evidence
 from tmesh.node.storage.journal import Journal
 from tmesh.support import checks

@@ -11,7 +11,7 @@ from typing import Any, Self
 
 from tmesh.consensus.streams import StreamName, TickCertificate
 from tmesh.consensus.streams.items import encode_time
-from tmesh.fusion import Evidence
+from tmesh.fusion.kinds import Evidence
 from tmesh.fusion.plain import describe_evidence
 from tmesh.node.streams.lines import parse_estimate
 from tmesh.node.streams.recording import Recorder

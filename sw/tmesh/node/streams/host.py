@@ -21,7 +21,8 @@ from tmesh.consensus.streams import (
     StreamEffect,
     StreamName,
 )
-from tmesh.fusion import KINDS, Evidence, Value
+from tmesh.fusion import KINDS, Value
+from tmesh.fusion.kinds import Evidence
 from tmesh.node.collapser import CollapseQueue, Collapser
 from tmesh.node.faults import build_stream_agent
 from tmesh.node.home import Home

@@ -8,7 +8,7 @@ from typing import Self
 
 from tmesh.consensus.streams import Estimate, Settled, StreamName, TickCertificate
 from tmesh.consensus.streams.claims import MAX_STREAMS
-from tmesh.fusion import Evidence
+from tmesh.fusion.kinds import Evidence
 from tmesh.node.client import RESTART_SECONDS
 from tmesh.node.streams.host import StreamHost
 from tmesh.node.streams.recording import Recorder

@@ -15,7 +15,8 @@ from tmesh.consensus.sections.notes import Aggregate, Tally, decode_note
 from tmesh.consensus.sections.proposal import encode_proposal
 from tmesh.consensus.wire import Signer
 from tmesh.consensus.wire.bitmasks import bitmap, bits
-from tmesh.fusion import Evidence, Value, encode_evidence
+from tmesh.fusion import Value, encode_evidence
+from tmesh.fusion.kinds import Evidence
 from tmesh.simulation.adversaries.false_links import LINK_LIES
 from tmesh.simulation.adversaries.false_ranges import TRAIL_LIES
 from tmesh.simulation.adversaries.false_worlds import MAP_LIES

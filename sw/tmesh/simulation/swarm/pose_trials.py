@@ -9,7 +9,8 @@ from scipy.spatial.transform import RigidTransform
 
 from tmesh.core.numeric import FloatArray
 from tmesh.formats import EvidenceTable, ReadOptions
-from tmesh.fusion import Evidence, Sightings, Value
+from tmesh.fusion import Sightings, Value
+from tmesh.fusion.kinds import Evidence
 from tmesh.poses.logs.files import read_trails
 from tmesh.poses.trails.frontend.trail import Trail
 from tmesh.simulation.adversaries.false_ranges import TRAIL_LIES, falsify

@@ -15,7 +15,8 @@ from tmesh.core.config import CoreConfig
 from tmesh.core.devices import open_device
 from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.formats import EvidenceTable
-from tmesh.fusion import KINDS, Evidence, Fused, Value, collapse, states
+from tmesh.fusion import KINDS, Fused, Value, collapse, states
+from tmesh.fusion.kinds import Evidence
 from tmesh.fusion.plain import to_plain
 from tmesh.simulation.swarm.question import Question
 

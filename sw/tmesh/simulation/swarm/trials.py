@@ -14,7 +14,8 @@ from scipy.spatial.transform import Rotation
 
 from tmesh.core.numeric import FloatArray
 from tmesh.formats import EvidenceTable, ReadOptions, read_questions
-from tmesh.fusion import Attitude, Choice, Direction, Evidence, Frames, Point, Value
+from tmesh.fusion import Attitude, Choice, Direction, Frames, Point, Value
+from tmesh.fusion.kinds import Evidence
 from tmesh.simulation.adversaries.colluders import Colluder
 from tmesh.simulation.adversaries.false_links import LINK_LIES
 from tmesh.simulation.network import Mesh

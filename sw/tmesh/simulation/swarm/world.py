@@ -14,8 +14,9 @@ from tmesh.consensus.sections import SectionAgent, Slot
 from tmesh.consensus.wire.vote_keys import VoteKeys
 from tmesh.core.devices import Device
 from tmesh.core.numeric import FloatArray
-from tmesh.fusion import Evidence, Value, check_device
+from tmesh.fusion import Value, check_device
 from tmesh.fusion.counting import BLOCKS
+from tmesh.fusion.kinds import Evidence
 from tmesh.simulation.adversaries.colluders import Colluder, Collusion, MuteColluder, find_colluder
 from tmesh.simulation.network import Mesh, Network, RadioChannel, RadioNetwork
 from tmesh.simulation.network.radio import RadioMedium

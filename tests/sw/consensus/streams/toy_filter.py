@@ -12,8 +12,9 @@ from unittest import mock
 
 import cbor2
 
-from tmesh.consensus.streams import certificate, pool, tracker
+from tmesh.consensus.streams import certificate, pool
 from tmesh.fusion import Value
+from tmesh.support import plugs
 from tmesh.support.errors import InvalidInput
 
 from .harness import Swarm
@@ -62,8 +63,8 @@ def treat_points_as_trails():
     with (
         mock.patch.object(certificate, "Value", ToyValue),
         mock.patch.object(pool, "is_trail", bool),
-        mock.patch.object(tracker, "mark_private", lambda checkpoint: checkpoint),
-        mock.patch.object(tracker, "fork_track", lambda checkpoint, _: checkpoint),
+        mock.patch.object(plugs, "mark_private", lambda checkpoint: checkpoint),
+        mock.patch.object(plugs, "fork_track", lambda checkpoint, _: checkpoint),
     ):
         yield
 

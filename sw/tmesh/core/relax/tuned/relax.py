@@ -4,7 +4,7 @@ Hypotheses never meet. So a call is cut into *blocks* of as many as suit the reg
 run whole blocks without waiting for each other.
 
 Most links have only a few rows. A sweep therefore takes a *batch* of links through one stage after
-the other, and the processor overlaps their work. `relax_links` and `relax_rows` have the stages.
+the other, and the processor overlaps their work. `links` and `rows` have the stages.
 """
 
 import functools

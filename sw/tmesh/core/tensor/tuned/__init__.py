@@ -1,1 +1,1 @@
-"""The compiled kernels of the device `model`. Each has the bits of a model in `golden`."""
+"""The compiled kernels of the tensor unit. Each has the bits of a model in `golden`."""

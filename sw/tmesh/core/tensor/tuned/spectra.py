@@ -41,7 +41,7 @@ def solve(x: IntArray, n: int, f: int, arithmetic: int, *, vectors: bool) -> fix
 
 
 def solve_triangles(x: IntArray, config: CoreConfig, *, vectors: bool, entropy: bool) -> Spectra:
-    """Return the eigenvalues of `tmesh.core.tensor.packing`, and the other results if wanted."""
+    """Return the eigenvalues of packed triangles, and the other results if wanted."""
     n = get_order(x)
     program = _record_command(n, config.f, config.arithmetic, vectors, entropy, is_packed=True)
     values, notes, y = program.run(x, 2.0**-config.f)
