@@ -173,7 +173,6 @@ tmesh.adversaries → tmesh.legacy.first_release.adversaries: Adversary Crash Do
 tmesh.adversaries.lone → tmesh.legacy.rounds.host: build_rounds_adversary
 tmesh.campaigns.campaign → tmesh.simulation.campaigns.code: sources_digest
 tmesh.cli.findings: Finding=ToolFinding
-tmesh.cli.report.run_animation → tmesh.cli.report.gif: capture_frame write_gif
 tmesh.cli.report.run_stage_panels → tmesh.legacy.frames.panels: list_stage_panels
 tmesh.consensus.streams → tmesh.legacy.rehearsal: Rehearsal
 tmesh.consensus.streams.effects → tmesh.legacy.rehearsal: Rehearsal
@@ -321,9 +320,7 @@ tmesh.sheaf → tmesh.legacy.sheaf.linear_algebra: Matrix TOLERANCE
 tmesh.simulation.adversaries.false_ranges → tmesh.simulation.adversaries.false_reports: FLOODS
     flood_reports halve_odometry
 tmesh.simulation.campaigns.chunks: Answer=ChunkReply
-tmesh.simulation.swarm.flights → tmesh.simulation.swarm.motions: MOTIONS
 tmesh.simulation.swarm.result: Estimate=ProvisionalValue
-tmesh.simulation.swarm.site → tmesh.simulation.swarm.sensors: Extra
 tmesh.simulation.swarm.trials → tmesh.simulation.swarm.pose_trials: MapTrial TrailTrial
 tmesh.support.kernel_cache → tmesh.support.locks: POLL
 tmesh.support.kernel_cache → tmesh.support.machine_code: failures log
