@@ -73,7 +73,7 @@ def test_a_node_of_sections_and_its_commands_load_neither_rounds_nor_the_simulat
     loaded = {name for name in modules.split() if name.startswith(unwanted)}
     # The default arithmetic finds frames by the older search, which a node runs once at its start.
     loaded -= {name for name in loaded if name.startswith("tmesh.legacy.frames")}
-    assert loaded == {"tmesh.support.importer", "tmesh.support.old_paths"}
+    assert loaded == set()
 
 
 @simulated

@@ -124,13 +124,13 @@ def push_one_node(reply, arguments):
 @pytest.mark.parametrize(
     ("kernel", "spoil", "subject"),
     [
-        ("core.tuned.align.align", flip_last_bits, "ALIGN"),
-        ("core.tuned.compose.compose", flip_last_bits, "COMPOSE"),
-        ("core.tuned.datapath.execute", flip_last_bits, "MATRIX KRON"),
-        ("core.tuned.pauli_sweeps.run_sweeps", flip_last_bits, "PAULI_SWEEP"),
-        ("core.tuned.spectra.solve", flip_last_bits, "SPECTRA"),
-        ("core.tuned.sweeps.run_sweeps", flip_last_bits, "the sample 'frames'"),
-        ("fusion.sheaf.laplacian._weigh_edges", push_one_node, "the sample 'map'"),
+        ("core.geometry.tuned.align.align", flip_last_bits, "ALIGN"),
+        ("core.geometry.tuned.compose.compose", flip_last_bits, "COMPOSE"),
+        ("core.tensor.tuned.datapath.execute", flip_last_bits, "MATRIX KRON"),
+        ("core.geometry.tuned.pauli_sweeps.run_sweeps", flip_last_bits, "PAULI_SWEEP"),
+        ("core.tensor.tuned.spectra.solve", flip_last_bits, "SPECTRA"),
+        ("core.tensor.tuned.sweeps.run_sweeps", flip_last_bits, "the sample 'frames'"),
+        ("poses.maps.laplacian._weigh_edges", push_one_node, "the sample 'map'"),
     ],
 )
 @simulated

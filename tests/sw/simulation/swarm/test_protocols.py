@@ -37,10 +37,10 @@ def files(tmp_path, monkeypatch):
 
 
 @pytest.mark.slow
-def test_a_run_and_a_campaign_of_sections_load_only_the_table_of_old_paths():
+def test_a_run_and_a_campaign_of_sections_load_nothing_of_legacy():
     done = subprocess.run([sys.executable, "-c", PROGRAM], capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
-    assert done.stdout.splitlines()[-1] == "loaded: tmesh.support.importer tmesh.support.old_paths"
+    assert done.stdout.splitlines()[-1] == "loaded:"
 
 
 @pytest.mark.parametrize(("scenario", "kind"), [(CHOICE, SectionResult), (SMALL, tmesh.Result)])
