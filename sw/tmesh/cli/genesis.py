@@ -70,7 +70,9 @@ def genesis(
         options = {"--output": output, "--faults": faults, "--rules": rules, "--arithmetic": 4}
         given = (word for option in options.items() if option[1] is not None for word in option)
         older = "this swarm has the older arithmetic 1"
-        note_older_design(older, "the tensor engine's", "genesis", *(cards or ()), *given)
+        note_older_design(
+            older, "better frames and the tensor engine", "genesis", *(cards or ()), *given
+        )
     print(
         escape_controls(f"{output}: {len(swarm.members)} members, {swarm.faults} may be Byzantine")
     )

@@ -66,7 +66,8 @@ def verilog(
     else:
         if config is None:
             older = "this is the older engine 'default'"
-            note_older_design(older, "the tensor engine", "verilog", "--config", "ecpix5-tensor")
+            options = "--config", "ecpix5-tensor", "--folder", folder
+            note_older_design(older, "the tensor engine", "verilog", *options)
         written = package.write(config or "default", folder, name, part)
     for path in written:
         print(escape_controls(str(path)))
