@@ -49,6 +49,7 @@ def test_the_install_line_builds_pynq_on_a_board_and_spares_its_notebooks(loader
     notebooks = tmp_path / "home" / "notebooks"
     notebooks.mkdir(parents=True)
     image = os.environ | {"BOARD": "ZCU104", "PYNQ_JUPYTER_NOTEBOOKS": str(notebooks)}
+    image.pop("PYTHONWARNINGS", None)  # `make long` sets it, and PYNQ's own build warns
     build = f"-m pip wheel -q --no-cache-dir --no-deps --use-pep517 pynq=={version('pynq')}"
     command = [*INSTALL_PREFIX.split(), sys.executable, *build.split()]
     subprocess.run(command, env=image, cwd=tmp_path, check=True)
