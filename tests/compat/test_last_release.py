@@ -1,40 +1,61 @@
 """A sample of `make compare`, and the judge of that command on outputs with known losses."""
 
-import copy
-
 import pytest
 
 from tests.compat.beside import compare
+from tests.compat.beside.losses import judge_outputs, list_missing
 from tests.compat.beside.missions import draw_mission
 
 
 @pytest.mark.skipif(not compare.has_release(compare.LAST_RELEASE), reason="the history is missing")
-def test_a_few_missions_keep_the_right_poses_of_the_last_release():
+def test_a_few_missions_keep_the_right_results_of_the_last_release():
     assert compare.main(["--missions", "8"]) == 0
 
 
-MISSION = draw_mission(0, robots=4, liars=0, anchors=True, pauses=False)
+MISSION = draw_mission(0, robots=5, liars=1, anchors=True, pauses=False)
 
 
-def state_truth(times=(30, 40, 50, 60)):
-    ticks = {
-        str(time): {"frame": None, "poses": dict(enumerate(MISSION.truth[time].tolist()))}
-        for time in times
-    }
+def state_truth(times=(30, 40, 50, 60), error=0, level=1, sigma=0.2, suspects=(4,)):
+    """Return an output in which robot 2 has this error along x, this level and this σ."""
+    ticks = {}
+    for time in times:
+        poses = dict(zip("01234", MISSION.truth[time].tolist(), strict=True))
+        poses["2"][0] += error
+        levels = {robot: [1] * 3 for robot in poses} | {"2": level and [level, 1, 1]}
+        ticks[str(time)] = {
+            "frame": None,
+            "poses": poses,
+            "levels": {robot: own for robot, own in levels.items() if own},
+            "sigmas": {robot: [sigma if robot == "2" else 0.2] * 4 for robot in poses},
+            "suspects": suspects,
+        }
     return {"keys": ["results"], "ticks": ticks}
 
 
-@pytest.mark.parametrize(("metres", "lost"), [(0.5, 0), (0.7, 4)])
-def test_a_pose_is_lost_at_twice_the_error_of_a_right_one(metres, lost):
-    new = copy.deepcopy(old := state_truth())
-    for tick in new["ticks"].values():
-        tick["poses"][2][0] += metres
-    loss = compare.judge_outputs(MISSION, old, new)
-    assert (loss.right, loss.lost, loss.is_break) == (16, lost, lost > 0)
-    assert compare.judge_outputs(MISSION, new, old)[:4] == (12, 4, 0, lost)
+@pytest.mark.parametrize(
+    ("changes", "sorts"),
+    [
+        ({"error": 0.5, "level": 2.9}, []),
+        ({"error": 0.7}, ["poses"]),
+        ({"error": 0.2, "level": 0.19}, ["levels"]),
+        ({"level": None}, ["levels"]),
+        ({"level": 3.1}, ["levels"]),
+        ({"error": 0.2, "sigma": 0.04}, ["covariances"]),
+        ({"suspects": [1]}, ["suspects"]),
+    ],
+)
+def test_each_sort_of_result_can_be_lost(changes, sorts):
+    losses = judge_outputs(MISSION, state_truth(), state_truth(**changes))
+    assert {sort: own.lost for sort, own in losses.items() if own.lost} == dict.fromkeys(sorts, 4)
+    assert [sort for sort, own in losses.items() if own.is_break] == sorts
 
 
-def test_a_lost_tick_or_key_is_a_break():
-    loss = compare.judge_outputs(MISSION, state_truth(range(30, 61)), state_truth(range(31, 61)))
-    assert (loss.lost, loss.missing, loss.is_break) == (4, ["30"], True)
-    assert compare.judge_outputs(MISSION, state_truth(), state_truth() | {"keys": []}).is_break
+@pytest.mark.parametrize("narrow", [{"level": 0.1}, {"sigma": 0.05}])
+def test_a_level_that_was_too_narrow_may_grow(narrow):
+    old, new = state_truth(error=0.2, **narrow), state_truth(error=0.2, level=4)
+    assert not judge_outputs(MISSION, old, new)["levels"].lost
+
+
+def test_a_lost_tick_or_key_is_listed():
+    assert list_missing(state_truth(range(30, 61)), state_truth(range(31, 61))) == ["30"]
+    assert list_missing(state_truth(), state_truth() | {"keys": []}) == ["results"]

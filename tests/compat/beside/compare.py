@@ -1,7 +1,8 @@
-"""Runs a release beside the working tree, and fails if that loses right poses, a tick or a key.
+"""Runs a release beside the working tree, and fails if that loses right results, a tick or a key.
 
-Each mission goes through the library or `tmesh fuse`, with default settings. A few poses lie at a
-threshold and change with any bit, so 1 % of all may be lost, and a fifth of one mission's.
+Each mission goes through the library or `tmesh fuse`, with default settings. The results are poses,
+protection levels, covariances and named liars. A few lie at a threshold and change with any bit, so
+1 % of each sort may be lost, and a fifth of one mission's.
 """
 
 import argparse
@@ -13,35 +14,15 @@ import subprocess
 import sys
 import tarfile
 from pathlib import Path
-from typing import NamedTuple
 
-import numpy as np
-
+from tests.compat.beside.losses import SORTS, judge_outputs, list_missing
 from tests.compat.beside.missions import draw_mission
 from tmesh.support.files import cache_folder
 
-LAST_RELEASE = "88a200c2"
+LAST_RELEASE = "ba513708"
 
 HERE = Path(__file__).parent
 ROOT = HERE.parents[2]
-
-#: A pose is right within these metres and radians. It is lost if absent, or twice as far off.
-METRES, RADIANS = 0.3, np.radians(10)
-
-
-class Loss(NamedTuple):
-    """The release's right poses in one mission, and what the working tree lacks and adds."""
-
-    right: int
-    wrong: int  #: the other poses of the release
-    lost: int
-    gained: int
-    missing: list  #: ticks and keys
-
-    @property
-    def is_break(self):
-        """Whether the mission loses too much. A few right poses among wrong ones were luck."""
-        return bool(self.missing) or 5 * self.lost > self.right >= self.wrong
 
 
 def has_release(commit):
@@ -80,80 +61,27 @@ def run_release(commit, seeds):
     return [json.loads(path.read_bytes()) for path in paths.values()]
 
 
-def measure_errors(mission, output):
-    """Return each honest pose's error by tick and robot, in multiples of what is right."""
-    errors = {}
-    for time, tick in output["ticks"].items():
-        poses = {int(robot): np.array(pose) for robot, pose in tick["poses"].items()}
-        robots, frame = [robot for robot in poses if robot in mission.honest], tick["frame"]
-        if len(robots) < (1 if frame is None else 2):
-            continue
-        estimated = np.array([poses[robot] for robot in robots])
-        true = mission.look_up(mission.truth, float(time))[robots]
-        if frame is not None:
-            # A robot's odometry drifts, so only its own pose tells whether that frame is meant.
-            own = mission.look_up(mission.odometry, float(time))[frame]
-            if (
-                frame in poses
-                and np.linalg.norm(poses[frame][:2] - own[:2] / mission.traits["scale"]) > 1
-            ):
-                continue
-            estimated = align_poses(estimated, true)
-        metres = np.linalg.norm((estimated - true)[:, :3], axis=1)
-        radians = abs(np.angle(np.exp(1j * (estimated - true)[:, 3])))
-        for robot, error in zip(
-            robots, np.maximum(metres / METRES, radians / RADIANS), strict=True
-        ):
-            errors[time, robot] = error
-    return errors
-
-
-def align_poses(estimated, true):
-    """Rotate the `estimated` poses about z and shift them onto the `true` positions."""
-    a, b = ((poses - poses.mean(axis=0))[:, :2] @ [1, 1j] for poses in (estimated, true))
-    angle = np.angle(b @ a.conj())
-    level = a * np.exp(1j * angle)
-    moved = np.column_stack([level.real, level.imag, estimated[:, 2] - estimated[:, 2].mean()])
-    return np.column_stack([moved + true[:, :3].mean(axis=0), estimated[:, 3] + angle])
-
-
-def judge_outputs(mission, old, new):
-    before, after = measure_errors(mission, old), measure_errors(mission, new)
-
-    def count_lost(before, after):
-        return sum(error < 1 and after.get(key, np.inf) > 2 for key, error in before.items())
-
-    missing = [key for part in ("ticks", "keys") for key in old[part] if key not in new[part]]
-    if not any(tick["poses"] for tick in new["ticks"].values()):  # those count as lost poses
-        missing = [key for key in missing if not key.startswith("value.")]
-    right = sum(error < 1 for error in before.values())
-    lost, gained = count_lost(before, after), count_lost(after, before)
-    return Loss(right, len(before) - right, lost, gained, missing)
-
-
 def compare_outputs(seeds, old, new):
     """Print the missions that break and the totals, and tell whether the `new` outputs pass."""
-    missions = [draw_mission(seed) for seed in seeds]
-    losses = [judge_outputs(*each) for each in zip(missions, old, new, strict=True)]
-    for seed, mission, loss in zip(seeds, missions, losses, strict=True):
-        if loss.is_break:
+    losses, breaks = [], 0
+    for seed, *outputs in zip(seeds, old, new, strict=True):
+        losses.append(judge_outputs(mission := draw_mission(seed), *outputs))
+        broken = [(sort, loss) for sort, loss in losses[-1].items() if loss.is_break]
+        lacks = [f"{loss.lost} of {loss.right} {sort}" for sort, loss in broken]
+        if lacks := lacks + list_missing(*outputs):
             traits = ", ".join(f"{key} {value}" for key, value in mission.traits.items() if value)
-            lacks = f", and lacks {', '.join(loss.missing)}" * bool(loss.missing)
-            print(f"  seed {seed} loses {loss.lost} of {loss.right} poses{lacks}: {traits}")
-    right, _, lost, gained = (sum(loss[n] for loss in losses) for n in range(4))
-    breaks, share = sum(loss.is_break for loss in losses), lost / max(right, 1)
-    print(f"  of {right:,} right poses, {lost:,} are lost ({share:.2%}); {gained:,} are new")
-    wrong = [
-        sum(
-            error > 2
-            for each in zip(missions, outputs, strict=True)
-            for error in measure_errors(*each).values()
+            print(f"  seed {seed} loses {', '.join(lacks)}: {traits}")
+            breaks += 1
+    shares = []
+    for sort in SORTS:
+        right, wrong, lost, gained, now = map(sum, zip(*(own[sort] for own in losses), strict=True))
+        shares.append(lost / max(right, 1))
+        print(
+            f"  of {right:,} right {sort}, {lost:,} are lost ({shares[-1]:.2%}); "
+            f"{gained:,} are new; {now:,} are wrong, against {wrong:,}"
         )
-        for outputs in (old, new)
-    ]
-    print(f"  {wrong[1]:,} poses are twice as far off as a right one, against {wrong[0]:,}")
     print(f"  of {len(seeds):,} missions, {breaks:,} lose over a fifth, a tick or a key")
-    return not breaks and share < 0.01
+    return not breaks and max(shares) < 0.01
 
 
 def main(arguments=None):

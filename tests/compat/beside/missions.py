@@ -58,21 +58,38 @@ def draw_traits(rng):
     }
 
 
+def draw_hardships(traits, rng):
+    """Draw the traits that strain levels and suspects. They may replace some of the `traits`."""
+    drawn = {"aside": 0, "early": rng.random() < 0.3, "jitter": 0.003 * (rng.random() < 0.1)}
+    if (share := rng.random()) < 0.15:  # so many anchors stand on one side
+        drawn |= {"anchors": True, "aside": int(rng.integers(2, 4)) + traits["flies"]}
+        drawn |= {"robots": int(rng.choice([2, 2, 3, 4])), "spacing": 3, "liars": 0, "lie": ""}
+        drawn |= {"offset": float(rng.choice([-0.5, 0.7, 1])), "pace": traits["pace"] / 2}
+    elif share < 0.22:
+        drawn |= {"anchors": True, "flies": True, "heights": False}
+    elif share < 0.37:
+        drawn |= {"lie": "creeping ranges", "liars": (traits["robots"] - 1) // 3}
+    return drawn
+
+
 def draw_mission(seed, **stated):
     """Draw a mission. The `stated` traits replace the drawn ones."""
     rng = np.random.default_rng(seed)
-    traits = draw_traits(rng) | stated
+    traits = draw_traits(rng)
+    traits |= draw_hardships(traits, np.random.default_rng([seed, 1])) | stated
     times = progress = np.arange(SECONDS + 1.0)
     if traits["pauses"]:
         times = np.concatenate([times[: PARKING + 2], times[PARKING:] + PAUSE])
         progress = np.minimum(times, PARKING) + np.maximum(times - PARKING - PAUSE, 0)
     truth = draw_paths(traits, progress, rng)
     anchors = {}
-    for n in range(4 * traits["anchors"]):
-        place = (3 + 1.5 * traits["spacing"]) * np.exp(1j * (1.57 * n + rng.uniform(0, 0.8)))
+    for n in range((traits["aside"] or 4) * traits["anchors"]):
+        angle = (1.57 * n + rng.uniform(0, 0.8)) / (traits["aside"] or 1)
+        place = (3 + (0.3 if traits["aside"] else 1.5) * traits["spacing"]) * np.exp(1j * angle)
         anchors[f"A{n}"] = [place.real, place.imag, 6.0 * (n % 2) * traits["flies"]]
     odometry = integrate_odometry(traits, truth, rng)
     rows = list(measure_paths(traits, times, truth, anchors, rng))
+    odometry[..., 2] += rng.normal(0, traits["jitter"], odometry.shape[:2])
     return Mission(traits, times, truth, odometry, anchors, rows)
 
 
@@ -111,7 +128,7 @@ def integrate_odometry(traits, truth, rng):
 
 def measure_paths(traits, times, truth, anchors, rng):
     robots = range(traits["robots"])
-    lengthened = robots[len(robots) - traits["liars"] * (traits["lie"] == "long ranges") :]
+    liars = robots[len(robots) - traits["liars"] :]
     for (time, poses), robot in itertools.product(zip(times, truth, strict=True), robots):
         if traits["heights"]:
             yield time, robot, None, [poses[robot, 2] + rng.normal(0, 0.05)]
@@ -120,8 +137,11 @@ def measure_paths(traits, times, truth, anchors, rng):
                 continue
             ray = point - poses[robot, :3]
             metres = np.linalg.norm(ray) + rng.normal(traits["offset"], traits["noise"])
-            if robot in lengthened or target in lengthened:
+            lie = traits["lie"] * (robot in liars or target in liars)
+            if lie == "long ranges":
                 metres += 2 + np.sin(time / 5)
+            elif lie == "creeping ranges" and target in robots:
+                metres += 0.07 * np.clip(time - 30, 0, 30) * (-1) ** (robot + target)
             yield time, robot, target, [abs(metres)]
             if traits["sightings"] and target in robots and time % 3 == 0:
                 seen = (ray[:2] @ [1, 1j]) * np.exp(-1j * poses[robot, 3])

@@ -1,7 +1,8 @@
-"""Two programs with default settings, which run with any release from a4464efa on.
+"""Two programs with default settings, which run with any release from 88a200c2 on.
 
 As a script, this fuses the missions of the given seeds, and prints a line of JSON for each. That
-has the `keys` of the output, and for each tick the robot whose `frame` it uses, and the `poses`.
+has the `keys` of the output. For each tick, it has the robot whose `frame` is used, the `suspects`,
+and by robot the `poses`, their `sigmas` and their `levels`, in metres and radians.
 """
 
 import contextlib
@@ -22,7 +23,7 @@ from tmesh.cli.main import main
 def run_program(mission):
     """Return the output of the mission's program, as JSON has it."""
     call = call_command if mission.traits["command"] else call_library
-    return json.loads(json.dumps(call(mission)))
+    return json.loads(json.dumps(call(mission)), parse_float=lambda text: round(float(text), 5))
 
 
 def call_library(mission):
@@ -41,16 +42,36 @@ def call_library(mission):
                 trails[robot].add_range(time, target, *numbers)
             else:
                 trails[robot].add_sighting(time, target, numbers)
-        if time >= 30 and time % 5 == 0:
-            fused, frame = tmesh.fuse(trails, previous=fused), None
-            if (value := fused.value) and value.poses and not value.anchored:
-                value = value.in_odometry_of(frame := min(value.poses))
-            poses = {
-                robot: [*pose.translation, measure_yaw(pose.rotation)]
-                for robot, pose in (value.poses if value else {}).items()
-            }
-            ticks[time] = {"frame": frame, "poses": poses}
+        if time >= (10 if mission.traits["early"] else 30) and time % 5 == 0:
+            fused = tmesh.fuse(trails, previous=fused)
+            ticks[time] = describe_map(fused.value)
     return {"keys": [], "ticks": ticks}
+
+
+def describe_map(value):
+    tick = {"frame": None, "poses": {}, "sigmas": {}, "levels": {}, "suspects": []}
+    if not value:
+        return tick
+    if value.poses and not value.anchored:
+        tick["frame"] = min(value.poses)
+        value = value.in_odometry_of(tick["frame"])
+    for robot, pose in value.poses.items():
+        tick["poses"][robot] = [*pose.translation, measure_yaw(pose.rotation)]
+        tick["sigmas"][robot] = [*np.sqrt(value.covariances[robot].diagonal())]
+    return tick | {"levels": value.protection, "suspects": value.suspects}
+
+
+def describe_record(result):
+    tick, value = describe_map(None), result["value"] or {}
+    for name, (*metres, degrees) in result["deviations"].items():
+        robot, pose = int(name[1:]), value["agents"][name]
+        yaw = measure_yaw(Rotation.from_quat(pose[3:], scalar_first=True))
+        tick["poses"][robot] = [*pose[:3], yaw]
+        tick["sigmas"][robot] = [*metres, np.radians(degrees)]
+        if level := value["protection"].get(name):
+            tick["levels"][robot] = [level[key] for key in ("horizontal", "vertical", "heading")]
+    tick["suspects"] = [int(name[1:]) for name in value.get("suspects", ())]
+    return tick | {"frame": int(result["frame"][1:]) if result["frame"] else None}
 
 
 def call_command(mission):
@@ -62,14 +83,8 @@ def call_command(mission):
         document = json.loads(Path("out.json").read_bytes())
     keys, ticks = document.keys() - {"calibration"}, {}  # that one depends on the log
     for result in document["results"]:
-        agents, poses = (result["value"] or {}).get("agents", {}), {}
         keys |= {*result, *(f"value.{key}" for key in result["value"] or ())}
-        for name, pose in agents.items():
-            if len(pose or ()) == 7:
-                yaw = measure_yaw(Rotation.from_quat(pose[3:], scalar_first=True))
-                poses[int(name[1:])] = [*pose[:3], yaw]
-        frame = int(result["frame"][1:]) if result["frame"] else None
-        ticks[float(result["group"]["time"])] = {"frame": frame, "poses": poses}
+        ticks[float(result["group"]["time"])] = describe_record(result)
     return {"keys": sorted(keys), "ticks": ticks}
 
 
