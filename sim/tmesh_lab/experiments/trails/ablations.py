@@ -88,6 +88,10 @@ ABLATIONS: dict[str, tuple[dict[str, Any], str]] = {
     "a free z while a flat swarm unfolds": (_change_search(flattening=(1, 1)), FLAT),
     "the edges' weight g": (_change_phases(link_widths=(3e4, 3e4)), "7 blocked"),
     "silencing": ({"blames": 99}, "5 of 16 shrink"),
+    "withholding disputed robots": (
+        {"integrity.checks.find_backing": lambda graph, *_: (graph.group & False, False)},
+        "5 of 16 fold",
+    ),
     "trying the mirror image": (
         {"solver.bodies.Bodies.mirror_poses": lambda _, poses: poses},
         "7 level, one upside down",
@@ -161,6 +165,7 @@ SWARMS = {
     "2 of 7 distant": SwarmSetup(7, 2, {}, 2, DISTANT),
     "2 of 7 boasting": SwarmSetup(7, 2, {}, 2, BOASTING),
     "2 of 7 sighting": SwarmSetup(7, 2, {}, 2, SIGHTING),
+    "5 of 16 fold": SwarmSetup(16, 5, {}, 5, "fold"),
     "5 of 16 shrink": SwarmSetup(16, 5, {}, 5, "shrink"),
 }
 

@@ -6,12 +6,11 @@ from typing import Any
 
 import numpy as np
 
-from tmesh.core.numeric import BoolArray, FloatArray, IntArray
-from tmesh.core.relax.commands import HEADING
+from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.fusion.kind import Diagnostics
 from tmesh.poses.maps.atlas import MAX_LANDMARKS
 from tmesh.poses.maps.sightings import Key
-from tmesh.poses.trails.graph.poses import FULL_TURN, round_angle
+from tmesh.poses.trails.graph.poses import FULL_TURN, XYZ, round_angles
 from tmesh.poses.trails.graph.ranks import find_median
 from tmesh.poses.trails.integrity.anchoring import list_spoofed
 from tmesh.poses.trails.integrity.checks import name_reasons
@@ -19,7 +18,6 @@ from tmesh.poses.trails.integrity.estimate import SwarmEstimate
 from tmesh.poses.trails.messages.encoded_map import (
     MAX_COORDINATE,
     SAMPLE_STEPS,
-    TRIANGLE,
     TURN,
     Chart,
     Fix,
@@ -27,10 +25,10 @@ from tmesh.poses.trails.messages.encoded_map import (
     Reason,
 )
 from tmesh.poses.trails.messages.report import MILLI
-from tmesh.support.compiled import compiled
 
 #: No checkpoint holds a subfilter nearly as many metres away, and a heading errs by a half turn.
 _MAX_LEVELS = 4e6, 4e6, np.pi
+_UPPER = np.triu_indices(4)
 
 
 def round_estimate(
@@ -81,9 +79,10 @@ def _round_positions(estimate: SwarmEstimate) -> dict[Key, tuple[tuple[int, ...]
     """Return the millimetres and the support of the robots, and of the best supported landmarks."""
     graph, window, granted = estimate.graph, estimate.graph.window, estimate.grants.has_position
     origin, kept = graph.origin * (estimate.anchored or estimate.tracked), estimate.fit.kept
-    x, y, z, support = _round_places(
-        estimate.poses, origin, graph.ends, kept, window.robots
-    ).tolist()
+    millimetres = np.rint(estimate.poses[:, XYZ, 0] * MILLI) + origin
+    x, y, z = millimetres.clip(-MAX_COORDINATE, MAX_COORDINATE).astype(np.int64).T.tolist()
+    among_robots = graph.count_edges(kept & (graph.ends[:, 1] < window.robots))
+    support = np.where(window.is_robot, among_robots, graph.count_edges(kept)).tolist()
     nodes = granted.nonzero()[0].tolist()
     if len(landmarks := nodes[bisect.bisect_left(nodes, window.robots) :]) > MAX_LANDMARKS:
         best = sorted(landmarks, key=lambda node: -support[node])[:MAX_LANDMARKS]
@@ -94,69 +93,22 @@ def _round_positions(estimate: SwarmEstimate) -> dict[Key, tuple[tuple[int, ...]
 def _round_fixes(estimate: SwarmEstimate) -> dict[int, Fix]:
     window, robots, fixes = estimate.graph.window, estimate.grants.has_pose.nonzero()[0], {}
     levels = np.zeros((window.nodes, 3)) if estimate.levels is None else estimate.levels
-    triangles, samples = _round_errors(robots, estimate.covariances, estimate.samples)
-    odometry, levels = _round_bounds(robots, estimate.poses, window.latest, levels)
-    rows = zip(
-        robots.tolist(),
-        odometry.tolist(),
-        triangles.tolist(),
-        samples,
-        levels.tolist(),
-        strict=True,
-    )
-    for robot, (heading, x, y, z, time), triangle, steps, own in rows:
-        report = window.reports[robot]
-        (dx, dy, dz, turn), protection = report.jump, ProtectionLevel._make(own) if own[0] else None
-        pose = (heading + turn) % TURN, (x + dx, y + dy, z + dz), report.orientation
-        fixes[window.agents[robot]] = Fix(*pose, tuple(triangle), time, steps.tobytes(), protection)
+    bounds = np.minimum(np.ceil(levels * MILLI) / MILLI, _MAX_LEVELS).tolist()
+    headings = (round_angles(estimate.poses[..., 0]) * (TURN // FULL_TURN)).tolist()
+    points, times = window.latest["odometry"].tolist(), window.latest["time"].tolist()
+    triangles, samples = _round_errors(estimate.covariances[robots], estimate.samples[robots])
+    for robot, triangle, steps in zip(robots.tolist(), triangles.tolist(), samples, strict=True):
+        report, (x, y, z) = window.reports[robot], points[robot]
+        dx, dy, dz, turn = report.jump
+        pose = (headings[robot] + turn) % TURN, (x + dx, y + dy, z + dz), report.orientation
+        protection = ProtectionLevel._make(bounds[robot]) if bounds[robot][0] > 0 else None
+        fix = Fix(*pose, tuple(triangle), times[robot], steps.tobytes(), protection)
+        fixes[window.agents[robot]] = fix
     return fixes
 
 
-@compiled
-def _round_places(
-    poses: FloatArray, origin: IntArray, ends: IntArray, kept: BoolArray, robots: int
-) -> IntArray:
-    """Return (4, nodes): x, y and z in millimetres, and the `kept` edges to robots."""
-    places = np.zeros((4, len(poses)), np.int64)
-    for node in range(len(poses)):
-        for axis in range(3):
-            millimetres = np.rint(poses[node, axis, 0] * MILLI) + origin[axis]
-            places[axis, node] = min(max(millimetres, -MAX_COORDINATE), MAX_COORDINATE)
-    for edge in range(len(ends)):
-        places[3, ends[edge, 0]] += kept[edge] and ends[edge, 1] < robots
-        places[3, ends[edge, 1]] += kept[edge]
-    return places
-
-
-@compiled
-def _round_errors(
-    robots: IntArray, covariances: FloatArray, samples: FloatArray
-) -> tuple[Any, Any]:
+def _round_errors(covariances: FloatArray, samples: FloatArray) -> tuple[Any, Any]:
     """Return each robot's upper triangle as float32, and its samples in steps of its σ."""
-    triangles = np.empty((len(robots), 10), np.float32)
-    steps = np.empty((len(robots), 4, samples.shape[2]), np.int8)
-    for n in range(len(robots)):
-        own = covariances[robots[n]]
-        for i in range(4):
-            for j in range(i, 4):  # adding zero removes the sign of a zero
-                triangles[n, TRIANGLE[i][j]] = np.float32(own[i, j]) + np.float32(0)
-            scale = SAMPLE_STEPS / max(np.sqrt(own[i, i]), 1e-30)
-            for h in range(samples.shape[2]):
-                steps[n, i, h] = np.rint(samples[robots[n], i, h] * scale)
-    return triangles, steps
-
-
-@compiled
-def _round_bounds(
-    robots: IntArray, poses: FloatArray, latest: Any, levels: FloatArray
-) -> tuple[IntArray, FloatArray]:
-    """Return each robot's heading, odometry and time, and its levels rounded up, or zeros."""
-    odometry, rounded = np.empty((len(robots), 5), np.int64), np.zeros((len(robots), 3))
-    for n in range(len(robots)):
-        robot, heading = robots[n], round_angle(poses[robots[n], HEADING, 0])
-        odometry[n, 0], odometry[n, 4] = heading * (TURN // FULL_TURN), latest[robot].time
-        for k in range(3):
-            odometry[n, 1 + k] = latest[robot].odometry[k]
-            if levels[robot, 0] > 0:
-                rounded[n, k] = min(np.ceil(levels[robot, k] * MILLI) / MILLI, _MAX_LEVELS[k])
-    return odometry, rounded
+    triangles = covariances[:, *_UPPER].astype(np.float32) + 0  # a zero thus loses its sign
+    scales = SAMPLE_STEPS / np.maximum(np.sqrt(covariances.diagonal(axis1=1, axis2=2)), 1e-30)
+    return triangles, np.rint(samples * scales[..., None]).astype(np.int8)

@@ -86,6 +86,14 @@ def test_creeping_liars_make_no_honest_drone_a_suspect(seed: int) -> None:
     assert {*itertools.chain(*result.logbook.suspects.values())} <= {6, 7}
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("lie", ["scatter", "fast-shrink"])
+def test_a_mission_names_plain_liars_and_no_other_drone(lie: str) -> None:
+    changes = {"device": "model", "byzantine": {lie: [6, 7]}, "partitions": [], "reboots": []}
+    result = tmesh.run(Scenario.shipped("mission").varied(**changes))
+    assert {*itertools.chain(*result.logbook.suspects.values())} == {6, 7}
+
+
 def test_the_shipped_mission_keeps_track_through_all_its_events() -> None:
     scenario = Scenario.shipped("mission").varied(device="model")
     result, [cut], [off] = tmesh.run(scenario), scenario.partitions, scenario.reboots

@@ -58,6 +58,8 @@ def acquire_poses(
     # The allowance for an offset widens the covariances, but must withhold no pose.
     offset = float(find_median(graph.window.noise["bias"]))
     judged = widen_hypotheses(graph, fit.kept, poses, 0.0, params)
+    if graph.window.noise["bias"].any():
+        poses = Bodies(graph, fit.kept, 1, params).add_offsets(poses, core)
     poses = widen_hypotheses(graph, fit.kept, poses, offset, params)
     displacement = (
         follow_gps_errors(graph, graph.residuals_of(fit.kept), poses) if anchored else None

@@ -43,7 +43,9 @@ def thin_residuals(
     Each edge keeps evenly spaced residuals of each sort, and its newest. So a sighting keeps all
     its axes or none. A range between two robots costs each a half.
     """
-    authors, partners, halves = _charge_robots(residuals.table, counted, len(members))
+    authors, others = residuals.find_authors(len(members)), residuals.ends[1]
+    partners = np.where(residuals.planar | (others >= len(members)), authors, others)
+    halves = np.bincount(np.append(authors[counted], partners[counted]), minlength=len(members))
     if halves.max() <= 2 * params.min_rows:
         return counted
     quota = max(_find_quota(halves[members], faults, params.row_slack), 2 * params.min_rows)
@@ -119,19 +121,3 @@ def _mark_usable(
             variance += (noise[i].bias * noise[i].bias + bias * bias) * (residual.source == RANGE)
             usable[n] &= variance <= max(least, limit * limit)
     return usable
-
-
-@compiled
-def _charge_robots(
-    residuals: Any, counted: BoolArray, robots: int
-) -> tuple[IntArray, IntArray, IntArray]:
-    """Return the robots that pay for both halves of each residual, and each one's halves."""
-    authors, partners = np.empty(len(residuals), np.int64), np.empty(len(residuals), np.int64)
-    halves = np.zeros(robots, np.int64)
-    for n in range(len(residuals)):
-        i, j = residuals[n].ends[0], residuals[n].ends[1]
-        authors[n] = i if i < robots else j
-        partners[n] = j if residuals[n].source == RANGE and j < robots else authors[n]
-        halves[authors[n]] += counted[n]
-        halves[partners[n]] += counted[n]
-    return authors, partners, halves

@@ -163,6 +163,12 @@ class Window:
             marked[self.index[agent]] = True
         return marked
 
+    @property
+    def is_floating(self) -> BoolArray:
+        """Whether each node is a flying robot that measures neither its height nor its position."""
+        is_measured = (self.trails["heights"] > 0) | (self.trails["positions"] > 0)
+        return np.asarray(self.is_robot & ~(self.grounded | is_measured))
+
     def join_column(self, field: str) -> IntArray:
         """Join one array of all reports, which are contiguous, into a flat one."""
         arrays = map(operator.attrgetter(field), self.reports)
@@ -187,11 +193,11 @@ class Window:
         )
 
     def apply_scales(self, errors: FloatArray) -> "Window":
-        """Return the window with each robot's trail stretched by 1 plus its entry in `errors`."""
+        """Return the window with each trail stretched by 1 plus its `errors` (robots, 1 or 3)."""
         if not np.count_nonzero(errors):
             return self
         keyframes = join_tables(self.keyframes).reshape(self.keyframes.shape)
-        growth = keyframes["point"][: self.robots] * errors[:, None, None]
+        growth = keyframes["point"][: self.robots] * errors[:, None]
         keyframes["point"][: self.robots] += growth
         keyframes["antenna"][: self.robots] += growth
         return self._replace(keyframes=keyframes)

@@ -7,8 +7,13 @@ from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.core.relax.commands import HEADING, X, Y, Z
 from tmesh.poses.trails.graph.factor_graph import FactorGraph
 from tmesh.poses.trails.graph.parameters import GraphParams
-from tmesh.poses.trails.graph.poses import rotate, round_poses, to_angle
-from tmesh.poses.trails.graph.ranks import select_supported, sort_columns
+from tmesh.poses.trails.graph.poses import XYZ, rotate, round_poses, to_angle
+from tmesh.poses.trails.graph.ranks import (
+    find_median,
+    find_upper_median,
+    select_supported,
+    sort_columns,
+)
 from tmesh.support.compiled import compiled, inlined
 
 #: A node's strain is measured against at most this many others: in a search, where many nodes may
@@ -48,7 +53,9 @@ def keep_gauge(
 ) -> None:
     """Do `remove_gauge` in place for a tick, without liars whose long levers would decide it."""
     if len(nodes := members.nonzero()[0]) > 1:
-        near = _list_near(states, nodes, graph.length, float(params.reach_ratio))
+        points = states[nodes, XYZ, 0]
+        extents = np.abs(points - find_median(points)).max(axis=1)
+        near = nodes[extents <= params.reach_ratio * max(find_upper_median(extents), graph.length)]
         weights = _weigh_members(states, near, graph.sigma, _TICK_REFERENCES)
         align_in_place(states, states[..., :1].copy(), weights)
 
@@ -129,20 +136,3 @@ def _weigh_members(poses: FloatArray, members: IntArray, least: float, most: int
 def _relate_positions(own: FloatArray, other: FloatArray, h: int) -> tuple[float, float]:
     x, y = own[X, h] - other[X, h], own[Y, h] - other[Y, h]
     return np.sqrt(x * x + y * y), own[Z, h] - other[Z, h]
-
-
-@compiled
-def _list_near(states: FloatArray, members: IntArray, length: float, ratio: float) -> IntArray:
-    """List the `members` within `ratio` times the usual distance from their median."""
-    extents, ranked, count = np.zeros(len(members)), np.empty(len(members)), len(members)
-    for axis in range(3):
-        for n in range(count):
-            ranked[n] = states[members[n], axis, 0]
-        middle = select_supported(ranked, count, count // 2)
-        for n in range(count):
-            ranked[n] = extents[n] = max(extents[n], abs(states[members[n], axis, 0] - middle))
-    reach = ratio * max(select_supported(ranked, count, (count - 1) // 2), length)
-    near, size = np.empty(count, np.int64), 0
-    for n in range(count):
-        near[size], size = members[n], size + (extents[n] <= reach)
-    return near[:size]

@@ -39,6 +39,17 @@ def check_subfilters(edges: Table, active: BoolArray, params: IntegrityParams) -
     return BankCheck(active, *_judge_subfilters(edges, active, limit, float(params.max_long)))
 
 
+def mark_cleared(edges: Table, check: BankCheck) -> BoolArray:
+    """Mark the nodes that the subfilter with the least residuals trusts and fits.
+
+    A victim's edges fail in a map that liars have dragged, but not in the clean subfilter.
+    """
+    used = check.active[edges["ends"], 1:].all(axis=1)
+    squares = (np.square(edges["residuals"], dtype=np.int64) * used).sum(axis=0)
+    means = (squares + 1) / (used.sum(axis=0) + 1e-9)
+    return np.asarray((check.active & check.vouching)[:, 1 + means.argmin()])
+
+
 @compiled
 def _count_marks(edges: Any, active: BoolArray, limit: int) -> tuple[IntArray, IntArray]:
     counts, degrees = np.zeros(active.shape, np.int64), np.zeros(len(active), np.int64)

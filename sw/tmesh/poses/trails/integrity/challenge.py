@@ -12,7 +12,7 @@ from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.core.relax.commands import BIAS, HEADING, HYPOTHESES, Y, Z
 from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.sheaf.motions import sum_all
-from tmesh.poses.trails.graph.factor_graph import FactorGraph
+from tmesh.poses.trails.graph.factor_graph import FactorGraph, build_factor_graph
 from tmesh.poses.trails.graph.groups import mark_largest_group
 from tmesh.poses.trails.graph.poses import FULL_TURN, XYZ, square_distances
 from tmesh.poses.trails.graph.ranks import find_median
@@ -21,6 +21,9 @@ from tmesh.poses.trails.integrity.alignment import align_states
 from tmesh.poses.trails.integrity.parameters import IntegrityParams
 from tmesh.poses.trails.integrity.spread import get_limits
 from tmesh.poses.trails.solver.bodies import Bodies
+
+#: The errors of scale that turn a trail upside down.
+_FLIP = 0, 0, -2
 
 
 class Challenge:
@@ -78,6 +81,31 @@ class Challenge:
             for each in (poses, self._rigid.mirror_poses(poses))
         )
         return bool((mirrored > own + self._params.margin).all())
+
+    def fits_upside_down(self, poses: FloatArray) -> bool:
+        """Tell whether the swarm also fits a subfilter upside down if its odometry is, too.
+
+        Anchors in no plane, sightings and measured heights refute that image.
+        """
+        graph, params, flying = self._graph, self._params, self._graph.window.is_floating
+        if not flying.any():
+            return False
+        has_reference = graph.known.nodes.any() or graph.window.grounded.any()
+        if not (has_reference or graph.residuals.planar.any()):
+            return True
+        flipped = graph.window.apply_scales(np.where(flying[: graph.window.robots, None], _FLIP, 0))
+        image = build_factor_graph(flipped, graph.known, params)
+        if not np.array_equal(image.ends, graph.ends):
+            return True
+        bodies = Bodies(image, self._edges, 1, params)
+        start = bodies.mirror_poses(poses)
+        found, losses = bodies.relax(start, [self._restart], self._core, self._silent)
+        costs = self._sum_costs(losses) - self._sum_costs(self._descend(poses)[1])
+        # An image that has slid half of the way back is refuted. A common shift does not count.
+        rises = (np.array([found, start]) - poses)[:, :, Z]
+        active = graph.group[:, None] & ~self._silent
+        left, whole = sum(own.max(axis=1, initial=-NEVER, where=active) for own in (rises, -rises))
+        return bool(((costs <= params.margin) & (2 * left >= whole)).any())
 
     def list_two_sided(self, poses: FloatArray, newcomers: IntArray) -> IntArray:
         """List the `newcomers` that also fit on the far side of their neighbours, but for g edges.

@@ -7,13 +7,15 @@ from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.core.relax.commands import HEADING, Z
 from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.poses.trails.graph.factor_graph import FactorGraph
-from tmesh.poses.trails.graph.poses import RADIAN, XYZ, move_into
+from tmesh.poses.trails.graph.poses import RADIAN, XYZ, move_into, subtract_states
 from tmesh.poses.trails.graph.ranks import find_median
+from tmesh.poses.trails.graph.window import Window
 from tmesh.poses.trails.integrity.estimate import Grants
 from tmesh.poses.trails.integrity.gps_errors import displace_points
 from tmesh.poses.trails.integrity.parameters import IntegrityParams
 from tmesh.poses.trails.integrity.spread import estimate_covariances, sample_errors
 from tmesh.poses.trails.integrity.widening import widen_heights
+from tmesh.poses.trails.solver.biases import project_offsets
 
 #: A heading's error comes from the drift, so precise measurements do not narrow it.
 _LEAST_MISFITS = np.array([[0.0], [0.0], [0.0], [1.0]])
@@ -39,13 +41,16 @@ def sample_acquired_errors(
 
     Only an anchored map has a `displacement`. Its errors count against the shared frame.
     """
-    window, nodes = graph.window, np.arange(graph.window.nodes)
     samples = _sample_errors(graph, poses, np.sqrt(misfit), displacement)
-    # A heading is the mean of its newest body, and has drifted since. No hypothesis shows that.
-    middle, drift = window.newest - window.lengths // (2 * params.pieces), window.yaw_drift
-    unseen = np.tile(_estimate_rounding(graph), (window.nodes, 1, 1))
-    unseen[:, HEADING, HEADING] += drift[nodes, window.newest] - drift[nodes, middle]
+    unseen = np.tile(_estimate_rounding(graph), (graph.window.nodes, 1, 1))
+    unseen[:, HEADING, HEADING] += measure_unseen_yaw(graph.window, params.pieces)
     return estimate_covariances(samples) + misfit * unseen, samples
+
+
+def measure_unseen_yaw(window: Window, pieces: int) -> FloatArray:
+    """Return the variance of each heading's drift since the middle of its trail's newest piece."""
+    nodes, middle = np.arange(window.nodes), window.newest - window.lengths // (2 * pieces)
+    return np.asarray(window.yaw_drift[nodes, window.newest] - window.yaw_drift[nodes, middle])
 
 
 def sample_tracked_errors(
@@ -69,10 +74,13 @@ def sample_tracked_errors(
 def _sample_errors(
     graph: FactorGraph, poses: FloatArray, factors: FloatArray, displacement: FloatArray | None
 ) -> FloatArray:
-    if displacement is None:
-        return sample_errors(poses) * factors
-    poses = move_into(poses, poses[graph.window.frame])
-    lasting = displace_points(displacement, poses[:, XYZ, 0])
+    lasting = np.zeros(1)
+    if displacement is not None:
+        poses = move_into(poses, poses[graph.window.frame])
+        lasting = displace_points(displacement, poses[:, XYZ, 0])
+    if graph.window.noise["bias"].any():  # precise ranges do not narrow an offset's error
+        shifted = sample_errors(project_offsets(subtract_states(poses, poses[..., :1])))
+        lasting = lasting + shifted * np.maximum(1 - factors, 0)
     return sample_errors(poses) * factors + lasting
 
 

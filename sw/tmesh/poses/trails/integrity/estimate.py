@@ -4,9 +4,11 @@ import dataclasses
 from typing import NamedTuple
 
 from tmesh.core.numeric import BoolArray, FloatArray
+from tmesh.core.relax.commands import HEADING
 from tmesh.poses.maps.sightings import Key
 from tmesh.poses.trails.graph.factor_graph import FactorGraph
 from tmesh.poses.trails.integrity.outliers import GraphFit
+from tmesh.poses.trails.integrity.spread import estimate_covariances
 from tmesh.poses.trails.messages.encoded_map import Reason
 
 
@@ -43,3 +45,8 @@ class SwarmEstimate:
     def posed(self) -> set[int]:
         """The agents that get a pose."""
         return set(self.graph.window.name_robots(self.grants.has_pose))
+
+    @property
+    def unseen_yaw(self) -> FloatArray:
+        """The part of each heading's variance that the samples lack."""
+        return (self.covariances - estimate_covariances(self.samples))[:, HEADING, HEADING]

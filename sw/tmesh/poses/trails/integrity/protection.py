@@ -165,10 +165,8 @@ def _bound_errors(
             bound, farthest, usual = -1.0, 0.0, np.inf
             for h in range(1, HYPOTHESES):
                 if counting[n, h]:
-                    square, variance = (
-                        squares[n, level, h],
-                        max(noise[n, level, h], variances[level]),
-                    )
+                    square = squares[n, level, h]
+                    variance = max(noise[n, level, h], variances[level])
                     bound = max(bound, np.sqrt(square) + multiples[level] * np.sqrt(variance))
                     farthest, usual = max(farthest, square), min(usual, variance)
             levels[n, level] = bound if bound >= 0 else np.nan

@@ -70,7 +70,7 @@ NODE = np.dtype(
         ("peaks", "<f2", (3, SUBFILTERS)),
         # Its squared corrections over the expected ones, smoothed, in thousandths
         ("surprise", "<u2"),
-        # How far a wall may have moved it. The frame's counts the checkpoints of `upright.py`.
+        # How far a wall may have moved it. For floor and frame, see `drop_rivals` and `upright`.
         ("doubt", "<u2"),
     ]
 )

@@ -3,20 +3,55 @@
 RELAX's own springs pull each bias to zero, and so hide an offset that no range reveals.
 """
 
+import functools
+
 import numpy as np
 
 from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.core.relax import commands as relax
 from tmesh.core.relax.commands import Framework, X
+from tmesh.poses.trails.graph.factor_graph import FactorGraph
+from tmesh.poses.trails.graph.ranks import find_supported
 from tmesh.poses.trails.graph.scales import MAX_POINT_UNITS
 from tmesh.poses.trails.graph.tables import join_tables
 from tmesh.poses.trails.solver.logarithms import to_logarithm
+from tmesh.poses.trails.solver.rounded import FRACTION
+from tmesh.support.compiled import compiled
 
-#: The frozen bodies that `tie_biases` appends. They must all have the same pose.
+#: `tie_biases` appends at least this many frozen bodies. They must all have the same pose.
 POSTS = 4
 
-#: Radios of one make share their antenna delay. Each hypothesis gives that offset this sign.
-OFFSET_SIGNS = np.append(0, np.resize([1, 1, -1, -1], relax.HYPOTHESES - 1))
+#: Orthogonal signs (patterns, h) for the samples of the biases. The first is the antenna delay that
+#: radios of one make share. Each radio also has one of the others, which are Walsh functions.
+_PATTERNS = np.zeros((6, relax.HYPOTHESES))
+_PATTERNS[0, 1:] = np.resize([1, 1, -1, -1], relax.HYPOTHESES - 1)
+_PATTERNS[1:, 1:25] = np.tile(functools.reduce(np.kron, [np.array([[1, 1], [1, -1]])] * 3)[3:], 3)
+
+
+def draw_biases(graph: FactorGraph, offsets: FloatArray) -> IntArray:
+    """Sample the biases (nodes, h) in the core's steps, for the σ `offsets` of a range.
+
+    All radios share one such σ, and differ by about as much. No liar can state the greatest σ.
+    """
+    most = find_supported(graph.window.noise["bias"], graph.window.faults)
+    units = np.minimum(np.minimum(offsets, most) / (2 * graph.unit), MAX_POINT_UNITS / 2)
+    own = np.resize(_PATTERNS[1:], (len(units), relax.HYPOTHESES))
+    signs = _PATTERNS[0] + own - own[graph.group].mean(axis=0)
+    return np.asarray(np.rint(FRACTION * units[:, None] * signs), np.int64)
+
+
+@compiled
+def project_offsets(errors: FloatArray) -> FloatArray:
+    """Return the part of the sampled `errors` (nodes, axes, h) that is linear in those biases."""
+    part = np.zeros(errors.shape)
+    for n, axis, k in np.ndindex(len(errors), errors.shape[1], len(_PATTERNS)):
+        total = count = 0.0
+        for h in range(relax.HYPOTHESES):
+            total += errors[n, axis, h] * _PATTERNS[k, h]
+            count += abs(_PATTERNS[k, h])
+        for h in range(relax.HYPOTHESES):
+            part[n, axis, h] += total / count * _PATTERNS[k, h]
+    return part
 
 
 def tie_biases(
@@ -35,6 +70,7 @@ def tie_biases(
     links["radios"], links["rows"], links["deviation"] = radios, 1, rows["deviation"]
     last = framework.links[-1]  # all links have the same sum of gain and deviation
     links["gain"] = last["gain"] + last["deviation"] + to_logarithm(weight) - links["deviation"]
-    bodies = join_tables(framework.bodies, np.zeros(POSTS, relax.BODY))
-    bodies["spring"] = bodies["mobility"][-POSTS:] = relax.OFF
+    posts = max(POSTS, radios.max(initial=0) + 1 - len(framework.bodies))
+    bodies = join_tables(framework.bodies, np.zeros(posts, relax.BODY))
+    bodies["spring"] = bodies["mobility"][-posts:] = relax.OFF
     return Framework(bodies, join_tables(framework.links, links), join_tables(framework.rows, rows))

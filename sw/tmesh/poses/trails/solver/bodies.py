@@ -9,26 +9,17 @@ import numpy as np
 
 from tmesh.core.compiler.helpers import to_plain
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
-from tmesh.core.relax.commands import (
-    BIAS,
-    COORDINATES,
-    HYPOTHESES,
-    OFF,
-    Framework,
-    RelaxReply,
-    Table,
-    Z,
-)
+from tmesh.core.relax import commands as relax
+from tmesh.core.relax.commands import BIAS, HYPOTHESES, Framework, RelaxReply, Table, Z
 from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.poses.trails.graph.factor_graph import FactorGraph
 from tmesh.poses.trails.graph.odometry_noise import add_odometry_noise, get_scale_sigmas
-from tmesh.poses.trails.graph.poses import XYZ, round_poses
+from tmesh.poses.trails.graph.poses import XYZ, round_poses, subtract_states
 from tmesh.poses.trails.graph.ranks import find_median
 from tmesh.poses.trails.graph.residuals import Residuals, join_residuals
-from tmesh.poses.trails.graph.scales import MAX_POINT_UNITS
 from tmesh.poses.trails.messages.report import MAX_KEYFRAMES
-from tmesh.poses.trails.solver.biases import OFFSET_SIGNS, POSTS, tie_biases
+from tmesh.poses.trails.solver.biases import draw_biases, project_offsets, tie_biases
 from tmesh.poses.trails.solver.framework import build_framework, sample_rows
 from tmesh.poses.trails.solver.masses import balance_masses
 from tmesh.poses.trails.solver.parameters import Phase, SolverParams
@@ -75,13 +66,16 @@ class Bodies:
         offsets[: window.robots] = window.noise["bias"]
         self._biases = offsets[nodes] / math.sqrt(2)
         biases = self._biases / math.sqrt(params.bias_prior)
-        frozen = np.zeros((window.nodes, COORDINATES), np.bool_)
+        frozen = np.zeros((window.nodes, relax.COORDINATES), np.bool_)
         frozen[known.nodes, :BIAS] = frozen[known.nodes & ~known.anchors] = True
         frozen[known.mark_pinned(window), Z] = True
         self._residuals, self._ends = residuals, to_plain(ends.T)
         self._rounded = build_framework(
             graph, residuals, self._ends, edges, newest, biases, frozen[nodes]
         )
+        mobility = self._rounded.framework.bodies["mobility"]
+        self._radios = self._newest[mobility[self._newest, BIAS] != relax.OFF]
+        self._offsets = draw_biases(graph, offsets)[nodes[self._radios]]
         #: The root mean square lever about z of each node's newest body, in σ; −1 without a body.
         self.levers = np.full(window.nodes, -1.0)
         self.levers[nodes[self._newest]] = self._rounded.levers[self._newest]
@@ -115,12 +109,14 @@ class Bodies:
         silenced: BoolArray | None = None,
         *,
         noisy: bool = False,
+        offset: bool = False,
         spent: int = 0,
     ) -> Relaxed:
         """Repeat `phase` with ever more sweeps, until the hypotheses that fit well have settled.
 
         If the residuals are `noisy`, all hypotheses count, and only the first gets losses. Each
         retry that the search has `spent` costs a round, so that liars cannot cause both.
+        `offset` tells that the noisy hypotheses have the errors of `add_offsets`.
         """
         graph, params, coordinates = self._graph, self._params, self._to_coordinates(poses)
         free = self._newest[~graph.known.nodes[self._nodes[self._newest]]]
@@ -129,11 +125,11 @@ class Bodies:
         for sweeps in rounds[: max(len(rounds) - spent, 1)]:
             schedule = plan_sweeps(phase, sweeps, graph.window.flat)
             framework = self._prepare_framework(phase, coordinates)
-            operands = framework, coordinates, self._mark_bodies(silenced)
             if noisy:
-                reply = self._sample_errors(*operands, schedule, core)
+                operands = framework, coordinates, schedule, core, silenced
+                reply = self._descend_tied(*operands, offset=offset, noisy=True)
             else:
-                reply = core.relax(*operands, schedule)
+                reply = core.relax(framework, coordinates, self._mark_bodies(silenced), schedule)
             relaxed = self._read_reply(poses, reply, phase)
             costs = sum_all(np.minimum(relaxed.losses, params.max_loss).T * graph.shares)
             squares = np.square(reply.coordinates - coordinates)[free, XYZ].sum(axis=1)
@@ -157,27 +153,45 @@ class Bodies:
         mirrored[self._nodes, Z] = 2 * (plane - centres) - poses[self._nodes, Z]
         return np.where(known[:, None, None], poses, mirrored)
 
-    def _sample_errors(
+    def add_offsets(self, poses: FloatArray, core: CountingCore) -> FloatArray:
+        """Add to each sample the error that its radios' biases would have left in the estimate.
+
+        Poses can absorb most of a bias, and a descent undoes that only slowly. So each sample
+        repeats the estimate's history: it settles with wrong biases, and may then correct them.
+        """
+        coordinates = self._to_coordinates(poses[..., [0] * HYPOTHESES])
+        coordinates[self._radios, BIAS] += self._offsets
+        for phase in self._params.offsetting:
+            schedule = plan_sweeps(phase, self._sweeps, self._graph.window.flat)
+            operands = self._prepare_framework(phase, coordinates), coordinates, schedule
+            reply = self._descend_tied(*operands, core, offset=True)
+            coordinates = reply.coordinates
+        moved = self._read_reply(0 * poses, reply, phase).poses
+        return round_poses(poses + project_offsets(subtract_states(moved, moved[..., :1])))
+
+    def _descend_tied(
         self,
         framework: Framework,
         coordinates: IntArray,
-        silenced: BoolArray,
         schedule: Table,
         core: CountingCore,
+        silenced: BoolArray | None = None,
+        *,
+        offset: bool,
+        noisy: bool = False,
     ) -> RelaxReply:
-        """Descend with random errors in the measurements, and a common offset of the radios."""
-        bodies, size = framework.bodies, len(coordinates)
-        radios = np.intersect1d(np.flatnonzero(bodies["mobility"][:, BIAS] != OFF), self._newest)
-        pairs = np.column_stack([radios, np.full_like(radios, size)])
+        """Descend while priors hold the biases: at 0, or at each hypothesis' own `offset`."""
+        radios, size = self._radios, len(coordinates)
+        pairs = np.column_stack([radios, size + np.arange(len(radios))])
         sigmas = self._biases[radios] / self._graph.unit
         tied = tie_biases(framework, pairs, sigmas, self._params.bias_prior)
-        posts = np.zeros((POSTS, *coordinates.shape[1:]), np.int64)
-        common = min(self._biases.min() / self._graph.unit, MAX_POINT_UNITS) * FRACTION
-        posts[0, BIAS] = OFFSET_SIGNS * round(common)
-        operands = np.concatenate([coordinates, posts]), np.pad(silenced, [(0, POSTS), (0, 0)])
+        posts = np.zeros((len(tied.bodies) - size, *coordinates.shape[1:]), np.int64)
+        posts[: len(radios), BIAS] = -self._offsets * offset
+        marked = np.pad(self._mark_bodies(silenced), [(0, len(posts)), (0, 0)])
+        operands = np.concatenate([coordinates, posts]), marked
         exempt, wanted = np.arange(len(tied.links)) >= len(framework.links), np.arange(size)
         reply = core.relax(
-            tied, *operands, schedule, noisy=True, exempt=exempt, judged=1, bodies=wanted
+            tied, *operands, schedule, noisy=noisy, exempt=exempt, judged=1, bodies=wanted
         )
         return dataclasses.replace(reply, losses=reply.losses[~exempt])
 
@@ -187,7 +201,7 @@ class Bodies:
             framework = balance_masses(self._rounded, *measured, coordinates, self._params)
         if not phase.biased:
             framework = dataclasses.replace(framework, bodies=framework.bodies.copy())
-            framework.bodies["mobility"][:, BIAS] = OFF
+            framework.bodies["mobility"][:, BIAS] = relax.OFF
         return sample_rows(framework, phase.rows) if phase.rows else framework
 
     def _mark_bodies(self, nodes: BoolArray | None) -> BoolArray:

@@ -17,7 +17,7 @@ from tmesh.poses.trails.graph.residuals import RANGE, Residuals
 from tmesh.poses.trails.graph.tables import define_record
 from tmesh.poses.trails.solver.logarithms import take_logarithm, to_logarithm
 from tmesh.poses.trails.solver.rounded import FRACTION, Rounded
-from tmesh.support.compiled import compiled, inlined
+from tmesh.support.compiled import compiled
 
 #: A link of the median σ has this gain. It leaves the momenta room at both ends.
 GAIN = 4
@@ -64,7 +64,7 @@ def build_framework(
     """
     table, unit, count = residuals.table, graph.unit, len(radios)
     colours, keys = _sort_rows(table, ends, edges, count, len(graph.ends), graph.window.nodes)
-    centres = _find_centres(table, ends, count, unit)
+    centres = _find_centres(table, ends, unit)
     gain = float(GAIN * max(graph.sigma / unit, MIN_UNITS))
     rows, links = np.empty(len(table), relax.ROW), np.empty(len(table), relax.LINK)
     bodies, sums = np.empty(count, relax.BODY), np.zeros(count, _SUMS)
@@ -104,27 +104,16 @@ def _sort_rows(
     colours, keys = np.empty(len(edges), np.uint16), np.empty(len(edges), np.int64)
     for n in range(len(edges)):
         total, is_planar = residuals[n].ends[0] + residuals[n].ends[1], residuals[n].source != RANGE
-        colours[n] = (
-            total - nodes * (total >= nodes) if edges[n] < measured else nodes + edges[n] % 2
-        )
+        colours[n] = total % nodes if edges[n] < measured else nodes + edges[n] % 2
         keys[n] = ((edges[n] * bodies + ends[n, 0]) * bodies + ends[n, 1]) * 2 + is_planar
     return colours, keys
 
 
-@compiled
-def _find_centres(residuals: Any, ends: IntArray, bodies: int, unit: float) -> FloatArray:
+def _find_centres(residuals: relax.Table, ends: IntArray, unit: float) -> FloatArray:
     """Return each body's weighted centre, about which rotation and shift hardly couple."""
-    centres, masses = np.zeros((bodies, 3)), np.zeros(bodies)
-    for n in range(len(residuals)):
-        weight = 1 / _scale_variance(residuals[n], unit)
-        for side in range(2):
-            masses[ends[n, side]] += weight
-            for axis in range(3):
-                centres[ends[n, side], axis] += residuals[n].points[side, axis] * weight
-    for body in range(bodies):
-        for axis in range(3):
-            centres[body, axis] = np.rint(centres[body, axis] / (masses[body] * unit))
-    return centres
+    weights = 1 / np.maximum(residuals["variance"] / (unit * unit), MIN_UNITS**2).repeat(2)
+    sums = [np.bincount(ends.ravel(), x * weights) for x in residuals["points"].reshape(-1, 3).T]
+    return np.rint(np.column_stack(sums) / (np.bincount(ends.ravel(), weights) * unit)[:, None])
 
 
 @compiled
@@ -133,7 +122,8 @@ def _round_rows(stated: _Rows, centres: FloatArray, unit: float, rows: Any, sums
     residuals, ends, _, radios, order = stated
     for n in range(len(order)):
         residual, row, i, j = residuals[order[n]], rows[n], ends[order[n], 0], ends[order[n], 1]
-        variance, is_range = _scale_variance(residual, unit), residual.source == RANGE
+        variance = max(residual.variance / (unit * unit), MIN_UNITS * MIN_UNITS)
+        is_range = residual.source == RANGE
         row.range = np.rint(residual.length / unit) if is_range else 0
         row.deviation = min(take_logarithm(np.sqrt(variance)), 15 * OCTAVE - 1)
         for axis in range(3):
@@ -189,8 +179,3 @@ def _weigh_bodies(
             body.mobility[axis] = OFF if is_off else take_logarithm(step / (force * mass))
         levers[n] = np.sqrt(own.inertia / own.rows)
     return levers
-
-
-@inlined
-def _scale_variance(residual: Any, unit: float) -> float:
-    return float(max(residual.variance / (unit * unit), MIN_UNITS * MIN_UNITS))

@@ -23,6 +23,7 @@ class Phase:
     biased: bool = True  #: whether the radios' biases may change
     #: The least share of its speed that a body loses. With less, rounding errors heat it up.
     min_damping: tuple[float, float] = (0.0125, 0.04)
+    step: float = 1  #: of the usual one, with which a lone edge and its two biases can oscillate
 
     @property
     def full_loss(self) -> float:
@@ -52,5 +53,9 @@ class SolverParams(GraphParams):
     max_rounds: int = 3  #: it runs at most this often, and S doubles each time
     settle: Phase = Phase(0.25, (10, 30), (5, 2.5), (5, 2), biased=False, min_damping=(0.005, 0.04))
     refine: Phase = Phase(0.3, (14, 28), (3, 3), (4, 4))
+    offsetting: tuple[Phase, ...] = (  #: sample the errors that the radios' biases cause
+        Phase(1, (14, 24), (30, 8), (30, 8), rows=64, biased=False),
+        Phase(0.8, (7, 12), (8, 2.5), (8, 2), rows=64, step=0.5),
+    )
     restart: Phase = Phase(0.4, (14, 28), (15, 3), (15, 4))  #: of the subfilters
     bank_rows: int = 80  #: each of their bodies keeps at least this many residuals of a sort

@@ -1,7 +1,6 @@
 """Converts between poses and losses on the host, and the integers of one framework."""
 
 import dataclasses
-from typing import Any
 
 import numpy as np
 
@@ -54,8 +53,13 @@ class Rounded:
 
     def average_losses(self, sums: IntArray, count: int, phase: Phase) -> FloatArray:
         """Turn the `sums` of a phase's last sweep into the mean losses of `count` edges."""
-        scale = phase.full_loss / relax.FULL_LOSS
-        return _average_losses(to_plain(sums), self.framework.links, self.edges, count, scale)
+        is_measured = self.edges < count  # the others are joints or priors
+        edges, width = self.edges[is_measured], sums.shape[1]
+        rows = np.bincount(edges, self.framework.links["rows"][is_measured], count)
+        cells = (edges[:, None] * width + np.arange(width)).ravel()
+        totals = np.bincount(cells, sums[is_measured.nonzero()].ravel(), count * width)
+        means = totals.reshape(count, width) / np.maximum(rows, 1)[:, None]
+        return np.asarray(means * (phase.full_loss / relax.FULL_LOSS))
 
 
 @compiled
@@ -87,19 +91,3 @@ def _read_poses(coordinates: IntArray, centres: FloatArray, unit: float) -> Floa
             for axis, shift in (X, x), (Y, y), (Z, centre[Z] * unit), (BIAS, 0.0):
                 pose[axis, h] = own[axis, h] * step - shift
     return poses
-
-
-@compiled
-def _average_losses(
-    sums: IntArray, links: Any, edges: IntArray, count: int, scale: float
-) -> FloatArray:
-    losses, rows = np.zeros((count, sums.shape[1])), np.zeros(count)
-    for n in range(len(links)):
-        if edges[n] < count:  # the others are joints or priors
-            rows[edges[n]] += links[n].rows
-            for h in range(sums.shape[1]):
-                losses[edges[n], h] += sums[n, h]
-    for edge in range(count):
-        for h in range(sums.shape[1]):
-            losses[edge, h] = losses[edge, h] / max(rows[edge], 1) * scale
-    return losses

@@ -48,6 +48,6 @@ def plan_sweeps(phase: Phase, scale: int, flat: bool) -> Table:
     start, end = to_logarithm([phase.row_widths, phase.link_widths, damping, phase.flattening]).T
     ramps = (start + np.outer(range(last + 1), end - start) // last).T
     sweeps["row_width"], sweeps["link_width"], sweeps["damping"], _ = ramps
-    sweeps["step"] = ramps[0]  # a pull counts widths too
+    sweeps["step"] = ramps[0] + to_logarithm(phase.step)  # a pull counts widths too
     sweeps["flattening"] = ramps[3] if flat else OFF
     return sweeps

@@ -22,21 +22,16 @@ def tie_bodies(
     """
     bound = MAX_POINT_UNITS * graph.unit
     table = np.zeros((4 - graph.window.flat, len(ends)), RESIDUAL)
-    _fill_ties(
-        ends, pivots, variances, min(max(graph.length, graph.sigma), bound / 2), bound, table
-    )
+    longest = min(max(graph.length, graph.sigma), bound / 2)
+    _fill_ties(ends, pivots, variances, (longest, bound), table)
     return Residuals(table.ravel())
 
 
 @compiled
 def _fill_ties(
-    ends: IntArray,
-    pivots: FloatArray,
-    variances: FloatArray,
-    longest: float,
-    bound: float,
-    ties: Any,
+    ends: IntArray, pivots: FloatArray, variances: FloatArray, limits: tuple[float, ...], ties: Any
 ) -> None:
+    longest, bound = limits
     for n in range(len(ends)):
         level, vertical, yaw = variances[n, 0], variances[n, 1], variances[n, 2]
         lever = np.sqrt(level / max(yaw, level / (longest * longest)))

@@ -11,7 +11,9 @@ import numpy as np
 from tmesh.core.relax.commands import X, Y
 from tmesh.fusion.counting import CountingCore
 from tmesh.poses.trails.graph.factor_graph import FactorGraph
+from tmesh.poses.trails.graph.poses import subtract_states
 from tmesh.poses.trails.integrity.alignment import keep_gauge
+from tmesh.poses.trails.integrity.bank_check import mark_cleared
 from tmesh.poses.trails.integrity.checks import check_backbone, check_tick
 from tmesh.poses.trails.integrity.covariances import measure_misfit, sample_tracked_errors
 from tmesh.poses.trails.integrity.estimate import SwarmEstimate
@@ -19,6 +21,7 @@ from tmesh.poses.trails.integrity.outliers import GraphFit, fail_offsets, judge_
 from tmesh.poses.trails.integrity.spread import get_limits, judge_spread
 from tmesh.poses.trails.messages.checkpoint import LOST, UNCONFIRMED
 from tmesh.poses.trails.messages.report import MILLI
+from tmesh.poses.trails.solver.biases import project_offsets
 from tmesh.poses.trails.tracking.bank import protect_poses
 from tmesh.poses.trails.tracking.ensemble import Ensemble
 from tmesh.poses.trails.tracking.layers import ENSEMBLE
@@ -46,6 +49,8 @@ def assess(
     # The error that the whole swarm has against its anchors widens the covariances, but withholds
     # no pose. A swarm would otherwise lose its poses by hearing an anchor after a long way.
     poses, limits = aligned.poses, get_limits(graph, params, params.track_spread)
+    if window.noise["bias"].any():  # nor does the allowance for the radios' offsets
+        relative = relative - project_offsets(subtract_states(relative, relative[..., :1]))
     sharpness = judge_spread(relative, tracked, limits, core)
     sharpness.positions[posterior.anchors] = True
     tested = check_tick(graph, fit, nodes, sharpness, anchored)
@@ -63,9 +68,8 @@ def assess(
     )
     if np.count_nonzero(doubts := nodes["doubt"] * window.is_robot):
         covariances[:, [X, Y], [X, Y]] += np.square(doubts / (2 * MILLI))[:, None]
-    if np.count_nonzero(fit.suspects):  # a victim's edges fail too, but a subfilter fits it
-        bank = check_bank(aligned)
-        is_cleared = (bank.active & bank.vouching)[: window.robots].any(axis=1)
+    if np.count_nonzero(fit.suspects):
+        is_cleared = mark_cleared(aligned.edges, check_bank(aligned))[: window.robots]
         is_cleared &= ~mark_gross(graph, fit, params)
         fit = dataclasses.replace(fit, suspects=fit.suspects & ~is_cleared)
     aligned.misfit, aligned.backed = misfit, backed

@@ -27,7 +27,6 @@ from tmesh.poses.trails.tracking.assessment import assess
 from tmesh.poses.trails.tracking.ensemble import Ensemble
 from tmesh.poses.trails.tracking.joins import can_track, start_track
 from tmesh.poses.trails.tracking.layers import BANK, ENSEMBLE, SUBFILTERS, TWINS
-from tmesh.poses.trails.tracking.packing import sort_edges
 from tmesh.poses.trails.tracking.priors import average
 from tmesh.poses.trails.tracking.silence import check_bank, mark_silent, mark_vouched
 
@@ -162,5 +161,5 @@ def _restart_estimate(
     restarted.status[confirmed] = FULL_POSE
     edges = ensemble.find_edges(acquired.graph.ends)
     edges["loss"], edges["age"] = np.rint(acquired.fit.losses * MILLI), 0
-    restarted.store_edges(sort_edges(edges[confirmed[acquired.graph.ends].any(axis=1)]))
+    restarted.store_edges(edges[confirmed[acquired.graph.ends].any(axis=1)])
     return restarted

@@ -20,6 +20,7 @@ from tmesh.poses.trails.graph.residuals import RANGE, evaluate_hypotheses, to_fr
 from tmesh.poses.trails.graph.window import NEVER
 from tmesh.poses.trails.integrity.alignment import align_in_place
 from tmesh.poses.trails.integrity.challenge import Challenge
+from tmesh.poses.trails.integrity.covariances import measure_unseen_yaw
 from tmesh.poses.trails.integrity.estimate import Grants, SwarmEstimate
 from tmesh.poses.trails.integrity.folds import mark_folded
 from tmesh.poses.trails.integrity.protection import (
@@ -33,10 +34,11 @@ from tmesh.poses.trails.integrity.protection import (
     raise_peaks,
 )
 from tmesh.poses.trails.messages.checkpoint import FULL_POSE, LOST, RESIDUAL_STEPS, SCALE
+from tmesh.poses.trails.solver.biases import project_offsets
 from tmesh.poses.trails.solver.bodies import Bodies
 from tmesh.poses.trails.tracking.block import Block
 from tmesh.poses.trails.tracking.ensemble import Ensemble
-from tmesh.poses.trails.tracking.layers import BANK, ENSEMBLE, SUBFILTERS, TWINS
+from tmesh.poses.trails.tracking.layers import BANK, ENSEMBLE, FILTER, SUBFILTERS, TWINS
 from tmesh.poses.trails.tracking.silence import (
     check_bank,
     mark_silent,
@@ -73,27 +75,61 @@ def start_nodes(
     if not (edges.any() and (window.faults or started.anchors.any())):
         return started
 
-    bodies, silent = Bodies(graph, edges, params.bank_pieces, params), mark_silent(started)
-    length = params.bank_share * params.restart.length
-    phase = dataclasses.replace(params.restart, length=length, rows=params.bank_rows)
-    poses = round_poses(states[BANK])
+    silent, poses = mark_silent(started), round_poses(states[BANK])
     challenge = Challenge(graph, edges, silent, core, params) if window.faults else None
     if challenge and not graph.is_join:
         poses, rivals = challenge.find_rivals(poses)
         states[TWINS, solved] += subtract_states(rivals, poses)[solved]
-        started.present[-1]["doubt"] = params.upright_checkpoints + 1 - challenge.is_upright(poses)
-    poses = bodies.converge(poses, phase, core, silent).poses
-    # A twin keeps the error that it starts with where the window observes nothing.
-    states[TWINS, solved] += subtract_states(poses, states[BANK])[solved]
-    states[BANK, solved] = poses[solved]
-    start, robots = round_poses(states[TWINS]), np.flatnonzero(newcomers & window.is_robot)
-    twins = bodies.converge(start, phase, core, silent, noisy=True).poses
-    states[TWINS, solved] = twins[solved]
-    started.add_unseen_yaw(acquired, solved, TWINS)
-
-    if challenge and graph.is_join and len(robots):
+        doubts = started.present["doubt"]
+        doubts[window.floor] = params.rival_checkpoints * (rivals != poses).any()
+        if not (is_upright := challenge.is_upright(poses)) or challenge.fits_upside_down(poses):
+            doubts[window.frame] = params.upright_checkpoints + 1 - is_upright
+    bodies = Bodies(graph, edges, params.bank_pieces, params)
+    poses = _solve_bank(started, bodies, poses, solved, core)
+    started.add_unseen_yaw(acquired.unseen_yaw * solved, TWINS)
+    if challenge and graph.is_join and len(robots := np.flatnonzero(newcomers & window.is_robot)):
         started.present["silent"][challenge.list_two_sided(poses, robots)] = True
     return started
+
+
+def drop_rivals(ensemble: Ensemble, core: CountingCore) -> None:
+    """Start a young bank again in place, if the window now refutes all rivals of its first map.
+
+    A twin would take minutes to leave a false minimum. The floor's `doubt` counts the tries left.
+    """
+    window, params, states = ensemble.window, ensemble.params, ensemble.layers
+    if not (floor := ensemble.present[window.floor])["doubt"]:
+        return
+    floor["doubt"] -= 1
+    graph, tracked = ensemble.build_whole_graph(), ensemble.status > LOST
+    is_apart = tracked & window.is_robot & ~graph.group
+    if not len(graph.ends) or is_apart.any() or ensemble.nodes["status"][window.nodes :].any():
+        return
+    edges = np.ones_like(graph.votes)
+    challenge = Challenge(graph, edges, mark_silent(ensemble), core, params)
+    poses, rivals = challenge.find_rivals(round_poses(states[BANK]))
+    if np.array_equal(poses, rivals):
+        states[TWINS] = states[BANK] + FILTER.sample_errors(states)
+        bodies = Bodies(graph, edges, params.bank_pieces, params)
+        _solve_bank(ensemble, bodies, poses, tracked, core)
+        ensemble.add_unseen_yaw(measure_unseen_yaw(window, params.pieces), TWINS)
+        floor["doubt"], ensemble.peaks = 0, np.zeros_like(ensemble.peaks)
+
+
+def _solve_bank(
+    ensemble: Ensemble, bodies: Bodies, start: FloatArray, solved: BoolArray, core: CountingCore
+) -> FloatArray:
+    """Fit the `solved` nodes of all subfilters and twins in place, and return the subfilters."""
+    params, states, silent = ensemble.params, ensemble.layers[:, :, :SCALE], mark_silent(ensemble)
+    length = params.bank_share * params.restart.length
+    phase = dataclasses.replace(params.restart, length=length, rows=params.bank_rows)
+    poses = bodies.converge(start, phase, core, silent).poses
+    # A twin keeps the error that it starts with where the window observes nothing.
+    states[TWINS, solved] += subtract_states(poses, states[BANK])[solved]
+    states[BANK, solved], start = poses[solved], round_poses(states[TWINS])
+    twins = bodies.converge(start, phase, core, silent, noisy=True, offset=True).poses
+    states[TWINS, solved] = twins[solved]
+    return poses
 
 
 def finish_bank(ensemble: Ensemble, block: Block, excess: FloatArray, edges: Table) -> None:
@@ -131,7 +167,10 @@ def protect_poses(ensemble: Ensemble, grants: Grants, covariances: FloatArray) -
         sampled = active[present] & grants.has_pose[:, None]
         loose = mark_loose(ensemble.edges, own, active, window.floor)[present]
         stored, ensemble.peaks = _to_bank(ensemble, *ensemble.stored), ensemble.peaks.copy()
-        before, now = (measure_offsets(*each[1:], sampled) for each in (stored, aligned))
+        # The covariances have the shift by the anchors' biases, so a peak would count it again.
+        is_biased = ensemble.anchors.any() and window.noise["bias"].any()
+        shift = project_offsets(FILTER.sample_errors(ensemble.layers)) if is_biased else 0
+        before, now = (measure_offsets(a, b - shift, sampled) for _, a, b in (stored, aligned))
         ensemble.peaks[present] = raise_peaks(ensemble.peaks[present], before, now, noise, loose)
         cover_peaks(noise, ensemble.peaks[present], loose, sampled)
     noise *= max(ensemble.misfit, bool(window.faults))  # liars could fit better than they state

@@ -14,16 +14,7 @@ import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.core.relax import commands as relax
-from tmesh.core.relax.commands import (
-    BIAS,
-    COORDINATES,
-    HYPOTHESES,
-    OFF,
-    Framework,
-    RelaxCall,
-    RelaxReply,
-    Z,
-)
+from tmesh.core.relax.commands import BIAS, Framework, RelaxCall, RelaxReply, Z
 from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.poses.trails.graph.poses import XYZ, rotate_points, round_angles
 from tmesh.poses.trails.graph.ranks import find_median
@@ -84,7 +75,7 @@ def plan_correction(
     if weights is not None:
         framework.links["gain"][:measured] += to_logarithm(weights[rounded.edges[:measured]])
 
-    mute = np.zeros((len(framework.bodies), HYPOTHESES), np.bool_)
+    mute = np.zeros((len(framework.bodies), relax.HYPOTHESES), np.bool_)
     mute[:size] = silenced[nodes]
     if layers == FILTER:  # liars can blur twins, so the bank mutes nobody for that
         mute[:size] |= _mark_vague(block, priors.spreads, params)[:, None]
@@ -93,7 +84,7 @@ def plan_correction(
     )
     schedule = plan_sweeps(phase, params.tick_sweeps, graph.window.flat)
     seed, exempt = 1 + prior.count % _SEEDS, np.arange(len(framework.links)) >= measured
-    judged = 1 if layers == FILTER else HYPOTHESES
+    judged = 1 if layers == FILTER else relax.HYPOTHESES
     bodies = np.concatenate([nodes, nodes])
     calls = {}
     # The estimate is hypothesis 0 of the ensemble, so the filter's layers need only one call.
@@ -123,11 +114,9 @@ def apply_correction(
         )
         if gains is not None:
             robots, limit = block.nodes[: len(gains)], ensemble.params.max_scale
-            scales = ensemble.states[layer, :, SCALE]
+            scales = ensemble.states[layer, : ensemble.window.robots, SCALE]
             scales[robots] += sum_all((changes[: len(gains), XYZ] * gains).swapaxes(1, 2))
-            scales[: ensemble.window.robots].clip(
-                1 / limit - 1, limit - 1, scales[: ensemble.window.robots]
-            )
+            scales.clip(1 / limit - 1, limit - 1, scales)
     return outcomes
 
 
@@ -139,7 +128,7 @@ def _tie_block(
     nodes = block.nodes
     size = len(block.nodes)
     tied = priors.residuals.table["ends"]
-    frozen = np.ones((2 * size, COORDINATES), np.bool_)
+    frozen = np.ones((2 * size, relax.COORDINATES), np.bool_)
     frozen[:size, :BIAS], frozen[:size, BIAS] = prior.anchors[nodes, None], False
     frozen[:size, Z] |= graph.window.grounded[nodes]
     residuals = join_residuals(block.residuals, priors.residuals)
@@ -156,7 +145,7 @@ def _tie_block(
         frozen=frozen,
     )
     bodies = rounded.framework.bodies
-    bodies["spring"], [radios] = OFF, (bodies["mobility"][:size, BIAS] != OFF).nonzero()
+    bodies["spring"], [radios] = relax.OFF, (bodies["mobility"][:size, BIAS] != relax.OFF).nonzero()
     if not len(radios):
         return rounded, rounded.framework
     pairs, sigmas = radios[:, None] + (0, size), priors.biases[radios] / graph.unit

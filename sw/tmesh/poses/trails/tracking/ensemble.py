@@ -1,21 +1,20 @@
 """The filter's state during one tick: a checkpoint, unpacked for the nodes of its reports."""
 
+import dataclasses
 import functools
-from typing import Any
 
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.core.relax.commands import BIAS, HEADING, Table, Z
-from tmesh.poses.trails.graph.factor_graph import FactorGraph
+from tmesh.poses.trails.graph.factor_graph import FactorGraph, build_factor_graph
 from tmesh.poses.trails.graph.known import Known, find_anchors
 from tmesh.poses.trails.graph.poses import RADIAN, XYZ, move_in_place, round_poses, to_signs
-from tmesh.poses.trails.graph.residuals import PAIR_BASE
+from tmesh.poses.trails.graph.residuals import pair_nodes
 from tmesh.poses.trails.graph.tables import join_tables
 from tmesh.poses.trails.graph.window import NEVER, Window
 from tmesh.poses.trails.integrity.estimate import SwarmEstimate
 from tmesh.poses.trails.integrity.gps_errors import NO_DISPLACEMENT
-from tmesh.poses.trails.integrity.spread import estimate_covariances
 from tmesh.poses.trails.messages.checkpoint import (
     EDGE,
     FULL_POSE,
@@ -36,7 +35,6 @@ from tmesh.poses.trails.tracking.packing import (
     unpack_checkpoint,
 )
 from tmesh.poses.trails.tracking.parameters import TrackingParams
-from tmesh.support.compiled import compiled, inlined
 
 #: A count has 32 bits.
 _MAX_COUNT = (1 << 32) - 1
@@ -116,6 +114,12 @@ class Ensemble:
         poses = self.layers[ENSEMBLE, :, :SCALE]
         return Known(nodes, self.anchors & nodes, poses, since, self.origin, level, frozen)
 
+    def build_whole_graph(self) -> FactorGraph:
+        """Build the graph of the tracked nodes from all keyframes, with only the anchors fixed."""
+        known = self.to_known(self.anchors, self.status > LOST, frozen=True)
+        known = dataclasses.replace(known, level=int(self.nodes["point"][self.window.floor, Z]))
+        return build_factor_graph(self.window, known, self.params)
+
     def draw_signs(self, purpose: int) -> FloatArray:
         """Draw ±1 for each entry of a layer of `window`, but 0 for hypothesis 0. Do not write.
 
@@ -126,13 +130,15 @@ class Ensemble:
     def find_edges(self, ends: IntArray) -> Table:
         """Return the record of each edge between `ends` (m, 2). A new edge has the typical loss."""
         edges = np.zeros(len(ends), EDGE)
-        _look_up_edges(self.edges, self.nodes, ends, self.params.max_edge_age, edges)
-        return edges
+        edges["ends"], edges["time"] = ends, self.nodes["time"][ends].max(axis=1)
+        edges["loss"], edges["age"] = MILLI, self.params.max_edge_age
+        edges = sort_edges(join_tables(self.edges, edges))
+        pairs = pair_nodes(*edges["ends"].T.astype(np.int64))
+        return edges.take(pairs.searchsorted(pair_nodes(*ends.T)))
 
     def store_edges(self, edges: Table) -> None:
-        """Add sorted `edges`, in place of those with the same ends."""
-        merged = np.empty(len(edges) + len(self.edges), EDGE)
-        self.edges = merged[: _merge_edges(self.edges, edges, merged)]
+        """Add `edges`, in place of those with the same ends."""
+        self.edges = sort_edges(join_tables(edges, self.edges))
 
     def drop_tracks(self, lost: BoolArray) -> None:
         """Forget the marked nodes of `window`, with their edges."""
@@ -155,7 +161,7 @@ class Ensemble:
         window, graph, nodes = self.window, estimate.graph, np.flatnonzero(chosen)
         self.reset_scales(chosen & (self.status == LOST))
         self.states[:, nodes, :SCALE] = seed_bank(estimate.poses[nodes])
-        self.add_unseen_yaw(estimate, chosen, ENSEMBLE)
+        self.add_unseen_yaw(estimate.unseen_yaw * chosen, ENSEMBLE)
         walled = self.edges[self.edges["excess"] > 0]  # `estimate` has left their ranges out
         self.drop_tracks(chosen)
         self.nodes["suspect"][nodes] = False
@@ -166,19 +172,14 @@ class Ensemble:
         edges["ends"], edges["time"] = graph.ends, find_newest(graph)
         edges["loss"] = np.rint(estimate.fit.losses * MILLI)
         is_tracked = (self.status[graph.ends] > LOST).all(axis=1)
-        self.store_edges(sort_edges(edges[is_tracked & chosen[graph.ends].any(axis=1)]))
+        self.store_edges(edges[is_tracked & chosen[graph.ends].any(axis=1)])
         self.store_edges(walled)
 
-    def add_unseen_yaw(self, estimate: SwarmEstimate, chosen: BoolArray, layer: int) -> None:
-        """Add each heading's drift since the middle of its newest body, which no sample shows.
-
-        The twins have fewer bodies than `estimate`, and so longer ones.
-        """
-        nodes, signs = np.flatnonzero(chosen), self.draw_signs(START)[:, HEADING]
+    def add_unseen_yaw(self, variances: FloatArray, layer: int) -> None:
+        """Add each heading's drift that no sample shows. The twins' longer bodies have more."""
         length = self.params.pieces / self.params.bank_pieces if layer == TWINS else 1
-        unseen = length * (estimate.covariances - estimate_covariances(estimate.samples))
-        sigmas = np.sqrt(unseen[nodes, HEADING, HEADING])
-        self.states[layer, nodes, HEADING] += signs[nodes] * sigmas[:, None] * RADIAN
+        sigmas = np.sqrt(length * variances) * RADIAN
+        self.layers[layer, :, HEADING] += self.draw_signs(START)[:, HEADING] * sigmas[:, None]
 
     def note_reasons(self, estimate: SwarmEstimate, searched: BoolArray) -> None:
         """Remember why `estimate` gave no pose to some of the `searched` robots."""
@@ -193,11 +194,8 @@ class Ensemble:
     def move_into_frame(self, *, each: bool) -> None:
         """Express all poses in the frame's node, as the estimate or `each` hypothesis has it."""
         frames = self.states[:, self.window.frame]
-        for states, frame in zip(
-            self.states,
-            frames.copy() if each else [frames[ENSEMBLE, :, :1].copy()] * 3,
-            strict=True,
-        ):
+        origins = frames.copy() if each else [frames[ENSEMBLE, :, :1].copy()] * 3
+        for states, frame in zip(self.states, origins, strict=True):
             move_in_place(states, frame)
 
     def place_anchors(self) -> None:
@@ -251,35 +249,3 @@ def _draw_signs(count: int, purpose: int, nodes: int) -> FloatArray:
     signs = to_signs(np.random.PCG64([count, purpose]).random_raw((nodes, STATE_SIZE, 1)))
     signs[..., 0] = 0
     return signs
-
-
-@compiled
-def _look_up_edges(stored: Any, nodes: Any, ends: IntArray, age: int, edges: Any) -> None:
-    for n in range(len(ends)):
-        i, j, edge, low, high = ends[n, 0], ends[n, 1], edges[n], 0, len(stored)
-        edge.ends[0], edge.ends[1], edge.loss, edge.age = i, j, MILLI, age
-        edge.time, pair = max(nodes[i].time, nodes[j].time), _number_edge(edge)
-        while low < high:  # a binary search
-            middle = (low + high) // 2
-            low, high = (middle + 1, high) if _number_edge(stored[middle]) < pair else (low, middle)
-        if low < len(stored) and _number_edge(stored[low]) == pair:
-            edges[n] = stored[low]
-
-
-@compiled
-def _merge_edges(old: Any, new: Any, merged: Any) -> int:
-    count = k = 0
-    for n in range(len(new) + 1):
-        pair = _number_edge(new[n]) if n < len(new) else PAIR_BASE * PAIR_BASE
-        while k < len(old) and _number_edge(old[k]) <= pair:
-            merged[count], count, k = old[k], count + (_number_edge(old[k]) < pair), k + 1
-        if n < len(new):
-            merged[count], count = new[n], count + 1
-    return count
-
-
-@inlined
-def _number_edge(edge: Any) -> int:
-    """Do `pair_nodes` for one record."""
-    i, j = np.int64(edge.ends[0]), np.int64(edge.ends[1])
-    return int(min(i, j) * PAIR_BASE + max(i, j))

@@ -46,12 +46,8 @@ def unpack_checkpoint(checkpoint: Checkpoint | None, present: tuple[Key, ...]) -
     """Number the nodes like a window with the keys `present`. Other landmarks are forgotten."""
     known = set(present)
     stored = checkpoint.keys[:FLOOR] if checkpoint else []
-    keys = [
-        *present,
-        FLOOR,
-        FRAME,
-        *[key for key in stored if isinstance(key, int) and key not in known],
-    ]
+    absent = [key for key in stored if isinstance(key, int) and key not in known]
+    keys = [*present, FLOOR, FRAME, *absent]
     records, edges = np.zeros(len(keys), NODE), np.zeros(0, EDGE)
     records["since"] = records["time"] = -NEVER
     if checkpoint:
@@ -73,10 +69,8 @@ def unpack_checkpoint(checkpoint: Checkpoint | None, present: tuple[Key, ...]) -
 
 def pack_nodes(tracked: Table, states: FloatArray, peaks: FloatArray) -> Table:
     """Round the filter's tables to records of `NODE`. A lost node's states become zero."""
-    records, states = (
-        np.zeros(len(tracked), NODE),
-        states * (tracked["status"] > LOST)[:, None, None],
-    )
+    records = np.zeros(len(tracked), NODE)
+    states = states * (tracked["status"] > LOST)[:, None, None]
     estimates, others = states[ENSEMBLE, ..., :1], states[..., 1:]
     whole = np.rint(estimates * _UNITS).clip(-_MAX_ESTIMATE, _MAX_ESTIMATE)[..., 0]
     whole[:, HEADING] %= FULL_TURN

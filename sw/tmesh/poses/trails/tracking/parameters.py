@@ -39,6 +39,7 @@ class TrackingParams(AcquisitionParams):
     # The bank's start from a window, which is coarser than the estimate's refinement
     bank_share: float = 0.5  #: of the length of `restart`
     bank_pieces: int = 2  #: the bodies of a trail
+    rival_checkpoints: int = 6  #: the rivals of a first map are tried again for this long
     upright_checkpoints: int = 6  #: the levels cover a refuted mirror image for this long
 
     # Audit

@@ -48,7 +48,7 @@ def predict(state: Ensemble) -> tuple[Ensemble, Table]:
     prior.drop_tracks(_note_gaps(prior.present, window.trails, window.latest))
     renew_covering(prior)
     _move_robots(prior.nodes, window.latest, window.noise, prior.states, motion)
-    prior.window = window.apply_scales(prior.states[ENSEMBLE, : window.robots, SCALE, 0])
+    prior.window = window.apply_scales(prior.states[ENSEMBLE, : window.robots, SCALE, :1])
     _move_origin(prior)
     if prior.anchored:
         prior.place_anchors()

@@ -3,7 +3,7 @@
 Of 2n bodies, the first n are free, and the others are their predictions in the same order.
 
 A prior has its node's variance in the ensemble, less the error that all nodes share and that of the
-radios' common offset.
+radios' biases.
 """
 
 from typing import NamedTuple
@@ -17,7 +17,7 @@ from tmesh.fusion.sheaf.motions import sum_all
 from tmesh.poses.trails.graph.poses import RADIAN, rotate_by, wrap_angle
 from tmesh.poses.trails.graph.residuals import Residuals
 from tmesh.poses.trails.messages.checkpoint import FULL_POSE
-from tmesh.poses.trails.solver.biases import OFFSET_SIGNS
+from tmesh.poses.trails.solver.biases import project_offsets
 from tmesh.poses.trails.solver.ties import tie_bodies
 from tmesh.poses.trails.tracking.block import Block
 from tmesh.poses.trails.tracking.ensemble import Ensemble
@@ -26,6 +26,9 @@ from tmesh.support.compiled import compiled
 
 #: The hypotheses that sample an error.
 _SAMPLES = HYPOTHESES - 1
+
+#: The biases take six of their 31 degrees of freedom. This factor restores the other errors' σ.
+_LOST_FREEDOM = 1.1
 
 
 class Priors(NamedTuple):
@@ -53,7 +56,8 @@ def tie_poses(ensemble: Ensemble, block: Block, layers: Filter) -> Priors:
     middles = _Middles(estimates, nodes, points, is_robot | (nodes > window.floor))
     errors = _sample_errors(ensemble.states[layers.samples], middles)
     if np.count_nonzero(window.noise["bias"]):
-        _remove_offset(errors)
+        # These leave the ranges as they are. Without correlations, noise would pass for them.
+        errors = (errors - project_offsets(errors)) * _LOST_FREEDOM
     sharing = np.where(is_robot, ensemble.status[nodes] == FULL_POSE, nodes < window.floor)
     least = ensemble.params.min_prior * graph.sigma
     _remove_shared_error(errors, sharing, graph.length, least * least)
@@ -86,21 +90,6 @@ def _sample_errors(samples: FloatArray, middles: _Middles) -> FloatArray:
                 has_heading[n] / RADIAN
             )
     return errors
-
-
-@compiled
-def _remove_offset(errors: FloatArray) -> None:
-    """Remove the errors that the radios' common offset causes.
-
-    These leave the ranges as they are. A prior without correlations would let noise pass for them.
-    """
-    for n in range(len(errors)):
-        for axis in range(COORDINATES):
-            total = 0.0
-            for h in range(HYPOTHESES):
-                total += errors[n, axis, h] * OFFSET_SIGNS[h]
-            for h in range(HYPOTHESES):
-                errors[n, axis, h] -= total / _SAMPLES * OFFSET_SIGNS[h]
 
 
 @compiled

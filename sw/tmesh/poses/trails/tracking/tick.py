@@ -10,6 +10,7 @@ from tmesh.poses.trails.graph.window import NEVER
 from tmesh.poses.trails.integrity.estimate import SwarmEstimate
 from tmesh.poses.trails.tracking.assessment import assess
 from tmesh.poses.trails.tracking.audit import audit_track, forget_scales, is_weak, needs_audit
+from tmesh.poses.trails.tracking.bank import drop_rivals
 from tmesh.poses.trails.tracking.ensemble import Ensemble
 from tmesh.poses.trails.tracking.joins import can_track, drop_contradicted, join_nodes
 from tmesh.poses.trails.tracking.prediction import predict
@@ -32,6 +33,7 @@ def run_tick(
         graph = build_graph(prior)
     posterior = update(prior, motion, graph, advances, core)
     if advances:
+        drop_rivals(posterior, core)
         lower_doubt(posterior, core)
     posterior, estimate = assess(posterior, graph, core)
 

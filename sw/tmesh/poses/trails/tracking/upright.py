@@ -4,6 +4,7 @@ Ranges fit a swarm and its mirror image along z alike. Only climbing tells them 
 flight the liars can choose. The frame's record counts the checkpoints for which this *doubt* lasts.
 It stays at its start until each subfilter refutes the mirror image, and then runs out. That delay
 lets the filter turn over if the first window's vertical odometry was wrong.
+There is no doubt if the image would not even fit then.
 """
 
 import numpy as np
@@ -11,10 +12,8 @@ import numpy as np
 from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.core.relax.commands import Z
 from tmesh.fusion.counting import CountingCore
-from tmesh.poses.trails.graph.factor_graph import build_factor_graph
 from tmesh.poses.trails.graph.poses import round_poses
 from tmesh.poses.trails.integrity.challenge import Challenge
-from tmesh.poses.trails.messages.checkpoint import LOST
 from tmesh.poses.trails.tracking.ensemble import Ensemble
 from tmesh.poses.trails.tracking.layers import BANK, ENSEMBLE
 from tmesh.poses.trails.tracking.silence import mark_silent
@@ -23,9 +22,8 @@ from tmesh.poses.trails.tracking.silence import mark_silent
 def lower_doubt(ensemble: Ensemble, core: CountingCore) -> None:
     """Count one checkpoint in place, unless a subfilter still fits the window upside down."""
     window, params, frame = ensemble.window, ensemble.params, ensemble.present[-1]
-    if frame["doubt"] > params.upright_checkpoints and _mark_doubted(ensemble).any():
-        known = ensemble.to_known(ensemble.anchors, ensemble.status > LOST, frozen=True)
-        if not len((graph := build_factor_graph(window, known, params)).ends):
+    if frame["doubt"] > params.upright_checkpoints and window.is_floating.any():
+        if not len((graph := ensemble.build_whole_graph()).ends):
             return
         challenge = Challenge(graph, np.ones_like(graph.votes), mark_silent(ensemble), core, params)
         frame["doubt"] -= challenge.is_upright(round_poses(ensemble.layers[BANK]))
@@ -37,11 +35,5 @@ def measure_flips(ensemble: Ensemble, has_position: BoolArray) -> FloatArray | f
     """Return how far the mirror image could lie from each node along z, while it is in doubt."""
     if not (ensemble.present[-1]["doubt"] and has_position.any()):
         return 0.0
-    return _mark_doubted(ensemble) * (2 * np.ptp(ensemble.layers[ENSEMBLE, has_position, Z, 0]))
-
-
-def _mark_doubted(ensemble: Ensemble) -> BoolArray:
-    """Mark the flying robots that measure neither their heights nor their positions."""
-    window, trails = ensemble.window, ensemble.window.trails
-    is_measured = (trails["heights"] > 0) | (trails["positions"] > 0)
-    return np.asarray(window.is_robot & ~(window.grounded | is_measured))
+    extent = np.ptp(ensemble.layers[ENSEMBLE, has_position, Z, 0])
+    return np.where(ensemble.window.is_floating, 2 * extent, 0)

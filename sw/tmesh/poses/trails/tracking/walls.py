@@ -63,21 +63,18 @@ def find_blocked(block: Block, edges: Table, steps: RangeSteps) -> tuple[BoolArr
         """Mark the `long` edges whose ends both have another. No robot's slip explains those."""
         return long & (was_blocked | (np.minimum(*graph.count_edges(long).take(graph.ends).T) > 1))
 
-    def tally(marked: BoolArray) -> tuple[BoolArray, BoolArray]:
-        return _tally_edges(owners, marked, steps.is_newest, block.counts, was_blocked)
-
     if stands := np.count_nonzero(was_blocked):
         ends_long = block.add_up(is_long & steps.is_newest) > 0
         is_long = is_long | _mark_standing(block, was_blocked, ends_long)[owners]
-    walled = mark_walled(tally(is_long)[0])
+    walled = mark_walled(block.add_up(is_long) > 0)
     if not stands and not np.count_nonzero(walled):
         return np.zeros(len(owners), np.bool_), edges["excess"]
     # One further edge across the wall would push both groups apart, so these need half the step.
     crossing = _mark_crossing(graph.ends, walled, graph.window.nodes) & ~was_blocked
     is_long = is_long | (crossing[owners] & (steps.scores > 0.5))
-    is_blocked = is_long & mark_walled(tally(is_long)[0])[owners]
+    is_blocked = is_long & mark_walled(block.add_up(is_long) > 0)[owners]
 
-    stays = mark_walled(tally(is_blocked)[1])
+    stays = mark_walled(_mark_lasting(block, steps, is_blocked, was_blocked))
     if not stands and not np.count_nonzero(stays):
         return is_blocked, edges["excess"]
     excess = block.add_up(steps.metres * is_long) / np.maximum(block.add_up(is_long), 1)
@@ -92,10 +89,8 @@ def renew_doubts(ensemble: Ensemble, block: Block, steps: RangeSteps, blocked: B
     """
     graph, doubts = block.graph, ensemble.nodes["doubt"][: ensemble.window.robots]
     doubts[:] = doubts * ensemble.params.doubt_decay
-    is_long, none = (steps.scores > 1) > blocked, np.zeros(len(graph.ends), np.bool_)
-    long = graph.count_edges(
-        _tally_edges(block.edges, is_long, steps.is_newest, block.counts, none)[1]
-    )
+    is_long = (steps.scores > 1) > blocked
+    long = graph.count_edges(_mark_lasting(block, steps, is_long))
     if not np.count_nonzero(long > graph.window.faults):
         return
     measured = graph.count_edges((block.add_up(~blocked) > 0) & graph.relative_edges)
@@ -162,23 +157,12 @@ def _mark_long(
     return is_long
 
 
-@compiled
-def _tally_edges(
-    owners: IntArray, marked: BoolArray, is_newest: BoolArray, counts: IntArray, known: BoolArray
-) -> tuple[BoolArray, BoolArray]:
-    """Mark the edges that have any `marked` residual, and those where that lasts.
-
-    It lasts if the newest residual is marked, and the edge is `known` or that is no single echo.
-    """
-    sums, has_any = np.zeros(len(counts), np.int64), np.zeros(len(counts), np.bool_)
-    lasts = np.zeros(len(counts), np.bool_)
-    for n in range(len(owners)):
-        if marked[n]:
-            sums[owners[n]] += 1
-            has_any[owners[n]], lasts[owners[n]] = True, lasts[owners[n]] or is_newest[n]
-    for edge in range(len(counts)):
-        lasts[edge] &= known[edge] or sums[edge] >= min(counts[edge], 2)
-    return has_any, lasts
+def _mark_lasting(
+    block: Block, steps: RangeSteps, marked: BoolArray, known: BoolArray | bool = False
+) -> BoolArray:
+    """Mark the edges whose newest residual is `marked`, and either `known` or no single echo."""
+    is_repeated = block.add_up(marked) >= np.minimum(block.counts, 2)
+    return np.asarray((block.add_up(marked & steps.is_newest) > 0) & (known | is_repeated))
 
 
 def _mark_crossing(ends: IntArray, walled: BoolArray, nodes: int) -> BoolArray:
