@@ -87,7 +87,9 @@ DRIVES = {
 }
 SWAMPED = pytest.param(
     Drive(robots=6, outliers=0.2),
-    marks=pytest.mark.xfail(reason="the tracker rejects edges with so many outliers", strict=False),
+    marks=pytest.mark.xfail(
+        reason="the tracker rejects edges with so many outliers", raises=AssertionError, strict=True
+    ),
 )
 
 
@@ -317,6 +319,25 @@ def test_a_log_that_refutes_the_default_noise_is_calibrated_unasked(capsys) -> N
     errors, inside = judge_positions(drive, document)
     assert errors.max() < 0.5 < 0.9 < inside.mean()
     assert "calibration" not in fuse(rows, "--drift metres=0.04")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(2))
+def test_a_scale_that_the_log_cannot_attribute_keeps_its_uncertainty(seed: int) -> None:
+    """Without anchors, long ranges pass for short odometry. The odometry's true scale is 1."""
+    drive = Drive(seconds=90, metres=0.03, drift=0.02, degrees=1, range_scale=1.07)
+    drift = fuse(drive.to_rows(seed))["calibration"]["drift"]
+    assert 0.04 < 1 - drift["known_scale"] < 2.5 * drift["scale"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("scale", [0.95, 1.05])
+def test_an_unasked_calibration_with_a_false_scale_keeps_the_poses_in_their_ellipses(scale) -> None:
+    drive = Drive(2, 90, metres=0.05, drift=0.03, degrees=1, range_scale=scale)
+    documents = [fuse(drive.to_rows(seed), "--every 5") for seed in range(3)]
+    assert any("calibration" in document for document in documents)
+    inside = [judge_positions(drive, document, seed)[1] for seed, document in enumerate(documents)]
+    assert np.concatenate(inside).mean() > 0.95
 
 
 def test_a_calibration_with_an_absurd_drift_changes_no_result(monkeypatch, capsys) -> None:

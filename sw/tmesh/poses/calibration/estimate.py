@@ -8,10 +8,11 @@ import numpy as np
 from scipy.linalg import null_space
 
 from tmesh.poses.calibration.graph import WindowGraph
-from tmesh.poses.calibration.likelihood import SIGNIFICANCE, Constants, fit_noise
+from tmesh.poses.calibration.likelihood import SIGNIFICANCE, Constants, NoiseFit, fit_noise
 from tmesh.poses.calibration.windows import TrackedWindow
-from tmesh.poses.maps.sightings import ALL_SENSOR_LIMITS, Sensor
+from tmesh.poses.maps.sightings import ALL_SENSOR_LIMITS, USUAL_BIAS, Sensor
 from tmesh.poses.trails.messages.drift import DRIFT_LIMITS, Drift
+from tmesh.poses.trails.recipe import RECIPE
 
 #: The guess for each σ, unless the user states another.
 _GUESSES = {
@@ -39,6 +40,9 @@ MINOR_TERMS = (
 _MAX_MARGIN = 2
 
 _MIN_MEASUREMENTS = 20
+
+#: The σ of real radios' scale, where no anchors tell it better.
+_RANGE_SCALE_SIGMA = 0.03
 
 
 @dataclasses.dataclass(frozen=True)
@@ -76,18 +80,19 @@ def estimate_noise(
         sigmas[name] = max(sigmas[name], min(raised, _MAX_MARGIN * guesses[name]))
     if (position := "sensor.position_metres") in sigmas:  # the fit found only the excess
         sigmas[position] = math.hypot(sigmas[position], sensor.position_metres)
-    offset = 0.0
+    offset, (stretch, unknown, share) = 0.0, _split_scales(fit, anchored, bool(graph.biases))
+    sigmas["drift.scale"] = unknown / (1 + stretch)
     if graph.biases:
         # The tracker takes each range as independent, so an error counts once for each repeat.
         lasting = math.hypot(sigmas.pop("lasting"), _measure_pair_errors(graph, fit.offsets))
         repeated = lasting * math.sqrt(graph.count_repeats())
         sigmas["sensor.metres"] = math.hypot(sigmas["sensor.metres"], repeated)
-        offset, sigmas["sensor.bias_metres"] = _split_constants(fit.offsets)
+        offset, bias = _split_constants(fit.offsets)
+        unproven = min(abs(offset) / 2, USUAL_BIAS) * graph.unchecked  # too few edges prove none
+        # The tracker has no state for the ranges' scale, so that doubt counts as an offset.
+        sigmas["sensor.bias_metres"] = math.hypot(bias, share * graph.measure_length(), unproven)
     if graph.unchecked:
         sigmas["sensor.metres"] = max(sigmas["sensor.metres"], guesses["sensor.metres"])
-    # The odometry is measured by the ranges, and so shares the doubt about a scale of theirs.
-    stretch, unknown = _split_constants(fit.scales, fit.range_scale_sigma if fit.range_scale else 0)
-    sigmas["drift.scale"] = unknown / (1 + stretch)
 
     fields = _name_fields(sensor, drift) | {name: _round_sigma(sigmas[name]) for name in sigmas}
     # A constant error of heights moves the map, and leaves no residual.
@@ -112,10 +117,23 @@ def estimate_noise(
     )
 
 
+def _split_scales(fit: NoiseFit, anchored: bool, has_ranges: bool) -> tuple[float, float, float]:
+    """Do `_split_constants` for the odometry. Also return the share by which ranges may then err.
+
+    The odometry is measured by the ranges, so a small scale of it may really be theirs.
+    """
+    doubt = min(fit.range_scale_sigma, _RANGE_SCALE_SIGMA)
+    stretch, unknown = _split_constants(fit.scales, doubt * bool(fit.range_scale))
+    share = (abs(fit.range_scale) + abs(stretch)) * has_ranges
+    if anchored or share > RECIPE.max_range_scale:
+        share = min(share, SIGNIFICANCE * doubt * anchored)
+    return stretch, math.hypot(unknown, min(doubt, share)), share
+
+
 def _split_constants(constants: Constants, doubt: float = 0) -> tuple[float, float]:
     """Return the part that the trails remove, and the σ of the rest, which the tracker fits."""
     if abs(constants.mean) > SIGNIFICANCE * math.hypot(constants.mean_sigma, doubt):
-        return constants.mean, math.hypot(constants.scatter, doubt)
+        return constants.mean, constants.scatter
     return 0.0, math.hypot(constants.mean, constants.scatter)
 
 

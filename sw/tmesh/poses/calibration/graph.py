@@ -152,6 +152,10 @@ class WindowGraph:
         slopes = self.linearise(unknowns)[1][np.arange(len(columns))[:, None], columns].toarray()
         return np.asarray(slopes * (self.factors["source"] == NoiseSource.RANGE)[:, None])
 
+    def measure_length(self) -> float:
+        """Return the median range, in metres."""
+        return float(np.median(self.factors["metres"][self.factors["source"] == NoiseSource.RANGE]))
+
     def count_repeats(self) -> float:
         """Return how many ranges share a lasting error with a typical range, itself included."""
         ranges = self.factors[self.factors["source"] == NoiseSource.RANGE]
