@@ -12,6 +12,7 @@ from tmesh.poses.ros.tracker import UPDATES_PER_PERIOD, BridgeTracker
 from tmesh.poses.ros.transforms import Tree
 from tmesh.poses.ros.translator import check_verdict
 from tmesh.poses.ros.tree import TreeBuilder
+from tmesh.support.errors import InvalidInput
 
 
 class MapTracker(BridgeTracker):
@@ -26,9 +27,17 @@ class MapTracker(BridgeTracker):
         #: The last snapshots, each with the monotonic time at which it went to the node.
         self._stated = collections.deque[tuple[float, Snapshot]](maxlen=16 * UPDATES_PER_PERIOD)
         self._tree: Tree = {}
+        #: Until this monotonic time, a tick may hold sightings that this tracker has not stated.
+        self._unsettled = time.monotonic() + settings.max_age
         if settings.lead:
             text = "%s: transforms are dated %g s ahead; --lead 0 gives their evidence's time"
             log.info(text, self._name, settings.lead)
+
+    def _resume(self, is_renumbered: bool) -> None:
+        self._sightings.resume(len(self._members), is_renumbered)
+        self._builder.faults = self._faults
+        if is_renumbered:
+            self._tree = {}
 
     def _add_sighting(self, name: str, stamped: messages.TransformStamped) -> None:
         self._sightings.add(name, stamped, self._now)
@@ -42,6 +51,9 @@ class MapTracker(BridgeTracker):
         check_verdict(certificate.verdict, "map", self._settings)
         self._settings.check_stamp(certificate.time, min(certificate.time, self._now))
         earlier = [snapshot for stated, snapshot in self._stated if stated <= opened]
+        is_early = not earlier and (self._stated or opened < self._unsettled)
+        if is_early and self._agent in certificate.value.poses:  # the tree would lack the odometry
+            raise InvalidInput("the tick began before this robot's first sightings")
         own = find_snapshot(earlier[-2 * UPDATES_PER_PERIOD :], certificate.value, self._agent)
         self._tree = self._builder.build(certificate.value, own)
 

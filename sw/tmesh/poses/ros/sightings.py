@@ -65,6 +65,14 @@ class SightingBuffer:
         self._look_up = functools.cache(functools.partial(transforms.look_up, self._odom))
         #: The newest targets first, each with the motion of the body at its time.
         self._located: dict[Key, tuple[_Target, FloatArray]] = {}
+        self._is_unstated = False
+
+    def resume(self, agents: int, is_renumbered: bool) -> None:
+        """State the sightings again in a swarm of `agents`, but none of a renumbered robot."""
+        if is_renumbered:
+            self._queue = TransformQueue(self._warn)
+            self._located = {k: pair for k, pair in self._located.items() if isinstance(k, str)}
+        self._agents, self._is_unstated = agents, bool(self._located)
 
     def add(self, name: str, stamped: messages.TransformStamped, now: float) -> None:
         """Take a sighting of the target `name`. Raises `InvalidInput` for a bad one."""
@@ -88,8 +96,9 @@ class SightingBuffer:
         """Return all sightings, carried to the time of the newest. Return None without news."""
         self._look_up.cache_clear()
         are_new = [self._keep(*pair) for pair in self._queue.take(now - self._settings.max_age)]
-        if not any(are_new):
+        if not (any(are_new) or self._is_unstated):
             return None
+        self._is_unstated = False
         located = sorted(self._located.values(), key=lambda pair: _rank(*pair))
         newest, body = located[0]
         # Without odometry, a turn of the robot would falsify older sightings.

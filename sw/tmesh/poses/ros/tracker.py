@@ -56,6 +56,7 @@ class BridgeTracker(abc.ABC):
         self.interval = min(self._update_interval, self._repeat_interval)
         self._next_update = self._now = -math.inf
         self._open_stream()
+        self._forget_past()
 
     def step(self, now: float) -> None:
         """Handle new messages and ticks, at the ROS time `now`.
@@ -65,6 +66,7 @@ class BridgeTracker(abc.ABC):
         if now < self._now - self._settings.max_age:  # a simulator or a bag has started again
             self._transforms.keep_between(math.inf, math.inf)
             self._reopen_stream()
+            self._forget_past()
         self._now = now
         self._read_topics()
         if time.monotonic() >= self._next_update:
@@ -84,6 +86,10 @@ class BridgeTracker(abc.ABC):
     @abc.abstractmethod
     def _start_afresh(self, agents: int, faults: int) -> None:
         """Forget the robot's past. A place without a pose needs a support above `faults`."""
+
+    def _resume(self, is_renumbered: bool) -> None:
+        """Continue in a new stream. Other robots may have new numbers, but not this one."""
+        self._forget_past()
 
     @abc.abstractmethod
     def _add_sighting(self, name: str, stamped: messages.TransformStamped) -> None:
@@ -111,23 +117,29 @@ class BridgeTracker(abc.ABC):
     # The stream
 
     def _open_stream(self) -> None:
-        """Start the stream with the present members, and with no knowledge of the robot's past."""
+        """Start the stream with the present members."""
         name, settings = self._name, self._settings
         self._stream = self._client.stream(name, settings.hertz, max_age=settings.max_age)
         home = Home(self._client.folder)
         swarm, self._agent = home.swarm, home.signer.author
         faults = swarm.genesis.find_deciders(name.encode()).faults
-        self._generation = swarm.generation
-        #: The last tree's stamp, and the monotonic time until which the last result is repeated.
-        self._last_stamp = self._expiry = -math.inf
-        self._start_afresh(len(swarm.members), 0 if settings.allow_unbacked else faults)
+        self._generation, self._members = swarm.generation, swarm.members
+        self._faults = 0 if settings.allow_unbacked else faults
         self._ticks = _follow_ticks(self._stream, self._dds.interrupt_wait)
 
+    def _forget_past(self) -> None:
+        #: The last tree's stamp, and the monotonic time until which the last result is repeated.
+        self._last_stamp = self._expiry = -math.inf
+        self._start_afresh(len(self._members), self._faults)
+
     def _reopen_stream(self) -> None:
-        former = self._agent
+        agent, members = self._agent, self._members
         self._stream.close()
         self._open_stream()
-        if self._agent != former:
+        if self._agent == agent:
+            self._resume(self._members[: len(members)] != members)
+        else:
+            self._forget_past()
             odom = self._settings.name_frames(self._agent)[0]
             log.warning("this robot is now agent %d, with the odometry %r", self._agent, odom)
 

@@ -36,7 +36,7 @@ class TreeBuilder:
         warn: Callable[[str], None],
     ) -> None:
         self._settings, self._agent, self._prefix = settings, agent, prefix
-        self._faults, self._warn = faults, warn
+        self.faults, self._warn = faults, warn
         self._odom, self._body = settings.name_frames(agent)
         #: The last motion from the odometry's frame into the world's, and its sightings' time.
         self._correction: FloatArray | None = None
@@ -75,7 +75,7 @@ class TreeBuilder:
             if isinstance(key, int) and key in atlas.poses:
                 motions[self._prefix + name] = into_parent @ atlas.poses[key].as_matrix()
             # NUL would end the name early, so that a liar's landmark could pass for another.
-            elif atlas.support[key] > self._faults and "\0" not in name:
+            elif atlas.support[key] > self.faults and "\0" not in name:
                 motions[self._prefix + name] = motion = np.eye(4)
                 motion[:, 3] = into_parent @ [*point, 1]
         return motions
@@ -83,7 +83,7 @@ class TreeBuilder:
     def _fix_world(self, atlas: Map, into_odom: FloatArray | None) -> FloatArray:
         """Return the motion from the map into the world's frame."""
         try:
-            return fit_landmarks(atlas, self._settings, self._faults).motion
+            return fit_landmarks(atlas, self._settings, self.faults).motion
         except InvalidInput as error:
             if self._correction is None or into_odom is None:
                 raise

@@ -199,3 +199,15 @@ def test_up_is_against_the_z_of_odometry_in_north_east_down() -> None:
     robot.transforms.add(stamp_pose("odom_ned", BODY, 5, build_pose([0, 0, 0], [math.pi, 0, 0])))
     robot.see("pad", 5)
     assert robot.buffer.take_snapshot(5).sightings.up == pytest.approx([0, 0, 1])
+
+
+@pytest.mark.parametrize(("is_renumbered", "kept"), [(False, {"gate", 2}), (True, {"gate"})])
+def test_a_reopened_stream_gets_the_sightings_that_still_hold(is_renumbered, kept) -> None:
+    robot = Robot()
+    robot.drive(5)
+    robot.see("gate", 5)
+    robot.buffer.add("robot2", stamp_point("camera", 5, [1, 2, 3]), 5)
+    assert robot.buffer.take_snapshot(5)
+    robot.buffer.resume(3, is_renumbered)
+    assert robot.buffer.take_snapshot(5).sightings.seen.keys() == kept
+    assert robot.buffer.take_snapshot(5) is None

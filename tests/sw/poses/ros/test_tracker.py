@@ -121,16 +121,12 @@ def read_time(stamped: Any) -> float:
 
 
 def check_trees(trees: list[dict[str, Any]], agent: int) -> None:
-    """Compare with the truth at each stamp. A busy machine may spread the times within a tick.
-
-    A tick that began before the bridge opened its stream cannot correct the odometry.
-    """
+    """Compare with the truth at each stamp. A busy machine may spread the times within a tick."""
     errors, odom = [], f"robot{agent}/odom"
-    assert odom in trees[-1]
     for tree in trees:
         time = read_time(tree["robot0"])
         gaps = [measure_gap(read_pose(tree[f"robot{a}"]), find_body(a, time)) for a in range(3)]
-        gaps += [measure_gap(read_pose(tree[odom]), find_odom(agent)) if odom in tree else np.inf]
+        gaps.append(measure_gap(read_pose(tree[odom]), find_odom(agent)))
         pad = read_pose(tree["landmarks/pad"]).translation
         errors.append(max(*gaps, np.linalg.norm(pad - LANDMARKS["pad"])))
         assert "landmarks/ghost" not in tree
@@ -200,7 +196,13 @@ def test_the_tree_goes_on_across_a_change_of_members(simulator: Simulator) -> No
         list(pool.map(lambda home: tmesh.Client(home, PATIENCE).amend(proposal), simulator.homes))
     simulator.time += 3  # earlier ticks cannot pass for new ones
     start = simulator.time - LATENCY
-    await_truthy(lambda: read_time(simulator.collect_trees(0, 1)[0]["robot0"]) > start)
+
+    def is_new() -> bool:
+        trees = simulator.collect_trees(0, 1)
+        assert all("robot0/odom" in tree for tree in trees)
+        return read_time(trees[0]["robot0"]) > start
+
+    await_truthy(is_new)
     check_trees(simulator.collect_trees(0, 7), 0)
 
 
