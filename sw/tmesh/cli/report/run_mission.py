@@ -79,7 +79,7 @@ class _Scene:
             Line2D([], [], label="truth", **_TRUTH),
             Line2D([], [], label="T-MESH, certified", **_TRACKER),
             Line2D([], [], label="its protection level", **LEVEL_KEY),
-            Line2D([], [], label="EKF that believes all ranges", **_EKF),
+            Line2D([], [], label="robust central EKF", **_EKF),
             Line2D([], [], label="odometry alone", **_ODOMETRY),
             *(Line2D([], [], label=name, **style) for name, style in liars.items() if has_liars),
         ]
@@ -98,7 +98,10 @@ class _Scene:
         points = centred[now]
         draw_links(axes, points, np.argwhere(np.isfinite(logbook.flight.ranges[..., now])), "link")
         self._draw_drones(axes, points, now, _TRUTH)
-        for errors, style in (logbook.odometry_errors, _ODOMETRY), (logbook.ekf_errors, _EKF):
+        for errors, style in (
+            (logbook.odometry_errors, _ODOMETRY),
+            (logbook.robust_ekf_errors, _EKF),
+        ):
             ends = np.array([points, points + errors[now, :, :2]])
             axes.plot(*ends.transpose(2, 0, 1), markevery=[1], **style | {"linewidth": 0.6})
         state = "recording the first trails" if now < FIRST_KEYFRAME else "no certified tick"
@@ -114,7 +117,7 @@ class _Scene:
         logbook, times = self.logbook, self.logbook.times
         odometry, ekf = (
             np.fmax.reduce(np.linalg.norm(errors[: self.last + 1, :, :2], axis=2), axis=1)
-            for errors in (logbook.odometry_errors, logbook.ekf_errors)
+            for errors in (logbook.odometry_errors, logbook.robust_ekf_errors)
         )
         levels, own = logbook.levels[..., 0], logbook.level_errors[..., 0]
         for curve, style in (odometry, _ODOMETRY), (ekf, _EKF):
