@@ -155,6 +155,13 @@ def fuse(
             show_default=False,
         ),
     ] = None,
+    axes: Annotated[
+        str | None,
+        typer.Option(
+            help="For trails: the odometry's axes, whatever its frame is called: enu (z up) or ned "
+            "(z down). Default: as its titles or frames say, if the log confirms that."
+        ),
+    ] = None,
     antenna: Antenna = None,
     step: Annotated[
         float | None,
@@ -300,6 +307,7 @@ def fuse(
         posed_targets=posed_targets,
         drift=parse_drift(drift),
         flat=flat,
+        axes=axes,
         antenna=parse_vector("--antenna", antenna),
         step=step,
         anchors=anchors,
@@ -405,7 +413,7 @@ def _read_files(
 
     has_bags = bool(topics) or any(map(is_bag, files))
     given = list_bag_options(options) + ["--anchors"] * (options.anchors is not None)
-    given += ["--radios"] * bool(options.radios)
+    given += ["--radios"] * bool(options.radios) + ["--axes"] * bool(options.axes)
     if given and options.kind not in (None, "trail"):
         raise InvalidInput(f"{given[0]} is for trails; leave out that option, or --kind")
     if options.kind == "trail" or given:

@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Iterator, Set
 from typing import NamedTuple
 
-from tmesh.cli.fuse_doubts import doubt_noise
+from tmesh.cli.fuse_doubts import doubt_drift, doubt_noise
 from tmesh.cli.report.fused_trails import FusedTick
 from tmesh.cli.report.watch import watched
 from tmesh.core.devices import Device
@@ -27,7 +27,7 @@ class LogReplay(NamedTuple):
 
     ticks: list[FusedTick]
     doubt: str  #: why the noise may be greater than stated; else empty
-    poses: int
+    poses: float  #: in a mean tick
     outliers: Counter[int | str]  #: by agent or landmark
     #: By agent, the greatest ratio of its corrections' variance to that of the stated drift.
     surprises: dict[int, float]
@@ -53,8 +53,8 @@ def replay_log(
                 2 * float(find_median(state.nodes["estimate"][:FLOOR, BIAS])) / RESOLUTION[BIAS]
             )
     outliers = Counter(end for edges in pruned for edge in edges for end in edge)
-    doubt = doubt_noise(log, misfits, [*map(len, pruned)], offset)
-    return LogReplay(ticks, doubt, poses, outliers, surprises)
+    doubt = doubt_noise(log, misfits, [*map(len, pruned)], offset) or doubt_drift(log, surprises)
+    return LogReplay(ticks, doubt, poses / len(misfits), outliers, surprises)
 
 
 def track_log(

@@ -10,7 +10,6 @@ from typing import NamedTuple
 
 from tmesh.cli.fuse_calibration import apply_settings, calibrate_log, calibrate_unasked
 from tmesh.cli.fuse_doubts import (
-    doubt_drift,
     doubt_frame,
     doubt_rate,
     measure_period,
@@ -29,7 +28,7 @@ from tmesh.cli.report.fused_trails_summary import format_summary, state_result
 from tmesh.cli.report.host_work import note_host
 from tmesh.cli.report.trajectories import plan_folder
 from tmesh.cli.report.understood_log import format_reading
-from tmesh.core.devices import open_device
+from tmesh.core.devices import Device, open_device
 from tmesh.formats import TrailLog
 from tmesh.formats.messages import list_names, quote_cell
 from tmesh.fusion.offline import choose_config
@@ -43,6 +42,10 @@ _MAX_DEGREES = 30
 #: The table of what was understood replaces the notes with these words.
 _TABULATED = ("columns not used: ", "surveyed anchors: ", "are fixed landmarks: ")
 
+#: Level robots stay in space if that gives this share of the poses of a plane.
+_SPATIAL_SHARE = 0.9
+
+_FLATTENED = "a plane gives more poses, so all robots are taken to share one floor; see --no-flat"
 _UNASKED = (
     "the log refutes the default noise, so it was calibrated; --sensor or --drift prevents that"
 )
@@ -83,11 +86,15 @@ def fuse_trails(log: TrailLog, job: Job, notes: Sequence[str]) -> None:
     core = choose_config("trail", job.config, job.arithmetic, job.device)
     unasked, doubts, failure = list[str](), list[str](), ""
     with open_device(job.device, core) as device:
+        if log.may_be_flat and _prefers_plane(log, device, faults):
+            log = replace(log, flat=True)
+            unasked.append(_FLATTENED)
         if job.calibrate:
-            log, document["calibration"], failure = _apply_calibration(log, faults, job.step)
+            log, document["calibration"], failure = _apply_calibration(
+                log, device, faults, job.step
+            )
         # Times in milliseconds would give a thousand times the ticks, so a short replay goes first.
-        is_sparse = measure_period(log) > 2 * log.step
-        if is_sparse and not replay_log(log, {*log.list_ticks()}, False, device, faults).poses:
+        if measure_period(log) > 2 * log.step and not _count_poses(log, device, faults):
             doubts.append(doubt_rate(log))
         times = {*log.list_ticks(log.step if tum and every is None else every)}
         track = partial(replay_log, times=times, whole=bool(picture), device=device, faults=faults)
@@ -106,12 +113,12 @@ def fuse_trails(log: TrailLog, job: Job, notes: Sequence[str]) -> None:
             f"--tum replays the log with a tick each {log.step:g} s; --every changes that"
         )
     remarks += unasked
-    doubt = replay.doubt or doubt_drift(log, replay.surprises)
-    if doubt and "calibration" not in document:
-        doubt = f"{doubt}, so the deviations may be too small"
+    if replay.doubt and "calibration" not in document:
+        doubt = f"{replay.doubt}, so the deviations may be too small"
         remarks.append(f"{doubt}; --calibrate estimates the noise from the log")
     elif failure:
         remarks.append(f"--calibrate found {failure}, so the noise stays as stated")
+        remarks[-1] += "; the deviations may be too small" * bool(document["calibration"])
     doubts += doubt_frame(log, ticks[-1])
     log, remarks = replace(log, doubts=[*log.doubts, *doubts]), remarks + doubts
     remarks += _note_tracks(ticks)
@@ -136,14 +143,30 @@ def fuse_trails(log: TrailLog, job: Job, notes: Sequence[str]) -> None:
 
 
 def _apply_calibration(
-    log: TrailLog, faults: int, step: float | None
+    log: TrailLog, device: Device, faults: int, step: float | None
 ) -> tuple[TrailLog, Record | None, str]:
     """Return the log with its noise and the record of that, or else the cause of the failure."""
     if not (calibration := calibrate_log(log, faults, step)):
-        return log, None, "too few poses to fit"
+        return log, None, "too few poses to fit" + " without --flat" * (not log.flat)
     if (degrees := calibration.drift.degrees) > _MAX_DEGREES:
         return log, None, f"a drift of {degrees:g}°, which rather means mirrored axes or wrong ids"
-    return apply_settings(log, calibration), describe_calibration(calibration, log), ""
+    calibrated, record = apply_settings(log, calibration), describe_calibration(calibration, log)
+    twice = 2 * _count_poses(calibrated, device, faults)
+    if twice < len(log.names) and twice < _count_poses(log, device, faults):
+        return log, record, "noise that would withhold most poses"
+    return calibrated, record, ""
+
+
+def _prefers_plane(log: TrailLog, device: Device, faults: int) -> bool:
+    """Tell whether a plane gives clearly more poses than space, where a mirror image fits too."""
+    needed = _count_poses(log, device, faults) / _SPATIAL_SHARE
+    return needed < len(log.names) and needed < _count_poses(
+        replace(log, flat=True), device, faults
+    )
+
+
+def _count_poses(log: TrailLog, device: Device, faults: int) -> float:
+    return replay_log(log, {*log.list_ticks()}, False, device, faults).poses
 
 
 def _note_tracks(ticks: Sequence[FusedTick]) -> list[str]:

@@ -66,12 +66,16 @@ class ReadOptions:
     body_frame: str | None = None
     #: For frames: whether to read `EvidenceTable.weights`.
     weighted: bool = False
+    #: For trails: the odometry's axes, ``enu`` or ``ned``. By default, titles and frames tell them.
+    axes: str | None = None
 
     def __post_init__(self) -> None:
         if self.kind is not None:
             checks.choice("kind", self.kind, KINDS)
         if self.angles is not None:
             checks.choice("angles", self.angles, ANGLE_UNITS)
+        if self.axes is not None:
+            checks.choice("axes", self.axes, ("enu", "ned"))
         if self.posed_targets is not None:
             checks.choice("posed targets", self.posed_targets, ("agents", "landmarks"))
         checks.flag("one_sided", self.one_sided)

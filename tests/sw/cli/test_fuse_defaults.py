@@ -7,8 +7,8 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from tests.compat.beside.compare import measure_errors
-from tests.compat.beside.missions import draw_mission
+from tests.compat.beside.losses import measure_errors
+from tests.compat.beside.missions import draw_mission, draw_traits
 from tests.compat.beside.programs import run_program, write_tables
 from tmesh.cli import main
 from tmesh.formats import ReadOptions, read_trails
@@ -16,7 +16,7 @@ from tmesh.formats import ReadOptions, read_trails
 PLAIN = {
     **{"robots": 4, "spacing": 8, "pace": 1, "noise": 0.03, "offset": 0, "scale": 1, "liars": 0},
     **dict.fromkeys(["flies", "heights", "anchors", "sightings", "pauses"], False),
-    **{"command": True, "frame": "odom"},
+    **{"command": True, "frame": "odom", "aside": 0, "early": False, "jitter": 0},
 }
 
 
@@ -48,6 +48,8 @@ MISSIONS = {
     "close drones": {"command": False, "spacing": 3, "flies": True, "heights": True},
     "a large offset among close robots": {"offset": 1.7, "spacing": 3.5, "robots": 5},
     "liars with short odometry": {"robots": 7, "liars": 2, "lie": "short odometry"},
+    "rovers whose z jitters": {"robots": 3, "jitter": 0.003},
+    "a rover among anchors whose z jitters": {"robots": 1, "anchors": True, "jitter": 0.02},
     "a pause": {"pauses": True},
     "converted rovers": {"frame": "odom_ned"},
     "converted drones": {"frame": "odom_ned", "flies": True, "heights": True},
@@ -63,7 +65,16 @@ def test_default_settings_give_the_right_poses(name, seed):
 
 
 def test_the_allowance_for_an_offset_withholds_no_vague_height():
-    assert measure_share(draw_mission(142)) >= 0.85
+    traits = PLAIN | draw_traits(np.random.default_rng(142))
+    assert measure_share(draw_mission(142, **traits)) >= 0.85
+
+
+@pytest.mark.parametrize(("z", "options"), [(0.2, []), (0.2, ["--no-flat"]), (2, [])])
+def test_only_low_robots_are_put_on_a_plane_and_a_note_says_so(z, options):
+    mission = draw(robots=3, jitter=0.003)
+    mission.odometry[:, 1, 2] += z
+    notes = " ".join(fuse(mission, *options)["notes"])
+    assert ("a plane gives more poses" in notes) == (z < 1 and not options)
 
 
 def test_one_radio_with_an_implausible_offset_gets_no_pose():
@@ -95,6 +106,18 @@ def test_a_calibration_that_costs_poses_is_not_kept(monkeypatch):
     document = fuse(mission)
     assert "calibration" not in document
     assert document["results"][-1]["deviations"]
+
+
+@pytest.mark.slow
+def test_an_advised_calibration_that_withholds_the_poses_is_only_printed(monkeypatch):
+    def blur(log, calibration):
+        return dataclasses.replace(log, sensor=dataclasses.replace(calibration.sensor, metres=5))
+
+    monkeypatch.setattr("tmesh.cli.fuse_trails.apply_settings", blur)
+    document = fuse(draw(), "--calibrate")
+    assert document["calibration"]
+    assert document["results"] == fuse(draw())["results"]
+    assert "would withhold most poses" in " ".join(document["notes"])
 
 
 # North-east-down by the name of a frame
@@ -137,6 +160,27 @@ def test_titles_force_a_conversion_that_nothing_confirms():
     )
     log = read_trails([*write_tables(mission)], options)
     assert log.collect_tracks()["r1"].points == pytest.approx(upright[:, 1, :3], abs=1e-3)
+
+
+@pytest.mark.parametrize("frame", ["odom", "odom_ned"])
+@pytest.mark.parametrize("axes", ["enu", "ned"])
+@pytest.mark.parametrize("climb", [-1, 0, 1])
+def test_stated_axes_hold_whatever_the_frame_is_called(frame, axes, climb):
+    mission = draw(frame=frame)
+    mission.odometry[..., 2] += climb * np.minimum(mission.times, 4)[:, None]
+    upright = mission.odometry
+    mission.odometry = turn_down(upright) if axes == "ned" else upright
+    log = read_trails([*write_tables(mission)], ReadOptions(axes=axes))
+    assert log.collect_tracks()["r1"].points == pytest.approx(upright[:, 1, :3], abs=1e-3)
+
+
+def test_the_note_on_a_frames_name_leads_to_the_option():
+    mission = draw(frame="odom_ned")
+    upright, mission.odometry = mission.odometry, turn_down(mission.odometry)
+    assert "--axes ned" in " ".join(fuse(mission)["notes"])
+    pose = fuse(mission, "--axes", "ned")["results"][-1]["value"]["agents"]["r0"]
+    assert pose[:3] == pytest.approx(upright[-1, 0, :3], abs=2e-3)
+    assert main(["fuse", *write_tables(mission), "--axes", "up"]) == 2
 
 
 # Logs that contradict their reading

@@ -143,7 +143,8 @@ class _Collector:
         turned = {robot: own for robot, own in self._readers.items() if own.odom_axes[2, 2] < 0}
         named = {r for r, own in turned.items() if is_named_down(own.odom, own.body, own.body_axes)}
         log = replace(log, units={"axes": NORTH_EAST_DOWN} if turned or has_px4 else {})
-        return replace(log, antennas=antennas, guessed_down=set() if has_px4 else named)
+        is_stated = has_px4 or self._options.axes
+        return replace(log, antennas=antennas, guessed_down=set() if is_stated else named)
 
     def _read_messages(self) -> None:
         bags, taken, last = self._bags, -math.inf, -math.inf
@@ -250,9 +251,9 @@ class _Collector:
                     for time, stamped in self._seeds[stream].values():
                         buffers[seen].add(stamped, is_static=stream.is_static, time=time)
             warn = functools.partial(self._bags.skips.add, INVALID, f"of {name}")
-            uses_tf = not robot.streams
+            uses_tf, axes = not robot.streams, self._options.axes
             readers[name] = TrailReader(
-                name, robot.odom, robot.body, buffers[seen], warn, uses_tf=uses_tf
+                name, robot.odom, robot.body, buffers[seen], warn, uses_tf=uses_tf, axes=axes
             )
         return readers
 

@@ -17,7 +17,7 @@ from tmesh.formats.tables.ids import sort_ids
 from tmesh.formats.tables.table import Table
 from tmesh.poses.bags.trails import read_bag_trails
 from tmesh.poses.logs.anchors import read_anchors
-from tmesh.poses.logs.checks.motion import stays_level
+from tmesh.poses.logs.checks.motion import stays_level, stays_low
 from tmesh.poses.logs.checks.reconcile import reconcile_log
 from tmesh.poses.logs.log import TrailLog
 from tmesh.poses.logs.pyfg import parse_pyfg
@@ -27,7 +27,7 @@ from tmesh.poses.replay import are_bags
 from tmesh.support.errors import InvalidInput
 from tmesh.support.garbage import collect_seldom
 
-_TABLE_OPTIONS = ("where", "ignore", "rename", "titles", "angles", "radios")
+_TABLE_OPTIONS = ("where", "ignore", "rename", "titles", "angles", "radios", "axes")
 _TRAIL_OPTIONS = ("sensor", "drift", "flat", "antenna", "step")
 
 
@@ -165,5 +165,6 @@ def _apply_options(log: TrailLog, options: ReadOptions) -> TrailLog:
         notes.append("nothing has a height, so all lies in one plane; if not, use --no-flat")
     elif options.flat is None and not are_raised and stays_level(log.entries):
         notes.append("no robot climbs; if they share one floor, use --flat")
+        log = replace(log, may_be_flat=stays_low(log.entries))
     stated = {name: getattr(options, name) for name in _TRAIL_OPTIONS}
     return replace(log, notes=notes, **{k: v for k, v in stated.items() if v is not None})

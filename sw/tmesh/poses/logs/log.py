@@ -68,6 +68,8 @@ class TrailLog:
     guessed_columns: Mapping[tuple[Path, str], str] = field(default_factory=dict, repr=False)
     #: The robots whose odometry is converted only because of a name, which may be outdated.
     guessed_down: Set[str] = field(default_factory=frozenset, repr=False)
+    #: Whether the robots seem to share one floor, although their z is not exactly 0.
+    may_be_flat: bool = field(default=False, repr=False)
 
     def __setstate__(self, state: dict[str, object]) -> None:
         vars(self).update(vars(TrailLog((), (), ())) | state)  # older pickles lack some fields

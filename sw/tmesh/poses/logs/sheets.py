@@ -129,6 +129,12 @@ def _find_sheet(table: Table, titles: Mapping[str, str]) -> Sheet:
     return replace(sheet, down_mark=mark, down_lines=lines)
 
 
+def state_axes(sheet: Sheet, axes: str) -> Sheet:
+    """Let the option `axes` replace the marks of north-east-down."""
+    lines = {row.line for row in sheet.table.rows if axes == "ned" and sheet.is_odometry(row)}
+    return replace(sheet, down_mark="--axes ned" if lines else "", down_lines=lines)
+
+
 def _find_columns(table: Table) -> Sheet:
     orientation = find_orientation(table) or find_quantity(table, Quantity.HEADING)
     (robot, ranges), target = find_range_columns(table, bool(orientation)), find_ends(table)[1]

@@ -30,6 +30,7 @@ from tmesh.poses.logs.sheets import (
     check_pose,
     find_ends_by_ids,
     find_sheets,
+    state_axes,
 )
 from tmesh.poses.logs.table_times import find_time_columns, read_row_times
 
@@ -66,6 +67,7 @@ def read_tables(
     """Read the rows of all `tables` together. `anchors` are the ids of the surveyed anchors."""
     sheets, skips, entries = find_sheets(tables, options), SkipCounter(), list[Entry]()
     sheets = find_ends_by_ids(sheets, options.radios, anchors)
+    sheets = [state_axes(sheet, options.axes) if options.axes else sheet for sheet in sheets]
     check_pose(sheets)
     for index, times in enumerate(read_row_times([(s.table, s.robot) for s in sheets])):
         check_columns(sheets[index])

@@ -23,13 +23,18 @@ def find_axes(frame: str) -> FloatArray:
     return np.eye(4) if not mark else NED if mark[1].lower() == "ned" else FRD
 
 
-def choose_axes(odom: str, body: str, pose: FloatArray) -> tuple[FloatArray, FloatArray]:
+def choose_axes(
+    odom: str, body: str, pose: FloatArray, stated: str | None = None
+) -> tuple[FloatArray, FloatArray]:
     """Return the motions that turn up the z of the frames `odom` and `body`.
 
     Drivers often mark only one of them. The `pose` of the upright body then tells the other.
+    The `stated` axes, ``enu`` or ``ned``, replace the mark of `odom`.
     """
-    world, is_opposed = find_axes(odom), pose[2, 2] < 0
-    if MARK.search(odom):
+    world, is_opposed = find_axes(stated or odom), pose[2, 2] < 0
+    if stated == "enu":
+        return world, FRD if is_opposed and MARK.search(body) else world
+    if MARK.search(stated or odom):
         return world, np.eye(4) if is_opposed else FRD
     return (world if is_opposed else NED, FRD) if MARK.search(body) else (world, world)
 

@@ -34,7 +34,7 @@ class TrailReader:
     With `uses_tf`, the odometry is the motion from the frame `body` into `odom` in `transforms`.
     Otherwise `add_odometry` supplies it. A measurement waits `patience` seconds for its TF. The
     callback `warn` gets the reason for each measurement that is dropped later. With `turns_up`,
-    frames whose z is marked to point down are converted.
+    frames whose z is marked to point down are converted. `axes` replaces the mark of `odom`.
     """
 
     def __init__(
@@ -47,6 +47,7 @@ class TrailReader:
         *,
         uses_tf: bool = True,
         turns_up: bool = True,
+        axes: str | None = None,
         patience: float = 2.0,
     ) -> None:
         #: The frames of the odometry and of the body. Messages of odometry can replace them.
@@ -54,6 +55,7 @@ class TrailReader:
         self._robot, self._given_body, self._transforms = robot, body, transforms
         self._uses_tf, self._patience, self._sampled = uses_tf, patience, -math.inf
         self._turns_up, self._warn, self._queue = turns_up, warn, TransformQueue[Entry](warn)
+        self._axes = axes
         #: The motions that turn up the z of the odometry and of the body, and those two frames.
         self.odom_axes, self.body_axes, self._turned = np.eye(4), np.eye(4), ("", "")
         #: The time, the height and the direction of up of the recent poses.
@@ -71,7 +73,8 @@ class TrailReader:
         if hasattr(message, "pose"):
             motion = read_pose(getattr(message.pose, "pose", message.pose))
         else:  # it names no frames, so it is stated in the given ones
-            motion = find_axes(self.odom) @ read_px4_pose(message) @ find_axes(self._given_body)
+            world = find_axes(self._axes or self.odom)
+            motion = world @ read_px4_pose(message) @ find_axes(self._given_body)
         self.odom, body = read_frame(message) or self.odom, self._given_body
         child = getattr(message, "child_frame_id", "").removeprefix("/")
         if child in ("", self.odom):  # some visual odometry names the world twice
@@ -175,7 +178,8 @@ class TrailReader:
 
     def _awaits_axes(self) -> bool:
         frames = self.odom, self.body
-        return self._turns_up and self._turned != frames and any(map(MARK.search, frames))
+        is_marked = any(map(MARK.search, (self._axes or self.odom, self.body)))
+        return self._turns_up and self._turned != frames and is_marked
 
     def _add_pose(self, time: float, motion: FloatArray, child: str, body: str) -> None:
         frames = self.odom, body
@@ -183,7 +187,8 @@ class TrailReader:
         def resolve() -> Entry:
             pose = motion @ self._transforms.look_up(child, body, time)
             if self._turns_up and self._turned != frames:
-                self._turned, (self.odom_axes, self.body_axes) = frames, choose_axes(*frames, pose)
+                self.odom_axes, self.body_axes = choose_axes(*frames, pose, self._axes)
+                self._turned = frames
             pose = self.odom_axes @ pose @ self.body_axes
             self._attitudes.append((time, *pose[2, [3, 0, 1, 2]].tolist()))
             numbers = np.append(pose[:3, 3], Rotation.from_matrix(pose[:3, :3]).as_quat())

@@ -272,6 +272,15 @@ def test_the_name_of_a_frame_alone_does_not_turn_odometry_that_has_z_up() -> Non
     assert "that conversion is undone" in log.notes[-1]
 
 
+@pytest.mark.parametrize("odom", ["odom", "odom_ned"])
+@pytest.mark.parametrize("body", ["base_link", "base_link_frd"])
+@pytest.mark.parametrize("axes", ["enu", "ned"])
+def test_stated_axes_hold_whatever_the_frames_are_called(odom: str, body: str, axes: str) -> None:
+    poses = [turn_down(fly(t)) if axes == "ned" else fly(t) for t in TIMES]
+    messages = [make_odometry(t, pose, odom, body) for t, pose in enumerate(poses)]
+    check_flight(read(write_bag(RUN, messages), axes=axes))
+
+
 def test_the_odometry_of_px4_is_turned_up() -> None:
     def make_state(t: float, position, q) -> Message:
         fields = {"pose_frame": 1, "position": position, "q": q}

@@ -26,7 +26,10 @@ MIN_STEPS = 10
 _MIN_SPEED = 0.015
 
 #: The z of a robot on a floor varies by less than this, in metres.
-_LEVEL = 0.1
+_LEVEL = 0.25
+
+#: A rover's body lies within so many metres of its odometry's z = 0.
+_LOW = 0.5
 
 #: The planes in which a yaw may lie, as the weights of x, y and z in a complex number.
 _PLANES = {
@@ -121,3 +124,8 @@ def stays_level(entries: Sequence[Entry]) -> bool:
         elif entry.sort == "height":
             return False
     return all(max(own) - min(own) < _LEVEL for own in heights.values())
+
+
+def stays_low(entries: Sequence[Entry]) -> bool:
+    """Tell whether all odometry stays as near to z = 0 as that of a rover would."""
+    return all(abs(entry.numbers[2]) < _LOW for entry in entries if entry.sort == "odometry")

@@ -46,8 +46,12 @@ def restore_down(log: TrailLog) -> TrailLog:
     heights = [own.points[:, 2] for r, own in log.collect_tracks().items() if r in robots]
     climbs = 2 * sum(z.min() > -OFFSET_METRES and z.max() > 1 for z in heights) > len(heights)
     if gain > LEAST_GAIN ** (-1 if climbs or not log.guessed_down else 1):
-        return log
-    note = "the log does not confirm north-east-down, so that conversion is undone"
+        note = "if the odometry has z up despite its frame's name, give --axes enu"
+        return replace(log, notes=[*log.notes, note]) if log.guessed_down else log
+    note = "the anchors or positions have the odometry's axes, so that conversion is undone"
+    if log.guessed_down:
+        note = "the log does not confirm north-east-down, so that conversion is undone"
+        note += "; --axes ned or --axes enu states the axes"
     return replace(stated, notes=[*log.notes, note])
 
 
