@@ -88,7 +88,7 @@ SAMPLES = {
         partial(plugs.sight_sample, anchored=True), 4 * ("4eed4bf42c98a495",)
     ),
     "trail": SampleSwarm(
-        plugs.record_sample, 4 * ("c78f29f30cfc1822",), partial(plugs.record_sample, 18)
+        plugs.record_sample, 4 * ("0e6ce3f252bc5dff",), partial(plugs.record_sample, 18)
     ),
 }
 

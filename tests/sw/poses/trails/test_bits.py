@@ -4,6 +4,8 @@ The other tests judge whether poses are right; these only hold them still. After
 change, store the new digests, and say in docs/upgrading.md which releases can vote together:
 
 python -m tests.sw.poses.trails.test_bits
+
+Also renew the digest of the sample "trail", which each node checks before it fuses.
 """
 
 import hashlib
