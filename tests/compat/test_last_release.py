@@ -39,6 +39,7 @@ def state_truth(times=(30, 40, 50, 60), error=0, level=1, sigma=0.2, suspects=(4
         ({"error": 0.7}, ["poses"]),
         ({"error": 0.2, "level": 0.19}, ["levels"]),
         ({"level": None}, ["levels"]),
+        ({"level": float("nan")}, ["levels"]),
         ({"level": 3.1}, ["levels"]),
         ({"error": 0.2, "sigma": 0.04}, ["covariances"]),
         ({"suspects": [1]}, ["suspects"]),
@@ -54,6 +55,12 @@ def test_each_sort_of_result_can_be_lost(changes, sorts):
 def test_a_level_that_was_too_narrow_may_grow(narrow):
     old, new = state_truth(error=0.2, **narrow), state_truth(error=0.2, level=4)
     assert not judge_outputs(MISSION, old, new)["levels"].lost
+
+
+@pytest.mark.parametrize("changes", [{}, {"suspects": [1, 4]}, {"error": 0.2, "sigma": 0.05}])
+def test_further_wrong_results_fail_although_none_is_lost(changes, monkeypatch):
+    monkeypatch.setattr(compare, "draw_mission", lambda _: MISSION)
+    assert compare.compare_outputs([0], [state_truth()], [state_truth(**changes)]) == (not changes)
 
 
 def test_a_lost_tick_or_key_is_listed():

@@ -101,21 +101,21 @@ def test_real_nodes_hold_the_formation_despite_the_liar_and_the_kill(
 
 @pytest.mark.slow
 def test_the_maps_prune_only_links_of_the_liar(mission) -> None:
-    """About a quarter of all flights miss their spots by a little over half a metre."""
     misses = []
     for seed in 2, 3, 4:
         misses.append(measure_miss(mission.fly(fusion := LocalFusion(), seed=seed)))
         pruned = [link for fused in fusion.results[30:50] for link in fused.pruned]
         assert all(fused.pruned or 4 in fused.reasons for fused in fusion.results[30:50])
         assert all(4 in link for link in pruned)
+    assert np.median(misses) < 0.5
+    assert max(misses) < 0.65
 
 
 @pytest.mark.long
 def test_any_flight_keeps_the_bounds_of_its_page(mission) -> None:
-    """Other seeds gave these bounds. After the kill, the liar drags some rings by over a metre."""
-    tracks = [mission.fly(LocalFusion(), seed=seed) for seed in range(300, 320)]
-    misses = [*map(measure_miss, tracks)]
-    print(np.round(sorted(misses), 2), max(measure_miss(own[: 50 * RATE]) for own in tracks))
+    """These seeds had no part in choosing the bounds. `pytest -s` prints the errors."""
+    misses = [measure_miss(mission.fly(LocalFusion(), seed=seed)) for seed in range(300, 320)]
+    print(np.round(sorted(misses), 2))
     assert np.median(misses) < 0.7
     assert max(misses) < 2
 

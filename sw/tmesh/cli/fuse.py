@@ -151,7 +151,8 @@ def fuse(
     flat: Annotated[
         bool | None,
         typer.Option(
-            help="For trails: whether all lies in one plane. Default: if nothing has a height.",
+            help="For trails: whether all lies in one plane. Default: if nothing has a height, "
+            "or if z only jitters and a plane gives more poses.",
             show_default=False,
         ),
     ] = None,

@@ -15,7 +15,7 @@ from tmesh.cli.fuse_doubts import (
     measure_period,
     note_constants,
 )
-from tmesh.cli.fuse_replay import replay_log
+from tmesh.cli.fuse_replay import count_poses, prefers_plane, replay_log
 from tmesh.cli.options import console, print_file_notes, write_json
 from tmesh.cli.options import notes as error_console
 from tmesh.cli.outputs import check_files
@@ -42,10 +42,10 @@ _MAX_DEGREES = 30
 #: The table of what was understood replaces the notes with these words.
 _TABULATED = ("columns not used: ", "surveyed anchors: ", "are fixed landmarks: ")
 
-#: Level robots stay in space if that gives this share of the poses of a plane.
-_SPATIAL_SHARE = 0.9
-
-_FLATTENED = "a plane gives more poses, so all robots are taken to share one floor; see --no-flat"
+_FLATTENED = (
+    "a plane gives more poses, so results and levels assume that all robots share one floor; "
+    "if not, use --no-flat"
+)
 _UNASKED = (
     "the log refutes the default noise, so it was calibrated; --sensor or --drift prevents that"
 )
@@ -77,24 +77,24 @@ def fuse_trails(log: TrailLog, job: Job, notes: Sequence[str]) -> None:
     trajectories = plan_folder(tum, names) if tum else {}
     wanted = {f"--tum {name}": path for name, path in trajectories.items()}
     check_files({**outputs, "--tum": None, **wanted}, job.files)
+    faults = (len(names) - 1) // 3 if job.faults is None else job.faults
+    check_swarm(len(names), faults)
+    if log.may_be_flat and prefers_plane(log, faults):
+        log = replace(log, flat=True)
+        notes = [_FLATTENED if note.startswith("no robot climbs") else note for note in notes]
     error_console.out(format_reading(log, job.radios))
     print_file_notes(note for note in notes if not any(words in note for words in _TABULATED))
 
-    faults = (len(names) - 1) // 3 if job.faults is None else job.faults
-    check_swarm(len(names), faults)
     document: Record = {"kind": "trail", "components": COMPONENTS}
     core = choose_config("trail", job.config, job.arithmetic, job.device)
     unasked, doubts, failure = list[str](), list[str](), ""
     with open_device(job.device, core) as device:
-        if log.may_be_flat and _prefers_plane(log, device, faults):
-            log = replace(log, flat=True)
-            unasked.append(_FLATTENED)
         if job.calibrate:
             log, document["calibration"], failure = _apply_calibration(
                 log, device, faults, job.step
             )
         # Times in milliseconds would give a thousand times the ticks, so a short replay goes first.
-        if measure_period(log) > 2 * log.step and not _count_poses(log, device, faults):
+        if measure_period(log) > 2 * log.step and not count_poses(log, device, faults):
             doubts.append(doubt_rate(log))
         times = {*log.list_ticks(log.step if tum and every is None else every)}
         track = partial(replay_log, times=times, whole=bool(picture), device=device, faults=faults)
@@ -151,22 +151,10 @@ def _apply_calibration(
     if (degrees := calibration.drift.degrees) > _MAX_DEGREES:
         return log, None, f"a drift of {degrees:g}°, which rather means mirrored axes or wrong ids"
     calibrated, record = apply_settings(log, calibration), describe_calibration(calibration, log)
-    twice = 2 * _count_poses(calibrated, device, faults)
-    if twice < len(log.names) and twice < _count_poses(log, device, faults):
+    twice = 2 * count_poses(calibrated, device, faults)
+    if twice < len(log.names) and twice < count_poses(log, device, faults):
         return log, record, "noise that would withhold most poses"
     return calibrated, record, ""
-
-
-def _prefers_plane(log: TrailLog, device: Device, faults: int) -> bool:
-    """Tell whether a plane gives clearly more poses than space, where a mirror image fits too."""
-    needed = _count_poses(log, device, faults) / _SPATIAL_SHARE
-    return needed < len(log.names) and needed < _count_poses(
-        replace(log, flat=True), device, faults
-    )
-
-
-def _count_poses(log: TrailLog, device: Device, faults: int) -> float:
-    return replay_log(log, {*log.list_ticks()}, False, device, faults).poses
 
 
 def _note_tracks(ticks: Sequence[FusedTick]) -> list[str]:

@@ -7,7 +7,7 @@ from typer.core import TyperCommand
 #: For each command, its headings with their options. The remaining options come last.
 _GROUPS = {
     "fuse": {
-        "Robots and sensors": "calibrate sensor drift step anchors flat antenna faults",
+        "Robots and sensors": "calibrate sensor drift step anchors flat axes antenna faults",
         "Results": "every frame output json tum picture",
         "Reading tables": "kind where ignore rename titles angles",
         "Reading bags and radios": "topics odometry ranges heights sightings radios range-fields "

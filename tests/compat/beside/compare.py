@@ -2,7 +2,7 @@
 
 Each mission goes through the library or `tmesh fuse`, with default settings. The results are poses,
 protection levels, covariances and named liars. A few lie at a threshold and change with any bit, so
-1 % of each sort may be lost, and a fifth of one mission's.
+1 % of each sort may be lost, and a fifth of one mission's. Wrong ones may grow by 1 % too.
 """
 
 import argparse
@@ -72,16 +72,18 @@ def compare_outputs(seeds, old, new):
             traits = ", ".join(f"{key} {value}" for key, value in mission.traits.items() if value)
             print(f"  seed {seed} loses {', '.join(lacks)}: {traits}")
             breaks += 1
-    shares = []
+    shares, surpluses = [], []
     for sort in SORTS:
         right, wrong, lost, gained, now = map(sum, zip(*(own[sort] for own in losses), strict=True))
         shares.append(lost / max(right, 1))
+        # A vague pose does no harm while its covariance covers it.
+        surpluses.append((now - wrong) / max(right, 1) * (sort != "poses"))
         print(
             f"  of {right:,} right {sort}, {lost:,} are lost ({shares[-1]:.2%}); "
             f"{gained:,} are new; {now:,} are wrong, against {wrong:,}"
         )
     print(f"  of {len(seeds):,} missions, {breaks:,} lose over a fifth, a tick or a key")
-    return not breaks and max(shares) < 0.01
+    return not breaks and max(shares + surpluses) < 0.01
 
 
 def main(arguments=None):

@@ -41,7 +41,7 @@ def judge_outputs(mission, old, new):
         """A right result is lost from the score `limit` on. A missing one scores `absent`."""
         before, after = measure(mission, old), measure(mission, new)
         right, right_now = ({key for key in own if own[key] < 1} for own in (before, after))
-        lost = sum(after.get(key, absent) >= limit or key in grown for key in right)
+        lost = sum(not after.get(key, absent) < limit or key in grown for key in right)
         gained = sum(before.get(key, absent) >= limit for key in right_now)
         return Loss(len(right), len(before) - len(right), lost, gained, len(after) - len(right_now))
 
@@ -74,13 +74,13 @@ def score_levels(mission, output):
     for (time, robot), tick, error in list_errors(mission, output):
         if level := tick["levels"].get(robot):
             x, y, z, yaw = error - ROUNDING
-            scores[time, robot] = max([np.hypot(x, y), z, yaw] / np.maximum(level, 1e-9))
+            scores[time, robot] = np.max([np.hypot(x, y), z, yaw] / np.maximum(level, 1e-9))
     return scores
 
 
 def score_covariances(mission, output):
     return {
-        (time, robot): max((error - ROUNDING) / np.maximum(tick["sigmas"][robot], 1e-9)) / SIGMAS
+        (time, robot): np.max((error - ROUNDING) / SIGMAS / np.add(tick["sigmas"][robot], 1e-9))
         for (time, robot), tick, error in list_errors(mission, output, aligned=False)
     }
 
@@ -96,12 +96,11 @@ def score_suspects(mission, output):
 def list_grown(mission, old, new):
     """Yield the keys of the levels that have tripled, unless the old ones were too narrow.
 
-    They were if one of them broke, or if over a fifth of the σ on which they rest failed.
+    They were if over a fifth of the mission's levels broke, or of the σ on which they rest.
     """
-    failures = [score >= 1 for score in score_covariances(mission, old).values()]
-    has_broken = any(score >= 1 for score in score_levels(mission, old).values())
-    if has_broken or 5 * sum(failures) > len(failures):
-        return
+    for scores in score_levels(mission, old), score_covariances(mission, old):
+        if 5 * sum(score >= 1 for score in scores.values()) > len(scores):
+            return
     for time in old["ticks"].keys() & new["ticks"].keys():
         before, after = (output["ticks"][time]["levels"] for output in (old, new))
         for robot in before.keys() & after.keys():

@@ -340,6 +340,18 @@ def test_an_unasked_calibration_with_a_false_scale_keeps_the_poses_in_their_elli
     assert np.concatenate(inside).mean() > 0.95
 
 
+@pytest.mark.slow
+def test_the_advised_calibration_of_real_drones_without_heights_keeps_their_poses(capsys) -> None:
+    folder, counts = find_data("uwb-robots/miluv-3/truth.csv").parent, []
+    words = f"{folder}/odometry.csv {folder}/ranges.csv --anchors {folder}/anchors.csv --every 5"
+    for options in [], ["--calibrate"]:
+        assert main(["fuse", *words.split(), *options, "--json", "out.json"]) == 0
+        assert "--calibrate" in capsys.readouterr().err
+        ticks = json.loads(Path("out.json").read_bytes())["results"]
+        counts.append(sum(len(tick["deviations"]) for tick in ticks))
+    assert counts[1] >= counts[0] > 0
+
+
 def test_a_calibration_with_an_absurd_drift_changes_no_result(monkeypatch, capsys) -> None:
     rows = Drive(2, 40, metres=0.05, drift=0.03, degrees=1).to_rows()
     absurd = SimpleNamespace(drift=tmesh.Drift(degrees=88))

@@ -77,6 +77,13 @@ def test_only_low_robots_are_put_on_a_plane_and_a_note_says_so(z, options):
     assert ("a plane gives more poses" in notes) == (z < 1 and not options)
 
 
+def test_drones_that_hold_different_heights_are_not_put_on_a_plane():
+    mission = draw(spacing=4, jitter=0.01)
+    for _, robot, target, numbers in mission.measurements:
+        numbers[0] = np.hypot(numbers[0], robot - target)
+    assert "a plane gives more poses" not in " ".join(fuse(mission)["notes"])
+
+
 def test_one_radio_with_an_implausible_offset_gets_no_pose():
     mission = draw(command=False, robots=7)
     for _, robot, target, numbers in mission.measurements:

@@ -318,8 +318,7 @@ def test_a_constant_z_gets_the_advice_that_works_first(fuse, capsys) -> None:
     site = make_site(15, robots=4, anchors=0)
     site.odometry[..., 2] = 0.0085
     check_poses(site, fuse(*site.write())[0])
-    site.odometry[..., 2] = 0.85  # too high to presume a floor
-    document, _ = fuse(*site.write())
+    document, _ = fuse(*site.write(), "--no-flat")
     assert document["results"][-1]["reasons"]
     first = capsys.readouterr().out.split("\n\n")[-1].splitlines()[0]
     check_poses(site, fuse(*site.write(), *re.findall(r"--\w+", first))[0])

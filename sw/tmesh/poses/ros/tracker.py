@@ -87,9 +87,9 @@ class BridgeTracker(abc.ABC):
     def _start_afresh(self, agents: int, faults: int) -> None:
         """Forget the robot's past. A place without a pose needs a support above `faults`."""
 
+    @abc.abstractmethod
     def _resume(self, is_renumbered: bool) -> None:
         """Continue in a new stream. Other robots may have new numbers, but not this one."""
-        self._forget_past()
 
     @abc.abstractmethod
     def _add_sighting(self, name: str, stamped: messages.TransformStamped) -> None:

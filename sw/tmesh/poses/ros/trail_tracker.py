@@ -68,6 +68,12 @@ class TrailTracker(BridgeTracker):
         self._neighbourhood = Neighbourhood(settings, agent, self._prefix, faults, unfixed)
         #: The published topics that have been compared with the options.
         self._known_topics, self._stated = set[str](), -math.inf
+        self._swarm = agents, faults
+
+    def _resume(self, is_renumbered: bool) -> None:
+        self._stated = -math.inf
+        if is_renumbered or self._swarm != (len(self._members), self._faults):
+            self._forget_past()  # a trail names its peers by their numbers
 
     # From ROS 2 to the node
 

@@ -26,7 +26,7 @@ MIN_STEPS = 10
 _MIN_SPEED = 0.015
 
 #: The z of a robot on a floor varies by less than this, in metres.
-_LEVEL = 0.25
+_LEVEL = 0.15
 
 #: A rover's body lies within so many metres of its odometry's z = 0.
 _LOW = 0.5

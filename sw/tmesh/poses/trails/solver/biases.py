@@ -10,6 +10,7 @@ import numpy as np
 from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.core.relax import commands as relax
 from tmesh.core.relax.commands import Framework, X
+from tmesh.poses.maps.sightings import USUAL_BIAS
 from tmesh.poses.trails.graph.factor_graph import FactorGraph
 from tmesh.poses.trails.graph.ranks import find_supported
 from tmesh.poses.trails.graph.scales import MAX_POINT_UNITS
@@ -31,9 +32,9 @@ _PATTERNS[1:, 1:25] = np.tile(functools.reduce(np.kron, [np.array([[1, 1], [1, -
 def draw_biases(graph: FactorGraph, offsets: FloatArray) -> IntArray:
     """Sample the biases (nodes, h) in the core's steps, for the σ `offsets` of a range.
 
-    All radios share one such σ, and differ by about as much. No liar can state the greatest σ.
+    All radios share one such σ, and differ by about as much. An unusual σ needs over f authors.
     """
-    most = find_supported(graph.window.noise["bias"], graph.window.faults)
+    most = max(find_supported(graph.window.noise["bias"], graph.window.faults), USUAL_BIAS)
     units = np.minimum(np.minimum(offsets, most) / (2 * graph.unit), MAX_POINT_UNITS / 2)
     own = np.resize(_PATTERNS[1:], (len(units), relax.HYPOTHESES))
     signs = _PATTERNS[0] + own - own[graph.group].mean(axis=0)

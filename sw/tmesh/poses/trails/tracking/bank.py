@@ -101,17 +101,19 @@ def drop_rivals(ensemble: Ensemble, core: CountingCore) -> None:
     if not (floor := ensemble.present[window.floor])["doubt"]:
         return
     floor["doubt"] -= 1
-    graph, tracked = ensemble.build_whole_graph(), ensemble.status > LOST
-    is_apart = tracked & window.is_robot & ~graph.group
-    if not len(graph.ends) or is_apart.any() or ensemble.nodes["status"][window.nodes :].any():
+    if not len((graph := ensemble.build_whole_graph()).ends):
         return
     edges = np.ones_like(graph.votes)
+    solved = graph.count_edges(edges) > 0
     challenge = Challenge(graph, edges, mark_silent(ensemble), core, params)
     poses, rivals = challenge.find_rivals(round_poses(states[BANK]))
     if np.array_equal(poses, rivals):
-        states[TWINS] = states[BANK] + FILTER.sample_errors(states)
+        # The window tells nothing about the other robots, so they must enter the bank again.
+        silent, is_apart = ensemble.nodes["silent"], (ensemble.status > LOST) & ~solved
+        silent[window.nodes :] = silent[np.flatnonzero(is_apart & window.is_robot)] = True
+        states[TWINS, solved] = (states[BANK] + FILTER.sample_errors(states))[solved]
         bodies = Bodies(graph, edges, params.bank_pieces, params)
-        _solve_bank(ensemble, bodies, poses, tracked, core)
+        _solve_bank(ensemble, bodies, poses, solved, core)
         ensemble.add_unseen_yaw(measure_unseen_yaw(window, params.pieces), TWINS)
         floor["doubt"], ensemble.peaks = 0, np.zeros_like(ensemble.peaks)
 

@@ -7,6 +7,8 @@ from tests.compat.beside.losses import score_covariances, score_levels
 from tests.compat.beside.missions import draw_mission
 from tests.compat.beside.programs import run_program
 from tests.sw.cli.test_fuse_defaults import PLAIN
+from tests.sw.poses.trails.worlds import World
+from tmesh import fuse
 
 
 def draw(seed, **traits):
@@ -56,6 +58,7 @@ def test_levels_and_covariances_cover_offsets_that_the_poses_absorb(site, shared
 def test_no_vertical_level_covers_a_mirror_image_that_the_measurements_refute(witness, seed):
     first, *_, last = list_levels(draw(seed, flies=True, spacing=4, **{witness: True}))
     assert first[:, 1].max() < 1.5 * last[:, 1].max()
+    assert first[:, 1].max() < {"anchors": 4, "sightings": 1}[witness]  # the anchors span 6 m
 
 
 @pytest.mark.slow
@@ -66,6 +69,21 @@ def test_the_rivals_of_an_early_map_leave_the_levels_once_the_window_refutes_the
         growths.append([np.median(early[k][:, 0]) / np.median(late[-5][:, 0]) for k in (0, -5)])
     at_first, after_40_seconds = np.max(growths, axis=0)
     assert after_40_seconds < 2 < 5 < at_first
+
+
+@pytest.mark.slow
+def test_an_absent_robot_keeps_no_rival_in_the_levels_and_regains_its_own():
+    for seed in range(6):
+        world, fused = (
+            World(seed, 5, flat=True, sensors=("ranges",), motion="wander", steps=80),
+            None,
+        )
+        for now, trails, truth in world.replay(range(5, 81, 5)):
+            fused = fuse([*trails[:4], None if 10 < now < 55 else trails[4]], 1, previous=fused)
+            assert not fused.value or (world.measure_margins(fused, truth) <= 1).all()
+            if now in (50, 80):
+                levels = [level.horizontal for level in fused.value.protection.values()]
+                assert (len(levels), np.median(levels) < 2) == (4 + (now == 80), True)
 
 
 @pytest.mark.slow_cases(seed=[1, 2, 3])
