@@ -22,9 +22,6 @@ from tmesh.poses.trails.integrity.parameters import IntegrityParams
 from tmesh.poses.trails.integrity.spread import get_limits
 from tmesh.poses.trails.solver.bodies import Bodies
 
-#: The errors of scale that turn a trail upside down.
-_FLIP = 0, 0, -2
-
 
 class Challenge:
     """Judges poses by the `edges` among the nodes that are not `silent` (nodes, h)."""
@@ -82,8 +79,8 @@ class Challenge:
         )
         return bool((mirrored > own + self._params.margin).all())
 
-    def fits_upside_down(self, poses: FloatArray) -> bool:
-        """Tell whether the swarm also fits a subfilter upside down if its odometry is, too.
+    def fits_upside_down(self, poses: FloatArray, sign: int) -> bool:
+        """Tell whether a subfilter also settles upside down, if all climbing has this `sign`.
 
         Anchors in no plane, sightings and measured heights refute that image.
         """
@@ -93,8 +90,8 @@ class Challenge:
         has_reference = graph.known.nodes.any() or graph.window.grounded.any()
         if not (has_reference or graph.residuals.planar.any()):
             return True
-        flipped = graph.window.apply_scales(np.where(flying[: graph.window.robots, None], _FLIP, 0))
-        image = build_factor_graph(flipped, graph.known, params)
+        errors = np.where(flying[: graph.window.robots, None], [0, 0, sign - 1], 0)
+        image = build_factor_graph(graph.window.apply_scales(errors), graph.known, params)
         if not np.array_equal(image.ends, graph.ends):
             return True
         bodies = Bodies(image, self._edges, 1, params)

@@ -82,8 +82,8 @@ def start_nodes(
         states[TWINS, solved] += subtract_states(rivals, poses)[solved]
         doubts = started.present["doubt"]
         doubts[window.floor] = params.rival_checkpoints * (rivals != poses).any()
-        if not (is_upright := challenge.is_upright(poses)) or challenge.fits_upside_down(poses):
-            doubts[window.frame] = params.upright_checkpoints + 1 - is_upright
+        if any(challenge.fits_upside_down(poses, sign) for sign in (-1, 1)):
+            doubts[window.frame] = params.upright_checkpoints + 1 - challenge.is_upright(poses)
     bodies = Bodies(graph, edges, params.bank_pieces, params)
     poses = _solve_bank(started, bodies, poses, solved, core)
     started.add_unseen_yaw(acquired.unseen_yaw * solved, TWINS)
