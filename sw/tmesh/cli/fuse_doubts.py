@@ -49,10 +49,13 @@ def doubt_noise(
     return ""
 
 
-def doubt_drift(log: TrailLog, surprises: Mapping[int, float]) -> str:
-    """Name the robots whose odometry is far worse than stated. That leaves no large residual."""
+def doubt_drift(log: TrailLog, surprises: Mapping[int, float], faults: int = 0) -> str:
+    """Name the robots whose odometry is far worse than stated. That leaves no large residual.
+
+    Up to `faults` of them prove nothing about the others, and give an empty text.
+    """
     names = [log.names[agent] for agent, ratio in surprises.items() if ratio > _MAX_SURPRISE]
-    return f"the odometry of {list_names(names)} exceeds the stated drift" if names else ""
+    return f"the odometry of {list_names(names)} exceeds the stated drift" if names[faults:] else ""
 
 
 def doubt_rate(log: TrailLog) -> str:

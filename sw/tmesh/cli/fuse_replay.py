@@ -61,7 +61,8 @@ def replay_log(
                 2 * float(find_median(state.nodes["estimate"][:FLOOR, BIAS])) / RESOLUTION[BIAS]
             )
     outliers = Counter(end for edges in pruned for edge in edges for end in edge)
-    doubt = doubt_noise(log, misfits, [*map(len, pruned)], offset) or doubt_drift(log, surprises)
+    doubt = doubt_noise(log, misfits, [*map(len, pruned)], offset)
+    doubt = doubt or doubt_drift(log, surprises, faults)
     return LogReplay(ticks, doubt, poses / len(misfits), outliers, surprises)
 
 

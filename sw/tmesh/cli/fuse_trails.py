@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 from tmesh.cli.fuse_calibration import apply_settings, calibrate_log, calibrate_unasked
 from tmesh.cli.fuse_doubts import (
+    doubt_drift,
     doubt_frame,
     doubt_rate,
     measure_period,
@@ -113,8 +114,9 @@ def fuse_trails(log: TrailLog, job: Job, notes: Sequence[str]) -> None:
             f"--tum replays the log with a tick each {log.step:g} s; --every changes that"
         )
     remarks += unasked
-    if replay.doubt and "calibration" not in document:
-        doubt = f"{replay.doubt}, so the deviations may be too small"
+    doubt = replay.doubt or doubt_drift(log, replay.surprises)
+    if doubt and "calibration" not in document:
+        doubt = f"{doubt}, so the deviations may be too small"
         remarks.append(f"{doubt}; --calibrate estimates the noise from the log")
     elif failure:
         remarks.append(f"--calibrate found {failure}, so the noise stays as stated")
