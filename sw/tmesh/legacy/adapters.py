@@ -10,6 +10,7 @@ from tmesh.core.devices.commands import Drivers
 from tmesh.core.devices.model import GoldenDevice
 from tmesh.core.isa.requests import Send
 from tmesh.core.numeric import FloatArray, IntArray
+from tmesh.core.relax.commands import HYPOTHESES
 from tmesh.core.tensor import packing
 from tmesh.core.tensor.channel import Packet, TensorChannel
 from tmesh.fusion.density.recording import StageRecorder
@@ -17,6 +18,9 @@ from tmesh.fusion.density.stages import Stages
 
 #: Sizes that no kernel reads any more.
 FEW_QUBITS, FEW_QUADS, INTEGERS = 16, 512, 32
+
+#: The sign of the radios' common offset in each hypothesis.
+OFFSET_SIGNS = np.append(0, np.resize([1, 1, -1, -1], HYPOTHESES - 1))
 
 
 def adapt_core(device: Any) -> Drivers:

@@ -278,6 +278,7 @@ tmesh.fusion.trails.rows → tmesh.poses.trails.graph.residuals: MIN_DEVIATION=M
 tmesh.fusion.trails.search → tmesh.poses.trails.integrity.outliers: SheafCheck=GraphFit blame_robots
     judge_edges
 tmesh.fusion.trails.search → tmesh.poses.trails.integrity.rivals: Candidates
+tmesh.fusion.trails.solver.biases → tmesh.legacy.adapters: OFFSET_SIGNS
 tmesh.fusion.trails.survey → tmesh.poses.trails.graph.factor_graph: TrailSurvey=FactorGraph
 tmesh.fusion.trails.survey → tmesh.poses.trails.graph.scales: MAX_PLACE_UNITS=MAX_KNOWN_UNITS
     MAX_POINT_UNITS MAX_RANGE_UNITS UNITS_PER_DEVIATION=UNITS_PER_SIGMA
