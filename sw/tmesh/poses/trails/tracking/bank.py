@@ -81,7 +81,8 @@ def start_nodes(
         poses, rivals = challenge.find_rivals(poses)
         states[TWINS, solved] += subtract_states(rivals, poses)[solved]
         doubts = started.present["doubt"]
-        doubts[window.floor] = params.rival_checkpoints * (rivals != poses).any()
+        retries = params.rival_checkpoints if window.robots <= params.rival_robots else 0
+        doubts[window.floor] = retries * (rivals != poses).any()
         if any(challenge.fits_upside_down(poses, sign) for sign in (-1, 1)):
             doubts[window.frame] = params.upright_checkpoints + 1 - challenge.is_upright(poses)
     bodies = Bodies(graph, edges, params.bank_pieces, params)

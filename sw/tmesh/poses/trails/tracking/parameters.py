@@ -40,6 +40,7 @@ class TrackingParams(AcquisitionParams):
     bank_share: float = 0.5  #: of the length of `restart`
     bank_pieces: int = 2  #: the bodies of a trail
     rival_checkpoints: int = 6  #: the rivals of a first map are tried again for this long
+    rival_robots: int = 16  #: for at most so many robots, as a try costs tens of ticks
     upright_checkpoints: int = 6  #: the levels cover a refuted mirror image for this long
 
     # Audit
