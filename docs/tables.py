@@ -16,7 +16,6 @@ for every table. Changes of libraries, tools and data sets go unnoticed.
 
 import argparse
 import ast
-import fcntl
 import functools
 import json
 import os
@@ -33,6 +32,7 @@ from typing import NotRequired, TypedDict
 from tmesh.cli.entry import guarded
 from tmesh.support.errors import InvalidInput, ToolError
 from tmesh.support.files import write_text
+from tmesh.support.locks import lock_file
 
 DOCS = Path(__file__).parent
 STORE = "tables.json"
@@ -180,7 +180,7 @@ def lock_folder(folder: Path) -> Iterator[None]:
     """Make other processes that record measurements in `folder` wait."""
     descriptor = os.open(folder, os.O_RDONLY)
     try:
-        fcntl.flock(descriptor, fcntl.LOCK_EX)
+        lock_file(descriptor)
         yield
     finally:
         os.close(descriptor)

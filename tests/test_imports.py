@@ -97,7 +97,7 @@ def test_the_package_has_only_its_rooms() -> None:
 
 def test_no_module_imports_itself_through_others(graph) -> None:
     assert graph.number_of_edges() > 500
-    assert [some for some in nx.strongly_connected_components(graph) if len(some) > 1] == []
+    assert [group for group in nx.strongly_connected_components(graph) if len(group) > 1] == []
 
 
 def test_a_room_imports_only_those_below_it_and_legacy_is_a_leaf(graph) -> None:

@@ -36,9 +36,11 @@ def test_a_pickle_finds_each_class_under_its_old_path_as_todays_object(names):
     for path in names.keys() - REMOVED:
         for name in names[path]:
             if f"{path}:{name}" not in REMOVED:
-                found = pickle.loads(f"c{path}\n{name}\n.".encode())
-                if inspect.isclass(found) and found.__module__.startswith("tmesh"):
-                    assert vars(importlib.import_module(found.__module__))[found.__name__] is found
+                loaded = pickle.loads(f"c{path}\n{name}\n.".encode())
+                if inspect.isclass(loaded) and loaded.__module__.startswith("tmesh"):
+                    assert (
+                        vars(importlib.import_module(loaded.__module__))[loaded.__name__] is loaded
+                    )
                     classes += 1
     assert classes > 1000
 
