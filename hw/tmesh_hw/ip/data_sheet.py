@@ -114,7 +114,7 @@ def describe_block(packets: Packets) -> Iterator[str]:
 
 def _describe_pace(packets: Packets) -> Iterator[str]:
     beats = packets.beats
-    yield f"An operand has {beats['i']} beats, and a result {beats['o']}."
+    yield f"The number of beats is {beats['i']} for an operand, and {beats['o']} for a result."
     if hasattr(packets.component, "describe"):  # such a sheet states its own timing
         return
     interval, latency, operands = pace(packets.component)
