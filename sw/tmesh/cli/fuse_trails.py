@@ -24,7 +24,13 @@ from tmesh.cli.report.corrected_odometry import format_odometry
 from tmesh.cli.report.fused_calibration import describe_calibration, format_calibration
 from tmesh.cli.report.fused_records import Record
 from tmesh.cli.report.fused_summary import MAX_ROWS
-from tmesh.cli.report.fused_trails import COMPONENTS, FusedTick, build_record, format_csv
+from tmesh.cli.report.fused_trails import (
+    COMPONENTS,
+    FusedTick,
+    build_record,
+    cover_hidden_heights,
+    format_csv,
+)
 from tmesh.cli.report.fused_trails_summary import format_summary, state_result
 from tmesh.cli.report.host_work import note_host
 from tmesh.cli.report.trajectories import plan_folder
@@ -44,8 +50,8 @@ _MAX_DEGREES = 30
 _TABULATED = ("columns not used: ", "surveyed anchors: ", "are fixed landmarks: ")
 
 _FLATTENED = (
-    "a plane gives more poses, so results and levels assume that all robots share one floor; "
-    "if not, use --no-flat"
+    "a plane gives more poses, so all robots are put on one floor, with wide vertical levels; "
+    "--flat or --no-flat states whether they share one"
 )
 _UNASKED = (
     "the log refutes the default noise, so it was calibrated; --sensor or --drift prevents that"
@@ -80,7 +86,7 @@ def fuse_trails(log: TrailLog, job: Job, notes: Sequence[str]) -> None:
     check_files({**outputs, "--tum": None, **wanted}, job.files)
     faults = (len(names) - 1) // 3 if job.faults is None else job.faults
     check_swarm(len(names), faults)
-    if log.may_be_flat and prefers_plane(log, faults):
+    if is_plane_guessed := log.may_be_flat and prefers_plane(log, faults):
         log = replace(log, flat=True)
         notes = [_FLATTENED if note.startswith("no robot climbs") else note for note in notes]
     error_console.out(format_reading(log, job.radios))
@@ -108,6 +114,9 @@ def fuse_trails(log: TrailLog, job: Job, notes: Sequence[str]) -> None:
     ticks = [tick for tick in replay.ticks if tick.time in times]
     frame = names.index(job.frame) if job.frame else _choose_frame(ticks)
     records = [build_record(names, tick, frame) for tick in ticks]
+    if is_plane_guessed:
+        for record in records:
+            cover_hidden_heights(record)
     texts, remarks = format_odometry(log, ticks, frame) if tum else ({}, [])
     if tum and every is None:
         remarks.append(

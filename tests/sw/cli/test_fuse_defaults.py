@@ -7,7 +7,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from tests.compat.beside.losses import measure_errors
+from tests.compat.beside.losses import measure_errors, score_levels
 from tests.compat.beside.missions import draw_mission, draw_traits
 from tests.compat.beside.programs import run_program, write_tables
 from tmesh.cli import main
@@ -82,6 +82,16 @@ def test_drones_that_hold_different_heights_are_not_put_on_a_plane():
     for _, robot, target, numbers in mission.measurements:
         numbers[0] = np.hypot(numbers[0], robot - target)
     assert "a plane gives more poses" not in " ".join(fuse(mission)["notes"])
+
+
+@pytest.mark.parametrize("heights", [(0.9, 3.2), (1.9, 0.3, 1.9, 0.6)])
+def test_the_levels_of_a_guessed_plane_cover_heights_that_the_ranges_hide(heights):
+    mission = draw(robots=len(heights), spacing=20, jitter=0.01)
+    mission.truth[..., 2] += heights
+    for _, robot, target, numbers in mission.measurements:
+        numbers[0] = np.hypot(numbers[0], heights[robot] - heights[target])
+    assert "a plane gives more poses" in " ".join(fuse(mission)["notes"])
+    assert max(score_levels(mission, run_program(mission)).values()) < 1
 
 
 def test_one_radio_with_an_implausible_offset_gets_no_pose():
