@@ -46,7 +46,8 @@ def board(
     if config is None:
         config, present = "board", "ecpix5-tensor" if ethernet else "ulx3s-25f-tensor"
         older = "this is the older engine 'board'"
-        note_older_design(older, "the tensor engine", "board", "--config", present)
+        options = {"config": present, "trace": trace, "json": json_path}
+        note_older_design(older, "the tensor engine", "board", **options)
     if sys.stderr.isatty():
         print("starting the simulator; its first build takes minutes", file=sys.stderr)
     simulated: ServedBoard

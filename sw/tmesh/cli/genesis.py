@@ -67,11 +67,10 @@ def genesis(
     check_files({"--output": output}, [*(cards or ()), rules, replaces], node_files=(SWARM, NEXT))
     swarm.save(output)
     if present is None and swarm.sections and "arithmetic" not in swarm.sections.model_fields_set:
-        options = {"--output": output, "--faults": faults, "--rules": rules, "--arithmetic": 4}
-        given = (word for option in options.items() if option[1] is not None for word in option)
+        options = {"output": output, "faults": faults, "rules": rules, "arithmetic": 4}
         older = "this swarm has the older arithmetic 1"
         note_older_design(
-            older, "better frames and the tensor engine", "genesis", *(cards or ()), *given
+            older, "better frames and the tensor engine", "genesis", *(cards or ()), **options
         )
     print(
         escape_controls(f"{output}: {len(swarm.members)} members, {swarm.faults} may be Byzantine")

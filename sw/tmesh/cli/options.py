@@ -53,8 +53,14 @@ def print_warning(message: str) -> None:
     notes.out(f"tmesh: warning: {escape_controls(message)}")
 
 
-def note_older_design(older: str, present: str, *arguments: object) -> None:
-    """Say on standard error that a default picks an older design, and give the command to type."""
+def note_older_design(older: str, present: str, *arguments: object, **options: object) -> None:
+    """Say on standard error that a default picks an older design, and give the command to type.
+
+    The command has those `options` that are neither None nor empty.
+    """
+    for name, value in options.items():
+        if value not in (None, ""):
+            arguments += f"--{name}", value
     command = shlex.join(["tmesh", *map(str, arguments)])
     notes.out(escape_controls(f"tmesh: {older}. For {present}, run: {command}"))
 

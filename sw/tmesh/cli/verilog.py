@@ -66,8 +66,8 @@ def verilog(
     else:
         if config is None:
             older = "this is the older engine 'default'"
-            options = "--config", "ecpix5-tensor", "--folder", folder
-            note_older_design(older, "the tensor engine", "verilog", *options)
+            options = {"config": "ecpix5-tensor", "folder": folder, "name": name, "part": part}
+            note_older_design(older, "the tensor engine", "verilog", **options)
         written = package.write(config or "default", folder, name, part)
     for path in written:
         print(escape_controls(str(path)))

@@ -80,10 +80,11 @@ def test_a_testnet_gets_the_given_arithmetic_and_its_folder_keeps_it(monkeypatch
 )
 def test_a_bare_board_points_to_a_tensor_engine_on_the_same_link(option, simulator, monkeypatch):
     monkeypatch.setattr(f"tmesh_sim.{simulator}", board := Mock())
-    assert run_tmesh(run_tmesh(f"tmesh board {option}")) is None
+    assert run_tmesh(run_tmesh(f"tmesh board {option} --trace it.vcd")) is None
     bare, advised = (call.args[0] for call in board.call_args_list)
     assert bare == "board"
     assert CONFIGS[advised].tensor_interval
+    assert board.call_args.args[-1] == Path("it.vcd")
 
 
 def test_a_bare_make_verilog_gives_a_command_of_make():

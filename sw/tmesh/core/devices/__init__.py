@@ -90,8 +90,9 @@ def open_device(
     ``pynq:BITSTREAM`` loads that file into the FPGA of the Zynq or Kria that runs this program.
 
     `config` is the core's configuration, or its name. If omitted, a board tells its own, and the
-    other devices take ``default``. `trace` is the path of a waveform file to write, .vcd or .fst;
-    only ``verilator`` supports it. A board may be silent for `timeout` seconds.
+    other devices take ``default``, an older engine. The tensor engines are ``ulx3s-25f-tensor``
+    and ``ecpix5-tensor``. `trace` is the path of a waveform file to write, .vcd or .fst; only
+    ``verilator`` supports it. A board may be silent for `timeout` seconds.
 
     Raises ``ValueError`` for an unknown device or configuration, or for a `trace` that is invalid
     or not supported. Raises `LinkError` if no board answers.
