@@ -9,13 +9,11 @@ extensions = [
     "myst_parser",
     "sphinx.ext.autodoc",
     "sphinx.ext.napoleon",
-    "sphinxcontrib.mermaid",
 ]
 exclude_patterns = ["*.py"]
 html_theme = "furo"
 html_title = "T-MESH"
 
-myst_fence_as_directive = ["mermaid"]
 myst_heading_anchors = 4
 default_role = "code"  # docstrings write names as Markdown does
 autodoc_member_order = "bysource"
