@@ -11,6 +11,9 @@ import typer
 from tmesh.cli.options import JsonPath, note_older_design, write_json
 from tmesh.cli.outputs import check_files
 
+#: The fewest clock cycles for a bit on the serial line.
+_FASTEST = 3
+
 
 def board(
     config: Annotated[
@@ -22,9 +25,10 @@ def board(
     divisor: Annotated[
         int,
         typer.Option(
-            min=3, help="Clock cycles per bit on the simulated serial line. Real boards use more."
+            min=_FASTEST,
+            help="Clock cycles per bit on the simulated serial line. Real boards use more.",
         ),
-    ] = 3,
+    ] = _FASTEST,
     trace: Annotated[
         Path | None, typer.Option(help="Write waveforms to this file (.vcd, .fst).")
     ] = None,
@@ -47,6 +51,7 @@ def board(
         config, present = "board", "ecpix5-tensor" if ethernet else "ulx3s-25f-tensor"
         older = "this is the older engine 'board'"
         options = {"config": present, "trace": trace, "json": json_path}
+        options |= {"divisor": str(divisor)} if divisor != _FASTEST else {}
         note_older_design(older, "the tensor engine", "board", **options)
     if sys.stderr.isatty():
         print("starting the simulator; its first build takes minutes", file=sys.stderr)

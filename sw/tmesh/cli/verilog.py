@@ -61,7 +61,9 @@ def verilog(
         component = blocks.block(block)
         design = ip.block_design(component, made_of, name, beat, flag_word=flag_word)
         if successor := SUCCESSORS.get(type(component)):
-            note_older_design("this is an older block", "the tensor engine's", "verilog", successor)
+            words = "verilog", successor, *["--flag-word"] * flag_word
+            kept = {"folder": folder, "name": name, "beat": beat or None}
+            note_older_design("this is an older block", "the tensor engine's", *words, **kept)
         written = ip.write(design, folder)
     else:
         if config is None:

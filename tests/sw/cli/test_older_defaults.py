@@ -87,6 +87,14 @@ def test_a_bare_board_points_to_a_tensor_engine_on_the_same_link(option, simulat
     assert board.call_args.args[-1] == Path("it.vcd")
 
 
+@pytest.mark.slow
+def test_the_advice_for_an_older_block_keeps_its_name_folder_and_bus():
+    options = "--folder out --name mine --beat 32"
+    advice = run_tmesh(f"tmesh verilog 'partial-trace width=18 keep=0' {options}")
+    assert advice == f"tmesh verilog tensor-partial-trace {options}"
+    assert run_tmesh(advice) is None
+
+
 def test_a_bare_make_verilog_gives_a_command_of_make():
     def run_make(command):
         words = [*command.split(), "-s", "--old-file=.venv/.run", "TMESH=echo"]
