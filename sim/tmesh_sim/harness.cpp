@@ -13,6 +13,7 @@
 namespace {
 
 struct Core : Simulation {
+    std::minstd_rand stalls;  // outlives a run's pauses, which must not change its clocks
     // A $fatal must not end the process that the library is part of.
     Core() { context.fatalOnError(false); }
     void reset() {
@@ -94,7 +95,8 @@ int64_t tmesh_run(void* handle, int64_t n, const int64_t* in, int64_t answers, i
     const int64_t out_fields = sizeof(O_WIDTHS) / sizeof(*O_WIDTHS);
     uint32_t words[I_WORDS > O_WORDS ? I_WORDS : O_WORDS] = {};
     auto [sent, received, cycles, quiet] = *progress;
-    std::minstd_rand random(seed + cycles);
+    auto& random = core.stalls;
+    if (cycles == 0) random.seed(seed);
     auto late = [&](double chance) { return chance > 0 && random() < chance * random.max(); };
     if (cycles == 0) top.s_axis_tvalid = 0;
     while (received < answers || sent < n) {

@@ -22,6 +22,10 @@ from tmesh_sim.engine_packets import answer_packets, packet
 #: The gossip lanes and word size of a test engine, by its fraction bits and whether it is wide.
 _SHAPES = {(16, False): (1, 64), (14, False): (1, 32), (16, True): (3, 128), (14, True): (2, 64)}
 
+#: The units whose refusals a section tries. Its clocks are recorded in `batches.ENGINES`, so the
+#: commands of a new unit must not enter it.
+_TIMED_UNITS = Unit.CONTROL, Unit.ROUNDS, Unit.MATRICES, Unit.STATES
+
 
 def engine_config(f: int, lanes: int) -> CoreConfig:
     """Return the configuration of a small engine for tests.
@@ -129,7 +133,8 @@ def _draw_section(config: CoreConfig, rng: np.random.Generator, count: int) -> l
     for command, argument, operands in _draw_matrices(rng, config, count):
         add(command, argument, operands)
     for command, argument, integers in list_refused(config):
-        add(command, argument, integers)
+        if Command(command).spec.unit in _TIMED_UNITS:
+            add(command, argument, integers)
     # As long as an unchecked state can be.
     add(Command.WRITE_STATE, places[0], [2 * unit - 1, -2 * unit, 2 * unit - 1, 0])
     add(Command.OBSERVE, places[0])
@@ -155,10 +160,6 @@ def list_refused(config: CoreConfig) -> Iterator[tuple[int, int, IntArray]]:
     """
     parts = config.link // packets.INTEGER
     for command in Command:
-        unit = command.spec.unit
-        optional = Unit.SWEEPS, Unit.SPECTRA, Unit.GEOMETRY, Unit.RELAX, Unit.ALIGN
-        if unit in optional and not unit.available(config):
-            continue
         spec = command.spec
         body = np.zeros(spec.integers or parts * spec.has_body, dtype=np.int64)
         if spec.argument.selects:

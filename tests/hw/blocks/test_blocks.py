@@ -32,6 +32,7 @@ CHECKED = [
     ),
     *((name, 16, 1) for name in ("tensor_partial_trace", "tensor_jacobi")),
     *((name, 14, 1) for name in (*PIPELINES, *SHARED)),
+    ("engine", 14, 1),  # its recorded clocks also notice a change of the stimulus or the stalls
 ]
 
 
