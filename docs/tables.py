@@ -11,7 +11,7 @@ the folder that the environment variable TMESH_DATA names. Several processes may
 A measurement also stores which of the project's Python files its processes loaded. `--stale` lists
 the tables of which such a file has changed since. It compares top-level statements, wherever they
 stand now, so moves, imports, comments and docstrings do not count. Sources in other languages count
-for every table. Changes of libraries, tools and data sets go unnoticed.
+if their package was loaded. Changes of libraries, tools and data sets go unnoticed.
 """
 
 import argparse
@@ -260,11 +260,12 @@ def list_changed_files(commit: str, root: Path) -> list[Path]:
 
 def depends_on(measurement: Measurement, path: Path) -> bool:
     """Tell whether a source of the measured commit may have shaped the measurement."""
-    if path.suffix == ".py" and "loaded" in measurement:
-        if path.parts[0] == "hw":  # a cached simulator imports only a part of its gateware
-            return any(folder.startswith("hw/") for folder in measurement["loaded"])
-        return path.stem in measurement["loaded"].get(path.parent.as_posix(), "").split()
-    return path.parts[0] in ("hw", "sim", "sw")
+    if (loaded := measurement.get("loaded")) is None:
+        return path.parts[0] in ("hw", "sim", "sw")
+    # No import shows other languages, and a cached simulator imports only a part of its gateware.
+    if path.suffix != ".py" or path.parts[0] == "hw":
+        return any(Path(folder).is_relative_to(Path(*path.parent.parts[:2])) for folder in loaded)
+    return path.stem in loaded.get(path.parent.as_posix(), "").split()
 
 
 def list_stale_tables(docs: Path, selectors: Sequence[str]) -> Iterator[tuple[str, str]]:
