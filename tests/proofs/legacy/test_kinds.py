@@ -111,8 +111,8 @@ def check(hasty_lanes: bool = False, hasty_rounds: bool = False) -> bool:
     real = Resident(f=CONFIG.f, lanes=CONFIG.gossip_lanes, rows=CONFIG.rows)
     lanes, rounds = AnyLanes(real, hasty_lanes), AnyRounds(Rounds(config=CONFIG), hasty_rounds)
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("tmesh_hw.legacy.resident.Resident", lambda **parameters: lanes)
-        patch.setattr("tmesh_hw.legacy.rounds.Rounds", lambda **parameters: rounds)
+        patch.setattr("tmesh_hw.legacy.resident.engine_wiring.Resident", lambda **_: lanes)
+        patch.setattr("tmesh_hw.legacy.rounds.engine_wiring.Rounds", lambda **_: rounds)
         return proven(Proof(Engine(config=CONFIG), lanes, rounds))
 
 
