@@ -20,6 +20,7 @@ MACROS = (
     "flatten",
     "opt_expr",
     "opt_clean",
+    "peepopt",  # as in a whole synthesis, the index of a word needs no multiplier
     "memory -nomap",
     "opt_clean",
     "synth_ecp5 -run map_ram:map_ffram",
