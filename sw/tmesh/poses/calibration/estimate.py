@@ -81,16 +81,17 @@ def estimate_noise(
     if (position := "sensor.position_metres") in sigmas:  # the fit found only the excess
         sigmas[position] = math.hypot(sigmas[position], sensor.position_metres)
     offset, (stretch, unknown, share) = 0.0, _split_scales(fit, anchored, bool(graph.biases))
-    sigmas["drift.scale"] = unknown / (1 + stretch)
+    unproven = graph.unchecked / 2  # too few edges leave half of a removed scale or offset in doubt
+    sigmas["drift.scale"] = math.hypot(unknown, unproven * stretch) / (1 + stretch)
     if graph.biases:
         # The tracker takes each range as independent, so an error counts once for each repeat.
         lasting = math.hypot(sigmas.pop("lasting"), _measure_pair_errors(graph, fit.offsets))
         repeated = lasting * math.sqrt(graph.count_repeats())
         sigmas["sensor.metres"] = math.hypot(sigmas["sensor.metres"], repeated)
         offset, bias = _split_constants(fit.offsets)
-        unproven = min(abs(offset) / 2, USUAL_BIAS) * graph.unchecked  # too few edges prove none
+        doubt = min(unproven * abs(offset), USUAL_BIAS)
         # The tracker has no state for the ranges' scale, so that doubt counts as an offset.
-        sigmas["sensor.bias_metres"] = math.hypot(bias, share * graph.measure_length(), unproven)
+        sigmas["sensor.bias_metres"] = math.hypot(bias, share * graph.measure_length(), doubt)
     if graph.unchecked:
         sigmas["sensor.metres"] = max(sigmas["sensor.metres"], guesses["sensor.metres"])
 
