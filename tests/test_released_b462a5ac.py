@@ -124,7 +124,7 @@ def test_released_names_take_their_released_arguments(names: str) -> None:
 def check_names(names: dict[str, str | None]) -> None:
     entries = list(names.items())
     if not importlib.util.find_spec("cyclonedds"):  # the release's bridge needed this extra too
-        entries = [entry for entry in entries if not entry[0].startswith("tmesh.poses.ros.")]
+        entries = [entry for entry in entries if not entry[0].startswith("tmesh.node.ros.")]
     assert [entry for entry in entries if not keeps_name(*entry)] == []
 
 
