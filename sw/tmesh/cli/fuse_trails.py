@@ -51,7 +51,7 @@ _TABULATED = ("columns not used: ", "surveyed anchors: ", "are fixed landmarks: 
 
 _FLATTENED = (
     "a plane gives more poses, so all robots are put on one floor, with wide vertical levels; "
-    "--flat or --no-flat states whether they share one"
+    "if they share one, use --flat; if not, use --no-flat and give their heights"
 )
 _UNASKED = (
     "the log refutes the default noise, so it was calibrated; --sensor or --drift prevents that"

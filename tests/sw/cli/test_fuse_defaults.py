@@ -94,6 +94,15 @@ def test_the_levels_of_a_guessed_plane_cover_heights_that_the_ranges_hide(height
     assert max(score_levels(mission, run_program(mission)).values()) < 1
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("stated", [[], ["--flat"]])
+def test_a_calibration_advises_no_plane_that_was_only_guessed(stated):
+    document = fuse(draw(robots=3, jitter=0.003), "--calibrate", *stated)
+    assert stated or "a plane gives more poses" in " ".join(document["notes"])
+    for form in "options", "python":
+        assert ("flat" in document["calibration"][form]) == bool(stated)
+
+
 def test_one_radio_with_an_implausible_offset_gets_no_pose():
     mission = draw(command=False, robots=7)
     for _, robot, target, numbers in mission.measurements:

@@ -25,7 +25,7 @@ def describe_calibration(calibration: Calibration, log: TrailLog) -> Record:
     python = (
         f"tmesh.Sensor({', '.join(noise)}), drift=tmesh.Drift({', '.join(slip)}), step={step:g}"
     )
-    if log.flat:
+    if log.flat and not log.may_be_flat:  # stating a guessed plane would narrow its levels
         options, python = f"{options} --flat", f"{python}, flat=True"
     if any(log.antenna):
         options += f" --antenna {','.join(map(str, log.antenna))}"
