@@ -133,7 +133,7 @@ def _draw_section(config: CoreConfig, rng: np.random.Generator, count: int) -> l
     for command, argument, operands in _draw_matrices(rng, config, count):
         add(command, argument, operands)
     for command, argument, integers in list_refused(config):
-        if Command(command).spec.unit in _TIMED_UNITS:
+        if command.spec.unit in _TIMED_UNITS:
             add(command, argument, integers)
     # As long as an unchecked state can be.
     add(Command.WRITE_STATE, places[0], [2 * unit - 1, -2 * unit, 2 * unit - 1, 0])
@@ -153,7 +153,7 @@ def _draw_section(config: CoreConfig, rng: np.random.Generator, count: int) -> l
     return result
 
 
-def list_refused(config: CoreConfig) -> Iterator[tuple[int, int, IntArray]]:
+def list_refused(config: CoreConfig) -> Iterator[tuple[Command, int, IntArray]]:
     """Yield commands that the engine must refuse, as (command, argument, body).
 
     Each has an argument out of range, a body of the wrong length, or a value outside the format.
