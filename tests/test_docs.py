@@ -302,10 +302,20 @@ def test_a_measurement_stores_its_rows_and_commit_and_spares_other_tables(
         ({"sw/used.py": "from sw.moved import SIZE", "sw/moved.py": "SIZE = 1"}, None),
         ({"sw/used.py": "SIZE = 2", "sw/unused.py": "SIZE = 1  # metres"}, "sw/used.py"),
         ({"sw/peer.c": "long size;"}, "sw/peer.c"),
+        ({"sim/harness.c": "long size;"}, None),
         ({"docs/tables.json": '{"python -m sw.it": {"commit": "0123456789+"}}'}, "changes"),
         ({"docs/tables.json": '{"python -m sw.it": {"commit": "0123456789"}}'}, "0123456789"),
     ],
-    ids=["unused", "prose", "moved", "changed", "other language", "uncommitted", "lost commit"],
+    ids=[
+        "unused",
+        "prose",
+        "moved",
+        "changed",
+        "other language",
+        "other package",
+        "uncommitted",
+        "lost commit",
+    ],
 )
 def test_a_table_is_stale_if_code_that_it_loaded_has_changed(
     edits: dict[str, str], reason: str | None, tmp_path: Path
@@ -324,6 +334,7 @@ def test_a_table_is_stale_if_code_that_it_loaded_has_changed(
             "sw/used.py": "SIZE = 1",
             "sw/unused.py": "SIZE = 1",
             "sw/peer.c": "int size;",
+            "sim/harness.c": "int size;",
         }
     )
     for words in "init", "add .", "-c user.name=a -c user.email=a commit --no-gpg-sign -m a":

@@ -11,9 +11,6 @@ import typer
 from tmesh.cli.options import JsonPath, note_older_design, write_json
 from tmesh.cli.outputs import check_files
 
-#: The fewest clock cycles for a bit on the serial line.
-_FASTEST = 3
-
 
 def board(
     config: Annotated[
@@ -25,10 +22,9 @@ def board(
     divisor: Annotated[
         int,
         typer.Option(
-            min=_FASTEST,
-            help="Clock cycles per bit on the simulated serial line. Real boards use more.",
+            min=3, help="Clock cycles per bit on the simulated serial line. Real boards use more."
         ),
-    ] = _FASTEST,
+    ] = 3,
     trace: Annotated[
         Path | None, typer.Option(help="Write waveforms to this file (.vcd, .fst).")
     ] = None,
@@ -50,8 +46,7 @@ def board(
     if config is None:
         config, present = "board", "ecpix5-tensor" if ethernet else "ulx3s-25f-tensor"
         older = "this is the older engine 'board'"
-        options = {"config": present, "trace": trace, "json": json_path}
-        options |= {"divisor": str(divisor)} if divisor != _FASTEST else {}
+        options = {"config": present, "divisor": divisor, "trace": trace, "json": json_path}
         note_older_design(older, "the tensor engine", "board", **options)
     if sys.stderr.isatty():
         print("starting the simulator; its first build takes minutes", file=sys.stderr)

@@ -45,8 +45,10 @@ def testnet(
             raise InvalidInput(f"{place}: all its nodes have left their swarm")
         if arithmetic is None and read_arithmetic(next(iter(members))) == 1:
             older = "this swarm has the older arithmetic 1"
-            command = "testnet", nodes, "--port", port, "--arithmetic", 4
-            note_older_design(older, "a new swarm with the tensor engine's", *command)
+            options = {"port": port, "arithmetic": 4}
+            note_older_design(
+                older, "a new swarm with the tensor engine's", "testnet", nodes, **options
+            )
         with running(list(members), in_range=lambda _, peer: peer in members.values()) as started:
             console.print(f"{len(members)} nodes hear each other. In another terminal:")
             evidence = "east=0.7 west=0.3 --certificate pad3.cert"
