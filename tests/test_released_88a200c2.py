@@ -295,7 +295,10 @@ def test_the_exported_engine_keeps_its_files_ports_and_registers() -> None:
 
 def check_export(engine: str, released: Any) -> None:
     run_tmesh(f"verilog --config {engine} --folder ip")
-    module = Path(f"ip/tmesh_{engine.replace('-', '_')}.v")
+    check_module(Path(f"ip/tmesh_{engine.replace('-', '_')}.v"), released)
+
+
+def check_module(module: Path, released: Any) -> None:
     assert released["files"].keys() <= {path.name for path in module.parent.iterdir()}
     verilog, header = (module.with_suffix(end).read_text(encoding="utf-8") for end in (".v", ".h"))
     declared = re.findall(r"^  (input|output) (?:\[(\d+):0\] )?(\w+);", verilog, re.MULTILINE)
@@ -349,8 +352,8 @@ def test_the_certificate_of_the_gossip_verifies_under_its_genesis() -> None:
     check_gossip_certificate(EXPECTED["digest of the run"])
 
 
-def check_gossip_certificate(digest: str) -> None:
-    run = json.loads(Path("certificates/gossip.json").read_bytes())
+def check_gossip_certificate(digest: str, scenario: str = "gossip") -> None:
+    run = json.loads(Path(f"certificates/{scenario}.json").read_bytes())
     (answer,) = run["answers"]
     certificate = SlotCertificate.decode(bytes.fromhex(answer["certificate"]))
     certificate.verify(Genesis.decode(bytes.fromhex(run["genesis"])))

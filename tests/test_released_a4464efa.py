@@ -102,7 +102,7 @@ def check_levels(value: TrailMap, truth: Any) -> tuple[Any, Any]:
     errors[:, 3] = np.angle(np.exp(1j * errors[:, 3]))
     levels = np.array([value.protection[robot] for robot in robots])
     assert (split_errors(errors) <= levels).all()
-    assert levels[:, 0].max() < 5  # the robots are about that far apart
+    assert levels[:, 0].max() < truth.get("max level", 5)  # the robots are about that far apart
     return levels, errors
 
 

@@ -177,7 +177,10 @@ def test_released_checkpoints_continue_their_tracks_under_their_names(file):
 
 @pytest.mark.parametrize("name", VALUES)
 def test_released_values_keep_their_meaning(name):
-    released = VALUES[name]
+    check_meaning(VALUES[name])
+
+
+def check_meaning(released):
     if released["kind"] == "trail":
         check_tracked_value(released | {"relative covariances": {}})
         return

@@ -19,7 +19,7 @@ from tests.compat.beside.losses import SORTS, judge_outputs, list_missing
 from tests.compat.beside.missions import draw_mission
 from tmesh.support.files import cache_folder
 
-LAST_RELEASE = "ba513708"
+LAST_RELEASE = "6b80fc9b"
 
 HERE = Path(__file__).parent
 ROOT = HERE.parents[2]
