@@ -87,6 +87,7 @@ class WideMesh:
     truth: Rotation
     honest: BoolArray  #: (n,)
     is_true: BoolArray  #: (m,)
+    places: FloatArray | None = None  #: (n, 2), for a picture
 
     @functools.cached_property
     def judged(self) -> BoolArray:
