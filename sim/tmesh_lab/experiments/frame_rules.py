@@ -7,23 +7,27 @@ from unittest import mock
 
 import numpy as np
 
-from tmesh.fusion.density.rivals import Contest
+from tmesh.fusion.density.hypotheses.selection import ModelSelection
+from tmesh.fusion.density.thresholds import THRESHOLDS
 
-#: For each rule, a name in `tmesh.fusion.density` and the stand-in that switches the rule off.
+_SCORER = "hypotheses.selection.HypothesisScorer"
+
+#: For each rule, a threshold or a function of `tmesh.fusion.density`, and the stand-in that
+#: switches the rule off.
 RULES: dict[str, tuple[str, Any]] = {
-    "trust by triangles": ("triangles.POWERS", ()),
-    "powers of the trust": ("triangles.POWERS", 8 * (1,)),
-    "rescaling": ("gossip.rescale_qubits", lambda qubits, _: qubits),
-    "a strong link for each agent": ("gossip.balance_weights", lambda _, given, __: given),
-    "interference": ("interference.WIDTHS", ()),
-    "repeating the last gossip": ("interference.MAX_PASSES", 1),
-    "soft weights": ("interference.SOFTNESS", math.inf),
-    "rivals": ("rivals.Jury.hold_contest", lambda _, own, *__: Contest(own, [], True)),
-    "strain": ("rivals.MAX_STRAIN", math.inf),
-    "counting agents first": ("rivals.Jury.rank_links", lambda _, kept: (0, np.sum(~kept))),
+    "trust by triangles": ("trust_exponents", ()),
+    "powers of the trust": ("trust_exponents", 8 * (1,)),
+    "rescaling": ("gossip.sweeps.rescale_qubits", lambda qubits, _: qubits),
+    "a strong link for each agent": ("gossip.sweeps.balance_weights", lambda _, given, __: given),
+    "interference": ("loss_scales", ()),
+    "repeating the last gossip": ("max_gossip_passes", 1),
+    "soft weights": ("cauchy_scale", math.inf),
+    "rivals": (f"{_SCORER}.select_hypothesis", lambda _, own, *__: ModelSelection(own, [], True)),
+    "strain": ("max_chi_square_ratio", math.inf),
+    "counting agents first": (f"{_SCORER}.rank_links", lambda _, kept: (0, np.sum(~kept))),
     "doubt by equal rivals": (
-        "rivals.Jury.weigh_rivals",
-        lambda jury, _: (np.zeros(jury.links.agents, bool), False),
+        f"{_SCORER}.find_doubts",
+        lambda scorer, _: (np.zeros(scorer.links.agents, bool), False),
     ),
     "doubt by disputed bridges": (
         "collapse.mark_firm",
@@ -33,23 +37,26 @@ RULES: dict[str, tuple[str, Any]] = {
 
 #: The same for the rules of meshes with over 64 agents.
 WIDE_RULES: dict[str, tuple[str, Any]] = {
-    "squares": ("squares.MAX_SQUARES", 0),
-    "standing": ("standing.POWER", 0),
-    "less standing for many links": ("standing.BUSY", math.inf),
-    "ending at a narrow level": ("gluing.NARROW", 2),
-    "gossip in the gluing": ("gluing.fade_misses", lambda _, __, frames, ___: frames),
-    "any short gossip": ("short_gossip.STRENGTHS", (0, 0)),
-    "rejoining blocks": ("mending.MAX_ATTEMPTS", 0),
-    "moving outvoted hyperedges": ("mending.MAX_ROUNDS", 0),
-    "agreeing within the noise": ("mending.NOISES", math.inf),
-    "polish": ("polish.Hierarchy.polish_frames", lambda _, __, frames, ___: (frames, True)),
-    "second visits": ("polish.REVISITED", math.inf),
-    "soft weights in the polish": ("pruning.TAIL", 1e99),
-    "discounting noisy agents": ("pruning.DISCOUNTS", 0),
-    "readmitting": ("pruning.DEVIATIONS", 1e-9),
-    "rivals for the whole mesh": ("protocol.MAX_CONTEST", (0, 0)),
-    "barring rivals by votes": ("rivals.MAX_VOTES", 1e99),
-    "doubt by local rivals": ("mending.DOUBT", 1e99),
+    "squares": ("max_squares", 0),
+    "standing": ("consistency_exponent", 0),
+    "less standing for many links": ("max_degree_ratio", math.inf),
+    "ending at a narrow level": ("max_unmerged_trust", 2),
+    "gossip in the gluing": ("gluing.levels.smooth_frames", lambda _, __, frames, ___: frames),
+    "any short gossip": ("smoother_couplings", (0, 0)),
+    "rejoining blocks": ("max_restarts", 0),
+    "moving outvoted hyperedges": ("max_move_rounds", 0),
+    "agreeing within the noise": ("max_inlier_noise_ratio", math.inf),
+    "polish": (
+        "refinement.multigrid.Hierarchy.refine_frames",
+        lambda _, __, frames, ___: (frames, True),
+    ),
+    "second visits": ("min_k_cycle_links", math.inf),
+    "soft weights in the polish": ("tail_scale", 1e99),
+    "discounting noisy agents": ("reweighting_passes", 0),
+    "readmitting": ("gate_deviations", 1e-9),
+    "rivals for the whole mesh": ("max_selection_agents", 0),
+    "barring rivals by votes": ("max_pruned_vote_ratio", 1e99),
+    "doubt by local rivals": ("doubt_vote_ratio", 1e99),
     "doubt of loose links": ("holding.MANY_FALSE", math.inf),
     "doubt of alike links": ("holding.ALIKE", 1),
     "doubt of suspects": ("holding.SUSPECT", math.inf),
@@ -61,4 +68,6 @@ def switch_off(rule: str | None) -> contextlib.AbstractContextManager[Any]:
     if rule is None:
         return contextlib.nullcontext()
     name, stand_in = (RULES | WIDE_RULES)[rule]
+    if name in vars(THRESHOLDS):
+        return mock.patch.dict(vars(THRESHOLDS), {name: stand_in})
     return mock.patch(f"tmesh.fusion.density.{name}", stand_in)

@@ -10,8 +10,8 @@ import numpy.typing as npt
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion import rays
 from tmesh.fusion.counting import CountingCore
-from tmesh.fusion.density.polish import weight_frames
 from tmesh.fusion.density.protocol import run_protocol
+from tmesh.fusion.density.refinement.multigrid import fit_weighted
 from tmesh.fusion.frame_mesh import convert_tolerance, relate_frames
 from tmesh.fusion.frame_rows import OUTSIDE, check_rows, merge_rows
 from tmesh.fusion.frames import ENGINE
@@ -36,7 +36,7 @@ class FoundFrames:
     #: (n,): why an agent has no frame, such as ``"disputed"``; ``""`` if it has one.
     reasons: npt.NDArray[np.str_]
     ambiguous: bool  #: whether grossly different frames may explain the links as well
-    settled: bool  #: whether the frames had stopped moving when the polish ended
+    settled: bool  #: whether the frames had stopped moving when the refinement ended
     operations: dict[str, int]  #: the commands that passed through each block of the core
     host_operations: dict[str, int]  #: those among them that the device left to the host
 
@@ -112,11 +112,15 @@ def _solve_rows(
 
     agents, links, sums, places = merge_rows(ends, rotations, weights, convert_tolerance(tolerance))
     authors, faults = np.ones((2, len(links)), np.bool_), (links.agents - 1) // 3
-    _, contest, collapse, is_ambiguous = run_protocol(links, authors, faults, tolerance, core)
-    frames, kept, is_settled = contest.winner.frames, contest.winner.kept, contest.winner.is_settled
+    _, selection, collapse, is_ambiguous = run_protocol(links, authors, faults, tolerance, core)
+    frames, kept, is_settled = (
+        selection.winner.frames,
+        selection.winner.kept,
+        selection.winner.is_settled,
+    )
     if weights[weights > 0].min() < 1:
         used = kept & collapse.granted[links.ends].all(axis=0)
-        frames, has_rested = weight_frames(links.select(used), sums[used], frames, core)
+        frames, has_rested = fit_weighted(links.select(used), sums[used], frames, core)
         is_settled &= has_rested
 
     is_linked = np.bincount(ends.compress(weights > 0, 1).ravel(), minlength=ends.max() + 1) > 0
@@ -130,7 +134,7 @@ def _solve_rows(
         granted=reasons == "",
         kept=np.where(places < 0, (places == OUTSIDE) & (weights > 0), kept[places]),
         reasons=reasons,
-        ambiguous=is_ambiguous or collapse.is_torn(kept),
+        ambiguous=is_ambiguous or collapse.is_fragmented(kept),
         settled=is_settled,
         operations=core.operations,
         host_operations=core.host_operations,

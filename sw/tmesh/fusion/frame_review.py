@@ -10,11 +10,11 @@ import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.fusion.counting import CountingCore
-from tmesh.fusion.density.gluing import MAX_HYPEREDGE
-from tmesh.fusion.density.interference import Candidate
-from tmesh.fusion.density.polish import weight_frames
-from tmesh.fusion.density.rivals import Jury, JuryScore
-from tmesh.fusion.density.triangles import check_triangles
+from tmesh.fusion.density.cycles.triangles import check_triangles
+from tmesh.fusion.density.estimate import FrameEstimate
+from tmesh.fusion.density.hypotheses.selection import HypothesisScore, HypothesisScorer
+from tmesh.fusion.density.refinement.multigrid import fit_weighted
+from tmesh.fusion.density.thresholds import MAX_HYPEREDGE
 from tmesh.fusion.density.weights import sum_weights
 from tmesh.fusion.frame_mesh import FrameMesh, build_mesh
 from tmesh.fusion.frames import ENGINE
@@ -49,8 +49,8 @@ def correct_frames(fused: Fused, reports: Decoded, agents: int, faults: int) -> 
     with open_device("model", ENGINE) as device:
         second = collapse_decoded(reports, agents, faults, device, fused.stages is not None)
         doubted = tuple(agent for agent in second.withheld if agent in fused.verdict.answer.frames)
-        is_torn = fused.unconfirmed or second.unconfirmed
-        fused = dataclasses.replace(fused, doubted=doubted, unconfirmed=is_torn)
+        is_unconfirmed = fused.unconfirmed or second.unconfirmed
+        fused = dataclasses.replace(fused, doubted=doubted, unconfirmed=is_unconfirmed)
         core = CountingCore(device)
         mesh = _rebuild_mesh(reports, core)
         (old, had), (new, has) = _read_frames(mesh, fused), _read_frames(mesh, second)
@@ -59,14 +59,16 @@ def correct_frames(fused: Fused, reports: Decoded, agents: int, faults: int) -> 
         clear = had & has & (sum_weights(mesh.links.ends, lost, len(had)) < 2)
         if _measure_gap(old[:, clear], new[:, clear]) <= mesh.links.limit:
             return fused
-        jury = Jury(
+        scorer = HypothesisScorer(
             mesh.links, mesh.mark_authors(), check_triangles(mesh.links, core).noise, faults
         )
 
-    def score(result: Fused, frames: FloatArray) -> tuple[JuryScore, float]:
+    def score(result: Fused, frames: FloatArray) -> tuple[HypothesisScore, float]:
         kept = _mark_kept(mesh, result)
-        misses = mesh.links.measure_misses(frames) * (had & has)[mesh.links.ends].all(axis=0)
-        return jury.score_frames(Candidate(frames, misses, kept)), motions.sum_all(misses[kept])
+        residuals = mesh.links.measure_residuals(frames) * (had & has)[mesh.links.ends].all(axis=0)
+        return scorer.score_frames(FrameEstimate(frames, residuals, kept)), motions.sum_all(
+            residuals[kept]
+        )
 
     if score(second, new) < score(fused, old):
         return explain_frames(dataclasses.replace(second, corrected=True), agents, reports)
@@ -120,7 +122,7 @@ def refit_frames(
     given = [weights[link] for link in mesh.list_links(used)]
     means = np.reshape([mean.as_quat(scalar_first=True) for _, mean in given], (-1, 4)).T
     links = dataclasses.replace(mesh.links.select(used), rotations=means)
-    frames, is_settled = weight_frames(
+    frames, is_settled = fit_weighted(
         links, np.array([weight for weight, _ in given]), frames, core
     )
     table = mesh.build_alignment(frames, has, used, False).frames

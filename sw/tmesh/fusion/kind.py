@@ -104,7 +104,7 @@ class Diagnostics:
     unconfirmed: bool = dataclasses.field(default=False, repr=False)
     #: For frames, why each agent without one has none, in a word such as ``"disputed"``.
     withheld: Mapping[int, str] = dataclasses.field(default_factory=dict, compare=False, repr=False)
-    #: False if frames were still moving when the polish ended. They are then not backed.
+    #: False if frames were still moving when the refinement ended. They are then not backed.
     settled: bool = dataclasses.field(default=True, repr=False)
     #: For traced frames in all arithmetics but 3, the states, cycles and entropies on the way.
     stages: "Stages | None" = dataclasses.field(default=None, compare=False, repr=False)

@@ -16,7 +16,7 @@ from tmesh.consensus.genesis import SectionRules
 from tmesh.core.config import CoreConfig
 from tmesh.core.devices import Device, open_device
 from tmesh.fusion import KINDS
-from tmesh.fusion.density.gluing import MAX_HYPEREDGE
+from tmesh.fusion.density.thresholds import MAX_HYPEREDGE
 from tmesh.support.errors import FileError, ToolError
 from tmesh.support.files import cache_folder
 from tmesh.support.threads import count_threads

@@ -73,6 +73,11 @@ tmesh.fusion: core=counting interference=robust_mean
 tmesh.fusion → tmesh.legacy: older_frames=frames
 tmesh.fusion → tmesh.legacy.frames: alignment=protocol gossip
 tmesh.fusion → tmesh.poses: calibration maps trails
+tmesh.fusion.density → tmesh.fusion.density.cycles: squares standing=consistency triangles
+tmesh.fusion.density → tmesh.fusion.density.gluing: hyperedges polls=modes
+tmesh.fusion.density → tmesh.fusion.density.gossip: interference qubits short_gossip=smoother
+tmesh.fusion.density → tmesh.fusion.density.hypotheses: mending=local_search rivals=selection
+tmesh.fusion.density → tmesh.fusion.density.refinement: polish=multigrid pruning
 tmesh.fusion.density → tmesh.legacy.frames: search sheaf_check
 tmesh.fusion.older_frames → tmesh.fusion.density: cocycle
 tmesh.fusion.older_frames → tmesh.legacy.frames: alignment=protocol cycles=sheaf_check
@@ -240,12 +245,26 @@ tmesh.fusion.choice → tmesh.fusion.encoding: MAX_LABEL_BYTES
 tmesh.fusion.density.cocycle → tmesh.legacy.frames.protocol: match_ends
 tmesh.fusion.density.collapse → tmesh.legacy.frames.collapse: CollapsedFrames collapse_frames
     measure_disagreement
+tmesh.fusion.density.gluing → tmesh.fusion.density.gluing.levels: LocalSections descend_levels
+    fade_misses=smooth_frames glue_sections
+tmesh.fusion.density.gluing → tmesh.fusion.density.thresholds: MAX_HYPEREDGE
+tmesh.fusion.density.gossip → tmesh.fusion.density.gossip.sweeps: LEVELS Moment QubitGossip
+    SWEEPS_PER_RESCALE colour_links round_weights
 tmesh.fusion.density.gossip → tmesh.fusion.density.stages: GossipSnapshot
 tmesh.fusion.density.gossip → tmesh.legacy.frames.gossip: FrameGossip Gossip=FrameGossip
     SWEEPS_PER_PROJECTION
+tmesh.fusion.density.interference → tmesh.fusion.density.estimate: Candidate=FrameEstimate
+tmesh.fusion.density.mending: Mender=LocalSearch
+tmesh.fusion.density.polish: weight_frames=fit_weighted
+tmesh.fusion.density.polls: Polls=RotationModes hold_polls=find_modes
 tmesh.fusion.density.protocol → tmesh.legacy.frames.protocol: MAX_PASSES align_frames
 tmesh.fusion.density.qubits → tmesh.legacy.frames.qubits: fit_frames prepare_qubits
 tmesh.fusion.density.recording → tmesh.legacy.adapters: record_stages
+tmesh.fusion.density.rivals: Contest=ModelSelection Jury=HypothesisScorer JuryScore=HypothesisScore
+    Polish=Refinement
+tmesh.fusion.density.short_gossip: ShortGossip=GossipSmoother apply_turns=apply_corrections
+    find_step=subtract_ends
+tmesh.fusion.density.standing: Credit=LinkWeights credit_links=weigh_links
 tmesh.fusion.maps.survey → tmesh.poses.maps.survey: Survey=MapSurvey
 tmesh.fusion.plain → tmesh.fusion.rays: LENGTH_SLACK
 tmesh.fusion.sheaf.attempts → tmesh.fusion.sheaf.holonomy: Compose

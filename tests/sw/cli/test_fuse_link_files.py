@@ -110,7 +110,7 @@ def test_a_run_tells_its_stages_and_why_an_agent_has_no_frame(monkeypatch, capsy
     assert result["withheld"] == {"a": "disconnected", "b": "disconnected"}
     summary, progress = capsys.readouterr()
     assert "no frame: disconnected" in summary
-    assert progress.index("gluing") < progress.index("polish") < progress.index("collapse")
+    assert progress.index("gluing") < progress.index("refinement") < progress.index("collapse")
 
 
 def test_the_bare_command_corrects_wrong_frames():

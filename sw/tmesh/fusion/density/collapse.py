@@ -13,12 +13,10 @@ import numpy.typing as npt
 from tmesh.core.numeric import BoolArray, IntArray
 from tmesh.fusion.averaging import measure_entropies
 from tmesh.fusion.counting import CountingCore
-from tmesh.fusion.density.interference import Candidate
+from tmesh.fusion.density.estimate import FrameEstimate
+from tmesh.fusion.density.thresholds import THRESHOLDS
 from tmesh.fusion.sheaf.doubt import mark_firm
 from tmesh.fusion.sheaf.links import Links
-
-#: A mesh is *torn* beyond this product of its shares of pruned links and of withheld frames.
-TORN = 0.1
 
 
 class FrameCollapse(NamedTuple):
@@ -34,13 +32,15 @@ class FrameCollapse(NamedTuple):
         """Whether doubt costs half of the agents."""
         return bool(2 * np.count_nonzero(self.firm) <= np.count_nonzero(self.connected))
 
-    def is_torn(self, kept: BoolArray) -> bool:
+    def is_fragmented(self, kept: BoolArray) -> bool:
         """Tell whether so many links fail and so many agents drop out that the rest is a guess.
 
-        Under a third of the agents may be faulty, and do not tear the mesh by dropping out.
+        Under a third of the agents may be faulty, and do not fragment the mesh by dropping out.
         """
-        withheld, agents = np.count_nonzero(~self.granted), len(self.granted)
-        return bool(3 * withheld >= agents and withheld * (1 - kept.mean()) > TORN * agents)
+        withheld = np.count_nonzero(~self.granted)
+        agents = len(self.granted)
+        limit = THRESHOLDS.max_fragmentation * agents
+        return bool(3 * withheld >= agents and withheld * (1 - kept.mean()) > limit)
 
     def name_reasons(self) -> npt.NDArray[np.str_]:
         """Say in a word (n,) why each agent has no frame; it is empty if the agent has one."""
@@ -48,9 +48,10 @@ class FrameCollapse(NamedTuple):
 
 
 def collapse_mixtures(
-    links: Links, winner: Candidate, doubtful: BoolArray, limit: int, core: CountingCore
+    links: Links, winner: FrameEstimate, doubtful: BoolArray, limit: int, core: CountingCore
 ) -> FrameCollapse:
     """Decide which agents get their frame. The `doubtful` (n,) get none; `limit` is in Q(2, f)."""
-    connected, firm = links.mark_largest_part(winner.kept), mark_firm(links, winner.kept, doubtful)
+    connected = links.mark_largest_part(winner.kept)
+    firm = mark_firm(links, winner.kept, doubtful)
     entropies = measure_entropies(winner.select_links(links), winner.frames, core)
     return FrameCollapse(connected, firm, entropies, firm & (entropies < limit))

@@ -6,7 +6,7 @@ Among thousands of false links, a few always agree, so a closed cycle alone prov
 import numpy as np
 
 from tmesh.core.numeric import BoolArray
-from tmesh.fusion.density.interference import Candidate
+from tmesh.fusion.density.estimate import FrameEstimate
 from tmesh.fusion.density.weights import sum_weights
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.doubt import label_cycles
@@ -26,7 +26,7 @@ _SNUG = 8
 
 
 def mark_held(
-    links: Links, winner: Candidate, confirmed: BoolArray, doubtful: BoolArray
+    links: Links, winner: FrameEstimate, confirmed: BoolArray, doubtful: BoolArray
 ) -> BoolArray:
     """Mark the largest part (n,) that reliable links hold together, without the `doubtful` agents.
 
@@ -38,13 +38,15 @@ def mark_held(
     labels = label_cycles(links, usable)
     if (is_bridge := usable & (labels == 0)).any():  # it holds only if no other link bypasses it
         usable &= ~is_bridge | (label_cycles(links, np.ones_like(usable)) == 0)
-    if len(false := links.select(winner.misses > 4 * links.limit)) < MANY_FALSE:
+    if len(false := links.select(winner.residuals > 4 * links.limit)) < MANY_FALSE:
         return links.mark_largest_part(usable) & ~doubtful
 
     is_branching = np.diff(links.adjacency.starts) > 2
     is_loose = ~confirmed & is_branching[links.ends].all(axis=0) & (labels > 0)
     # Loose links hold nothing if they cut the mesh in pairs, except for the two of a lone agent.
-    is_snug = is_loose & (winner.misses <= _SNUG * np.median(winner.misses) + links.limit / 4096)
+    is_snug = is_loose & (
+        winner.residuals <= _SNUG * np.median(winner.residuals) + links.limit / 4096
+    )
     counts = [sum_weights(links.ends, marked, links.agents) for marked in (usable, is_snug)]
     is_lone = ((counts[0] == 2) & (counts[1] == 2))[links.ends[:, is_loose]].any(axis=0)
     _, cuts, sizes = np.unique(labels[is_loose], return_inverse=True, return_counts=True)
@@ -64,7 +66,7 @@ def mark_held(
     return (trunk | (ties > 1)) & ~doubtful
 
 
-def _are_alike(false: Links, winner: Candidate) -> bool:
-    sample = false.find_misses(winner.frames)[:, :: len(false) // 128 + 1]
+def _are_alike(false: Links, winner: FrameEstimate) -> bool:
+    sample = false.find_residuals(winner.frames)[:, :: len(false) // 128 + 1]
     chords = motions.measure_chord(sample[:, None], sample[:, :, None])
     return bool(np.count_nonzero(chords <= false.limit) - len(chords) > ALIKE * chords.size)

@@ -8,13 +8,13 @@ from tmesh.fusion.averaging import measure_entropies
 from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.density.cocycle import Cocycle
 from tmesh.fusion.density.collapse import FrameCollapse
-from tmesh.fusion.density.gluing import LocalSections
-from tmesh.fusion.density.gossip import Moment
-from tmesh.fusion.density.interference import Candidate
-from tmesh.fusion.density.qubits import encode_frames, read_frames
-from tmesh.fusion.density.rivals import Contest
+from tmesh.fusion.density.cycles.triangles import Triangles
+from tmesh.fusion.density.estimate import FrameEstimate
+from tmesh.fusion.density.gluing.levels import LocalSections
+from tmesh.fusion.density.gossip.qubits import encode_frames, read_frames
+from tmesh.fusion.density.gossip.sweeps import Moment
+from tmesh.fusion.density.hypotheses.selection import ModelSelection
 from tmesh.fusion.density.stages import GossipSnapshot, HyperedgeLevel, Stages
-from tmesh.fusion.density.triangles import Triangles
 from tmesh.fusion.frame_mesh import FrameMesh
 from tmesh.fusion.sheaf import motions
 
@@ -23,15 +23,20 @@ class StageRecorder:
     """Collects the moments of a gossip, and in a wide mesh its levels."""
 
     def __init__(self, mesh: FrameMesh, core: CountingCore) -> None:
-        self._mesh, self._core = mesh, core
+        self._mesh = mesh
+        self._core = core
         self.moments: list[Moment] = []
         self._levels: list[HyperedgeLevel] = []
-        self._glued, self._mended = np.zeros((4, 0)), 0
+        self._glued = np.zeros((4, 0))
+        self._mended = 0
 
     def add_levels(self, levels: list[LocalSections], glued: FloatArray) -> None:
         """Record each agent's frame within its hyperedge of each level, and the `glued` frames."""
-        agents, trust, f = self._mesh.links.agents, levels[0].trust, self._core.f
-        groups, frames = np.arange(agents), motions.make_identities(agents)
+        agents = self._mesh.links.agents
+        trust = levels[0].trust
+        f = self._core.f
+        groups = np.arange(agents)
+        frames = motions.make_identities(agents)
         self.moments.append(Moment(0, encode_frames(frames, f), trust))
         for level in levels:
             frames = np.array(motions.multiply(level.frames[:, groups], frames))
@@ -40,25 +45,37 @@ class StageRecorder:
             self._levels.append(HyperedgeLevel(level.links.agents, len(level.links), groups))
         self._glued = glued
 
-    def add_polish(self, mended: FloatArray, polished: Candidate) -> None:
-        """Record what local rivals and the polish have made of the glued frames."""
-        links, qubits = self._mesh.links, encode_frames(polished.frames, self._core.f)
-        before, after = (links.measure_misses(x) <= links.limit for x in (self._glued, mended))
+    def add_refinement(self, searched: FloatArray, refined: FrameEstimate) -> None:
+        """Record the frames after the local search, and after the refinement."""
+        links = self._mesh.links
+        qubits = encode_frames(refined.frames, self._core.f)
+        before, after = (links.measure_residuals(x) <= links.limit for x in (self._glued, searched))
         self._mended = int(np.count_nonzero(after & ~before))
-        self.moments.append(Moment(self._core.sweeps, qubits, polished.kept.astype(np.float64)))
+        self.moments.append(Moment(self._core.sweeps, qubits, refined.kept.astype(np.float64)))
 
     def collect_stages(
-        self, triangles: Triangles, contest: Contest, collapse: FrameCollapse, tolerance: int
+        self,
+        triangles: Triangles,
+        selection: ModelSelection,
+        collapse: FrameCollapse,
+        tolerance: int,
     ) -> Stages:
         """Return what the stages passed to each other."""
-        mesh, core, moments = self._mesh, self._core, self.moments
-        observer, links, winner, one = core.open_model(), mesh.links, contest.winner, 2**core.f
-        consistent, snapshots = winner.select_links(links), []
+        mesh = self._mesh
+        core = self._core
+        moments = self.moments
+        observer = core.open_model()
+        links = mesh.links
+        winner = selection.winner
+        one = 2**core.f
+        consistent = winner.select_links(links)
+        snapshots = []
         for sweep, qubits, weights in moments:
             entropies = measure_entropies(consistent, read_frames(qubits, observer), observer)
             snapshots.append(GossipSnapshot(sweep, qubits, entropies, weights))
-        misses = links.measure_misses(read_frames(moments[-1].qubits, observer))
-        agents, entropies = mesh.agents[collapse.firm], collapse.entropies[collapse.firm] / one
+        residuals = links.measure_residuals(read_frames(moments[-1].qubits, observer))
+        agents = mesh.agents[collapse.firm]
+        entropies = collapse.entropies[collapse.firm] / one
         return Stages(
             links=Cocycle(mesh.agents, links.ends.T, _to_integers(links.rotations)),
             gossiped=moments[0].weights > 0,
@@ -70,10 +87,10 @@ class StageRecorder:
             tolerance_degrees=tolerance / 100,
             f=core.f,
             triangles=triangles,
-            misses=np.degrees(2 * np.arcsin(np.sqrt(misses.clip(0, 4)) / 2)),
-            fitted=misses <= links.limit,
-            rivals=len(contest.entrants[1:]),
-            by_gossip=contest.is_gossip,
+            misses=np.degrees(2 * np.arcsin(np.sqrt(residuals.clip(0, 4)) / 2)),
+            fitted=residuals <= links.limit,
+            rivals=len(selection.hypotheses[1:]),
+            by_gossip=selection.is_gossip,
             levels=tuple(self._levels),
             mended=self._mended,
         )

@@ -3,7 +3,7 @@
 Agents do not vote on these figures, so they are computed in floating point.
 
 The recorded Bloch vectors are those that the device returned; a long gossip records only some
-sweeps. A wide mesh records its frames after each level and after the polish, encoded as qubits.
+sweeps. A wide mesh records its frames after each level and after the refinement, as qubits.
 Their common frame is arbitrary, until the collapse turns it into the lowest agent's.
 """
 
@@ -17,7 +17,7 @@ import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.density.cocycle import Cocycle
-from tmesh.fusion.density.triangles import Triangles
+from tmesh.fusion.density.cycles.triangles import Triangles
 
 if TYPE_CHECKING:
     from scipy.spatial.transform import Rotation
@@ -69,12 +69,12 @@ class Stages:
     tolerance_degrees: float
     f: int
     triangles: Triangles | None = None  #: the sheaf check; it and the rest need arithmetic 4
-    misses: FloatArray | None = None  #: (m,): the degrees by which links miss the gossip's frames
+    misses: FloatArray | None = None  #: (m,): the residuals of the gossip's frames, in degrees
     fitted: BoolArray | None = None  #: (m,): the links that the gossip's frames keep
-    rivals: int = 0  #: the attempts of the search; none if the gossip raised no doubt
-    by_gossip: bool = True  #: whether `frames` are the gossip's, and not a rival's
+    rivals: int = 0  #: the hypotheses of the search; none if the gossip raised no doubt
+    by_gossip: bool = True  #: whether `frames` are the gossip's, and not the search's
     levels: tuple[HyperedgeLevel, ...] = ()  #: of a mesh with over 64 agents, the lowest first
-    mended: int = 0  #: in such a mesh, the links that local rivals won back
+    mended: int = 0  #: in such a mesh, the links that the local search won back
 
     @property
     def trace(self) -> tuple[tuple[int, float], ...]:
@@ -120,9 +120,11 @@ class Stages:
     def measure_unpruned_entropies(self) -> FloatArray:
         """Return the entropies (n,) of the final frames, with the pruned links' predictions."""
         low, high = self.links.pairs.T
-        rotations, frames = _to_rotations(self.links.rotations), _to_rotations(self.frames)
+        rotations = _to_rotations(self.links.rotations)
+        frames = _to_rotations(self.frames)
         predictions = rotations * frames[high], rotations.inv() * frames[low]
-        agents, kets = np.concatenate([low, high]), np.vstack([q.as_quat() for q in predictions])
+        agents = np.concatenate([low, high])
+        kets = np.vstack([q.as_quat() for q in predictions])
         mixtures = np.zeros((len(frames), 4, 4))
         np.add.at(mixtures, agents, kets[:, :, None] * kets[:, None])
         spectra = np.linalg.eigvalsh(mixtures) / np.bincount(agents)[:, None]
@@ -139,7 +141,8 @@ class Stages:
         links = self.links.select_links(selected)
         if not (paths := _find_cycle_basis(links, self.kept[selected])):
             return []
-        cycles, matrices = [], _to_rotations(links.rotations).as_matrix()
+        cycles = []
+        matrices = _to_rotations(links.rotations).as_matrix()
         for path in paths:
             product = np.eye(3)
             for agent, following in zip(path, [*path[1:], path[0]], strict=True):

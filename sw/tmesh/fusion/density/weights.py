@@ -27,10 +27,19 @@ def share_weights(ends: IntArray, weights: FloatArray, totals: FloatArray) -> Fl
     return weights / np.maximum(totals[ends[0]], totals[ends[1]])
 
 
+def raise_weights(weights: FloatArray, exponent: int) -> FloatArray:
+    """Raise `weights` to a power by multiplication, since libm's bits differ between machines."""
+    powers = np.ones_like(weights)
+    for _ in range(exponent):
+        powers *= weights
+    return powers
+
+
 def _gather(
     ends: IntArray, weights: FloatArray | BoolArray, agents: int
 ) -> tuple[FloatArray, FloatArray]:
-    sums, best = np.zeros(agents), np.zeros(agents)
+    sums = np.zeros(agents)
+    best = np.zeros(agents)
     _add_weights(np.ascontiguousarray(ends), np.ascontiguousarray(weights, float), sums, best)
     return sums, best
 

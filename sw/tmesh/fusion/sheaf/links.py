@@ -69,19 +69,19 @@ class Links:
         """For links of frames, which share one variance, the tolerance as a squared chord."""
         return RECIPE.link_limit * self.turn_variances.item(0)
 
-    def measure_misses(self, rotations: FloatArray) -> FloatArray:
-        """Return the squared chord (m,) by which each link misses the agents' `rotations`."""
-        misses = np.empty(len(self))
+    def measure_residuals(self, rotations: FloatArray) -> FloatArray:
+        """Return each link's residual (m,) at the agents' `rotations`, as a squared chord."""
+        residuals = np.empty(len(self))
         own, given = map(np.ascontiguousarray, (self.rotations, rotations))
-        _measure_misses(np.ascontiguousarray(self.ends), own, given, misses)
-        return misses
+        _measure_residuals(np.ascontiguousarray(self.ends), own, given, residuals)
+        return residuals
 
-    def find_misses(self, rotations: FloatArray, out: FloatArray | None = None) -> FloatArray:
-        """Return the turns (4, m) in the common frame by which each link's second end would fit."""
-        misses = np.empty((4, len(self))) if out is None else out
+    def find_residuals(self, rotations: FloatArray, out: FloatArray | None = None) -> FloatArray:
+        """Return the rotation (4, m), in the common frame, that each second end lacks to fit."""
+        residuals = np.empty((4, len(self))) if out is None else out
         own, given = map(np.ascontiguousarray, (self.rotations, rotations))
-        _find_misses(np.ascontiguousarray(self.ends), own, given, misses)
-        return misses
+        _find_residuals(np.ascontiguousarray(self.ends), own, given, residuals)
+        return residuals
 
     def relink(self, agents: int, ends: IntArray, rotations: FloatArray) -> Self:
         """Return other links of frames, with the tolerance of these."""
@@ -103,7 +103,7 @@ class Links:
         Poses from a spanning tree leave all noise of a cycle in its last link. With `along_cycles`,
         an unexplained link therefore gets half the variance of its shortest cycle.
         """
-        turns = self.measure_misses(poses.rotations)
+        turns = self.measure_residuals(poses.rotations)
         here = gaps = self.anchors[0]
         if self.anchors.any():
             here = poses.to_common(self.ends[0], self.anchors[0])
@@ -134,14 +134,16 @@ class Links:
 
 
 @compiled
-def _measure_misses(ends: IntArray, links: FloatArray, agents: FloatArray, out: FloatArray) -> None:
+def _measure_residuals(
+    ends: IntArray, links: FloatArray, agents: FloatArray, out: FloatArray
+) -> None:
     for link in range(len(out)):
         moved = motions.multiply(get_rotation(agents, ends[0, link]), get_rotation(links, link))
         out[link] = motions.measure_chord(moved, get_rotation(agents, ends[1, link]))
 
 
 @compiled
-def _find_misses(ends: IntArray, links: FloatArray, agents: FloatArray, out: FloatArray) -> None:
+def _find_residuals(ends: IntArray, links: FloatArray, agents: FloatArray, out: FloatArray) -> None:
     for link in range(ends.shape[1]):
         moved = motions.multiply(get_rotation(agents, ends[0, link]), get_rotation(links, link))
         w, x, y, z = motions.multiply(moved, motions.invert(get_rotation(agents, ends[1, link])))

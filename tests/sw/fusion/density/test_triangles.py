@@ -6,7 +6,8 @@ import pytest
 from scipy.spatial.transform import RigidTransform, Rotation
 
 from tests.sw.fusion.builders import make_links, open_core, scatter, turn
-from tmesh.fusion.density.triangles import MAX_TRIANGLES, check_triangles
+from tmesh.fusion.density.cycles.triangles import check_triangles
+from tmesh.fusion.density.thresholds import THRESHOLDS
 from tmesh.fusion.sheaf.recipe import RECIPE
 
 #: The variance that stands for a tolerance of 8°.
@@ -38,7 +39,7 @@ def test_a_triangle_may_stay_open_by_the_root_of_one_and_a_half_tolerances(gap, 
 
 
 def test_a_link_is_judged_by_a_limited_number_of_triangles():
-    assert set(check(nx.complete_graph(50)).total) == {MAX_TRIANGLES}
+    assert set(check(nx.complete_graph(50)).total) == {THRESHOLDS.max_triangles}
 
 
 @pytest.mark.parametrize("degrees", [1, 3])

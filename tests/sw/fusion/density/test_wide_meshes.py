@@ -12,7 +12,7 @@ from tests.public_data import find_data
 from tests.sw.fusion.builders import state_links
 from tmesh.core.devices.model import ModelDevice
 from tmesh.fusion import Value
-from tmesh.fusion.density import polish
+from tmesh.fusion.density.thresholds import THRESHOLDS
 from tmesh_lab.experiments.frame_rules import switch_off
 from tmesh_lab.experiments.rotation_graphs import RotationGraph
 from tmesh_lab.experiments.wide_meshes import (
@@ -127,8 +127,8 @@ def test_without_rivals_the_frames_need_the_cores_unitary():
 
 
 def test_frames_that_still_move_are_not_backed(monkeypatch):
-    monkeypatch.setattr(polish, "AT_REST", 0)
-    monkeypatch.setattr(polish, "MAX_CYCLES", 1)
+    monkeypatch.setitem(vars(THRESHOLDS), "settled_step_ratio", 0)
+    monkeypatch.setitem(vars(THRESHOLDS), "max_iterations", 1)
     found, _ = score(mesh := draw("corridor", 300, "random", 0))
     fused = tmesh.fuse(state_links(mesh.pairs, mesh.rotations), arithmetic=4)
     for result in found, fused:

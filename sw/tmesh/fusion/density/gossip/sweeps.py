@@ -4,6 +4,10 @@ U is a partial swap that also converts between the two agents' frames;
 `tmesh.core.tensor.golden.sweeps` has its formula. Whatever contradicts the mesh interferes and
 decays, so one common frame survives. Every agent replays the steps of the whole swarm on its own
 core.
+
+To first order, the sweeps are a power iteration for the eigenvectors of spectral synchronisation
+(Singer, 2011). The *coupling* tan² η is their step size. Each public method anneals it by a
+geometric schedule, whose length grows with the mesh's diameter.
 """
 
 import itertools
@@ -15,7 +19,7 @@ from tmesh.core.numeric import FloatArray, IntArray, series
 from tmesh.core.tensor.commands import WEIGHTS
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.fusion.counting import CountingCore
-from tmesh.fusion.density.qubits import encode_frames, read_frames, rescale_qubits
+from tmesh.fusion.density.gossip.qubits import encode_frames, read_frames, rescale_qubits
 from tmesh.fusion.density.weights import balance_weights
 from tmesh.fusion.schedule import count_sweeps, limit_sweeps
 from tmesh.fusion.sheaf import motions
@@ -27,7 +31,7 @@ SWEEPS_PER_RESCALE = 16
 #: The weights that the core knows. Each scales sin² η, and is half of the one before.
 LEVELS = 1 / (1 << np.arange(WEIGHTS))
 
-#: Links that miss by this many radians leave as much error as the rounding, at the coupling 1.
+#: Residuals of this many radians leave as much error as the rounding, at the coupling 1.
 _ROUNDING = 1 / 2048
 
 #: A traced gossip records about so many moments.
@@ -46,7 +50,8 @@ class QubitGossip:
     """Runs sweeps on a core. A sweep takes one step on each link, for each of the three axes."""
 
     def __init__(self, links: Links, core: CountingCore, traced: bool) -> None:
-        self._core, self._ends = core, links.ends
+        self._core = core
+        self._ends = links.ends
         self._colours = colour_links(links.ends, links.agents)
         self._order = np.argsort(self._colours, kind="stable")
         self._rotations = core.quantise(links.rotations)
@@ -82,14 +87,14 @@ class QubitGossip:
         weights = balance_weights(self._ends, weights, frames.shape[1])
         return self._mix_frames(frames, weights, tangents)
 
-    def polish_frames(self, frames: FloatArray, weights: FloatArray, miss: float) -> FloatArray:
+    def refine_frames(self, frames: FloatArray, weights: FloatArray, residual: float) -> FloatArray:
         """Return the frames after a long gossip, which spreads the noise of each cycle evenly.
 
-        `miss` is the links' root mean square miss, in radians.
+        `residual` is the links' root mean square residual, in radians.
         """
         # The coupling ends weak, so that an agent's last link does not outweigh its others. But
-        # a weak coupling magnifies the rounding, which matters more where links hardly miss.
-        last = min(max(_ROUNDING / (miss + 1e-9), 1 / 64), 1 / 2)
+        # a weak coupling magnifies the rounding, which matters more where residuals are small.
+        last = min(max(_ROUNDING / (residual + 1e-9), 1 / 64), 1 / 2)
         return self._mix_frames(
             frames, weights, _plan_tangents(self._sweeps / 16, last, self._sweeps)
         )
@@ -143,7 +148,8 @@ def _colour_links(ends: IntArray, taken: IntArray, colours: IntArray) -> None:
     for link in range(len(colours)):
         i, j = ends[0, link], ends[1, link]
         for word in range(2):
-            bitmask, bit = taken[i, word] | taken[j, word], 0
+            bitmask = taken[i, word] | taken[j, word]
+            bit = 0
             while bitmask >> bit & 1:
                 bit += 1
             if bit < 63:

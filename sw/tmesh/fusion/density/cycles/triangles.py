@@ -12,28 +12,15 @@ import numpy.typing as npt
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.density.thresholds import THRESHOLDS
+from tmesh.fusion.density.weights import raise_weights
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.links import Links
 from tmesh.fusion.sheaf.motions import Parts, get_rotation, overlap
 from tmesh.support.compiled import compiled
 
-#: The most triangles that judge one link. Time and memory thus grow only with the links.
-MAX_TRIANGLES = 32
-
-#: A triangle closes within this multiple of the squared tolerance: half of it for each link.
-CLOSING = 1.5
-
-#: Each link starts with this much of an average triangle. In an honest mesh, a link without any
-#: triangle thus has full trust.
-PRIOR = 0.1
-
-#: Each round raises the shares to its power, so that doubtful links lose their vote.
-POWERS = (1, 2, 3, 4, 4, 4, 4, 4)
-
-#: The weight of a link that only one end reports, since one liar suffices to invent it.
-ONE_SIDED = 1 / 1024
-
-_BATCH, _STAND_INS = 1 << 14, 30
+#: The triangles in one call of the core.
+_BATCH = 1 << 14
 
 #: A row for each triangle of each link: that link, and the two others.
 _Sides = npt.NDArray[np.int32]
@@ -43,34 +30,46 @@ class Triangles(NamedTuple):
     """The result of the sheaf check, for each of m links."""
 
     closed: IntArray  #: (m,): its triangles that close
-    total: IntArray  #: (m,): its triangles, at most `MAX_TRIANGLES`
+    total: IntArray  #: (m,): its triangles, at most `THRESHOLDS.max_triangles`
     trust: FloatArray  #: (m,): from 0 to 1
     noise: float  #: the mean squared error of a link in rad², by the closed triangles
 
 
 def check_triangles(links: Links, core: CountingCore) -> Triangles:
     """Compose the rotations around the triangles of each link, and derive its trust."""
-    count, adjacency = len(links), links.adjacency
-    sides, marks = np.empty((count * MAX_TRIANGLES, 3), np.int32), np.full((2, links.agents), -1)
+    count = len(links)
+    adjacency = links.adjacency
     arrays = adjacency.starts, adjacency.links, adjacency.neighbours
-    sides = sides[: _list_triangles(*arrays, MAX_TRIANGLES, marks, sides)]
-    turns, misses = core.quantise_both_ways(links.rotations), np.empty(len(sides))
+    marks = np.full((2, links.agents), -1)
+    sides = np.empty((count * THRESHOLDS.max_triangles, 3), np.int32)
+    sides = sides[: _list_triangles(*arrays, THRESHOLDS.max_triangles, marks, sides)]
+
+    rotations = core.quantise_both_ways(links.rotations)
+    errors = np.empty(len(sides))
     for start in range(0, len(sides), _BATCH):
         batch = sides[start : start + _BATCH]
-        detours = core.run_compose(turns.take(batch[:, 1], axis=0), turns.take(batch[:, 2], axis=0))
-        _close_triangles(turns, detours, batch, misses[start:])
-    closes = misses <= CLOSING * links.limit
-    trust, share = np.ones(count), (np.count_nonzero(closes) + 1) / (len(closes) + 1)
-    for power in POWERS:
-        sums = np.full((2, count), [[PRIOR * share], [PRIOR]])
+        detours = core.run_compose(*(rotations.take(batch[:, side], axis=0) for side in (1, 2)))
+        _close_triangles(rotations, detours, batch, errors[start:])
+    closes = errors <= 3 * THRESHOLDS.closure_per_link * links.limit
+
+    closed = np.bincount(sides[closes, 0], minlength=count)
+    total = np.bincount(sides[:, 0], minlength=count)
+    prior = THRESHOLDS.noise_prior_triangles
+    squares = motions.sum_all(errors[closes]) / 3 + prior * links.limit * THRESHOLDS.stated_noise
+    noise = float(squares / (closed.sum() + prior))
+    return Triangles(closed, total, _pass_messages(sides, closes, count), noise)
+
+
+def _pass_messages(sides: _Sides, closes: BoolArray, count: int) -> FloatArray:
+    """Return the trust in each of `count` links."""
+    prior = THRESHOLDS.prior_triangles
+    closed_share = (np.count_nonzero(closes) + 1) / (len(closes) + 1)
+    trust = np.ones(count)
+    for exponent in THRESHOLDS.trust_exponents:
+        sums = np.full((2, count), [[prior * closed_share], [prior]])
         _sum_votes(sides, closes, trust, sums)
-        trust = np.multiply.reduce([sums[0] / sums[1]] * power)
-    closed, total = (
-        np.bincount(judged, minlength=count) for judged in (sides[closes, 0], sides[:, 0])
-    )
-    # A tolerance is four times the noise, and stands in for it where triangles are few.
-    squares = motions.sum_all(misses[closes]) / 3 + _STAND_INS * links.limit / 16
-    return Triangles(closed, total, trust, float(squares / (closed.sum() + _STAND_INS)))
+        trust = raise_weights(sums[0] / sums[1], exponent)
+    return trust
 
 
 @compiled
@@ -78,7 +77,7 @@ def _list_triangles(
     starts: IntArray,
     links: IntArray,
     neighbours: IntArray,
-    most: int,
+    max_triangles: int,
     marks: IntArray,
     out: _Sides,
 ) -> int:
@@ -86,12 +85,15 @@ def _list_triangles(
 
     A link that leads into its higher end has m added to its number.
     """
-    rows, count = 0, len(links) // 2
+    rows = 0
+    count = len(links) // 2
     for i in range(len(starts) - 1):
         for slot in range(starts[i], starts[i + 1]):
-            marks[0, neighbours[slot]], marks[1, neighbours[slot]] = i, links[slot]
+            marks[0, neighbours[slot]] = i
+            marks[1, neighbours[slot]] = links[slot]
         for slot in range(starts[i], starts[i + 1]):
-            j, last = neighbours[slot], rows + most
+            j = neighbours[slot]
+            last = rows + max_triangles
             degree = starts[j + 1] - starts[j]
             if (degree, j) > (starts[i + 1] - starts[i], i):
                 continue  # the end with fewer neighbours is searched
@@ -111,14 +113,16 @@ def _list_triangles(
 
 
 @compiled
-def _close_triangles(turns: Parts, detours: Parts, sides: _Sides, out: FloatArray) -> None:
+def _close_triangles(rotations: Parts, detours: Parts, sides: _Sides, out: FloatArray) -> None:
     """Write the squared chord between each link and its detour; strip `sides` of directions."""
     for row in range(len(sides)):
-        direct, detour = get_rotation(turns.T, sides[row, 0]), get_rotation(detours.T, row)
-        cosine, lengths = float(overlap(direct, detour)), float(overlap(direct, direct))
+        direct = get_rotation(rotations.T, sides[row, 0])
+        detour = get_rotation(detours.T, row)
+        cosine = float(overlap(direct, detour))
+        lengths = float(overlap(direct, direct))
         out[row] = 4 * (1 - cosine * cosine / (lengths * overlap(detour, detour)))
         for side in range(3):
-            sides[row, side] -= len(turns) // 2 * (sides[row, side] >= len(turns) // 2)
+            sides[row, side] -= len(rotations) // 2 * (sides[row, side] >= len(rotations) // 2)
 
 
 @compiled

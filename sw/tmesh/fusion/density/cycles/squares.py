@@ -4,30 +4,31 @@ import numpy as np
 
 from tmesh.core.numeric import BoolArray, IntArray
 from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.density.thresholds import THRESHOLDS
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.links import Links
 from tmesh.support.compiled import compiled
 
-#: The most squares that judge one link, and the most steps of the search for them.
-MAX_SQUARES, _STEPS = 4, 128
-
-#: A square closes within this multiple of the squared tolerance: half of it for each link.
-CLOSING = 2
-
+#: The squares in one call of the core.
 _BATCH = 1 << 13
 
 
 def count_squares(links: Links, wanted: BoolArray, core: CountingCore) -> IntArray:
     """Count the closed squares (m,) of each of the `wanted` links."""
-    count, adjacency = len(links), links.adjacency
-    sides = np.empty((np.count_nonzero(wanted) * MAX_SQUARES, 4), np.int64)
+    count = len(links)
+    adjacency = links.adjacency
     arrays = adjacency.starts, adjacency.links, adjacency.neighbours, wanted
-    sides = sides[: _list_squares(*arrays, MAX_SQUARES, np.full((2, links.agents), -1), sides)]
-    turns, closes = core.quantise_both_ways(links.rotations), np.empty(len(sides), np.bool_)
+    limits = THRESHOLDS.max_squares, THRESHOLDS.max_square_steps
+    sides = np.empty((np.count_nonzero(wanted) * THRESHOLDS.max_squares, 4), np.int64)
+    sides = sides[: _list_squares(*arrays, *limits, np.full((2, links.agents), -1), sides)]
+
+    rotations = core.quantise_both_ways(links.rotations)
+    max_error = 4 * THRESHOLDS.closure_per_link * links.limit
+    closes = np.empty(len(sides), np.bool_)
     for start in range(0, len(sides), _BATCH):
-        a, b, c, d = turns.take(sides[start : start + _BATCH].T, axis=0)
+        a, b, c, d = rotations.take(sides[start : start + _BATCH].T, axis=0)
         paths = (motions.normalise(core.run_compose(*two).T) for two in ((a, b), (c, d)))
-        closes[start : start + _BATCH] = motions.measure_chord(*paths) <= CLOSING * links.limit
+        closes[start : start + _BATCH] = motions.measure_chord(*paths) <= max_error
     return np.bincount(sides[closes, 0] % count, minlength=count)
 
 
@@ -37,7 +38,8 @@ def _list_squares(
     links: IntArray,
     neighbours: IntArray,
     wanted: BoolArray,
-    most: int,
+    max_squares: int,
+    max_steps: int,
     marks: IntArray,
     out: IntArray,
 ) -> int:
@@ -45,12 +47,16 @@ def _list_squares(
 
     A link that leads into its higher end has m added to its number.
     """
-    rows, count = 0, len(wanted)
+    rows = 0
+    count = len(wanted)
     for i in range(len(starts) - 1):
         for slot in range(starts[i], starts[i + 1]):
-            marks[0, neighbours[slot]], marks[1, neighbours[slot]] = i, links[slot]
+            marks[0, neighbours[slot]] = i
+            marks[1, neighbours[slot]] = links[slot]
         for first in range(starts[i], starts[i + 1]):
-            j, last, steps = neighbours[first], rows + most, _STEPS
+            j = neighbours[first]
+            last = rows + max_squares
+            steps = max_steps
             if not wanted[links[first]]:
                 continue
             if (starts[j + 1] - starts[j], j) > (starts[i + 1] - starts[i], i):
@@ -62,7 +68,8 @@ def _list_squares(
                 if k == i:
                     continue
                 for third in range(starts[k], min(starts[k + 1], starts[k] + steps)):
-                    h, steps = neighbours[third], steps - 1
+                    h = neighbours[third]
+                    steps = steps - 1
                     if marks[0, h] == i and h != j and rows < last:
                         out[rows, 0] = links[first] + count * (i > j)
                         out[rows, 1] = links[second] + count * (j > k)

@@ -1,0 +1,155 @@
+"""All thresholds of the solver of frames, by stage. Changing one changes the bits of arithmetic 4.
+
+τ is the caller's tolerance. Residuals and τ are compared as squared chords, which are about rad².
+"""
+
+import dataclasses
+
+#: A mesh of up to so many agents can gossip as one hyperedge. A larger one is *wide*.
+MAX_HYPEREDGE = 64
+
+
+@dataclasses.dataclass(frozen=True)
+class FrameThresholds:
+    """The solver's thresholds. `tmesh measure fusion ablations` and `hyperedges` show their use."""
+
+    # Noise
+
+    #: The mean squared error of a true link that the caller states, in τ²: τ is four times its rms.
+    stated_noise: float = 1 / 16
+    #: The least scale of a robust loss, in τ². Invented links have no noise, and would make it 0.
+    min_loss_scale: float = 1 / 64
+    #: A residual is *gross* beyond so many τ². Noise does not cause that on a short cycle.
+    gross_residual: float = 4
+
+    # Sheaf check (`cycles`)
+
+    #: The most triangles that check one link. Time and memory thus grow only with the links.
+    max_triangles: int = 32
+    #: The most squares that check a link without triangles.
+    max_squares: int = 4
+    #: The most steps of the search for one link's squares.
+    max_square_steps: int = 128
+    #: A cycle *closes* within so many τ² for each of its links.
+    closure_per_link: float = 0.5
+    #: Each link starts with this much of an average triangle. In an honest mesh, a link without any
+    #: triangle thus has full trust.
+    prior_triangles: float = 0.1
+    #: The exponent of the trust in each round of message passing.
+    trust_exponents: tuple[int, ...] = (1, 2, 3, 4, 4, 4, 4, 4)
+    #: In the estimate of the noise, `stated_noise` counts as so many triangles.
+    noise_prior_triangles: int = 30
+    #: The weight of a link that only one end reports, since one liar suffices to invent it.
+    one_sided_weight: float = 1 / 1024
+    #: An agent's weight is this power of its cycle consistency.
+    consistency_exponent: int = 3
+    #: Beyond this multiple of the median degree, consistency falls in proportion to the degree.
+    #: Such an agent may have invented its links.
+    max_degree_ratio: float = 1.5
+    #: It may also be a true hub, so it keeps at least this share of its consistency.
+    min_hub_factor: float = 1 / 3
+    #: Weights are capped at this quantile, since a clique of liars can top all honest agents.
+    weight_cap_quantile: float = 0.75
+
+    # Gossip and interference (`gossip`); `sweeps` has the schedules of the coupling
+
+    #: The scale of the Geman–McClure loss in each round of the interference, in τ.
+    loss_scales: tuple[int, ...] = (8, 4, 2, 1)
+    #: The scale of the last gossip's Cauchy loss, in median squared residuals. That loss costs a
+    #: few per cent with Gaussian noise, and gains more on the long tails of real sensors.
+    cauchy_scale: float = 4
+    #: The last gossip repeats until it leaves this share of the squared residuals.
+    converged_cost_ratio: float = 0.98
+    #: It runs at most so often.
+    max_gossip_passes: int = 4
+    #: For each sweep of the smoother, the sum of tan² η over an agent's links.
+    smoother_couplings: tuple[float, ...] = (2.5, 1.2)
+
+    # Gluing (`gluing`)
+
+    #: A link is *strong* from this share of the geometric mean of the greatest weights at its ends.
+    strength_threshold: float = 0.5
+    #: Coarsening ends if the heaviest members of the coarse links hold this share of all trust.
+    max_unmerged_trust: float = 0.55
+    #: The members of a coarse link agree within so many τ², since each has several links' noise.
+    cluster_radius: float = 4
+    #: Mode finding tries so many clusters.
+    max_clusters: int = 32
+    #: The cut-off of Tukey's biweight in each level's short gossip, in τ².
+    tukey_cutoff: float = 16
+
+    # Local search and model selection (`hypotheses`)
+
+    #: The search between blocks ends after so many restarts in a row that close no cycle.
+    max_idle_restarts: int = 3
+    #: It also ends after so many restarts in all.
+    max_restarts: int = 32
+    #: All restarts together search half as many links as the mesh has, and so many more.
+    extra_search_links: int = 1 << 17
+    #: Outvoted hyperedges move in at most so many rounds.
+    max_move_rounds: int = 8
+    #: A hyperedge is in doubt if another rotation has this share of the votes that hold it.
+    doubt_vote_ratio: float = 0.5
+    #: Links agree only within this multiple of the measured noise, so that few agree by chance.
+    max_inlier_noise_ratio: float = 128
+    #: Whole hypotheses compete up to so many agents. Beyond, each errs somewhere.
+    max_selection_agents: int = 512
+    #: They also compete only up to so many links.
+    max_selection_links: int = 8192
+    #: The χ² test allows this multiple of the noise, which invented links let triangles understate.
+    max_chi_square_ratio: float = 1.3
+    #: A hypothesis raises doubt if it blames up to so many times the agents that the winner blames.
+    max_blame_ratio: float = 1.5
+    #: In a wide mesh, a hypothesis may prune so many times the votes that the gossip prunes.
+    max_pruned_vote_ratio: float = 4
+
+    # Least-squares refinement (`refinement`)
+
+    #: The damping of the Jacobi smoother.
+    jacobi_damping: float = 0.7
+    #: Frames have *settled* if an iteration corrects them by less than this share of the residuals,
+    #: both as root mean squares. A wide twist hardly shows in the residuals themselves.
+    settled_step_ratio: float = 1 / 16
+    #: In that test, residuals count as at least this sine of half an angle, about 0.1°.
+    min_residual: float = 1 / 1024
+    #: The most iterations of conjugate gradients.
+    max_iterations: int = 32
+    #: A coarse level gets a K-cycle beyond so many links. Among that many hyperedges, a few always
+    #: overshoot, and would cost the whole mesh further iterations.
+    min_k_cycle_links: int = 8192
+    #: The caller's weights count up to this factor from their median. Rounding drowns lighter ones.
+    max_weight_ratio: float = 1e6
+    #: The most rounds of refinement and pruning.
+    max_pruning_passes: int = 6
+    #: A link loses weight beyond so many median squared residuals, which Gaussian noise seldom has.
+    tail_scale: float = 6
+    #: It must close so many triangles for that, or a sparse mesh would crack along such links.
+    min_tail_triangles: int = 4
+    #: A pruned link is readmitted within so many standard deviations of its cycle's noise.
+    gate_deviations: float = 4
+    #: Its other paths must have this multiple of its own variance. Stiffer ones have refuted it.
+    min_path_variance: float = 0.4
+    #: In the gate's estimate of the noise, `stated_noise` counts as so many cycles.
+    noise_prior_cycles: int = 4
+    #: An agent is *noisy* beyond this multiple of the median agent's mean squared residual.
+    max_noise_ratio: float = 1.3
+    #: A noisy agent's links lose weight by this power of the excess.
+    noisy_weight_exponent: int = 8
+    #: They keep at least this weight.
+    min_noisy_weight: float = 1 / 256
+    #: The passes of that reweighting.
+    reweighting_passes: int = 2
+    #: It needs this median degree.
+    min_reweighting_degree: int = 6
+    #: It also needs this share of the agents to be noisy beyond chance.
+    min_noisy_share: float = 0.02
+    #: Chance explains a relative excess up to this, divided by the root of the agent's degree.
+    max_chance_excess: float = 3.5
+
+    # Collapse
+
+    #: A mesh is *fragmented* beyond this product of its shares of pruned links and withheld frames.
+    max_fragmentation: float = 0.1
+
+
+THRESHOLDS = FrameThresholds()
