@@ -60,8 +60,8 @@ def find_frames(
     Parameters
     ----------
     pairs
-        (m, 2): the agents i and j of each link, numbered from 0. Pairs may come in either
-        direction, and repeat; repeats that agree count as one link.
+        (m, 2): the agents i and j of each link, numbered from 0. Pairs may come in any order
+        and direction. Repeats of a pair vote, and those that agree count as one link.
     rotations
         A SciPy `Rotation` of length m, or matrices (m, 3, 3): each link's qᵢⱼ, with Rᵢ = qᵢⱼ Rⱼ.
     weights
@@ -132,7 +132,7 @@ def _solve_rows(
     return FoundFrames(
         frames=Rotation.from_quat(quaternions, scalar_first=True),
         granted=reasons == "",
-        kept=np.where(places < 0, (places == OUTSIDE) & (weights > 0), kept[places]),
+        kept=np.where(places < 0, (places == OUTSIDE) & (weights > 0), kept[places.clip(0)]),
         reasons=reasons,
         ambiguous=is_ambiguous or collapse.is_fragmented(kept),
         settled=is_settled,

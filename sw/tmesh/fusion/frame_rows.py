@@ -5,10 +5,11 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
+from tmesh.fusion.repeats import OUTSIDE as OUTSIDE
+from tmesh.fusion.repeats import MergedLinks, merge_repeats, orient_rows
 from tmesh.fusion.sheaf.links import Links
-from tmesh.fusion.sheaf.motions import get_rotation, measure_chord, normalise, overlap, put_rotation
+from tmesh.fusion.sheaf.motions import overlap
 from tmesh.fusion.sheaf.walks import Adjacency, sort_keys
-from tmesh.support.compiled import compiled
 from tmesh.support.errors import InvalidInput
 
 #: The results have an entry for each number up to the greatest, so a stray id must not set that.
@@ -17,15 +18,9 @@ MAX_AGENT = (1 << 22) - 1
 #: How far R Rᵀ may differ from the identity. A matrix that was printed with two decimals passes.
 _SKEW = 0.02
 
-#: The places of a row that is no link: outside the mesh, or beyond the repeats of its pair.
-OUTSIDE, _SURPLUS = -1, -2
-
-#: A pair has at most so many links that contradict each other. Further rows count as pruned.
-_MAX_REPEATS = 32
-
 
 class MergedRows(NamedTuple):
-    """The largest connected part of a mesh, with n agents and k links."""
+    """A connected component of a mesh, with n agents and k links."""
 
     agents: IntArray  #: (n,): the caller's number of each agent of `links`
     links: Links
@@ -96,54 +91,23 @@ def _check_each(name: str, rows: Any, is_good: BoolArray, rule: str) -> None:
 def merge_rows(
     ends: IntArray, rotations: FloatArray, weights: FloatArray, limit: float
 ) -> MergedRows:
-    """Average the rows of a pair that agree within `limit`, since a repeat confirms no link.
+    """Merge the repeats within the squared chord `limit`, and return the largest component."""
+    merged = merge_repeats(ends, rotations, weights, limit)
+    forest = Adjacency.from_ends(ends.max() + 1, merged.ends).span_forest(merged.weights > 0)
+    return select_component(merged, forest.order[forest.mark_largest_part()[forest.order]], limit)
 
-    The agents are numbered breadth first, so that neighbours lie close in memory.
+
+def select_component(merged: MergedLinks, agents: IntArray, limit: float) -> MergedRows:
+    """Return the links of a connected component, whose `agents` are numbered in the given order.
+
+    In breadth-first order, neighbours lie close in memory.
     """
-    forest = Adjacency.from_ends(ends.max() + 1, ends).span_forest(weights > 0)
-    agents = forest.order[forest.mark_largest_part()[forest.order]]
-    numbers, places = np.full(len(forest.order), -1), np.full(len(weights), OUTSIDE)
+    numbers = np.full(merged.ends.max() + 1, -1)
     numbers[agents] = np.arange(len(agents))
-    ends = numbers[ends]
-    rows = np.flatnonzero((ends[0] >= 0) & (weights > 0))
+    ends = numbers[merged.ends]
+    order = np.flatnonzero(ends[0] >= 0)
     for keys in np.maximum(*ends), np.minimum(*ends):
-        rows = rows[sort_keys(keys[rows], len(agents))]
-    merged: Any = np.empty((2, len(rows)), np.int64), np.zeros((4, len(rows))), np.zeros(len(rows))
-    count = _average_rows(rows, ends, rotations, weights, limit, places, *merged)
-    pairs, means, sums = (np.ascontiguousarray(array[..., :count]) for array in merged)
-    return MergedRows(agents, Links.from_rotations(len(agents), pairs, means, limit), sums, places)
-
-
-@compiled
-def _average_rows(
-    rows: IntArray,
-    ends: IntArray,
-    rotations: FloatArray,
-    weights: FloatArray,
-    limit: float,
-    places: IntArray,
-    pairs: IntArray,
-    means: FloatArray,
-    sums: FloatArray,
-) -> int:
-    """Merge `rows`, which are sorted by their pairs, and return the number of links."""
-    count = first = 0
-    for row in rows:
-        i, j = min(ends[0, row], ends[1, row]), max(ends[0, row], ends[1, row])
-        w, x, y, z = get_rotation(rotations, row)
-        q = (w if i == ends[0, row] else -w), x, y, z
-        if count and (pairs[0, first] != i or pairs[1, first] != j):
-            first = count
-        link = first
-        while link < count and measure_chord(q, get_rotation(means, link)) > limit:
-            link += 1
-        if link - first == _MAX_REPEATS:
-            places[row] = _SURPLUS
-            continue
-        pairs[0, link], pairs[1, link], places[row], count = i, j, link, max(count, link + 1)
-        sums[link] += weights[row]
-        share = np.copysign(weights[row] / sums[link], overlap(q, get_rotation(means, link)))
-        for part in range(4):
-            means[part, link] = (1 - abs(share)) * means[part, link] + share * q[part]
-        put_rotation(means, link, normalise(get_rotation(means, link)))
-    return count
+        order = order[sort_keys(keys[order], len(agents))]
+    inside = merged._replace(ends=ends).select(order, OUTSIDE)
+    links = Links.from_rotations(len(agents), *orient_rows(inside.ends, inside.rotations), limit)
+    return MergedRows(agents, links, inside.weights, inside.places)

@@ -139,3 +139,24 @@ def test_repeats_of_a_link_count_by_their_weights_from_either_end():
     lines = ["i,j,yaw_deg,weight", '0,1,0,"2,000.0"', "0,1,-6,500", "1,0,6,500", "0,1,-3,0"]
     result, _ = fuse("links.csv", lines, "--weighted")
     assert read_yaws(result) == pytest.approx([0, 2], abs=0.02)
+
+
+@pytest.mark.parametrize(
+    "titles",
+    [
+        "robot_src,pose_src,robot_dst,pose_dst",
+        "pose_a,robot_a,pose_b,robot_b",
+        "source,source_keyframe,target,target_keyframe",
+    ],
+)
+@pytest.mark.parametrize(("row", "status"), [("0,0,0,1,0", 2), ("0,1,1,1,40", 2), ("1,1,2,0,0", 0)])
+def test_further_columns_that_identify_the_ends_are_named(titles, row, status, capsys):
+    Path("links.csv").write_text(f"{titles},yaw_deg\n0,0,1,0,0\n0,2,3,3,0\n{row}\n")
+    assert main(["fuse", "links.csv", "--one-sided"]) == status
+    first, second = titles.split(",")[1::2]
+    assert f"if '{first}', '{second}' also identify them" in "".join(capsys.readouterr())
+
+
+def test_second_names_of_the_ends_get_no_advice():
+    lines = ["image_id1,image_id2,name1,name2,yaw_deg", "1,2,a,b,0", "2,3,b,c,0"]
+    assert "identify" not in fuse("links.csv", lines, "--one-sided")[1]

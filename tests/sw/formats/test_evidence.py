@@ -145,6 +145,8 @@ NOTES = {
     "similar ids count separately: '01', '1'": "agent,label\n1,east\n01,east\n",
     "an agent with a single label": "agent,label,weight\na,east,0.6\n",
     "repeated measurements": "i,j,yaw\n0,1,0\n0,1,0\n1,0,0\n",
+    "edges that contradict others": "i,j,yaw_deg\n0,1,0\n1,0,0\n0,1,40\n",
+    "if the rotations depend on 'run'": "i,j,yaw_deg,run\n0,1,0,a\n1,0,0,a\n0,1,40,b\n",
     "links without a rotation": "i,j,yaw\n0,1,0\n0,2,\n1,0,0\n",
     "records skipped: 'EDGE_SE2_XY'": f"EDGE_SE2 0 1 0 0 0 {SE2_INFORMATION}\nEDGE_SE2_XY 0 9\n",
 }
@@ -182,7 +184,6 @@ REFUSALS = {
     "line 2: the quaternion has length 2": ("w,x,y,z\n1,1,1,1\n", {}),
     "line 2: .* give --one-sided": ("i,j,yaw\n0,1,0\n", {}),
     "line 2: agent '0' is linked to itself": ("i,j,yaw\n0,0,0\n", {}),
-    "line 4: this link differs by 40.0° .* line 2": ("i,j,yaw_deg\n0,1,0\n1,0,0\n0,1,40\n", {}),
     "line 1: the graph has no edges": ("VERTEX_SE2 0 0 0 0\n", {}),
     "line 2: EDGE_SE2 takes 11 numbers, not 5": (
         f"EDGE_SE2 1 2 0 0 0 {SE2_INFORMATION}\nEDGE_SE2 0 1 0 0 0.1\n",

@@ -14,14 +14,13 @@ from tmesh.formats.evidence.g2o_records import (
     list_diagonal,
     read_records,
 )
-from tmesh.formats.evidence.links import check_links
+from tmesh.formats.evidence.links import check_links, describe_outvoted
 from tmesh.formats.messages import blame_line, list_lines, list_names
 from tmesh.formats.tables.numbers import parse_number
 from tmesh.formats.tables.table import Column, Row, Table
 from tmesh.formats.text import list_notes
 from tmesh.fusion.encoding import MAX_AGENTS
 from tmesh.fusion.frames import MAX_ROTATIONS
-from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES
 
 TITLES = ("source", "target", "qx", "qy", "qz", "qw")
 
@@ -55,7 +54,7 @@ def is_pyfg(text: str) -> bool:
     return bool(_PYFG_EDGE.search(text))
 
 
-def parse_g2o(path: Path, text: str, tolerance_degrees: float = DEFAULT_TOLERANCE_DEGREES) -> Table:
+def parse_g2o(path: Path, text: str) -> Table:
     """Parse a g2o pose graph into a table, with a row for each edge and its rotation.
 
     Raises `InvalidInput` for a malformed record, or if no edge measures a rotation.
@@ -63,15 +62,10 @@ def parse_g2o(path: Path, text: str, tolerance_degrees: float = DEFAULT_TOLERANC
     if text.count("EDGE") > MAX_ROTATIONS:
         check_links(path, set(_POSE_ENDS.findall(text)))
     edges, notes = read_graph(path, text)
-    measured = [MeasuredEdge(edge) for edge in edges if edge.quaternion]
-    groups = prune_parallel(measured, lambda a, b: measure_turn(a, b) <= tolerance_degrees, notes)
     rows = [
-        Row(
-            edge.line,
-            [edge.source, edge.target, *map(repr, edge.quaternion or ()), _read_weight(edge)],
-        )
-        for group in groups
-        for edge, *_ in group
+        Row(edge.line, [edge.source, edge.target, *map(repr, edge.quaternion), _read_weight(edge)])
+        for edge in edges
+        if edge.quaternion
     ]
     # A vertex stays an agent, even if none of its edges does.
     linked = {vertex for row in rows for vertex in row.cells[:2]}
@@ -142,7 +136,10 @@ def prune_parallel(
     agree: Callable[[MeasuredEdge, MeasuredEdge], bool],
     notes: list[str],
 ) -> list[list[MeasuredEdge]]:
-    """Group the edges by their ends, and keep the majority that agrees with one of them, first."""
+    """Group a map's edges by their ends, and keep the majority that agrees with one, first.
+
+    Unlike links of frames, these edges have points, and each has its own noise.
+    """
     by_ends = defaultdict(list)
     for each in measured:
         by_ends[each.edge.source, each.edge.target].append(each)
@@ -151,9 +148,10 @@ def prune_parallel(
         if len(group) == 1:
             groups.append(group)
             continue
+        group.sort(key=lambda each: (each.edge.point or [], each.edge.quaternion or [], each[1:]))
         clusters = (
             [centre, *(each for each in group if each is not centre and agree(centre, each))]
-            for centre in group[:_MAX_CENTRES]
+            for centre in group[:: math.ceil(len(group) / _MAX_CENTRES)]
         )
         majority = max(clusters, key=len)
         if 2 * len(majority) > len(group):
@@ -162,8 +160,7 @@ def prune_parallel(
             majority = []
         pruned |= {each.edge.line for each in group} - {each.edge.line for each in majority}
     if pruned:
-        lines = list_lines(sorted(pruned))
-        notes.append(f"edges that contradict others between the same vertices are pruned: {lines}")
+        notes.append(describe_outvoted(pruned))
     return groups
 
 

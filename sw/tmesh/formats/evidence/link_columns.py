@@ -1,19 +1,14 @@
 """Recognises the ends and the weights of links, under the titles that other programs give them."""
 
-from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from scipy.spatial.transform import Rotation
-
 from tmesh.formats.evidence.layouts import TableLayout, find_link_ends
-from tmesh.formats.evidence.rotations import read_rotation
 from tmesh.formats.messages import quote_cell
 from tmesh.formats.options import ReadOptions
-from tmesh.formats.tables.ids import read_name
+from tmesh.formats.tables.ids import normalise_id
 from tmesh.formats.tables.numbers import check_decimal_marks, parse_number, remove_digit_groups
-from tmesh.formats.tables.table import Column, Table, list_titles
-from tmesh.fusion.kind import Link
+from tmesh.formats.tables.table import Column, Row, Table, list_titles
 
 _NOUNS = ("image", "img", "view", "camera", "cam", "scan", "frame", "pose", "vertex", "node")
 _STEMS = [
@@ -37,14 +32,39 @@ _WEIGHT_POWERS = {
 
 def find_twin_ends(table: Table) -> tuple[Column, Column] | None:
     """Return two columns of ids whose titles differ only by a mark, as `cam_a,cam_b` do."""
+    return next((twins for stem, twins in _list_twins(table) if stem in _STEMS), None)
+
+
+def _list_twins(table: Table) -> Iterator[tuple[str, tuple[Column, Column]]]:
+    """Yield each two columns whose titles differ only by a mark, after their common stem."""
     columns = {column.key: column for column in table.columns}
     for key in columns:
         for first, second in _MARKS:
             for head, _, tail in key.partition(first), key.rpartition(first):
                 twin = columns.get(head + second + tail)
-                if twin and first in key and head + tail and head + tail in _STEMS:
-                    return columns[key], twin
-    return None
+                if twin and first in key and head + tail:
+                    yield head + tail, (columns[key], twin)
+
+
+def advise_further_ids(table: Table, layout: TableLayout) -> str:
+    """Name unused twin columns that split the ends' ids, as poses split a robot's; "" if none."""
+    ends = layout.columns[:2]
+    for _, twins in _list_twins(table.drop_columns(layout.columns)):
+        splits = []
+        for columns in twins, twins[::-1]:
+            ids = {
+                (row.cells[end.position], normalise_id(row.cells[column.position]))
+                for row in table.rows
+                for end, column in zip(ends, columns, strict=True)
+            }
+            are_ids = all((parse_number(cell) or 0) % 1 == 0 for _, cell in ids)
+            splits.append(are_ids and len(ids) > len(dict(ids)))
+        if all(splits):
+            return (
+                f"the ends are read from {list_titles(ends)} alone; if {list_titles(twins)} also "
+                "identify them, join each end's cells into one id, or else --ignore these two"
+            )
+    return ""
 
 
 def name_link_ends(table: Table, options: ReadOptions) -> Table:
@@ -66,30 +86,19 @@ def find_weight_column(table: Table) -> Column | None:
     return next((c for key in _WEIGHT_POWERS for c in table.columns if c.key == key), None)
 
 
-def read_weights(
-    table: Table, layout: TableLayout, names: Sequence[str]
-) -> dict[Link, tuple[float, Rotation]]:
-    """Return the total weight and the weighted mean of each link's rows. Raises `InvalidInput`."""
-    assert layout.agent and layout.neighbour
+def read_weights(table: Table, layout: TableLayout, rows: Sequence[Row]) -> list[float]:
+    """Return the inverse variance of each of a table's `rows`. Raises `InvalidInput`."""
     column = find_weight_column(table)
     if not column or not any(row.cells[column.position] for row in table.rows):
         fix = "--rename a column to weight, variance or sigma, or leave out --weighted"
         raise table.blame_header("the links have no weights", fix)
-    table = remove_digit_groups(table, [column])
+    table = remove_digit_groups(replace(table, rows=rows), [column])
     check_decimal_marks(table, [column, *layout.values])
-    numbers, power = {name: n for n, name in enumerate(names)}, _WEIGHT_POWERS[column.key]
-    weights, turns = defaultdict(list), defaultdict(list)
+    weights = []
     for row in table.rows:
-        if (turn := read_rotation(table, row, layout)) is None:
-            continue
         number = parse_number(cell := row.cells[column.position])
         if number is None or not 0 <= number < 1e50:
             cause = f"the {column.key} {quote_cell(cell)} is not a positive number"
             raise table.blame_row(row, cause, "correct it, or remove the link")
-        i, j = (numbers[read_name(table, row, end)] for end in (layout.agent, layout.neighbour))
-        weights[min(i, j), max(i, j)].append(max(number, 1e-50) ** power)
-        turns[min(i, j), max(i, j)].append(turn if i < j else turn.inv())
-    return {
-        link: (sum(own), Rotation.concatenate(turns[link]).mean(own))
-        for link, own in weights.items()
-    }
+        weights.append(max(number, 1e-50) ** _WEIGHT_POWERS[column.key])
+    return weights

@@ -1,24 +1,38 @@
 """Reads evidence for a common frame from a table of rotations measured between neighbours."""
 
 import math
+from collections import Counter, defaultdict
 from collections.abc import Collection
+from itertools import compress
 from pathlib import Path
+from typing import NamedTuple
 
+import numpy as np
 from scipy.spatial.transform import Rotation
 
 from tmesh.core.config import ARITHMETICS
 from tmesh.formats.evidence.layouts import TableLayout
+from tmesh.formats.evidence.link_columns import advise_further_ids, find_weight_column, read_weights
 from tmesh.formats.evidence.rotations import read_rotation
-from tmesh.formats.messages import blame_file, quote_cell
+from tmesh.formats.messages import blame_file, list_lines, quote_cell
+from tmesh.formats.options import ReadOptions
 from tmesh.formats.tables.ids import SPLIT_THE_ROWS, read_name, sort_ids
 from tmesh.formats.tables.numbers import NO_NUMBER
-from tmesh.formats.tables.table import Row, Table
+from tmesh.formats.tables.table import Row, Table, list_titles
 from tmesh.fusion import Frames
+from tmesh.fusion.frame_mesh import convert_tolerance
 from tmesh.fusion.frames import MAX_ROTATIONS, check_size
+from tmesh.fusion.kind import Link
+from tmesh.fusion.rays import encode_tolerance
+from tmesh.fusion.repeats import OUTVOTED, cluster_rows, merge_repeats
 from tmesh.support.errors import InvalidInput
 
-#: The rows that state one link from one end, each with its rotation.
-_Sightings = list[tuple[Row, Rotation]]
+
+class _LinkRow(NamedTuple):
+    source: int
+    target: int
+    rotation: Rotation
+    row: Row
 
 
 def read_links(
@@ -30,22 +44,44 @@ def read_links(
     neighbours by number, so the agents are numbered from 0 in the sorted order of their ids.
 
     Raises `InvalidInput` for a malformed row, a link from an agent to itself, or too many links.
-    It also raises if a repeated measurement differs from the first by more than
-    `tolerance_degrees`. Unless `one_sided` is set, it raises if no link is measured from both ends.
+    Unless `one_sided` is set, it raises if no link is measured from both ends.
     """
     if len(table.rows) > MAX_ROTATIONS:
         columns = [column.position for column in layout.columns[:3]]
         cells = ([row.cells[position] for position in columns] for row in table.rows)
         check_links(table.path, {(i, j) for i, j, number in cells if number not in NO_NUMBER})
-    names, sightings = _collect_sightings(table, layout)
-    if not one_sided and not any((target, source) in sightings for source, target in sightings):
+    names, rows = _read_rows(table, layout)
+    stated = {(row.source, row.target) for row in rows}
+    if not one_sided and not any((target, source) in stated for source, target in stated):
         cause = "no link is stated by both of its ends"
         raise table.blame_row(table.rows[0], cause, "give --one-sided to trust a single end")
-    numbers = {name: number for number, name in enumerate(sort_ids(names))}
-    rotations: dict[str, dict[int, Rotation]] = {name: {} for name in numbers}
-    for (source, target), repeats in sightings.items():
-        rotations[source][numbers[target]] = _merge_repeats(table, repeats, tolerance_degrees)
-    return {name: Frames(links, tolerance_degrees, one_sided) for name, links in rotations.items()}
+    winners = _select_winners(rows, tolerance_degrees, one_sided)
+    _report_losers(table, layout, rows, winners)
+    repeats = defaultdict(list)
+    for source, target, rotation, _ in winners:
+        repeats[source, target].append((1.0, rotation))
+    if len(repeats) < len(winners):
+        table.add_note("repeated measurements of a link are averaged")
+    links: dict[str, dict[int, Rotation]] = {name: {} for name in names}
+    for source, target in sorted(repeats):
+        links[names[source]][target] = _average_rotations(repeats[source, target])
+    return {name: Frames(own, tolerance_degrees, one_sided) for name, own in links.items()}
+
+
+def weigh_links(
+    table: Table, layout: TableLayout, options: ReadOptions
+) -> dict[Link, tuple[float, Rotation]]:
+    """Return the total weight and the weighted mean of each link's winning rows."""
+    _, rows = _read_rows(table, layout)
+    winners = _select_winners(rows, options.tolerance_degrees, options.one_sided)
+    weights = read_weights(table, layout, [winner.row for winner in winners])
+    repeats = defaultdict(list)
+    for (i, j, rotation, _), weight in zip(winners, weights, strict=True):
+        repeats[min(i, j), max(i, j)].append((weight, rotation if i < j else rotation.inv()))
+    return {
+        link: (math.fsum(weight for weight, _ in own), _average_rotations(own))
+        for link, own in repeats.items()
+    }
 
 
 def check_links(path: Path, links: Collection[tuple[str, str]]) -> None:
@@ -56,37 +92,86 @@ def check_links(path: Path, links: Collection[tuple[str, str]]) -> None:
         raise blame_file(path, str(error)) from None
 
 
-def _collect_sightings(
-    table: Table, layout: TableLayout
-) -> tuple[set[str], dict[tuple[str, str], _Sightings]]:
-    """Return all agent ids, and for each (source, target) its rows with their rotations."""
+def describe_outvoted(lines: Collection[int]) -> str:
+    """Return the note on the `lines` that lost the vote of their pair."""
+    listed = list_lines(sorted(lines))
+    return f"edges that contradict others between the same vertices are pruned: {listed}"
+
+
+def _read_rows(table: Table, layout: TableLayout) -> tuple[list[str], list[_LinkRow]]:
+    """Return the sorted ids of all agents, and the rows that have a rotation."""
     names = set[str]()
-    sightings: dict[tuple[str, str], _Sightings] = {}
+    rows = []
     assert layout.agent is not None and layout.neighbour is not None
     for row in table.rows:
         source = read_name(table, row, layout.agent)
         target = read_name(table, row, layout.neighbour)
         if source == target:
+            fix = "remove the row"
+            if unused := _list_unused(table, layout):
+                fix += f", or add to each end's id its part of {unused}"
             cause = f"agent {quote_cell(source)} is linked to itself"
-            raise table.blame_row(row, cause, "remove the row")
+            raise table.blame_row(row, cause, advise_further_ids(table, layout) or fix)
         names.update((source, target))
         rotation = read_rotation(table, row, layout)
         if rotation is None:
             table.add_note("links without a rotation are skipped")
         else:
-            sightings.setdefault((source, target), []).append((row, rotation))
-    return names, sightings
+            rows.append((source, target, rotation, row))
+    numbers = {name: number for number, name in enumerate(sort_ids(names))}
+    return [*numbers], [_LinkRow(numbers[i], numbers[j], turn, row) for i, j, turn, row in rows]
 
 
-def _merge_repeats(table: Table, repeats: _Sightings, tolerance_degrees: float) -> Rotation:
-    """Average the rotations of a link that was measured repeatedly, such as by two sensors."""
-    (first_row, first_rotation), *others = repeats
-    if not others:
-        return first_rotation
-    for row, rotation in others:
-        degrees = math.degrees((first_rotation.inv() * rotation).magnitude())
-        if not degrees <= tolerance_degrees:
-            cause = f"this link differs by {degrees:.1f}° from the same in line {first_row.line}"
-            raise table.blame_row(row, cause, f"remove either, {SPLIT_THE_ROWS}")
-    table.add_note("repeated measurements of a link are averaged")
-    return Rotation.concatenate([rotation for _, rotation in repeats]).mean()
+def _select_winners(
+    rows: list[_LinkRow], tolerance_degrees: float, one_sided: bool
+) -> list[_LinkRow]:
+    """Return the rows that win their vote. A report has one rotation for a link, so no rivals.
+
+    Each end has its own vote, so that a liar's repeats cannot silence the other end. Only if
+    `one_sided` trusts a single end do both directions vote together first.
+    """
+    pairs = [(row.source, row.target) for row in rows]
+    if len(set(pairs)) == len(pairs):
+        return rows
+    ends = np.array(pairs, np.int64).T.copy()
+    rotations = np.array([row.rotation.as_quat(scalar_first=True) for row in rows]).T.copy()
+    limit = convert_tolerance(int.from_bytes(encode_tolerance(tolerance_degrees)))
+    weights = np.ones(len(rows))
+    if one_sided:
+        merged = merge_repeats(ends, rotations, weights, limit)
+        decided = {*map(tuple, merged.ends.T[merged.is_winner].tolist())}
+        is_decided = np.array([(min(pair), max(pair)) in decided for pair in pairs])
+        weights[is_decided & (merged.places == OUTVOTED)] = 0
+    clusters = cluster_rows(ends, rotations, weights, limit)
+    return [*compress(rows, np.isin(clusters.places, np.flatnonzero(clusters.is_winner)))]
+
+
+def _report_losers(
+    table: Table, layout: TableLayout, rows: list[_LinkRow], winners: list[_LinkRow]
+) -> None:
+    """Note the rows that lost. Refuse them if they seem to link other agents than was read."""
+    if advice := advise_further_ids(table, layout):
+        decided = {frozenset((row.source, row.target)) for row in winners}
+        for source, target, _, row in rows:
+            if {source, target} not in decided:
+                raise table.blame_row(row, "the rows of this link contradict each other", advice)
+    if len(winners) < len(rows):
+        lines = Counter(row.row.line for row in rows) - Counter(row.row.line for row in winners)
+        table.add_note(describe_outvoted(lines))
+        if not advice and (unused := _list_unused(table, layout)):
+            advice = f"if the rotations depend on {unused}, {SPLIT_THE_ROWS}"
+    if advice:
+        table.add_note(advice)
+
+
+def _list_unused(table: Table, layout: TableLayout) -> str:
+    used = filter(None, [*layout.columns, find_weight_column(table)])
+    return list_titles(table.drop_columns([*used]).columns)
+
+
+def _average_rotations(repeats: list[tuple[float, Rotation]]) -> Rotation:
+    """Return the mean of weighted rotations, with the same bits in any order."""
+    if len(repeats) == 1:
+        return repeats[0][1]
+    rows = np.array(sorted((weight, *turn.as_quat(canonical=True)) for weight, turn in repeats))
+    return Rotation.from_quat(rows[:, 1:]).mean(rows[:, 0])

@@ -74,7 +74,7 @@ def open_files(paths: Sequence[Path], options: ReadOptions) -> Iterator[ParsedFi
             table, graphs[path] = plugs.parse_pose_graph(path, text, options.sensor)
             return table
         graphs[path] = options.sensor
-        return parse_g2o(path, text, options.tolerance_degrees)
+        return parse_g2o(path, text)
 
     for table, filters in open_tables(paths, options, parse, options.every is not None):
         grouping = [table.require_column(name) for name in options.by]

@@ -13,9 +13,8 @@ from tmesh.formats.evidence.link_columns import (
     find_twin_ends,
     find_weight_column,
     name_link_ends,
-    read_weights,
 )
-from tmesh.formats.evidence.links import read_links
+from tmesh.formats.evidence.links import read_links, weigh_links
 from tmesh.formats.evidence.measurements import read_measurements, settle_units
 from tmesh.formats.evidence.parsed_files import (
     ParsedFile,
@@ -219,7 +218,7 @@ def read_other(file: ParsedFile, options: ReadOptions) -> list[EvidenceTable]:
             notes=table.notes,
             units=units,
             ends=ends,
-            weights=read_weights(group, layout, names) if ends and options.weighted else {},
+            weights=weigh_links(group, layout, options) if ends and options.weighted else {},
         )
         questions.append(question)
     return questions
