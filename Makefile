@@ -146,7 +146,7 @@ FLOOR ?= 0
 mutants: setup $(VENV)/.mutants ## plant SAMPLE small faults, and list those that no test notices
 	$(RUN) $(BIN)/python tests/mutants/report.py $(SAMPLE) $(or $(SEED),1) $(FLOOR) $(ONLY)
 
-compare: setup ## the last release beside the working tree; fails if right poses are lost; see ARGS=--help
+compare: setup ## the last release beside the working tree; fails if right poses or frames are lost; see ARGS=--help
 	$(RUN) $(BIN)/python -m tests.compat.beside.compare $(ARGS)
 
 RUNS ?= 60000

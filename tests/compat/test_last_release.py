@@ -1,15 +1,20 @@
 """A sample of `make compare`, and the judge of that command on outputs with known losses."""
 
+import numpy as np
 import pytest
+from scipy.spatial.transform import Rotation
 
 from tests.compat.beside import compare
+from tests.compat.beside.frame_losses import compare_frames
 from tests.compat.beside.losses import judge_outputs, list_missing
+from tests.compat.beside.mesh_programs import list_frames, run_programs
+from tests.compat.beside.meshes import draw_mesh
 from tests.compat.beside.missions import draw_mission
 
 
 @pytest.mark.skipif(not compare.has_release(compare.LAST_RELEASE), reason="the history is missing")
 def test_a_few_missions_keep_the_right_results_of_the_last_release():
-    assert compare.main(["--missions", "8"]) == 0
+    assert compare.main(["--missions", "8", "--meshes", "0"]) == 0
 
 
 MISSION = draw_mission(0, robots=5, liars=1, anchors=True, pauses=False)
@@ -66,3 +71,35 @@ def test_further_wrong_results_fail_although_none_is_lost(changes, monkeypatch):
 def test_a_lost_tick_or_key_is_listed():
     assert list_missing(state_truth(range(30, 61)), state_truth(range(31, 61))) == ["30"]
     assert list_missing(state_truth(), state_truth() | {"keys": []}) == ["results"]
+
+
+def state_frames(seed, yaws):
+    """Return an output in which the first agents of a mesh err by these degrees."""
+    errors = Rotation.from_euler("z", np.c_[yaws], degrees=True)
+    frames = draw_mesh(seed).truth[: len(yaws)] * errors * Rotation.random(rng=len(yaws))
+    return {"fuse": list_frames(dict(enumerate(frames)))}
+
+
+@pytest.mark.parametrize(
+    ("yaws", "message"),
+    [
+        ([1, -1] * 20 + [20] * 10, ""),
+        ([1, -1] * 18, "mesh 20: fuse loses 4 of 40 right frames:"),
+        ([1, -1] * 20 + [30] * 10, "mesh 20: fuse backs 10 new wrong frames:"),
+        ([2, -2] * 20, "mesh 20: fuse errs by 2.00° instead of 1.00°:"),
+        ([1.2, -1.2] * 20, "1.20°  fails"),
+    ],
+)
+def test_lost_frames_wrong_frames_and_lost_accuracy_fail(yaws, message, capsys):
+    passes = compare_frames([20], [state_frames(20, [1, -1] * 20)], [state_frames(20, yaws)])
+    assert passes == (not message)
+    assert message in capsys.readouterr().out
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_both_programs_find_the_truth_of_each_familys_first_mesh(seed):
+    mesh = draw_mesh(seed)
+    outputs = run_programs(mesh)
+    for program in "fuse", "find_frames":
+        frames = Rotation.from_quat([*outputs[program].values()], scalar_first=True)
+        assert frames.approx_equal(mesh.truth * mesh.truth[0].inv(), 10, degrees=True).all()

@@ -3,6 +3,10 @@
 Each mission goes through the library or `tmesh fuse`, with default settings. The results are poses,
 protection levels, covariances and named liars. A few lie at a threshold and change with any bit, so
 1 % of each sort may be lost, and a fifth of one mission's. Wrong ones may grow by 1 % too.
+
+Each mesh goes through `fuse` in arithmetic 4 and `find_frames`. It fails if it loses 5 % of
+its right, backed frames, backs 1 % of new wrong ones, or errs 1.5 times as much. For the sum of a
+family, these limits are 1 %, 0.1 % and 1.05.
 """
 
 import argparse
@@ -15,11 +19,18 @@ import sys
 import tarfile
 from pathlib import Path
 
+from tests.compat.beside.frame_losses import compare_frames
 from tests.compat.beside.losses import SORTS, judge_outputs, list_missing
 from tests.compat.beside.missions import draw_mission
 from tmesh.support.files import cache_folder
 
 LAST_RELEASE = "6b80fc9b"
+
+#: Each of these gives right frames to some meshes on which the other fails.
+FRAME_RELEASES = LAST_RELEASE, "ba513708"
+
+#: The module that runs each subject. The module named like the subject draws its inputs.
+PROGRAMS = {"missions": "programs", "meshes": "mesh_programs"}
 
 HERE = Path(__file__).parent
 ROOT = HERE.parents[2]
@@ -30,9 +41,9 @@ def has_release(commit):
     return subprocess.run(command, cwd=ROOT, capture_output=True).returncode == 0
 
 
-def run_programs(source, seeds):
+def run_programs(source, subject, seeds):
     """Yield the output for each seed, from the package in the folder `source`."""
-    command = [sys.executable, "-m", "tests.compat.beside.programs", *map(str, seeds)]
+    command = [sys.executable, "-m", f"tests.compat.beside.{PROGRAMS[subject]}", *map(str, seeds)]
     environment = os.environ | {"PYTHONPATH": str(source), "OPENBLAS_NUM_THREADS": "1"}
     with subprocess.Popen(command, cwd=ROOT, stdout=subprocess.PIPE, env=environment) as process:
         yield from map(json.loads, process.stdout)
@@ -40,7 +51,7 @@ def run_programs(source, seeds):
         raise RuntimeError(f"the programs failed with {source}")
 
 
-def run_release(commit, seeds):
+def run_release(commit, subject, seeds):
     """Return a release's output for each seed. The cache keeps its source and these outputs.
 
     Copies of CI's outputs lie beside this file, so that CI need not compile the release's kernels.
@@ -51,12 +62,12 @@ def run_release(commit, seeds):
         with tarfile.open(fileobj=io.BytesIO(archive)) as files:
             files.extractall(partial := folder.with_suffix(f".{os.getpid()}"), filter="data")
         partial.rename(folder)
-    texts = b"".join((HERE / name).read_bytes() for name in ("missions.py", "programs.py"))
+    texts = b"".join((HERE / f"{name}.py").read_bytes() for name in (subject, PROGRAMS[subject]))
     paths = {s: folder / f"{hashlib.sha256(texts).hexdigest()[:12]}-{s}.json" for s in seeds}
     copies = {seed: HERE / folder.name / path.name for seed, path in paths.items()}
     paths |= {seed: copy for seed, copy in copies.items() if copy.exists()}
     wanted = [seed for seed in seeds if not paths[seed].exists()]
-    for seed, output in zip(wanted, run_programs(folder / "sw", wanted), strict=True):
+    for seed, output in zip(wanted, run_programs(folder / "sw", subject, wanted), strict=True):
         paths[seed].write_text(json.dumps(output), encoding="utf-8")
     return [json.loads(path.read_bytes()) for path in paths.values()]
 
@@ -88,19 +99,33 @@ def compare_outputs(seeds, old, new):
 
 def main(arguments=None):
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("releases", nargs="*", default=[LAST_RELEASE], help="commits")
-    parser.add_argument("--missions", type=int, default=100)
-    parser.add_argument("--seed", type=int, default=0, help="of the first mission")
+    parser.add_argument("releases", nargs="*", help="commits, in place of the usual releases")
+    parser.add_argument("--missions", type=int, default=100, help="0 judges frames alone")
+    parser.add_argument("--meshes", type=int, default=200, help="0 judges poses alone")
+    parser.add_argument("--seed", type=int, default=0, help="of the first mission and mesh")
     parser.add_argument("--tree", help="a commit to judge in place of the working tree")
     options = parser.parse_args(arguments)
-    for commit in filter(None, [*options.releases, options.tree]):
+    if min(options.missions, options.meshes, options.seed) < 0:
+        parser.error("--missions, --meshes and --seed must be 0 or more")
+    if not (options.missions or options.meshes):
+        parser.error("--missions and --meshes cannot both be 0")
+    for commit in filter(None, [*(options.releases or FRAME_RELEASES), options.tree]):
         if not has_release(commit):
             parser.error(f"the history lacks the commit {commit}")
-    seeds, passes = range(options.seed, options.seed + options.missions), []
-    new = run_release(options.tree, seeds) if options.tree else [*run_programs(ROOT / "sw", seeds)]
-    for commit in options.releases:
-        print(f"beside {commit}:", flush=True)
-        passes.append(compare_outputs(seeds, run_release(commit, seeds), new))
+    passes = []
+    for subject, releases, compare in (
+        ("meshes", FRAME_RELEASES, compare_frames),
+        ("missions", [LAST_RELEASE], compare_outputs),
+    ):
+        if not (seeds := range(options.seed, options.seed + getattr(options, subject))):
+            continue
+        if options.tree:
+            new = run_release(options.tree, subject, seeds)
+        else:
+            new = [*run_programs(ROOT / "sw", subject, seeds)]
+        for commit in options.releases or releases:
+            print(f"{subject} beside {commit}:", flush=True)
+            passes.append(compare(seeds, run_release(commit, subject, seeds), new))
     return int(not all(passes))
 
 
