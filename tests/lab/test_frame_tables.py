@@ -11,6 +11,7 @@ from tmesh.cli import main
 from tmesh_lab.experiments import frame_peers, frame_tables, gossip_runs
 from tmesh_lab.experiments.frame_cases import MeshTrial, ViewGraph, spoil_links
 from tmesh_lab.experiments.frame_rules import WIDE_RULES
+from tmesh_lab.experiments.frame_scores import FrameCount, mark_wrong
 from tmesh_lab.experiments.meshes import draw_mesh
 from tmesh_lab.experiments.solvers import solve_least_squares
 from tmesh_lab.experiments.wide_meshes import draw_wide_mesh, measure_distances
@@ -86,3 +87,11 @@ def test_sparse_least_squares_equal_dense_ones_and_expose_one_turned_agent():
     assert not mesh.score_frames(frames, granted).is_off
     frames[5] = Rotation.from_euler("x", 9, degrees=True) * frames[5]
     assert mesh.score_frames(frames, granted).is_off
+
+
+def test_a_turned_minority_is_wrong_and_one_stray_frame_turns_no_run():
+    truth = Rotation.random(200, rng=0)
+    degrees = np.repeat([[0], [24], [26], [40]], [110, 1, 1, 88], axis=0)
+    frames = truth * Rotation.from_euler("z", degrees, degrees=True) * Rotation.random(rng=1)
+    assert mark_wrong(frames, truth, np.ones(200, bool)).tolist() == [False] * 111 + [True] * 89
+    assert [FrameCount(200, 200, wrong).is_turned for wrong in (1, 89)] == [False, True]

@@ -25,7 +25,7 @@ WIDTHS = {"square": 1.0, "strip": 0.3}
 _CLIQUE_SIZE = 10
 
 
-class Collusion(NamedTuple):
+class ColluderMesh(NamedTuple):
     """A lie, and the mesh in which it is told."""
 
     field: str  #: a key of `WIDTHS`
@@ -76,13 +76,13 @@ class Collusion(NamedTuple):
 
 #: The rows of the tables.
 COLLUSIONS = (
-    Collusion("square", "wormhole", 8),
-    Collusion("square", "wormhole", 16),
-    Collusion("square", "wall", 10),
-    Collusion("square", "wall", 20),
-    Collusion("square", "cliques", 80),
-    Collusion("strip", "wall", 4),
-    Collusion("strip", "wormhole", 4),
-    Collusion("strip", "wormhole", 8),
-    Collusion("strip", "cliques", 30),
+    ColluderMesh("square", "wormhole", 8),
+    ColluderMesh("square", "wormhole", 16),
+    ColluderMesh("square", "wall", 10),
+    ColluderMesh("square", "wall", 20),
+    ColluderMesh("square", "cliques", 80),
+    ColluderMesh("strip", "wall", 4),
+    ColluderMesh("strip", "wormhole", 4),
+    ColluderMesh("strip", "wormhole", 8),
+    ColluderMesh("strip", "cliques", 30),
 )

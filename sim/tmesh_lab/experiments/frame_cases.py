@@ -19,6 +19,7 @@ from tmesh.simulation.adversaries.false_links import LINK_LIES
 from tmesh.simulation.swarm.sensors import frame_errors
 from tmesh.support.errors import InvalidInput
 from tmesh_lab.experiments import solvers
+from tmesh_lab.experiments.frame_scores import FrameCount, mark_wrong
 from tmesh_lab.experiments.meshes import FramesCase, draw_mesh, measure_graph
 
 
@@ -108,6 +109,15 @@ class MeshTrial:
     def measure_errors(self, frames: Mapping[int, Rotation] | None) -> FloatArray:
         """Return the errors in degrees of the judged agents that have one of the `frames`."""
         return frame_errors(frames or {}, self.case.truth, self.judged)
+
+    def count_frames(self, frames: Mapping[int, Rotation] | None) -> FrameCount:
+        """Count the honest agents that have one of the `frames`, and those whose frame is wrong."""
+        agents = [agent for agent in self.case.honest if frames and agent in frames]
+        if not frames or not agents:
+            return FrameCount(len(self.case.honest), 0, 0)
+        given = Rotation.concatenate([frames[agent] for agent in agents])
+        wrong = mark_wrong(given, self.case.truth[agents], np.ones(len(agents), np.bool_))
+        return FrameCount(len(self.case.honest), len(agents), int(wrong.sum()))
 
     @functools.cached_property
     def least_errors(self) -> FloatArray:
