@@ -93,6 +93,10 @@ class Links:
         arrays = (getattr(self, field.name).take(rows, axis=-1) for field in fields)
         return type(self)(self.agents, *arrays)
 
+    def mark_cut(self, labels: IntArray | BoolArray) -> BoolArray:
+        """Return a mask of the links whose ends have different `labels` (n,)."""
+        return np.asarray(labels[self.ends[0]] != labels[self.ends[1]])
+
     def mark_largest_part(self, usable: BoolArray) -> BoolArray:
         """Return a mask of the agents in the largest part that the `usable` links connect."""
         return self.adjacency.span_forest(usable).mark_largest_part()

@@ -5,7 +5,7 @@ from typing import Self
 
 import numpy as np
 
-from tmesh.core.numeric import BoolArray, IntArray
+from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.support.compiled import compiled
 
 
@@ -73,6 +73,29 @@ class Forest:
         sums = values.astype(np.int64)
         _sum_subtrees(self.order, self.parents, sums)
         return sums
+
+    def sum_paths(self, lengths: FloatArray, ends: IntArray) -> FloatArray:
+        """Sum the links' `lengths` (m,) between each two `ends` (2, k); infinity across trees.
+
+        Binary lifting finds each pair's lowest common ancestor.
+        """
+        is_child = self.parents >= 0
+        depths = is_child.astype(np.int64)
+        sums = np.where(is_child, lengths[self.links], 0)
+        jumps = [np.where(is_child, self.parents, self.roots)]
+        while (jumps[-1] != self.roots).any():
+            depths += depths[jumps[-1]]
+            sums += sums[jumps[-1]]
+            jumps.append(jumps[-1][jumps[-1]])
+        deep, shallow = np.where(depths[ends[0]] > depths[ends[1]], ends, ends[::-1])
+        for jump in reversed(jumps):
+            deep = np.where(depths[jump[deep]] >= depths[shallow], jump[deep], deep)
+        pairs = np.array([deep, shallow])
+        for jump in reversed(jumps):
+            pairs = np.where(np.not_equal(*jump[pairs]), jump[pairs], pairs)
+        ancestors = np.where(pairs[0] == pairs[1], pairs[0], jumps[0][pairs[0]])
+        totals = sums[ends[0]] + sums[ends[1]] - 2 * sums[ancestors]
+        return np.where(np.equal(*self.roots[ends]), totals, np.inf)
 
 
 def sort_keys(keys: IntArray, limit: int) -> IntArray:

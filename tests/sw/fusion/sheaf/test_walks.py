@@ -59,3 +59,12 @@ def test_the_cycles_of_a_complete_mesh_spread_over_all_links():
     every = np.arange(36)
     _, paths = Adjacency.from_ends(9, ends).trace_cycles(ends, every, every >= 0, 99, 9)
     assert np.bincount(paths).max() < 7  # through the lowest agent, each of its links has seven
+
+
+def test_the_paths_of_a_forest_have_the_lengths_of_networkx():
+    graph = nx.disjoint_union(nx.random_labeled_tree(40, seed=0), nx.path_graph(17))
+    lengths = np.random.default_rng(0).random(graph.size())
+    nx.set_edge_attributes(graph, dict(zip(graph.edges, lengths, strict=True)), "weight")
+    forest = Adjacency.from_ends(57, np.transpose(graph.edges)).span_forest(lengths > 0)
+    sums = forest.sum_paths(lengths, np.indices((57, 57)).reshape(2, -1))
+    assert np.allclose(sums, nx.floyd_warshall_numpy(graph, range(57)).ravel())
