@@ -87,6 +87,7 @@ def encode_cases() -> dict[str, list[str]]:
     from tests.sw.fusion.vectors import EVIDENCE
     from tmesh.simulation.adversaries.false_ranges import falsify
     from tmesh.simulation.swarm.flights import draw_flight
+    from tmesh_lab.experiments.colluders import ColluderMesh
     from tmesh_lab.experiments.meshes import draw_mesh
     from tmesh_lab.experiments.wide_meshes import draw_wide_mesh
     from tmesh_lab.experiments.worlds import draw_world
@@ -94,11 +95,13 @@ def encode_cases() -> dict[str, list[str]]:
     measures = ("up", "position", "orientations")
     anchored = draw_flight(16, 1, blocked=0.2, heights=True, gps=0.75)
     wide = draw_wide_mesh("square", 1000, "deceive", 0.14, 7)
+    wormhole = ColluderMesh("strip", "wormhole", 8).draw_mesh(13)
     cases = {
         **EVIDENCE,
         "frames of 64": draw_mesh(64, 0, liars=9, lie="turn").to_evidence(),
         "frames with a rival": draw_mesh(64, 0, liars=21, lie="invent-turned").to_evidence(),
         "frames of 1,000": state_links(wide.pairs, wide.rotations),
+        "frames that the review turns": state_links(wormhole.pairs, wormhole.rotations),
         "map of 64": draw_world(64, 0, "camera", 9, "turn", 0.03).evidence,
         "anchored map of 64": draw_world(64, 1, "radio", 9, "fold", measures=measures).evidence,
         "trails of 8": falsify(draw_flight(8, 0, bias=0.3), [1], "mirror", 0).to_trails(),

@@ -30,7 +30,7 @@ RULES: dict[str, tuple[str, Any]] = {
         lambda scorer, _: (np.zeros(scorer.links.agents, bool), False),
     ),
     "doubt by disputed bridges": (
-        "collapse.mark_firm",
+        "protocol.mark_firm",
         lambda links, kept, doubtful: links.mark_largest_part(kept) & ~doubtful,
     ),
 }
@@ -57,9 +57,10 @@ WIDE_RULES: dict[str, tuple[str, Any]] = {
     "rivals for the whole mesh": ("max_selection_agents", 0),
     "barring rivals by votes": ("max_pruned_vote_ratio", 1e99),
     "doubt by local rivals": ("doubt_vote_ratio", 1e99),
-    "doubt of loose links": ("holding.MANY_FALSE", math.inf),
-    "doubt of alike links": ("holding.ALIKE", 1),
-    "doubt of suspects": ("holding.SUSPECT", math.inf),
+    "doubt of loose links": ("min_chance_outliers", math.inf),
+    "doubt of alike links": ("max_outlier_agreement", 1),
+    "least blame": ("min_confirmed_links", math.inf),
+    "doubt of symmetries": ("min_symmetric_share", 1),
 }
 
 

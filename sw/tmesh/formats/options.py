@@ -68,6 +68,8 @@ class ReadOptions:
     weighted: bool = False
     #: For trails: the odometry's axes, ``enu`` or ``ned``. By default, titles and frames tell them.
     axes: str | None = None
+    #: For frames: whether to read `EvidenceTable.odometry`. Its rows then lose no vote.
+    trust_odometry: bool = False
 
     def __post_init__(self) -> None:
         if self.kind is not None:

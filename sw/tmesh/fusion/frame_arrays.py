@@ -2,7 +2,7 @@
 
 import contextlib
 import dataclasses
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 import numpy.typing as npt
@@ -10,17 +10,23 @@ import numpy.typing as npt
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion import rays
 from tmesh.fusion.counting import CountingCore
-from tmesh.fusion.density.protocol import run_protocol
-from tmesh.fusion.density.refinement.multigrid import fit_weighted
-from tmesh.fusion.frame_mesh import convert_tolerance, relate_frames
-from tmesh.fusion.frame_rows import OUTSIDE, check_rows, merge_rows
+from tmesh.fusion.frame_mesh import convert_tolerance
+from tmesh.fusion.frame_parts import ComponentSolver, SolvedComponent, rank_parts
+from tmesh.fusion.frame_rows import check_rows, check_trusted, merge_rows
 from tmesh.fusion.frames import ENGINE
 from tmesh.fusion.kinds import check_device
+from tmesh.fusion.repeats import RowClusters
+from tmesh.fusion.sheaf import motions
+from tmesh.fusion.sheaf.links import Links
+from tmesh.support import checks
 
 if TYPE_CHECKING:
     from scipy.spatial.transform import Rotation
 
     from tmesh.core.devices import TensorCore
+
+#: The default of a field that the calls and pickles of 0.8.0 lack.
+_DERIVED: Any = None
 
 
 @dataclasses.dataclass(frozen=True, eq=False)
@@ -30,8 +36,8 @@ class FoundFrames:
     #: n rotations, from the common frame into each agent's. The lowest agent with a frame defines
     #: the common one. An agent without a frame holds the identity.
     frames: "Rotation"
-    granted: BoolArray  #: (n,): the agents that have a frame
-    #: (m,): the links that were not pruned. Those outside the largest part are never checked.
+    granted: BoolArray  #: (n,): the agents that have a frame; they are part 0
+    #: (m,): the links that were not pruned. Those of an unsolved component are never checked.
     kept: BoolArray
     #: (n,): why an agent has no frame, such as ``"disputed"``; ``""`` if it has one.
     reasons: npt.NDArray[np.str_]
@@ -39,6 +45,18 @@ class FoundFrames:
     settled: bool  #: whether the frames had stopped moving when the refinement ended
     operations: dict[str, int]  #: the commands that passed through each block of the core
     host_operations: dict[str, int]  #: those among them that the device left to the host
+    #: (n,): each agent's part, by descending size; −1 for none. Only a `resilience` proves them.
+    parts: IntArray = _DERIVED
+    #: n rotations, which are valid against each other within a part. Part 0 has its `frames`.
+    local_frames: "Rotation" = _DERIVED
+
+    def __post_init__(self) -> None:
+        if self.parts is None:
+            vars(self).update(parts=np.where(self.granted, 0, -1), local_frames=self.frames)
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        vars(self).update(state)
+        self.__post_init__()
 
     @property
     def backed(self) -> bool:
@@ -52,36 +70,48 @@ def find_frames(
     weights: "npt.ArrayLike | None" = None,
     tolerance_degrees: float = rays.DEFAULT_TOLERANCE_DEGREES,
     device: "TensorCore | str | None" = None,
+    *,
+    resilience: int | None = None,
+    trusted: "npt.ArrayLike | None" = None,
 ) -> FoundFrames:
     """Find each agent's frame from rotations between pairs of agents, of which some are false.
 
-    Only the largest connected part of the mesh gets frames. The bits may change between releases.
+    By default, only the largest connected component gets frames, and the defence against liars is
+    a best effort. The bits may change between releases.
 
     Parameters
     ----------
     pairs
         (m, 2): the agents i and j of each link, numbered from 0. Pairs may come in any order
-        and direction. Repeats of a pair vote, and those that agree count as one link.
+        and direction. Repeats of a pair vote, and those that agree count as one link, their mean.
     rotations
         A SciPy `Rotation` of length m, or matrices (m, 3, 3): each link's qᵢⱼ, with Rᵢ = qᵢⱼ Rⱼ.
     weights
-        (m,): inverse variances in any unit; 0 leaves a link out. Unequal weights add a last fit of
-        the kept links by weighted least squares. They do not decide which links are kept.
+        (m,): inverse variances in any unit; 0 leaves a link out, even a trusted one. Unequal
+        weights add a last fit of the kept links by weighted least squares. They affect which links
+        are kept only with `trusted` or `resilience`.
     tolerance_degrees
         The angle by which a true link may miss; about four times its root mean square error.
     device
         An open device, which stays open, or the name of one; ``model`` by default.
+    resilience
+        The number f of faults to withstand: lying agents, or single false links. Two agents then
+        share a part only if f + 1 disjoint paths of kept links join them. With at most f faults,
+        one such path is true, and `local_frames` fit each of its links within the tolerance. Errors
+        can still add up along it. All components are solved, and `parts` hold even if not `backed`.
+    trusted
+        (m,): marks links that are never pruned, such as odometry. Each is still only one path.
 
     Returns
     -------
     FoundFrames
         The `frames`, the agents that are `granted` one, the links that are `kept`, and whether
-        the whole is `backed`.
+        the whole is `backed`; also all `parts`, with their `local_frames`.
 
     Raises
     ------
     InvalidInput
-        For a bad argument. The message names the first bad row.
+        For a bad argument, or trusted links that contradict each other. The message names a row.
     NotSupported
         If the device lacks a block that frames need.
 
@@ -96,46 +126,75 @@ def find_frames(
     from tmesh.core.devices import TensorCore, is_board, open_device
 
     tolerance = int.from_bytes(rays.encode_tolerance(rays.check_tolerance(tolerance_degrees)))
-    rows = check_rows(pairs, rotations, weights)
+    ends, quaternions, weights = check_rows(pairs, rotations, weights)
+    rows = Links.from_rotations(
+        int(ends.max()) + 1, ends, quaternions, convert_tolerance(tolerance)
+    )
+    is_present = weights > 0
+    is_weighted = bool(weights[is_present].min() < 1)
+    trusted = check_trusted(trusted, len(rows)) & is_present
+    if resilience is not None:
+        resilience = checks.integer("resilience", resilience, 0)
     with contextlib.ExitStack() as stack:
         if not isinstance(device, TensorCore):
             name = "model" if device is None else device
             device = stack.enter_context(open_device(name, None if is_board(name) else ENGINE))
         check_device("frames", device)
-        return _solve_rows(*rows, tolerance, CountingCore(device))
+        core = CountingCore(device)
+        clusters, is_trusted = merge_rows(rows, weights, trusted, core)
+        solver = ComponentSolver(clusters, is_trusted, is_weighted, tolerance, resilience, core)
+        return _collect_results(rows, is_present, solver, solver.solve_mesh())
 
 
-def _solve_rows(
-    ends: IntArray, rotations: FloatArray, weights: FloatArray, tolerance: int, core: CountingCore
+def _collect_results(
+    rows: Links, is_present: BoolArray, solver: ComponentSolver, solved: list[SolvedComponent]
 ) -> FoundFrames:
+    """State the results by the caller's agents and `rows`."""
     from scipy.spatial.transform import Rotation
 
-    agents, links, sums, places = merge_rows(ends, rotations, weights, convert_tolerance(tolerance))
-    authors, faults = np.ones((2, len(links)), np.bool_), (links.agents - 1) // 3
-    _, selection, collapse, is_ambiguous = run_protocol(links, authors, faults, tolerance, core)
-    frames, kept, is_settled = (
-        selection.winner.frames,
-        selection.winner.kept,
-        selection.winner.is_settled,
-    )
-    if weights[weights > 0].min() < 1:
-        used = kept & collapse.granted[links.ends].all(axis=0)
-        frames, has_rested = fit_weighted(links.select(used), sums[used], frames, core)
-        is_settled &= has_rested
+    frames = motions.make_identities(rows.agents)
+    labels, components = np.full((2, rows.agents), -1)
+    for number, component in enumerate(solved):
+        frames[:, component.agents] = component.frames
+        labels[component.agents] = component.labels
+        components[component.agents] = number
+    parts = rank_parts(labels)
+    granted = parts == 0
+    origin = granted.argmax()
+    main = solved[components[origin] if granted.any() else 0]
+    collapse = main.stages.collapse
 
-    is_linked = np.bincount(ends.compress(weights > 0, 1).ravel(), minlength=ends.max() + 1) > 0
-    reasons = np.where(is_linked, "disconnected", "unlinked")
-    reasons[agents] = collapse.name_reasons()
-    order = np.argsort(agents)
-    framed, quaternions = order[collapse.granted[order]], np.eye(1, 4).repeat(len(reasons), axis=0)
-    quaternions[agents[framed]] = relate_frames(links, kept, frames[:, framed]).T
+    degrees = np.bincount(solver.clusters.ends.ravel(), minlength=rows.agents)
+    reasons = np.where(degrees > 0, "disconnected", "unlinked")
+    reasons[main.agents] = np.where(collapse.granted, "unproven", collapse.name_reasons())
+    reasons[granted] = ""
+    local = np.transpose(motions.multiply(motions.invert(frames), frames[:, origin]))
+    is_unchecked = components[rows.ends[0]] < 0
     return FoundFrames(
-        frames=Rotation.from_quat(quaternions, scalar_first=True),
-        granted=reasons == "",
-        kept=np.where(places < 0, (places == OUTSIDE) & (weights > 0), kept[places.clip(0)]),
+        frames=Rotation.from_quat(
+            np.where(granted[:, None], local, np.eye(1, 4)), scalar_first=True
+        ),
+        granted=granted,
+        kept=is_present & (is_unchecked | _mark_kept_rows(rows, frames, solver.clusters, solved)),
         reasons=reasons,
-        ambiguous=is_ambiguous or collapse.is_fragmented(kept),
-        settled=is_settled,
-        operations=core.operations,
-        host_operations=core.host_operations,
+        ambiguous=main.stages.is_ambiguous or collapse.is_fragmented(main.kept),
+        settled=main.is_settled,
+        operations=solver.core.operations,
+        host_operations=solver.core.host_operations,
+        parts=parts,
+        local_frames=Rotation.from_quat(local, scalar_first=True),
     )
+
+
+def _mark_kept_rows(
+    rows: Links, frames: FloatArray, clusters: RowClusters, solved: list[SolvedComponent]
+) -> BoolArray:
+    """Mark the rows (m,) of the kept links, and those of no link that fit the `frames`."""
+    used, kept = np.zeros((2, len(clusters.weights)), np.bool_)
+    for component in solved:
+        used[component.clusters] = True
+        kept[component.clusters] = component.kept
+    marks = clusters.mark_rows(kept)
+    is_unused = ~clusters.mark_rows(used)
+    marks[is_unused] = rows.select(is_unused).measure_residuals(frames) <= rows.limit
+    return marks

@@ -88,7 +88,7 @@ def build_mesh(
 
     `testimony` must state a link.
     """
-    agents, stated, stating, matched = _match_ends(testimony, one_sided, core)
+    agents, stated, stating, matched = match_ends(testimony, one_sided, core)
     inside = matched & stated.mark_largest_part(matched)[stated.ends[0]]
     unmatched = _list_links(agents, stated.ends[:, ~matched])
     return FrameMesh(agents, stated.select(inside), stating[:, inside], unmatched)
@@ -100,9 +100,11 @@ def convert_tolerance(tolerance: int) -> float:
     return 4 * (1 - cosine * cosine)
 
 
-def relate_frames(links: Links, kept: BoolArray, frames: FloatArray) -> FloatArray:
-    """Return the rotations (4, k) from the frame of the first of some agents into that of each."""
-    related = np.array(motions.multiply(motions.invert(frames), frames[:, :1]))
+def relate_frames(
+    links: Links, kept: BoolArray, frames: FloatArray, origins: IntArray | slice = slice(1)
+) -> FloatArray:
+    """Return the rotations (4, k) into some agents' frames, from their `origins` or the first's."""
+    related = np.array(motions.multiply(motions.invert(frames), frames[:, origins]))
     # Qubits precess a little out of their plane. Links that all turn about z justify no tilt.
     if not (links.rotations[1:3].any(axis=0) & kept).any():
         related[1:3] = 0
@@ -113,7 +115,7 @@ def _list_links(agents: IntArray, ends: IntArray) -> tuple[Link, ...]:
     return tuple(zip(*agents[ends].tolist(), strict=True))
 
 
-def _match_ends(
+def match_ends(
     testimony: Testimony[RotationTable], one_sided: bool, core: CountingCore
 ) -> tuple[IntArray, Links, BoolArray, BoolArray]:
     """Merge each link's statements. Return agents, links, their authors, and those that count."""

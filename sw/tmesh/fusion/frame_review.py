@@ -16,7 +16,7 @@ from tmesh.fusion.density.hypotheses.selection import HypothesisScore, Hypothesi
 from tmesh.fusion.density.refinement.multigrid import fit_weighted
 from tmesh.fusion.density.thresholds import MAX_HYPEREDGE
 from tmesh.fusion.density.weights import sum_weights
-from tmesh.fusion.frame_mesh import FrameMesh, build_mesh
+from tmesh.fusion.frame_mesh import FrameMesh, RotationTable, build_mesh
 from tmesh.fusion.frames import ENGINE
 from tmesh.fusion.kind import Link, Testimony
 from tmesh.fusion.kinds import KINDS, Evidence
@@ -49,7 +49,7 @@ def correct_frames(fused: Fused, reports: Decoded, agents: int, faults: int) -> 
     with open_device("model", ENGINE) as device:
         second = collapse_decoded(reports, agents, faults, device, fused.stages is not None)
         doubted = tuple(agent for agent in second.withheld if agent in fused.verdict.answer.frames)
-        is_unconfirmed = fused.unconfirmed or second.unconfirmed
+        is_unconfirmed = fused.unconfirmed or second.unconfirmed or 2 * len(doubted) > framed
         fused = dataclasses.replace(fused, doubted=doubted, unconfirmed=is_unconfirmed)
         core = CountingCore(device)
         mesh = _rebuild_mesh(reports, core)
@@ -131,12 +131,17 @@ def refit_frames(
     return dataclasses.replace(fused, verdict=verdict, settled=fused.settled and is_settled)
 
 
-def _rebuild_mesh(reports: Decoded, core: CountingCore) -> FrameMesh:
+def gather_testimony(reports: Decoded, faults: int) -> Testimony[RotationTable]:
+    """Return the input that a swarm would fuse, given its `reports` of frames."""
     _, options, witnesses = choose_question(reports)
     readings = {author: report.reading for author, report in witnesses.items()}
     tolerance = statistics.median_low(report.tolerance for report in witnesses.values())
-    testimony = Testimony(readings, options, tolerance, faults=0, traced=False)
-    return build_mesh(testimony, any(options), core).drop_unlinked()
+    return Testimony(readings, options, tolerance, faults, traced=False)
+
+
+def _rebuild_mesh(reports: Decoded, core: CountingCore) -> FrameMesh:
+    testimony = gather_testimony(reports, faults=0)
+    return build_mesh(testimony, any(testimony.options), core).drop_unlinked()
 
 
 def _read_frames(mesh: FrameMesh, fused: Fused) -> tuple[FloatArray, BoolArray]:

@@ -1,15 +1,15 @@
-"""Checks the arrays of `tmesh.find_frames`, and merges their m rows into a connected mesh."""
+"""Checks the arrays of `tmesh.find_frames`, and merges their m rows into links."""
 
-from typing import Any, NamedTuple
+from typing import Any
 
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
-from tmesh.fusion.repeats import OUTSIDE as OUTSIDE
-from tmesh.fusion.repeats import MergedLinks, merge_repeats, orient_rows
+from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.density.refinement.trusted import find_contradiction
+from tmesh.fusion.repeats import RowClusters, cluster_rows, orient_rows
 from tmesh.fusion.sheaf.links import Links
 from tmesh.fusion.sheaf.motions import overlap
-from tmesh.fusion.sheaf.walks import Adjacency, sort_keys
 from tmesh.support.errors import InvalidInput
 
 #: The results have an entry for each number up to the greatest, so a stray id must not set that.
@@ -19,13 +19,10 @@ MAX_AGENT = (1 << 22) - 1
 _SKEW = 0.02
 
 
-class MergedRows(NamedTuple):
-    """A connected component of a mesh, with n agents and k links."""
+class TrustConflict(InvalidInput):
+    """Trusted rows contradict each other. A reader of files can translate `row` into a line."""
 
-    agents: IntArray  #: (n,): the caller's number of each agent of `links`
-    links: Links
-    weights: FloatArray  #: (k,): the sums of the rows' weights
-    places: IntArray  #: (m,): each row's link; negative if it has none
+    row: int
 
 
 def check_rows(pairs: Any, rotations: Any, weights: Any) -> tuple[IntArray, FloatArray, FloatArray]:
@@ -42,6 +39,15 @@ def check_rows(pairs: Any, rotations: Any, weights: Any) -> tuple[IntArray, Floa
     if not weights.any():
         raise InvalidInput("weights must leave at least one link, but all are 0")
     return np.array(pairs.T, np.int64, order="C"), quaternions, weights / weights.max()
+
+
+def check_trusted(trusted: Any, count: int) -> BoolArray:
+    """Return the mask (m,) of the trusted rows."""
+    if trusted is None:
+        return np.zeros(count, np.bool_)
+    marks = _read_numbers("trusted", trusted, (count,))
+    _check_each("trusted", marks, (marks == 0) | (marks == 1), "be True or False")
+    return np.asarray(marks == 1)
 
 
 def _read_rotations(rotations: Any, count: int) -> FloatArray:
@@ -67,7 +73,8 @@ def _read_rotations(rotations: Any, count: int) -> FloatArray:
 
 def _read_numbers(name: str, given: Any, shape: tuple[int | None, ...]) -> Any:
     """Return `given` as an array of real numbers. None in the `shape` stands for any m ≥ 1."""
-    form = "a SciPy Rotation, or real numbers" if name == "rotations" else "real numbers"
+    forms = {"rotations": "a SciPy Rotation, or real numbers", "trusted": "booleans"}
+    form = forms.get(name, "real numbers")
     rule = f"{name} must be {form} of the shape {shape}".replace("None", "m ≥ 1")
     if np.ma.is_masked(given):
         raise InvalidInput(f"{name}[{np.nonzero(given.mask)[0][0]}] is masked; drop that link")
@@ -89,25 +96,34 @@ def _check_each(name: str, rows: Any, is_good: BoolArray, rule: str) -> None:
 
 
 def merge_rows(
-    ends: IntArray, rotations: FloatArray, weights: FloatArray, limit: float
-) -> MergedRows:
-    """Merge the repeats within the squared chord `limit`, and return the largest component."""
-    merged = merge_repeats(ends, rotations, weights, limit)
-    forest = Adjacency.from_ends(ends.max() + 1, merged.ends).span_forest(merged.weights > 0)
-    return select_component(merged, forest.order[forest.mark_largest_part()[forest.order]], limit)
+    rows: Links, weights: FloatArray, trusted: BoolArray, core: CountingCore
+) -> tuple[RowClusters, BoolArray]:
+    """Cluster the rows of each pair, and mark the trusted clusters. Raises `TrustConflict`.
 
-
-def select_component(merged: MergedLinks, agents: IntArray, limit: float) -> MergedRows:
-    """Return the links of a connected component, whose `agents` are numbered in the given order.
-
-    In breadth-first order, neighbours lie close in memory.
+    If a pair has `trusted` rows (m,), its other rows do not count.
     """
-    numbers = np.full(merged.ends.max() + 1, -1)
-    numbers[agents] = np.arange(len(agents))
-    ends = numbers[merged.ends]
-    order = np.flatnonzero(ends[0] >= 0)
-    for keys in np.maximum(*ends), np.minimum(*ends):
-        order = order[sort_keys(keys[order], len(agents))]
-    inside = merged._replace(ends=ends).select(order, OUTSIDE)
-    links = Links.from_rotations(len(agents), *orient_rows(inside.ends, inside.rotations), limit)
-    return MergedRows(agents, links, inside.weights, inside.places)
+    ends, rotations = orient_rows(rows.ends, rows.rotations)
+    if not trusted.any():
+        clusters = cluster_rows(ends, rotations, weights, rows.limit)
+        return clusters, np.zeros_like(clusters.is_winner)
+    keys = ends[0] * rows.agents + ends[1]
+    weights = weights * (trusted | ~np.isin(keys, keys[trusted]))
+    clusters = cluster_rows(ends, rotations, weights, rows.limit)
+    _refuse_conflicts(rows, trusted & ~clusters.mark_rows(clusters.is_winner))
+    is_trusted = np.zeros_like(clusters.is_winner)
+    is_trusted[clusters.places[trusted]] = True
+    links = rows.relink(rows.agents, clusters.ends, clusters.rotations).select(is_trusted)
+    if (worst := find_contradiction(links, core)) is not None:
+        _refuse_conflicts(rows, clusters.places == np.flatnonzero(is_trusted)[worst])
+    return clusters, is_trusted
+
+
+def _refuse_conflicts(rows: Links, conflicting: BoolArray) -> None:
+    if conflicting.any():
+        row = int(conflicting.argmax())
+        error = TrustConflict(
+            f"trusted[{row}]: the link {rows.ends[:, row].tolist()} contradicts other trusted "
+            "links; trust fewer, or widen the tolerance"
+        )
+        error.row = row
+        raise error

@@ -76,6 +76,15 @@ def _state_sequence() -> list[Frames]:
     return [Frames(stated, one_sided=True) for stated in links]
 
 
+def _state_room() -> list[Frames]:
+    """Return groups of ten and eight. A symmetry turns two in five of the links between them."""
+    links: list[dict[int, Rotation]] = [{} for _ in range(18)]
+    for i, j in itertools.combinations(range(18), 2):
+        is_turned = i < 10 <= j and (i + j) % 5 < 2
+        links[i][j] = Rotation.from_quat([i % 3, -(j % 4), 300 * is_turned, 300])
+    return [Frames(stated, one_sided=True) for stated in links]
+
+
 SAMPLES = {
     "direction": SampleSwarm(_state_directions, 4 * ("011b0ba88cea4790",)),
     "attitude": SampleSwarm(_state_attitudes, ("7186d95fc3359568", *3 * ("2c4a3a3755b78a50",))),
@@ -94,3 +103,6 @@ SAMPLES = {
 
 #: Frames on hyperedges, which only arithmetic 4 has.
 WIDE_SAMPLE = SampleSwarm(_state_sequence, ("0966cf7e5ad99d67",))
+
+#: Frames that a minimum cut disputes, which only arithmetic 4 has.
+CUT_SAMPLE = SampleSwarm(_state_room, ("53e50d28beade8e3",))

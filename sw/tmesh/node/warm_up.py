@@ -16,7 +16,7 @@ from tmesh.consensus.genesis import SectionRules
 from tmesh.core.config import CoreConfig
 from tmesh.core.devices import Device, open_device
 from tmesh.fusion import KINDS
-from tmesh.fusion.density.thresholds import MAX_HYPEREDGE
+from tmesh.fusion.density.thresholds import MAX_HYPEREDGE, THRESHOLDS
 from tmesh.support.errors import FileError, ToolError
 from tmesh.support.files import cache_folder
 from tmesh.support.threads import count_threads
@@ -37,6 +37,8 @@ async def compile_fusion(rules: SectionRules, agents: int = 0) -> None:
     count_threads()  # a bad setting stops the node now, and not at its first trail
     config = open_model(rules).config
     await asyncio.get_running_loop().run_in_executor(None, _compile, config)
+    if config.arithmetic == 4 and agents >= 2 * THRESHOLDS.min_group:
+        await asyncio.get_running_loop().run_in_executor(None, _compile_cuts)
     if config.arithmetic == 4 and agents > MAX_HYPEREDGE:
         await asyncio.get_running_loop().run_in_executor(None, _compile_hyperedges)
 
@@ -47,6 +49,7 @@ def fill_cache() -> None:
     from tmesh.support.machine_code import failures
 
     _compile(CoreConfig())
+    _compile_cuts()
     _compile_hyperedges()
     _compile_trails()
     compile_matrix_kernels()
@@ -82,6 +85,15 @@ class TrailKernels:
         self.is_ready, waiting, self._waiting = True, self._waiting, []
         for call in (job.result, *waiting):
             self._run(call)
+
+
+@functools.cache
+def _compile_cuts() -> None:
+    from tmesh.fusion.samples import CUT_SAMPLE
+
+    device = open_device("model", CoreConfig(arithmetic=4))
+    if CUT_SAMPLE.compute_digest(device) != CUT_SAMPLE.digests[-1]:
+        raise _blame_compiler("the sample of minimum cuts")
 
 
 @functools.cache

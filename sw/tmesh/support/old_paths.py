@@ -258,6 +258,7 @@ tmesh.fusion.density.mending: Mender=LocalSearch
 tmesh.fusion.density.polish: weight_frames=fit_weighted
 tmesh.fusion.density.polls: Polls=RotationModes hold_polls=find_modes
 tmesh.fusion.density.protocol → tmesh.legacy.frames.protocol: MAX_PASSES align_frames
+tmesh.fusion.density.pruning → tmesh.fusion.density.refinement.discounting: discount_noisy
 tmesh.fusion.density.qubits → tmesh.legacy.frames.qubits: fit_frames prepare_qubits
 tmesh.fusion.density.recording → tmesh.legacy.adapters: record_stages
 tmesh.fusion.density.rivals: Contest=ModelSelection Jury=HypothesisScorer JuryScore=HypothesisScore

@@ -66,6 +66,22 @@ def test_each_agent_without_a_frame_has_a_reason_and_the_identity():
     assert read_yaws(found) == pytest.approx([0, 0, 10, 20, 0, 0, 0, 0], abs=0.05)
 
 
+def test_no_resilience_grants_frames_that_the_default_disputes():
+    assert not tmesh.find_frames(TRIANGLE, turn(0, 0, 90), resilience=0).granted.any()
+
+
+def test_a_resilience_solves_every_component_and_ranks_the_parts():
+    star = [(0, leaf) for leaf in range(3, 8)]
+    ring = [(9, 10), (10, 11), (11, 12), (9, 12)]
+    pairs = np.array([*TRIANGLE, *star, *ring, (12, 13)])
+    result = tmesh.find_frames(pairs, turn(*10 * (pairs[:, 0] - pairs[:, 1])), resilience=1)
+    assert result.parts.tolist() == [1] * 3 + [-1] * 6 + [0] * 4 + [-1]
+    assert result.reasons[[0, 8, 9, 13]].tolist() == ["disconnected", "unlinked", "", "unproven"]
+    assert read_yaws(result) == pytest.approx([0] * 10 + [10, 20, 30, 0], abs=0.05)
+    triangle = result.local_frames[:3] * result.local_frames[0].inv()
+    assert triangle.approx_equal(turn(0, 10, 20), 0.05, degrees=True).all()
+
+
 @pytest.mark.parametrize("agents", [5, 100])
 def test_random_links_are_not_backed(agents):
     pairs = np.transpose(np.triu_indices(agents, 1))
@@ -92,6 +108,10 @@ def test_random_links_are_not_backed(agents):
         ({"weights": np.ma.masked_equal([1, 2, 3], 2)}, r"weights\[1\] is masked"),
         ({"weights": [0, 0, 0]}, "all are 0"),
         ({"tolerance_degrees": 0}, "tolerance"),
+        ({"resilience": -1}, "resilience must be at least 0"),
+        ({"resilience": True}, "resilience must be an integer"),
+        ({"trusted": [0, 1, 2]}, r"trusted\[2\] must be True or False"),
+        ({"trusted": [True]}, r"trusted must be booleans of the shape \(3,\)"),
     ],
 )
 def test_bad_input_gets_one_line(change, message):

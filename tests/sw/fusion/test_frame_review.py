@@ -1,10 +1,12 @@
 """A bare `tmesh.fuse` corrects wrong frames, keeps right ones, and explains missing ones."""
 
+import numpy as np
 import pytest
 from scipy.spatial.transform import Rotation
 
 import tmesh
-from tests.sw.fusion.builders import state_yaws
+from tests.sw.fusion.builders import state_links, state_yaws
+from tests.sw.fusion.density.meshes import measure_links
 from tmesh_lab.experiments.frame_cases import MESHES, MeshTrial
 
 
@@ -39,3 +41,12 @@ def test_the_default_names_a_frame_that_it_has_guessed(caplog):
     yaws = {(i, j): 0 for j in range(5) for i in range(j)} | {(0, 5): 0, (1, 5): 90}
     assert tmesh.fuse(state_yaws(yaws)).doubted == (5,)
     assert "those of 5" in caplog.text
+
+
+def test_a_result_is_not_backed_if_its_own_check_doubts_most_frames():
+    false = [(i + k, j + k) for i, j in ((150, 450), (50, 250)) for k in range(0, 25, 5)]
+    pairs = np.array([*((i, i + 1) for i in range(599)), (0, 599), *false])
+    rotations, _ = measure_links(pairs, np.repeat([0, 180], [600, 10]), 0.05, flat=True)
+    fused = tmesh.fuse(state_links(pairs, rotations))
+    assert len(fused.doubted) > 300
+    assert not fused.backed

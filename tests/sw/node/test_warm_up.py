@@ -15,7 +15,7 @@ import tmesh
 from tests.waiting import run_patiently
 from tmesh.consensus.genesis import SectionRules
 from tmesh.core.config import ARITHMETICS, CoreConfig
-from tmesh.fusion.samples import SAMPLES, WIDE_SAMPLE
+from tmesh.fusion.samples import CUT_SAMPLE, SAMPLES, WIDE_SAMPLE
 from tmesh.node import warm_up
 from tmesh.node.home import Home
 from tmesh.node.storage.journal import Journal
@@ -74,12 +74,13 @@ tmesh.support.compiled.compiled = lambda kernel: lambda *given: kernel(*map(to_r
 from tmesh.core.config import ARITHMETICS, CoreConfig
 from tmesh.core.devices.model import GoldenDevice
 from tmesh.fusion import KINDS
-from tmesh.fusion.samples import SAMPLES, WIDE_SAMPLE
+from tmesh.fusion.samples import CUT_SAMPLE, SAMPLES, WIDE_SAMPLE
 
 for name, sample in SAMPLES.items():
     own = KINDS[name.split()[-1]].config
     configs = [own] if own else [CoreConfig(arithmetic=version) for version in ARITHMETICS]
     print(*(sample.compute_digest(GoldenDevice(config)) for config in configs))
+print(CUT_SAMPLE.compute_digest(GoldenDevice(CoreConfig(arithmetic=4))))
 print(WIDE_SAMPLE.compute_digest(GoldenDevice(CoreConfig(arithmetic=4))))
 """
 
@@ -87,7 +88,7 @@ print(WIDE_SAMPLE.compute_digest(GoldenDevice(CoreConfig(arithmetic=4))))
 @pytest.mark.slow
 def test_the_known_digests_are_those_of_the_golden_models_without_numba():
     output = subprocess.check_output([sys.executable, "-c", GOLDEN], text=True)
-    known = [set(sample.digests) for sample in (*SAMPLES.values(), WIDE_SAMPLE)]
+    known = [set(sample.digests) for sample in (*SAMPLES.values(), CUT_SAMPLE, WIDE_SAMPLE)]
     assert [set(line.split()) for line in output.splitlines()] == known
 
 

@@ -1,6 +1,7 @@
 """Reads evidence for a common frame from a table of rotations measured between neighbours."""
 
 import math
+import re
 from collections import Counter, defaultdict
 from collections.abc import Collection
 from itertools import compress
@@ -24,8 +25,19 @@ from tmesh.fusion.frame_mesh import convert_tolerance
 from tmesh.fusion.frames import MAX_ROTATIONS, check_size
 from tmesh.fusion.kind import Link
 from tmesh.fusion.rays import encode_tolerance
-from tmesh.fusion.repeats import OUTVOTED, cluster_rows, merge_repeats
+from tmesh.fusion.repeats import cluster_rows, orient_rows
 from tmesh.support.errors import InvalidInput
+
+_POSE_NUMBER = re.compile(r"[-+]?\d{1,40}")
+
+
+class OdometryEdge(NamedTuple):
+    """A row between two poses whose ids differ by 1."""
+
+    link: Link
+    rotation: Rotation  #: from the higher agent's frame into the lower one's
+    weight: float  #: 1 without `ReadOptions.weighted`
+    line: int
 
 
 class _LinkRow(NamedTuple):
@@ -36,7 +48,11 @@ class _LinkRow(NamedTuple):
 
 
 def read_links(
-    table: Table, layout: TableLayout, tolerance_degrees: float, one_sided: bool
+    table: Table,
+    layout: TableLayout,
+    tolerance_degrees: float,
+    one_sided: bool,
+    trust_odometry: bool = False,
 ) -> dict[str, Frames]:
     """Read from a table the rotations that each agent measured to its neighbours.
 
@@ -45,6 +61,7 @@ def read_links(
 
     Raises `InvalidInput` for a malformed row, a link from an agent to itself, or too many links.
     Unless `one_sided` is set, it raises if no link is measured from both ends.
+    With `trust_odometry`, rows between consecutive poses skip the vote; the caller must check them.
     """
     if len(table.rows) > MAX_ROTATIONS:
         columns = [column.position for column in layout.columns[:3]]
@@ -55,7 +72,8 @@ def read_links(
     if not one_sided and not any((target, source) in stated for source, target in stated):
         cause = "no link is stated by both of its ends"
         raise table.blame_row(table.rows[0], cause, "give --one-sided to trust a single end")
-    winners = _select_winners(rows, tolerance_degrees, one_sided)
+    odometry, voters = _split_odometry(names, rows) if trust_odometry else ([], rows)
+    winners = odometry + _select_winners(voters, tolerance_degrees, one_sided)
     _report_losers(table, layout, rows, winners)
     repeats = defaultdict(list)
     for source, target, rotation, _ in winners:
@@ -82,6 +100,20 @@ def weigh_links(
         link: (math.fsum(weight for weight, _ in own), _average_rotations(own))
         for link, own in repeats.items()
     }
+
+
+def read_odometry(table: Table, layout: TableLayout, weighted: bool) -> list[OdometryEdge]:
+    """Return all rows between consecutive poses, even if they contradict each other."""
+    rows, _ = _split_odometry(*_read_rows(table, layout))
+    weights = (
+        read_weights(table, layout, [row.row for row in rows]) if weighted else [1.0] * len(rows)
+    )
+    return [
+        OdometryEdge(
+            (min(i, j), max(i, j)), rotation if i < j else rotation.inv(), weight, row.line
+        )
+        for (i, j, rotation, row), weight in zip(rows, weights, strict=True)
+    ]
 
 
 def check_links(path: Path, links: Collection[tuple[str, str]]) -> None:
@@ -122,10 +154,19 @@ def _read_rows(table: Table, layout: TableLayout) -> tuple[list[str], list[_Link
     return [*numbers], [_LinkRow(numbers[i], numbers[j], turn, row) for i, j, turn, row in rows]
 
 
+def _split_odometry(
+    names: list[str], rows: list[_LinkRow]
+) -> tuple[list[_LinkRow], list[_LinkRow]]:
+    """Return the rows whose ids are integers that differ by 1, and the other rows."""
+    poses = [int(name) if _POSE_NUMBER.fullmatch(name) else math.nan for name in names]
+    is_odometry = np.array([abs(poses[row.source] - poses[row.target]) == 1 for row in rows], bool)
+    return [*compress(rows, is_odometry)], [*compress(rows, ~is_odometry)]
+
+
 def _select_winners(
     rows: list[_LinkRow], tolerance_degrees: float, one_sided: bool
 ) -> list[_LinkRow]:
-    """Return the rows that win their vote. A report has one rotation for a link, so no rivals.
+    """Return the rows that win their vote. A report has one rotation for a link.
 
     Each end has its own vote, so that a liar's repeats cannot silence the other end. Only if
     `one_sided` trusts a single end do both directions vote together first.
@@ -138,12 +179,10 @@ def _select_winners(
     limit = convert_tolerance(int.from_bytes(encode_tolerance(tolerance_degrees)))
     weights = np.ones(len(rows))
     if one_sided:
-        merged = merge_repeats(ends, rotations, weights, limit)
-        decided = {*map(tuple, merged.ends.T[merged.is_winner].tolist())}
-        is_decided = np.array([(min(pair), max(pair)) in decided for pair in pairs])
-        weights[is_decided & (merged.places == OUTVOTED)] = 0
+        both = cluster_rows(*orient_rows(ends, rotations), weights, limit)
+        weights[~both.mark_rows(both.mark_unbeaten())] = 0
     clusters = cluster_rows(ends, rotations, weights, limit)
-    return [*compress(rows, np.isin(clusters.places, np.flatnonzero(clusters.is_winner)))]
+    return [*compress(rows, clusters.mark_rows(clusters.is_winner))]
 
 
 def _report_losers(

@@ -14,7 +14,7 @@ from tmesh.formats.evidence.link_columns import (
     find_weight_column,
     name_link_ends,
 )
-from tmesh.formats.evidence.links import read_links, weigh_links
+from tmesh.formats.evidence.links import OdometryEdge, read_links, read_odometry, weigh_links
 from tmesh.formats.evidence.measurements import read_measurements, settle_units
 from tmesh.formats.evidence.parsed_files import (
     ParsedFile,
@@ -27,6 +27,7 @@ from tmesh.formats.evidence.sighting_columns import (
     find_ends,
     has_sighting_columns,
 )
+from tmesh.formats.messages import blame_file
 from tmesh.formats.options import ReadOptions as ReadOptions
 from tmesh.formats.tables.ids import (
     SPLIT_THE_ROWS,
@@ -69,6 +70,8 @@ class EvidenceTable:
     weights: Mapping[tuple[int, int], tuple[float, Rotation]] = field(
         default_factory=dict, compare=False
     )
+    #: For frames with `ReadOptions.trust_odometry`, the rows between consecutive poses.
+    odometry: Sequence[OdometryEdge] = field(default=(), compare=False)
 
 
 def read_evidence(
@@ -205,6 +208,7 @@ def read_other(file: ParsedFile, options: ReadOptions) -> list[EvidenceTable]:
     titles = [column.title for column in layout.values]
     units = [column.unit for column in layout.values]
     ends = [layout.agent.title, layout.neighbour.title] if layout.agent and layout.neighbour else []
+    has_odometry = bool(ends) and options.trust_odometry
     questions = []
     for (cells, group), by_name in zip(groups.items(), reports, strict=True):
         names = sort_ids(by_name)
@@ -219,8 +223,14 @@ def read_other(file: ParsedFile, options: ReadOptions) -> list[EvidenceTable]:
             units=units,
             ends=ends,
             weights=weigh_links(group, layout, options) if ends and options.weighted else {},
+            odometry=read_odometry(group, layout, options.weighted) if has_odometry else (),
         )
         questions.append(question)
+    if has_odometry and not any(question.odometry for question in questions):
+        cause = "--trust-odometry finds no edge between integer ids that differ by 1"
+        raise blame_file(
+            table.path, f"{cause}; number the poses in order, or leave out that option"
+        )
     return questions
 
 
@@ -279,5 +289,8 @@ def _read_reports(
     check_decimal_marks(table, layout.values)
     tolerance = options.tolerance_degrees
     if layout.kind == "frames":
-        return [read_links(group, layout, tolerance, options.one_sided) for group in groups]
+        return [
+            read_links(group, layout, tolerance, options.one_sided, options.trust_odometry)
+            for group in groups
+        ]
     return [read_measurements(group, layout, tolerance) for group in groups]

@@ -15,8 +15,16 @@ from tmesh.fusion.averaging import measure_entropies
 from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.density.estimate import FrameEstimate
 from tmesh.fusion.density.thresholds import THRESHOLDS
-from tmesh.fusion.sheaf.doubt import mark_firm
 from tmesh.fusion.sheaf.links import Links
+
+
+class Doubts(NamedTuple):
+    """The verdict of the stages before the collapse, on n agents and m links."""
+
+    undisputed: BoolArray  #: (m,): the kept links that no nearly as good hypothesis would cut
+    firm: BoolArray  #: (n,): the largest part that those hold together
+    blamed: BoolArray  #: (n,): the agents that the review takes for liars
+    is_ambiguous: bool
 
 
 class FrameCollapse(NamedTuple):
@@ -25,7 +33,12 @@ class FrameCollapse(NamedTuple):
     connected: BoolArray  #: (n,): the largest part that the kept links connect
     firm: BoolArray  #: (n,): the largest part that undisputed links hold together
     entropies: IntArray  #: (n,), in Q(2, f)
-    granted: BoolArray  #: (n,): the firm agents whose entropy is below the limit
+    is_pure: BoolArray  #: (n,): whether that entropy is below the limit
+
+    @property
+    def granted(self) -> BoolArray:
+        """The agents (n,) that get a frame."""
+        return self.firm & self.is_pure
 
     @property
     def is_unconfirmed(self) -> bool:
@@ -48,10 +61,9 @@ class FrameCollapse(NamedTuple):
 
 
 def collapse_mixtures(
-    links: Links, winner: FrameEstimate, doubtful: BoolArray, limit: int, core: CountingCore
+    links: Links, winner: FrameEstimate, firm: BoolArray, limit: int, core: CountingCore
 ) -> FrameCollapse:
-    """Decide which agents get their frame. The `doubtful` (n,) get none; `limit` is in Q(2, f)."""
+    """Decide which of the `firm` agents (n,) get their frame. The `limit` is in Q(2, f)."""
     connected = links.mark_largest_part(winner.kept)
-    firm = mark_firm(links, winner.kept, doubtful)
     entropies = measure_entropies(winner.select_links(links), winner.frames, core)
-    return FrameCollapse(connected, firm, entropies, firm & (entropies < limit))
+    return FrameCollapse(connected, firm, entropies, entropies < limit)

@@ -9,21 +9,29 @@ import numpy as np
 from tmesh.core.numeric import BoolArray
 from tmesh.fusion import states
 from tmesh.fusion.counting import CountingCore
-from tmesh.fusion.density.collapse import FrameCollapse, collapse_mixtures
+from tmesh.fusion.density.collapse import Doubts, FrameCollapse, collapse_mixtures
 from tmesh.fusion.density.cycles.consistency import weigh_links
 from tmesh.fusion.density.cycles.triangles import Triangles, check_triangles
 from tmesh.fusion.density.gluing.levels import descend_levels, glue_sections
 from tmesh.fusion.density.gossip.interference import fade_links, prune_links
 from tmesh.fusion.density.gossip.qubits import draw_qubits
 from tmesh.fusion.density.gossip.sweeps import QubitGossip
-from tmesh.fusion.density.holding import mark_held
 from tmesh.fusion.density.hypotheses.local_search import LocalSearch
 from tmesh.fusion.density.hypotheses.selection import HypothesisScorer, ModelSelection
 from tmesh.fusion.density.recording import StageRecorder
-from tmesh.fusion.density.refinement.pruning import discount_noisy, prune_wide_links
+from tmesh.fusion.density.refinement.discounting import discount_noisy
+from tmesh.fusion.density.refinement.pruning import prune_wide_links
+from tmesh.fusion.density.refinement.trusted import TrustedLinks, prune_untrusted_links
+from tmesh.fusion.density.review.least_blame import BlameReview
+from tmesh.fusion.density.review.loose_links import (
+    drop_bypassed_bridges,
+    drop_loose_links,
+    drop_weak_links,
+)
 from tmesh.fusion.density.thresholds import MAX_HYPEREDGE, THRESHOLDS
 from tmesh.fusion.frame_mesh import Alignment, FrameMesh, RotationTable
 from tmesh.fusion.kind import Diagnostics, Testimony
+from tmesh.fusion.sheaf.doubt import label_cycles, mark_firm
 from tmesh.fusion.sheaf.links import Links
 from tmesh.support.progress import report_stage
 
@@ -34,7 +42,12 @@ class StageResults(NamedTuple):
     triangles: Triangles
     selection: ModelSelection
     collapse: FrameCollapse
-    is_ambiguous: bool
+    doubts: Doubts
+
+    @property
+    def is_ambiguous(self) -> bool:
+        """Whether grossly different frames may explain the links as well."""
+        return self.doubts.is_ambiguous or self.collapse.is_unconfirmed
 
 
 def run_protocol(
@@ -44,17 +57,20 @@ def run_protocol(
     tolerance: int,
     core: CountingCore,
     recorder: StageRecorder | None = None,
+    trusted: TrustedLinks | None = None,
 ) -> StageResults:
     """Find the frames of a connected mesh. The `tolerance` is in hundredths of a degree."""
     report_stage("sheaf check", 0)
     triangles = check_triangles(links, core)
     scorer = HypothesisScorer(links, authors, triangles.noise, faults)
-    gossip = _gossip_as_one if links.agents <= MAX_HYPEREDGE else _gossip_on_hyperedges
-    selection, doubtful, is_ambiguous = gossip(links, triangles, scorer, core, recorder)
+    if links.agents <= MAX_HYPEREDGE and not trusted:
+        selection, doubts = _gossip_as_one(links, triangles, scorer, core, recorder)
+    else:
+        selection, doubts = _gossip_on_hyperedges(links, triangles, scorer, core, recorder, trusted)
     report_stage("collapse", 0.9)
     limit = states.compute_entropy_limit(tolerance, 4, core.f)
-    collapse = collapse_mixtures(links, selection.winner, doubtful, limit, core)
-    return StageResults(triangles, selection, collapse, is_ambiguous or collapse.is_unconfirmed)
+    collapse = collapse_mixtures(links, selection.winner, doubts.firm, limit, core)
+    return StageResults(triangles, selection, collapse, doubts)
 
 
 def _gossip_as_one(
@@ -63,15 +79,25 @@ def _gossip_as_one(
     scorer: HypothesisScorer,
     core: CountingCore,
     recorder: StageRecorder | None,
-) -> tuple[ModelSelection, BoolArray, bool]:
-    """Return the selection, the agents in doubt, and whether the whole is ambiguous."""
+) -> tuple[ModelSelection, Doubts]:
+    """Find the frames of a small mesh, as one hyperedge."""
     gossip = QubitGossip(links, core, traced=bool(recorder))
     frames = gossip.settle_qubits(draw_qubits(links, core), triangles.trust)
     own = prune_links(gossip, links, fade_links(gossip, links, frames, triangles.trust))
     if recorder:
         recorder.moments = gossip.end_trace()
     selection = scorer.select_hypothesis(own, partial(prune_links, gossip, links), core)
-    return selection, *scorer.find_doubts(selection)
+
+    kept = selection.winner.kept
+    doubtful, is_ambiguous = scorer.find_doubts(selection)
+    review = BlameReview(links, np.ones(len(links)), trusted=np.zeros_like(kept))
+    undisputed = kept & ~review.mark_symmetries(selection.winner)
+    firm = mark_firm(links, undisputed, doubtful)
+    if not firm.all():  # the other agents may form further parts
+        others = undisputed & ~links.mark_cut(firm) & ~links.mark_cut(doubtful)
+        others = drop_bypassed_bridges(links, others, label_cycles(links, others))
+        undisputed &= firm[links.ends].all(axis=0) | others
+    return selection, Doubts(undisputed, firm, np.zeros_like(firm), is_ambiguous)
 
 
 def _gossip_on_hyperedges(
@@ -80,33 +106,56 @@ def _gossip_on_hyperedges(
     scorer: HypothesisScorer,
     core: CountingCore,
     recorder: StageRecorder | None,
-) -> tuple[ModelSelection, BoolArray, bool]:
-    """Do the work of `_gossip_as_one` for a wide mesh."""
+    trusted: TrustedLinks | None,
+) -> tuple[ModelSelection, Doubts]:
+    """Find the frames of a wide mesh, or of one with trusted links."""
     weights = weigh_links(links, triangles, scorer.authors, core)
+    if trusted:
+        is_trusted = trusted.marked
+        weights = weights._replace(trust=np.where(is_trusted, 1, weights.trust))
+        refine = partial(prune_untrusted_links, links, trusted, weights.confirmed, core)
+    else:
+        is_trusted = np.zeros(len(links), np.bool_)
+        refine = partial(prune_wide_links, links, triangles, core)
+
     report_stage("gluing", 0.2)
     levels = glue_sections(links, weights.trust, core)
     frames = descend_levels(levels, core)
     if recorder:
         recorder.add_levels(levels, frames)
+
     report_stage("local search", 0.4)
-    search = LocalSearch(links, weights, triangles.noise, core)
+    search = LocalSearch(links, weights, triangles.noise, is_trusted, core)
     frames = search.move_outvoted(search.rejoin_blocks(frames))
+
     report_stage("refinement", 0.6)
-    refine = partial(prune_wide_links, links, triangles, core)
     selection = ModelSelection(refine(frames), [], is_gossip=True)
     if recorder:
         recorder.add_refinement(frames, selection.winner)
-    if (
-        links.agents <= THRESHOLDS.max_selection_agents
-        and len(links) <= THRESHOLDS.max_selection_links
-    ):
+    is_small = links.agents <= THRESHOLDS.max_selection_agents
+    if is_small and len(links) <= THRESHOLDS.max_selection_links:
         selection = scorer.select_hypothesis(selection.winner, refine, core, weights.votes)
-    winner = selection.winner
-    (doubtful, is_ambiguous) = scorer.find_doubts(selection)
-    doubtful |= search.mark_doubtful(winner.frames)
-    doubtful = ~mark_held(links, winner, weights.confirmed, doubtful)
-    selection = selection._replace(winner=discount_noisy(links, winner, core))
-    return selection, doubtful, is_ambiguous or winner.is_guess
+    hypotheses = [kept for kept in selection.hypotheses if kept[is_trusted].all()]
+
+    report_stage("review", 0.8)
+    review = BlameReview(links, weights.votes, is_trusted)
+    winner, disputed, blamed = review.review_frames(selection.winner, weights, refine)
+    if winner is selection.winner:
+        selection = selection._replace(hypotheses=hypotheses)
+    else:  # the search's hypotheses were scored against frames that have lost
+        selection = ModelSelection(winner, [], is_gossip=False)
+    doubtful, is_ambiguous = scorer.find_doubts(selection)
+    disputed |= links.mark_cut(doubtful) | search.mark_disputed(winner.frames, blamed)
+    undisputed = winner.kept & ~disputed
+    undisputed = drop_loose_links(links, winner, undisputed, weights.confirmed | is_trusted)
+    if blamed.any():
+        undisputed = drop_weak_links(
+            links, undisputed, blamed[links.ends].any(axis=0) & ~is_trusted
+        )
+    undisputed |= is_trusted
+    firm = links.mark_largest_part(undisputed) & undisputed.any()
+    doubts = Doubts(undisputed, firm, blamed, is_ambiguous or winner.is_guess)
+    return selection._replace(winner=discount_noisy(links, winner, core)), doubts
 
 
 def find_frames(
@@ -114,15 +163,15 @@ def find_frames(
 ) -> tuple[Alignment, Diagnostics]:
     """Run the protocol on the mesh of a swarm's reports."""
     recorder = StageRecorder(mesh, core) if testimony.traced else None
-    triangles, selection, collapse, is_ambiguous = run_protocol(
+    results = run_protocol(
         mesh.links, mesh.mark_authors(), testimony.faults, testimony.tolerance, core, recorder
     )
+    triangles, selection, collapse, _ = results
     winner = selection.winner
     withheld = np.flatnonzero(~collapse.granted)
     is_fragmented = collapse.is_fragmented(winner.kept)
-    is_ambiguous |= (
-        is_fragmented and mesh.links.agents > MAX_HYPEREDGE
-    )  # a smaller mesh keeps its digest
+    # The value of a small mesh keeps its released digest, so only its details say so.
+    is_ambiguous = results.is_ambiguous or (is_fragmented and mesh.links.agents > MAX_HYPEREDGE)
     answer = mesh.build_alignment(winner.frames, collapse.granted, winner.kept, is_ambiguous)
     details = mesh.build_diagnostics(answer, winner.kept, collapse.entropies[collapse.firm], core.f)
     reasons = zip(

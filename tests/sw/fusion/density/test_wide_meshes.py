@@ -121,7 +121,11 @@ def test_without_rivals_the_frames_need_the_cores_unitary():
             return super().run_sweeps(states, links, np.broadcast_to([1 << 16, 0], couplings.shape))
 
     mesh = draw("square", 1000, "random", 0.1)
-    with switch_off("rejoining blocks"), switch_off("moving outvoted hyperedges"):
+    with (
+        switch_off("rejoining blocks"),
+        switch_off("moving outvoted hyperedges"),
+        switch_off("least blame"),
+    ):
         assert score(mesh)[1].framed >= 0.97
         assert score(mesh, device=IdleCore("ecpix5-tensor"))[1].framed < 0.8
 

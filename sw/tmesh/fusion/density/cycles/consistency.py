@@ -22,6 +22,7 @@ class LinkWeights(NamedTuple):
     """The evidence of the short cycles on each of m links."""
 
     confirmed: BoolArray  #: (m,): whether it closes a triangle or a square
+    agents: FloatArray  #: (n,), up to 1: each agent's weight, by its consistency
     votes: FloatArray  #: (m,), up to 1: its weight between hypotheses, by its ends' consistency
     trust: FloatArray  #: (m,), up to 1: its weight in the gluing, by its own cycles too
 
@@ -39,14 +40,15 @@ def weigh_links(
     consistency = _cap_weights((sum_weights(links.ends, closed, links.agents) + 1) / (pairs + 1))
     usual_degree = THRESHOLDS.max_degree_ratio * np.median(degrees)
     consistency *= (usual_degree / degrees).clip(THRESHOLDS.min_hub_factor, 1)
-    first, second = raise_weights(consistency, THRESHOLDS.consistency_exponent)[links.ends]
+    agents = raise_weights(consistency, THRESHOLDS.consistency_exponent)
+    first, second = agents[links.ends]
     votes = first * second * np.where(authors[0] & authors[1], 1, THRESHOLDS.one_sided_weight)
 
     # Without a cycle, a link of a chain counts most: a false loop closure makes two branch points.
     prior = 1 / (low_degrees * low_degrees)
     shares = (closed + prior) / np.minimum(high_degrees, THRESHOLDS.max_triangles + 1)
     penalties = np.where((triangles.total > 0) & (closed == 0), triangles.trust, 1)
-    return LinkWeights(closed > 0, votes, _cap_weights(votes * shares * shares * penalties))
+    return LinkWeights(closed > 0, agents, votes, _cap_weights(votes * shares * shares * penalties))
 
 
 def _cap_weights(weights: FloatArray) -> FloatArray:

@@ -36,7 +36,7 @@ from tmesh.fusion.sheaf.motions import (
 from tmesh.fusion.sheaf.walks import sort_keys
 from tmesh.support.compiled import compiled, inlined
 
-#: So many links sweep together. They fit `ecpix5-tensor`, and a processor's cache.
+#: This many links sweep together. They fit `ecpix5-tensor`, and a processor's cache.
 _BATCH = 8192
 
 _NO_RESIDUALS = np.zeros((3, 0))

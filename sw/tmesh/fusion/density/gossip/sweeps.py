@@ -34,7 +34,7 @@ LEVELS = 1 / (1 << np.arange(WEIGHTS))
 #: Residuals of this many radians leave as much error as the rounding, at the coupling 1.
 _ROUNDING = 1 / 2048
 
-#: A traced gossip records about so many moments.
+#: A traced gossip records about this many moments.
 _MOMENTS = 64
 
 

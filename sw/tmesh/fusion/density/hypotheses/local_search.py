@@ -36,14 +36,20 @@ class _Moves(NamedTuple):
 
 
 class LocalSearch:
-    """Repairs the frames of a wide mesh, and finds those in doubt."""
+    """Repairs the frames of a wide mesh, and finds those in doubt. It cuts no `trusted` link."""
 
     def __init__(
-        self, links: Links, weights: LinkWeights, noise: float, core: CountingCore
+        self,
+        links: Links,
+        weights: LinkWeights,
+        noise: float,
+        trusted: BoolArray,
+        core: CountingCore,
     ) -> None:
         self._links = links
         self._weights = weights
         self._core = core
+        self._trusted = trusted
         self._radius = min(links.limit, THRESHOLDS.max_inlier_noise_ratio * noise)
 
     def rejoin_blocks(self, frames: FloatArray) -> FloatArray:
@@ -63,7 +69,10 @@ class LocalSearch:
         blocks = np.arange(links.agents)
         block_frames = frames
         for restart in range(THRESHOLDS.max_restarts):
-            roots = links.adjacency.span_forest(label_cycles(links, kept) > 0).roots
+            is_rigid = label_cycles(links, kept) > 0
+            if not restart:
+                is_rigid |= self._trusted & kept
+            roots = links.adjacency.span_forest(is_rigid).roots
             is_root = roots == np.arange(links.agents)
             if restart < 2 or not is_root.all():  # the first search also joins separate parts
                 if restart:
@@ -93,7 +102,9 @@ class LocalSearch:
         frames = frames.copy()
         for _ in range(THRESHOLDS.max_move_rounds):
             moved = np.zeros(self._links.agents, np.bool_)
-            for groups, corrections, gains, ends in self._list_moves(frames, self._links.limit, 1):
+            kept = self._links.measure_residuals(frames) <= self._links.limit
+            levels = self._list_moves(frames, kept, 1, self._weights.votes)
+            for groups, corrections, gains, ends in levels:
                 # A move changes the votes of its neighbours, so the weaker of two moves waits.
                 first, second = groups[ends]
                 gains[groups[ends[:, moved[ends].any(axis=0)]]] = 0
@@ -107,25 +118,53 @@ class LocalSearch:
                 break
         return frames
 
-    def mark_doubtful(self, frames: FloatArray) -> BoolArray:
-        """Mark the agents (n,) that a move with nearly enough votes would turn grossly."""
-        gross = THRESHOLDS.gross_residual * self._links.limit
-        doubtful = np.zeros(self._links.agents, np.bool_)
-        for moves in self._list_moves(frames, gross, THRESHOLDS.doubt_vote_ratio):
-            doubtful |= (moves.gains >= THRESHOLDS.doubt_vote_ratio)[moves.groups]
-        return doubtful
+    def mark_disputed(self, frames: FloatArray, blamed: BoolArray) -> BoolArray:
+        """Mark the links (m,) around each hyperedge that has nearly the votes for a gross move.
 
-    def _list_moves(self, frames: FloatArray, limit: float, min_gain: float) -> Iterator[_Moves]:
-        """Form hyperedges along the links whose residuals are within `limit`, level by level.
-
-        A hyperedge gets a move only if its other links have enough votes for `min_gain`.
+        The review has counted each `blamed` agent (n,) once, so its many links cannot outvote a
+        large group here.
         """
         links = self._links
-        kept = links.measure_residuals(frames) <= limit
+        kept = links.measure_residuals(frames) <= THRESHOLDS.gross_residual * links.limit
+        votes = self._weights.votes
+        if not blamed.any():
+            return self._dispute_groups(frames, kept, votes, 1, links.agents)
+        disputed = self._dispute_groups(frames, kept, votes, 1, THRESHOLDS.min_group - 1)
+        charges = np.maximum(*(sum_weights(links.ends, ~kept, links.agents) * blamed)[links.ends])
+        shares = THRESHOLDS.max_blamed_votes / charges.clip(THRESHOLDS.max_blamed_votes)
+        votes = votes * np.where(kept, 1, shares)
+        return disputed | self._dispute_groups(
+            frames, kept, votes, THRESHOLDS.min_group, links.agents
+        )
+
+    def _dispute_groups(
+        self, frames: FloatArray, kept: BoolArray, votes: FloatArray, min_size: int, max_size: int
+    ) -> BoolArray:
+        """Do the work of `mark_disputed` for the hyperedges of some sizes."""
+        disputed = np.zeros_like(kept)
+        for groups, _, gains, _ in self._list_moves(
+            frames, kept, THRESHOLDS.doubt_vote_ratio, votes
+        ):
+            sizes = np.bincount(groups)
+            is_doubtful = (
+                (gains >= THRESHOLDS.doubt_vote_ratio) & (sizes >= min_size) & (sizes <= max_size)
+            )
+            if is_doubtful.any():
+                disputed |= self._links.mark_cut(np.where(is_doubtful[groups], groups, -1))
+        return disputed
+
+    def _list_moves(
+        self, frames: FloatArray, kept: BoolArray, min_gain: float, votes: FloatArray
+    ) -> Iterator[_Moves]:
+        """Yield the moves of single agents, and then of each level's hyperedges of `kept` links.
+
+        A hyperedge gets a move only if its other links have enough `votes` (m,) for `min_gain`.
+        """
+        links = self._links
         if kept.all():
             return
         pruned = links.select(~kept)
-        pruned_votes = self._weights.votes[~kept]
+        pruned_votes = votes[~kept]
         residuals = pruned.find_residuals(frames)
 
         # These describe the kept links of the present level.
@@ -133,7 +172,7 @@ class LocalSearch:
         groups = np.arange(total)
         ends = links.ends.compress(kept, 1)
         trust = self._weights.trust[kept]
-        votes = self._weights.votes[kept]
+        votes = np.where(self._trusted, np.inf, votes)[kept]
         while len(across := np.flatnonzero(np.not_equal(*groups[pruned.ends]))):
             sides = groups[pruned.ends.take(across, axis=1)]
             held = sum_weights(ends, votes, total) + 1e-300

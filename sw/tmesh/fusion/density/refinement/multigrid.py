@@ -63,22 +63,27 @@ class Hierarchy:
             weights = above.coarsen_weights(paths)
 
     def refine_frames(
-        self, links: Links, frames: FloatArray, weigh: Callable[[FloatArray], FloatArray]
+        self,
+        links: Links,
+        frames: FloatArray,
+        weigh: Callable[[FloatArray], FloatArray] | None = None,
     ) -> tuple[FloatArray, bool]:
         """Return the frames that fit `links` best, and whether they have settled.
 
         `weigh` maps the links' squared residuals to their weights, which must be near those of the
-        hierarchy for most links.
+        hierarchy for most links. Without it, `links` are the hierarchy's own.
         """
         if not self.levels:
             return frames, True
         floor = THRESHOLDS.min_residual * THRESHOLDS.min_residual
         ratio = THRESHOLDS.settled_step_ratio * THRESHOLDS.settled_step_ratio
         previous = np.zeros((3, links.agents))
+        weights = self.levels[0].weights
         buffer = np.empty((4, len(links)))
         for _ in range(THRESHOLDS.max_iterations):
             residuals = links.find_residuals(frames, buffer)[1:]
-            weights = weigh(4 * motions.dot(residuals, residuals))
+            if weigh:
+                weights = weigh(4 * motions.dot(residuals, residuals))
             rhs = np.zeros_like(previous)
             cost = _assemble_rhs(links.ends, residuals, weights, rhs)
             corrections = self._run_v_cycle(0, rhs)
@@ -141,7 +146,7 @@ def fit_weighted(
         median = np.median(weights)
         weights = np.maximum(np.minimum(weights, ratio * median) / median, 1 / ratio)
     hierarchy = Hierarchy(links.agents, links.ends, weights, core)
-    return hierarchy.refine_frames(links, frames, lambda _: weights)
+    return hierarchy.refine_frames(links, frames)
 
 
 @compiled

@@ -13,10 +13,10 @@ from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.density.cycles.triangles import Triangles
 from tmesh.fusion.density.estimate import FrameEstimate
-from tmesh.fusion.density.refinement.multigrid import Hierarchy, fit_weighted
+from tmesh.fusion.density.refinement.multigrid import Hierarchy
 from tmesh.fusion.density.thresholds import THRESHOLDS
-from tmesh.fusion.density.weights import raise_weights, sum_weights
 from tmesh.fusion.sheaf import motions
+from tmesh.fusion.sheaf.doubt import label_cycles
 from tmesh.fusion.sheaf.links import Links
 
 
@@ -36,74 +36,63 @@ def prune_wide_links(
         used = kept | readmitted
         hierarchy = Hierarchy(links.agents, links.ends.compress(used, 1), np.ones(used.sum()), core)
         quadratic = readmitted | (used & (triangles.closed < THRESHOLDS.min_tail_triangles))
-        weigh = partial(_soften_tails, links.limit, used, quadratic)
+        weigh = partial(soften_tails, links.limit, used, quadratic)
         frames, is_settled = hierarchy.refine_frames(links, frames, weigh)
         residuals = links.measure_residuals(frames)
         kept = residuals <= links.limit
         has_failed = (readmitted & ~kept).any()
 
-        readmitted = _gate_pruned_links(links, residuals, kept, hierarchy)
+        variances = np.zeros(len(links))
+        variances[~kept] = hierarchy.estimate_variances(links.ends.compress(~kept, 1))
+        variances[variances == np.inf] = 0  # a link on no cycle has nothing to explain it
+        readmitted = _gate_pruned_links(links, residuals, kept, variances)
         # Among many false links, some would pass for noise, so it must explain most residuals.
         is_majority = 2 * np.count_nonzero(readmitted) > np.count_nonzero(~kept)
         readmitted &= ~tried & (has_readmitted_gross or is_majority)
-        tried |= readmitted
         if (residuals[readmitted] > THRESHOLDS.gross_residual * links.limit).any():
             has_readmitted_gross = True
+        readmitted |= _gate_lone_loops(links, residuals, kept, variances) & ~tried
+        tried |= readmitted
         if is_settled and not (has_failed or readmitted.any()):
             break
     else:
         is_settled = False
-    # A gross residual is noise only in a mesh without false links, whose rms error is below τ/2.
-    is_noisy = 4 * motions.sum_all(residuals[kept]) > links.limit * _count_cycles(links, kept)
+    # A gross residual is noise only in a mesh without false links, and without excessive noise.
+    noise = motions.sum_all(residuals[kept]) / _count_cycles(links, kept)
+    is_noisy = noise > THRESHOLDS.max_absorbing_noise * links.limit
     is_guess = has_readmitted_gross and bool(is_noisy or not kept.all())
     return FrameEstimate(frames, residuals, kept, is_settled, is_guess)
 
 
-def discount_noisy(links: Links, estimate: FrameEstimate, core: CountingCore) -> FrameEstimate:
-    """If some agents are clearly noisier than the rest, fit the frames almost without them.
-
-    A lie within the tolerance prunes no link, but adds up across a wide mesh.
-    """
-    kept = estimate.kept
-    degrees = sum_weights(links.ends, kept, links.agents)
-    if np.median(degrees) < THRESHOLDS.min_reweighting_degree:
-        return estimate
-    for _ in range(THRESHOLDS.reweighting_passes):
-        means = sum_weights(links.ends, estimate.residuals * kept, links.agents) / degrees.clip(1)
-        ratios = means / max(np.median(means), THRESHOLDS.min_loss_scale * links.limit)
-        is_significant = (ratios - 1) * np.sqrt(degrees) > THRESHOLDS.max_chance_excess
-        if np.mean(is_significant) < THRESHOLDS.min_noisy_share:
-            break
-        inliers = links.select(kept)
-        excess = np.maximum(ratios / THRESHOLDS.max_noise_ratio, 1)[inliers.ends].max(axis=0)
-        weights = 1 / raise_weights(excess, THRESHOLDS.noisy_weight_exponent)
-        weights = np.maximum(weights, THRESHOLDS.min_noisy_weight)
-        weights *= _soften_tails(links.limit, kept, ~kept, estimate.residuals)[kept]
-        frames, is_settled = fit_weighted(inliers, weights, estimate.frames, core)
-        estimate = estimate._replace(
-            frames=frames,
-            residuals=links.measure_residuals(frames),
-            is_settled=estimate.is_settled and is_settled,
-        )
-    return estimate
-
-
 def _gate_pruned_links(
-    links: Links, residuals: FloatArray, kept: BoolArray, hierarchy: Hierarchy
+    links: Links, residuals: FloatArray, kept: BoolArray, variances: FloatArray
 ) -> BoolArray:
     """Mark the pruned links (m,) whose residuals the noise of their cycles explains."""
     prior = THRESHOLDS.noise_prior_cycles
     squares = motions.sum_all(residuals[kept]) + prior * links.limit * THRESHOLDS.stated_noise
     noise = squares / (_count_cycles(links, kept) + prior)
     gate = THRESHOLDS.gate_deviations * THRESHOLDS.gate_deviations * noise
-
-    variances = hierarchy.estimate_variances(links.ends.compress(~kept, 1))
     # After a fit, the link would keep 1 / (1 + variance) of its angle, which must be tolerable.
     allowed = np.minimum(gate, links.limit * (1 + variances)) * (1 + variances)
-    has_slack = (variances > THRESHOLDS.min_path_variance) & (variances < np.inf)
-    explained = np.zeros_like(kept)
-    explained[~kept] = has_slack & (residuals[~kept] <= allowed)
-    return explained
+    return (variances > THRESHOLDS.min_path_variance) & (residuals <= allowed)
+
+
+def _gate_lone_loops(
+    links: Links, residuals: FloatArray, kept: BoolArray, variances: FloatArray
+) -> BoolArray:
+    """Apply the gate with the stated noise to chains that only one pruned link closes.
+
+    No kept cycle measures the noise of such a chain, and the rest of the mesh may be more precise.
+    """
+    is_long = variances > THRESHOLDS.min_long_variance
+    deviations = THRESHOLDS.gate_deviations
+    gate = deviations * deviations * THRESHOLDS.stated_noise * links.limit
+    explained = is_long & (residuals <= gate * (1 + variances))
+    if 2 * np.count_nonzero(explained) > np.count_nonzero(is_long):
+        labels = label_cycles(links, kept | is_long)
+        _, chains, lengths = np.unique(labels, return_inverse=True, return_counts=True)
+        explained &= residuals <= gate * lengths[chains]
+    return explained & (2 * np.count_nonzero(explained) > np.count_nonzero(is_long))
 
 
 def _count_cycles(links: Links, kept: BoolArray) -> int:
@@ -111,7 +100,7 @@ def _count_cycles(links: Links, kept: BoolArray) -> int:
     return max(int(kept.sum()) - links.agents + 1, 1)
 
 
-def _soften_tails(
+def soften_tails(
     limit: float, used: BoolArray, quadratic: BoolArray, residuals: FloatArray
 ) -> FloatArray:
     """Weight the links by a loss with logarithmic tails. The `quadratic` links keep full weight."""

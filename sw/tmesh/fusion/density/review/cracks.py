@@ -1,0 +1,116 @@
+"""Cracks: pruned links that share one residual.
+
+If a group of agents is turned wrongly, its true links to the rest form such a crack. Single-linkage
+clustering connects two pruned links if they meet at an agent, and agree on its rotation. The
+residuals of the largest connected cracks come first, so scattered decoys cannot hide one.
+"""
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+import numpy as np
+
+from tmesh.core.numeric import BoolArray, FloatArray, IntArray
+from tmesh.fusion.density.thresholds import THRESHOLDS
+from tmesh.fusion.sheaf import motions
+from tmesh.fusion.sheaf.links import Links
+from tmesh.fusion.sheaf.motions import invert, measure_chord
+from tmesh.fusion.sheaf.search import hash_numbers
+from tmesh.fusion.sheaf.walks import Adjacency
+
+
+class Crack(NamedTuple):
+    """All k pruned links whose residual is one rotation, or its inverse."""
+
+    rotation: FloatArray  #: (4,)
+    links: IntArray  #: (k,): their numbers
+    ends: IntArray  #: (2, k)
+    steps: IntArray  #: (k,): 1 for the rotation, and −1 for its inverse
+    connected: BoolArray  #: (k,): the links of connected cracks that no single agent explains
+
+    def mark_mended(self, heights: IntArray) -> BoolArray:
+        """Mark the links (k,) that fit if each agent turns by `rotation`, `heights` (n,) times."""
+        return np.asarray(heights[self.ends[1]] - heights[self.ends[0]] == self.steps)
+
+
+def list_cracks(
+    links: Links, frames: FloatArray, fitting: BoolArray, pruned: BoolArray, votes: FloatArray
+) -> Iterator[Crack]:
+    """Yield the cracks among the `pruned` links, by the `votes` of their largest connected part."""
+    numbers = np.flatnonzero(pruned)
+    outliers = links.select(pruned)
+    residuals = outliers.find_residuals(frames)
+    radius = THRESHOLDS.crack_radius * links.limit
+    sizes = _measure_cracks(outliers, residuals, votes[numbers], radius)
+    connected = sizes > 0
+    for _ in range(THRESHOLDS.max_cracks):
+        if not sizes.any():
+            return
+        seed = sizes.argmax()
+        rotation = _shift_to_mean(residuals, residuals[:, seed], radius)
+        forwards = measure_chord(residuals, rotation) <= radius
+        backwards = measure_chord(residuals, invert(rotation)) <= radius
+        members = forwards | backwards
+        sizes[members] = sizes[seed] = 0
+        ends = outliers.ends[:, members]
+        if (forwards & backwards).any():
+            steps = _orient_half_turn(links, fitting, ends)
+        else:
+            steps = np.where(forwards[members], 1, -1)
+        yield Crack(rotation, numbers[members], ends, steps, connected[members])
+
+
+def _measure_cracks(
+    outliers: Links, residuals: FloatArray, votes: FloatArray, radius: float
+) -> FloatArray:
+    """Sum the `votes` in each link's connected crack (k,); 0 if a single agent explains that."""
+    adjacency = outliers.adjacency
+    agents = np.repeat(np.arange(outliers.agents), np.diff(adjacency.starts))
+    candidates = residuals.take(adjacency.links, axis=1)
+    candidates[0] *= np.sign(adjacency.neighbours - agents)
+    slots = np.arange(len(agents))
+    stops = adjacency.starts[agents + 1]
+    agreeing = []
+    for offset in range(1, THRESHOLDS.max_crack_comparisons + 1):
+        slots = slots[slots + offset < stops[slots]]
+        chords = measure_chord(candidates.take(slots, 1), candidates.take(slots + offset, 1))
+        agreeing.append(np.add.outer([0, offset], slots[chords <= radius]))
+        if not len(slots):
+            break
+    pairs = np.hstack(agreeing)
+
+    line_graph = Adjacency.from_ends(len(outliers), adjacency.links[pairs])
+    cracks = line_graph.span_forest(np.ones(pairs.shape[1], np.bool_)).roots
+    # A star has no link that meets others at both of its ends.
+    has_met = np.bincount(pairs.ravel(), minlength=len(agents)) > 0
+    is_inner = np.bincount(adjacency.links, has_met) == 2
+    return np.where(np.bincount(cracks, is_inner) > 0, np.bincount(cracks, votes), 0.0)[cracks]
+
+
+def _shift_to_mean(residuals: FloatArray, centre: FloatArray, radius: float) -> FloatArray:
+    """Take one step of mean shift from `centre`, among the `residuals` and their inverses."""
+    both = np.hstack([residuals, invert(residuals)])
+    near = both.compress(measure_chord(both, centre) <= radius, axis=1)
+    total = motions.sum_all(near * np.sign(motions.overlap(near, centre)))
+    return np.array(motions.normalise(total))
+
+
+def _orient_half_turn(links: Links, fitting: BoolArray, ends: IntArray) -> IntArray:
+    """Return the steps of a crack whose residual is its own inverse, and so shows no direction.
+
+    Power iteration on a signed graph separates the crack's two banks. Fitting links attract their
+    ends, and the links of the crack repel theirs.
+    """
+    count = ends.shape[1]
+    on_bank = np.bincount(ends.ravel(), minlength=links.agents) > 0
+    along = links.ends.compress(fitting & on_bank[links.ends].any(axis=0), axis=1)
+    agents, pairs = np.unique(np.hstack([ends, along]), return_inverse=True)
+    weights = np.tile(np.repeat([-THRESHOLDS.bank_repulsion, 1.0], [count, along.shape[1]]), 2)
+    near = pairs.ravel()
+    far = pairs[::-1].ravel()
+    totals = np.bincount(near, np.abs(weights))
+    sides = hash_numbers(agents) / 2.0**63 - 1
+    for _ in range(THRESHOLDS.bank_iterations):
+        sides += np.bincount(near, weights * sides[far]) / totals
+    first, second = sides[pairs[:, :count]]
+    return np.where(first < second, 1, -1)

@@ -1,0 +1,129 @@
+"""Solves the components of a mesh for `tmesh.find_frames`, and divides them into parts."""
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+import numpy as np
+
+from tmesh.core.numeric import BoolArray, FloatArray, IntArray
+from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.density.protocol import StageResults, run_protocol
+from tmesh.fusion.density.refinement.multigrid import fit_weighted
+from tmesh.fusion.density.refinement.trusted import TrustedLinks
+from tmesh.fusion.density.review.paths import label_solid_sets
+from tmesh.fusion.frame_mesh import convert_tolerance, relate_frames
+from tmesh.fusion.repeats import RowClusters, orient_rows, sort_pairs
+from tmesh.fusion.sheaf import motions
+from tmesh.fusion.sheaf.links import Links
+from tmesh.fusion.sheaf.walks import Adjacency
+
+
+class SolvedComponent(NamedTuple):
+    """A connected component with n agents and m links."""
+
+    agents: IntArray  #: (n,): the caller's number of each agent
+    clusters: IntArray  #: (m,): each link's cluster of rows
+    stages: StageResults
+    frames: FloatArray  #: (4, n): the final ones
+    kept: BoolArray  #: (m,)
+    labels: IntArray  #: (n,): the caller's number of an agent that names the part; −1 for none
+    is_settled: bool
+
+
+class ComponentSolver(NamedTuple):
+    """One call of `tmesh.find_frames`, whose rows form k clusters."""
+
+    clusters: RowClusters
+    trusted: BoolArray  #: (k,)
+    is_weighted: bool
+    tolerance: int  #: in hundredths of a degree
+    resilience: int | None
+    core: CountingCore
+
+    def solve_mesh(self) -> list[SolvedComponent]:
+        """Solve the largest component, and with a `resilience` the others after it.
+
+        Repeats can share a mistake. If the mesh refutes a pair's majority, it is therefore solved
+        once more, with all clusters of that pair as parallel links.
+        """
+        used = self.clusters.mark_unbeaten()
+        solved = [self._solve_component(*each) for each in self._list_components(used)]
+        refuted = np.zeros_like(used)
+        for component in solved:
+            refuted[component.clusters] = ~component.stages.doubts.undisputed
+        reopened = self.clusters.mark_pairs(refuted) & ~used
+        if reopened.any():
+            return [self._solve_component(*each) for each in self._list_components(used | reopened)]
+        return solved
+
+    def _list_components(self, used: BoolArray) -> Iterator[tuple[IntArray, IntArray, Links]]:
+        """Yield the agents, the `used` clusters and their links, for each component to solve.
+
+        The agents are numbered breadth first, so that neighbours lie close in memory.
+        """
+        ends = self.clusters.ends
+        forest = Adjacency.from_ends(ends.max() + 1, ends).span_forest(used)
+        numbers = np.empty_like(forest.order)
+        numbers[forest.order] = np.arange(len(numbers))
+        ends, rotations = orient_rows(numbers[ends], self.clusters.rotations)
+        order = sort_pairs(ends, np.flatnonzero(used))
+        lower_ends = ends[0, order]
+        limit = convert_tolerance(self.tolerance)
+
+        sizes = np.bincount(forest.roots)
+        roots = np.flatnonzero(sizes > 1)
+        roots = roots[np.argsort(-sizes[roots], kind="stable")]
+        # A part needs f + 2 agents in its component.
+        count = 0 if self.resilience is None else np.count_nonzero(sizes > self.resilience + 1)
+        for root in roots[: max(int(count), 1)]:
+            start = numbers[root]
+            agents = forest.order[start : start + sizes[root]]
+            own = order[slice(*np.searchsorted(lower_ends, [start, start + len(agents)]))]
+            arrays = ends.take(own, axis=1) - start, rotations.take(own, axis=1)
+            yield agents, own, Links.from_rotations(len(agents), *arrays, limit)
+
+    def _solve_component(
+        self, agents: IntArray, clusters: IntArray, links: Links
+    ) -> SolvedComponent:
+        weights = self.clusters.weights[clusters] if self.is_weighted else np.ones(len(links))
+        is_trusted = self.trusted[clusters]
+        trusted = TrustedLinks(is_trusted, weights) if is_trusted.any() else None
+        authors = np.ones((2, len(links)), np.bool_)
+        faults = (links.agents - 1) // 3
+        stages = run_protocol(links, authors, faults, self.tolerance, self.core, trusted=trusted)
+        frames, _, kept, is_settled, _ = stages.selection.winner
+
+        labels = links.adjacency.span_forest(stages.doubts.undisputed).roots
+        if self.is_weighted:
+            inner = kept & ~links.mark_cut(labels)
+            frames, has_settled = fit_weighted(
+                links.select(inner), weights[inner], frames, self.core
+            )
+            is_settled &= has_settled
+        origins = links.adjacency.span_forest(kept).roots
+        frames = np.array(
+            motions.normalise(motions.invert(relate_frames(links, kept, frames, origins)))
+        )
+
+        # The promise must rest on no earlier step, so the final frames are measured again.
+        if self.resilience is not None:
+            fits = links.measure_residuals(frames) <= links.limit
+            kept = (kept & fits) | is_trusted
+            ends = links.ends.compress(stages.doubts.undisputed & fits, axis=1)
+            labels = label_solid_sets(ends, ~stages.doubts.blamed, self.resilience)
+        else:  # part 0 must be the collapse's, so no doubtful group may outrank it
+            sizes = np.bincount(labels)[labels]
+            is_smaller = sizes < np.count_nonzero(stages.collapse.granted)
+            labels = np.where(stages.doubts.firm | is_smaller, labels, -1)
+        labels = np.where((labels >= 0) & stages.collapse.is_pure, agents[labels], -1)
+        return SolvedComponent(agents, clusters, stages, frames, kept, labels, is_settled)
+
+
+def rank_parts(labels: IntArray) -> IntArray:
+    """Number the parts (n,) by descending size. A single agent is no part, and gets −1."""
+    sizes = np.bincount(labels + 1)
+    sizes[0] = 0
+    order = np.argsort(-sizes, kind="stable")[: np.count_nonzero(sizes > 1)]
+    ranks = np.full(len(sizes), -1)
+    ranks[order] = np.arange(len(order))
+    return ranks[labels + 1]
