@@ -28,6 +28,7 @@ from tmesh.support.extras import require_package
 from tmesh.support.files import write_text
 
 if TYPE_CHECKING:
+    from tmesh.cli.fuse_advice import Solver
     from tmesh.core.devices import TensorCore
     from tmesh.formats import EvidenceTable, ReadOptions, TrailLog
     from tmesh.fusion import Fused
@@ -268,9 +269,27 @@ def fuse(
         Path | None,
         typer.Option(help="Draw the map, or the paths and a timeline, to this file (.svg, .png)."),
     ] = None,
+    resilience: Annotated[
+        int | None,
+        typer.Option(
+            min=0,
+            metavar="F",
+            help="For frames: divide the agents into parts whose frames withstand F liars or false "
+            "links. Implies --arithmetic 4.",
+        ),
+    ] = None,
+    trust_odometry: Annotated[
+        bool,
+        typer.Option(
+            "--trust-odometry",
+            help="For frames: never prune an edge between poses whose ids differ by 1. Implies "
+            "--arithmetic 4.",
+        ),
+    ] = False,
 ) -> None:
     """Fuse the trails, sightings, links, attitudes, directions, points or labels in files."""
     from tmesh.cli.fuse_advice import Adviser
+    from tmesh.cli.fuse_parts import fuse_parts
     from tmesh.cli.report.fused_notes import note_frames, note_map_frames
     from tmesh.cli.report.fused_records import build_record, format_csv, name_components
     from tmesh.cli.report.fused_summary import format_summary, state_result
@@ -286,6 +305,12 @@ def fuse(
     from tmesh.poses.replay import read_log
     from tmesh.poses.topics.ranges import parse_pairs
 
+    frame_options = ["--resilience"] * (resilience is not None) + [
+        "--trust-odometry"
+    ] * trust_odometry
+    if frame_options:
+        _check_frame_option(frame_options[0], kind, arithmetic)
+        arithmetic = 4
     is_bare = device is None and config is None and arithmetic is None
     device = "model" if device is None else device
     if calibrate and kind not in (None, "trail"):
@@ -321,10 +346,14 @@ def fuse(
         sightings=_split_commas(sightings),
         agent_frame=agent_frame,
         body_frame=body_frame,
+        trust_odometry=trust_odometry,
     )
     is_log = every is not None or bool(topics) or any(map(is_bag, files))
     read = partial(read_log, topics=_split_commas(topics)) if is_log else read_questions
     questions = _read_files(read, files, options, topics)
+    if frame_options:
+        kind = "trail" if isinstance(questions, TrailLog) else questions[0].kind
+        _check_frame_option(frame_options[0], kind, arithmetic)
     outputs = {"--json": json_path, "--output": output, "--picture": picture}
     if isinstance(questions, TrailLog):
         from tmesh.cli.fuse_trails import Job, fuse_trails
@@ -357,11 +386,15 @@ def fuse(
     neighbours = max((len(entry.links) for entry in stated if isinstance(entry, Frames)), default=0)
     core = choose_config(kind, config, arithmetic, device, neighbours)
     is_checked = is_bare and kind == "frames" and core is None
+    solve = partial(fuse_parts, files[0], resilience) if frame_options else None
     with open_device(device, core) as opened:
         # A board tells its own configuration, whose arithmetic is then checked.
         wanted = arithmetic if core is None else None
         results = [
-            _fuse_questions(files[0], part, faults, opened, wanted, is_checked) for part in parts
+            _solve_questions(solve, part, faults, opened)
+            if solve
+            else _fuse_questions(files[0], part, faults, opened, wanted, is_checked)
+            for part in parts
         ]
         used = core_config(ENGINE) if all(f.corrected for f in results[0]) else opened.config
     if findings := [*filter(None, map(describe_check, results[0], (q.names for q in questions)))]:
@@ -370,10 +403,12 @@ def fuse(
     records = [
         build_record(*pair, faults, frame) for pair in zip(questions, results[0], strict=True)
     ]
-    adviser = Adviser(questions, results[0], options, faults, used, inputs, partial(read, files))
+    adviser = Adviser(
+        questions, results[0], options, faults, used, inputs, partial(read, files), solve=solve
+    )
     _remark(remarks, note_host(results[0], device))
     convention = adviser.advise_convention()
-    if kind == "frames" and not convention:
+    if kind == "frames" and not convention and not resilience:
         _remark(remarks, note_frames(records, used.arithmetic))
     elif kind == "map":
         _remark(remarks, note_map_frames(records, frame))
@@ -462,6 +497,30 @@ def _check_frame(robot: str | None, questions: Sequence["EvidenceTable"]) -> Non
         raise InvalidInput(
             f"--frame takes one of the agents {list_names(first.names)}, not {robot!r}"
         )
+
+
+def _check_frame_option(option: str, kind: str | None, arithmetic: int | None) -> None:
+    if kind not in (None, "frames"):
+        raise InvalidInput(f"{option} is for frames, not the kind {kind}; leave out that option")
+    if arithmetic not in (None, 4):
+        raise InvalidInput(f"{option} needs arithmetic 4, not {arithmetic}; leave out --arithmetic")
+
+
+def _solve_questions(
+    solve: "Solver", questions: Sequence["EvidenceTable"], faults: int | None, device: "TensorCore"
+) -> list["Fused"]:
+    from tmesh.cli.report.watch import watched
+    from tmesh.support.progress import follow_stages
+
+    results: list[Fused] = []
+    with (
+        watched("questions", len(questions)) as show,
+        follow_stages(lambda stage, share: show(len(results) + share, stage)),
+    ):
+        for question in questions:
+            results.append(solve(question, faults, device))
+            show(len(results), f"{len(results):,} of {len(questions):,}")
+    return results
 
 
 def _fuse_questions(

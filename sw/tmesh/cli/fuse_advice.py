@@ -16,12 +16,15 @@ from scipy.spatial.transform import RigidTransform
 
 from tmesh.cli.report.plurals import format_count
 from tmesh.core.config import CoreConfig
-from tmesh.core.devices import open_device
+from tmesh.core.devices import TensorCore, open_device
 from tmesh.formats import EvidenceTable, ReadOptions
 from tmesh.fusion import Frames, Fused, Sensor, Sightings
 from tmesh.fusion.batches import fuse_each
 from tmesh.poses.maps.sightings import SENSOR_LIMITS
 from tmesh.support.errors import TMeshError
+
+#: Fuses one question, given the faults and the device.
+Solver = Callable[[EvidenceTable, int | None, TensorCore], Fused]
 
 #: The work that the trials for one piece of advice may take: about ten seconds. Its unit is the
 #: time to fuse one sighting.
@@ -73,6 +76,7 @@ class Adviser:
     files: Sequence[Path]
     read: Callable[[ReadOptions], Sequence[EvidenceTable]]
     _work_left: int = MAX_WORK
+    solve: Solver | None = None  #: the source of the `results`, unless that is a swarm's fusion
 
     def advise(self) -> list[str]:
         """Return a sentence on how to place more, and one on how to back more, where found."""
@@ -198,7 +202,10 @@ class Adviser:
         try:
             questions = self.read(change.options) if change.options else self.questions
             with open_device("model", change.config or self.config) as model:
-                results = list(fuse_each([q.evidence for q in questions], faults, model))
+                if self.solve:
+                    results = [self.solve(question, faults, model) for question in questions]
+                else:
+                    results = list(fuse_each([q.evidence for q in questions], faults, model))
         except TMeshError:
             return []
         # An inconclusive run ends early, and so understates the work.

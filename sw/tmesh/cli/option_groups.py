@@ -12,7 +12,8 @@ _GROUPS = {
         "Reading tables": "kind where ignore rename titles angles",
         "Reading bags and radios": "topics odometry ranges heights sightings radios range-fields "
         "msg agent-frame body-frame",
-        "Kinds other than trails": "by columns tolerance one-sided up posed-targets",
+        "Kinds other than trails": "by columns tolerance one-sided resilience trust-odometry up "
+        "posed-targets",
         "Device": "device config arithmetic",
     },
     "ros": {

@@ -5,9 +5,11 @@ import io
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
+from tmesh.cli.fuse_parts import FusedParts
 from tmesh.formats import EvidenceTable
 from tmesh.fusion import Fused
 from tmesh.fusion.plain import to_plain
+from tmesh.fusion.rays import to_rotation
 from tmesh.support import plugs
 from tmesh.support.text import protect_cell
 
@@ -64,6 +66,11 @@ def build_record(
     reasons = {names[agent]: reason for agent, reason in fused.withheld.items()}
     record |= {"withheld": reasons, "settled": fused.settled, "corrected": fused.corrected}
     record["doubted"] = [names[agent] for agent in fused.doubted]
+    if isinstance(fused, FusedParts) and fused.resilience is not None:
+        local_frames = {agent: to_rotation(ray) for agent, ray in fused.local_frames.items()}
+        record["resilience"] = fused.resilience
+        record["parts"] = {name: fused.parts.get(agent) for agent, name in enumerate(names)}
+        record["local_frames"] = convert_value(question, local_frames)
     links = {"links": fused.links, "pruned": fused.pruned, "unmatched": fused.unmatched}
     return record | {key: [[names[i], names[j]] for i, j in pairs] for key, pairs in links.items()}
 
@@ -124,6 +131,8 @@ def format_csv(kind: str, components: Sequence[str], records: Sequence[Record]) 
         value_titles = ["name", "role", *components, "support", "suspect", "anchored"]
     last = ["frame"] if kind == "map" else _name_spreads(kind, components)
     titles = [*records[0]["group"], *value_titles, *_CSV_KEYS, *last]
+    if "parts" in records[0]:
+        titles += ["part", *(f"local_{title}" for title in _QUATERNION)]
     rows: list[Sequence[object]] = [_make_unique(titles)]
     for record in records:
         counted = record | {"pruned": len(record["pruned"])}
@@ -131,7 +140,8 @@ def format_csv(kind: str, components: Sequence[str], records: Sequence[Record]) 
         facts += [record["frame"] or ""] if kind == "map" else record["spread"] or [""] * len(last)
         for cells in _flatten_value(kind, record["value"]):
             padding = [""] * (len(value_titles) - len(cells))
-            rows.append([*record["group"].values(), *cells, *padding, *facts])
+            part = _flatten_part(record, cells[0] if cells else None) if "parts" in record else []
+            rows.append([*record["group"].values(), *cells, *padding, *facts, *part])
     return format_rows(rows)
 
 
@@ -161,6 +171,12 @@ def _flatten_value(kind: str, value: Any) -> Iterator[list[object]]:
                 yield [name, role, *pose, support, name in value["suspects"], value["anchored"]]
     else:
         yield [value] if kind == "choice" else value
+
+
+def _flatten_part(record: Record, name: object) -> list[object]:
+    if (part := record["parts"].get(name)) is None:
+        return [""] * (1 + len(_QUATERNION))
+    return [part, *record["local_frames"][name]]
 
 
 def _make_unique(titles: Iterable[str]) -> list[str]:

@@ -4,6 +4,7 @@ Labels and ids come from the user's file, and the Rich library would mistake som
 summary is therefore plain text.
 """
 
+from collections import Counter
 from collections.abc import Sequence
 from typing import Any
 
@@ -35,6 +36,12 @@ _NO_FRAME = {
     "scattered": "the links scatter by over half of the tolerance",
 }
 
+#: With a resilience, part 0 need not lie in the largest component.
+_OUTSIDE_PART = _NO_FRAME | {
+    "disconnected": "no path of links leads to an agent with a frame",
+    "unproven": "too few disjoint paths lead to an agent with a frame",
+}
+
 
 def format_summary(
     kind: str, components: Sequence[str], records: Sequence[Record], advice: Sequence[str]
@@ -48,6 +55,8 @@ def format_summary(
         lines = _summarise_groups(kind, components, records)
     else:
         lines = _summarise_question(kind, components, records[0])
+    if "parts" in records[0]:
+        lines += ["", *_state_promise(records)]
     return "\n".join(map(escape_controls, [*lines, *[""] * bool(advice), *advice]))
 
 
@@ -57,12 +66,33 @@ def state_result(kind: str, components: Sequence[str], value: Any) -> str:
     return f"{subject} {describe_value(kind, components, value)}."
 
 
+def _state_promise(records: Sequence[Record]) -> list[str]:
+    resilience = records[0]["resilience"]
+    paths = format_count(resilience + 1, "disjoint path")
+    rule = f"Two agents need {paths} of kept links to share a part."
+    if not any(record["value"] for record in records):
+        return [rule]
+    faults = format_count(resilience, "fault")
+    return [
+        rule,
+        f"With at most {faults} (liars or false links), true links join a part's honest agents.",
+        "The frames fit each of those links within the tolerance; errors can add up along them.",
+        "Only part 0 has the common frame. --output and --json write each part's local frames.",
+    ]
+
+
+def _describe_parts(record: Record) -> str:
+    sizes = Counter(part for part in record["parts"].values() if part is not None)
+    return list_briefly([format_count(size, "agent") for _, size in sizes.most_common()])
+
+
 def _summarise_question(kind: str, components: Sequence[str], record: Record) -> list[str]:
     value = record["value"]
     facts = _list_facts(kind, components, record)
     lines = [state_result(kind, components, value), "", *align_rows(facts)]
     if value is None:
-        lines += ["", _CAUSES[kind]] if record["witnesses"] else []
+        is_unproven = "unproven" in record.get("withheld", {}).values()
+        lines += ["", _CAUSES[kind]] if record["witnesses"] and not is_unproven else []
     elif kind == "map":
         lines += _list_places(value)
     elif kind == "frames":
@@ -116,6 +146,10 @@ def _summarise_groups(kind: str, components: Sequence[str], records: Sequence[Re
         header.append("frame")
         for row, record in zip(rows, records, strict=False):
             row.append(record["frame"] or ("shared" if record["value"] else "–"))
+    if "parts" in records[0]:
+        header.append("parts")
+        for row, record in zip(rows, records, strict=False):
+            row.append(_describe_parts(record))
     return [sentence, *format_excerpt(header, rows, len(records))]
 
 
@@ -133,7 +167,7 @@ def _describe_backing(kind: str, record: Record) -> str:
     if record["backed"]:
         return "yes"
     if not record.get("settled", True):
-        return "no: the frames had not settled when the polish ended"
+        return "no: the frames had not settled when the refinement ended"
     return f"no: {explain_unbacked(kind, record['ambiguous'], record['faults'])}"
 
 
@@ -164,7 +198,9 @@ def _list_facts(kind: str, components: Sequence[str], record: Record) -> list[tu
             ("pruned links", list_briefly(["–".join(link) for link in record["pruned"]])),
             ("unmatched links", list_briefly(["–".join(link) for link in record["unmatched"]])),
         ]
-        for reason, meaning in _NO_FRAME.items():
+        if "parts" in record:
+            facts.append(("parts", _describe_parts(record)))
+        for reason, meaning in (_OUTSIDE_PART if "parts" in record else _NO_FRAME).items():
             if names := [name for name, own in record["withheld"].items() if own == reason]:
                 facts.append((f"no frame: {reason}", f"{list_briefly(names)} ({meaning})"))
     if kind in ("direction", "attitude"):

@@ -74,7 +74,7 @@ def describe_level(level: HyperedgeLevel) -> str:
 
 def describe_contest(stages: Stages) -> str:
     """Say whether the gossip's frames or a rival's won."""
-    if not (stages.rivals or stages.mended):
+    if stages.by_gossip and not (stages.rivals or stages.mended):
         return "the gossip leaves no doubt"
     return "the gossip's frames win" if stages.by_gossip else "a rival's frames win"
 
