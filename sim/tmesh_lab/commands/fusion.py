@@ -21,8 +21,8 @@ def fusion(
     table: Annotated[
         str,
         typer.Argument(
-            help="The table: lies, ablations, wide, hyperedges, scale, graphs or speed for "
-            "arithmetic 4; gossip, frames, warnings, honest, attitude or cost for any."
+            help="The table: lies, colluders, ablations, wide, hyperedges, scale, graphs or speed "
+            "for arithmetic 4; gossip, frames, warnings, honest, attitude or cost for any."
         ),
     ] = "frames",
     runs: Annotated[
@@ -43,14 +43,17 @@ def fusion(
         list[Path] | None,
         typer.Option(help="A real graph: a .mat, an .npz, or a folder of CSV or .npz files."),
     ] = None,
-    picture: Annotated[Path | None, typer.Option(help="Draw the table scale to this file.")] = None,
+    picture: Annotated[
+        Path | None,
+        typer.Option(help="Draw the table scale, or a mesh of colluders, to this file."),
+    ] = None,
 ) -> None:
     """Measure the accuracy and cost of fusion, and compare it with standard estimators.
 
     These are least squares, SciPy's mean of rotations, and the solvers of Theia, COLMAP and GTSAM.
     """
     from tmesh.support import checks
-    from tmesh_lab.experiments import frame_tables, wide_tables
+    from tmesh_lab.experiments import colluder_tables, frame_tables, wide_tables
     from tmesh_lab.experiments.gossip_runs import measure_gossip
 
     if arithmetic is None:
@@ -63,6 +66,7 @@ def fusion(
         "lies": functools.partial(frame_tables.measure_lies, with_gtsam=gtsam),
         "ablations": functools.partial(frame_tables.measure_ablations, paths=graph or ()),
         "graphs": lambda seeds: frame_tables.measure_graphs(seeds, graph or (), gtsam),
+        "colluders": colluder_tables.measure_colluders,
         "wide": wide_tables.measure_wide,
         "hyperedges": functools.partial(wide_tables.measure_hyperedges, paths=graph or ()),
         "scale": wide_tables.measure_scale,
@@ -81,11 +85,13 @@ def fusion(
         raise InvalidInput(
             "--graph is needed for graphs, and optional for ablations and hyperedges"
         )
-    if picture and table != "scale":
-        raise InvalidInput(f"--picture draws the table scale, not {table}")
+    if picture and table not in ("scale", "colluders"):
+        raise InvalidInput(f"--picture draws the table scale or colluders, not {table}")
     check_outputs(json_path, picture)
     write_json(json_path, rows := print_tables(measure_rows(range(seed, seed + runs))))
-    if picture:
+    if picture and table == "colluders":
+        colluder_tables.draw_parts(seed, picture)
+    elif picture:
         wide_tables.draw_scale(rows, picture)
 
 

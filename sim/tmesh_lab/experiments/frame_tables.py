@@ -2,6 +2,7 @@
 
 import math
 import time
+from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from pathlib import Path
@@ -25,6 +26,7 @@ from tmesh_lab.experiments.frame_peers import (
     time_best,
 )
 from tmesh_lab.experiments.frame_rules import RULES, switch_off
+from tmesh_lab.experiments.frame_scores import FrameCount, count_frames, summarise_frames
 from tmesh_lab.experiments.fusion import Row, compute_rms
 from tmesh_lab.experiments.meshes import draw_mesh
 from tmesh_lab.experiments.rotation_graphs import split_graphs
@@ -38,25 +40,36 @@ def count_off(errors: Sequence[FloatArray]) -> int:
 
 
 def measure_lies(seeds: range, with_gtsam: bool) -> Iterator[Row]:
-    """Yield, for each of `MESHES` and for all, each solver's runs off and T-MESH's accuracy."""
+    """Yield, for each of `MESHES` and for all, each solver's runs off and T-MESH's accuracy.
+
+    A second table counts each solver's wrong frames.
+    """
+    frames = defaultdict[str, list[FrameCount]](list)
     totals: dict[str, int] = {}
     everything = []
     for label, draw in MESHES.items():
         trials = [MeshTrial(draw(seed)) for seed in seeds]
         scores = _score_trials(trials)
         counts = {"arithmetic 4": count_off([errors for _, errors, _ in scores])}
+        for trial in trials:
+            fused = fuse(trial.evidence, arithmetic=4)
+            frames["T-MESH"].append(trial.count_frames(fused.value if fused.backed else None))
         with switch_off("rivals"):
             counts["without rivals"] = count_off([errors for _, errors, _ in _score_trials(trials)])
         for name, version in ("arithmetic 3", 3), ("default", None):
             values = [fuse(trial.evidence, arithmetic=version).value for trial in trials]
             counts[name] = count_off([*map(MeshTrial.measure_errors, trials, values)])
         for name, plan in list_peers(with_gtsam).items():
-            planned = [(trial, plan(trial.links)) for trial in trials]
-            counts[name] = count_off([t.measure_errors(p.read(p.solve())) for t, p in planned])
+            planned = [plan(trial.links) for trial in trials]
+            solutions = [steps.read(steps.solve()) for steps in planned]
+            counts[name] = count_off([*map(MeshTrial.measure_errors, trials, solutions)])
+            frames[name] += map(MeshTrial.count_frames, trials, solutions)
         totals = {name: totals.get(name, 0) + count for name, count in counts.items()}
         everything += scores
         yield {"mesh": label, **counts, **_summarise_scores(scores)}
     yield {"mesh": "all", **totals, **_summarise_scores(everything)}
+    for name, runs in frames.items():
+        yield {"solver": name, **summarise_frames(runs)}
 
 
 def measure_ablations(seeds: range, paths: Sequence[Path]) -> Iterator[Row]:
@@ -97,6 +110,12 @@ def measure_graphs(seeds: range, paths: Sequence[Path], with_gtsam: bool) -> Ite
             "false closures: runs off": off,
             "backed frames, %": 100 * share,
         }
+    for graph in graphs:
+        everyone = np.ones(len(graph.reference), np.bool_)
+        for label, variant in ("default", graph), ("trusted", graph.trust_odometry()):
+            solved = (variant.add_false_closures(seed).find_frames() for seed in seeds)
+            counts = [count_frames(result, graph.reference, everyone) for result in solved]
+            yield {"graph and odometry": f"{graph.name}, {label}", **summarise_frames(counts)}
     for path in others:
         view = ViewGraph.read(path)
         results = {"T-MESH": (view.find_frames(), time_best(partial(find_frames, *view.arrays), 3))}

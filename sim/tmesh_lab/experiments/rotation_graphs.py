@@ -8,7 +8,7 @@ from typing import Self
 import numpy as np
 from scipy.spatial.transform import Rotation
 
-from tmesh.core.numeric import FloatArray, IntArray
+from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion import FoundFrames, find_frames
 from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES
 from tmesh.support.errors import InvalidInput
@@ -31,6 +31,7 @@ class RotationGraph:
     reference: Rotation
     weights: FloatArray | None
     weighted_reference: Rotation
+    trusted: BoolArray | None = None
 
     @classmethod
     def read(cls, path: Path) -> Self:
@@ -49,7 +50,7 @@ class RotationGraph:
     def find_frames(self, weights: FloatArray | None = None) -> FoundFrames:
         """Run `tmesh.find_frames` with the graph's tolerance."""
         tolerance = _TOLERANCES.get(self.name, DEFAULT_TOLERANCE_DEGREES)
-        return find_frames(self.pairs, self.rotations, weights, tolerance)
+        return find_frames(self.pairs, self.rotations, weights, tolerance, trusted=self.trusted)
 
     def add_false_closures(self, seed: int) -> Self:
         """Add a random link between random agents for every tenth cycle."""
@@ -58,7 +59,12 @@ class RotationGraph:
         second = (first + rng.integers(1, agents, len(first))) % agents
         rotations = Rotation.concatenate([self.rotations, Rotation.random(len(first), rng=rng)])
         pairs = np.vstack([self.pairs, np.c_[first, second]])
-        return dataclasses.replace(self, pairs=pairs, rotations=rotations)
+        trusted = None if self.trusted is None else np.pad(self.trusted, (0, len(first)))
+        return dataclasses.replace(self, pairs=pairs, rotations=rotations, trusted=trusted)
+
+    def trust_odometry(self) -> Self:
+        """Trust the links between consecutive poses."""
+        return dataclasses.replace(self, trusted=np.ptp(self.pairs, axis=1) == 1)
 
     def try_false_closures(self, seeds: Sequence[int]) -> tuple[int, float]:
         """Count the runs with a backed frame that is off, and the share of backed frames."""

@@ -15,9 +15,17 @@ from scipy.spatial.transform import Rotation
 
 from tmesh.fusion import find_frames
 from tmesh.simulation.adversaries.false_links import LINK_LIES
+from tmesh_lab.experiments.colluders import COLLUSIONS
 from tmesh_lab.experiments.frame_cases import ViewGraph
 from tmesh_lab.experiments.frame_peers import index_links, list_peers, time_best
 from tmesh_lab.experiments.frame_rules import WIDE_RULES, switch_off
+from tmesh_lab.experiments.frame_scores import (
+    FrameCount,
+    count_frames,
+    count_parts,
+    summarise_frames,
+    summarise_parts,
+)
 from tmesh_lab.experiments.fusion import Row
 from tmesh_lab.experiments.rotation_graphs import split_graphs
 from tmesh_lab.experiments.wide_meshes import SHAPES, MeshScore, WideMesh, draw_wide_mesh
@@ -30,6 +38,9 @@ LIES = {
 
 SIZES = (100, 1000, 10_000, 60_000)
 
+#: The larger meshes take long, and get fewer seeds.
+_MAX_SEEDS = {10_000: 3, 60_000: 1}
+
 #: The rows of the table scale. No peer runs beyond the greatest of the `SIZES`.
 SCALES = (
     *((agents, "deceive") for agents in SIZES[1:3]),
@@ -41,20 +52,33 @@ class _Run(NamedTuple):
     score: MeshScore
     is_backed: bool
     steps: float  #: for each link
+    frames: FrameCount
 
 
 def measure_wide(seeds: range, sizes: Sequence[int] = SIZES) -> Iterator[Row]:
-    """Yield the results by lie, and then without the lie bias by shape and by size."""
+    """Yield the results by lie, and then without the lie bias by shape and by size.
+
+    A second table counts wrong frames, by default and in the parts against two faults.
+    """
     groups = defaultdict(list)
+    parts = defaultdict(list)
     for agents, shape, lie in itertools.product(sizes, SHAPES, LIES):
-        for seed in seeds[: 3 if agents >= 10_000 else None]:
-            run = _run_mesh(draw_wide_mesh(shape, agents, *LIES[lie], seed))
+        for seed in seeds[: _MAX_SEEDS.get(agents)]:
+            mesh = draw_wide_mesh(shape, agents, *LIES[lie], seed)
+            run = _run_mesh(mesh)
+            proven = find_frames(mesh.pairs, mesh.rotations, resilience=2)
+            count = count_parts(proven, mesh.truth, mesh.honest)
             others = [shape, f"{agents:,} agents", "all but bias"] * (lie != "bias")
+            others += [f"{agents:,} agents, no grid"] * (lie != "bias" and shape != "grid")
             for label in (lie, *others, "all", f"{shape}, {lie}"):
                 groups[label].append(run)
+                parts[label].append(count)
     sums = [*LIES, *SHAPES, *(f"{agents:,} agents" for agents in sizes), "all but bias", "all"]
     for label in dict.fromkeys([*sums, *groups]):
         yield {"meshes": label, "runs": len(groups[label]), **_summarise_runs(groups[label])}
+    for label in dict.fromkeys([*sums, *groups]):
+        columns = summarise_frames([run.frames for run in groups[label]])
+        yield {"meshes": label, **columns, **summarise_parts(parts[label], 2)}
 
 
 def measure_hyperedges(seeds: range, paths: Sequence[Path]) -> Iterator[Row]:
@@ -62,6 +86,7 @@ def measure_hyperedges(seeds: range, paths: Sequence[Path]) -> Iterator[Row]:
     lies = [LIES[label] for label in ("30 % random", "deceive", "invent-turned", "bias")]
     cases = itertools.product(SHAPES, (100, 2000), lies, seeds)
     meshes = [draw_wide_mesh(shape, agents, *lie, seed) for shape, agents, lie, seed in cases]
+    meshes += [case.draw_mesh(seed) for case in COLLUSIONS for seed in seeds]
     for shape, agents in ("random neighbours", 30_000), ("square", 60_000):
         meshes.append(draw_wide_mesh(shape, agents, *lies[0], seeds[0]))
     graphs, others = split_graphs(paths)
@@ -72,6 +97,7 @@ def measure_hyperedges(seeds: range, paths: Sequence[Path]) -> Iterator[Row]:
             start, runs = time.process_time(), [*map(_run_mesh, meshes)]
             row: Row = {"without": rule or "nothing", **_summarise_runs(runs)}
             del row["most steps"]
+            row |= summarise_frames([run.frames for run in runs])
             row["steps a link, in the largest mesh"] = round(runs[-1].steps)
             row["time, s"] = round(time.process_time() - start, 1)
             if graphs:
@@ -157,11 +183,16 @@ def _run_peers(mesh: WideMesh, turns: int) -> dict[str, tuple[float, MeshScore]]
 def _run_mesh(mesh: WideMesh) -> _Run:
     found = find_frames(mesh.pairs, mesh.rotations)
     steps = found.operations["kronecker"] / len(mesh.pairs)
-    return _Run(mesh.score_frames(found.frames, found.granted), found.backed, steps)
+    return _Run(
+        mesh.score_frames(found.frames, found.granted),
+        found.backed,
+        steps,
+        count_frames(found, mesh.truth, mesh.honest),
+    )
 
 
 def _summarise_runs(runs: Sequence[_Run]) -> Row:
-    ratios = [s.error / s.least_error for s, _, _ in runs if s.least_error > 1e-6 and not s.is_off]
+    ratios = [s.error / s.least_error for s, *_ in runs if s.least_error > 1e-6 and not s.is_off]
     return {
         "runs off": sum(run.score.is_off for run in runs),
         "not backed": sum(not run.is_backed for run in runs),
