@@ -148,10 +148,9 @@ def _gossip_on_hyperedges(
     disputed |= links.mark_cut(doubtful) | search.mark_disputed(winner.frames, blamed)
     undisputed = winner.kept & ~disputed
     undisputed = drop_loose_links(links, winner, undisputed, weights.confirmed | is_trusted)
-    if blamed.any():
-        undisputed = drop_weak_links(
-            links, undisputed, blamed[links.ends].any(axis=0) & ~is_trusted
-        )
+    if blamed.any():  # a liar's word holds no group in place
+        is_weak = blamed[links.ends].any(axis=0) & ~is_trusted
+        undisputed = drop_weak_links(links, undisputed, is_weak)
     undisputed |= is_trusted
     firm = links.mark_largest_part(undisputed) & undisputed.any()
     doubts = Doubts(undisputed, firm, blamed, is_ambiguous or winner.is_guess)

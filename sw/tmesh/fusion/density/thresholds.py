@@ -203,6 +203,8 @@ class FrameThresholds:
     #: A group needs over this many loose links for each pruned one that opposes them, but the
     #: first.
     loose_links_per_outlier: int = 6
+    #: A symmetry splits the mesh unless it cuts this many links for each one that it mends.
+    symmetry_margin: int = 2
     #: A symmetry must explain this share of its crack. Scattered lies would remain in any case.
     min_symmetric_share: float = 0.75
     #: Against a large group, the pruned links of a blamed agent together count as this many.

@@ -32,9 +32,8 @@ class Hyperedges(NamedTuple):
 
     def coarsen_weights(self, weights: FloatArray) -> FloatArray:
         """Sum the links' `weights` (m,) within each coarse link."""
-        return np.bincount(self.coarse_links, weights, self.ends.shape[1] + 1)[:-1].astype(
-            np.float64
-        )
+        sums = np.bincount(self.coarse_links, weights, self.ends.shape[1] + 1)
+        return sums[:-1].astype(np.float64)
 
 
 def form_hyperedges(ends: IntArray, adjacency: Adjacency, weights: FloatArray) -> Hyperedges:

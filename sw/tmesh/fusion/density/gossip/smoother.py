@@ -137,7 +137,7 @@ def _renumber_ends(ends: IntArray, numbers: IntArray, agents: IntArray) -> int:
         if numbers[ends[index]] < 0:
             numbers[ends[index]] = count
             agents[count] = ends[index]
-            count = count + 1
+            count += 1
         ends[index] = numbers[ends[index]]
     for index in range(count):
         numbers[agents[index]] = -1
@@ -158,9 +158,8 @@ def _magnify_residuals(
     greatest = 0.0
     for row in range(len(links)):
         difference = subtract_ends(ends, corrections, links[row])
-        difference = (
-            add(difference, get_vector(residuals, links[row])) if residuals.size else difference
-        )
+        if residuals.size:
+            difference = add(difference, get_vector(residuals, links[row]))
         put_vector(differences, row, difference)
         greatest = max(greatest, dot(difference, difference))
     gain = _MAGNIFIED / np.sqrt(greatest) if greatest > 0 else 0.0

@@ -37,9 +37,9 @@ class BlameReview:
     """Reviews frames of one mesh. No explanation cuts one of its `trusted` links (m,)."""
 
     def __init__(self, links: Links, votes: FloatArray, trusted: BoolArray) -> None:
-        self._trusted = trusted
         self._links = links
         self._votes = votes
+        self._trusted = trusted
         budget = THRESHOLDS.cut_steps_per_link * len(links) + THRESHOLDS.extra_cut_steps
         self._solver = BlameSolver(links.agents, links.ends, budget)
 
@@ -62,15 +62,17 @@ class BlameReview:
             disputed = np.zeros(len(links), np.bool_)
             blamed = np.zeros(links.agents, np.bool_)
             for fitting, crack in self._list_cracks(estimate):
-                rival, liars = self._blame_agents(fitting, crack, costs, THRESHOLDS.dispute_margin)
-                if rival.any() and turns_left:
+                heights, liars = self._blame_agents(
+                    fitting, crack, costs, THRESHOLDS.dispute_margin
+                )
+                if heights.any() and turns_left:
                     better, _ = self._blame_agents(fitting, crack, costs, 1 / THRESHOLDS.win_margin)
                     if better.any():
                         estimate = refine(_turn_frames(estimate.frames, crack.rotation, better))
                         turns_left -= 1
-                        break
+                        break  # all residuals have changed, so the review starts again
                 blamed |= liars
-                disputed |= self._links.mark_cut(rival) | self._blame_links(fitting, crack)
+                disputed |= links.mark_cut(heights) | self._blame_links(fitting, crack)
             else:
                 return ReviewedFrames(estimate, disputed, blamed)
 
@@ -119,7 +121,7 @@ class BlameReview:
         is_long = 3 * np.count_nonzero(left + right) > agents
         if not is_long or mendable <= THRESHOLDS.min_symmetric_share:
             return np.zeros_like(fitting)
-        cost = round(1 / THRESHOLDS.doubt_vote_ratio)
+        cost = THRESHOLDS.symmetry_margin
         heights, _ = self._solver.find_intervals(
             crack.links, crack.steps, np.full(agents, UNBOUNDED), 1 * fitting, cost
         )
