@@ -69,3 +69,11 @@ def test_the_long_tails_of_a_plane_discount_no_agent(seed):
     least = refine_frames(pairs, rotations, truth)
     errors = measure_distances(tmesh.find_frames(pairs, rotations).frames, least)
     assert errors.mean() < 0.5 * measure_distances(truth, least).mean()
+
+
+def test_a_dense_mesh_whose_false_links_touch_everybody_blames_nobody():
+    pairs = list_pairs(nx.gnp_random_graph(100, 0.6, seed=0))
+    rng = np.random.default_rng(0)
+    tags = [(anchor, tag) for tag in range(100, 130) for anchor in rng.permutation(100)[:3]]
+    lies = np.pad(draw_lies(len(pairs), 0.4), (0, 90))
+    check_frames(np.vstack([pairs, tags]), lies)

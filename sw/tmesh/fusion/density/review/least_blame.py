@@ -74,6 +74,10 @@ class BlameReview:
                 blamed |= liars
                 disputed |= links.mark_cut(heights) | self._blame_links(fitting, crack)
             else:
+                # If most links fit but most agents are blamed, the outliers are scattered, as in a
+                # view graph, and not the work of few liars.
+                if estimate.kept.mean() > 0.5 and blamed.mean() > 0.5:
+                    blamed[:] = False
                 return ReviewedFrames(estimate, disputed, blamed)
 
     def mark_symmetries(self, estimate: FrameEstimate) -> BoolArray:
