@@ -98,7 +98,8 @@ def find_frames(
         The number f of faults to withstand: lying agents, or single false links. Two agents then
         share a part only if f + 1 disjoint paths of kept links join them. With at most f faults,
         one such path is true, and `local_frames` fit each of its links within the tolerance. Errors
-        can still add up along it. All components are solved, and `parts` hold even if not `backed`.
+        can still add up along it. Each component of at least f + 2 agents is solved, and `parts`
+        hold even if the result is not `backed`.
     trusted
         (m,): marks links that are never pruned, such as odometry. Each is still only one path.
 
