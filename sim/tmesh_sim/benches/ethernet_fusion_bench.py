@@ -37,6 +37,5 @@ async def a_fusion_amid_other_traffic_has_the_bits_of_the_model(dut: Any) -> Non
 
     fused = await bridge(fuse_on_the_board)()
     dut._log.info(f"{fused.operations}; {len(host.overheard)} answers to other stations")
-    on_host = {block for block, count in fused.host_operations.items() if count}
-    assert on_host == ({"mac"} if config.tensor_interval else set())  # that engine lacks COMPOSE
+    assert not any(fused.host_operations.values())
     assert host.overheard

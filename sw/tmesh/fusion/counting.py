@@ -5,6 +5,7 @@ Operands and results are batches of fixed-point integers.
 
 import contextlib
 import dataclasses
+import functools
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
@@ -13,6 +14,7 @@ import numpy as np
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray, quaternions, round_shift
 from tmesh.core.relax.commands import HYPOTHESES, Framework, RelaxCall, RelaxReply, Table
+from tmesh.core.tensor.composition import compose_by_conjugation
 from tmesh.core.tensor.golden import fixed
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.fusion import states
@@ -22,6 +24,10 @@ if TYPE_CHECKING:
     from tmesh.core.devices import TensorCore
 
 BLOCKS = ("kronecker", "mac", "partial_trace", "jacobi", "entropy")
+
+#: A tensor engine composes the rotations of a mesh of up to this many agents, such as a team. For a
+#: wider mesh, sending the factors would take the host most of its time.
+_MAX_COMPOSED_AGENTS = 64
 
 #: The blocks that each command passes through.
 _PATHS = {
@@ -61,6 +67,14 @@ class CountingCore:
         self.operations = dict.fromkeys(BLOCKS, 0)
         self.host_operations = dict.fromkeys(BLOCKS, 0)
         self.sweeps = 0
+        self._composes_by_conjugation = False
+
+    def expect_mesh(self, agents: int) -> None:
+        """Choose where the next rotations are composed, by their mesh's size. No bit changes."""
+        is_tensor_engine = (
+            bool(self._device.config.tensor_interval) and not self._device.has_compose
+        )
+        self._composes_by_conjugation = is_tensor_engine and agents <= _MAX_COMPOSED_AGENTS
 
     def open_model(self) -> "CountingCore":
         """Return a bit-identical software core, for diagnostics that must not use the device."""
@@ -137,6 +151,9 @@ class CountingCore:
 
     def run_compose(self, a: IntArray, b: IntArray) -> IntArray:
         """Return the products a b of quaternions (m, 4) in Q(2, f), as the device rounds them."""
+        if self._composes_by_conjugation and len(a):
+            conjugate = functools.partial(self._run_command, Opcode.CONJUGATE)
+            return compose_by_conjugation(conjugate, a, b, self.f)
         with self._count_call(mac=len(a)):
             return self._device.run_compose(a, b)
 

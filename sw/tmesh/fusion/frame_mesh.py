@@ -132,6 +132,7 @@ def match_ends(
     first, last = (rotations.take(order[rows], axis=1) for rows in (starts, starts + counts - 1))
 
     chord = convert_tolerance(testimony.tolerance)
+    core.expect_mesh(len(agents))
     round_trips = core.compose(first, np.array(motions.invert(last)))[1:]
     matched = np.where(counts == 2, 4 * motions.dot(round_trips, round_trips) <= chord, one_sided)
     means = np.array(

@@ -40,10 +40,8 @@ def test_the_verilated_engine_runs_all_stages_and_gives_the_models_certificate(r
     assert result["answers"] == modelled["answers"]
     assert result["answers"][0]["certificate"]
     assert result["cycles"] > 0
-    # The engine lacks COMPOSE. The host composes each of the ten triangles once for each link.
-    assert [block for block, count in result["host_operations"].items() if count] == ["mac"]
-    assert result["host_operations"]["mac"] >= 30
-    assert "composed by      the host, in place of verilator" in text
+    assert not any(result["host_operations"].values())
+    assert "composed by      verilator" in text
     stages = "States, Sheaf check, Gossip, Interference, Rivals, Collapse, Certificate"
     assert list_titles(text) == stages
     assert "ρᵢ′ = Trⱼ(U (ρᵢ ⊗ ρⱼ) U†)" in text

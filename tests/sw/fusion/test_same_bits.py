@@ -1,6 +1,5 @@
 """The bits of a value depend on the reports and the format alone."""
 
-import dataclasses
 import json
 from collections import Counter
 
@@ -61,10 +60,7 @@ def test_the_verilated_core_gives_the_bits_of_the_model(config: str) -> None:
         cases = [case for name, case in EVIDENCE.items() if "map" not in name or "map" in config]
         for evidence in (*cases, one_sided):
             fused, expected = (fuse(evidence, device=each) for each in (core, model))
-            on_host = expected.host_operations
-            if config.endswith("tensor"):  # whose host composes rotations
-                on_host = on_host | {"mac": fused.host_operations["mac"]}
-            assert fused == dataclasses.replace(expected, host_operations=on_host)
+            assert fused == expected
 
 
 def test_operations_are_the_commands_that_reach_the_core() -> None:

@@ -64,6 +64,11 @@ class TensorCore:
         """Whether the device runs `run_relax` itself. An engine without the unit uses the host."""
         return self._drivers is not None and self._drivers.relax.has_unit
 
+    @property
+    def has_compose(self) -> bool:
+        """Whether the device runs `run_compose` itself. A tensor engine leaves it to the host."""
+        return self._drivers is not None and self._drivers.geometry.has_compose
+
     def run_command(self, opcode: Opcode, u: IntArray | None, x: IntArray) -> fixed.Reply:
         """Run one command of the core on a batch of m raw integer operands; return the raw reply.
 

@@ -26,6 +26,7 @@ class GeometryDriver(TunedGeometry):
         super().__init__(f)
         self._client, self._count_fallback, self._has_relax = client, count_fallback, has_relax
         self._whole_unit = client if client and client.has_links else None
+        self.has_compose = self._whole_unit is not None
 
     def run_sweeps(
         self, axes: IntArray, links: ColouredLinks, couplings: IntArray

@@ -9,6 +9,8 @@ from tmesh.core.tensor.golden.sweeps import ColouredLinks
 class GoldenGeometry:
     """Runs the golden model in Q(2, `f`). `Device` describes the operands."""
 
+    has_compose = True
+
     def __init__(self, f: int) -> None:
         self._f = f
 

@@ -61,6 +61,7 @@ def run_protocol(
 ) -> StageResults:
     """Find the frames of a connected mesh. The `tolerance` is in hundredths of a degree."""
     report_stage("sheaf check", 0)
+    core.expect_mesh(links.agents)
     triangles = check_triangles(links, core)
     scorer = HypothesisScorer(links, authors, triangles.noise, faults)
     if links.agents <= MAX_HYPEREDGE and not trusted:

@@ -88,7 +88,7 @@ def test_the_gossip_on_a_kria_gets_the_certificate_of_the_model(soc, name, confi
         result = tmesh.run(gossip, device)
     expected = tmesh.run(gossip.varied(device="model"))
     assert result.certificates[0].encoded == expected.certificates[0].encoded
-    assert [block for block, count in result.host_operations.items() if count] == ["mac"]
+    assert not any(result.host_operations.values())
 
 
 @pytest.mark.long

@@ -22,8 +22,10 @@ from tmesh.core.tensor import channel, sweeper
 from tmesh.core.tensor.golden import fixed, quads
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.core.tensor.tuned import quads as tuned_quads
+from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.sheaf.graph import Graph
 from tmesh.support.errors import EngineError
+from tmesh_lab.experiments import meshes
 from tmesh_sim import operands
 from tmesh_sim.board import SimulatedBoard
 
@@ -235,6 +237,32 @@ def test_a_fusion_counts_the_sweeps_that_the_engine_cannot_hold(tiny, agents, on
     fused = tmesh.fuse(frames, 1, tiny)
     assert fused.verdict == tmesh.fuse(frames, 1, GOLDEN).verdict
     assert (fused.host_operations["kronecker"] > 0) == on_host
+
+
+@pytest.mark.parametrize(("agents", "on_host"), [(64, 0), (65, 300)])
+def test_the_mac_composes_for_a_team_with_the_bits_of_compose(engine, agents, on_host):
+    a, b = np.rint(ONE * Rotation.random(600, rng=0).as_quat()).astype(int).reshape(2, 300, 4)
+    a[::2] &= ~255  # these products have ties
+    b[::2] &= ~127
+    a[:4] = b[2:6] = ONE * np.eye(4)
+    core = CountingCore(engine)
+    core.expect_mesh(agents)
+    np.testing.assert_equal(core.run_compose(a, b), GOLDEN.run_compose(a, b))
+    assert (core.operations["mac"], core.host_operations["mac"]) == (300, on_host)
+    assert not engine.saturations
+
+
+@pytest.mark.long_cases(agents=[64])
+@pytest.mark.slow_cases(config=[LARGE])
+@pytest.mark.parametrize("config", [SMALL, LARGE])
+@pytest.mark.parametrize("agents", [7, 64])
+def test_a_team_with_a_liar_leaves_no_operation_to_the_host(config, agents):
+    evidence = meshes.draw_mesh(agents, 0, 1, "deceive-one").to_evidence()
+    with tmesh.open_device("verilator", config) as device:
+        fused = tmesh.fuse(evidence, device=device)
+    assert not device.fallbacks
+    assert fused.pruned
+    assert fused == tmesh.fuse(evidence, arithmetic=4)
 
 
 def test_a_sweep_sends_its_states_only_once():

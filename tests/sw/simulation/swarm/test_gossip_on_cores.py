@@ -31,8 +31,8 @@ FAULTS = {
 }
 
 
-def assert_host_only_composes(result: SectionResult) -> None:
-    assert [block for block, count in result.host_operations.items() if count] == ["mac"]
+def assert_host_computes_nothing(result: SectionResult) -> None:
+    assert not any(result.host_operations.values())
 
 
 @pytest.fixture(scope="module")
@@ -74,7 +74,7 @@ def test_the_netlist_gives_the_certificate_of_the_model(
     assert result.certificates[0].encoded == expected.certificates[0].encoded
     assert (result.device, result.cycles > 0) == ("netlist", True)
     assert all(result.operations.values())
-    assert_host_only_composes(result)
+    assert_host_computes_nothing(result)
 
 
 @pytest.mark.slow
@@ -87,7 +87,7 @@ def test_a_serial_board_passes_its_check_and_gives_the_certificate_of_the_model(
             result = tmesh.run(GOSSIP, device)
         assert main(["check", "board", board.device]) == 0
     assert result.certificates[0].encoded == expected.certificates[0].encoded
-    assert_host_only_composes(result)
+    assert_host_computes_nothing(result)
 
 
 @pytest.mark.parametrize(("config", "arithmetic"), [("ulx3s-tensor", 1), ("ecpix5-tensor", 4)])
