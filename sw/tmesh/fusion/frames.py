@@ -7,6 +7,7 @@ in `tmesh.legacy.frames`.
 
 import dataclasses
 from collections.abc import Mapping, Sequence
+from functools import partial
 from typing import TYPE_CHECKING
 
 import numpy as np
@@ -19,6 +20,7 @@ from tmesh.fusion.density.protocol import find_frames
 from tmesh.fusion.encoding import MAX_AGENTS, Reader, encode_varint
 from tmesh.fusion.frame_mesh import Alignment, RotationTable, build_mesh
 from tmesh.fusion.kind import Diagnostics, Kind, Link, Report, Testimony
+from tmesh.fusion.outsiders import protect_members
 from tmesh.fusion.synchronisation import synchronise_frames
 from tmesh.support import checks, older
 from tmesh.support.errors import InvalidInput
@@ -132,6 +134,13 @@ class FramesKind(Kind[Frames, RotationTable, Alignment]):
         checks.integer("a neighbour", max(reading, default=0), 0, agents - 1)
 
     def collapse(
+        self, testimony: Testimony[RotationTable], core: CountingCore
+    ) -> tuple[Alignment, Diagnostics]:
+        if testimony.members and any(testimony.options):  # one-sided links can name outsiders
+            return protect_members(testimony, partial(self._align, core=core))
+        return self._align(testimony, core)
+
+    def _align(
         self, testimony: Testimony[RotationTable], core: CountingCore
     ) -> tuple[Alignment, Diagnostics]:
         (one_sided,) = testimony.options

@@ -63,6 +63,7 @@ class Testimony(Generic[ReadingT]):
     checkpoint: bytes | None = None  #: as in `tmesh.fusion.collapse`
     audit: bool | None = None  #: likewise
     agents: int = 0  #: the size of the swarm; 0 if the last witness is its last agent
+    members: int = 0  #: the bitmask of the team that decides; 0 if the whole swarm does
 
     def trim_distances(self, distances: Iterable[float]) -> float:
         """Return the greatest of the witnesses' `distances`, after dropping the f greatest.

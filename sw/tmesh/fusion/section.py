@@ -12,6 +12,7 @@ from tmesh.fusion.counting import BLOCKS, CountingCore
 from tmesh.fusion.encoding import MAX_AGENTS
 from tmesh.fusion.kind import Diagnostics, Report, Testimony
 from tmesh.fusion.kinds import KINDS, check_device, has_arithmetic
+from tmesh.fusion.outsiders import TeamReports
 from tmesh.fusion.reports import Decoded, decode_report
 from tmesh.fusion.value import NO_WITNESSES, Value
 from tmesh.support import checks, plugs
@@ -109,7 +110,8 @@ def collapse(
     Parameters
     ----------
     reports
-        Untrusted bytes by author, in any order.
+        Untrusted bytes by author, in any order. Pass those of an agent's effect `Collapse` as they
+        are, since they also name the slot's team.
     agents, faults
         The size of the swarm, and the number of Byzantine agents that it tolerates.
     device
@@ -134,7 +136,8 @@ def collapse(
     """
     agents, faults = check_swarm(agents, faults)
     decoded = _decode_reports(reports, agents)
-    return collapse_decoded(decoded, agents, faults, device, trace, checkpoint, audit)
+    members = reports.members if isinstance(reports, TeamReports) else 0
+    return collapse_decoded(decoded, agents, faults, device, trace, checkpoint, audit, members)
 
 
 def collapse_decoded(
@@ -145,6 +148,7 @@ def collapse_decoded(
     trace: bool,
     checkpoint: bytes | None = None,
     audit: bool | None = None,
+    members: int = 0,
 ) -> Fused:
     """Do the work of `collapse`, for well-formed reports by ascending author."""
     if not reports:
@@ -172,6 +176,7 @@ def collapse_decoded(
         checkpoint=checkpoint,
         audit=audit,
         agents=agents,
+        members=members,
     )
     answer, diagnostics = kind.collapse(testimony, core)
     verdict = Value.from_answer(kind, answer, kind.is_backed(answer, testimony))

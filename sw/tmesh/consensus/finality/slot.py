@@ -98,3 +98,8 @@ class Deciders(NamedTuple):
     def quorum(self) -> int:
         """The number of signatures in a lock or certificate."""
         return quorum(self.size, self.faults)
+
+    @property
+    def needed(self) -> int:
+        """The number of agents that must hear each other to decide."""
+        return max(self.quorum, self.size - self.faults)

@@ -10,7 +10,7 @@ import cbor2
 
 from tmesh.consensus.finality import quorum
 from tmesh.consensus.finality.slot import SUCCESSION, Deciders
-from tmesh.consensus.genesis.section_rules import SectionRules
+from tmesh.consensus.genesis.section_rules import SectionRules, Team
 from tmesh.consensus.wire import KeySet, Signer
 from tmesh.consensus.wire.bls import BLS_KEY_BYTES, BLS_SIGNATURE_BYTES
 from tmesh.consensus.wire.encoding import array, check_version, loaded, number, octets, shown
@@ -126,7 +126,18 @@ class Genesis:
         """
         if len(self.deciders) == 1 or resource.startswith(SUCCESSION.encode()):
             return ""
-        return max((text for text in self.deciders if resource.startswith(text.encode())), key=len)
+        starts = (resource[:size].decode(errors="surrogateescape") for size in self._prefix_sizes)
+        return next(start for start in starts if start in self.deciders)
+
+    @cached_property
+    def _prefix_sizes(self) -> list[int]:
+        """The prefixes' lengths in bytes, descending. Hundreds of teams have only a few."""
+        return sorted({len(prefix.encode()) for prefix in self.deciders}, reverse=True)
+
+    @property
+    def teams(self) -> tuple[Team, ...]:
+        """The teams of a swarm of *sections*, if it has any."""
+        return self.sections.teams if self.sections else ()
 
     def find_deciders(self, resource: bytes) -> Deciders:
         """Return the team that owns a resource, or else the whole swarm."""
@@ -135,9 +146,8 @@ class Genesis:
     @cached_property
     def deciders(self) -> dict[str, Deciders]:
         """The agents that decide resources, by resource prefix; "" maps to the whole swarm."""
-        teams = self.sections.teams if self.sections else ()
         everyone = Deciders((1 << len(self.keys)) - 1, self.faults)
-        return {"": everyone, **{team.prefix: team.deciders for team in teams}}
+        return {"": everyone, **{team.prefix: team.deciders for team in self.teams}}
 
     def find_signer(self, secret: bytes) -> Signer | None:
         """Return a `Signer` for the member whose secret key is `secret`, or None if none has it."""

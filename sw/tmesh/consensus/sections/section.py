@@ -2,7 +2,6 @@
 
 import hashlib
 from collections.abc import Iterable, Iterator, Sequence
-from functools import partial
 
 import cbor2
 
@@ -11,6 +10,7 @@ from tmesh.consensus.sections.items import OPENINGS, PROOFS, Form, Item, prove_f
 from tmesh.consensus.sections.scope import SlotScope
 from tmesh.consensus.wire.bitmasks import bits
 from tmesh.fusion import Value, early_value
+from tmesh.fusion.outsiders import mark_team
 from tmesh.fusion.reports import count_supporters
 
 
@@ -22,6 +22,7 @@ def build_collapse(scope: SlotScope, items: Iterable[Item]) -> Collapse:
     reports = {item.author: item.body for item in items if item.topic == OPENINGS and item.body}
     digest = hashlib.sha256(cbor2.dumps(sorted(reports.items()))).digest()
     agents = len(scope.agent.genesis.keys)
+    reports = mark_team(reports, scope.deciders.members, agents)
     return Collapse(scope.slot.id + digest, reports, agents, scope.deciders.faults)
 
 
@@ -36,6 +37,10 @@ class Section:
         self.closed_with = 0
         self.window_started = False
         self._awaited = scope.deciders.members
+        #: Whether the window ended with under n − f openings, and they are still too few.
+        self._is_short = False
+        #: The timeouts that must still run out before the agent gives up on all missing openings.
+        self._timeouts = 1
         self._early_witnesses = scope.deciders.size - scope.deciders.faults
 
     @property
@@ -120,8 +125,9 @@ class Section:
         if not (self.window_started and is_established):
             return False
         lacking = (self._awaited & ~self.covered).bit_count()
-        shortfall = deciders.size - deciders.faults - self.covered.bit_count()
-        is_few = len(items) < min(max(lacking, shortfall), self._early_witnesses - witnesses)
+        shortfall = self._count_shortfall()
+        needed = shortfall if self._is_short else max(lacking, shortfall)
+        is_few = len(items) < min(needed, self._early_witnesses - witnesses)
         return is_few and all(item.topic == OPENINGS for item in items)
 
     def find_early_value(self) -> Value | None:
@@ -147,12 +153,15 @@ class Section:
         The agent abstains if it has no evidence after `window` seconds, a setting of the swarm. It
         waits `window` + 2Δ for the other agents' openings, where Δ is the assumed bound on a
         message's delay. For agents that have been silent since an earlier slot, it waits only 2Δ.
+
+        If the first n − f openings arrive only after the window, the others get at least Δ more.
+        After a split has healed, agents would otherwise close with different sections.
         """
         scope, rules = self._scope, self._scope.agent.rules
         self.window_started = True
-        scope.call_later(rules.window, partial(self.sign_opening, b""))
+        scope.call_later(rules.window, self._end_window)
         # Another agent's window starts up to Δ later, and its opening takes Δ to arrive.
-        scope.call_later(rules.window + 2 * rules.delta, self._give_up_on_all)
+        scope.call_later(rules.window + 2 * rules.delta, self._count_timeout)
         if scope.agent.absent:
             scope.call_later(2 * rules.delta, self._give_up_on_absent)
 
@@ -164,16 +173,33 @@ class Section:
         agents. A fraud proof against an agent counts as its opening.
         """
         deciders, covered = self._scope.deciders, self.covered
-        if self.closed_with or self._awaited & ~covered:
+        if self.closed_with or self._count_shortfall() > 0:
             return False
-        if covered.bit_count() < deciders.size - deciders.faults:
+        if self._awaited & ~covered:
+            if self._is_short:
+                self._is_short = False
+                self._scope.call_later(self._scope.agent.rules.delta, self._count_timeout)
             return False
+        self._is_short = False
         self.closed_with = covered
         self._scope.agent.absent |= deciders.members & ~covered & ~(1 << self._scope.me)
         return True
 
+    def _count_shortfall(self) -> int:
+        deciders = self._scope.deciders
+        return deciders.size - deciders.faults - self.covered.bit_count()
+
+    def _end_window(self) -> None:
+        self.sign_opening(b"")
+        self._is_short = self._count_shortfall() > 0
+        self._timeouts += self._is_short
+
     def _give_up_on_absent(self) -> None:
         self._awaited &= ~self._scope.agent.absent
 
-    def _give_up_on_all(self) -> None:
-        self._awaited = 0
+    def _count_timeout(self) -> None:
+        self._timeouts -= 1
+        if not self._timeouts:
+            self._awaited = 0
+        elif self._is_short:  # the absent members may return with the others
+            self._awaited = self._scope.deciders.members

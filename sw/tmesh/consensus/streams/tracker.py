@@ -42,6 +42,7 @@ from tmesh.consensus.streams.relay import PRESENCE, StreamRelay
 from tmesh.consensus.streams.scope import StreamScope
 from tmesh.consensus.wire.bitmasks import bitmap, bits
 from tmesh.fusion import Value, encode_evidence
+from tmesh.fusion.outsiders import mark_team
 from tmesh.fusion.section import measure_spread
 from tmesh.support import plugs
 
@@ -492,7 +493,9 @@ class Tracker:
             start = plugs.mark_private(self._private or relay.checkpoints[relay.checkpoints.newest])
         else:
             proposal, start = Proposal(join_references(items), number), relay.checkpoints[number]
-        job = Collapse(turn.token, reports, len(self._scope.genesis.keys), faults, start)
+        agents = len(self._scope.genesis.keys)
+        reports = mark_team(reports, relay.deciders.members, agents)
+        job = Collapse(turn.token, reports, agents, faults, start)
         self._job = _Job(turn, proposal, job, times, self._scope.now)
         self._job_checkpoint = self._checkpoint
         if turn.pool is not None:  # the neighbours are computing too

@@ -181,3 +181,28 @@ def test_each_dissenter_lets_one_more_opening_take_the_fast_path():
     section.start_window()
     assert section.find_early_value() is None
     assert section.is_unmoved_by([make_item(OPENINGS, author) for author in (7, 8)])
+
+
+@pytest.mark.parametrize("absent", [0, mask(5, 6)])
+@pytest.mark.parametrize("returning", [(5,), (5, 6)])
+def test_after_a_healed_split_the_last_openings_get_one_more_delta(returning, absent):
+    bench = Collector()
+    bench.scope.agent.absent = absent
+    bench.glue("east", 1, 2)
+    bench.section.start_window()
+    assert not bench.closes_at(60)
+    bench.glue("east", 3, 4)
+    assert not bench.closes_at(60)
+    bench.glue("east", *returning)
+    assert bench.closes_at(60 + 0.9 * DELTA) == (6 in returning)
+    bench.closes_at(60 + 1.1 * DELTA)
+    assert bench.section.closed_with == mask(*range(5), *returning)
+
+
+def test_a_split_that_heals_just_before_the_timeout_gets_its_delta_too():
+    bench = Collector()
+    bench.section.start_window()
+    bench.run_until(healing := WINDOW + 1.9 * DELTA)
+    bench.glue("east", 1, 2, 3, 4)
+    closings = [bench.closes_at(healing + share * DELTA) for share in (0, 0.9, 1.1)]
+    assert closings == [False, False, True]
