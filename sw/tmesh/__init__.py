@@ -33,6 +33,7 @@ if TYPE_CHECKING:
     )
     from tmesh.legacy.rounds.swarm.result import Result
     from tmesh.node.client import Client
+    from tmesh.node.gluing import glue
     from tmesh.node.node import Node
     from tmesh.simulation.swarm import Scenario
     from tmesh.simulation.swarm import run as run
@@ -67,6 +68,7 @@ __all__ = [
     "density",
     "find_frames",
     "fuse",
+    "glue",
     "open_device",
     "run",
 ]

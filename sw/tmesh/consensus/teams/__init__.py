@@ -1,0 +1,7 @@
+"""Overlapping teams certify their own frames, and anybody glues them (docs/scale.md).
+
+- `cover` cuts a mesh into teams.
+- `rounds` names the slot of each team.
+- `relay` spreads the teams' certificates through the swarm.
+- `gluing` verifies certificates, and has `tmesh.fusion.overlaps` glue their frames.
+"""

@@ -1,0 +1,181 @@
+"""Verifies the certificates of one round of teams, and glues their frames."""
+
+import dataclasses
+import functools
+import hashlib
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from typing import NamedTuple
+
+import cbor2
+import numpy as np
+
+from tmesh.consensus.finality import Certificate, ValueCertificate
+from tmesh.consensus.finality.slot import Slot
+from tmesh.consensus.genesis import Genesis
+from tmesh.consensus.sections import SlotCertificate
+from tmesh.consensus.sections.certificate import DOMAIN
+from tmesh.consensus.teams.glued_frames import GluedFrames, convert_rays
+from tmesh.consensus.teams.rounds import TeamRound, check_has_teams
+from tmesh.fusion import Value, rays
+from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.frame_mesh import RotationTable
+from tmesh.fusion.overlaps import glue_overlaps
+from tmesh.support.errors import InvalidCertificate, InvalidInput
+
+#: A certificate, or the bytes of its file.
+AnyCertificate = Certificate | SlotCertificate | bytes
+
+_DIGEST_DOMAIN = "tmesh glued frames 1"
+
+#: The most rounds that an error lists.
+_LISTED_ROUNDS = 4
+
+
+class _Certified(NamedTuple):
+    """The content of a verified certificate."""
+
+    slot: Slot
+    value: Value
+    generation: int  #: the index of the genesis whose members signed
+
+
+@dataclasses.dataclass(frozen=True)
+class RoundGluer:
+    """Glues rounds of a swarm. `tmesh.glue` describes the options."""
+
+    geneses: Sequence[Genesis]  #: oldest first
+    tolerance: int  #: in hundredths of a degree
+    resilience: int
+    resource: bytes | None
+    number: int | None
+
+    @property
+    def _genesis(self) -> Genesis:
+        return self.geneses[-1]
+
+    def glue_certificates(
+        self, certificates: Iterable[AnyCertificate], core: CountingCore
+    ) -> GluedFrames:
+        """Glue the valid `certificates`. Raises `InvalidInput` if they are of several rounds."""
+        check_has_teams(self._genesis)
+        by_team, rejected = self._sort_certificates(certificates)
+        omitted = {
+            team.prefix: reason
+            for team in self._genesis.teams
+            if (reason := _explain_omission({each.value for each in by_team[team.prefix]}))
+        }
+        # Later members may certify an earlier lock again. Its numbers are those of the first ones.
+        used = [
+            min(by_team[team.prefix], key=lambda certified: certified.generation)
+            for team in self._genesis.teams
+            if team.prefix not in omitted
+        ]
+        sections = [self._read_section(certified) for certified in used]
+        agents = len(self._genesis.keys)
+        glued = glue_overlaps(sections, agents, self.tolerance, self.resilience, core)
+
+        frames = rays.quantise_rotations(glued.frames.T)
+        history = [[slot.resource, slot.number, value.digest] for slot, value, _ in used]
+        flags = [glued.is_ambiguous, glued.is_settled]
+        encoded = cbor2.dumps([_DIGEST_DOMAIN, history, glued.parts.tolist(), frames, *flags])
+        is_certified = np.isin(np.arange(agents), [agent for own in sections for agent in own])
+        conditions = [glued.parts == 0, glued.parts > 0, is_certified]
+        return GluedFrames(
+            parts=glued.parts,
+            local_frames=convert_rays(frames),
+            reasons=np.select(conditions, ["", "disconnected", "disputed"], "uncertified"),
+            ambiguous=glued.is_ambiguous,
+            settled=glued.is_settled,
+            digest=hashlib.sha256(encoded).digest(),
+            sections={slot: value.digest for slot, value, _ in used},
+            omitted=omitted,
+            rejected=rejected,
+            operations=core.operations,
+            host_operations=core.host_operations,
+        )
+
+    def _sort_certificates(
+        self, certificates: Iterable[AnyCertificate]
+    ) -> tuple[Mapping[str, list[_Certified]], dict[int, str]]:
+        """Return the round's certified values by prefix, and why each other input is left out."""
+        verified = dict[int, _Certified]()
+        rejected = dict[int, str]()
+        for place, certificate in enumerate(certificates):
+            try:
+                verified[place] = self._verify(certificate)
+            except InvalidCertificate as error:
+                rejected[place] = str(error)
+        chosen = self._choose_round(verified.values())
+        by_team = defaultdict[str, list[_Certified]](list)
+        for place, certified in verified.items():
+            slot = certified.slot
+            if TeamRound.from_slot(slot, self._genesis) == chosen:
+                by_team[self._genesis.find_prefix(slot.resource)].append(certified)
+            elif certified.value.kind == "frames":
+                rejected[place] = f"{slot.name!r} is of another round"
+            else:
+                rejected[place] = f"{slot.name!r} holds no frames"
+        return by_team, dict(sorted(rejected.items()))
+
+    def _verify(self, certificate: AnyCertificate) -> _Certified:
+        """Raise `InvalidCertificate` unless a quorum of a team made `certificate` final."""
+        if isinstance(certificate, bytes) and certificate.startswith(cbor2.dumps(DOMAIN), 1):
+            certificate = SlotCertificate.decode(certificate, self._genesis)
+        elif isinstance(certificate, bytes):
+            certificate = Certificate.decode(certificate, self._verify)
+        if isinstance(certificate, ValueCertificate):
+            certificate = SlotCertificate.from_labelled(certificate)
+        if not isinstance(certificate, SlotCertificate):
+            raise InvalidCertificate("it is of the older protocol rounds")
+        slot = certificate.slot
+        if not self._genesis.find_prefix(slot.resource):
+            raise InvalidCertificate(f"{slot.name!r} belongs to no team of this swarm")
+        if not certificate.final:
+            raise InvalidCertificate(f"{slot.name!r} is only a lock, which is not final")
+        for generation, genesis in enumerate(self.geneses):
+            try:
+                certificate.verify(genesis)
+            except InvalidCertificate:
+                continue
+            return _Certified(slot, certificate.verdict, generation)
+        raise InvalidCertificate(
+            f"no quorum signed {slot.name!r}: it is forged, damaged or of another swarm"
+        )
+
+    def _choose_round(self, verified: Iterable[_Certified]) -> TeamRound | None:
+        """Return the one round with frames that the options allow, or None if there is none."""
+        slots = {slot for slot, value, _ in verified if value.kind == "frames"}
+        rounds = [
+            each
+            for each in sorted({TeamRound.from_slot(slot, self._genesis) for slot in slots})
+            if self.resource in (None, each.resource) and self.number in (None, each.number)
+        ]
+        if len(rounds) > 1:
+            names = [f"{Slot(name).name!r} #{number}" for name, number in rounds[-_LISTED_ROUNDS:]]
+            raise InvalidInput(
+                f"certificates: they are of {len(rounds):,} rounds, such as {', '.join(names)}; "
+                "choose one by its number or resource"
+            )
+        return next(iter(rounds), None)
+
+    def _read_section(self, certified: _Certified) -> RotationTable:
+        """Return the frames of a team's members, under the numbers that these have now."""
+        signers = self.geneses[certified.generation]
+        members = signers.find_deciders(certified.slot.resource).members
+        frames = certified.value.answer.frames
+        by_key = {signers.keys[agent]: frames[agent] for agent in frames if members >> agent & 1}
+        return {self._numbers[key]: ray for key, ray in by_key.items() if key in self._numbers}
+
+    @functools.cached_property
+    def _numbers(self) -> dict[bytes, int]:
+        keys = self._genesis.keys
+        return {keys[agent]: agent for agent in range(len(keys))}
+
+
+def _explain_omission(values: Collection[Value]) -> str:
+    """Say why a team with these certified `values` is not glued; "" if it is."""
+    if len(values) != 1:
+        return "captured" if values else "missing"
+    (value,) = values
+    return "" if value.kind == "frames" and value.backed and value.answer.frames else "unbacked"

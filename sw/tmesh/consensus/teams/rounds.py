@@ -1,0 +1,58 @@
+"""A round of teams: the slots in which all teams certify the frames of one instant."""
+
+import dataclasses
+from typing import NamedTuple, Self
+
+from tmesh.consensus.finality.slot import Slot
+from tmesh.consensus.genesis import Genesis, Team
+from tmesh.fusion import Frames
+from tmesh.support.errors import InvalidInput
+
+#: The default name of a round's resource, after each team's prefix.
+RESOURCE = "frames"
+
+
+class TeamRound(NamedTuple):
+    """The slots with one `number`, whose resources are a team's prefix and then `resource`."""
+
+    resource: bytes = RESOURCE.encode()
+    number: int = 0
+
+    @classmethod
+    def from_slot(cls, slot: Slot, genesis: Genesis) -> Self:
+        """Return the round to which a team's `slot` belongs."""
+        prefix = genesis.find_prefix(slot.resource)
+        return cls(slot.resource.removeprefix(prefix.encode()), slot.number)
+
+    def name_slot(self, team: Team) -> Slot:
+        """Return the slot of one team."""
+        return Slot(team.prefix.encode() + self.resource, self.number)
+
+    def list_slots(self, genesis: Genesis) -> list[Slot]:
+        """Return the slot of each team. Raises `InvalidInput` if the swarm cannot run the round."""
+        check_has_teams(genesis)
+        slots = [self.name_slot(team) for team in genesis.teams]
+        for team, slot in zip(genesis.teams, slots, strict=True):
+            if genesis.find_prefix(slot.resource) != team.prefix:
+                raise InvalidInput(f"teams: {slot.name!r} does not belong to {team.prefix!r}")
+        return slots
+
+
+def check_has_teams(genesis: Genesis) -> None:
+    """Raise `InvalidInput` for a swarm without teams."""
+    if not genesis.teams:
+        raise InvalidInput("swarm: it has no teams; `tmesh genesis --links` builds them")
+
+
+def check_links(evidence: object) -> None:
+    """Raise `InvalidInput` for evidence of another kind than frames."""
+    if not isinstance(evidence, Frames | None):
+        raise InvalidInput(f"evidence must be Frames or None, not {type(evidence).__name__}")
+
+
+def restrict_frames(evidence: Frames | None, team: Team) -> Frames | None:
+    """Return an agent's report to one team: its links to the members. None abstains."""
+    if evidence is None:
+        return None
+    links = {other: link for other, link in evidence.links.items() if other in team.agents}
+    return dataclasses.replace(evidence, links=links)

@@ -1,0 +1,194 @@
+"""Glues the local sections of overlapping teams into frames for all their agents.
+
+A section has its members' frames, against a common frame of its own. Gluing takes three steps:
+
+1. Each agent that two sections share gives a rotation between their common frames. If most of
+   these agree, their mean is a link between the two teams.
+2. The teams are the agents of one more mesh, the nerve of the cover. It is solved like any other.
+3. Each section is turned into the common frame of its part. An agent takes the frame on which most
+   of its teams agree. If several frames of a section get no such majority, that section may be
+   turned in itself. Its other frames then need a second team.
+
+Like the solver's, these steps give the same bits on all machines.
+"""
+
+import itertools
+from collections import defaultdict
+from collections.abc import Sequence
+from typing import NamedTuple
+
+import numpy as np
+
+from tmesh.core.numeric import BoolArray, FloatArray, IntArray
+from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.density.gluing.modes import find_modes
+from tmesh.fusion.frame_mesh import RotationTable, convert_tolerance
+from tmesh.fusion.frame_parts import ComponentSolver, rank_parts
+from tmesh.fusion.repeats import cluster_rows
+from tmesh.fusion.sheaf import motions
+
+#: The fewest agreeing agents that link two teams. No agent's frame counts alone.
+MIN_OVERLAP = 2
+
+#: A section is *contradicted* once so many of its frames get no majority. One or two are usually
+#: those of liars, which each team sees through other links.
+_MIN_CONTRADICTIONS = 3
+
+
+class GluedSections(NamedTuple):
+    """The frames of n agents."""
+
+    frames: FloatArray  #: (4, n): from the frame of the part's lowest agent into each agent's
+    parts: IntArray  #: (n,): by descending size; −1 for none
+    is_ambiguous: bool  #: whether the teams of part 0 could be turned grossly otherwise
+    is_settled: bool
+
+
+class _Entries(NamedTuple):
+    """The k frames of all sections, by ascending team."""
+
+    teams: IntArray  #: (k,)
+    agents: IntArray  #: (k,)
+    frames: FloatArray  #: (4, k)
+
+
+class _Nerve(NamedTuple):
+    """The solved mesh of t teams."""
+
+    frames: FloatArray  #: (4, t): from the common frame of each team's part into the team's
+    labels: IntArray  #: (t,): equal within a part
+    is_ambiguous: BoolArray  #: (t,): of each team's connected component
+    is_settled: BoolArray  #: (t,): likewise
+
+
+class _Majorities(NamedTuple):
+    """The g keys on which over half of the candidate rotations agree, of k candidates in all."""
+
+    keys: IntArray  #: (g,), ascending
+    means: FloatArray  #: (4, g)
+    sizes: FloatArray  #: (g,)
+    inliers: BoolArray  #: (k,): the candidates that belong to a majority
+
+
+def glue_overlaps(
+    sections: Sequence[RotationTable],
+    agents: int,
+    tolerance: int,
+    resilience: int,
+    core: CountingCore,
+) -> GluedSections:
+    """Glue `sections` in a swarm of so many `agents`.
+
+    The `tolerance` is in hundredths of a degree. Two teams share a part only if `resilience` + 1
+    disjoint chains of teams join them.
+    """
+    frames = motions.make_identities(agents)
+    labels = np.full(agents, -1)
+    if not any(sections):
+        return GluedSections(frames, labels, is_ambiguous=False, is_settled=True)
+    core.expect_mesh(len(sections))
+    entries = _list_entries(sections)
+    nerve = _solve_nerve(entries, tolerance, resilience, core)
+
+    # Parts overlap as their teams do. An agent belongs to the part with most entries.
+    entry_labels = nerve.labels[entries.teams]
+    ranks = np.argsort(np.argsort(-np.bincount(entry_labels), kind="stable"))[entry_labels]
+    best_ranks = np.full(agents, ranks.max())
+    np.minimum.at(best_ranks, entries.agents, ranks)
+    voters = np.flatnonzero(ranks == best_ranks[entries.agents])
+
+    turned = core.compose(entries.frames[:, voters], nerve.frames[:, entries.teams[voters]])
+    votes = _Entries(entries.teams[voters], entries.agents[voters], turned)
+    framed, means = _choose_frames(votes, tolerance, core)
+    labels[framed] = best_ranks[framed]
+    _, lowest, places = np.unique(labels[framed], return_index=True, return_inverse=True)
+    frames[:, framed] = motions.multiply(means, motions.invert(means[:, lowest[places]]))
+
+    parts = rank_parts(labels)
+    main_teams = votes.teams[parts[votes.agents] == 0]
+    is_ambiguous = bool(nerve.is_ambiguous[main_teams].any())
+    return GluedSections(frames, parts, is_ambiguous, bool(nerve.is_settled[main_teams].all()))
+
+
+def _choose_frames(
+    votes: _Entries, tolerance: int, core: CountingCore
+) -> tuple[IntArray, FloatArray]:
+    """Return the agents (g,) that get a frame, ascending, and those frames (4, g)."""
+    majorities = _find_majorities(votes.agents, votes.frames, tolerance, core)
+    is_contradicted = np.bincount(votes.teams, ~majorities.inliers) >= _MIN_CONTRADICTIONS
+    is_doubtful = np.isin(majorities.keys, votes.agents[is_contradicted[votes.teams]])
+    is_granted = (majorities.sizes > 1) | ~is_doubtful
+    return majorities.keys[is_granted], majorities.means[:, is_granted]
+
+
+def _find_majorities(
+    keys: IntArray, candidates: FloatArray, tolerance: int, core: CountingCore
+) -> _Majorities:
+    """Let the `candidates` (4, k) with equal `keys` (k,) vote."""
+    names, groups, sizes = np.unique(keys, return_inverse=True, return_counts=True)
+    units = np.array(motions.normalise(candidates))
+    modes = find_modes(groups, units, np.ones(len(keys)), convert_tolerance(tolerance), core)
+    has_majority = 2 * modes.support > sizes
+    return _Majorities(
+        keys=names[has_majority],
+        means=modes.rotations[:, has_majority],
+        sizes=modes.support[has_majority],
+        inliers=modes.inliers & has_majority[groups],
+    )
+
+
+def _list_entries(sections: Sequence[RotationTable]) -> _Entries:
+    rows = [
+        (team, agent, *section[agent])
+        for team, section in enumerate(sections)
+        for agent in sorted(section)
+    ]
+    teams, agents, *quaternions = np.array(rows, np.int64).T
+    return _Entries(teams, agents, np.array(motions.normalise(np.array(quaternions, np.float64))))
+
+
+def _link_teams(
+    entries: _Entries, teams: int, tolerance: int, core: CountingCore
+) -> tuple[IntArray, FloatArray, FloatArray]:
+    """Return the nerve's links: their ends (2, m), rotations (4, m) and agreeing agents (m,)."""
+    by_agent = defaultdict[int, list[int]](list)
+    for entry, agent in enumerate(entries.agents.tolist()):
+        by_agent[agent].append(entry)
+    pairs = [pair for own in by_agent.values() for pair in itertools.combinations(own, 2)]
+    first, second = np.array(pairs, np.int64).reshape(-1, 2).T
+    inverses = np.array(motions.invert(entries.frames[:, first]))
+    candidates = core.compose(inverses, entries.frames[:, second])
+    keys = entries.teams[first] * teams + entries.teams[second]
+    keys, rotations, support, _ = _find_majorities(keys, candidates, tolerance, core)
+    is_link = support >= MIN_OVERLAP
+    ends = np.array(divmod(keys[is_link], teams))
+    return ends, rotations.compress(is_link, axis=1), support[is_link]
+
+
+def _solve_nerve(entries: _Entries, tolerance: int, resilience: int, core: CountingCore) -> _Nerve:
+    teams = int(entries.teams[-1]) + 1
+    nerve = _Nerve(
+        frames=motions.make_identities(teams),
+        labels=teams + np.arange(teams),  # a team that the solver leaves out is a part of its own
+        is_ambiguous=np.zeros(teams, np.bool_),
+        is_settled=np.ones(teams, np.bool_),
+    )
+    ends, rotations, support = _link_teams(entries, teams, tolerance, core)
+    if not len(support):
+        return nerve
+    clusters = cluster_rows(ends, rotations, support / support.max(), convert_tolerance(tolerance))
+    solver = ComponentSolver(
+        clusters,
+        trusted=np.zeros(len(support), np.bool_),
+        is_weighted=True,
+        tolerance=tolerance,
+        resilience=resilience,
+        core=core,
+    )
+    for component in solver.solve_mesh():
+        is_labelled = component.labels >= 0
+        nerve.labels[component.agents[is_labelled]] = component.labels[is_labelled]
+        nerve.frames[:, component.agents] = motions.invert(component.frames)
+        nerve.is_ambiguous[component.agents] = component.stages.is_ambiguous
+        nerve.is_settled[component.agents] = component.is_settled
+    return nerve
