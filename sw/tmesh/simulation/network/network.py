@@ -56,7 +56,7 @@ class Network:
     ) -> None:
         self.channel, self.mesh = channel, mesh
         self.now = self._end = 0.0
-        self.frames = self.bytes = self.lost = self.parted = 0
+        self.frames = self.bytes = self.lost = self.parted = self._received = 0
         self._medium = channel.open(rng)
         self._queue: list[tuple[float, int, int, Any]] = []
         self._order = itertools.count()
@@ -78,7 +78,12 @@ class Network:
         self.bytes += size
         start = self.now + held
         for delay in self.draw_delays(source, target, start):
+            self._received += size
             self._push(start + delay, target, message)
+
+    def count_received(self) -> int:
+        """Return the bytes that all agents have received or are about to, with headers."""
+        return self._received
 
     def draw_delays(self, source: int, target: int, start: float) -> list[float]:
         """Return the delay of each copy that arrives of a message sent at the time `start`."""

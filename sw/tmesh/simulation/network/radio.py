@@ -77,6 +77,8 @@ class RadioMedium:
         there on a weak link.
     dropped
         The number of frames that were never sent, because the channel stayed busy.
+    received
+        The bytes that reached all stations, with headers.
     """
 
     def __init__(
@@ -85,7 +87,7 @@ class RadioMedium:
         self.profile, self.links = profile, links
         self.frames, self.bytes = [0] * len(links), [0] * len(links)
         self.airtime = [0.0] * len(links)
-        self.delivered = self.collided = self.faded = self.dropped = 0
+        self.delivered = self.collided = self.faded = self.dropped = self.received = 0
         self._stations = [_Station(number) for number in range(len(links))]
         # Python's generator draws single numbers much faster than NumPy's.
         self._draw = random.Random(rng.bytes(16)).random
@@ -220,5 +222,6 @@ class RadioMedium:
             if not station.sensed and station.backoff is not None:
                 self._resume_backoff(station, station.backoff)
         self.delivered += len(receivers)
+        self.received += len(receivers) * (self.profile.header_bytes + sender.queue[0][1])
         sender.is_sending, sender.rested_at = False, self._now + self.profile.spacing
         return self._dequeue_frame(sender, receivers)

@@ -51,6 +51,9 @@ class RadioNetwork(Network):
         self.bytes += self._header_bytes + size
         self.radio.queue_frame(self.now + self.lookahead, source, message, size)
 
+    def count_received(self) -> int:
+        return super().count_received() + self.radio.received
+
     def window(self, until: float) -> list[tuple[float, int, Any]]:
         """Simulate the radio, and return the next batch of arrivals as (time, receiver, message).
 

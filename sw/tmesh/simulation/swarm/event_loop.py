@@ -5,7 +5,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, Generic, NamedTuple, TypeVar
 
-from tmesh.consensus.seam import Broadcast, Machine, Persist, Send, SetTimer
+from tmesh.consensus.seam import Broadcast, Machine, Persist, Send, SetTimer, Timer
 from tmesh.simulation.network import Network, RadioNetwork
 from tmesh.simulation.swarm.signatures import CountingKeys
 
@@ -109,8 +109,9 @@ class EventLoop(abc.ABC, Generic[AgentT]):
             self.keys.reader = agent
             if type(token) is _Delivery:  # `match` would take several times as long
                 effects[place] = self._deliver(self.agents[agent], token.message, token.source)
-            elif type(token) is _Timer and token.life == self._lives[agent]:
-                effects[place] = self.agents[agent].expire(token.timer)
+            elif type(token) is _Timer:
+                is_stale = token.life != self._lives[agent]
+                effects[place] = self._expire(self.agents[agent], token.timer, is_stale)
         killed, end = set[int](), self.network.now
         for (time, agent, token), caused in zip(arrived, effects, strict=True):
             self.network.now = time
@@ -169,6 +170,10 @@ class EventLoop(abc.ABC, Generic[AgentT]):
 
     def _deliver(self, agent: AgentT, message: bytes, source: int) -> Sequence[object]:
         return agent.receive(message, source)
+
+    def _expire(self, agent: AgentT, timer: Timer, is_stale: bool) -> Sequence[object]:
+        """Pass a timer to an agent, unless that was killed since it set the timer."""
+        return () if is_stale else agent.expire(timer)
 
     def _count_parts(self, message: bytes) -> dict[str, int]:
         return {"messages": len(message)}

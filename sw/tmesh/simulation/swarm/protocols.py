@@ -1,7 +1,7 @@
 """The interface between the simulator and the protocol that a scenario runs.
 
-A scenario with a `[question]` runs *sections*, or with `hertz` a stream. Any other runs *rounds*,
-which is loaded from `legacy` here, on demand.
+A scenario with a `[question]` runs *sections*: as a whole, in teams, or with `hertz` as a stream.
+Any other runs *rounds*, which is loaded from `legacy` here, on demand.
 """
 
 import dataclasses
@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 from tmesh.core.devices import Device
 from tmesh.simulation.swarm.sections import SimulatedSections
 from tmesh.simulation.swarm.stream import SimulatedStream
+from tmesh.simulation.teams.protocol import SimulatedTeams
 from tmesh.support import older
 
 if TYPE_CHECKING:
@@ -89,5 +90,7 @@ def choose_protocol(scenario: "Scenario") -> SimulatedProtocol:
     """Return the protocol that runs `scenario`."""
     if scenario.question is not None:
         slots = SimulatedSections(scenario, scenario.question.chain)
+        if scenario.has_teams:
+            return SimulatedTeams(slots)
         return slots if scenario.hertz is None else SimulatedStream(slots)
     return older.SimulatedRounds(scenario)

@@ -27,6 +27,7 @@ from tmesh.simulation.swarm.protocols import SimulatedProtocol, choose_protocol
 from tmesh.simulation.swarm.question import Question, Share
 from tmesh.simulation.swarm.released import OLD_KEYS, ReleasedMembers, translate_old_keys
 from tmesh.simulation.swarm.subsets import MOST_DECISIONS, Subset
+from tmesh.simulation.teams.settings import TeamSettings
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 from tmesh.support.settings import Settings, read_toml, within
@@ -51,6 +52,7 @@ SHIPPED = (
     "map",
     "mission",
     "stream",
+    "teams",
     "thousand",
     "trail",
 )
@@ -78,10 +80,12 @@ class Scenario(Settings, ReleasedMembers):
     hertz: Annotated[float, Field(ge=MIN_HERTZ, le=MAX_HERTZ, allow_inf_nan=False)] | None = None
     """Ticks per second. With this key, the swarm certifies its question as a stream, until
     `seconds` are over."""
+    teams: TeamSettings | None = None
+    """With this table, overlapping teams certify their own frames, and the agents glue them."""
     rules: Annotated[dict[str, Any], Field(strict=False)] = Field(default={})
     """Rules of the swarm's protocol, without `f`, which the device sets. `beat` is four mean delays
     of the channel by default; on a shared radio, it grows with the number of neighbours. With a
-    trail or a map, `arithmetic` is 3 by default, and otherwise 4 on a tensor engine."""
+    trail or a map, `arithmetic` is 3 by default, and otherwise 4 on a tensor engine or in teams."""
     outcomes: Annotated[int, Field(ge=2, le=1024)] = 2
     """Number of possible outcomes of each decision."""
     majority: Share = 0.6
@@ -160,6 +164,9 @@ class Scenario(Settings, ReleasedMembers):
             raise InvalidInput("hertz: a stream needs a table [question]")
         if self.reboots and self.hertz is None:
             raise InvalidInput("reboots: only a stream has them; set `hertz`, or use `kills`")
+        kinds = [question.kind for question in self.question.chain] if self.question else []
+        if self.has_teams and (kinds != ["frames"] or self.hertz is not None):
+            raise InvalidInput('teams: they need one [question] with kind = "frames", and no hertz')
         self.protocol.check()
         if self.stand_in and not self.rules.get("aggregate"):
             raise InvalidInput("stand_in: it needs aggregate = true in the table [rules]")
@@ -181,6 +188,11 @@ class Scenario(Settings, ReleasedMembers):
     def protocol(self) -> SimulatedProtocol:
         """The protocol that runs this scenario: *sections* with a question, else *rounds*."""
         return choose_protocol(self)
+
+    @property
+    def has_teams(self) -> bool:
+        """Whether the scenario has the table `[teams]`, or lists teams in its rules."""
+        return self.teams is not None or bool(self.rules.get("teams"))
 
     def find_adversary(self, name: str) -> type:
         """Return the class of a kind of Byzantine agent, in this scenario's protocol."""
@@ -222,6 +234,8 @@ class Scenario(Settings, ReleasedMembers):
         configs = [KINDS[question.kind].config for question in chain]
         if core_config(self.config).tensor_interval and not any(configs):
             configs.append(self.config)
+        elif self.has_teams and self.config == "default":
+            configs.append(_TENSOR_ENGINE)
         return max((core_config(name).arithmetic for name in configs if name), default=ARITHMETIC)
 
     def choose_core(self) -> str | CoreConfig | None:

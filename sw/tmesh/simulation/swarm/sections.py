@@ -23,7 +23,7 @@ QUESTION_METRICS = {
     "backed": "the evidence suffices for the promise of the value's kind",
     "contested": "a link was pruned, or an author of a map is a suspect",
     "ambiguous": "a very different value explains the reports nearly as well",
-    "placed": "share of the honest agents with a pose, for trails and maps",
+    "placed": "share of the honest agents with a pose, or with a glued frame in part 0",
 }
 
 
@@ -42,8 +42,7 @@ class SimulatedSections:
 
     def check(self) -> None:
         scenario = self.scenario
-        if scenario.section_rules(16, diameter=1).teams:
-            raise InvalidInput("rules: teams: all agents of a scenario decide its question")
+        scenario.section_rules(16, diameter=1)  # refuses bad rules
         if scenario.subsets or scenario.decisions != 1 or scenario.successive:
             raise InvalidInput(
                 "question: decisions, successive and subsets belong to scenarios without it; "

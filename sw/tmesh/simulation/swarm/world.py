@@ -9,7 +9,7 @@ import networkx as nx
 import numpy as np
 from scipy.spatial.transform import Rotation
 
-from tmesh.consensus.genesis import Genesis
+from tmesh.consensus.genesis import Genesis, SectionRules
 from tmesh.consensus.sections import SectionAgent, Slot
 from tmesh.consensus.wire.vote_keys import VoteKeys
 from tmesh.core.devices import Device
@@ -18,7 +18,7 @@ from tmesh.fusion import Value, check_device
 from tmesh.fusion.counting import BLOCKS
 from tmesh.fusion.kinds import Evidence
 from tmesh.simulation.adversaries.colluders import Colluder, Collusion, MuteColluder, find_colluder
-from tmesh.simulation.network import Mesh, Network, RadioChannel, RadioNetwork
+from tmesh.simulation.network import Mesh, Network, Partition, RadioChannel, RadioNetwork
 from tmesh.simulation.network.radio import RadioMedium
 from tmesh.simulation.network.topology import links_of
 from tmesh.simulation.swarm.event_loop import KILLING
@@ -36,11 +36,12 @@ if TYPE_CHECKING:
 TILT_DEGREES = 20
 
 
-class SectionWorld:
-    """Builds the swarm of a scenario, and asks each agent one question after another."""
+class SwarmWorld:
+    """Builds the swarm of a scenario: its mesh, evidence, genesis, network and agents."""
 
     #: The class of the honest agents. An experiment may replace it.
     agent_class = SectionAgent
+    simulation_class = SectionSimulation
 
     def __init__(self, scenario: "Scenario", device: Device, seed: int) -> None:
         assert scenario.question is not None
@@ -54,10 +55,8 @@ class SectionWorld:
         edges, mesh, colluders = scenario.read_edges(), self.scene.mesh, self.scene.colluders
         self.trials = [draw_trial(question, self.scene, rng) for question in questions]
         scenario.check_ids({t.question.file: t.table.names for t in self.trials if t.question.file})
-        self.slots = [Slot(question.kind, number) for number, question in enumerate(questions)]
         self.graph = nx.Graph({agent: near.tolist() for agent, near in enumerate(mesh.ever)})
-        diameter, degree = nx.diameter(self.graph, usebounds=True), 2 * self.graph.size() / agents
-        self.rules = scenario.section_rules(device.config.f, diameter, degree)
+        self.rules = self._choose_rules(degree=2 * self.graph.size() / agents)
         keys, self._signers = CountingKeys.simulated(agents, seed)
         secrets, votes = [signer.secret for signer in self._signers], None
         if self.rules.aggregate:
@@ -66,23 +65,47 @@ class SectionWorld:
             keys, scenario.declared, links_of(mesh), sections=self.rules, vote_keys=votes
         )
         fellows = {agent: self.genesis.signer(agent, secrets[agent]) for agent in colluders}
+        partitions = self._list_partitions()
         self._frame_bytes: int | None = None
         if isinstance(scenario.channel, RadioChannel):
             self._frame_bytes = scenario.channel.profile.payload_bytes
             self.network: Network = RadioNetwork(
-                scenario.channel, mesh, rng, scenario.partitions, edges.delivery if edges else None
+                scenario.channel, mesh, rng, partitions, edges.delivery if edges else None
             )
         else:
-            self.network = Network(scenario.channel, mesh, rng, scenario.partitions)
+            self.network = Network(scenario.channel, mesh, rng, partitions)
         self._collusion = Collusion(fellows, random.Random(seed), frame_bytes=self._frame_bytes)
         assert isinstance(self.genesis.keys, CountingKeys)
         swarm = [self._make_agent(agent, []) for agent in range(agents)]
-        self.simulation = SectionSimulation(
+        self.simulation = self.simulation_class(
             swarm, self.network, device, self._make_agent, self.genesis.keys
         )
-        self.simulation.traced = tuple(s.id for s in self.slots if questions[s.number].stages)
         for agent in rng.choice(self.scene.honest, scenario.kills).tolist():
             self.simulation.kill(agent, KILLING * rng.random())
+
+    def _choose_rules(self, degree: float) -> SectionRules:
+        diameter = nx.diameter(self.graph, usebounds=True)
+        return self.scenario.section_rules(self.device.config.f, diameter, degree)
+
+    def _list_partitions(self) -> tuple[Partition, ...]:
+        return self.scenario.partitions
+
+    def _make_agent(self, agent: int, records: list[bytes]) -> SectionAgent:
+        if agent in self.scene.colluders:
+            return self.scene.colluders[agent](self.genesis, agent, self._collusion)
+        return self.agent_class(
+            self.genesis, self._signers[agent], records=records, frame_bytes=self._frame_bytes
+        )
+
+
+class SectionWorld(SwarmWorld):
+    """Asks each agent of a scenario's swarm one question after another."""
+
+    def __init__(self, scenario: "Scenario", device: Device, seed: int) -> None:
+        super().__init__(scenario, device, seed)
+        questions = [trial.question for trial in self.trials]
+        self.slots = [Slot(question.kind, number) for number, question in enumerate(questions)]
+        self.simulation.traced = tuple(s.id for s in self.slots if questions[s.number].stages)
         self._stated: list[dict[int, Evidence | None]] = [{} for _ in questions]
         self._history: list[dict[str, float]] = []
 
@@ -133,13 +156,6 @@ class SectionWorld:
     def _request_provisional(self, slot: Slot) -> None:
         for agent in self.scene.honest:
             self.simulation.act(agent, self.simulation.agents[agent].request_provisional(slot))
-
-    def _make_agent(self, agent: int, records: list[bytes]) -> SectionAgent:
-        if agent in self.scene.colluders:
-            return self.scene.colluders[agent](self.genesis, agent, self._collusion)
-        return self.agent_class(
-            self.genesis, self._signers[agent], records=records, frame_bytes=self._frame_bytes
-        )
 
     def _schedule_provisional(self) -> list[tuple[float, int]]:
         """Set a timer for each time at which the scenario asks for provisional values.

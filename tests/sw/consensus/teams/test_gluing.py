@@ -1,0 +1,181 @@
+"""`tmesh.glue` finds the true frames from sections, and names each input that it leaves out."""
+
+import dataclasses
+import itertools
+import json
+
+import numpy as np
+import pytest
+
+import tmesh
+from tmesh.consensus.genesis import Genesis, SectionRules
+from tmesh.consensus.sections import Slot, SlotCertificate
+from tmesh.consensus.sections.items import Form, Topic, sign_item
+from tmesh.consensus.teams.glued_frames import GluedFrames
+
+from .sections import SignedSwarm, measure_error
+
+#: Four teams in a row, of which each shares three agents with the next.
+CHAIN = SignedSwarm([range(first, first + 8) for first in (0, 5, 10, 15)])
+
+
+def glue(certificates, swarm=CHAIN, **options):
+    return tmesh.glue(certificates, swarm.genesis, **options)
+
+
+def test_the_sections_of_a_chain_give_the_true_frames_against_the_lowest_agent():
+    certificates = CHAIN.certify_all()
+    glued = glue(certificates)
+    assert (glued.backed, glued.granted.all(), glued.omitted, glued.rejected) == (
+        True,
+        True,
+        {},
+        {},
+    )
+    assert glued.frames.approx_equal(CHAIN.truth * CHAIN.truth[0].inv(), 0.1, degrees=True).all()
+    assert glued.sections == {each.slot: each.verdict.digest for each in certificates}
+    assert glued.operations["mac"] > 0
+    assert not any(glued.host_operations.values())
+
+
+def test_the_digest_ignores_order_repeats_signers_and_the_form_of_certificates():
+    certificates = CHAIN.certify_all()
+    digests = {glue(order).digest for order in itertools.permutations(certificates)}
+    first, topic = certificates[0], Topic(Form.COMMIT, 7)
+    signers = [CHAIN.genesis.signer(agent, CHAIN.signers[agent].secret) for agent in range(2, 8)]
+    votes = {s.author: sign_item(s, first.slot, topic, first.verdict.digest)[-1] for s in signers}
+    again = SlotCertificate.assemble(first.slot, topic, first.verdict, votes)
+    files = [each.to_labelled(CHAIN.genesis).encoded for each in [again, *certificates]]
+    assert digests == {glue(files).digest}
+    assert glue([each.encoded for each in certificates]).digest in digests
+    assert glue(certificates[:3]).digest not in digests
+
+
+def test_a_missing_team_gives_two_parts_that_are_right_in_themselves():
+    glued = glue(CHAIN.certify(team) for team in (0, 2, 3))
+    assert glued.parts.tolist() == [1] * 8 + [-1] * 2 + [0] * 13
+    assert glued.reasons[[0, 8, 10]].tolist() == ["disconnected", "uncertified", ""]
+    assert glued.omitted == {"1/": "missing"}
+    for part in (range(8), range(10, 23)):
+        assert measure_error(glued.local_frames, CHAIN.truth, part) < 0.1
+    assert not glued.frames[:10].magnitude().any()
+
+
+@pytest.mark.parametrize("teams", [0, 1])
+def test_one_team_is_a_part_and_none_gives_no_frames(teams):
+    glued = glue(CHAIN.certify_all()[:teams])
+    assert (glued.granted.sum(), glued.backed) == (8 * teams, teams > 0)
+
+
+def test_each_forged_foreign_or_damaged_certificate_is_named_and_changes_no_bit():
+    true = CHAIN.certify_all()
+    false = CHAIN.certify(1, turned=[5, 6, 7]).verdict
+    bad = {
+        dataclasses.replace(true[1], verdict=false): "forged",
+        dataclasses.replace(true[1], slot=Slot("1/frames", 9)): "forged",
+        dataclasses.replace(true[1], topic=Topic(Form.ATTEST, 1)): "only a lock",
+        SignedSwarm([range(8)], seed=1).certify(0): "of another swarm",
+        CHAIN.sign(Slot("frames"), false): "no team",
+        CHAIN.sign(Slot("1/pad"), tmesh.fuse(["east"]).verdict): "holds no frames",
+        true[1].to_labelled(CHAIN.genesis).encoded[:-9]: "no certificate",
+        b"": "no certificate",
+    }
+    glued = glue([*bad, *true])
+    assert glued.digest == glue(true).digest
+    assert list(glued.rejected) == list(range(len(bad)))
+    for words, reason in zip(bad.values(), glued.rejected.values(), strict=True):
+        assert words in reason
+
+
+def test_two_rounds_are_refused_until_one_is_chosen():
+    first, second = CHAIN.certify_all(), CHAIN.certify_all(number=1)
+    with pytest.raises(tmesh.InvalidInput, match="2 rounds, such as 'frames' #0, 'frames' #1"):
+        glue(first[:2] + second[2:])
+    glued = glue(first + second, number=1)
+    assert glued.digest == glue(second).digest != glue(first).digest
+    assert glued.rejected[3] == "'3/frames' is of another round"
+    assert not glue(first, resource="other").backed
+
+
+@pytest.mark.parametrize("kind", ["frames", "choice"])
+def test_two_values_of_one_slot_drop_their_team(kind):
+    true, other = CHAIN.certify_all(), CHAIN.certify(3, turned=[22])
+    if kind == "choice":
+        other = CHAIN.sign(other.slot, tmesh.fuse(["east"]).verdict)
+    glued = glue([*true, other])
+    assert (glued.omitted, glued.digest) == ({"3/": "captured"}, glue(true[:3]).digest)
+
+
+def test_an_unbacked_section_is_left_out():
+    glued = glue([*CHAIN.certify_all()[:3], CHAIN.certify(3, backed=False)])
+    assert (glued.omitted, glued.granted.sum()) == ({"3/": "unbacked"}, 18)
+
+
+def test_the_frames_that_a_team_gives_to_outsiders_do_not_count():
+    padded = CHAIN.certify(0, agents=range(23), turned=range(8, 23))
+    glued = glue([padded, *CHAIN.certify_all()[1:3]])
+    assert glued.granted.tolist() == [True] * 18 + [False] * 5
+    assert measure_error(glued.frames, CHAIN.truth, range(18)) < 0.1
+
+
+def test_an_overlap_outvotes_one_frame_and_two_teams_that_disagree_give_none():
+    glued = glue([CHAIN.certify(0, turned=[5]), *CHAIN.certify_all()[1:]])
+    assert (glued.reasons[5], glued.granted.sum()) == ("disputed", 22)
+    assert measure_error(glued.frames, CHAIN.truth, np.flatnonzero(glued.granted)) < 0.1
+
+
+def test_a_section_that_its_neighbours_contradict_gives_no_frame_by_itself():
+    swarm = SignedSwarm([range(12), range(4, 14), range(4, 16)])
+    false = swarm.certify(0, turned=range(7))
+    glued = glue([false, *swarm.certify_all()[1:]], swarm)
+    assert glued.reasons.tolist() == ["disputed"] * 4 + [""] * 12
+    assert measure_error(glued.frames, swarm.truth, range(4, 16)) < 0.1
+
+
+def test_one_shared_agent_joins_no_teams():
+    swarm = SignedSwarm([range(6), range(5, 9)])
+    assert glue(swarm.certify_all(), swarm).parts.tolist() == [0] * 6 + [1] * 3
+
+
+@pytest.mark.parametrize("step", [3, 6])
+def test_with_resilience_no_captured_team_turns_outsiders_within_a_part(step):
+    swarm = SignedSwarm([range(first, first + 9) for first in range(0, 6 * step, step)])
+    for team in range(6):
+        members = swarm.teams[team].agents
+        certificates = swarm.certify_all()
+        certificates[team] = swarm.certify(team, turned=members[4:])
+        glued = glue(certificates, swarm, resilience=1)
+        outsiders = np.setdiff1d(range(len(swarm.truth)), members)
+        assert (glued.parts[outsiders] >= 0).all()
+        for part in set(glued.parts[outsiders]):
+            agents = outsiders[glued.parts[outsiders] == part]
+            assert measure_error(glued.local_frames, swarm.truth, agents) < 0.1
+
+
+def test_a_result_survives_json():
+    glued = glue([b"", CHAIN.certify(0), CHAIN.certify(2)])
+    copy = GluedFrames.from_dict(json.loads(json.dumps(glued.to_dict())))
+    for field in ("digest", "sections", "omitted", "rejected", "backed"):
+        assert getattr(copy, field) == getattr(glued, field)
+    assert copy.frames.approx_equal(glued.frames).all()
+
+
+@pytest.mark.parametrize(
+    ("arguments", "words"),
+    [
+        ({"certificates": b"bytes"}, "must be a list"),
+        ({"certificates": ["a.cert"]}, r"certificates\[0\] must be a certificate"),
+        ({"swarm": None}, "swarm must be"),
+        ({"swarm": Genesis(CHAIN.genesis.keys, 0, sections=SectionRules())}, "no teams"),
+        ({"resilience": -1}, "resilience"),
+        ({"tolerance_degrees": float("nan")}, "tolerance"),
+    ],
+)
+def test_a_bad_argument_is_named(arguments, words):
+    with pytest.raises(tmesh.InvalidInput, match=words):
+        tmesh.glue(**{"certificates": [], "swarm": CHAIN.genesis} | arguments)
+
+
+def test_a_device_with_other_bits_is_refused():
+    with pytest.raises(tmesh.NotSupported, match="tensor engine"):
+        glue([], device=tmesh.open_device("model", "default"))
