@@ -2,12 +2,17 @@
 
 import sys
 from pathlib import Path
-from typing import Annotated
+from typing import TYPE_CHECKING, Annotated
 
 import typer
 
 from tmesh.cli.options import note_older_design
 from tmesh.cli.outputs import check_files
+from tmesh.support.text import escape_controls
+
+if TYPE_CHECKING:
+    from tmesh.node.expected_links import ExpectedLinks
+    from tmesh.node.members import Swarm
 
 
 def genesis(
@@ -45,8 +50,21 @@ def genesis(
         int | None,
         typer.Option(
             help="Version of the arithmetic. Give 4, which the tensor engines have, and which "
-            "finds the best frames. Default: that of --replaces, or else the older 1. The board "
-            "ecpix5 has 2. Maps and trails always use 3."
+            "finds the best frames. Default: that of --replaces, 4 with --links, or else the "
+            "older 1. The board ecpix5 has 2. Maps and trails always use 3."
+        ),
+    ] = None,
+    links: Annotated[
+        Path | None,
+        typer.Option(
+            help="Table of the expected radio links, from which overlapping teams are built. Its "
+            "columns source and target hold HOST:PORT, or the name of a card's file or folder."
+        ),
+    ] = None,
+    cell_size: Annotated[
+        int | None,
+        typer.Option(
+            help="With --links, the agents of a team before it adds their neighbours: 18."
         ),
     ] = None,
 ) -> None:
@@ -55,16 +73,26 @@ def genesis(
     from tmesh.node.home import NEXT, SECRET, SWARM
     from tmesh.node.members import Member, Swarm
     from tmesh.support.errors import InvalidInput
-    from tmesh.support.text import escape_controls
 
     if replaces is None and without:
         raise InvalidInput("without: it needs --replaces")
+    if links is None and cell_size is not None:
+        raise InvalidInput("--cell-size needs --links")
     present = None if replaces is None else Swarm.load(replaces)
     newcomers = [Member.load(card) for card in cards or ()]
-    swarm = draft_swarm(present, newcomers, without or (), faults, rules, protocol, arithmetic)
+    expected = None
+    if links is not None:
+        from tmesh.node.expected_links import ExpectedLinks
+
+        expected = ExpectedLinks(links, dict(zip(cards or (), newcomers, strict=True)), cell_size)
+    swarm = draft_swarm(
+        present, newcomers, without or (), faults, rules, protocol, arithmetic, expected
+    )
     if swarm.proposed and output.name == SWARM and output.with_name(SECRET).exists():
         raise InvalidInput(f"{output}: a node cannot run a proposal; name another --output")
-    check_files({"--output": output}, [*(cards or ()), rules, replaces], node_files=(SWARM, NEXT))
+    check_files(
+        {"--output": output}, [*(cards or ()), rules, replaces, links], node_files=(SWARM, NEXT)
+    )
     swarm.save(output)
     if present is None and swarm.sections and "arithmetic" not in swarm.sections.model_fields_set:
         options = {"output": output, "faults": faults, "rules": rules, "arithmetic": 4}
@@ -80,9 +108,21 @@ def genesis(
         return
     for agent, member in enumerate(swarm.members):
         print(f"agent {agent}: {escape_controls(member.address)}", file=sys.stderr)
-    if swarm.sections.witnesses <= swarm.faults:
+    if expected is not None:
+        _report_cover(swarm, expected)
+    elif swarm.sections.witnesses <= swarm.faults:
         print(
             f"note: with witnesses = {swarm.sections.witnesses}, liars can use up a slot "
             f"before others have evidence; witnesses = {swarm.faults + 1} in --rules prevents that",
             file=sys.stderr,
         )
+
+
+def _report_cover(swarm: "Swarm", expected: "ExpectedLinks") -> None:
+    from tmesh.consensus.teams.cover import describe_cover, list_weaknesses
+
+    teams = swarm.genesis.teams
+    fewest = min(team.deciders.faults for team in teams)
+    print(f"{describe_cover(teams)}; in the smallest, {fewest} may be Byzantine")
+    for note in [*expected.notes, *list_weaknesses(expected.build_mesh(swarm.members), teams)]:
+        print(escape_controls(f"note: {note}"), file=sys.stderr)

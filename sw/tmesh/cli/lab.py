@@ -11,7 +11,7 @@ from typer.core import TyperGroup
 #: The commands of each group. `tmesh_lab.commands` has a module and a function of each name.
 GROUPS = {
     "measure": (
-        *("trail", "map", "fusion", "streams", "radio", "speedup"),
+        *("trail", "map", "fusion", "streams", "radio", "teams", "speedup"),
         *("accuracy", "convergence", "area", "boards", "asic"),
     ),
     "check": ("board", "sim", "exports", "link", "oracles"),

@@ -4,6 +4,7 @@ from collections.abc import Callable, Sequence
 
 import typer
 
+from tmesh.cli import node_teams
 from tmesh.cli.bitstream import bitstream
 from tmesh.cli.board import board
 from tmesh.cli.campaign import campaign
@@ -11,6 +12,7 @@ from tmesh.cli.doctor import doctor
 from tmesh.cli.entry import BAD_INPUT, INTERRUPTED, guarded
 from tmesh.cli.fuse import fuse
 from tmesh.cli.genesis import genesis
+from tmesh.cli.glue import glue
 from tmesh.cli.journal import journal
 from tmesh.cli.lab import LabGroup, RootGroup
 from tmesh.cli.node import node
@@ -36,6 +38,7 @@ COMMANDS: dict[Callable[..., object], str] = {
     testnet: "Run real nodes locally. Try: tmesh testnet 5 --arithmetic 4",
     genesis: "Make the swarm file, which lists the robots' keys and addresses.",
     verify: "Check a certificate.",
+    glue: "Check the certificates of teams, and glue their frames.",
     campaign: "Simulate many variants of a scenario.",
     protocols: "Compare T-MESH with other consensus protocols.",
     doctor: "List the installed and the missing tools.",
@@ -63,6 +66,8 @@ def _add_group(name: str, summary: str, group: typer.Typer) -> None:
 
 for command, summary in COMMANDS.items():
     app.command(cls=GroupedCommand, short_help=summary)(command)
+node.command()(node_teams.frames)
+node.command()(node_teams.glue)
 _add_group("node", "Set up, start and query a robot's node.", node)
 _add_group("journal", "Read the records of a node.", journal)
 for name, summary in {

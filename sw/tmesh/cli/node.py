@@ -200,9 +200,8 @@ def decide(
     try:
         result = Client(folder, seconds).decide(resource, stated, parse_slot_number(number))
     except TimeoutError:
-        print(
-            f"tmesh: no certificate after {seconds:g} s: {explain_delay(folder)}", file=sys.stderr
-        )
+        cause = escape_controls(explain_delay(folder, resource))
+        print(f"tmesh: no certificate after {seconds:g} s: {cause}", file=sys.stderr)
         raise typer.Exit(TIMED_OUT) from None
     if certificate is not None:
         with replacing(certificate) as new:

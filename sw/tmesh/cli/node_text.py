@@ -19,6 +19,7 @@ from tmesh.fusion.explanation import explain_unbacked
 from tmesh.fusion.kinds import Evidence
 from tmesh.fusion.plain import parse_evidence
 from tmesh.node.client import Client
+from tmesh.node.health import explain_wait
 from tmesh.node.members import Swarm
 from tmesh.node.own_frame import get_frames_digest
 from tmesh.node.replies import describe_result
@@ -260,16 +261,10 @@ def print_notes(certificate: Certificate, *, own_frame: bool = False) -> None:
         print(f"note: {escape_controls(note)}", file=sys.stderr)
 
 
-def explain_delay(folder: Path) -> str:
+def explain_delay(folder: Path, resource: str = "") -> str:
     """Ask a node for its status, and return the likely reason why a certificate is late."""
     try:
         status = Client(folder, timeout=1).status()
     except OSError:
         return "the node does not answer"
-    if not status["has_quorum"]:
-        cause = f"{status['reachable']} members are reachable, and {status['quorum']} are needed"
-    elif status.get("awaits_seals"):
-        cause = "the node waits for the seals of the members before"
-    else:
-        cause = "a quorum is reachable, so the swarm may wait for more evidence"
-    return f"{cause}; the decision continues"
+    return f"{explain_wait(status, resource)}; the decision continues"

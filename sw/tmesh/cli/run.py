@@ -39,8 +39,8 @@ def run(
     scenario: Annotated[
         Path | None,
         typer.Argument(
-            help="Scenario file, or a shipped one: gossip, mission, trail, map, stream, frames, "
-            "hypergraph or thousand. Without one, it runs the older protocol, 'rounds'."
+            help="Scenario file, or a shipped one: gossip, teams, mission, trail, map, stream, "
+            "frames, hypergraph or thousand. Without one, it runs the older protocol, 'rounds'."
         ),
     ] = None,
     device: Annotated[
@@ -60,7 +60,7 @@ def run(
         Path | None,
         typer.Option(
             "--picture",
-            help="Draw the run to this file (.svg, .png). A .gif animates trails or stages.",
+            help="Draw the run to this file (.svg, .png). A .gif animates trails, stages or teams.",
         ),
     ] = None,
     report: Annotated[
@@ -88,9 +88,12 @@ def run(
             "is TOML. Repeat it for several keys.",
         ),
     ] = None,
+    certificates: Annotated[
+        Path | None,
+        typer.Option(help="Write the teams' certificates to this folder, for `tmesh glue`."),
+    ] = None,
 ) -> None:
     """Run a swarm until every honest agent holds its certificates, or a stream for its time."""
-    from tmesh.cli.report.run_report import SectionReport
     from tmesh.simulation.studies.cells import list_inputs
 
     if report is not None and _is_folder(report):
@@ -100,11 +103,13 @@ def run(
         warn_deprecated("--genesis", "use --linear")
     if baseline or genesis:
         check_files(outputs, [scenario])
-        if any((scenario, device, config, picture_path, report, changes)):
+        if any((scenario, device, config, picture_path, report, changes, certificates)):
             print_warning("only --seed and --json have an effect with --linear")
         _run_linear_baseline(seed, json_path)
         return
     chosen, missing = _choose_scenario(scenario, device, config, changes or [])
+    if certificates is not None:
+        outputs["--certificates"] = _name_genesis_file(chosen, certificates)
     check_files(outputs, [scenario, *list_inputs(chosen)])
     has_flight = chosen.question is not None and chosen.question.has_flight
     if chosen.hertz is not None and (report or (picture_path and not has_flight)):
@@ -112,7 +117,7 @@ def run(
             "--report cannot draw a stream, and --picture only one of generated trails; "
             "--json has its figures"
         )
-    view: RunReport = chosen.protocol.report or SectionReport()
+    view = _choose_report(chosen)
     _check_drawing(chosen, view, picture_path, report)
     if scenario is None and chosen.question is None:
         note_older_design("this is the older protocol rounds", "the present one", "run", "gossip")
@@ -134,6 +139,8 @@ def run(
             view.save_picture(result, picture_path)
         if report is not None:
             view.save_page(result, chosen, report)
+        if certificates is not None:
+            result.save_certificates(certificates)
     finally:  # also where the disk is full
         view.print_summary(result)
     for name, path in (("picture", picture_path), ("page", report)):
@@ -141,6 +148,27 @@ def run(
             console.print(escape_controls(f"{name}: {path}"))
     if interruption:
         raise interruption
+
+
+def _choose_report(scenario: "Scenario") -> "RunReport":
+    if scenario.has_teams:
+        from tmesh.cli.report.run_teams import TeamReport
+
+        return TeamReport()
+    from tmesh.cli.report.run_report import SectionReport
+
+    return scenario.protocol.report or SectionReport()
+
+
+def _name_genesis_file(scenario: "Scenario", folder: Path) -> Path:
+    """Return the file that --certificates always writes, if the scenario allows that option."""
+    from tmesh.node.gluing import GENESIS_FILE
+
+    if not scenario.has_teams:
+        raise InvalidInput("--certificates needs a scenario with teams, as in `tmesh run teams`")
+    if scenario.stand_in:
+        raise InvalidInput("--certificates: with stand_in, they prove nothing; turn that off")
+    return folder / GENESIS_FILE
 
 
 def _run_stream(
@@ -181,7 +209,7 @@ def _simulate(
     from tmesh.core.devices import open_device
     from tmesh.simulation import swarm
 
-    if scenario.faulty > scenario.declared:
+    if scenario.faulty > scenario.declared and not scenario.has_teams:
         notes.print(
             f"tmesh: {format_count(scenario.faulty, 'Byzantine agent')}, "
             f"but the quorum tolerates {scenario.declared}: conflicting certificates are possible"
@@ -258,7 +286,8 @@ def _check_drawing(
         from tmesh.cli.report.run_report import is_animated
         from tmesh.support.figures import check_suffix  # Matplotlib writes to the home folder
 
-        if not is_animated(scenario.question, picture):
+        is_team_gif = scenario.has_teams and picture.suffix.lower() == ".gif"
+        if not (is_team_gif or is_animated(scenario.question, picture)):
             check_suffix(picture)
 
 

@@ -40,6 +40,7 @@ def verify(
         read_swarm,
     )
     from tmesh.cli.ticks import verify_ticks
+    from tmesh.node.own_frame import warn_of_renumbering
     from tmesh.node.streams.recording import holds_ticks
     from tmesh.support.errors import InvalidCertificate, InvalidInput
     from tmesh.support.text import escape_controls
@@ -63,6 +64,7 @@ def verify(
         ) from None
     if backed and not getattr(result, "backed", False):  # a certificate of rounds lacks the flag
         raise InvalidCertificate(f"{certificate}: it is genuine, but its value is not backed")
+    result = warn_of_renumbering(result, members)
     print_result(result, as_json, named=True)
     if not as_json:
         print(f"{result.signers.bit_count()} of {result.deciders.size} members signed it")

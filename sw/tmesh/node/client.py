@@ -13,14 +13,19 @@ from typing import Any, Literal
 from tmesh.consensus.finality import Certificate
 from tmesh.consensus.sections import Provisional
 from tmesh.consensus.streams import StreamName
+from tmesh.consensus.teams.glued_frames import GluedFrames
+from tmesh.consensus.teams.rounds import RESOURCE, check_links
+from tmesh.fusion import Frames
 from tmesh.fusion.kinds import Evidence
 from tmesh.fusion.plain import describe_evidence
+from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES, check_tolerance
 from tmesh.node.inquiry import Inquiry
 from tmesh.node.replies import parse_certificate, parse_provisional
 from tmesh.node.storage.beliefs import describe_limits, uses_agent_numbers
 from tmesh.node.streams.client import ClientStream
 from tmesh.node.streams.recording import RECORD_BYTES, Recorder
 from tmesh.node.streams.ticks import check_max_age
+from tmesh.node.team_frames import TeamFrames
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput, LinkError
 
@@ -115,6 +120,41 @@ class Client:
         if number != "next":
             slot = _name_slot(resource, number)
         return parse_certificate(caller._call("decide", **slot, **describe_evidence(evidence)))
+
+    def certify_frames(
+        self,
+        evidence: Frames | None,
+        number: int = 0,
+        *,
+        resource: str = RESOURCE,
+        timeout: float | None = None,
+    ) -> TeamFrames:
+        """Report this robot's links to all its teams, as `tmesh.Node.certify_frames` does.
+
+        After `timeout` seconds, or else the client's, it returns the teams that have certified.
+        """
+        check_links(evidence)
+        seconds = self._timeout if timeout is None else checks.positive("timeout", timeout)
+        caller = Client(self.folder, None if seconds is None else seconds + RESTART_SECONDS)
+        fields = _name_slot(resource, number) | describe_evidence(evidence)
+        return TeamFrames.from_dict(caller._call("certify_frames", **fields, timeout=seconds))
+
+    def glue(
+        self,
+        number: int = 0,
+        *,
+        resource: str = RESOURCE,
+        tolerance_degrees: float = DEFAULT_TOLERANCE_DEGREES,
+        resilience: int = 0,
+    ) -> GluedFrames:
+        """Glue all certificates of a round that the node holds by now; see `tmesh.glue`."""
+        reply = self._call(
+            "glue",
+            **_name_slot(resource, number),
+            tolerance_degrees=check_tolerance(tolerance_degrees),
+            resilience=checks.integer("resilience", resilience),
+        )
+        return GluedFrames.from_dict(reply)
 
     def final(self, resource: str, number: int = 0) -> Certificate:
         """Wait for a slot's certificate. The call submits neither evidence nor an abstention."""

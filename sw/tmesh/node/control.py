@@ -15,6 +15,7 @@ from collections.abc import AsyncGenerator
 from pathlib import Path
 from typing import Any, Self
 
+from tmesh.fusion import Frames
 from tmesh.fusion.plain import parse_evidence
 from tmesh.node.client import CONTROL, open_socket_address
 from tmesh.node.members import Swarm
@@ -48,6 +49,11 @@ _ARGUMENTS: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
     "final": (("resource",), ("number",)),
     "provisional": (("resource",), ("number",)),
     "track": (("resource", "hertz"), ("max_age", "evidence", "time", *_EVIDENCE_OPTIONS)),
+    "certify_frames": (
+        ("evidence",),
+        ("number", "resource", "timeout", "tolerance_degrees", "one_sided"),
+    ),
+    "glue": ((), ("number", "resource", "tolerance_degrees", "resilience")),
     "amend": (("swarm",), ()),
     **dict.fromkeys(("status", "watch", "questions"), ((), ())),
 }
@@ -150,8 +156,19 @@ class Control:
                 async with contextlib.aclosing(node.questions()) as inquiries:
                     async for inquiry in inquiries:
                         yield dataclasses.asdict(inquiry)
+            case {"certify_frames": dict(fields)}:
+                links = parse_evidence({**fields, "kind": "frames"})
+                assert isinstance(links, Frames | None)
+                options = _select_keys(fields, "number", "resource", "timeout")
+                yield (await node.certify_frames(links, **options)).to_dict()
+            case {"glue": dict(fields)}:
+                yield (await node.glue(**_select_keys(fields, *_ARGUMENTS["glue"][1]))).to_dict()
             case _:
                 raise InvalidInput("control: `resource` and `swarm` must be text")
+
+
+def _select_keys(fields: dict[str, Any], *keys: str) -> dict[str, Any]:
+    return {key: fields[key] for key in keys if key in fields}
 
 
 def _parse_line(line: bytes) -> Any:

@@ -2,9 +2,9 @@
 
 from collections.abc import Collection, Sequence
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-from tmesh.consensus.genesis import SectionRules
+from tmesh.consensus.genesis import SectionRules, Team
 from tmesh.core.config import ARITHMETICS
 from tmesh.node.charter import ROUNDS_TABLE
 from tmesh.node.members import Member, ProtocolRules, Swarm, seat_members
@@ -12,6 +12,9 @@ from tmesh.node.protocols import load_rounds
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 from tmesh.support.settings import read_toml, within
+
+if TYPE_CHECKING:
+    from tmesh.node.expected_links import ExpectedLinks
 
 _ROUNDS_ONLY = ROUNDS_TABLE.keys() - SectionRules.model_fields.keys()
 
@@ -24,13 +27,14 @@ def draft_swarm(
     rules_file: Path | None,
     protocol: str | None,
     arithmetic: int | None = None,
+    links: "ExpectedLinks | None" = None,
 ) -> Swarm:
     """Build the contents of a swarm file, which lists a swarm's members and rules.
 
     If `present` is None, the swarm is new. Otherwise the result proposes a change to the swarm
     `present`. `newcomers` are the cards of members to add, and `leavers` the addresses of members
     to remove. `rules_file` overrides single rules, and `arithmetic` sets the version of the core's
-    arithmetic.
+    arithmetic. With `links`, the swarm gets teams that cover them.
 
     If `protocol` is None, an existing swarm keeps its protocol. A new swarm runs *sections*, unless
     `rules_file` sets a rule that exists only in *rounds*.
@@ -61,6 +65,10 @@ def draft_swarm(
     if faults is None and present and not runs_rounds and len(members) == len(old):
         faults = present.faults
     seated, numbers = seat_members(old, members)
+    if links is not None:
+        if runs_rounds or "teams" in changes:
+            raise InvalidInput("--links needs the protocol sections, and --rules without teams")
+        changes = _choose_team_rules(present, links.build_teams(seated)) | changes
     with within(rules_file or Path("rules")):
         if runs_rounds:
             kept = dict(present.rounds_table if present else ROUNDS_TABLE)
@@ -70,6 +78,14 @@ def draft_swarm(
     return (
         present.successor(members, faults, rules) if present else Swarm.of(members, faults, rules)
     )
+
+
+def _choose_team_rules(present: Swarm | None, teams: tuple[Team, ...]) -> dict[str, Any]:
+    """Return the rules that come with a cover. A team's liars alone are too few `witnesses`."""
+    if present is not None:
+        return {"teams": teams}
+    witnesses = max(team.deciders.faults for team in teams) + 1
+    return {"teams": teams, "arithmetic": 4, "witnesses": witnesses}
 
 
 def _change_section_rules(

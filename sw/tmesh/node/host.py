@@ -22,6 +22,7 @@ from tmesh.fusion.plain import describe_value, read_weights
 from tmesh.node.accelerator import Accelerator
 from tmesh.node.catch_up import CatchUp
 from tmesh.node.feeds import Feed
+from tmesh.node.health import describe_quorum
 from tmesh.node.home import BELIEFS, SWARM, Home
 from tmesh.node.inquiry import Inquiry
 from tmesh.node.members import Swarm
@@ -88,7 +89,9 @@ class Host(abc.ABC):
         self._catch_up = CatchUp(self.archive, self._adopt, self.swarm.verify)
         self._effects = deque[object]()
         self._outbox: list[tuple[int, bytes]] = []
-        self._periods, self._turn, self._had_quorum = 0, 0, False
+        self._periods, self._turn = 0, 0
+        #: Whether the node last had a quorum, by a team's prefix or "" for the whole swarm.
+        self._had_quorum = dict[str, bool]()
         stack.callback(self.stop, None)
 
     def start(self, messenger: Messenger) -> None:
@@ -122,9 +125,7 @@ class Host(abc.ABC):
         `quorum` is the number of members needed, and `reachable` the number heard, including this
         node. `has_quorum` is true if those are enough.
         """
-        everyone, reachable = self.swarm.genesis.deciders[""], self._count_reachable()
-        needed = max(everyone.quorum, everyone.size - everyone.faults)
-        return {"quorum": needed, "reachable": reachable, "has_quorum": reachable >= needed}
+        return describe_quorum(self.swarm.genesis.deciders[""], self._count_reachable())
 
     # The parts of each protocol
 
@@ -326,12 +327,18 @@ class Host(abc.ABC):
         for peer in asked.values():
             peer.returned = False
             self._send_catch_up(peer.number, self._catch_up.open())
-        health = self.describe_health()
-        if health["has_quorum"] != self._had_quorum:
-            self._had_quorum = health["has_quorum"]
-            report, state = (log.info, "a") if self._had_quorum else (log.warning, "no")
-            counts = health["reachable"], health["quorum"]
-            report("%s quorum: %d members are reachable, and %d are needed", state, *counts)
+        self._log_quorums()
+
+    def _log_quorums(self) -> None:
+        status = self.describe_health()
+        for prefix, health in {"": status, **status.get("teams", {})}.items():
+            if health["has_quorum"] != self._had_quorum.get(prefix, False):
+                self._had_quorum[prefix] = health["has_quorum"]
+                report, state = (log.info, "a") if health["has_quorum"] else (log.warning, "no")
+                where = f" in the team {prefix!r}" if prefix else ""
+                counts = health["reachable"], health["quorum"]
+                text = "%s quorum%s: %d members are reachable, and %d are needed"
+                report(text, state, where, *counts)
 
 
 def _summarise(certificate: Certificate) -> str:

@@ -18,6 +18,7 @@ from tmesh.consensus.wire.encoding import array, loaded
 from tmesh.fusion.kinds import Evidence
 from tmesh.node.directory import Directory
 from tmesh.node.handover.membership import Letter, Membership
+from tmesh.node.health import describe_quorum
 from tmesh.node.home import Home
 from tmesh.node.host import Host, find_case_clash
 from tmesh.node.inquiry import Inquiry
@@ -26,6 +27,7 @@ from tmesh.node.network.envelope import Envelope, Subject
 from tmesh.node.network.parts import LARGEST
 from tmesh.node.network.reach import Reach
 from tmesh.node.network.transport import MAX_COST
+from tmesh.node.own_frame import warn_of_renumbering
 from tmesh.support import older
 from tmesh.support.errors import InvalidInput
 
@@ -59,7 +61,10 @@ class MeshHost(Host):
     def __init__(self, home: Home, stack: contextlib.AsyncExitStack) -> None:
         super().__init__(home, stack)
         self._membership = Membership(home, self.archive)
-        self._reach = Reach(len(self.swarm.members))
+        me = self.directory.agents.get(self.directory.me)
+        #: The teams of this node.
+        self.teams = [team for team in self.swarm.genesis.teams if me in team.agents]
+        self._reach = Reach(len(self.swarm.members), [team.deciders.members for team in self.teams])
         # The stations that got the swarm file in this period, and the last known neighbours.
         self._updated, self._met = set[int](), frozenset[int]()
         self._pulses = Shares(ANSWERED_PULSES, ANSWERED_PULSES)
@@ -93,6 +98,17 @@ class MeshHost(Host):
 
     async def amend(self, proposal: Swarm) -> Certificate:
         refuse_leaver()
+
+    def describe_health(self) -> dict[str, Any]:
+        """Add the entry `teams`, with the same figures for each of the node's teams, if any."""
+        if not self.teams:
+            return super().describe_health()
+        reachable = self._find_reachable()
+        teams = {
+            team.prefix: describe_quorum(team.deciders, len(reachable.intersection(team.agents)))
+            for team in self.teams
+        }
+        return super().describe_health() | {"teams": teams}
 
     def describe_agent(self) -> dict[str, Any]:
         return {
@@ -213,9 +229,12 @@ class MeshHost(Host):
             self._send_letters(station, self._membership.answer_fingerprints(fingerprints))
 
     def _send_pulses(self, stations: Iterable[int]) -> None:
-        pulse = cbor2.dumps([self._list_reachable(), self._membership.take_fingerprints()])
+        reachable, fingerprints = self._list_reachable(), self._membership.take_fingerprints()
+        turn = self._periods + self.directory.me  # a node's neighbours name different members
         for station in stations:
-            self._send(station, Subject.PULSE, pulse)
+            agent = self.directory.agents.get(station, len(self.swarm.members))
+            entries = self._reach.select_entries(reachable, agent, turn)
+            self._send(station, Subject.PULSE, cbor2.dumps([entries, fingerprints]))
             for request in self._membership.transfer.build_requests(station):
                 self._send(station, Subject.SEAL_WANTED, request)
 
@@ -235,7 +254,7 @@ class MeshHost(Host):
             self._send(station, Subject.CATCH_UP, message)
 
     def _settle(self, certificate: Certificate) -> None:
-        self._announce(certificate)
+        self._announce(self._warn_of_renumbering(certificate))
         if certificate.slot == self._membership.reserved_slot:
             self._advance_membership()
 
@@ -251,7 +270,11 @@ class MeshHost(Host):
             return certificate
         warnings = find_case_clash([*certificate.labels, *labels])
         labelled = certificate.with_labels(labels or certificate.labels)
-        return dataclasses.replace(labelled, warnings=warnings)
+        return self._warn_of_renumbering(dataclasses.replace(labelled, warnings=warnings))
+
+    def _warn_of_renumbering(self, certificate: Certificate) -> Certificate:
+        origin = self._membership.heritage.find_origin(certificate)
+        return warn_of_renumbering(certificate, self.swarm, origin)
 
     def _release(self, archived: list[bytes]) -> None:
         for key in archived:
@@ -264,9 +287,12 @@ class MeshHost(Host):
         return self._reach.list_reachable(self._loop.time())
 
     def _count_reachable(self) -> int:
+        return len(self._find_reachable())
+
+    def _find_reachable(self) -> set[int]:
         agents, direct = self.directory.agents, {self.directory.me, *self.messenger.answering}
         relayed = {agent for agent, *_ in self._list_reachable()}
-        return len(relayed | {agents[station] for station in direct & agents.keys()})
+        return relayed | {agents[station] for station in direct & agents.keys()}
 
 
 def refuse_leaver() -> NoReturn:

@@ -55,6 +55,17 @@ class _Figures(Collector):
                 yield family(name, meaning, value=figure(status))
         yield _collect_silences(status["peers"])
         yield _collect_fallbacks(status["fallbacks"])
+        if "teams" in status:
+            yield _collect_quorums(status["teams"])
+
+
+def _collect_quorums(teams: dict[str, dict[str, Any]]) -> Metric:
+    gauge = GaugeMetricFamily(
+        "tmesh_team_has_quorum", "1 if a quorum of a team is in reach, else 0", labels=["team"]
+    )
+    for prefix, health in teams.items():
+        gauge.add_metric([prefix], health["has_quorum"])
+    return gauge
 
 
 def _collect_fallbacks(fallbacks: dict[str, int]) -> Metric:

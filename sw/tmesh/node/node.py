@@ -15,14 +15,19 @@ from tmesh.consensus.finality import Certificate
 from tmesh.consensus.finality.slot import SUCCESSION, Slot
 from tmesh.consensus.sections import Provisional
 from tmesh.consensus.streams import StreamName
+from tmesh.consensus.teams.glued_frames import GluedFrames
+from tmesh.consensus.teams.rounds import RESOURCE, TeamRound, check_has_teams, check_links
+from tmesh.fusion import Frames
 from tmesh.fusion.kinds import Evidence
+from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES
 from tmesh.node.cards import link_key
+from tmesh.node.gluing import glue
 from tmesh.node.handover.heritage import check_not_sealed
 from tmesh.node.home import Home
 from tmesh.node.host import Host, list_labels
 from tmesh.node.inquiry import Inquiry
 from tmesh.node.members import Swarm
-from tmesh.node.mesh_host import MeshHost
+from tmesh.node.mesh_host import MeshHost, refuse_leaver
 from tmesh.node.network.exchange import Exchange
 from tmesh.node.network.transport import Messenger, Wire
 from tmesh.node.network.udp import UdpWire
@@ -32,7 +37,9 @@ from tmesh.node.storage.beliefs import describe_limits
 from tmesh.node.streams.recording import RECORD_BYTES, Recorder
 from tmesh.node.streams.stream import Stream
 from tmesh.node.streams.ticks import check_max_age
-from tmesh.support import older, plugs
+from tmesh.node.team_frames import TeamFrames
+from tmesh.node.teams_host import TeamsHost
+from tmesh.support import checks, older, plugs
 from tmesh.support.errors import InvalidInput, LinkError, NotSupported, TMeshError
 
 log = logging.getLogger("tmesh.node")
@@ -80,8 +87,7 @@ class Node:
         secret, directory, settings = home.secret, home.directory, home.settings
         check_not_sealed(home)
         async with contextlib.AsyncExitStack() as stack:
-            host = home.swarm.protocol.host or (MeshHost if self.agent is None else SectionsHost)
-            self._host = host(home, stack)
+            self._host = self._choose_host()(home, stack)
             await home.swarm.protocol.prepare()
             await self._host.accelerator.start()
             while self._early_beliefs:
@@ -198,6 +204,59 @@ class Node:
         self._decided_count += 1
         self._decided_seconds += time.monotonic() - begin
         return certificate
+
+    async def certify_frames(
+        self,
+        evidence: Frames | None,
+        number: int = 0,
+        *,
+        resource: str = RESOURCE,
+        timeout: float | None = None,
+    ) -> TeamFrames:
+        """Report this robot's links to all its teams, and wait for their certified frames.
+
+        Parameters
+        ----------
+        evidence
+            The links to all neighbours. Each team gets those to its members. None abstains.
+        number, resource
+            The round. All members give the same for one instant, and a new number for the next.
+        timeout
+            The seconds after which the call returns with the teams that have certified. The others
+            are `pending`, and their decisions continue. A team across a split may never certify.
+
+        Raises
+        ------
+        InvalidInput
+            For a bad argument, or if this node is in no team.
+        """
+        check_links(evidence)
+        seconds = None if timeout is None else checks.positive("timeout", timeout)
+        host, team_round = self._join_round(resource, number)
+        return await host.certify_frames(team_round, evidence, seconds)
+
+    async def glue(
+        self,
+        number: int = 0,
+        *,
+        resource: str = RESOURCE,
+        tolerance_degrees: float = DEFAULT_TOLERANCE_DEGREES,
+        resilience: int = 0,
+    ) -> GluedFrames:
+        """Glue all certificates of a round that this node holds by now; see `tmesh.glue`.
+
+        Those of distant teams keep arriving. The result's `omitted` lists the teams that it lacks.
+        The gluing runs on `model`, so that it never delays a vote on the node's board.
+        """
+        host, team_round = self._join_round(resource, number)
+        certificates = host.list_certificates(team_round)
+        return await asyncio.to_thread(
+            glue,
+            certificates,
+            host.swarm,
+            tolerance_degrees=tolerance_degrees,
+            resilience=resilience,
+        )
 
     def stream(
         self,
@@ -323,6 +382,25 @@ class Node:
             "cpu_seconds": time.process_time(),
             "memory_bytes": RSS_UNIT * usage.getrusage(usage.RUSAGE_SELF).ru_maxrss,
         }
+
+    def _choose_host(self) -> type[Host]:
+        swarm = self._home.swarm
+        if swarm.protocol.host is not None:
+            return swarm.protocol.host
+        if self.agent is None:
+            return MeshHost
+        return TeamsHost if swarm.genesis.teams else SectionsHost
+
+    def _join_round(self, resource: str, number: int) -> tuple[TeamsHost, TeamRound]:
+        slot = self._name_slot(resource, number)
+        check_has_teams(self._home.swarm.genesis)
+        if not self._is_running or self._host.stopped.done():
+            raise LinkError("the node is not running")
+        if not isinstance(self._host, TeamsHost):
+            refuse_leaver()
+        team_round = TeamRound(slot.resource, slot.number)
+        self._host.join_round(team_round)
+        return self._host, team_round
 
     def _attach(self, stream: Stream) -> None:
         if not isinstance(self._host, SectionsHost):

@@ -3,13 +3,16 @@
 import contextlib
 import dataclasses
 
-from tmesh.consensus.finality import ValueCertificate
+from tmesh.consensus.finality import Certificate, ValueCertificate
 from tmesh.fusion import Value
 from tmesh.fusion.kinds import Evidence
 from tmesh.fusion.plain import describe_evidence
 from tmesh.node.members import Swarm
 from tmesh.node.storage.archive import Archive
 from tmesh.support.errors import InvalidInput
+
+#: The kinds whose values name agents, each with the subject of a warning.
+_NUMBERED_KINDS = {"map": "the map is", "trail": "the map is", "frames": "the frames are"}
 
 
 class OwnFrame:
@@ -50,22 +53,33 @@ class OwnFrame:
                 return dataclasses.replace(certificate, own_value=own_value)
         return certificate
 
-    def find_renumbering(self, certificate: ValueCertificate) -> tuple[str, ...]:
-        """Return a warning if a map names agents by numbers that other robots now have."""
-        swarm = self._swarm
-        if certificate.verdict.kind not in ("map", "trail") or not swarm.earlier:
-            return ()
-        old, new = swarm.geneses[swarm.find_generation(certificate)].keys, swarm.genesis.keys
-        moved = ", ".join(str(n) for n in range(min(len(old), len(new))) if old[n] != new[n])
-        warning = f"the map is of earlier members; other robots now have the numbers {moved}"
-        return (warning,) if moved else ()
-
     def _is_of_another_robot(self, frames: Value) -> bool:
         certified = self._archive.find_frames(frames.digest) if self._swarm.earlier else None
         if certified is None:
             return False
         keys, me = self._swarm.geneses[self._swarm.find_generation(certified)].keys, self._agent
         return me >= len(keys) or keys[me] != self._swarm.genesis.keys[me]
+
+
+def warn_of_renumbering(
+    certificate: Certificate, swarm: Swarm, origin: int | None = None
+) -> Certificate:
+    """Add a warning if a value names agents by numbers that other robots now have.
+
+    `origin` is the genesis that first locked the value, if that is not the one that certified it.
+    """
+    if not (swarm.earlier and isinstance(certificate, ValueCertificate)):
+        return certificate
+    subject = _NUMBERED_KINDS.get(certificate.verdict.kind)
+    if subject is None:
+        return certificate
+    generation = swarm.find_generation(certificate) if origin is None else origin
+    old, new = swarm.geneses[generation].keys, swarm.genesis.keys
+    moved = ", ".join(str(n) for n in range(min(len(old), len(new))) if old[n] != new[n])
+    warning = f"{subject} of earlier members; other robots now have the numbers {moved}"
+    if not moved or warning in certificate.warnings:
+        return certificate
+    return dataclasses.replace(certificate, warnings=(*certificate.warnings, warning))
 
 
 def find_mismatch(verdict: Value, evidence: Evidence | None) -> tuple[str, ...]:

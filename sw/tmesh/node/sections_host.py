@@ -323,9 +323,13 @@ class SectionsHost(MeshHost):
             self._kernels.start()
         self.act(self.agent.start())
 
-    def _meet_neighbours(self) -> None:
+    def _find_neighbours(self) -> int:
+        """Return the bitmask of the agents that answer."""
         agents = self.directory.agents
-        neighbours = bitmap(agents[s] for s in self.messenger.answering & agents.keys())
+        return bitmap(agents[station] for station in self.messenger.answering & agents.keys())
+
+    def _meet_neighbours(self) -> None:
+        neighbours = self._find_neighbours()
         self.streams.agent.connect(neighbours)
         self.act(self.agent.connect(neighbours))
         super()._meet_neighbours()
@@ -432,8 +436,6 @@ class SectionsHost(MeshHost):
         if provisional := self._provisionals.get(slot):
             stood = provisional.answer == certificate.verdict.answer
             certificate = dataclasses.replace(certificate, stood=stood)
-        if warnings := self._own_frame.find_renumbering(certificate):
-            certificate = dataclasses.replace(certificate, warnings=certificate.warnings + warnings)
         return self._add_own_fields(certificate)
 
     def _add_own_fields(self, certificate: ValueCertificate) -> ValueCertificate:

@@ -145,3 +145,30 @@ def test_a_proposal_does_not_overwrite_the_swarm_file_of_a_node():
     Path("secret.key").touch()
     with pytest.raises(InvalidInput, match="cannot run a proposal"):
         run_genesis(REPLACE, output="swarm.json")
+
+
+@pytest.mark.parametrize("name", ["robot{}:7400", "{}"])
+def test_a_table_of_links_by_addresses_or_cards_gives_overlapping_teams(name):
+    rows = [f"{name.format(agent)},{name.format(agent + 1)}" for agent in (1, 2, 3)]
+    Path("links.csv").write_text("\n".join(["source,target", *rows]))
+    swarm = run_genesis(f"{FOUR} --links links.csv --cell-size 2")
+    hosts, rules = list_hosts(swarm), swarm["sections"]
+    teams = {"".join(sorted(hosts[a][-1] for a in team["agents"])) for team in rules["teams"]}
+    assert (teams, rules["arithmetic"]) == ({"123", "234"}, 4)
+    notes = CliRunner().invoke(app, f"genesis {FOUR} --links links.csv --cell-size 2").output
+    assert "thin overlap" in notes
+    assert "falls apart" in notes
+
+
+@pytest.mark.parametrize(
+    ("rows", "rules", "words"),
+    [
+        ("1,2\n2,3\n3,9", "", "no single member is called '9'"),
+        ("1,2\n2,3", "", "no link of 'robot4:7400'"),
+        ("1,2\n2,3\n3,4", CRANE, "--rules without teams"),
+    ],
+)
+def test_links_that_do_not_fit_the_members_are_refused(rows, rules, words):
+    Path("links.csv").write_text(f"source,target\n{rows}\n")
+    with pytest.raises(InvalidInput, match=words):
+        run_genesis(f"{FOUR} --links links.csv", rules)

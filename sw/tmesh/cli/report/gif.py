@@ -18,10 +18,12 @@ def capture_frame(figure: Figure) -> Image.Image:
     return Image.frombytes("RGBA", size, pixels.getvalue()).convert("RGB")
 
 
-def write_gif(frames: list[Image.Image], durations: list[int], path: Path) -> None:
+def write_gif(
+    frames: list[Image.Image], durations: list[int], path: Path, colours: int = _COLOURS
+) -> None:
     """Write frames, with their milliseconds. The last also comes first, for viewers of stills."""
     # One palette lets each frame store only the pixels that change.
-    palette = frames[-1].quantize(_COLOURS, Image.Quantize.FASTOCTREE)
+    palette = frames[-1].quantize(colours, Image.Quantize.FASTOCTREE)
     *others, last = (frame.quantize(palette=palette, dither=Image.Dither.NONE) for frame in frames)
     with replacing(path) as new:
         timing = [durations[-1] // 2, *durations[:-1], durations[-1] // 2]

@@ -43,18 +43,47 @@ _SYMBOL_CAPTIONS = {
 
 def save_page(result: SectionResult, scenario: Scenario, path: Path) -> None:
     """Write the HTML report of a run of *sections* to `path`."""
-    template = Template((files("tmesh.cli.report") / "run_page.html").read_text("utf-8"))
-    page = template.substitute(
+    _fill_template(
+        scenario,
+        result.seed,
+        path,
         title=escape(section_summary.state_outcome(result)),
         caveats="".join(f"<p>{escape(text)}</p>" for text in section_summary.list_caveats(result)),
         answers="\n".join(_render_answer(result, answer) for answer in result.answers),
         progress=_embed_figure(_draw_figure(partial(section_picture.draw_progress, result))),
         costs=_render_table(section_summary.list_swarm_rows(result)),
         suspects=_render_suspects(result),
-        version=version("tmesh"),
-        seed=result.seed,
-        settings=escape(as_toml(scenario)),
     )
+
+
+def save_plain_page(
+    sentences: Sequence[str],
+    panels: Iterable[Panel],
+    rows: Iterable[Sequence[str]],
+    scenario: Scenario,
+    seed: int,
+    path: Path,
+) -> None:
+    """Write a report with one row of pictures and one table. The first sentence is its title."""
+    title, *others = (escape(escape_controls(sentence)) for sentence in sentences)
+    pictures = "".join(_embed_figure(_draw_figure(panel)) for panel in panels)
+    _fill_template(
+        scenario,
+        seed,
+        path,
+        title=title,
+        caveats="".join(f"<p>{sentence}</p>" for sentence in others),
+        answers=f'<div class="row">{pictures}</div>',
+        progress="",
+        costs=_render_table(rows),
+        suspects="",
+    )
+
+
+def _fill_template(scenario: Scenario, seed: int, path: Path, **parts: str) -> None:
+    template = Template((files("tmesh.cli.report") / "run_page.html").read_text("utf-8"))
+    settings = escape(as_toml(scenario))
+    page = template.substitute(parts, version=version("tmesh"), seed=seed, settings=settings)
     write_text(path, page)
 
 

@@ -16,7 +16,7 @@ from collections import defaultdict
 from pathlib import Path
 from typing import NamedTuple
 
-from tmesh.consensus.finality import Certificate
+from tmesh.consensus.finality import Certificate, ValueCertificate
 from tmesh.consensus.finality.slot import Slot
 from tmesh.fusion import Value
 from tmesh.node.handover.seal import MAX_SEAL_BYTES, Estate, Seal
@@ -68,6 +68,8 @@ class Heritage:
         self.authors = defaultdict[Estate, int](int)
         # By slot, and then by decision: *rounds* locks each list of outcomes apart.
         self._locks: dict[Slot, dict[bytes, Inherited]] = {}
+        #: The first genesis that locked each value, by its slot and digest.
+        self._origins: dict[tuple[Slot, bytes], int] = {}
         self._generations = range(self._swarm.root_generation, self._swarm.generation)
         self._signers = {
             g: self._swarm.geneses[g].find_signer(home.secret)
@@ -174,6 +176,20 @@ class Heritage:
         locks, key = self._locks.setdefault(lock.slot, {}), _make_key(lock)
         if key not in locks or locks[key].rank < rank:
             locks[key] = Inherited(rank, lock.drop_unsigned())
+        if isinstance(lock, ValueCertificate):
+            subject = lock.slot, lock.verdict.digest
+            self._origins[subject] = min(rank[0], self._origins.get(subject, rank[0]))
+
+    def find_origin(self, certificate: Certificate) -> int | None:
+        """Return the genesis from whose lock the later signers of `certificate` took its value.
+
+        The result is None if they did not, or if this node never decided the slot.
+        """
+        if not isinstance(certificate, ValueCertificate):
+            return None
+        origin = self._origins.get((certificate.slot, certificate.verdict.digest))
+        is_older = origin is not None and origin < self._swarm.find_generation(certificate)
+        return origin if is_older else None
 
     def list_locks(self) -> list[Inherited]:
         """Return the locks from earlier geneses whose decisions have no certificate yet."""

@@ -7,7 +7,7 @@ import dataclasses
 import math
 import secrets
 from collections import deque
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple
 
 from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PrivateKey, X25519PublicKey
@@ -37,6 +37,10 @@ RETRY, SLOW_RETRY, EAGER_HELLOS = 0.5, 1.5, 60
 
 #: Seconds between two checks whether a lost peer is due for a hello.
 SEARCH = 0.25
+
+#: The repeated hellos to lost peers: a second, and in a burst. Up to 32 such peers never wait for
+#: them. Peers that have answered before have a share apart from those that never have.
+SEARCH_RATE, SEARCH_BURST = 24, 1280
 
 #: Rate limit of a link in each direction: bytes per second, and in a burst. The excess is dropped.
 RATE, BURST = 4e6, 4e6
@@ -156,6 +160,7 @@ class Exchange:
     ) -> None:
         self.me, run = me, secrets.token_bytes(RUN_BYTES)
         self._next_search = -math.inf
+        self._searches = Shares(SEARCH_RATE, SEARCH_BURST)
         self._incoming, self._outgoing = Shares(RATE, BURST), Shares(RATE, BURST)
         self.peers = {
             peer: Peer(peer, Session(me, peer, _derive_shared_secret(secret, key), swarm, run))
@@ -211,7 +216,8 @@ class Exchange:
         datagrams = list[Datagram]()
         peers = [self.peers[number] for number in sorted(self.answering)]
         if now >= self._next_search:  # in a wide mesh, most peers are out of range
-            peers, self._next_search = list(self.peers.values()), now + SEARCH
+            peers += self._choose_lost_peers(now)
+            self._next_search = now + SEARCH
         for peer in peers:
             if not peer.is_answering(now):
                 self.answering.discard(peer.number)
@@ -231,6 +237,14 @@ class Exchange:
         """
         peers = (self.peers[number] for number in self.answering)
         return any(peer.receiver.is_waiting or peer.unanswered for peer in peers)
+
+    def _choose_lost_peers(self, now: float) -> Iterator[Peer]:
+        """Yield the lost peers to greet now. Those that have waited longest come first."""
+        lost = (peer for peer in self.peers.values() if peer.number not in self.answering)
+        due = [peer for peer in lost if peer.address is not None and peer.needs_hello(now)]
+        for peer in sorted(due, key=lambda peer: peer.greeted or 0):
+            if peer.greeted is None or self._searches.take(peer.heard is None, 1, now):
+                yield peer
 
     def _may_send(self, peer: Peer, size: int, now: float) -> bool:
         """Charge `size` bytes to a peer if its share has `HEADROOM`, and tell whether it has."""

@@ -1,5 +1,9 @@
 """Tracking which members a node hears, directly or through relays, for its status report."""
 
+import functools
+import operator
+from collections.abc import Iterable, Sequence
+
 from tmesh.consensus.wire.encoding import array, number
 
 #: Seconds that a member counts as reachable after it was heard, and extra seconds for each relay.
@@ -9,16 +13,28 @@ PATIENCE, PATIENCE_PER_RELAY = 3.0, 2.0
 #: Relayed news must be this many seconds fresher to count. Otherwise it would circle and never age.
 MIN_GAIN = 0.5
 
+#: In a large swarm, a pulse names about this many members by turns, besides those of common teams.
+PULSE_MEMBERS = 32
+
+Entry = tuple[int, int, int]
+
 
 class Reach:
     """Tracks when this node last heard from each member, and through how many relaying nodes.
 
     `agents` is the number of members. News of distant members comes from neighbours and is not
     signed, so a Byzantine neighbour can make an absent member look reachable.
+
+    `teams` has the bitmasks of this node's teams. News of their members travels with each pulse.
+    News of the others takes turns, so that a pulse does not grow with the swarm.
     """
 
-    def __init__(self, agents: int) -> None:
+    def __init__(self, agents: int, teams: Sequence[int] = ()) -> None:
         self._agents = agents
+        self._teams = teams
+        self._teammates = functools.reduce(operator.or_, teams, 0)
+        #: The pulses after which each member has had its turn.
+        self._cycle = max(1, agents // PULSE_MEMBERS)
         self._heard: dict[int, tuple[float, int]] = {}
 
     def note_heard(self, agent: int, time: float) -> None:
@@ -26,7 +42,7 @@ class Reach:
         if time >= self._heard.get(agent, (time, 0))[0] - MIN_GAIN:
             self._heard[agent] = time, 0
 
-    def list_reachable(self, now: float) -> list[tuple[int, int, int]]:
+    def list_reachable(self, now: float) -> list[Entry]:
         """List the members that this node heard from recently, directly or through other nodes.
 
         Each entry is (agent, tenths of a second since it was heard, number of relaying nodes).
@@ -34,8 +50,21 @@ class Reach:
         return [
             (agent, max(0, round(10 * (now - time))), relays)
             for agent, (time, relays) in self._heard.items()
-            if now - time < PATIENCE + PATIENCE_PER_RELAY * relays
+            if now - time < PATIENCE + PATIENCE_PER_RELAY * relays * self._count_pulses(agent)
         ]
+
+    def select_entries(self, entries: Iterable[Entry], neighbour: int, pulse: int) -> list[Entry]:
+        """Choose the `entries` of `list_reachable` for a neighbour, in a numbered `pulse`."""
+        common = functools.reduce(operator.or_, (t for t in self._teams if t >> neighbour & 1), 0)
+        return [
+            entry
+            for entry in entries
+            if common >> entry[0] & 1 or (entry[0] - pulse) % self._cycle == 0
+        ]
+
+    def _count_pulses(self, agent: int) -> int:
+        """Return the most pulses that news of a member waits at each relay."""
+        return 1 if self._teammates >> agent & 1 else self._cycle
 
     def merge(self, entries: object, now: float, neighbours: int) -> None:
         """Merge a neighbour's report of the members that it can reach into this node's table.

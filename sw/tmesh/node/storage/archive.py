@@ -42,6 +42,7 @@ class Archive(Mapping[bytes, Certificate]):
         # A slot of *rounds* can have a certificate for each list of outcomes.
         self._rounds_keys: dict[bytes, tuple[bytes, ...]] = {}
         self._frames_keys: dict[bytes, bytes] = {}
+        self._new_forks: dict[bytes, bytes] = {}
         self._reconciler: Reconciler | None = None
         with self._translate_errors(), contextlib.ExitStack() as stack:
             self._file = sqlite3.connect(path, OPENING_PATIENCE, isolation_level=None)
@@ -53,6 +54,9 @@ class Archive(Mapping[bytes, Certificate]):
             self._file.execute("PRAGMA synchronous = FULL")
             self._file.execute(
                 "CREATE TABLE IF NOT EXISTS certificates (decision BLOB UNIQUE, bytes BLOB)"
+            )
+            self._file.execute(
+                "CREATE TABLE IF NOT EXISTS forks (decision BLOB UNIQUE, bytes BLOB)"
             )
             for row in self._file.execute("SELECT * FROM certificates ORDER BY rowid"):
                 self._index_row(*row)
@@ -83,13 +87,36 @@ class Archive(Mapping[bytes, Certificate]):
         self._index(key, certificate)
         return True
 
+    def add_fork(self, certificate: ValueCertificate) -> bool:
+        """Queue a verified certificate if its slot has one of another value, and tell whether so.
+
+        The two prove that their team is captured.
+        """
+        first = self.read_intact(certificate.slot.id)
+        is_fork = isinstance(first, ValueCertificate) and first.verdict != certificate.verdict
+        if is_fork:
+            self._new_forks[certificate.slot.id] = certificate.encoded
+        return is_fork
+
+    def find_forks(self, slot: Slot) -> list[Certificate]:
+        """Return the certificate that `add_fork` has kept for a slot, if there is an intact one."""
+        with self._translate_errors():
+            query = "SELECT bytes FROM forks WHERE decision = ?"
+            (stored,) = self._file.execute(query, (slot.id,)).fetchone() or (b"",)
+        try:
+            certificate = Certificate.decode(self._new_forks.get(slot.id, stored))
+            self._verify(certificate)
+        except InvalidCertificate:
+            return []
+        return [certificate]
+
     def write(self) -> list[bytes]:
         """Write the newly added certificates to disk, and return their keys.
 
         If another program has locked the file, return no keys; a later call tries again.
         """
         rows = [(key, certificate.encoded) for key, certificate in self._new.items()]
-        if not rows:
+        if not rows and not self._new_forks:
             return []
         with self._translate_errors():
             try:
@@ -101,7 +128,10 @@ class Archive(Mapping[bytes, Certificate]):
                 return []
             with self._file:
                 self._file.executemany("INSERT OR REPLACE INTO certificates VALUES (?, ?)", rows)
+                forks = self._new_forks.items()
+                self._file.executemany("INSERT OR REPLACE INTO forks VALUES (?, ?)", forks)
         self._new.clear()
+        self._new_forks.clear()
         self._reconciler = None
         return [key for key, _ in rows]
 

@@ -1,0 +1,59 @@
+"""Prints glued frames: their parts and digest, and what was left out."""
+
+import json
+import sys
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+
+from tmesh.cli.report.plurals import format_count, join_words
+from tmesh.consensus.teams.glued_frames import GluedFrames
+from tmesh.support.text import escape_controls
+
+_OMISSIONS = {
+    "missing": "no certificate of {}",
+    "unbacked": "no backed frames of {}",
+    "captured": "{} certified two different values, which proves a capture; both are dropped",
+}
+
+_REASONS = {"uncertified": "no glued team has a frame", "disputed": "the teams disagree"}
+
+
+def print_glued(glued: GluedFrames, as_json: bool, files: Sequence[Path] = ()) -> None:
+    """Print a result, with notes on standard error. `files` has the source of each certificate."""
+    by_file = defaultdict[object, list[str]](list)
+    for place, reason in glued.rejected.items():
+        by_file[files[place] if files else "a certificate"].append(reason)
+    notes = [
+        f"{file}: left out: {first}" + (f", and {len(others):,} more" if others else "")
+        for file, (first, *others) in by_file.items()
+    ]
+    for note in [*notes, *list_omissions(glued)]:
+        print(escape_controls(f"note: {note}"), file=sys.stderr)
+    if as_json:
+        print(json.dumps(glued.to_dict()))
+        return
+    teams = format_count(len(glued.sections) + len(glued.omitted), "team")
+    print(f"glued {len(glued.sections):,} of {teams} into {describe_parts(glued)}")
+    print(f"digest {glued.digest.hex()}")
+
+
+def describe_parts(glued: GluedFrames) -> str:
+    """State the sizes of the parts, as in ``2 parts of 60 and 38 agents``."""
+    sizes = [f"{size:,}" for size in glued.list_part_sizes()]
+    if not sizes:
+        return "no frames"
+    return f"{format_count(len(sizes), 'part')} of {join_words(sizes)} agents"
+
+
+def list_omissions(glued: GluedFrames) -> Iterator[str]:
+    """Yield a note for each reason why teams or agents are left out, or frames are not backed."""
+    for reason, text in _OMISSIONS.items():
+        if prefixes := [prefix for prefix, own in glued.omitted.items() if own == reason]:
+            yield text.format(join_words(prefixes))
+    counts = Counter(glued.reasons.tolist())
+    for reason, text in _REASONS.items():
+        if counts[reason]:
+            yield f"for {format_count(counts[reason], 'agent')}, {text}"
+    if glued.granted.any() and not glued.backed:
+        yield "the frames are not backed: the teams' overlaps contradict each other"
