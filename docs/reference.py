@@ -25,6 +25,7 @@ from tmesh.simulation.swarm.question import Question
 from tmesh.simulation.swarm.scenario import Scenario
 from tmesh.simulation.swarm.sections import QUESTION_METRICS
 from tmesh.simulation.swarm.subsets import Subset
+from tmesh.simulation.teams.settings import TeamSettings
 from tmesh.support.settings import Settings
 from tmesh_hw.ip import package
 
@@ -33,6 +34,7 @@ TABLES = {
     "Keys": Scenario,
     "Table [question]": Question,
     "Table [rules]": SectionRules,
+    "Table [teams]": TeamSettings,
     "Table [topology]": Topology,
     "Table [channel]": GilbertElliott,
     "Tables [[partitions]]": Partition,

@@ -1,0 +1,57 @@
+"""`tmesh measure teams`: frames that teams certify, beside those of a flat swarm."""
+
+from pathlib import Path
+from typing import Annotated
+
+import typer
+
+from tmesh.cli.options import JsonPath, check_outputs, write_json
+
+#: The default numbers of agents and of runs, for each table.
+_DEFAULTS = {
+    "radio": ([64, 256, 1000, 4000], 3),
+    "split": ([256], 3),
+    "lies": ([1000], 20),
+}
+
+
+def teams(
+    table: Annotated[str, typer.Argument(help=f"{', '.join(_DEFAULTS)}.")],
+    agents: Annotated[
+        list[int] | None, typer.Option(min=16, help="Number of agents; may be repeated.")
+    ] = None,
+    runs: Annotated[int | None, typer.Option(min=1, help="Runs for each row.")] = None,
+    seed: Annotated[int, typer.Option(min=0, help="Seed of the first run.")] = 8000,
+    picture: Annotated[
+        Path | None, typer.Option(help="For radio: draw seconds and bytes to this file.")
+    ] = None,
+    json_path: JsonPath = None,
+) -> None:
+    """Measure overlapping teams, in a mesh with twelve neighbours for each agent.
+
+    The table radio has the cost on one 802.11 channel, and takes about an hour. The table split
+    cuts that mesh in halves. The table lies attacks the gluing, without a network.
+    """
+    from tmesh.core.devices import open_device
+    from tmesh.support import checks
+    from tmesh.support.errors import InvalidInput
+    from tmesh_lab.commands.fusion import print_tables
+    from tmesh_lab.experiments import team_lies, team_radio
+
+    sizes, count = _DEFAULTS[checks.choice("table", table, list(_DEFAULTS))]
+    if picture is not None and table != "radio":
+        raise InvalidInput("--picture needs the table radio")
+    check_outputs(json_path, picture)
+    measure_rows = {
+        "radio": team_radio.measure_costs,
+        "split": team_radio.measure_split,
+        "lies": team_lies.measure_lies,
+    }[table]
+    seeds = range(seed, seed + (runs or count))
+    with open_device("model", team_radio.CONFIG) as device:
+        rows = print_tables(
+            row for size in agents or sizes for row in measure_rows(size, seeds, device)
+        )
+    write_json(json_path, rows)
+    if picture is not None:
+        team_radio.draw_costs(rows, picture)
