@@ -331,3 +331,11 @@ def test_the_simulated_core_finds_the_frames_and_the_false_links(run_example):
     assert example.errors.max() < 4
     assert np.mean(example.found.kept == example.is_false) < 0.01
     assert Path("frames.svg").stat().st_size
+
+
+def test_the_teams_glue_despite_a_damaged_certificate():
+    example = run_example("21_glue_teams.py")
+    offsets = example.result.truth.inv() * example.glued.frames
+    assert np.degrees((offsets * offsets.mean().inv()).magnitude()).max() < 3
+    assert list(example.damaged.rejected) == [0]
+    assert list(example.damaged.omitted.values()) == ["missing"]
