@@ -8,23 +8,26 @@ Each selector chooses commands: `area` all tables of `tmesh measure area`, `"tme
 exactly that command, and any other text the commands that contain it. Commands on public data read
 the folder that the environment variable TMESH_DATA names. Several processes may measure at once.
 
-A measurement also stores which of the project's Python files its processes loaded. `--stale` lists
-the tables of which such a file has changed since. It compares top-level statements, wherever they
-stand now, so moves, imports, comments and docstrings do not count. Sources in other languages count
-if their package was loaded. Changes of libraries, tools and data sets go unnoticed.
+A measurement also stores which of the project's Python files its processes loaded, and which of
+their functions they executed. `--stale` lists the tables of which such a function, or a statement
+outside any function, has changed since. It compares them wherever they stand now, so moves,
+imports, comments and docstrings do not count. Sources in other languages count if their package was
+loaded. Changes of libraries, tools and data sets go unnoticed.
 """
 
 import argparse
 import ast
 import functools
+import itertools
 import json
 import os
 import re
 import shlex
+import shutil
 import subprocess
 import sys
 import tempfile
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from typing import NotRequired, TypedDict
@@ -47,18 +50,6 @@ TABLE = re.compile(
 CODE = "hw sim sw tests examples"
 OTHER_SOURCES = ".c", ".cpp", ".h", ".in", ".tcl", ".toml", ".v"
 
-#: A `sitecustomize` module, with which each process of a command logs the files that it imports.
-TRACER = """
-from importlib.machinery import SourceFileLoader
-
-def get_code(loader, name, load=SourceFileLoader.get_code):
-    with open(__file__ + ".log", "a", encoding="utf-8") as log:
-        log.write(f"{loader.path}\\n")
-    return load(loader, name)
-
-SourceFileLoader.get_code = get_code
-"""
-
 
 class Measurement(TypedDict):
     """What the store keeps of one command."""
@@ -67,6 +58,8 @@ class Measurement(TypedDict):
     rows: list[str]
     #: The names of the loaded modules, by folder. Without it, all of hw, sim and sw counts.
     loaded: NotRequired[dict[str, str]]
+    #: The names of the executed functions, by file. Without it, or with `*`, all of them count.
+    executed: NotRequired[dict[str, str]]
 
 
 def run_command(command: str, folder: Path, **variables: str) -> str:
@@ -80,19 +73,29 @@ def run_command(command: str, folder: Path, **variables: str) -> str:
     return process.stdout.decode()
 
 
-def trace_command(command: str, root: Path) -> tuple[str, dict[str, str]]:
-    """Run a command. Return its output, and the project's modules that it loaded, by folder."""
+def measure_command(command: str, root: Path) -> Measurement:
+    """Run a command, and note the project's code that it loads and executes."""
+    commit = describe_commit(root)
     with tempfile.TemporaryDirectory() as place:
-        Path(place, "sitecustomize.py").write_text(TRACER, encoding="utf-8")
-        (log := Path(place, "sitecustomize.py.log")).touch()
+        shutil.copy(DOCS / "tracer.py", Path(place, "sitecustomize.py"))
+        (log := Path(place, "log")).touch()
         search_path = os.pathsep.join(filter(None, [place, os.environ.get("PYTHONPATH")]))
-        output = run_command(command, root, PYTHONPATH=search_path)
-        paths = log.read_text(encoding="utf-8").splitlines()
-    loaded = dict[str, list[str]]()
-    for path in sorted({Path(os.path.relpath(root / path, root)) for path in paths}):
-        if path.parts[0] in CODE.split():
-            loaded.setdefault(path.parent.as_posix(), []).append(path.stem)
-    return output, {folder: " ".join(names) for folder, names in loaded.items()}
+        variables = {"PYTHONPATH": search_path, "TRACED_ROOT": str(root), "TRACED_FOLDERS": CODE}
+        output = run_command(command, root, **variables)
+        calls = [line.split("\t") for line in log.read_text(encoding="utf-8").splitlines()]
+    paths = [Path(path) for path, _ in calls]
+    return {
+        "commit": commit,
+        "rows": [line for line in output.splitlines() if line.startswith("| ")],
+        "loaded": join_names((path.parent.as_posix(), path.stem) for path in paths),
+        "executed": join_names((path, function) for path, function in calls if function),
+    }
+
+
+def join_names(pairs: Iterable[tuple[str, str]]) -> dict[str, str]:
+    """Join the distinct names of each key with spaces, given pairs of a key and a name."""
+    groups = itertools.groupby(sorted(set(pairs)), key=lambda pair: pair[0])
+    return {key: " ".join(name for _, name in group) for key, group in groups}
 
 
 def describe_commit(root: Path) -> str:
@@ -202,10 +205,7 @@ def record_measurements(docs: Path, measurements: dict[str, Measurement]) -> Non
 def measure_tables(docs: Path, selectors: Sequence[str]) -> None:
     """Run the selected commands, and record the rows of each as soon as it ends."""
     for command in select_commands(list_commands(docs), selectors):
-        commit = describe_commit(docs.parent)
-        output, loaded = trace_command(command, docs.parent.resolve())
-        rows = [line for line in output.splitlines() if line.startswith("| ")]
-        record_measurements(docs, {command: {"commit": commit, "rows": rows, "loaded": loaded}})
+        record_measurements(docs, {command: measure_command(command, docs.parent.resolve())})
 
 
 def copy_tables(docs: Path, selectors: Sequence[str], store: Path) -> None:
@@ -229,17 +229,28 @@ class ProseRemover(ast.NodeTransformer):
 
 
 @functools.cache
-def list_statements(source: str, suffix: str) -> frozenset[str]:
-    """Return the top-level statements of Python code without their prose, or another text whole."""
+def list_statements(source: str, suffix: str) -> frozenset[tuple[str, str]]:
+    """Return the statements of Python code without their prose, or another text whole.
+
+    Each comes with the name of the function that it defines, or with "".
+    """
     if suffix != ".py":
-        return frozenset([source])
+        return frozenset([("", source)])
     ProseRemover().visit(module := ast.parse(source))
-    return frozenset(map(ast.dump, module.body))
+    statements = set[tuple[str, str]]()
+    functions = ast.FunctionDef | ast.AsyncFunctionDef
+    for node in module.body:
+        for member in node.body if isinstance(node, ast.ClassDef) else ():
+            if isinstance(member, functions):
+                statements.add((member.name, ast.dump(member)))
+                member.body = []  # its signature stays, since a new method may override another
+        statements.add((node.name if isinstance(node, functions) else "", ast.dump(node)))
+    return frozenset(statements)
 
 
 @functools.cache
-def list_changed_files(commit: str, root: Path) -> list[Path]:
-    """List the sources of `commit` with a statement that has neither stayed nor moved."""
+def list_changes(commit: str, root: Path) -> list[tuple[Path, str]]:
+    """List the file and the function of each statement of `commit` that has not stayed or moved."""
 
     def list_sources(command: str) -> list[Path]:
         paths = map(Path, run_command(f"git {command} -z -- {CODE}", root).split("\0"))
@@ -255,16 +266,22 @@ def list_changed_files(commit: str, root: Path) -> list[Path]:
         for path in list_sources(f"{diff}=MA") + list_sources("ls-files -o --exclude-standard")
     }
     arrived = {statement for path in new for statement in new[path].difference(old.get(path, ()))}
-    return [path for path in old if old[path].difference(new.get(path, ()), arrived)]
+    return [
+        (path, function)
+        for path in old
+        for function, _ in old[path].difference(new.get(path, ()), arrived)
+    ]
 
 
-def depends_on(measurement: Measurement, path: Path) -> bool:
-    """Tell whether a source of the measured commit may have shaped the measurement."""
+def depends_on(measurement: Measurement, path: Path, function: str) -> bool:
+    """Tell whether a statement of the measured commit may have shaped the measurement."""
     if (loaded := measurement.get("loaded")) is None:
         return path.parts[0] in ("hw", "sim", "sw")
     # No import shows other languages, and a cached simulator imports only a part of its gateware.
     if path.suffix != ".py" or path.parts[0] == "hw":
         return any(Path(folder).is_relative_to(Path(*path.parent.parts[:2])) for folder in loaded)
+    if function and (executed := measurement.get("executed")) is not None:
+        return not {function, "*"}.isdisjoint(executed.get(path.as_posix(), "").split())
     return path.stem in loaded.get(path.parent.as_posix(), "").split()
 
 
@@ -278,8 +295,8 @@ def list_stale_tables(docs: Path, selectors: Sequence[str]) -> Iterator[tuple[st
         elif not run_command(f"git rev-parse --disambiguate={commit}", root):
             yield command, f"this clone lacks the measured commit {commit}"
         else:
-            changed = list_changed_files(commit, root)
-            if files := [str(path) for path in changed if depends_on(stored[command], path)]:
+            changes = (c for c in list_changes(commit, root) if depends_on(stored[command], *c))
+            if files := sorted({str(path) for path, _ in changes}):
                 rest = f" and {len(files) - 3} more" if files[3:] else ""
                 yield command, f"changed since {commit}: {', '.join(files[:3])}{rest}"
 

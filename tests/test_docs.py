@@ -287,11 +287,20 @@ def test_a_measurement_stores_its_rows_and_commit_and_spares_other_tables(
     measure_tables(tmp_path, ["new"])
     assert page.read_text(encoding="utf-8") == table("old", 1) + table("new", 7)
     rows = ["| shown | 7 |", "| hidden | 8 |"]
-    new = {"tmesh new": {"commit": "0123456789+", "rows": rows, "loaded": {}}}
+    new = {"tmesh new": {"commit": "0123456789+", "rows": rows, "loaded": {}, "executed": {}}}
     assert json.loads(store.read_text(encoding="utf-8")) == old | new
     outputs["tmesh new"] = "| renamed | 7 |\n"
     with pytest.raises(InvalidInput, match=r"`tmesh new` has no row like \| shown"):
         measure_tables(tmp_path, ["new"])
+
+
+COMMANDS = """
+def start(): return 'idle'
+class Table:
+    def measure(self): return 'called'
+    def draw(self): return 'idle'
+Table().measure()
+"""
 
 
 @pytest.mark.parametrize(
@@ -301,6 +310,9 @@ def test_a_measurement_stores_its_rows_and_commit_and_spares_other_tables(
         ({"sw/used.py": '"""Prose."""\nimport os\nSIZE = 1  # metres'}, None),
         ({"sw/used.py": "from sw.moved import SIZE", "sw/moved.py": "SIZE = 1"}, None),
         ({"sw/used.py": "SIZE = 2", "sw/unused.py": "SIZE = 1  # metres"}, "sw/used.py"),
+        ({"sw/commands.py": COMMANDS.replace("'idle'", "0")}, None),
+        ({"sw/commands.py": COMMANDS.replace("'called'", "0")}, "sw/commands.py"),
+        ({"sw/kernel.py": "def kernel(): return 0"}, "sw/kernel.py"),
         ({"sw/peer.c": "long size;"}, "sw/peer.c"),
         ({"sim/harness.c": "long size;"}, None),
         ({"docs/tables.json": '{"python -m sw.it": {"commit": "0123456789+"}}'}, "changes"),
@@ -311,13 +323,16 @@ def test_a_measurement_stores_its_rows_and_commit_and_spares_other_tables(
         "prose",
         "moved",
         "changed",
+        "idle functions",
+        "executed method",
+        "cached kernel",
         "other language",
         "other package",
         "uncommitted",
         "lost commit",
     ],
 )
-def test_a_table_is_stale_if_code_that_it_loaded_has_changed(
+def test_a_table_is_stale_if_code_that_it_executed_has_changed(
     edits: dict[str, str], reason: str | None, tmp_path: Path
 ) -> None:
     def write_files(files: dict[str, str]) -> None:
@@ -330,7 +345,9 @@ def test_a_table_is_stale_if_code_that_it_loaded_has_changed(
             ".gitignore": "__pycache__",
             "docs/index.md": "    python -m sw.it\n\n| row | m |\n|---|--:|\n| size | 0 |\n",
             "docs/tables.json": "{}",
-            "sw/it.py": "from sw.used import SIZE\nprint(f'| size | {SIZE} |')",
+            "sw/it.py": "from sw import commands, kernel, used\nprint(f'| size | {used.SIZE} |')",
+            "sw/commands.py": COMMANDS,
+            "sw/kernel.py": "def kernel(): return 'numba'",
             "sw/used.py": "SIZE = 1",
             "sw/unused.py": "SIZE = 1",
             "sw/peer.c": "int size;",
