@@ -23,22 +23,15 @@ help:
 # Runs two targets on two cores. Under `make -j`, they share its jobs instead.
 SIDE_BY_SIDE = --no-print-directory $(if $(findstring -j,$(MAKEFLAGS)),,-j2)
 
-run: $(VENV)/.run ## the protocol on density matrices and a mission of drones, on the simulated core
-	@$(MAKE) $(SIDE_BY_SIDE) beside-mission mission
+run: gossip ## the protocol on the simulated core: five agents, and then a hundred in teams
+	@echo
+	$(TMESH) run teams --picture build/run.svg --json build/run.json --certificates build/teams
 
-GOSSIP := $(TMESH) run gossip --picture build/gossip.svg --json build/gossip.json
-gossip: $(VENV)/.run ## only the protocol: five agents agree on their frames
-	$(GOSSIP)
+gossip: $(VENV)/.run ## only the five agents, who agree on their frames
+	$(TMESH) run gossip --picture build/gossip.svg --json build/gossip.json
 
-mission: $(VENV)/.run ## only the mission: eight drones keep track, and two of them lie
+mission: $(VENV)/.run ## the application: eight drones keep track, and two of them lie
 	$(TMESH) run mission --picture build/run.svg --json build/run.json
-
-# The work of the second core. While the mission builds its simulator, a few ticks on `model` compile
-# the host's kernels into the cache. The gossip prints in one piece, clear of the mission's bar.
-.PHONY: beside-mission
-beside-mission: $(VENV)/.run
-	@$(TMESH) run mission --device model --set seconds=12 >/dev/null 2>&1 || true
-	@text=$$($(GOSSIP) 2>&1); status=$$?; printf '\n%s\n\n' "$$text"; exit $$status
 
 test: setup ## the tests of the main job, the four blocks, RELAX and the promises to releases
 	$(PYTEST) -m "not slow and not peripheral"

@@ -333,7 +333,8 @@ def test_the_simulated_core_finds_the_frames_and_the_false_links(run_example):
     assert Path("frames.svg").stat().st_size
 
 
-def test_the_teams_glue_despite_a_damaged_certificate():
+@pytest.mark.slow
+def test_the_teams_glue_despite_a_damaged_certificate(run_example):
     example = run_example("21_glue_teams.py")
     offsets = example.result.truth.inv() * example.glued.frames
     assert np.degrees((offsets * offsets.mean().inv()).magnitude()).max() < 3

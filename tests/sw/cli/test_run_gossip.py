@@ -42,7 +42,7 @@ def test_the_verilated_engine_runs_all_stages_and_gives_the_models_certificate(r
     assert result["cycles"] > 0
     assert not any(result["host_operations"].values())
     assert "composed by      verilator" in text
-    stages = "States, Sheaf check, Gossip, Interference, Rivals, Collapse, Certificate"
+    stages = "Sheaf check, Gossip, Collapse, Certificate"
     assert list_titles(text) == stages
     assert "ρᵢ′ = Trⱼ(U (ρᵢ ⊗ ρⱼ) U†)" in text
     counts = dict(re.findall(r"^(\S.*?) +([\d,]+)  operations on verilator", text, re.MULTILINE))
@@ -133,7 +133,7 @@ def test_the_printed_figures_follow_from_the_reports_and_the_qubits(run_gossip):
     for figure in triangles, re.search(r"\S+ → 1.000", text).group():
         assert figure in text
         assert figure in picture
-    assert "2. Sheaf check" in Path("run.html").read_text(encoding="utf-8")
+    assert "1. Sheaf check" in Path("run.html").read_text(encoding="utf-8")
 
 
 @pytest.mark.slow
@@ -149,7 +149,7 @@ def test_a_gif_animates_the_stages_if_there_are_any(run_gossip, change, frames):
 @pytest.mark.parametrize("change", ["config=ulx3s-tensor", "rules.arithmetic=2"])
 def test_an_older_arithmetic_tells_its_own_stages(run_gossip, change):
     text, result = run_gossip(change, options="--device model --picture run.svg")
-    assert list_titles(text) == "States, Gossip, Sheaf check, Collapse, Certificate"
+    assert list_titles(text) == "Gossip, Sheaf check, Collapse, Certificate"
     assert "from the host's first guess" in text
     assert "1 of 6 cycles obstructs" in text
     assert "by_gossip" not in result["answers"][0]["stages"]

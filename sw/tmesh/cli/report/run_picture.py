@@ -142,7 +142,7 @@ def draw_progress(result: SectionResult, axes: Axes) -> None:
         axes.axvspan(*span, color="0.92", label=None if number else "partition")
     has_stages = any(StageScene.collect(result, answer) for answer in result.answers)
     axes.set_title(
-        f"{'7. Certificates: held' if has_stages else 'Held'} by the honest agents", pad=20
+        f"{'4. Certificate: held' if has_stages else 'Held'} by the honest agents", pad=20
     )
     axes.set_xlim(left=0)
     axes.xaxis.set_major_locator(MaxNLocator(4, steps=[1, 2, 5, 10]))

@@ -74,27 +74,27 @@ def _list_shots(scene: StageScene) -> Iterator[_Shot]:
     stages, weights, last = scene.stages, scene.stages.read_weights(), len(scene.vectors) - 1
     assert stages.fitted is not None
     agents, full = format_count(len(stages.frames), "agent"), np.ones_like(weights[0])
-    caption = f"1. States: {agents} seek a common frame, and start from random qubits"
+    caption = f"Start: {agents} seek a common frame, from random qubits"
     yield _Shot(caption, _PAUSE_MS, 0, full, has_weights=False)
 
-    caption = f"2. Sheaf check: {describe_triangles(stages)}, and a link in open triangles fades"
+    caption = f"1. Sheaf check: {describe_triangles(stages)}, and a link in open triangles fades"
     for fading in np.linspace(full, weights[0], _STEPS, endpoint=False):
         yield _Shot(caption, 2 * _FRAME_MS, 0, fading, has_weights=False)
     yield _Shot(caption, _PAUSE_MS, 0, weights[0])
 
-    caption = f"3. Gossip: neighbours mix their qubits, by {STEP}"
+    caption = f"2. Gossip: neighbours mix their qubits, by {STEP}"
     early = np.arange(1, min(_EARLY, last) * _STEPS) / _STEPS
     for time in [*early, *np.unique(np.geomspace(min(_EARLY, last), last, _STEPS).round())]:
         if number := min(int(np.ceil(time)), len(stages.levels)):
-            caption = f"3. Gossip, level {number}: {describe_level(stages.levels[number - 1])}"
+            caption = f"2. Gossip, level {number}: {describe_level(stages.levels[number - 1])}"
         yield _Shot(caption, _FRAME_MS * (2 if time % 1 == 0 else 1), time, weights[int(time)])
 
     pruned, granted = np.count_nonzero(~stages.fitted), len(scene.answer.value or ())
-    caption = f"4. Interference: links lose weight as their ends disagree; {pruned:,} pruned"
+    caption = f"2. Gossip: links lose weight as their ends disagree; {pruned:,} pruned"
     yield _Shot(caption, _PAUSE_MS, last, weights[-1], ~stages.fitted)
     for caption in (
-        f"5. Rivals: in doubt, a search offers other frames; {describe_contest(stages)}",
-        f"6. Collapse: an entropy below ε gives {granted:,} of {agents} their frame",
+        f"2. Gossip: in doubt, a search offers other frames; {describe_contest(stages)}",
+        f"3. Collapse: an entropy below ε gives {granted:,} of {agents} their frame",
     ):
         yield _Shot(caption, _PAUSE_MS, last, weights[-1], ~stages.kept)
     yield _Shot(state_outcome(scene.result), 2 * _PAUSE_MS, last, weights[-1], ~stages.kept)

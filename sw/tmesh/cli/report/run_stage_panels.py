@@ -115,7 +115,7 @@ class StageScene:
         _draw_agents(axes, places, self.result.byzantine[links.agents], size=2.5)
         axes.set(xlim=(-0.05, 1.05), ylim=(-0.05, 1.05), aspect="equal")
         axes.set_axis_off()
-        heading = f"3. Gossip, level {number + 1} of {len(self.stages.levels)}"
+        heading = f"2. Gossip, level {number + 1} of {len(self.stages.levels)}"
         axes.set_title(f"{heading}:\n{describe_level(level)}")
 
     def label_links(self, axes: Axes, numbers: FloatArray) -> None:
@@ -146,21 +146,21 @@ class StageScene:
 
     def _draw_states(self, axes: Axes) -> None:
         self.draw_sphere(axes, self.vectors[0])
-        axes.set_title("1. States: each agent starts with random\nBloch vectors for x, y and z")
+        axes.set_title("Start: each agent has random\nBloch vectors for x, y and z")
 
     def _draw_triangles(self, axes: Axes) -> None:
         assert self.stages.triangles is not None
         self.draw_mesh(axes, self.stages.triangles.trust, pruned=~self.stages.kept)
         self.label_links(axes, self.stages.triangles.trust)
         triangles = describe_triangles(self.stages)
-        axes.set_title(f"2. Sheaf check: {triangles},\nwhich sets the trust in each link")
+        axes.set_title(f"1. Sheaf check: {triangles},\nwhich sets the trust in each link")
 
     def _draw_gossip(self, axes: Axes) -> None:
         self.draw_coherence(axes, len(self.coherence))
         self.draw_sphere(inset := axes.inset_axes((0.4, 0.02, 0.6, 0.6)), self.vectors[-1])
         inset.set_title("after the last sweep", loc="center", size=9, pad=2)
         first, *_, last = self.coherence
-        axes.set_title(f"3. Gossip: {STEP}\ncoherence {first:.3f} → {last:.3f}")
+        axes.set_title(f"2. Gossip: {STEP}\ncoherence {first:.3f} → {last:.3f}")
         axes.set_ylabel("coherence of the Bloch vectors")
 
     def _draw_misses(self, axes: Axes) -> None:
@@ -172,15 +172,17 @@ class StageScene:
         _draw_limit(axes, self.stages.tolerance_degrees, "tolerance")
         names = name_links(self.answer, self.stages, np.ones_like(fitted)) if is_named else []
         axes.set_xticks(links[: len(names)], names, size=8)
-        axes.set(xlabel="links", ylabel="miss against the gossip's frames, degrees", ylim=(0, None))
+        axes.set(
+            xlabel="links", ylabel="residual against the gossip's frames, degrees", ylim=(0, None)
+        )
         pruned = format_count(int((~fitted).sum()), "link")
         contest = describe_contest(self.stages)
-        axes.set_title(f"4. Interference: {pruned} pruned\n5. Rivals: {contest}")
+        axes.set_title(f"2. Gossip: {pruned} pruned by interference;\n{contest}")
 
     def _draw_collapse(self, axes: Axes) -> None:
         self.draw_entropy(axes, len(self.entropies))
         axes.set_ylabel("entropy of the worst agent, nat")
-        axes.set_title("6. Collapse: an agent gets its frame\nif the entropy is below ε")
+        axes.set_title("3. Collapse: an agent gets its frame\nif the entropy is below ε")
 
     def _plot_sweeps(self, axes: Axes, figures: FloatArray) -> None:
         """Plot the figures of the first snapshots, on an axis that stretches the early sweeps."""

@@ -1,5 +1,6 @@
 """Tells the stages of the protocol on density matrices, for a question with `stages = true`."""
 
+import itertools
 import textwrap
 from collections.abc import Iterator
 
@@ -26,18 +27,13 @@ def format_stages(result: SectionResult, answer: Answer, columns: int) -> str:
             "Sheaf check: true rotations compose to the identity around a triangle": (
                 _tell_triangles(result, answer, stages)
             ),
-            f"Gossip: {STEP}, along each link by its weight": _tell_gossip(stages),
-            "Interference: a link whose ends disagree loses weight, and is pruned": (
-                _tell_interference(answer, stages)
-            ),
-            "Rivals: in doubt, a search on the host challenges the gossip": (
-                _tell_rivals(answer, stages)
+            f"Gossip: {STEP}, along each link by its weight": itertools.chain(
+                _tell_gossip(stages),
+                _tell_interference(answer, stages),
+                _tell_search(answer, stages),
             ),
         }
     paragraphs = {
-        "States: an agent's frame is three qubits ρ, one for each axis": (
-            _tell_states(answer, stages)
-        ),
         **middle,
         "Collapse: an agent gets its frame if the entropy is below ε": (
             _tell_collapse(answer, stages)
@@ -45,14 +41,18 @@ def format_stages(result: SectionResult, answer: Answer, columns: int) -> str:
         "Certificate: a quorum signs the digest of the frames": _tell_votes(result, answer),
     }
     lines = textwrap.wrap(" ".join(_tell_swarm(result, answer)), columns)
+    lines += _format_rows(_tell_states(answer, stages), columns)
     for number, (title, rows) in enumerate(paragraphs.items(), 1):
-        lines += ["", f"{number}. {title}"]
-        for name, text in rows:
-            lead = f"   {name:17}"
-            lines += textwrap.wrap(
-                escape_controls(text), columns, initial_indent=lead, subsequent_indent=" " * 20
-            )
+        lines += ["", f"{number}. {title}", *_format_rows(rows, columns)]
     return "\n".join(lines)
+
+
+def _format_rows(rows: Rows, columns: int) -> Iterator[str]:
+    for name, text in rows:
+        lead = f"   {name:17}"
+        yield from textwrap.wrap(
+            escape_controls(text), columns, initial_indent=lead, subsequent_indent=" " * len(lead)
+        )
 
 
 def describe_triangles(stages: Stages) -> str:
@@ -73,10 +73,10 @@ def describe_level(level: HyperedgeLevel) -> str:
 
 
 def describe_contest(stages: Stages) -> str:
-    """Say whether the gossip's frames or a rival's won."""
+    """Say whether the gossip's frames or those of the host's search won."""
     if stages.by_gossip and not (stages.rivals or stages.mended):
         return "the gossip leaves no doubt"
-    return "the gossip's frames win" if stages.by_gossip else "a rival's frames win"
+    return "the gossip's frames win" if stages.by_gossip else "the search's frames win"
 
 
 def name_links(answer: Answer, stages: Stages, marked: BoolArray) -> list[str]:
@@ -105,7 +105,7 @@ def _tell_states(answer: Answer, stages: Stages) -> Rows:
     yield "reports", f"{answer.fused.witnesses:,} signed, with {rotations}"
     source = "in random frames" if stages.triangles else "from the host's first guess"
     source = "in equal frames" if stages.levels else source
-    yield "qubits", f"{3 * len(stages.frames):,}, {source}"
+    yield "qubits", f"{3 * len(stages.frames):,}, one ρ for each axis of each agent, {source}"
 
 
 def _tell_triangles(result: SectionResult, answer: Answer, stages: Stages) -> Rows:
@@ -135,7 +135,7 @@ def _tell_triangles(result: SectionResult, answer: Answer, stages: Stages) -> Ro
 def _tell_gossip(stages: Stages) -> Rows:
     for number, level in enumerate(stages.levels, 1):
         yield f"level {number}", describe_level(level)
-    yield "sweeps", f"{stages.sweeps[-1]:,}, with those of the next stage"
+    yield "sweeps", f"{stages.sweeps[-1]:,}"
     first, *_, last = stages.measure_coherence()
     yield "coherence", f"{first:.3f} → {last:.3f}, where 1 means equal Bloch vectors"
     worst = stages.read_entropies().max(axis=1)
@@ -163,11 +163,11 @@ def _tell_interference(answer: Answer, stages: Stages) -> Rows:
         )
 
 
-def _tell_rivals(answer: Answer, stages: Stages) -> Rows:
+def _tell_search(answer: Answer, stages: Stages) -> Rows:
     if stages.mended:
-        yield "local rivals", f"win back {format_count(stages.mended, 'link')}, before the polish"
+        yield "local search", f"wins back {format_count(stages.mended, 'link')}, on the host"
     if stages.rivals:
-        yield "rivals", f"{stages.rivals:,}, for pruned or strained links; a tie goes to the gossip"
+        yield "hypotheses", f"{stages.rivals:,} more, from a search on the host"
     yield "result", describe_contest(stages)
     if not stages.by_gossip:
         yield "pruned instead", join_words(name_links(answer, stages, ~stages.kept)) or "no link"

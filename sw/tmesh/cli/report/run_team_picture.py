@@ -4,7 +4,7 @@ import itertools
 from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 from matplotlib.axes import Axes
@@ -18,6 +18,7 @@ from tmesh.cli.report.gif import capture_frame, write_gif
 from tmesh.cli.report.run_picture import PANEL_INCHES, apply_style, save_figure
 from tmesh.cli.report.symbols import BLUE, GREEN, GREY, SYMBOLS, Panel
 from tmesh.core.numeric import FloatArray
+from tmesh.simulation.network import Partition
 from tmesh.simulation.teams.result import TeamResult
 
 #: The colours of the teams, and of the views during a split.
@@ -26,6 +27,8 @@ _TEAM_COLOURS = (
     *("#d55e00", "#1b9e9e", "#332288", "#c1272d", "#117733"),
 )
 _SPLIT_COLOURS = (GREEN, "#882e9b", "#8c6d31", "#d55e00")
+
+_BORDER: dict[str, Any] = {"color": "black", "linestyle": "--", "linewidth": 1}
 
 #: The frames of the animation that lead to each moment, and the milliseconds of a frame and a rest.
 _STEPS = 7
@@ -84,7 +87,8 @@ def save_animation(result: TeamResult, path: Path) -> None:
         frames.append(capture_frame(figure))
         durations.append(_REST_MS)
         for stage, axes in zip(stages, row, strict=True):
-            for time in moments[stage].list_times():
+            start = moments[stage - 1].list_times()[-1]
+            for time in sorted({max(start, time) for time in moments[stage].list_times()}):
                 axes.clear()
                 _draw_swarm(result, moments[: stage + 1], time, axes)
                 frames.append(capture_frame(figure))
@@ -104,6 +108,7 @@ def _make_figure(panels: int, inches: float) -> tuple[Figure, list[Axes]]:
         Line2D([], [], color=GREY, marker="^", linestyle="", label="an agent's north"),
         Line2D([], [], label="liar", **SYMBOLS["Byzantine agent"]),
         Line2D([], [], label="link", **SYMBOLS["link"] | {"linewidth": 1.5}),
+        Line2D([], [], label="radio split", **_BORDER),
         Line2D([], [], color=_TEAM_COLOURS[0], lw=8, alpha=0.3, label="certified team"),
     ]
     figure.legend(handles=legend, loc="lower center", ncols=len(legend))
@@ -150,6 +155,8 @@ def _draw_swarm(result: TeamResult, moments: list[_Moment], time: float, axes: A
     """Draw the swarm at a `time`, with the latest belief that each agent has from `moments`."""
     places = result.positions
     axes.add_collection(LineCollection(list(_list_links(result, time)), **SYMBOLS["link"]))
+    for split in _list_splits(result, time):
+        _draw_border(places, split, axes)
     colours = _colour_teams(result)
     for team in result.genesis.teams if len(moments) == 2 else ():
         if holders := [a for a, at in result.certified_at[team.prefix].items() if at <= time]:
@@ -181,10 +188,21 @@ def _draw_swarm(result: TeamResult, moments: list[_Moment], time: float, axes: A
     axes.set_axis_off()
 
 
+def _list_splits(result: TeamResult, time: float) -> list[Partition]:
+    return [split for split in result.partitions if split.start <= time < split.end]
+
+
+def _draw_border(places: FloatArray, split: Partition, axes: Axes) -> None:
+    """Draw a line to the left of a group, if all other agents lie beyond it."""
+    for group in filter(None, split.groups):
+        border = places[list(group), 0].min()
+        if np.count_nonzero(places[:, 0] >= border) == len(group):
+            axes.axvline(border, **_BORDER)
+
+
 def _list_links(result: TeamResult, time: float) -> Iterator[FloatArray]:
     """Yield the two ends (2, 2) of each link that no partition cuts at a `time`."""
-    splits = [split for split in result.partitions if split.start <= time < split.end]
-    groups = [set(group) for split in splits for group in split.groups]
+    groups = [set(group) for split in _list_splits(result, time) for group in split.groups]
     for first, second in result.links:
         if all((first in group) == (second in group) for group in groups):
             yield result.positions[[first, second]]

@@ -46,9 +46,7 @@ def _draw_sphere(result: SectionResult, answer: Answer, stages: Stages, axes: Ax
         axes.plot([0, tip[0]], [0, tip[1]], color=colour, linewidth=1.2)
     _draw_agents(axes, result, answer, stages.links.agents.tolist(), tips)
     axes.set(xlim=(-1.2, 1.2), ylim=(-1.2, 1.2), aspect="equal")
-    axes.set_title(
-        "1. States: each agent's unit Bloch vector\nfor one common axis, in its own frame"
-    )
+    axes.set_title("Start: each agent's unit Bloch vector\nfor one common axis, in its own frame")
     axes.set_axis_off()
 
 
@@ -64,7 +62,7 @@ def _draw_approach(result: SectionResult, answer: Answer, stages: Stages, axes: 
     axes.margins(0.15)
     axes.locator_params(nbins=5)
     axes.set(xlabel="towards y, degrees", ylabel="towards z, degrees")
-    axes.set_title(f"2. Gossip: {STEP}\ndraws them together, seen in one frame")
+    axes.set_title(f"1. Gossip: {STEP}\ndraws them together, seen in one frame")
 
 
 def _draw_coherence(stages: Stages, axes: Axes) -> None:
@@ -86,7 +84,7 @@ def _draw_mesh(result: SectionResult, answer: Answer, stages: Stages, axes: Axes
         sum(cycle.obstructs for cycle in stages.list_cycles(pruned=flag)) for flag in (False, True)
     )
     axes.set_title(
-        f"3. Sheaf check: {format_count(len(pruned), 'link')} pruned\n"
+        f"2. Sheaf check: {format_count(len(pruned), 'link')} pruned\n"
         f"obstructing cycles: {before:,} → {after:,}"
     )
     axes.set(xlim=(-0.1, 1.1), ylim=(-0.1, 1.1), aspect="equal")
@@ -106,7 +104,7 @@ def _draw_entropy(stages: Stages, axes: Axes) -> None:
     axes.set(xlabel="sweeps of gossip", ylabel="entropy, nat", yscale="log")
     axes.yaxis.set_major_formatter("{x:g}")
     axes.yaxis.set_minor_formatter("")
-    axes.set_title("4. Collapse: the neighbours' predictions\nneed an entropy below ε")
+    axes.set_title("3. Collapse: the neighbours' predictions\nneed an entropy below ε")
     axes.margins(y=0.2)
     axes.legend(loc="lower center", ncols=2)
 
