@@ -108,12 +108,14 @@ def genesis(
         return
     for agent, member in enumerate(swarm.members):
         print(f"agent {agent}: {escape_controls(member.address)}", file=sys.stderr)
+    liars = swarm.faults
     if expected is not None:
         _report_cover(swarm, expected)
-    elif swarm.sections.witnesses <= swarm.faults:
+        liars = max(team.deciders.faults for team in swarm.genesis.teams)
+    if swarm.sections.witnesses <= liars:
         print(
             f"note: with witnesses = {swarm.sections.witnesses}, liars can use up a slot "
-            f"before others have evidence; witnesses = {swarm.faults + 1} in --rules prevents that",
+            f"before others have evidence; witnesses = {liars + 1} in --rules prevents that",
             file=sys.stderr,
         )
 

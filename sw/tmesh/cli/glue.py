@@ -30,7 +30,7 @@ def glue(
         float, typer.Option(help="Degrees by which two teams' frames of one agent may differ.")
     ] = 8.0,
     resilience: Annotated[
-        int, typer.Option(min=0, help="Captured teams that cannot turn a part in itself.")
+        int, typer.Option(min=0, help="Number of captured teams that the parts must withstand.")
     ] = 0,
     device: Annotated[
         str, typer.Option(help="Device that computes: model, verilator, serial:PATH or udp:HOST.")

@@ -52,6 +52,12 @@ class RootGroup(TyperGroup):
     def list_commands(self, ctx: Any) -> list[str]:
         return self._listed
 
+    def get_help_option(self, ctx: Any) -> Any:
+        """Leave the only option unlisted, so that all commands fit a terminal of 24 lines."""
+        option: Any = super().get_help_option(ctx)
+        option.hidden = True
+        return option
+
 
 class _Commands(UserDict[str, Any]):
     """Commands by name. None stands for one of the lab that is not loaded yet."""

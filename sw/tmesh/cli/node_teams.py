@@ -48,7 +48,7 @@ def frames(
             print_result(certificate, as_json=False, named=True)
             print_notes(certificate)
     for cause in result.pending.values():
-        line = f"tmesh: no certificate after {timeout:g} s: {cause}; the decision continues"
+        line = f"tmesh: no certificate after {timeout:g} s: {cause}"
         print(escape_controls(line), file=sys.stderr)
     raise typer.Exit(TIMED_OUT if result.pending else 0)
 
@@ -61,7 +61,7 @@ def glue(
 ) -> None:
     """Glue the frames of all teams whose certificates this node holds by now.
 
-    `tmesh glue FOLDER` does the same with further options, even if the node is off.
+    `tmesh glue FOLDER` has further options, and also works if the node is off.
     """
     from tmesh.cli.report.glued_summary import print_glued
     from tmesh.node.client import Client

@@ -57,7 +57,7 @@ def protect_members(
     # Where honest members see only outsiders, the remaining links may all be the liars'.
     authors = sum(bool(readings.get(agent)) for agent in inner.frames)
     limit = convert_tolerance(testimony.tolerance)
-    if 2 * authors <= len(readings) or _is_as_good(whole[0], inner, limit):
+    if authors <= testimony.faults or _is_as_good(whole[0], inner, limit):
         return whole
     frames = {**inner.frames, **_place_outsiders(testimony, inner.frames, unconfirmed, limit)}
     return dataclasses.replace(inner, frames=dict(sorted(frames.items()))), details

@@ -16,7 +16,13 @@ from tmesh.consensus.finality.slot import SUCCESSION, Slot
 from tmesh.consensus.sections import Provisional
 from tmesh.consensus.streams import StreamName
 from tmesh.consensus.teams.glued_frames import GluedFrames
-from tmesh.consensus.teams.rounds import RESOURCE, TeamRound, check_has_teams, check_links
+from tmesh.consensus.teams.rounds import (
+    RESOURCE,
+    TeamRound,
+    build_suffix,
+    check_has_teams,
+    check_links,
+)
 from tmesh.fusion import Frames
 from tmesh.fusion.kinds import Evidence
 from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES
@@ -221,6 +227,7 @@ class Node:
             The links to all neighbours. Each team gets those to its members. None abstains.
         number, resource
             The round. All members give the same for one instant, and a new number for the next.
+            A change of members ends all rounds, and frees their numbers.
         timeout
             The seconds after which the call returns with the teams that have certified. The others
             are `pending`, and their decisions continue. A team across a split may never certify.
@@ -398,7 +405,7 @@ class Node:
             raise LinkError("the node is not running")
         if not isinstance(self._host, TeamsHost):
             refuse_leaver()
-        team_round = TeamRound(slot.resource, slot.number)
+        team_round = TeamRound(slot.resource + build_suffix(self._home.swarm.genesis), slot.number)
         self._host.join_round(team_round)
         return self._host, team_round
 

@@ -21,15 +21,12 @@ class TeamFrames:
 
     @property
     def frames(self) -> dict[str, dict[int, "Rotation"]]:
-        """Each team's frames by agent, if they are backed. Each team has its own common frame.
-
-        A certificate with `warnings` gives none, since it may name other robots or hold no frames.
-        """
+        """Each team's frames by agent, if they are backed. Each team has its own common frame."""
         return {
             prefix: each.value
             for prefix, each in self.certificates.items()
             if isinstance(each, ValueCertificate) and each.verdict.kind == "frames"
-            if each.backed and each.value and not each.warnings
+            if each.backed and each.value
         }
 
     def to_dict(self) -> dict[str, Any]:

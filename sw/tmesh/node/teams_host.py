@@ -8,6 +8,7 @@ from collections.abc import Iterable, Iterator
 from functools import partial
 
 from tmesh.consensus.finality import Certificate, ValueCertificate
+from tmesh.consensus.finality.slot import Slot
 from tmesh.consensus.seam import Send, SetTimer, Timer
 from tmesh.consensus.sections import SlotCertificate
 from tmesh.consensus.teams.notice import NOTICE_TAG
@@ -23,8 +24,8 @@ from tmesh.support.errors import InvalidInput
 
 log = logging.getLogger("tmesh.node")
 
-#: A node relays the last rounds that its user has named, and this many. The slower catch-up brings
-#: the certificates of all rounds, but it compares only slots, and so misses a fork.
+#: The number of rounds that a node relays: those that its user named last. The slower catch-up
+#: brings the certificates of all rounds, but it compares only slots, and so misses a fork.
 RELAYED_ROUNDS = 4
 
 
@@ -48,22 +49,18 @@ class TeamsHost(SectionsHost):
         certificates = self.list_certificates(team_round)
         if len(self._relays) == RELAYED_ROUNDS:
             del self._relays[next(iter(self._relays))]
-        relay = CertificateRelay(self.swarm.genesis, self.agent.me, team_round, random.Random())
+        relay = CertificateRelay(self.swarm.genesis, self.agent.me, team_round, random.uniform)
         self._relays[team_round] = relay
         self._serve_relay(relay.connect(self._find_neighbours()))
         for certificate in certificates:
             self._pass_on(certificate)
 
     def list_certificates(self, team_round: TeamRound) -> list[Certificate]:
-        """Return the archived certificates of a round, with both of each fork.
-
-        An inherited value is left out, since its signers' numbers are not those of its frames.
-        """
+        """Return the archived certificates of a round, with both of each fork."""
         return [
             certificate
             for slot in team_round.list_slots(self.swarm.genesis)
             for certificate in (*self.archive.find(slot), *self.archive.find_forks(slot))
-            if self._membership.heritage.find_origin(certificate) is None
         ]
 
     async def certify_frames(
@@ -86,12 +83,18 @@ class TeamsHost(SectionsHost):
         finally:
             for call in calls.values():
                 call.cancel()
-        status = self.describe_health() | self.describe_agent()
         certificates = {prefix: call.result() for prefix, call in calls.items() if call in done}
-        pending = [prefix for prefix in calls if prefix not in certificates]
-        return TeamFrames(
-            certificates, {prefix: explain_wait(status, prefix) for prefix in pending}
-        )
+        pending = {
+            team.prefix: self._explain_wait(team_round.name_slot(team))
+            for team in self.teams
+            if team.prefix not in certificates
+        }
+        return TeamFrames(certificates, pending)
+
+    def _explain_wait(self, slot: Slot) -> str:
+        cause = explain_wait(self.describe_health() | self.describe_agent(), slot.resource.decode())
+        is_reported = self.agent.find_report(slot) is not None
+        return f"{cause}; {'the decision continues' if is_reported else 'repeat the call'}"
 
     def _meet_neighbours(self) -> None:
         super()._meet_neighbours()

@@ -52,3 +52,9 @@ def test_true_links_to_outsiders_keep_the_bits_of_a_host_that_knows_no_team(memb
     fused = fuse(links)
     assert fused.verdict == fuse(links, is_team=False).verdict
     assert measure_error(fused.value, TRUTH, range(15)) < 0.5
+
+
+def test_three_members_that_measure_the_others_suffice_against_two_liars():
+    links = {agent: measure(agent, range(5) if agent < 3 else []) for agent in range(5)}
+    links |= {liar: measure(liar, range(10, 40), FALSE) for liar in (5, 6)}
+    assert measure_error(fuse(links).value, TRUTH, range(5)) < 0.5

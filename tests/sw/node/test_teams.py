@@ -18,8 +18,9 @@ from tmesh.cli import main
 from tmesh.node.control import Control
 from tmesh.node.home import SWARM, Home
 from tmesh.node.storage.archive import Archive
+from tmesh.simulation.teams.capture import sign_certificate
 
-from .swarms import Air, make_folders, make_swarm, running, simulated
+from .swarms import Air, decide_all, make_folders, make_swarm, running, simulated
 
 TRUTH = Rotation.random(15, rng=0)
 THREE = [range(6), range(3, 9), range(6, 12)]
@@ -49,7 +50,7 @@ async def test_twelve_nodes_survive_a_split_and_a_restart(tmp_path, capsys, capl
             Air.links = lambda a, b: abs(a - b) <= 3 and (a < 6) == (b < 6)
             *_, across = await certify_all([*nodes, doomed], timeout=12)
         assert measure_error(across.frames["0/"], TRUTH, range(6)) < 0.1
-        assert across.pending == {"1/": "3 members of the team 1/ are reachable, and 5 are needed"}
+        assert across.pending["1/"].startswith("3 members of the team 1/ are reachable, and 5 are")
         assert nodes[0].status()["teams"]["0/"]["has_quorum"]
         assert "no quorum in the team '1/'" in caplog.text
         assert (await nodes[-1].glue()).granted.tolist() == [False] * 6 + [True] * 6
@@ -112,12 +113,13 @@ async def test_old_frames_follow_their_robots_and_never_go_to_a_new_number(tmp_p
         await certify_all(nodes, 5)
         await change_members(nodes, new)
     async with running(new) as nodes:
-        again = await nodes[1].certify_frames(None)
-        glued = await nodes[1].glue()
+        again = await nodes[1].final("0/frames")
+        assert (await nodes[1].glue()).omitted == {"0/": "missing"}
+    glued = tmesh.glue([again], new[0] / SWARM)
     assert measure_error(glued.frames, TRUTH[[0, 4, 2, 3]], range(4)) < 0.1
     warning = "the frames are of earlier members; other robots now have the numbers 1"
-    assert (again.frames, again.certificates["0/"].warnings) == ({}, (warning,))
-    (tmp_path / "old.cert").write_bytes(again.certificates["0/"].encoded)
+    assert again.warnings == (warning,)
+    (tmp_path / "old.cert").write_bytes(again.encoded)
     assert main(["verify", str(tmp_path / "old.cert"), "--swarm", str(new[0] / SWARM)]) == 0
     assert warning in capsys.readouterr().err
 
@@ -131,12 +133,17 @@ async def test_frames_from_an_old_lock_are_marked_and_new_ones_are_not(tmp_path,
     )
     certify_offline(old, new, None)
     async with running(new) as nodes:
-        *_, inherited = await certify_all(nodes, 4)
-        assert "the numbers 3" in inherited.certificates["0/"].warnings[0]
+        *_, inherited = await decide_all(nodes, "0/frames", None)
+        assert "the numbers 3" in inherited.warnings[0]
         assert not (await nodes[3].glue()).granted.any()
-        *_, fresh = await certify_all(nodes, 4, number=1)
+        *_, fresh = await certify_all(nodes, 4)
         assert list(fresh.frames) == ["0/"]
-        assert (await nodes[3].glue(1)).granted.all()
+        assert (await nodes[3].glue()).granted.all()
+    swarm, true = Home(new[0]).swarm, fresh.certificates["0/"]
+    assert not true.warnings
+    signers = [swarm.geneses[0].find_signer(Home(folder).secret) for folder in old]
+    by_old_keys = sign_certificate(swarm.geneses[0], signers, true.slot, true.verdict)
+    assert list(tmesh.glue([true, by_old_keys], swarm).rejected) == [1]
 
 
 @simulated

@@ -191,8 +191,9 @@ class Section:
 
     def _end_window(self) -> None:
         self.sign_opening(b"")
-        self._is_short = self._count_shortfall() > 0
-        self._timeouts += self._is_short
+        if self._count_shortfall() > 0:
+            self._is_short = True
+            self._timeouts += 1  # `try_closing` starts it, once n − f openings have arrived
 
     def _give_up_on_absent(self) -> None:
         self._awaited &= ~self._scope.agent.absent

@@ -16,7 +16,7 @@ from tmesh.consensus.genesis import Genesis
 from tmesh.consensus.sections import SlotCertificate
 from tmesh.consensus.sections.certificate import DOMAIN
 from tmesh.consensus.teams.glued_frames import GluedFrames, convert_rays
-from tmesh.consensus.teams.rounds import TeamRound, check_has_teams
+from tmesh.consensus.teams.rounds import MAX_VALUE_BYTES, TeamRound, build_suffix, check_has_teams
 from tmesh.fusion import Value, rays
 from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.frame_mesh import RotationTable
@@ -112,8 +112,6 @@ class RoundGluer:
             slot = certified.slot
             if TeamRound.from_slot(slot, self._genesis) == chosen:
                 by_team[self._genesis.find_prefix(slot.resource)].append(certified)
-            elif certified.value.kind == "frames":
-                rejected[place] = f"{slot.name!r} is of another round"
             else:
                 rejected[place] = f"{slot.name!r} holds no frames"
         return by_team, dict(sorted(rejected.items()))
@@ -133,9 +131,17 @@ class RoundGluer:
             raise InvalidCertificate(f"{slot.name!r} belongs to no team of this swarm")
         if not certificate.final:
             raise InvalidCertificate(f"{slot.name!r} is only a lock, which is not final")
-        for generation, genesis in enumerate(self.geneses):
+        if len(certificate.verdict.encoded) > MAX_VALUE_BYTES:
+            raise InvalidCertificate(f"{slot.name!r} has a value of over {MAX_VALUE_BYTES:,} bytes")
+        team_round = TeamRound.from_slot(slot, self._genesis)
+        if self.number not in (None, slot.number) or self.resource not in (
+            None,
+            team_round.resource,
+        ):
+            raise InvalidCertificate(f"{slot.name!r} is of another round")
+        for generation in self._list_generations(slot):
             try:
-                certificate.verify(genesis)
+                certificate.verify(self.geneses[generation])
             except InvalidCertificate:
                 continue
             return _Certified(slot, certificate.verdict, generation)
@@ -143,14 +149,20 @@ class RoundGluer:
             f"no quorum signed {slot.name!r}: it is forged, damaged or of another swarm"
         )
 
-    def _choose_round(self, verified: Iterable[_Certified]) -> TeamRound | None:
-        """Return the one round with frames that the options allow, or None if there is none."""
-        slots = {slot for slot, value, _ in verified if value.kind == "frames"}
-        rounds = [
-            each
-            for each in sorted({TeamRound.from_slot(slot, self._genesis) for slot in slots})
-            if self.resource in (None, each.resource) and self.number in (None, each.number)
+    def _list_generations(self, slot: Slot) -> Sequence[int]:
+        """Return the geneses that may sign a slot: the one that its resource names, or else all."""
+        generations = range(len(self.geneses))
+        named = [
+            g for g in generations[1:] if slot.resource.endswith(build_suffix(self.geneses[g]))
         ]
+        return named or generations
+
+    def _choose_round(self, verified: Collection[_Certified]) -> TeamRound | None:
+        """Return the one round of the certificates, or None. Other kinds yield to frames."""
+        frames = [each for each in verified if each.value.kind == "frames"]
+        rounds = sorted(
+            {TeamRound.from_slot(each.slot, self._genesis) for each in frames or verified}
+        )
         if len(rounds) > 1:
             names = [f"{Slot(name).name!r} #{number}" for name, number in rounds[-_LISTED_ROUNDS:]]
             raise InvalidInput(

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 
 import cbor2
 
-from tmesh.consensus.teams.rounds import TeamRound
+from tmesh.consensus.teams.rounds import MAX_VALUE_BYTES, TeamRound
 from tmesh.consensus.wire.bitmasks import packed, unpacked
 from tmesh.consensus.wire.encoding import array, loaded, number, octets
 from tmesh.support.errors import InvalidInput
@@ -17,8 +17,8 @@ NOTICE_TAG = b"\xb3"
 #: The bytes of a shortened digest or fingerprint.
 SHORT_BYTES = 16
 
-#: The most bytes of a notice. A captured team's longer certificate is not relayed.
-MAX_NOTICE_BYTES = 1 << 17
+#: The most bytes of a notice: the longest value, with thousands of signatures.
+MAX_NOTICE_BYTES = 4 * MAX_VALUE_BYTES
 
 #: The most neighbours from which one notice orders.
 MAX_PROVIDERS = 16

@@ -11,16 +11,16 @@ digests. Both certificates then spread as the proof, so that all agents drop tha
 import dataclasses
 import hashlib
 import itertools
-import random
 from collections import defaultdict
+from collections.abc import Callable
 
 from tmesh.consensus.genesis import Genesis
 from tmesh.consensus.seam import Broadcast, Send, SetTimer, Timer
 from tmesh.consensus.sections import SlotCertificate
 from tmesh.consensus.sections.base_relay import LONGEST_PAUSE
 from tmesh.consensus.sections.fragments import FRAGMENT_TAG, Reassembly, split_frame
+from tmesh.consensus.shares import Shares
 from tmesh.consensus.teams.notice import (
-    MAX_NOTICE_BYTES,
     MAX_PROVIDERS,
     SHORT_BYTES,
     Holdings,
@@ -28,7 +28,7 @@ from tmesh.consensus.teams.notice import (
     build_head,
     decode_notice,
 )
-from tmesh.consensus.teams.rounds import TeamRound
+from tmesh.consensus.teams.rounds import MAX_VALUE_BYTES, TeamRound
 from tmesh.consensus.wire.bitmasks import bitmap, bits
 from tmesh.support.errors import InvalidInput
 
@@ -40,6 +40,18 @@ ORDER_TURNS = 2
 
 #: A turn comes after a random number of beats between these two.
 TURN_BEATS = 0.25, 0.75
+
+#: The most turns between two announcements of a relay that holds all teams: about half an hour.
+LONGEST_REST = 1 << 16
+
+#: After so many failures, each announcement of a neighbour earns it only one order.
+MAX_FAILURES = 16
+
+#: A neighbour may draw each team this many times. It then gets one in each `LONGEST_PAUSE`.
+FREE_COPIES = 16
+
+#: The provider of an order that another agent has placed.
+_OVERHEARD = -1
 
 
 @dataclasses.dataclass(frozen=True)
@@ -61,12 +73,20 @@ class _Contact:
     wanted: int = 0  #: the teams that it has ordered from this agent
     failures: int = 0  #: the orders that it has not served in time
 
+    def count_failure(self) -> None:
+        """Note an overdue order. A frequent failer's offers count only until then."""
+        self.failures += 1
+        if self.failures > MAX_FAILURES:
+            self.holdings = Holdings()
+            self.differing = 0
+
 
 class CertificateRelay:
     """The relay of the agent `me` for one round. Like an agent, it returns effects to its host.
 
-    `rng` jitters its turns. With `frame_bytes`, it broadcasts radio frames of that size. The host
-    passes it the messages and the timers that begin with `head`.
+    `draw_between` gives uniform random numbers, which jitter its turns. With `frame_bytes`, it
+    broadcasts radio frames of that size. The host passes it the messages and the timers that begin
+    with `head`.
     """
 
     def __init__(
@@ -74,7 +94,7 @@ class CertificateRelay:
         genesis: Genesis,
         me: int,
         team_round: TeamRound,
-        rng: random.Random,
+        draw_between: Callable[[float, float], float],
         frame_bytes: int | None = None,
     ) -> None:
         assert genesis.sections is not None
@@ -83,15 +103,16 @@ class CertificateRelay:
         self._genesis = genesis
         self._me = me
         self._round = team_round
-        self._rng = rng
+        self._draw_between = draw_between
         self._frame_bytes = frame_bytes
         self._beat = genesis.sections.beat
         #: By team: at most two certificates, by the shortened digests of their values.
         self._certificates = defaultdict[int, dict[bytes, SlotCertificate]](dict)
         self._neighbours = 0
         self._contacts = defaultdict[int, _Contact](_Contact)
-        #: The neighbours that sent a false certificate. Theirs are not verified again.
+        #: The neighbours that sent a false certificate. They are ignored from then on.
         self._forgers = set[int]()
+        self._shares = Shares(1 / LONGEST_PAUSE, FREE_COPIES * len(genesis.teams))
         self._reassembly = Reassembly()
         #: By team: the neighbour from which it was ordered last, and the turn by which it is due.
         self._orders = dict[int, tuple[int, int]]()
@@ -127,6 +148,8 @@ class CertificateRelay:
 
     def receive(self, message: bytes, source: int) -> list[RelayEffect]:
         """Handle a message of the member `source`. Raises `InvalidInput` for an invalid one."""
+        if source in self._forgers:
+            return []
         body = message.removeprefix(self.head)
         is_fragment = self._frame_bytes is not None and body.startswith(FRAGMENT_TAG)
         whole = self._reassembly.add(body, source) if is_fragment else body
@@ -152,9 +175,8 @@ class CertificateRelay:
             notice = dataclasses.replace(self.holdings, digests=digests, orders=orders)
             effects += self._send(notice, self._neighbours)
 
-        self._pause = ORDER_TURNS if has_news else 2 * self._pause
-        if not self.is_complete:  # a split may heal at any time
-            self._pause = min(self._pause, LONGEST_PAUSE)
+        longest = LONGEST_REST if self.is_complete else LONGEST_PAUSE  # a split may heal any time
+        self._pause = ORDER_TURNS if has_news else min(2 * self._pause, longest)
         is_behind = any(map(self._find_offered, self._contacts.values()))
         return [*effects, self._plan_turn(1 if is_behind else self._pause)]
 
@@ -166,8 +188,7 @@ class CertificateRelay:
     def _store(self, team: int, certificate: SlotCertificate) -> bool:
         """Keep a certificate if it is news, and tell whether it is."""
         digest = certificate.verdict.digest[:SHORT_BYTES]
-        is_sendable = len(Parcel(team, digest, certificate.encoded).encode()) <= MAX_NOTICE_BYTES
-        if not (is_sendable and self._lacks(team, digest)):
+        if len(certificate.verdict.encoded) > MAX_VALUE_BYTES or not self._lacks(team, digest):
             return False
         self._certificates[team][digest] = certificate
         self._orders.pop(team, None)
@@ -182,7 +203,7 @@ class CertificateRelay:
         return b"".join(digest for _, own in by_team if len(own) == 1 for digest in own)
 
     def _open_parcel(self, parcel: Parcel, source: int) -> list[RelayEffect]:
-        if source in self._forgers or not self._lacks(parcel.team, parcel.digest):
+        if not self._lacks(parcel.team, parcel.digest):
             return []
         try:
             certificate = SlotCertificate.decode(parcel.certificate, self._genesis)
@@ -190,10 +211,11 @@ class CertificateRelay:
             if (certificate.slot, certificate.verdict.digest[:SHORT_BYTES]) != label:
                 raise InvalidInput("notice: its certificate is not the one that it names")
             certificate.verify(self._genesis)
+            if not self._store(parcel.team, certificate):
+                raise InvalidInput("notice: its value is too long")
         except InvalidInput:
             self._forgers.add(source)
             raise
-        self._store(parcel.team, certificate)
         return [Relayed(certificate), *self._wake()]
 
     # Neighbours
@@ -221,7 +243,7 @@ class CertificateRelay:
         """Wait for answers that will be in range anyway. A liar can delay each team only once."""
         for provider in holdings.orders.keys() & self._contacts.keys():
             for team in bits(holdings.orders[provider] & ~self.holdings.held):
-                self._orders.setdefault(team, (self._me, self._turn + ORDER_TURNS + 1))
+                self._orders.setdefault(team, (_OVERHEARD, self._turn + ORDER_TURNS + 1))
 
     def _is_contradicted_by(self, contact: _Contact) -> bool:
         own, other = self.holdings, contact.holdings
@@ -241,7 +263,7 @@ class CertificateRelay:
         awaited = bitmap(team for team, (_, due) in self._orders.items() if due > self._turn)
         for provider in {agent for agent, due in self._orders.values() if due == self._turn}:
             if provider in self._contacts:
-                self._contacts[provider].failures += 1
+                self._contacts[provider].count_failure()
         orders = dict[int, int]()
         for _, provider in sorted((each.failures, agent) for agent, each in self._contacts.items()):
             teams = _take_burst(self._find_offered(self._contacts[provider]) & ~awaited)
@@ -255,7 +277,8 @@ class CertificateRelay:
         recipients = defaultdict[int, int](int)
         for agent, contact in self._contacts.items():
             for team in bits(contact.wanted):
-                recipients[team] |= 1 << agent
+                if self._shares.take(agent, 1, self._turn):
+                    recipients[team] |= 1 << agent
             contact.wanted = 0
         return [
             effect
@@ -280,7 +303,7 @@ class CertificateRelay:
         """Return a timer for the next turn, which replaces the pending one."""
         self._wait = turns
         self._timer += 1
-        seconds = turns * self._rng.uniform(*TURN_BEATS) * self._beat
+        seconds = turns * self._draw_between(*TURN_BEATS) * self._beat
         return SetTimer(seconds, (self.head, self._timer))
 
 

@@ -11,6 +11,9 @@ from tmesh.support.errors import InvalidInput
 #: The default name of a round's resource, after each team's prefix.
 RESOURCE = "frames"
 
+#: A longer value is neither relayed nor glued. That of a team of 64 has about a kilobyte.
+MAX_VALUE_BYTES = 1 << 16
+
 
 class TeamRound(NamedTuple):
     """The slots with one `number`, whose resources are a team's prefix and then `resource`."""
@@ -36,6 +39,14 @@ class TeamRound(NamedTuple):
             if genesis.find_prefix(slot.resource) != team.prefix:
                 raise InvalidInput(f"teams: {slot.name!r} does not belong to {team.prefix!r}")
         return slots
+
+
+def build_suffix(genesis: Genesis) -> bytes:
+    """Return the end of the resources of a genesis's rounds. The first genesis has none.
+
+    Frames name agents by number, so a round must not outlast a change of members.
+    """
+    return f"@{genesis.id.hex()[:8]}".encode() if genesis.previous else b""
 
 
 def check_has_teams(genesis: Genesis) -> None:

@@ -42,7 +42,7 @@ class Archive(Mapping[bytes, Certificate]):
         # A slot of *rounds* can have a certificate for each list of outcomes.
         self._rounds_keys: dict[bytes, tuple[bytes, ...]] = {}
         self._frames_keys: dict[bytes, bytes] = {}
-        self._new_forks: dict[bytes, bytes] = {}
+        self._new_forks: list[tuple[bytes, bytes]] = []
         self._reconciler: Reconciler | None = None
         with self._translate_errors(), contextlib.ExitStack() as stack:
             self._file = sqlite3.connect(path, OPENING_PATIENCE, isolation_level=None)
@@ -56,7 +56,7 @@ class Archive(Mapping[bytes, Certificate]):
                 "CREATE TABLE IF NOT EXISTS certificates (decision BLOB UNIQUE, bytes BLOB)"
             )
             self._file.execute(
-                "CREATE TABLE IF NOT EXISTS forks (decision BLOB UNIQUE, bytes BLOB)"
+                "CREATE TABLE IF NOT EXISTS forks (decision BLOB, bytes BLOB UNIQUE)"
             )
             for row in self._file.execute("SELECT * FROM certificates ORDER BY rowid"):
                 self._index_row(*row)
@@ -95,20 +95,19 @@ class Archive(Mapping[bytes, Certificate]):
         first = self.read_intact(certificate.slot.id)
         is_fork = isinstance(first, ValueCertificate) and first.verdict != certificate.verdict
         if is_fork:
-            self._new_forks[certificate.slot.id] = certificate.encoded
+            self._new_forks.append((certificate.slot.id, certificate.encoded))
         return is_fork
 
-    def find_forks(self, slot: Slot) -> list[Certificate]:
-        """Return the certificate that `add_fork` has kept for a slot, if there is an intact one."""
+    def find_forks(self, slot: Slot) -> Iterator[Certificate]:
+        """Yield the intact certificates that `add_fork` has kept for a slot."""
         with self._translate_errors():
-            query = "SELECT bytes FROM forks WHERE decision = ?"
-            (stored,) = self._file.execute(query, (slot.id,)).fetchone() or (b"",)
-        try:
-            certificate = Certificate.decode(self._new_forks.get(slot.id, stored))
-            self._verify(certificate)
-        except InvalidCertificate:
-            return []
-        return [certificate]
+            query = "SELECT * FROM forks WHERE decision = ?"
+            rows = self._file.execute(query, (slot.id,)).fetchall() + self._new_forks
+        for data in (data for key, data in rows if key == slot.id):
+            with contextlib.suppress(InvalidCertificate):
+                certificate = Certificate.decode(data)
+                self._verify(certificate)
+                yield certificate
 
     def write(self) -> list[bytes]:
         """Write the newly added certificates to disk, and return their keys.
@@ -128,8 +127,7 @@ class Archive(Mapping[bytes, Certificate]):
                 return []
             with self._file:
                 self._file.executemany("INSERT OR REPLACE INTO certificates VALUES (?, ?)", rows)
-                forks = self._new_forks.items()
-                self._file.executemany("INSERT OR REPLACE INTO forks VALUES (?, ?)", forks)
+                self._file.executemany("INSERT OR IGNORE INTO forks VALUES (?, ?)", self._new_forks)
         self._new.clear()
         self._new_forks.clear()
         self._reconciler = None

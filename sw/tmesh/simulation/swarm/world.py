@@ -41,7 +41,7 @@ class SwarmWorld:
 
     #: The class of the honest agents. An experiment may replace it.
     agent_class = SectionAgent
-    simulation_class = SectionSimulation
+    simulation_class: type[SectionSimulation] = SectionSimulation
 
     def __init__(self, scenario: "Scenario", device: Device, seed: int) -> None:
         assert scenario.question is not None

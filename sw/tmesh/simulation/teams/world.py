@@ -104,7 +104,7 @@ class TeamWorld(SwarmWorld):
         for agent, machine in enumerate(self.simulation.agents):
             if not isinstance(machine, _DROPPERS):
                 relay = CertificateRelay(
-                    self.genesis, agent, self._round, self._rng, self._frame_bytes
+                    self.genesis, agent, self._round, self._rng.uniform, self._frame_bytes
                 )
                 self.simulation.relays[agent] = relay
                 self.simulation.act(agent, relay.connect(self.genesis.neighbours[agent]))

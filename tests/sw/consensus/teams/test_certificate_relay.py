@@ -30,7 +30,9 @@ class Relays:
         self.mesh, self.loss, self.rng = mesh, loss, random.Random(0)
         self.now, self.events, self.order, self.sent = 0.0, [], itertools.count(), []
         self.relays = {
-            agent: CertificateRelay(SWARM.genesis, agent, TeamRound(), self.rng, frame_bytes)
+            agent: CertificateRelay(
+                SWARM.genesis, agent, TeamRound(), self.rng.uniform, frame_bytes
+            )
             for agent in mesh
         }
         for agent, relay in self.relays.items():
@@ -143,3 +145,16 @@ def test_damaged_notices_raise_only_invalid_input_and_add_nothing_false():
         with contextlib.suppress(InvalidInput):
             swarm.act(1, swarm.relays[1].receive(bytes(damaged), source % 15))
     assert swarm.run(2) == [set(TRUE[:6])] * 2
+
+
+def test_a_liar_that_keeps_a_relay_awake_draws_little_and_leaves_it_quiet():
+    swarm = Relays(nx.path_graph(2))
+    swarm.give(0, TRUE)
+    greedy = dataclasses.replace(EVERYTHING, forked=1, orders={0: EVERYTHING.held})
+    for step in range(2000):
+        swarm.tell(0, greedy, 5)
+        swarm.run(step / 50)
+    assert sum(len(message) > 200 for message in swarm.sent) < 300
+    swarm.sent.clear()
+    swarm.run(100)
+    assert len(swarm.sent) < 10

@@ -12,6 +12,8 @@ from tmesh.consensus.genesis import Genesis, SectionRules
 from tmesh.consensus.sections import Slot, SlotCertificate
 from tmesh.consensus.sections.items import Form, Topic, sign_item
 from tmesh.consensus.teams.glued_frames import GluedFrames
+from tmesh.fusion import KINDS, Value
+from tmesh.fusion.frame_mesh import Alignment
 
 from .sections import SignedSwarm, measure_error
 
@@ -70,6 +72,8 @@ def test_one_team_is_a_part_and_none_gives_no_frames(teams):
 def test_each_forged_foreign_or_damaged_certificate_is_named_and_changes_no_bit():
     true = CHAIN.certify_all()
     false = CHAIN.certify(1, turned=[5, 6, 7]).verdict
+    table = dict.fromkeys(range(7000), (32767, 0, 0, 0))
+    padded = Value.from_answer(KINDS["frames"], Alignment(table), backed=True)
     bad = {
         dataclasses.replace(true[1], verdict=false): "forged",
         dataclasses.replace(true[1], slot=Slot("1/frames", 9)): "forged",
@@ -78,6 +82,7 @@ def test_each_forged_foreign_or_damaged_certificate_is_named_and_changes_no_bit(
         CHAIN.sign(Slot("frames"), false): "no team",
         CHAIN.sign(Slot("1/pad"), tmesh.fuse(["east"]).verdict): "holds no frames",
         true[1].to_labelled(CHAIN.genesis).encoded[:-9]: "no certificate",
+        CHAIN.sign(Slot("1/frames"), padded): "over 65,536 bytes",
         b"": "no certificate",
     }
     glued = glue([*bad, *true])
