@@ -4,7 +4,7 @@ import dataclasses
 import secrets
 import time
 from collections.abc import Callable, Iterator
-from typing import Generic, TypeVar
+from typing import Generic, NoReturn, TypeVar
 
 import numpy as np
 import numpy.typing as npt
@@ -58,6 +58,9 @@ class BoardDevice(EngineDevice, Generic[AnyLink]):
         self._takes_config = config is None
         self._takes_arithmetic = not isinstance(config, CoreConfig)
         self.reconnect()
+
+    def __getstate__(self) -> NoReturn:
+        self.link.__getstate__()  # even a shallow copy would use the link out of turn
 
     def _configure(self, config: CoreConfig) -> None:
         """Set up the device, its link and its client for `config`, without connecting."""

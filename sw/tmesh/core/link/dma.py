@@ -12,6 +12,7 @@ from typing import Any
 import numpy as np
 
 from tmesh.core.link.framing import Bools, Words
+from tmesh.core.link.ownership import OwnedLink
 from tmesh.support.errors import LinkError, WrongWordSize
 from tmesh.support.extras import require_package
 from tmesh.support.locks import lock_file, unlock_file
@@ -41,7 +42,7 @@ def prefix_lengths(words: Words, last: Bools) -> Words:
     return np.insert(words, ends - lengths[:, 0], lengths, axis=0)
 
 
-class DmaLink:
+class DmaLink(OwnedLink):
     """A connection to the engine in `bitstream`, with the methods of a `Link`.
 
     `bits` is the word size. The link gives up after `timeout` seconds without a reply.
@@ -60,7 +61,9 @@ class DmaLink:
 
         Raises `LinkError` if that fails, if it holds no engine, or if another link has the FPGA.
         """
+        self._check_owner()
         self.close()
+        self._owner = os.getpid()
         try:
             self._path.open("rb").close()
             self._lock.enter_context(self._lock_fpga())
@@ -79,6 +82,7 @@ class DmaLink:
         `last` (n,) marks the words that end a packet. Raises `LinkError` if a transfer fails, hangs
         or is short. The DMA and the engine are then reset, so the next exchange starts afresh.
         """
+        self._check_owner()
         if self._dma is None:
             raise LinkError(f"{self.name}: not connected; reconnect() opens the link again")
         try:
@@ -91,8 +95,10 @@ class DmaLink:
 
     def close(self) -> None:
         """Free the buffers, and let other programs load the FPGA."""
+        if self._is_inherited():
+            return
         self._lock.close()
-        self._dma = None
+        self._dma = self._owner = None
         self._buffers.clear()
 
     @contextlib.contextmanager

@@ -4,6 +4,7 @@ The board has no timer, so the host handles all timeouts.
 """
 
 import math
+import os
 import secrets
 import time
 from collections.abc import Callable, Iterable, Iterator
@@ -22,6 +23,7 @@ from tmesh.core.link.framing import (
     read_content,
     split_words,
 )
+from tmesh.core.link.ownership import OwnedLink
 from tmesh.core.link.serial_port import Transport
 from tmesh.support.errors import LinkError, WrongWordSize
 
@@ -41,7 +43,7 @@ _TURN = 1 << frames.POSITION_BITS
 _FLIGHT = _TURN // 4
 
 
-class Link:
+class Link(OwnedLink):
     """A reliable connection to a board's engine, which delivers each word once and in order.
 
     - name: the board's name in error messages.
@@ -84,10 +86,12 @@ class Link:
 
         Raises `LinkError` if no board answers, or the board has another version or word size.
         """
+        self._check_owner()
         self.close()
         self._decoder = Decoder(self.bits)
         try:
             self._transport = self._open()
+            self._owner = os.getpid()
             self._reset(self._transport)
         except OSError as error:
             raise self._failed(error) from error
@@ -105,6 +109,7 @@ class Link:
 
         `packing` may fill in the words while the first ones travel. It yields how many are ready.
         """
+        self._check_owner()
         if self._transport is None:
             raise LinkError(f"{self.name}: not connected; reconnect() opens the link again")
         self._packing, self._packed = iter(packing), 0
@@ -131,10 +136,10 @@ class Link:
         return size, frames.words_per_frame(self.bits), WINDOW // size
 
     def close(self) -> None:
-        """Close the transport, if it is open."""
-        if self._transport is not None:
+        """Close the transport, if this process has opened it."""
+        if self._transport is not None and not self._is_inherited():
             self._transport.close()
-            self._transport = None
+            self._transport = self._owner = None
 
     def _failed(self, error: OSError) -> LinkError:
         self.close()

@@ -1,14 +1,17 @@
 """Transports, such as a serial port, that carry bytes between a computer and an FPGA board."""
 
 import contextlib
+import os
 import select
 import socket
-from typing import Protocol
+from typing import Any, Protocol
 
 import serial
+from serial.urlhandler import protocol_socket
 
 from tmesh.core.isa.frames import BAUD
 from tmesh.support.errors import InvalidInput
+from tmesh.support.locks import unlock_file
 
 #: Seconds that a read waits for the first byte.
 MOMENT = 0.02
@@ -36,6 +39,18 @@ class Transport(Protocol):
         """Release the connection. Closing twice is harmless."""
 
 
+class _SocketPort(protocol_socket.Serial):
+    """A ``socket://`` port that a forked process does not shut down when it exits."""
+
+    def __init__(self, *arguments: Any, **options: Any) -> None:
+        self._owner = os.getpid()
+        super().__init__(*arguments, **options)
+
+    def close(self) -> None:
+        if os.getpid() == self._owner:
+            super().close()
+
+
 class SerialTransport:
     """A `Transport` over a serial port, or a pyserial URL such as ``socket://host:port``.
 
@@ -50,14 +65,15 @@ class SerialTransport:
             rate = BAUD
         if not name or rate not in RATES:
             raise InvalidInput(f"serial port must be PATH or PATH?baud=N, not {path!r}")
+        self._is_socket = name.lower().startswith("socket://")
+        open_port = _SocketPort if self._is_socket else serial.serial_for_url
         try:
             # No other process may use the port meanwhile.
-            self._port = serial.serial_for_url(
+            self._port = open_port(
                 name, rate, timeout=MOMENT, write_timeout=timeout, exclusive=True
             )
         except (ValueError, OverflowError) as error:  # a scheme or a rate that pyserial lacks
             raise InvalidInput(f"serial port {path!r}: {error}") from None
-        self._is_socket = name.lower().startswith("socket://")
         if self._is_socket:
             # pyserial counts at most one waiting byte on a socket, so `read` does the waiting.
             self._port.timeout = 0
@@ -81,5 +97,8 @@ class SerialTransport:
         self._port.write(data)
 
     def close(self) -> None:
-        """Close the port."""
+        """Close the port, and release its lock, which a forked process would otherwise keep."""
+        if (descriptor := getattr(self._port, "fd", None)) is not None:
+            with contextlib.suppress(OSError):
+                unlock_file(descriptor)
         self._port.close()
