@@ -4,7 +4,6 @@ import codecs
 import contextlib
 import errno
 import os
-import pwd
 import shutil
 import tempfile
 from collections.abc import Iterator
@@ -30,13 +29,20 @@ def locate_cache() -> Path:
         elif shared.is_absolute():
             folder = shared / "tmesh"
         else:
-            folder = Path(
-                os.environ.get("HOME") or pwd.getpwuid(os.getuid()).pw_dir, ".cache/tmesh"
-            )
+            folder = Path(os.environ.get("HOME") or _find_home(), ".cache/tmesh")
     except (RuntimeError, KeyError):
         what = f"{chosen}: no such user" if chosen else "this user has no home folder"
         raise FileError(f"cache folder: {what}: set TMESH_CACHE to a folder") from None
     return folder.absolute()
+
+
+def _find_home() -> Path:
+    """Return the user's home folder. On Unix, `Path.home` would take an empty HOME for the root."""
+    try:
+        import pwd
+    except ImportError:  # Windows
+        return Path.home()
+    return Path(pwd.getpwuid(os.getuid()).pw_dir)
 
 
 def cache_folder() -> Path:

@@ -13,7 +13,8 @@ T = TypeVar("T", bound=type)
 #: The lock of each device, by its `id`. As an attribute, a lock would prevent copies and pickles.
 _locks: dict[int, threading.RLock] = {}
 
-os.register_at_fork(after_in_child=_locks.clear)  # a lock's holder does not exist in the child
+if hasattr(os, "register_at_fork"):  # a lock's holder does not exist in the child
+    os.register_at_fork(after_in_child=_locks.clear)
 
 
 def take_turns(cls: T) -> T:
