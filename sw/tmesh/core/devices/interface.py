@@ -34,7 +34,8 @@ class DeviceInfo:
       ``pauli+matrix`` means both.
     - lanes: the number of parallel datapaths for Bloch vectors. A core without these reports the
       number of lanes in its matrix datapath, which is 0 if it is folded.
-    - capacity: the most states that the device can store.
+    - capacity: the most Bloch vectors that `load` can store. A tensor engine has no such memory,
+      and reports 0. It holds `config.tensor_states` qubits for `evolve_pairs`.
     - clock_hz: the clock rate for converting cycles into time; None without a core.
     - digest: the digest of the core's build; empty without a core.
     """
