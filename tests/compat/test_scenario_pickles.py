@@ -13,7 +13,6 @@ PATH = Path(__file__).parent / "pickles" / "frames_run.pickle.gz"
 
 
 # The pickle names the readers' classes by their old paths.
-@pytest.mark.filterwarnings("ignore::tmesh.support.deprecation.Deprecated")
 def test_a_pickled_scenario_runs_again_and_gives_its_pickled_result():
     scenario, released = pickle.loads(gzip.decompress(PATH.read_bytes()))
     assert scenario == tmesh.Scenario(

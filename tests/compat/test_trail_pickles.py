@@ -16,8 +16,6 @@ import tmesh
 from tmesh.fusion import Reason
 from tmesh.poses.trails.recipe import RECIPE
 
-pytestmark = pytest.mark.filterwarnings("ignore::tmesh.support.deprecation.Deprecated")
-
 PATH = Path(__file__).parent / "pickles" / "trails.pickle.gz"
 OLDER_PATH = PATH.with_name("trails_0.4.0.pickle.gz")
 ROBOTS, PICKLED, LATER = 4, range(20), range(20, 26)

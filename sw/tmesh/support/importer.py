@@ -6,6 +6,7 @@ is used, so `import tmesh` stays fast.
 """
 
 import collections
+import dis
 import importlib
 import importlib.util
 import sys
@@ -19,6 +20,9 @@ from tmesh.support.old_paths import MOVED, SCRIPTS, SUCCESSORS
 
 #: The modules that have lost a name or a submodule, or that `python -m` ran.
 _WATCHED = {*(old.replace(":", ".").rpartition(".")[0] for old in MOVED), *SCRIPTS}
+
+#: The instructions of ``module.name`` and of imports. From Python 3.12 on, the last is `import *`.
+_LOOKUPS = "LOAD_ATTR", "LOAD_METHOD", "IMPORT_", "CALL_INTRINSIC_1"
 
 
 def serve_old_paths() -> None:
@@ -182,9 +186,29 @@ def _fetch_lost(path: str, name: str) -> Any:
 
 
 def _fetch(old: str, module: str, name: str) -> Any:
-    if name != Deprecated.__name__:  # programs import it to silence these warnings
+    # Programs import `Deprecated` to silence these warnings.
+    if name != Deprecated.__name__ and _is_asked_by_source():
         warn_deprecated(old, f"use {SUCCESSORS.get(module, f'{module}.{name}')}")
     return getattr(importlib.import_module(module), name)
+
+
+def _is_asked_by_source() -> bool:
+    """Tell whether an import, a dot or `getattr` asks for the old name, rather than a pickle.
+
+    Users cannot correct the paths in a pickle. The unpickler is written in C and has no frame, so
+    only its caller's current instruction tells the two apart.
+    """
+    frame = sys._getframe()
+    while frame.f_globals is globals() and frame.f_back:
+        frame = frame.f_back
+    if dis.opname[frame.f_code.co_code[frame.f_lasti]].startswith(_LOOKUPS):
+        return True
+    if frame.f_globals.get("__name__") == "pickle":  # its twin in Python, which joblib uses
+        return False
+    steps = [step for step in dis.get_instructions(frame.f_code) if step.offset <= frame.f_lasti]
+    # A call starts at the same line and column as the name of its function.
+    starts = [(step.argval, step.positions and step.positions[::2]) for step in steps]
+    return any((function, starts[-1][1]) in starts for function in ("getattr", "hasattr"))
 
 
 def _list_names(path: str, module: ModuleType) -> list[str]:

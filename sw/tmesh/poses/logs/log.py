@@ -17,6 +17,7 @@ from tmesh.poses.maps.sightings import Sensor
 from tmesh.poses.trails.frontend.trail import Trail
 from tmesh.poses.trails.messages.drift import Drift
 from tmesh.poses.trails.messages.report import MAX_TARGETS
+from tmesh.support.pickles import restore_fields
 
 #: The unit of the quantity ``axes``, if a reader has converted such odometry.
 NORTH_EAST_DOWN = "north-east-down"
@@ -71,8 +72,7 @@ class TrailLog:
     #: Whether the robots seem to share one floor, although their z is not exactly 0.
     may_be_flat: bool = field(default=False, repr=False)
 
-    def __setstate__(self, state: dict[str, object]) -> None:
-        vars(self).update(vars(TrailLog((), (), ())) | state)  # older pickles lack some fields
+    __setstate__ = restore_fields
 
     def add_doubts(self, *doubts: str) -> Self:
         """Return the log with further `doubts`, which are notes too."""

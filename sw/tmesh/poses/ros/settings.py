@@ -18,6 +18,7 @@ from tmesh.poses.topics.ranges import RangeRules, match_template
 from tmesh.poses.topics.transforms import read_stamp
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
+from tmesh.support.pickles import restore_fields
 
 #: One part of a ROS 2 name, between slashes.
 _TOKEN = "[A-Za-z_][A-Za-z0-9_]*"
@@ -89,6 +90,8 @@ class BridgeSettings:
     #: For trails: the largest horizontal and vertical protection level of a published pose, in
     #: metres. With None, a pose needs no levels.
     alert_limit: float | None = None
+
+    __setstate__ = restore_fields
 
     def __post_init__(self) -> None:
         _check_name("namespace", self.namespace, _TOPIC, "/robot0/tmesh")

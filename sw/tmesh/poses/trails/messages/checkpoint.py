@@ -24,6 +24,7 @@ from tmesh.poses.maps.sightings import Key
 from tmesh.poses.maps.view import check_ascending
 from tmesh.poses.trails.messages.encoded_map import TRACK_BYTES, Reason
 from tmesh.support.errors import InvalidInput
+from tmesh.support.pickles import restore_fields
 
 #: A node's state is x, y, z, heading and range bias, as in RELAX, and its odometry's scale error.
 SCALE, STATE_SIZE = 5, 6
@@ -110,6 +111,8 @@ class Checkpoint:
     track: str = bytes(TRACK_BYTES).hex()  #: as in `TrailMap`
     private: bool = False  #: whether a group without a quorum starts a tick from it
     presumed: frozenset[int] = frozenset()  #: the agents that count as flat without stating it
+
+    __setstate__ = restore_fields
 
     @property
     def has_bank(self) -> bool:
