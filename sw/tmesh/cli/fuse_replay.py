@@ -2,32 +2,24 @@
 
 from collections import Counter
 from collections.abc import Iterator, Set
-from dataclasses import replace
 from typing import NamedTuple
 
 from tmesh.cli.fuse_doubts import doubt_drift, doubt_noise
 from tmesh.cli.report.fused_trails import FusedTick
 from tmesh.cli.report.watch import watched
-from tmesh.core.devices import Device, open_device
+from tmesh.core.devices import Device
 from tmesh.core.relax.commands import BIAS
 from tmesh.formats import TrailLog
 from tmesh.fusion import Fused
 from tmesh.fusion.offline import fuse
 from tmesh.poses.trails.frontend.odometry import KEPT_KEYFRAMES
 from tmesh.poses.trails.graph.ranks import find_median
-from tmesh.poses.trails.kind import TrailKind
 from tmesh.poses.trails.messages.checkpoint import FLOOR, decode_checkpoint
 from tmesh.poses.trails.messages.report import MILLI, TrailReport
 from tmesh.poses.trails.tracking.packing import RESOLUTION
 
 #: The most keyframes between two ticks of the tracker, whatever the rate of the output.
 _KEYFRAMES_PER_TICK = 5
-
-#: In up to so many windows, a plane may have this many times the loss of space, and this much more.
-_PLANE_WINDOWS, _PLANE_MISFIT, _LEAST_MISFIT = 8, 1.3, 0.002
-
-#: It must then give this many times the poses.
-_PLANE_GAIN = 1.1
 
 
 class LogReplay(NamedTuple):
@@ -69,20 +61,6 @@ def replay_log(
 def count_poses(log: TrailLog, device: Device, faults: int) -> float:
     """Return the poses of a mean tick, with no more ticks than the tracker needs."""
     return replay_log(log, {*log.list_ticks()}, False, device, faults).poses
-
-
-def prefers_plane(log: TrailLog, faults: int) -> bool:
-    """Tell whether a plane fits a level log about as well as space, and gives more poses."""
-    logs, times = (replace(log, flat=True), log), log.list_ticks(KEPT_KEYFRAMES * log.step)
-    times = times[:: len(times) // _PLANE_WINDOWS + 1]
-    with open_device("model", TrailKind.config) as device:
-        plane, space = (
-            sum(fuse(trails, faults, device).misfit for trails in own.replay(times)) for own in logs
-        )
-        if plane > _PLANE_MISFIT * space + _LEAST_MISFIT * len(times):
-            return False
-        plane, space = (count_poses(own, device, faults) for own in logs)
-    return plane > _PLANE_GAIN * space
 
 
 def track_log(

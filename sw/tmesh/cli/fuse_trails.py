@@ -16,7 +16,8 @@ from tmesh.cli.fuse_doubts import (
     measure_period,
     note_constants,
 )
-from tmesh.cli.fuse_replay import count_poses, prefers_plane, replay_log
+from tmesh.cli.fuse_plane import prefers_plane, restore_heights
+from tmesh.cli.fuse_replay import count_poses, replay_log
 from tmesh.cli.options import console, print_file_notes, write_json
 from tmesh.cli.options import notes as error_console
 from tmesh.cli.outputs import check_files
@@ -24,13 +25,7 @@ from tmesh.cli.report.corrected_odometry import format_odometry
 from tmesh.cli.report.fused_calibration import describe_calibration, format_calibration
 from tmesh.cli.report.fused_records import Record
 from tmesh.cli.report.fused_summary import MAX_ROWS
-from tmesh.cli.report.fused_trails import (
-    COMPONENTS,
-    FusedTick,
-    build_record,
-    cover_hidden_heights,
-    format_csv,
-)
+from tmesh.cli.report.fused_trails import COMPONENTS, FusedTick, build_record, format_csv
 from tmesh.cli.report.fused_trails_summary import format_summary, state_result
 from tmesh.cli.report.host_work import note_host
 from tmesh.cli.report.trajectories import plan_folder
@@ -50,7 +45,7 @@ _MAX_DEGREES = 30
 _TABULATED = ("columns not used: ", "surveyed anchors: ", "are fixed landmarks: ")
 
 _FLATTENED = (
-    "a plane gives more poses, so all robots are put on one floor, with wide vertical levels; "
+    "a plane gives more poses, so all robots are put on one floor, with wide bounds on z; "
     "if they share one, use --flat; if not, use --no-flat and give their heights"
 )
 _UNASKED = (
@@ -115,8 +110,7 @@ def fuse_trails(log: TrailLog, job: Job, notes: Sequence[str]) -> None:
     frame = names.index(job.frame) if job.frame else _choose_frame(ticks)
     records = [build_record(names, tick, frame) for tick in ticks]
     if is_plane_guessed:
-        for record in records:
-            cover_hidden_heights(record)
+        restore_heights(log, records)
     texts, remarks = format_odometry(log, ticks, frame) if tum else ({}, [])
     if tum and every is None:
         remarks.append(

@@ -7,7 +7,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from tests.compat.beside.losses import measure_errors, score_levels
+from tests.compat.beside.losses import list_errors, measure_errors, score_levels
 from tests.compat.beside.missions import draw_mission, draw_traits
 from tests.compat.beside.programs import run_program, write_tables
 from tmesh.cli import main
@@ -91,7 +91,36 @@ def test_the_levels_of_a_guessed_plane_cover_heights_that_the_ranges_hide(height
     for _, robot, target, numbers in mission.measurements:
         numbers[0] = np.hypot(numbers[0], heights[robot] - heights[target])
     assert "a plane gives more poses" in " ".join(fuse(mission)["notes"])
-    assert max(score_levels(mission, run_program(mission)).values()) < 1
+    output = run_program(mission)
+    assert max(score_levels(mission, output).values()) < 1
+    for (_, robot), tick, error in list_errors(mission, output, aligned=False):
+        assert error[2] < 3 * tick["sigmas"][robot][2]
+
+
+@pytest.mark.parametrize(
+    ("sighted", "is_plane"),
+    [
+        ({(1, "r0"): 0}, True),
+        ({(1, "r0"): 0.4}, False),
+        ({(1, "r0"): 0.2, (0, "r1"): 0.2}, True),
+        ({(0, "tag"): 1.5, (1, "tag"): 1.5}, True),
+        ({(0, "tag"): 1.5, (1, "tag"): 1.1}, False),
+    ],
+)
+def test_a_guessed_plane_contradicts_no_sighted_height(sighted, is_plane):
+    mission, rng = draw(robots=5, jitter=0.003), np.random.default_rng(0)
+    lines = ["time,agent,target,x,y,z"]
+    for time, poses in zip(mission.times, mission.truth, strict=True):
+        for (robot, target), height in sighted.items():
+            place = [3, 3] if target == "tag" else poses[int(target[1]), :2]
+            seen = (place - poses[robot, :2]) @ [1, 1j] / np.exp(1j * poses[robot, 3])
+            x, y, z = rng.normal([seen.real, seen.imag, height], 0.03)
+            lines.append(f"{time},r{robot},{target},{x},{y},{z}")
+    Path("sightings.csv").write_text("\n".join(lines) + "\n", "utf-8")
+    document = fuse(mission, "sightings.csv")
+    assert ("a plane gives more poses" in " ".join(document["notes"])) == is_plane
+    if is_plane and (0, "tag") in sighted:
+        assert document["results"][0]["value"]["landmarks"]["tag"][2] == pytest.approx(1.5, abs=0.1)
 
 
 @pytest.mark.slow

@@ -77,23 +77,6 @@ def build_record(names: Sequence[str], tick: FusedTick, frame: int | None) -> Re
     }
 
 
-def cover_hidden_heights(record: Record) -> None:
-    """Widen the vertical levels of a map in a guessed plane to the heights that ranges can hide.
-
-    If each end of a range r may be off by a horizontal level l, the ends are at least r − 2l apart
-    on the ground. Their heights thus differ by less than 2√(r l).
-    """
-    if not (value := record["value"]) or not (levels := value["protection"]):
-        return
-    places = [
-        place[:2] for role in ("agents", "landmarks") for place in value[role].values() if place
-    ]
-    widest = max(level["horizontal"] for level in levels.values())
-    for name, level in levels.items():
-        farthest = max(math.dist(value["agents"][name][:2], place) for place in places)
-        level["vertical"] = max(level["vertical"], round(2 * math.sqrt(farthest * widest), 3))
-
-
 def format_csv(records: Sequence[Record]) -> str:
     """Format the `records` as CSV text, with a row for each agent and landmark of each."""
     titles = [TIME, "name", "role", *COMPONENTS, *_DEVIATIONS, "reason", "support", "suspect"]
