@@ -68,6 +68,15 @@ def test_further_wrong_results_fail_although_none_is_lost(changes, monkeypatch):
     assert compare.compare_outputs([0], [state_truth()], [state_truth(**changes)]) == (not changes)
 
 
+@pytest.mark.parametrize(("before", "now", "passes"), [(0, 1, True), (3, 6, True), (6, 20, False)])
+def test_false_suspects_may_grow_only_by_chance(before, now, passes, monkeypatch):
+    monkeypatch.setattr(compare, "draw_mission", lambda _: MISSION)
+    old, new = state_truth(range(30, 60)), state_truth(range(30, 60))
+    for output, count in (old, before), (new, now):
+        output["ticks"] |= state_truth(range(30, 30 + count), suspects=[1, 4])["ticks"]
+    assert compare.compare_outputs([0], [old], [new]) == passes
+
+
 def test_a_lost_tick_or_key_is_listed():
     assert list_missing(state_truth(range(30, 61)), state_truth(range(31, 61))) == ["30"]
     assert list_missing(state_truth(), state_truth() | {"keys": []}) == ["results"]

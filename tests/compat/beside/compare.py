@@ -3,6 +3,7 @@
 Each mission goes through the library or `tmesh fuse`, with default settings. The results are poses,
 protection levels, covariances and named liars. A few lie at a threshold and change with any bit, so
 1 % of each sort may be lost, and a fifth of one mission's. Wrong ones may grow by 1 % too.
+False suspects are too rare for such a share alone, so their growth must also be beyond chance.
 
 Each mesh goes through `fuse` in arithmetic 4 and `find_frames`. It fails if it loses 5 % of
 its right, backed frames, backs 1 % of new wrong ones, or errs 1.5 times as much. For the sum of a
@@ -19,6 +20,8 @@ import sys
 import tarfile
 from pathlib import Path
 
+from scipy.stats import binom
+
 from tests.compat.beside.frame_losses import compare_frames
 from tests.compat.beside.losses import SORTS, judge_outputs, list_missing
 from tests.compat.beside.missions import draw_mission
@@ -26,8 +29,8 @@ from tmesh.support.files import cache_folder
 
 LAST_RELEASE = "6b80fc9b"
 
-#: Each of these gives right frames to some meshes on which the other fails.
-FRAME_RELEASES = LAST_RELEASE, "ba513708"
+#: Further false suspects fail only if chance would give so many less often than this.
+SIGNIFICANCE = 0.1
 
 #: The module that runs each subject. The module named like the subject draws its inputs.
 PROGRAMS = {"missions": "programs", "meshes": "mesh_programs"}
@@ -72,6 +75,11 @@ def run_release(commit, subject, seeds):
     return [json.loads(path.read_bytes()) for path in paths.values()]
 
 
+def is_chance(before, now):
+    """Tell whether two counts of rare events may have one rate, by a one-sided binomial test."""
+    return binom.sf(now - 1, before + now, 0.5) >= SIGNIFICANCE
+
+
 def compare_outputs(seeds, old, new):
     """Print the missions that break and the totals, and tell whether the `new` outputs pass."""
     losses, breaks = [], 0
@@ -88,7 +96,8 @@ def compare_outputs(seeds, old, new):
         right, wrong, lost, gained, now = map(sum, zip(*(own[sort] for own in losses), strict=True))
         shares.append(lost / max(right, 1))
         # A vague pose does no harm while its covariance covers it.
-        surpluses.append((now - wrong) / max(right, 1) * (sort != "poses"))
+        is_excused = sort == "poses" or (sort == "suspects" and is_chance(wrong, now))
+        surpluses.append(0 if is_excused else (now - wrong) / max(right, 1))
         print(
             f"  of {right:,} right {sort}, {lost:,} are lost ({shares[-1]:.2%}); "
             f"{gained:,} are new; {now:,} are wrong, against {wrong:,}"
@@ -99,7 +108,9 @@ def compare_outputs(seeds, old, new):
 
 def main(arguments=None):
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("releases", nargs="*", help="commits, in place of the usual releases")
+    parser.add_argument(
+        "releases", nargs="*", default=[LAST_RELEASE], help="commits, in place of the last release"
+    )
     parser.add_argument("--missions", type=int, default=100, help="0 judges frames alone")
     parser.add_argument("--meshes", type=int, default=200, help="0 judges poses alone")
     parser.add_argument("--seed", type=int, default=0, help="of the first mission and mesh")
@@ -109,21 +120,18 @@ def main(arguments=None):
         parser.error("--missions, --meshes and --seed must be 0 or more")
     if not (options.missions or options.meshes):
         parser.error("--missions and --meshes cannot both be 0")
-    for commit in filter(None, [*(options.releases or FRAME_RELEASES), options.tree]):
+    for commit in filter(None, [*options.releases, options.tree]):
         if not has_release(commit):
             parser.error(f"the history lacks the commit {commit}")
     passes = []
-    for subject, releases, compare in (
-        ("meshes", FRAME_RELEASES, compare_frames),
-        ("missions", [LAST_RELEASE], compare_outputs),
-    ):
+    for subject, compare in ("meshes", compare_frames), ("missions", compare_outputs):
         if not (seeds := range(options.seed, options.seed + getattr(options, subject))):
             continue
         if options.tree:
             new = run_release(options.tree, subject, seeds)
         else:
             new = [*run_programs(ROOT / "sw", subject, seeds)]
-        for commit in options.releases or releases:
+        for commit in options.releases:
             print(f"{subject} beside {commit}:", flush=True)
             passes.append(compare(seeds, run_release(commit, subject, seeds), new))
     return int(not all(passes))
