@@ -14,11 +14,13 @@ import numpy as np
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.core.relax.commands import BIAS, HYPOTHESES, Table
 from tmesh.fusion.counting import CountingCore
-from tmesh.poses.trails.graph.poses import move_into, round_poses, subtract_states
+from tmesh.poses.trails.frontend.odometry import KEPT_KEYFRAMES
+from tmesh.poses.trails.graph.factor_graph import FactorGraph
+from tmesh.poses.trails.graph.poses import move_into, round_poses, square_distances, subtract_states
 from tmesh.poses.trails.graph.ranks import find_median
 from tmesh.poses.trails.graph.residuals import RANGE, evaluate_hypotheses, to_frames
 from tmesh.poses.trails.graph.window import NEVER
-from tmesh.poses.trails.integrity.alignment import align_in_place
+from tmesh.poses.trails.integrity.alignment import align_in_place, align_states
 from tmesh.poses.trails.integrity.challenge import Challenge
 from tmesh.poses.trails.integrity.covariances import measure_unseen_yaw
 from tmesh.poses.trails.integrity.estimate import Grants, SwarmEstimate
@@ -33,6 +35,7 @@ from tmesh.poses.trails.integrity.protection import (
     pool_twins,
     raise_peaks,
 )
+from tmesh.poses.trails.integrity.spread import get_limits
 from tmesh.poses.trails.messages.checkpoint import FULL_POSE, LOST, RESIDUAL_STEPS, SCALE
 from tmesh.poses.trails.solver.biases import project_offsets
 from tmesh.poses.trails.solver.bodies import Bodies
@@ -97,12 +100,19 @@ def drop_rivals(ensemble: Ensemble, core: CountingCore) -> None:
     """Start a young bank again in place, if the window now refutes all rivals of its first map.
 
     A twin would take minutes to leave a false minimum. The floor's `doubt` counts the tries left.
+    A search costs tens of ticks, so it is repeated only while the twins lie far off.
     """
     window, params, states = ensemble.window, ensemble.params, ensemble.layers
     if not (floor := ensemble.present[window.floor])["doubt"]:
         return
+    is_repeat = floor["doubt"] < params.rival_checkpoints
     floor["doubt"] -= 1
+    is_full = find_median(window.lengths[: window.robots]) >= KEPT_KEYFRAMES
+    if is_full and window.robots > params.patient_robots:
+        floor["doubt"] = 0
     if not len((graph := ensemble.build_whole_graph()).ends):
+        return
+    if is_repeat and not _are_twins_far(ensemble, graph):
         return
     edges = np.ones_like(graph.votes)
     solved = graph.count_edges(edges) > 0
@@ -117,6 +127,17 @@ def drop_rivals(ensemble: Ensemble, core: CountingCore) -> None:
         _solve_bank(ensemble, bodies, poses, solved, core)
         ensemble.add_unseen_yaw(measure_unseen_yaw(window, params.pieces), TWINS)
         floor["doubt"], ensemble.peaks = 0, np.zeros_like(ensemble.peaks)
+
+
+def _are_twins_far(ensemble: Ensemble, graph: FactorGraph) -> bool:
+    """Tell whether half of the robots lie so far from a twin that a search is worth its cost."""
+    params, is_robot = ensemble.params, ensemble.window.is_robot
+    poses, twins = (round_poses(ensemble.layers[layer]) for layer in (BANK, TWINS))
+    active = ~mark_silent(ensemble) & is_robot[:, None]
+    level, _, angles = square_distances(align_states(twins, poses, active), poses).swapaxes(0, 1)
+    metres, radians = np.square(get_limits(graph, params, params.retry_limits * is_robot.sum()))
+    is_far = (level / metres + angles / radians > 1) & active
+    return bool(2 * is_far.any(axis=1).sum() >= active.any(axis=1).sum())
 
 
 def _solve_bank(

@@ -41,6 +41,10 @@ class TrackingParams(AcquisitionParams):
     bank_pieces: int = 2  #: the bodies of a trail
     rival_checkpoints: int = 6  #: the rivals of a first map are tried again for this long
     rival_robots: int = 16  #: for at most so many robots, as a try costs tens of ticks
+    #: A repeated try needs twins this many limits off for each robot, as its cost grows with them.
+    retry_limits: float = 0.16
+    #: In a larger swarm, some weak robot keeps a rival, so the tries end once the window is full.
+    patient_robots: int = 8
     upright_checkpoints: int = 6  #: the levels cover a refuted mirror image for this long
 
     # Audit

@@ -1,5 +1,7 @@
 """Levels cover each error that the stated noise allows, and no rival that the data refute."""
 
+from unittest import mock
+
 import numpy as np
 import pytest
 
@@ -9,6 +11,7 @@ from tests.compat.beside.programs import run_program
 from tests.sw.cli.test_fuse_defaults import PLAIN
 from tests.sw.poses.trails.worlds import World
 from tmesh import fuse
+from tmesh.poses.trails.integrity.challenge import Challenge
 
 
 def draw(seed, **traits):
@@ -92,3 +95,13 @@ def test_a_liar_that_has_crept_by_two_metres_is_the_only_suspect(seed):
     ticks = run_program(draw(seed, robots=6, spacing=5, liars=1, lie="creeping ranges"))["ticks"]
     assert ticks["60.0"]["suspects"] == [5]
     assert all(tick["suspects"] in ([], [5]) for tick in ticks.values())
+
+
+@pytest.mark.slow
+def test_a_young_track_of_twelve_drones_repeats_its_search_for_rivals_once():
+    counts, search = [], Challenge.find_rivals
+    for seed in range(3):
+        with mock.patch.object(Challenge, "find_rivals", autospec=True, side_effect=search) as spy:
+            list_levels(draw(seed, robots=12, flies=True, heights=True, pace=0.5))
+        counts.append(spy.call_count)
+    assert max(counts) == 2
