@@ -74,6 +74,10 @@ _MEMORY = re.compile(
     r"  initial begin\n(?P<words>(?:    (?P=name)\[\d+\] = \d+'\w+;\n)+)  end\n"
 )
 
+#: A register without a name of its own; and any register, with the first signal that it loads.
+_ANONYMOUS = re.compile(r"(?P<path>\\\S+\.)register(?P<number>(?:[$\[]\S+)? )")
+_LOAD = re.compile(r"(\\\S+ ) <= [^\\\n]*(\\\S+ )")
+
 
 def portable_verilog(rtlil: str, top: str, name: str) -> str:
     """Convert RTLIL with top module `top` into one flat Verilog-2005 module called `name`.
@@ -85,7 +89,25 @@ def portable_verilog(rtlil: str, top: str, name: str) -> str:
     passes = (f"hierarchy -top {top}", *_PASSES, f"rename {top} {name}")
     text = yosys.run(rtlil, *passes, "write_verilog {out}")
     text = _OTHER_ATTRIBUTE.sub("", text).replace("(* keep = 32'd1 *)", '(* keep = "true" *)')
-    return _add_waivers(_rewrite_memories(text))
+    return _add_waivers(_rewrite_memories(_name_delays(text)))
+
+
+def _name_delays(verilog: str) -> str:
+    """Name each anonymous register after the signal that it delays, such as ``valid_delay2``.
+
+    Amaranth cannot give these names, since they would change the routing of the boards.
+    """
+    sources = dict(_LOAD.findall(verilog))
+
+    def rename(register: re.Match[str]) -> str:
+        source, chain = register[0], set[str]()
+        while _ANONYMOUS.fullmatch(source) and source not in chain:
+            chain.add(source)
+            source = sources.get(source, "")
+        name = re.findall(r"[\\.]([A-Za-z]\w*)[^.]*$", source) or ["logic"]
+        return f"{register['path']}{name[0]}_delay{len(chain)}{register['number']}"
+
+    return _ANONYMOUS.sub(rename, verilog)
 
 
 def _rewrite_memories(verilog: str) -> str:

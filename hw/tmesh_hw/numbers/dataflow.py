@@ -29,11 +29,13 @@ class Dataflow:
     """Builds a pipeline that takes operands in every cycle, and never stalls.
 
     Inputs `enter`, each `stage` adds a register, and results `leave`. As in `Pipeline`, a build for
-    a simulator has no registers between the stages, and delays only the results.
+    a simulator has no registers between the stages, and delays only the results. An export
+    names each register after the pipeline's `name` and its stage.
     """
 
-    def __init__(self, m: Module, platform: Any) -> None:
+    def __init__(self, m: Module, platform: Any, name: str = "flow") -> None:
         self._m, self._vendor = m, vendor_of(platform)
+        self._name_stages = functools.partial(self._vendor.name_stages, name)
         self._delays: dict[Tap, list[Tap]] = {}
 
     def enter(self, *values: ValueLike, time: int = 0, shared: bool = False) -> list[Tap]:
@@ -73,11 +75,13 @@ class Dataflow:
         if last.time == time:
             return last
         if tap.shared:
-            earlier = self._vendor.delay_line(self._m, tap.value, time - tap.time - 1)
+            earlier = self._name_stages(tap.time).delay_line(
+                self._m, tap.value, time - tap.time - 1
+            )
             value = Signal(tap.value.shape(), name="local", reset_less=True, attrs={"keep": 1})
             self._m.d.sync += value.eq(earlier)
         else:
-            value = self._vendor.long_delay(self._m, last.value, time - last.time)
+            value = self._name_stages(last.time).long_delay(self._m, last.value, time - last.time)
         copies.append(Tap(value, time))
         return copies[-1]
 
@@ -113,7 +117,7 @@ class Dataflow:
         """
         if len(a.value) > self._vendor.first_factor_width:
             return self.multiply_in_luts(a, b, shift)
-        multiply = functools.partial(self._vendor.multiply, self._m)
+        multiply = functools.partial(self._name_stages(max(a.time, b.time)).multiply, self._m)
         product = self.wire(operator.mul if self._vendor.retimes else multiply, a, b)
         product, shape = Tap(product.value, product.time + MULTIPLY_LATENCY), product.value.shape()
         if not shift:

@@ -62,7 +62,7 @@ class SpectrumWriter(wiring.Component):
 
     def elaborate(self, platform: Any) -> Module:
         m, i = Module(), self.i.payload
-        flow, solved = Dataflow(m, platform), Signal(SOLVED)
+        flow, solved = Dataflow(m, platform, "entropy"), Signal(SOLVED)
         unrounded, place, last, saturated = flow.enter(i.number, i.place, i.last, i.saturated)
         rounded, clipped = clip_number(
             flow, round_even(flow, unrounded, FORMAT.fraction - FRACTION)

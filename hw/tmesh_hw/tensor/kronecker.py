@@ -85,7 +85,7 @@ class TensorKronecker(wiring.Component):
 
     def elaborate(self, platform: Any) -> Module:
         m, o = Module(), self.o.payload
-        times, flow = Timetable(m, self.i.valid, self.latency), Dataflow(m, platform)
+        times, flow = Timetable(m, self.i.valid, self.latency), Dataflow(m, platform, "quarter")
         operands = times.hold_input(self.i.payload, is_staged=self.interval < 16)
         done, flags = range(_START + _QUARTER, self.latency), []
         for unit in range(self._units):

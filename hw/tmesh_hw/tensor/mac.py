@@ -4,7 +4,7 @@ import operator
 from collections.abc import Sequence
 from typing import Any
 
-from amaranth import Cat, Module, Mux, Signal, Value, signed
+from amaranth import Array, Cat, Module, Mux, Signal, Value, signed
 from amaranth.lib import data, wiring
 from amaranth.lib.wiring import In, Out
 
@@ -16,6 +16,7 @@ from tmesh_hw.blocks.checks import check_choice
 from tmesh_hw.layouts import pulses, struct
 from tmesh_hw.numbers import Complex, matrix
 from tmesh_hw.numbers.dataflow import Dataflow, Tap
+from tmesh_hw.numbers.pipeline import add_delays, hold
 from tmesh_hw.tensor.arithmetic import (
     Addend,
     add_up,
@@ -129,7 +130,7 @@ class TensorMac(wiring.Component):
         self, m: Module, platform: Any, times: Timetable, operands: Any
     ) -> tuple[list[Any], list[Any], Value]:
         """Return each lane's entry of U, and its entry of T; and a flag, one cycle after those."""
-        flow, x, flags = Dataflow(m, platform), operands.x, []
+        flow, x, flags = Dataflow(m, platform, "t"), operands.x, []
         own, t = [], [Signal(Complex(WIDTH), name=f"t{lane}") for lane in range(self._lanes)]
         for lane, entry in enumerate(t):
             row, columns = self.u[lane // 4], [column for _, column in self._list_entries(lane)]
@@ -156,7 +157,7 @@ class TensorMac(wiring.Component):
         Row 0 of T pairs with row 1 of U. Rows 1 and 2 pair the row of T before them with the row of
         U after them. Row 3 pairs the row of T before it with its own row of U.
         """
-        flow, vendor, start = Dataflow(m, platform), vendor_of(platform), self.rows_lag
+        flow, vendor, start = Dataflow(m, platform, "term"), vendor_of(platform), self.rows_lag
         lead = -(-4 // self._lanes)  # the cycles by which the next row may be ahead
 
         def delay(entry: Any, cycles: int) -> Any:
@@ -181,7 +182,7 @@ class TensorMac(wiring.Component):
         self, m: Module, platform: Any, times: Timetable, terms: list[list[Value]]
     ) -> tuple[list[Value], list[Value]]:
         """Sum the `terms` of each row. Return Y's diagonal, and the other entry of each row."""
-        flow, groups = Dataflow(m, platform), []
+        flow, groups = Dataflow(m, platform, "sum"), []
         for first in range(0, self._lanes, 4):
             sums = [Signal(signed(JOINT_WIDTH), name="sum", reset_less=True) for _ in range(3)]
             for total, parts in zip(sums, zip(*terms[first : first + 4], strict=True), strict=True):
@@ -197,6 +198,19 @@ class TensorMac(wiring.Component):
         held = [times.gather(cycles, Cat(sums)) for sums in groups]
         rows = [row for beat in zip(*held, strict=True) for row in beat]
         return [row[:JOINT_WIDTH] for row in rows], [row[JOINT_WIDTH:] for row in rows]
+
+
+def stream_rows(m: Module, mac: TensorMac, whole: Any) -> None:
+    """Drive ``mac.u`` from the `whole` U, which is valid in the same cycle as ``mac.i``."""
+    # The released name of the MAC's module is a digest that includes this signal's name.
+    cycle = Signal(range(mac.interval), name="$signal")
+    m.d.sync += cycle.eq(cycle + 1)
+    with m.If(mac.i.valid):
+        m.d.sync += cycle.eq(0)
+    beats = data.ArrayLayout(mac.u.shape(), 4 // count_rows(mac.interval))
+    u = beats(hold(m, whole, mac.i.valid))
+    rows = Array(u[n * len(u) // mac.interval].as_value() for n in range(mac.interval))[cycle]
+    m.d.comb += mac.u.eq(add_delays(m, rows, mac.rows_lag - 1, reset_less=True)[-1])
 
 
 def _dot(flow: Dataflow, u: Sequence[Any], x: Sequence[Any]) -> list[Tap]:

@@ -70,7 +70,7 @@ class TensorNormalise(wiring.Component):
 
     def elaborate(self, platform: Any) -> Module:
         m, result = Module(), Signal(STEPPED, reset_less=True)
-        times, flow = Timetable(m, self.i.valid, self.latency), Dataflow(m, platform)
+        times, flow = Timetable(m, self.i.valid, self.latency), Dataflow(m, platform, "divide")
         operands = times.hold_input(self._split_operands(m), is_staged=self.interval < 16)
         p, saturated = flow.enter(operands.p, operands.saturated)
         shift, vanished, overflow = _measure_trace(flow, p)

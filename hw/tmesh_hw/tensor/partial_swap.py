@@ -76,7 +76,7 @@ class PartialSwap(wiring.Component):
 
     def elaborate(self, platform: Any) -> Module:
         m, link = Module(), Signal.like(self.i.payload, reset_less=True)
-        times, flow = Timetable(m, self.i.valid, self.latency), Dataflow(m, platform)
+        times, flow = Timetable(m, self.i.valid, self.latency), Dataflow(m, platform, "swap")
         with m.If(self.i.valid):
             m.d.sync += link.eq(self.i.payload)
 

@@ -126,7 +126,7 @@ class Streamer(wiring.Component):
 
     def _send_results(self, m: Module, platform: Any) -> Value:
         """Send the quads of the command's block one by one. Return a pulse for each record."""
-        flow, (outputs, ends) = Dataflow(m, platform), self._list_outputs(m)
+        flow, (outputs, ends) = Dataflow(m, platform, "round"), self._list_outputs(m)
         numbers, flags = [], []
         for place in range(4):
             chosen = [_choose_number(m, flow, output, place) for output in outputs]
