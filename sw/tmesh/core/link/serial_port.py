@@ -39,7 +39,7 @@ class Transport(Protocol):
         """Release the connection. Closing twice is harmless."""
 
 
-class _SocketPort(protocol_socket.Serial):
+class _SocketPort(protocol_socket.Serial):  # type: ignore[misc]  # pyserial has no types
     """A ``socket://`` port that a forked process does not shut down when it exits."""
 
     def __init__(self, *arguments: Any, **options: Any) -> None:
