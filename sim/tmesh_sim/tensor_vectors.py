@@ -99,6 +99,13 @@ def draw_normalise(dut: PatientBlock, rng: np.random.Generator, n: int) -> Vecto
     return rows(given, flags), rows(pack_hermitian(result.states), *notes)
 
 
+def draw_step(dut: Any, rng: np.random.Generator, n: int) -> Vectors:
+    """Draw pairs, over half of them density matrices, with their results under the identity."""
+    physical = pack_hermitian(operands.states(rng, 2 * n, FRACTION)).reshape(n, 8)
+    sent = _choose_rows(rng, physical, rows(*draw_factors(rng, np.zeros(n, np.bool_))))
+    return sent, dut.model(sent)
+
+
 def draw_jacobi(dut: Any, rng: np.random.Generator, n: int) -> Vectors:
     """Draw four runs of matrices for each of the four tasks, in any order."""
     runs, count = [], max(n // 16, 2)

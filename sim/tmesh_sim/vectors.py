@@ -34,6 +34,7 @@ from tmesh_hw.ip.tensor import (
     TensorKroneckerBlock,
     TensorMacBlock,
     TensorPartialTraceBlock,
+    TensorStepBlock,
 )
 from tmesh_hw.legacy.microcode import MicrocodedEngine
 from tmesh_hw.legacy.resident import PatientLane
@@ -160,6 +161,9 @@ BLOCKS = {
         tensor_vectors.draw_jacobi,
         lanes=(1, 4),
         is_commanded=True,
+    ),
+    "tensor_step": _tensor(
+        lambda _, lanes: TensorStepBlock(interval=16 // lanes), tensor_vectors.draw_step, lanes=(8,)
     ),
     "tensor_normalise": _tensor(
         lambda _, lanes: PatientBlock(TensorNormalise(interval=16 // lanes)),

@@ -60,8 +60,9 @@ PRESET = "(commands|replies|waited|blocked)"
 #: RELAX's unit without the pipelines that have their own vectors. Most of the rest only carries
 #: numbers, so `relax_control` draws from the parts that decide.
 OUTSIDE_PIPELINES = r"(?!.*\b(mac|kronecker|motions|forces|mover\d)\.)"
-#: All of `tmesh_hw.tensor`: its blocks without their wrappers, and the rest of its unit.
-TENSOR = [name for name in WITH_VECTORS if name.startswith("tensor_")]
+#: The tensor engine: its blocks without their wrappers, and the rest of its unit.
+#: The exported step is left out, since these vectors cannot load its U.
+TENSOR = [name for name in WITH_VECTORS if name.startswith("tensor_") and name != "tensor_step"]
 PARTS = {
     **dict.fromkeys(("relax_unit", "relax_clusters"), ("relax_unit", OUTSIDE_PIPELINES)),
     "relax_control": ("relax_unit", r"(?!.*\bentry\.).*\b(sequencer|scheduler|losses)\."),
@@ -89,7 +90,11 @@ LINKS = {"gateware_link": functools.partial(Loopback, depth=32), "datagram_link"
 
 #: Everything that can be measured. Of the engines for maps, only `geometry_port` is not a block.
 BLOCKS = (
-    *(name for name, own in WITH_VECTORS.items() if own.formats and not name.endswith("geometry")),
+    *(
+        name
+        for name, own in WITH_VECTORS.items()
+        if own.formats and not name.endswith(("geometry", "tensor_step"))
+    ),
     *("geometry_port", "interlock", "relax_clusters", "relax_control", *LINKS, "axi_top"),
 )
 

@@ -110,7 +110,7 @@ def build(board: Board, root: Path) -> Bitstream:
             shutil.rmtree(folder, ignore_errors=True)
             build_plan.extract(folder)
             for command in commands:
-                _run(command, folder)
+                run_tool(command, folder)
                 if command[0] == "yosys":
                     _place_macros(board, folder / "top.json")
             done.touch()
@@ -167,7 +167,7 @@ def route(bitstream: Bitstream, seed: int) -> RoutingReport:
         if option in command:
             at = command.index(option)
             del command[at : at + 2]
-    _run([*command, "--timing-allow-fail"], bitstream.folder)
+    run_tool([*command, "--timing-allow-fail"], bitstream.folder)
     return read_report(report, bitstream.board.vendor)
 
 
@@ -193,7 +193,8 @@ def read_report(path: Path, family: Vendor) -> RoutingReport:
     return RoutingReport(cells, clock["achieved"], clock["constraint"], max(crossings, default=0.0))
 
 
-def _run(command: list[str], folder: Path) -> None:
+def run_tool(command: list[str], folder: Path) -> None:
+    """Run the `command` of an FPGA tool in `folder`. Raises `ToolError` with its last lines."""
     environment = os.environ | {"PYTHONHASHSEED": "0"}
     prepare_tool(command[0])
     words = [*tool(command[0]), *command[1:]]

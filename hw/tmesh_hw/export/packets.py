@@ -12,6 +12,7 @@ from amaranth.lib.wiring import In, Out
 
 from tmesh.core.numeric import IntArray
 from tmesh.support.errors import InvalidInput
+from tmesh_hw.export.operator_reader import OperatorReader
 from tmesh_hw.numbers import saturate
 
 #: Bits of a word, and of the beats that can carry some.
@@ -107,7 +108,14 @@ class Packets(wiring.Component):
     Members
     -------
     i, o: streams of ``{data: beat, user: flags, last: 1}``
+    i_u: the input of an `OperatorReader`, if the component has such a port for the rows of U
     """
+
+    #: Clock cycles that the registers of an operand and of its result add.
+    LATENCY = 2
+
+    #: The side data of a result take this many cycles, so a quicker component waits for them.
+    MIN_WAIT = 2
 
     def __init__(self, component: wiring.Component, beat: int = 0, flag_word: bool = False) -> None:
         if beat and beat not in BEATS:
@@ -131,9 +139,11 @@ class Packets(wiring.Component):
             )
             for side, size in sizes.items()
         }
-        super().__init__(
-            {"i": In(stream.Signature(shapes["i"])), "o": Out(stream.Signature(shapes["o"]))}
-        )
+        ports = {"i": In(stream.Signature(shapes["i"])), "o": Out(stream.Signature(shapes["o"]))}
+        self.operator_reader = OperatorReader(beat=beat) if hasattr(component, "i_u") else None
+        if self.operator_reader:
+            ports["i_u"] = self.operator_reader.signature.members["i"]
+        super().__init__(ports)
 
     def flags(self, side: str) -> list[Number]:
         """List the one-bit fields that packets carry for one stream of `component`, lowest first.
@@ -186,6 +196,10 @@ class Packets(wiring.Component):
         m.submodules.notes = notes = SyncFIFOBuffered(width=_NOTE.size, depth=IN_PROGRESS)
         self._gather(m, notes)
         self._scatter(m, notes)
+        if self.operator_reader:
+            m.submodules.operator_reader = reader = self.operator_reader
+            wiring.connect(m, wiring.flipped(self.i_u), reader.i)
+            wiring.connect(m, reader.o, self.component.i_u)
         return m
 
     def _gather(self, m: Module, notes: SyncFIFOBuffered) -> None:

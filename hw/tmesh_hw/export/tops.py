@@ -9,6 +9,13 @@ from tmesh.support.errors import InvalidInput
 from tmesh_hw.axi import add_axi_reset
 from tmesh_hw.blocks import Queue
 from tmesh_hw.export.packets import Packets
+from tmesh_hw.layouts import struct
+
+
+def list_streams(component: wiring.Component) -> list[tuple[str, str]]:
+    """List the streams of `component`, each with the prefix of its ports in Verilog."""
+    streams = ("i", "s_axis"), ("o", "m_axis"), ("i_u", "s_axis_u")
+    return [(side, prefix) for side, prefix in streams if hasattr(component, side)]
 
 
 class StreamTop(Elaboratable):
@@ -26,7 +33,7 @@ class StreamTop(Elaboratable):
         self.component = component
         self.aclk, self.aresetn = Signal(name="aclk"), Signal(name="aresetn")
         self.streams: dict[str, dict[str, Any]] = {}
-        for side, prefix in (("i", "s_axis"), ("o", "m_axis")):
+        for side, prefix in list_streams(component):
             width = len(Value.cast(getattr(component, side).payload))
             self.streams[side] = {
                 "payload": Signal(-(-width // 8) * 8, name=f"{prefix}_tdata"),
@@ -60,6 +67,9 @@ class StreamTop(Elaboratable):
         ]
         if not self.component.o.signature.always_ready:
             m.d.comb += self.component.o.ready.eq(o["ready"])
+        if u := self.streams.get("i_u"):
+            port = self.component.i_u
+            m.d.comb += [port.payload.eq(u["payload"]), port.valid.eq(u["valid"]), u["ready"].eq(1)]
         return m
 
 
@@ -83,7 +93,7 @@ class AxiStreamTop(StreamTop):
             raise InvalidInput(f"component must be able to wait with its output, not {kind}")
         super().__init__(component)
         if isinstance(component, Packets):
-            for side, prefix in (("i", "s_axis"), ("o", "m_axis")):
+            for side, prefix in list_streams(component):
                 members = getattr(component, side).payload.shape().members.items()
                 pins = [Signal(size, name=f"{prefix}_t{name}") for name, size in members if size]
                 self.streams[side]["payload"] = Cat(pins)
@@ -109,4 +119,26 @@ class AxiStreamTop(StreamTop):
             o["valid"].eq(out_of.o.valid & ~reset),
             out_of.o.ready.eq(o["ready"]),
         ]
+        if "i_u" in self.streams:
+            self._queue_operator(m, into)
         return m
+
+    def _queue_operator(self, m: Module, operands: Queue) -> None:
+        """Queue the beats of U in lockstep with the `operands`, so that neither overtakes.
+
+        A beat on either port takes an entry of both queues, which notes the ports that had one.
+        """
+        component, i, u = self.component, self.streams["i"], self.streams["i_u"]
+        entry = struct(has_operand=1, has_beat=1, beat=component.i_u.payload.shape())
+        m.submodules.into_u = queue = Queue(entry, depth=operands.depth)
+        head = queue.o.payload
+        m.d.comb += [
+            queue.i.payload.eq(Cat(i["valid"], u["valid"], u["payload"])),
+            queue.i.valid.eq(i["valid"] | u["valid"]),
+            operands.i.valid.eq(queue.i.valid),
+            u["ready"].eq(i["ready"]),
+            queue.o.ready.eq(component.i.ready),
+            component.i.valid.eq(queue.o.valid & head.has_operand),
+            component.i_u.valid.eq(queue.o.valid & queue.o.ready & head.has_beat),
+            component.i_u.payload.eq(head.beat),
+        ]

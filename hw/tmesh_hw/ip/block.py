@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from amaranth.lib import wiring
 
 from tmesh_hw.export import Packets, verilog
+from tmesh_hw.export.tops import list_streams
 from tmesh_hw.ip.design import Design, Port
 from tmesh_hw.ip.tensor import TENSOR_BLOCKS
 from tmesh_hw.ip.testbench import write_testbench
@@ -48,9 +49,10 @@ def block_design(
 def _ports(packets: Packets) -> Iterator[Port]:
     yield Port("aclk", 1, False, "clock of everything, rising edge")
     yield Port("aresetn", 1, False, "reset, low: falls at any time, rises with the clock")
-    for side, prefix in (("i", "s_axis"), ("o", "m_axis")):
+    for side, prefix in list_streams(packets):
         members = {**getattr(packets, side).payload.shape().members, "valid": 1, "ready": 1}
         for name, width in members.items():
             if width:
                 output = (side == "o") != (name == "ready")
-                yield Port(f"{prefix}_t{name}", int(width), output, _MEANINGS[name])
+                meaning = f"U: {_MEANINGS[name]}" if side == "i_u" else _MEANINGS[name]
+                yield Port(f"{prefix}_t{name}", int(width), output, meaning)

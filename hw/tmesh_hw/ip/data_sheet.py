@@ -2,10 +2,12 @@
 
 The folder `sheets` describes each block's function, in a file with the name of its class. A sheet
 must suffice to write a model, so it holds one as a program that the tests run. `sheets/parts` has
-the functions that several programs share.
+the functions that several programs share. `sheets/routed.json` is the output of
+`tmesh measure area --routed --json`.
 """
 
 import inspect
+import json
 from collections.abc import Iterator
 from pathlib import Path
 from string import Template
@@ -18,11 +20,14 @@ from tmesh_hw.blocks import Cordic
 from tmesh_hw.eigen import TriangleJacobi
 from tmesh_hw.export import Packets
 from tmesh_hw.export.packets import WORD, Number
+from tmesh_hw.export.tops import AxiStreamTop
 from tmesh_hw.ip.pace import pace
-from tmesh_hw.ip.tensor import TensorJacobiBlock
+from tmesh_hw.ip.tensor import TENSOR_BLOCKS, TensorJacobiBlock
 from tmesh_hw.matrix import Kronecker, OperatorMac, PartialTrace, TwoBodyDatapath
 
 _SHEETS = Path(__file__).with_name("sheets")
+
+_PORT_LATENCY = AxiStreamTop.LATENCY + Packets.LATENCY
 
 #: The older blocks, each with the name of the tensor engine's block that does its work.
 SUCCESSORS = {
@@ -30,6 +35,7 @@ SUCCESSORS = {
     OperatorMac: "tensor-mac",
     PartialTrace: "tensor-partial-trace",
     TriangleJacobi: "tensor-jacobi",
+    TwoBodyDatapath: "tensor-step",
 }
 
 _EXACTLY = """\
@@ -37,6 +43,21 @@ This Python program defines the results bit for bit. `compute` takes an operand'
 flags, and yields its result, in which omitted members are zero.
 Numbers are the integers in the words, and arrays are NumPy's. A pair `re`, `im` is one complex \
 number. Floats of 64 bits hold them all exactly."""
+
+_ROUTED = """
+## Cells and clock
+
+These figures are for `tmesh verilog {block}` with its default parameters and beats, including its \
+AXI ports.
+
+| LUT4 | flip-flops | 18×18 multipliers | block RAMs | clock after routing, MHz |
+|--:|--:|--:|--:|--:|
+| {lut:,} | {ff:,} | {dsp} | {bram} | {mhz} |
+
+`tmesh measure area --routed` measures them on an ECP5 LFE5U-85F of speed grade 8, with Yosys \
+(`synth_ecp5 -nowidelut`) and one seed of nextpnr. The block is alone on the chip, without a \
+floorplan, and the paths to its ports are not timed. Set the period in the `.sdc` file to your own \
+clock's."""
 
 
 def fill_sheet(component: Component, **values: object) -> str:
@@ -110,21 +131,36 @@ def describe_block(packets: Packets) -> Iterator[str]:
     yield from _describe_pace(packets)
     yield from _list_words(packets)
     yield from _describe_framing(packets)
+    yield from _describe_routing(packets.component)
+
+
+def read_routed() -> dict[str, dict[str, Any]]:
+    """Return the stored cells and clock of each tensor block, by its name."""
+    return {row["block"]: row for row in json.loads(_read(_SHEETS / "routed.json"))}
+
+
+def _describe_routing(component: Component) -> Iterator[str]:
+    for name, row in read_routed().items():
+        if type(component) is TENSOR_BLOCKS[name]:
+            yield _ROUTED.format(**row)
 
 
 def _describe_pace(packets: Packets) -> Iterator[str]:
     beats = packets.beats
     yield f"The number of beats is {beats['i']} for an operand, and {beats['o']} for a result."
     if hasattr(packets.component, "describe"):  # such a sheet states its own timing
+        yield f"The ports add {_PORT_LATENCY} clocks to the times above."
         return
     interval, latency, operands = pace(packets.component)
     interval = max(interval, operands * beats["i"], beats["o"])
     if operands > 1:
         yield f"The following times are for an operation of {operands} operands."
     yield (
-        f"The block computes for {latency} clocks, and begins an operation every {interval:g} in "
-        "the mean. It may begin some at once and then none for that long, so a sender that cannot "
-        "wait needs a queue."
+        f"At the ports, a result's first beat follows its operand's last beat after "
+        f"{max(latency, Packets.MIN_WAIT) + _PORT_LATENCY} clocks, if the block was idle. "
+        f"The block begins an operation every {interval:g} in the mean. It may take some "
+        "at once, which then wait inside, and then none for that long. So a sender that cannot "
+        "wait needs a queue, and data beside the block need one too, rather than a fixed delay."
     )
 
 

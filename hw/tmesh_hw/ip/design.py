@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
 from tmesh.core.config import CoreConfig
+from tmesh.core.tensor.commands import FRACTION
 from tmesh.support.files import write_text
 from tmesh_hw.export import Packets
 from tmesh_hw.export.packets import WORD
@@ -16,6 +17,11 @@ from tmesh_hw.ip.registers import Register
 
 #: The port of the second clock, which an engine for a SoC has.
 RELAX_CLOCK = "relax_clk"
+
+_DMA_FRAMING = """\
+One transfer of the DMA carries many packets. Put a length word before each packet: a whole word
+of TDATA, with the number of that packet's words. The C header adds no such word. TLAST marks only
+the transfer's last word. All replies return in one transfer, without lengths."""
 
 
 @dataclasses.dataclass(frozen=True)
@@ -154,16 +160,18 @@ def _litex(design: Design) -> str:
     connected = ["i_aclk=ClockSignal()", "i_aresetn=~ResetSignal()"]
     if design.relax_hertz:
         connected.append(f'i_{RELAX_CLOCK}=ClockSignal("relax")')
-    for side, name in (("s_axis", "sink"), ("m_axis", "source")):
+    for side, name in (("s_axis", "sink"), ("m_axis", "source"), ("s_axis_u", "sink_u")):
         members = {
             port.name.removeprefix(f"{side}_t"): port.width
             for port in design.ports
-            if port.name.startswith(side)
+            if port.name.startswith(f"{side}_t")
         }
+        if not members:
+            continue
         layout = [(key, members[key]) for key in ("data", "user", "keep") if key in members]
         lines.append(f"        self.{name} = stream.Endpoint({layout})")
         for key in members:
-            way = "i" if (key == "ready") != (name == "sink") else "o"
+            way = "i" if (key == "ready") != (name != "source") else "o"
             connected.append(f"{way}_{side}_t{key}=self.{name}.{key}")
     channels = [port for port in design.ports if port.name.startswith("s_axil_")]
     if channels:
@@ -194,7 +202,9 @@ def _litex(design: Design) -> str:
 def _c_header(design: Design) -> str:
     name = design.name.upper()
     lines = [f"/* {design.name}: {design.made_of} */", f"#ifndef {name}_H", f"#define {name}_H"]
-    lines += ["#include <stdint.h>", ""]
+    lines += ["#include <stdint.h>", "", f"/* {design.name}.md has the formats and the timing. */"]
+    if design.relax_hertz:
+        lines.append(f"/* {_DMA_FRAMING} */")
     for register in design.registers:
         lines.append(f"#define {name}_{register.name.upper()} 0x{register.address:02X}")
     if design.config:
@@ -213,7 +223,16 @@ def _c_header(design: Design) -> str:
                 members.append(("padding", rest))  # to the end of the last beat
             lines += [_declare(design.packets, key, count) for key, count in members]
             lines += [f"}} {design.name}_{what};", ""]
+        if design.packets.operator_reader:
+            lines += _declare_operator(design.name)
     return "\n".join([*lines, "#endif", ""])
+
+
+def _declare_operator(name: str) -> Iterator[str]:
+    yield "/* The number 1. A qubit is rho00, rho11, Re rho01 and Im rho01. */"
+    yield f"#define {name.upper()}_ONE {1 << FRACTION}"
+    yield "/* The packet for s_axis_u: U by row and column, with the real part first. */"
+    yield f"typedef struct {{\n  int32_t u[4][4][2];\n}} {name}_operator;\n"
 
 
 def _declare(packets: Packets, key: str, count: int) -> str:
@@ -267,6 +286,15 @@ def _system_rdl(design: Design) -> str:
     return "\n".join([*lines, "};", ""])
 
 
+def tabulate_registers(registers: Sequence[Register]) -> Iterator[str]:
+    """Yield the lines of a Markdown table of AXI4-Lite `registers`."""
+    yield "| address | register | access | meaning |"
+    yield "|--:|---|---|---|"
+    for register in registers:
+        access = "read, write" if register.writable else "read"
+        yield f"| 0x{register.address:02X} | `{register.name}` | {access} | {register.meaning} |"
+
+
 def _page(design: Design) -> str:
     """Return the Markdown data sheet of a design: ports, packet words and timing."""
     clocks = "two clocks" if design.relax_hertz else "one clock"
@@ -282,6 +310,10 @@ def _page(design: Design) -> str:
     ]
     if design.caveat:
         lines += ["", design.caveat]
+    if design.registers:
+        lines += ["", "## Registers", "", *tabulate_registers(design.registers)]
+    if design.relax_hertz:
+        lines += ["", "## Transfers", "", _DMA_FRAMING]
     if design.config:
         lines += describe_commands(design.config)
     if design.packets:

@@ -44,6 +44,11 @@ def describe_commands(config: CoreConfig) -> Iterator[str]:
     """Yield the lines of an engine's data sheet that follow its ports."""
     yield "\n## Packets\n"
     yield "Each packet gets one reply. T-MESH's docs/reference/packets.md defines both.\n"
+    for what, layout in ("packet", packets.HEADER), ("reply", packets.REPLY):
+        fields = ", ".join(f"`{key}` ({layout[key].itemsize})" for key in layout.names or ())
+        yield f"- A {what} starts with these little-endian fields, sized in bytes: {fields}."
+    statuses = ", ".join(f"{status.value} {status.name}" for status in packets.Status)
+    yield f"- The version is {packets.VERSION}. The statuses are {statuses}.\n"
     yield "| command | code | effect |\n|---|---|---|"
     for command in Command.of(config):
         yield f"| {command.name} | 0x{command:02X} | {command.spec.effect} |"

@@ -104,10 +104,4 @@ def tables() -> str:
         width = link.get(str(port.width), port.width) if "axis" in port.name else port.width
         direction = "out" if port.output else "in"
         lines.append(f"| `{port.name}` | {width} | {direction} | {port.meaning} |")
-    lines += ["", "| address | register | access | meaning |", "|--:|---|---|---|"]
-    for register in REGISTERS:
-        access = "read, write" if register.writable else "read"
-        lines.append(
-            f"| 0x{register.address:02X} | `{register.name}` | {access} | {register.meaning} |"
-        )
-    return "\n".join(lines)
+    return "\n".join([*lines, "", *design.tabulate_registers(REGISTERS)])

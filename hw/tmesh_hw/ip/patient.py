@@ -19,18 +19,19 @@ class PatientBlock(wiring.Component):
     """Runs a `block` of pulses at its interval, on operands whose results fit a queue.
 
     The layouts `operand` and `result` may rename the bits of its payloads, or append to them.
+    `ports` are further members, which a subclass connects.
 
     Members
     -------
     i, o: streams of the block's operands and results
     """
 
-    def __init__(self, block: Any, operand: Any = None, result: Any = None) -> None:
+    def __init__(self, block: Any, operand: Any = None, result: Any = None, **ports: Any) -> None:
         self.block, self.interval = block, block.interval
         self.latency = block.latency + Queue.latency
         i = stream.Signature(operand or block.i.payload.shape())
         o = stream.Signature(result or block.o.payload.shape())
-        super().__init__({"i": In(i), "o": Out(o)})
+        super().__init__({"i": In(i), "o": Out(o), **ports})
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()

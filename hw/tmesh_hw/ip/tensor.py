@@ -1,4 +1,4 @@
-"""The tensor engine's four blocks as `tmesh verilog` exports them; by default at their fastest.
+"""The tensor engine's blocks as `tmesh verilog` exports them; by default at their fastest.
 
 Each takes one operand for one result. Its `model` maps rows of operands to rows of results, where a
 row has the numbers of a payload in order.
@@ -8,21 +8,23 @@ from typing import Any
 
 import numpy as np
 from amaranth import Array, Cat, Module, Signal, Value
-from amaranth.lib import data, stream, wiring
+from amaranth.lib import stream, wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.numeric import IntArray
 from tmesh.core.tensor.commands import FRACTION, PACKED, WIDTH
 from tmesh.core.tensor.golden import fixed
-from tmesh.core.tensor.golden.quads import pack_vectors, unpack_hermitian
+from tmesh.core.tensor.golden.quads import pack_hermitian, pack_vectors, unpack_hermitian
 from tmesh_hw.export.packets import LabelledArray
 from tmesh_hw.ip.patient import PatientBlock, PatientJacobi
 from tmesh_hw.layouts import struct
 from tmesh_hw.numbers import matrix
-from tmesh_hw.numbers.pipeline import add_delays, hold
+from tmesh_hw.numbers.pipeline import add_delays
 from tmesh_hw.tensor import TensorKronecker, TensorMac, TensorPartialTrace
-from tmesh_hw.tensor.formats import JOINT_WIDTH, TRACE_WIDTH, count_rows, quads
+from tmesh_hw.tensor.formats import JOINT_WIDTH, TRACE_WIDTH, quads
 from tmesh_hw.tensor.jacobi_lane import FORMAT
+from tmesh_hw.tensor.mac import stream_rows
+from tmesh_hw.tensor.step import TensorStep
 
 
 def _label_entries(width: int, entries: Any) -> LabelledArray:
@@ -72,14 +74,7 @@ class TensorMacBlock(PatientBlock):
 
     def adapt_ports(self, m: Module, takes: Value, result: Any) -> None:
         """Stream the rows of U."""
-        mac, cycle = self.block, Signal(range(self.interval))
-        m.d.sync += cycle.eq(cycle + 1)
-        with m.If(takes):
-            m.d.sync += cycle.eq(0)
-        beats = data.ArrayLayout(mac.u.shape(), 4 // count_rows(mac.interval))
-        u = beats(hold(m, self.i.payload.u, takes))
-        rows = Array(u[n * len(u) // mac.interval].as_value() for n in range(mac.interval))[cycle]
-        m.d.comb += mac.u.eq(add_delays(m, rows, mac.rows_lag - 1, reset_less=True)[-1])
+        stream_rows(m, self.block, self.i.payload.u)
 
 
 class TensorPartialTraceBlock(PatientBlock):
@@ -94,6 +89,26 @@ class TensorPartialTraceBlock(PatientBlock):
         """Return the results of `operands`."""
         y = unpack_hermitian(np.pad(operands[:, :12], [(0, 0), (0, 4)]))
         return np.column_stack([self.block.model(y).reshape(-1, 8), operands[:, 12]])
+
+
+class TensorStepBlock(PatientBlock):
+    """A `TensorStep`, whose results have the layout of its operands."""
+
+    def __init__(self, *, interval: int = 2) -> None:
+        step, qubit = TensorStep(interval=interval), _label_entries(WIDTH, PACKED[2])
+        result = struct(a=qubit, b=qubit, saturated=1, vanished=1)
+        super().__init__(step, struct(a=qubit, b=qubit), result, i_u=step.signature.members["i_u"])
+
+    def model(self, operands: IntArray, u: IntArray | None = None) -> IntArray:
+        """Return the results of `operands` under `u` (..., 4, 4, 2), or as after a reset."""
+        u = fixed.identity(4, FRACTION) if u is None else u
+        result = self.block.model(u, operands[:, :4], operands[:, 4:])
+        states = pack_hermitian(result.states).reshape(-1, 8)
+        return np.column_stack([states, result.saturated, result.vanished])
+
+    def adapt_ports(self, m: Module, takes: Value, result: Any) -> None:
+        """Pass the rows of U on."""
+        wiring.connect(m, wiring.flipped(self.i_u), self.block.i_u)
 
 
 class TensorJacobiBlock(wiring.Component):
@@ -161,10 +176,11 @@ class TensorJacobiBlock(wiring.Component):
             ]
 
 
-#: The four blocks by their names in `tmesh verilog`.
+#: The blocks by their names in `tmesh verilog`.
 TENSOR_BLOCKS = {
     "tensor-kronecker": TensorKroneckerBlock,
     "tensor-mac": TensorMacBlock,
     "tensor-partial-trace": TensorPartialTraceBlock,
     "tensor-jacobi": TensorJacobiBlock,
+    "tensor-step": TensorStepBlock,
 }

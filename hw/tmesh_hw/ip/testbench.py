@@ -1,42 +1,98 @@
 """A self-checking Verilog testbench for an exported block, with results from its golden model."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 import numpy as np
 
+from tmesh.core.numeric import IntArray
+from tmesh.core.tensor.commands import FRACTION
 from tmesh_hw.export import Packets
+from tmesh_hw.export.packets import WORD
+from tmesh_hw.export.tops import list_streams
 
-#: The operands of a testbench.
-OPERANDS = 32
+#: The operands of a testbench, and the operators among them if the block stores one.
+OPERANDS, OPERATORS = 32, 4
 
 
 def write_testbench(name: str, packets: Packets) -> str:
     """Return a testbench for the module `name`, which holds one of `tmesh_hw.ip.tensor`."""
-    rng, fields = np.random.default_rng(0), packets.numbers["i"]
+    draw = _draw_steps if packets.operator_reader else _draw_operands
+    sent, results = draw(packets, np.random.default_rng(0))
+    expected = packets.encode_packet("o", results)
+    sizes = {
+        "SENT": len(sent),
+        "EXPECTED": len(expected),
+        "IN": packets.i.payload.shape().size + bool(packets.operator_reader),
+        "OUT": packets.o.payload.shape().size,
+        "BEATS": packets.beats["o"],
+        "WORDS": len(packets.o.payload.data) // WORD,
+    }
+    names = _name_words(packets, sizes["BEATS"] * sizes["WORDS"])
+    arrays = (
+        _fill_array("names", (f'"{each}"' for each in names)),
+        _fill_array("sent", (f"{sizes['IN']}'h{beat:x}" for beat in sent)),
+        _fill_array("expected", (f"{sizes['OUT']}'h{beat:x}" for beat in expected)),
+    )
+    flags = [] if packets.flag_word else [flag.name for flag in packets.flags("o")]
+    template = Path(__file__).with_name("testbench.v.in").read_text(encoding="utf-8")
+    return template.format(
+        name=name,
+        sizes=", ".join(f"{key} = {size}" for key, size in sizes.items()),
+        ports=",\n    ".join(_connect_ports(packets)),
+        flags=", ".join(["TLAST", *reversed(flags)]),
+        arrays="".join(arrays),
+    )
+
+
+def _draw_operands(packets: Packets, rng: np.random.Generator) -> tuple[list[int], IntArray]:
+    """Return the beats of random operands, and their results."""
+    fields = packets.numbers["i"]
     limits = np.array([1 << field.width - 1 for field in fields])
     # Only some operands overflow. The flags change seldom, since each change drains the solver.
     shifts = rng.integers(4, size=(OPERANDS, 1))
     operands = rng.integers(-limits, limits, (OPERANDS, len(fields))) >> shifts
     for bit, flag in enumerate(packets.flags("i")):
         operands[:, fields.index(flag)] = 4 * np.arange(OPERANDS) // OPERANDS >> bit & 1
-    sent = packets.encode_packet("i", operands)
-    expected = packets.encode_packet("o", packets.component.model(operands))
-    i, o = packets.i.payload.shape(), packets.o.payload.shape()
-    ports = (
-        f".{side}_axis_t{key}({wire}[{field.offset} +: {field.width}])"
-        for side, wire, layout in (("s", "offered", i), ("m", "got", o))
-        for key, field in layout
-        if field.width
-    )
-    template = Path(__file__).with_name("testbench.v.in").read_text(encoding="utf-8")
-    return template.format(
-        name=name,
-        sizes=f"SENT = {len(sent)}, EXPECTED = {len(expected)}, IN = {i.size}, OUT = {o.size}",
-        ports=",\n    ".join(ports),
-        beats=_fill_array("sent", i.size, sent) + _fill_array("expected", o.size, expected),
-    )
+    return packets.encode_packet("i", operands), packets.component.model(operands)
 
 
-def _fill_array(name: str, bits: int, beats: Iterable[int]) -> str:
-    return "".join(f"\n    {name}[{n}] = {bits}'h{beat:x};" for n, beat in enumerate(beats))
+def _draw_steps(packets: Packets, rng: np.random.Generator) -> tuple[list[int], IntArray]:
+    """Return the beats of operators and pairs, and their results. A further top bit marks U."""
+    assert packets.operator_reader is not None
+    half, mark = 1 << FRACTION - 1, 1 << packets.i.payload.shape().size
+    operators = rng.integers(-half, half, (OPERATORS, 4, 4, 2))
+    z, re, im = rng.integers(-half // 2, half // 2, (3, OPERANDS, 2))
+    pairs = np.stack([half + z, half - z, re, im], axis=-1).reshape(OPERANDS, -1)
+    runs = np.array(packets.encode_packet("i", pairs), object).reshape(OPERATORS, -1)
+    sent = []
+    for u, run in zip(operators, runs, strict=True):
+        sent += [beat | mark for beat in packets.operator_reader.encode_packet(u)]
+        sent += run.tolist()
+    return sent, packets.component.model(pairs, operators.repeat(OPERANDS // OPERATORS, axis=0))
+
+
+def _connect_ports(packets: Packets) -> Iterator[str]:
+    if packets.operator_reader:
+        note = "// A further top bit sends a beat to U's port. Both inputs have the same TREADY."
+        yield f"{note}\n    .s_axis_tvalid(s_valid && !offered[IN-1])"
+        yield ".s_axis_u_tvalid(s_valid && offered[IN-1]), .s_axis_u_tready()"
+    else:
+        yield ".s_axis_tvalid(s_valid)"
+    for side, prefix in list_streams(packets):
+        wire = "got" if side == "o" else "offered"
+        for key, field in getattr(packets, side).payload.shape():
+            if field.width:
+                yield f".{prefix}_t{key}({wire}[{field.offset} +: {field.width}])"
+
+
+def _name_words(packets: Packets, count: int) -> list[str]:
+    """Name each of the `count` words in the beats of a result."""
+    numbers = [number for number in packets.numbers["o"] if not number.is_flag]
+    names = [number.name for number in numbers for _ in range(number.words)]
+    names += ["flags"] * packets.has_flag_word("o")
+    return names + ["padding"] * (count - len(names))
+
+
+def _fill_array(name: str, values: Iterable[str]) -> str:
+    return "".join(f"\n    {name}[{n}] = {value};" for n, value in enumerate(values))

@@ -21,6 +21,9 @@ QUAD = data.ArrayLayout(NUMBER, 4)
 #: A row of an operator.
 ROW = data.ArrayLayout(Complex(WIDTH), 4)
 
+#: A row on its way to being stored. The `last` one of an operator has the flag for all four.
+OPERATOR_ROW = struct(row=ROW, last=1, saturated=1)
+
 #: The bits of an unrounded entry of Y = U X U†, a sum of eight products; and of a sum of two.
 JOINT_WIDTH, TRACE_WIDTH = 2 * WIDTH + 3, 2 * WIDTH + 4
 

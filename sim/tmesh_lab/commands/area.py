@@ -30,6 +30,10 @@ def area(
         bool,
         typer.Option("--soc", help="Count the cells of the engines for Zynq and Kria instead."),
     ] = False,
+    routed: Annotated[
+        bool,
+        typer.Option("--routed", help="Route the exported tensor blocks on an ECP5 instead."),
+    ] = False,
 ) -> None:
     """Count the ECP5 cells of each named core configuration, before place and route."""
     from tmesh_hw.catalogue import block
@@ -39,6 +43,10 @@ def area(
     check_outputs(json_path)
     if families:
         cell_counts = others.report({name: block(name) for name in BLOCKS})
+    elif routed:
+        from tmesh_hw.synthesis import routing
+
+        cell_counts = routing.report()
     else:
         cell_counts = (xilinx if soc else area).report()
     write_json(json_path, cell_counts)

@@ -29,7 +29,11 @@ PATIENCE = 200_000
 
 def list_payload_ports(dut: Any, side: str) -> tuple[str, ...]:
     """Name the ports that hold a stream's payload, lowest bits first; `side` is "s" or "m"."""
-    names = (f"{side}_axis_t{name}" for name in ("data", "user", "last"))
+    return _name_payload(dut, f"{side}_axis")
+
+
+def _name_payload(dut: Any, prefix: str) -> tuple[str, ...]:
+    names = (f"{prefix}_t{name}" for name in ("data", "user", "last"))
     return tuple(name for name in names if hasattr(dut, name))
 
 
@@ -60,9 +64,7 @@ class StreamDriver:
     def __init__(self, dut: Any, fields: Sequence[Number]) -> None:
         self.dut, self._fields, self.waits = dut, fields, Counter[str]()
         self.rng = np.random.default_rng(int(os.environ["TMESH_SEED"]))
-        self._inputs, self._outputs = (
-            [getattr(dut, name) for name in list_payload_ports(dut, side)] for side in "sm"
-        )
+        self._outputs = [getattr(dut, name) for name in list_payload_ports(dut, "m")]
         dut.aresetn.value = dut.s_axis_tvalid.value = dut.m_axis_tready.value = 0
         Clock(dut.aclk, 10, unit="ns").start()
 
@@ -73,20 +75,22 @@ class StreamDriver:
         self.dut.aresetn.value = 1
         await RisingEdge(self.dut.aclk)
 
-    async def send(self, beats: Sequence[int], stall: float = 0) -> None:
+    async def send(self, beats: Sequence[int], stall: float = 0, prefix: str = "s_axis") -> None:
         """Send `beats`. Before each, every cycle stays idle with the probability `stall`."""
         dut, edge = self.dut, RisingEdge(self.dut.aclk)
+        valid, ready = (getattr(dut, f"{prefix}_t{name}") for name in ("valid", "ready"))
+        ports = [getattr(dut, name) for name in _name_payload(dut, prefix)]
         for beat in beats:
             while self.rng.random() < stall:
                 await edge
-            for port in self._inputs:
+            for port in ports:
                 beat, port.value = divmod(beat, 1 << len(port))
-            dut.s_axis_tvalid.value = 1
+            valid.value = 1
             await edge
-            while not dut.s_axis_tready.value:
+            while not ready.value:
                 self.waits["waited"] += 1
                 await edge
-            dut.s_axis_tvalid.value = 0
+            valid.value = 0
 
     async def receive(self, expected: Sequence[int], stall: float = 0) -> list[int]:
         """Compare the next beats with `expected`, and return the cycle in which each came."""

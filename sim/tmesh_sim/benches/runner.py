@@ -93,8 +93,9 @@ def run(name: str, f: int, lanes: int, folder: Path, *, transactions: int, seed:
     if type(dut) in TENSOR_BLOCKS.values():
         folder.mkdir(parents=True, exist_ok=True)
         variables = {"TMESH_SEED": str(seed), "TMESH_SHAPE": f"{name} {f} {lanes}"}
-        text = block_design(dut, name, TOP).verilog
-        simulate(text, name.replace("_", ".", 1), folder, variables, PORTS, quick())
+        design = block_design(dut, name, TOP)
+        touched = [port.name for port in design.ports]
+        simulate(design.verilog, name.replace("_", ".", 1), folder, variables, touched, quick())
         return f"NumPy's results, at an interval of {dut.interval:g}"
     if name == "tensor_engine":
         return _run_tensor_engine(dut, folder, seed)

@@ -291,9 +291,9 @@ def test_a_word_must_cross_between_two_clocks_within_two_fast_cycles(tmp_path: P
 def test_a_tool_that_fails_ends_the_build(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("NEXTPNR_ICE40", "false")
     with pytest.raises(ToolError, match="nextpnr-ice40 failed"):
-        build._run(["nextpnr-ice40", "--seed", "1"], tmp_path)
+        build.run_tool(["nextpnr-ice40", "--seed", "1"], tmp_path)
     monkeypatch.setenv("NEXTPNR_ICE40", "true")
-    build._run(["nextpnr-ice40", "--seed", "1"], tmp_path)
+    build.run_tool(["nextpnr-ice40", "--seed", "1"], tmp_path)
 
 
 #: Stands for all tools: notes that it ran, gives its version, makes what a board's tools make; as
@@ -360,7 +360,7 @@ def test_builds_side_by_side_fill_the_cache_of_a_tool_once(
     monkeypatch.delenv("ECPPACK", raising=False)
     monkeypatch.setattr("sys.executable", str(tmp_path / "python"))
     with ThreadPoolExecutor() as pool:
-        list(pool.map(build._run, [["ecppack"]] * 3, [tmp_path] * 3))
+        list(pool.map(build.run_tool, [["ecppack"]] * 3, [tmp_path] * 3))
     assert (tmp_path / "log").read_text(encoding="utf-8") == "compiled\n"
 
 
@@ -370,7 +370,7 @@ def test_a_tool_that_does_not_end_is_given_up(
     monkeypatch.setenv("NEXTPNR_ICE40", "sleep")
     monkeypatch.setattr(build, "PATIENCE", 1)
     with pytest.raises(ToolError, match="nextpnr-ice40 did not end in 1 s"):
-        build._run(["nextpnr-ice40", "60"], tmp_path)
+        build.run_tool(["nextpnr-ice40", "60"], tmp_path)
 
 
 def test_seeds_that_cannot_be_routed_are_counted(monkeypatch: pytest.MonkeyPatch) -> None:

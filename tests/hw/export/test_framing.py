@@ -37,6 +37,7 @@ SMALL = {
     "tensor-kronecker": "interval=16",
     "tensor-mac": "interval=16",
     "tensor-partial-trace": "",
+    "tensor-step": "interval=16",
 }
 
 #: The older blocks that do not answer every operand: the input flag that decides, and its value in

@@ -42,6 +42,7 @@ PLAIN = {
     "tensor-kronecker": "tensor_kronecker",
     "tensor-mac": "tensor_mac",
     "tensor-partial-trace": "tensor_partial_trace",
+    "tensor-step": "tensor_step",
 }
 
 

@@ -10,6 +10,7 @@ from amaranth.sim import Simulator
 from tmesh_hw.catalogue import block
 from tmesh_hw.export import Packets
 from tmesh_hw.export.tops import AxiStreamTop
+from tmesh_hw.ip.data_sheet import describe_block
 
 DOCS = Path(__file__).parents[3] / "docs"
 SHOWN = "aresetn", "s_axis_tvalid", "s_axis_tready", "m_axis_tvalid", "m_axis_tready"
@@ -64,3 +65,14 @@ def test_the_page_shows_the_bursts_of_a_solver() -> None:
         counts = (np.array(list(levels[port])) == "‾").reshape(-1, 18).sum(axis=1)
         rows[name] = "".join(str(count or "_") for count in counts)
     assert drawn(rows) in (DOCS / "older-units.md").read_text("utf-8"), drawn(rows)
+
+
+@pytest.mark.parametrize(
+    "text",
+    ["tensor-kronecker", "tensor-partial-trace", "cordic f=4", "partial-trace width=4 keep=0"],
+)
+def test_a_sheet_states_the_latency_at_the_ports(text: str) -> None:
+    high = "‾" * 40
+    levels = simulated(text, aresetn=high, s_axis_tvalid="___" + high[3:], m_axis_tready=high)
+    clocks = levels["m_axis_tvalid"].index("‾") - 3
+    assert f"after {clocks} clocks" in " ".join(describe_block(Packets(block(text))))

@@ -1,1 +1,1 @@
-"""The cocotb benches of the tensor engine and of its four blocks, on their exported Verilog."""
+"""The cocotb benches of the tensor engine and of its blocks, on their exported Verilog."""

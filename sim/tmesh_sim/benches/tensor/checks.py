@@ -1,4 +1,4 @@
-"""What the benches of the four blocks share: conversions for their formulas, and the checks."""
+"""What the benches of the blocks share: conversions for their formulas, and the checks."""
 
 import os
 from typing import Any
@@ -33,9 +33,9 @@ class BlockChecker:
     def __init__(self, dut: Any) -> None:
         name, f, lanes = os.environ["TMESH_SHAPE"].split()
         self.block = build(name, int(f), int(lanes))
-        self._packets = Packets(self.block)
-        self._driver = StreamDriver(dut, self._packets.list_beat_fields("o"))
-        self.rng = self._driver.rng
+        self.packets = Packets(self.block)
+        self.driver = StreamDriver(dut, self.packets.list_beat_fields("o"))
+        self.rng = self.driver.rng
 
     async def compare(self, operands: IntArray, results: IntArray) -> None:
         """Assert that the golden model and the Verilog give the rows `results` for `operands`.
@@ -43,7 +43,7 @@ class BlockChecker:
         The Verilog must do so after resets, under stalls, with full queues, and at its interval.
         """
         np.testing.assert_array_equal(self.block.model(operands), results, "the golden model")
-        driver, encode = self._driver, self._packets.encode_packet
+        driver, encode = self.driver, self.packets.encode_packet
         sent, expected = encode("i", operands), encode("o", results)
         await driver.reset()
         await driver.interrupt(sent, expected, times=6)

@@ -1,0 +1,43 @@
+"""`tmesh measure area --routed`: the cells and the clock of exported blocks on an ECP5."""
+
+import tempfile
+from pathlib import Path
+from typing import Any
+
+from tmesh_hw.boards.build import read_report, run_tool
+from tmesh_hw.ip import block_design
+from tmesh_hw.ip.tensor import TENSOR_BLOCKS
+from tmesh_hw.vendor import Ecp5
+
+#: The blocks have more ports than the chip has pins, so nextpnr leaves the ports unconnected.
+_NEXTPNR = (
+    "nextpnr-ecp5 --85k --speed 8 --out-of-context --freq 100 --timing-allow-fail --seed 1 "
+    "--json top.json --report report.json --log top.tim"
+)
+
+
+def route_block(name: str) -> dict[str, Any]:
+    """Route the default export of a tensor block as a user would, without macros or floorplan."""
+    design = block_design(TENSOR_BLOCKS[name](), name)
+    with tempfile.TemporaryDirectory() as place:
+        folder = Path(place)
+        (folder / "top.v").write_text(design.verilog, encoding="utf-8")
+        script = "read_verilog top.v\nsynth_ecp5 -nowidelut -json top.json\n"
+        (folder / "top.ys").write_text(script, encoding="utf-8")
+        run_tool(["yosys", "top.ys"], folder)
+        run_tool(_NEXTPNR.split(), folder)
+        routed = read_report(folder / "report.json", Ecp5())
+    cells = {kind: routed.cells[kind] for kind in ("lut", "ff", "dsp", "bram")}
+    return {"block": name, "module": design.name, **cells, "mhz": int(routed.reached)}
+
+
+def report() -> list[dict[str, Any]]:
+    """Print a Markdown table of the routed blocks, and return its rows."""
+    print("| block | LUT | FF | DSP | BRAM | Fmax, MHz |")
+    print("|---|--:|--:|--:|--:|--:|")
+    rows = []
+    for name in TENSOR_BLOCKS:
+        rows.append(route_block(name))
+        line = "| {block} | {lut:,} | {ff:,} | {dsp} | {bram} | {mhz} |".format(**rows[-1])
+        print(line, flush=True)
+    return rows
