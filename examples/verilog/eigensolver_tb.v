@@ -1,7 +1,9 @@
 // Eigenvalues of a noisy Bell state, by the module that this command writes:
-//   tmesh verilog 'tensor-jacobi lanes=1' --beat 32 --name solver
-// Icarus:         iverilog -g2005 -o bell eigensolver_tb.v solver.v && vvp bell
-// With Verilator: verilator --binary -Wno-fatal --top eigensolver_tb eigensolver_tb.v solver.v
+//   $ tmesh verilog 'tensor-jacobi lanes=1' --beat 32 --name solver
+// With Icarus:
+//   $ iverilog -g2005 -o bell eigensolver_tb.v solver.v && vvp bell
+// With the Verilator in T-MESH's `.venv`:
+//   $ verilator-cli --binary -Wno-fatal -CFLAGS -std=c++20 -MAKEFLAGS CFG_CXXFLAGS_PCH_I=-include eigensolver_tb.v solver.v && obj_dir/Veigensolver_tb
 `timescale 1ns / 1ps
 module eigensolver_tb;
   reg aclk = 0, aresetn = 0, valid = 0;

@@ -1,8 +1,10 @@
-/* Three qubits gossip on the exported tensor engine, without Python. With Verilator 5, in this folder:
+/* Three qubits gossip on the exported tensor engine, without Python. Run these commands in this
+ * folder, with T-MESH's `.venv` activated. The Verilator in there lacks the setting in -MAKEFLAGS.
  *
  *     tmesh verilog --config ulx3s-25f-tensor --name engine --folder .
  *     gcc -std=c99 -Wall -c sweep.c
- *     verilator --cc --exe --build engine.v exchange.cpp "$PWD/sweep.o"
+ *     verilator-cli --cc --exe --build -MAKEFLAGS CFG_CXXFLAGS_PCH_I=-include \
+ *         engine.v exchange.cpp "$PWD/sweep.o"
  *     obj_dir/Vengine
  */
 #include <stdio.h>

@@ -1,8 +1,10 @@
 """The files beside a module are true, and other people's tools read them."""
 
+import os
 import re
 import shutil
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -16,7 +18,7 @@ from tmesh_hw.ip.design import FILES, Design
 from tmesh_hw.ip.pace import OPINIONS, SQUARINGS
 from tmesh_hw.ip.registers import REGISTERS
 from tmesh_sim.exports import PACKED
-from tmesh_sim.toolchain import verilator_environment, verilator_program
+from tmesh_sim.toolchain import verilator_environment
 
 EXAMPLE = Path(__file__).parents[3] / "examples" / "verilog" / "eigensolver_tb.v"
 
@@ -43,22 +45,24 @@ def run(folder: Path, *command: str) -> str:
     return done.stdout
 
 
+def run_as_printed(folder: Path, commands: list[str]) -> str:
+    """Run the `commands` of an example, without the tests' settings for Verilator."""
+    path = f"PATH={Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
+    faster = "MAKEFLAGS=OPT_FAST=-O0 OPT_GLOBAL=-O0"
+    return run(
+        folder, "env", "-u", "VERILATOR_ROOT", path, faster, "sh", "-ec", "\n".join(commands)
+    )
+
+
 @pytest.mark.long_cases(simulator=["verilator"])
 @pytest.mark.parametrize("simulator", ["iverilog", "verilator"])
 def test_the_example_finds_the_eigenvalues_of_a_noisy_bell_state(
     simulator: str, solver: Path
 ) -> None:
-    files = EXAMPLE.name, "solver.v"
-    if simulator == "verilator":
-        options = "--binary", "-Wno-fatal", "--top", "eigensolver_tb", "--Mdir", "made"
-        flags = "-CFLAGS", "-std=c++20 -fcoroutines -O0"
-        run(solver, verilator_program(), *options, *flags, "-o", "bell", *files)
-        said = run(solver, "made/bell")
-    elif shutil.which("iverilog") is None:
+    if simulator == "iverilog" and shutil.which("iverilog") is None:
         pytest.skip("iverilog is not on PATH (Debian: apt-get install iverilog)")
-    else:
-        run(solver, "iverilog", "-g2005", "-o", "bell", *files)
-        said = run(solver, "vvp", "bell")
+    commands = re.findall(rf"^//   \$ ({simulator}.*)", EXAMPLE.read_text("utf-8"), re.M)
+    said = run_as_printed(solver, commands)
     found = re.findall(r"eigenvalue \d: (\S+)", said)
     assert found == ["0.0500", "0.0500", "0.0500", "0.8500"]
 
@@ -106,7 +110,7 @@ def test_every_block_has_its_words_and_its_pace(text: str, flag_word: bool) -> N
     page, header = FILES["md"](design), FILES["h"](design)
     paces = {"registration": "a set every [1-9]", "gossip": "two links of a sweep is [1-9]"}
     paces["relax"] = "a link takes a clock for each row"
-    usual = r"computes for [1-9]\d* clocks, and begins an operation every [1-9]"
+    usual = r"after [1-9]\d* clocks, .* begins an operation every [1-9]"
     assert re.search(paces.get(text.split()[0], usual), page)
     header = re.sub(r"union \{\s+(.*)(\n    .*)+\n  \};", r"\1", header)  # its first member
     for side, what in (("i", "command"), ("o", "reply")):

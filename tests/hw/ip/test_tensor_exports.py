@@ -7,14 +7,15 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from tests.hw.ip.test_design import run
+from tests.hw.ip.test_design import run, run_as_printed
 from tmesh.cli import main
 from tmesh.core.config import CONFIGS
 from tmesh.core.devices.golden_engine import EngineModel
 from tmesh.core.isa.commands import TENSOR, Command
+from tmesh_hw.export import Packets
 from tmesh_hw.ip.design import FILES, Design
+from tmesh_hw.ip.registers import REGISTERS
 from tmesh_hw.ip.tensor import TENSOR_BLOCKS
-from tmesh_sim.benches.runner import quick
 from tmesh_sim.exports import findings
 from tmesh_sim.tensor_packets import build_packet
 
@@ -29,7 +30,9 @@ needs_icarus = pytest.mark.skipif(not shutil.which("iverilog"), reason="iverilog
 @pytest.mark.parametrize("name", TENSOR_BLOCKS)
 def test_a_block_passes_the_linters_and_its_own_testbench(name, tmp_path):
     assert main(["verilog", name, "--name=mine", f"--folder={tmp_path}"]) == 0
-    found = findings((tmp_path / "mine.v").read_text("utf-8"))
+    text = (tmp_path / "mine.v").read_text("utf-8")
+    assert not re.search(r"\.register\b", text)
+    found = findings(text)
     assert (found.icarus, found.verilator, found.paths) == ("", "", set())
     assert "PASS: 32 beats" in run(
         tmp_path, *["fusesoc", "--cores-root", ".", "run", "--target", "sim", "mine"]
@@ -45,8 +48,24 @@ def test_a_testbench_follows_the_framing_and_finds_a_fault(options, tmp_path):
     assert "PASS" in run(tmp_path, "sh", "-c", command)
     source = tmp_path / "mine.v"
     source.write_text(source.read_text("utf-8").replace(") + $signed(", ") - $signed(", 1), "utf-8")
-    with pytest.raises(AssertionError, match=r"FAIL: beat \d+ is \w+, not"):
+    with pytest.raises(AssertionError, match=r"FAIL: result 0, word \d+ \(\w+\[.*\) is \S+, not"):
         run(tmp_path, "sh", "-c", command)
+
+
+def test_the_header_of_the_step_has_the_packets_of_all_three_streams(tmp_path):
+    design = Design("s", "", "", [], 1e8, packets=Packets(TENSOR_BLOCKS["tensor-step"]()))
+    sizes = "sizeof(s_command) == 32 && sizeof(s_reply) == 32 && sizeof(s_operator) == 128"
+    check = f'_Static_assert({sizes} && S_ONE == 65536, "");'
+    (tmp_path / "s.c").write_text(FILES["h"](design) + check, "utf-8")
+    run(tmp_path, "gcc", "-fsyntax-only", "-Wall", "-Werror", "s.c")
+
+
+@pytest.mark.parametrize("relax_hertz", [0, 2e8])
+def test_only_the_files_for_a_soc_ask_for_length_words(relax_hertz):
+    design = Design("e", "", "", [], 1e8, REGISTERS, relax_hertz=relax_hertz)
+    assert "`control`" in FILES["md"](design)
+    for suffix in "h", "md":
+        assert ("length word" in FILES[suffix](design)) == bool(relax_hertz)
 
 
 def test_an_older_block_points_to_its_successor(tmp_path, capsys):
@@ -89,9 +108,7 @@ def test_the_worked_packet_of_the_manual_stores_its_qubit():
 def test_the_c_example_gossips_on_the_verilated_export(tmp_path):
     shutil.copytree(ROOT / "examples/verilog", tmp_path, dirs_exist_ok=True)
     commands = re.findall(r"^ \*     (.*)", (tmp_path / "sweep.c").read_text("utf-8"), re.M)
-    printed = run(
-        tmp_path, "sh", "-ec", "\n".join([f'MAKEFLAGS="$MAKEFLAGS {quick()}"', *commands])
-    )
+    printed = run_as_printed(tmp_path, commands)
 
     u = ((1 + 1j) * np.eye(4) + (1 - 1j) * np.eye(4)[[0, 2, 1, 3]]) / 2
     qubits = np.array([[[2, 0], [0, 0]], [[1, 1], [1, 1]], [[1, -1j], [1j, 1]]]) / 2
