@@ -2,7 +2,7 @@
 
 The folder `sheets` describes each block's function, in a file with the name of its class. A sheet
 must suffice to write a model, so it holds one as a program that the tests run. `sheets/parts` has
-the functions that several programs share. `sheets/routed.json` is the output of
+the functions that several programs share. `sheets/routed.json` has the figures of
 `tmesh measure area --routed --json`.
 """
 
@@ -135,7 +135,7 @@ def describe_block(packets: Packets) -> Iterator[str]:
 
 
 def read_routed() -> dict[str, dict[str, Any]]:
-    """Return the stored cells and clock of each tensor block, by its name."""
+    """Return the stored cells and clock of each measured block, by its name."""
     return {row["block"]: row for row in json.loads(_read(_SHEETS / "routed.json"))}
 
 

@@ -28,7 +28,7 @@ def route_block(name: str) -> dict[str, Any]:
         run_tool(_NEXTPNR.split(), folder)
         routed = read_report(folder / "report.json", Ecp5())
     cells = {kind: routed.cells[kind] for kind in ("lut", "ff", "dsp", "bram")}
-    return {"block": name, "module": design.name, **cells, "mhz": int(routed.reached)}
+    return {"block": name, **cells, "mhz": int(routed.reached)}
 
 
 def report() -> list[dict[str, Any]]:

@@ -68,6 +68,11 @@ def test_only_the_files_for_a_soc_ask_for_length_words(relax_hertz):
         assert ("length word" in FILES[suffix](design)) == bool(relax_hertz)
 
 
+def test_a_sheet_states_the_cells_and_the_clock_after_routing():
+    design = Design("s", "", "", [], 1e8, packets=Packets(TENSOR_BLOCKS["tensor-partial-trace"]()))
+    assert re.search(r"MHz \|\n.*\n(\| [\d,]+ ){5}\|", FILES["md"](design))
+
+
 def test_an_older_block_points_to_its_successor(tmp_path, capsys):
     main(["verilog", "partial-trace width=4 keep=0", "--name=old", f"--folder={tmp_path}"])
     for text in capsys.readouterr().err, (tmp_path / "old.md").read_text("utf-8"):
