@@ -2,6 +2,8 @@
 
 import ast
 import re
+import subprocess
+import sys
 import tomllib
 from pathlib import Path
 
@@ -34,6 +36,18 @@ def test_each_use_of_a_linux_only_name_has_a_guard():
         and f'hasattr({ast.unparse(node.value)}, "{node.attr}")' not in text
     ]
     assert unguarded == []
+
+
+def test_a_device_opens_without_fork_and_the_modules_of_unix():
+    program = """
+import os, sys, serial
+del os.fork, os.register_at_fork
+sys.modules.update(fcntl=None, pwd=None, resource=None)
+import numpy, tmesh, tmesh.core.devices.link
+device = tmesh.open_device("model", "ecpix5-tensor")
+device.evolve_pairs(numpy.eye(4), [numpy.eye(2) / 2] * 2, [(0, 1)])
+"""
+    subprocess.run([sys.executable, "-c", program], check=True)
 
 
 def test_each_dependency_has_a_lower_bound_that_admits_its_pin():

@@ -15,6 +15,8 @@ OLD_PATH = "tmesh.fusion.maps.sightings"
 
 #: Fields without a plain default, which some release lacked.
 LATER_FIELDS = {
+    "tmesh:Fused": {"withheld": {}, "rivals": {}},
+    "tmesh.simulation.swarm.result:SectionResult": {"host_operations": {}},
     "tmesh.formats:EvidenceTable": {"weights": {}},
     "tmesh.formats:ReadOptions": {"radios": {}},
     "tmesh.formats:TrailLog": {"anchors": {}, "guessed_down": set()},

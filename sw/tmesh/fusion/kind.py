@@ -21,6 +21,7 @@ from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.encoding import Reader
 from tmesh.support.errors import InvalidInput
+from tmesh.support.pickles import restore_fields
 
 if TYPE_CHECKING:
     from tmesh.fusion.density.stages import Stages
@@ -109,6 +110,8 @@ class Diagnostics:
     settled: bool = dataclasses.field(default=True, repr=False)
     #: For traced frames in all arithmetics but 3, the states, cycles and entropies on the way.
     stages: "Stages | None" = dataclasses.field(default=None, compare=False, repr=False)
+
+    __setstate__ = restore_fields
 
 
 class Kind(abc.ABC, Generic[EvidenceT, ReadingT, AnswerT]):

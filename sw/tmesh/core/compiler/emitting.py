@@ -29,9 +29,10 @@ _ELEMENTS = {"uint8": ir.IntType(8), "int32": INT32, "int64": INT64, "float64": 
 _lock = threading.Lock()
 
 # A fork waits for the compiler, or the child would inherit its locks without their holder.
-os.register_at_fork(
-    before=_lock.acquire, after_in_parent=_lock.release, after_in_child=_lock.release
-)
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(
+        before=_lock.acquire, after_in_parent=_lock.release, after_in_child=_lock.release
+    )
 
 #: By kernel and types, the function that keeps the GIL, and the one that releases it.
 _functions: dict[tuple[Any, ...], list[Callable[..., int]]] = {}
