@@ -9,9 +9,17 @@ from tmesh_hw.ip import block_design
 from tmesh_hw.ip.tensor import TENSOR_BLOCKS
 from tmesh_hw.vendor import Ecp5
 
-#: The blocks have more ports than the chip has pins, so nextpnr leaves the ports unconnected.
+#: The blocks have more ports than the chip has pins, so only the clock stays one. Out of context,
+#: nextpnr would route the clock through the fabric instead of a global net.
+_YOSYS = """
+read_verilog top.v
+synth_ecp5 -nowidelut
+delete -port x:* w:*clk %d
+write_json top.json
+"""
+
 _NEXTPNR = (
-    "nextpnr-ecp5 --85k --speed 8 --out-of-context --freq 100 --timing-allow-fail --seed 1 "
+    "nextpnr-ecp5 --85k --speed 8 --freq 100 --timing-allow-fail --seed 1 "
     "--json top.json --report report.json --log top.tim"
 )
 
@@ -22,8 +30,7 @@ def route_block(name: str) -> dict[str, Any]:
     with tempfile.TemporaryDirectory() as place:
         folder = Path(place)
         (folder / "top.v").write_text(design.verilog, encoding="utf-8")
-        script = "read_verilog top.v\nsynth_ecp5 -nowidelut -json top.json\n"
-        (folder / "top.ys").write_text(script, encoding="utf-8")
+        (folder / "top.ys").write_text(_YOSYS, encoding="utf-8")
         run_tool(["yosys", "top.ys"], folder)
         run_tool(_NEXTPNR.split(), folder)
         routed = read_report(folder / "report.json", Ecp5())
