@@ -22,6 +22,7 @@ from tmesh.fusion.sheaf import motions
 
 if TYPE_CHECKING:
     from tmesh.core.devices import TensorCore
+    from tmesh.core.devices.commands import SweepPlan
 
 BLOCKS = ("kronecker", "mac", "partial_trace", "jacobi", "entropy")
 
@@ -124,9 +125,20 @@ class CountingCore:
         with self._count_call(**dict.fromkeys(_PATHS[Opcode.EVOLVE], steps)):
             return self._device.run_sweeps(qubits, links, couplings)
 
+    def plan_sweeps(self, agents: int, links: ColouredLinks) -> "SweepPlan":
+        """Check and schedule `links` once, as `tmesh.Device.plan_sweeps` does."""
+        return self._device.plan_sweeps(agents, links)
+
+    def run_plan(self, plan: "SweepPlan", qubits: IntArray, couplings: IntArray) -> IntArray:
+        """Do the work of `run_sweeps` on packed `qubits`, as `tmesh.Device.run_plan` does."""
+        steps = len(couplings) * len(plan.links.pairs) * qubits.shape[1]
+        self.sweeps += len(couplings)
+        with self._count_call(kronecker=steps, mac=steps, partial_trace=steps):
+            return self._device.run_plan(plan, qubits, couplings)
+
     def quantise(self, batch: FloatArray) -> IntArray:
         """Round a batch of numbers to Q(2, f) with clipping, and move its first axis last."""
-        limit = (2 << self.f) - 1
+        limit = (2 << self.f) - 1.0
         rounded = batch * 2.0**self.f
         np.rint(rounded, out=rounded).clip(-limit, limit, out=rounded)
         return rounded.transpose(*range(1, batch.ndim), 0).astype(np.int64, order="C")
@@ -134,7 +146,9 @@ class CountingCore:
     def quantise_both_ways(self, rotations: FloatArray) -> IntArray:
         """Round `rotations` (4, m) to quaternions (2m, 4): first those, and then their inverses."""
         turns = np.tile(self.quantise(rotations), (2, 1))
-        turns[len(turns) // 2 :, 1:] *= -1
+        inverses = turns[len(turns) // 2 :]
+        inverses *= -1  # whole rows are several times as fast as three of their columns
+        inverses[:, 0] *= -1
         return turns
 
     def run_pauli_sweeps(
@@ -226,9 +240,10 @@ class CountingCore:
         """Count, by block, the operations of a call that the device may leave to the host."""
         fallbacks = self._device.fallbacks.total()
         yield
+        is_on_host = self._device.fallbacks.total() > fallbacks
         for block, count in counts.items():
             self.operations[block] += count
-            if self._device.fallbacks.total() > fallbacks:
+            if is_on_host:
                 self.host_operations[block] += count
 
     @contextlib.contextmanager

@@ -19,7 +19,9 @@ ENTROPY_FLOOR = 66
 
 def to_complex(real: IntArray) -> IntArray:
     """Make a real array complex: add a last axis that holds (value, 0) for each entry."""
-    return np.stack([real, np.zeros_like(real)], axis=-1)
+    parts = np.zeros((*real.shape, 2), real.dtype)
+    parts[..., 0] = real
+    return parts
 
 
 def to_qubits(vectors: IntArray, f: int) -> IntArray:

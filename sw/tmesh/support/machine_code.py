@@ -43,7 +43,7 @@ class Processor(NamedTuple):
 
     def has(self, feature: str) -> bool:
         """Tell whether the processor has a `feature` such as ``avx2``."""
-        return f"+{feature}" in self.features.split(",")
+        return f"+{feature}," in f"{self.features},"
 
 
 @functools.cache

@@ -26,6 +26,8 @@ INT32, INT64, FLOAT = ir.IntType(32), ir.IntType(64), ir.DoubleType()
 
 _ELEMENTS = {"uint8": ir.IntType(8), "int32": INT32, "int64": INT64, "float64": FLOAT}
 
+_view_memory: Any = (ctypes.c_char * 0).from_buffer
+
 _lock = threading.Lock()
 
 # A fork waits for the compiler, or the child would inherit its locks without their holder.
@@ -218,8 +220,8 @@ class EmittedKernel:
             if isinstance(x, np.ndarray):
                 kinds.append((x.dtype, x.ndim))
                 try:
-                    values.append(ctypes.addressof(ctypes.c_char.from_buffer(x.data)))
-                except (TypeError, ValueError):  # a read-only or empty array takes the slower way
+                    values.append(_view_memory(x))
+                except (TypeError, ValueError):  # a read-only array takes the slower way
                     assert x.flags.c_contiguous
                     values.append(x.ctypes.data)
             else:

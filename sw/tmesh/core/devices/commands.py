@@ -1,6 +1,5 @@
 """`TensorCore`, the part of a device that fusion needs: the core's commands on raw integers."""
 
-import dataclasses
 import functools
 from collections import Counter
 from collections.abc import Sequence
@@ -15,15 +14,16 @@ from tmesh.core.geometry.golden.align import AlignReply
 from tmesh.core.geometry.host import GoldenGeometry
 from tmesh.core.geometry.operands import check_array, check_links, check_pairs, check_sets
 from tmesh.core.isa.opcodes import Opcode
+from tmesh.core.isa.packets import AXES
 from tmesh.core.numeric import BoolArray, IntArray
 from tmesh.core.relax.commands import HYPOTHESES, Framework, RelaxCall, RelaxReply, Table
 from tmesh.core.relax.host import RelaxHost
 from tmesh.core.relax.operands import check_call
 from tmesh.core.relax.wrappers import call_relax
-from tmesh.core.tensor import operands
+from tmesh.core.tensor import operands, packing
 from tmesh.core.tensor.commands import WEIGHTS
 from tmesh.core.tensor.golden import fixed
-from tmesh.core.tensor.golden.sweeps import ColouredLinks
+from tmesh.core.tensor.golden.sweeps import ColouredLinks, PlannedSweeps
 from tmesh.core.tensor.host import GoldenTensor
 from tmesh.core.tensor.matrices import refuse_command
 from tmesh.core.tensor.pairs import run_colours
@@ -37,6 +37,14 @@ class Drivers(NamedTuple):
     tensor: GoldenTensor
     geometry: GoldenGeometry
     relax: RelaxHost
+
+
+class SweepPlan(NamedTuple):
+    """Links that one device has checked and scheduled, by `TensorCore.plan_sweeps`."""
+
+    agents: int
+    links: ColouredLinks
+    sweep: PlannedSweeps | None  #: None if each run must go through `run_sweeps`
 
 
 @take_turns
@@ -110,19 +118,38 @@ class TensorCore:
         # Compiled code would write beyond its arrays.
         if states.shape[2:] != (2, 2, 2):
             raise InvalidInput(f"states must have shape (n, k, 2, 2, 2), not {states.shape}")
-        links = dataclasses.replace(links, pairs=operands.pairs("links", links.pairs, len(states)))
-        shape = (len(links.pairs), 4)
-        if links.rotations.shape != shape:
-            raise InvalidInput(f"rotations must have shape {shape}, not {links.rotations.shape}")
-        if links.weights is not None:
-            _check_weights(links.weights, len(links.pairs), couplings)
-        elif len(couplings) and couplings.shape[1:] != (2,):
-            raise InvalidInput(f"couplings must have shape (n, 2), not {couplings.shape}")
+        links = _check_sweep_links(links, len(states))
+        _check_couplings(couplings, links)
         if self._drivers and (swept := self._drivers.tensor.run_sweeps(states, links, couplings)):
             self.saturations += swept[1]
             return swept[0]
         evolve = functools.partial(self.run_command, Opcode.EVOLVE)  # it counts its saturations
         return run_colours(evolve, states, links, couplings, self.config.f)[0]
+
+    def plan_sweeps(self, agents: int, links: ColouredLinks) -> SweepPlan:
+        """Check and schedule `links` once, for many calls of this device's `run_plan`.
+
+        The caller may overwrite the rotations of `links` between those calls, but nothing else.
+        """
+        links = _check_sweep_links(links, agents)
+        is_wrapped = self.run_sweeps != MethodType(_UNWRAPPED_SWEEPS, self)
+        if is_wrapped or not self.has_command(Opcode.EVOLVE):
+            return SweepPlan(agents, links, None)
+        return SweepPlan(agents, links, self._require_drivers().tensor.plan_sweeps(agents, links))
+
+    def run_plan(self, plan: SweepPlan, qubits: IntArray, couplings: IntArray) -> IntArray:
+        """Do the work of `run_sweeps` on packed `qubits` (agents, 3, 4), and return the new ones.
+
+        A packed qubit holds ρ₀₀, ρ₁₁, and the real and imaginary part of ρ₀₁, as int64.
+        """
+        shape = (plan.agents, AXES, 4)
+        if qubits.shape != shape or qubits.dtype != np.int64:
+            raise InvalidInput(f"qubits must be int64 {shape}, not {qubits.dtype} {qubits.shape}")
+        _check_couplings(couplings, plan.links)
+        if plan.sweep and (swept := plan.sweep(qubits, couplings)):
+            self.saturations += swept[1]
+            return swept[0]
+        return packing.compress(self.run_sweeps(packing.expand(qubits, 2), plan.links, couplings))
 
     def run_pauli_sweeps(
         self, axes: IntArray, links: ColouredLinks, couplings: IntArray
@@ -248,11 +275,23 @@ class TensorCore:
 
 
 _UNWRAPPED = TensorCore.run_relax  # a program may patch the class too
+_UNWRAPPED_SWEEPS = TensorCore.run_sweeps
 
 
-def _check_weights(weights: IntArray, links: int, couplings: IntArray) -> None:
-    if couplings.shape[1:] != (WEIGHTS, 2):
+def _check_sweep_links(links: ColouredLinks, agents: int) -> ColouredLinks:
+    pairs = operands.pairs("links", links.pairs, agents)
+    count = len(pairs)
+    if links.rotations.shape != (count, 4):
+        raise InvalidInput(f"rotations must have shape {count, 4}, not {links.rotations.shape}")
+    if (weights := links.weights) is not None:
+        is_column = weights.shape == (count,) and weights.dtype.kind in "iu"
+        if not is_column or np.count_nonzero(weights // WEIGHTS):
+            raise InvalidInput(f"weights must be {count} integers from 0 to {WEIGHTS - 1}")
+    return ColouredLinks(pairs, links.rotations, links.colours, weights)
+
+
+def _check_couplings(couplings: IntArray, links: ColouredLinks) -> None:
+    if links.weights is not None and couplings.shape[1:] != (WEIGHTS, 2):
         raise InvalidInput(f"couplings must have shape (n, {WEIGHTS}, 2), not {couplings.shape}")
-    is_integer = np.issubdtype(weights.dtype, np.integer)
-    if weights.shape != (links,) or not is_integer or np.any((weights < 0) | (weights >= WEIGHTS)):
-        raise InvalidInput(f"weights must be {links} integers from 0 to {WEIGHTS - 1}")
+    if links.weights is None and len(couplings) and couplings.shape[1:] != (2,):
+        raise InvalidInput(f"couplings must have shape (n, 2), not {couplings.shape}")

@@ -3,7 +3,6 @@
 from collections.abc import Callable
 
 from tmesh.core.geometry.client import GeometryClient
-from tmesh.core.geometry.golden import compose
 from tmesh.core.geometry.golden.align import AlignReply
 from tmesh.core.geometry.host import TunedGeometry
 from tmesh.core.numeric import BoolArray, IntArray
@@ -43,7 +42,7 @@ class GeometryDriver(TunedGeometry):
             return self._whole_unit.run_compose(a, b)
         if len(a):
             self._count_fallback("unsupported")
-        return compose.compose(a, b, self._f)
+        return super().run_compose(a, b)
 
     def run_align(
         self, a: IntArray, b: IntArray, weights: IntArray, starts: IntArray

@@ -60,6 +60,12 @@ class Option(enum.IntFlag):
     VECTORS = 8  #: send the eigenvectors
 
 
+# Operations on flags take microseconds, and each packet needs several.
+_SMALL = Option.SMALL.value
+_VALUES = Option.VALUES.value
+_VECTORS = Option.VECTORS.value
+
+
 class Notes(enum.IntEnum):
     """The numbers of the quad that ends each computed result. Counts are modulo 2¹⁸."""
 
@@ -87,13 +93,13 @@ class QuadSpec:
 
     def count_operands(self, options: int) -> int:
         """Count the quads of a record in the body."""
-        return 1 if options & Option.SMALL else self.operands
+        return 1 if options & _SMALL else self.operands
 
     def count_results(self, options: int) -> int:
         """Count the quads that answer a record. The eigenvectors of a 2×2 matrix take three."""
-        size = 2 if options & Option.SMALL or self.memory == "states" else 4
-        vectors = 2 * size - 1 if options & Option.VECTORS else 0
-        return self.results + bool(options & Option.VALUES) + vectors
+        size = 2 if options & _SMALL or self.memory == "states" else 4
+        vectors = 2 * size - 1 if options & _VECTORS else 0
+        return self.results + bool(options & _VALUES) + vectors
 
     def accepts(self, argument: Any, config: CoreConfig) -> Any:
         """Tell whether a header's `argument`, an integer or an Amaranth value, is valid."""

@@ -10,7 +10,7 @@ from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.isa.packets import AXES
 from tmesh.core.numeric import IntArray
 from tmesh.core.tensor.golden import fixed
-from tmesh.core.tensor.golden.sweeps import ColouredLinks
+from tmesh.core.tensor.golden.sweeps import ColouredLinks, PlannedSweeps
 from tmesh.core.tensor.host import FEW_MATRICES, GoldenTensor, TunedTensor, is_batch
 from tmesh.core.tensor.packing import Spectra
 from tmesh.core.tensor.pairs import run_colours
@@ -75,3 +75,6 @@ class TensorDriver(GoldenTensor):
             swept = self._host.run_sweeps(*work) or run_colours(evolve, *work, self._q.f)
             self._count_fallback("capacity")
         return swept
+
+    def plan_sweeps(self, agents: int, links: ColouredLinks) -> PlannedSweeps | None:
+        return self._sweeper.plan_sweeps(agents, links) if len(links.pairs) else None

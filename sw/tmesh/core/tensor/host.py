@@ -6,10 +6,11 @@ import numpy as np
 
 from tmesh.core.config import CoreConfig
 from tmesh.core.isa.opcodes import SPECTRAL, Opcode
+from tmesh.core.isa.packets import AXES
 from tmesh.core.numeric import IntArray, Q
 from tmesh.core.tensor import packing
 from tmesh.core.tensor.golden import fixed
-from tmesh.core.tensor.golden.sweeps import ColouredLinks
+from tmesh.core.tensor.golden.sweeps import ColouredLinks, PlannedSweeps
 from tmesh.core.tensor.packing import Spectra
 from tmesh.core.tensor.pairs import run_pairs
 from tmesh.core.tensor.rounding import TriangleBatch
@@ -67,6 +68,10 @@ class GoldenTensor:
         """Do the work of `pairs.run_colours` in one go, or return None likewise."""
         return None
 
+    def plan_sweeps(self, agents: int, links: ColouredLinks) -> PlannedSweeps | None:
+        """Prepare `run_sweeps` for three packed qubits each, or return None likewise."""
+        return None
+
 
 class TunedTensor(GoldenTensor):
     """Runs the tuned kernels. Each is imported at its first use, since it loads a compiler."""
@@ -112,6 +117,11 @@ class TunedTensor(GoldenTensor):
         from tmesh.core.tensor.tuned.sweeps import are_hermitian, run_sweeps
 
         return run_sweeps(states, links, couplings, self._q.f) if are_hermitian(states) else None
+
+    def plan_sweeps(self, agents: int, links: ColouredLinks) -> PlannedSweeps:
+        from tmesh.core.tensor.tuned.sweeps import plan_sweeps
+
+        return plan_sweeps(agents, AXES, links, self._q.f)
 
 
 def is_batch(x: IntArray, q: Q) -> bool:

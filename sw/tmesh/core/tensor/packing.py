@@ -22,8 +22,8 @@ class Spectra(NamedTuple):
 
 
 def get_order(x: IntArray) -> int:
-    """Return the n of the triangles `x` (m, n²)."""
-    return math.isqrt(x.shape[1])
+    """Return the n of the triangles `x` (..., n²)."""
+    return math.isqrt(x.shape[-1])
 
 
 def choose_opcode(n: int, *, vectors: bool) -> Opcode:
@@ -39,11 +39,11 @@ def compress(matrices: IntArray) -> IntArray:
 
 
 def expand(x: IntArray, size: int) -> IntArray:
-    """Return matrices (m, size, size, 2) with the triangles `x` as their leading blocks."""
+    """Return matrices (..., size, size, 2) with the triangles `x` as their leading blocks."""
     sources, signs = np.zeros((2, size, size, 2), dtype=np.int64)
     for source, (i, j, part) in enumerate(PACKED[get_order(x)]):
         sources[i, j, part] = sources[j, i, part] = source
         signs[i, j, part], signs[j, i, part] = 1, 1 - 2 * part
-    matrices = x.take(sources, axis=1)
+    matrices = x.take(sources, axis=-1)
     matrices *= signs
     return matrices

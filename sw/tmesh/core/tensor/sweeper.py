@@ -13,7 +13,7 @@ from tmesh.core.tensor import commands as tensor
 from tmesh.core.tensor import packing
 from tmesh.core.tensor.channel import Packet, TensorChannel, cut_packets
 from tmesh.core.tensor.commands import Notes
-from tmesh.core.tensor.golden.sweeps import ColouredLinks
+from tmesh.core.tensor.golden.sweeps import ColouredLinks, PlannedSweeps
 from tmesh.core.tensor.host import FEW_MATRICES
 from tmesh.core.tensor.link_order import order_pairs
 from tmesh.core.tensor.streamer import pack_triangles
@@ -53,61 +53,69 @@ class SweeperClient:
             return None
         places = np.broadcast_to(places, len(pairs))
         rows = np.column_stack([pairs, places, np.zeros_like(places)])
-        links = self._order_links(rows, len(states), steps=1)
-        sweeps = _plan_repeats(len(links), repeats)
+        links = self._encode_links(rows, len(states), steps=1)
+        sweeps = _plan_repeats(len(pairs), repeats)
         return self._sweep(states, quads, links, sweeps)
 
     def run_sweeps(
         self, states: IntArray, links: ColouredLinks, couplings: IntArray
     ) -> tuple[IntArray, int] | None:
         """Run `tmesh.Device.run_sweeps` for three qubits each; also count the saturations."""
-        is_plain = links.weights is None
-        given = states.reshape(-1, 2, 2, 2), links.rotations, couplings
-        if not all(map(self._config.q.holds, given)):
+        qubits = pack_triangles(states.reshape(-1, 2, 2, 2))
+        sweep = self.plan_sweeps(len(states), links)
+        if qubits is None or not sweep or not (swept := sweep(qubits, couplings)):
             return None
-        matrices, rotations, couplings = (each.astype(np.int64, copy=False) for each in given)
-        count, qubits = len(links.pairs), pack_triangles(matrices)
-        if qubits is None or not self._has_room(len(qubits), count, count):
+        return packing.expand(swept[0], 2).reshape(states.shape).astype(states.dtype), swept[1]
+
+    def plan_sweeps(self, agents: int, links: ColouredLinks) -> PlannedSweeps | None:
+        """Order and encode `links`, of which there is at least one, for three qubits each."""
+        count = len(links.pairs)
+        if not self._has_room(AXES * agents, count, count):
             return None
         weights = np.zeros(count, np.int64) if links.weights is None else links.weights
         rows = np.column_stack([AXES * links.pairs, np.arange(count), weights]).astype(np.int64)
-        stored = self._order_links(rows, len(qubits), steps=AXES)
+        stored = self._encode_links(rows, AXES * agents, steps=AXES)
         size = min(max(STEPS_PER_PACKET // (AXES * count), 1), tensor.MAX_RECORDS)
-        records = np.tile(couplings, tensor.WEIGHTS if is_plain else 1).reshape(len(couplings), -1)
-        sweeps = cut_packets(Command.SWEEP_ROTATIONS, records, address=count - 1, size=size)
-        swept, saturated, vanished = self._sweep(qubits, rotations, stored, sweeps)
-        swept = packing.expand(swept, 2)
-        # The chip builds no operator from a rotation that is far too long, and its steps vanish.
-        return None if vanished else (swept.reshape(states.shape).astype(states.dtype), saturated)
+
+        def sweep(packed: IntArray, couplings: IntArray) -> tuple[IntArray, int] | None:
+            if not all(map(self._config.q.holds, (packed, links.rotations, couplings))):
+                return None
+            records = np.tile(couplings, tensor.WEIGHTS) if links.weights is None else couplings
+            sweeps = cut_packets(Command.SWEEP_ROTATIONS, records, address=count - 1, size=size)
+            qubits = packed.reshape(-1, 4)
+            swept, saturated, vanished = self._sweep(qubits, links.rotations, stored, sweeps)
+            # The chip builds no operator from a far too long rotation, and its steps vanish.
+            return None if vanished else (swept.reshape(packed.shape), saturated)
+
+        return sweep
 
     def _has_room(self, states: int, quads: int, links: int) -> bool:
         room = tensor.list_capacities(self._config)
         return states <= room["states"] and quads <= room["quads"] and links <= room["links"]
 
-    def _order_links(self, links: IntArray, states: int, steps: int) -> IntArray:
-        """Return `links` of that many `steps` each, in an order that seldom stalls the engine."""
-        if len(links) <= FEW_MATRICES:
-            return links
-        latency = -(-LATENCY // (steps * self._config.tensor_interval))
-        if (key := (links[:, :2].tobytes(), steps)) != self._order[0]:
-            self._order = key, order_pairs(links[:, :2].copy(), states, latency)
-        return links.take(self._order[1], axis=0)
+    def _encode_links(self, links: IntArray, states: int, steps: int) -> list[Packet]:
+        """Encode `links` of that many `steps` each, in an order that seldom stalls the engine."""
+        if len(links) > FEW_MATRICES:
+            latency = -(-LATENCY // (steps * self._config.tensor_interval))
+            if (key := (links[:, :2].tobytes(), steps)) != self._order[0]:
+                self._order = key, order_pairs(links[:, :2].copy(), states, latency)
+            links = links.take(self._order[1], axis=0)
+        return list(cut_packets(Command.PUT_LINKS, links))
 
     def _sweep(
-        self, qubits: IntArray, quads: IntArray, links: IntArray, sweeps: Iterable[Packet]
+        self, qubits: IntArray, quads: IntArray, links: list[Packet], sweeps: Iterable[Packet]
     ) -> tuple[IntArray, int, int]:
         """Return the states after the `sweeps`, and how many steps saturated and vanished."""
         packets = itertools.chain(
             cut_packets(Command.PUT_STATES, qubits),
             cut_packets(Command.PUT_OPERATORS, quads),
-            cut_packets(Command.PUT_LINKS, links),
+            links,
             sweeps,
             cut_packets(Command.GET_STATES, qubits[:, :0]),
         )
         results = self._channel.exchange(packets)
-        notes, swept = np.split(results, [-len(qubits)])
-        counts = notes.sum(axis=0).tolist()
-        return swept, counts[Notes.SATURATED], counts[Notes.VANISHED]
+        counts = results[: -len(qubits)].sum(axis=0).tolist()
+        return results[-len(qubits) :], counts[Notes.SATURATED], counts[Notes.VANISHED]
 
 
 def _merge_operators(operators: IntArray) -> tuple[IntArray, IntArray]:

@@ -3,6 +3,7 @@
 import numpy as np
 
 from tmesh.core.numeric import FloatArray, IntArray, quaternions
+from tmesh.core.tensor.packing import expand
 from tmesh.fusion import states
 from tmesh.fusion.averaging import measure_entropies
 from tmesh.fusion.counting import CountingCore
@@ -72,7 +73,7 @@ class StageRecorder:
         snapshots = []
         for sweep, qubits, weights in moments:
             entropies = measure_entropies(consistent, read_frames(qubits, observer), observer)
-            snapshots.append(GossipSnapshot(sweep, qubits, entropies, weights))
+            snapshots.append(GossipSnapshot(sweep, expand(qubits, 2), entropies, weights))
         residuals = links.measure_residuals(read_frames(moments[-1].qubits, observer))
         agents = mesh.agents[collapse.firm]
         entropies = collapse.entropies[collapse.firm] / one

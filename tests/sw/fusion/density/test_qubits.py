@@ -5,18 +5,19 @@ import pytest
 from scipy.spatial.transform import Rotation
 
 from tests.sw.fusion.builders import open_core, to_batch, to_scipy
+from tmesh.core.tensor.packing import compress, expand
 from tmesh.fusion.density.gossip.qubits import LENGTH, encode_frames, read_frames, rescale_qubits
 
 PAULI = np.array([[[0, 1], [1, 0]], [[0, -1j], [1j, 0]], [[1, 0], [0, -1]]])
 
 
 def to_vectors(qubits):
-    return np.einsum("...ab,kba->...k", qubits @ [1, 1j] / 2**16, PAULI).real
+    return np.einsum("...ab,kba->...k", expand(qubits, 2) @ [1, 1j] / 2**16, PAULI).real
 
 
 def to_qubits(vectors):
     rho = (np.eye(2) + np.einsum("...k,kab->...ab", vectors, PAULI)) / 2
-    return np.rint(np.stack([rho.real, rho.imag], axis=-1) * 2**16).astype(np.int64)
+    return compress(np.rint(np.stack([rho.real, rho.imag], axis=-1) * 2**16).astype(np.int64))
 
 
 def test_the_bloch_vectors_are_the_common_axes_as_the_agent_sees_them():

@@ -8,10 +8,11 @@ from collections.abc import Sequence
 from typing import Any
 
 import numpy as np
+import numpy.typing as npt
 
 from tmesh.core.compiler.helpers import allocate_aligned
 from tmesh.core.compiler.tracing import COUNT_BITS, GROUP, BatchRow, Real, for_each_row, until_true
-from tmesh.core.numeric import FloatArray, IntArray
+from tmesh.core.numeric import IntArray
 from tmesh.core.tensor.tuned import formulas
 from tmesh.core.tensor.tuned.formulas import Matrix, read_matrix
 from tmesh.core.tensor.tuned.levels import PairSchedule, plan_schedule
@@ -39,7 +40,7 @@ def run_pairs(
 def repeat_steps(
     kernels: Sequence[Any],
     operands: Sequence[Any],
-    states: FloatArray,
+    states: npt.NDArray[Any],
     schedule: PairSchedule,
     repeats: int,
 ) -> tuple[int, int]:

@@ -3,12 +3,12 @@
 Each sweep builds a link's U from its rotation, for all qubits of its ends. No operator is stored.
 """
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 import numpy as np
 
 from tmesh.core.compiler.emitting import EmittedKernel, Routine, Symbol
-from tmesh.core.compiler.helpers import allocate_aligned
+from tmesh.core.compiler.helpers import copy_aligned
 from tmesh.core.compiler.tracing import BatchRow, Real, for_each_row, round_small, until_true
 from tmesh.core.numeric import IntArray
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
@@ -27,21 +27,36 @@ def run_sweeps(
     states: IntArray, links: ColouredLinks, couplings: IntArray, f: int
 ) -> tuple[IntArray, int]:
     """Run `tmesh.Device.run_sweeps` on Hermitian `states`; also count the steps that saturate."""
-    (agents, qubits), swept = states.shape[:2], states.astype(np.int64, order="C")
+    agents, qubits = states.shape[:2]
+    swept = states.astype(np.int64, order="C")
+    packed = np.empty((agents, qubits, 4), np.int64)
+    _pack_states(agents * qubits, swept, packed)
+    packed, saturations = plan_sweeps(agents, qubits, links, f)(packed, couplings)
+    _unpack_states(agents * qubits, packed, swept)
+    return swept.astype(states.dtype, copy=False), saturations
+
+
+def plan_sweeps(
+    agents: int, qubits: int, links: ColouredLinks, f: int
+) -> Callable[[IntArray, IntArray], tuple[IntArray, int]]:
+    """Schedule checked `links` between `agents` of so many `qubits`, as `PlannedSweeps`."""
     schedule = plan_schedule(links.pairs, agents, stride=qubits)
     if links.weights is None:
-        weights, choices = np.zeros(len(schedule.rows), np.int32), 1
+        weights = np.zeros(len(schedule.rows), np.int32)
     else:
-        weights, choices = links.weights.astype(np.int32).take(schedule.rows), couplings.shape[1]
-    rotations = np.ascontiguousarray(links.rotations, np.int64)
-    angles = couplings.astype(np.float64, order="C").reshape(-1, 2)
-    operands = 2.0**f, choices, qubits, rotations, schedule.rows, angles, weights
-    rows = allocate_aligned((agents * qubits, 4), np.float64)
-    _pack_states(len(rows), swept, rows)
-    kernels = _sweep_quickly, _sweep_carefully
-    saturations, _ = repeat_steps(kernels, operands, rows, schedule, len(couplings))
-    _unpack_states(len(rows), rows, swept)
-    return swept.astype(states.dtype, copy=False), saturations
+        weights = links.weights.astype(np.int32).take(schedule.rows)
+
+    def sweep(packed: IntArray, couplings: IntArray) -> tuple[IntArray, int]:
+        rotations = np.ascontiguousarray(links.rotations, np.int64)
+        angles = couplings.astype(np.float64, order="C").reshape(-1, 2)
+        choices = 1 if links.weights is None else couplings.shape[1]
+        operands = 2.0**f, choices, qubits, rotations, schedule.rows, angles, weights
+        rows = copy_aligned(packed.reshape(-1, 4))
+        kernels = _sweep_quickly, _sweep_carefully
+        saturations, _ = repeat_steps(kernels, operands, rows, schedule, len(couplings))
+        return rows.reshape(packed.shape), saturations
+
+    return sweep
 
 
 @until_true

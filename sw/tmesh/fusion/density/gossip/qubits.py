@@ -1,10 +1,11 @@
 """The states: an agent's frame as three qubits, and back.
 
 The Bloch vectors of the qubits are the common frame's x, y and z axes, as the agent sees them.
-Qubits are 2×2 complex density matrices in Q(2, f). An array (n, 3, 2, 2, 2) holds those of n
-agents, and its last index selects the real or imaginary part.
+Qubits are 2×2 complex density matrices in Q(2, f). An array (n, 3, 4) holds those of n agents,
+each packed as ρ₀₀, ρ₁₁, and the real and imaginary part of ρ₀₁.
 """
 
+import functools
 import hashlib
 
 import numpy as np
@@ -15,9 +16,14 @@ from tmesh.fusion import states
 from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.links import Links
+from tmesh.support.compiled import compiled
 
 #: The length of a Bloch vector. Longer ones precess about each other, which adds noise.
 LENGTH = 0.25
+
+#: The packed matrices I, and σx, σy and σz.
+_IDENTITY = np.array([1, 1, 0, 0])
+_PAULI = np.array([[0, 0, 1, 0], [0, 0, 0, -1], [1, -1, 0, 0]])
 
 
 def draw_qubits(links: Links, core: CountingCore) -> IntArray:
@@ -29,8 +35,9 @@ def draw_qubits(links: Links, core: CountingCore) -> IntArray:
 
 def encode_frames(frames: FloatArray, f: int) -> IntArray:
     """Convert each agent's frame into three qubits."""
-    axes = motions.rotate(motions.invert(frames[:, :, None]), LENGTH * np.eye(AXES)[:, None])
-    return encode_vectors(np.array(axes), f)
+    vectors = np.empty((3, frames.shape[1] * AXES))
+    _rotate_axes(np.ascontiguousarray(frames), vectors)
+    return encode_vectors(vectors, f).reshape(-1, AXES, 4)
 
 
 def rescale_qubits(qubits: IntArray, f: int) -> IntArray:
@@ -46,37 +53,64 @@ def read_frames(qubits: IntArray, core: CountingCore) -> FloatArray:
 
     That is Wahba's problem. The core solves it as the dominant eigenvector of Davenport's matrix.
     """
-    (xx, xy, xz), (yx, yy, yz), (zx, zy, zz) = _read_vectors(qubits).swapaxes(1, 2)
-    matrices = np.array(
-        [
-            [xx + yy + zz, yz - zy, zx - xz, xy - yx],
-            [yz - zy, xx - yy - zz, xy + yx, zx + xz],
-            [zx - xz, xy + yx, yy - xx - zz, yz + zy],
-            [xy - yx, zx + xz, yz + zy, zz - xx - yy],
-        ]
-    )
+    matrices = qubits.reshape(len(qubits), -1) @ _tabulate_davenport()
     # With the Frobenius norm 1, short vectors use as many of the format's bits as long ones.
-    squares = motions.sum_all(np.square(matrices).reshape(16, -1).T)
-    return find_dominant_rotations(matrices / np.sqrt(np.maximum(squares, 1)), core)
+    norms = np.sqrt(np.maximum(np.square(matrices).sum(axis=1), 1))
+    return find_dominant_rotations(matrices.T.reshape(4, 4, -1) / norms, core)
 
 
 def find_dominant_rotations(matrices: FloatArray, core: CountingCore) -> FloatArray:
     """Return the dominant eigenvectors (4, n) of real symmetric `matrices` (4, 4, n)."""
-    kets, _ = core.find_dominant(states.to_complex(core.quantise(matrices).swapaxes(0, 1)))
-    # A real eigenvector comes with a complex phase, which its largest component shows best.
-    largest = kets[np.arange(len(kets)), np.square(kets).sum(axis=-1).argmax(axis=1)]
-    return np.array(motions.normalise((kets * largest[:, None]).sum(axis=-1).T.astype(np.float64)))
-
-
-def _read_vectors(qubits: IntArray) -> FloatArray:
-    """Return the Bloch vectors (3, n, 3), in steps of the format."""
-    x, y = 2.0 * np.moveaxis(qubits[..., 1, 0, :], -1, 0)
-    return np.array([x, y, qubits[..., 0, 0, 0] - qubits[..., 1, 1, 0]])
+    kets, _ = core.find_dominant(states.to_complex(core.quantise(matrices.swapaxes(1, 2))))
+    rotations = np.empty((4, len(kets)))
+    _remove_phases(kets.copy(), rotations)
+    return rotations
 
 
 def encode_vectors(vectors: FloatArray, f: int) -> IntArray:
-    """Convert Bloch vectors (3, …) into qubits (…, 2, 2, 2)."""
+    """Convert Bloch vectors (3, …) into qubits (…, 4)."""
     half = 1 << f - 1
-    x, y, z = np.rint(vectors * half).astype(np.int64)
-    entries = [half + z, 0 * x, x, -y, x, y, half - z, 0 * x]
-    return np.stack(entries, axis=-1).reshape(*x.shape, 2, 2, 2)
+    rounded = np.rint(vectors * half).astype(np.int64).reshape(3, -1)
+    return (rounded.T @ _PAULI + half * _IDENTITY).reshape(*vectors.shape[1:], 4)
+
+
+def _read_vectors(qubits: IntArray) -> IntArray:
+    """Return the Bloch vectors (3, n, 3), in steps of the format."""
+    return np.array([2 * qubits[..., 2], -2 * qubits[..., 3], qubits[..., 0] - qubits[..., 1]])
+
+
+@functools.cache
+def _tabulate_davenport() -> IntArray:
+    """Return the linear map (12, 16) from an agent's qubits to Davenport's matrix."""
+    basis = np.eye(4 * AXES, dtype=np.int64).reshape(-1, AXES, 4)
+    (xx, xy, xz), (yx, yy, yz), (zx, zy, zz) = _read_vectors(basis).swapaxes(1, 2)
+    matrices = [
+        [xx + yy + zz, yz - zy, zx - xz, xy - yx],
+        [yz - zy, xx - yy - zz, xy + yx, zx + xz],
+        [zx - xz, xy + yx, yy - xx - zz, yz + zy],
+        [xy - yx, zx + xz, yz + zy, zz - xx - yy],
+    ]
+    return np.reshape(matrices, (16, -1)).T
+
+
+@compiled
+def _rotate_axes(frames: FloatArray, out: FloatArray) -> None:
+    for agent in range(frames.shape[1]):
+        inverse = motions.invert(motions.get_rotation(frames, agent))
+        for axis in range(AXES):
+            vector = LENGTH * (axis == 0), LENGTH * (axis == 1), LENGTH * (axis == 2)
+            motions.put_vector(out, AXES * agent + axis, motions.rotate(inverse, vector))
+
+
+@compiled
+def _remove_phases(kets: IntArray, out: FloatArray) -> None:
+    """Make each eigenvector real. Its largest component shows its complex phase best."""
+    for row in range(len(kets)):
+        re = im = 0
+        for part in range(4):
+            x, y = kets[row, part, 0], kets[row, part, 1]
+            if x * x + y * y > re * re + im * im:
+                re, im = x, y
+        for part in range(4):
+            out[part, row] = kets[row, part, 0] * re + kets[row, part, 1] * im
+        motions.put_rotation(out, row, motions.normalise(motions.get_rotation(out, row)))

@@ -14,6 +14,7 @@ from typing import NamedTuple
 
 import numpy as np
 
+from tmesh.core.devices.commands import SweepPlan
 from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.core.tensor.commands import WEIGHTS
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
@@ -53,9 +54,9 @@ _VECTORS = LENGTH * np.array([[1, -0.5, -0.5], [0, _SINE, -_SINE], [0, 0, 0]])
 class _Batch(NamedTuple):
     """The links of one call of the core, which numbers their agents from 0."""
 
-    links: IntArray  #: in the order of `coloured`
+    links: IntArray  #: in the order of the `plan`
     agents: IntArray
-    coloured: ColouredLinks
+    plan: SweepPlan
 
 
 class GossipSmoother:
@@ -80,7 +81,7 @@ class GossipSmoother:
             links = links[order]
             pairs = pairs.T.take(order, axis=0)
             coloured = ColouredLinks(pairs, rotations[: len(links)], colours[order], levels[links])
-            self._batches.append(_Batch(links, members, coloured))
+            self._batches.append(_Batch(links, members, core.plan_sweeps(len(members), coloured)))
         tangents = np.outer(THRESHOLDS.smoother_couplings, greatest * LEVELS)
         self._couplings = core.quantise(np.sqrt([1 / (1 + tangents), tangents / (1 + tangents)]))
 
@@ -93,20 +94,19 @@ class GossipSmoother:
         """
         one = 2.0**self._core.f
         start = _encode_start(self._core.f)
-        for links, agents, coloured in self._batches:
+        for links, agents, plan in self._batches:
             differences = np.empty((3, len(links)))
             gain = _magnify_residuals(
-                self._ends, links, residuals, corrections, differences, one, coloured.rotations
+                self._ends, links, residuals, corrections, differences, one, plan.links.rotations
             )
             if gain:
-                qubits = self._core.run_sweeps(start[: len(agents)], coloured, self._couplings)
-                qubits = np.ascontiguousarray(qubits).reshape(-1, 3, 8)
+                qubits = self._core.run_plan(plan, start[: len(agents)], self._couplings)
                 _add_corrections(agents, qubits, 1 / (gain * one * LENGTH), corrections)
 
 
 @functools.cache
 def _encode_start(f: int) -> IntArray:
-    return np.tile(encode_vectors(_VECTORS, f), (2 * _BATCH, 1, 1, 1, 1))
+    return np.tile(encode_vectors(_VECTORS, f), (2 * _BATCH, 1, 1))
 
 
 def apply_corrections(corrections: FloatArray, frames: FloatArray) -> FloatArray:
@@ -181,7 +181,7 @@ def _add_corrections(
         a = qubits[row, 0]
         b = qubits[row, 1]
         c = qubits[row, 2]
-        heights = a[0] - a[6], b[0] - b[6], c[0] - c[6]
+        heights = a[0] - a[1], b[0] - b[1], c[0] - c[1]
         corrections[0, agent] += factor / 3 * _SINE * (heights[2] - heights[1])
         corrections[1, agent] += factor / 3 * (heights[0] - (heights[1] + heights[2]) / 2)
-        corrections[2, agent] += factor / 3 * (_SINE * (b[4] - c[4]) + (b[5] + c[5]) / 2 - a[5])
+        corrections[2, agent] += factor / 3 * (_SINE * (b[2] - c[2]) - (b[3] + c[3]) / 2 + a[3])

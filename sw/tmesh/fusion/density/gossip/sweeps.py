@@ -10,11 +10,13 @@ To first order, the sweeps are a power iteration for the eigenvectors of spectra
 geometric schedule, whose length grows with the mesh's diameter.
 """
 
+import functools
 import itertools
 from typing import NamedTuple
 
 import numpy as np
 
+from tmesh.core.devices.commands import SweepPlan
 from tmesh.core.numeric import FloatArray, IntArray, series
 from tmesh.core.tensor.commands import WEIGHTS
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
@@ -31,6 +33,9 @@ SWEEPS_PER_RESCALE = 16
 #: The weights that the core knows. Each scales sin² η, and is half of the one before.
 LEVELS = 1 / (1 << np.arange(WEIGHTS))
 
+#: The least weight that rounds to each level, as a column.
+_LEVEL_BOUNDS = LEVELS[:, None] * np.sqrt(0.5)
+
 #: Residuals of this many radians leave as much error as the rounding, at the coupling 1.
 _ROUNDING = 1 / 2048
 
@@ -46,11 +51,17 @@ class Moment(NamedTuple):
     weights: FloatArray
 
 
+class _WeightedPlan(NamedTuple):
+    sweeps: SweepPlan
+    levels: IntArray  #: (m,): each link's weight, as an index of `LEVELS`
+
+
 class QubitGossip:
     """Runs sweeps on a core. A sweep takes one step on each link, for each of the three axes."""
 
     def __init__(self, links: Links, core: CountingCore, traced: bool) -> None:
         self._core = core
+        self._agents = links.agents
         self._ends = links.ends
         self._colours = colour_links(links.ends, links.agents)
         self._order = np.argsort(self._colours, kind="stable")
@@ -64,10 +75,10 @@ class QubitGossip:
         """Let random `qubits` agree, with each link weighted by its `trust`; return the frames."""
         # Near-swaps carry a difference across the mesh in a time linear in the distance.
         tangents = _plan_tangents(3 * self._sweeps / 32, 1, 3 * self._sweeps // 4)
-        weights = balance_weights(self._ends, trust, len(qubits))
+        plan = self._plan_sweeps(balance_weights(self._ends, trust, len(qubits)))
         batches = np.array_split(tangents, -(-len(tangents) // SWEEPS_PER_RESCALE))
         for batch in [*batches, *batches]:  # the coupling falls twice
-            qubits = rescale_qubits(self._run_sweeps(qubits, weights, batch), self._core.f)
+            qubits = rescale_qubits(self._run_sweeps(qubits, plan, batch), self._core.f)
         return read_frames(qubits, self._core)
 
     def diffuse_qubits(self, qubits: IntArray, trust: FloatArray) -> FloatArray:
@@ -77,8 +88,9 @@ class QubitGossip:
         """
         weights = balance_weights(self._ends, trust, len(qubits))
         tangents = np.full(4, min(len(qubits) / motions.sum_all(weights), 1))
+        plan = self._plan_sweeps(weights)
         for _ in range(max(self._sweeps // 3, 5)):
-            qubits = rescale_qubits(self._run_sweeps(qubits, weights, tangents), self._core.f)
+            qubits = rescale_qubits(self._run_sweeps(qubits, plan, tangents), self._core.f)
         return read_frames(qubits, self._core)
 
     def adjust_frames(self, frames: FloatArray, weights: FloatArray) -> FloatArray:
@@ -107,32 +119,36 @@ class QubitGossip:
     def _mix_frames(
         self, frames: FloatArray, weights: FloatArray, tangents: FloatArray
     ) -> FloatArray:
-        qubits = self._run_sweeps(encode_frames(frames, self._core.f), weights, tangents)
+        plan = self._plan_sweeps(weights)
+        qubits = self._run_sweeps(encode_frames(frames, self._core.f), plan, tangents)
         return read_frames(qubits, self._core)
 
-    def _run_sweeps(self, qubits: IntArray, weights: FloatArray, tangents: FloatArray) -> IntArray:
-        """Run one sweep for each tan² η in `tangents`, with the `weights` rounded to `LEVELS`."""
+    def _plan_sweeps(self, weights: FloatArray) -> _WeightedPlan:
         levels = round_weights(weights)
         used = self._order[levels[self._order] < WEIGHTS]
         parts = self._ends.T, self._rotations, self._colours, levels
-        links = ColouredLinks(*(part[used] for part in parts))
-        squares = np.outer(LEVELS, tangents / (1 + tangents))
-        couplings = self._core.quantise(np.sqrt([1 - squares, squares])).swapaxes(0, 1)
+        links = ColouredLinks(*[part.take(used, axis=0) for part in parts])
+        return _WeightedPlan(self._core.plan_sweeps(self._agents, links), levels)
+
+    def _run_sweeps(self, qubits: IntArray, plan: _WeightedPlan, tangents: FloatArray) -> IntArray:
+        """Run one sweep for each tan² η in `tangents`."""
+        squares = (tangents / (1 + tangents))[:, None] * LEVELS
+        couplings = self._core.quantise(np.sqrt([1 - squares, squares]))
         if not self._stride:
-            return self._core.run_sweeps(qubits, links, couplings)
-        rounded = np.append(LEVELS, 0)[levels]
+            return self._core.run_plan(plan.sweeps, qubits, couplings)
+        rounded = np.append(LEVELS, 0)[plan.levels]
         self._moments = self._moments or [Moment(0, qubits, rounded)]
         for start, end in itertools.pairwise(
             [*range(0, len(tangents), self._stride), len(tangents)]
         ):
-            qubits = self._core.run_sweeps(qubits, links, couplings[start:end])
+            qubits = self._core.run_plan(plan.sweeps, qubits, couplings[start:end])
             self._moments.append(Moment(self._moments[-1].sweep + end - start, qubits, rounded))
         return qubits
 
 
 def round_weights(weights: FloatArray) -> IntArray:
     """Return the index of each weight's nearest of the `LEVELS`; `WEIGHTS` if it is far below."""
-    return np.searchsorted(-LEVELS * np.sqrt(0.5), -weights)
+    return WEIGHTS - (weights >= _LEVEL_BOUNDS).sum(axis=0, dtype=np.int8).astype(np.int64)
 
 
 def colour_links(ends: IntArray, agents: int) -> IntArray:
@@ -162,6 +178,7 @@ def _colour_links(ends: IntArray, taken: IntArray, colours: IntArray) -> None:
             colours[link] = 125 + taken[i, 2]
 
 
+@functools.lru_cache
 def _plan_tangents(first: float, last: float, count: int) -> FloatArray:
     """Return `count` numbers from `first` to `last` with a constant ratio, without libm's bits."""
     start, end = (series.log(round(number * series.ONE)) for number in (first, last))
