@@ -7,10 +7,11 @@ colluders before their honest neighbours can object. The link with the greatest 
 groups, by the mean motion of the links that agree with it.
 """
 
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 
+from tmesh.core.compiler.helpers import to_plain
 from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.fusion.sheaf.links import Links, Poses
 from tmesh.fusion.sheaf.motions import (
@@ -79,7 +80,7 @@ def join_groups(links: Links, trust: FloatArray) -> Poses:
     """Find poses that explain links with much `trust` (m,), which is positive."""
     count, adjacency, agents = len(links), links.adjacency, np.arange(links.agents)
     variances = links.turn_variances, links.shift_variances
-    motions = links.rotations, links.anchors, *variances
+    motions: Any = map(to_plain, (links.rotations, links.anchors, *variances))
     limits = RECIPE.max_voters, RECIPE.link_limit / 2
     mesh = _Mesh(links.ends, adjacency.starts, adjacency.links, *motions, trust, *limits)
     poses = make_identities(links.agents), np.zeros((3, links.agents))

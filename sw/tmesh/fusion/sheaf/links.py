@@ -2,7 +2,7 @@
 
 import dataclasses
 import functools
-from typing import Self
+from typing import Any, Self
 
 import numpy as np
 
@@ -53,8 +53,8 @@ class Links:
     ) -> Self:
         """Return links of frames, whose tolerance is the squared chord `limit`."""
         count = ends.shape[1]
-        variances = np.full(count, limit / RECIPE.link_limit), np.ones(count)
-        return cls(agents, ends, rotations, np.zeros((2, 3, count)), *variances)
+        variances = _repeat(limit / RECIPE.link_limit, count), _repeat(1.0, count)
+        return cls(agents, ends, rotations, _repeat(0.0, 2, 3, count), *variances)
 
     def __len__(self) -> int:
         return self.ends.shape[1]
@@ -89,9 +89,9 @@ class Links:
 
     def select(self, selected: BoolArray) -> Self:
         """Return the links in a mask."""
-        fields, rows = dataclasses.fields(self)[1:], np.flatnonzero(selected)
-        arrays = (getattr(self, field.name).take(rows, axis=-1) for field in fields)
-        return type(self)(self.agents, *arrays)
+        rows = np.flatnonzero(selected)
+        arrays = self.ends, self.rotations, self.anchors, self.turn_variances, self.shift_variances
+        return type(self)(self.agents, *[_take_links(array, rows) for array in arrays])
 
     def mark_cut(self, labels: IntArray | BoolArray) -> BoolArray:
         """Return a mask of the links whose ends have different `labels` (n,)."""
@@ -135,6 +135,17 @@ class Links:
             RECIPE.link_limit / 2 * motions.sum_groups(closing, variances, len(self))
         )
         return explained | ((turns < turn_limits) & (shifts < shift_limits))
+
+
+def _repeat(number: float, *shape: int) -> FloatArray:
+    """Return a read-only array that stores its only `number` once."""
+    return np.ndarray(shape, np.float64, np.float64(number).tobytes(), strides=[0] * len(shape))
+
+
+def _take_links(array: Any, rows: IntArray) -> Any:
+    """Select `rows` of the last axis. An array from `_repeat` needs no copy."""
+    is_repeated = array.size and not array.strides[-1]
+    return array[..., : len(rows)] if is_repeated else array.take(rows, axis=-1)
 
 
 @compiled

@@ -20,9 +20,10 @@ class Adjacency:
     @classmethod
     def from_ends(cls, agents: int, ends: IntArray) -> Self:
         """Index the links with the `ends` (2, m)."""
-        order, count = sort_keys(ends.ravel(), agents), ends.shape[1]
-        starts = np.bincount(ends.ravel() + 1, minlength=agents + 1).cumsum()
-        return cls(starts, order - count * (order >= count), ends[::-1].ravel()[order])
+        starts = np.zeros(agents + 2, np.int64)
+        links, neighbours = np.empty((2, ends.size), np.int64)
+        _index_links(np.ascontiguousarray(ends), starts, links, neighbours)
+        return cls(starts[:-1], links, neighbours)
 
     def span_forest(self, usable: BoolArray) -> "Forest":
         """Grow a tree of `usable` links from the lowest agent of each connected part."""
@@ -117,6 +118,22 @@ def _sort_keys(keys: IntArray, starts: IntArray, order: IntArray) -> None:
 
 
 @compiled
+def _index_links(ends: IntArray, starts: IntArray, links: IntArray, neighbours: IntArray) -> None:
+    """Run a counting sort, in which `starts[i + 1]` moves through the slots of agent i."""
+    for link in range(ends.shape[1]):
+        starts[ends[0, link] + 2] += 1
+        starts[ends[1, link] + 2] += 1
+    for agent in range(1, len(starts)):
+        starts[agent] += starts[agent - 1]
+    for side in range(2):
+        for link in range(ends.shape[1]):
+            slot = starts[ends[side, link] + 1]
+            starts[ends[side, link] + 1] = slot + 1
+            links[slot] = link
+            neighbours[slot] = ends[1 - side, link]
+
+
+@compiled
 def _sum_subtrees(order: IntArray, parents: IntArray, sums: IntArray) -> None:
     for index in range(len(order) - 1, -1, -1):
         if parents[order[index]] >= 0:
@@ -157,7 +174,7 @@ def _span_forest(
         agent = order[head]
         for slot in range(starts[agent], starts[agent + 1]):
             other = neighbours[slot]
-            if usable[links[slot]] and roots[other] < 0:
+            if roots[other] < 0 and usable[links[slot]]:
                 order[reached], roots[other] = other, root
                 parents[other], parent_links[other] = agent, links[slot]
                 reached += 1
