@@ -58,7 +58,7 @@ def measure_entropies(links: Links, rotations: FloatArray, core: CountingCore) -
     frames = core.quantise(rotations)
     for agents, others, sign in (*links.ends, -1), (*links.ends[::-1], 1):
         for batch in (slice(start, start + _BATCH) for start in range(0, len(links), _BATCH)):
-            turns = core.quantise(links.rotations[:, batch]) * (1, sign, sign, sign)
+            turns = core.quantise(links.rotations[:, batch] * [[1], [sign], [sign], [sign]])
             predictions = core.run_compose(frames.take(others[batch], axis=0), turns)
             own, predictions = agents[batch].copy(), np.ascontiguousarray(predictions)
             _mix_predictions(own, predictions, weights[batch] / totals[own], mixtures)

@@ -136,6 +136,8 @@ def integers(name: str, value: object, form: str = "") -> npt.NDArray[np.int64]:
 
     Floats are refused, as NumPy refuses them as indices. An empty list is accepted.
     """
+    if type(value) is np.ndarray and value.dtype == np.int64:
+        return value  # the general checks take longer than a short kernel
     array = _to_array(name, value, "integers", form)
     if array.dtype == np.uint64 and np.any(array > np.iinfo(np.int64).max):
         raise InvalidInput(f"{name} holds {np.max(array)}, which takes more than 64 bits")

@@ -23,6 +23,11 @@ def to_plain(array: npt.NDArray[Any]) -> npt.NDArray[Any]:
     return array if array.flags.carray else np.array(array, order="C")
 
 
+def repeat_number(number: np.generic, *shape: int) -> npt.NDArray[Any]:
+    """Return a read-only array that stores `number` once, faster than ``np.broadcast_to``."""
+    return np.ndarray(shape, number.dtype, number.tobytes(), strides=[0] * len(shape))
+
+
 def allocate_aligned(shape: tuple[int, ...], dtype: npt.DTypeLike) -> npt.NDArray[Any]:
     """Return an empty array in which no vector straddles two lines of the processor's cache."""
     memory = np.empty(math.prod(shape) * np.dtype(dtype).itemsize + 64, dtype=np.uint8)

@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 import numpy as np
 
+from tmesh.core.compiler.helpers import repeat_number
 from tmesh.core.config import CoreConfig, core_config
 from tmesh.core.devices.turns import take_turns
 from tmesh.core.geometry.golden.align import AlignReply
@@ -91,7 +92,7 @@ class TensorCore:
         if not self.has_command(opcode):
             refuse_command(opcode, self.config)
         if u is None:
-            u = np.broadcast_to(np.int64(0), np.shape(x))
+            u = repeat_number(np.int64(0), *np.shape(x))
         reply = unit.execute(opcode, u, x)
         self.saturations += int(np.count_nonzero(reply.saturated))
         return reply

@@ -78,7 +78,8 @@ class TensorChannel:
             [(_, integers)] = self._send([Script(rows, [packet.argument for packet in some])])
             starts = itertools.accumulate((size for *_, size in rows), initial=0)
             for packet, start in zip(some, starts, strict=False):
-                results.append(integers[start:].view(np.uint8)[: QUAD_BYTES * packet.results])
+                if packet.results:
+                    results.append(integers[start:].view(np.uint8)[: QUAD_BYTES * packet.results])
         self._held = held
         return quads.decode_quads(np.concatenate(results))
 

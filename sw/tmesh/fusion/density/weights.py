@@ -29,8 +29,8 @@ def share_weights(ends: IntArray, weights: FloatArray, totals: FloatArray) -> Fl
 
 def raise_weights(weights: FloatArray, exponent: int) -> FloatArray:
     """Raise `weights` to a power by multiplication, since libm's bits differ between machines."""
-    powers = np.ones_like(weights)
-    for _ in range(exponent):
+    powers = weights.copy() if exponent else np.ones_like(weights)
+    for _ in range(exponent - 1):
         powers *= weights
     return powers
 

@@ -86,9 +86,9 @@ def _mark_disputed_bridges(links: Links, kept: BoolArray, forest: Forest) -> Boo
     """Mark the agents (n,) whose link to their parent is a bridge, which a pruned link bypasses."""
     inside, pruned = forest.mark_largest_part(), np.flatnonzero(~kept)
     pruned = pruned[inside[links.ends[:, pruned]].all(axis=0)]
-    is_bypassed = _sum_crossings(links.ends[:, pruned], _label_links(pruned), forest) > 0
     if not len(pruned):
-        return is_bypassed
+        return np.zeros_like(inside)
+    is_bypassed = _sum_crossings(links.ends[:, pruned], _label_links(pruned), forest) > 0
     return is_bypassed & (label_cycles(links, kept, forest)[forest.links] == 0)
 
 

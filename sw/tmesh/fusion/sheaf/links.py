@@ -6,6 +6,7 @@ from typing import Any, Self
 
 import numpy as np
 
+from tmesh.core.compiler.helpers import repeat_number
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.motions import add, get_rotation, get_vector, put_vector, rotate
@@ -53,8 +54,9 @@ class Links:
     ) -> Self:
         """Return links of frames, whose tolerance is the squared chord `limit`."""
         count = ends.shape[1]
-        variances = _repeat(limit / RECIPE.link_limit, count), _repeat(1.0, count)
-        return cls(agents, ends, rotations, _repeat(0.0, 2, 3, count), *variances)
+        anchors = repeat_number(np.float64(0), 2, 3, count)
+        variances = (repeat_number(np.float64(x), count) for x in (limit / RECIPE.link_limit, 1))
+        return cls(agents, ends, rotations, anchors, *variances)
 
     def __len__(self) -> int:
         return self.ends.shape[1]
@@ -137,13 +139,8 @@ class Links:
         return explained | ((turns < turn_limits) & (shifts < shift_limits))
 
 
-def _repeat(number: float, *shape: int) -> FloatArray:
-    """Return a read-only array that stores its only `number` once."""
-    return np.ndarray(shape, np.float64, np.float64(number).tobytes(), strides=[0] * len(shape))
-
-
 def _take_links(array: Any, rows: IntArray) -> Any:
-    """Select `rows` of the last axis. An array from `_repeat` needs no copy."""
+    """Select `rows` of the last axis. An array from `repeat_number` needs no copy."""
     is_repeated = array.size and not array.strides[-1]
     return array[..., : len(rows)] if is_repeated else array.take(rows, axis=-1)
 

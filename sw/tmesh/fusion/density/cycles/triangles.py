@@ -19,7 +19,7 @@ from tmesh.fusion.sheaf.motions import Parts, get_rotation, overlap
 from tmesh.support.compiled import compiled
 
 #: The triangles in one call of the core. Their rotations fit a processor's cache.
-_BATCH = 1 << 12
+_BATCH = 1 << 13
 
 #: A row for each triangle of each link: that link, and the two others. A link's rows are
 #: consecutive. Indices without a sign spare Numba a test for negative ones.

@@ -48,4 +48,4 @@ def prune_links(
 
 
 def _average_squares(residuals: FloatArray) -> float:
-    return float(motions.sum_all(residuals.clip(0)) / max(len(residuals), 1))
+    return float(motions.sum_all(np.maximum(residuals, 0)) / max(len(residuals), 1))

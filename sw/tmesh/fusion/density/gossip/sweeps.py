@@ -70,6 +70,7 @@ class QubitGossip:
         self._sweeps = limit_sweeps(wanted, len(links))
         self._stride = -(-4 * self._sweeps // _MOMENTS) if traced else 0
         self._moments: list[Moment] = []
+        self._plan: _WeightedPlan | None = None
 
     def settle_qubits(self, qubits: IntArray, trust: FloatArray) -> FloatArray:
         """Let random `qubits` agree, with each link weighted by its `trust`; return the frames."""
@@ -124,11 +125,15 @@ class QubitGossip:
         return read_frames(qubits, self._core)
 
     def _plan_sweeps(self, weights: FloatArray) -> _WeightedPlan:
+        """Schedule the links, unless their `weights` round as the last ones did."""
         levels = round_weights(weights)
+        if self._plan and self._plan.levels.tobytes() == levels.tobytes():
+            return self._plan
         used = self._order[levels[self._order] < WEIGHTS]
         parts = self._ends.T, self._rotations, self._colours, levels
         links = ColouredLinks(*[part.take(used, axis=0) for part in parts])
-        return _WeightedPlan(self._core.plan_sweeps(self._agents, links), levels)
+        self._plan = _WeightedPlan(self._core.plan_sweeps(self._agents, links), levels)
+        return self._plan
 
     def _run_sweeps(self, qubits: IntArray, plan: _WeightedPlan, tangents: FloatArray) -> IntArray:
         """Run one sweep for each tan² η in `tangents`."""

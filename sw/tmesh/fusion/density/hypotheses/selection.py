@@ -126,6 +126,8 @@ class HypothesisScorer(NamedTuple):
         is_ambiguous = False
         fewest, _ = self.rank_links(kept)
         for other in selection.hypotheses:
+            if not (other & ~kept).any():
+                continue  # no group gains a link
             blamed, _ = self.rank_links(other)
             if blamed > max(fewest, min(THRESHOLDS.max_blame_ratio * fewest, f)):
                 continue
