@@ -19,6 +19,7 @@ from typing import Any, TextIO
 from tmesh.support.errors import TMeshError
 from tmesh.support.extras import explain_missing_module
 from tmesh.support.plugins import blame_plugin, list_loaded_plugins
+from tmesh.support.progress import announce_compilation
 from tmesh.support.text import escape_controls
 
 #: Exit statuses: bad input, a bug, Ctrl-C (128 + SIGINT) and a closed pipe (128 + SIGPIPE).
@@ -45,7 +46,8 @@ def guarded(work: Callable[[], int | None]) -> int:
     replaced, sys.stdout = sys.stdout, output  # a writer is enough
     _replace_unencodable(sys.stderr)
     try:
-        status = _run_for_status(work)
+        with announce_compilation(_explain_wait):
+            status = _run_for_status(work)
         output.flush()
     finally:
         sys.stdout = replaced
@@ -60,6 +62,12 @@ def guarded(work: Callable[[], int | None]) -> int:
 def is_output_lost() -> bool:
     """Tell whether standard output has failed. A command that prints without end must then stop."""
     return isinstance(sys.stdout, _Output) and sys.stdout.error is not None
+
+
+def _explain_wait() -> None:
+    # A script that reads standard error expects only the line of an error there.
+    if sys.stderr is not None and sys.stderr.isatty():
+        _complain("compiling kernels for this processor; that happens once, and can take a minute")
 
 
 def _run_for_status(work: Callable[[], int | None]) -> int:

@@ -16,7 +16,7 @@ from tmesh.fusion.schedule import SWEEPS_PER_PROJECTION, plan_couplings
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.graph import Graph
 from tmesh.fusion.sheaf.links import Links
-from tmesh.support.compiled import compiled
+from tmesh.support.compiled import compiled_when_hot
 
 #: The mean entropy in nat after each projection, by the number of sweeps.
 Trace = list[tuple[int, float]]
@@ -65,7 +65,7 @@ def measure_entropies(links: Links, rotations: FloatArray, core: CountingCore) -
     return core.measure_entropies(states.to_complex(core.quantise(mixtures.transpose(2, 0, 1))))
 
 
-@compiled
+@compiled_when_hot
 def _mix_predictions(
     agents: IntArray, predictions: motions.Parts, shares: FloatArray, mixtures: FloatArray
 ) -> None:

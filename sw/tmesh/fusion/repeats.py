@@ -13,7 +13,7 @@ from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.motions import Parts, get_rotation, measure_chord
 from tmesh.fusion.sheaf.walks import sort_keys
-from tmesh.support.compiled import compiled, inlined
+from tmesh.support.compiled import compiled_when_hot, inlined
 
 #: Without half of the votes, a winner needs over this multiple of the next cluster's.
 _MIN_LEAD = 4
@@ -111,7 +111,7 @@ def _choose_signs(rotations: FloatArray) -> FloatArray:
     return signed
 
 
-@compiled
+@compiled_when_hot
 def _cluster_pairs(
     bounds: IntArray,
     rows: IntArray,

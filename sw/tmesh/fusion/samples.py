@@ -14,6 +14,7 @@ from scipy.spatial.transform import Rotation
 
 from tmesh.fusion.attitude import Attitude
 from tmesh.fusion.direction import Direction
+from tmesh.fusion.frame_arrays import find_frames
 from tmesh.fusion.frames import Frames
 from tmesh.fusion.kinds import Evidence
 from tmesh.fusion.reports import encode_evidence
@@ -45,6 +46,17 @@ class SampleSwarm(NamedTuple):
 def compile_trail_reader() -> None:
     """Compile the kernels that read a trail's report, without those that fuse it."""
     encode_evidence(plugs.record_sample()[0], 0)
+
+
+def check_parts() -> bool:
+    """Run the kernels that only `find_frames` has, and tell whether they give the known result.
+
+    A single link joins a clique of four and a triangle. Two rows outvote a false repeat.
+    """
+    pairs = [(0, 1), (0, 1), *itertools.combinations(range(4), 2), (3, 4), (4, 5), (4, 6), (5, 6)]
+    rotations = Rotation.from_quat([[row == 0, 0, 0, 1] for row in range(len(pairs))])
+    found = find_frames(pairs, rotations, resilience=1)
+    return found.parts.tolist() == [0, 0, 0, 0, 1, 1, 1] and not found.kept[0]
 
 
 def _state_directions() -> list[Direction]:

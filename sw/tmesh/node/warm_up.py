@@ -17,6 +17,7 @@ from tmesh.core.config import CoreConfig
 from tmesh.core.devices import Device, open_device
 from tmesh.fusion import KINDS
 from tmesh.fusion.density.thresholds import MAX_HYPEREDGE, THRESHOLDS
+from tmesh.support.compiled import stop_interpreting
 from tmesh.support.errors import FileError, ToolError
 from tmesh.support.files import cache_folder
 from tmesh.support.threads import count_threads
@@ -35,6 +36,7 @@ async def compile_fusion(rules: SectionRules, agents: int = 0) -> None:
     That happens once in a process. Raises `ToolError` if the compiled code gives wrong bits.
     """
     count_threads()  # a bad setting stops the node now, and not at its first trail
+    stop_interpreting()
     config = open_model(rules).config
     await asyncio.get_running_loop().run_in_executor(None, _compile, config)
     if config.arithmetic == 4 and agents >= 2 * THRESHOLDS.min_group:
@@ -44,15 +46,20 @@ async def compile_fusion(rules: SectionRules, agents: int = 0) -> None:
 
 
 def fill_cache() -> None:
-    """Compile all fusions and matrix calls. Raises `FileError` unless the cache now has them."""
-    from tmesh.core.devices.precompile import compile_matrix_kernels
+    """Compile all fusions and device calls. Raises `FileError` unless the cache now has them."""
+    from tmesh.core.devices.precompile import compile_board_kernels, compile_matrix_kernels
+    from tmesh.fusion.samples import check_parts
     from tmesh.support.machine_code import failures
 
+    stop_interpreting()
     _compile(CoreConfig())
     _compile_cuts()
     _compile_hyperedges()
+    if not check_parts():
+        raise _blame_compiler("the sample of parts")
     _compile_trails()
     compile_matrix_kernels()
+    compile_board_kernels()
     if failures:
         raise FileError(f"the kernels were not stored: {failures[0]}")
 

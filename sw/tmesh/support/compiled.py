@@ -3,8 +3,11 @@
 import contextlib
 import functools
 import threading
+import time
 from collections.abc import Callable, Iterator
-from typing import Any, ParamSpec, TypeVar
+from typing import Any, ParamSpec, TypeVar, cast
+
+import numpy as np
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -14,6 +17,12 @@ _OPTIONS: dict[str, Any] = {"error_model": "numpy", "no_cfunc_wrapper": True}
 
 #: Without Numba's runtime, a helper cannot allocate, and passing an array costs no reference count.
 _HELPER_OPTIONS = _OPTIONS | {"forceinline": True, "_nrt": False}
+
+#: A call with a larger array is never interpreted, since it alone could take seconds.
+_MAX_INTERPRETED_SIZE = 1 << 16
+
+#: The processor seconds that this process may still interpret. Loading Numba takes about as long.
+_patience = 1.0
 
 _lock = threading.RLock()
 
@@ -27,6 +36,48 @@ def inlined(function: Callable[P, R]) -> Callable[P, R]:
     return function
 
 
+def subroutine(function: Callable[P, R]) -> Callable[P, R]:
+    """Decorate a helper like `inlined`, if it is too long to copy into each of its callers."""
+    _new_callees.append((function, function, _HELPER_OPTIONS | {"forceinline": False}))
+    return function
+
+
+def stop_interpreting() -> None:
+    """Make each kernel run as machine code from now on, as a server or a benchmark needs."""
+    global _patience
+    _patience = 0.0
+
+
+def compiled_when_hot(function: Callable[P, R]) -> Callable[P, R]:
+    """Decorate a kernel like `compiled`, but run it as plain Python until Numba pays.
+
+    All such kernels switch together: after a second, at a large array, or once another kernel has
+    loaded Numba. `function` must give equal bits both ways. It must allocate no array, and call
+    only `inlined` functions and `subroutine`s.
+    """
+    kernel = compiled(function, allocates=False)
+
+    @functools.wraps(function)
+    def call(*arguments: P.args, **named: P.kwargs) -> R:
+        global _patience
+        if _patience <= 0 or _measure_largest(arguments) > _MAX_INTERPRETED_SIZE:
+            return kernel(*arguments, **named)
+        start = time.thread_time()
+        with np.errstate(all="ignore"):
+            result: Any = function(*arguments, **named)
+        spent = time.thread_time() - start
+        _patience -= spent
+        return cast(R, result.item() if isinstance(result, np.generic) else result)
+
+    return call
+
+
+def _measure_largest(operand: object) -> int:
+    if isinstance(operand, tuple):
+        return max(map(_measure_largest, operand), default=0)
+    return getattr(operand, "size", 0)
+
+
 def compiled_without_gil(function: Callable[P, R]) -> Callable[P, R]:
     """Decorate a long kernel like `compiled`, and let other threads run during its calls.
 
@@ -35,7 +86,9 @@ def compiled_without_gil(function: Callable[P, R]) -> Callable[P, R]:
     return compiled(function, nogil=True)
 
 
-def compiled(function: Callable[P, R], *, nogil: bool = False) -> Callable[P, R]:
+def compiled(
+    function: Callable[P, R], *, nogil: bool = False, allocates: bool = True
+) -> Callable[P, R]:
     """Decorate `function` so that Numba compiles it at its first call, and caches the code.
 
     Numba's own ``njit(cache=True)`` makes the import of a module fail if no cache folder is
@@ -53,13 +106,13 @@ def compiled(function: Callable[P, R], *, nogil: bool = False) -> Callable[P, R]
         from tmesh.support.kernel_cache import attach_cache
         from tmesh.support.kernel_compiler import KernelCompiler
 
+        stop_interpreting()
+        settings = _OPTIONS | {"nogil": nogil, "_nrt": allocates}
         while _new_callees:
             named, code, options = _new_callees.pop()
             numba.extending.overload(named, options, strict=False)(_offer(code))
         with _ignore_settings(numba.config):
-            kernel: Any = numba.njit(nogil=nogil, pipeline_class=KernelCompiler, **_OPTIONS)(
-                function
-            )
+            kernel: Any = numba.njit(pipeline_class=KernelCompiler, **settings)(function)
             attach_cache(kernel, function)
         kernel.compile = _ignore_settings(numba.config)(kernel.compile)
         return kernel

@@ -15,6 +15,7 @@ from numba.core import caching
 from tmesh.support.errors import FileError
 from tmesh.support.locks import hold_lock
 from tmesh.support.machine_code import locate_kernels, report_failure
+from tmesh.support.progress import report_compilation
 
 #: The most seconds to wait for another process that compiles a kernel.
 PATIENCE = 120.0
@@ -74,6 +75,7 @@ class _KernelCache(caching.FunctionCache):
     def load_overload(self, signature: Any, context: Any) -> Any:
         if (code := self._load(signature, context)) is not None:
             return code
+        report_compilation()
         with contextlib.suppress(OSError):  # without a lock, each process compiles
             path = Path(self.cache_path, f"{self._impl.filename_base}.lock")
             path.parent.mkdir(parents=True, exist_ok=True)

@@ -4,6 +4,7 @@ import asyncio
 import functools
 import os
 import pkgutil
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -70,6 +71,7 @@ def to_records(array):
 
 sys.modules["numba"] = None
 tmesh.support.compiled.compiled = lambda kernel: lambda *given: kernel(*map(to_records, given))
+tmesh.support.compiled.compiled_when_hot = lambda kernel: kernel
 
 from tmesh.core.config import ARITHMETICS, CoreConfig
 from tmesh.core.devices.model import GoldenDevice
@@ -160,6 +162,13 @@ def test_a_node_with_a_wrong_kernel_for_trails_stops_before_it_signs_one(tmp_pat
         assert not journal.records
 
 
+def list_declared_kernels():
+    """Name each kernel of frames as the cache does, by module and function."""
+    sources = Path(tmesh.__file__).parent.rglob("*.py")
+    pattern = re.compile(r"^@compiled_when_hot\ndef (\w+)", re.MULTILINE)
+    return {f"{x.stem}.{name}" for x in sources for name in pattern.findall(x.read_text("utf-8"))}
+
+
 @pytest.mark.long
 def test_a_filled_cache_has_all_kernels_of_a_mission_on_threads(tmp_path):
     def list_kernels_after(threads, *arguments):
@@ -169,7 +178,8 @@ def test_a_filled_cache_has_all_kernels_of_a_mission_on_threads(tmp_path):
         return {*tmp_path.rglob("*.nbc"), *tmp_path.rglob("*.code")}
 
     filled = list_kernels_after("1", "doctor", "--compile")
-    assert filled
+    stored = {path.name.split("-")[0] for path in filled}
+    assert not list_declared_kernels() - stored
     assert list_kernels_after("4", "run", "mission", "--device", "model") == filled
 
 

@@ -16,7 +16,8 @@ import numpy as np
 import pytest
 from numba.core import codegen, compiler
 
-from tmesh.support.compiled import compiled, inlined
+from tmesh.cli.entry import guarded
+from tmesh.support.compiled import compiled, compiled_when_hot, inlined
 
 KERNEL = """
 from . import helpers
@@ -71,6 +72,23 @@ def run(tmp_path, monkeypatch):
 
 def test_the_cache_serves_a_kernel_only_until_a_helper_or_constant_changes(run):
     assert [run(2, 1), run(2, 1), run(3, 1), run(3, 5)] == [(21, 1), (21, 1), (31, 2), (35, 3)]
+
+
+@pytest.mark.parametrize("is_terminal", [True, False])
+def test_a_command_tells_a_terminal_once_that_it_compiles(run, capsys, monkeypatch, is_terminal):
+    monkeypatch.setattr(sys.stderr, "isatty", lambda: is_terminal)
+    for notices in int(is_terminal), 0:
+        assert guarded(lambda: run(2, 1) and run(3, 1) and 0) == 0
+        assert capsys.readouterr().err.count("happens once") == notices
+
+
+def test_a_kernel_is_interpreted_until_its_time_is_spent_or_an_array_is_large(monkeypatch):
+    monkeypatch.setattr("tmesh.support.compiled._patience", 1.0)
+    monkeypatch.setattr("tmesh.support.compiled.compiled", lambda *_, **__: lambda _: "compiled")
+    monkeypatch.setattr("time.thread_time", itertools.count(step=0.6).__next__)
+    kernel = compiled_when_hot(lambda _: "interpreted")
+    assert kernel((1, np.empty(1 << 20))) == "compiled"
+    assert [kernel(np.empty(9)) for _ in range(3)] == ["interpreted", "interpreted", "compiled"]
 
 
 @pytest.mark.parametrize("pattern", ["*.nbi", "*.nbc"])

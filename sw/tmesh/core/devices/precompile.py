@@ -1,9 +1,15 @@
-"""Runs each kernel of the matrix calls once, so that a read-only cache can hold them all."""
+"""Runs each kernel of the devices once, so that a read-only cache can hold them all."""
 
 import numpy as np
 
+from tmesh.core.devices.client import EngineClient
 from tmesh.core.devices.commands import Drivers
+from tmesh.core.devices.engine import EngineDevice
+from tmesh.core.devices.golden_engine import EngineModel, Words
+from tmesh.core.devices.interface import DeviceInfo, device_info
 from tmesh.core.devices.model import ModelDevice
+from tmesh.core.devices.self_test import list_checks
+from tmesh.core.numeric import BoolArray
 from tmesh.core.tensor import operands
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.core.tensor.host import FEW_MATRICES, GoldenTensor, TunedTensor
@@ -23,6 +29,34 @@ class StagedDevice(ModelDevice):
 
     def _open_drivers(self) -> Drivers:
         return super()._open_drivers()._replace(tensor=_StagedTensor(self.config))
+
+
+class _ModelledBoard(EngineDevice):
+    """Sends a board's packets to the model of its engine."""
+
+    name = "model"
+
+    def __init__(self, config: str) -> None:
+        super().__init__(config)
+        self._engine = EngineModel(self.config)
+        self._client = EngineClient(self.config, 1, self._exchange)
+        self._client.identify()
+
+    @property
+    def info(self) -> DeviceInfo:
+        return device_info(self.name, self.config, None, "")
+
+    def _exchange(self, words: Words, last: BoolArray, _: int) -> Words:
+        packets = np.split(words, np.flatnonzero(last) + 1)[:-1]
+        return np.concatenate([words[:0], *map(self._engine.execute, packets)])
+
+
+def compile_board_kernels() -> None:
+    """Compile the kernels that pack the operands of a board for maps or trails."""
+    for board in map(_ModelledBoard, ("ecpix5-map", "ecpix5-trail")):
+        for check in list_checks(board.config):
+            check.run(board)
+        board.align_points(np.eye(3), np.eye(3))
 
 
 def compile_matrix_kernels() -> None:

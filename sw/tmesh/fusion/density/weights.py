@@ -3,7 +3,7 @@
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
-from tmesh.support.compiled import compiled
+from tmesh.support.compiled import compiled_when_hot
 
 
 def sum_weights(ends: IntArray, weights: FloatArray | BoolArray, agents: int) -> FloatArray:
@@ -44,7 +44,7 @@ def _gather(
     return sums, best
 
 
-@compiled
+@compiled_when_hot
 def _add_weights(ends: IntArray, weights: FloatArray, sums: FloatArray, best: FloatArray) -> None:
     for link in range(len(weights)):
         for agent in ends[0, link], ends[1, link]:

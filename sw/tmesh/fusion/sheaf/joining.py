@@ -33,7 +33,7 @@ from tmesh.fusion.sheaf.motions import (
     subtract,
 )
 from tmesh.fusion.sheaf.recipe import RECIPE
-from tmesh.support.compiled import compiled, inlined
+from tmesh.support.compiled import compiled_when_hot, inlined
 
 #: A filed lead is a little too low, or rounding would make a unanimous bundle fall short of it.
 _SHORTFALL = 1 - 1e-9
@@ -92,7 +92,7 @@ def join_groups(links: Links, trust: FloatArray) -> Poses:
     return Poses(*poses)
 
 
-@compiled
+@compiled_when_hot
 def _join_groups(mesh: _Mesh, groups: _Groups, bundles: _Bundles, pending: IntArray) -> None:
     leads, waiting = bundles.leads, len(pending)
     while True:

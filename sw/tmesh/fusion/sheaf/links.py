@@ -12,7 +12,7 @@ from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.motions import add, get_rotation, get_vector, put_vector, rotate
 from tmesh.fusion.sheaf.recipe import RECIPE
 from tmesh.fusion.sheaf.walks import Adjacency
-from tmesh.support.compiled import compiled
+from tmesh.support.compiled import compiled_when_hot
 
 
 @dataclasses.dataclass(frozen=True)
@@ -145,7 +145,7 @@ def _take_links(array: Any, rows: IntArray) -> Any:
     return array[..., : len(rows)] if is_repeated else array.take(rows, axis=-1)
 
 
-@compiled
+@compiled_when_hot
 def _measure_residuals(
     ends: IntArray, links: FloatArray, agents: FloatArray, out: FloatArray
 ) -> None:
@@ -154,7 +154,7 @@ def _measure_residuals(
         out[link] = motions.measure_chord(moved, get_rotation(agents, ends[1, link]))
 
 
-@compiled
+@compiled_when_hot
 def _find_residuals(ends: IntArray, links: FloatArray, agents: FloatArray, out: FloatArray) -> None:
     for link in range(ends.shape[1]):
         moved = motions.multiply(get_rotation(agents, ends[0, link]), get_rotation(links, link))
@@ -163,7 +163,7 @@ def _find_residuals(ends: IntArray, links: FloatArray, agents: FloatArray, out: 
         motions.put_rotation(out, link, (sign * w, sign * x, sign * y, sign * z))
 
 
-@compiled
+@compiled_when_hot
 def _move_points(
     rotations: FloatArray,
     positions: FloatArray,

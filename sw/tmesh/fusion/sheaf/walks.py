@@ -6,7 +6,7 @@ from typing import Self
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
-from tmesh.support.compiled import compiled
+from tmesh.support.compiled import compiled_when_hot
 
 
 @dataclasses.dataclass(frozen=True)
@@ -106,7 +106,7 @@ def sort_keys(keys: IntArray, limit: int) -> IntArray:
     return order
 
 
-@compiled
+@compiled_when_hot
 def _sort_keys(keys: IntArray, starts: IntArray, order: IntArray) -> None:
     for key in keys:
         starts[key + 1] += 1
@@ -117,7 +117,7 @@ def _sort_keys(keys: IntArray, starts: IntArray, order: IntArray) -> None:
         starts[keys[index]] += 1
 
 
-@compiled
+@compiled_when_hot
 def _index_links(ends: IntArray, starts: IntArray, links: IntArray, neighbours: IntArray) -> None:
     """Run a counting sort, in which `starts[i + 1]` moves through the slots of agent i."""
     for link in range(ends.shape[1]):
@@ -133,14 +133,14 @@ def _index_links(ends: IntArray, starts: IntArray, links: IntArray, neighbours: 
             neighbours[slot] = ends[1 - side, link]
 
 
-@compiled
+@compiled_when_hot
 def _sum_subtrees(order: IntArray, parents: IntArray, sums: IntArray) -> None:
     for index in range(len(order) - 1, -1, -1):
         if parents[order[index]] >= 0:
             sums[parents[order[index]]] += sums[order[index]]
 
 
-@compiled
+@compiled_when_hot
 def _count_hops(
     starts: IntArray, neighbours: IntArray, start: int, queue: IntArray, hops: IntArray
 ) -> None:
@@ -153,7 +153,7 @@ def _count_hops(
                 reached += 1
 
 
-@compiled
+@compiled_when_hot
 def _span_forest(
     starts: IntArray,
     links: IntArray,
@@ -180,7 +180,7 @@ def _span_forest(
                 reached += 1
 
 
-@compiled
+@compiled_when_hot
 def _trace_cycles(
     starts: IntArray,
     links: IntArray,

@@ -34,6 +34,26 @@ def test_matrix_calls_do_not_load_numba():
     run_python(f"{MATRIX_CALLS}assert 'numba' not in sys.modules")
 
 
+#: Five agents with a false link and a repeated row.
+FRAMES = """
+from scipy.spatial.transform import Rotation
+pairs = [(0, 1), *zip(*np.triu_indices(5, 1))]
+turns = Rotation.from_rotvec([(0.01 * i, 0.004 * j, i + j == 7) for i, j in pairs])
+solve = lambda: tmesh.find_frames(pairs, turns, resilience=1)
+first = solve()
+assert first.backed and first.kept.tolist() == [True] * 10 + [False]
+assert "numba" not in sys.modules
+from tmesh.support.compiled import stop_interpreting
+stop_interpreting()
+assert solve().frames.as_quat().tobytes() == first.frames.as_quat().tobytes()
+assert "numba" in sys.modules
+"""
+
+
+def test_a_small_mesh_gets_the_compiled_bits_without_loading_numba():
+    run_python(FRAMES)
+
+
 @pytest.mark.slow
 def test_a_filled_cache_has_the_kernels_of_all_matrix_calls(tmp_path):
     fill = "from tmesh.core.devices.precompile import *; compile_matrix_kernels()"

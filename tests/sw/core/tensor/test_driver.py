@@ -18,7 +18,7 @@ from tmesh.core.config import CONFIGS
 from tmesh.core.devices.model import GoldenDevice
 from tmesh.core.isa.commands import Command
 from tmesh.core.isa.opcodes import SPECTRAL, Opcode
-from tmesh.core.tensor import channel, sweeper
+from tmesh.core.tensor import channel, packing, sweeper
 from tmesh.core.tensor.golden import fixed, quads
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.core.tensor.tuned import quads as tuned_quads
@@ -263,6 +263,23 @@ def test_a_team_with_a_liar_leaves_no_operation_to_the_host(config, agents):
     assert not device.fallbacks
     assert fused.pruned
     assert fused == tmesh.fuse(evidence, arithmetic=4)
+
+
+def test_a_plan_runs_with_new_rotations_between_other_sweeps(engine, tiny):
+    rng = np.random.default_rng(8)
+    ring = np.array([(n, (n + 1) % 9) for n in range(9)])
+    for device in engine, tiny, tmesh.open_device("model", SMALL):
+        states, links, couplings = draw_sweeps(rng, 9, np.sort(ring), 2)
+        plan = device.plan_sweeps(9, links)
+        qubits = packing.compress(states)
+        for _ in range(2):
+            swept = packing.expand(device.run_plan(plan, qubits, couplings), 2)
+            assert_equal(swept, GOLDEN.run_sweeps(states, links, couplings))
+            device.run_sweeps(*draw_sweeps(rng, 4, ring[:3], 1))
+            links.rotations[:] = links.rotations[::-1]
+        with pytest.raises(tmesh.InvalidInput, match="qubits must be int64"):
+            device.run_plan(plan, qubits[1:], couplings)
+    assert (engine.fallbacks, tiny.fallbacks) == ({}, {"capacity": 2})
 
 
 def test_a_sweep_sends_its_states_only_once():

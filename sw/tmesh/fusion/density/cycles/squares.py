@@ -7,7 +7,7 @@ from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.density.thresholds import THRESHOLDS
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.links import Links
-from tmesh.support.compiled import compiled
+from tmesh.support.compiled import compiled_when_hot
 
 #: The squares in one call of the core.
 _BATCH = 1 << 13
@@ -32,7 +32,7 @@ def count_squares(links: Links, wanted: BoolArray, core: CountingCore) -> IntArr
     return np.bincount(sides[closes, 0] % count, minlength=count)
 
 
-@compiled
+@compiled_when_hot
 def _list_squares(
     starts: IntArray,
     links: IntArray,

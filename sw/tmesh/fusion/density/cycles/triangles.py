@@ -16,7 +16,7 @@ from tmesh.fusion.density.thresholds import THRESHOLDS
 from tmesh.fusion.density.weights import raise_weights
 from tmesh.fusion.sheaf.links import Links
 from tmesh.fusion.sheaf.motions import Parts, get_rotation, overlap
-from tmesh.support.compiled import compiled
+from tmesh.support.compiled import compiled_when_hot
 
 #: The triangles in one call of the core. Their rotations fit a processor's cache.
 _BATCH = 1 << 13
@@ -75,7 +75,7 @@ def _pass_messages(sides: _Sides, closes: BoolArray, total: IntArray) -> FloatAr
     return trust
 
 
-@compiled
+@compiled_when_hot
 def _list_triangles(
     starts: IntArray,
     links: IntArray,
@@ -121,7 +121,7 @@ def _list_triangles(
     return rows
 
 
-@compiled
+@compiled_when_hot
 def _close_triangles(
     rotations: Parts,
     detours: Parts,
@@ -150,7 +150,7 @@ def _close_triangles(
     return squares
 
 
-@compiled
+@compiled_when_hot
 def _share_votes(
     sides: _Sides,
     closes: BoolArray,

@@ -13,7 +13,7 @@ from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.density.thresholds import THRESHOLDS
 from tmesh.fusion.density.weights import find_best_weights
 from tmesh.fusion.sheaf.walks import Adjacency, sort_keys
-from tmesh.support.compiled import compiled
+from tmesh.support.compiled import compiled_when_hot
 
 
 class Hyperedges(NamedTuple):
@@ -52,7 +52,7 @@ def form_hyperedges(ends: IntArray, adjacency: Adjacency, weights: FloatArray) -
     return Hyperedges(total, groups, order, parent_links, coarse_links, coarse[:, :size].copy())
 
 
-@compiled
+@compiled_when_hot
 def _aggregate_agents(
     starts: IntArray,
     links: IntArray,
@@ -114,7 +114,7 @@ def _aggregate_agents(
     return total
 
 
-@compiled
+@compiled_when_hot
 def _coarsen_links(
     starts: IntArray,
     links: IntArray,

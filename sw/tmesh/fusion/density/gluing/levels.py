@@ -22,7 +22,7 @@ from tmesh.fusion.density.weights import balance_weights, share_weights, sum_wei
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.links import Links
 from tmesh.fusion.sheaf.motions import get_rotation, invert, multiply, put_rotation
-from tmesh.support.compiled import compiled
+from tmesh.support.compiled import compiled_when_hot
 
 
 class LocalSections(NamedTuple):
@@ -110,7 +110,7 @@ def _gossip_from_random(
     return fade_links(gossip, links, settle(draw_qubits(links, core), trust), trust)
 
 
-@compiled
+@compiled_when_hot
 def chain_rotations(
     ends: IntArray,
     rotations: FloatArray,

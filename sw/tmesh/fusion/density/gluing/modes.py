@@ -15,7 +15,7 @@ from tmesh.fusion.density.gossip.qubits import find_dominant_rotations
 from tmesh.fusion.density.thresholds import THRESHOLDS
 from tmesh.fusion.sheaf.motions import add_projector, get_rotation, measure_chord
 from tmesh.fusion.sheaf.walks import sort_keys
-from tmesh.support.compiled import compiled
+from tmesh.support.compiled import compiled_when_hot
 
 
 class RotationModes(NamedTuple):
@@ -49,7 +49,7 @@ def find_modes(
     return RotationModes(rotations, support, inliers)
 
 
-@compiled
+@compiled_when_hot
 def _mix_clusters(
     sizes: IntArray,
     order: IntArray,

@@ -16,7 +16,7 @@ from tmesh.fusion import states
 from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.links import Links
-from tmesh.support.compiled import compiled
+from tmesh.support.compiled import compiled_when_hot
 
 #: The length of a Bloch vector. Longer ones precess about each other, which adds noise.
 LENGTH = 0.25
@@ -93,7 +93,7 @@ def _tabulate_davenport() -> IntArray:
     return np.reshape(matrices, (16, -1)).T
 
 
-@compiled
+@compiled_when_hot
 def _rotate_axes(frames: FloatArray, out: FloatArray) -> None:
     for agent in range(frames.shape[1]):
         inverse = motions.invert(motions.get_rotation(frames, agent))
@@ -102,7 +102,7 @@ def _rotate_axes(frames: FloatArray, out: FloatArray) -> None:
             motions.put_vector(out, AXES * agent + axis, motions.rotate(inverse, vector))
 
 
-@compiled
+@compiled_when_hot
 def _remove_phases(kets: IntArray, out: FloatArray) -> None:
     """Make each eigenvector real. Its largest component shows its complex phase best."""
     for row in range(len(kets)):

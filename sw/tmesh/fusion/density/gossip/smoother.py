@@ -35,7 +35,7 @@ from tmesh.fusion.sheaf.motions import (
     subtract,
 )
 from tmesh.fusion.sheaf.walks import sort_keys
-from tmesh.support.compiled import compiled, inlined
+from tmesh.support.compiled import compiled_when_hot, inlined
 
 #: This many links sweep together. They fit `ecpix5-tensor`, and a processor's cache.
 _BATCH = 8192
@@ -122,14 +122,14 @@ def subtract_ends(ends: IntArray, corrections: FloatArray, link: int) -> Parts:
     return subtract(get_vector(corrections, ends[0, link]), get_vector(corrections, ends[1, link]))
 
 
-@compiled
+@compiled_when_hot
 def _apply_corrections(corrections: FloatArray, frames: FloatArray, out: FloatArray) -> None:
     for agent in range(out.shape[1]):
         x, y, z = get_vector(corrections, agent)
         put_rotation(out, agent, normalise(multiply((1.0, x, y, z), get_rotation(frames, agent))))
 
 
-@compiled
+@compiled_when_hot
 def _renumber_ends(ends: IntArray, numbers: IntArray, agents: IntArray) -> int:
     """Replace `ends` by indices into `agents`, and count those. `numbers` starts and ends as −1."""
     count = 0
@@ -144,7 +144,7 @@ def _renumber_ends(ends: IntArray, numbers: IntArray, agents: IntArray) -> int:
     return count
 
 
-@compiled
+@compiled_when_hot
 def _magnify_residuals(
     ends: IntArray,
     links: IntArray,
@@ -171,7 +171,7 @@ def _magnify_residuals(
     return gain
 
 
-@compiled
+@compiled_when_hot
 def _add_corrections(
     agents: IntArray, qubits: IntArray, factor: float, corrections: FloatArray
 ) -> None:

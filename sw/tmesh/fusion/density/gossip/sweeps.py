@@ -26,7 +26,7 @@ from tmesh.fusion.density.weights import balance_weights
 from tmesh.fusion.schedule import count_sweeps, limit_sweeps
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.links import Links
-from tmesh.support.compiled import compiled
+from tmesh.support.compiled import compiled_when_hot
 
 SWEEPS_PER_RESCALE = 16
 
@@ -163,7 +163,7 @@ def colour_links(ends: IntArray, agents: int) -> IntArray:
     return colours
 
 
-@compiled
+@compiled_when_hot
 def _colour_links(ends: IntArray, taken: IntArray, colours: IntArray) -> None:
     """An agent's row of `taken` has two bitmasks of 63 colours, and counts the further ones."""
     for link in range(len(colours)):

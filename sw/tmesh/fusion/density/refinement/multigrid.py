@@ -24,7 +24,7 @@ from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.links import Links
 from tmesh.fusion.sheaf.motions import add, dot, get_vector, put_vector, scale, subtract
 from tmesh.fusion.sheaf.walks import Adjacency
-from tmesh.support.compiled import compiled, inlined
+from tmesh.support.compiled import compiled_when_hot, inlined
 
 
 class Level(NamedTuple):
@@ -149,7 +149,7 @@ def fit_weighted(
     return hierarchy.refine_frames(links, frames)
 
 
-@compiled
+@compiled_when_hot
 def _weigh_paths(
     ends: IntArray,
     weights: FloatArray,
@@ -183,7 +183,7 @@ def _scatter_residual(rhs: FloatArray, i: int, j: int, residual: motions.Parts) 
     put_vector(rhs, j, add(get_vector(rhs, j), residual))
 
 
-@compiled
+@compiled_when_hot
 def _assemble_rhs(
     ends: IntArray, residuals: FloatArray, weights: FloatArray, rhs: FloatArray
 ) -> float:
@@ -197,7 +197,7 @@ def _assemble_rhs(
     return squares / total if total else 0.0
 
 
-@compiled
+@compiled_when_hot
 def _restrict_defect(
     ends: IntArray,
     weights: FloatArray,
@@ -216,7 +216,7 @@ def _restrict_defect(
             _scatter_residual(out, i, j, scale(difference, weights[link]))
 
 
-@compiled
+@compiled_when_hot
 def _take_conjugate_step(
     ends: IntArray, weights: FloatArray, rhs: FloatArray, previous: FloatArray, x: FloatArray
 ) -> float:
@@ -253,7 +253,7 @@ def _take_conjugate_step(
     return max(squares / agents, greatest / 64)
 
 
-@compiled
+@compiled_when_hot
 def _climb_level(
     starts: IntArray,
     neighbours: IntArray,

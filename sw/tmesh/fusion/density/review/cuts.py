@@ -23,7 +23,7 @@ import numpy.typing as npt
 
 from tmesh.core.numeric import IntArray
 from tmesh.fusion.sheaf.walks import Adjacency
-from tmesh.support.compiled import compiled, inlined
+from tmesh.support.compiled import compiled_when_hot, inlined
 
 #: The cost of an agent or a link that is never blamed.
 UNBOUNDED = 1 << 30
@@ -101,7 +101,7 @@ class BlameSolver:
         return heights[::2], heights[1::2]
 
 
-@compiled
+@compiled_when_hot
 def _repair_arcs(
     network: _Network, search: _Search, ends: IntArray, violated: IntArray, budget: int
 ) -> int:

@@ -23,7 +23,7 @@ import numpy as np
 from tmesh.core.numeric import BoolArray, IntArray
 from tmesh.fusion.density.thresholds import THRESHOLDS
 from tmesh.fusion.sheaf.walks import Adjacency
-from tmesh.support.compiled import compiled, inlined
+from tmesh.support.compiled import compiled_when_hot, inlined, subroutine
 
 
 class _Search(NamedTuple):
@@ -78,7 +78,7 @@ def label_solid_sets(ends: IntArray, relays: BoolArray, faults: int) -> IntArray
     return labels
 
 
-@compiled
+@compiled_when_hot
 def _grow_sets(
     search: _Search, order: IntArray, eligible: BoolArray, scratch: IntArray, labels: IntArray
 ) -> None:
@@ -119,7 +119,7 @@ def _grow_sets(
                 labels[member] = root
 
 
-@compiled
+@subroutine
 def _find_paths(search: _Search, source: int, root: int, target: int) -> bool:
     """Tell whether `source` has k disjoint paths to a `target`, or for −1 a fan into a set."""
     count = 0
