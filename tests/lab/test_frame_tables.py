@@ -13,6 +13,7 @@ from tmesh_lab.experiments.frame_cases import MeshTrial, ViewGraph, spoil_links
 from tmesh_lab.experiments.frame_rules import WIDE_RULES
 from tmesh_lab.experiments.frame_scores import FrameCount, mark_wrong
 from tmesh_lab.experiments.meshes import draw_mesh
+from tmesh_lab.experiments.peer_filters import PeerMesh
 from tmesh_lab.experiments.solvers import solve_least_squares
 from tmesh_lab.experiments.wide_meshes import draw_wide_mesh, measure_distances
 
@@ -34,6 +35,19 @@ def test_a_peer_finds_the_true_frames_among_outliers(name, module):
     errors = trial.measure_errors(read(solve()))
     assert len(errors) == 12
     assert errors.max() < 2
+
+
+def test_the_filters_of_a_peer_drop_a_false_link_and_withhold_a_turned_frame():
+    truth = Rotation.random(12, rng=0)
+    pairs = np.array([(i, i + step) for step in (1, 2, 3) for i in range(12 - step)])
+    rotations = truth[pairs[:, 0]] * truth[pairs[:, 1]].inv()
+    rotations[4] = Rotation.identity()
+    mesh = PeerMesh(12, pairs, rotations.as_quat(scalar_first=True).T, 0.1)
+    kept, frames = mesh.filter_links()
+    assert np.flatnonzero(~kept).tolist() == [4]
+    assert measure_distances(Rotation.from_quat(frames.T, scalar_first=True), truth).max() < 1e-4
+    frames[:, 9] = 0.5
+    assert np.flatnonzero(~mesh.mark_granted(frames)).tolist() == [9]
 
 
 @pytest.mark.parametrize("rule", frame_tables.RULES)

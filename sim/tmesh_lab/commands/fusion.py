@@ -53,6 +53,7 @@ def fusion(
     These are least squares, SciPy's mean of rotations, and the solvers of Theia, COLMAP and GTSAM.
     """
     from tmesh.support import checks
+    from tmesh.support.compiled import stop_interpreting
     from tmesh_lab.experiments import colluder_tables, frame_tables, wide_tables
     from tmesh_lab.experiments.gossip_runs import measure_gossip
 
@@ -88,6 +89,7 @@ def fusion(
     if picture and table not in ("scale", "colluders"):
         raise InvalidInput(f"--picture draws the table scale or colluders, not {table}")
     check_outputs(json_path, picture)
+    stop_interpreting()
     write_json(json_path, rows := print_tables(measure_rows(range(seed, seed + runs))))
     if picture and table == "colluders":
         colluder_tables.draw_parts(seed, picture)

@@ -1,22 +1,25 @@
-"""The robust solvers for rotation averaging that a user would run instead, with their defaults.
+"""The robust solvers for rotation averaging that a user would run instead.
 
 Each function converts the links into its library's form, and returns the solver and its reader.
-Only the solver is timed.
+Only the solver is timed. Theia is tuned, and the others have their defaults.
 """
 
+import itertools
 import time
 import timeit
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
-import networkx as nx
+import numpy as np
 from scipy.spatial.transform import Rotation
 
 from tmesh.core.numeric import IntArray
 from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES
+from tmesh.support.compiled import stop_interpreting
 from tmesh.support.extras import require_package
 from tmesh_lab.experiments import solvers
 from tmesh_lab.experiments.meshes import NOISE_DEGREES
+from tmesh_lab.experiments.peer_filters import PeerMesh
 from tmesh_lab.experiments.solvers import MeanLinks
 
 
@@ -30,21 +33,47 @@ class FrameSolver(NamedTuple):
 Planner = Callable[[MeanLinks], FrameSolver]
 
 
-def plan_theia(links: MeanLinks) -> FrameSolver:
-    """Prepare Theia's L1 and IRLS solver, which starts from a breadth-first tree."""
+def plan_theia(
+    links: MeanLinks, tolerance_degrees: float = DEFAULT_TOLERANCE_DEGREES
+) -> FrameSolver:
+    """Prepare Theia's L1 and IRLS solver, with the steps of `PeerMesh`. It can run repeatedly.
+
+    A good start lets it stop early. Its time includes the filter and the tree, but neither the
+    copying into Theia's objects nor the withholding.
+    """
     require_package("pytheia", "vision", "the comparison")
     from pytheia import sfm
 
-    pairs = {ends: sfm.TwoViewInfo() for ends in links}
-    for ends, rotation in links.items():
-        pairs[ends].rotation_2 = rotation.inv().as_rotvec()
-    start = {agent: frame.as_rotvec() for agent, frame in _span_tree(links).items()}
+    pairs = np.array(list(links))
+    rotations = Rotation.concatenate(list(links.values()))
+    quaternions = rotations.as_quat(scalar_first=True).T.copy()
+    mesh = PeerMesh(pairs.max() + 1, pairs, quaternions, np.radians(tolerance_degrees))
+    kept, tree = mesh.filter_links()
+    is_known = np.isfinite(tree[0])
+    agents = np.flatnonzero(is_known).tolist()
+    vectors = Rotation.from_quat(tree.T[agents], scalar_first=True).as_rotvec()
+    start = dict(zip(agents, vectors, strict=True))
+    views = {}
+    rows = zip(links, rotations.inv().as_rotvec(), strict=True)
+    for ends, vector in itertools.compress(rows, kept & is_known[pairs[:, 0]]):
+        views[ends] = sfm.TwoViewInfo()
+        views[ends].rotation_2 = vector
+    options = sfm.RobustRotationEstimatorOptions()
+    options.max_num_l1_iterations = 1
+    options.irls_step_convergence_threshold = 0.005
 
     def solve() -> Any:
-        estimator = sfm.RobustRotationEstimator(sfm.RobustRotationEstimatorOptions())
-        return estimator.EstimateRotations(pairs, dict(start))
+        mesh.filter_links()  # repeated for the clock
+        return sfm.RobustRotationEstimator(options).EstimateRotations(views, dict(start))
 
-    return FrameSolver(solve, lambda found: {i: Rotation.from_rotvec(found[i]) for i in found})
+    def read(solution: Any) -> dict[int, Rotation]:
+        solved = Rotation.from_rotvec([solution[agent] for agent in agents])
+        frames = tree.copy()
+        frames[:, agents] = solved.as_quat(scalar_first=True).T
+        granted = mesh.mark_granted(frames)
+        return {agent: solved[row] for row, agent in enumerate(agents) if granted[agent]}
+
+    return FrameSolver(solve, read)
 
 
 def plan_colmap(links: MeanLinks) -> FrameSolver:
@@ -93,13 +122,11 @@ def index_links(pairs: IntArray, rotations: Rotation) -> MeanLinks:
 
 def time_best(call: Callable[[], object], turns: int) -> float:
     """Return the least processor time of so many calls, in seconds."""
+    stop_interpreting()
     return min(timeit.repeat(call, "gc.enable()", time.process_time, turns, 1))
 
 
-def _span_tree(links: MeanLinks) -> dict[int, Rotation]:
-    graph = nx.Graph(list(links))
-    root = max(graph, key=graph.degree)
-    frames = {root: Rotation.identity()}
-    for i, j in nx.bfs_edges(graph, root):
-        frames[j] = (links[i, j].inv() if i < j else links[j, i]) * frames[i]
-    return frames
+def time_in_turn(calls: Sequence[Callable[[], object]], turns: int) -> list[float]:
+    """Return each call's median processor time. The calls alternate, so a load slows all alike."""
+    times = [[time_best(call, 1) for call in calls] for _ in range(turns)]
+    return list(np.median(times, axis=0).tolist())

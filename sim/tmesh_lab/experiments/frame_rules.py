@@ -7,6 +7,7 @@ from unittest import mock
 
 import numpy as np
 
+from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.density.hypotheses.selection import ModelSelection
 from tmesh.fusion.density.thresholds import THRESHOLDS
 
@@ -72,3 +73,8 @@ def switch_off(rule: str | None) -> contextlib.AbstractContextManager[Any]:
     if name in vars(THRESHOLDS):
         return mock.patch.dict(vars(THRESHOLDS), {name: stand_in})
     return mock.patch(f"tmesh.fusion.density.{name}", stand_in)
+
+
+def skip_sweeps() -> contextlib.AbstractContextManager[Any]:
+    """Return a context in which arithmetic 4 runs no sweep, as if each U were the identity."""
+    return mock.patch.object(CountingCore, "run_plan", lambda _, __, qubits, ___: qubits)

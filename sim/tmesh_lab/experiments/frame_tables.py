@@ -15,6 +15,7 @@ from tmesh.core.config import CONFIGS
 from tmesh.core.devices import open_device
 from tmesh.core.numeric import FloatArray
 from tmesh.fusion import find_frames, fuse
+from tmesh.fusion.density.thresholds import MAX_HYPEREDGE
 from tmesh.fusion.frames import ENGINE
 from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES
 from tmesh_lab.experiments.frame_cases import MESHES, WIDE_MESHES, MeshTrial, ViewGraph
@@ -24,14 +25,15 @@ from tmesh_lab.experiments.frame_peers import (
     list_peers,
     plan_theia,
     time_best,
+    time_in_turn,
 )
-from tmesh_lab.experiments.frame_rules import RULES, switch_off
+from tmesh_lab.experiments.frame_rules import RULES, skip_sweeps, switch_off
 from tmesh_lab.experiments.frame_scores import FrameCount, count_frames, summarise_frames
 from tmesh_lab.experiments.fusion import Row, compute_rms
 from tmesh_lab.experiments.meshes import draw_mesh
 from tmesh_lab.experiments.rotation_graphs import split_graphs
 from tmesh_lab.experiments.solvers import MeanLinks
-from tmesh_lab.experiments.wide_meshes import measure_distances
+from tmesh_lab.experiments.wide_meshes import draw_wide_mesh, measure_distances
 
 
 def count_off(errors: Sequence[FloatArray]) -> int:
@@ -51,9 +53,14 @@ def measure_lies(seeds: range, with_gtsam: bool) -> Iterator[Row]:
         trials = [MeshTrial(draw(seed)) for seed in seeds]
         scores = _score_trials(trials)
         counts = {"arithmetic 4": count_off([errors for _, errors, _ in scores])}
-        for trial in trials:
-            fused = fuse(trial.evidence, arithmetic=4)
-            frames["T-MESH"].append(trial.count_frames(fused.value if fused.backed else None))
+        backed = [*map(_count_backed_frames, trials)]
+        frames["T-MESH"] += backed
+        if len(trials[0].evidence) <= MAX_HYPEREDGE:
+            frames["T-MESH, up to 64 agents"] += backed
+            with skip_sweeps():
+                frames["T-MESH without sweeps, up to 64 agents"] += map(
+                    _count_backed_frames, trials
+                )
         with switch_off("rivals"):
             counts["without rivals"] = count_off([errors for _, errors, _ in _score_trials(trials)])
         for name, version in ("arithmetic 3", 3), ("default", None):
@@ -98,7 +105,8 @@ def measure_graphs(seeds: range, paths: Sequence[Path], with_gtsam: bool) -> Ite
     for graph in graphs:
         found, weighted = graph.find_frames(), graph.find_frames(graph.weights)
         off, share = graph.try_false_closures(seeds)
-        theia = time_best(plan_theia(index_links(graph.pairs, graph.rotations)).solve, 5)
+        peer = plan_theia(index_links(graph.pairs, graph.rotations), graph.tolerance)
+        ours, theia = time_in_turn([graph.find_frames, peer.solve], 9)
         yield {
             "graph": graph.name,
             "with a frame, %": 100 * float(found.backed * found.granted.mean()),
@@ -106,7 +114,7 @@ def measure_graphs(seeds: range, paths: Sequence[Path], with_gtsam: bool) -> Ite
             "with weights, °": float(
                 np.median(measure_distances(weighted.frames, graph.weighted_reference))
             ),
-            "time, Theia = 1": time_best(graph.find_frames, 5) / theia,
+            "time, Theia = 1": ours / theia,
             "false closures: runs off": off,
             "backed frames, %": 100 * share,
         }
@@ -134,7 +142,10 @@ def measure_graphs(seeds: range, paths: Sequence[Path], with_gtsam: bool) -> Ite
 
 
 def measure_speed(seeds: range, agents: int = 1000) -> Iterator[Row]:
-    """Yield each solver's time for a mesh with 14 % of deceivers, from the first of the `seeds`."""
+    """Yield each solver's time for a mesh with 14 % of deceivers, from the first of the `seeds`.
+
+    A second table has `find_frames` on a simulated board, with 10 % of random links.
+    """
     from tmesh_sim import board_time
 
     trial = MeshTrial(draw_mesh(agents, seeds[0], agents * 14 // 100, "deceive"))
@@ -154,6 +165,31 @@ def measure_speed(seeds: range, agents: int = 1000) -> Iterator[Row]:
     board = board_time.time_call(CONFIGS[ENGINE], call, host)
     for name, seconds in {f"arithmetic 4 on `{ENGINE}`": board, **times}.items():
         yield {"solver": name, "time, ms": round(1e3 * seconds), "board = 1": seconds / board}
+    for size in 43, agents:
+        yield _time_board(size, seeds[0])
+
+
+def _time_board(agents: int, seed: int) -> Row:
+    from tmesh_sim import board_time
+
+    mesh = draw_wide_mesh("square", agents, "random", 0.1, seed)
+    call = partial(find_frames, mesh.pairs, mesh.rotations, None, DEFAULT_TOLERANCE_DEGREES)
+    _, recording = board_time.record_call(CONFIGS[ENGINE], call)
+    turns = [(time_best(call, 1), board_time.measure_host(recording, call)) for _ in range(9)]
+    model, host = sorted(turns, key=lambda turn: turn[1].total / turn[0])[len(turns) // 2]
+    times = {
+        "`model`, ms": model,
+        "board with host, ms": board_time.time_call(CONFIGS[ENGINE], call, host),
+        "host alone, ms": host.total,
+        "chip and link alone, ms": recording.board,
+    }
+    columns = {title: round(1e3 * seconds) for title, seconds in times.items()}
+    return {"mesh": f"{agents:,} agents", **columns}
+
+
+def _count_backed_frames(trial: MeshTrial) -> FrameCount:
+    fused = fuse(trial.evidence, arithmetic=4)
+    return trial.count_frames(fused.value if fused.backed else None)
 
 
 def _score_trials(trials: Sequence[MeshTrial]) -> list[tuple[float, FloatArray, FloatArray]]:
@@ -191,7 +227,7 @@ def _time_commands(device: Any, call: Callable[[Any], object]) -> float:
         spent.append(time.process_time() - start)
         return result
 
-    names = "run_command", "run_compose", "run_sweeps"
+    names = "run_command", "run_compose", "plan_sweeps", "run_plan"
     timed: Any = {name: partial(run_timed, getattr(device, name)) for name in names}
     with mock.patch.multiple(device, **timed):
         call(device)

@@ -47,10 +47,16 @@ class RotationGraph:
             raise InvalidInput(f"{path}: no graph of rotations ({error})") from None
         return cls(path.stem, pairs, rotations, reference, weights, weighted)
 
+    @property
+    def tolerance(self) -> float:
+        """The tolerance in degrees that suits the graph's noise."""
+        return _TOLERANCES.get(self.name, DEFAULT_TOLERANCE_DEGREES)
+
     def find_frames(self, weights: FloatArray | None = None) -> FoundFrames:
         """Run `tmesh.find_frames` with the graph's tolerance."""
-        tolerance = _TOLERANCES.get(self.name, DEFAULT_TOLERANCE_DEGREES)
-        return find_frames(self.pairs, self.rotations, weights, tolerance, trusted=self.trusted)
+        return find_frames(
+            self.pairs, self.rotations, weights, self.tolerance, trusted=self.trusted
+        )
 
     def add_false_closures(self, seed: int) -> Self:
         """Add a random link between random agents for every tenth cycle."""

@@ -2,33 +2,42 @@
 
 import itertools
 import math
+import statistics
 import time
 import tracemalloc
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 from scipy.spatial.transform import Rotation
 
-from tmesh.fusion import find_frames
+from tmesh.core.numeric import BoolArray
+from tmesh.fusion import FoundFrames, find_frames
 from tmesh.simulation.adversaries.false_links import LINK_LIES
 from tmesh_lab.experiments.colluders import COLLUSIONS
 from tmesh_lab.experiments.frame_cases import ViewGraph
-from tmesh_lab.experiments.frame_peers import index_links, list_peers, time_best
-from tmesh_lab.experiments.frame_rules import WIDE_RULES, switch_off
+from tmesh_lab.experiments.frame_peers import index_links, plan_theia, time_in_turn
+from tmesh_lab.experiments.frame_rules import WIDE_RULES, skip_sweeps, switch_off
 from tmesh_lab.experiments.frame_scores import (
     FrameCount,
     count_frames,
     count_parts,
+    mark_wrong,
     summarise_frames,
     summarise_parts,
 )
 from tmesh_lab.experiments.fusion import Row
 from tmesh_lab.experiments.rotation_graphs import split_graphs
-from tmesh_lab.experiments.wide_meshes import SHAPES, MeshScore, WideMesh, draw_wide_mesh
+from tmesh_lab.experiments.wide_meshes import (
+    SHAPES,
+    MeshScore,
+    WideMesh,
+    draw_wide_mesh,
+    measure_distances,
+)
 
 #: By its label, each lie and its share of the links or agents.
 LIES = {
@@ -46,6 +55,12 @@ SCALES = (
     *((agents, "deceive") for agents in SIZES[1:3]),
     *((agents, "10 % random") for agents in (*SIZES, 1_000_000)),
 )
+
+
+#: The table scale also has fewer seeds for its largest meshes.
+_MAX_SCALE_SEEDS = {60_000: 3, 1_000_000: 1}
+
+_PLOTTED = "time, ms", "median error, least squares = 1", "wrong frames"
 
 
 class _Run(NamedTuple):
@@ -115,69 +130,104 @@ def measure_hyperedges(seeds: range, paths: Sequence[Path]) -> Iterator[Row]:
 
 
 def measure_scale(seeds: range, scales: Sequence[tuple[int, str]] = SCALES) -> Iterator[Row]:
-    """Yield each solver's time and error in squares of growing size, from the first seed."""
+    """Yield each solver's time and errors in squares of growing size, and then each single run.
+
+    The first table sums the wrong frames over the seeds, and has the medians of all else.
+    """
+    singles: list[Row] = []
     for agents, lie in scales:
-        mesh, turns = draw_wide_mesh("square", agents, *LIES[lie], seeds[0]), 1 + 4 * (agents < 5e4)
-        tracemalloc.start()
-        found = find_frames(mesh.pairs, mesh.rotations)
-        _, peak = tracemalloc.get_traced_memory()
-        tracemalloc.stop()
-        seconds = time_best(partial(find_frames, mesh.pairs, mesh.rotations), turns)
-        results = {"T-MESH": (seconds, mesh.score_frames(found.frames, found.granted))}
-        if agents <= SIZES[-1]:
-            results |= _run_peers(mesh, turns)
-        for name, (seconds, score) in results.items():
-            row: Row = {
-                "mesh and solver": f"{agents:,}, {lie}, {name}",
-                "time, ms": round(1e3 * seconds, 1),
-                "µs a link": 1e6 * seconds / len(mesh.pairs),
-                "Theia = 1": seconds / results["Theia"][0] if "Theia" in results else "–",
-                "error, least squares = 1": score.error / score.least_error,
-                "off": int(score.is_off),
-                "with a frame, %": 100 * score.framed,
+        runs = defaultdict(list)
+        for seed in seeds[: _MAX_SCALE_SEEDS.get(agents)]:
+            for solver, row in _race_solvers(draw_wide_mesh("square", agents, *LIES[lie], seed)):
+                label = f"{agents:,}, {lie}, {solver}"
+                runs[label].append(row)
+                singles.append({"run": f"{label}, seed {seed}"} | {t: row[t] for t in _PLOTTED})
+        for label, rows in runs.items():
+            columns: dict[str, Any] = {title: [row[title] for row in rows] for title in rows[0]}
+            medians = {title: statistics.median_high(cells) for title, cells in columns.items()}
+            yield {
+                "mesh and solver": label,
+                **medians,
+                "wrong frames": sum(columns["wrong frames"]),
             }
-            steps = round(found.operations["kronecker"] / len(mesh.pairs))
-            own: Row = {"steps a link": steps, "memory, MB": round(peak / 1e6)}
-            yield row | {title: own[title] if name == "T-MESH" else "–" for title in own}
+    yield from singles
 
 
 def draw_scale(rows: Sequence[Row], path: Path) -> None:
-    """Plot the time and the error of the table scale, for its meshes with random links."""
+    """Plot the table scale for its meshes with random links: each run, and lines of medians."""
     from matplotlib.figure import Figure
 
     from tmesh.support.figures import write
 
-    figure, lines = Figure((8, 3.2), layout="constrained"), defaultdict(list)
-    for row in rows:
-        agents, lie, solver = str(row["mesh and solver"]).split(", ")
-        if lie == SCALES[-1][1]:
-            lines[solver].append((int(agents.replace(",", "")), row))
-    for axes, title in zip(
-        figure.subplots(1, 2), ("time, ms", "error, least squares = 1"), strict=True
-    ):
-        for solver, points in lines.items():
-            axes.semilogx(
-                *zip(*((n, row[title]) for n, row in points), strict=True), "o-", label=solver
-            )
+    figure = Figure((9, 3), layout="constrained")
+    runs = [(*str(row["run"]).split(", ")[:3], row) for row in rows if "run" in row]
+    for axes, title in zip(figure.subplots(1, len(_PLOTTED)), _PLOTTED, strict=True):
+        for solver, label, marker in ("T-MESH", "T-MESH", "o"), ("Theia", "tuned Theia", "x"):
+            points = [
+                (int(agents.replace(",", "")), float(row[title]))
+                for agents, lie, name, row in runs
+                if (lie, name) == (SCALES[-1][1], solver)
+            ]
+            x, y = np.transpose(points)
+            medians = [np.median(y[x == size]) for size in np.unique(x)]
+            [line] = axes.semilogx(np.unique(x), medians, label=label)
+            axes.plot(x, y, marker, color=line.get_color(), markersize=4, alpha=0.6)
         axes.set(xlabel="agents, with 10 % random links", ylabel=title)
-    figure.axes[0].set_yscale("log")
-    figure.axes[0].legend(frameon=False)
-    figure.axes[1].set_ylim(bottom=0)
+    times, errors, wrong = figure.axes
+    times.set_yscale("log")
+    times.legend(frameon=False)
+    errors.set_ylim(0, 1.2 * errors.get_ylim()[1])
+    wrong.locator_params("y", integer=True, min_n_ticks=1)
     write(figure, path)
 
 
-def _run_peers(mesh: WideMesh, turns: int) -> dict[str, tuple[float, MeshScore]]:
-    links, results = index_links(mesh.pairs, mesh.rotations), {}
-    for name, plan in list_peers(with_gtsam=False).items():
-        best = math.inf
-        for _ in range(turns):
-            (solve, read), start = plan(links), time.process_time()
-            solution = solve()
-            best = min(best, time.process_time() - start)
-        known, agents = read(solution), range(len(mesh.truth))
-        frames = Rotation.concatenate([known.get(i, Rotation.identity()) for i in agents])
-        results[name] = best, mesh.score_frames(frames, np.isin(agents, list(known)))
-    return results
+def _race_solvers(mesh: WideMesh) -> Iterator[tuple[str, Row]]:
+    """Yield each solver's name, and its columns of the table scale."""
+    agents = range(len(mesh.truth))
+    solve = partial(find_frames, mesh.pairs, mesh.rotations)
+
+    def solve_without_sweeps() -> FoundFrames:
+        with skip_sweeps():
+            return solve()
+
+    tracemalloc.start()
+    found = solve()
+    _, peak = tracemalloc.get_traced_memory()
+    tracemalloc.stop()
+    calls: dict[str, Callable[[], object]] = {"T-MESH": solve}
+    scores = [_score_frames(mesh, found.frames, found.granted & found.backed)]
+    if len(agents) <= SIZES[-1]:
+        theia = plan_theia(index_links(mesh.pairs, mesh.rotations))
+        calls |= {"T-MESH without sweeps": solve_without_sweeps, "Theia": theia.solve}
+        found = solve_without_sweeps()
+        scores.append(_score_frames(mesh, found.frames, found.granted & found.backed))
+        known = theia.read(theia.solve())
+        frames = Rotation.identity(len(agents))
+        frames[list(known)] = Rotation.concatenate(list(known.values()))
+        scores.append(_score_frames(mesh, frames, np.isin(agents, list(known))))
+    times = time_in_turn(list(calls.values()), 5 if len(agents) <= SIZES[-2] else 1)
+    for name, seconds, score in zip(calls, times, scores, strict=True):
+        ratio = seconds / times[-1] if "Theia" in calls else "–"
+        memory = round(peak / 1e6) if name == "T-MESH" else "–"
+        row: Row = {"time, ms": round(1e3 * seconds), "Theia = 1": ratio}
+        yield name, row | score | {"memory, MB": memory}
+
+
+def _score_frames(mesh: WideMesh, frames: Rotation, granted: BoolArray) -> Row:
+    """Count the wrong frames, and keep them out of the median error and its alignment."""
+    wrong = mark_wrong(frames, mesh.truth, granted & mesh.honest)
+    ratio = math.inf
+    if (right := granted & mesh.judged & ~wrong).any():
+        own, least = (
+            np.median(measure_distances(each[right], mesh.truth[right]))
+            for each in (frames, mesh.least_squares)
+        )
+        ratio = float(own / least)
+    return {
+        "median error, least squares = 1": ratio,
+        "wrong frames": int(wrong.sum()),
+        "with a frame, %": 100 * float(granted[mesh.honest].mean()),
+    }
 
 
 def _run_mesh(mesh: WideMesh) -> _Run:
