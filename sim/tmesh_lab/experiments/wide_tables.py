@@ -141,7 +141,7 @@ def measure_scale(seeds: range, scales: Sequence[tuple[int, str]] = SCALES) -> I
             for solver, row in _race_solvers(draw_wide_mesh("square", agents, *LIES[lie], seed)):
                 label = f"{agents:,}, {lie}, {solver}"
                 runs[label].append(row)
-                singles.append({"run": f"{label}, seed {seed}"} | {t: row[t] for t in _PLOTTED})
+                singles.append({"run": f"{label}, seed {seed}", **{t: row[t] for t in _PLOTTED}})
         for label, rows in runs.items():
             columns: dict[str, Any] = {title: [row[title] for row in rows] for title in rows[0]}
             medians = {title: statistics.median_high(cells) for title, cells in columns.items()}
@@ -160,12 +160,12 @@ def draw_scale(rows: Sequence[Row], path: Path) -> None:
     from tmesh.support.figures import write
 
     figure = Figure((9, 3), layout="constrained")
-    runs = [(*str(row["run"]).split(", ")[:3], row) for row in rows if "run" in row]
+    runs = [(str(row["run"]).split(", "), row) for row in rows if "run" in row]
     for axes, title in zip(figure.subplots(1, len(_PLOTTED)), _PLOTTED, strict=True):
         for solver, label, marker in ("T-MESH", "T-MESH", "o"), ("Theia", "tuned Theia", "x"):
             points = [
                 (int(agents.replace(",", "")), float(row[title]))
-                for agents, lie, name, row in runs
+                for (agents, lie, name, _), row in runs
                 if (lie, name) == (SCALES[-1][1], solver)
             ]
             x, y = np.transpose(points)

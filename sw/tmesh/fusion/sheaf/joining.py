@@ -7,7 +7,7 @@ colluders before their honest neighbours can object. The link with the greatest 
 groups, by the mean motion of the links that agree with it.
 """
 
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 
@@ -79,8 +79,8 @@ class _Bundles(NamedTuple):
 def join_groups(links: Links, trust: FloatArray) -> Poses:
     """Find poses that explain links with much `trust` (m,), which is positive."""
     count, adjacency, agents = len(links), links.adjacency, np.arange(links.agents)
-    variances = links.turn_variances, links.shift_variances
-    motions: Any = map(to_plain, (links.rotations, links.anchors, *variances))
+    variances = to_plain(links.turn_variances), to_plain(links.shift_variances)
+    motions = links.rotations, to_plain(links.anchors), *variances
     limits = RECIPE.max_voters, RECIPE.link_limit / 2
     mesh = _Mesh(links.ends, adjacency.starts, adjacency.links, *motions, trust, *limits)
     poses = make_identities(links.agents), np.zeros((3, links.agents))
