@@ -17,12 +17,12 @@ from tmesh.core.relax.commands import HYPOTHESES, Framework, RelaxCall, RelaxRep
 from tmesh.core.tensor.composition import compose_by_conjugation
 from tmesh.core.tensor.golden import fixed
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
+from tmesh.core.tensor.plans import SweepPlan
 from tmesh.fusion import states
 from tmesh.fusion.sheaf import motions
 
 if TYPE_CHECKING:
     from tmesh.core.devices import TensorCore
-    from tmesh.core.devices.commands import SweepPlan
 
 BLOCKS = ("kronecker", "mac", "partial_trace", "jacobi", "entropy")
 
@@ -125,11 +125,11 @@ class CountingCore:
         with self._count_call(**dict.fromkeys(_PATHS[Opcode.EVOLVE], steps)):
             return self._device.run_sweeps(qubits, links, couplings)
 
-    def plan_sweeps(self, agents: int, links: ColouredLinks) -> "SweepPlan":
+    def plan_sweeps(self, agents: int, links: ColouredLinks) -> SweepPlan:
         """Check and schedule `links` once, as `tmesh.Device.plan_sweeps` does."""
         return self._device.plan_sweeps(agents, links)
 
-    def run_plan(self, plan: "SweepPlan", qubits: IntArray, couplings: IntArray) -> IntArray:
+    def run_plan(self, plan: SweepPlan, qubits: IntArray, couplings: IntArray) -> IntArray:
         """Do the work of `run_sweeps` on packed `qubits`, as `tmesh.Device.run_plan` does."""
         steps = len(couplings) * len(plan.links.pairs) * qubits.shape[1]
         self.sweeps += len(couplings)

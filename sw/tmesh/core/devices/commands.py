@@ -24,10 +24,11 @@ from tmesh.core.relax.wrappers import call_relax
 from tmesh.core.tensor import operands, packing
 from tmesh.core.tensor.commands import WEIGHTS
 from tmesh.core.tensor.golden import fixed
-from tmesh.core.tensor.golden.sweeps import ColouredLinks, PlannedSweeps
+from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.core.tensor.host import GoldenTensor
 from tmesh.core.tensor.matrices import refuse_command
 from tmesh.core.tensor.pairs import run_colours
+from tmesh.core.tensor.plans import SweepPlan
 from tmesh.support import older
 from tmesh.support.errors import InvalidInput, NotSupported
 
@@ -38,14 +39,6 @@ class Drivers(NamedTuple):
     tensor: GoldenTensor
     geometry: GoldenGeometry
     relax: RelaxHost
-
-
-class SweepPlan(NamedTuple):
-    """Links that one device has checked and scheduled, by `TensorCore.plan_sweeps`."""
-
-    agents: int
-    links: ColouredLinks
-    sweep: PlannedSweeps | None  #: None if each run must go through `run_sweeps`
 
 
 @take_turns

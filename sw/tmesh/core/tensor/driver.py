@@ -10,10 +10,11 @@ from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.isa.packets import AXES
 from tmesh.core.numeric import IntArray
 from tmesh.core.tensor.golden import fixed
-from tmesh.core.tensor.golden.sweeps import ColouredLinks, PlannedSweeps
+from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.core.tensor.host import FEW_MATRICES, GoldenTensor, TunedTensor, is_batch
 from tmesh.core.tensor.packing import Spectra
 from tmesh.core.tensor.pairs import run_colours
+from tmesh.core.tensor.plans import PlannedSweeps
 from tmesh.core.tensor.rounding import TriangleBatch
 from tmesh.core.tensor.streamer import StreamerClient
 from tmesh.core.tensor.sweeper import SweeperClient

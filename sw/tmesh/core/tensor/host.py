@@ -10,9 +10,10 @@ from tmesh.core.isa.packets import AXES
 from tmesh.core.numeric import IntArray, Q
 from tmesh.core.tensor import packing
 from tmesh.core.tensor.golden import fixed
-from tmesh.core.tensor.golden.sweeps import ColouredLinks, PlannedSweeps
+from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.core.tensor.packing import Spectra
 from tmesh.core.tensor.pairs import run_pairs
+from tmesh.core.tensor.plans import PlannedSweeps
 from tmesh.core.tensor.rounding import TriangleBatch
 
 #: So few matrices stay with NumPy. They take 1 to 2 ms, and loading a compiler takes longer.

@@ -13,9 +13,10 @@ from tmesh.core.tensor import commands as tensor
 from tmesh.core.tensor import packing
 from tmesh.core.tensor.channel import Packet, TensorChannel, cut_packets
 from tmesh.core.tensor.commands import Notes
-from tmesh.core.tensor.golden.sweeps import ColouredLinks, PlannedSweeps
+from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.core.tensor.host import FEW_MATRICES
 from tmesh.core.tensor.link_order import order_pairs
+from tmesh.core.tensor.plans import PlannedSweeps
 from tmesh.core.tensor.streamer import pack_triangles
 
 #: A packet has at most this many steps, or one sweep. The engine is silent until it ends, and a

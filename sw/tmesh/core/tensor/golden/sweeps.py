@@ -12,16 +12,11 @@ products, partial trace and normalisation. `tmesh.core.tensor.golden.fixed.evolv
 """
 
 import dataclasses
-from collections.abc import Callable
 
 import numpy as np
 
 from tmesh.core.numeric import IntArray, round_shift
 from tmesh.core.tensor.golden import fixed
-
-#: Takes packed qubits (n, k, 4) and couplings. Returns the new qubits, and counts the saturations.
-#: An engine returns None for numbers that it cannot hold.
-PlannedSweeps = Callable[[IntArray, IntArray], tuple[IntArray, int] | None]
 
 
 @dataclasses.dataclass(frozen=True)

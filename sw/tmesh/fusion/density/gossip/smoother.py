@@ -14,10 +14,10 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tmesh.core.devices.commands import SweepPlan
 from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.core.tensor.commands import WEIGHTS
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
+from tmesh.core.tensor.plans import SweepPlan
 from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.density.gossip.qubits import LENGTH, encode_vectors
 from tmesh.fusion.density.gossip.sweeps import LEVELS, colour_links, round_weights
