@@ -16,7 +16,7 @@ from tmesh.fusion.schedule import SWEEPS_PER_PROJECTION, plan_couplings
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.graph import Graph
 from tmesh.fusion.sheaf.links import Links
-from tmesh.support.compiled import compiled
+from tmesh.support.compiled import compiled_when_hot
 
 #: The mean entropy in nat after each projection, by the number of sweeps.
 Trace = list[tuple[int, float]]
@@ -58,14 +58,14 @@ def measure_entropies(links: Links, rotations: FloatArray, core: CountingCore) -
     frames = core.quantise(rotations)
     for agents, others, sign in (*links.ends, -1), (*links.ends[::-1], 1):
         for batch in (slice(start, start + _BATCH) for start in range(0, len(links), _BATCH)):
-            turns = core.quantise(links.rotations[:, batch]) * (1, sign, sign, sign)
+            turns = core.quantise(links.rotations[:, batch] * [[1], [sign], [sign], [sign]])
             predictions = core.run_compose(frames.take(others[batch], axis=0), turns)
             own, predictions = agents[batch].copy(), np.ascontiguousarray(predictions)
             _mix_predictions(own, predictions, weights[batch] / totals[own], mixtures)
     return core.measure_entropies(states.to_complex(core.quantise(mixtures.transpose(2, 0, 1))))
 
 
-@compiled
+@compiled_when_hot
 def _mix_predictions(
     agents: IntArray, predictions: motions.Parts, shares: FloatArray, mixtures: FloatArray
 ) -> None:

@@ -14,6 +14,7 @@ from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.core.tensor.host import FEW_MATRICES, GoldenTensor, TunedTensor, is_batch
 from tmesh.core.tensor.packing import Spectra
 from tmesh.core.tensor.pairs import run_colours
+from tmesh.core.tensor.plans import PlannedSweeps
 from tmesh.core.tensor.rounding import TriangleBatch
 from tmesh.core.tensor.streamer import StreamerClient
 from tmesh.core.tensor.sweeper import SweeperClient
@@ -75,3 +76,6 @@ class TensorDriver(GoldenTensor):
             swept = self._host.run_sweeps(*work) or run_colours(evolve, *work, self._q.f)
             self._count_fallback("capacity")
         return swept
+
+    def plan_sweeps(self, agents: int, links: ColouredLinks) -> PlannedSweeps | None:
+        return self._sweeper.plan_sweeps(agents, links) if len(links.pairs) else None

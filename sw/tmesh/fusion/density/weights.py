@@ -3,7 +3,7 @@
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
-from tmesh.support.compiled import compiled
+from tmesh.support.compiled import compiled_when_hot
 
 
 def sum_weights(ends: IntArray, weights: FloatArray | BoolArray, agents: int) -> FloatArray:
@@ -29,8 +29,8 @@ def share_weights(ends: IntArray, weights: FloatArray, totals: FloatArray) -> Fl
 
 def raise_weights(weights: FloatArray, exponent: int) -> FloatArray:
     """Raise `weights` to a power by multiplication, since libm's bits differ between machines."""
-    powers = np.ones_like(weights)
-    for _ in range(exponent):
+    powers = weights.copy() if exponent else np.ones_like(weights)
+    for _ in range(exponent - 1):
         powers *= weights
     return powers
 
@@ -44,7 +44,7 @@ def _gather(
     return sums, best
 
 
-@compiled
+@compiled_when_hot
 def _add_weights(ends: IntArray, weights: FloatArray, sums: FloatArray, best: FloatArray) -> None:
     for link in range(len(weights)):
         for agent in ends[0, link], ends[1, link]:

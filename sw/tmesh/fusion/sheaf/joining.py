@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 import numpy as np
 
+from tmesh.core.compiler.helpers import to_plain
 from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.fusion.sheaf.links import Links, Poses
 from tmesh.fusion.sheaf.motions import (
@@ -32,7 +33,7 @@ from tmesh.fusion.sheaf.motions import (
     subtract,
 )
 from tmesh.fusion.sheaf.recipe import RECIPE
-from tmesh.support.compiled import compiled, inlined
+from tmesh.support.compiled import compiled_when_hot, inlined
 
 #: A filed lead is a little too low, or rounding would make a unanimous bundle fall short of it.
 _SHORTFALL = 1 - 1e-9
@@ -78,8 +79,8 @@ class _Bundles(NamedTuple):
 def join_groups(links: Links, trust: FloatArray) -> Poses:
     """Find poses that explain links with much `trust` (m,), which is positive."""
     count, adjacency, agents = len(links), links.adjacency, np.arange(links.agents)
-    variances = links.turn_variances, links.shift_variances
-    motions = links.rotations, links.anchors, *variances
+    variances = to_plain(links.turn_variances), to_plain(links.shift_variances)
+    motions = links.rotations, to_plain(links.anchors), *variances
     limits = RECIPE.max_voters, RECIPE.link_limit / 2
     mesh = _Mesh(links.ends, adjacency.starts, adjacency.links, *motions, trust, *limits)
     poses = make_identities(links.agents), np.zeros((3, links.agents))
@@ -91,7 +92,7 @@ def join_groups(links: Links, trust: FloatArray) -> Poses:
     return Poses(*poses)
 
 
-@compiled
+@compiled_when_hot
 def _join_groups(mesh: _Mesh, groups: _Groups, bundles: _Bundles, pending: IntArray) -> None:
     leads, waiting = bundles.leads, len(pending)
     while True:

@@ -2,16 +2,17 @@
 
 import dataclasses
 import functools
-from typing import Self
+from typing import Any, Self
 
 import numpy as np
 
+from tmesh.core.compiler.helpers import repeat_number
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.motions import add, get_rotation, get_vector, put_vector, rotate
 from tmesh.fusion.sheaf.recipe import RECIPE
 from tmesh.fusion.sheaf.walks import Adjacency
-from tmesh.support.compiled import compiled
+from tmesh.support.compiled import compiled_when_hot
 
 
 @dataclasses.dataclass(frozen=True)
@@ -53,8 +54,9 @@ class Links:
     ) -> Self:
         """Return links of frames, whose tolerance is the squared chord `limit`."""
         count = ends.shape[1]
-        variances = np.full(count, limit / RECIPE.link_limit), np.ones(count)
-        return cls(agents, ends, rotations, np.zeros((2, 3, count)), *variances)
+        anchors = repeat_number(np.float64(0), 2, 3, count)
+        variances = (repeat_number(np.float64(x), count) for x in (limit / RECIPE.link_limit, 1))
+        return cls(agents, ends, rotations, anchors, *variances)
 
     def __len__(self) -> int:
         return self.ends.shape[1]
@@ -89,9 +91,9 @@ class Links:
 
     def select(self, selected: BoolArray) -> Self:
         """Return the links in a mask."""
-        fields, rows = dataclasses.fields(self)[1:], np.flatnonzero(selected)
-        arrays = (getattr(self, field.name).take(rows, axis=-1) for field in fields)
-        return type(self)(self.agents, *arrays)
+        rows = np.flatnonzero(selected)
+        arrays = self.ends, self.rotations, self.anchors, self.turn_variances, self.shift_variances
+        return type(self)(self.agents, *[_take_links(array, rows) for array in arrays])
 
     def mark_cut(self, labels: IntArray | BoolArray) -> BoolArray:
         """Return a mask of the links whose ends have different `labels` (n,)."""
@@ -137,7 +139,13 @@ class Links:
         return explained | ((turns < turn_limits) & (shifts < shift_limits))
 
 
-@compiled
+def _take_links(array: Any, rows: IntArray) -> Any:
+    """Select `rows` of the last axis. An array from `repeat_number` needs no copy."""
+    is_repeated = array.size and not array.strides[-1]
+    return array[..., : len(rows)] if is_repeated else array.take(rows, axis=-1)
+
+
+@compiled_when_hot
 def _measure_residuals(
     ends: IntArray, links: FloatArray, agents: FloatArray, out: FloatArray
 ) -> None:
@@ -146,7 +154,7 @@ def _measure_residuals(
         out[link] = motions.measure_chord(moved, get_rotation(agents, ends[1, link]))
 
 
-@compiled
+@compiled_when_hot
 def _find_residuals(ends: IntArray, links: FloatArray, agents: FloatArray, out: FloatArray) -> None:
     for link in range(ends.shape[1]):
         moved = motions.multiply(get_rotation(agents, ends[0, link]), get_rotation(links, link))
@@ -155,7 +163,7 @@ def _find_residuals(ends: IntArray, links: FloatArray, agents: FloatArray, out: 
         motions.put_rotation(out, link, (sign * w, sign * x, sign * y, sign * z))
 
 
-@compiled
+@compiled_when_hot
 def _move_points(
     rotations: FloatArray,
     positions: FloatArray,

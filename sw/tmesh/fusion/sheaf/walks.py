@@ -6,7 +6,7 @@ from typing import Self
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
-from tmesh.support.compiled import compiled
+from tmesh.support.compiled import compiled_when_hot
 
 
 @dataclasses.dataclass(frozen=True)
@@ -20,9 +20,10 @@ class Adjacency:
     @classmethod
     def from_ends(cls, agents: int, ends: IntArray) -> Self:
         """Index the links with the `ends` (2, m)."""
-        order, count = sort_keys(ends.ravel(), agents), ends.shape[1]
-        starts = np.bincount(ends.ravel() + 1, minlength=agents + 1).cumsum()
-        return cls(starts, order - count * (order >= count), ends[::-1].ravel()[order])
+        starts = np.zeros(agents + 2, np.int64)
+        links, neighbours = np.empty((2, ends.size), np.int64)
+        _index_links(np.ascontiguousarray(ends), starts, links, neighbours)
+        return cls(starts[:-1], links, neighbours)
 
     def span_forest(self, usable: BoolArray) -> "Forest":
         """Grow a tree of `usable` links from the lowest agent of each connected part."""
@@ -105,7 +106,7 @@ def sort_keys(keys: IntArray, limit: int) -> IntArray:
     return order
 
 
-@compiled
+@compiled_when_hot
 def _sort_keys(keys: IntArray, starts: IntArray, order: IntArray) -> None:
     for key in keys:
         starts[key + 1] += 1
@@ -116,14 +117,30 @@ def _sort_keys(keys: IntArray, starts: IntArray, order: IntArray) -> None:
         starts[keys[index]] += 1
 
 
-@compiled
+@compiled_when_hot
+def _index_links(ends: IntArray, starts: IntArray, links: IntArray, neighbours: IntArray) -> None:
+    """Run a counting sort, in which `starts[i + 1]` moves through the slots of agent i."""
+    for link in range(ends.shape[1]):
+        starts[ends[0, link] + 2] += 1
+        starts[ends[1, link] + 2] += 1
+    for agent in range(1, len(starts)):
+        starts[agent] += starts[agent - 1]
+    for side in range(2):
+        for link in range(ends.shape[1]):
+            slot = starts[ends[side, link] + 1]
+            starts[ends[side, link] + 1] = slot + 1
+            links[slot] = link
+            neighbours[slot] = ends[1 - side, link]
+
+
+@compiled_when_hot
 def _sum_subtrees(order: IntArray, parents: IntArray, sums: IntArray) -> None:
     for index in range(len(order) - 1, -1, -1):
         if parents[order[index]] >= 0:
             sums[parents[order[index]]] += sums[order[index]]
 
 
-@compiled
+@compiled_when_hot
 def _count_hops(
     starts: IntArray, neighbours: IntArray, start: int, queue: IntArray, hops: IntArray
 ) -> None:
@@ -136,7 +153,7 @@ def _count_hops(
                 reached += 1
 
 
-@compiled
+@compiled_when_hot
 def _span_forest(
     starts: IntArray,
     links: IntArray,
@@ -157,13 +174,13 @@ def _span_forest(
         agent = order[head]
         for slot in range(starts[agent], starts[agent + 1]):
             other = neighbours[slot]
-            if usable[links[slot]] and roots[other] < 0:
+            if roots[other] < 0 and usable[links[slot]]:
                 order[reached], roots[other] = other, root
                 parents[other], parent_links[other] = agent, links[slot]
                 reached += 1
 
 
-@compiled
+@compiled_when_hot
 def _trace_cycles(
     starts: IntArray,
     links: IntArray,
