@@ -27,6 +27,9 @@ _PLANE_GAIN = 1.1
 _UNEVEN_METRES = 0.1
 _SIGMAS = 3
 
+#: The least σ of a sighting's elevation, in radians. A few sightings do not show their own noise.
+_ELEVATION_SIGMA = 0.02
+
 #: The σ of a median of n normal samples is this times their median absolute deviation, over √n.
 _MEDIAN_SIGMA = 1.86
 
@@ -85,6 +88,8 @@ def cover_hidden_heights(record: Record) -> None:
         farthest = max(math.dist(value["agents"][name][:2], place) for place in places)
         hidden = round(2 * math.sqrt(farthest * widest), 3)
         sigmas[2] = max(sigmas[2], hidden / _SIGMAS)
+        if covariance := value["covariances"].get(name):
+            covariance[2][2] = sigmas[2] ** 2
         if level := value["protection"].get(name):
             level["vertical"] = max(level["vertical"], hidden)
 
@@ -99,8 +104,10 @@ def _measure_sighted_heights(log: TrailLog) -> Mapping[str, list[tuple[float, fl
     for (robot, target), rows in sightings.items():
         table = np.array(rows)
         rises = (tracks[robot].orient(table[:, 0])[:, 2] * table[:, 1:]).sum(axis=1)
+        distance = float(np.median(np.linalg.norm(table[:, 1:], axis=1)))
+        least_sigma = max(_UNEVEN_METRES, _ELEVATION_SIGMA * distance)
         median = float(np.median(rises))
-        scatter = max(_MEDIAN_SIGMA * float(np.median(abs(rises - median))), _UNEVEN_METRES)
+        scatter = max(_MEDIAN_SIGMA * float(np.median(abs(rises - median))), least_sigma)
         medians[robot, target] = median, scatter / math.sqrt(len(rows))
     heights = defaultdict(list)
     for (robot, target), (median, sigma) in medians.items():

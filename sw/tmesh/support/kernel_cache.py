@@ -76,7 +76,7 @@ class _KernelCache(caching.FunctionCache):
         if (code := self._load(signature, context)) is not None:
             return code
         report_compilation()
-        with contextlib.suppress(OSError):  # without a lock, each process compiles
+        with contextlib.suppress(OSError, ImportError):  # without a lock, each process compiles
             path = Path(self.cache_path, f"{self._impl.filename_base}.lock")
             path.parent.mkdir(parents=True, exist_ok=True)
             self.locks.enter_context(hold_lock(path, PATIENCE))

@@ -2,7 +2,6 @@
 
 import contextlib
 import datetime
-import resource
 import sys
 import time
 from collections.abc import Callable, Iterator
@@ -71,6 +70,8 @@ def run_note(stage: str, seconds: float, limit: float, elapsed: float) -> str:
 
 def peak_memory() -> int:
     """Return the peak resident memory, in bytes, of this process or any finished child."""
+    import resource  # Windows lacks it, and needs only the progress bars
+
     peak = max(
         resource.getrusage(who).ru_maxrss
         for who in (resource.RUSAGE_SELF, resource.RUSAGE_CHILDREN)

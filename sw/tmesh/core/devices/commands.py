@@ -128,8 +128,10 @@ class TensorCore:
         links = _check_sweep_links(links, agents)
         is_wrapped = self.run_sweeps != MethodType(_UNWRAPPED_SWEEPS, self)
         if is_wrapped or not self.has_command(Opcode.EVOLVE):
-            return SweepPlan(agents, links, None)
-        return SweepPlan(agents, links, self._require_drivers().tensor.plan_sweeps(agents, links))
+            return SweepPlan(self, agents, links, None)
+        return SweepPlan(
+            self, agents, links, self._require_drivers().tensor.plan_sweeps(agents, links)
+        )
 
     def run_plan(self, plan: SweepPlan, qubits: IntArray, couplings: IntArray) -> IntArray:
         """Do the work of `run_sweeps` on packed `qubits` (agents, 3, 4), and return the new ones.
@@ -140,7 +142,7 @@ class TensorCore:
         if qubits.shape != shape or qubits.dtype != np.int64:
             raise InvalidInput(f"qubits must be int64 {shape}, not {qubits.dtype} {qubits.shape}")
         _check_couplings(couplings, plan.links)
-        if plan.sweep and (swept := plan.sweep(qubits, couplings)):
+        if plan.device is self and plan.sweep and (swept := plan.sweep(qubits, couplings)):
             self.saturations += swept[1]
             return swept[0]
         return packing.compress(self.run_sweeps(packing.expand(qubits, 2), plan.links, couplings))

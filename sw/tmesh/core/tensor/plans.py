@@ -14,6 +14,7 @@ PlannedSweeps = Callable[[IntArray, IntArray], tuple[IntArray, int] | None]
 class SweepPlan(NamedTuple):
     """Links that one device has checked and scheduled, by `tmesh.Device.plan_sweeps`."""
 
+    device: object
     agents: int
     links: ColouredLinks
     sweep: PlannedSweeps | None  #: None if each run must go through `tmesh.Device.run_sweeps`

@@ -62,7 +62,9 @@ class SweeperClient:
         self, states: IntArray, links: ColouredLinks, couplings: IntArray
     ) -> tuple[IntArray, int] | None:
         """Run `tmesh.Device.run_sweeps` for three qubits each; also count the saturations."""
-        qubits = pack_triangles(states.reshape(-1, 2, 2, 2))
+        if not self._config.q.holds(states):
+            return None
+        qubits = pack_triangles(states.reshape(-1, 2, 2, 2).astype(np.int64, copy=False))
         sweep = self.plan_sweeps(len(states), links)
         if qubits is None or not sweep or not (swept := sweep(qubits, couplings)):
             return None
@@ -81,10 +83,12 @@ class SweeperClient:
         def sweep(packed: IntArray, couplings: IntArray) -> tuple[IntArray, int] | None:
             if not all(map(self._config.q.holds, (packed, links.rotations, couplings))):
                 return None
+            couplings = couplings.astype(np.int64, copy=False)
+            rotations = links.rotations.astype(np.int64, copy=False)
             records = np.tile(couplings, tensor.WEIGHTS) if links.weights is None else couplings
             sweeps = cut_packets(Command.SWEEP_ROTATIONS, records, address=count - 1, size=size)
             qubits = packed.reshape(-1, 4)
-            swept, saturated, vanished = self._sweep(qubits, links.rotations, stored, sweeps)
+            swept, saturated, vanished = self._sweep(qubits, rotations, stored, sweeps)
             # The chip builds no operator from a far too long rotation, and its steps vanish.
             return None if vanished else (swept.reshape(packed.shape), saturated)
 

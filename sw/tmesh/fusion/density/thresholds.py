@@ -1,6 +1,8 @@
-"""All thresholds of the solver of frames, by stage. Changing one changes the bits of arithmetic 4.
+"""The thresholds of the solver of frames, by step. Changing one changes the bits of arithmetic 4.
 
 τ is the caller's tolerance. Residuals and τ are compared as squared chords, which are about rad².
+`Links.limit` is τ² in that measure, and each radius is squared too. The collapse's entropy limit
+follows from τ, by `tmesh.fusion.states.compute_entropy_limit`. Numerical guards stay in their code.
 """
 
 import dataclasses

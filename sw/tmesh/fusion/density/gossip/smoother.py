@@ -64,8 +64,8 @@ class GossipSmoother:
 
     def __init__(self, ends: IntArray, shares: FloatArray, agents: int, core: CountingCore) -> None:
         greatest = shares.max(initial=0) or 1.0
-        levels = round_weights(shares / greatest)
-        used = np.flatnonzero(levels < WEIGHTS)
+        weight_codes = round_weights(shares / greatest)
+        used = np.flatnonzero(weight_codes < WEIGHTS)
         numbers = np.full(agents, -1)
         rotations = np.empty((min(len(used), _BATCH), 4), np.int64)
         self._core = core
@@ -80,7 +80,9 @@ class GossipSmoother:
             order = sort_keys(colours, colours.max() + 1)
             links = links[order]
             pairs = pairs.T.take(order, axis=0)
-            coloured = ColouredLinks(pairs, rotations[: len(links)], colours[order], levels[links])
+            coloured = ColouredLinks(
+                pairs, rotations[: len(links)], colours[order], weight_codes[links]
+            )
             self._batches.append(_Batch(links, members, core.plan_sweeps(len(members), coloured)))
         tangents = np.outer(THRESHOLDS.smoother_couplings, greatest * LEVELS)
         self._couplings = core.quantise(np.sqrt([1 / (1 + tangents), tangents / (1 + tangents)]))

@@ -5,6 +5,9 @@ conjugate gradients are preconditioned by aggregation multigrid (Notay, 2010). H
 aggregates. Damped Jacobi on the host and the core's gossip are the smoothers. The residuals are
 linearised again in each iteration.
 
+Unlike Notay's, the coarse operator is not the Galerkin product Pᵀ L P. A coarse link sums the
+conductances of paths between two aggregates. The coarsest level is only smoothed.
+
 The corrections x and the right-hand side r, the negative gradient, are batches (3, n) as in
 `tmesh.fusion.density.gossip.smoother`.
 """
@@ -33,7 +36,7 @@ class Level(NamedTuple):
     ends: IntArray
     adjacency: Adjacency
     weights: FloatArray  #: (m,): inverse variances
-    variances: FloatArray  #: (n,): of each agent against its neighbours; 0 without any
+    variances: FloatArray  #: (n,): D⁻¹, of each agent against its neighbours; 0 without any
     smoother: GossipSmoother
     above: Hyperedges
 
@@ -121,8 +124,9 @@ class Hierarchy:
             is_revisited = THRESHOLDS.min_k_cycle_links < coarse_size < len(level.weights) // 4
             solve = self._run_k_cycle if is_revisited else self._run_v_cycle
             corrections += solve(height + 1, coarse_rhs).take(groups, axis=1)
+        # The gossip relaxes L x = 0, so adding ω D⁻¹ r afterwards supplies the right-hand side.
         level.smoother.smooth_corrections(corrections)
-        return corrections + jacobi_step  # the gossip has also smoothed the Jacobi step away
+        return corrections + jacobi_step
 
     def _run_k_cycle(self, height: int, rhs: FloatArray) -> FloatArray:
         """Solve the system of one level by two iterations of conjugate gradients."""
