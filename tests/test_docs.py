@@ -40,7 +40,7 @@ SPECIFIED = {
     ("engine", "configuration"),
     ("errors", "status"),
     ("formats", "bit"),
-    ("fusion", "kind"),
+    ("kinds", "kind"),
     *(("link", title) for title in ("header", "`kind`", "kind", "field")),
     ("pose-units", "configuration"),
 }
@@ -50,10 +50,14 @@ STORED_APART = {("boards", "design"), ("verification", "subject")}
 
 #: The README's numerals that no command prints: targets of links, names, the design's constants,
 #: and the times of make's targets.
-NO_FIGURE = re.compile(r"\]\(.*?\)|Pi 5|ROS 2|Python ≥ 3\.11|License 2\.0|2×2|4×4|\d+ minutes")
+NO_FIGURE = re.compile(
+    r"\]\(.*?\)|Pi 5|ROS 2|Python ≥ 3\.11|License 2\.0|2×2|4×4|32-bit|\d+ minutes"
+)
 
 
-@pytest.mark.slow_cases(page=["docs/fusion.md", "docs/ip.md", "docs/link.md", "docs/tutorial.md"])
+@pytest.mark.slow_cases(
+    page=["docs/fusion.md", "docs/kinds.md", "docs/ip.md", "docs/link.md", "docs/tutorial.md"]
+)
 @pytest.mark.parametrize(("page", "block"), BLOCKS)
 def test_block_runs(page: str, block: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)

@@ -120,5 +120,12 @@ def print_tables(rows: Iterable["Row"], hidden: Collection[str] = ()) -> list["R
 
 
 def _print_cells(cells: Iterable[str | int | float]) -> None:
-    formats = {str: "", int: ",", float: ".3f"}
-    print("|", " | ".join(format(cell, formats[type(cell)]) for cell in cells), "|", flush=True)
+    print("|", " | ".join(map(_format_cell, cells)), "|", flush=True)
+
+
+def _format_cell(cell: str | int | float) -> str:
+    """Give a float three significant digits, but at most three decimals."""
+    if not isinstance(cell, float):
+        return f"{cell:,}" if isinstance(cell, int) else cell
+    decimals = sum(abs(cell) < limit for limit in (0.9995, 9.995, 99.95))
+    return f"{cell:,.{decimals}f}"

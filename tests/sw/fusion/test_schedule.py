@@ -1,4 +1,4 @@
-"""The number and the strength of the gossip's sweeps, by the formula of docs/fusion.md."""
+"""The number and the strength of the gossip's sweeps."""
 
 import networkx as nx
 import numpy as np

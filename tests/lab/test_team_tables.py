@@ -1,0 +1,24 @@
+"""The tables of `tmesh measure teams`, on small swarms."""
+
+import json
+
+from tmesh.cli import main
+
+
+def measure(table, folder, *options):
+    path = folder / "rows.json"
+    assert main(["measure", "teams", table, "--runs=1", f"--json={path}", *options]) == 0
+    return json.loads(path.read_bytes())
+
+
+def test_a_swarm_that_is_one_team_errs_as_much_as_the_flat_one(tmp_path):
+    rows = measure("radio", tmp_path, "--agents=16", f"--picture={tmp_path}/costs.svg")
+    errors = [row["RMSE, °"] for row in rows]
+    assert 0.1 < min(errors) <= max(errors) < min(errors) + 0.01
+    assert "own teams" in (tmp_path / "costs.svg").read_text(encoding="utf-8")
+
+
+def test_an_honest_mesh_has_no_wrong_frame_and_each_team_is_captured_once(tmp_path):
+    honest, *_, captured = measure("lies", tmp_path, "--agents=72")
+    assert (honest["runs with a wrong frame"], honest["in a part, %"]) == (0, "100.0")
+    assert captured["runs"] == 4
