@@ -36,7 +36,7 @@ def expected() -> SectionResult:
 
 @pytest.fixture(scope="module")
 def changes_tick() -> Callable[[Any], bool]:
-    """Tells whether a device changes the first checkpoint that `make run` tracks."""
+    """Tells whether a device changes the first checkpoint that `make mission` tracks."""
     ticks = []
 
     def record(reports: Any, agents: int, faults: int, device: Any, **options: Any) -> tmesh.Fused:
