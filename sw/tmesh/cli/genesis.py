@@ -124,6 +124,8 @@ def _report_cover(swarm: "Swarm", expected: "ExpectedLinks") -> None:
     from tmesh.consensus.teams.cover import describe_cover, list_weaknesses
 
     teams = swarm.genesis.teams
+    for team in teams:
+        print(f"{team.prefix}: agents {' '.join(map(str, team.agents))}", file=sys.stderr)
     fewest = min(team.deciders.faults for team in teams)
     print(f"{describe_cover(teams)}; in the smallest, {fewest} may be Byzantine")
     for note in [*expected.notes, *list_weaknesses(expected.build_mesh(swarm.members), teams)]:

@@ -40,16 +40,17 @@ def glue(
     """Verify the certificates of one round of teams, and glue their frames.
 
     It prints the parts and the digest, and with --json each agent's frame. The exit status is 1
-    unless the frames are backed.
+    unless the largest part is backed, however few agents that has.
     """
     from tmesh.cli.report.glued_summary import print_glued
     from tmesh.node import gluing
     from tmesh.node.storage.certificate_files import find_swarm_file, read_certificates
 
-    files = [named for path in certificates for named in read_certificates(path)]
+    swarm = swarm or find_swarm_file(certificates)
+    files = [named for path in certificates if path != swarm for named in read_certificates(path)]
     glued = gluing.glue(
         [data for _, data in files],
-        swarm or find_swarm_file(certificates),
+        swarm,
         number=number,
         resource=resource,
         tolerance_degrees=tolerance,

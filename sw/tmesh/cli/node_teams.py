@@ -20,7 +20,10 @@ RoundResource = Annotated[str, typer.Option(help="The round's resource, after ea
 def frames(
     folder: Folder,
     links: Annotated[
-        list[str] | None, typer.Argument(help="NEIGHBOUR=w,x,y,z for each neighbour.")
+        list[str] | None,
+        typer.Argument(
+            help="NEIGHBOUR=w,x,y,z for each neighbour: the rotation from its frame into this one."
+        ),
     ] = None,
     number: RoundNumber = 0,
     resource: RoundResource = "frames",

@@ -131,4 +131,7 @@ def _describe_overlaps(teams: Sequence[Team]) -> Iterator[str]:
         yield f"the teams share too few members, so their frames glue into {parts:,} parts"
     for first, second, count in nx.maximum_spanning_tree(nerve).edges(data="weight"):
         if count < _SAFE_OVERLAP:
-            yield f"thin overlap: {first} and {second} share only {count} members"
+            yield (
+                f"thin overlap: {first} and {second} share only {count} members, "
+                "too few to outvote two liars"
+            )

@@ -33,7 +33,7 @@ class TeamResult:
     device: str
     seed: int
     genesis: Genesis  #: it lists the teams, and `tmesh.glue` takes it as the swarm
-    certificates: tuple[ValueCertificate, ...]  #: one of each value that any agent holds
+    certificates: tuple[ValueCertificate, ...]  #: one of each value that an agent holds, by team
     glued: GluedFrames  #: the gluing of all of them
     #: The commonest views when each partition healed, and at the end. It has none without `spread`.
     views: Mapping[float, tuple[GluedView, ...]]

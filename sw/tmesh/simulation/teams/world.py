@@ -190,15 +190,15 @@ class TeamWorld(SwarmWorld):
         healings = sorted({split.end for split in network.partitions if split.end < seconds})
         views = {time: self._list_views(time) for time in [*healings, seconds]}
         glued = self._glue_values(frozenset(simulation.certificates))
+        slots = self._round.list_slots(self.genesis)
+        certificates = sorted(simulation.certificates.values(), key=lambda c: slots.index(c.slot))
         fusions = [computation.fused for computation in simulation.computations.values()]
         work: list[Fused | GluedFrames] = [*fusions, *self._gluings.values()]
         return TeamResult(
             device=self.device.info.device,
             seed=self.seed,
             genesis=self.genesis,
-            certificates=tuple(
-                each.to_labelled(self.genesis) for each in simulation.certificates.values()
-            ),
+            certificates=tuple(each.to_labelled(self.genesis) for each in certificates),
             glued=glued,
             views=views,
             certified_at=self._list_certified_times(),
