@@ -76,8 +76,14 @@ def test_a_forked_process_does_not_shut_down_the_socket_of_a_serial_port():
 def test_an_idle_worker_does_not_keep_a_closed_serial_port_locked():
     ends = os.openpty()
     transport = SerialTransport(os.ttyname(ends[1]), 5)
-    with FORK.Pool(1):
+    finished = FORK.Event()
+    worker = FORK.Process(target=finished.wait)
+    worker.start()
+    try:
         transport.close()
         SerialTransport(os.ttyname(ends[1]), 5).close()
+    finally:
+        finished.set()
+        worker.join()
     for end in ends:
         os.close(end)
