@@ -91,7 +91,9 @@ PACKAGES = {
     ),
     "transport": Package("tmesh/core/link/*", ("tests/sw/core/link/test_link.py",)),
     "fusion": Package(
-        "tmesh/fusion/*", ("tests/sw/fusion",), skipped=("verilated_core", "loads_no_device")
+        "tmesh/fusion/*",
+        ("tests/sw/fusion", "tests/sw/consensus/teams/test_gluing.py"),
+        skipped=("verilated_core", "loads_no_device"),
     ),
     "kernels": Package(
         "tmesh/fusion/*",

@@ -19,6 +19,7 @@ def test_wrong_frames_of_the_default_are_replaced_unless_the_caller_chose(caplog
     assert (fused.corrected, fused.backed) == (True, True)
     assert trial.measure_errors(fused.value).max() < 8
     assert "arithmetic 4" in caplog.text
+    assert tmesh.fuse(trial.evidence, trace=True).stages.triangles is not None
 
 
 def test_right_frames_keep_their_digest_although_they_are_contested():

@@ -137,6 +137,14 @@ def test_a_section_that_its_neighbours_contradict_gives_no_frame_by_itself():
     assert measure_error(glued.frames, swarm.truth, range(4, 16)) < 0.1
 
 
+@pytest.mark.parametrize(("others", "backed"), [(4, False), (30, True)])
+def test_a_ring_of_teams_that_does_not_close_costs_only_its_own_backing(others, backed):
+    ring = [[agent % 20 for agent in range(first, first + 8)] for first in range(0, 20, 5)]
+    swarm = SignedSwarm([*ring, range(20, 20 + others)])
+    glued = glue([swarm.certify(0, turned=range(4)), *swarm.certify_all()[1:]], swarm)
+    assert glued.backed == backed
+
+
 def test_one_shared_agent_joins_no_teams():
     swarm = SignedSwarm([range(6), range(5, 9)])
     assert glue(swarm.certify_all(), swarm).parts.tolist() == [0] * 6 + [1] * 3

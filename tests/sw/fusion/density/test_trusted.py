@@ -91,3 +91,13 @@ def test_the_noise_of_thousands_of_trusted_links_is_no_contradiction(seed):
     pairs = list_pairs(nx.grid_2d_graph(40, 40))
     rotations, _ = measure_links(pairs, 0, 2, seed, flat=True)
     assert tmesh.find_frames(pairs, rotations, trusted=[True] * len(pairs)).kept.all()
+
+
+def test_a_short_trusted_loop_that_absorbs_a_false_closure_is_not_backed():
+    pairs = np.array([*nx.path_graph(30).edges, (29, 0)])
+    outcomes = set()
+    for degrees in (30, 40, 60):
+        rotations, _ = measure_links(pairs, lies=np.repeat([0, degrees], [29, 1]), noise=0)
+        result = tmesh.find_frames(pairs, rotations, trusted=np.arange(30) < 29)
+        outcomes.add((bool(result.kept[-1]), result.backed))
+    assert outcomes == {(True, False), (False, True)}
