@@ -105,7 +105,7 @@ def _tell_states(answer: Answer, stages: Stages) -> Rows:
     yield "reports", f"{answer.fused.witnesses:,} signed, with {rotations}"
     source = "in random frames" if stages.triangles else "from the host's first guess"
     source = "in equal frames" if stages.levels else source
-    yield "qubits", f"{3 * len(stages.frames):,}, one ρ for each axis of each agent, {source}"
+    yield "qubits", f"{3 * len(stages.frames):,}, three ρ for each agent, {source}"
 
 
 def _tell_triangles(result: SectionResult, answer: Answer, stages: Stages) -> Rows:
