@@ -18,6 +18,7 @@ delete -port x:* w:*clk %d
 write_json top.json
 """
 
+#: The run measures the clock that a block reaches, so a slower one than 100 MHz is no error.
 _NEXTPNR = (
     "nextpnr-ecp5 --85k --speed 8 --freq 100 --timing-allow-fail --seed 1 "
     "--json top.json --report report.json --log top.tim"

@@ -191,16 +191,16 @@ def _race_solvers(mesh: WideMesh) -> Iterator[tuple[str, Row]]:
             return solve()
 
     tracemalloc.start()
-    found = solve()
+    swept = solve()
     _, peak = tracemalloc.get_traced_memory()
     tracemalloc.stop()
     calls: dict[str, Callable[[], object]] = {"T-MESH": solve}
-    scores = [_score_frames(mesh, found.frames, found.granted & found.backed)]
+    scores = [_score_frames(mesh, swept.frames, swept.granted & swept.backed)]
     if len(agents) <= SIZES[-1]:
         theia = plan_theia(index_links(mesh.pairs, mesh.rotations))
         calls |= {"T-MESH without sweeps": solve_without_sweeps, "Theia": theia.solve}
-        found = solve_without_sweeps()
-        scores.append(_score_frames(mesh, found.frames, found.granted & found.backed))
+        unswept = solve_without_sweeps()
+        scores.append(_score_frames(mesh, unswept.frames, unswept.granted & unswept.backed))
         known = theia.read(theia.solve())
         frames = Rotation.identity(len(agents))
         frames[list(known)] = Rotation.concatenate(list(known.values()))

@@ -2,6 +2,7 @@
 
 import contextlib
 import dataclasses
+from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
@@ -124,8 +125,6 @@ def find_frames(
     >>> np.degrees(found.frames.magnitude()).round().tolist()
     [0.0, 10.0, 30.0]
     """
-    from tmesh.core.devices import TensorCore, is_board, open_device
-
     tolerance = int.from_bytes(rays.encode_tolerance(rays.check_tolerance(tolerance_degrees)))
     ends, quaternions, weights = check_rows(pairs, rotations, weights)
     rows = Links.from_rotations(
@@ -136,15 +135,24 @@ def find_frames(
     trusted = check_trusted(trusted, len(rows)) & is_present
     if resilience is not None:
         resilience = checks.integer("resilience", resilience, 0)
+    with open_engine(device) as engine:
+        core = CountingCore(engine)
+        clusters, is_trusted = merge_rows(rows, weights, trusted, core)
+        solver = ComponentSolver(clusters, is_trusted, is_weighted, tolerance, resilience, core)
+        return _collect_results(rows, is_present, solver, solver.solve_mesh())
+
+
+@contextlib.contextmanager
+def open_engine(device: "TensorCore | str | None") -> Iterator["TensorCore"]:
+    """Yield a device that can find frames. An open one stays open, and None means ``model``."""
+    from tmesh.core.devices import TensorCore, is_board, open_device
+
     with contextlib.ExitStack() as stack:
         if not isinstance(device, TensorCore):
             name = "model" if device is None else device
             device = stack.enter_context(open_device(name, None if is_board(name) else ENGINE))
         check_device("frames", device)
-        core = CountingCore(device)
-        clusters, is_trusted = merge_rows(rows, weights, trusted, core)
-        solver = ComponentSolver(clusters, is_trusted, is_weighted, tolerance, resilience, core)
-        return _collect_results(rows, is_present, solver, solver.solve_mesh())
+        yield device
 
 
 def _collect_results(

@@ -100,6 +100,13 @@ def convert_tolerance(tolerance: int) -> float:
     return 4 * (1 - cosine * cosine)
 
 
+def average_rotations(rotations: FloatArray) -> tuple[FloatArray, float]:
+    """Return the mean (4,) of close `rotations` (4, k), and the greatest squared chord from it."""
+    signs = np.copysign(1, motions.overlap(rotations, rotations[:, 0]))
+    mean = np.array(motions.normalise(motions.sum_all(rotations * signs)))
+    return mean, float(motions.measure_chord(rotations, mean).max())
+
+
 def relate_frames(
     links: Links, kept: BoolArray, frames: FloatArray, origins: IntArray | slice = slice(1)
 ) -> FloatArray:

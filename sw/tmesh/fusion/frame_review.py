@@ -16,7 +16,7 @@ from tmesh.fusion.density.hypotheses.selection import HypothesisScore, Hypothesi
 from tmesh.fusion.density.refinement.multigrid import fit_weighted
 from tmesh.fusion.density.thresholds import MAX_HYPEREDGE
 from tmesh.fusion.density.weights import sum_weights
-from tmesh.fusion.frame_mesh import FrameMesh, RotationTable, build_mesh
+from tmesh.fusion.frame_mesh import FrameMesh, RotationTable, average_rotations, build_mesh
 from tmesh.fusion.frames import ENGINE
 from tmesh.fusion.kind import Link, Testimony
 from tmesh.fusion.kinds import KINDS, Evidence
@@ -162,5 +162,4 @@ def _measure_gap(frames: FloatArray, others: FloatArray) -> float:
     if not frames.size:
         return 0
     offsets = np.array(motions.multiply(frames, motions.invert(others)))
-    offsets *= np.copysign(1, motions.overlap(offsets, offsets[:, 0]))
-    return float(motions.measure_chord(offsets, motions.normalise(motions.sum_all(offsets))).max())
+    return average_rotations(offsets)[1]

@@ -13,7 +13,7 @@ import numpy as np
 
 from tmesh.core.numeric import FloatArray
 from tmesh.fusion import rays
-from tmesh.fusion.frame_mesh import Alignment, RotationTable, convert_tolerance
+from tmesh.fusion.frame_mesh import Alignment, RotationTable, average_rotations, convert_tolerance
 from tmesh.fusion.kind import Diagnostics, Testimony
 from tmesh.fusion.sheaf import motions
 
@@ -72,7 +72,7 @@ def _is_as_good(whole: Alignment, inner: Alignment, limit: float) -> bool:
     if whole.ambiguous or not whole.settled:
         return False
     offsets = _relate_rays([(whole.frames[agent], ray) for agent, ray in inner.frames.items()])
-    return _find_common(offsets, limit) is not None
+    return average_rotations(offsets)[1] <= limit
 
 
 def _place_outsiders(
@@ -86,8 +86,10 @@ def _place_outsiders(
             for author, links in testimony.readings.items()
             if outsider in links and author in frames
         ]
-        if pairs and (frame := _find_common(_relate_rays(pairs), limit)) is not None:
-            placed[outsider] = frame
+        if pairs:
+            mean, spread = average_rotations(_relate_rays(pairs))
+            if spread <= limit:
+                placed[outsider] = rays.quantise_vector(mean.tolist())
     return placed
 
 
@@ -95,12 +97,3 @@ def _relate_rays(pairs: list[tuple[rays.Ray, rays.Ray]]) -> FloatArray:
     """Return the rotation p⁻¹ q (4, k) for each pair (p, q)."""
     first, second = np.array(pairs, np.float64).transpose(1, 2, 0)
     return np.array(motions.normalise(motions.multiply(motions.invert(first), second)))
-
-
-def _find_common(rotations: FloatArray, limit: float) -> rays.Ray | None:
-    """Return the mean of `rotations` (4, k), if all lie within the squared chord `limit` of it."""
-    signs = np.copysign(1, motions.overlap(rotations, rotations[:, 0]))
-    mean = motions.normalise(motions.sum_all(rotations * signs))
-    if motions.measure_chord(rotations, mean).max() > limit:
-        return None
-    return rays.quantise_vector([*map(float, mean)])

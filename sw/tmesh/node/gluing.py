@@ -1,6 +1,5 @@
 """`tmesh.glue`: from the certificates of teams to frames for the whole swarm."""
 
-import contextlib
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 
@@ -9,9 +8,10 @@ from tmesh.consensus.genesis import Genesis
 from tmesh.consensus.teams.glued_frames import GluedFrames
 from tmesh.consensus.teams.gluing import AnyCertificate, RoundGluer
 from tmesh.core.config import core_config
-from tmesh.core.devices import TensorCore, is_board, open_device
-from tmesh.fusion import check_device, rays
+from tmesh.core.devices import TensorCore
+from tmesh.fusion import rays
 from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.frame_arrays import open_engine
 from tmesh.fusion.frames import ENGINE
 from tmesh.node.members import LARGEST, Swarm
 from tmesh.support import checks
@@ -71,14 +71,10 @@ def glue(
         number=None if number is None else checks.integer("number", number, 0),
     )
     checked = _check_certificates(certificates)
-    with contextlib.ExitStack() as stack:
-        if not isinstance(device, TensorCore):
-            name = "model" if device is None else device
-            device = stack.enter_context(open_device(name, None if is_board(name) else ENGINE))
-        check_device("frames", device)
-        if not can_glue(device):
+    with open_engine(device) as engine:
+        if not can_glue(engine):
             raise NotSupported("device: the gluing needs the bits of a tensor engine; use model")
-        return gluer.glue_certificates(checked, CountingCore(device))
+        return gluer.glue_certificates(checked, CountingCore(engine))
 
 
 def can_glue(device: TensorCore) -> bool:

@@ -91,14 +91,11 @@ def describe_cover(teams: Sequence[Team]) -> str:
 
 
 def list_weaknesses(mesh: "nx.Graph[int]", teams: Sequence[Team]) -> list[str]:
-    """Describe the thin overlaps, and the teams that one member's loss disconnects."""
+    """Describe the thin overlaps, and the connected teams that one member's loss disconnects."""
     notes = list(_describe_overlaps(teams))
     frayed = 0
     for team in teams:
         links = nx.Graph(mesh.subgraph(team.agents))
-        if not nx.is_connected(links):
-            notes.append(f"the links of {team.prefix} do not connect its members")
-            continue
         remaining = {
             agent: max(map(len, _list_components(links, set(team.agents) - {agent})))
             for agent in sorted(nx.articulation_points(links))
