@@ -66,14 +66,16 @@ def warn_of_renumbering(
 ) -> Certificate:
     """Add a warning if a value names agents by numbers that other robots now have.
 
-    `origin` is the genesis that first locked the value, if that is not the one that certified it.
+    `origin` is the genesis that first locked the value. Later members may have certified it.
     """
     if not (swarm.earlier and isinstance(certificate, ValueCertificate)):
         return certificate
     subject = _NUMBERED_KINDS.get(certificate.verdict.kind)
     if subject is None:
         return certificate
-    generation = swarm.find_generation(certificate) if origin is None else origin
+    generation = swarm.find_generation(certificate)  # costly, since it checks the signatures
+    if origin is not None:
+        generation = min(generation, origin)
     old, new = swarm.geneses[generation].keys, swarm.genesis.keys
     moved = ", ".join(str(n) for n in range(min(len(old), len(new))) if old[n] != new[n])
     warning = f"{subject} of earlier members; other robots now have the numbers {moved}"

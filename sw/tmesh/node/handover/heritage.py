@@ -181,15 +181,10 @@ class Heritage:
             self._origins[subject] = min(rank[0], self._origins.get(subject, rank[0]))
 
     def find_origin(self, certificate: Certificate) -> int | None:
-        """Return the genesis from whose lock the later signers of `certificate` took its value.
-
-        The result is None if they did not, or if this node never decided the slot.
-        """
+        """Return the first genesis that is known to have locked a certificate's value, if any."""
         if not isinstance(certificate, ValueCertificate):
             return None
-        origin = self._origins.get((certificate.slot, certificate.verdict.digest))
-        is_older = origin is not None and origin < self._swarm.find_generation(certificate)
-        return origin if is_older else None
+        return self._origins.get((certificate.slot, certificate.verdict.digest))
 
     def list_locks(self) -> list[Inherited]:
         """Return the locks from earlier geneses whose decisions have no certificate yet."""
