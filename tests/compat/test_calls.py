@@ -3,12 +3,14 @@
 import dataclasses
 import json
 import pickle
+import warnings
 from pathlib import Path
 
 import numpy as np
 import pytest
 from amaranth import Module, Signal, signed
 from amaranth.sim import Simulator
+from pydantic import BaseModel
 
 import tmesh
 from tmesh import finality
@@ -262,3 +264,27 @@ def test_old_functions_of_numbers_compute():
     simulator.add_testbench(read_results)
     simulator.run()
     assert seen == [10, -21, 7, 1, 1]
+
+
+def test_a_pickled_result_gets_todays_fields(result, surface):
+    old = object.__new__(Result)
+    for name in surface["names"]["tmesh:Result"].split():
+        vars(old)[name] = getattr(result, name)
+    vars(old).update(delays=result.depths, refused={"forged": 2})
+    with warnings.catch_warnings(action="error"):
+        loaded = pickle.loads(pickle.dumps(old))
+    values = loaded.to_dict()
+    assert (values["outcome"], values["faulty"], values["refused"]) == (0, 1, 2)
+
+
+def test_a_pickled_scenario_keeps_its_liars_and_its_channel(monkeypatch):
+    def make_old(model, **keys):
+        old = object.__new__(model)
+        BaseModel.__setstate__(old, {"__dict__": keys, "__pydantic_fields_set__": set(keys)})
+        return old
+
+    monkeypatch.setattr(Channel, "__abstractmethods__", frozenset())  # it was concrete then
+    old = make_old(Scenario, agents=8, faulty=2, channel=make_old(Channel, loss=0.25))
+    with warnings.catch_warnings(action="error"):
+        loaded = pickle.loads(pickle.dumps(old))
+    assert (loaded.agents, loaded.faulty, loaded.channel.loss) == (8, 2, 0.25)

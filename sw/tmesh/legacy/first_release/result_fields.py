@@ -29,16 +29,23 @@ def translate_fields(
     """Return today's positional and keyword arguments, and the old values that have no field."""
     if len(arguments) + len(fields) == len(_OLD_FIELDS):  # today's constructor needs more
         arguments, fields = (), dict(zip(_OLD_FIELDS, arguments, strict=False)) | fields
-    old = {name: fields.pop(name) for name in _OLD_FIELDS if name in fields.keys() & _GONE}
-    if old:
-        warn_deprecated(f"Result with `{next(iter(old))}`", "use the fields of today's Result")
-        fields |= {new: old.pop(name) for name, new in _RENAMED.items() if name in old}
-        if "states" in old:
-            fields["opinions"] = bloch(np.nan_to_num(old.pop("states")))[..., 2]
-        if isinstance(fields["refused"], dict):
-            fields["refused"] = sum(fields["refused"].values())
-        fields = _make_empty_fields(fields) | fields
-    return arguments, fields, old
+    for name in _OLD_FIELDS:
+        if name in fields and name in _GONE:
+            warn_deprecated(f"Result with `{name}`", "use the fields of today's Result")
+            return arguments, *upgrade_fields(fields)
+    return arguments, fields, {}
+
+
+def upgrade_fields(fields: dict[str, Any]) -> tuple[dict[str, Any], dict[str, Any]]:
+    """Return today's fields for the first release's, and the old values that have no field."""
+    old = {name: value for name, value in fields.items() if name in _GONE}
+    fields = {name: value for name, value in fields.items() if name not in _GONE}
+    fields |= {new: old.pop(name) for name, new in _RENAMED.items() if name in old}
+    if "states" in old:
+        fields["opinions"] = bloch(np.nan_to_num(old.pop("states")))[..., 2]
+    if isinstance(fields["refused"], dict):
+        fields["refused"] = sum(fields["refused"].values())
+    return _make_empty_fields(fields) | fields, old
 
 
 def _make_empty_fields(fields: dict[str, Any]) -> dict[str, Any]:

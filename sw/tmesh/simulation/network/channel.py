@@ -41,7 +41,8 @@ class Channel(ChannelModel):
     def __new__(cls, /, *arguments: Any, **fields: Any) -> Any:
         """Make a `GilbertElliott` for the deprecated call `Channel(...)`."""
         if cls is Channel:
-            warn_deprecated("Channel(...)", "use tmesh.simulation.network.GilbertElliott")
+            if arguments or fields:  # a pickle passes neither
+                warn_deprecated("Channel(...)", "use tmesh.simulation.network.GilbertElliott")
             return super().__new__(GilbertElliott)
         return super().__new__(cls)
 

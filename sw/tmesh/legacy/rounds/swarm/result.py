@@ -11,7 +11,7 @@ from tmesh.consensus.finality import Certificate
 from tmesh.consensus.genesis import Genesis
 from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray, IntArray
 from tmesh.core.numeric.states import density
-from tmesh.legacy.first_release.result_fields import translate_fields
+from tmesh.legacy.first_release.result_fields import translate_fields, upgrade_fields
 from tmesh.legacy.rounds.agent.proof import Proof
 from tmesh.legacy.rounds.agent.statement import Statement
 from tmesh.legacy.rounds.decision import Decision
@@ -129,6 +129,12 @@ class Result(_Fields):
             arguments, fields, extra = translate_fields(arguments, fields)
             super().__init__(*arguments, **fields)
             vars(self).update(extra)
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        vars(self).update(state)
+        if "byzantine" not in state:  # a pickle of the first release
+            fields, _ = upgrade_fields(state)
+            vars(self).update(fields)
 
     @property
     def states(self) -> ComplexArray:
