@@ -8,7 +8,7 @@ from scipy.spatial.transform import Rotation
 
 import tmesh
 from tmesh.cli import main
-from tmesh_lab.experiments import frame_peers, frame_tables, gossip_runs
+from tmesh_lab.experiments import frame_peers, frame_tables, gossip_runs, wide_tables
 from tmesh_lab.experiments.frame_cases import MeshTrial, ViewGraph, spoil_links
 from tmesh_lab.experiments.frame_rules import WIDE_RULES
 from tmesh_lab.experiments.frame_scores import FrameCount, mark_wrong
@@ -109,3 +109,16 @@ def test_a_turned_minority_is_wrong_and_one_stray_frame_turns_no_run():
     frames = truth * Rotation.from_euler("z", degrees, degrees=True) * Rotation.random(rng=1)
     assert mark_wrong(frames, truth, np.ones(200, bool)).tolist() == [False] * 111 + [True] * 89
     assert [FrameCount(200, 200, wrong).is_turned for wrong in (1, 89)] == [False, True]
+
+
+def test_the_table_scale_keeps_its_released_rows_and_keys(tmp_path):
+    for module in "pytheia", "pycolmap":
+        pytest.importorskip(module, reason="the extras vision and gtsam are in no lock")
+    rows = list(wide_tables.measure_scale(range(2), [(100, "10 % random")]))
+    solvers = {row["mesh and solver"].removeprefix("100, 10 % random, ") for row in rows}
+    assert solvers >= {"T-MESH", "Theia", "COLMAP"}
+    for row in rows:
+        assert row.keys() >= {"time, ms", "µs a link", "Theia = 1", "steps a link", "memory, MB"}
+        assert row.keys() >= {"error, least squares = 1", "off", "with a frame, %"}
+    wide_tables.draw_scale(rows, tmp_path / "scale.svg")
+    assert "tuned Theia" in (tmp_path / "scale.svg").read_text("utf-8")

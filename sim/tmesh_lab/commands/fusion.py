@@ -90,7 +90,9 @@ def fusion(
         raise InvalidInput(f"--picture draws the table scale or colluders, not {table}")
     check_outputs(json_path, picture)
     stop_interpreting()
-    write_json(json_path, rows := print_tables(measure_rows(range(seed, seed + runs))))
+    hidden = wide_tables.SCALE_DETAILS if table == "scale" else ()
+    rows = print_tables(measure_rows(range(seed, seed + runs)), hidden)
+    write_json(json_path, rows)
     if picture and table == "colluders":
         colluder_tables.draw_parts(seed, picture)
     elif picture:

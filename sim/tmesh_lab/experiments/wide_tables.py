@@ -6,7 +6,7 @@ import statistics
 import time
 import tracemalloc
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -19,7 +19,7 @@ from tmesh.fusion import FoundFrames, find_frames
 from tmesh.simulation.adversaries.false_links import LINK_LIES
 from tmesh_lab.experiments.colluders import COLLUSIONS
 from tmesh_lab.experiments.frame_cases import ViewGraph
-from tmesh_lab.experiments.frame_peers import index_links, plan_theia, time_in_turn
+from tmesh_lab.experiments.frame_peers import index_links, plan_colmap, plan_theia, time_in_turn
 from tmesh_lab.experiments.frame_rules import WIDE_RULES, skip_sweeps, switch_off
 from tmesh_lab.experiments.frame_scores import (
     FrameCount,
@@ -59,6 +59,9 @@ SCALES = (
 
 #: The table scale also has fewer seeds for its largest meshes.
 _MAX_SCALE_SEEDS = {60_000: 3, 1_000_000: 1}
+
+#: The columns of the table scale that only its JSON file has.
+SCALE_DETAILS = "µs a link", "error, least squares = 1", "off", "steps a link", "runs"
 
 _PLOTTED = "time, ms", "median error, least squares = 1", "wrong frames"
 
@@ -130,42 +133,37 @@ def measure_hyperedges(seeds: range, paths: Sequence[Path]) -> Iterator[Row]:
 
 
 def measure_scale(seeds: range, scales: Sequence[tuple[int, str]] = SCALES) -> Iterator[Row]:
-    """Yield each solver's time and errors in squares of growing size, and then each single run.
+    """Yield each solver's time and errors in squares of growing size.
 
-    The first table sums the wrong frames over the seeds, and has the medians of all else.
+    A row sums the wrong frames and the runs off over the seeds, and has the medians of all else.
+    Its entry `runs` lists each seed's own figures.
     """
-    singles: list[Row] = []
     for agents, lie in scales:
         runs = defaultdict(list)
         for seed in seeds[: _MAX_SCALE_SEEDS.get(agents)]:
             for solver, row in _race_solvers(draw_wide_mesh("square", agents, *LIES[lie], seed)):
-                label = f"{agents:,}, {lie}, {solver}"
-                runs[label].append(row)
-                singles.append({"run": f"{label}, seed {seed}", **{t: row[t] for t in _PLOTTED}})
+                runs[f"{agents:,}, {lie}, {solver}"].append(row)
         for label, rows in runs.items():
             columns: dict[str, Any] = {title: [row[title] for row in rows] for title in rows[0]}
-            medians = {title: statistics.median_high(cells) for title, cells in columns.items()}
-            yield {
-                "mesh and solver": label,
-                **medians,
-                "wrong frames": sum(columns["wrong frames"]),
-            }
-    yield from singles
+            summary = {title: statistics.median_high(cells) for title, cells in columns.items()}
+            summary |= {title: sum(columns[title]) for title in ("wrong frames", "off")}
+            summary["runs"] = rows
+            yield {"mesh and solver": label, **summary}
 
 
-def draw_scale(rows: Sequence[Row], path: Path) -> None:
+def draw_scale(rows: Sequence[dict[str, Any]], path: Path) -> None:
     """Plot the table scale for its meshes with random links: each run, and lines of medians."""
     from matplotlib.figure import Figure
 
     from tmesh.support.figures import write
 
     figure = Figure((9, 3), layout="constrained")
-    runs = [(str(row["run"]).split(", "), row) for row in rows if "run" in row]
+    runs = [(row["mesh and solver"].split(", "), run) for row in rows for run in row["runs"]]
     for axes, title in zip(figure.subplots(1, len(_PLOTTED)), _PLOTTED, strict=True):
         for solver, label, marker in ("T-MESH", "T-MESH", "o"), ("Theia", "tuned Theia", "x"):
             points = [
                 (int(agents.replace(",", "")), float(row[title]))
-                for (agents, lie, name, _), row in runs
+                for (agents, lie, name), row in runs
                 if (lie, name) == (SCALES[-1][1], solver)
             ]
             x, y = np.transpose(points)
@@ -183,7 +181,7 @@ def draw_scale(rows: Sequence[Row], path: Path) -> None:
 
 def _race_solvers(mesh: WideMesh) -> Iterator[tuple[str, Row]]:
     """Yield each solver's name, and its columns of the table scale."""
-    agents = range(len(mesh.truth))
+    agents = len(mesh.truth)
     solve = partial(find_frames, mesh.pairs, mesh.rotations)
 
     def solve_without_sweeps() -> FoundFrames:
@@ -194,23 +192,38 @@ def _race_solvers(mesh: WideMesh) -> Iterator[tuple[str, Row]]:
     swept = solve()
     _, peak = tracemalloc.get_traced_memory()
     tracemalloc.stop()
-    calls: dict[str, Callable[[], object]] = {"T-MESH": solve}
-    scores = [_score_frames(mesh, swept.frames, swept.granted & swept.backed)]
-    if len(agents) <= SIZES[-1]:
-        theia = plan_theia(index_links(mesh.pairs, mesh.rotations))
-        calls |= {"T-MESH without sweeps": solve_without_sweeps, "Theia": theia.solve}
+    turns = 5 if agents <= SIZES[-2] else 1
+    scores = {"T-MESH": _score_frames(mesh, swept.frames, swept.granted & swept.backed)}
+    if agents > SIZES[-1]:
+        times = time_in_turn([solve], turns)
+    else:
         unswept = solve_without_sweeps()
-        scores.append(_score_frames(mesh, unswept.frames, unswept.granted & unswept.backed))
-        known = theia.read(theia.solve())
-        frames = Rotation.identity(len(agents))
-        frames[list(known)] = Rotation.concatenate(list(known.values()))
-        scores.append(_score_frames(mesh, frames, np.isin(agents, list(known))))
-    times = time_in_turn(list(calls.values()), 5 if len(agents) <= SIZES[-2] else 1)
-    for name, seconds, score in zip(calls, times, scores, strict=True):
-        ratio = seconds / times[-1] if "Theia" in calls else "–"
-        memory = round(peak / 1e6) if name == "T-MESH" else "–"
-        row: Row = {"time, ms": round(1e3 * seconds), "Theia = 1": ratio}
-        yield name, row | score | {"memory, MB": memory}
+        granted = unswept.granted & unswept.backed
+        scores["T-MESH without sweeps"] = _score_frames(mesh, unswept.frames, granted)
+        links = index_links(mesh.pairs, mesh.rotations)
+        theia, colmap = plan_theia(links), plan_colmap(links)
+        scores["Theia"] = _score_peer(mesh, theia.read(theia.solve()))
+        times = time_in_turn([solve, solve_without_sweeps, theia.solve], turns)
+        start = time.process_time()
+        solution = colmap.solve()  # it can run only once
+        times.append(time.process_time() - start)
+        scores["COLMAP"] = _score_peer(mesh, colmap.read(solution))
+    seconds = dict(zip(scores, times, strict=True))
+    steps = round(swept.operations["kronecker"] / len(mesh.pairs))
+    own: Row = {"steps a link": steps, "memory, MB": round(peak / 1e6)}
+    for name, score in scores.items():
+        row: Row = {
+            "time, ms": round(1e3 * seconds[name]),
+            "µs a link": 1e6 * seconds[name] / len(mesh.pairs),
+            "Theia = 1": seconds[name] / seconds["Theia"] if "Theia" in seconds else "–",
+        }
+        yield name, row | score | (own if name == "T-MESH" else dict.fromkeys(own, "–"))
+
+
+def _score_peer(mesh: WideMesh, known: dict[int, Rotation]) -> Row:
+    frames = Rotation.identity(len(mesh.truth))
+    frames[list(known)] = Rotation.concatenate(list(known.values()))
+    return _score_frames(mesh, frames, np.isin(range(len(frames)), list(known)))
 
 
 def _score_frames(mesh: WideMesh, frames: Rotation, granted: BoolArray) -> Row:
@@ -223,10 +236,13 @@ def _score_frames(mesh: WideMesh, frames: Rotation, granted: BoolArray) -> Row:
             for each in (frames, mesh.least_squares)
         )
         ratio = float(own / least)
+    score = mesh.score_frames(frames, granted)
     return {
+        "error, least squares = 1": score.error / score.least_error if right.any() else math.inf,
+        "off": int(score.is_off),
         "median error, least squares = 1": ratio,
         "wrong frames": int(wrong.sum()),
-        "with a frame, %": 100 * float(granted[mesh.honest].mean()),
+        "with a frame, %": 100 * score.framed,
     }
 
 
