@@ -34,6 +34,8 @@ def test_the_record_has_all_blocks():
     assert len(BLOCKS) == 19
 
 
+# Each of these compiles a further simulator of an earlier design.
+@pytest.mark.long_cases(block=[text for _, text in BLOCKS if re.search("Board|cordics=0", text)])
 @pytest.mark.parametrize(
     "block",
     [pytest.param(block, id=Path(page).stem) for page, block in BLOCKS],

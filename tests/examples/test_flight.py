@@ -99,7 +99,7 @@ def test_real_nodes_hold_the_formation_despite_the_liar_and_the_kill(
     assert climbs.min() > -0.8, "its touchdown was hard"
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_the_maps_prune_only_links_of_the_liar(mission) -> None:
     misses = []
     for seed in 2, 3, 4:

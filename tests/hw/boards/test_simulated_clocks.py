@@ -73,7 +73,7 @@ def count_cycles(device: tmesh.Device) -> list[int]:
     return totals
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_stopping_the_clock_of_an_idle_relax_changes_no_bit_and_no_cycle() -> None:
     never_stopped = simulation_verilog(build_clocked_core(SMALL, build_digest(SMALL)), None)
     expected = count_cycles(VerilatorDevice(SMALL, verilog=never_stopped))

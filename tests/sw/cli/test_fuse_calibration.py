@@ -85,6 +85,7 @@ DRIVES = {
     "sparse odometry": Drive(hertz=0.3, speed=0.3, seconds=600),
     "many robots": Drive(robots=24, seconds=90, hertz=1),
 }
+QUICK = "precise and frequent", "biased radios", "common offset", "long odometry"
 SWAMPED = pytest.param(
     Drive(robots=6, outliers=0.2),
     marks=pytest.mark.xfail(
@@ -94,6 +95,7 @@ SWAMPED = pytest.param(
 
 
 @pytest.mark.slow
+@pytest.mark.long_cases(drive=[*(DRIVES[n] for n in DRIVES if n not in QUICK), *SWAMPED.values])
 @pytest.mark.parametrize("drive", [*DRIVES.values(), SWAMPED], ids=[*DRIVES, "many outliers"])
 def test_the_calibrated_noise_is_within_half_of_the_true_one(drive: Drive) -> None:
     document = fuse(drive.to_rows(), "--calibrate --flat --every 10")
@@ -165,7 +167,7 @@ def test_a_slow_pair_finds_the_scale_of_its_odometry(scale: float) -> None:
     assert drift["known_scale"] == pytest.approx(scale, abs=min(0.06, 3 * drift["scale"]))
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_a_slow_rover_among_anchors_keeps_all_its_ranges() -> None:
     drive = Drive(1, 500, hertz=1, speed=0.05, metres=0.1, drift=0.08, anchored=True)
     chosen, stated = (
@@ -192,7 +194,7 @@ def test_the_options_state_the_bias_whatever_its_default() -> None:
     assert f"bias_metres={tmesh.Sensor().bias_metres:g}" in options
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_outliers_cost_calibration_hardly_more_poses_than_the_true_noise() -> None:
     drive = DRIVES["outliers"]
     true = "--sensor metres=0.2,range_share=0,bias_metres=0.02 --drift metres=0.06,degrees=4"
@@ -302,6 +304,7 @@ def test_a_real_recording_needs_no_truth(name: str) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long_cases(name=set(UWB_NOISE) - {"brussels-1", "miluv-3"})
 @pytest.mark.parametrize("name", UWB_NOISE)
 def test_a_real_recording_needs_no_stated_noise(name: str) -> None:
     data = find_data(f"uwb-robots/{name}/truth.csv").parents[2]
@@ -340,7 +343,7 @@ def test_an_unasked_calibration_with_a_false_scale_keeps_the_poses_in_their_elli
     assert np.concatenate(inside).mean() > 0.95
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_the_advised_calibration_of_real_drones_without_heights_keeps_their_poses(capsys) -> None:
     folder, counts = find_data("uwb-robots/miluv-3/truth.csv").parent, []
     words = f"{folder}/odometry.csv {folder}/ranges.csv --anchors {folder}/anchors.csv --every 5"

@@ -57,6 +57,7 @@ SEEDS = [1000, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(10
 
 
 @pytest.mark.slow
+@pytest.mark.long_cases(seed=range(1004, 1016))
 @pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.parametrize("spoil", [permute_ids, swap_axes, change_unit])
 def test_a_spoilt_log_gives_right_poses_or_names_the_cause(spoil, seed: int, fuse) -> None:
@@ -76,6 +77,7 @@ def test_a_right_log_raises_no_doubt_and_loses_nothing(seed: int) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.long_cases(name=["labyrinth", "plaza-2"])
 @pytest.mark.parametrize("name", ["labyrinth", "miluv-1", "miluv-3", "plaza-2"])
 def test_a_real_recording_is_doubted_only_with_a_spoilt_survey(name: str) -> None:
     folder = find_data(f"uwb-robots/{name}")
