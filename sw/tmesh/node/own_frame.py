@@ -71,17 +71,22 @@ def warn_of_renumbering(
     if not (swarm.earlier and isinstance(certificate, ValueCertificate)):
         return certificate
     subject = _NUMBERED_KINDS.get(certificate.verdict.kind)
-    if subject is None:
+    if subject is None or not any(_list_moved(swarm, old) for old in range(swarm.generation)):
         return certificate
     generation = swarm.find_generation(certificate)  # costly, since it checks the signatures
     if origin is not None:
         generation = min(generation, origin)
-    old, new = swarm.geneses[generation].keys, swarm.genesis.keys
-    moved = ", ".join(str(n) for n in range(min(len(old), len(new))) if old[n] != new[n])
+    moved = ", ".join(map(str, _list_moved(swarm, generation)))
     warning = f"{subject} of earlier members; other robots now have the numbers {moved}"
     if not moved or warning in certificate.warnings:
         return certificate
     return dataclasses.replace(certificate, warnings=(*certificate.warnings, warning))
+
+
+def _list_moved(swarm: Swarm, generation: int) -> list[int]:
+    """List the numbers of an earlier genesis that now belong to other robots."""
+    old, new = swarm.geneses[generation].keys, swarm.genesis.keys
+    return [number for number in range(min(len(old), len(new))) if old[number] != new[number]]
 
 
 def find_mismatch(verdict: Value, evidence: Evidence | None) -> tuple[str, ...]:
