@@ -119,17 +119,17 @@ def _gossip_on_hyperedges(
         is_trusted = np.zeros(len(links), np.bool_)
         refine = partial(prune_wide_links, links, triangles, core)
 
-    report_stage("gluing", 0.2)
+    report_stage("gossip: gluing", 0.2)
     levels = glue_sections(links, weights.trust, core)
     frames = descend_levels(levels, core)
     if recorder:
         recorder.add_levels(levels, frames)
 
-    report_stage("local search", 0.4)
+    report_stage("gossip: local search", 0.4)
     search = LocalSearch(links, weights, triangles.noise, is_trusted, core)
     frames = search.move_outvoted(search.rejoin_blocks(frames))
 
-    report_stage("refinement", 0.6)
+    report_stage("gossip: refinement", 0.6)
     selection = ModelSelection(refine(frames), [], is_gossip=True)
     if recorder:
         recorder.add_refinement(frames, selection.winner)
@@ -138,7 +138,7 @@ def _gossip_on_hyperedges(
         selection = scorer.select_hypothesis(selection.winner, refine, core, weights.votes)
     hypotheses = [kept for kept in selection.hypotheses if kept[is_trusted].all()]
 
-    report_stage("review", 0.8)
+    report_stage("gossip: least blame", 0.8)
     review = BlameReview(links, weights.votes, is_trusted)
     winner, disputed, blamed = review.review_frames(selection.winner, weights, refine)
     if winner is selection.winner:
