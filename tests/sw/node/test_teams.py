@@ -164,7 +164,8 @@ async def test_bad_calls_are_refused_before_any_slot_opens(tmp_path):
         assert member.status()["open"] == []
 
 
-def test_the_commands_reach_a_node_through_its_socket(tmp_path, capsys):
+def test_the_commands_reach_a_node_through_its_socket(tmp_path, capsys, monkeypatch):
+    monkeypatch.setattr("os.fsync", lambda _: None)  # a busy disk would stall the nodes
     Air.links = None
     folders = make_teams(tmp_path, [range(2), range(1, 3)])
 

@@ -15,6 +15,7 @@ from tests.sw.fusion.builders import state_yaws, turn_about_z
 from tmesh.core.devices.model import GoldenDevice, ModelDevice
 from tmesh.fusion import encode_evidence, frames
 from tmesh.simulation.swarm.sensors import frame_errors
+from tmesh.support.compiled import stop_interpreting
 from tmesh_lab.experiments.frame_cases import MESHES, WIDE_MESHES, MeshTrial, spoil_links
 from tmesh_lab.experiments.frame_rules import switch_off
 from tmesh_lab.experiments.meshes import draw_mesh
@@ -200,7 +201,8 @@ def test_any_tolerance_serves_exact_links(tolerance):
 def test_over_a_million_triangles_take_little_memory_and_no_option():
     truth = Rotation.random(200, rng=0)
     evidence = state_complete(truth)
-    tmesh.fuse(state_complete(truth[:40]))  # compiles the kernels
+    stop_interpreting()
+    tmesh.fuse(evidence)  # compiles the kernels
     tracemalloc.start()
     fused = tmesh.fuse(evidence)
     _, peak = tracemalloc.get_traced_memory()
