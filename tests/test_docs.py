@@ -368,7 +368,7 @@ def test_a_table_is_stale_if_code_that_it_executed_has_changed(
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("page", "scenario"), [("README.md", "gossip"), ("docs/tutorial.md", "mission")]
+    ("page", "scenario"), [("docs/fusion.md", "gossip"), ("docs/tutorial.md", "mission")]
 )
 def test_pages_show_the_results_of_the_shipped_scenarios(page: str, scenario: str) -> None:
     """All devices give the same bits, and so the same result."""
