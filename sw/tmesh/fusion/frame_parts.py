@@ -7,10 +7,12 @@ import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.density.estimate import compute_cauchy_weights
 from tmesh.fusion.density.protocol import StageResults, run_protocol
 from tmesh.fusion.density.refinement.multigrid import fit_weighted
 from tmesh.fusion.density.refinement.trusted import TrustedLinks
 from tmesh.fusion.density.review.paths import label_solid_sets
+from tmesh.fusion.density.thresholds import MAX_HYPEREDGE
 from tmesh.fusion.frame_mesh import convert_tolerance, relate_frames
 from tmesh.fusion.repeats import RowClusters, orient_rows, sort_pairs
 from tmesh.fusion.sheaf import motions
@@ -91,11 +93,16 @@ class ComponentSolver(NamedTuple):
         authors = np.ones((2, len(links)), np.bool_)
         faults = (links.agents - 1) // 3
         stages = run_protocol(links, authors, faults, self.tolerance, self.core, trusted=trusted)
-        frames, _, kept, is_settled, _ = stages.selection.winner
+        frames, residuals, kept, is_settled, _ = stages.selection.winner
 
         labels = links.adjacency.span_forest(stages.doubts.undisputed).roots
-        if self.is_weighted:
-            inner = kept & ~links.mark_cut(labels)
+        inner = kept & ~links.mark_cut(labels)
+        # A small mesh has had only sweeps, which converge slowly across links without triangles.
+        is_swept = links.agents <= MAX_HYPEREDGE and not trusted
+        is_slow = is_swept and not stages.triangles.closed[inner].all()
+        if is_slow and not self.is_weighted:
+            weights = compute_cauchy_weights(links, residuals, kept)
+        if is_slow or self.is_weighted:
             frames, has_settled = fit_weighted(
                 links.select(inner), weights[inner], frames, self.core
             )

@@ -5,6 +5,10 @@ import pytest
 from scipy.spatial.transform import Rotation
 
 import tmesh
+from tests.compat.beside.meshes import draw_mesh
+from tmesh_lab.experiments.frame_peers import index_links
+from tmesh_lab.experiments.solvers import solve_least_squares
+from tmesh_lab.experiments.wide_meshes import measure_distances
 
 TRIANGLE, UNTURNED = [[0, 1], [1, 2], [0, 2]], Rotation.identity(3)
 
@@ -118,3 +122,14 @@ def test_bad_input_gets_one_line(change, message):
     with pytest.raises(tmesh.InvalidInput, match=message) as caught:
         tmesh.find_frames(**{"pairs": TRIANGLE, "rotations": UNTURNED} | change)
     assert "\n" not in str(caught.value)
+
+
+@pytest.mark.parametrize("seed", [52, 167])
+def test_weakly_joined_groups_of_a_small_mesh_reach_least_squares(seed):
+    """The sweeps alone leave these groups about a degree from there."""
+    mesh = draw_mesh(seed)
+    is_true = ~mesh.is_false
+    solution = solve_least_squares(index_links(mesh.pairs[is_true], mesh.rotations[is_true]))
+    expected = Rotation.concatenate([solution[agent] for agent in sorted(solution)])
+    found = tmesh.find_frames(mesh.pairs, mesh.rotations)
+    assert np.median(measure_distances(found.frames, expected)) < 0.4
