@@ -55,9 +55,9 @@ AXI ports.
 | {lut:,} | {ff:,} | {dsp} | {bram} | {mhz} |
 
 `tmesh measure area --routed` measures them on an ECP5 LFE5U-85F of speed grade 8, with Yosys \
-(`synth_ecp5 -nowidelut`) and one seed of nextpnr. The block is alone on the chip, without a \
-floorplan, and the paths to its ports are not timed. Set the period in the `.sdc` file to your own \
-clock's."""
+(`synth_ecp5 -nowidelut`) and one seed of nextpnr. The MAC and the step use `--placer static`. The \
+block is alone on the chip, without a floorplan, and the paths to its ports are not timed. Set the \
+period in the `.sdc` file to your own clock's."""
 
 
 def fill_sheet(component: Component, **values: object) -> str:

@@ -24,6 +24,9 @@ _NEXTPNR = (
     "--json top.json --report report.json --log top.tim"
 )
 
+#: These take most of the chip's multipliers. The default placer needs minutes for each iteration.
+_CROWDED = "tensor-mac", "tensor-step"
+
 
 def route_block(name: str) -> dict[str, Any]:
     """Route the default export of a tensor block as a user would, without macros or floorplan."""
@@ -33,7 +36,8 @@ def route_block(name: str) -> dict[str, Any]:
         (folder / "top.v").write_text(design.verilog, encoding="utf-8")
         (folder / "top.ys").write_text(_YOSYS, encoding="utf-8")
         run_tool(["yosys", "top.ys"], folder)
-        run_tool(_NEXTPNR.split(), folder)
+        placer = "static" if name in _CROWDED else "heap"
+        run_tool([*_NEXTPNR.split(), "--placer", placer], folder)
         routed = read_report(folder / "report.json", Ecp5())
     cells = {kind: routed.cells[kind] for kind in ("lut", "ff", "dsp", "bram")}
     return {"block": name, **cells, "mhz": int(routed.reached)}
