@@ -8,11 +8,10 @@ import numpy as np
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.density.estimate import compute_cauchy_weights
-from tmesh.fusion.density.protocol import StageResults, run_protocol
+from tmesh.fusion.density.protocol import StageResults, is_one_hyperedge, run_protocol
 from tmesh.fusion.density.refinement.multigrid import fit_weighted
 from tmesh.fusion.density.refinement.trusted import TrustedLinks
 from tmesh.fusion.density.review.paths import label_solid_sets
-from tmesh.fusion.density.thresholds import MAX_HYPEREDGE
 from tmesh.fusion.frame_mesh import convert_tolerance, relate_frames
 from tmesh.fusion.repeats import RowClusters, orient_rows, sort_pairs
 from tmesh.fusion.sheaf import motions
@@ -97,12 +96,11 @@ class ComponentSolver(NamedTuple):
 
         labels = links.adjacency.span_forest(stages.doubts.undisputed).roots
         inner = kept & ~links.mark_cut(labels)
-        # A small mesh has had only sweeps, which converge slowly across links without triangles.
-        is_swept = links.agents <= MAX_HYPEREDGE and not trusted
-        is_slow = is_swept and not stages.triangles.closed[inner].all()
-        if is_slow and not self.is_weighted:
+        # Sweeps converge slowly across links without triangles.
+        needs_fit = is_one_hyperedge(links, trusted) and not stages.triangles.closed[inner].all()
+        if needs_fit and not self.is_weighted:
             weights = compute_cauchy_weights(links, residuals, kept)
-        if is_slow or self.is_weighted:
+        if needs_fit or self.is_weighted:
             frames, has_settled = fit_weighted(
                 links.select(inner), weights[inner], frames, self.core
             )

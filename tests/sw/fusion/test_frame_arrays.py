@@ -131,5 +131,5 @@ def test_weakly_joined_groups_of_a_small_mesh_reach_least_squares(seed):
     is_true = ~mesh.is_false
     solution = solve_least_squares(index_links(mesh.pairs[is_true], mesh.rotations[is_true]))
     expected = Rotation.concatenate([solution[agent] for agent in sorted(solution)])
-    found = tmesh.find_frames(mesh.pairs, mesh.rotations)
-    assert np.median(measure_distances(found.frames, expected)) < 0.4
+    frames = tmesh.find_frames(mesh.pairs, mesh.rotations).frames
+    assert np.median(measure_distances(frames, expected)) < 0.4

@@ -64,7 +64,7 @@ def run_protocol(
     core.expect_mesh(links.agents)
     triangles = check_triangles(links, core)
     scorer = HypothesisScorer(links, authors, triangles.noise, faults)
-    if links.agents <= MAX_HYPEREDGE and not trusted:
+    if is_one_hyperedge(links, trusted):
         selection, doubts = _gossip_as_one(links, triangles, scorer, core, recorder)
     else:
         selection, doubts = _gossip_on_hyperedges(links, triangles, scorer, core, recorder, trusted)
@@ -72,6 +72,11 @@ def run_protocol(
     limit = states.compute_entropy_limit(tolerance, 4, core.f)
     collapse = collapse_mixtures(links, selection.winner, doubts.firm, limit, core)
     return StageResults(triangles, selection, collapse, doubts)
+
+
+def is_one_hyperedge(links: Links, trusted: TrustedLinks | None) -> bool:
+    """Tell whether a mesh gossips as a whole, by sweeps alone and without multigrid."""
+    return links.agents <= MAX_HYPEREDGE and not trusted
 
 
 def _gossip_as_one(
