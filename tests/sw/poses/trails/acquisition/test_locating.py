@@ -1,6 +1,7 @@
 """The collapse of trails, against the truth from which the measurements were made."""
 
 import dataclasses
+import functools
 import math
 
 import numpy as np
@@ -21,6 +22,7 @@ LANDMARKS = {"gate": np.array([9.0, -2, 1]), "pad": np.array([3.0, 9, 0])}
 UTM = np.array([500_000, 6_700_000, 30])
 
 
+@functools.cache
 def find_pose(robot, t):
     """Return the true pose of a drone that flies a tilted loop of its own."""
     phase = (0.3 + 0.05 * robot) * t + robot
@@ -28,6 +30,7 @@ def find_pose(robot, t):
     return RigidTransform.from_components(place, Rotation.from_euler("ZX", [phase, 0.2]))
 
 
+@functools.cache
 def find_odometry(robot, t):
     frame = RigidTransform.from_components(
         [40 * robot, -9, robot], Rotation.from_euler("z", 2.0 * robot)

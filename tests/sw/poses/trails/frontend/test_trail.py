@@ -1,6 +1,7 @@
 """The recorder reports the true motion and measurements, whatever their rate and order."""
 
 import dataclasses
+import functools
 import gc
 import math
 import sys
@@ -25,6 +26,7 @@ def find_place(t):
     return np.array([4 * math.sin(t / 4), 0.8 * t, 2 + math.cos(t / 3)])
 
 
+@functools.cache
 def find_pose(t):
     angles = [0.5 * t, 0.3 * math.sin(t), 0.2 * math.cos(t / 2)]
     return RigidTransform.from_components(find_place(t), Rotation.from_euler("ZYX", angles))
