@@ -24,7 +24,8 @@ from .swarms import EAST, WEST
 
 
 @pytest.fixture(
-    params=[SectionRules(window=0.3), SwarmRules(beat=0.05)], ids=["sections", "rounds"]
+    params=[SectionRules(window=0.3), pytest.param(SwarmRules(beat=0.05), marks=pytest.mark.slow)],
+    ids=["sections", "rounds"],
 )
 def swarm(request):
     """A function that makes the folders of a swarm, for each protocol in turn."""
