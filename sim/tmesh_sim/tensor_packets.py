@@ -11,9 +11,11 @@ from tmesh.core.devices.golden_engine import Words
 from tmesh.core.isa import packets
 from tmesh.core.isa.commands import TENSOR, Command
 from tmesh.core.isa.identity import PARTS
+from tmesh.core.isa.packets import AXES
 from tmesh.core.numeric import IntArray
 from tmesh.core.tensor import commands as tensor
 from tmesh.core.tensor.commands import FRACTION, MAX_RECORDS, WIDTH, Option
+from tmesh.core.tensor.golden import weigh
 from tmesh.core.tensor.golden.quads import encode_quads, pack_hermitian
 from tmesh_sim import operands
 from tmesh_sim.engine_packets import answer_packets, packet
@@ -60,6 +62,7 @@ def draw_sections(
         mixed += [packet(config, Command.RESET, 0)]
         groups = [*([words] for words in mixed), *_draw_sweeps(config, rng, count)]
         groups += [_draw_hazards(config, rng, section), _fill_queues(config, rng)]
+        groups += [_draw_purified(config, rng), _draw_weighed(config, rng)]
         flow += itertools.chain(*(groups[k] for k in rng.permutation(len(groups))))
         flow += [
             *_read_states(config, Command.GET_STATES, config.tensor_states),
@@ -127,6 +130,45 @@ def _draw_sweeps(config: CoreConfig, rng: np.random.Generator, count: int) -> It
         yield [*_store(config, Command.PUT_LINKS, links), sweep, *reads]
 
 
+def _draw_purified(config: CoreConfig, rng: np.random.Generator) -> list[Words]:
+    """Purify all agents, with vectors of any length. Then name the same agents again at once."""
+    agents = config.tensor_states // AXES
+    lengths = _ONE / 2 ** rng.uniform(2, 14, (agents, 1, 1))
+    z, re, im = np.rint(lengths * rng.uniform(-1, 1, (agents, AXES, AXES))).astype(np.int64).T
+    qubits = np.stack([_ONE // 2 + z, _ONE // 2 - z, re, im]).T
+    spans = (agents, 0), (1, agents - 1), (2, 0), (1, 1), (3, 2)
+    return [
+        *_store(config, Command.PUT_STATES, _mix(rng, qubits).reshape(-1, 4)),
+        *(packet(config, Command.PURIFY, tensor.build_argument(n, 0, at)) for n, at in spans),
+        *_read_states(config, Command.GET_STATES, config.tensor_states),
+    ]
+
+
+def _draw_weighed(config: CoreConfig, rng: np.random.Generator) -> list[Words]:
+    """Weigh all links, and some again without their base. Then sweep with and without levels."""
+    states, count = config.tensor_states, config.tensor_links
+    half = config.tensor_operators * tensor.OPERATOR_QUADS // 2
+    links = rng.integers([0, 0, half, 0], [states, states, 2 * half, tensor.WEIGHTS], (count, 4))
+    links[: count // 4, :2] %= 4  # these steps share their states
+    thresholds = weigh.split_residuals(np.rint(2 ** rng.uniform(30, 34, tensor.WEIGHTS)))
+    records = np.column_stack([thresholds, operands.integers(rng, (tensor.WEIGHTS, 2), WIDTH)])
+    angles = rng.uniform(0, np.pi / 2, tensor.WEIGHTS)
+    couplings = np.rint(np.stack([np.cos(angles), np.sin(angles)], -1) * _ONE).reshape(1, -1)
+    spans = (count, Option.BASE, 0), (count // 2, 0, count // 4), (1, 0, 1), (1, Option.BASE, 1)
+    sweeps = (Option.WEIGHED, count - 1), (Option.WEIGHED, 0), (0, 3)
+    return [
+        *_store(config, Command.PUT_STATES, _draw_states(rng, states)),
+        *_store(config, Command.PUT_LINKS, links),
+        *_store(config, Command.PUT_THRESHOLDS, records.astype(np.int64)),
+        *(packet(config, Command.WEIGH, tensor.build_argument(*span)) for span in spans),
+        *(
+            build_packet(config, Command.SWEEP_ROTATIONS, couplings.astype(np.int64), *sweep)
+            for sweep in sweeps
+        ),
+        *_read_states(config, Command.GET_STATES, states),
+    ]
+
+
 def _draw_hazards(config: CoreConfig, rng: np.random.Generator, section: int) -> list[Words]:
     """Sweep twice over d separate links, so that steps meet d apart; for a quarter of all d."""
     pairs = rng.permutation(config.tensor_states).reshape(-1, 2)[: config.tensor_links]
@@ -184,7 +226,7 @@ def _draw_streamed(config: CoreConfig, rng: np.random.Generator, count: int) -> 
         for command in (Command.CONJUGATE, Command.PARTIAL_TRACE):
             yield build_packet(config, command, draw_matrices(4), options, address)
     yield build_packet(config, Command.KRON, operands.integers(rng, (count, 8), WIDTH))
-    for options in range(0, 1 << len(Option), Option.SMALL):
+    for options in range(0, 2 * Option.VECTORS, Option.SMALL):
         yield build_packet(config, Command.SOLVE, draw_matrices(4 >> (options >> 1 & 1)), options)
     orders = np.array([*itertools.permutations(rng.integers(_ONE, size=4))])
     yield build_packet(config, Command.SOLVE, np.pad(orders, [(0, 0), (0, 12)]), Option.VALUES)
@@ -204,7 +246,7 @@ def _draw_refused(config: CoreConfig, rng: np.random.Generator) -> Iterator[Word
         yield whole[:-1] if spec.operands else build_packet(config, command, records, 0x80)
         options, last = spec.options & Option.EACH, capacities[spec.memory]
         yield build_packet(config, command, records, options, last - (spec.advances | options))
-        yield build_packet(config, command, records, int(rng.choice([0x10, 0x80])))
+        yield build_packet(config, command, records, int(rng.choice([0x40, 0x80])))
     for place, limit in enumerate(tensor.list_link_limits(config)):
         links = np.zeros((3, 4), dtype=np.int64)
         links[rng.integers(3), place] = limit << rng.integers(WIDTH + 1 - limit.bit_length())

@@ -24,8 +24,8 @@ def list_85f_strips() -> list[Strip]:
         row 34  multipliers   Y, both rows    |   swap    |    Y, both rows
         row 46  RAMs          Ethernet          operators             links
         row 58  multipliers   T, lower row    | normalise |    T, lower row
-        row 70  RAMs          the eigensolver's four lanes, side by side
-        row 82  RAMs
+        row 70  RAMs          eigensolver     |  purify   | eigensolver, levels
+        row 82  RAMs          the eigensolver's four lanes, side by side
     """
     strips = []
     for lane in range(8):
@@ -45,11 +45,14 @@ def list_85f_strips() -> list[Strip]:
         Strip(r"\.swap\.", 34, 58, 63),
         Strip(r"\.normalise\.", 58, 53, 58),
         Strip(r"\.spectra\.", 58, 69, 70),
+        Strip(r"\.accumulator\.", 58, 63, 63),
+        Strip(r"\.purifier\.", 70, 62, 71),
         Strip(r"\.states\.", 22, 19, 98),
         Strip(r"\.operators\.", 46, 22, 93),
+        Strip(r"\.links\.levels\.", 70, 116, 120),
         Strip(r"\.links\..*column0", 22, 102, 120),
         Strip(r"\.links\.", 46, 96, 120),
-        Strip(r"\.sequencer\.", 70, 58, 64),
+        Strip(r"\.sequencer\.", 70, 53, 60),
         # The rest has the slow clock, and takes the sites that are left.
         Strip(r"\.inward\.", 34, 4, 18, weight=0.01),
         Strip("", 70, 4, 64, weight=0.01),
@@ -62,14 +65,15 @@ def list_25f_strips() -> list[Strip]:
     A step runs from left to right along the top, and the eigensolver lies below its end::
 
         row 13  multipliers   swap | Kronecker |     T     |   Y   | normalise, entropy
-        row 25  RAMs          operators        | states |
+        row 25  RAMs          operators        | states |                 purify
         row 37  RAMs          packets          | links | microcode | eigensolver
     """
     return [
         Strip(r"\.swap\.", 13, 4, 9),
         Strip(r"\.kronecker\.", 13, 13, 18),
         Strip(r"\.mac\.", 13, 22, 60),
-        Strip(r"\.(normalise|spectra)\.", 13, 61, 65),
+        Strip(r"\.(normalise|spectra|accumulator)\.", 13, 61, 65),
+        Strip(r"\.purifier\.", 25, 55, 66),
         Strip(r"\.operators\.", 25, 4, 19),
         Strip(r"\.states\.", 25, 22, 39),
         Strip(r"\.links\.", 37, 22, 28),

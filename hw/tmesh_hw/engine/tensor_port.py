@@ -26,6 +26,9 @@ from tmesh_hw.vendor import vendor_of
 #: The most quads of a packet's body, and of its results.
 _MAX_QUADS, _MAX_RESULTS = 4 * MAX_RECORDS, 9 * MAX_RECORDS
 
+#: The options, from the lowest on, that bear on the size or the address of a record.
+_SIZING_OPTIONS = Option.VECTORS.bit_length()
+
 #: A packet's announcement: its command, one-hot, and the fields of its argument.
 _HEADER = struct(kind=len(TENSOR), **tensor.ARGUMENT)
 
@@ -206,10 +209,10 @@ class TensorPort(wiring.Component):
 def _look_up(m: Module, header: Any, rule: Callable[[QuadSpec, int], int]) -> Signal:
     """Return a register with the `rule`'s number for the command and the options of `header`."""
     specs = [command.spec.quads for command in TENSOR if command.spec.quads]
-    options = range(1 << len(Option))
+    options = range(1 << _SIZING_OPTIONS)
     tables = [Array(C(int(rule(spec, n & spec.options)), 4) for n in options) for spec in specs]
     number = Signal(4, reset_less=True)
-    chosen = (table[header.options[: len(Option)]] for table in tables)
+    chosen = (table[header.options[:_SIZING_OPTIONS]] for table in tables)
     m.d.sync += number.eq(onehot_mux(header.kind, chosen))
     return number
 

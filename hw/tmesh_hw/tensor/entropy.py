@@ -35,6 +35,10 @@ _TERM = 18
 class SpectrumWriter(wiring.Component):
     """Rounds the numbers of `TensorJacobi` into quads, and adds the notes with their entropy.
 
+    Parameters
+    ----------
+    spares_multiplier: whether the smaller of its two products is built of LUTs.
+
     Members
     -------
     values: whether to send the quad of the eigenvalues
@@ -57,7 +61,8 @@ class SpectrumWriter(wiring.Component):
 
     latency = _TERM + 1
 
-    def __init__(self) -> None:
+    def __init__(self, *, spares_multiplier: bool = False) -> None:
+        self._spares_multiplier = spares_multiplier
         super().__init__({"values": In(1), "i": In(pulses(SOLVED)), "o": Out(pulses(QUAD))})
 
     def elaborate(self, platform: Any) -> Module:
@@ -69,7 +74,7 @@ class SpectrumWriter(wiring.Component):
         )
         term, number, is_value = Signal(SUM_FRACTION + 2), Signal(NUMBER), Signal()
         outputs = [
-            (term, _compute_term(flow, flow.register(unrounded))),
+            (term, _compute_term(flow, flow.register(unrounded), self._spares_multiplier)),
             (number, rounded),
             (solved.place, place),
             (is_value, flow.stage(lambda place: place < 4, place)),
@@ -98,7 +103,7 @@ class SpectrumWriter(wiring.Component):
         return m
 
 
-def _compute_term(flow: Dataflow, value: Tap) -> Tap:
+def _compute_term(flow: Dataflow, value: Tap, spares_multiplier: bool) -> Tap:
     """Return −λ ln λ for the eigenvalue λ = `value`, as `entropy.terms` does."""
     fraction = FORMAT.fraction
 
@@ -111,7 +116,11 @@ def _compute_term(flow: Dataflow, value: Tap) -> Tap:
     mantissa = shift_by(flow, cut(value, fraction, fraction), shift, fraction, left=True)
     segment = cut(mantissa, fraction, SEGMENT_BITS)
     start, rise = (_look_up(flow, table, segment) for table in entropy.logarithms())
-    above = flow.multiply(rise, cut(mantissa, fraction - SEGMENT_BITS, PLACE_BITS))
+    place = cut(mantissa, fraction - SEGMENT_BITS, PLACE_BITS)
+    if spares_multiplier:
+        above = flow.multiply_in_luts(flow.wire(lambda x: Cat(x, 0).as_signed(), rise), place)
+    else:
+        above = flow.multiply(rise, place)
     base = flow.stage(operator.sub, _look_up(flow, entropy.doublings(FRACTION), shift), start)
     log = flow.stage(lambda base, above: base - above[PLACE_BITS:], base, above)
     factor = flow.wire(lambda x: Cat(x, C(1, 1)), cut(mantissa, fraction, MANTISSA))

@@ -8,6 +8,7 @@ from amaranth.lib.memory import Memory
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.tensor.commands import OPERATOR_QUADS, WEIGHTS, WIDTH
+from tmesh.core.tensor.golden.weigh import FULL_SWAP
 from tmesh_hw.blocks.wide_memory import WideMemory
 from tmesh_hw.layouts import pulses, struct
 from tmesh_hw.numbers import onehot_mux
@@ -39,6 +40,7 @@ class OperatorMemory(wiring.Component):
     write: pulses of ``{quad, address}``
     couplings: pulses of quads. Each four in turn hold the couplings of all weights.
     rotates: whether the steps name rotations. It must not change while any is in flight.
+    swaps: those steps are full swaps, whatever the couplings are. It must not change either.
     i: pulses of `fetch_layout`
     u: the rows for `TensorMac.u`, from `latency` cycles after `i` on
     """
@@ -55,6 +57,7 @@ class OperatorMemory(wiring.Component):
                 "write": In(pulses(struct(quad=QUAD, address=range(self._quads)))),
                 "couplings": In(pulses(QUAD)),
                 "rotates": In(1),
+                "swaps": In(1),
                 "i": In(pulses(fetch_layout(operators))),
                 "u": Out(data.ArrayLayout(ROW, self._rows)),
             }
@@ -124,6 +127,8 @@ class OperatorMemory(wiring.Component):
             Cat(link.cosine, link.sine).eq(read.data.word_select(fetch.weight[0], 2 * WIDTH)),
             swap.i.valid.eq(times[_FETCHED] & fetch.builds),
         ]
+        with m.If(self.swaps):
+            m.d.sync += [link.cosine.eq(FULL_SWAP[0]), link.sine.eq(FULL_SWAP[1])]
         m.d.comb += [write.data.eq(quad), read.addr.eq(fetch.weight[1:]), swap.i.payload.eq(link)]
 
         u, rows = swap.o.payload.u, Signal.like(self.u, reset_less=True)

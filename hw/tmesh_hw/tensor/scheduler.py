@@ -44,6 +44,8 @@ class StepScheduler(wiring.Component):
     room: the queue is less than half full
     o: pulses of the launched steps
     finished: a pulse for each step whose results can be read from the next cycle on
+    discards: no step writes its results, so none needs to wait. It must not change while any step
+       is unfinished.
     """
 
     def __init__(
@@ -51,7 +53,13 @@ class StepScheduler(wiring.Component):
     ) -> None:
         self._interval, self.window, self._depth = interval, window, depth
         super().__init__(
-            {"i": In(pulses(layout)), "room": Out(1), "o": Out(pulses(layout)), "finished": In(1)}
+            {
+                "i": In(pulses(layout)),
+                "room": Out(1),
+                "o": Out(pulses(layout)),
+                "finished": In(1),
+                "discards": In(1),
+            }
         )
 
     def elaborate(self, platform: Any) -> Module:
@@ -95,6 +103,8 @@ class StepScheduler(wiring.Component):
             for bit, earlier in zip(shares[start:], history[start : start + _GROUP], strict=False):
                 equal = add_delays(m, Cat(probe == state for state in earlier), 1, reset_less=True)
                 m.d.sync += bit.eq(equal[-1].any() | (bit & is_second))
+        with m.If(self.discards):
+            m.d.sync += shares.eq(0)
         return shares
 
 

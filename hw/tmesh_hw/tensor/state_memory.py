@@ -32,7 +32,8 @@ class StateMemory(wiring.Component):
     results: pulses of the two new states of each step, in order
     finished: a pulse for each step whose results can be read from the next cycle on
     write: pulses of ``{state, address}``
-    read: pulses of an address. o: pulses of the state there.
+    read, fetch: two ports for pulses of an address. o: pulses of the state there.
+    discards: the results are not written. It must not change while any step is unfinished.
     """
 
     latency = 1 + WideMemory.latency + 1
@@ -48,7 +49,9 @@ class StateMemory(wiring.Component):
                 "finished": Out(1),
                 "write": In(pulses(struct(state=shape, address=address))),
                 "read": In(pulses(address)),
+                "fetch": In(pulses(address)),
                 "o": Out(pulses(shape)),
+                "discards": In(1),
             }
         )
 
@@ -62,15 +65,17 @@ class StateMemory(wiring.Component):
     def _read_states(self, m: Module, memory: WideMemory) -> None:
         first, second = self.steps.payload
         stepping = delay_pulse(m, self.steps.valid, self.latency)
-        sources = first, add_delays(m, second, 1, reset_less=True)[-1], self.read.payload
-        address = onehot_mux(Cat(stepping[:2], self.read.valid), sources)
+        second = add_delays(m, second, 1, reset_less=True)[-1]
+        reads = Cat(self.read.valid, self.fetch.valid)
+        sources = first, second, self.read.payload, self.fetch.payload
+        address = onehot_mux(Cat(stepping[:2], reads), sources)
         earlier = add_delays(m, memory.value, 1, reset_less=True)[-1]
         m.d.comb += [
             memory.address.eq(add_delays(m, address, 1, reset_less=True)[-1]),
             self.operands.payload.eq(Cat(earlier, memory.value)),
             self.operands.valid.eq(stepping[-1]),
             self.o.payload.eq(earlier),
-            self.o.valid.eq(delay_pulse(m, self.read.valid, self.latency)[-1]),
+            self.o.valid.eq(delay_pulse(m, reads.any(), self.latency)[-1]),
         ]
 
     def _write_states(self, m: Module, memory: WideMemory) -> None:
@@ -88,7 +93,8 @@ class StateMemory(wiring.Component):
         from_host = add_delays(m, self.write.payload, 1, reset_less=True)[-1]
         sources = [Cat(addresses[1 + k][k], states[1 + k][k]) for k in (0, 1)]
         sources.append(Cat(from_host.address, from_host.state))
-        turns = [copy_bit(m, turn) for turn in (returns[0], returns[1], self.write.valid)]
+        stores = [returns[k] & ~self.discards for k in (0, 1)]
+        turns = [copy_bit(m, turn) for turn in (*stores, self.write.valid)]
         write = Signal.like(memory.write, reset_less=True)
         m.d.sync += write.eq(Cat(onehot_mux(turns, sources), Cat(turns).any()))
         m.d.comb += memory.write.eq(write)

@@ -2,16 +2,18 @@
 
 from typing import Any
 
-from amaranth import Module, Signal
+from amaranth import Module, Mux, Signal, Value
 from amaranth.lib import wiring
 from amaranth.lib.wiring import In, Out
 
 from tmesh.core.config import CoreConfig
 from tmesh.core.tensor.commands import WEIGHTS, Notes
+from tmesh_hw.blocks import Queue
 from tmesh_hw.layouts import pulses, struct
 from tmesh_hw.numbers.pipeline import add_delays
 from tmesh_hw.tensor.formats import QUAD, STEPPED, step_layout
-from tmesh_hw.tensor.link_reader import LinkReader
+from tmesh_hw.tensor.level_memory import LEVEL
+from tmesh_hw.tensor.link_reader import MODE, LinkReader
 from tmesh_hw.tensor.scheduler import StepScheduler
 
 
@@ -19,7 +21,8 @@ class Sweeper(wiring.Component):
     """Executes the records of SWEEP_OPERATORS and SWEEP_ROTATIONS, and counts their flags.
 
     A record's sweeps follow each other without a pause. The next record waits until all their steps
-    have finished.
+    have finished. For WEIGH, it launches the three steps of each ordered link, and stores the level
+    that comes back.
 
     Parameters
     ----------
@@ -28,11 +31,14 @@ class Sweeper(wiring.Component):
     Members
     -------
     write: pulses of ``{quad, address}``, which store a link
-    rotates: the command is SWEEP_ROTATIONS
+    mode: see `tmesh_hw.tensor.link_reader.MODE`
     i: pulses of ``{quad, address}``: a quad of a record, and the last link; only while `idle`
     steps: pulses of the launched steps
     results: pulses of their results. finished: see `StepScheduler`.
     o: pulses of each record's notes
+    weigh: pulses of a link to weigh; up to three may follow the fall of `accepts`
+    room: the queue of results can take the residuals of further links
+    added: pulses of the level that each of them adds. has_weighed: all have their levels.
     """
 
     def __init__(self, *, config: CoreConfig, window: int) -> None:
@@ -42,13 +48,18 @@ class Sweeper(wiring.Component):
         super().__init__(
             {
                 "write": In(addressed),
-                "rotates": In(1),
+                "mode": In(MODE),
                 "i": In(addressed),
                 "idle": Out(1, init=1),
                 "steps": Out(pulses(self._layout)),
                 "results": In(pulses(STEPPED)),
                 "finished": In(1),
                 "o": Out(pulses(QUAD)),
+                "weigh": In(pulses(range(config.tensor_links))),
+                "accepts": Out(1),
+                "room": In(1),
+                "added": In(pulses(LEVEL)),
+                "has_weighed": Out(1, init=1),
             }
         )
 
@@ -60,6 +71,10 @@ class Sweeper(wiring.Component):
         wiring.connect(m, wiring.flipped(self.write), links.write)
         wiring.connect(m, links.o, scheduler.i)
         wiring.connect(m, scheduler.o, wiring.flipped(self.steps))
+        wiring.connect(m, wiring.flipped(self.added), links.added)
+        mode = links.mode
+        m.d.sync += [mode.eq(self.mode), scheduler.discards.eq(self.mode.weighs)]
+        weighed, weighs = self._queue_links(m, links)
         finished = add_delays(m, self.finished, 1)[-1]
         m.d.comb += [links.room.eq(scheduler.room), scheduler.finished.eq(finished)]
 
@@ -68,15 +83,14 @@ class Sweeper(wiring.Component):
             Signal(range(WEIGHTS // 2)),
             Signal.like(links.start.payload, reset_less=True),
         )
-        starts = self.i.valid & (~self.rotates | quads.all())
+        starts = self.i.valid & (~mode.rotates | quads.all())
         m.d.sync += [
-            quads.eq(quads + (self.i.valid & self.rotates)),
-            start.last_link.eq(self.i.payload.address),
+            quads.eq(quads + (self.i.valid & mode.rotates)),
+            start.last_link.eq(Mux(mode.weighs, weighed, self.i.payload.address)),
             start.last_sweep.eq(
-                self.i.payload.quad[0] & ~self.rotates.replicate(len(start.last_sweep))
+                self.i.payload.quad[0] & ~mode.rotates.replicate(len(start.last_sweep))
             ),
-            links.start.valid.eq(starts),
-            links.rotates.eq(self.rotates),
+            links.start.valid.eq(starts | weighs),
         ]
         m.d.comb += links.start.payload.eq(start)
 
@@ -90,6 +104,23 @@ class Sweeper(wiring.Component):
             m.d.sync += self.idle.eq(~starts)
         self._count_flags(m, links.start.valid)
         return m
+
+    def _queue_links(self, m: Module, links: LinkReader) -> tuple[Value, Value]:
+        """Queue the orders of WEIGH. Return the next link, and a bit that starts it."""
+        m.submodules.orders = orders = Queue(self.weigh.payload.shape(), depth=8, in_luts=True)
+        order = add_delays(m, self.weigh.payload, 1, reset_less=True)[-1]
+        starts = orders.o.valid & links.may_weigh & self.room & ~links.start.valid
+        is_busy = orders.i.valid | orders.o.valid | links.start.valid | links.running
+        m.d.comb += [
+            orders.i.payload.eq(order),
+            orders.o.ready.eq(links.start.valid & orders.o.valid),
+        ]
+        m.d.sync += [
+            orders.i.valid.eq(self.weigh.valid),
+            self.accepts.eq(orders.level < 2),
+            self.has_weighed.eq(~is_busy & links.has_weighed),
+        ]
+        return orders.o.payload, starts
 
     def _count_flags(self, m: Module, clears: Signal) -> None:
         """Count, in the notes, the steps that saturate and those that vanish."""

@@ -11,6 +11,7 @@ from tmesh.core.isa.commands import TENSOR
 from tmesh_hw.blocks import Queue
 from tmesh_hw.numbers import onehot_mux
 from tmesh_hw.numbers.pipeline import add_delays, delay_pulse
+from tmesh_hw.tensor.accumulator import Accumulator
 from tmesh_hw.tensor.dispatcher import Dispatcher
 from tmesh_hw.tensor.entropy import SpectrumWriter
 from tmesh_hw.tensor.formats import ORDER, QUAD
@@ -20,10 +21,12 @@ from tmesh_hw.tensor.mac import TensorMac
 from tmesh_hw.tensor.normalise import TensorNormalise
 from tmesh_hw.tensor.operator_memory import OperatorMemory
 from tmesh_hw.tensor.partial_trace import TensorPartialTrace
+from tmesh_hw.tensor.purifier import Purifier
 from tmesh_hw.tensor.state_memory import StateMemory
 from tmesh_hw.tensor.streamer import STREAMED, Streamer
 from tmesh_hw.tensor.sweeper import Sweeper
 from tmesh_hw.tensor.timetable import copy_bit, switch
+from tmesh_hw.tensor.weigher import Weigher
 from tmesh_hw.vendor import vendor_of
 
 #: New work starts while fewer quads of results wait. The rest of their queue is for the work in
@@ -46,6 +49,12 @@ class TensorUnit(wiring.Component):
 
         packet or StateMemory ─ Jacobi ─ SpectrumWriter
 
+    Two operations close the loop of a gossip, so that its states never leave the chip. They share
+    one `Accumulator`::
+
+        StateMemory ─ Purifier ─ StateMemory
+        a step at full swap ─ Weigher ─ the Sweeper's levels
+
     The `Streamer` puts a packet's operands into the same pipeline, and taps it behind any block.
     `tmesh.core.tensor.golden.unit` defines the bits.
 
@@ -64,10 +73,14 @@ class TensorUnit(wiring.Component):
         orders, room = parts.dispatcher, Signal()
         is_solving = copy_bit(m, _any_of(orders.command, "SOLVE"))
         vendor = vendor_of(platform)
+        gates = {
+            **dict.fromkeys(("jacobi", "spectra"), is_solving),
+            **dict.fromkeys(("kronecker", "mac", "normalise"), ~is_solving),
+            "purifier": copy_bit(m, orders.command.PURIFY),
+            "weigher": copy_bit(m, _any_of(orders.command, "WEIGH", "PUT_THRESHOLDS")),
+        }
         for name, part in vars(parts).items():
-            solves = part in (parts.jacobi, parts.spectra)
-            if solves or part in (parts.kronecker, parts.mac, parts.normalise):
-                awake = is_solving if solves else ~is_solving
+            if (awake := gates.get(name)) is not None:
                 part = vendor.gate_clock(m, name, vendor.gate_in_simulation(part, awake), awake)
             m.submodules[name] = part
         wiring.connect(m, wiring.flipped(self.i), orders.i)
@@ -75,6 +88,7 @@ class TensorUnit(wiring.Component):
         m.d.sync += room.eq(parts.results.level < _WAITING_RESULTS)
         _connect_orders(m, parts, room)
         _connect_step(m, parts)
+        _connect_loop(m, parts, room)
         _connect_solver(m, parts, room)
         _connect_results(m, parts)
         return m
@@ -91,7 +105,7 @@ class _Parts:
         self.partial_trace = TensorPartialTrace()
         self.normalise = TensorNormalise(interval=interval)
         self.jacobi = TensorJacobi(lanes=config.cordics)
-        self.spectra = SpectrumWriter()
+        self.spectra = SpectrumWriter(spares_multiplier=interval == 16)  # a 25F has only 28
         self.operators = OperatorMemory(operators=operators, interval=interval)
         # U takes longer to reach the MAC than the states do, so it sets the time.
         lead = OperatorMemory.latency - self.mac.rows_lag
@@ -100,6 +114,9 @@ class _Parts:
         self.sweeper = Sweeper(config=config, window=window)
         in_flight = 1 << (window + 3).bit_length()
         self.states = StateMemory(shape=QUAD, depth=config.tensor_states, in_flight=in_flight)
+        self.purifier = Purifier(states=config.tensor_states)
+        self.weigher = Weigher(in_flight=min(in_flight, 32))
+        self.accumulator = Accumulator()
         self.streamer = Streamer(operators=operators, lead=1 + lead)
         self.results = Queue(QUAD, depth=_RESULTS, in_luts=True)
 
@@ -114,7 +131,6 @@ def _connect_orders(m: Module, parts: _Parts, room: Value) -> None:
     orders, sweeper, streamer = parts.dispatcher, parts.sweeper, parts.streamer
     command, accepts, streamed = orders.command, orders.accepts, tuple(STREAMED.members)
     for port, commands in (
-        (parts.states.write, ["PUT_STATES"]),
         (parts.operators.write, ["PUT_OPERATORS"]),
         (parts.operators.couplings, ["SWEEP_ROTATIONS"]),
         (sweeper.write, ["PUT_LINKS"]),
@@ -125,19 +141,30 @@ def _connect_orders(m: Module, parts: _Parts, room: Value) -> None:
     m.d.comb += [
         parts.states.read.payload.eq(orders.o.address),
         parts.states.read.valid.eq(_any_of(orders.delivers, "GET_STATES", "SOLVE_STATES")),
-        *(accepts[name].eq(1) for name in ("PUT_STATES", "PUT_OPERATORS", "PUT_LINKS")),
+        *(accepts[each.name].eq(1) for each in TENSOR if each.name.startswith("PUT")),
         *(accepts[name].eq(room & sweeper.idle) for name in ("SWEEP_OPERATORS", "SWEEP_ROTATIONS")),
         *(accepts[name].eq(room & streamer.accepts) for name in streamed),
         *(accepts[name].eq(parts.jacobi.accepts) for name in ("SOLVE", "SOLVE_STATES")),
         accepts.GET_STATES.eq(room),
+        accepts.PURIFY.eq(parts.purifier.accepts),
+        accepts.WEIGH.eq(sweeper.accepts),
     ]
+    is_loop_idle = copy_bit(m, sweeper.has_weighed & parts.purifier.idle)
     m.d.sync += [
-        orders.is_strict.eq(_any_of(command, "SWEEP", *streamed)),
-        orders.idle.eq(sweeper.idle & streamer.idle & parts.jacobi.idle),
+        orders.is_strict.eq(_any_of(command, "SWEEP", "PURIFY", *streamed)),
+        orders.idle.eq(sweeper.idle & streamer.idle & parts.jacobi.idle & is_loop_idle),
         *(streamer.command[name].eq(command[name]) for name in streamed),
     ]
-    for part in (sweeper, parts.operators):
-        m.d.comb += part.rotates.eq(copy_bit(m, command.SWEEP_ROTATIONS))
+    for mode, bit in (
+        (sweeper.mode.rotates, command.SWEEP_ROTATIONS | command.WEIGH),
+        (sweeper.mode.is_weighed, orders.options.WEIGHED),
+        (sweeper.mode.weighs, command.WEIGH),
+        (sweeper.mode.adds, orders.options.BASE),
+        (parts.operators.rotates, command.SWEEP_ROTATIONS | command.WEIGH),
+        (parts.operators.swaps, command.WEIGH),
+        (parts.states.discards, command.WEIGH),
+    ):
+        m.d.comb += mode.eq(copy_bit(m, bit))
 
 
 def _connect_step(m: Module, parts: _Parts) -> None:
@@ -153,14 +180,15 @@ def _connect_step(m: Module, parts: _Parts) -> None:
     def during(*commands: str) -> Value:
         return copy_bit(m, _any_of(parts.dispatcher.command, *commands))
 
+    on_links = "SWEEP", "WEIGH"
     step, fetch = sweeper.steps, Signal.like(parts.operators.i.payload, reset_less=True)
     m.d.sync += [
-        fetch.eq(switch(m, during("SWEEP"), step.payload.fetch, streamer.fetch.payload)),
+        fetch.eq(switch(m, during(*on_links), step.payload.fetch, streamer.fetch.payload)),
         parts.operators.i.valid.eq(step.valid | streamer.fetch.valid),
     ]
     start = OperatorMemory.latency - mac.rows_lag - kronecker.latency
     wait = 1 + start - StateMemory.latency
-    qubits = switch(m, during("SWEEP"), states.operands.payload, Cat(streamer.a, streamer.b))
+    qubits = switch(m, during(*on_links), states.operands.payload, Cat(streamer.a, streamer.b))
     product = Cat(kronecker.o.payload.k, kronecker.o.payload.saturated)
     m.d.comb += [
         parts.operators.i.payload.eq(fetch),
@@ -168,15 +196,15 @@ def _connect_step(m: Module, parts: _Parts) -> None:
         states.steps.valid.eq(delay_pulse(m, step.valid, wait)[-1]),
         kronecker.i.payload.eq(Cat(qubits, during("KRON"))),
         kronecker.i.valid.eq(delay_pulse(m, parts.operators.i.valid, start)[-1]),
-        mac.i.payload.eq(switch(m, during("SWEEP", "STEP"), product, Cat(streamer.x, 0))),
+        mac.i.payload.eq(switch(m, during(*on_links, "STEP"), product, Cat(streamer.x, 0))),
         mac.i.valid.eq(kronecker.o.valid & ~during("KRON")),
         mac.u.eq(parts.operators.u),
         trace.i.payload.eq(mac.o.payload),
         trace.i.valid.eq(mac.o.valid),
         normalise.i.payload.eq(trace.o.payload),
-        normalise.i.valid.eq(trace.o.valid & during("SWEEP", "STEP")),
+        normalise.i.valid.eq(trace.o.valid & during(*on_links, "STEP")),
         states.results.payload.eq(normalise.o.payload.states),
-        states.results.valid.eq(normalise.o.valid & during("SWEEP")),
+        states.results.valid.eq(normalise.o.valid & during(*on_links)),
         sweeper.finished.eq(states.finished),
     ]
     wiring.connect(m, normalise.o, sweeper.results)
@@ -184,6 +212,42 @@ def _connect_step(m: Module, parts: _Parts) -> None:
     wiring.connect(m, kronecker.o, streamer.product)
     wiring.connect(m, mac.o, streamer.joint)
     wiring.connect(m, trace.o, streamer.traces)
+
+
+def _connect_loop(m: Module, parts: _Parts, room: Value) -> None:
+    """Give the purifier the states, and the weigher the steps. They take turns on the products."""
+    orders, states, sweeper = parts.dispatcher, parts.states, parts.sweeper
+    purifier, weigher, accumulator = parts.purifier, parts.weigher, parts.accumulator
+    purifies, weighs = orders.command.PURIFY, copy_bit(m, orders.command.WEIGH)
+    wiring.connect(m, purifier.read, states.fetch)
+    wiring.connect(m, weigher.level, sweeper.added)
+    put = Cat(orders.o.quad, orders.o.address)
+    m.d.comb += [
+        purifier.i.payload.eq(orders.o.address),
+        purifier.i.valid.eq(orders.delivers.PURIFY),
+        purifier.room.eq(copy_bit(m, room)),
+        purifier.qubits.payload.eq(states.o.payload),
+        purifier.qubits.valid.eq(states.o.valid & copy_bit(m, purifies)),
+        states.write.payload.eq(switch(m, purifies, purifier.write.payload, put)),
+        states.write.valid.eq(orders.delivers.PUT_STATES | purifier.write.valid),
+    ]
+    m.d.comb += [
+        weigher.thresholds.payload.threshold.eq(orders.o.quad),
+        weigher.thresholds.payload.address.eq(orders.o.address),
+        weigher.thresholds.valid.eq(orders.delivers.PUT_THRESHOLDS),
+        sweeper.weigh.payload.eq(orders.o.address),
+        sweeper.weigh.valid.eq(orders.delivers.WEIGH),
+        sweeper.room.eq(copy_bit(m, room)),
+        weigher.own.payload.eq(states.operands.payload[0]),
+        weigher.own.valid.eq(states.operands.valid & weighs),
+        weigher.carried.payload.eq(parts.normalise.o.payload),
+        weigher.carried.valid.eq(parts.normalise.o.valid & weighs),
+    ]
+    m.d.comb += [
+        accumulator.term.eq(switch(m, purifies, purifier.sums.term, weigher.sums.term)),
+        purifier.sums.total.eq(accumulator.total),
+        weigher.sums.total.eq(accumulator.total),
+    ]
 
 
 def _connect_solver(m: Module, parts: _Parts, room: Value) -> None:
@@ -210,6 +274,8 @@ def _connect_results(m: Module, parts: _Parts) -> None:
         (parts.sweeper.o, ["SWEEP"]),
         (parts.streamer.o, STREAMED.members),
         (parts.spectra.o, ["SOLVE"]),
+        (parts.purifier.o, ["PURIFY"]),
+        (parts.weigher.o, ["WEIGH"]),
     )
     turns = [copy_bit(m, _any_of(command, *commands)) for _, commands in sources]
     # Each source has a register for the way.

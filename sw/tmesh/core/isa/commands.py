@@ -480,7 +480,7 @@ class Command(enum.IntEnum):
     SWEEP_ROTATIONS = _on_quads(
         0x75,
         "step along those links once, on three pairs each, with the record's couplings",
-        QuadSpec(4, 1, "links"),
+        QuadSpec(4, 1, "links", options=Option.WEIGHED),
     )
     STEP = _on_quads(
         0x76,
@@ -501,6 +501,19 @@ class Command(enum.IntEnum):
         0x7B,
         "the same of stored qubits",
         QuadSpec(0, 1, "states", advances=True, options=Option.VALUES | Option.VECTORS),
+    )
+    PURIFY = _on_quads(
+        0x7C,
+        "make the three stored qubits of an agent a frame again",
+        QuadSpec(0, 1, "agents", advances=True),
+    )
+    PUT_THRESHOLDS = _on_quads(
+        0x7D, "store thresholds for WEIGH", QuadSpec(1, 0, "thresholds", advances=True)
+    )
+    WEIGH = _on_quads(
+        0x7E,
+        "a link's residual; the number of thresholds below it becomes the link's level",
+        QuadSpec(0, 1, "links", advances=True, options=Option.BASE),
     )
 
     @classmethod

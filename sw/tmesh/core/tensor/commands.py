@@ -14,6 +14,8 @@ row of a 2×2        1      likewise
 rotation            1      the unit quaternion w, x, y, z
 link                1      unsigned: both states, the quad of its operator or rotation, its weight
 couplings           4      cos η and sin η for each of the eight weights
+threshold           1      unsigned: its low and its high 18 bits; the other numbers are ignored
+residual            1      likewise; then whether a step or a difference saturated, and one vanished
 eigenvectors        7      row 0, which is real; then the real and the imaginary parts of each row
 notes               1      the weight Tr Y, the entropy, the steps that saturated, and that vanished
 ==================  =====  ===================================================================
@@ -24,6 +26,7 @@ import enum
 from typing import Any
 
 from tmesh.core.config import CoreConfig
+from tmesh.core.isa.packets import AXES
 
 #: Fraction bits and all bits of a number, and the bytes of a quad.
 FRACTION, WIDTH, QUAD_BYTES = 16, 18, 9
@@ -58,6 +61,8 @@ class Option(enum.IntFlag):
     SMALL = 2  #: the matrices are 2×2
     VALUES = 4  #: send the eigenvalues
     VECTORS = 8  #: send the eigenvectors
+    BASE = 16  #: add each link's stored weight to its new level
+    WEIGHED = 32  #: take each link's level from WEIGH, instead of its stored weight
 
 
 # Operations on flags take microseconds, and each packet needs several.
@@ -80,7 +85,7 @@ class QuadSpec:
     """The records of one of the tensor engine's commands.
 
     operands, results: the quads of a record in the body, and behind the reply, without options.
-    memory: what the header's address counts: states, operators, their quads, links, or nothing.
+    memory: what the header's address counts: a key of `list_capacities`.
     advances: whether each record has the next address, even without the option EACH.
     options: the options that the command takes.
     """
@@ -114,6 +119,8 @@ def list_capacities(config: CoreConfig) -> dict[str, int]:
     return {
         "": 1,
         "states": config.tensor_states,
+        "agents": config.tensor_states // AXES,
+        "thresholds": WEIGHTS,
         "operators": config.tensor_operators,
         "quads": config.tensor_operators * OPERATOR_QUADS,
         "links": config.tensor_links,

@@ -11,7 +11,7 @@ from tmesh.core.isa.packets import AXES, Status
 from tmesh.core.numeric import BoolArray, IntArray, any_flag, round_shift, saturate
 from tmesh.core.tensor import commands as tensor
 from tmesh.core.tensor.commands import FRACTION, OPERATOR_QUADS, WIDTH, Option
-from tmesh.core.tensor.golden import fixed, sweeps
+from tmesh.core.tensor.golden import fixed, purify, sweeps, weigh
 from tmesh.core.tensor.golden.quads import pack_hermitian, pack_vectors, unpack_hermitian
 
 #: A partial swap is built only if its sine and its exchange's diagonal are below 1.25.
@@ -38,8 +38,9 @@ class TensorModel:
         self.memories = {
             name: np.zeros((size, 4), dtype=np.int64)
             for name, size in tensor.list_capacities(config).items()
-            if name in ("states", "quads", "links")
+            if name in ("states", "quads", "links", "thresholds")
         }
+        self.levels = np.zeros(config.tensor_links, dtype=np.int64)
 
     def execute(self, command: Command, argument: int, quads: IntArray) -> tuple[Status, IntArray]:
         """Execute a command whose `argument` is valid. Return its status and its results' quads."""
@@ -50,13 +51,21 @@ class TensorModel:
         match command:
             case Command.PUT_LINKS if np.any(quads % (1 << WIDTH) >= self._limits):
                 return Status.BAD_ADDRESS, nothing
-            case Command.PUT_STATES | Command.PUT_OPERATORS | Command.PUT_LINKS:
+            case _ if command.name.startswith("PUT"):
                 self.memories[spec.memory][places] = quads
                 results = nothing
             case Command.GET_STATES:
                 results = self.memories["states"][places].copy()
             case Command.SWEEP_OPERATORS | Command.SWEEP_ROTATIONS:
-                results = np.array([self._sweep(command, address, record) for record in records])
+                links = self._list_links(address + 1, options)
+                results = np.array([self._sweep(command, links, record) for record in records])
+            case Command.PURIFY:
+                qubits = self.memories["states"][AXES * address : AXES * (address + count)]
+                purified, saturated = purify.purify(qubits.reshape(count, AXES, 4))
+                qubits[:] = purified.reshape(-1, 4)
+                results = _append_notes(records, saturated=saturated)
+            case Command.WEIGH:
+                results = self._weigh(places, options)
             case Command.SOLVE:
                 results = _solve(records, options)
             case Command.SOLVE_STATES:
@@ -73,9 +82,30 @@ class TensorModel:
     def _list_operators(self) -> IntArray:
         return self.memories["quads"].reshape(-1, 4, 4, 2)
 
-    def _sweep(self, command: Command, last_link: int, record: IntArray) -> IntArray:
+    def _list_links(self, count: int, options: int) -> IntArray:
+        """Return the first links as a sweep with these `options` takes them."""
+        links, levels = self.memories["links"][:count], self.levels[:count]
+        if options & Option.WEIGHED:
+            return np.column_stack([links[:, :3], levels])[levels < weigh.SKIPPED]
+        return links
+
+    def _weigh(self, places: slice, options: int) -> IntArray:
+        """Set the levels of the links at `places`, and return their residuals."""
+        states, links = self.memories["states"], self.memories["links"][places]
+        couplings = np.broadcast_to(weigh.FULL_SWAP, (len(links), 2))
+        swaps = build_partial_swaps(self.memories["quads"][links[:, 2]], couplings)
+        own, other = states[(links.T[:2, :, None] + np.arange(AXES)) % len(states)]
+        step = fixed.evolve(swaps[:, None], *map(unpack_hermitian, (own, other)), FRACTION)
+        residuals, clipped = weigh.measure_residuals(own, pack_hermitian(step.states[:, :, 0]))
+        thresholds = weigh.join_residuals(self.memories["thresholds"])
+        bases = links[:, 3] if options & Option.BASE else 0
+        self.levels[places] = weigh.choose_levels(residuals, thresholds, bases)
+        flags = step.saturated.any(axis=1) | clipped, step.vanished.any(axis=1)
+        return np.column_stack([weigh.split_residuals(residuals), *flags])
+
+    def _sweep(self, command: Command, links: IntArray, record: IntArray) -> IntArray:
         """Take the steps of one record, one after the other, and return its notes."""
-        states, links = self.memories["states"], self.memories["links"][: last_link + 1]
+        states = self.memories["states"]
         pairs, operands, weights = links[:, :2], links[:, 2], links[:, 3]
         if command == Command.SWEEP_ROTATIONS:
             couplings = record.reshape(tensor.WEIGHTS, 2)[weights]
