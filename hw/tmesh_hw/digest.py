@@ -31,7 +31,7 @@ SOURCES = (
 
 def build_digest(config: CoreConfig) -> int:
     """Return a 128-bit hash of the gateware's source files, the tools' versions and `config`."""
-    digest = hashlib.sha256(repr(config).encode())
+    digest = hashlib.sha256(repr(config.circuit).encode())
     for name in TOOLS:
         digest.update(f"{name} {version(name)}\n".encode())
     for source in SOURCES:

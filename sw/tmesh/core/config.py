@@ -12,7 +12,8 @@ from tmesh.support.errors import InvalidInput, NotSupported
 #: The versions of the arithmetic. Version 2 changes the last bits of eigenvalues and eigenvectors.
 #: Version 3 keeps those, gossips in the Pauli basis, and adds the commands ALIGN and COMPOSE.
 #: Version 4 has the commands of version 2, and its gossip finds frames from random states.
-ARITHMETICS = (1, 2, 3, 4)
+#: Version 5 has the circuit of version 4, and finds the frames of a team in a closed loop.
+ARITHMETICS = (1, 2, 3, 4, 5)
 
 #: In an engine for a SoC, the cycles of RELAX for each cycle of the other units and the DMA.
 SOC_CLOCK_RATIO = 2
@@ -48,8 +49,8 @@ class CoreConfig:
     build measures it.
     links: how many mesh links the core stores, or 0 for a core without sweeps; a sweep gossips
     along all links, with three qubits for each agent.
-    arithmetic: version of the arithmetic, 1 to 4; from version 2 on the eigensolver takes half
-    the cycles, and version 3 gives a core with links the commands for maps.
+    arithmetic: version of the arithmetic, 1 to 5; from version 2 on the eigensolver takes half
+    the cycles, version 3 gives a core with links the commands for maps, and version 5 needs f = 16.
     relax_lanes: hypotheses that RELAX, the command for trails, computes at once, 1, 2, 4, 8, 16 or
     32, or 0 for a core without it; it needs arithmetic 3. With an eigensolver, it brings ALIGN.
     relax_bodies: how many bodies the core stores for RELAX, an even number.
@@ -136,6 +137,8 @@ class CoreConfig:
             raise InvalidInput(
                 f"arithmetic must be 1 without an eigensolver (cordics = 0), not {self.arithmetic}"
             )
+        if self.arithmetic == 5 and self.f != 16:
+            raise InvalidInput(f"f must be 16 in arithmetic 5, not {self.f}")
         if self.iterative and self.cordics > 1:
             raise InvalidInput(f"cordics must be 0 or 1 where iterative, not {self.cordics!r}")
         for name in ("gossip_lanes", "rounds", "links", "relax_lanes"):
@@ -230,7 +233,18 @@ class CoreConfig:
             raise NotSupported(f"a core with RELAX has arithmetic 3, not {version}")
         if self.tensor_interval and version < 2:
             raise NotSupported(f"a tensor engine has arithmetic 2 or later, not {version}")
+        if self.cordics and version == 5 and self.f != 16:
+            raise NotSupported(f"arithmetic 5 has 16 fraction bits, not {self.f}")
         return dataclasses.replace(self, arithmetic=version) if self.cordics else self
+
+    def has_arithmetic(self, version: int) -> bool:
+        """Tell whether this core computes a `version`. Only the host tells 4 and 5 apart."""
+        return version == self.arithmetic or (self.f == 16 and {version, self.arithmetic} == {4, 5})
+
+    @property
+    def circuit(self) -> Self:
+        """The configuration from which the gateware is built. It has arithmetic 4 in place of 5."""
+        return dataclasses.replace(self, arithmetic=4) if self.arithmetic == 5 else self
 
     def has(self, operation: Any) -> bool:
         """Tell whether the core can execute an `Opcode`. Deprecated."""

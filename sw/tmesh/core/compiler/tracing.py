@@ -66,15 +66,7 @@ def for_each_row(formula: Callable[..., Real], *, halts: bool = False) -> Callab
     @EmittedKernel
     @functools.wraps(formula)
     def kernel(code: Routine, *symbols: Symbol) -> Symbol:
-        total = code.allocate(INT64)
-        total[0] = 0
-        with _Loops(code, *symbols[:4]) as loops:
-            results = formula(*map(loops.trace, symbols[4:]))
-            for n, result in enumerate(results if isinstance(results, tuple) else [results]):
-                total[0] += loops.count_true(result) << COUNT_BITS * n
-            if halts:
-                code.return_if(total[0])
-        return total[0]
+        return emit_rows(code, formula, symbols, halts=halts)
 
     def run(*arguments: Any, spans: IntArray | None = None, repeats: range = range(1)) -> int:
         rows = len(arguments[-1])
@@ -93,6 +85,25 @@ def for_each_row(formula: Callable[..., Real], *, halts: bool = False) -> Callab
         )
 
     return run
+
+
+def emit_rows(
+    code: Routine, formula: Callable[..., Real], symbols: Sequence[Symbol], *, halts: bool
+) -> Symbol:
+    """Emit the loops of `for_each_row` within a kernel, and return their count of true results.
+
+    `symbols` are the first and the end of the repeats, the number of spans, the spans, and then the
+    formula's arguments. If it `halts`, the kernel returns at a true result.
+    """
+    total = code.allocate(INT64)
+    total[0] = 0
+    with _Loops(code, *symbols[:4]) as loops:
+        results = formula(*map(loops.trace, symbols[4:]))
+        for n, result in enumerate(results if isinstance(results, tuple) else [results]):
+            total[0] += loops.count_true(result) << COUNT_BITS * n
+        if halts:
+            code.return_if(total[0])
+    return total[0]
 
 
 def until_true(formula: Callable[..., Real]) -> Callable[..., int]:

@@ -18,6 +18,7 @@ from tmesh.core.isa.identity import (
     FIELDS,
     PARTS,
     RELAX_HAS_SEED,
+    TENSOR_HAS_LOOP,
     identity,
     read_relax,
     read_tensor,
@@ -29,6 +30,7 @@ from tmesh.core.numeric import BoolArray, IntArray
 from tmesh.core.relax.client import RelaxClient
 from tmesh.core.tensor.channel import TensorChannel
 from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.loop_client import LoopClient
 from tmesh.core.tensor.streamer import StreamerClient
 from tmesh.core.tensor.sweeper import SweeperClient
 from tmesh.support import older
@@ -71,6 +73,8 @@ class EngineClient:
         #: The two sides of the tensor unit, if `identify` found one.
         self.streamer: StreamerClient | None = None
         self.sweeper: SweeperClient | None = None
+        #: Its closed loop, which the bitstreams of 0.9.0 and before lack.
+        self.loop: LoopClient | None = None
 
     def identify(self, digest: int | None = None, *, any_arithmetic: bool = False) -> int:
         """Check the engine's identity, and return the digest of its build.
@@ -87,7 +91,7 @@ class EngineClient:
             raise EngineError(f"the engine has {'a' if tensor_sizes else 'no'} tensor unit")
         if any_arithmetic and arithmetic in ARITHMETICS and not _needs_arithmetic_3(self.config):
             self.config = self.config.with_arithmetic(arithmetic)
-        if arithmetic != self.config.arithmetic:
+        if arithmetic != self.config.circuit.arithmetic:
             raise EngineError(
                 f"the engine has arithmetic = {arithmetic}, not {self.config.arithmetic}"
             )
@@ -116,6 +120,7 @@ class EngineClient:
             self._tensor.forget_memories()
             unit = self._tensor, _resize(self.config, tensor_sizes)
             self.streamer, self.sweeper = StreamerClient(*unit), SweeperClient(*unit)
+            self.loop = LoopClient(*unit) if replies["relax"][-1] & TENSOR_HAS_LOOP else None
         return built
 
     def recognise(self) -> CoreConfig:

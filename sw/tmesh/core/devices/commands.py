@@ -22,10 +22,12 @@ from tmesh.core.relax.host import RelaxHost
 from tmesh.core.relax.operands import check_call
 from tmesh.core.relax.wrappers import call_relax
 from tmesh.core.tensor import operands, packing
-from tmesh.core.tensor.commands import WEIGHTS
+from tmesh.core.tensor.commands import FRACTION, WEIGHTS
 from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.golden.instructions import LoopReply, LoopRequest
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
-from tmesh.core.tensor.host import GoldenTensor
+from tmesh.core.tensor.host import GoldenTensor, run_by_sweeps
+from tmesh.core.tensor.loop_operands import check_request
 from tmesh.core.tensor.matrices import refuse_command
 from tmesh.core.tensor.pairs import run_colours
 from tmesh.core.tensor.plans import SweepPlan
@@ -146,6 +148,25 @@ class TensorCore:
             self.saturations += swept[1]
             return swept[0]
         return packing.compress(self.run_sweeps(packing.expand(qubits, 2), plan.links, couplings))
+
+    def run_request(self, request: LoopRequest) -> LoopReply:
+        """Run a program of sweeps, purifications and weighings, whose qubits stay on the chip.
+
+        `tmesh.core.tensor.golden.instructions` has the instructions, and defines the bits. A tensor
+        engine gets the request in one exchange, and `model` runs it in one compiled call.
+
+        Raises `InvalidInput` for a wrong shape, or a number out of range. Raises `NotSupported`
+        unless the device has Q(2,16) and the command EVOLVE.
+        """
+        if self.config.f != FRACTION or not self.has_command(Opcode.EVOLVE):
+            raise NotSupported(f"this {self.name} device lacks the command EVOLVE in Q(2,16)")
+        request = check_request(request)
+        if self.run_sweeps != MethodType(_UNWRAPPED_SWEEPS, self):  # it counts its saturations
+            reply = run_by_sweeps(request, lambda *work: (self.run_sweeps(*work), 0))
+        else:
+            reply = self._require_drivers().tensor.run_request(request)
+        self.saturations += reply.saturations
+        return reply
 
     def run_pauli_sweeps(
         self, axes: IntArray, links: ColouredLinks, couplings: IntArray

@@ -65,7 +65,7 @@ class EngineDevice(Device):
         client, config, count = self._client, self.config, self._count_fallback
         tensor: GoldenTensor
         if client.streamer and client.sweeper:
-            tensor = TensorDriver(config, client.streamer, client.sweeper, count)
+            tensor = TensorDriver(config, client.streamer, client.sweeper, count, client.loop)
         else:
             tensor = MatrixDriver(config, self._send_matrices, client.spectra, self._sweep, count)
         geometry = GeometryDriver(config.f, client.geometry, count, client.relax is not None)

@@ -36,7 +36,7 @@ def identity(config: CoreConfig, digest: int) -> list[list[int]]:
     The command's argument selects one of them. The first two describe `config`, and the third holds
     `digest`, the 128-bit digest of the build.
     """
-    c = config
+    c = config.circuit
     sweep_unit = [c.agents, c.links] if c.links else [0, 0]
     return [
         [packets.VERSION, c.f | (c.arithmetic - 1) << ARITHMETIC_SHIFT, c.gossip_lanes, c.link],

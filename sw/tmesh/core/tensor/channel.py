@@ -1,5 +1,6 @@
 """Cuts the tensor engine's records into packets, sends them, and collects their results."""
 
+import functools
 import itertools
 from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple
@@ -50,6 +51,12 @@ def cut_packets(
         argument = build_argument(count, options, address + start * spec.advances)
         body = data[start * length : (start + count) * length]
         yield Packet(command, argument, body, count * results)
+
+
+@functools.lru_cache
+def cut_orders(command: Command, count: int, options: int = 0) -> tuple[Packet, ...]:
+    """Return the packets of a command without operands, for the first `count` addresses."""
+    return tuple(cut_packets(command, np.empty((count, 0), np.int64), options))
 
 
 class TensorChannel:

@@ -1,6 +1,5 @@
 """The tensor engine's driver. It leaves to the host only the work that the chip cannot hold."""
 
-import functools
 from collections.abc import Callable
 
 import numpy as np
@@ -10,10 +9,11 @@ from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.isa.packets import AXES
 from tmesh.core.numeric import IntArray
 from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.golden.instructions import LoopReply, LoopRequest
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.core.tensor.host import FEW_MATRICES, GoldenTensor, TunedTensor, is_batch
+from tmesh.core.tensor.loop_client import LoopClient
 from tmesh.core.tensor.packing import Spectra
-from tmesh.core.tensor.pairs import run_colours
 from tmesh.core.tensor.plans import PlannedSweeps
 from tmesh.core.tensor.rounding import TriangleBatch
 from tmesh.core.tensor.streamer import StreamerClient
@@ -21,7 +21,10 @@ from tmesh.core.tensor.sweeper import SweeperClient
 
 
 class TensorDriver(GoldenTensor):
-    """Sends matrices through `streamer`, and steps on stored states through `sweeper`."""
+    """Sends matrices through `streamer`, and steps on stored states through `sweeper`.
+
+    Whole requests go through `loop`, which is None for a bitstream without PURIFY and WEIGH.
+    """
 
     def __init__(
         self,
@@ -29,10 +32,12 @@ class TensorDriver(GoldenTensor):
         streamer: StreamerClient,
         sweeper: SweeperClient,
         count_fallback: Callable[[str], None],
+        loop: LoopClient | None = None,
     ) -> None:
         super().__init__(config)
         self._streamer, self._sweeper, self._host = streamer, sweeper, TunedTensor(config)
         self._count_fallback = count_fallback
+        self._loop = loop
 
     def is_worth_compiling(self, opcode: Opcode, rows: int) -> bool:
         return rows > FEW_MATRICES
@@ -72,10 +77,15 @@ class TensorDriver(GoldenTensor):
             return None
         work = states, links, couplings
         if not (swept := self._sweeper.run_sweeps(*work)):
-            evolve = functools.partial(self._host.execute, Opcode.EVOLVE)
-            swept = self._host.run_sweeps(*work) or run_colours(evolve, *work, self._q.f)
+            swept = self._host.sweep_always(*work)
             self._count_fallback("capacity")
         return swept
 
     def plan_sweeps(self, agents: int, links: ColouredLinks) -> PlannedSweeps | None:
         return self._sweeper.plan_sweeps(agents, links) if len(links.pairs) else None
+
+    def run_request(self, request: LoopRequest) -> LoopReply:
+        if self._loop and (reply := self._loop.run_request(request)):
+            return reply
+        self._count_fallback("capacity" if self._loop else "unsupported")
+        return self._host.run_request(request)

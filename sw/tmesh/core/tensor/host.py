@@ -1,6 +1,7 @@
 """Runs the tensor unit's commands on the host: by the golden model, or by the tuned kernels."""
 
 import functools
+from collections.abc import Callable
 
 import numpy as np
 
@@ -9,10 +10,11 @@ from tmesh.core.isa.opcodes import SPECTRAL, Opcode
 from tmesh.core.isa.packets import AXES
 from tmesh.core.numeric import IntArray, Q
 from tmesh.core.tensor import packing
-from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.golden import fixed, instructions
+from tmesh.core.tensor.golden.instructions import LoopReply, LoopRequest
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.core.tensor.packing import Spectra
-from tmesh.core.tensor.pairs import run_pairs
+from tmesh.core.tensor.pairs import find_levels, run_colours, run_pairs
 from tmesh.core.tensor.plans import PlannedSweeps
 from tmesh.core.tensor.rounding import TriangleBatch
 
@@ -73,6 +75,18 @@ class GoldenTensor:
         """Prepare `run_sweeps` for three packed qubits each, or return None likewise."""
         return None
 
+    def run_request(self, request: LoopRequest) -> LoopReply:
+        """Execute a checked `request`, in Q(2,16)."""
+        return run_by_sweeps(request, self.sweep_always)
+
+    def sweep_always(
+        self, states: IntArray, links: ColouredLinks, couplings: IntArray
+    ) -> tuple[IntArray, int]:
+        """Do the work of `run_sweeps`, with single commands where that returns None."""
+        evolve = functools.partial(self.execute, Opcode.EVOLVE)
+        work = states, links, couplings
+        return self.run_sweeps(*work) or run_colours(evolve, *work, self._q.f)
+
 
 class TunedTensor(GoldenTensor):
     """Runs the tuned kernels. Each is imported at its first use, since it loads a compiler."""
@@ -123,6 +137,31 @@ class TunedTensor(GoldenTensor):
         from tmesh.core.tensor.tuned.sweeps import plan_sweeps
 
         return plan_sweeps(agents, AXES, links, self._q.f)
+
+    def run_request(self, request: LoopRequest) -> LoopReply:
+        from tmesh.core.tensor.tuned.requests import run_request
+
+        return run_request(request) or super().run_request(request)
+
+
+def run_by_sweeps(
+    request: LoopRequest,
+    run_sweeps: Callable[[IntArray, ColouredLinks, IntArray], tuple[IntArray, int]],
+) -> LoopReply:
+    """Execute a `request` by the golden model, with the steps of a function like `run_colours`."""
+
+    def sweep(qubits: IntArray, links: IntArray, couplings: IntArray) -> tuple[IntArray, int]:
+        if not len(links):
+            return qubits, 0
+        colours = find_levels(links[:, :2], len(qubits))
+        order = np.argsort(colours, kind="stable")
+        links = links[order]
+        rotations = request.rotations[links[:, 2]]
+        coloured = ColouredLinks(links[:, :2], rotations, colours[order], links[:, 3])
+        states, saturations = run_sweeps(packing.expand(qubits, 2), coloured, couplings)
+        return packing.compress(states), saturations
+
+    return instructions.run_request(request, sweep)
 
 
 def is_batch(x: IntArray, q: Q) -> bool:

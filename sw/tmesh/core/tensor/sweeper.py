@@ -11,7 +11,7 @@ from tmesh.core.isa.packets import AXES
 from tmesh.core.numeric import IntArray
 from tmesh.core.tensor import commands as tensor
 from tmesh.core.tensor import packing
-from tmesh.core.tensor.channel import Packet, TensorChannel, cut_packets
+from tmesh.core.tensor.channel import Packet, TensorChannel, cut_orders, cut_packets
 from tmesh.core.tensor.commands import Notes
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.core.tensor.host import FEW_MATRICES
@@ -116,7 +116,7 @@ class SweeperClient:
             cut_packets(Command.PUT_OPERATORS, quads),
             links,
             sweeps,
-            cut_packets(Command.GET_STATES, qubits[:, :0]),
+            cut_orders(Command.GET_STATES, len(qubits)),
         )
         results = self._channel.exchange(packets)
         counts = results[: -len(qubits)].sum(axis=0).tolist()

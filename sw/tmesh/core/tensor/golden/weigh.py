@@ -17,6 +17,9 @@ SKIPPED = WEIGHTS
 #: The cos η and sin η of a full swap.
 FULL_SWAP = 0, 1 << FRACTION
 
+#: The couplings of one sweep that swaps fully at every level.
+FULL_SWAPS = np.tile(FULL_SWAP, (1, WEIGHTS, 1))
+
 #: The bits of a residual or a threshold. Each takes two unsigned numbers of a quad, low bits first.
 RESIDUAL_BITS = 2 * WIDTH
 

@@ -35,8 +35,8 @@ def plan_schedule(pairs: IntArray, states: int, stride: int = 1) -> PairSchedule
     return PairSchedule(slots[0, :used], slots[1, :used], slots[2, :used], spans)
 
 
-@EmittedKernel
-def _number_levels(code: Routine, *symbols: Symbol) -> Symbol:
+def emit_levels(code: Routine, *symbols: Symbol) -> Symbol:
+    """Emit the work of `number_levels`. `ready` starts as zeros."""
     count, pairs, ready, levels = symbols
     depth = code.allocate(INT64)
     depth[0] = 0
@@ -48,9 +48,8 @@ def _number_levels(code: Routine, *symbols: Symbol) -> Symbol:
     return depth[0]
 
 
-@EmittedKernel
-def _fill_slots(code: Routine, *symbols: Symbol) -> Symbol:
-    """Run a counting sort, and return the number of slots that it has used."""
+def emit_slots(code: Routine, *symbols: Symbol) -> Symbol:
+    """Emit a counting sort, and return the number of slots that it has used."""
     count, depth, room, stride, pairs, levels, starts, rows = symbols
     firsts, seconds, stops = rows.skip(room), rows.skip(room * 2), starts.skip(1)
     used = code.allocate(INT64)
@@ -73,3 +72,7 @@ def _fill_slots(code: Routine, *symbols: Symbol) -> Symbol:
         for column in rows, firsts, seconds:
             column[slot] = column[slot - 1]
     return used[0]
+
+
+_number_levels = EmittedKernel(emit_levels)
+_fill_slots = EmittedKernel(emit_slots)

@@ -59,9 +59,11 @@ def plan_sweeps(
     return sweep
 
 
-@until_true
-def _sweep_quickly(one: Real, choices: Symbol, qubits: Symbol, *tables: BatchRow) -> Real:
-    """Use that G has only ten different numbers up to their signs, which rounding keeps."""
+def step_quickly(one: Real, choices: Symbol, qubits: Symbol, *tables: BatchRow) -> Real:
+    """Step along a link without clipping, and return whether that is in doubt.
+
+    G has only ten different numbers up to their signs, which rounding keeps.
+    """
     (w, x, y, z, cosine, sine), lsb = _read_link(choices, tables), 1 / one
     # For the first column (α, β) of u, these are |α|², |β|², αβ, αβ*, α² and β².
     exact = [w * w + z * z, x * x + y * y, w * y - x * z, -w * x - y * z, w * y + x * z]
@@ -79,6 +81,9 @@ def _sweep_quickly(one: Real, choices: Symbol, qubits: Symbol, *tables: BatchRow
     gain = gain + add_squares([c, p, pi, q, qi])
     may_clip = np.maximum(g[0], g[1]) >= 2 * one  # no entry of G exceeds both
     return evolve_quickly(one, gain, u, _visit_qubits(qubits, tables)) | may_clip
+
+
+_sweep_quickly = until_true(step_quickly)
 
 
 @for_each_row
