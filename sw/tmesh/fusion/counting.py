@@ -12,11 +12,14 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from tmesh.core.isa.opcodes import Opcode
+from tmesh.core.isa.packets import AXES
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray, quaternions, round_shift
 from tmesh.core.relax.commands import HYPOTHESES, Framework, RelaxCall, RelaxReply, Table
 from tmesh.core.tensor.composition import compose_by_conjugation
 from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.golden.instructions import LoopReply, LoopRequest, list_sweep_levels
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
+from tmesh.core.tensor.golden.weigh import SKIPPED
 from tmesh.core.tensor.plans import SweepPlan
 from tmesh.fusion import states
 from tmesh.fusion.sheaf import motions
@@ -60,11 +63,14 @@ class CountingCore:
     Matrices and entropies are integers in Q(2, f). Rotations are integer quaternions, in the format
     of `tmesh.core.numeric.quaternions`. Only `compose` and `align` take and return the float64
     batches of `tmesh.fusion.sheaf.motions`.
+
+    `arithmetic` replaces the device's own version by another one that the device has.
     """
 
-    def __init__(self, device: "TensorCore") -> None:
+    def __init__(self, device: "TensorCore", arithmetic: int | None = None) -> None:
         self._device = device
-        self.f, self.arithmetic = device.config.f, device.config.arithmetic
+        self.f = device.config.f
+        self.arithmetic = arithmetic or device.config.arithmetic
         self.operations = dict.fromkeys(BLOCKS, 0)
         self.host_operations = dict.fromkeys(BLOCKS, 0)
         self.sweeps = 0
@@ -81,7 +87,7 @@ class CountingCore:
         """Return a bit-identical software core, for diagnostics that must not use the device."""
         from tmesh.core.devices import open_device
 
-        return CountingCore(open_device("model", self._device.config))
+        return CountingCore(open_device("model", self._device.config), self.arithmetic)
 
     def join_qubits(self, a: IntArray, b: IntArray) -> IntArray:
         """Return the Kronecker products a ⊗ b, (..., 4, 4, 2), of qubits (..., 2, 2, 2).
@@ -135,6 +141,17 @@ class CountingCore:
         self.sweeps += len(couplings)
         with self._count_call(kronecker=steps, mac=steps, partial_trace=steps):
             return self._device.run_plan(plan, qubits, couplings)
+
+    def run_request(self, request: LoopRequest) -> LoopReply:
+        """Run a whole program, as `tmesh.Device.run_request` does."""
+        fallbacks = self._device.fallbacks.total()
+        reply = self._device.run_request(request)
+        visits = reply.residuals.size
+        for sweep, levels in list_sweep_levels(request, reply):
+            self.sweeps += len(sweep.couplings)
+            visits += len(sweep.couplings) * int(np.count_nonzero(levels < SKIPPED))
+        self._add_counts(dict.fromkeys(_PATHS[Opcode.EVOLVE], AXES * visits), fallbacks)
+        return reply
 
     def quantise(self, batch: FloatArray) -> IntArray:
         """Round a batch of numbers to Q(2, f) with clipping, and move its first axis last."""
@@ -240,6 +257,10 @@ class CountingCore:
         """Count, by block, the operations of a call that the device may leave to the host."""
         fallbacks = self._device.fallbacks.total()
         yield
+        self._add_counts(counts, fallbacks)
+
+    def _add_counts(self, counts: dict[str, int], fallbacks: int) -> None:
+        """Count the operations of a call, before which the device had so many `fallbacks`."""
         is_on_host = self._device.fallbacks.total() > fallbacks
         for block, count in counts.items():
             self.operations[block] += count

@@ -11,6 +11,7 @@ import numpy.typing as npt
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion import rays
 from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.density.thresholds import MAX_HYPEREDGE
 from tmesh.fusion.frame_mesh import convert_tolerance
 from tmesh.fusion.frame_parts import ComponentSolver, SolvedComponent, rank_parts
 from tmesh.fusion.frame_rows import check_rows, check_trusted, merge_rows
@@ -20,6 +21,7 @@ from tmesh.fusion.repeats import RowClusters
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.links import Links
 from tmesh.support import checks
+from tmesh.support.errors import NotSupported
 
 if TYPE_CHECKING:
     from scipy.spatial.transform import Rotation
@@ -74,11 +76,12 @@ def find_frames(
     *,
     resilience: int | None = None,
     trusted: "npt.ArrayLike | None" = None,
+    arithmetic: int | None = None,
 ) -> FoundFrames:
     """Find each agent's frame from rotations between pairs of agents, of which some are false.
 
     By default, only the largest connected component gets frames, and the defence against liars is
-    a best effort. The bits may change between releases.
+    a best effort.
 
     Parameters
     ----------
@@ -103,6 +106,9 @@ def find_frames(
         hold even if the result is not `backed`.
     trusted
         (m,): marks links that are never pruned, such as odometry. Each is still only one path.
+    arithmetic
+        4 or 5, whose bits are fixed. Version 5 is several times as fast for up to 64 agents. By
+        default, its result stands if it gives every agent a backed frame, and otherwise that of 4.
 
     Returns
     -------
@@ -115,7 +121,7 @@ def find_frames(
     InvalidInput
         For a bad argument, or trusted links that contradict each other. The message names a row.
     NotSupported
-        If the device lacks a block that frames need.
+        If the device lacks a block that frames need, or the `arithmetic`.
 
     Examples
     --------
@@ -135,10 +141,21 @@ def find_frames(
     trusted = check_trusted(trusted, len(rows)) & is_present
     if resilience is not None:
         resilience = checks.integer("resilience", resilience, 0)
+    if arithmetic is not None:
+        arithmetic = checks.choice("arithmetic", checks.integer("arithmetic", arithmetic), (4, 5))
     with open_engine(device) as engine:
-        core = CountingCore(engine)
+        if arithmetic and not engine.config.has_arithmetic(arithmetic):
+            raise NotSupported(f"this {engine.name} device lacks arithmetic {arithmetic}")
+        has_choice = arithmetic is None and engine.config.has_arithmetic(5)
+        core = CountingCore(engine, 4 if has_choice else arithmetic)
         clusters, is_trusted = merge_rows(rows, weights, trusted, core)
         solver = ComponentSolver(clusters, is_trusted, is_weighted, tolerance, resilience, core)
+        if has_choice and rows.agents <= MAX_HYPEREDGE and not trusted.any():
+            core.arithmetic = 5
+            found = _collect_results(rows, is_present, solver, solver.solve_mesh())
+            if found.backed and found.granted.all():
+                return found
+            core.arithmetic = 4
         return _collect_results(rows, is_present, solver, solver.solve_mesh())
 
 

@@ -9,7 +9,7 @@ from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.density.estimate import compute_cauchy_weights
 from tmesh.fusion.density.protocol import StageResults, is_one_hyperedge, run_protocol
-from tmesh.fusion.density.refinement.multigrid import fit_weighted
+from tmesh.fusion.density.refinement.joints import fit_parts
 from tmesh.fusion.density.refinement.trusted import TrustedLinks
 from tmesh.fusion.density.review.paths import label_solid_sets
 from tmesh.fusion.frame_mesh import convert_tolerance, relate_frames
@@ -92,19 +92,18 @@ class ComponentSolver(NamedTuple):
         authors = np.ones((2, len(links)), np.bool_)
         faults = (links.agents - 1) // 3
         stages = run_protocol(links, authors, faults, self.tolerance, self.core, trusted=trusted)
-        frames, residuals, kept, is_settled, _ = stages.selection.winner
+        winner, undisputed = stages.selection.winner, stages.doubts.undisputed
+        kept = winner.kept
 
-        labels = links.adjacency.span_forest(stages.doubts.undisputed).roots
-        inner = kept & ~links.mark_cut(labels)
-        # Sweeps converge slowly across links without triangles.
-        needs_fit = is_one_hyperedge(links, trusted) and not stages.triangles.closed[inner].all()
-        if needs_fit and not self.is_weighted:
-            weights = compute_cauchy_weights(links, residuals, kept)
-        if needs_fit or self.is_weighted:
-            frames, has_settled = fit_weighted(
-                links.select(inner), weights[inner], frames, self.core
-            )
-            is_settled &= has_settled
+        labels = links.adjacency.span_forest(undisputed).roots
+        needs_fit = self.is_weighted
+        if not (needs_fit or stages.is_looped) and is_one_hyperedge(links, trusted):
+            # The sweeps of arithmetic 4 converge slowly across links without triangles.
+            needs_fit = not stages.triangles.closed[kept & ~links.mark_cut(labels)].all()
+            weights = compute_cauchy_weights(links, winner.residuals, kept)
+        if needs_fit:
+            winner = fit_parts(links, winner, undisputed, weights, self.core)
+        frames, is_settled = winner.frames, winner.is_settled
         origins = links.adjacency.span_forest(kept).roots
         frames = np.array(
             motions.normalise(motions.invert(relate_frames(links, kept, frames, origins)))

@@ -65,5 +65,7 @@ def collapse_mixtures(
 ) -> FrameCollapse:
     """Decide which of the `firm` agents (n,) get their frame. The `limit` is in Q(2, f)."""
     connected = links.mark_largest_part(winner.kept)
-    entropies = measure_entropies(winner.select_links(links), winner.frames, core)
+    entropies = winner.entropies
+    if entropies is None:
+        entropies = measure_entropies(winner.select_links(links), winner.frames, core)
     return FrameCollapse(connected, firm, entropies, entropies < limit)

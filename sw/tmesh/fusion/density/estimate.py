@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tmesh.core.numeric import BoolArray, FloatArray
+from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.density.thresholds import THRESHOLDS
 from tmesh.fusion.sheaf.links import Links
 
@@ -18,6 +18,7 @@ class FrameEstimate(NamedTuple):
     kept: BoolArray  #: (m,): the links that are not pruned
     is_settled: bool = True  #: whether the frames had stopped moving
     is_guess: bool = False  #: whether long cycles may have absorbed a false link
+    entropies: IntArray | None = None  #: (n,): those of the collapse, if it has given the frames
 
     def select_links(self, links: Links) -> Links:
         """Return the kept `links`, each with a variance that grows with its residual."""

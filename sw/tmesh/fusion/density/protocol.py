@@ -6,13 +6,16 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tmesh.core.numeric import BoolArray
+from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion import states
 from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.density.collapse import Doubts, FrameCollapse, collapse_mixtures
 from tmesh.fusion.density.cycles.consistency import weigh_links
 from tmesh.fusion.density.cycles.triangles import Triangles, check_triangles
+from tmesh.fusion.density.cycles.weighing import weigh_triangles
+from tmesh.fusion.density.estimate import compute_cauchy_weights
 from tmesh.fusion.density.gluing.levels import descend_levels, glue_sections
+from tmesh.fusion.density.gossip.closed_loop import LoopGossip
 from tmesh.fusion.density.gossip.interference import fade_links, prune_links
 from tmesh.fusion.density.gossip.qubits import draw_qubits
 from tmesh.fusion.density.gossip.sweeps import QubitGossip
@@ -20,6 +23,7 @@ from tmesh.fusion.density.hypotheses.local_search import LocalSearch
 from tmesh.fusion.density.hypotheses.selection import HypothesisScorer, ModelSelection
 from tmesh.fusion.density.recording import StageRecorder
 from tmesh.fusion.density.refinement.discounting import discount_noisy
+from tmesh.fusion.density.refinement.joints import fit_parts, has_weak_joint
 from tmesh.fusion.density.refinement.pruning import prune_wide_links
 from tmesh.fusion.density.refinement.trusted import TrustedLinks, prune_untrusted_links
 from tmesh.fusion.density.review.least_blame import BlameReview
@@ -31,6 +35,7 @@ from tmesh.fusion.density.review.loose_links import (
 from tmesh.fusion.density.thresholds import MAX_HYPEREDGE, THRESHOLDS
 from tmesh.fusion.frame_mesh import Alignment, FrameMesh, RotationTable
 from tmesh.fusion.kind import Diagnostics, Testimony
+from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.doubt import label_cycles, mark_firm
 from tmesh.fusion.sheaf.links import Links
 from tmesh.support.progress import report_stage
@@ -43,6 +48,7 @@ class StageResults(NamedTuple):
     selection: ModelSelection
     collapse: FrameCollapse
     doubts: Doubts
+    is_looped: bool = False  #: whether the closed loop of arithmetic 5 has run
 
     @property
     def is_ambiguous(self) -> bool:
@@ -62,21 +68,67 @@ def run_protocol(
     """Find the frames of a connected mesh. The `tolerance` is in hundredths of a degree."""
     report_stage("sheaf check", 0)
     core.expect_mesh(links.agents)
-    triangles = check_triangles(links, core)
+    is_looped = core.arithmetic == 5 and fits_loop(links, trusted)
+    rotations = core.quantise(links.rotations) if is_looped else None
+    triangles = (
+        weigh_triangles(links, rotations, core) if is_looped else check_triangles(links, core)
+    )
     scorer = HypothesisScorer(links, authors, triangles.noise, faults)
-    if is_one_hyperedge(links, trusted):
+    if is_looped:
+        selection, doubts = _gossip_in_loop(links, rotations, triangles, scorer, core, recorder)
+    elif is_one_hyperedge(links, trusted):
         selection, doubts = _gossip_as_one(links, triangles, scorer, core, recorder)
     else:
         selection, doubts = _gossip_on_hyperedges(links, triangles, scorer, core, recorder, trusted)
     report_stage("collapse", 0.9)
     limit = states.compute_entropy_limit(tolerance, 4, core.f)
     collapse = collapse_mixtures(links, selection.winner, doubts.firm, limit, core)
-    return StageResults(triangles, selection, collapse, doubts)
+    return StageResults(triangles, selection, collapse, doubts, is_looped)
 
 
 def is_one_hyperedge(links: Links, trusted: TrustedLinks | None) -> bool:
     """Tell whether a mesh gossips as a whole, by sweeps alone and without multigrid."""
     return links.agents <= MAX_HYPEREDGE and not trusted
+
+
+def fits_loop(links: Links, trusted: TrustedLinks | None) -> bool:
+    """Tell whether arithmetic 5 runs its closed loop on `links`. Otherwise it equals arithmetic 4.
+
+    The links must ascend strictly, so no two are parallel. Those would multiply the triangles.
+    """
+    keys = links.ends[0] * links.agents + links.ends[1]
+    return is_one_hyperedge(links, trusted) and bool((keys[1:] > keys[:-1]).all())
+
+
+def _gossip_in_loop(
+    links: Links,
+    rotations: IntArray,
+    triangles: Triangles,
+    scorer: HypothesisScorer,
+    core: CountingCore,
+    recorder: StageRecorder | None,
+) -> tuple[ModelSelection, Doubts]:
+    """Find the frames of a team on the core. The host searches only in doubt."""
+    gossip = LoopGossip(links, rotations, triangles, core)
+    own = gossip.find_frames(traced=bool(recorder))
+    if recorder:
+        recorder.moments = gossip.moments
+    is_surprising = (triangles.trust[~own.kept] > THRESHOLDS.min_doubted_trust).any()
+    if is_surprising or scorer.is_misfit(own):
+        selection = scorer.select_hypothesis(own, gossip.refine_frames, _compose_on_host)
+    else:
+        selection = ModelSelection(own, [], is_gossip=True)
+    doubts = _find_doubts(links, selection, scorer)
+
+    winner = selection.winner
+    if has_weak_joint(links, winner.kept & (triangles.closed > 0), doubts.undisputed):
+        weights = compute_cauchy_weights(links, winner.residuals, winner.kept)
+        winner = fit_parts(links, winner, doubts.undisputed, weights, core)
+    return selection._replace(winner=winner), doubts
+
+
+def _compose_on_host(a: FloatArray, b: FloatArray) -> FloatArray:
+    return np.array(motions.multiply(a, b))
 
 
 def _gossip_as_one(
@@ -92,8 +144,12 @@ def _gossip_as_one(
     own = prune_links(gossip, links, fade_links(gossip, links, frames, triangles.trust))
     if recorder:
         recorder.moments = gossip.end_trace()
-    selection = scorer.select_hypothesis(own, partial(prune_links, gossip, links), core)
+    selection = scorer.select_hypothesis(own, partial(prune_links, gossip, links), core.compose)
+    return selection, _find_doubts(links, selection, scorer)
 
+
+def _find_doubts(links: Links, selection: ModelSelection, scorer: HypothesisScorer) -> Doubts:
+    """Tell which links and agents of a small mesh are beyond dispute."""
     kept = selection.winner.kept
     doubtful, is_ambiguous = scorer.find_doubts(selection)
     review = BlameReview(links, np.ones(len(links)), trusted=np.zeros_like(kept))
@@ -103,7 +159,7 @@ def _gossip_as_one(
         others = undisputed & ~links.mark_cut(firm) & ~links.mark_cut(doubtful)
         others = drop_bypassed_bridges(links, others, label_cycles(links, others))
         undisputed &= firm[links.ends].all(axis=0) | others
-    return selection, Doubts(undisputed, firm, np.zeros_like(firm), is_ambiguous)
+    return Doubts(undisputed, firm, np.zeros_like(firm), is_ambiguous)
 
 
 def _gossip_on_hyperedges(
@@ -140,7 +196,7 @@ def _gossip_on_hyperedges(
         recorder.add_refinement(frames, selection.winner)
     is_small = links.agents <= THRESHOLDS.max_selection_agents
     if is_small and len(links) <= THRESHOLDS.max_selection_links:
-        selection = scorer.select_hypothesis(selection.winner, refine, core, weights.votes)
+        selection = scorer.select_hypothesis(selection.winner, refine, core.compose, weights.votes)
     hypotheses = [kept for kept in selection.hypotheses if kept[is_trusted].all()]
 
     report_stage("gossip: least blame", 0.8)
@@ -171,7 +227,7 @@ def find_frames(
     results = run_protocol(
         mesh.links, mesh.mark_authors(), testimony.faults, testimony.tolerance, core, recorder
     )
-    triangles, selection, collapse, _ = results
+    triangles, selection, collapse = results[:3]
     winner = selection.winner
     withheld = np.flatnonzero(~collapse.granted)
     is_fragmented = collapse.is_fragmented(winner.kept)

@@ -1,4 +1,4 @@
-"""The thresholds of the solver of frames, by step. Changing one changes the bits of arithmetic 4.
+"""The thresholds of the solver of frames, by step. They fix the bits of arithmetic 4 and 5.
 
 τ is the caller's tolerance. Residuals and τ are compared as squared chords, which are about rad².
 `Links.limit` is τ² in that measure, and each radius is squared too. The collapse's entropy limit
@@ -60,6 +60,8 @@ class FrameThresholds:
     #: The scale of the last gossip's Cauchy loss, in median squared residuals. That loss costs a
     #: few per cent with Gaussian noise, and gains more on the long tails of real sensors.
     cauchy_scale: float = 4
+    #: In arithmetic 5, that scale in multiples of the noise that the sheaf check measures.
+    cauchy_noise_ratio: float = 3
     #: The last gossip repeats until it leaves this share of the squared residuals.
     converged_cost_ratio: float = 0.98
     #: It runs at most this often.
@@ -98,6 +100,8 @@ class FrameThresholds:
     max_selection_agents: int = 512
     #: They also compete only up to this many links.
     max_selection_links: int = 8192
+    #: In arithmetic 5, a pruned link starts the search from this trust on.
+    min_doubted_trust: float = 0.25
     #: The χ² test allows this multiple of the noise, which invented links let triangles understate.
     max_chi_square_ratio: float = 1.3
     #: A hypothesis raises doubt if it blames up to this many times the agents that the winner

@@ -30,9 +30,15 @@ class Triangles(NamedTuple):
     """The result of the sheaf check, for each of m links."""
 
     closed: IntArray  #: (m,): its triangles that close
-    total: IntArray  #: (m,): its triangles, at most `THRESHOLDS.max_triangles`
+    total: IntArray  #: (m,): its triangles; arithmetic 4 takes `THRESHOLDS.max_triangles`
     trust: FloatArray  #: (m,): from 0 to 1
     noise: float  #: the mean squared error of a link in rad², by the closed triangles
+
+    def measure_noise(self, limit: float) -> float:
+        """Return `noise` without its share of the stated noise, unless no triangle closes."""
+        prior, count = THRESHOLDS.noise_prior_triangles, int(self.closed.sum())
+        excess = self.noise - limit * THRESHOLDS.stated_noise
+        return max(self.noise + excess * prior / count, 0) if count else self.noise
 
 
 def check_triangles(links: Links, core: CountingCore) -> Triangles:
@@ -57,10 +63,14 @@ def check_triangles(links: Links, core: CountingCore) -> Triangles:
             rotations, detours, batch, limit, squares, closes[start:], closed
         )
 
-    prior = THRESHOLDS.noise_prior_triangles
-    squares = squares / 3 + prior * links.limit * THRESHOLDS.stated_noise
-    noise = float(squares / (closed.sum() + prior))
+    noise = estimate_noise(squares / 3, int(closed.sum()), links.limit)
     return Triangles(closed, total, _pass_messages(sides, closes, total), noise)
+
+
+def estimate_noise(squares: float, count: int, limit: float) -> float:
+    """Return a link's mean squared error, from the sum of `count` samples and the stated noise."""
+    prior = THRESHOLDS.noise_prior_triangles
+    return float((squares + prior * limit * THRESHOLDS.stated_noise) / (count + prior))
 
 
 def _pass_messages(sides: _Sides, closes: BoolArray, total: IntArray) -> FloatArray:

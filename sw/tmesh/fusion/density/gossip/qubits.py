@@ -62,6 +62,11 @@ def read_frames(qubits: IntArray, core: CountingCore) -> FloatArray:
 def find_dominant_rotations(matrices: FloatArray, core: CountingCore) -> FloatArray:
     """Return the dominant eigenvectors (4, n) of real symmetric `matrices` (4, 4, n)."""
     kets, _ = core.find_dominant(states.to_complex(core.quantise(matrices.swapaxes(1, 2))))
+    return remove_phases(kets)
+
+
+def remove_phases(kets: IntArray) -> FloatArray:
+    """Return the rotations (4, n) of the eigenvectors `kets` (n, 4, 2) of real matrices."""
     rotations = np.empty((4, len(kets)))
     _remove_phases(kets.copy(), rotations)
     return rotations

@@ -10,14 +10,14 @@ To first order, the sweeps are a power iteration for the eigenvectors of spectra
 geometric schedule, whose length grows with the mesh's diameter.
 """
 
-import functools
 import itertools
 from typing import NamedTuple
 
 import numpy as np
 
-from tmesh.core.numeric import FloatArray, IntArray, series
+from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.core.tensor.commands import WEIGHTS
+from tmesh.core.tensor.golden.loop import LEVELS, plan_tangents
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.core.tensor.plans import SweepPlan
 from tmesh.fusion.counting import CountingCore
@@ -30,9 +30,6 @@ from tmesh.support.compiled import compiled_when_hot
 
 SWEEPS_PER_RESCALE = 16
 
-#: The weights that the core knows. Each scales sin² η, and is half of the one before.
-LEVELS = 1 / (1 << np.arange(WEIGHTS))
-
 #: The least weight that rounds to each level, as a column.
 _LEVEL_BOUNDS = LEVELS[:, None] * np.sqrt(0.5)
 
@@ -40,7 +37,7 @@ _LEVEL_BOUNDS = LEVELS[:, None] * np.sqrt(0.5)
 _ROUNDING = 1 / 2048
 
 #: A traced gossip records about this many moments.
-_MOMENTS = 64
+MOMENTS = 64
 
 
 class Moment(NamedTuple):
@@ -66,16 +63,15 @@ class QubitGossip:
         self._colours = colour_links(links.ends, links.agents)
         self._order = np.argsort(self._colours, kind="stable")
         self._rotations = core.quantise(links.rotations)
-        wanted = count_sweeps(links.adjacency.estimate_diameter(), np.diff(links.adjacency.starts))
-        self._sweeps = limit_sweeps(wanted, len(links))
-        self._stride = -(-4 * self._sweeps // _MOMENTS) if traced else 0
+        self._sweeps = count_settling_sweeps(links)
+        self._stride = -(-4 * self._sweeps // MOMENTS) if traced else 0
         self._moments: list[Moment] = []
         self._plan: _WeightedPlan | None = None
 
     def settle_qubits(self, qubits: IntArray, trust: FloatArray) -> FloatArray:
         """Let random `qubits` agree, with each link weighted by its `trust`; return the frames."""
         # Near-swaps carry a difference across the mesh in a time linear in the distance.
-        tangents = _plan_tangents(3 * self._sweeps / 32, 1, 3 * self._sweeps // 4)
+        tangents = plan_tangents(3 * self._sweeps / 32, 1, 3 * self._sweeps // 4)
         plan = self._plan_sweeps(balance_weights(self._ends, trust, len(qubits)))
         batches = np.array_split(tangents, -(-len(tangents) // SWEEPS_PER_RESCALE))
         for batch in [*batches, *batches]:  # the coupling falls twice
@@ -96,7 +92,7 @@ class QubitGossip:
 
     def adjust_frames(self, frames: FloatArray, weights: FloatArray) -> FloatArray:
         """Return the frames after a short gossip with new `weights` (m,)."""
-        tangents = _plan_tangents(max(self._sweeps / 32, 1), 1 / 4, max(self._sweeps // 3, 6))
+        tangents = plan_tangents(max(self._sweeps / 32, 1), 1 / 4, max(self._sweeps // 3, 6))
         weights = balance_weights(self._ends, weights, frames.shape[1])
         return self._mix_frames(frames, weights, tangents)
 
@@ -105,12 +101,8 @@ class QubitGossip:
 
         `residual` is the links' root mean square residual, in radians.
         """
-        # The coupling ends weak, so that an agent's last link does not outweigh its others. But
-        # a weak coupling magnifies the rounding, which matters more where residuals are small.
-        last = min(max(_ROUNDING / (residual + 1e-9), 1 / 64), 1 / 2)
-        return self._mix_frames(
-            frames, weights, _plan_tangents(self._sweeps / 16, last, self._sweeps)
-        )
+        tangents = plan_tangents(self._sweeps / 16, choose_last_coupling(residual), self._sweeps)
+        return self._mix_frames(frames, weights, tangents)
 
     def end_trace(self) -> list[Moment]:
         """Stop recording, and return the moments so far; none unless the gossip is `traced`."""
@@ -151,6 +143,20 @@ class QubitGossip:
         return qubits
 
 
+def count_settling_sweeps(links: Links) -> int:
+    """Return the number of sweeps in which a difference crosses the mesh, and settles."""
+    starts = links.adjacency.starts
+    wanted = count_sweeps(links.adjacency.estimate_diameter(), starts[1:] - starts[:-1])
+    return limit_sweeps(wanted, len(links))
+
+
+def choose_last_coupling(residual: float) -> float:
+    """Return the tan² η that ends a gossip, whose links have this rms `residual` in radians."""
+    # The coupling ends weak, so that an agent's last link does not outweigh its others. But
+    # a weak coupling magnifies the rounding, which matters more where residuals are small.
+    return min(max(_ROUNDING / (residual + 1e-9), 1 / 64), 1 / 2)
+
+
 def round_weights(weights: FloatArray) -> IntArray:
     """Return the index of each weight's nearest of the `LEVELS`; `WEIGHTS` if it is far below."""
     return WEIGHTS - (weights >= _LEVEL_BOUNDS).sum(axis=0, dtype=np.int8).astype(np.int64)
@@ -181,11 +187,3 @@ def _colour_links(ends: IntArray, taken: IntArray, colours: IntArray) -> None:
         else:
             taken[i, 2] = taken[j, 2] = max(taken[i, 2], taken[j, 2]) + 1
             colours[link] = 125 + taken[i, 2]
-
-
-@functools.lru_cache
-def _plan_tangents(first: float, last: float, count: int) -> FloatArray:
-    """Return `count` numbers from `first` to `last` with a constant ratio, without libm's bits."""
-    start, end = (series.log(round(number * series.ONE)) for number in (first, last))
-    ratio = series.exp(abs(start - end) // (count - 1)) / series.ONE
-    return np.multiply.accumulate([first, *[1 / ratio if first > last else ratio] * (count - 1)])

@@ -12,11 +12,10 @@ from typing import NamedTuple
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray
-from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.density.estimate import FrameEstimate
 from tmesh.fusion.density.thresholds import THRESHOLDS
 from tmesh.fusion.sheaf import motions
-from tmesh.fusion.sheaf.holonomy import weigh_cycles
+from tmesh.fusion.sheaf.holonomy import Compose, weigh_cycles
 from tmesh.fusion.sheaf.links import Links
 from tmesh.fusion.sheaf.search import attempt_poses, share_trust
 
@@ -54,7 +53,7 @@ class HypothesisScorer(NamedTuple):
         self,
         own: FrameEstimate,
         refine: Refinement,
-        core: CountingCore,
+        compose: Compose,
         votes: FloatArray | None = None,
     ) -> ModelSelection:
         """Search for better frames than the gossip's `own`, if those prune links or fit badly.
@@ -66,7 +65,7 @@ class HypothesisScorer(NamedTuple):
         is_misfit = self.is_misfit(own)
         if own.kept.all() and not is_misfit:
             return ModelSelection(own, [], is_gossip=True)
-        trust = weigh_cycles(links, share_trust(links, np.ones(len(links))), core.compose)
+        trust = weigh_cycles(links, share_trust(links, np.ones(len(links))), compose)
         trust[~self.authors.all(axis=0)] *= THRESHOLDS.one_sided_weight
         attempts = list(attempt_poses(links, [trust]))
         fits = [links.mark_explained(poses, along_cycles=True) for poses in attempts]
