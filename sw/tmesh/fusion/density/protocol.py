@@ -13,7 +13,7 @@ from tmesh.fusion.density.collapse import Doubts, FrameCollapse, collapse_mixtur
 from tmesh.fusion.density.cycles.consistency import weigh_links
 from tmesh.fusion.density.cycles.triangles import Triangles, check_triangles
 from tmesh.fusion.density.cycles.weighing import weigh_triangles
-from tmesh.fusion.density.estimate import compute_cauchy_weights
+from tmesh.fusion.density.estimate import FrameEstimate, compute_cauchy_weights
 from tmesh.fusion.density.gluing.levels import descend_levels, glue_sections
 from tmesh.fusion.density.gossip.closed_loop import LoopGossip
 from tmesh.fusion.density.gossip.interference import fade_links, prune_links
@@ -33,6 +33,7 @@ from tmesh.fusion.density.review.loose_links import (
     drop_weak_links,
 )
 from tmesh.fusion.density.thresholds import MAX_HYPEREDGE, THRESHOLDS
+from tmesh.fusion.density.weights import sum_weights
 from tmesh.fusion.frame_mesh import Alignment, FrameMesh, RotationTable
 from tmesh.fusion.kind import Diagnostics, Testimony
 from tmesh.fusion.sheaf import motions
@@ -113,8 +114,7 @@ def _gossip_in_loop(
     own = gossip.find_frames(traced=bool(recorder))
     if recorder:
         recorder.moments = gossip.moments
-    is_surprising = (triangles.trust[~own.kept] > THRESHOLDS.min_doubted_trust).any()
-    if is_surprising or scorer.is_misfit(own):
+    if _raises_doubt(own, triangles, scorer):
         selection = scorer.select_hypothesis(own, gossip.refine_frames, _compose_on_host)
     else:
         selection = ModelSelection(own, [], is_gossip=True)
@@ -125,6 +125,14 @@ def _gossip_in_loop(
         weights = compute_cauchy_weights(links, winner.residuals, winner.kept)
         winner = fit_parts(links, winner, doubts.undisputed, weights, core)
     return selection._replace(winner=winner), doubts
+
+
+def _raises_doubt(own: FrameEstimate, triangles: Triangles, scorer: HypothesisScorer) -> bool:
+    """Tell whether the loop's frames misfit, prune a trusted link, or leave an agent unconfirmed."""
+    links = scorer.links
+    is_loose = sum_weights(links.ends, own.kept, links.agents) < 2
+    is_doubted = is_loose[links.ends].any(axis=0) | (triangles.trust > THRESHOLDS.min_doubted_trust)
+    return bool((is_doubted & ~own.kept).any()) or scorer.is_misfit(own)
 
 
 def _compose_on_host(a: FloatArray, b: FloatArray) -> FloatArray:
