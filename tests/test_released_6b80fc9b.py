@@ -95,8 +95,8 @@ def check_fused(name, fused, released):
         assert fused.withheld[int(agent)] == reason
 
 
-def export_module(name):
-    run_tmesh(f"verilog {shlex.join(EXPORTS[name]['words'])} --name {name} --folder {name}")
+def export_module(name, released):
+    run_tmesh(f"verilog {shlex.join(released['words'])} --name {name} --folder {name}")
     return Path(name, f"{name}.v")
 
 
@@ -150,10 +150,13 @@ def test_evidence_keeps_its_frames_flags_and_reasons(call):
 @pytest.mark.slow_cases(name=["square"])
 @pytest.mark.parametrize("name", EXPECTED["pinned frames"])
 def test_frames_of_wide_meshes_keep_their_bits(name):
+    check_pinned_frames(name, EXPECTED["pinned frames"][name])
+
+
+def check_pinned_frames(name, digest):
     evidence = list_evidence(name)
     for config in None, SMALL_ENGINE:
-        fused = tmesh.fuse(evidence, arithmetic=4, config=config)
-        assert fused.verdict.digest.hex() == EXPECTED["pinned frames"][name]
+        assert tmesh.fuse(evidence, arithmetic=4, config=config).verdict.digest.hex() == digest
 
 
 @pytest.mark.parametrize("arguments", EXPECTED["tmesh fuse"])
@@ -194,7 +197,7 @@ def test_the_released_python_program_prints_the_true_angles():
 @pytest.mark.slow
 def test_the_released_c_program_swaps_two_qubits():
     released = EXPECTED["swap.c"]
-    export_module("engine")
+    export_module("engine", EXPORTS["engine"])
     run_tool("gcc -std=c99 -Wall -Werror -Iengine programs/swap.c -o swap")
     assert run_tool("./swap").split() == released["packets"]
     assert [*map(int, run_tool(f"./swap {released['replies'][-1]}").split())] == released["numbers"]
@@ -204,12 +207,16 @@ def test_the_released_c_program_swaps_two_qubits():
 @pytest.mark.long_cases(name=["jacobi", "kria"])
 @pytest.mark.parametrize("name", EXPORTS)
 def test_an_export_keeps_its_interface_and_passes_its_released_bench(name):
-    module = export_module(name)
-    check_module(module, EXPORTS[name])
+    check_interface_and_bench(name, EXPORTS[name])
+
+
+def check_interface_and_bench(name, released):
+    module = export_module(name, released)
+    check_module(module, released)
     header = module.with_suffix(".h").read_text("utf-8")
-    for struct, fields in EXPORTS[name]["structs"].items():
+    for struct, fields in released["structs"].items():
         body = re.search(rf"{{([^{{]*)}} {struct};", header)[1]
-        assert re.findall(r"(\w+ \w+\[\d+\]);", body) == fields
+        assert re.findall(r"(\w+ \w+(?:\[\d+\])+);", body) == fields
     if (bench := Path(f"benches/{name}.tb.v")).exists():
         if not shutil.which("iverilog"):
             pytest.skip("iverilog is not on PATH")

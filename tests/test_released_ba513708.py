@@ -63,12 +63,16 @@ def test_released_names_take_their_released_arguments(names):
 
 
 def test_released_commands_targets_and_scenario_values_remain():
-    check_arguments_and_flags(SURFACE["commands"])
-    check_make_targets(SURFACE["make"])
-    for command, choices in SURFACE["listed in the help"].items():
+    check_commands_and_scenarios(SURFACE)
+
+
+def check_commands_and_scenarios(surface):
+    check_arguments_and_flags(surface["commands"])
+    check_make_targets(surface["make"])
+    for command, choices in surface["listed in the help"].items():
         text = re.sub(r"-\s+", "-", run_tmesh(f"{command.removeprefix('tmesh')} --help"))
         assert [word for word in choices if word not in text] == []
-    for line in SURFACE["scenario values"]:
+    for line in surface["scenario values"]:
         text = f'agents = 8\nquestion.kind = "frames"\n{line}'
         assert tmesh.Scenario(**tomllib.loads(text)).agents == 8
 

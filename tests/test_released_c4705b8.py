@@ -60,8 +60,8 @@ def folders() -> list[Path]:
 
 
 def check_keys(output: str, document: Any, surface: Any = SURFACE) -> None:
-    """Check that a document has the released keys of an output. `#` stands for an agent."""
-    keys = {re.sub(r"\.\d+\b", ".#", key) for key in list_json_keys(document)}
+    """Check that a document has the released keys of an output. `#` is an agent or a team."""
+    keys = {re.sub(r"\.(\d+\b|team\d+/)", ".#", key) for key in list_json_keys(document)}
     assert set(surface["json"][output]) - keys == set(), output
 
 
