@@ -1,0 +1,392 @@
+"""The two promises of test_released.py for 0.9.0 (0dec8ff3), the first with overlapping teams.
+
+tests/released/0dec8ff3/README.md describes the record.
+"""
+
+import asyncio
+import csv
+import dataclasses
+import json
+import pickle
+from pathlib import Path
+
+import numpy as np
+import pytest
+from scipy.spatial.transform import Rotation
+from typer.testing import CliRunner
+
+import tmesh
+from tests.test_released import ROOT, ask_socket, enter_release, move_to_free_ports, run_nodes
+from tests.test_released_6b80fc9b import (
+    MIN_SHARE,
+    SMALL_ENGINE,
+    check_interface_and_bench,
+    check_pinned_frames,
+    export_module,
+    read_mesh,
+    run_tool,
+)
+from tests.test_released_88a200c2 import GROWTH
+from tests.test_released_a4464efa import run_to_json
+from tests.test_released_b462a5ac import check_names, check_stored_value, run_program
+from tests.test_released_ba513708 import check_commands_and_scenarios
+from tests.test_released_c4705b8 import check_keys, read_archive
+from tests.waiting import run_patiently
+from tmesh.cli import app
+from tmesh.consensus.finality import Certificate
+from tmesh.consensus.genesis import Genesis
+from tmesh.consensus.teams.glued_frames import GluedFrames
+from tmesh.consensus.teams.notice import build_head, decode_notice
+from tmesh.consensus.teams.rounds import TeamRound
+from tmesh.core.tensor.golden.sweeps import ColouredLinks
+from tmesh.node.members import Swarm
+
+pytestmark = pytest.mark.filterwarnings("ignore::tmesh.support.deprecation.Deprecated")
+
+RECORD = ROOT / "tests" / "released" / "0dec8ff3"
+SURFACE, EXPECTED, TRUTH, NOTICES, GLUED = (
+    json.loads((RECORD / f"{name}.json").read_bytes())
+    for name in ("surface", "expected", "truth", "notices", "glued")
+)
+
+
+@pytest.fixture(autouse=True)
+def release(tmp_path, monkeypatch):
+    enter_release(RECORD.name, tmp_path, monkeypatch)
+
+
+def to_rotations(quaternions):
+    return Rotation.from_quat(quaternions, scalar_first=True)
+
+
+def list_certificates(run):
+    return [path.read_bytes() for path in sorted(Path("certificates", run).glob("*.cert"))]
+
+
+def map_teams(genesis):
+    return {team.prefix: list(team.agents) for team in genesis.teams}
+
+
+def run_for_answer(arguments, status=0):
+    """Run a command with `--json`, and parse its standard output without the notes."""
+    result = CliRunner().invoke(app, f"{arguments} --json", catch_exceptions=False)
+    assert result.exit_code == status, result.output
+    return json.loads(result.stdout)
+
+
+def check_parts(parts, frames, truth, liars, released):
+    """Check the agents' counts, and the honest agents' errors after aligning each part."""
+    assert np.sum(parts == 0) >= MIN_SHARE * released["frames"]
+    assert np.sum(parts >= 0) >= MIN_SHARE * released["in parts"]
+    is_honest = ~np.isin(np.arange(len(parts)), liars)
+    degrees = [0.0]  # the record's `rms` includes this zero, so that it exists without any frames
+    for part in np.unique(parts[is_honest & (parts >= 0)]):
+        agents = np.flatnonzero(is_honest & (parts == part))
+        gauges = frames[agents].inv() * truth[agents]
+        degrees.extend(np.degrees((gauges * gauges.mean().inv()).magnitude()))
+    assert np.sqrt(np.mean(np.square(degrees))) <= GROWTH * released["rms"]
+    assert max(degrees) <= GROWTH * released["worst"]
+
+
+def check_found(name, found, released):
+    liars = read_mesh(name, "liars") if name == "wall" else []
+    check_parts(found.parts, found.local_frames, read_mesh(name, "truth"), liars, released)
+    assert found.backed == released["backed"]
+    assert (found.granted == (found.parts == 0)).all()
+    assert found.frames[found.granted].approx_equal(found.local_frames[found.granted]).all()
+    false = read_mesh(name, "false")
+    assert found.kept[~false].sum() >= MIN_SHARE * released["true kept"]
+    assert (~found.kept[false]).sum() >= MIN_SHARE * released["false pruned"]
+    for field in released.keys() & {"parts", "reasons"}:  # only small meshes have them
+        assert getattr(found, field).tolist() == released[field]
+
+
+def check_glued(world, glued, released):
+    """Check a gluing in its form as JSON. `world` is a key of truth.json."""
+    truth, liars = TRUTH[world]
+    parts = np.array(glued["parts"])
+    check_parts(parts, to_rotations(glued["local_frames"]), to_rotations(truth), liars, released)
+    assert glued["backed"] == released["backed"]
+    assert parts.max() + 1 == released["number of parts"]
+    assert sorted(set(glued["reasons"])) == released["reasons"]
+    assert glued["omitted"] == dict(released["omitted"])
+    if "rejected" in released:
+        assert sorted(glued["rejected"]) == released["rejected"]
+    if "sections" in released:
+        for section, stored in zip(glued["sections"], released["sections"], strict=True):
+            check_stored_value(section, stored)
+
+
+def drop_sections(released):
+    """Return a gluing's record for a new round, whose teams may certify other values."""
+    return {key: value for key, value in released.items() if key != "sections"}
+
+
+def call_glue(call):
+    run, _, form = call.partition(", ")
+    files = list_certificates(run)
+    options = {}
+    match form:
+        case "resilience":
+            options = {"resilience": 1}
+        case "narrow":
+            options = {"tolerance_degrees": 4, "number": 0, "resource": "frames", "device": "model"}
+        case "two teams":
+            files = files[:2]
+        case "damaged":
+            damaged = bytearray(files[0])
+            damaged[-9] ^= 1
+            files = [bytes(damaged), *files[1:], list_certificates("forked")[0]]
+    return tmesh.glue(files, f"certificates/{run}/genesis.cbor", **options).to_dict()
+
+
+# Programs
+
+
+@pytest.mark.parametrize("names", ["documented names", "exported names"])
+def test_released_names_take_their_released_arguments(names):
+    check_names(SURFACE[names])
+
+
+def test_released_commands_targets_and_scenario_values_remain():
+    check_commands_and_scenarios(SURFACE)
+
+
+@pytest.mark.parametrize("call", EXPECTED["find_frames"])
+def test_arrays_of_links_keep_their_parts_flags_and_reasons(call):
+    name, *words = call.split(", ")
+    options = {}
+    for word in words:
+        option, _, number = word.partition("=")
+        options[option] = int(number) if number else read_mesh(name, option)
+    found = tmesh.find_frames(read_mesh(name, "pairs"), read_mesh(name, "links"), **options)
+    check_found(name, found, EXPECTED["find_frames"][call])
+
+
+@pytest.mark.parametrize("name", EXPECTED["pinned frames"])
+def test_frames_of_wide_meshes_keep_their_bits(name):
+    check_pinned_frames(name, EXPECTED["pinned frames"][name])
+
+
+@pytest.mark.parametrize("arguments", EXPECTED["tmesh fuse"])
+def test_files_of_links_keep_their_keys_parts_and_frames(arguments):
+    released = EXPECTED["tmesh fuse"][arguments]
+    output = run_to_json(f"fuse {arguments} --output new.csv")
+    (result,) = output["results"]
+    assert result["backed"] == released["backed"]
+    truth = read_mesh(Path(arguments.split()[0]).stem, "truth")
+    agents = [*map(str, range(len(truth)))]
+    parts = dict.fromkeys(result["value"], 0)
+    frames = result["value"]
+    if "resilience" in released:
+        rows = [*csv.DictReader(Path("new.csv").read_text("utf-8").splitlines())]
+        check_keys("fuse", {"json": output, "csv": rows}, SURFACE)
+        assert [row["part"] for row in rows] == released["part in the CSV"]
+        for key in "resilience", "parts", "withheld":
+            assert result[key] == released[key]
+        parts = {agent: part for agent, part in result["parts"].items() if part is not None}
+        frames = result["local_frames"]
+    rotations = to_rotations([frames.get(agent) or [1, 0, 0, 0] for agent in agents])
+    check_parts(
+        np.array([parts.get(agent, -1) for agent in agents]), rotations, truth, [], released
+    )
+
+
+@pytest.mark.slow_cases(name=["verilator"])
+@pytest.mark.parametrize("name", ["model", "verilator"])
+def test_a_plan_keeps_its_bits_and_follows_overwritten_rotations(name):
+    with np.load("sweeps.npz") as archive:
+        stored = dict(archive)
+    links = ColouredLinks(stored["pairs"], stored["rotations"], stored["colours"])
+    with tmesh.open_device(name, SMALL_ENGINE) as device:
+        plan = device.plan_sweeps(5, links)
+        first = device.run_plan(plan, stored["qubits"], stored["couplings"])
+        links.rotations[:] = links.rotations[::-1]
+        second = device.run_plan(plan, first, stored["couplings"])
+    assert [first.tolist(), second.tolist()] == EXPECTED["run_plan"]
+
+
+@pytest.mark.parametrize("call", EXPECTED["glue"])
+def test_glued_certificates_keep_their_frames_flags_and_reasons(call):
+    check_glued(call.partition(", ")[0], call_glue(call), EXPECTED["glue"][call])
+
+
+@pytest.mark.parametrize("arguments", EXPECTED["tmesh glue"])
+def test_the_command_glue_keeps_its_keys_its_status_and_its_frames(arguments):
+    released = EXPECTED["tmesh glue"][arguments]
+    glued = run_for_answer(f"glue {arguments}", released["status"])
+    check_glued("testnet" if "testnet" in arguments else "teams", glued, released)
+    if released["sections"]:
+        check_keys("glue", glued, SURFACE)
+
+
+@pytest.mark.parametrize("call", EXPECTED["pinned glue"])
+def test_glued_frames_keep_their_bits(call):
+    glued = call_glue(call) if call in EXPECTED["glue"] else run_for_answer(f"glue {call}")
+    assert glued["digest"] == EXPECTED["pinned glue"][call]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("run", "scenario"), [("teams", "teams"), ("forked", "forked.toml")])
+def test_released_scenarios_keep_their_keys_and_write_certificates_that_glue(run, scenario):
+    result = run_to_json(f"run {scenario} --device model --certificates new")
+    if run == "teams":
+        check_keys("run teams", result, SURFACE)
+    check_glued(run, result["glued"], drop_sections(EXPECTED["glue"][run]))
+    assert run_for_answer("glue new")["digest"] == result["glued"]["digest"]
+
+
+@pytest.mark.slow
+def test_the_released_python_program_glues_its_teams():
+    assert asyncio.run(run_program("teams.py")) == [EXPECTED["teams.py"]]
+
+
+@pytest.mark.slow
+def test_the_released_c_program_fills_the_packets_of_the_step():
+    export_module("step", EXPECTED["blocks"]["step"])
+    run_tool("gcc -std=c99 -Wall -Werror -Istep programs/step.c -o fill")
+    assert run_tool("./fill").split() == EXPECTED["step.c"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", EXPECTED["blocks"])
+def test_an_export_keeps_its_interface_and_passes_its_released_bench(name):
+    check_interface_and_bench(name, EXPECTED["blocks"][name])
+
+
+# Stored data
+
+
+@pytest.mark.parametrize("run", EXPECTED["runs"])
+def test_the_certificates_of_a_run_verify_under_its_genesis(run):
+    released = EXPECTED["runs"][run]
+    encoded = Path("certificates", run, "genesis.cbor").read_bytes()
+    genesis = Genesis.decode(encoded)
+    assert genesis.encoded == encoded
+    assert genesis.id.hex() == released["id"]
+    assert map_teams(genesis) == released["teams"]
+    for data, stored in zip(list_certificates(run), released["certificates"], strict=True):
+        certificate = Certificate.decode(data)
+        certificate.verify(genesis.keys)
+        assert certificate.encoded == data
+        assert certificate.slot.resource.decode() == stored["resource"]
+        assert certificate.backed == stored["backed"]
+        assert certificate.verdict.digest.hex() == stored["digest"]
+        assert list(certificate.value) == stored["agents"]
+        last_frame = certificate.value[stored["agents"][-1]]
+        assert last_frame.approx_equal(to_rotations(stored["last frame"]))
+
+
+@pytest.mark.parametrize("file", EXPECTED["tmesh verify"])
+def test_certificates_verify_across_a_change_of_members(file):
+    answer = run_for_answer(f"verify {file} --swarm swarm.json")
+    released = dict(EXPECTED["tmesh verify"][file])
+    assert len(answer["warnings"]) == len(released.pop("warnings"))  # their words may change
+    for agent, quaternion in released["value"].items():
+        assert answer["value"][agent] == pytest.approx(quaternion)
+    assert answer["value"].keys() == released.pop("value").keys()
+    check_stored_value(answer, released)
+
+
+@pytest.mark.parametrize("name", NOTICES)
+def test_released_notices_keep_their_fields_and_their_bytes(name):
+    message, released = NOTICES[name]
+    head = build_head(TeamRound(b"frames", 0))
+    notice = decode_notice(bytes.fromhex(message)[len(head) :], teams=10)
+    assert (head + notice.encode()).hex() == message
+    fields = json.dumps({field: getattr(notice, field) for field in released}, default=bytes.hex)
+    assert json.loads(fields) == released
+
+
+def check_stored_gluing(glued):
+    fields = glued.to_dict()
+    np.testing.assert_allclose(fields["local_frames"], GLUED["local_frames"], atol=1e-12)
+    check_stored_value(fields, {key: GLUED[key] for key in GLUED.keys() - {"local_frames"}})
+    check_glued("teams", fields, EXPECTED["glue"]["teams"])
+
+
+def test_a_gluing_loads_whole_from_its_json():
+    check_stored_gluing(GluedFrames.from_dict(GLUED))
+
+
+def test_pickled_results_load_with_all_fields():
+    found, glued = pickle.loads(Path("parts.pickle").read_bytes())
+    for result in found, glued:
+        assert [f.name for f in dataclasses.fields(result) if not hasattr(result, f.name)] == []
+    check_found("groups", found, EXPECTED["find_frames"]["groups, resilience=2"])
+    check_stored_gluing(glued)
+
+
+def test_each_swarm_file_has_both_geneses_and_the_present_teams():
+    for path in Path("swarm.json"), *Path("testnet").glob("*/swarm.json"):
+        swarm = Swarm.load(path)
+        assert sorted(genesis.id.hex() for genesis in swarm.geneses) == sorted(EXPECTED["swarms"])
+        assert swarm.genesis.id.hex() == EXPECTED["swarms"][-1]
+        assert map_teams(swarm.genesis) == EXPECTED["teams"]
+
+
+@pytest.mark.parametrize("name", EXPECTED["agents"])
+def test_a_node_finds_its_certificates_and_the_captured_team_in_its_own_files(name):
+    move_to_free_ports()
+    folder = Path("testnet", name)
+    stored = sorted(read_archive(folder))
+
+    async def check_node():
+        async with run_nodes([folder]) as (node,):
+            status = node.status()
+            assert status["agent"] == EXPECTED["agents"][name]
+            assert status["swarm"] == EXPECTED["swarms"][-1]
+            assert status["certificates"] == len(stored)
+            for number, released in enumerate(EXPECTED["node's glue"]):
+                check_glued("testnet", (await node.glue(number)).to_dict(), released)
+
+    for _ in range(2):  # the first start may rewrite files
+        run_patiently(check_node())
+    assert sorted(read_archive(folder)) == stored
+
+
+@pytest.mark.slow
+def test_the_six_nodes_certify_and_glue_a_new_round():
+    """Agent 0 uses the commands, agent 1 the socket, and the others the library."""
+    move_to_free_ports()
+    folders = [
+        Path("testnet", name) for name in sorted(EXPECTED["agents"], key=EXPECTED["agents"].get)
+    ]
+    truth = to_rotations(TRUTH["testnet"][0])
+    links = [{j: truth[i] * truth[j].inv() for j in range(6) if j != i} for i in range(6)]
+    typed, sent = (
+        {j: link.as_quat(scalar_first=True).tolist() for j, link in own.items()}
+        for own in links[:2]
+    )
+    words = " ".join(f"{j}={','.join(map(str, link))}" for j, link in typed.items())
+
+    def run_command(arguments):
+        return asyncio.to_thread(run_for_answer, f"node {arguments} --number 2")
+
+    async def work():
+        async with run_nodes(folders) as nodes:
+            printed, answered, *results = await asyncio.gather(
+                run_command(f"frames {folders[0]} {words}"),
+                ask_socket(folders[1], "certify_frames", kind="frames", evidence=sent, number=2),
+                *(node.certify_frames(tmesh.Frames(links[node.agent]), 2) for node in nodes[2:]),
+            )
+            check_keys("socket node frames", printed, SURFACE)
+            check_keys("socket certify_frames", answered, SURFACE)
+            for agent, result in enumerate([printed, answered, *(r.to_dict() for r in results)]):
+                teams = {prefix for prefix, team in EXPECTED["teams"].items() if agent in team}
+                assert result["certificates"].keys() == teams
+            for node in nodes:
+                while (await node.glue(2)).omitted:  # `run_nodes` limits this wait for the relay
+                    await asyncio.sleep(0.02)
+            gluings = [
+                await run_command(f"glue {folders[0]}"),
+                await ask_socket(folders[1], "glue", number=2),
+                *[(await node.glue(2)).to_dict() for node in nodes[2:]],
+            ]
+            check_keys("socket node glue", gluings[0], SURFACE)
+            check_keys("socket glue", gluings[1], SURFACE)
+            check_keys("socket status", await ask_socket(folders[0], "status"), SURFACE)
+            assert len({glued["digest"] for glued in gluings}) == 1
+            check_glued("testnet", gluings[0], drop_sections(EXPECTED["node's glue"][0]))
+
+    run_patiently(work())
