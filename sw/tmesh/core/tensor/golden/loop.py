@@ -54,17 +54,24 @@ def interfere(sweeps: int, limit: float) -> list[Instruction]:
     return program
 
 
-def refine(sweeps: int, limit: float, scale: float, last: float) -> list[Instruction]:
-    """Spread the noise of each cycle over its links, and report the qubits and their residuals.
+def refine(couplings: IntArray, limit: float, scale: float) -> list[Instruction]:
+    """Spread the noise of each cycle over its links. Report the qubits before and after that.
 
     Links beyond the `limit` are skipped, and the others have the Cauchy weight
-    (1 + residual / `scale`)⁻¹. The coupling falls to `last`.
+    (1 + residual / `scale`)⁻¹. `plan_settling` gives the `couplings`.
     """
     bounds = np.minimum(scale * (np.sqrt(2) / LEVELS - 1), limit)
     bounds[-1] = limit
     weigh = Weigh(encode_thresholds(bounds))
-    settle = Sweep(plan_couplings(sweeps / 16, last, sweeps), is_weighed=True)
-    return [weigh, settle, Purify(), weigh, Read()]
+    return [Read(), weigh, Sweep(couplings, is_weighed=True), Purify(), weigh, Read()]
+
+
+def plan_settling(sweeps: int, last: float) -> IntArray:
+    """Return the couplings of a refinement, which end at `last`.
+
+    Near-swaps come first, and carry a difference across the mesh in a time linear in the distance.
+    """
+    return plan_couplings(sweeps / 16, last, sweeps)
 
 
 def encode_thresholds(bounds: FloatArray) -> IntArray:

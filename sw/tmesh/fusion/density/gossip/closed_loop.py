@@ -5,26 +5,30 @@ and afterwards mixes the neighbours' predictions for one call of the eigensolver
 """
 
 import math
+from collections.abc import Sequence
 
 import numpy as np
 
 from tmesh.core.isa.packets import AXES
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
-from tmesh.core.tensor.commands import WEIGHTS
+from tmesh.core.tensor.commands import FRACTION, WEIGHTS
 from tmesh.core.tensor.golden import loop
 from tmesh.core.tensor.golden.instructions import (
     Instruction,
+    LoopReply,
     LoopRequest,
+    Purify,
     Read,
     Sweep,
     list_sweep_levels,
 )
 from tmesh.core.tensor.golden.loop import LEVELS, RESIDUAL_UNIT
+from tmesh.core.tensor.golden.weigh import measure_residuals
 from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.density.cycles.triangles import Triangles
 from tmesh.fusion.density.estimate import FrameEstimate
 from tmesh.fusion.density.gossip.predictions import collapse_predictions
-from tmesh.fusion.density.gossip.qubits import encode_frames, encode_vectors
+from tmesh.fusion.density.gossip.qubits import LENGTH, encode_frames, encode_vectors
 from tmesh.fusion.density.gossip.sweeps import (
     MOMENTS,
     Moment,
@@ -38,8 +42,8 @@ from tmesh.fusion.density.weights import balance_weights, sum_weights
 from tmesh.fusion.sheaf.links import Links
 
 #: The qubits of an agent without a frame, and of one whose frame is the common one.
-_MIXED = encode_vectors(np.zeros((3, AXES)), 16)
-_ROOT = encode_vectors(np.eye(3) / 4, 16)
+_MIXED = encode_vectors(np.zeros((3, AXES)), FRACTION)
+_ROOT = encode_vectors(LENGTH * np.eye(3), FRACTION)
 
 
 class LoopGossip:
@@ -54,12 +58,12 @@ class LoopGossip:
         self._core = core
         self._order = colour_links(links.ends, links.agents).argsort(kind="stable")
         self._sweeps = count_settling_sweeps(links)
-        noise = triangles.noise
-        self._scale = (
-            THRESHOLDS.cauchy_noise_ratio * noise + THRESHOLDS.min_loss_scale * links.limit
-        )
+        self._noise = triangles.noise
+        least_scale = THRESHOLDS.min_loss_scale * links.limit
+        self._scale = THRESHOLDS.cauchy_noise_ratio * triangles.noise + least_scale
         last = choose_last_coupling(math.sqrt(triangles.measure_noise(links.limit)))
-        self._refinement = loop.refine(self._sweeps, links.limit, self._scale, last)
+        self._couplings = loop.plan_settling(self._sweeps, last)
+        self._refinement = loop.refine(self._couplings, links.limit, self._scale)
         #: After `find_frames`, the course of its gossip; none unless it was `traced`.
         self.moments: list[Moment] = []
 
@@ -75,17 +79,17 @@ class LoopGossip:
             *loop.interfere(self._sweeps, links.limit),
             *self._refinement,
         ]
-        return self._run_program(LoopRequest(qubits, self._rotations, rows, program), traced)
+        return self._settle_qubits(LoopRequest(qubits, self._rotations, rows, program), traced)
 
     def refine_frames(self, frames: FloatArray, inliers: BoolArray) -> FrameEstimate:
-        """Refine rough `frames` from a tree. Their `inliers` (m,) all weigh alike."""
-        used = self._order[inliers[self._order]]
-        rows = self._list_rows(used, np.zeros(len(inliers), np.int64))
-        _, settle, *ending = self._refinement
-        assert isinstance(settle, Sweep)
-        program = [Sweep(settle.couplings), *ending]
-        qubits = encode_frames(frames, self._core.f)
-        return self._run_program(LoopRequest(qubits, self._rotations, rows, program), False)
+        """Refine rough `frames` from a tree. Their `inliers` (m,) weigh alike in a first gossip."""
+        levels = np.zeros(len(inliers), np.int64)
+        rows = self._list_rows(self._order[inliers[self._order]], levels)
+        program = [Sweep(self._couplings), Purify(), Read()]
+        first = LoopRequest(encode_frames(frames, FRACTION), self._rotations, rows, program)
+        (qubits,) = self._core.run_request(first).qubits
+        rows = self._list_rows(self._order, levels)
+        return self._settle_qubits(LoopRequest(qubits, self._rotations, rows, self._refinement))
 
     def _list_rows(self, used: IntArray, levels: IntArray) -> IntArray:
         """Return the `used` links as a request has them."""
@@ -95,40 +99,60 @@ class LoopGossip:
         rows[:, 3] = levels[used]
         return rows
 
-    def _run_program(self, request: LoopRequest, traced: bool) -> FrameEstimate:
-        """Run a program that ends by weighing the links and reading the qubits. Collapse those."""
+    def _settle_qubits(self, request: LoopRequest, traced: bool = False) -> FrameEstimate:
+        """Run a `request` that ends with the refinement, and collapse its qubits.
+
+        A twist that false links have caused decays slowly. The refinement therefore repeats while
+        it moves the frames by more than noise does.
+        """
         links = self._links
-        if traced:
-            request = request._replace(program=_insert_reads(request.program))
-        reply = self._core.run_request(request)
-        if traced:
-            courses = zip(list_sweep_levels(request, reply), reply.qubits, strict=False)
-            for (sweep, levels), qubits in courses:
-                weights = np.empty(len(links))
-                weights[self._order] = np.append(LEVELS, 0)[levels]
-                self.moments = self.moments or [Moment(0, request.qubits, weights)]
-                done = self.moments[-1].sweep + len(sweep.couplings)
-                self.moments.append(Moment(done, qubits, weights))
+        max_squares = THRESHOLDS.max_settled_noise_ratio * self._noise * RESIDUAL_UNIT * links.agents
+        for _ in range(THRESHOLDS.max_gossip_passes):
+            reply = self._trace_request(request) if traced else self._core.run_request(request)
+            before, after = reply.qubits
+            if measure_residuals(before, after)[0].sum() <= max_squares:
+                break
+            request = request._replace(qubits=after, program=self._refinement)
 
         residuals = reply.residuals[-1] / RESIDUAL_UNIT
         weights = (residuals <= links.limit) / (1 + residuals / self._scale)
         frames, entropies = collapse_predictions(
-            reply.qubits[-1], request.links, links.rotations, weights, self._core
+            after, request.links, links.rotations, weights, self._core
         )
         residuals = links.measure_residuals(frames)
         return FrameEstimate(frames, residuals, residuals <= links.limit, entropies=entropies)
 
+    def _trace_request(self, request: LoopRequest) -> LoopReply:
+        """Run a `request` with further reads, and record their moments. No bit changes."""
+        program, is_moment = _insert_reads(request.program)
+        traced = request._replace(program=program)
+        reply = self._core.run_request(traced)
+        courses = zip(list_sweep_levels(traced, reply), reply.qubits[is_moment], strict=True)
+        for (sweep, levels), qubits in courses:
+            weights = np.empty(len(levels))
+            weights[self._order] = np.append(LEVELS, 0)[levels]
+            self.moments = self.moments or [Moment(0, request.qubits, weights)]
+            done = self.moments[-1].sweep + len(sweep.couplings)
+            self.moments.append(Moment(done, qubits, weights))
+        return reply._replace(qubits=reply.qubits[~is_moment])
 
-def _insert_reads(program: list[Instruction]) -> list[Instruction]:
-    """Cut the sweeps of a `program` into about `MOMENTS` pieces, and read the qubits after each."""
+
+def _insert_reads(program: Sequence[Instruction]) -> tuple[list[Instruction], BoolArray]:
+    """Cut the sweeps of a `program` into about `MOMENTS` pieces, and read the qubits after each.
+
+    Also mark those among all reads.
+    """
     total = sum(len(each.couplings) for each in program if isinstance(each, Sweep))
     stride = -(-total // MOMENTS)
     traced: list[Instruction] = []
+    is_new = []
     for instruction in program:
-        if not isinstance(instruction, Sweep):
+        if isinstance(instruction, Sweep):
+            for start in range(0, len(instruction.couplings), stride):
+                piece = instruction.couplings[start : start + stride]
+                traced += [instruction._replace(couplings=piece), Read()]
+                is_new.append(True)
+        else:
             traced.append(instruction)
-            continue
-        for start in range(0, len(instruction.couplings), stride):
-            piece = instruction.couplings[start : start + stride]
-            traced += [instruction._replace(couplings=piece), Read()]
-    return traced
+            is_new += [False] * isinstance(instruction, Read)
+    return traced, np.array(is_new)
