@@ -12,14 +12,13 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from tmesh.core.isa.opcodes import Opcode
-from tmesh.core.isa.packets import AXES
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray, quaternions, round_shift
 from tmesh.core.relax.commands import HYPOTHESES, Framework, RelaxCall, RelaxReply, Table
 from tmesh.core.tensor.composition import compose_by_conjugation
 from tmesh.core.tensor.golden import fixed
-from tmesh.core.tensor.golden.instructions import LoopReply, LoopRequest, list_sweep_levels
+from tmesh.core.tensor.golden.instructions import LoopReply, LoopRequest
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
-from tmesh.core.tensor.golden.weigh import SKIPPED
+from tmesh.core.tensor.loop_operands import CheckedProgram
 from tmesh.core.tensor.plans import SweepPlan
 from tmesh.fusion import states
 from tmesh.fusion.sheaf import motions
@@ -142,15 +141,14 @@ class CountingCore:
         with self._count_call(kronecker=steps, mac=steps, partial_trace=steps):
             return self._device.run_plan(plan, qubits, couplings)
 
-    def run_request(self, request: LoopRequest) -> LoopReply:
-        """Run a whole program, as `tmesh.Device.run_request` does."""
+    def run_program(
+        self, program: CheckedProgram, qubits: IntArray, rotations: IntArray, links: IntArray
+    ) -> LoopReply:
+        """Run a whole `program` in one request, as `tmesh.Device.run_request` does."""
         fallbacks = self._device.fallbacks.total()
-        reply = self._device.run_request(request)
-        visits = reply.residuals.size
-        for sweep, levels in list_sweep_levels(request, reply):
-            self.sweeps += len(sweep.couplings)
-            visits += len(sweep.couplings) * int(np.count_nonzero(levels < SKIPPED))
-        self._add_counts(dict.fromkeys(_PATHS[Opcode.EVOLVE], AXES * visits), fallbacks)
+        reply = self._device.run_request(LoopRequest(qubits, rotations, links, program))
+        self.sweeps += program.sweeps
+        self._add_counts(dict.fromkeys(_PATHS[Opcode.EVOLVE], reply.steps), fallbacks)
         return reply
 
     def quantise(self, batch: FloatArray) -> IntArray:

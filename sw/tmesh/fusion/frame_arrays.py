@@ -2,6 +2,7 @@
 
 import contextlib
 import dataclasses
+import threading
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 
@@ -12,7 +13,7 @@ from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion import rays
 from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.density.thresholds import MAX_HYPEREDGE
-from tmesh.fusion.frame_mesh import convert_tolerance
+from tmesh.fusion.frame_mesh import convert_tolerance, divide_frames
 from tmesh.fusion.frame_parts import ComponentSolver, SolvedComponent, rank_parts
 from tmesh.fusion.frame_rows import check_rows, check_trusted, merge_rows
 from tmesh.fusion.frames import ENGINE
@@ -30,6 +31,12 @@ if TYPE_CHECKING:
 
 #: The default of a field that the calls and pickles of 0.8.0 lack.
 _DERIVED: Any = None
+
+_SCALAR_LAST = np.array([1, 2, 3, 0])
+_REASONS = np.array("disconnected").dtype
+
+#: Each thread keeps its own `model`, since opening one would take a twentieth of a team's call.
+_models = threading.local()
 
 
 @dataclasses.dataclass(frozen=True, eq=False)
@@ -137,7 +144,7 @@ def find_frames(
         int(ends.max()) + 1, ends, quaternions, convert_tolerance(tolerance)
     )
     is_present = weights > 0
-    is_weighted = bool(weights[is_present].min() < 1)
+    is_weighted = bool(np.count_nonzero(is_present & (weights < 1)))
     trusted = check_trusted(trusted, len(rows)) & is_present
     if resilience is not None:
         resilience = checks.integer("resilience", resilience, 0)
@@ -150,10 +157,10 @@ def find_frames(
         core = CountingCore(engine, 4 if has_choice else arithmetic)
         clusters, is_trusted = merge_rows(rows, weights, trusted, core)
         solver = ComponentSolver(clusters, is_trusted, is_weighted, tolerance, resilience, core)
-        if has_choice and rows.agents <= MAX_HYPEREDGE and not trusted.any():
+        if has_choice and rows.agents <= MAX_HYPEREDGE and not np.count_nonzero(trusted):
             core.arithmetic = 5
             found = _collect_results(rows, is_present, solver, solver.solve_mesh())
-            if found.backed and found.granted.all():
+            if found.backed and np.count_nonzero(found.granted) == rows.agents:
                 return found
             core.arithmetic = 4
         return _collect_results(rows, is_present, solver, solver.solve_mesh())
@@ -164,12 +171,17 @@ def open_engine(device: "TensorCore | str | None") -> Iterator["TensorCore"]:
     """Yield a device that can find frames. An open one stays open, and None means ``model``."""
     from tmesh.core.devices import TensorCore, is_board, open_device
 
-    with contextlib.ExitStack() as stack:
-        if not isinstance(device, TensorCore):
-            name = "model" if device is None else device
-            device = stack.enter_context(open_device(name, None if is_board(name) else ENGINE))
+    if device is None:
+        if not hasattr(_models, "device"):
+            _models.device = open_device("model", ENGINE)
+        yield _models.device
+    elif isinstance(device, TensorCore):
         check_device("frames", device)
         yield device
+    else:
+        with open_device(device, None if is_board(device) else ENGINE) as opened:
+            check_device("frames", opened)
+            yield opened
 
 
 def _collect_results(
@@ -187,40 +199,52 @@ def _collect_results(
     parts = rank_parts(labels)
     granted = parts == 0
     origin = granted.argmax()
-    main = solved[components[origin] if granted.any() else 0]
-    collapse = main.stages.collapse
+    main = solved[components[origin] if granted[origin] else 0]
 
-    degrees = np.bincount(solver.clusters.ends.ravel(), minlength=rows.agents)
-    reasons = np.where(degrees > 0, "disconnected", "unlinked")
-    reasons[main.agents] = np.where(collapse.granted, "unproven", collapse.name_reasons())
-    reasons[granted] = ""
-    local = np.transpose(motions.multiply(motions.invert(frames), frames[:, origin]))
+    local = divide_frames(frames, np.full(rows.agents, origin)).T.take(_SCALAR_LAST, axis=1)
+    own = local.copy()
+    reasons = np.zeros(rows.agents, _REASONS)
+    if np.count_nonzero(granted) < rows.agents:
+        own[~granted] = 0, 0, 0, 1
+        reasons = _name_reasons(granted, solver.clusters, main)
     is_unchecked = components[rows.ends[0]] < 0
     return FoundFrames(
-        frames=Rotation.from_quat(
-            np.where(granted[:, None], local, np.eye(1, 4)), scalar_first=True
-        ),
+        frames=Rotation.from_quat(own),
         granted=granted,
         kept=is_present & (is_unchecked | _mark_kept_rows(rows, frames, solver.clusters, solved)),
         reasons=reasons,
-        ambiguous=main.stages.is_ambiguous or collapse.is_fragmented(main.kept),
+        ambiguous=main.stages.is_ambiguous or main.stages.collapse.is_fragmented(main.kept),
         settled=main.is_settled,
         operations=solver.core.operations,
         host_operations=solver.core.host_operations,
         parts=parts,
-        local_frames=Rotation.from_quat(local, scalar_first=True),
+        local_frames=Rotation.from_quat(local),
     )
+
+
+def _name_reasons(
+    granted: BoolArray, clusters: RowClusters, main: SolvedComponent
+) -> npt.NDArray[np.str_]:
+    """Say why each agent (n,) has no frame; "" if it has one."""
+    degrees = np.bincount(clusters.ends.ravel(), minlength=len(granted))
+    reasons = np.where(degrees > 0, "disconnected", "unlinked")
+    collapse = main.stages.collapse
+    reasons[main.agents] = np.where(collapse.granted, "unproven", collapse.name_reasons())
+    reasons[granted] = ""
+    return reasons
 
 
 def _mark_kept_rows(
     rows: Links, frames: FloatArray, clusters: RowClusters, solved: list[SolvedComponent]
 ) -> BoolArray:
     """Mark the rows (m,) of the kept links, and those of no link that fit the `frames`."""
-    used, kept = np.zeros((2, len(clusters.weights)), np.bool_)
+    # The last entry is that of the rows without a cluster.
+    used, kept = np.zeros((2, len(clusters.weights) + 1), np.bool_)
     for component in solved:
         used[component.clusters] = True
         kept[component.clusters] = component.kept
-    marks = clusters.mark_rows(kept)
-    is_unused = ~clusters.mark_rows(used)
-    marks[is_unused] = rows.select(is_unused).measure_residuals(frames) <= rows.limit
+    marks = kept[clusters.places]
+    is_unused = ~used[clusters.places]
+    if np.count_nonzero(is_unused):
+        marks[is_unused] = rows.select(is_unused).measure_residuals(frames) <= rows.limit
     return marks

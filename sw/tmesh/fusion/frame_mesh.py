@@ -4,6 +4,7 @@ Arithmetic 3 and 4 share these two steps, and differ in how they find the frames
 """
 
 import dataclasses
+import functools
 import itertools
 from collections.abc import Mapping
 
@@ -16,6 +17,7 @@ from tmesh.fusion.kind import Diagnostics, Link, Testimony
 from tmesh.fusion.rays import Ray
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.links import Links
+from tmesh.support.compiled import compiled_when_hot
 
 #: Rotations by agent, in ascending order.
 RotationTable = Mapping[int, Ray]
@@ -94,6 +96,7 @@ def build_mesh(
     return FrameMesh(agents, stated.select(inside), stating[:, inside], unmatched)
 
 
+@functools.lru_cache
 def convert_tolerance(tolerance: int) -> float:
     """Convert hundredths of a degree into a squared chord."""
     cosine = quaternions.to_overlap(tolerance) / quaternions.ONE**2
@@ -108,14 +111,31 @@ def average_rotations(rotations: FloatArray) -> tuple[FloatArray, float]:
 
 
 def relate_frames(
-    links: Links, kept: BoolArray, frames: FloatArray, origins: IntArray | slice = slice(1)
+    links: Links, kept: BoolArray, frames: FloatArray, origins: IntArray | None = None
 ) -> FloatArray:
     """Return the rotations (4, k) into some agents' frames, from their `origins` or the first's."""
-    related = np.array(motions.multiply(motions.invert(frames), frames[:, origins]))
+    related = divide_frames(frames, origins)
     # Qubits precess a little out of their plane. Links that all turn about z justify no tilt.
-    if not (links.rotations[1:3].any(axis=0) & kept).any():
+    if not np.count_nonzero(links.rotations[1:3] * kept):
         related[1:3] = 0
     return related
+
+
+def divide_frames(frames: FloatArray, origins: IntArray | None = None) -> FloatArray:
+    """Multiply the inverse of each of `frames` (4, k) by that of its origin, or by the first."""
+    if origins is None:
+        origins = np.zeros(frames.shape[1], np.int64)
+    quotients = np.empty(frames.shape)
+    _divide_frames(np.ascontiguousarray(frames), origins, quotients)
+    return quotients
+
+
+@compiled_when_hot
+def _divide_frames(frames: FloatArray, origins: IntArray, out: FloatArray) -> None:
+    for agent in range(len(origins)):
+        inverse = motions.invert(motions.get_rotation(frames, agent))
+        origin = motions.get_rotation(frames, origins[agent])
+        motions.put_rotation(out, agent, motions.multiply(inverse, origin))
 
 
 def _list_links(agents: IntArray, ends: IntArray) -> tuple[Link, ...]:

@@ -18,6 +18,9 @@ from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.links import Links
 from tmesh.fusion.sheaf.walks import Adjacency
 
+#: Multiplies a batch of quaternions into their inverses.
+_INVERSE = np.array([[1.0], [-1.0], [-1.0], [-1.0]])
+
 
 class SolvedComponent(NamedTuple):
     """A connected component with n agents and m links."""
@@ -49,6 +52,8 @@ class ComponentSolver(NamedTuple):
         """
         used = self.clusters.mark_unbeaten()
         solved = [self._solve_component(*each) for each in self._list_components(used)]
+        if np.count_nonzero(used) == len(used):
+            return solved
         refuted = np.zeros_like(used)
         for component in solved:
             refuted[component.clusters] = ~component.stages.doubts.undisputed
@@ -67,28 +72,29 @@ class ComponentSolver(NamedTuple):
         numbers = np.empty_like(forest.order)
         numbers[forest.order] = np.arange(len(numbers))
         ends, rotations = orient_rows(numbers[ends], self.clusters.rotations)
-        order = sort_pairs(ends, np.flatnonzero(used))
-        lower_ends = ends[0, order]
+        order = sort_pairs(ends, used.nonzero()[0])
+        lower_ends = ends[0][order]
         limit = convert_tolerance(self.tolerance)
 
         sizes = np.bincount(forest.roots)
-        roots = np.flatnonzero(sizes > 1)
-        roots = roots[np.argsort(-sizes[roots], kind="stable")]
         # A part needs f + 2 agents in its component.
         count = 0 if self.resilience is None else np.count_nonzero(sizes > self.resilience + 1)
-        for root in roots[: max(int(count), 1)]:
-            start = numbers[root]
-            agents = forest.order[start : start + sizes[root]]
-            own = order[slice(*np.searchsorted(lower_ends, [start, start + len(agents)]))]
+        for root in (-sizes).argsort(kind="stable")[: max(int(count), 1)].tolist():
+            start, size = numbers.item(root), sizes.item(root)
+            own = order[lower_ends.searchsorted(start) : lower_ends.searchsorted(start + size)]
             arrays = ends.take(own, axis=1) - start, rotations.take(own, axis=1)
-            yield agents, own, Links.from_rotations(len(agents), *arrays, limit)
+            yield (
+                forest.order[start : start + size],
+                own,
+                Links.from_rotations(size, *arrays, limit),
+            )
 
     def _solve_component(
         self, agents: IntArray, clusters: IntArray, links: Links
     ) -> SolvedComponent:
         weights = self.clusters.weights[clusters] if self.is_weighted else np.ones(len(links))
         is_trusted = self.trusted[clusters]
-        trusted = TrustedLinks(is_trusted, weights) if is_trusted.any() else None
+        trusted = TrustedLinks(is_trusted, weights) if np.count_nonzero(is_trusted) else None
         authors = np.ones((2, len(links)), np.bool_)
         faults = (links.agents - 1) // 3
         stages = run_protocol(links, authors, faults, self.tolerance, self.core, trusted=trusted)
@@ -105,9 +111,8 @@ class ComponentSolver(NamedTuple):
             winner = fit_parts(links, winner, undisputed, weights, self.core)
         frames, is_settled = winner.frames, winner.is_settled
         origins = links.adjacency.span_forest(kept).roots
-        frames = np.array(
-            motions.normalise(motions.invert(relate_frames(links, kept, frames, origins)))
-        )
+        frames = relate_frames(links, kept, frames, origins)
+        frames *= _INVERSE / np.sqrt(motions.sum_all((frames * frames).T))
 
         # The promise must rest on no earlier step, so the final frames are measured again.
         if self.resilience is not None:
@@ -127,7 +132,7 @@ def rank_parts(labels: IntArray) -> IntArray:
     """Number the parts (n,) by descending size. A single agent is no part, and gets −1."""
     sizes = np.bincount(labels + 1)
     sizes[0] = 0
-    order = np.argsort(-sizes, kind="stable")[: np.count_nonzero(sizes > 1)]
+    order = (-sizes).argsort(kind="stable")[: np.count_nonzero(sizes > 1)]
     ranks = np.full(len(sizes), -1)
     ranks[order] = np.arange(len(order))
     return ranks[labels + 1]

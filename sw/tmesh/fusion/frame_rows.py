@@ -9,14 +9,16 @@ from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.density.refinement.trusted import find_contradiction
 from tmesh.fusion.repeats import RowClusters, cluster_rows, orient_rows
 from tmesh.fusion.sheaf.links import Links
-from tmesh.fusion.sheaf.motions import overlap
 from tmesh.support.errors import InvalidInput
 
 #: The results have an entry for each number up to the greatest, so a stray id must not set that.
 MAX_AGENT = (1 << 22) - 1
+_AGENT_RULE = f"be two whole numbers from 0 to {MAX_AGENT:,}"
 
 #: How far R Rᵀ may differ from the identity. A matrix that was printed with two decimals passes.
 _SKEW = 0.02
+
+_SCALAR_FIRST = np.array([3, 0, 1, 2])
 
 
 class TrustConflict(InvalidInput):
@@ -28,17 +30,20 @@ class TrustConflict(InvalidInput):
 def check_rows(pairs: Any, rotations: Any, weights: Any) -> tuple[IntArray, FloatArray, FloatArray]:
     """Return the ends (2, m), unit quaternions (4, m) and weights (m,) up to 1."""
     pairs = _read_numbers("pairs", pairs, (None, 2))
-    is_agent = (pairs >= 0) & (pairs <= MAX_AGENT) & (pairs == np.floor(pairs))
-    rule = f"be two whole numbers from 0 to {MAX_AGENT:,}"
-    _check_each("pairs", pairs, is_agent[:, 0] & is_agent[:, 1], rule)
+    is_agent = (pairs >= 0) & (pairs <= MAX_AGENT)
+    if pairs.dtype.kind == "f":
+        is_agent &= pairs == np.floor(pairs)
+    _check_each("pairs", pairs, is_agent[:, 0] & is_agent[:, 1], _AGENT_RULE)
     _check_each("pairs", pairs, pairs[:, 0] != pairs[:, 1], "join two different agents")
     quaternions = _read_rotations(rotations, len(pairs))
-    weights = np.ones(len(pairs)) if weights is None else weights
+    ends = np.array(pairs.T, np.int64, order="C")
+    if weights is None:
+        return ends, quaternions, np.ones(len(pairs))
     weights = _read_numbers("weights", weights, (len(pairs),)).astype(np.float64)
     _check_each("weights", weights, (weights >= 0) & (weights < np.inf), "be finite and 0 or more")
     if not weights.any():
         raise InvalidInput("weights must leave at least one link, but all are 0")
-    return np.array(pairs.T, np.int64, order="C"), quaternions, weights / weights.max()
+    return ends, quaternions, weights / weights.max()
 
 
 def check_trusted(trusted: Any, count: int) -> BoolArray:
@@ -66,8 +71,9 @@ def _read_rotations(rotations: Any, count: int) -> FloatArray:
     if quaternions.shape != (count, 4):
         given = " × ".join(map(str, quaternions.shape[:-1]))
         raise InvalidInput(f"rotations must hold one for each of the {count} pairs, not {given}")
-    batch = np.ascontiguousarray(quaternions.T[[3, 0, 1, 2]], np.float64)
-    _check_each("rotations", quaternions, overlap(batch, batch) > 0.5, "be a unit quaternion")
+    batch = np.ascontiguousarray(quaternions.T.take(_SCALAR_FIRST, axis=0), np.float64)
+    squares = np.add.reduce(batch * batch)
+    _check_each("rotations", quaternions, squares > 0.5, "be a unit quaternion")
     return batch
 
 
@@ -90,7 +96,7 @@ def _read_numbers(name: str, given: Any, shape: tuple[int | None, ...]) -> Any:
 
 
 def _check_each(name: str, rows: Any, is_good: BoolArray, rule: str) -> None:
-    if not is_good.all():
+    if np.count_nonzero(is_good) < len(is_good):
         row = int(is_good.argmin())
         raise InvalidInput(f"{name}[{row}] must {rule}, not {rows[row].tolist()}")
 
@@ -103,9 +109,9 @@ def merge_rows(
     If a pair has `trusted` rows (m,), its other rows do not count.
     """
     ends, rotations = orient_rows(rows.ends, rows.rotations)
-    if not trusted.any():
+    if not np.count_nonzero(trusted):
         clusters = cluster_rows(ends, rotations, weights, rows.limit)
-        return clusters, np.zeros_like(clusters.is_winner)
+        return clusters, np.zeros(len(clusters.weights), np.bool_)
     keys = ends[0] * rows.agents + ends[1]
     weights = weights * (trusted | ~np.isin(keys, keys[trusted]))
     clusters = cluster_rows(ends, rotations, weights, rows.limit)

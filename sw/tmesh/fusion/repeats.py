@@ -24,6 +24,9 @@ _MAX_CLUSTERS = 32
 #: This many rows are tried as the seed of each cluster.
 _MAX_SEEDS = 16
 
+#: Fewer rows are sorted faster by comparisons than by counting.
+_FEW_ROWS = 1024
+
 
 class RowClusters(NamedTuple):
     """The k clusters that m rows form, in ascending order of their ends."""
@@ -50,13 +53,23 @@ class RowClusters(NamedTuple):
 
 def orient_rows(ends: IntArray, rotations: FloatArray) -> tuple[IntArray, FloatArray]:
     """Return the same rows with the lower end first."""
-    rotations = rotations.copy()
-    rotations[0] *= np.sign(ends[1] - ends[0])
-    return np.array([np.minimum(*ends), np.maximum(*ends)]), rotations
+    ends, rotations = ends.copy(), rotations.copy()
+    _orient_rows(ends, rotations)
+    return ends, rotations
+
+
+@compiled_when_hot
+def _orient_rows(ends: IntArray, rotations: FloatArray) -> None:
+    for row in range(ends.shape[1]):
+        if ends[0, row] > ends[1, row]:
+            ends[0, row], ends[1, row] = ends[1, row], ends[0, row]
+            rotations[0, row] = -rotations[0, row]
 
 
 def sort_pairs(ends: IntArray, rows: IntArray) -> IntArray:
     """Sort the numbers of some `rows` by their `ends` (2, m), stably and in linear time."""
+    if len(rows) < _FEW_ROWS:
+        return rows[(ends[0] << 32 | ends[1])[rows].argsort(kind="stable")]
     for keys in ends[::-1]:
         rows = rows[sort_keys(keys[rows], keys.max() + 1)]
     return rows
@@ -70,11 +83,13 @@ def cluster_rows(
     `rotations` (4, m) are unit quaternions, and `limit` is the tolerance as a squared chord.
     """
     rotations = _choose_signs(rotations)
-    rows = sort_pairs(ends, np.flatnonzero(weights > 0))
-    is_first = np.diff((ends[0] * (ends.max() + 1) + ends[1])[rows], prepend=-1) > 0
-    pairs = np.cumsum(is_first) - 1
+    rows = sort_pairs(ends, (weights > 0).nonzero()[0])
+    keys = (ends[0] << 32 | ends[1])[rows]
+    is_first = keys >= 0
+    is_first[1:] = keys[1:] > keys[:-1]
+    pairs = is_first.cumsum() - 1
     places = np.full(len(weights), -1)
-    if is_first.all():
+    if np.count_nonzero(is_first) == len(rows):
         places[rows] = pairs
         arrays = ends.take(rows, axis=1), rotations.take(rows, axis=1), weights[rows]
         return RowClusters(*arrays, pairs, is_first, places)
@@ -102,10 +117,10 @@ def cluster_rows(
 def _choose_signs(rotations: FloatArray) -> FloatArray:
     """Return the one of ±q whose first non-zero component is positive."""
     signs = np.sign(rotations[0])
-    half_turns = np.flatnonzero(signs == 0)
-    signs[half_turns] = np.sign(
-        rotations[(rotations[:, half_turns] != 0).argmax(axis=0), half_turns]
-    )
+    if np.count_nonzero(signs) < len(signs):
+        half_turns = np.flatnonzero(signs == 0)
+        firsts = (rotations[:, half_turns] != 0).argmax(axis=0)
+        signs[half_turns] = np.sign(rotations[firsts, half_turns])
     signed = np.multiply(signs, rotations, order="C")
     signed += 0.0  # turns −0 into 0
     return signed

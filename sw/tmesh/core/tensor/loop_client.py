@@ -1,6 +1,8 @@
 """The host's client for the tensor engine's closed loop. It sends each request whole."""
 
+import functools
 from collections.abc import Iterator
+from typing import NamedTuple
 
 import numpy as np
 
@@ -19,8 +21,10 @@ from tmesh.core.tensor.golden.instructions import (
     Read,
     Sweep,
     Weigh,
+    count_steps,
 )
 from tmesh.core.tensor.link_order import order_pairs
+from tmesh.core.tensor.loop_operands import CheckedProgram
 from tmesh.core.tensor.sweeper import LATENCY, STEPS_PER_PACKET
 
 #: Multiplies a request's link into that of the engine, which names states instead of agents.
@@ -41,33 +45,51 @@ class LoopClient:
         sizes = {"agents": len(qubits), "quads": len(rotations), "links": len(links)}
         if any(size > self._room[memory] for memory, size in sizes.items()):
             return None
+        encoded = _encode_program(program, len(qubits), len(links))
         order: IntArray | slice = slice(None)
-        if any(isinstance(instruction, Sweep) for instruction in program):
+        if encoded.has_sweeps:
             order = order_pairs(links[:, :2], len(qubits), self._latency)
-        packets = [
+        stores = (
             *cut_packets(Command.PUT_STATES, qubits.reshape(-1, 4)),
             *cut_packets(Command.PUT_OPERATORS, rotations),
             *cut_packets(Command.PUT_LINKS, links[order] * _LINK_SCALES),
-            *_encode_program(request),
-        ]
-        quads = self._channel.exchange(packets)
+        )
+        quads = self._channel.exchange(stores + encoded.packets)
 
-        commands = np.repeat([each.command for each in packets], [each.results for each in packets])
-        is_state = commands == Command.GET_STATES
         # The host counts overflows alike on all devices. It also builds a far too long rotation.
-        if quads[~is_state, Notes.SATURATED :].any():
+        if np.count_nonzero(quads[:, Notes.SATURATED :].take(encoded.flagged, axis=0)):
             return None
-        weighed = weigh.join_residuals(quads[commands == Command.WEIGH]).reshape(-1, len(links))
-        residuals = np.empty_like(weighed)
-        residuals[:, order] = weighed
-        return LoopReply(quads[is_state].reshape(-1, *qubits.shape), residuals, saturations=0)
+        residuals = np.empty((len(encoded.weighed) // len(links), len(links)), np.int64)
+        weighed = weigh.join_residuals(quads.take(encoded.weighed, axis=0))
+        residuals[:, order] = weighed.reshape(residuals.shape)
+        reads = quads.take(encoded.read, axis=0).reshape(-1, *qubits.shape)
+        return LoopReply(reads, residuals, count_steps(request, residuals), saturations=0)
 
 
-def _encode_program(request: LoopRequest) -> Iterator[Packet]:
-    agents, links = len(request.qubits), len(request.links)
+class _EncodedProgram(NamedTuple):
+    """The packets of a program, and the rows of three kinds among their results."""
+
+    packets: tuple[Packet, ...]
+    has_sweeps: bool
+    read: IntArray
+    weighed: IntArray
+    flagged: IntArray  #: all but qubits
+
+
+@functools.lru_cache
+def _encode_program(program: CheckedProgram, agents: int, links: int) -> _EncodedProgram:
+    packets = tuple(_list_packets(program, agents, links))
+    codes = np.array([packet.command.value for packet in packets], np.int64)
+    commands = codes.repeat([packet.results for packet in packets])
+    is_read = commands == Command.GET_STATES.value
+    rows = (marks.nonzero()[0] for marks in (is_read, commands == Command.WEIGH.value, ~is_read))
+    return _EncodedProgram(packets, program.sweeps > 0, *rows)
+
+
+def _list_packets(program: CheckedProgram, agents: int, links: int) -> Iterator[Packet]:
     size = min(max(STEPS_PER_PACKET // (AXES * links), 1), tensor.MAX_RECORDS)
     has_levels = False
-    for instruction in request.program:
+    for instruction in program:
         match instruction:
             case Sweep(couplings, is_weighed):
                 options = Option.WEIGHED.value * (is_weighed and has_levels)

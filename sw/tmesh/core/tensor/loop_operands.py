@@ -1,5 +1,8 @@
 """Checks a request for the closed loop, since compiled code would write beyond its arrays."""
 
+from collections.abc import Iterable
+from typing import Self
+
 import numpy as np
 
 from tmesh.core.isa.packets import AXES
@@ -12,32 +15,57 @@ from tmesh.support.errors import InvalidInput
 _LOWEST = -1 << WIDTH - 1
 
 
+class CheckedProgram(tuple[Instruction, ...]):
+    """Valid instructions with their own arrays. A driver encodes each such object only once."""
+
+    __hash__ = object.__hash__
+    __eq__ = object.__eq__
+
+    sweeps: int  #: the number of all its sweeps
+
+    def __new__(cls, instructions: Iterable[Instruction]) -> Self:
+        program = super().__new__(cls, map(_check_instruction, instructions))
+        program.sweeps = sum(len(each.couplings) for each in program if isinstance(each, Sweep))
+        return program
+
+
 def check_request(request: LoopRequest) -> LoopRequest:
-    """Return `request` with contiguous arrays, or raise `InvalidInput`."""
-    qubits = _check_shape("qubits", request.qubits, AXES, 4)
-    rotations = _check_shape("rotations", request.rotations, 4)
+    """Return `request` with contiguous arrays and a `CheckedProgram`, or raise `InvalidInput`."""
+    qubits = _check_numbers("qubits", request.qubits, AXES, 4)
+    rotations = _check_numbers("rotations", request.rotations, 4)
     links = _check_shape("links", request.links, 4)
     limits = np.array([len(qubits), len(qubits), len(rotations), WEIGHTS], np.uint64)
-    if (links.view(np.uint64) >= limits).any() or (links[:, 0] == links[:, 1]).any():
+    is_beyond = np.count_nonzero(links.view(np.uint64) >= limits)
+    if is_beyond or np.count_nonzero(links[:, 0] == links[:, 1]):
         raise InvalidInput(
             f"each link must have two of the {len(qubits)} agents, one of the {len(rotations)} "
             f"rotations, and a level from 0 to {WEIGHTS - 1}"
         )
-    numbers, thresholds = [qubits, rotations], []
-    for instruction in request.program:
-        if isinstance(instruction, Sweep):
-            numbers.append(_check_shape("couplings", instruction.couplings, WEIGHTS, 2))
-        elif isinstance(instruction, Weigh):
-            if len(_check_shape("thresholds", instruction.thresholds)) != WEIGHTS:
-                raise InvalidInput(f"a Weigh must have {WEIGHTS} thresholds")
-            thresholds.append(instruction.thresholds)
-        elif not isinstance(instruction, Instruction):
-            raise InvalidInput(f"a program must hold instructions, not {instruction!r}")
-    if np.count_nonzero(np.concatenate(numbers, axis=None) - _LOWEST >> WIDTH):
-        raise InvalidInput("qubits, rotations and couplings must lie within Q(2,16)")
-    if np.count_nonzero(np.array(thresholds, np.int64) >> RESIDUAL_BITS):
-        raise InvalidInput(f"thresholds must be from 0 to below 2^{RESIDUAL_BITS}")
-    return LoopRequest(qubits, rotations, links, request.program)
+    program = request.program
+    if not isinstance(program, CheckedProgram):
+        program = CheckedProgram(program)
+    return LoopRequest(qubits, rotations, links, program)
+
+
+def _check_instruction(instruction: Instruction) -> Instruction:
+    if isinstance(instruction, Sweep):
+        couplings = _check_numbers("couplings", instruction.couplings, WEIGHTS, 2)
+        return Sweep(couplings.copy(), bool(instruction.is_weighed))
+    if isinstance(instruction, Weigh):
+        thresholds = _check_shape("thresholds", instruction.thresholds)
+        if len(thresholds) != WEIGHTS or np.count_nonzero(thresholds >> RESIDUAL_BITS):
+            raise InvalidInput(f"thresholds must be {WEIGHTS} integers of {RESIDUAL_BITS} bits")
+        return Weigh(thresholds.copy(), bool(instruction.adds_base))
+    if not isinstance(instruction, Instruction):
+        raise InvalidInput(f"a program must hold instructions, not {instruction!r}")
+    return instruction
+
+
+def _check_numbers(name: str, array: IntArray, *row: int) -> IntArray:
+    array = _check_shape(name, array, *row)
+    if np.count_nonzero(array - _LOWEST >> WIDTH):
+        raise InvalidInput(f"{name} must lie within Q(2,16)")
+    return array
 
 
 def _check_shape(name: str, array: IntArray, *row: int) -> IntArray:

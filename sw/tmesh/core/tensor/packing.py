@@ -11,6 +11,9 @@ from tmesh.core.tensor.commands import PACKED
 
 _UNWANTED = np.empty(0, dtype=np.float64)
 
+#: By size, the place of each number of a triangle among the parts of its matrix.
+_PLACES = {n: np.array([2 * (n * i + j) + part for i, j, part in PACKED[n]]) for n in PACKED}
+
 
 class Spectra(NamedTuple):
     """The eigensolver's results as floats. Those that the caller does not want may be missing."""
@@ -34,8 +37,7 @@ def choose_opcode(n: int, *, vectors: bool) -> Opcode:
 def compress(matrices: IntArray) -> IntArray:
     """Return the triangles (..., n²) of Hermitian `matrices` (..., n, n, 2)."""
     *lead, n, _, _ = matrices.shape
-    places = [2 * (n * i + j) + part for i, j, part in PACKED[n]]
-    return matrices.reshape(*lead, 2 * n * n).take(places, axis=-1)
+    return matrices.reshape(*lead, 2 * n * n).take(_PLACES[n], axis=-1)
 
 
 def expand(x: IntArray, size: int) -> IntArray:

@@ -1,5 +1,6 @@
 """The host's client for the tensor engine's commands on matrices that it streams through."""
 
+import functools
 from collections.abc import Callable, Iterator
 
 import numpy as np
@@ -9,7 +10,7 @@ from tmesh.core.isa.commands import Command
 from tmesh.core.isa.opcodes import SPECTRAL, Opcode
 from tmesh.core.numeric import IntArray
 from tmesh.core.tensor import packing
-from tmesh.core.tensor.channel import Packet, TensorChannel, cut_packets
+from tmesh.core.tensor.channel import STREAMED_RECORDS, Packet, TensorChannel, cut_packets
 from tmesh.core.tensor.commands import FRACTION, MAX_RECORDS, Notes, Option
 from tmesh.core.tensor.golden import fixed
 from tmesh.core.tensor.packing import Spectra
@@ -38,7 +39,7 @@ class StreamerClient:
 
         `select` returns some of them as packed triangles.
         """
-        options = Option.SMALL * (n == 2) | Option.VALUES * values | Option.VECTORS * vectors
+        options = _choose_options(n, values=values, vectors=vectors)
         replies = self._channel.stream(Command.SOLVE, options, count, select)
         size = 1 + values + vectors * (2 * n - 1)
         last = 4 * (size - 1) + np.array([Notes.SATURATED, Notes.ENTROPY])
@@ -83,16 +84,15 @@ class StreamerClient:
     def _solve(self, opcode: Opcode, x: IntArray) -> fixed.Reply:
         n, vectors = int(opcode.name[-1]), "VECTORS" in opcode.name
         packed = packing.compress(x[:, :n, :n])
-        saturated, *floats = self.solve_triangles(
-            packed.__getitem__, len(x), n, values=True, vectors=vectors
-        )
-        spectrum, columns, entropy = ((each * 2**FRACTION).astype(np.int64) for each in floats)
-        y, values = np.zeros_like(x), np.zeros((len(x), 4), dtype=np.int64)
-        values[:, :n] = spectrum
+        options = _choose_options(n, values=True, vectors=vectors)
+        packets = cut_packets(Command.SOLVE, packed, options, size=STREAMED_RECORDS)
+        results = self._channel.exchange(packets).reshape(len(x), -1)
+        y, values = np.zeros(x.shape, np.int64), np.zeros((len(x), 4), np.int64)
+        values[:, :n] = results[:, :n]
         if vectors:
-            y[:, :n, :n] = columns
-        zeros = np.zeros(len(x), dtype=np.int64)
-        return fixed.Reply(y, zeros, values, entropy, saturated, zeros != 0)
+            y[:, :n, :n] = results.take(_locate_vectors(results.shape[1] // 4, n), axis=1)
+        weight, entropy, saturated, vanished = results[:, -4:].T.copy()
+        return fixed.Reply(y, weight, values, entropy, saturated != 0, vanished != 0)
 
     def _multiply_factors(self, a: IntArray, b: IntArray) -> fixed.Reply:
         rows = np.empty((len(a), 2, 2, 2, 2, 2), dtype=np.int64)
@@ -139,6 +139,12 @@ def _join_qubits(quads: IntArray) -> IntArray:
     return fixed.block_diagonal(*(packing.expand(quads[:, n], 2) for n in (0, 1)))
 
 
+@functools.cache
+def _choose_options(n: int, *, values: bool, vectors: bool) -> int:
+    return int(Option.SMALL * (n == 2) | Option.VALUES * values | Option.VECTORS * vectors)
+
+
+@functools.cache
 def _locate_vectors(size: int, n: int) -> IntArray:
     """Return the places (n, n, 2) of the eigenvectors in a solver's result of `size` quads."""
     rows, columns, parts = np.indices((n, n, 2))

@@ -50,8 +50,8 @@ class FrameCollapse(NamedTuple):
 
         Under a third of the agents may be faulty, and do not fragment the mesh by dropping out.
         """
-        withheld = np.count_nonzero(~self.granted)
-        agents = len(self.granted)
+        withheld = len(self.firm) - np.count_nonzero(self.granted)
+        agents = len(self.firm)
         limit = THRESHOLDS.max_fragmentation * agents
         return bool(3 * withheld >= agents and withheld * (1 - kept.mean()) > limit)
 

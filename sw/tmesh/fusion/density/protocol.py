@@ -98,7 +98,7 @@ def fits_loop(links: Links, trusted: TrustedLinks | None) -> bool:
     The links must ascend strictly, so no two are parallel. Those would multiply the triangles.
     """
     keys = links.ends[0] * links.agents + links.ends[1]
-    return is_one_hyperedge(links, trusted) and bool((keys[1:] > keys[:-1]).all())
+    return is_one_hyperedge(links, trusted) and not np.count_nonzero(keys[1:] <= keys[:-1])
 
 
 def _gossip_in_loop(
@@ -128,11 +128,12 @@ def _gossip_in_loop(
 
 
 def _raises_doubt(own: FrameEstimate, triangles: Triangles, scorer: HypothesisScorer) -> bool:
-    """Tell whether the loop's frames misfit, prune a trusted link, or leave an agent unconfirmed."""
+    """Tell whether the loop's frames misfit, prune a trusted link, or leave an agent loose."""
     links = scorer.links
     is_loose = sum_weights(links.ends, own.kept, links.agents) < 2
-    is_doubted = is_loose[links.ends].any(axis=0) | (triangles.trust > THRESHOLDS.min_doubted_trust)
-    return bool((is_doubted & ~own.kept).any()) or scorer.is_misfit(own)
+    is_doubted = triangles.trust > THRESHOLDS.min_doubted_trust
+    is_doubted |= is_loose[links.ends[0]] | is_loose[links.ends[1]]
+    return bool(np.count_nonzero(is_doubted & ~own.kept)) or scorer.is_misfit(own)
 
 
 def _compose_on_host(a: FloatArray, b: FloatArray) -> FloatArray:
@@ -160,14 +161,14 @@ def _find_doubts(links: Links, selection: ModelSelection, scorer: HypothesisScor
     """Tell which links and agents of a small mesh are beyond dispute."""
     kept = selection.winner.kept
     doubtful, is_ambiguous = scorer.find_doubts(selection)
-    review = BlameReview(links, np.ones(len(links)), trusted=np.zeros_like(kept))
+    review = BlameReview(links, np.ones(len(links)), trusted=np.zeros(len(links), np.bool_))
     undisputed = kept & ~review.mark_symmetries(selection.winner)
     firm = mark_firm(links, undisputed, doubtful)
-    if not firm.all():  # the other agents may form further parts
+    if np.count_nonzero(firm) < links.agents:  # the other agents may form further parts
         others = undisputed & ~links.mark_cut(firm) & ~links.mark_cut(doubtful)
         others = drop_bypassed_bridges(links, others, label_cycles(links, others))
         undisputed &= firm[links.ends].all(axis=0) | others
-    return Doubts(undisputed, firm, np.zeros_like(firm), is_ambiguous)
+    return Doubts(undisputed, firm, np.zeros(links.agents, np.bool_), is_ambiguous)
 
 
 def _gossip_on_hyperedges(

@@ -64,7 +64,7 @@ class FrameThresholds:
     cauchy_noise_ratio: float = 3
     #: The last gossip repeats until it leaves this share of the squared residuals.
     converged_cost_ratio: float = 0.98
-    #: In arithmetic 5, it repeats if its mean squared correction exceeds this multiple of the noise.
+    #: In arithmetic 5, it repeats if its mean squared correction exceeds this share of the noise.
     max_settled_noise_ratio: float = 0.25
     #: It runs at most this often.
     max_gossip_passes: int = 4

@@ -6,6 +6,7 @@ from tmesh.core.numeric import BoolArray, IntArray
 from tmesh.fusion.sheaf.links import Links, Poses
 from tmesh.fusion.sheaf.search import hash_numbers
 from tmesh.fusion.sheaf.walks import Forest
+from tmesh.support.compiled import compiled_when_hot
 
 
 def weigh_doubt(
@@ -47,9 +48,14 @@ def mark_firm(links: Links, kept: BoolArray, doubtful: BoolArray | None = None) 
     two is false. A lone agent is no part.
     """
     forest = links.adjacency.span_forest(kept)
-    usable = kept.copy() if doubtful is None else kept & ~doubtful[links.ends].any(axis=0)
+    usable = kept.copy()
+    if doubtful is not None and np.count_nonzero(doubtful):
+        usable &= ~doubtful[links.ends].any(axis=0)
     usable[forest.links[_mark_disputed_bridges(links, kept, forest)]] = False
-    return links.mark_largest_part(usable) & usable.any()
+    count = np.count_nonzero(usable)
+    if count < np.count_nonzero(kept):
+        forest = links.adjacency.span_forest(usable)
+    return forest.mark_largest_part() & (count > 0)
 
 
 def is_unconfirmed(links: Links, kept: BoolArray, doubtful: BoolArray | None = None) -> bool:
@@ -76,20 +82,43 @@ def label_cycles(links: Links, kept: BoolArray, forest: Forest | None = None) ->
     A bridge gets 0, as does a pruned link. Two links with equal labels cut the mesh together.
     """
     forest = forest or links.adjacency.span_forest(kept)
-    labels, is_child = _label_links(np.arange(len(links))) * kept, forest.parents >= 0
-    labels[forest.links[is_child]] = 0
-    labels[forest.links[is_child]] = _sum_crossings(links.ends, labels, forest)[is_child]
+    labels = _label_all_links(len(links)) * kept
+    tree = forest.order, forest.parents, forest.links
+    _label_tree(np.ascontiguousarray(links.ends), *tree, np.zeros(links.agents, np.int64), labels)
     return labels
+
+
+@compiled_when_hot
+def _label_tree(
+    ends: IntArray,
+    order: IntArray,
+    parents: IntArray,
+    parent_links: IntArray,
+    sums: IntArray,
+    labels: IntArray,
+) -> None:
+    """Give each link of the tree the label that `_sum_crossings` finds from all other links."""
+    for link in parent_links:
+        if link >= 0:
+            labels[link] = 0
+    for link in range(len(labels)):
+        sums[ends[0, link]] += labels[link]
+        sums[ends[1, link]] -= labels[link]
+    for index in range(len(order) - 1, -1, -1):
+        agent = order[index]
+        if parents[agent] >= 0:
+            sums[parents[agent]] += sums[agent]
+            labels[parent_links[agent]] = abs(sums[agent])
 
 
 def _mark_disputed_bridges(links: Links, kept: BoolArray, forest: Forest) -> BoolArray:
     """Mark the agents (n,) whose link to their parent is a bridge, which a pruned link bypasses."""
-    inside, pruned = forest.mark_largest_part(), np.flatnonzero(~kept)
-    pruned = pruned[inside[links.ends[:, pruned]].all(axis=0)]
-    if not len(pruned):
-        return np.zeros_like(inside)
-    is_bypassed = _sum_crossings(links.ends[:, pruned], _label_links(pruned), forest) > 0
-    return is_bypassed & (label_cycles(links, kept, forest)[forest.links] == 0)
+    is_bridged = (label_cycles(links, kept, forest)[forest.links] == 0) & (forest.parents >= 0)
+    if not np.count_nonzero(is_bridged):
+        return is_bridged
+    pruned = np.flatnonzero(~kept)
+    pruned = pruned[forest.mark_largest_part()[links.ends[:, pruned]].all(axis=0)]
+    return is_bridged & (_sum_crossings(links.ends[:, pruned], _label_links(pruned), forest) > 0)
 
 
 def _sum_crossings(ends: IntArray, labels: IntArray, forest: Forest) -> IntArray:
@@ -100,5 +129,13 @@ def _sum_crossings(ends: IntArray, labels: IntArray, forest: Forest) -> IntArray
     return np.abs(forest.sum_subtrees(sums))
 
 
+def _label_all_links(count: int) -> IntArray:
+    return _FIRST_LABELS[:count] if count <= len(_FIRST_LABELS) else _label_links(np.arange(count))
+
+
 def _label_links(numbers: IntArray) -> IntArray:
     return (hash_numbers(numbers) >> 14).astype(np.int64) + 1
+
+
+#: The labels of as many links as a team has. Hashing them takes longer than their sums.
+_FIRST_LABELS = _label_links(np.arange(2048))

@@ -54,9 +54,7 @@ class Links:
     ) -> Self:
         """Return links of frames, whose tolerance is the squared chord `limit`."""
         count = ends.shape[1]
-        anchors = repeat_number(np.float64(0), 2, 3, count)
-        variances = (repeat_number(np.float64(x), count) for x in (limit / RECIPE.link_limit, 1))
-        return cls(agents, ends, rotations, anchors, *variances)
+        return cls(agents, ends, rotations, *_repeat_uncertainties(count, limit))
 
     def __len__(self) -> int:
         return self.ends.shape[1]
@@ -91,7 +89,7 @@ class Links:
 
     def select(self, selected: BoolArray) -> Self:
         """Return the links in a mask."""
-        rows = np.flatnonzero(selected)
+        (rows,) = selected.nonzero()
         arrays = self.ends, self.rotations, self.anchors, self.turn_variances, self.shift_variances
         return type(self)(self.agents, *[_take_links(array, rows) for array in arrays])
 
@@ -137,6 +135,14 @@ class Links:
             RECIPE.link_limit / 2 * motions.sum_groups(closing, variances, len(self))
         )
         return explained | ((turns < turn_limits) & (shifts < shift_limits))
+
+
+@functools.lru_cache
+def _repeat_uncertainties(count: int, limit: float) -> tuple[FloatArray, FloatArray, FloatArray]:
+    """Return read-only anchors and both variances for so many links of frames."""
+    anchors = repeat_number(np.float64(0), 2, 3, count)
+    turn_variances = repeat_number(np.float64(limit / RECIPE.link_limit), count)
+    return anchors, turn_variances, repeat_number(np.float64(1), count)
 
 
 def _take_links(array: Any, rows: IntArray) -> Any:

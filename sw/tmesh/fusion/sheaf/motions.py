@@ -125,7 +125,9 @@ def add_projector(mixture: FloatArray, q: Parts, share: float) -> None:
 
 def make_identities(count: int) -> FloatArray:
     """Return a batch of rotations that turn nothing."""
-    return np.repeat([[1.0], [0.0], [0.0], [0.0]], count, axis=1)
+    identities = np.zeros((4, count))
+    identities[0] = 1
+    return identities
 
 
 def sum_groups(groups: IntArray, values: Parts, count: int) -> FloatArray:

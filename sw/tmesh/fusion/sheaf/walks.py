@@ -21,24 +21,21 @@ class Adjacency:
     def from_ends(cls, agents: int, ends: IntArray) -> Self:
         """Index the links with the `ends` (2, m)."""
         starts = np.zeros(agents + 2, np.int64)
-        links, neighbours = np.empty((2, ends.size), np.int64)
+        links = np.empty(ends.size, np.int64)
+        neighbours = np.empty(ends.size, np.int64)
         _index_links(np.ascontiguousarray(ends), starts, links, neighbours)
         return cls(starts[:-1], links, neighbours)
 
     def span_forest(self, usable: BoolArray) -> "Forest":
         """Grow a tree of `usable` links from the lowest agent of each connected part."""
-        order, parents, links, roots = np.full((4, len(self.starts) - 1), -1)
-        _span_forest(self.starts, self.links, self.neighbours, usable, order, parents, links, roots)
-        return Forest(order, parents, links, roots)
+        arrays = np.empty((4, len(self.starts) - 1), np.int64)
+        _span_forest(self.starts, self.links, self.neighbours, usable, arrays)
+        return Forest(arrays[0], arrays[1], arrays[2], arrays[3])
 
     def estimate_diameter(self) -> int:
         """Estimate the diameter of a connected mesh, as `Graph.estimate_diameter` does."""
-        start = 0
-        for _ in range(2):
-            queue, hops = np.full((2, len(self.starts) - 1), -1)
-            _count_hops(self.starts, self.neighbours, start, queue, hops)
-            start = int(hops.argmax())
-        return int(hops[start])
+        scratch = np.empty((2, len(self.starts) - 1), np.int64)
+        return _count_hops(self.starts, self.neighbours, scratch)
 
     def trace_cycles(
         self, ends: IntArray, wanted: IntArray, usable: BoolArray, budget: int, longest: int
@@ -67,7 +64,7 @@ class Forest:
 
     def mark_largest_part(self) -> BoolArray:
         """Return a mask of the agents in the largest part; the lowest root wins a tie."""
-        return self.roots == np.argmax(np.bincount(self.roots))
+        return self.roots == np.bincount(self.roots).argmax()
 
     def sum_subtrees(self, values: IntArray) -> IntArray:
         """Add to each agent's value (n,) those of all its descendants."""
@@ -141,29 +138,37 @@ def _sum_subtrees(order: IntArray, parents: IntArray, sums: IntArray) -> None:
 
 
 @compiled_when_hot
-def _count_hops(
-    starts: IntArray, neighbours: IntArray, start: int, queue: IntArray, hops: IntArray
-) -> None:
-    queue[0], hops[start], reached = start, 0, 1
-    for head in range(len(queue)):
-        agent = queue[head]
-        for slot in range(starts[agent], starts[agent + 1]):
-            if hops[neighbours[slot]] < 0:
-                queue[reached], hops[neighbours[slot]] = neighbours[slot], hops[agent] + 1
-                reached += 1
+def _count_hops(starts: IntArray, neighbours: IntArray, scratch: IntArray) -> int:
+    """Search from agent 0, and again from the farthest agent. Return the hops to the farthest."""
+    queue, hops = scratch[0], scratch[1]
+    farthest = 0
+    for _ in range(2):
+        for agent in range(len(hops)):
+            hops[agent] = -1
+        queue[0] = farthest
+        hops[farthest] = 0
+        reached = 1
+        for head in range(len(queue)):
+            agent = queue[head]
+            for slot in range(starts[agent], starts[agent + 1]):
+                if hops[neighbours[slot]] < 0:
+                    queue[reached] = neighbours[slot]
+                    hops[neighbours[slot]] = hops[agent] + 1
+                    reached += 1
+        farthest = 0
+        for agent in range(len(hops)):
+            if hops[agent] > hops[farthest]:
+                farthest = agent
+    return int(hops[farthest])
 
 
 @compiled_when_hot
 def _span_forest(
-    starts: IntArray,
-    links: IntArray,
-    neighbours: IntArray,
-    usable: BoolArray,
-    order: IntArray,
-    parents: IntArray,
-    parent_links: IntArray,
-    roots: IntArray,
+    starts: IntArray, links: IntArray, neighbours: IntArray, usable: BoolArray, out: IntArray
 ) -> None:
+    order, parents, parent_links, roots = out[0], out[1], out[2], out[3]
+    for agent in range(len(order)):
+        parents[agent] = parent_links[agent] = roots[agent] = -1
     reached = root = 0
     for head in range(len(order)):
         if head == reached:

@@ -55,6 +55,7 @@ class LoopReply(NamedTuple):
 
     qubits: IntArray  #: (reads, n, 3, 4)
     residuals: IntArray  #: (weighs, m)
+    steps: int  #: those of all sweeps and weighs
     saturations: int
 
 
@@ -85,7 +86,8 @@ def run_request(request: LoopRequest, sweep: SweepRunner) -> LoopReply:
                 reads.append(qubits)
         saturations += int(clipped)
     all_reads = np.array(reads, np.int64).reshape(-1, *qubits.shape)
-    return LoopReply(all_reads, np.array(weighs, np.int64).reshape(-1, len(links)), saturations)
+    all_residuals = np.array(weighs, np.int64).reshape(-1, len(links))
+    return LoopReply(all_reads, all_residuals, count_steps(request, all_residuals), saturations)
 
 
 def _measure_residuals(
@@ -99,13 +101,23 @@ def _measure_residuals(
     return residuals, saturations + int(clipped.sum())
 
 
-def list_sweep_levels(request: LoopRequest, reply: LoopReply) -> Iterator[tuple[Sweep, IntArray]]:
-    """Yield each `Sweep` of a finished request, with the levels (m,) that its links had."""
+def list_sweep_levels(
+    request: LoopRequest, residuals: IntArray
+) -> Iterator[tuple[Sweep, IntArray]]:
+    """Yield each `Sweep` of a request that gave `residuals`, with its links' levels (m,)."""
     bases = levels = request.links[:, 3]
-    reported = iter(reply.residuals)
+    reported = iter(residuals)
     for instruction in request.program:
-        match instruction:
-            case Weigh(thresholds, adds_base):
-                levels = weigh.choose_levels(next(reported), thresholds, bases if adds_base else 0)
-            case Sweep():
-                yield instruction, levels if instruction.is_weighed else bases
+        if isinstance(instruction, Sweep):
+            yield instruction, levels if instruction.is_weighed else bases
+        elif isinstance(instruction, Weigh):
+            added = bases if instruction.adds_base else 0
+            levels = weigh.choose_levels(next(reported), instruction.thresholds, added)
+
+
+def count_steps(request: LoopRequest, residuals: IntArray) -> int:
+    """Count the steps of a request that gave `residuals`."""
+    visits = residuals.size
+    for sweep, levels in list_sweep_levels(request, residuals):
+        visits += len(sweep.couplings) * int(np.count_nonzero(levels < weigh.SKIPPED))
+    return AXES * visits

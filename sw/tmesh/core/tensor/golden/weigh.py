@@ -38,7 +38,7 @@ def measure_residuals(own: IntArray, carried: IntArray) -> tuple[IntArray, BoolA
 
 def choose_levels(residuals: IntArray, thresholds: IntArray, bases: IntArray | int) -> IntArray:
     """Add to each link's base level the number of the eight `thresholds` below its residual."""
-    return np.minimum(bases + (residuals[:, None] > thresholds).sum(axis=1), SKIPPED)
+    return np.minimum(bases + np.sort(thresholds).searchsorted(residuals), SKIPPED)
 
 
 def split_residuals(residuals: IntArray) -> IntArray:

@@ -11,17 +11,24 @@ from tmesh.core.numeric import IntArray
 from tmesh.core.tensor.commands import QUAD_BYTES, WIDTH
 from tmesh.core.tensor.golden.quads import Bytes
 
+#: The byte in which each number of a quad starts, and the shift that brings it to the top.
+_STARTS = np.arange(4) * WIDTH // 8
+_SHIFTS = 64 - WIDTH - np.arange(4) * WIDTH % 8
+
 
 def encode_quads(numbers: IntArray) -> Bytes:
     """Return the bytes of `numbers`, which form whole quads."""
-    data = np.empty((1, numbers.size // 4 * QUAD_BYTES), np.uint8)
-    write_bodies(numbers, data, numbers.size // 4)
-    return data.ravel()
+    quads = numbers.size // 4
+    data = np.empty(quads * QUAD_BYTES, np.uint8)
+    _encode(quads, quads, np.ascontiguousarray(numbers, np.int64).ravel(), 1, 0, data)
+    return data
 
 
 def decode_quads(data: Bytes) -> IntArray:
     """Return the quads (m, 4) of the bytes `data`, which hold whole ones, as signed numbers."""
-    return read_results(data[None], len(data) // QUAD_BYTES, 1, np.arange(4))
+    quads = np.empty((len(data) // QUAD_BYTES, 4), np.int64)
+    _decode(1, 0, data, len(quads), QUAD_BYTES, 4, _STARTS, _SHIFTS, 0.0, quads.ravel())
+    return quads
 
 
 def write_bodies(numbers: IntArray, bodies: npt.NDArray[Any], quads: int) -> None:

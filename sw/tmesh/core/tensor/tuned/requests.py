@@ -5,14 +5,16 @@ a weigh is a sweep at full swap over copies of each link's ends.
 """
 
 import enum
+import functools
 from typing import NamedTuple
 
 import numpy as np
 
 from tmesh.core.compiler.emitting import INT32, INT64, EmittedKernel, Routine, Symbol
 from tmesh.core.compiler.helpers import allocate_aligned
-from tmesh.core.compiler.tracing import GROUP, emit_rows
+from tmesh.core.compiler.tracing import GROUP, ROWS_PER_JOB, emit_rows
 from tmesh.core.isa.packets import AXES
+from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.core.tensor.commands import FRACTION, WEIGHTS, WIDTH
 from tmesh.core.tensor.golden import purify, weigh
 from tmesh.core.tensor.golden.instructions import (
@@ -23,6 +25,7 @@ from tmesh.core.tensor.golden.instructions import (
     Weigh,
 )
 from tmesh.core.tensor.golden.purify import HALF, SEGMENT_BITS, UNIT, UNIT_BITS
+from tmesh.core.tensor.loop_operands import CheckedProgram
 from tmesh.core.tensor.tuned.levels import emit_levels, emit_slots
 from tmesh.core.tensor.tuned.sweeps import step_quickly
 
@@ -50,11 +53,35 @@ class _Row(NamedTuple):
     report: int = 0  #: its number among the weighs or the reads
 
 
+class _Tables(NamedTuple):
+    """A program as the kernel reads it."""
+
+    rows: IntArray
+    couplings: FloatArray  #: a row for each level of each sweep, after those of a full swap
+    thresholds: IntArray
+    reads: int
+
+
 def run_request(request: LoopRequest) -> LoopReply | None:
     """Execute a checked `request`. Returns None if a number may have overflowed."""
     qubits, rotations, links, program = request
     agents, count = len(qubits), len(links)
-    rows, couplings, thresholds = [], [weigh.FULL_SWAPS], []
+    rows, couplings, thresholds, read_count = _encode_program(program)
+    states = allocate_aligned((AXES * (agents + 2 * count), 4), np.int64)
+    states[: AXES * agents] = qubits.reshape(-1, 4)
+    reads = np.empty((read_count, agents, AXES, 4), np.int64)
+    residuals = np.empty((len(thresholds), count), np.int64)
+    scratch = np.empty(_Scratch.count_integers(agents, count), np.int64)
+    sizes = 2.0**FRACTION, len(rows), agents, count
+    tables = rows, couplings, thresholds, purify.tabulate_gains(), rotations, links
+    is_long = len(couplings) * count > ROWS_PER_JOB * WEIGHTS
+    result = _interpret(*sizes, *tables, states, reads, residuals, scratch, is_long=is_long)
+    return None if result > 0 else LoopReply(reads, residuals, steps=-result, saturations=0)
+
+
+@functools.lru_cache
+def _encode_program(program: CheckedProgram) -> _Tables:
+    rows, couplings, thresholds = [], [weigh.FULL_SWAPS], list[IntArray]()
     sweeps, reads = 1, 0
     for instruction in program:
         if isinstance(instruction, Sweep):
@@ -70,23 +97,12 @@ def run_request(request: LoopRequest) -> LoopReply | None:
         else:
             rows.append(_Row(_Kind.READ, report=reads))
             reads += 1
-
-    states = allocate_aligned((AXES * (agents + 2 * count), 4), np.int64)
-    states[: AXES * agents] = qubits.reshape(-1, 4)
-    reply = LoopReply(
-        qubits=np.empty((reads, agents, AXES, 4), np.int64),
-        residuals=np.empty((len(thresholds), count), np.int64),
-        saturations=0,
+    return _Tables(
+        rows=np.array(rows, np.int64).reshape(-1, len(_Row._fields)),
+        couplings=np.concatenate(couplings, dtype=np.float64).reshape(-1, 2),
+        thresholds=np.array(thresholds, np.int64).reshape(-1, WEIGHTS),
+        reads=reads,
     )
-    has_doubt = _interpret(
-        *(2.0**FRACTION, len(rows), agents, count, np.array(rows, np.int64)),
-        np.concatenate(couplings, dtype=np.float64).reshape(-1, 2),
-        *(np.array(thresholds, np.int64).ravel(), purify.tabulate_gains(), rotations, links),
-        *(states, reply.qubits, reply.residuals),
-        np.empty(_Scratch.count_integers(agents, count), np.int64),
-        is_long=sweeps * count > 1 << 15,
-    )
-    return None if has_doubt else reply
 
 
 class _Scratch:
@@ -112,11 +128,13 @@ class _Scratch:
 
 
 @EmittedKernel
-def _interpret(code: Routine, *symbols: Symbol) -> None:
-    """Run the rows of a program. Returns early, and not 0, if a number may overflow."""
+def _interpret(code: Routine, *symbols: Symbol) -> Symbol:
+    """Run a program, and return minus its steps. A possible overflow returns more than 0."""
     one, length, agents, count, program, couplings, thresholds, gains, *tables = symbols
     rotations, links, states, reads, residuals, memory = tables
     scratch = _Scratch(memory, count)
+    visits = code.allocate(INT64)
+    visits[0] = 0
     with code.loop(0, count) as link:
         scratch.levels[link] = links[link * 4 + 3]
     with code.loop(0, length) as index:
@@ -137,6 +155,7 @@ def _interpret(code: Routine, *symbols: Symbol) -> None:
                 with code.loop(0, agents * _AGENT) as n:
                     reads[report * agents * _AGENT + n] = states[n]
 
+        visits[0] += chosen[0] * (stop - start)
         depth = _plan_steps(code, scratch, links, chosen[0], agents + count * 2)
         turns, firsts, seconds, levels = (
             Symbol(code, scratch.slots.skip(scratch.room * n).value, ndim=1) for n in range(4)
@@ -154,6 +173,7 @@ def _interpret(code: Routine, *symbols: Symbol) -> None:
             for n in range(WEIGHTS):
                 level -= thresholds[report * WEIGHTS + n] - residual >> 63
             scratch.levels[link] = level
+    return visits[0] * -AXES
 
 
 def _choose_links(

@@ -9,8 +9,9 @@ import numpy as np
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.core.tensor.commands import WEIGHTS
-from tmesh.core.tensor.golden.instructions import LoopRequest, Weigh
+from tmesh.core.tensor.golden.instructions import Weigh
 from tmesh.core.tensor.golden.loop import RESIDUAL_UNIT
+from tmesh.core.tensor.loop_operands import CheckedProgram
 from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.density.cycles.triangles import Triangles, estimate_noise
 from tmesh.fusion.density.gossip.qubits import encode_frames
@@ -22,7 +23,7 @@ from tmesh.support.compiled import compiled_when_hot
 _BATCH = 2048
 
 #: Only the residuals are wanted, so any thresholds serve.
-_PROGRAM = (Weigh(np.zeros(WEIGHTS, np.int64)),)
+_PROGRAM = CheckedProgram([Weigh(np.zeros(WEIGHTS, np.int64))])
 
 
 def weigh_triangles(links: Links, rotations: IntArray, core: CountingCore) -> Triangles:
@@ -36,10 +37,11 @@ def weigh_triangles(links: Links, rotations: IntArray, core: CountingCore) -> Tr
     residuals = np.empty(len(sides), np.int64)
     for start in range(0, len(sides), _BATCH):
         batch = sides[start : start + _BATCH]
-        first = batch[0, 0]
-        agents = qubits[first : batch[-1, 0] + links.agents]
-        request = LoopRequest(agents, rotations, batch - [first, first, 0, 0], _PROGRAM)
-        residuals[start : start + _BATCH] = core.run_request(request).residuals[0]
+        first = batch.item(0) if start else 0
+        stored = qubits[first : batch[-1, 0] + links.agents]
+        rows = batch - [first, first, 0, 0] if start else batch
+        reply = core.run_program(_PROGRAM, stored, rotations, rows)
+        residuals[start : start + _BATCH] = reply.residuals
 
     closes = residuals <= 3 * THRESHOLDS.closure_per_link * links.limit * RESIDUAL_UNIT
     closing = int(np.count_nonzero(closes))

@@ -4,8 +4,9 @@ The core runs the program of `tmesh.core.tensor.golden.loop`. The host lists the
 and afterwards mixes the neighbours' predictions for one call of the eigensolver.
 """
 
+import functools
 import math
-from collections.abc import Sequence
+from typing import NamedTuple
 
 import numpy as np
 
@@ -23,7 +24,7 @@ from tmesh.core.tensor.golden.instructions import (
     list_sweep_levels,
 )
 from tmesh.core.tensor.golden.loop import LEVELS, RESIDUAL_UNIT
-from tmesh.core.tensor.golden.weigh import measure_residuals
+from tmesh.core.tensor.loop_operands import CheckedProgram
 from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.density.cycles.triangles import Triangles
 from tmesh.fusion.density.estimate import FrameEstimate
@@ -42,8 +43,31 @@ from tmesh.fusion.density.weights import balance_weights, sum_weights
 from tmesh.fusion.sheaf.links import Links
 
 #: The qubits of an agent without a frame, and of one whose frame is the common one.
-_MIXED = encode_vectors(np.zeros((3, AXES)), FRACTION)
+_MIXED = encode_vectors(np.zeros((3, 1, AXES)), FRACTION)
 _ROOT = encode_vectors(LENGTH * np.eye(3), FRACTION)
+
+
+class _Programs(NamedTuple):
+    """The programs for one class of meshes."""
+
+    whole: CheckedProgram  #: from a single frame to refined ones
+    refinement: CheckedProgram  #: its last part
+    unweighed: CheckedProgram  #: the refinement's sweeps, on links with their base levels
+
+
+@functools.lru_cache
+def _plan_programs(sweeps: int, limit: float, scale: float, last: float) -> _Programs:
+    couplings = loop.plan_settling(sweeps, last)
+    refinement = loop.refine(couplings, limit, scale)
+    whole = [*loop.spread_frame(sweeps), *loop.interfere(sweeps, limit), *refinement]
+    return _Programs(
+        *map(CheckedProgram, (whole, refinement, [Sweep(couplings), Purify(), Read()]))
+    )
+
+
+def _round_to_power(number: float) -> float:
+    """Round a positive `number` to a power of two, so that similar meshes share their programs."""
+    return math.ldexp(0.5, math.frexp(number * math.sqrt(2))[1])
 
 
 class LoopGossip:
@@ -54,96 +78,91 @@ class LoopGossip:
     ) -> None:
         self._links = links
         self._rotations = rotations
-        self._trust = triangles.trust
+        self._triangles = triangles
         self._core = core
         self._order = colour_links(links.ends, links.agents).argsort(kind="stable")
-        self._sweeps = count_settling_sweeps(links)
-        self._noise = triangles.noise
-        least_scale = THRESHOLDS.min_loss_scale * links.limit
-        self._scale = THRESHOLDS.cauchy_noise_ratio * triangles.noise + least_scale
-        last = choose_last_coupling(math.sqrt(triangles.measure_noise(links.limit)))
-        self._couplings = loop.plan_settling(self._sweeps, last)
-        self._refinement = loop.refine(self._couplings, links.limit, self._scale)
+
+        limit = links.limit
+        scale = THRESHOLDS.cauchy_noise_ratio * triangles.noise / limit + THRESHOLDS.min_loss_scale
+        self._scale = _round_to_power(scale) * limit
+        last = _round_to_power(choose_last_coupling(math.sqrt(triangles.measure_noise(limit))))
+        self._programs = _plan_programs(count_settling_sweeps(links), limit, self._scale, last)
         #: After `find_frames`, the course of its gossip; none unless it was `traced`.
         self.moments: list[Moment] = []
 
     def find_frames(self, traced: bool) -> FrameEstimate:
         """Spread the best trusted agent's frame, let the links interfere, and refine the frames."""
-        links = self._links
-        qubits = np.tile(_MIXED, (links.agents, 1, 1))
-        qubits[sum_weights(links.ends, self._trust, links.agents).argmax()] = _ROOT
-        levels = round_weights(balance_weights(links.ends, self._trust, links.agents))
+        links, trust = self._links, self._triangles.trust
+        qubits = _MIXED.repeat(links.agents, axis=0)
+        qubits[sum_weights(links.ends, trust, links.agents).argmax()] = _ROOT
+        levels = round_weights(balance_weights(links.ends, trust, links.agents))
         rows = self._list_rows(self._order, np.minimum(levels, WEIGHTS - 1))
-        program = [
-            *loop.spread_frame(self._sweeps),
-            *loop.interfere(self._sweeps, links.limit),
-            *self._refinement,
-        ]
-        return self._settle_qubits(LoopRequest(qubits, self._rotations, rows, program), traced)
+        return self._settle_qubits(self._programs.whole, qubits, rows, traced)
 
     def refine_frames(self, frames: FloatArray, inliers: BoolArray) -> FrameEstimate:
         """Refine rough `frames` from a tree. Their `inliers` (m,) weigh alike in a first gossip."""
         levels = np.zeros(len(inliers), np.int64)
+        qubits = encode_frames(frames, FRACTION)
         rows = self._list_rows(self._order[inliers[self._order]], levels)
-        program = [Sweep(self._couplings), Purify(), Read()]
-        first = LoopRequest(encode_frames(frames, FRACTION), self._rotations, rows, program)
-        (qubits,) = self._core.run_request(first).qubits
+        reply = self._core.run_program(self._programs.unweighed, qubits, self._rotations, rows)
         rows = self._list_rows(self._order, levels)
-        return self._settle_qubits(LoopRequest(qubits, self._rotations, rows, self._refinement))
+        return self._settle_qubits(self._programs.refinement, reply.qubits[0], rows, traced=False)
 
     def _list_rows(self, used: IntArray, levels: IntArray) -> IntArray:
         """Return the `used` links as a request has them."""
-        rows = np.empty((len(used), 4), np.int64)
-        rows[:, :2] = self._links.ends.T[used]
-        rows[:, 2] = used
-        rows[:, 3] = levels[used]
-        return rows
+        rows = np.empty((4, len(used)), np.int64)
+        rows[:2] = self._links.ends.take(used, axis=1)
+        rows[2] = used
+        rows[3] = levels[used]
+        return rows.T.copy()
 
-    def _settle_qubits(self, request: LoopRequest, traced: bool = False) -> FrameEstimate:
-        """Run a `request` that ends with the refinement, and collapse its qubits.
+    def _settle_qubits(
+        self, program: CheckedProgram, qubits: IntArray, rows: IntArray, traced: bool
+    ) -> FrameEstimate:
+        """Run a `program` that ends with the refinement, and collapse its qubits.
 
         A twist that false links have caused decays slowly. The refinement therefore repeats while
         it moves the frames by more than noise does.
         """
         links = self._links
-        max_squares = THRESHOLDS.max_settled_noise_ratio * self._noise * RESIDUAL_UNIT * links.agents
+        run = self._trace_program if traced else self._core.run_program
+        max_squares = THRESHOLDS.max_settled_noise_ratio * self._triangles.noise * links.agents
         for _ in range(THRESHOLDS.max_gossip_passes):
-            reply = self._trace_request(request) if traced else self._core.run_request(request)
-            before, after = reply.qubits
-            if measure_residuals(before, after)[0].sum() <= max_squares:
+            reply = run(program, qubits, self._rotations, rows)
+            qubits = reply.qubits[1]
+            corrections = (qubits - reply.qubits[0])[:, :, 1:].ravel()
+            if corrections.dot(corrections) <= max_squares * RESIDUAL_UNIT:
                 break
-            request = request._replace(qubits=after, program=self._refinement)
+            program = self._programs.refinement
 
         residuals = reply.residuals[-1] / RESIDUAL_UNIT
         weights = (residuals <= links.limit) / (1 + residuals / self._scale)
-        frames, entropies = collapse_predictions(
-            after, request.links, links.rotations, weights, self._core
-        )
+        frames, entropies = collapse_predictions(qubits, rows, links.rotations, weights, self._core)
         residuals = links.measure_residuals(frames)
         return FrameEstimate(frames, residuals, residuals <= links.limit, entropies=entropies)
 
-    def _trace_request(self, request: LoopRequest) -> LoopReply:
-        """Run a `request` with further reads, and record their moments. No bit changes."""
-        program, is_moment = _insert_reads(request.program)
-        traced = request._replace(program=program)
-        reply = self._core.run_request(traced)
-        courses = zip(list_sweep_levels(traced, reply), reply.qubits[is_moment], strict=True)
-        for (sweep, levels), qubits in courses:
+    def _trace_program(
+        self, program: CheckedProgram, qubits: IntArray, rotations: IntArray, rows: IntArray
+    ) -> LoopReply:
+        """Run a `program` with further reads, and record their moments. No bit changes."""
+        program, is_moment = _insert_reads(program)
+        reply = self._core.run_program(program, qubits, rotations, rows)
+        sweeps = list_sweep_levels(LoopRequest(qubits, rotations, rows, program), reply.residuals)
+        for (sweep, levels), swept in zip(sweeps, reply.qubits[is_moment], strict=True):
             weights = np.empty(len(levels))
             weights[self._order] = np.append(LEVELS, 0)[levels]
-            self.moments = self.moments or [Moment(0, request.qubits, weights)]
+            self.moments = self.moments or [Moment(0, qubits, weights)]
             done = self.moments[-1].sweep + len(sweep.couplings)
-            self.moments.append(Moment(done, qubits, weights))
+            self.moments.append(Moment(done, swept, weights))
         return reply._replace(qubits=reply.qubits[~is_moment])
 
 
-def _insert_reads(program: Sequence[Instruction]) -> tuple[list[Instruction], BoolArray]:
+def _insert_reads(program: CheckedProgram) -> tuple[CheckedProgram, BoolArray]:
     """Cut the sweeps of a `program` into about `MOMENTS` pieces, and read the qubits after each.
 
     Also mark those among all reads.
     """
-    total = sum(len(each.couplings) for each in program if isinstance(each, Sweep))
-    stride = -(-total // MOMENTS)
+    stride = -(-program.sweeps // MOMENTS)
     traced: list[Instruction] = []
     is_new = []
     for instruction in program:
@@ -154,5 +173,6 @@ def _insert_reads(program: Sequence[Instruction]) -> tuple[list[Instruction], Bo
                 is_new.append(True)
         else:
             traced.append(instruction)
-            is_new += [False] * isinstance(instruction, Read)
-    return traced, np.array(is_new)
+            if isinstance(instruction, Read):
+                is_new.append(False)
+    return CheckedProgram(traced), np.array(is_new)

@@ -35,9 +35,9 @@ def draw_qubits(links: Links, core: CountingCore) -> IntArray:
 
 def encode_frames(frames: FloatArray, f: int) -> IntArray:
     """Convert each agent's frame into three qubits."""
-    vectors = np.empty((3, frames.shape[1] * AXES))
-    _rotate_axes(np.ascontiguousarray(frames), vectors)
-    return encode_vectors(vectors, f).reshape(-1, AXES, 4)
+    qubits = np.empty((frames.shape[1], AXES, 4), np.int64)
+    _encode_axes(np.ascontiguousarray(frames), 1 << f - 1, qubits)
+    return qubits
 
 
 def rescale_qubits(qubits: IntArray, f: int) -> IntArray:
@@ -99,12 +99,16 @@ def _tabulate_davenport() -> IntArray:
 
 
 @compiled_when_hot
-def _rotate_axes(frames: FloatArray, out: FloatArray) -> None:
+def _encode_axes(frames: FloatArray, half: int, out: IntArray) -> None:
     for agent in range(frames.shape[1]):
         inverse = motions.invert(motions.get_rotation(frames, agent))
         for axis in range(AXES):
             vector = LENGTH * (axis == 0), LENGTH * (axis == 1), LENGTH * (axis == 2)
-            motions.put_vector(out, AXES * agent + axis, motions.rotate(inverse, vector))
+            x, y, z = motions.scale(motions.rotate(inverse, vector), half)
+            out[agent, axis, 0] = half + np.rint(z)
+            out[agent, axis, 1] = half - np.rint(z)
+            out[agent, axis, 2] = np.rint(x)
+            out[agent, axis, 3] = -np.rint(y)
 
 
 @compiled_when_hot

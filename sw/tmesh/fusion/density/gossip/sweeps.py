@@ -30,8 +30,8 @@ from tmesh.support.compiled import compiled_when_hot
 
 SWEEPS_PER_RESCALE = 16
 
-#: The least weight that rounds to each level, as a column.
-_LEVEL_BOUNDS = LEVELS[:, None] * np.sqrt(0.5)
+#: The least weight that rounds to each level, from the last level on.
+_LEVEL_BOUNDS = LEVELS[::-1] * np.sqrt(0.5)
 
 #: Residuals of this many radians leave as much error as the rounding, at the coupling 1.
 _ROUNDING = 1 / 2048
@@ -159,7 +159,7 @@ def choose_last_coupling(residual: float) -> float:
 
 def round_weights(weights: FloatArray) -> IntArray:
     """Return the index of each weight's nearest of the `LEVELS`; `WEIGHTS` if it is far below."""
-    return WEIGHTS - (weights >= _LEVEL_BOUNDS).sum(axis=0, dtype=np.int8).astype(np.int64)
+    return WEIGHTS - _LEVEL_BOUNDS.searchsorted(weights, side="right")
 
 
 def colour_links(ends: IntArray, agents: int) -> IntArray:

@@ -6,6 +6,7 @@ Like RANSAC on spanning trees (Govindu, 2006), it restarts at random. But a hypo
 the agents that it blames, before its outliers count.
 """
 
+import math
 from collections.abc import Callable
 from typing import NamedTuple
 
@@ -99,8 +100,8 @@ class HypothesisScorer(NamedTuple):
         residuals = estimate.residuals[estimate.kept]
         # Any rotations fit a tree, so only the links beyond one are degrees of freedom.
         tree = self.links.adjacency.span_forest(estimate.kept).parents >= 0
-        cycles = max(len(residuals) - int(tree.sum()), 1)
-        allowed = self.noise * (THRESHOLDS.max_chi_square_ratio * cycles + np.sqrt(6 * cycles))
+        cycles = max(len(residuals) - int(np.count_nonzero(tree)), 1)
+        allowed = self.noise * (THRESHOLDS.max_chi_square_ratio * cycles + math.sqrt(6 * cycles))
         return bool(motions.sum_all(residuals) > allowed)
 
     def rank_links(self, kept: BoolArray) -> tuple[int, int]:
@@ -123,6 +124,8 @@ class HypothesisScorer(NamedTuple):
         f = self.faults
         doubtful = np.zeros(links.agents, np.bool_)
         is_ambiguous = False
+        if not selection.hypotheses:
+            return doubtful, is_ambiguous
         fewest, _ = self.rank_links(kept)
         for other in selection.hypotheses:
             if not (other & ~kept).any():

@@ -1,5 +1,7 @@
 """The last fit of a small mesh, for the weak joints across which sweeps converge slowly."""
 
+import numpy as np
+
 from tmesh.core.numeric import BoolArray, FloatArray
 from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.density.estimate import FrameEstimate
@@ -12,10 +14,10 @@ def has_weak_joint(links: Links, confirmed: BoolArray, used: BoolArray) -> bool:
 
     A single agent beside the largest group follows its neighbours at once, so it takes two.
     """
-    if confirmed[used].all():
+    is_outside = ~links.mark_largest_part(confirmed)
+    if np.count_nonzero(is_outside) < 2:
         return False
-    is_outside = ~links.mark_largest_part(confirmed)[links.ends]
-    return bool((used & is_outside[0] & is_outside[1]).any())
+    return bool(is_outside[links.ends[:, used]].all(axis=0).any())
 
 
 def fit_parts(

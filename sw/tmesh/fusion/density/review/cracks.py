@@ -14,9 +14,9 @@ from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.density.thresholds import THRESHOLDS
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.links import Links
-from tmesh.fusion.sheaf.motions import invert, measure_chord
+from tmesh.fusion.sheaf.motions import Parts, invert, measure_chord
 from tmesh.fusion.sheaf.search import hash_numbers
-from tmesh.fusion.sheaf.walks import Adjacency
+from tmesh.support.compiled import compiled_when_hot, inlined
 
 
 class Crack(NamedTuple):
@@ -37,14 +37,13 @@ def list_cracks(
     links: Links, frames: FloatArray, fitting: BoolArray, pruned: BoolArray, votes: FloatArray
 ) -> Iterator[Crack]:
     """Yield the cracks among the `pruned` links, by the `votes` of their largest connected part."""
-    numbers = np.flatnonzero(pruned)
     outliers = links.select(pruned)
     residuals = outliers.find_residuals(frames)
     radius = THRESHOLDS.crack_radius * links.limit
-    sizes = _measure_cracks(outliers, residuals, votes[numbers], radius)
+    sizes = _measure_cracks(outliers, residuals, votes[pruned], radius)
     connected = sizes > 0
     for _ in range(THRESHOLDS.max_cracks):
-        if not sizes.any():
+        if not np.count_nonzero(sizes):
             return
         seed = sizes.argmax()
         rotation = _shift_to_mean(residuals, residuals[:, seed], radius)
@@ -57,7 +56,7 @@ def list_cracks(
             steps = _orient_half_turn(links, fitting, ends)
         else:
             steps = np.where(forwards[members], 1, -1)
-        yield Crack(rotation, numbers[members], ends, steps, connected[members])
+        yield Crack(rotation, np.flatnonzero(pruned)[members], ends, steps, connected[members])
 
 
 def _measure_cracks(
@@ -65,26 +64,57 @@ def _measure_cracks(
 ) -> FloatArray:
     """Sum the `votes` in each link's connected crack (k,); 0 if a single agent explains that."""
     adjacency = outliers.adjacency
-    agents = np.repeat(np.arange(outliers.agents), np.diff(adjacency.starts))
-    candidates = residuals.take(adjacency.links, axis=1)
-    candidates[0] *= np.sign(adjacency.neighbours - agents)
-    slots = np.arange(len(agents))
-    stops = adjacency.starts[agents + 1]
-    agreeing = []
-    for offset in range(1, THRESHOLDS.max_crack_comparisons + 1):
-        slots = slots[slots + offset < stops[slots]]
-        chords = measure_chord(candidates.take(slots, 1), candidates.take(slots + offset, 1))
-        agreeing.append(np.add.outer([0, offset], slots[chords <= radius]))
-        if not len(slots):
-            break
-    pairs = np.hstack(agreeing)
-
-    line_graph = Adjacency.from_ends(len(outliers), adjacency.links[pairs])
-    cracks = line_graph.span_forest(np.ones(pairs.shape[1], np.bool_)).roots
+    cracks = np.arange(len(outliers))
+    meetings = np.zeros((2, len(outliers)), np.bool_)
+    arrays = adjacency.starts, adjacency.links, adjacency.neighbours, residuals
+    _join_cracks(*arrays, radius, THRESHOLDS.max_crack_comparisons, cracks, meetings)
     # A star has no link that meets others at both of its ends.
-    has_met = np.bincount(pairs.ravel(), minlength=len(agents)) > 0
-    is_inner = np.bincount(adjacency.links, has_met) == 2
+    is_inner = meetings[0] & meetings[1]
     return np.where(np.bincount(cracks, is_inner) > 0, np.bincount(cracks, votes), 0.0)[cracks]
+
+
+@compiled_when_hot
+def _join_cracks(
+    starts: IntArray,
+    links: IntArray,
+    neighbours: IntArray,
+    residuals: FloatArray,
+    radius: float,
+    max_comparisons: int,
+    cracks: IntArray,
+    meetings: BoolArray,
+) -> None:
+    """Name each link's connected crack by its lowest link, by union-find in `cracks`.
+
+    `meetings` (2, k) marks the lower and the higher end, if the link agrees with another one there.
+    """
+    for agent in range(len(starts) - 1):
+        for slot in range(starts[agent], starts[agent + 1]):
+            own = _orient_residual(residuals, links[slot], neighbours[slot] - agent)
+            for other in range(slot + 1, min(slot + 1 + max_comparisons, starts[agent + 1])):
+                candidate = _orient_residual(residuals, links[other], neighbours[other] - agent)
+                if measure_chord(own, candidate) <= radius:
+                    meetings[int(neighbours[slot] < agent), links[slot]] = True
+                    meetings[int(neighbours[other] < agent), links[other]] = True
+                    first = _find_root(cracks, links[slot])
+                    second = _find_root(cracks, links[other])
+                    cracks[max(first, second)] = min(first, second)
+    for link in range(len(cracks)):
+        cracks[link] = cracks[cracks[link]]
+
+
+@inlined
+def _orient_residual(residuals: FloatArray, link: int, direction: int) -> Parts:
+    w, x, y, z = motions.get_rotation(residuals, link)
+    return (w if direction > 0 else -w), x, y, z
+
+
+@inlined
+def _find_root(parents: IntArray, node: int) -> int:
+    while parents[node] != node:
+        parents[node] = parents[parents[node]]
+        node = parents[node]
+    return node
 
 
 def _shift_to_mean(residuals: FloatArray, centre: FloatArray, radius: float) -> FloatArray:

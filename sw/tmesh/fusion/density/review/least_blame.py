@@ -9,6 +9,7 @@ This is a best effort. If the liars outnumber the agents at a narrow place of th
 those agents is cheaper.
 """
 
+import functools
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
@@ -40,8 +41,12 @@ class BlameReview:
         self._links = links
         self._votes = votes
         self._trusted = trusted
+
+    @functools.cached_property
+    def _solver(self) -> BlameSolver:
+        links = self._links
         budget = THRESHOLDS.cut_steps_per_link * len(links) + THRESHOLDS.extra_cut_steps
-        self._solver = BlameSolver(links.agents, links.ends, budget)
+        return BlameSolver(links.agents, links.ends, budget)
 
     def review_frames(
         self,
@@ -92,7 +97,7 @@ class BlameReview:
         limit = self._links.limit
         fitting = estimate.residuals <= THRESHOLDS.crack_radius * limit
         pruned = estimate.residuals > THRESHOLDS.gross_residual * limit
-        if pruned.any() and self._links.agents >= 2 * THRESHOLDS.min_group:
+        if np.count_nonzero(pruned) and self._links.agents >= 2 * THRESHOLDS.min_group:
             for crack in list_cracks(self._links, estimate.frames, fitting, pruned, self._votes):
                 yield fitting, crack
 
