@@ -25,10 +25,10 @@ SIDE_BY_SIDE = --no-print-directory $(if $(findstring -j,$(MAKEFLAGS)),,-j2)
 
 run: gossip ## the protocol on the simulated core: five agents, and then a hundred in teams
 	@echo
-	$(TMESH) run teams --picture build/run.svg --json build/run.json --certificates build/teams
+	$(TMESH) run teams --arithmetic 5 --picture build/run.svg --json build/run.json --certificates build/teams
 
 gossip: $(VENV)/.run ## only the five agents, who agree on their frames
-	$(TMESH) run gossip --picture build/gossip.svg --json build/gossip.json
+	$(TMESH) run gossip --arithmetic 5 --picture build/gossip.svg --json build/gossip.json
 
 mission: $(VENV)/.run ## the application: eight drones keep track, and two of them lie
 	$(TMESH) run mission --picture build/run.svg --json build/run.json

@@ -251,8 +251,8 @@ def fuse(
     arithmetic: Annotated[
         int | None,
         typer.Option(
-            help="Version of the arithmetic, in place of the configuration's. Version 4 is the "
-            "best for frames, and their default if an agent states over 32 links. Maps always "
+            help="Version of the arithmetic, in place of the configuration's. Version 5 is the "
+            "best for frames. Their default is 4 if an agent states over 32 links. Maps always "
             "use 3."
         ),
     ] = None,
@@ -275,7 +275,7 @@ def fuse(
             min=0,
             metavar="F",
             help="For frames: divide the agents into parts whose frames withstand F liars or false "
-            "links. Implies --arithmetic 4.",
+            "links. Implies --arithmetic 4, unless that is 5.",
         ),
     ] = None,
     trust_odometry: Annotated[
@@ -283,7 +283,7 @@ def fuse(
         typer.Option(
             "--trust-odometry",
             help="For frames: never prune an edge between poses whose ids differ by 1. Implies "
-            "--arithmetic 4.",
+            "--arithmetic 4, unless that is 5.",
         ),
     ] = False,
 ) -> None:
@@ -310,7 +310,7 @@ def fuse(
     ] * trust_odometry
     if frame_options:
         _check_frame_option(frame_options[0], kind, arithmetic)
-        arithmetic = 4
+        arithmetic = arithmetic or 4
     is_bare = device is None and config is None and arithmetic is None
     device = "model" if device is None else device
     if calibrate and kind not in (None, "trail"):
@@ -386,7 +386,11 @@ def fuse(
     neighbours = max((len(entry.links) for entry in stated if isinstance(entry, Frames)), default=0)
     core = choose_config(kind, config, arithmetic, device, neighbours)
     is_checked = is_bare and kind == "frames" and core is None
-    solve = partial(fuse_parts, files[0], resilience) if frame_options else None
+    solve = (
+        partial(fuse_parts, files[0], resilience, arithmetic=arithmetic or 4)
+        if frame_options
+        else None
+    )
     with open_device(device, core) as opened:
         # A board tells its own configuration, whose arithmetic is then checked.
         wanted = arithmetic if core is None else None
@@ -502,8 +506,10 @@ def _check_frame(robot: str | None, questions: Sequence["EvidenceTable"]) -> Non
 def _check_frame_option(option: str, kind: str | None, arithmetic: int | None) -> None:
     if kind not in (None, "frames"):
         raise InvalidInput(f"{option} is for frames, not the kind {kind}; leave out that option")
-    if arithmetic not in (None, 4):
-        raise InvalidInput(f"{option} needs arithmetic 4, not {arithmetic}; leave out --arithmetic")
+    if arithmetic not in (None, 4, 5):
+        raise InvalidInput(
+            f"{option} needs arithmetic 4 or 5, not {arithmetic}; leave out --arithmetic"
+        )
 
 
 def _solve_questions(

@@ -221,7 +221,7 @@ class Adviser:
             work += len(question.evidence) + _WORK_PER_MESH * (question.kind in ("map", "frames"))
             work += sum(len(e.seen) for e in question.evidence if isinstance(e, Sightings))
             links = sum(len(e.links) for e in question.evidence if isinstance(e, Frames))
-            work += links * (_WORK_PER_GOSSIP_LINK if self.config.arithmetic == 4 else 1)
+            work += links * (_WORK_PER_GOSSIP_LINK if self.config.arithmetic >= 4 else 1)
         return work
 
 

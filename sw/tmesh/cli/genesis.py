@@ -49,8 +49,8 @@ def genesis(
     arithmetic: Annotated[
         int | None,
         typer.Option(
-            help="Version of the arithmetic. Give 4, which the tensor engines have, and which "
-            "finds the best frames. Default: that of --replaces, 4 with --links, or else the "
+            help="Version of the arithmetic. Give 5, which the tensor engines have, and which "
+            "finds frames fastest. Default: that of --replaces, 4 with --links, or else the "
             "older 1. The board ecpix5 has 2. Maps and trails always use 3."
         ),
     ] = None,

@@ -35,7 +35,7 @@ COMMANDS: dict[Callable[..., object], str] = {
     board: "Simulate an FPGA board.",
     fuse: "Estimate poses from a log or bag, or fuse other measurements.",
     ros: "Read a robot's ROS 2 topics, and publish the certified poses.",
-    testnet: "Run real nodes locally. Try: tmesh testnet 5 --arithmetic 4",
+    testnet: "Run real nodes locally. Try: tmesh testnet 5 --arithmetic 5",
     genesis: "Make the swarm file, which lists the robots' keys and addresses.",
     verify: "Check a certificate.",
     glue: "Check the certificates of teams, and glue their frames.",

@@ -92,6 +92,13 @@ def run(
         Path | None,
         typer.Option(help="Write the teams' certificates to this folder, for `tmesh glue`."),
     ] = None,
+    arithmetic: Annotated[
+        int | None,
+        typer.Option(
+            help="Version of the arithmetic, in place of the scenario's. Version 5 runs a team's "
+            "whole gossip on the core."
+        ),
+    ] = None,
 ) -> None:
     """Run a swarm until every honest agent holds its certificates, or a stream for its time."""
     from tmesh.simulation.studies.cells import list_inputs
@@ -99,6 +106,8 @@ def run(
     if report is not None and _is_folder(report):
         report /= "index.html"
     outputs = {"--json": json_path, "--picture": picture_path, "--report": report}
+    if arithmetic is not None:
+        changes = [*(changes or []), f"rules.arithmetic={arithmetic}"]
     if genesis:
         warn_deprecated("--genesis", "use --linear")
     if baseline or genesis:

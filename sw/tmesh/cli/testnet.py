@@ -21,7 +21,7 @@ def testnet(
     arithmetic: Annotated[
         int | None,
         typer.Option(
-            help="Version of the arithmetic. Give 4, which the tensor engines have. Default: that "
+            help="Version of the arithmetic. Give 5, which the tensor engines have. Default: that "
             "of the swarm in --folder, or else the older 1."
         ),
     ] = None,

@@ -40,7 +40,7 @@ def fuse_each(
     arithmetic: int | None = None,
 ) -> Iterator[Fused]:
     """Yield what `fuse` returns for each of `questions`, or raise at the first that it refuses."""
-    can_batch = arithmetic in (None, device.config.arithmetic)
+    can_batch = arithmetic is None or device.config.has_arithmetic(arithmetic)
     for start in range(0, len(questions), _MAX_QUESTIONS):
         chunk = questions[start : start + _MAX_QUESTIONS]
         batches: dict[tuple[Any, ...], dict[int, Testimony[rays.Ray]]] = defaultdict(dict)

@@ -1,6 +1,6 @@
 """From reports of frames to a mesh of links, and from its frames to an answer.
 
-Arithmetic 3 and 4 share these two steps, and differ in how they find the frames.
+Arithmetic 3 to 5 share these two steps, and differ in how they find the frames.
 """
 
 import dataclasses
@@ -13,6 +13,7 @@ import numpy as np
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray, quaternions
 from tmesh.fusion import rays
 from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.density.thresholds import MAX_HYPEREDGE
 from tmesh.fusion.kind import Diagnostics, Link, Testimony
 from tmesh.fusion.rays import Ray
 from tmesh.fusion.sheaf import motions
@@ -160,8 +161,12 @@ def match_ends(
 
     chord = convert_tolerance(testimony.tolerance)
     core.expect_mesh(len(agents))
-    round_trips = core.compose(first, np.array(motions.invert(last)))[1:]
-    matched = np.where(counts == 2, 4 * motions.dot(round_trips, round_trips) <= chord, one_sided)
+    if core.arithmetic == 5 and len(agents) <= MAX_HYPEREDGE:  # this saves a team a request
+        gaps = motions.measure_chord(first, last)
+    else:
+        round_trips = core.compose(first, np.array(motions.invert(last)))[1:]
+        gaps = 4 * motions.dot(round_trips, round_trips)
+    matched = np.where(counts == 2, gaps <= chord, one_sided)
     means = np.array(
         motions.normalise(first + np.where(motions.overlap(first, last) < 0, -1, 1) * last)
     )

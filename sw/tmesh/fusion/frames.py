@@ -28,13 +28,13 @@ from tmesh.support.errors import InvalidInput
 if TYPE_CHECKING:
     from scipy.spatial.transform import Rotation
 
-#: The configuration in which arithmetic 4 runs by default.
+#: The configuration in which arithmetic 4 and 5 run by default.
 ENGINE = "ecpix5-tensor"
 
 #: The most neighbours in a signed report.
 MAX_NEIGHBOURS = 32
 
-#: In arithmetic 4, `tmesh.fuse` takes so many rotations in all, however few the agents are.
+#: From arithmetic 4 on, `tmesh.fuse` takes so many rotations in all, however few the agents are.
 MAX_ROTATIONS = 1 << 19
 
 

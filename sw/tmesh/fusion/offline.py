@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from tmesh.core.config import ARITHMETICS, CoreConfig, core_config
 from tmesh.fusion.frame_review import correct_frames, describe_check, explain_frames
 from tmesh.fusion.frames import ENGINE, MAX_NEIGHBOURS, Frames, check_size
-from tmesh.fusion.kinds import KINDS, Evidence, check_device
+from tmesh.fusion.kinds import KINDS, Evidence, check_device, match_arithmetic
 from tmesh.fusion.reports import round_evidence
 from tmesh.fusion.section import Fused, check_swarm, collapse_decoded
 from tmesh.support import checks, plugs
@@ -50,11 +50,11 @@ def fuse(
         Whether to record in `Fused.trace` how the entropy, a measure of disagreement, changes
         during the fusion.
     arithmetic
-        The version of the arithmetic, in place of the configuration's. Version 4 is the best for
-        frames, and uses ``ecpix5-tensor`` by default. Frames use version 1 otherwise, unless an
-        agent has over 32 links. Without any of these three arguments, version 4 checks contested
-        or wide frames, and replaces them if they are wrong; see `Fused.corrected`. Maps and trails
-        always use version 3, by default in ``ecpix5-map`` and ``ecpix5-trail``.
+        The version of the arithmetic, in place of the configuration's. Version 5 is the best for
+        frames. It and version 4 use ``ecpix5-tensor`` by default. Frames use version 1 otherwise,
+        or 4 if an agent has over 32 links. Without any of these three arguments, version 4 checks
+        contested or wide frames, and replaces them if they are wrong; see `Fused.corrected`. Maps
+        and trails always use version 3, by default in ``ecpix5-map`` and ``ecpix5-trail``.
     previous
         For trails, the last result of the same robots. The fusion then tracks from it, which is
         much faster, and works in any motion. Without a track in it, the fusion acquires one.
@@ -93,12 +93,14 @@ def fuse(
         elif config is not None:
             raise InvalidInput("config: an open device has its own configuration")
         wanted = _check_arithmetic(kind, arithmetic)
-        if config is None and wanted not in (None, device.config.arithmetic):
+        if config is None and wanted and not device.config.has_arithmetic(wanted):
             raise NotSupported(f"this {device.name} device lacks arithmetic {arithmetic}")
         check_size(sum(degrees), len(entries), device.config.arithmetic)
         if kind and KINDS[kind].config and device.name != "model":
             check_device(kind, device)  # the collapse would bypass it in silence
-        collapse = partial(collapse_decoded, reports, len(entries), faults, device, trace)
+        version = match_arithmetic(device, wanted) if wanted else None
+        swarm = len(entries), faults
+        collapse = partial(collapse_decoded, reports, *swarm, device, trace, arithmetic=version)
         if previous and checkpoint and len(reports) <= faults:
             return plugs.track_privately(collapse, frozenset(reports), previous)
         if kind == "frames" and device.config.arithmetic < 4:
@@ -137,6 +139,8 @@ def choose_config(
         return KINDS["map"].config
     if config is None and (arithmetic == 4 or (arithmetic is None and neighbours > MAX_NEIGHBOURS)):
         return ENGINE
+    if config is None and arithmetic == 5:
+        config = ENGINE
     if arithmetic is None:
         return config
     return core_config("default" if config is None else config).with_arithmetic(arithmetic)

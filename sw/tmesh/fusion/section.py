@@ -16,13 +16,13 @@ from tmesh.fusion.outsiders import TeamReports
 from tmesh.fusion.reports import Decoded, decode_report
 from tmesh.fusion.value import NO_WITNESSES, Value
 from tmesh.support import checks, plugs
-from tmesh.support.errors import InvalidInput
+from tmesh.support.errors import InvalidInput, NotSupported
 
 if TYPE_CHECKING:
     from tmesh.core.devices import TensorCore
 
 #: The default version of the formats and the arithmetic. Any change to the bits of a value needs
-#: another version in `tmesh.core.config.ARITHMETICS`. The device of a collapse sets the version.
+#: another version in `tmesh.core.config.ARITHMETICS`. A collapse takes that of its device.
 ARITHMETIC = 1
 
 
@@ -100,6 +100,7 @@ def collapse(
     trace: bool = False,
     checkpoint: bytes | None = None,
     audit: bool | None = None,
+    arithmetic: int | None = None,
 ) -> Fused:
     """Fuse the reports of a section into the value that every honest agent computes from them.
 
@@ -126,18 +127,23 @@ def collapse(
         None stands for a slot, whose value never carries one. Other kinds ignore it.
     audit
         True lets an acquisition challenge the track in this tick, even if nothing is in doubt.
+    arithmetic
+        The swarm's version, in place of the device's own. A device with version 4 or 5 has both.
 
     Raises
     ------
     NotSupported
-        If the device lacks a block that this kind of evidence needs; see `check_device`.
+        If the device lacks a block that this kind of evidence needs, or the `arithmetic`.
     InvalidInput
         If `agents` or `faults` is out of range. A malformed report never raises an exception.
     """
     agents, faults = check_swarm(agents, faults)
     decoded = _decode_reports(reports, agents)
     members = reports.members if isinstance(reports, TeamReports) else 0
-    return collapse_decoded(decoded, agents, faults, device, trace, checkpoint, audit, members)
+    if arithmetic is not None and not device.config.has_arithmetic(arithmetic):
+        raise NotSupported(f"this {device.name} device lacks arithmetic {arithmetic}")
+    options = trace, checkpoint, audit, members, arithmetic
+    return collapse_decoded(decoded, agents, faults, device, *options)
 
 
 def collapse_decoded(
@@ -149,6 +155,7 @@ def collapse_decoded(
     checkpoint: bytes | None = None,
     audit: bool | None = None,
     members: int = 0,
+    arithmetic: int | None = None,
 ) -> Fused:
     """Do the work of `collapse`, for well-formed reports by ascending author."""
     if not reports:
@@ -166,7 +173,7 @@ def collapse_decoded(
         device.fallbacks["unsupported"] += 1
         device = open_device("model", kind.config)
     check_device(name, device)
-    core = CountingCore(device)
+    core = CountingCore(device, None if kind.config else arithmetic)
     testimony = Testimony(
         readings={author: report.reading for author, report in witnesses.items()},
         options=options,

@@ -115,7 +115,8 @@ class Accelerator:
         result, self._rest = job(device), 1
         # A trail's few eigenvalues are no cause: the smallest board always leaves them to the host.
         causes = (device.fallbacks - before).keys() & self._fallbacks.keys()
-        if device.config.arithmetic == 4:  # the host composes its triangles by design
+        lacks_loop = self._protocol.arithmetic == 5 and not device.has_loop
+        if device.config.arithmetic >= 4 and not lacks_loop:  # the host composes by design
             causes.discard("unsupported")
         if cause := min(causes, default=None):
             obstacle = "cannot hold a job" if cause == "capacity" else "lacks a command of a job"

@@ -12,6 +12,7 @@ from tmesh.consensus.sections import Collapse
 from tmesh.consensus.shares import Turns
 from tmesh.core.devices import Device
 from tmesh.fusion import KINDS, Value, check_device, collapse
+from tmesh.fusion.kinds import match_arithmetic
 from tmesh.fusion.reports import find_leading_kind
 from tmesh.node.accelerator import Accelerator
 from tmesh.node.warm_up import TrailKernels, open_model
@@ -138,7 +139,9 @@ class Collapser:
         kind = find_leading_kind(job.reports.values())
         obstacle = partial(self._find_obstacle, kind=kind if kind in _OWN_ARITHMETIC else None)
         on_model = partial(_fuse, job, open_model(self._rules))
-        return self._accelerator.run(partial(_fuse, job), on_model, obstacle)
+        return self._accelerator.run(
+            partial(_fuse, job, version=self._rules.arithmetic), on_model, obstacle
+        )
 
     def _find_obstacle(self, device: Device, kind: str | None) -> str | None:
         """Say why `device` cannot fuse maps or trails, or for None the other kinds; else None."""
@@ -148,7 +151,9 @@ class Collapser:
         except NotSupported:
             return f"lacks the arithmetic of {kind}s" if kind else "lacks matrices or eigenvectors"
         own, wanted = device.config.arithmetic, self._rules.arithmetic
-        return None if kind or own == wanted else f"has arithmetic {own}, the genesis {wanted}"
+        if kind or device.config.has_arithmetic(wanted):
+            return None
+        return f"has arithmetic {own}, the genesis {wanted}"
 
     async def _close(self) -> None:
         """Drop the queued jobs and await those not overdue, since the device closes next."""
@@ -162,5 +167,8 @@ def _deliver(lane: CollapseQueue, job: Collapse, outcome: asyncio.Future[Value])
     lane.deliver(job.token, outcome.result())
 
 
-def _fuse(job: Collapse, device: Device) -> Value:
-    return collapse(job.reports, job.agents, job.faults, device, checkpoint=job.checkpoint).verdict
+def _fuse(job: Collapse, device: Device, version: int | None = None) -> Value:
+    """Fuse a job in the swarm's `version` of the arithmetic, or else in the device's own."""
+    section = job.reports, job.agents, job.faults
+    arithmetic = version and match_arithmetic(device, version)
+    return collapse(*section, device, checkpoint=job.checkpoint, arithmetic=arithmetic).verdict

@@ -74,13 +74,13 @@ def glue(
     with open_engine(device) as engine:
         if not can_glue(engine):
             raise NotSupported("device: the gluing needs the bits of a tensor engine; use model")
-        return gluer.glue_certificates(checked, CountingCore(engine))
+        return gluer.glue_certificates(checked, CountingCore(engine, gluer.arithmetic))
 
 
 def can_glue(device: TensorCore) -> bool:
     """Tell whether a device has the format and the arithmetic in which all gluings run."""
     engine = core_config(ENGINE)
-    return (device.config.f, device.config.arithmetic) == (engine.f, engine.arithmetic)
+    return device.config.f == engine.f and device.config.has_arithmetic(engine.arithmetic)
 
 
 def _check_certificates(certificates: Iterable[AnyCertificate]) -> list[AnyCertificate]:

@@ -39,9 +39,11 @@ async def compile_fusion(rules: SectionRules, agents: int = 0) -> None:
     stop_interpreting()
     config = open_model(rules).config
     await asyncio.get_running_loop().run_in_executor(None, _compile, config)
-    if config.arithmetic == 4 and agents >= 2 * THRESHOLDS.min_group:
+    # In doubt, the loop of arithmetic 5 needs the search and the multigrid at any size.
+    is_looped = config.arithmetic == 5
+    if is_looped or (config.arithmetic == 4 and agents >= 2 * THRESHOLDS.min_group):
         await asyncio.get_running_loop().run_in_executor(None, _compile_cuts)
-    if config.arithmetic == 4 and agents > MAX_HYPEREDGE:
+    if is_looped or (config.arithmetic == 4 and agents > MAX_HYPEREDGE):
         await asyncio.get_running_loop().run_in_executor(None, _compile_hyperedges)
 
 
@@ -53,6 +55,7 @@ def fill_cache() -> None:
 
     stop_interpreting()
     _compile(CoreConfig())
+    _check_sample("frames", CoreConfig(arithmetic=5))
     _compile_cuts()
     _compile_hyperedges()
     if not check_parts():

@@ -104,6 +104,8 @@ def _tell_states(answer: Answer, stages: Stages) -> Rows:
     rotations = f"the rotations of {format_count(links, 'link')}{others}"
     yield "reports", f"{answer.fused.witnesses:,} signed, with {rotations}"
     source = "in random frames" if stages.triangles else "from the host's first guess"
+    if stages.is_looped:
+        source = "maximally mixed, but for one agent's frame"
     source = "in equal frames" if stages.levels else source
     yield "qubits", f"{3 * len(stages.frames):,}, three ρ for each agent, {source}"
 
@@ -117,7 +119,10 @@ def _tell_triangles(result: SectionResult, answer: Answer, stages: Stages) -> Ro
     # A step of gossip counts in both blocks, and a composition only in the MAC.
     on_host = answer.fused.host_operations
     is_on_host = on_host.get("mac", 0) > on_host.get("partial_trace", 0)
-    yield "composed by", f"the host, in place of {result.device}" if is_on_host else result.device
+    label = "weighed by" if stages.is_looped else "composed by"
+    if stages.is_looped:
+        is_on_host = on_host.get("mac", 0) > 0
+    yield label, f"the host, in place of {result.device}" if is_on_host else result.device
     closed, total, trust, _ = stages.triangles
     if len(low := trust[(suspect := 2 * closed < total)]):
         links = f"{format_count(len(low), 'link')} in mostly open triangles"

@@ -54,6 +54,12 @@ class RoundGluer:
     def _genesis(self) -> Genesis:
         return self.geneses[-1]
 
+    @property
+    def arithmetic(self) -> int:
+        """The version in which the swarm glues: 5 if its present genesis has that, and else 4."""
+        rules = self._genesis.sections
+        return 5 if rules and rules.arithmetic == 5 else 4
+
     def glue_certificates(
         self, certificates: Iterable[AnyCertificate], core: CountingCore
     ) -> GluedFrames:

@@ -73,6 +73,11 @@ class TensorCore:
         """Whether the device runs `run_compose` itself. A tensor engine leaves it to the host."""
         return self._drivers is not None and self._drivers.geometry.has_compose
 
+    @property
+    def has_loop(self) -> bool:
+        """Whether the device runs `run_request` itself. An older bitstream uses the host."""
+        return self._drivers is not None and self._drivers.tensor.has_loop
+
     def run_command(self, opcode: Opcode, u: IntArray | None, x: IntArray) -> fixed.Reply:
         """Run one command of the core on a batch of m raw integer operands; return the raw reply.
 

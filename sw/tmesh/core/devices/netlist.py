@@ -46,7 +46,7 @@ class NetlistDevice(VerilatorDevice):
         from tmesh_hw.asic.netlist import map_engine
         from tmesh_hw.asic.simulator import GateSimulator
 
-        return GateSimulator(layouts, map_engine(self.config))
+        return GateSimulator(layouts, map_engine(self.config.circuit))
 
     def _source(self, digest: int, verilog: str | None) -> "Source":
         from tmesh_hw.boards.simulated_clocks import build_clocked_core
@@ -55,7 +55,9 @@ class NetlistDevice(VerilatorDevice):
         from tmesh_sim.harness import Source
 
         plain = Source(
-            lambda: verilog or netlist(build_clocked_core(self.config, digest), self.vendor),
+            lambda: (
+                verilog or netlist(build_clocked_core(self.config.circuit, digest), self.vendor)
+            ),
             verilog or self._digest,
         )
         return with_models(plain, self.vendor)

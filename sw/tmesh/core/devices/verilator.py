@@ -58,7 +58,7 @@ class VerilatorDevice(EngineDevice):
         # A sweep of RELAX replies after all its links, each of at most 128 rows, and all its slots.
         self._patience += 128 * self.config.relax_links + 5 * self.config.relax_slots
         self._patience += find_longest_silence(self.config)
-        self._patience *= find_clock_ratio(self.config)
+        self._patience *= find_clock_ratio(self.config.circuit)
         self._client = EngineClient(self.config, self._find_distance(), self._exchange)
         if self.config.has_engine:  # a bare core has no units, and takes no packets
             self._client.identify(digest)
@@ -90,7 +90,7 @@ class VerilatorDevice(EngineDevice):
         from tmesh_sim.harness import Source
 
         return Source(
-            lambda: verilog or simulation_verilog(build_clocked_core(self.config, digest)),
+            lambda: verilog or simulation_verilog(build_clocked_core(self.config.circuit, digest)),
             verilog or self._digest,
         )
 

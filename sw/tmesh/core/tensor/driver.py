@@ -38,6 +38,7 @@ class TensorDriver(GoldenTensor):
         self._streamer, self._sweeper, self._host = streamer, sweeper, TunedTensor(config)
         self._count_fallback = count_fallback
         self._loop = loop
+        self.has_loop = loop is not None
 
     def is_worth_compiling(self, opcode: Opcode, rows: int) -> bool:
         return rows > FEW_MATRICES

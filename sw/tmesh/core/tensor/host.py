@@ -28,6 +28,9 @@ DATAPATH = (Opcode.KRON, Opcode.CONJUGATE, Opcode.PARTIAL_TRACE, Opcode.EVOLVE, 
 class GoldenTensor:
     """Runs the golden model. Its subclasses give the same bits faster, or on the chip."""
 
+    #: Whether `run_request` needs no other computer than this driver's.
+    has_loop = True
+
     def __init__(self, config: CoreConfig) -> None:
         self._config, self._q = config, config.q
 

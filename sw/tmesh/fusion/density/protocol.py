@@ -252,5 +252,6 @@ def find_frames(
     )
     if recorder:
         stages = recorder.collect_stages(triangles, selection, collapse, testimony.tolerance)
+        stages = dataclasses.replace(stages, is_looped=results.is_looped)
         details = dataclasses.replace(details, trace=stages.trace, stages=stages)
     return dataclasses.replace(answer, settled=winner.is_settled), details

@@ -68,13 +68,14 @@ class Stages:
     entropy_limit: float  #: ε, in nats
     tolerance_degrees: float
     f: int
-    triangles: Triangles | None = None  #: the sheaf check; it and the rest need arithmetic 4
+    triangles: Triangles | None = None  #: the sheaf check; it and the rest need arithmetic 4 or 5
     misses: FloatArray | None = None  #: (m,): the residuals of the gossip's frames, in degrees
     fitted: BoolArray | None = None  #: (m,): the links that the gossip's frames keep
     rivals: int = 0  #: the hypotheses of the search; none if the gossip raised no doubt
     by_gossip: bool = True  #: whether `frames` are the gossip's, and not the search's
     levels: tuple[HyperedgeLevel, ...] = ()  #: of a mesh with over 64 agents, the lowest first
     mended: int = 0  #: in such a mesh, the links that the local search won back
+    is_looped: bool = False  #: whether the closed loop of arithmetic 5 has run
 
     @property
     def trace(self) -> tuple[tuple[int, float], ...]:

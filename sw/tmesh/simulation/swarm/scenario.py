@@ -258,7 +258,7 @@ class Scenario(Settings, ReleasedMembers):
         Only the default arithmetic depends on that: a tensor engine lacks arithmetic 1.
         """
         is_same_kind = bool(core.tensor_interval) == bool(core_config(self.config).tensor_interval)
-        if is_same_kind or core.arithmetic == self.arithmetic:
+        if is_same_kind or core.has_arithmetic(self.arithmetic):
             return self
         return self.varied(config=_TENSOR_ENGINE if core.tensor_interval else "default")
 

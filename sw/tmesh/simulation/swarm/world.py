@@ -16,7 +16,7 @@ from tmesh.core.devices import Device
 from tmesh.core.numeric import FloatArray
 from tmesh.fusion import Value, check_device
 from tmesh.fusion.counting import BLOCKS
-from tmesh.fusion.kinds import Evidence
+from tmesh.fusion.kinds import Evidence, match_arithmetic
 from tmesh.simulation.adversaries.colluders import Colluder, Collusion, MuteColluder, find_colluder
 from tmesh.simulation.network import Mesh, Network, Partition, RadioChannel, RadioNetwork
 from tmesh.simulation.network.radio import RadioMedium
@@ -80,6 +80,7 @@ class SwarmWorld:
         self.simulation = self.simulation_class(
             swarm, self.network, device, self._make_agent, self.genesis.keys
         )
+        self.simulation.arithmetic = match_arithmetic(device, scenario.arithmetic)
         for agent in rng.choice(self.scene.honest, scenario.kills).tolist():
             self.simulation.kill(agent, KILLING * rng.random())
 
@@ -318,7 +319,7 @@ def check_core(scenario: "Scenario", device: Device) -> None:
         raise NotSupported(f"{device.info.device}: agents sign the bits of exact devices")
     for question in scenario.question.chain:
         check_device(question.kind, device)
-    if device.config.cordics and device.config.arithmetic != scenario.arithmetic:
+    if device.config.cordics and not device.config.has_arithmetic(scenario.arithmetic):
         raise NotSupported(
             f"device: it has arithmetic {device.config.arithmetic}, "
             f"the scenario's rules {scenario.arithmetic}; "

@@ -127,7 +127,8 @@ class TeamWorld(SwarmWorld):
 
     def _forge_section(self, team: Team) -> None:
         reports = {a: encode_evidence(self._state_links(a, team), a) for a in team.agents}
-        true = collapse(reports, self.scenario.agents, team.deciders.faults, self.device).verdict
+        swarm = self.scenario.agents, team.deciders.faults
+        true = collapse(reports, *swarm, self.device, arithmetic=self.simulation.arithmetic).verdict
         right = select_right_half(team.agents, self.scene.positions)
         false = turn_frames(true, right, self.trials[0].question.lie)
         for_left, for_right = (
