@@ -1,4 +1,4 @@
-"""Animates the stages of the protocol on density matrices, from random states to a certificate."""
+"""Animates the stages of the protocol on density matrices, from the first states to a certificate."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -74,7 +74,8 @@ def _list_shots(scene: StageScene) -> Iterator[_Shot]:
     stages, weights, last = scene.stages, scene.stages.read_weights(), len(scene.vectors) - 1
     assert stages.fitted is not None
     agents, full = format_count(len(stages.frames), "agent"), np.ones_like(weights[0])
-    caption = f"Start: {agents} seek a common frame, from random qubits"
+    source = "one agent's qubits" if stages.is_looped else "random qubits"
+    caption = f"Start: {agents} seek a common frame, from {source}"
     yield _Shot(caption, _PAUSE_MS, 0, full, has_weights=False)
 
     caption = f"1. Sheaf check: {describe_triangles(stages)}, and a link in open triangles fades"

@@ -33,7 +33,7 @@ _AXES = ("#cc79a7", GREEN, "#332288")
 
 @dataclasses.dataclass(frozen=True)
 class StageScene:
-    """The record of a fusion of frames in arithmetic 4, ready to draw at any of its s snapshots."""
+    """The record of a fusion of frames from arithmetic 4 on, to draw at any of its s snapshots."""
 
     result: SectionResult
     answer: Answer
@@ -146,7 +146,8 @@ class StageScene:
 
     def _draw_states(self, axes: Axes) -> None:
         self.draw_sphere(axes, self.vectors[0])
-        axes.set_title("Start: each agent has random\nBloch vectors for x, y and z")
+        holder = "only one agent has" if self.stages.is_looped else "each agent has random"
+        axes.set_title(f"Start: {holder}\nBloch vectors for x, y and z")
 
     def _draw_triangles(self, axes: Axes) -> None:
         assert self.stages.triangles is not None

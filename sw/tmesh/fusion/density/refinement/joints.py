@@ -15,6 +15,8 @@ def has_weak_joint(links: Links, confirmed: BoolArray, used: BoolArray) -> bool:
     A single agent beside the largest group follows its neighbours at once, so it takes two.
     """
     is_outside = ~links.mark_largest_part(confirmed)
+    if np.count_nonzero(is_outside) == links.agents - 1:  # there is no group
+        return True
     if np.count_nonzero(is_outside) < 2:
         return False
     return bool(is_outside[links.ends[:, used]].all(axis=0).any())
