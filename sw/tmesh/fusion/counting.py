@@ -233,8 +233,10 @@ class CountingCore:
         are (m, k, 2), and the entropies (m,).
         """
         size = mixtures.shape[1]
-        operands = np.zeros((len(mixtures), 4, 4, 2), dtype=np.int64)
-        operands[:, :size, :size] = mixtures
+        operands = mixtures.astype(np.int64, copy=False)
+        if size < 4:
+            operands = np.zeros((len(mixtures), 4, 4, 2), dtype=np.int64)
+            operands[:, :size, :size] = mixtures
         opcode = Opcode.EIGENVECTORS_2 if size == 2 else Opcode.EIGENVECTORS_4
         reply = self._run_command(opcode, None, operands)
         return reply.y[:, :size, size - 1], reply.entropy
@@ -247,8 +249,10 @@ class CountingCore:
         return self._run_command(Opcode.EIGENVALUES_4, None, mixtures).entropy
 
     def _run_command(self, opcode: Opcode, u: IntArray | None, x: IntArray) -> fixed.Reply:
-        with self._count_call(**dict.fromkeys(_PATHS[opcode], len(x))):
-            return self._device.run_command(opcode, u, x)
+        fallbacks = self._device.fallbacks.total()
+        reply = self._device.run_command(opcode, u, x)
+        self._add_counts(dict.fromkeys(_PATHS[opcode], len(x)), fallbacks)
+        return reply
 
     @contextlib.contextmanager
     def _count_call(self, **counts: int) -> Iterator[None]:

@@ -191,7 +191,8 @@ def _collect_results(
     from scipy.spatial.transform import Rotation
 
     frames = motions.make_identities(rows.agents)
-    labels, components = np.full((2, rows.agents), -1)
+    labels = np.full(rows.agents, -1)
+    components = labels.copy()
     for number, component in enumerate(solved):
         frames[:, component.agents] = component.frames
         labels[component.agents] = component.labels

@@ -102,7 +102,13 @@ SAMPLES = {
     "attitude": SampleSwarm(_state_attitudes, ("7186d95fc3359568", *4 * ("2c4a3a3755b78a50",))),
     "frames": SampleSwarm(
         _state_links,
-        ("2b17fcdcb24a8bbf", "dc5d3d312f313a57", "d59709b07288df2f", "bd49430be90f98a1", "6c619cb1f7ce5d0d"),
+        (
+            "2b17fcdcb24a8bbf",
+            "dc5d3d312f313a57",
+            "d59709b07288df2f",
+            "bd49430be90f98a1",
+            "6c619cb1f7ce5d0d",
+        ),
     ),
     "map": SampleSwarm(partial(plugs.sight_sample, anchored=False), 5 * ("d00b03aa41873e59",)),
     "anchored map": SampleSwarm(

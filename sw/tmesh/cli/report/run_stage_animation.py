@@ -1,4 +1,4 @@
-"""Animates the stages of the protocol on density matrices, from the first states to a certificate."""
+"""Animates the stages of the protocol on density matrices, from its start to a certificate."""
 
 from collections.abc import Iterator
 from pathlib import Path

@@ -83,10 +83,11 @@ class TensorChannel:
                 (p.command, _pad(p.body, self._link), self._count_integers(p.results)) for p in some
             ]
             [(_, integers)] = self._send([Script(rows, [packet.argument for packet in some])])
-            starts = itertools.accumulate((size for *_, size in rows), initial=0)
-            for packet, start in zip(some, starts, strict=False):
-                if packet.results:
-                    results.append(integers[start:].view(np.uint8)[: QUAD_BYTES * packet.results])
+            data, start = integers.view(np.uint8), 0
+            for packet, (_, _, size) in zip(some, rows, strict=True):
+                if size:
+                    results.append(data[start : start + QUAD_BYTES * packet.results])
+                    start += 4 * size
         self._held = held
         return quads.decode_quads(np.concatenate(results))
 
@@ -135,6 +136,4 @@ def _skip_held(
 
 
 def _pad(body: Bytes, link: int) -> Words:
-    if missing := -len(body) % (link // 8):
-        body = np.concatenate([body, np.zeros(missing, dtype=np.uint8)])
-    return body.view(np.uint32)
+    return np.frombuffer(body.tobytes() + bytes(-len(body) % (link // 8)), np.uint32)

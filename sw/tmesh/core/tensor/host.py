@@ -171,4 +171,6 @@ def is_batch(x: IntArray, q: Q) -> bool:
     """Tell whether `x` holds valid operands (m, 4, 4, 2). The golden model handles all else."""
     if not (type(x) is np.ndarray and x.dtype == np.int64 and x.shape[1:] == (4, 4, 2)):
         return False
+    if not any(x.strides):  # it repeats one number, as a missing operator does
+        return not len(x) or q.min <= x.item(0) <= q.max
     return q.holds(x if x.strides[0] else x[:1])

@@ -97,9 +97,7 @@ def _list_packets(program: CheckedProgram, agents: int, links: int) -> Iterator[
             case Purify():
                 yield from cut_orders(Command.PURIFY, agents)
             case Weigh(thresholds, adds_base):
-                records = np.zeros((len(thresholds), 4), np.int64)
-                records[:, 0] = thresholds
-                records[:, 1] = thresholds >> tensor.WIDTH
+                records = np.pad(weigh.split_residuals(thresholds), [(0, 0), (0, 2)])
                 yield from cut_packets(Command.PUT_THRESHOLDS, records)
                 yield from cut_orders(Command.WEIGH, links, Option.BASE.value * adds_base)
                 has_levels = True

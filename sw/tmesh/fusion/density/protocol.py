@@ -130,7 +130,7 @@ def _gossip_in_loop(
 def _raises_doubt(own: FrameEstimate, triangles: Triangles, scorer: HypothesisScorer) -> bool:
     """Tell whether the loop's frames misfit, prune a trusted link, or leave an agent loose."""
     links = scorer.links
-    is_loose = sum_weights(links.ends, own.kept, links.agents) < 2
+    is_loose = sum_weights(links.ends, own.kept, links.agents) < THRESHOLDS.min_holding_links
     is_doubted = triangles.trust > THRESHOLDS.min_doubted_trust
     is_doubted |= is_loose[links.ends[0]] | is_loose[links.ends[1]]
     return bool(np.count_nonzero(is_doubted & ~own.kept)) or scorer.is_misfit(own)

@@ -104,6 +104,8 @@ class FrameThresholds:
     max_selection_links: int = 8192
     #: In arithmetic 5, a pruned link starts the search from this trust on.
     min_doubted_trust: float = 0.25
+    #: It also does so at a *loose* agent, which keeps fewer links than this.
+    min_holding_links: int = 2
     #: The χ² test allows this multiple of the noise, which invented links let triangles understate.
     max_chi_square_ratio: float = 1.3
     #: A hypothesis raises doubt if it blames up to this many times the agents that the winner

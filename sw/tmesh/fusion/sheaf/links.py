@@ -108,10 +108,10 @@ class Links:
         an unexplained link therefore gets half the variance of its shortest cycle.
         """
         turns = self.measure_residuals(poses.rotations)
-        here = gaps = self.anchors[0]
-        if self.anchors.any():
-            here = poses.to_common(self.ends[0], self.anchors[0])
-            gaps = here - poses.to_common(self.ends[1], self.anchors[1])
+        if not np.count_nonzero(self.anchors):
+            return self._mark_explained_turns(turns, along_cycles)
+        here = poses.to_common(self.ends[0], self.anchors[0])
+        gaps = here - poses.to_common(self.ends[1], self.anchors[1])
         shifts = motions.dot(gaps, gaps)
         # The poses turn about the agents, and an anchor may lie far from both.
         levers = motions.dot(self.anchors[0], self.anchors[0]) * self.turn_variances
@@ -121,13 +121,7 @@ class Links:
         if not along_cycles or explained.all():
             return explained
         doubtful = np.flatnonzero(~explained)
-        shared, least = RECIPE.shared_steps
-        budget = max(shared // len(doubtful), least)
-        lengths, paths = self.adjacency.trace_cycles(
-            self.ends, doubtful, explained, budget, min(budget // 2, self.agents)
-        )
-        members = np.concatenate([doubtful, paths])
-        closing = np.concatenate([doubtful, np.repeat(doubtful, lengths)])
+        members, closing = self._list_cycles(doubtful, explained, len(doubtful))
         arms = here.take(members, axis=1) - here.take(closing, axis=1)
         variances = self.turn_variances[members]
         variances = variances, self.shift_variances[members] + variances * motions.dot(arms, arms)
@@ -135,6 +129,34 @@ class Links:
             RECIPE.link_limit / 2 * motions.sum_groups(closing, variances, len(self))
         )
         return explained | ((turns < turn_limits) & (shifts < shift_limits))
+
+    def _mark_explained_turns(self, turns: FloatArray, along_cycles: bool) -> BoolArray:
+        """Do the work of `mark_explained` for pure rotations, whose residuals are `turns` (m,)."""
+        explained = turns <= RECIPE.link_limit * self.turn_variances
+        unexplained = len(self) - int(np.count_nonzero(explained))
+        if not (along_cycles and unexplained):
+            return explained
+        # No cycle is long enough for a greater residual, so it needs no search.
+        reach = RECIPE.link_limit / 2 * (self.agents + 2) * np.maximum.reduce(self.turn_variances)
+        (doubtful,) = (~explained & (turns < reach)).nonzero()
+        if not len(doubtful):
+            return explained
+        members, closing = self._list_cycles(doubtful, explained, unexplained)
+        variances = np.bincount(closing, self.turn_variances[members], len(self))
+        return explained | (turns < RECIPE.link_limit / 2 * variances)
+
+    def _list_cycles(
+        self, wanted: IntArray, usable: BoolArray, searches: int
+    ) -> tuple[IntArray, IntArray]:
+        """Close a cycle of `usable` links through each `wanted` one, in the budget of `searches`.
+
+        Returns the members of all cycles, and for each the wanted link that closes its cycle.
+        """
+        shared, least = RECIPE.shared_steps
+        budget = max(shared // searches, least)
+        longest = min(budget // 2, self.agents)
+        lengths, paths = self.adjacency.trace_cycles(self.ends, wanted, usable, budget, longest)
+        return np.concatenate([wanted, paths]), np.concatenate([wanted, wanted.repeat(lengths)])
 
 
 @functools.lru_cache

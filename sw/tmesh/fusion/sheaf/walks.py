@@ -47,7 +47,8 @@ class Adjacency:
         link's second end to the first.
         """
         agents = len(self.starts) - 1
-        lengths, paths = np.zeros_like(wanted), np.empty(len(wanted) * longest, np.int64)
+        lengths = np.empty(len(wanted), np.int64)
+        paths = np.empty(len(wanted) * longest, np.int64)
         arrays = self.starts, self.links, self.neighbours, ends, wanted, usable
         _trace_cycles(*arrays, budget, longest, np.full((3, agents), -1), lengths, paths)
         return lengths, paths[: lengths.sum()]

@@ -48,4 +48,5 @@ def split_residuals(residuals: IntArray) -> IntArray:
 
 def join_residuals(quads: IntArray) -> IntArray:
     """Return the residual or threshold that starts each of the `quads` (m, 4)."""
-    return quads[:, :2] % (1 << WIDTH) @ np.array([1, 1 << WIDTH])
+    numbers = quads & (1 << WIDTH) - 1
+    return numbers[:, 0] | numbers[:, 1] << WIDTH

@@ -56,7 +56,8 @@ class _Programs(NamedTuple):
 
 
 @functools.lru_cache
-def _plan_programs(sweeps: int, limit: float, scale: float, last: float) -> _Programs:
+def plan_programs(sweeps: int, limit: float, scale: float, last: float) -> _Programs:
+    """Return the programs for these arguments of `tmesh.core.tensor.golden.loop`."""
     couplings = loop.plan_settling(sweeps, last)
     refinement = loop.refine(couplings, limit, scale)
     whole = [*loop.spread_frame(sweeps), *loop.interfere(sweeps, limit), *refinement]
@@ -86,7 +87,7 @@ class LoopGossip:
         scale = THRESHOLDS.cauchy_noise_ratio * triangles.noise / limit + THRESHOLDS.min_loss_scale
         self._scale = _round_to_power(scale) * limit
         last = _round_to_power(choose_last_coupling(math.sqrt(triangles.measure_noise(limit))))
-        self._programs = _plan_programs(count_settling_sweeps(links), limit, self._scale, last)
+        self._programs = plan_programs(count_settling_sweeps(links), limit, self._scale, last)
         #: After `find_frames`, the course of its gossip; none unless it was `traced`.
         self.moments: list[Moment] = []
 

@@ -128,7 +128,7 @@ class HypothesisScorer(NamedTuple):
             return doubtful, is_ambiguous
         fewest, _ = self.rank_links(kept)
         for other in selection.hypotheses:
-            if not (other & ~kept).any():
+            if not np.count_nonzero(other & ~kept):
                 continue  # no group gains a link
             blamed, _ = self.rank_links(other)
             if blamed > max(fewest, min(THRESHOLDS.max_blame_ratio * fewest, f)):
