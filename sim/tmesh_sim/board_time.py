@@ -39,6 +39,7 @@ class Recording:
     answers: list[bytes]  #: the board's datagrams
     exchanges: list[float]  #: simulated time of each exchange
     simulation: float  #: processor time of the call on the Verilated board
+    warm_up: Callable[[Device], object] | None = None  #: an untimed call that came first
 
     @property
     def board(self) -> float:
@@ -67,20 +68,27 @@ class HostTime:
 
 
 def record_call(
-    config: CoreConfig, call: Callable[[Device], Result], host: HostTime | None = None
+    config: CoreConfig,
+    call: Callable[[Device], Result],
+    host: HostTime | None = None,
+    warm_up: Callable[[Device], object] | None = None,
 ) -> tuple[Result, Recording]:
     """Run `call` on a simulated Ethernet board; return its result and a `Recording` for replay.
 
-    A `host` takes its time for each datagram. If that is known, one simulation suffices.
+    A `host` takes its time for each datagram. If that is known, one simulation suffices. An
+    untimed `warm_up` lets a new link find its longest datagram first.
     """
     with contextlib.closing(SimulatedEthernetBoard(config)) as board:
         network = _PacedNetwork(board.core, config.clock_hz, host or HostTime())
         with _MeteredDevice(network, config, lambda: network.now) as device:
+            if warm_up:
+                warm_up(device)
             device.link.after_piece = network.wait_for_piece
             device.link.durations, start = [], time.thread_time()
             result = call(device)
             simulation = time.thread_time() - start
-    return result, Recording(config, network.received, list(device.link.durations), simulation)
+    durations = list(device.link.durations)
+    return result, Recording(config, network.received, durations, simulation, warm_up)
 
 
 def replay_call(
@@ -88,7 +96,8 @@ def replay_call(
 ) -> BoardTime:
     """Estimate the time of `call` on a real board. Without a `host`, measure that once."""
     host = host or measure_host(recording, call)
-    return BoardTime(recording.board, host.total, time_call(recording.config, call, host))
+    _, paced = record_call(recording.config, call, host, recording.warm_up)
+    return BoardTime(recording.board, host.total, host.alone + paced.board)
 
 
 @mock.patch.dict(os.environ, TMESH_THREADS="1")  # the clock would miss other threads
@@ -97,6 +106,8 @@ def measure_host(recording: Recording, call: Callable[[Device], object]) -> Host
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as board:
         replay = _Replay(board, recording.answers)
         with _MeteredDevice(replay, recording.config, time.monotonic) as device:
+            if recording.warm_up:
+                recording.warm_up(device)
             link, replay.reads = device.link, 0
             link.exchanging = link.writing = link.writes = link.packing = link.pieces = 0
             start = time.thread_time()

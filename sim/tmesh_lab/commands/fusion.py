@@ -14,7 +14,7 @@ from tmesh.support.errors import InvalidInput
 if TYPE_CHECKING:
     from tmesh_lab.experiments.fusion import Row
 
-_ANY_ARITHMETIC = ("gossip", "frames", "warnings", "honest", "attitude", "cost")
+_ANY_ARITHMETIC = ("gossip", "frames", "warnings", "honest", "attitude", "cost", "team", "loop")
 
 
 def fusion(
@@ -22,7 +22,8 @@ def fusion(
         str,
         typer.Argument(
             help="The table: lies, colluders, ablations, wide, hyperedges, scale, graphs or speed "
-            "for arithmetic 4; gossip, frames, warnings, honest, attitude or cost for any."
+            "for arithmetic 4; team or loop for 5 beside 4; gossip, frames, warnings, honest, "
+            "attitude or cost for any."
         ),
     ] = "frames",
     runs: Annotated[
@@ -54,8 +55,9 @@ def fusion(
     """
     from tmesh.support import checks
     from tmesh.support.compiled import stop_interpreting
-    from tmesh_lab.experiments import colluder_tables, frame_tables, wide_tables
+    from tmesh_lab.experiments import colluder_tables, frame_tables, loop_tables, wide_tables
     from tmesh_lab.experiments.gossip_runs import measure_gossip
+    from tmesh_lab.experiments.team_speed import measure_team
 
     if arithmetic is None:
         arithmetic = 4 if table == "gossip" else 1
@@ -72,6 +74,8 @@ def fusion(
         "hyperedges": functools.partial(wide_tables.measure_hyperedges, paths=graph or ()),
         "scale": wide_tables.measure_scale,
         "speed": frame_tables.measure_speed,
+        "team": measure_team,
+        "loop": loop_tables.measure_loop,
         "warnings": functools.partial(_measure_older, "warnings", arithmetic=arithmetic),
         "honest": functools.partial(_measure_older, "honest", arithmetic=arithmetic),
         "attitude": functools.partial(_measure_older, "attitude"),

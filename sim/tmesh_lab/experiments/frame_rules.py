@@ -1,13 +1,15 @@
-"""The rules of arithmetic 4, and how an ablation switches each of them off."""
+"""The rules of arithmetic 4 and 5, and how an ablation switches each of them off."""
 
 import contextlib
 import math
+from collections.abc import Iterator
 from typing import Any
 from unittest import mock
 
 import numpy as np
 
 from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.density.gossip import closed_loop
 from tmesh.fusion.density.hypotheses.selection import ModelSelection
 from tmesh.fusion.density.thresholds import THRESHOLDS
 
@@ -64,15 +66,29 @@ WIDE_RULES: dict[str, tuple[str, Any]] = {
     "doubt of symmetries": ("min_symmetric_share", 1),
 }
 
+#: The same for the closed loop of arithmetic 5.
+LOOP_RULES: dict[str, tuple[str, Any]] = {
+    "the loop's interference": ("gossip.closed_loop.loop.interfere", lambda *_: []),
+    "repeating the refinement": ("max_settled_noise_ratio", math.inf),
+    "the search": ("protocol._raises_doubt", lambda *_: False),
+    "searching for loose agents": ("min_holding_links", 0),
+    "the fit of weak joints": ("protocol.has_weak_joint", lambda *_: False),
+}
 
-def switch_off(rule: str | None) -> contextlib.AbstractContextManager[Any]:
-    """Return a context in which arithmetic 4 lacks one of its rules, or none."""
-    if rule is None:
-        return contextlib.nullcontext()
-    name, stand_in = (RULES | WIDE_RULES)[rule]
-    if name in vars(THRESHOLDS):
-        return mock.patch.dict(vars(THRESHOLDS), {name: stand_in})
-    return mock.patch(f"tmesh.fusion.density.{name}", stand_in)
+
+@contextlib.contextmanager
+def switch_off(rule: str | None) -> Iterator[None]:
+    """Let the solver lack one of its rules, or none."""
+    with contextlib.ExitStack() as stack:
+        if rule is not None:
+            name, stand_in = (RULES | WIDE_RULES | LOOP_RULES)[rule]
+            if name in vars(THRESHOLDS):
+                stack.enter_context(mock.patch.dict(vars(THRESHOLDS), {name: stand_in}))
+            else:
+                stack.enter_context(mock.patch(f"tmesh.fusion.density.{name}", stand_in))
+        closed_loop.plan_programs.cache_clear()
+        stack.callback(closed_loop.plan_programs.cache_clear)
+        yield
 
 
 def skip_sweeps() -> contextlib.AbstractContextManager[Any]:

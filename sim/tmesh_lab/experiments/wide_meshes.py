@@ -12,6 +12,7 @@ from scipy import sparse
 from scipy.sparse.csgraph import connected_components
 from scipy.sparse.linalg import cg, splu
 from scipy.spatial import KDTree
+from scipy.spatial.distance import pdist
 from scipy.spatial.transform import Rotation
 
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
@@ -56,6 +57,13 @@ def _add_hubs(agents: int, rng: np.random.Generator) -> _Layout:
 def _pair_strangers(agents: int, rng: np.random.Generator) -> _Layout:
     rings = [rng.permutation(agents) for _ in range(DEGREE // 2)]
     return np.vstack([np.c_[ring, np.roll(ring, 1)] for ring in rings]), rng.random(agents)
+
+
+def _gather_team(agents: int, rng: np.random.Generator) -> _Layout:
+    """Link the closest pairs in a square, so that an agent has ten neighbours on average."""
+    places = rng.random((agents, 2))
+    pairs = np.column_stack(np.triu_indices(agents, 1))
+    return pairs[pdist(places).argsort()[: 5 * agents]], places[:, 0]
 
 
 SHAPES: dict[str, Callable[[int, np.random.Generator], _Layout]] = {
@@ -119,10 +127,10 @@ def draw_wide_mesh(shape: str, agents: int, lie: str, share: float, seed: int) -
     """Draw the largest part of a mesh, with its agents in a random order.
 
     A `share` of the agents tell a lie of `false_links.LINK_LIES`. With the lie ``random``, that
-    share of the links is random instead.
+    share of the links is random instead. The `shape` is one of `SHAPES`, or ``team``.
     """
     rng = np.random.default_rng(seed)
-    pairs, places = SHAPES[shape](agents, rng)
+    pairs, places = (_gather_team if shape == "team" else SHAPES[shape])(agents, rng)
     inside = _mark_largest_part(pairs, agents)
     numbers, chosen = np.zeros(agents, np.int64), rng.permutation(np.flatnonzero(inside))
     numbers[chosen], places, agents = np.arange(len(chosen)), places[chosen], len(chosen)

@@ -1,0 +1,151 @@
+"""The table loop of `tmesh measure fusion`: arithmetic 5 against 4, for up to 64 agents."""
+
+import contextlib
+import itertools
+import math
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+import networkx as nx
+import numpy as np
+from scipy.spatial.transform import Rotation
+
+from tmesh.core.numeric import IntArray
+from tmesh.fusion import find_frames
+from tmesh.fusion.density.thresholds import MAX_HYPEREDGE
+from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES
+from tmesh.simulation.adversaries.false_links import LINK_LIES
+from tmesh_lab.experiments.frame_cases import MESHES, MeshTrial
+from tmesh_lab.experiments.frame_rules import LOOP_RULES, switch_off
+from tmesh_lab.experiments.frame_scores import count_frames
+from tmesh_lab.experiments.fusion import Row
+from tmesh_lab.experiments.wide_meshes import SHAPES, WideMesh, draw_wide_mesh
+
+_LIES = (
+    *(("random", share) for share in (0, 0.1, 0.3)),
+    *((lie, 0.14) for lie in LINK_LIES),
+    ("deceive", 0.2),
+)
+
+
+class _Score(NamedTuple):
+    is_off: bool
+    right: float  #: the share of the honest agents with a right, backed frame
+    error: float  #: the judged agents' RMSE in degrees; 0 without a frame
+
+
+def measure_loop(seeds: range) -> Iterator[Row]:
+    """Yield both arithmetics' results for each kind of mesh, and then the ablations of the loop."""
+    kinds = defaultdict[str, list[WideMesh]](list)
+    for label, mesh in _draw_meshes(seeds):
+        kinds[label].append(mesh)
+    older = {label: _score_meshes(meshes, 4) for label, meshes in kinds.items()}
+    newer = {label: _score_meshes(meshes, 5) for label, meshes in kinds.items()}
+    for label in kinds:
+        yield {"meshes": label, **_compare_scores(older[label], newer[label])}
+    everything, old_scores, new_scores = (
+        list(itertools.chain(*each.values())) for each in (kinds, older, newer)
+    )
+    yield {"meshes": "all", **_compare_scores(old_scores, new_scores)}
+
+    for label, tolerance, meshes in _draw_extremes(seeds):
+        scores = (_score_meshes(meshes, version, tolerance) for version in (4, 5))
+        yield {"meshes": label, **_compare_scores(*scores)}
+
+    for rule in LOOP_RULES:
+        with switch_off(rule):
+            row = _compare_scores(old_scores, _score_meshes(everything, 5))
+        yield {"without": rule, **{key: row[key] for key in row if not key.startswith("4")}}
+
+
+def _draw_meshes(seeds: range) -> Iterator[tuple[str, WideMesh]]:
+    """Yield each shape with each lie and a random size, the table lies, and joined groups."""
+    for seed in seeds:
+        rng = np.random.default_rng(seed)
+        for shape, (lie, share) in itertools.product(SHAPES, _LIES):
+            agents = int(rng.integers(5, MAX_HYPEREDGE + 1))
+            with contextlib.suppress(ValueError):  # too few liars to invent a link
+                yield shape, draw_wide_mesh(shape, agents, lie, share, int(rng.integers(1 << 32)))
+        for draw in MESHES.values():
+            if len((case := draw(seed)).truth) <= MAX_HYPEREDGE:
+                yield "those of the table lies", _convert_trial(MeshTrial(case))
+        for joints in range(1, 5):
+            yield "weakly joined groups", _measure_pairs(_join_groups(joints, rng), 2, 0, rng)
+
+
+def _draw_extremes(seeds: range) -> Iterator[tuple[str, float, list[WideMesh]]]:
+    """Yield a label, a tolerance and meshes, for exact links and for extreme tolerances."""
+    rngs = [np.random.default_rng(seed) for seed in seeds]
+    teams = [draw_wide_mesh("team", 43, "random", 0, seed).pairs for seed in seeds]
+    rings = len(seeds) * [np.array(nx.cycle_graph(24).edges)]
+    for label, layouts in ("exact teams", teams), ("exact rings", rings):
+        meshes = [
+            _measure_pairs(pairs, 0, 0, rng) for pairs, rng in zip(layouts, rngs, strict=True)
+        ]
+        yield label, DEFAULT_TOLERANCE_DEGREES, meshes
+    for tolerance in 0.1, 25:
+        cases = zip(teams, rngs, strict=True)
+        meshes = [_measure_pairs(pairs, tolerance / 4, 0.1, rng) for pairs, rng in cases]
+        yield f"teams at a tolerance of {tolerance}°", tolerance, meshes
+
+
+def _join_groups(joints: int, rng: np.random.Generator) -> IntArray:
+    """Return the pairs of two teams with so many links between them."""
+    sizes = rng.integers(12, 33, 2).tolist()
+    left, right = (
+        draw_wide_mesh("team", n, "random", 0, int(rng.integers(1 << 32))) for n in sizes
+    )
+    split, total = len(left.truth), len(left.truth) + len(right.truth)
+    across = np.unique(rng.integers([0, split], [split, total], (joints, 2)), axis=0)
+    return np.vstack([left.pairs, split + right.pairs, across])
+
+
+def _measure_pairs(
+    pairs: IntArray, noise_degrees: float, false_share: float, rng: np.random.Generator
+) -> WideMesh:
+    truth = Rotation.random(pairs.max() + 1, rng=rng)
+    errors = rng.normal(0, math.radians(noise_degrees) / math.sqrt(3), (len(pairs), 3))
+    is_true = rng.random(len(pairs)) >= false_share
+    errors[~is_true] = Rotation.random(len(pairs), rng=rng).as_rotvec()[~is_true]
+    rotations = truth[pairs[:, 0]] * Rotation.from_rotvec(errors) * truth[pairs[:, 1]].inv()
+    return WideMesh(pairs, rotations, truth, np.ones(len(truth), np.bool_), is_true)
+
+
+def _convert_trial(trial: MeshTrial) -> WideMesh:
+    pairs, truth = np.array(list(trial.links)), trial.case.truth
+    rotations = Rotation.concatenate(list(trial.links.values()))
+    errors = (truth[pairs[:, 0]].inv() * rotations * truth[pairs[:, 1]]).magnitude()
+    honest = np.isin(np.arange(len(truth)), trial.case.honest)
+    return WideMesh(pairs, rotations, truth, honest, np.degrees(errors) < DEFAULT_TOLERANCE_DEGREES)
+
+
+def _score_meshes(
+    meshes: Sequence[WideMesh], version: int, tolerance: float = DEFAULT_TOLERANCE_DEGREES
+) -> list[_Score]:
+    scores = []
+    for mesh in meshes:
+        found = find_frames(mesh.pairs, mesh.rotations, None, tolerance, arithmetic=version)
+        score = mesh.score_frames(found.frames, found.granted & found.backed)
+        count = count_frames(found, mesh.truth, mesh.honest)
+        scores.append(
+            _Score(score.is_off, (count.framed - count.wrong) / count.honest, score.error)
+        )
+    return scores
+
+
+def _compare_scores(older: Sequence[_Score], newer: Sequence[_Score]) -> Row:
+    """Return the columns for the same meshes in both arithmetics."""
+    (old_off, old_right, old_errors), (new_off, new_right, new_errors) = np.array(
+        [older, newer]
+    ).transpose(0, 2, 1)
+    is_compared = (old_off + new_off == 0) & (old_errors * new_errors > 0)
+    old_squares, new_squares = np.square([old_errors, new_errors]) @ is_compared
+    return {
+        "runs": len(older),
+        "4: runs off": int(old_off.sum()),
+        "5: runs off": int(new_off.sum()),
+        "4: right frames, %": f"{100 * old_right.mean():.2f}",
+        "5: right frames, %": f"{100 * new_right.mean():.2f}",
+        "error, 4 = 1": f"{math.sqrt(new_squares / old_squares):.3f}",
+    }

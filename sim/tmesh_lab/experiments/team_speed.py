@@ -1,0 +1,123 @@
+"""The table team of `tmesh measure fusion`: the cost of one team's frames, on chip and host."""
+
+from collections import defaultdict
+from collections.abc import Callable, Iterator
+from functools import partial
+from unittest import mock
+
+import numpy as np
+from scipy.spatial.transform import Rotation
+
+from tmesh.core.config import CONFIGS
+from tmesh.core.devices import Device, open_device
+from tmesh.core.devices.verilator import VerilatorDevice
+from tmesh.fusion import Frames, collapse, encode_evidence, find_frames
+from tmesh.fusion.frames import ENGINE
+from tmesh_lab.experiments.frame_peers import index_links, plan_theia, time_in_turn
+from tmesh_lab.experiments.fusion import Row
+from tmesh_lab.experiments.wide_meshes import WideMesh, draw_wide_mesh
+from tmesh_sim import board_time
+
+AGENTS = 43
+DECEIVERS = 4
+
+#: The turns in which the calls on one mesh alternate.
+_TURNS = 9
+
+#: The version of the arithmetic in each column.
+_COLUMNS = {"arithmetic 4": 4, "arithmetic 5": 5, "default": None}
+
+
+def measure_team(seeds: range) -> Iterator[Row]:
+    """Yield each figure's median over the `seeds`, in both arithmetics and by default."""
+    samples = defaultdict[str, dict[str, list[float]]](lambda: defaultdict(list))
+    with VerilatorDevice(ENGINE) as chip:
+        for seed in seeds:
+            team = draw_wide_mesh("team", AGENTS, "random", 0.1, seed)
+            deceived = draw_wide_mesh("team", AGENTS, "deceive", DECEIVERS / AGENTS, seed)
+            for column, version in _COLUMNS.items():
+                figures = _time_model(team, deceived, version)
+                if version:
+                    figures = _count_cycles(chip, team, version) | figures
+                    figures |= _time_board(team, deceived, version) | _time_fusion(team, version)
+                for name, value in figures.items():
+                    samples[name][column].append(value)
+    for name, columns in samples.items():
+        cells = {column: _find_median(columns.get(column)) for column in _COLUMNS}
+        yield {"figure": name, **cells}
+
+
+def _find_median(values: list[float] | None) -> str | float:
+    if values is None:
+        return "–"
+    median = float(np.median(values))
+    return round(median) if isinstance(values[0], int) else median
+
+
+def _solve_mesh(mesh: WideMesh, version: int | None, device: Device | None = None) -> None:
+    find_frames(mesh.pairs, mesh.rotations, device=device, arithmetic=version)
+
+
+def _plan_peer(mesh: WideMesh) -> Callable[[], object]:
+    return plan_theia(index_links(mesh.pairs, mesh.rotations)).solve
+
+
+def _count_cycles(chip: VerilatorDevice, team: WideMesh, version: int) -> dict[str, float]:
+    client = chip._client
+    client.identify()  # the chip then holds nothing of this team
+    before = chip.cycles
+    with mock.patch.object(client, "_exchange", wraps=client._exchange) as exchange:
+        _solve_mesh(team, version, chip)
+    return {"cycles on the chip": chip.cycles - before, "round trips": exchange.call_count}
+
+
+def _time_model(team: WideMesh, deceived: WideMesh, version: int | None) -> dict[str, float]:
+    (ours, theia), (ours_deceived, theia_deceived) = (
+        time_in_turn([partial(_solve_mesh, mesh, version), _plan_peer(mesh)], _TURNS)
+        for mesh in (team, deceived)
+    )
+    return {
+        "`model`, ms": 1e3 * ours,
+        "`model`, Theia = 1": ours / theia,
+        "`model` with deceivers, Theia = 1": ours_deceived / theia_deceived,
+    }
+
+
+def _time_board(team: WideMesh, other: WideMesh, version: int) -> dict[str, float]:
+    """Time a board whose link is warm from an `other` team."""
+    call = partial(_solve_mesh, team, version)
+    warm_up = partial(_solve_mesh, other, 5)
+    _, recording = board_time.record_call(CONFIGS[ENGINE], call, warm_up=warm_up)
+    peer = _plan_peer(team)
+    turns = [
+        (board_time.measure_host(recording, call), *time_in_turn([call, peer], 3))
+        for _ in range(_TURNS)
+    ]
+    host = sorted((turn[0] for turn in turns), key=lambda each: each.total)[_TURNS // 2]
+    model, theia = np.median([turn[1:] for turn in turns], axis=0).tolist()
+    whole = board_time.replay_call(recording, call, host).overlapped
+    return {
+        "chip and link, ms": 1e3 * recording.board,
+        "the board's host, ms": 1e3 * host.total,
+        "the board's host, Theia = 1": host.total / theia,
+        "board with host, ms": 1e3 * whole,
+        "board with host, `model` = 1": whole / model,
+        "board with host, Theia = 1": whole / theia,
+    }
+
+
+def _time_fusion(team: WideMesh, version: int) -> dict[str, float]:
+    """Time a node's work from the members' reports to the digest, beside that in arithmetic 4."""
+    links: list[dict[int, Rotation]] = [{} for _ in range(len(team.truth))]
+    for (i, j), rotation in zip(team.pairs.tolist(), team.rotations, strict=True):
+        links[i][j] = rotation
+        links[j][i] = rotation.inv()
+    reports = {agent: encode_evidence(Frames(own), agent) for agent, own in enumerate(links)}
+    model = open_device("model", ENGINE)
+
+    def compute_digest(arithmetic: int) -> bytes:
+        swarm = len(links), (len(links) - 1) // 3
+        return collapse(reports, *swarm, model, arithmetic=arithmetic).verdict.digest
+
+    ours, older = time_in_turn([partial(compute_digest, n) for n in (version, 4)], _TURNS)
+    return {"a node's fusion, ms": 1e3 * ours, "its speed, arithmetic 4 = 1": older / ours}
