@@ -1,6 +1,7 @@
 """The division of both partial traces by the full trace, which ends a step."""
 
 import operator
+from collections.abc import Callable
 from typing import Any
 
 from amaranth import C, Cat, Module, Mux, Signal, Value, signed
@@ -19,12 +20,16 @@ from tmesh_hw.numbers.leading_zeros import count_leading_zeros
 from tmesh_hw.tensor.arithmetic import clip_number, join_flags, round_even, shift_by
 from tmesh_hw.tensor.formats import INTERVALS, NUMBER, STEPPED, TRACE_WIDTH, TRACES
 from tmesh_hw.tensor.timetable import Timetable
+from tmesh_hw.vendor import vendor_of
 
 #: The bits of a trace below 2, of the divisor that is cut from it, and of its reciprocal.
 _TRACE_BITS, _DIVISOR_BITS, _RECIPROCAL_BITS = 2 * FRACTION + 2, FRACTION + 5, FRACTION + 3
 
 #: The cycle in which the first components start, and the cycles that a component takes.
 _START, _COMPONENT = 2, 29
+
+#: Drives a signal with half of a scaled component, divided by the trace.
+_Divider = Callable[[Tap, Signal], None]
 
 
 class TensorNormalise(wiring.Component):
@@ -36,6 +41,8 @@ class TensorNormalise(wiring.Component):
     Parameters
     ----------
     interval: the least cycles between two pairs: 2, 4 or 16.
+    is_folded: whether two loops replace the divider's stages. It needs an interval of 16, keeps
+       bits and latency, and saves flip-flops at a slower clock.
 
     Members
     -------
@@ -58,8 +65,9 @@ class TensorNormalise(wiring.Component):
     of 16 takes 1, 1,400 and 2,200.
     """
 
-    def __init__(self, *, interval: int) -> None:
-        self.interval = check_choice("interval", interval, INTERVALS)
+    def __init__(self, *, interval: int, is_folded: bool = False) -> None:
+        self.interval = check_choice("interval", interval, (16,) if is_folded else INTERVALS)
+        self._is_folded = is_folded
         self._units = -(-6 // interval)
         self.latency = _START + _COMPONENT + 6 // self._units + 1
         super().__init__({"i": In(pulses(TRACES)), "o": Out(pulses(STEPPED))})
@@ -74,7 +82,11 @@ class TensorNormalise(wiring.Component):
         operands = times.hold_input(self._split_operands(m), is_staged=self.interval < 16)
         p, saturated = flow.enter(operands.p, operands.saturated)
         shift, vanished, overflow = _measure_trace(flow, p)
-        reciprocal = _divide(flow, shift_by(flow, p, shift, _TRACE_BITS, left=True), overflow)
+        negated = _negate_divisor(flow, shift_by(flow, p, shift, _TRACE_BITS, left=True), overflow)
+        if self._is_folded:
+            divide = _fold_divider(m, platform, times, flow, negated)
+        else:
+            divide = _unroll_divider(flow, negated)
 
         done, halves, flags = range(_START + _COMPONENT, self.latency - 1), dict[int, Any](), []
         for unit in range(self._units):
@@ -82,7 +94,7 @@ class TensorNormalise(wiring.Component):
             (component,) = flow.enter(times.choose(_START, places, list(operands.components)))
             scaled, flag = _scale_component(flow, component, shift, vanished)
             half = Signal(NUMBER)
-            flow.leave(_COMPONENT, [(half, _multiply(flow, scaled, reciprocal))])
+            divide(scaled, half)
             halves |= dict(zip(places, times.gather(done, half), strict=True))
             flags.append(flag)
 
@@ -134,16 +146,20 @@ def _measure_trace(flow: Dataflow, p: Tap) -> tuple[Tap, Tap, Tap]:
     )
 
 
-def _divide(flow: Dataflow, shifted: Tap, overflow: Tap) -> Tap:
-    """Return `fixed.reciprocal` of the `shifted` trace, by non-restoring division.
-
-    The remainder starts at ½, so the quotient 2 of p = ½ comes out as all ones: it clips for free.
-    """
+def _negate_divisor(flow: Dataflow, shifted: Tap, overflow: Tap) -> Tap:
+    """Return minus the divisor that `fixed.reciprocal` takes from the `shifted` trace."""
 
     def cut_divisor(p: Value, overflow: Value) -> Value:
         return Cat(p[-_DIVISOR_BITS:-1] | overflow.replicate(_DIVISOR_BITS - 1), C(1, 1))
 
-    negated = flow.stage(operator.neg, flow.stage(cut_divisor, shifted, overflow))
+    return flow.stage(operator.neg, flow.stage(cut_divisor, shifted, overflow))
+
+
+def _unroll_divider(flow: Dataflow, negated: Tap) -> _Divider:
+    """Find `fixed.reciprocal` by non-restoring division, with a stage for each bit.
+
+    The remainder starts at ½, so the quotient 2 of p = ½ comes out as all ones: it clips for free.
+    """
     remainder = flow.wire(lambda x: Cat(x[:-1], C(0, 1)), negated)  # 1 − p
     quotient = flow.wire(lambda _: C(1, 1), remainder)
     for _ in range(_RECIPROCAL_BITS - 1):
@@ -152,7 +168,44 @@ def _divide(flow: Dataflow, shifted: Tap, overflow: Tap) -> Tap:
         )
         remainder = flow.add_subtract(doubled, negated, is_negative, _DIVISOR_BITS + 1)
         quotient = flow.wire(lambda r, bits: Cat(~r[-1], bits), remainder, quotient)
-    return quotient
+
+    def divide(scaled: Tap, half: Signal) -> None:
+        flow.leave(_COMPONENT, [(half, _multiply(flow, scaled, quotient))])
+
+    return divide
+
+
+def _fold_divider(
+    m: Module, platform: Any, times: Timetable, flow: Dataflow, negated: Tap
+) -> _Divider:
+    """Do the work of `_unroll_divider` in two loops, each of which finds half of the bits."""
+    divisor: Value = Signal(negated.value.shape(), name="divisor")
+    flow.leave(negated.time, [(divisor, negated)])
+    first, steps = _START + negated.time, (_RECIPROCAL_BITS - 1) // 2
+    remainder: Value = Cat(divisor[:-1], C(0, 1))
+    quotient: Value = C(1, 1)
+    for start in first, first + steps:
+        kept = Signal(signed(_DIVISOR_BITS + 1), reset_less=True)
+        doubled = Signal.like(kept)
+        present = Mux(times.during([start]), remainder, kept)
+        m.d.comb += doubled.eq(present << 1)
+        result = vendor_of(platform).add_subtract(m, doubled, divisor, present[_DIVISOR_BITS])
+        bits = Signal(steps, reset_less=True)
+        m.d.sync += kept.eq(result)
+        with m.If(times.during(range(start, start + steps))):
+            m.d.sync += bits.eq(Cat(~result[-1], bits))
+        remainder = kept
+        quotient = Cat(bits, times.hold(start, quotient))
+        divisor = times.hold(start + steps - 1, divisor)
+
+    def divide(scaled: Tap, half: Signal) -> None:
+        ready = negated.time + 2 * steps
+        component = Signal(NUMBER)
+        flow.leave(ready, [(component, scaled)])
+        last = Dataflow(m, platform, "quotient")
+        last.leave(_COMPONENT - ready, [(half, _multiply(last, *last.enter(component, quotient)))])
+
+    return divide
 
 
 def _scale_component(flow: Dataflow, component: Tap, shift: Tap, vanished: Tap) -> tuple[Tap, Tap]:

@@ -99,13 +99,14 @@ class _Parts:
 
     def __init__(self, config: CoreConfig) -> None:
         interval, operators = config.tensor_interval, config.tensor_operators
+        is_small = interval == 16  # it takes all multipliers of a 25F, and most flip-flops
         self.dispatcher = Dispatcher()
         self.kronecker = TensorKronecker(interval=interval)
         self.mac = TensorMac(interval=interval)
         self.partial_trace = TensorPartialTrace()
-        self.normalise = TensorNormalise(interval=interval)
+        self.normalise = TensorNormalise(interval=interval, is_folded=is_small)
         self.jacobi = TensorJacobi(lanes=config.cordics)
-        self.spectra = SpectrumWriter(spares_multiplier=interval == 16)  # a 25F has only 28
+        self.spectra = SpectrumWriter(spares_multiplier=is_small)
         self.operators = OperatorMemory(operators=operators, interval=interval)
         # U takes longer to reach the MAC than the states do, so it sets the time.
         lead = OperatorMemory.latency - self.mac.rows_lag
@@ -278,9 +279,9 @@ def _connect_results(m: Module, parts: _Parts) -> None:
         (parts.weigher.o, ["WEIGH"]),
     )
     turns = [copy_bit(m, _any_of(command, *commands)) for _, commands in sources]
-    # Each source has a register for the way.
-    quads = [add_delays(m, source.payload, 1, reset_less=True)[-1] for source, _ in sources]
-    valids = Cat(add_delays(m, source.valid, 1)[-1] for source, _ in sources)
+    way = int(parts.mac.interval < 16)  # in a large engine, each source has a register for it
+    quads = [add_delays(m, source.payload, way, reset_less=True)[-1] for source, _ in sources]
+    valids = Cat(add_delays(m, source.valid, way)[-1] for source, _ in sources)
     m.d.sync += [
         quad.eq(onehot_mux(turns, quads)),
         parts.results.i.valid.eq((valids & Cat(turns)).any()),
