@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import json
+from unittest import mock
 
 import pytest
 from scipy.spatial.transform import Rotation
@@ -15,6 +16,7 @@ from tests.sw.node.handover.test_handover import (
     commit_without_certificate,
 )
 from tmesh.cli import main
+from tmesh.core.devices.model import ModelDevice
 from tmesh.node.control import Control
 from tmesh.node.home import SWARM, Home
 from tmesh.node.storage.archive import Archive
@@ -31,8 +33,9 @@ def measure(agent, agents=12):
     return tmesh.Frames({other: TRUTH[agent] * TRUTH[other].inv() for other in near})
 
 
-def make_teams(place, members, agents=None):
-    return make_swarm(place, agents or members[-1][-1] + 1, arithmetic=4, teams=name_teams(members))
+def make_teams(place, members, agents=None, arithmetic=4):
+    count = agents or members[-1][-1] + 1
+    return make_swarm(place, count, arithmetic=arithmetic, teams=name_teams(members))
 
 
 async def certify_all(nodes, agents=12, **options):
@@ -66,6 +69,25 @@ async def test_twelve_nodes_survive_a_split_and_a_restart(tmp_path, capsys, capl
     for order in (folders, folders[::-5]):
         assert main(["glue", *map(str, order)]) == 0
         assert digest.hex() in capsys.readouterr().out
+
+
+@simulated
+async def test_nodes_certify_and_glue_in_the_closed_loop(tmp_path):
+    folders = make_teams(tmp_path, THREE, arithmetic=5)
+    run = mock.patch.object(
+        ModelDevice, "run_request", autospec=True, side_effect=ModelDevice.run_request
+    )
+    async with running(folders) as nodes:
+        await asyncio.sleep(3)
+        with run as requests:
+            await certify_all(nodes)
+            certified = requests.call_count
+            await asyncio.sleep(3)
+            glued = [await node.glue() for node in nodes]
+    assert requests.call_count > certified > 0
+    assert len({each.digest for each in glued}) == 1
+    assert glued[0].backed
+    assert measure_error(glued[0].frames, TRUTH, range(12)) < 0.1
 
 
 @simulated

@@ -94,8 +94,9 @@ def test_the_known_digests_are_those_of_the_golden_models_without_numba():
     assert [set(line.split()) for line in output.splitlines()] == known
 
 
-@pytest.mark.parametrize("arithmetic", ARITHMETICS)
-@pytest.mark.parametrize("f", [12, 16])
+@pytest.mark.parametrize(
+    ("f", "arithmetic"), [*((12, n) for n in range(1, 5)), *((16, n) for n in ARITHMETICS)]
+)
 def test_right_kernels_pass_in_each_arithmetic_and_format(f, arithmetic):
     warm_up._compile.__wrapped__(CoreConfig(f=f, arithmetic=arithmetic))
 

@@ -166,12 +166,12 @@ class TensorCore:
         if self.config.f != FRACTION or not self.has_command(Opcode.EVOLVE):
             raise NotSupported(f"this {self.name} device lacks the command EVOLVE in Q(2,16)")
         request = check_request(request)
-        if self.run_sweeps != MethodType(_UNWRAPPED_SWEEPS, self):  # it counts its saturations
-            reply = run_by_sweeps(request, lambda *work: (self.run_sweeps(*work), 0))
-        else:
-            reply = self._require_drivers().tensor.run_request(request)
-        self.saturations += reply.saturations
-        return reply
+        is_wrapped = self.run_sweeps != MethodType(_UNWRAPPED_SWEEPS, self)
+        reply = None if is_wrapped else self._require_drivers().tensor.run_request(request)
+        before = self.saturations
+        reply = reply or run_by_sweeps(request, lambda *work: (self.run_sweeps(*work), 0))
+        self.saturations += reply.saturations  # `run_sweeps` has counted its own
+        return reply._replace(saturations=self.saturations - before)
 
     def run_pauli_sweeps(
         self, axes: IntArray, links: ColouredLinks, couplings: IntArray

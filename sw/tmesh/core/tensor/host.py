@@ -78,17 +78,9 @@ class GoldenTensor:
         """Prepare `run_sweeps` for three packed qubits each, or return None likewise."""
         return None
 
-    def run_request(self, request: LoopRequest) -> LoopReply:
-        """Execute a checked `request`, in Q(2,16)."""
-        return run_by_sweeps(request, self.sweep_always)
-
-    def sweep_always(
-        self, states: IntArray, links: ColouredLinks, couplings: IntArray
-    ) -> tuple[IntArray, int]:
-        """Do the work of `run_sweeps`, with single commands where that returns None."""
-        evolve = functools.partial(self.execute, Opcode.EVOLVE)
-        work = states, links, couplings
-        return self.run_sweeps(*work) or run_colours(evolve, *work, self._q.f)
+    def run_request(self, request: LoopRequest) -> LoopReply | None:
+        """Execute a checked `request` in one go, or return None for single sweeps."""
+        return None
 
 
 class TunedTensor(GoldenTensor):
@@ -144,7 +136,15 @@ class TunedTensor(GoldenTensor):
     def run_request(self, request: LoopRequest) -> LoopReply:
         from tmesh.core.tensor.tuned.requests import run_request
 
-        return run_request(request) or super().run_request(request)
+        return run_request(request) or run_by_sweeps(request, self.sweep_always)
+
+    def sweep_always(
+        self, states: IntArray, links: ColouredLinks, couplings: IntArray
+    ) -> tuple[IntArray, int]:
+        """Do the work of `run_sweeps`, with single commands where that returns None."""
+        evolve = functools.partial(self.execute, Opcode.EVOLVE)
+        work = states, links, couplings
+        return self.run_sweeps(*work) or run_colours(evolve, *work, self._q.f)
 
 
 def run_by_sweeps(

@@ -15,9 +15,12 @@ from tmesh.simulation.swarm import Scenario, SectionResult
 from tmesh_hw.tensor import TensorJacobi, TensorKronecker, TensorMac, TensorPartialTrace
 from tmesh_hw.tensor.entropy import SpectrumWriter
 from tmesh_hw.tensor.normalise import TensorNormalise
+from tmesh_hw.tensor.purify import TensorPurify
+from tmesh_hw.tensor.weigh import TensorWeigh
 from tmesh_sim.board import SimulatedBoard
 
 GOSSIP = Scenario.find("gossip")
+LOOPED = GOSSIP.varied(**{"rules.arithmetic": 5})
 
 #: One output bit of each block is stuck at 1, with the weight 2⁻⁸ in a real part. The entropy is
 #: only compared with a limit, so its bit has the weight 1.
@@ -28,6 +31,12 @@ FAULTS = {
     "normalise": (TensorNormalise, "o.payload", lambda out: out | 1 << 8),
     "jacobi": (TensorJacobi, "o.payload", lambda out: out | 1 << 14),
     "entropy": (SpectrumWriter, "o.payload", lambda out: out | 1 << 18 + 16),
+}
+
+#: The same for the blocks that only arithmetic 5 uses. A residual's bit has the weight of 7°.
+LOOP_FAULTS = {
+    "purify": (TensorPurify, "o.payload", lambda out: out | 1 << 8),
+    "weigh": (TensorWeigh, "o.payload", lambda out: out | 1 << 21),
 }
 
 
@@ -44,7 +53,7 @@ def expected() -> SectionResult:
 
 @pytest.fixture(scope="module")
 def core() -> Iterator[VerilatorDevice]:
-    with open_switched_core(GOSSIP.config, list(FAULTS.values())) as device:
+    with open_switched_core(GOSSIP.config, [*FAULTS.values(), *LOOP_FAULTS.values()]) as device:
         yield device
 
 
@@ -61,6 +70,14 @@ def test_a_fault_in_the_gateware_of_any_block_changes_the_certified_value(
     switch_faults(core, 0)
     assert tmesh.run(GOSSIP, core).certificates[0].verdict == right
 
+    right = tmesh.run(LOOPED.varied(device="model")).certificates[0].verdict
+    result = tmesh.run(LOOPED, core)
+    assert result.certificates[0].verdict == right
+    assert_host_computes_nothing(result)
+    for number, block in enumerate(LOOP_FAULTS, len(FAULTS)):
+        switch_faults(core, 1 << number)
+        assert tmesh.run(LOOPED, core).certificates[0].verdict.digest != right.digest, block
+
 
 @pytest.mark.long
 @pytest.mark.parametrize("device", ["netlist", "netlist:sg13g2"])
@@ -75,6 +92,9 @@ def test_the_netlist_gives_the_certificate_of_the_model(
     assert (result.device, result.cycles > 0) == ("netlist", True)
     assert all(result.operations.values())
     assert_host_computes_nothing(result)
+    looped, model = (tmesh.run(LOOPED.varied(device=name)) for name in (device, "model"))
+    assert looped.certificates[0].encoded == model.certificates[0].encoded
+    assert_host_computes_nothing(looped)
 
 
 @pytest.mark.slow
@@ -95,6 +115,14 @@ def test_a_serial_board_passes_its_check_and_gives_the_certificate_of_the_model(
 def test_the_arithmetic_follows_the_device(named: str, config: str, arithmetic: int) -> None:
     result = tmesh.run(GOSSIP.varied(config=named), tmesh.open_device("model", config))
     assert (result.rules.arithmetic, result.answers[0].right) == (arithmetic, True)
+
+
+def test_a_device_of_arithmetic_4_certifies_the_value_of_arithmetic_5(expected) -> None:
+    own = tmesh.run(LOOPED.varied(device="model"))
+    shared = tmesh.run(LOOPED, tmesh.open_device("model", "ecpix5-tensor"))
+    assert shared.answers[0].right
+    assert shared.certificates[0].verdict == own.certificates[0].verdict
+    assert shared.certificates[0].verdict != expected.certificates[0].verdict
 
 
 def test_the_older_engine_stands_in_for_arithmetic_1() -> None:

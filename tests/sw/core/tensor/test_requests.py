@@ -1,0 +1,188 @@
+"""A request has the golden model's bits on every device, and reaches an engine in one exchange."""
+
+import contextlib
+import dataclasses
+from unittest import mock
+
+import numpy as np
+import pytest
+from scipy.spatial.transform import Rotation
+
+import tmesh
+from tests.sw.modelled_board import ModelledBoard
+from tmesh.core.config import CONFIGS, CoreConfig
+from tmesh.core.devices.link import DatagramDevice
+from tmesh.core.devices.model import GoldenDevice, ModelDevice
+from tmesh.core.isa.commands import Command
+from tmesh.core.tensor.golden import loop
+from tmesh.core.tensor.golden.instructions import LoopRequest, Purify, Read, Sweep, Weigh
+from tmesh.core.tensor.tuned import requests as tuned
+from tmesh.support.errors import InvalidInput, NotSupported
+from tmesh_sim.bad_network import BadNetwork
+from tmesh_sim.ethernet_board import SimulatedEthernetBoard
+
+SMALL, LARGE = "ulx3s-25f-tensor", "ecpix5-tensor"
+GOLDEN = GoldenDevice(SMALL)
+LIMIT = np.radians(8) ** 2
+
+
+def encode_axes(frames, length=0.25):
+    """Return the packed qubits whose Bloch vectors are the columns of each of `frames`."""
+    x, y, z = np.rint(frames.as_matrix().transpose(1, 0, 2) * length * 2**15).astype(np.int64)
+    return np.stack([2**15 + z, 2**15 - z, x, -y], axis=-1)
+
+
+def draw_request(seed, agents=9, links=20):
+    """Draw noisy links, of which some are false, and a program with every kind of instruction."""
+    rng = np.random.default_rng(seed)
+    truth = Rotation.random(agents, rng=rng)
+    pairs = np.array([rng.permutation(agents)[:2] for _ in range(links)])
+    errors = Rotation.from_rotvec(
+        rng.normal(size=(links, 3)) * rng.choice([0.02, 0.1, 1], (links, 1))
+    )
+    rotations = (truth[pairs[:, 0]] * errors * truth[pairs[:, 1]].inv()).as_quat(scalar_first=True)
+    order = rng.permutation(links)
+    rows = np.column_stack([pairs, np.arange(links), rng.integers(8, size=links)])[order]
+    couplings = loop.plan_couplings(2, 0.1, 2)
+    program = [
+        Sweep(couplings, is_weighed=True),  # without a Weigh, the levels are the bases
+        Read(),
+        *loop.interfere(6, LIMIT),
+        Sweep(couplings),
+        Weigh(np.zeros(8, np.int64)),  # this skips every link
+        Sweep(couplings, is_weighed=True),
+        *loop.refine(couplings, LIMIT, LIMIT / 4),
+    ]
+    return LoopRequest(
+        encode_axes(truth), np.rint(rotations * 2**16).astype(np.int64), rows, program
+    )
+
+
+def assert_golden_bits(device, request):
+    for field, expected in zip(
+        device.run_request(request), GOLDEN.run_request(request), strict=True
+    ):
+        np.testing.assert_array_equal(field, expected)
+
+
+def test_the_program_finds_the_true_frames_and_skips_the_false_link():
+    truth = Rotation.random(6, rng=1)
+    i, j = np.triu_indices(6, 1)
+    lies = Rotation.from_euler("x", 40 * (np.arange(15) == 4)[:, None], degrees=True)
+    rotations = (truth[i] * lies * truth[j].inv()).as_quat(scalar_first=True)
+    qubits = encode_axes(truth, 0.25 * (np.arange(6) == 2)[:, None])
+    program = [
+        *loop.spread_frame(12),
+        *loop.interfere(12, LIMIT),
+        *loop.refine(loop.plan_settling(12, 1 / 4), LIMIT, LIMIT / 4),
+    ]
+    links = np.column_stack([i, j, np.arange(15), 0 * i])
+    reply = GOLDEN.run_request(
+        LoopRequest(qubits, np.rint(rotations * 2**16).astype(np.int64), links, program)
+    )
+    degrees = np.degrees(2 * np.arcsin(np.sqrt(reply.residuals[-1] / loop.RESIDUAL_UNIT) / 2))
+    np.testing.assert_allclose(degrees, np.degrees(lies.magnitude()), atol=0.1)
+    top, bottom, re, im = reply.qubits[-1].transpose(2, 0, 1) / 2**16
+    frames = Rotation.from_matrix(4 * np.stack([2 * re, -2 * im, top - bottom], axis=1))
+    assert (frames * frames[0].inv()).approx_equal(truth * truth[0].inv(), 0.1, degrees=True).all()
+
+
+@pytest.mark.parametrize("seed", range(6))
+def test_one_compiled_call_has_the_golden_bits(seed):
+    request = draw_request(seed, agents=2 + 5 * seed, links=1 + 17 * seed)
+    with mock.patch.object(tuned, "_interpret", wraps=tuned._interpret) as kernel:
+        assert_golden_bits(ModelDevice(SMALL), request)
+    assert kernel.call_count == 1
+
+
+@pytest.mark.parametrize(
+    "instruction", [Purify(), Weigh(np.arange(8)), Sweep(loop.plan_couplings(1, 1, 2))]
+)
+def test_overflows_are_counted_alike_by_model_and_engine(instruction):
+    request = draw_request(0)._replace(program=[instruction, Read()])
+    request.qubits[:] = np.random.default_rng(0).integers(-(2**17), 2**17, request.qubits.shape)
+    assert GOLDEN.run_request(request).saturations > 0
+    assert_golden_bits(ModelDevice(SMALL), request)
+    with ModelledBoard(LARGE) as board, tmesh.open_device(board.device) as device:
+        assert_golden_bits(device, request)
+        assert device.saturations == GOLDEN.run_request(request).saturations
+
+
+@pytest.mark.slow_cases(config=[LARGE])
+@pytest.mark.parametrize("config", [SMALL, LARGE])
+def test_an_engine_runs_a_request_in_one_exchange(config):
+    with tmesh.open_device("verilator", config) as engine:
+        client = engine._client
+        with mock.patch.object(client, "_exchange", wraps=client._exchange) as exchange:
+            for seed in 0, 0, 1:  # the second request finds its links on the chip
+                assert_golden_bits(engine, draw_request(seed))
+        assert (exchange.call_count, engine.fallbacks.total()) == (3, 0)
+
+
+@pytest.mark.slow
+def test_lost_and_repeated_datagrams_change_no_bit_of_a_request():
+    config = CONFIGS[LARGE]
+    with contextlib.closing(SimulatedEthernetBoard(config)) as board:
+        network = BadNetwork(board.core, config.clock_hz, rate=0.15, seed=0)
+        options = {"timeout": 0.1, "patience": 2e-4, "clock": lambda: network.now}
+        with DatagramDevice("board", lambda: network, config, **options) as device:
+            for seed in range(4):
+                assert_golden_bits(device, draw_request(seed, agents=20, links=90))
+            assert not device.fallbacks
+    assert min(network.faults["lost"], network.faults["repeated"]) >= 3
+
+
+def test_the_host_runs_a_request_for_an_older_bitstream():
+    with (
+        mock.patch("tmesh.core.isa.identity.TENSOR_HAS_LOOP", 0),
+        ModelledBoard(LARGE) as board,
+        tmesh.open_device(board.device) as device,
+    ):
+        assert_golden_bits(device, draw_request(0))
+    assert (device.has_loop, device.fallbacks) == (False, {"unsupported": 1})
+    assert not {Command.PURIFY, Command.WEIGH} & {*board.commands}
+
+
+def test_the_host_runs_a_request_that_exceeds_a_memory():
+    tiny = dataclasses.replace(CONFIGS[LARGE], tensor_states=16)
+    with ModelledBoard(tiny) as board, tmesh.open_device(board.device) as device:
+        assert_golden_bits(device, draw_request(0, agents=5))
+        assert not device.fallbacks
+        assert_golden_bits(device, draw_request(0, agents=6))
+        assert device.fallbacks == {"capacity": 1}
+
+
+def test_a_program_that_wraps_run_sweeps_sees_every_step():
+    device, request = ModelDevice(SMALL), draw_request(0)
+    with mock.patch.object(device, "run_sweeps", wraps=device.run_sweeps) as sweeps:
+        assert_golden_bits(device, request)
+    steps = sum(3 * len(call.args[1].pairs) * len(call.args[2]) for call in sweeps.call_args_list)
+    assert steps == ModelDevice(SMALL).run_request(request).steps
+
+
+@pytest.mark.parametrize(
+    ("changes", "message"),
+    [
+        ({"qubits": np.zeros((9, 3, 4))}, r"qubits must be int64 \(k ≥ 1, 3, 4\), not float64"),
+        ({"qubits": np.full((9, 3, 4), 2**17)}, "qubits must lie within"),
+        ({"rotations": [[1, 0, 0, 0]]}, "rotations must be an array"),
+        ({"links": np.zeros((0, 4), np.int64)}, "links must be int64"),
+        *(
+            ({"links": np.array([link])}, "each link must have two of the 9 agents")
+            for link in ([0, 9, 0, 0], [-1, 1, 0, 0], [1, 1, 0, 0], [0, 1, 20, 0], [0, 1, 0, 8])
+        ),
+        ({"program": [Sweep(np.zeros((1, 2), np.int64))]}, "couplings must be int64"),
+        ({"program": [Weigh(np.full(8, -1))]}, "thresholds must be 8 integers of 36 bits"),
+        ({"program": [Weigh(np.arange(7))]}, "thresholds must be 8 integers"),
+        ({"program": ["purify"]}, "a program must hold instructions"),
+    ],
+)
+def test_a_bad_request_is_refused(changes, message):
+    with pytest.raises(InvalidInput, match=message):
+        ModelDevice(SMALL).run_request(draw_request(0)._replace(**changes))
+
+
+@pytest.mark.parametrize(("name", "config"), [("model", CoreConfig(f=14)), ("reference", SMALL)])
+def test_a_request_needs_exact_steps_with_16_fraction_bits(name, config):
+    with pytest.raises(NotSupported, match="lacks the command EVOLVE in Q"):
+        tmesh.open_device(name, config).run_request(draw_request(0))
