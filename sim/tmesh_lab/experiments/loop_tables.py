@@ -33,6 +33,7 @@ class _Score(NamedTuple):
     is_off: bool
     right: float  #: the share of the honest agents with a right, backed frame
     error: float  #: the judged agents' RMSE in degrees; 0 without a frame
+    steps: int
 
 
 def measure_loop(seeds: range) -> Iterator[Row]:
@@ -50,13 +51,16 @@ def measure_loop(seeds: range) -> Iterator[Row]:
     yield {"meshes": "all", **_compare_scores(old_scores, new_scores)}
 
     for label, tolerance, meshes in _draw_extremes(seeds):
-        scores = (_score_meshes(meshes, version, tolerance) for version in (4, 5))
-        yield {"meshes": label, **_compare_scores(*scores)}
+        both = (_score_meshes(meshes, version, tolerance) for version in (4, 5))
+        yield {"meshes": label, **_compare_scores(*both)}
 
-    for rule in LOOP_RULES:
+    for rule in None, *LOOP_RULES:
         with switch_off(rule):
-            row = _compare_scores(old_scores, _score_meshes(everything, 5))
-        yield {"without": rule, **{key: row[key] for key in row if not key.startswith("4")}}
+            scores = _score_meshes(everything, 5)
+        row = _compare_scores(old_scores, scores)
+        shown = {title: row[title] for title in row if title.startswith(("5", "error"))}
+        steps = round(sum(score.steps for score in scores) / len(scores))
+        yield {"without": rule or "nothing", **shown, "mean steps": steps}
 
 
 def _draw_meshes(seeds: range) -> Iterator[tuple[str, WideMesh]]:
@@ -128,17 +132,15 @@ def _score_meshes(
         found = find_frames(mesh.pairs, mesh.rotations, None, tolerance, arithmetic=version)
         score = mesh.score_frames(found.frames, found.granted & found.backed)
         count = count_frames(found, mesh.truth, mesh.honest)
-        scores.append(
-            _Score(score.is_off, (count.framed - count.wrong) / count.honest, score.error)
-        )
+        right = (count.framed - count.wrong) / count.honest
+        scores.append(_Score(score.is_off, right, score.error, found.operations["partial_trace"]))
     return scores
 
 
 def _compare_scores(older: Sequence[_Score], newer: Sequence[_Score]) -> Row:
     """Return the columns for the same meshes in both arithmetics."""
-    (old_off, old_right, old_errors), (new_off, new_right, new_errors) = np.array(
-        [older, newer]
-    ).transpose(0, 2, 1)
+    old_off, old_right, old_errors, _ = np.transpose(older)
+    new_off, new_right, new_errors, _ = np.transpose(newer)
     is_compared = (old_off + new_off == 0) & (old_errors * new_errors > 0)
     old_squares, new_squares = np.square([old_errors, new_errors]) @ is_compared
     return {

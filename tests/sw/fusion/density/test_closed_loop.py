@@ -239,7 +239,7 @@ def test_the_bits_of_arithmetic_5_are_fixed(shape, lie, share, digest):
 
 def test_a_device_without_the_arithmetic_is_refused():
     mesh = draw_wide_mesh("team", 9, "random", 0, seed=0)
-    with pytest.raises(InvalidInput, match="arithmetic must be .*4.*5"):
+    with pytest.raises(InvalidInput, match=r"arithmetic must be .*4.*5"):
         solve(mesh, 3)
     for config in "default", CoreConfig(f=14, arithmetic=4):
         device = tmesh.open_device("model", config)
