@@ -75,7 +75,7 @@ def fusion(
         "scale": wide_tables.measure_scale,
         "speed": frame_tables.measure_speed,
         "team": measure_team,
-        "loop": loop_tables.measure_loop,
+        "loop": functools.partial(loop_tables.measure_loop, paths=graph or ()),
         "warnings": functools.partial(_measure_older, "warnings", arithmetic=arithmetic),
         "honest": functools.partial(_measure_older, "honest", arithmetic=arithmetic),
         "attitude": functools.partial(_measure_older, "attitude"),
@@ -86,9 +86,9 @@ def fusion(
         raise InvalidInput(f"--gtsam applies to the tables frames, lies and graphs, not {table}")
     if arithmetic not in (1, 4) and table not in _ANY_ARITHMETIC:
         raise InvalidInput(f"the table {table} has arithmetic 4, not {arithmetic}")
-    if table not in ("ablations", "hyperedges") and bool(graph) != (table == "graphs"):
+    if table not in ("ablations", "hyperedges", "loop") and bool(graph) != (table == "graphs"):
         raise InvalidInput(
-            "--graph is needed for graphs, and optional for ablations and hyperedges"
+            "--graph is needed for graphs, and optional for ablations, hyperedges and loop"
         )
     if picture and table not in ("scale", "colluders"):
         raise InvalidInput(f"--picture draws the table scale or colluders, not {table}")

@@ -5,17 +5,19 @@ import itertools
 import math
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
+from pathlib import Path
 from typing import NamedTuple
 
 import networkx as nx
 import numpy as np
 from scipy.spatial.transform import Rotation
 
-from tmesh.core.numeric import IntArray
+from tmesh.core.numeric import BoolArray, IntArray
 from tmesh.fusion import find_frames
 from tmesh.fusion.density.thresholds import MAX_HYPEREDGE
 from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES
 from tmesh.simulation.adversaries.false_links import LINK_LIES
+from tmesh.support.errors import InvalidInput
 from tmesh_lab.experiments.frame_cases import MESHES, MeshTrial
 from tmesh_lab.experiments.frame_rules import LOOP_RULES, switch_off
 from tmesh_lab.experiments.frame_scores import count_frames
@@ -36,8 +38,11 @@ class _Score(NamedTuple):
     steps: int
 
 
-def measure_loop(seeds: range) -> Iterator[Row]:
-    """Yield both arithmetics' results for each kind of mesh, and then the ablations of the loop."""
+def measure_loop(seeds: range, paths: Sequence[Path] = ()) -> Iterator[Row]:
+    """Yield both arithmetics' results for each kind of mesh, and then the ablations of the loop.
+
+    `paths` are folders with scans of rooms.
+    """
     kinds = defaultdict[str, list[WideMesh]](list)
     for label, mesh in _draw_meshes(seeds):
         kinds[label].append(mesh)
@@ -50,7 +55,7 @@ def measure_loop(seeds: range) -> Iterator[Row]:
     )
     yield {"meshes": "all", **_compare_scores(old_scores, new_scores)}
 
-    for label, tolerance, meshes in _draw_extremes(seeds):
+    for label, tolerance, meshes in *_draw_extremes(seeds), *_read_rooms(paths):
         both = (_score_meshes(meshes, version, tolerance) for version in (4, 5))
         yield {"meshes": label, **_compare_scores(*both)}
 
@@ -94,6 +99,23 @@ def _draw_extremes(seeds: range) -> Iterator[tuple[str, float, list[WideMesh]]]:
         yield f"teams at a tolerance of {tolerance}°", tolerance, meshes
 
 
+def _read_rooms(paths: Sequence[Path]) -> Iterator[tuple[str, float, list[WideMesh]]]:
+    """Yield the same for the files ``room-*.npz``. A scan without a reference is not judged."""
+    meshes = []
+    for file in (file for path in paths for file in sorted(path.glob("room-*.npz"))):
+        with np.load(file) as scan:
+            pairs, turns, reference = scan["pairs"], scan["quaternions"], scan["reference"]
+        is_known = np.isfinite(reference[:, 0])
+        truth = Rotation.from_quat(np.where(is_known[:, None], reference, [0, 0, 0, 1]))
+        meshes.append(
+            _judge_links(pairs.astype(np.int64), Rotation.from_quat(turns), truth, is_known)
+        )
+    if paths and not meshes:
+        raise InvalidInput(f"{paths[0]}: no file room-*.npz")
+    for tolerance in (DEFAULT_TOLERANCE_DEGREES, 15) if meshes else ():
+        yield f"room scans at {tolerance:g}°", tolerance, meshes
+
+
 def _join_groups(joints: int, rng: np.random.Generator) -> IntArray:
     """Return the pairs of two teams with so many links between them."""
     sizes = rng.integers(12, 33, 2).tolist()
@@ -119,8 +141,13 @@ def _measure_pairs(
 def _convert_trial(trial: MeshTrial) -> WideMesh:
     pairs, truth = np.array(list(trial.links)), trial.case.truth
     rotations = Rotation.concatenate(list(trial.links.values()))
+    return _judge_links(pairs, rotations, truth, np.isin(np.arange(len(truth)), trial.case.honest))
+
+
+def _judge_links(
+    pairs: IntArray, rotations: Rotation, truth: Rotation, honest: BoolArray
+) -> WideMesh:
     errors = (truth[pairs[:, 0]].inv() * rotations * truth[pairs[:, 1]]).magnitude()
-    honest = np.isin(np.arange(len(truth)), trial.case.honest)
     return WideMesh(pairs, rotations, truth, honest, np.degrees(errors) < DEFAULT_TOLERANCE_DEGREES)
 
 
@@ -141,7 +168,9 @@ def _compare_scores(older: Sequence[_Score], newer: Sequence[_Score]) -> Row:
     """Return the columns for the same meshes in both arithmetics."""
     old_off, old_right, old_errors, _ = np.transpose(older)
     new_off, new_right, new_errors, _ = np.transpose(newer)
-    is_compared = (old_off + new_off == 0) & (old_errors * new_errors > 0)
+    is_compared = (old_off == new_off) & (old_errors * new_errors > 0)
+    if not old_off[is_compared].all():  # a run that is off would outweigh all others
+        is_compared &= old_off == 0
     old_squares, new_squares = np.square([old_errors, new_errors]) @ is_compared
     return {
         "runs": len(older),
