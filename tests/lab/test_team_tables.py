@@ -2,6 +2,8 @@
 
 import json
 
+import pytest
+
 from tmesh.cli import main
 
 
@@ -18,7 +20,8 @@ def test_a_swarm_that_is_one_team_errs_as_much_as_the_flat_one(tmp_path):
     assert "own teams" in (tmp_path / "costs.svg").read_text(encoding="utf-8")
 
 
-def test_an_honest_mesh_has_no_wrong_frame_and_each_team_is_captured_once(tmp_path):
-    honest, *_, captured = measure("lies", tmp_path, "--agents=72")
+@pytest.mark.parametrize("options", [[], ["--arithmetic=5"]])
+def test_an_honest_mesh_has_no_wrong_frame_and_each_team_is_captured_once(options, tmp_path):
+    honest, *_, captured = measure("lies", tmp_path, "--agents=72", *options)
     assert (honest["runs with a wrong frame"], honest["in a part, %"]) == (0, "100.0")
     assert captured["runs"] == 4

@@ -1,5 +1,6 @@
 """`tmesh measure teams`: frames that teams certify, beside those of a flat swarm."""
 
+import dataclasses
 from pathlib import Path
 from typing import Annotated
 
@@ -26,12 +27,16 @@ def teams(
         Path | None, typer.Option(help="For radio: draw seconds and bytes to this file.")
     ] = None,
     json_path: JsonPath = None,
+    arithmetic: Annotated[
+        int, typer.Option(min=4, max=5, help="For lies: the version of the arithmetic.")
+    ] = 4,
 ) -> None:
     """Measure overlapping teams, in a mesh with twelve neighbours for each agent.
 
     The table radio has the cost on one 802.11 channel, and takes about an hour. The table split
     cuts that mesh in halves. The table lies attacks the gluing, without a network.
     """
+    from tmesh.core.config import CONFIGS
     from tmesh.core.devices import open_device
     from tmesh.support import checks
     from tmesh.support.errors import InvalidInput
@@ -41,6 +46,8 @@ def teams(
     sizes, count = _DEFAULTS[checks.choice("table", table, list(_DEFAULTS))]
     if picture is not None and table != "radio":
         raise InvalidInput("--picture needs the table radio")
+    if arithmetic != 4 and table != "lies":
+        raise InvalidInput("--arithmetic needs the table lies")
     check_outputs(json_path, picture)
     measure_rows = {
         "radio": team_radio.measure_costs,
@@ -48,7 +55,8 @@ def teams(
         "lies": team_lies.measure_lies,
     }[table]
     seeds = range(seed, seed + (runs or count))
-    with open_device("model", team_radio.CONFIG) as device:
+    config = dataclasses.replace(CONFIGS[team_radio.CONFIG], arithmetic=arithmetic)
+    with open_device("model", config) as device:
         rows = print_tables(
             row for size in agents or sizes for row in measure_rows(size, seeds, device)
         )

@@ -40,7 +40,8 @@ class CertifiedMesh:
         agents = len(mesh.truth)
         self.teams = build_cover(nx.Graph(mesh.pairs.tolist()))
         keys, self._signers = KeySet.simulated(agents, seed=0)
-        self._genesis = Genesis(keys, 0, sections=SectionRules(arithmetic=4, teams=self.teams))
+        rules = SectionRules(arithmetic=device.config.arithmetic, teams=self.teams)
+        self._genesis = Genesis(keys, 0, sections=rules)
         links = [dict[int, Rotation]() for _ in range(agents)]
         for (first, second), rotation in zip(mesh.pairs.tolist(), mesh.rotations, strict=True):
             if max(len(links[first]), len(links[second])) < MAX_NEIGHBOURS:
