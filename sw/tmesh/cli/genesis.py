@@ -95,7 +95,8 @@ def genesis(
     )
     swarm.save(output)
     if present is None and swarm.sections and "arithmetic" not in swarm.sections.model_fields_set:
-        options = {"output": output, "faults": faults, "rules": rules, "arithmetic": 4}
+        best = 5 if swarm.sections.f == 16 else 4
+        options = {"output": output, "faults": faults, "rules": rules, "arithmetic": best}
         older = "this swarm has the older arithmetic 1"
         note_older_design(
             older, "better frames and the tensor engine", "genesis", *(cards or ()), **options

@@ -45,7 +45,7 @@ def testnet(
             raise InvalidInput(f"{place}: all its nodes have left their swarm")
         if arithmetic is None and read_arithmetic(next(iter(members))) == 1:
             older = "this swarm has the older arithmetic 1"
-            options = {"port": port, "arithmetic": 4}
+            options = {"port": port, "arithmetic": 5}
             note_older_design(
                 older, "a new swarm with the tensor engine's", "testnet", nodes, **options
             )

@@ -41,7 +41,7 @@ def test_a_bare_run_points_to_gossip_before_it_starts(monkeypatch):
     assert [call.args[0].arithmetic for call in simulate.call_args_list] == [1, 4]
 
 
-def test_a_bare_genesis_gives_the_command_for_the_same_swarm_in_arithmetic_4():
+def test_a_bare_genesis_gives_the_command_for_the_same_swarm_in_arithmetic_5():
     run_tmesh("tmesh node init 'my robot' --address 127.0.0.1:7400")
     bare = "tmesh genesis 'my robot/member.json' --rules rules.toml --output it.json --faults 0"
     Path("rules.toml").write_text("window = 5")
@@ -49,7 +49,7 @@ def test_a_bare_genesis_gives_the_command_for_the_same_swarm_in_arithmetic_4():
     before = Swarm.load("it.json").sections.model_dump()
     assert before["arithmetic"] == 1
     assert run_tmesh(advice) is None
-    assert Swarm.load("it.json").sections.model_dump() == before | {"arithmetic": 4}
+    assert Swarm.load("it.json").sections.model_dump() == before | {"arithmetic": 5}
     assert run_tmesh(f"{bare} --arithmetic 1") is None
     Path("rules.toml").write_text("arithmetic = 1")
     assert run_tmesh(bare) is None
@@ -66,7 +66,7 @@ def test_a_testnet_gets_the_given_arithmetic_and_its_folder_keeps_it(monkeypatch
     assert run_tmesh(run_tmesh("tmesh testnet 2 --folder one")) is None
     assert run_tmesh("tmesh testnet 2 --folder four --arithmetic 4") is None
     assert run_tmesh("tmesh testnet 2 --folder four") is None
-    assert versions == [1, 4, 4, 4]
+    assert versions == [1, 5, 4, 4]
     assert main(["testnet", "2", "--folder=one", "--arithmetic=4"]) == 2
     assert "use a new folder" in capsys.readouterr().err
     assert main(["testnet", "2", "--folder=none", "--arithmetic=0"]) == 2

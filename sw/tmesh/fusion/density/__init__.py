@@ -1,4 +1,4 @@
-"""The protocol on density matrices, by which agents find a common frame from random states.
+"""The protocol on density matrices, by which agents find a common frame.
 
 It solves robust rotation averaging. `protocol.run_protocol` runs the stages, and `thresholds` has
 their settings. A mesh of over 64 agents is *wide*. Only such a mesh, or one with trusted links,
@@ -17,6 +17,7 @@ takes the steps with a star.
 4. Certificate: `tmesh.consensus` votes on the result.
 
 For `tmesh.find_frames`, `review.paths` instead proves parts of the result against f faults.
-This is arithmetic 4; `tmesh.find_frames` has an example. Frames are batches (4, n) of
+This is arithmetic 4 and 5. Up to 64 agents, the latter takes `cycles.weighing` and
+`gossip.closed_loop`. `tmesh.find_frames` has an example. Frames are batches (4, n) of
 `tmesh.fusion.sheaf.motions`, from each agent's frame into the common one.
 """
