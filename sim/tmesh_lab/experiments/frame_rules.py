@@ -71,6 +71,7 @@ LOOP_RULES: dict[str, tuple[str, Any]] = {
     "the loop's interference": ("gossip.closed_loop.loop.interfere", lambda *_: []),
     "repeating the refinement": ("max_settled_noise_ratio", math.inf),
     "the search": ("protocol._raises_doubt", lambda *_: False),
+    "searching for shared residuals": ("protocol.has_shared_residual", lambda *_: False),
     "searching for loose agents": ("min_holding_links", 0),
     "the fit of weak joints": ("protocol.has_weak_joint", lambda *_: False),
 }

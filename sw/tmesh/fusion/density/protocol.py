@@ -26,6 +26,7 @@ from tmesh.fusion.density.refinement.discounting import discount_noisy
 from tmesh.fusion.density.refinement.joints import fit_parts, has_weak_joint
 from tmesh.fusion.density.refinement.pruning import prune_wide_links
 from tmesh.fusion.density.refinement.trusted import TrustedLinks, prune_untrusted_links
+from tmesh.fusion.density.review.cracks import has_shared_residual
 from tmesh.fusion.density.review.least_blame import BlameReview
 from tmesh.fusion.density.review.loose_links import (
     drop_bypassed_bridges,
@@ -114,7 +115,7 @@ def _gossip_in_loop(
     own = gossip.find_frames(traced=bool(recorder))
     if recorder:
         recorder.moments = gossip.moments
-    if _raises_doubt(own, triangles, scorer):
+    if _raises_doubt(own, scorer):
         selection = scorer.select_hypothesis(own, gossip.refine_frames, _compose_on_host)
     else:
         selection = ModelSelection(own, [], is_gossip=True)
@@ -127,13 +128,18 @@ def _gossip_in_loop(
     return selection._replace(winner=winner), doubts
 
 
-def _raises_doubt(own: FrameEstimate, triangles: Triangles, scorer: HypothesisScorer) -> bool:
-    """Tell whether the loop's frames misfit, prune a trusted link, or leave an agent loose."""
-    links = scorer.links
+def _raises_doubt(own: FrameEstimate, scorer: HypothesisScorer) -> bool:
+    """Tell whether the loop's frames misfit, or turning a group might keep as many links.
+
+    A turn restores two pruned links only if they share their residual. It restores a single one at
+    no loss if an agent hangs on one link.
+    """
+    links, pruned = scorer.links, ~own.kept
+    if has_shared_residual(links, own.frames, pruned):
+        return True
     is_loose = sum_weights(links.ends, own.kept, links.agents) < THRESHOLDS.min_holding_links
-    is_doubted = triangles.trust > THRESHOLDS.min_doubted_trust
-    is_doubted |= is_loose[links.ends[0]] | is_loose[links.ends[1]]
-    return bool(np.count_nonzero(is_doubted & ~own.kept)) or scorer.is_misfit(own)
+    touches_loose = is_loose[links.ends[0]] | is_loose[links.ends[1]]
+    return bool(np.count_nonzero(touches_loose & pruned)) or scorer.is_misfit(own)
 
 
 def _compose_on_host(a: FloatArray, b: FloatArray) -> FloatArray:

@@ -102,9 +102,7 @@ class FrameThresholds:
     max_selection_agents: int = 512
     #: They also compete only up to this many links.
     max_selection_links: int = 8192
-    #: In arithmetic 5, a pruned link starts the search from this trust on.
-    min_doubted_trust: float = 0.25
-    #: It also does so at a *loose* agent, which keeps fewer links than this.
+    #: In arithmetic 5, a pruned link starts the search at a *loose* agent, which keeps fewer links.
     min_holding_links: int = 2
     #: The χ² test allows this multiple of the noise, which invented links let triangles understate.
     max_chi_square_ratio: float = 1.3

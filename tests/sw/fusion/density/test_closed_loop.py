@@ -95,7 +95,9 @@ def test_a_team_gets_the_frames_of_least_squares_on_its_true_links(lie, share, s
 
 
 def test_without_doubt_a_decision_takes_three_exchanges_and_no_search():
-    rotations, truth = measure_links(BAND, 90 * (np.arange(len(BAND)) % 20 == 7))
+    lies = np.zeros(len(BAND))
+    lies[[7, 27, 47]] = 50, 90, 130  # equal ones would raise doubt
+    rotations, truth = measure_links(BAND, lies)
     with tmesh.open_device("verilator", ENGINE) as engine:
         client = engine._client
         with (
@@ -199,6 +201,16 @@ def test_the_default_is_arithmetic_5_unless_that_withholds_a_frame():
         assert not np.array_equal(older.frames.as_quat(), newer.frames.as_quat())
         assert newer.granted.all() == (expected == 5)
         assert_same_frames(default, {4: older, 5: newer}[expected])
+
+
+@pytest.mark.parametrize("arithmetic", [5, None])
+@pytest.mark.parametrize("degrees", [60, 180])
+def test_an_agent_whose_links_are_tied_gets_no_frame(degrees, arithmetic):
+    pairs = list(itertools.combinations(range(5), 2))
+    turns = [[degrees * (pair in [(2, 4), (3, 4)])] for pair in pairs]
+    rotations = Rotation.from_euler("z", turns, degrees=True)
+    found = tmesh.find_frames(pairs, rotations, arithmetic=arithmetic)
+    assert found.reasons.tolist() == ["", "", "", "", "disputed"]
 
 
 def test_a_trace_shows_the_sweeps_and_changes_no_bit():

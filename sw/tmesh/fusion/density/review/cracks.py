@@ -59,6 +59,23 @@ def list_cracks(
         yield Crack(rotation, np.flatnonzero(pruned)[members], ends, steps, connected[members])
 
 
+def has_shared_residual(links: Links, frames: FloatArray, pruned: BoolArray) -> bool:
+    """Tell whether any two `pruned` links (m,) agree within the tolerance, wherever they lie."""
+    return _compare_residuals(links.find_residuals(frames), pruned.nonzero()[0], links.limit)
+
+
+@compiled_when_hot
+def _compare_residuals(residuals: FloatArray, numbers: IntArray, radius: float) -> bool:
+    for index in range(len(numbers)):
+        forwards = motions.get_rotation(residuals, numbers[index])
+        backwards = invert(forwards)
+        for earlier in range(index):
+            other = motions.get_rotation(residuals, numbers[earlier])
+            if min(measure_chord(forwards, other), measure_chord(backwards, other)) <= radius:
+                return True
+    return False
+
+
 def _measure_cracks(
     outliers: Links, residuals: FloatArray, votes: FloatArray, radius: float
 ) -> FloatArray:
