@@ -37,7 +37,8 @@ def glue(
 
     The result depends only on the options and on the set of certified values, and not on their
     order, repeats or signers. A forged, foreign or damaged certificate is left out, and named in
-    `rejected`. Teams that no overlaps join give separate parts.
+    `rejected`. Teams that no overlaps join give separate parts. The gluing has arithmetic 5 if all
+    teams certified in it, and else 4.
 
     Parameters
     ----------
@@ -74,7 +75,7 @@ def glue(
     with open_engine(device) as engine:
         if not can_glue(engine):
             raise NotSupported("device: the gluing needs the bits of a tensor engine; use model")
-        return gluer.glue_certificates(checked, CountingCore(engine, gluer.arithmetic))
+        return gluer.glue_certificates(checked, CountingCore(engine))
 
 
 def can_glue(device: TensorCore) -> bool:

@@ -54,12 +54,6 @@ class RoundGluer:
     def _genesis(self) -> Genesis:
         return self.geneses[-1]
 
-    @property
-    def arithmetic(self) -> int:
-        """The version in which the swarm glues: 5 if its present genesis has that, and else 4."""
-        rules = self._genesis.sections
-        return 5 if rules and rules.arithmetic == 5 else 4
-
     def glue_certificates(
         self, certificates: Iterable[AnyCertificate], core: CountingCore
     ) -> GluedFrames:
@@ -79,6 +73,7 @@ class RoundGluer:
         ]
         sections = [self._read_section(certified) for certified in used]
         agents = len(self._genesis.keys)
+        core.arithmetic = self._choose_arithmetic(used)
         glued = glue_overlaps(sections, agents, self.tolerance, self.resilience, core)
 
         frames = rays.quantise_rotations(glued.frames.T)
@@ -100,6 +95,11 @@ class RoundGluer:
             operations=core.operations,
             host_operations=core.host_operations,
         )
+
+    def _choose_arithmetic(self, used: Iterable[_Certified]) -> int:
+        """Return 5 if all teams certified in it, and else 4. An upgrade thus changes no digest."""
+        rules = (self.geneses[certified.generation].sections for certified in used)
+        return 5 if all(each and each.arithmetic == 5 for each in rules) else 4
 
     def _sort_certificates(
         self, certificates: Iterable[AnyCertificate]

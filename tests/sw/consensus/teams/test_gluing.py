@@ -3,6 +3,7 @@
 import dataclasses
 import itertools
 import json
+from unittest import mock
 
 import numpy as np
 import pytest
@@ -13,7 +14,9 @@ from tmesh.consensus.sections import Slot, SlotCertificate
 from tmesh.consensus.sections.items import Form, Topic, sign_item
 from tmesh.consensus.teams.glued_frames import GluedFrames
 from tmesh.fusion import KINDS, Value
+from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.frame_mesh import Alignment
+from tmesh.node.members import Swarm
 
 from .sections import SignedSwarm, measure_error
 
@@ -51,6 +54,16 @@ def test_the_digest_ignores_order_repeats_signers_and_the_form_of_certificates()
     assert digests == {glue(files).digest}
     assert glue([each.encoded for each in certificates]).digest in digests
     assert glue(certificates[:3]).digest not in digests
+
+
+def test_a_round_keeps_its_digest_when_its_swarm_moves_to_arithmetic_5():
+    older, certificates = CHAIN.genesis, CHAIN.certify_all()
+    rules = SectionRules(arithmetic=5, teams=CHAIN.teams)
+    newer = Genesis(older.keys, 0, previous=older.id, sections=rules)
+    swarm = mock.Mock(Swarm, geneses=[older, newer])
+    with mock.patch.object(CountingCore, "run_program") as requests:
+        assert tmesh.glue(certificates, swarm).digest == glue(certificates).digest
+    assert not requests.called
 
 
 def test_a_missing_team_gives_two_parts_that_are_right_in_themselves():
