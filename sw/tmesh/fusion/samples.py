@@ -10,6 +10,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
+import numpy as np
 from scipy.spatial.transform import Rotation
 
 from tmesh.fusion.attitude import Attitude
@@ -19,6 +20,7 @@ from tmesh.fusion.frames import Frames
 from tmesh.fusion.kinds import Evidence
 from tmesh.fusion.reports import encode_evidence
 from tmesh.fusion.section import collapse
+from tmesh.fusion.sheaf.walks import Adjacency
 from tmesh.support import plugs
 
 if TYPE_CHECKING:
@@ -46,6 +48,12 @@ class SampleSwarm(NamedTuple):
 def compile_trail_reader() -> None:
     """Compile the kernels that read a trail's report, without those that fuse it."""
     encode_evidence(plugs.record_sample()[0], 0)
+
+
+def compile_bridge_check() -> None:
+    """Compile the kernel that only a mesh with a bridge needs."""
+    link = Adjacency.from_ends(2, np.array([[0], [1]]))
+    link.span_forest(np.ones(1, np.bool_)).sum_subtrees(np.ones(2, np.int64))
 
 
 def check_parts() -> bool:

@@ -32,26 +32,33 @@ EXAMPLES = Path(__file__).parents[3] / "examples"
 PROGRAM = """
 import asyncio, gc, pathlib, sys, tmesh
 from numba.core.dispatcher import Dispatcher
+from scipy.spatial.transform import Rotation
 from tmesh.formats import read_evidence
 
 def count_compiled():
     return sum(len(f.overloads) for f in gc.get_objects() if issubclass(type(f), Dispatcher))
 
-async def main(folder, *files):
+async def main(version, folder, *files):
     async with tmesh.Node(folder):
         print(count_compiled())
         for file in files:
-            tmesh.fuse(read_evidence(pathlib.Path(file)).evidence, device="model")  # as a node
+            evidence = read_evidence(pathlib.Path(file)).evidence
+            own = None if "sightings" in file else int(version)
+            tmesh.fuse(evidence, device="model", arithmetic=own)  # as a node
+        chain = [{j: Rotation.identity() for j in {i - 1, i + 1} & {0, 1, 2}} for i in range(3)]
+        tmesh.fuse([tmesh.Frames(links) for links in chain], arithmetic=int(version))
         print(count_compiled())
 
 asyncio.run(main(*sys.argv[1:]))
 """
 
 
-def test_a_started_node_needs_no_further_code_for_a_contested_map_or_frames(tmp_path):
-    (folder,) = folders(tmp_path, 1, find_free_port())
+@pytest.mark.parametrize("version", [1, pytest.param(5, marks=pytest.mark.slow)])
+def test_a_started_node_needs_no_further_code_for_a_contested_map_or_frames(version, tmp_path):
+    (folder,) = folders(tmp_path, 1, find_free_port(), arithmetic=version)
     files = EXAMPLES / "sightings.csv", EXAMPLES / "headings.csv"
-    output = subprocess.check_output([sys.executable, "-c", PROGRAM, folder, *files], text=True)
+    command = [sys.executable, "-c", PROGRAM, str(version), folder, *files]
+    output = subprocess.check_output(command, text=True)
     at_start, later = map(int, output.split())
     assert later == at_start > 0
 
