@@ -121,7 +121,7 @@ def _solve_links(
             device,
             resilience=resilience,
             trusted=np.arange(len(weights)) < len(odometry),
-            arithmetic=arithmetic if device.config.f == 16 else None,
+            arithmetic=arithmetic,
         )
     except TrustConflict as conflict:
         raise _blame_odometry(file, question, conflict.row) from None

@@ -115,7 +115,8 @@ def find_frames(
         (m,): marks links that are never pruned, such as odometry. Each is still only one path.
     arithmetic
         4 or 5, whose bits are fixed. Version 5 is several times as fast for up to 64 agents. By
-        default, its result stands if it gives every agent a backed frame, and otherwise that of 4.
+        default, such a mesh tries it, unless links are `trusted`. Its result stands if it gives
+        every agent a backed frame; in all other cases, version 4 decides.
 
     Returns
     -------

@@ -78,7 +78,7 @@ class TensorDriver(GoldenTensor):
             return None
         work = states, links, couplings
         if not (swept := self._sweeper.run_sweeps(*work)):
-            swept = self._host.sweep_always(*work)
+            swept = self._host.run_any_sweeps(*work)
             self._count_fallback("capacity")
         return swept
 

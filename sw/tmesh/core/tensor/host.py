@@ -136,9 +136,9 @@ class TunedTensor(GoldenTensor):
     def run_request(self, request: LoopRequest) -> LoopReply:
         from tmesh.core.tensor.tuned.requests import run_request
 
-        return run_request(request) or run_by_sweeps(request, self.sweep_always)
+        return run_request(request) or run_by_sweeps(request, self.run_any_sweeps)
 
-    def sweep_always(
+    def run_any_sweeps(
         self, states: IntArray, links: ColouredLinks, couplings: IntArray
     ) -> tuple[IntArray, int]:
         """Do the work of `run_sweeps`, with single commands where that returns None."""

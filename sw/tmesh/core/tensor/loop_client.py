@@ -56,7 +56,7 @@ class LoopClient:
         )
         quads = self._channel.exchange(stores + encoded.packets)
 
-        # The host counts overflows alike on all devices. It also builds a far too long rotation.
+        # Any flag leaves the request to the host, so that all devices count overflows alike.
         if np.count_nonzero(quads[:, Notes.SATURATED :].take(encoded.flagged, axis=0)):
             return None
         residuals = np.empty((len(encoded.weighed) // len(links), len(links)), np.int64)

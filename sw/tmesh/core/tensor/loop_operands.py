@@ -24,6 +24,8 @@ class CheckedProgram(tuple[Instruction, ...]):
     sweeps: int  #: the number of all its sweeps
 
     def __new__(cls, instructions: Iterable[Instruction]) -> Self:
+        if isinstance(instructions, Instruction) or not isinstance(instructions, Iterable):
+            raise InvalidInput(f"a program must be a list, not a {type(instructions).__name__}")
         program = super().__new__(cls, map(_check_instruction, instructions))
         program.sweeps = sum(len(each.couplings) for each in program if isinstance(each, Sweep))
         return program
@@ -31,6 +33,8 @@ class CheckedProgram(tuple[Instruction, ...]):
 
 def check_request(request: LoopRequest) -> LoopRequest:
     """Return `request` with contiguous arrays and a `CheckedProgram`, or raise `InvalidInput`."""
+    if not isinstance(request, LoopRequest):
+        raise InvalidInput(f"request must be a LoopRequest, not a {type(request).__name__}")
     qubits = _check_numbers("qubits", request.qubits, AXES, 4)
     rotations = _check_numbers("rotations", request.rotations, 4)
     links = _check_shape("links", request.links, 4)
@@ -57,7 +61,7 @@ def _check_instruction(instruction: Instruction) -> Instruction:
             raise InvalidInput(f"thresholds must be {WEIGHTS} integers of {RESIDUAL_BITS} bits")
         return Weigh(thresholds.copy(), bool(instruction.adds_base))
     if not isinstance(instruction, Instruction):
-        raise InvalidInput(f"a program must hold instructions, not {instruction!r}")
+        raise InvalidInput(f"a program must hold instructions, not a {type(instruction).__name__}")
     return instruction
 
 

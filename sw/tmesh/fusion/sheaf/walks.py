@@ -148,9 +148,10 @@ def _count_hops(starts: IntArray, neighbours: IntArray, scratch: IntArray) -> in
             hops[agent] = -1
         queue[0] = farthest
         hops[farthest] = 0
-        reached = 1
-        for head in range(len(queue)):
+        head, reached = 0, 1
+        while head < reached:
             agent = queue[head]
+            head += 1
             for slot in range(starts[agent], starts[agent + 1]):
                 if hops[neighbours[slot]] < 0:
                     queue[reached] = neighbours[slot]

@@ -174,7 +174,9 @@ def test_a_program_that_wraps_run_sweeps_sees_every_step():
         ({"program": [Sweep(np.zeros((1, 2), np.int64))]}, "couplings must be int64"),
         ({"program": [Weigh(np.full(8, -1))]}, "thresholds must be 8 integers of 36 bits"),
         ({"program": [Weigh(np.arange(7))]}, "thresholds must be 8 integers"),
-        ({"program": ["purify"]}, "a program must hold instructions"),
+        ({"program": [[Purify(), Read()]]}, "a program must hold instructions, not a list$"),
+        ({"program": Read()}, "a program must be a list, not a Read$"),
+        ({"program": None}, "a program must be a list"),
     ],
 )
 def test_a_bad_request_is_refused(changes, message):

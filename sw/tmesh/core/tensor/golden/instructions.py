@@ -3,6 +3,7 @@
 `run_request` defines the bits. `tmesh.core.tensor.golden.loop` has the protocol's programs.
 """
 
+import dataclasses
 from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple
 
@@ -21,7 +22,8 @@ class Sweep(NamedTuple):
     is_weighed: bool = False
 
 
-class Purify(NamedTuple):
+@dataclasses.dataclass(frozen=True)
+class Purify:
     """Make each agent's qubits a frame again."""
 
 
@@ -32,7 +34,8 @@ class Weigh(NamedTuple):
     adds_base: bool = False  #: whether the level also includes the link's base level
 
 
-class Read(NamedTuple):
+@dataclasses.dataclass(frozen=True)
+class Read:
     """Report all qubits."""
 
 

@@ -79,7 +79,6 @@ def encode_thresholds(bounds: FloatArray) -> IntArray:
     return np.minimum(bounds * RESIDUAL_UNIT, (1 << RESIDUAL_BITS) - 1).astype(np.int64)
 
 
-@functools.lru_cache
 def plan_couplings(first: float, last: float, count: int) -> IntArray:
     """Return cos η and sin η, (count, 8, 2), for a tan² η that falls from `first` to `last`."""
     tangents = plan_tangents(first, last, count)
@@ -93,4 +92,7 @@ def plan_tangents(first: float, last: float, count: int) -> FloatArray:
     """Return `count` numbers from `first` to `last` with a constant ratio."""
     start, end = (series.log(round(number * series.ONE)) for number in (first, last))
     ratio = series.exp(abs(start - end) // (count - 1)) / series.ONE
-    return np.multiply.accumulate([first, *[1 / ratio if first > last else ratio] * (count - 1)])
+    factors = [1 / ratio if first > last else ratio] * (count - 1)
+    tangents: FloatArray = np.multiply.accumulate([first, *factors])
+    tangents.flags.writeable = False  # all callers share it
+    return tangents
