@@ -4,13 +4,15 @@ Operands are ordinary, extreme, or close calls for a rounding or a clip. A bench
 of the MAC, which means a step every 16, 4 or 2 cycles.
 """
 
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 
-from tmesh.core.numeric import BoolArray, IntArray
-from tmesh.core.tensor.commands import FRACTION, WIDTH
-from tmesh.core.tensor.golden import fixed
+from tmesh.core.isa.packets import AXES
+from tmesh.core.numeric import BoolArray, FloatArray, IntArray
+from tmesh.core.tensor.commands import FRACTION, WEIGHTS, WIDTH
+from tmesh.core.tensor.golden import fixed, weigh
+from tmesh.core.tensor.golden.purify import HALF, UNIT
 from tmesh.core.tensor.golden.quads import pack_hermitian
 from tmesh_hw.ip.patient import PatientBlock
 from tmesh_hw.tensor.formats import JOINT_WIDTH, TRACE_WIDTH
@@ -20,7 +22,7 @@ from tmesh_sim.payload_rows import rows
 Vectors = tuple[IntArray, IntArray]
 
 
-def _choose_rows(rng: np.random.Generator, *choices: IntArray) -> IntArray:
+def _choose_rows(rng: np.random.Generator, *choices: IntArray | FloatArray) -> Any:
     """Take each row from one of `choices` at random."""
     return np.stack(choices)[
         rng.integers(len(choices), size=len(choices[0])), range(len(choices[0]))
@@ -114,4 +116,67 @@ def draw_jacobi(dut: Any, rng: np.random.Generator, n: int) -> Vectors:
         x[:, :size, :size] = operands.draw_solver_inputs(rng, count, size, FRACTION)
         runs.append(rows(pack_hermitian(x), np.tile([task % 2, task // 2], (count, 1))))
     sent = np.concatenate(runs)
+    return sent, dut.model(sent)
+
+
+def draw_agents(rng: np.random.Generator, n: int) -> IntArray:
+    """Draw the packed qubits (n, 3, 4) of agents to purify."""
+    shape = n, AXES, AXES
+    frames = np.linalg.qr(rng.normal(size=shape)).Q  # of both hands
+    skewed = frames + rng.normal(size=shape) * 2 ** rng.uniform(-12, 1, (n, 1, 1))
+    directions = skewed / np.linalg.norm(skewed, axis=(1, 2), keepdims=True)
+    # The gain's table ends at a norm of 4, where the flag rises.
+    lengths = 2 ** rng.uniform(-12, 3, n), rng.uniform(0, 4, n), rng.uniform(3.9999, 4.0001, n)
+    norms = UNIT * _choose_rows(rng, *lengths, lengths[0])[:, None, None]
+    z, re, im = np.moveaxis(np.rint(directions * norms).astype(np.int64), -1, 0)
+    qubits = np.stack([HALF + z + rng.integers(0, 2, z.shape), HALF - z, re, im], axis=-1)
+    # Multiples of a large power of two give ties.
+    coarse = qubits & -1 << rng.integers(6, 13, (n, 1, 1))
+    return _choose_rows(rng, qubits, qubits, coarse, operands.integers(rng, qubits.shape, WIDTH))
+
+
+def draw_purify(dut: Any, rng: np.random.Generator, n: int) -> Vectors:
+    """Draw agents whose vectors have any length and skew."""
+    sent = rows(draw_agents(rng, n))
+    return sent, dut.model(sent)
+
+
+class WeighedLinks(NamedTuple):
+    """The operands of a `tmesh_sim.loop_adapters.WholeWeigh`."""
+
+    own: IntArray
+    carried: IntArray
+    flags: IntArray
+    thresholds: IntArray
+    pauses: IntArray
+
+
+def draw_links(rng: np.random.Generator, n: int) -> WeighedLinks:
+    """Draw links to weigh. The last third has no pauses and equal thresholds, for the full rate."""
+    shape, hurried = (n, AXES, 4), slice(2 * n // 3, None)
+    own, wild = (operands.integers(rng, shape, WIDTH) for _ in range(2))
+    close = operands.integers(rng, shape, WIDTH - 1) >> rng.integers(0, WIDTH - 1, (n, 1, 1))
+    limits = rng.choice([-1, 1], shape) * (1 << FRACTION) + rng.integers(-1, 2, shape)
+    edges = np.where(rng.random(shape) < 0.1, limits, close)
+    carried = _choose_rows(rng, wild, own + close, own + close, own + edges)
+    carried = carried.clip(-2 << FRACTION, (2 << FRACTION) - 1)
+
+    # A threshold equals the residual, or misses it by a power of two.
+    residuals, _ = weigh.measure_residuals(own, carried)
+    is_below = rng.permuted(np.arange(WEIGHTS) < rng.integers(WEIGHTS + 1, size=(n, 1)), axis=1)
+    bits = rng.integers(weigh.RESIDUAL_BITS, size=is_below.shape)
+    misses = 1 << bits * rng.integers(0, 2, bits.shape)
+    thresholds = residuals[:, None] + np.where(is_below, -misses, misses & ~1)
+    thresholds[hurried] = 2 ** rng.uniform(0, weigh.RESIDUAL_BITS, WEIGHTS)
+    flags, pauses = (
+        rng.integers(limit, size=(n, AXES)) * (rng.random((n, AXES)) < 0.3) for limit in (4, 16)
+    )
+    pauses[hurried] = 0
+    thresholds = thresholds.clip(0, (1 << weigh.RESIDUAL_BITS) - 1)
+    return WeighedLinks(own, carried, flags, thresholds, pauses)
+
+
+def draw_weigh(dut: Any, rng: np.random.Generator, n: int) -> Vectors:
+    """Draw links with residuals of all sizes, and thresholds close to them."""
+    sent = rows(*draw_links(rng, n))
     return sent, dut.model(sent)

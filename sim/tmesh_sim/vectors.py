@@ -68,6 +68,7 @@ from tmesh_sim.engine_packets import DIGEST
 from tmesh_sim.legacy import block_vectors as old
 from tmesh_sim.legacy.engine_packets import engine_config
 from tmesh_sim.legacy.sweep_commands import draw_rows, sweep_config
+from tmesh_sim.loop_adapters import WholePurify, WholeWeigh
 from tmesh_sim.relax_adapters import MailedQueue, PatientPipeline
 
 #: The lanes of the tensor engine's MAC, and those of an older block that has lanes.
@@ -169,6 +170,8 @@ BLOCKS = {
         lambda _, lanes: PatientBlock(TensorNormalise(interval=16 // lanes)),
         tensor_vectors.draw_normalise,
     ),
+    "tensor_purify": _tensor(lambda *_: WholePurify(), tensor_vectors.draw_purify, lanes=(1,)),
+    "tensor_weigh": _tensor(lambda *_: WholeWeigh(), tensor_vectors.draw_weigh, lanes=(1,)),
     # Standalone blocks, and the older engines' datapath
     "complex_multiply": BlockBench(
         lambda f, _: ComplexMultiply(width=f + 2), plain.draw_complex_multiply

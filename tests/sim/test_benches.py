@@ -20,7 +20,10 @@ from tmesh_sim.legacy.engine_packets import engine_config
 QUICK = ("tensor_kronecker", "tensor_mac", "tensor_partial_trace", "tensor_jacobi", "relax_unit")
 
 #: The benches that `make slow` adds: the units of the present engines.
-CHECKED = ("tensor_engine", "tensor_step", "spectra_port", "relax_ip", "soc_ip")
+CHECKED = (
+    *("tensor_engine", "tensor_step", "tensor_purify", "tensor_weigh"),
+    *("spectra_port", "relax_ip", "soc_ip"),
+)
 
 #: The lanes of the blocks that `tmesh verilog` exports without a parameter.
 LANES = {"tensor_kronecker": 8, "tensor_mac": 8, "tensor_jacobi": 4, "tensor_step": 8}

@@ -8,7 +8,9 @@ from amaranth.sim import Simulator
 from tmesh_hw.catalogue import block
 from tmesh_hw.export import Packets
 from tmesh_hw.tensor import TensorJacobi, TensorKronecker, TensorMac, TensorPartialTrace
+from tmesh_hw.tensor.purify import TensorPurify
 from tmesh_hw.tensor.state_memory import StateMemory
+from tmesh_hw.tensor.weigh import TensorWeigh
 from tmesh_sim.benches import runner
 from tmesh_sim.benches.driver import describe_difference
 from tmesh_sim.benches.tensor.monitor import TensorMonitor
@@ -38,11 +40,13 @@ BROKEN_RESETS = {
     "tensor_mac": (TensorMac, ignore_reset),
     "tensor_partial_trace": (TensorPartialTrace, reset_to_valid),
     "tensor_jacobi": (TensorJacobi, ignore_reset),
+    "tensor_purify": (TensorPurify, ignore_reset),
+    "tensor_weigh": (TensorWeigh, ignore_reset),
 }
 
 
 @pytest.mark.slow
-@pytest.mark.long_cases(name=["tensor_mac", "tensor_jacobi"])
+@pytest.mark.long_cases(name=["tensor_mac", "tensor_jacobi", "tensor_purify", "tensor_weigh"])
 @pytest.mark.parametrize("name", BROKEN_RESETS)
 def test_a_broken_reset_fails_the_bench_of_its_block(name, tmp_path, monkeypatch):
     kind, plant = BROKEN_RESETS[name]

@@ -31,6 +31,7 @@ from tmesh_sim.benches.axi_rules import WAITS
 from tmesh_sim.benches.coverage import covered
 from tmesh_sim.benches.tensor import sign_off
 from tmesh_sim.block_packets import build_packets, draw_beats
+from tmesh_sim.loop_adapters import AccumulatingBlock
 from tmesh_sim.payload_rows import PayloadField, fields, pack
 from tmesh_sim.toolchain import (
     building,
@@ -90,7 +91,7 @@ def run(name: str, f: int, lanes: int, folder: Path, *, transactions: int, seed:
     """
     block = "relax_geometry" if name == "soc_ip" else IP.get(name, name)
     dut = build_packets(PACKED[name], f) if name in PACKED else build(block, f, lanes)
-    if type(dut) in TENSOR_BLOCKS.values():
+    if type(dut) in TENSOR_BLOCKS.values() or isinstance(dut, AccumulatingBlock):
         folder.mkdir(parents=True, exist_ok=True)
         variables = {"TMESH_SEED": str(seed), "TMESH_SHAPE": f"{name} {f} {lanes}"}
         design = block_design(dut, name, TOP)

@@ -31,6 +31,7 @@ CHECKED = [
         for lanes in (1, 8)
     ),
     *((name, 16, 1) for name in ("tensor_partial_trace", "tensor_jacobi")),
+    *((name, 16, 1) for name in ("tensor_purify", "tensor_weigh")),
     *((name, 14, 1) for name in (*PIPELINES, *SHARED)),
     ("engine", 14, 1),  # its recorded clocks also notice a change of the stimulus or the stalls
 ]
