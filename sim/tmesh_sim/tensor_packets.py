@@ -15,7 +15,7 @@ from tmesh.core.isa.packets import AXES
 from tmesh.core.numeric import IntArray
 from tmesh.core.tensor import commands as tensor
 from tmesh.core.tensor.commands import FRACTION, MAX_RECORDS, WIDTH, Option
-from tmesh.core.tensor.golden import weigh
+from tmesh.core.tensor.golden import purify, weigh
 from tmesh.core.tensor.golden.quads import encode_quads, pack_hermitian
 from tmesh_sim import operands
 from tmesh_sim.engine_packets import answer_packets, packet
@@ -62,7 +62,8 @@ def draw_sections(
         mixed += [packet(config, Command.RESET, 0)]
         groups = [*([words] for words in mixed), *_draw_sweeps(config, rng, count)]
         groups += [_draw_hazards(config, rng, section), _fill_queues(config, rng)]
-        groups += [_draw_purified(config, rng), _draw_weighed(config, rng)]
+        groups += [_draw_purified(config, rng), *_meet_gains(config, rng, section)]
+        groups += [_draw_weighed(config, rng), _meet_levels(config, rng)]
         flow += itertools.chain(*(groups[k] for k in rng.permutation(len(groups))))
         flow += [
             *_read_states(config, Command.GET_STATES, config.tensor_states),
@@ -136,12 +137,32 @@ def _draw_purified(config: CoreConfig, rng: np.random.Generator) -> list[Words]:
     lengths = _ONE / 2 ** rng.uniform(2, 14, (agents, 1, 1))
     z, re, im = np.rint(lengths * rng.uniform(-1, 1, (agents, AXES, AXES))).astype(np.int64).T
     qubits = np.stack([_ONE // 2 + z, _ONE // 2 - z, re, im]).T
+    qubits[rng.integers(agents)] = _ONE  # its norm saturates
     spans = (agents, 0), (1, agents - 1), (2, 0), (1, 1), (3, 2)
     return [
         *_store(config, Command.PUT_STATES, _mix(rng, qubits).reshape(-1, 4)),
         *(packet(config, Command.PURIFY, tensor.build_argument(n, 0, at)) for n, at in spans),
         *_read_states(config, Command.GET_STATES, config.tensor_states),
     ]
+
+
+def _meet_gains(
+    config: CoreConfig, rng: np.random.Generator, section: int
+) -> Iterator[list[Words]]:
+    """Yield runs that purify an agent in each segment of the gain's table; for a quarter of all."""
+    segments = np.arange(section, len(purify.tabulate_gains()) - 1, 4)
+    norms = (segments + rng.uniform(0.1, 0.9, len(segments))) * 2**purify.SEGMENT_BITS
+    vectors = rng.normal(size=(AXES, AXES, len(norms)))
+    vectors *= np.sqrt(norms * purify.UNIT) / np.linalg.norm(vectors, axis=(0, 1))
+    z, re, im = np.rint(vectors).astype(np.int64)
+    qubits = np.stack([_ONE // 2 + z, _ONE // 2 - z, re, im]).T
+    agents = config.tensor_states // AXES
+    for run in np.split(qubits, range(agents, len(qubits), agents)):
+        yield [
+            *_store(config, Command.PUT_STATES, run.reshape(-1, 4)),
+            packet(config, Command.PURIFY, tensor.build_argument(len(run))),
+            packet(config, Command.GET_STATES, tensor.build_argument(AXES * len(run))),
+        ]
 
 
 def _draw_weighed(config: CoreConfig, rng: np.random.Generator) -> list[Words]:
@@ -166,6 +187,42 @@ def _draw_weighed(config: CoreConfig, rng: np.random.Generator) -> list[Words]:
             for sweep in sweeps
         ),
         *_read_states(config, Command.GET_STATES, states),
+    ]
+
+
+def _meet_levels(config: CoreConfig, rng: np.random.Generator) -> list[Words]:
+    """Weigh a link of each level, one whose difference clips, and one whose steps vanish.
+
+    Each residual equals a threshold. Link 0 is skipped, so the last sweep has no step.
+    """
+    half = config.tensor_operators * tensor.OPERATOR_QUADS // 2
+    # Agent k differs from the maximally mixed agent 0 in one number. The last two are far apart.
+    offsets = np.array([*range(0, 9000, 1000), _ONE // 2, -3 * _ONE // 4])
+    qubits = np.tile([_ONE // 2, _ONE // 2, 0, 0], (len(offsets), AXES, 1))
+    qubits[:, rng.integers(AXES), rng.integers(2, 4)] = offsets
+    thresholds = weigh.split_residuals(rng.permutation(offsets[: tensor.WEIGHTS] ** 2))
+    ends = [*((0, level, 0) for level in range(weigh.SKIPPED, -1, -1)), (10, 9, 0), (0, 1, 1)]
+    weights = (3 * np.arange(len(ends)) + 1) % tensor.WEIGHTS
+    links = np.column_stack([np.array(ends) * [AXES, AXES, 1] + [0, 0, half], weights])
+    angles = rng.uniform(0, np.pi / 2, tensor.WEIGHTS)
+    couplings = np.rint(np.stack([np.cos(angles), np.sin(angles)], -1) * _ONE).astype(np.int64)
+    rotations = np.array([[_ONE, 0, 0, 0], [-2 * _ONE, 0, 0, 0]])
+    return [
+        *_store(config, Command.PUT_STATES, qubits.reshape(-1, 4)),
+        *_store(config, Command.PUT_OPERATORS, rotations, half),
+        *_store(config, Command.PUT_LINKS, links),
+        *_store(config, Command.PUT_THRESHOLDS, np.pad(thresholds, [(0, 0), (0, 2)])),
+        *(
+            packet(config, Command.WEIGH, tensor.build_argument(len(links), n))
+            for n in (Option.BASE, 0)
+        ),
+        *(
+            build_packet(
+                config, Command.SWEEP_ROTATIONS, couplings.reshape(1, -1), Option.WEIGHED, last
+            )
+            for last in (len(links) - 1, 0)
+        ),
+        packet(config, Command.GET_STATES, tensor.build_argument(AXES * len(qubits))),
     ]
 
 
