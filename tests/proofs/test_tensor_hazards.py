@@ -69,6 +69,7 @@ class Progress(Steps):
 
     def elaborate(self, platform: object) -> Module:
         m, dut, silence = super().elaborate(platform), self.dut, Signal(4)
+        m.d.comb += dut.discards.eq(choose_constant(m, 2))
         m.d.sync += silence.eq(Mux((self.waiting != 0) & (self.unfinished == 0), silence + 1, 0))
         m.d.comb += [
             Assert((silence <= 10) & (self.unfinished <= WINDOW + 1)),
@@ -95,6 +96,8 @@ class Accesses(Elaboratable):
             dut.results.payload.eq(AnySeq(2)),
             dut.results.valid.eq(dut.operands.valid),
         ]
+        with m.If(~busy):  # as for WEIGH, any step may discard its results
+            m.d.sync += dut.discards.eq(AnySeq(1))
         with m.If(dut.steps.valid | dut.finished):
             m.d.sync += busy.eq(dut.steps.valid)
         with m.If(dut.steps.valid):
@@ -104,7 +107,7 @@ class Accesses(Elaboratable):
         ):
             with m.If(dut.operands.valid & is_watched):
                 m.d.comb += Assert(read == value)
-                m.d.sync += value.eq(written)
+                m.d.sync += value.eq(Mux(dut.discards, value, written))
         return m
 
 
@@ -123,8 +126,13 @@ def test_no_step_shares_a_state_with_an_unfinished_one() -> None:
 @pytest.mark.slow
 def test_a_step_reads_what_the_last_finished_step_wrote() -> None:
     assert proven(Accesses())
-    # The faults report a step a cycle too early, and write its first result to both states.
-    for fault in (("eq(returns[2])", "eq(returns[1])"), ("states[1 + k][k]", "states[1 + k][0]")):
+    # The faults report a step a cycle too early, write its first result to both states, and write
+    # discarded results.
+    for fault in (
+        ("eq(returns[2])", "eq(returns[1])"),
+        ("states[1 + k][k]", "states[1 + k][0]"),
+        (" & ~self.discards", ""),
+    ):
         assert not proven(Accesses(plant_fault(StateMemory, *fault)))
 
 
