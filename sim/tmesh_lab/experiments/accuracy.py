@@ -1,9 +1,9 @@
 """`tmesh measure accuracy`: the integer model's errors against float64, beside their bounds.
 
 The hardware gives the same bits as the model, so this is its accuracy too. All operands are exactly
-representable in the fixed-point format, except the rotation and angle of a Pauli step. The
-eigensolver's bounds are empirical, because a worst-case analysis of its dozens of rotations would
-be too loose to be useful.
+representable in the fixed-point format, except the rotation and angle of a Pauli step, and the
+frames and rotation of WEIGH. The eigensolver's bounds are empirical, because a worst-case analysis
+of its dozens of rotations would be too loose to be useful.
 """
 
 import dataclasses
@@ -13,12 +13,14 @@ from typing import Any
 import numpy as np
 
 from tmesh.core.numeric import ComplexArray, FloatArray, IntArray, Q
+from tmesh.core.tensor.commands import FRACTION
 from tmesh.core.tensor.golden import bounds, cordic, entropy, fixed, jacobi, reference
 from tmesh.core.tensor.golden.cordic import CordicFormat
 from tmesh.core.tensor.golden.reference import SYMMETRIC
 from tmesh.legacy.resident import floats, fractions, pauli
 from tmesh_lab.experiments.convergence import eigenvalue_errors, vector_errors
 from tmesh_lab.experiments.geometry_accuracy import measure_align, measure_compose, measure_step
+from tmesh_lab.experiments.loop_accuracy import measure_purify, measure_weigh
 from tmesh_sim.operands import operators, spectra, states
 
 #: Cases computed at a time.
@@ -279,19 +281,32 @@ def geometry_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[Accuracy
     yield AccuracyRow("ALIGN, rotation: radians·gap", f, sets, rotation, bounds.ALIGN_ROTATION)
 
 
+def loop_rows(rng: np.random.Generator, n: int, f: int) -> Iterator[AccuracyRow]:
+    """Measure the errors of the commands PURIFY and WEIGH, which exist only in Q(2,16)."""
+    if f != FRACTION:
+        return
+    error, bound = measure_purify(rng, n, 0.5, 2), max(map(bounds.purify_frame, (0.5, 2)))
+    yield AccuracyRow("PURIFY, ½ to 2 times a frame's length", f, n, error, bound)
+    links = max(1, n // SPECTRAL_SHARE)
+    yield AccuracyRow(
+        "WEIGH, root of the residual", f, links, measure_weigh(rng, links), bounds.WEIGH
+    )
+
+
 def measure(cases: int, seed: int, f: int) -> list[AccuracyRow]:
     """Measure every operation on `cases` random operands in Q(2, f); return a row for each."""
     merged: dict[str, AccuracyRow] = {}
     for start in range(0, cases, CHUNK):
         n = min(CHUNK, cases - start)
         # Each kind of work has separate random numbers.
-        streams = [np.random.default_rng((seed, start, k)) for k in range(6)]
+        streams = [np.random.default_rng((seed, start, k)) for k in range(7)]
         for row in (
             *round_rows(streams[4], n, f),
             *evolve_rows(streams[0], n, f),
             *other_rows(streams[1], n, f),
             *cordic_rows(streams[2], n, f),
             *geometry_rows(streams[5], n, f),
+            *loop_rows(streams[6], n, f),
             *spectral_rows(streams[3], max(1, n // SPECTRAL_SHARE), f),
         ):
             old = merged.get(row.work, dataclasses.replace(row, cases=0, measured=0.0, bound=0.0))

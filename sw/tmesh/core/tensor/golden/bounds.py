@@ -102,6 +102,35 @@ HORN = 3**0.5 + 0.05
 #: The eigenvector turns by at most its residual over the gap, and the rotation by twice as much.
 ALIGN_VALUE, ALIGN_ROTATION = HORN + EIGENVALUE[4], 2 * (HORN + RESIDUAL[4])
 
+# WEIGH, in Q(2,16), against two exact frames and an exact rotation. A carried number errs by 5.68
+# from the step, as `evolve` says. The rounded swap errs by ‖E‖_F ≤ √32 · ½, which moves a Bloch
+# component r by at most 2 (1 + |r|) ‖E‖_F, and the number by half as much: 3.54. Rounding adds ½
+# to each of a frame's nine numbers. The rounded quaternion turns by 2 LSB, and so adds 2 · √2 / 8.
+
+#: The error of the root of a residual. One radian adds about 11,585 to that root.
+WEIGH = 3 * (5.68 + 3.54 + 2 * 0.5) + 0.36
+
+
+def purify_frame(length: float) -> float:
+    """Return the error bound, in LSB of Q(2,16), of a qubit's numbers after the command PURIFY.
+
+    The agent's qubits must have the trace 1, and its three vectors no negative determinant.
+    `length` is their root mean square length, with 1 for a frame. The bound is infinite below ⅛,
+    where the table of gains is too coarse, and above 2.309, where the agent saturates.
+    """
+    if not 1 / 8 <= checks.positive("length", length) <= 2.309:
+        return float("inf")
+    # The first gain has three relative errors: from the chord of its segment of 256 norms, from
+    # the rounded norm, and from its own two roundings.
+    unit = 2**13
+    norm = 3 * unit * length**2
+    gain = 3 / 32 * 256**2 * norm**0.5 / (norm - 257) ** 2.5 + 0.25 / norm + length / unit
+    # That gain only weighs the vectors v against their cross products c. Since v · c ≥ 0, the
+    # result turns by at most half of its error. The rounded v errs by a norm of 1.5, which v + c
+    # at most triples, and rounding that sum adds 1.5. The second gain is at most 1. It errs by 1.2
+    # steps, for numbers of up to twice a frame's length. Rounding the result adds ½.
+    return float(3**0.5 * unit * gain / 2 + 3 * 1.5 + 1.5 + 2 * 1.2 + 0.5)
+
 
 def entropy(f: int) -> float:
     """Return the error bound, in nats, of the entropy that the core computes for a 4×4 matrix.

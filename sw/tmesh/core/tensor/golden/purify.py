@@ -7,7 +7,10 @@ That squares the agent's state as a 4×4 matrix, so the skew of a near frame fal
 The numbers are halves of Bloch components in Q(2,16), so a frame's vectors have the length `UNIT`.
 Each sum of products is exact. It is then divided by `UNIT`, rounded half to even, and clipped to
 18 bits. The gain comes from a table with linear interpolation, and is below 16. A maximally mixed
-agent thus stays so, and vectors below a hundredth of a frame's length stay short.
+agent thus stays so. Vectors grow less than 256-fold, and reach their full length from 1/200 of it.
+
+The cross products cancel a mirrored frame, so only amplified noise remains of it. For right-handed
+vectors, `tmesh.core.tensor.golden.bounds.purify_frame` bounds the error.
 """
 
 import functools
@@ -41,7 +44,8 @@ def tabulate_gains() -> IntArray:
 def purify(qubits: IntArray) -> tuple[IntArray, BoolArray]:
     """Purify the packed `qubits` (n, 3, 4) of n agents. Return the new ones, and n overflow flags.
 
-    An agent is flagged if the root mean square length of its Bloch vectors exceeds 0.577.
+    An agent is flagged if the root mean square length of its Bloch vectors exceeds 0.577. No
+    number of any other agent clips.
     """
     top, bottom, re, im = np.moveaxis(qubits, -1, 0)
     vectors, saturated = _scale_vectors(np.stack([(top - bottom) >> 1, re, im], axis=-1))

@@ -125,3 +125,21 @@ def entropy(x: ComplexArray) -> FloatArray:
     # NumPy reads one triangle and takes the other for its adjoint.
     x = checks.hermitian("x", checks.matrices("x", x, 2, 4, 8), HERMITIAN)
     return _entropy(np.clip(np.linalg.eigvalsh(x), 0, 1))
+
+
+def square_frames(vectors: FloatArray) -> FloatArray:
+    """Return the exact result of the command PURIFY for three `vectors` (..., 3, 3) per agent.
+
+    A frame has the length 1. Scaled to a frame's norm, the vectors are the correlations T of the
+    4×4 state ρ = (I − Σ Tᵢⱼ σᵢ ⊗ σⱼ) / 4. The result has those of ρ², scaled likewise.
+    """
+
+    def scale(t: FloatArray) -> FloatArray:
+        with np.errstate(divide="ignore", invalid="ignore"):
+            scaled = t * np.sqrt(3) / np.linalg.norm(t, axis=(-2, -1), keepdims=True)
+        return checks.finite("vectors", scaled)
+
+    paulis = np.array([[[0, 1], [1, 0]], [[0, -1j], [1j, 0]], [[1, 0], [0, -1]]])
+    products = kron(paulis[:, None], paulis)
+    rho = (np.eye(4) - np.tensordot(scale(checks.reals("vectors", vectors)), products)) / 4
+    return scale(-np.einsum("...ab,ijba->...ij", rho @ rho, products).real)

@@ -3,6 +3,7 @@
 A step at full swap carries the second agent's qubits along the link. The *residual* is their
 squared distance from the first agent's qubits. Frames that miss the link by the angle θ have the
 residual 2 · `UNIT`² · (2 sin ½θ)², where `UNIT` is that of `tmesh.core.tensor.golden.purify`.
+`tmesh.core.tensor.golden.bounds.WEIGH` bounds the error of its root.
 
 A link's weight in a sweep is 2^−level, and the level `SKIPPED` leaves the link out.
 """
