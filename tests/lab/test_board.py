@@ -8,7 +8,7 @@ import pytest
 from tests.sw.modelled_board import ModelledBoard, flip_bit
 from tests.waiting import PATIENCE
 from tmesh.cli import main
-from tmesh.core.devices import self_test
+from tmesh.core.devices import open_device, self_test
 from tmesh.core.isa.commands import Command
 
 
@@ -52,6 +52,7 @@ PLANTED = [
     ("ecpix5-trail", Command.RELAX, 6, "RELAX"),
     ("ecpix5-trail", Command.READ_SLOTS, 6, "RELAX"),
     ("ecpix5-trail", Command.READ_LOSSES, 6, "RELAX"),
+    ("ecpix5-tensor", Command.WEIGH, 6, "WEIGH"),
     ("ecpix5", Command.READ_QUBIT, 2, "SWEEP"),
     ("ecpix5", Command.SWEEP, 1, "SWEEP"),  # EVOLVE would redo the sweep
     ("ulx3s-85f-gossip", Command.UPDATE, 5, "UPDATE"),
@@ -91,6 +92,35 @@ def test_a_stuck_bit_in_a_table_of_relax_fails_it(command, field, capsys):
     with ModelledBoard("ecpix5-trail", stick) as board:
         assert main(["check", "board", board.device]) == 1
     assert list_wrong(capsys.readouterr().out) == ["RELAX"]
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("_one_size")
+@pytest.mark.parametrize("command", [Command.PURIFY, Command.WEIGH])
+def test_a_wrong_bit_that_stays_on_the_chip_fails_its_command(command, capsys):
+    def flip(executed, _):
+        if executed == command:
+            board._engine.tensor.memories["states"][0, 2] ^= command == Command.PURIFY
+            board._engine.tensor.levels[:] ^= command == Command.WEIGH
+
+    with ModelledBoard("ecpix5-tensor", flip) as board:
+        assert main(["check", "board", board.device]) == 1
+    assert list_wrong(capsys.readouterr().out) == [command.name]
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("_one_size")
+@pytest.mark.parametrize("is_old", [False, True])
+def test_a_tensor_engine_passes_with_the_loop_and_without(is_old, capsys, monkeypatch):
+    if is_old:
+        monkeypatch.setattr("tmesh.core.isa.identity.TENSOR_HAS_LOOP", 0)
+    with ModelledBoard("ecpix5-tensor") as board:
+        assert main(["check", "board", board.device]) == 0
+        with open_device(board.device) as device:  # as a node checks it
+            assert all(check.run(device).is_right for check in self_test.list_checks(device.config))
+    loop = {Command.PURIFY, Command.PUT_THRESHOLDS, Command.WEIGH}
+    assert loop & set(board.commands) == (set() if is_old else loop)
+    assert capsys.readouterr().out.count("not in this older bitstream") == 2 * is_old
 
 
 def test_a_missing_board_gets_one_line_of_advice(tmp_path, capsys, monkeypatch):

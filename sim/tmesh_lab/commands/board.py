@@ -68,6 +68,9 @@ def _print_table(device: "Device") -> list[str]:
     console.print(f"{info.device}: {name}, arithmetic {info.config.arithmetic}")
     console.print(f"build {info.digest}\n\n{'command':25}{'verdict':7}{'rate':>13}")
     for check in list_checks(device.config):
+        if not check.applies_to(device):
+            console.print(f"{check.name:25}not in this older bitstream; the host computes it")
+            continue
         outcome = _run_growing(check, device)
         if outcome.is_right:
             rate = outcome.operations / outcome.seconds

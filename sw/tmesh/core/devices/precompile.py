@@ -9,8 +9,10 @@ from tmesh.core.devices.golden_engine import EngineModel, Words
 from tmesh.core.devices.interface import DeviceInfo, device_info
 from tmesh.core.devices.model import ModelDevice
 from tmesh.core.devices.self_test import list_checks
+from tmesh.core.isa.packets import AXES
 from tmesh.core.numeric import BoolArray
 from tmesh.core.tensor import operands
+from tmesh.core.tensor.golden.instructions import LoopRequest, Purify
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.core.tensor.host import FEW_MATRICES, GoldenTensor, TunedTensor
 from tmesh.core.tensor.link_order import order_pairs
@@ -79,6 +81,8 @@ def compile_matrix_kernels() -> None:
     turn = q.quantise(np.eye(1, 4))
     links = ColouredLinks(pairs[:1], device.run_compose(turn, turn), pairs[:1, 0])
     device.run_sweeps(operands.integers(a, q)[:, None], links, turn[:, :2])
+    mixed = np.tile(q.quantise(np.array([0.5, 0.5, 0, 0])), (2, AXES, 1))
+    ModelDevice().run_request(LoopRequest(mixed, turn, np.array([[0, 1, 0, 0]]), [Purify()]))
     order_pairs(pairs, count, latency=1)
     for lsb in 0.0, q.lsb:
         quads.read_results(quads.encode_quads(turn)[None], 1, 1, np.arange(4), lsb)

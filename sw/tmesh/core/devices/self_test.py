@@ -19,7 +19,9 @@ from tmesh.core.numeric import ComplexArray, FloatArray, IntArray
 from tmesh.core.numeric.states import density
 from tmesh.core.relax import commands as relax
 from tmesh.core.tensor import operands
-from tmesh.core.tensor.commands import OPERATOR_QUADS
+from tmesh.core.tensor.commands import OPERATOR_QUADS, WEIGHTS
+from tmesh.core.tensor.golden.instructions import LoopRequest, Purify, Read, Sweep, Weigh
+from tmesh.core.tensor.golden.purify import HALF, UNIT
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.support.errors import EngineError, InvalidInput
 
@@ -76,13 +78,21 @@ class Check:
     name: str
     unit: str  #: what the operations of its `CheckOutcome` are, in the plural
     _draw: Callable[[Rng, CoreConfig, int], _Batch]
+    _needs_loop: bool = False
+
+    def applies_to(self, device: Device) -> bool:
+        """Tell whether `device` has the command. A bitstream without it is old, but not faulty."""
+        is_old = isinstance(device, EngineDevice) and not device.has_tensor_loop
+        return not (self._needs_loop and is_old)
 
     def run(self, device: Device, size: int = SIZES[0]) -> CheckOutcome:
         """Run a batch on `device` and on `model`. It overwrites the device's resident states.
 
         A command that the device refuses, or leaves to the host, counts as wrong. Raises
-        `LinkError` if a board does not answer.
+        `LinkError` if a board does not answer. A check that does not apply passes at once.
         """
+        if not self.applies_to(device):
+            return CheckOutcome(True, 0, 0.0)
         batch = self._draw(np.random.default_rng(size), device.config, size)
         if batch.unseeded and isinstance(device, EngineDevice) and not device.has_relax_seed:
             batch = batch._replace(call=batch.unseeded)
@@ -214,6 +224,33 @@ def _draw_pairs(rng: Rng, config: CoreConfig, size: int) -> _Batch:
     return _Batch(_SWEEPS * count, lambda device: device.evolve_pairs(u, states, pairs, _SWEEPS))
 
 
+def _draw_mesh(rng: Rng, config: CoreConfig, size: int) -> LoopRequest:
+    """Draw a request without a program. Its vectors are too short to overflow."""
+    agents = min(size, config.tensor_states // AXES)
+    count = min(size, config.tensor_links, config.tensor_operators * OPERATOR_QUADS)
+    z, re, im = config.q.quantise(_draw_points(rng, AXES, agents) / 4).T
+    qubits = np.stack([HALF + z, HALF - z, re, im], axis=-1)
+    pairs = np.cumsum(rng.integers([0, 1], agents, (count, 2)), axis=1) % agents
+    links = np.column_stack([pairs, np.arange(count), rng.integers(WEIGHTS, size=count)])
+    return LoopRequest(qubits, config.q.quantise(_draw_directions(rng, count, 4)), links, [])
+
+
+def _draw_purifications(rng: Rng, config: CoreConfig, size: int) -> _Batch:
+    mesh = _draw_mesh(rng, config, size)
+    request = mesh._replace(links=mesh.links[:1], program=[Purify(), Read()] * 2)
+    return _Batch(2 * len(mesh.qubits), lambda device: device.run_request(request))
+
+
+def _draw_weighings(rng: Rng, config: CoreConfig, size: int) -> _Batch:
+    """Draw two weighs, with and without base levels. A sweep after each shows its levels."""
+    angles = rng.uniform(0.1, 0.5, (1, WEIGHTS))
+    sweep = Sweep(config.q.quantise(np.stack([np.cos(angles), np.sin(angles)], -1)), True)
+    low, high = rng.integers(2 * UNIT**2, 12 * UNIT**2, (2, WEIGHTS))
+    program = Weigh(low), sweep, Weigh(2 * high, adds_base=True), sweep, Read()
+    request = _draw_mesh(rng, config, size)._replace(program=program)
+    return _Batch(2 * len(request.links), lambda device: device.run_request(request))
+
+
 def _draw_sets(rng: Rng, config: CoreConfig, size: int) -> _Batch:
     a, b = config.q.quantise(_draw_points(rng, 2, size * _PAIRS_PER_SET))
     shares = rng.dirichlet(np.ones(_PAIRS_PER_SET))
@@ -285,6 +322,8 @@ _CHECKS = {
     Unit.TENSOR: [
         Check("SWEEP_OPERATORS", "steps", _draw_pairs),
         Check("SWEEP_ROTATIONS", "steps", _draw_sweeps),
+        Check("PURIFY", "agents", _draw_purifications, _needs_loop=True),
+        Check("WEIGH", "links", _draw_weighings, _needs_loop=True),
     ],
     Unit.STATES: [
         Check("WRITE_STATE, READ_STATE", "states", _draw_states),

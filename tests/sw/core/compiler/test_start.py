@@ -23,6 +23,13 @@ for count in (1, 300):
     device.eigh(x), device.eigvalsh(a), device.entropy(x), device.purity(device.partial_trace(x))
 """
 
+REQUEST = """
+from tmesh.core.devices.self_test import list_checks
+device = tmesh.open_device("model", "ecpix5-tensor")
+[weigh] = [check for check in list_checks(device.config) if check.name == "WEIGH"]
+assert weigh.run(device).is_right
+"""
+
 
 def run_python(program, **settings):
     command = [sys.executable, "-c", f"import sys, numpy as np, tmesh\n{program}"]
@@ -59,7 +66,7 @@ def test_a_filled_cache_has_the_kernels_of_all_matrix_calls(tmp_path):
     fill = "from tmesh.core.devices.precompile import *; compile_matrix_kernels()"
     run_python(fill, NUMBA_CACHE_DIR=str(tmp_path))
     filled = set(tmp_path.rglob("*.code"))
-    run_python(MATRIX_CALLS, NUMBA_CACHE_DIR=str(tmp_path))
+    run_python(MATRIX_CALLS + REQUEST, NUMBA_CACHE_DIR=str(tmp_path))
     assert filled
     assert set(tmp_path.rglob("*.code")) == filled
 
