@@ -1,6 +1,7 @@
 """An engine's instruction set for programs without Python: as C, and for its data sheet."""
 
 import inspect
+import math
 from collections.abc import Iterator
 from pathlib import Path
 from string import Template
@@ -9,6 +10,8 @@ from tmesh.core.config import CoreConfig
 from tmesh.core.isa import packets
 from tmesh.core.isa.commands import TENSOR, Command
 from tmesh.core.tensor import commands as tensor
+from tmesh.core.tensor.golden import bounds, weigh
+from tmesh.core.tensor.golden.purify import UNIT
 
 
 def declare_commands(name: str, config: CoreConfig) -> Iterator[str]:
@@ -33,6 +36,8 @@ def _list_constants(config: CoreConfig) -> Iterator[tuple[str, object]]:
     yield from ((f"NOTE_{note.name}", note.value) for note in tensor.Notes)
     for key in "FRACTION", "WIDTH", "QUAD_BYTES", "OPERATOR_QUADS", "WEIGHTS", "MAX_RECORDS":
         yield key, getattr(tensor, key)
+    yield from (("FRAME_LENGTH", UNIT), ("RESIDUAL_BITS", weigh.RESIDUAL_BITS))
+    yield "LEVEL_SKIPPED", weigh.SKIPPED
     yield from (
         (f"MAX_{key.upper()}", n) for key, n in tensor.list_capacities(config).items() if key
     )
@@ -62,3 +67,32 @@ def describe_commands(config: CoreConfig) -> Iterator[str]:
             cells = command.name, spec.operands, spec.results, spec.memory, options
             yield f"| {' | '.join(map(str, cells))} |"
     yield f"\n```text\n{inspect.getdoc(tensor)}\n```"
+    yield from _describe_loop()
+
+
+def _describe_loop() -> Iterator[str]:
+    """Yield the data sheet's section on PURIFY and WEIGH."""
+    purified, residual = (f"{math.ceil(x)} LSB" for x in (bounds.purify_frame(0.5), bounds.WEIGH))
+    yield f"""
+## Purify and weigh
+
+Agent k has the qubits 3k to 3k + 2. They are a *frame* if their vectors (Re ρ₀₁, −Im ρ₀₁, ρ₀₀ − ½)
+are orthogonal and right-handed, and have the length `FRAME_LENGTH`, {UNIT:,} LSB.
+
+PURIFY scales an agent's vectors, adds to each the cross product of the others, and scales again.
+Each sum is rounded half to even. The agent saturates if its vectors' root mean square length
+exceeds 2.309 times a frame's. From half a frame's length up to there, right-handed vectors of
+qubits with the trace 1 err by at most {purified}. A mirrored frame cancels, and leaves noise.
+
+WEIGH carries the qubits of a link's second agent along its rotation, and changes no qubit. The
+*residual* is their squared distance from the first agent's. Two frames that miss the link by the
+angle θ have the residual 2 · {UNIT:,}² · (2 sin ½θ)². Its root errs by at most {residual}.
+
+1. Store all {tensor.WEIGHTS} thresholds with PUT_THRESHOLDS. Each is unsigned, and has
+   {weigh.RESIDUAL_BITS} bits. The header's `split_threshold` writes its record.
+2. Send WEIGH. A link's *level* becomes the number of thresholds below its residual. The option BASE
+   adds the link's stored weight. The header's `unpack_residual` reads each result.
+3. Send SWEEP_ROTATIONS with the option WEIGHED. Each link then takes the couplings of its level. A
+   level of {weigh.SKIPPED} or more skips the link.
+
+A link keeps its level until WEIGH names it again, even after PUT_LINKS or a reset."""

@@ -105,6 +105,34 @@ def test_the_header_packs_like_the_host_and_the_sheet_has_each_command(name, tmp
     assert run(tmp_path, "./a.out") == words.tobytes().hex()
 
 
+def test_the_header_writes_a_threshold_and_reads_a_residual(tmp_path):
+    config, number = CONFIGS["ulx3s-25f-tensor"], 0x8_7656_4321  # both halves have their top bit
+    engine = EngineModel(config, 0)
+    engine.tensor.memories["quads"][0, 0] = 1 << 16
+    engine.tensor.memories["states"][:6] = 1 << 15, 1 << 15, 0, 0
+    engine.tensor.memories["states"][0, 2:] = 40000, 500
+    engine.tensor.memories["links"][1, 1] = 3
+    reply = engine.execute(build_packet(config, Command.WEIGH, np.zeros((2, 0), np.int64)))
+    design = Design("e", "", "", [], 1e8, config=config)
+    assert "`unpack_residual`" in FILES["md"](design)
+    (tmp_path / "e.h").write_text(FILES["h"](design), "utf-8")
+    (tmp_path / "main.c").write_text(f"""
+        #include <stdio.h>
+        #include "e.h"
+        int main(void) {{
+          int32_t x[4];
+          uint8_t packet[64] = {{0}}, reply[] = {{{", ".join(map(str, reply.tobytes()))}}};
+          e_split_threshold(x, {number}u);
+          // A threshold has the format of a residual.
+          uint8_t *sent = packet + E_REPLY_BYTES - E_HEADER_BYTES;
+          e_pack(sent, E_PUT_THRESHOLDS, 0, e_argument(1, 0, 0), x, 1);
+          printf("%llu ", (unsigned long long)e_unpack_residual(packet, 0));
+          printf("%llu", (unsigned long long)e_unpack_residual(reply, 1));
+        }}""")
+    run(tmp_path, "gcc", "-std=c99", "-pedantic", "-Wall", "-Wconversion", "-Werror", "main.c")
+    assert run(tmp_path, "./a.out") == f"{number} {40000**2 + 500**2}"
+
+
 def test_the_worked_packet_of_the_manual_stores_its_qubit():
     words = re.findall(r"^    ([0-9A-F]{8})  ", (ROOT / "docs/ip.md").read_text("utf-8"), re.M)
     config, sent = CONFIGS["ulx3s-25f-tensor"], np.array([[int(x, 16)] for x in words], np.uint32)
