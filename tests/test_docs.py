@@ -15,11 +15,13 @@ from typer.testing import CliRunner
 from tests.waiting import run_patiently
 from tmesh.cli import app
 from tmesh.consensus.sections import agent
+from tmesh.core.tensor.golden.weigh import COMPARED
 from tmesh.support.errors import InvalidInput
 from tmesh.support.importer import find_moved_module
 from tmesh.support.old_paths import MOVED
 from tmesh_hw.tensor import formats
 from tmesh_hw.tensor.jacobi import SOLVED
+from tmesh_hw.tensor.level_memory import LEVEL
 from tmesh_lab.protocols import PROTOCOLS
 
 ROOT = Path(__file__).parents[1]
@@ -223,6 +225,10 @@ def test_the_drawing_of_the_pipeline_has_the_widths_of_the_gateware() -> None:
         "matrix": formats.QUAD,
         "solved": SOLVED["number"].shape,
         "spectrum": formats.QUAD,
+        "unpurified": formats.QUAD,
+        "purified": formats.QUAD,
+        "carried": len(COMPARED) * formats.NUMBER.width,
+        "level": LEVEL,
     }
     drawing = (ROOT / "docs/pipeline.svg").read_text(encoding="utf-8")
     buses = re.findall(r'id="(\w+)">(\d+) × (\d+) bits', drawing)
