@@ -63,14 +63,19 @@ OUTSIDE_PIPELINES = r"(?!.*\b(mac|kronecker|motions|forces|mover\d)\.)"
 #: The tensor engine: its blocks without their wrappers, and the rest of its unit.
 #: The exported step is left out, since these vectors cannot load its U.
 TENSOR = [name for name in WITH_VECTORS if name.startswith("tensor_") and name != "tensor_step"]
+TENSOR_PATHS = (
+    r"kronecker|mac|partial_trace|normalise|jacobi"
+    r"|accumulator|purifier\.\\?purify|weigher\.\\?weigh"
+)
 PARTS = {
     **dict.fromkeys(("relax_unit", "relax_clusters"), ("relax_unit", OUTSIDE_PIPELINES)),
     "relax_control": ("relax_unit", r"(?!.*\bentry\.).*\b(sequencer|scheduler|losses)\."),
     **{name: (name, r".*-cell \S*\bblock\.") for name in TENSOR},
-    "tensor_engine": (
-        "tensor_engine",
-        r".*-cell \S*\bunit\.(?!\\?(kronecker|mac|partial_trace|normalise|jacobi)\.)",
-    ),
+    **{
+        name: (name, r".*-cell \S*\b(block|accumulator)\.")
+        for name in ("tensor_purify", "tensor_weigh")
+    },
+    "tensor_engine": ("tensor_engine", rf".*-cell \S*\bunit\.(?!\\?({TENSOR_PATHS})\.)"),
     "interlock": ("engine", r".*\binterlock\."),
     "spectra_port": ("spectra_port", r".*\bport\."),
     **{name: (name, r"(?!.*\bcordic\.)") for name in ("align", "folded_align")},

@@ -3,7 +3,7 @@
 `python tests/mutants/report.py SAMPLE SEED FLOOR [NAME …]` draws mutants of each package and
 gateware block, or of the named ones. It prints a line for each, and the mutants that no test
 noticed. All results are in build/mutants.json. The exit status is 1 if fewer than FLOOR percent
-were noticed. The name `tensor` stands for the six parts of the tensor engine.
+were noticed. The name `tensor` stands for the eight parts of the tensor engine.
 """
 
 import itertools
