@@ -45,6 +45,10 @@ class TensorPurify(wiring.Component):
     Numerics
     --------
     The bits are those of `tmesh.core.tensor.golden.purify.purify`, for any operands.
+
+    Resources
+    ---------
+    On an ECP5, it takes 370 LUTs, 530 flip-flops and 6 block RAMs, without the accumulator.
     """
 
     lead = LEAD
