@@ -61,11 +61,6 @@ class EngineDevice(Device):
         """Whether the engine's RELAX takes a seed and exempt links. That of 0.4.0 does not."""
         return self._client.relax is not None and self._client.relax.has_seed
 
-    @property
-    def has_tensor_loop(self) -> bool:
-        """Whether the engine has PURIFY and WEIGH. A tensor engine of 0.9.0 or before does not."""
-        return self._client.loop is not None
-
     def _open_drivers(self) -> Drivers:
         client, config, count = self._client, self.config, self._count_fallback
         tensor: GoldenTensor

@@ -82,8 +82,7 @@ class Check:
 
     def applies_to(self, device: Device) -> bool:
         """Tell whether `device` has the command. A bitstream without it is old, but not faulty."""
-        is_old = isinstance(device, EngineDevice) and not device.has_tensor_loop
-        return not (self._needs_loop and is_old)
+        return device.has_loop or not self._needs_loop
 
     def run(self, device: Device, size: int = SIZES[0]) -> CheckOutcome:
         """Run a batch on `device` and on `model`. It overwrites the device's resident states.
