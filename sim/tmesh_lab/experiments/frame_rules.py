@@ -70,6 +70,7 @@ WIDE_RULES: dict[str, tuple[str, Any]] = {
 LOOP_RULES: dict[str, tuple[str, Any]] = {
     "the loop's interference": ("gossip.closed_loop.loop.interfere", lambda *_: []),
     "repeating the refinement": ("max_settled_noise_ratio", math.inf),
+    "purifying more often against contradictions": ("max_contradiction", 1e9),
     "the search": ("protocol._raises_doubt", lambda *_: False),
     "searching for shared residuals": ("protocol.has_shared_residual", lambda *_: False),
     "searching for loose agents": ("min_holding_links", 0),

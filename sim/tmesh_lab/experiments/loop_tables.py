@@ -93,6 +93,8 @@ def _draw_extremes(seeds: range) -> Iterator[tuple[str, float, list[WideMesh]]]:
             _measure_pairs(pairs, 0, 0, rng) for pairs, rng in zip(layouts, rngs, strict=True)
         ]
         yield label, DEFAULT_TOLERANCE_DEGREES, meshes
+    strip = np.array([(i, i + step) for step in (1, 2, 3) for i in range(MAX_HYPEREDGE - step)])
+    yield "strips with 15° of noise", 60, [_measure_pairs(strip, 15, 0, rng) for rng in rngs]
     for tolerance in 0.1, 25:
         cases = zip(teams, rngs, strict=True)
         meshes = [_measure_pairs(pairs, tolerance / 4, 0.1, rng) for pairs, rng in cases]

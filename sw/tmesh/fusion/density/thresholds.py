@@ -68,6 +68,11 @@ class FrameThresholds:
     max_settled_noise_ratio: float = 0.25
     #: It runs at most this often.
     max_gossip_passes: int = 4
+    #: Between two purifications, an agent's steps meet residuals of this sum, in rad². That about
+    #: halves its vectors.
+    max_contradiction: float = 4
+    #: Before the pruning, a link without a triangle counts as this residual, since it may be false.
+    unchecked_contradiction: float = 0.5
     #: For each sweep of the smoother, the sum of tan² η over an agent's links.
     smoother_couplings: tuple[float, ...] = (2.5, 1.2)
 

@@ -155,6 +155,25 @@ def test_the_refinement_repeats_until_a_twist_has_decayed():
     assert error < 0.7
 
 
+def test_the_qubits_of_a_long_and_noisy_mesh_do_not_decay():
+    pairs = np.array([(i, i + step) for step in (1, 2, 3) for i in range(64 - step)])
+    rotations, _ = measure_links(pairs, noise=15)
+    found = tmesh.find_frames(pairs, rotations, tolerance_degrees=60, arithmetic=5)
+    assert found.backed
+    assert found.granted.all()
+    assert found.kept.all()
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_qubits_survive_false_links_that_no_triangle_checks(seed):
+    pairs = list_pairs(nx.grid_2d_graph(6, 6))
+    lies = draw_lies(len(pairs), 0.15, seed)
+    rotations, _ = measure_links(pairs, lies, seed=seed, flat=True)
+    with switch_off("the search"):
+        found = tmesh.find_frames(pairs, rotations, arithmetic=5)
+    assert found.kept[lies == 0].mean() > 0.7
+
+
 def test_certified_frames_fit_a_weak_joint():
     pairs = np.vstack([BAND, BAND + 20, [[0, 20]]])
     rotations, truth = measure_links(pairs, noise=2)
@@ -260,5 +279,5 @@ def test_a_device_without_the_arithmetic_is_refused():
             solve(mesh, device=device)
         with pytest.raises(NotSupported, match="lacks arithmetic 5"):
             collapse({}, 4, 1, device, arithmetic=5)
-    with pytest.raises(NotSupported, match="arithmetic 5 has 16 fraction bits, not 14"):
+    with pytest.raises(NotSupported, match="arithmetic 5 needs 16 fraction bits, not 14"):
         tmesh.fuse(state_links(mesh.pairs, mesh.rotations), config="narrow", arithmetic=5)

@@ -66,6 +66,18 @@ def refine(couplings: IntArray, limit: float, scale: float) -> list[Instruction]
     return [Read(), weigh, Sweep(couplings, is_weighed=True), Purify(), weigh, Read()]
 
 
+def limit_decay(program: list[Instruction], stride: int) -> list[Instruction]:
+    """Purify at least every `stride` sweeps. Contradictions shorten all vectors in each sweep."""
+    limited: list[Instruction] = []
+    for instruction in program:
+        while isinstance(instruction, Sweep) and len(instruction.couplings) > stride:
+            first, rest = np.split(instruction.couplings, [stride])
+            limited += [instruction._replace(couplings=first), Purify()]
+            instruction = instruction._replace(couplings=rest)
+        limited.append(instruction)
+    return limited
+
+
 def plan_settling(sweeps: int, last: float) -> IntArray:
     """Return the couplings of a refinement, which end at `last`.
 

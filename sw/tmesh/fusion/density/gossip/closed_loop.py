@@ -56,14 +56,25 @@ class _Programs(NamedTuple):
 
 
 @functools.lru_cache
-def plan_programs(sweeps: int, limit: float, scale: float, last: float) -> _Programs:
-    """Return the programs for these arguments of `tmesh.core.tensor.golden.loop`."""
+def plan_programs(
+    sweeps: int, limit: float, scale: float, last: float, rough_stride: int, fine_stride: int
+) -> _Programs:
+    """Return the programs for these arguments of `tmesh.core.tensor.golden.loop`.
+
+    The strides are those before and after false links are pruned.
+    """
     couplings = loop.plan_settling(sweeps, last)
-    refinement = loop.refine(couplings, limit, scale)
-    whole = [*loop.spread_frame(sweeps), *loop.interfere(sweeps, limit), *refinement]
-    return _Programs(
-        *map(CheckedProgram, (whole, refinement, [Sweep(couplings), Purify(), Read()]))
-    )
+    start = [*loop.spread_frame(sweeps), *loop.interfere(sweeps, limit)]
+    refinement = loop.limit_decay(loop.refine(couplings, limit, scale), fine_stride)
+    whole = [*loop.limit_decay(start, rough_stride), *refinement]
+    unweighed = loop.limit_decay([Sweep(couplings), Purify(), Read()], fine_stride)
+    return _Programs(*map(CheckedProgram, (whole, refinement, unweighed)))
+
+
+def _choose_stride(contradiction: float, agents: int, sweeps: int) -> int:
+    """Count the sweeps that qubits survive, if the links have this total `contradiction`."""
+    stride = THRESHOLDS.max_contradiction * agents / (2 * contradiction)
+    return min(math.ceil(_round_to_power(stride)), sweeps)
 
 
 def _round_to_power(number: float) -> float:
@@ -87,7 +98,12 @@ class LoopGossip:
         scale = THRESHOLDS.cauchy_noise_ratio * triangles.noise / limit + THRESHOLDS.min_loss_scale
         self._scale = _round_to_power(scale) * limit
         last = _round_to_power(choose_last_coupling(math.sqrt(triangles.measure_noise(limit))))
-        self._programs = plan_programs(count_settling_sweeps(links), limit, self._scale, last)
+        sweeps = count_settling_sweeps(links)
+        noise = triangles.noise * len(links)
+        unchecked = len(links) - int(np.count_nonzero(triangles.total))
+        rough = noise + THRESHOLDS.unchecked_contradiction * unchecked
+        strides = (_choose_stride(each, links.agents, sweeps) for each in (rough, noise))
+        self._programs = plan_programs(sweeps, limit, self._scale, last, *strides)
         #: After `find_frames`, the course of its gossip; none unless it was `traced`.
         self.moments: list[Moment] = []
 
