@@ -374,11 +374,12 @@ def test_a_table_is_stale_if_code_that_it_executed_has_changed(
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("page", "scenario"), [("docs/fusion.md", "gossip"), ("docs/tutorial.md", "mission")]
+    ("page", "scenario"),
+    [("docs/fusion.md", "gossip --arithmetic 5"), ("docs/tutorial.md", "mission")],
 )
 def test_pages_show_the_results_of_the_shipped_scenarios(page: str, scenario: str) -> None:
     """All devices give the same bits, and so the same result."""
-    printed = CliRunner().invoke(app, ["run", scenario, "--device", "model"]).stdout.splitlines()
+    printed = CliRunner().invoke(app, f"run {scenario} --device model").stdout.splitlines()
     sample = TEXTS[page].split("includes these rows:\n\n")[1]
     shown = {tuple(line.split()) for line in sample.partition("\n\n")[0].splitlines()}
     assert len(shown) >= 3

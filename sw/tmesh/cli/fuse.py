@@ -252,7 +252,7 @@ def fuse(
         int | None,
         typer.Option(
             help="Version of the arithmetic, in place of the configuration's. Version 5 is the "
-            "best for frames. Their default is 4 if an agent states over 32 links. Maps always "
+            "fastest for frames. Their default is 4 if an agent states over 32 links. Maps always "
             "use 3."
         ),
     ] = None,

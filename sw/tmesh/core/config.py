@@ -234,7 +234,7 @@ class CoreConfig:
         if self.tensor_interval and version < 2:
             raise NotSupported(f"a tensor engine has arithmetic 2 or later, not {version}")
         if self.cordics and version == 5 and self.f != 16:
-            raise NotSupported(f"arithmetic 5 has 16 fraction bits, not {self.f}")
+            raise NotSupported(f"arithmetic 5 needs 16 fraction bits, not {self.f}")
         return dataclasses.replace(self, arithmetic=version) if self.cordics else self
 
     def has_arithmetic(self, version: int) -> bool:

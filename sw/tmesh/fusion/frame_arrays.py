@@ -153,7 +153,10 @@ def find_frames(
         arithmetic = checks.choice("arithmetic", checks.integer("arithmetic", arithmetic), (4, 5))
     with open_engine(device) as engine:
         if arithmetic and not engine.config.has_arithmetic(arithmetic):
-            raise NotSupported(f"this {engine.name} device lacks arithmetic {arithmetic}")
+            raise NotSupported(
+                f"this {engine.name} device lacks arithmetic {arithmetic}; open it with the "
+                f"configuration {ENGINE}"
+            )
         has_choice = arithmetic is None and engine.config.has_arithmetic(5)
         core = CountingCore(engine, 4 if has_choice else arithmetic)
         clusters, is_trusted = merge_rows(rows, weights, trusted, core)

@@ -77,7 +77,7 @@ class SectionRules(Settings):
     arithmetic: Annotated[int, Field(ge=1)] = 1
     """Version of the arithmetic that fuses the evidence, 1 to 5. Version 2 has the faster
     eigensolver. Version 4 finds frames by gossip. Version 5 does so in a closed loop on the chip,
-    and is the best for them. Maps and trails always use version 3."""
+    and is the fastest for them. Maps and trails always use version 3."""
     hashed_proposals: bool = False
     """Let every proposal name its openings by hash, which earlier releases cannot read. Otherwise
     only a section of over 1 MB is named so. `tmesh genesis` sets this for a new swarm."""

@@ -39,11 +39,13 @@ def check_request(request: LoopRequest) -> LoopRequest:
     rotations = _check_numbers("rotations", request.rotations, 4)
     links = _check_shape("links", request.links, 4)
     limits = np.array([len(qubits), len(qubits), len(rotations), WEIGHTS], np.uint64)
-    is_beyond = np.count_nonzero(links.view(np.uint64) >= limits)
-    if is_beyond or np.count_nonzero(links[:, 0] == links[:, 1]):
+    is_beyond = links.view(np.uint64) >= limits
+    is_loop = links[:, 0] == links[:, 1]
+    if np.count_nonzero(is_beyond) or np.count_nonzero(is_loop):
+        row = (is_beyond.any(axis=1) | is_loop).argmax()
         raise InvalidInput(
             f"each link must have two of the {len(qubits)} agents, one of the {len(rotations)} "
-            f"rotations, and a level from 0 to {WEIGHTS - 1}"
+            f"rotations, and a level from 0 to {WEIGHTS - 1}; links[{row}] is {links[row].tolist()}"
         )
     program = request.program
     if not isinstance(program, CheckedProgram):
@@ -58,7 +60,9 @@ def _check_instruction(instruction: Instruction) -> Instruction:
     if isinstance(instruction, Weigh):
         thresholds = _check_shape("thresholds", instruction.thresholds)
         if len(thresholds) != WEIGHTS or np.count_nonzero(thresholds >> RESIDUAL_BITS):
-            raise InvalidInput(f"thresholds must be {WEIGHTS} integers of {RESIDUAL_BITS} bits")
+            raise InvalidInput(
+                f"thresholds must be {WEIGHTS} integers of {RESIDUAL_BITS} bits without a sign"
+            )
         return Weigh(thresholds.copy(), bool(instruction.adds_base))
     if not isinstance(instruction, Instruction):
         raise InvalidInput(f"a program must hold instructions, not a {type(instruction).__name__}")

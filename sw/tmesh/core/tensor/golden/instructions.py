@@ -1,6 +1,9 @@
 """A *request*: a mesh of qubits with a list of instructions, which an engine runs without its host.
 
 `run_request` defines the bits. `tmesh.core.tensor.golden.loop` has the protocol's programs.
+
+A link's *level*, from 0 to 7, selects its coupling in a sweep, and the level 8 skips it. Its *base
+level* is the one in the request.
 """
 
 import dataclasses
@@ -57,7 +60,7 @@ class LoopReply(NamedTuple):
     """The reports of a request."""
 
     qubits: IntArray  #: (reads, n, 3, 4)
-    residuals: IntArray  #: (weighs, m)
+    residuals: IntArray  #: (weighs, m): squared chords, times `loop.RESIDUAL_UNIT`
     steps: int  #: those of all sweeps and weighs
     saturations: int
 
