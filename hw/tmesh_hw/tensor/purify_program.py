@@ -145,7 +145,7 @@ def build_program() -> PurifyProgram:
         put(time, loads=1, write_age=time // period, **_store(register))
 
     ready = loaded + 1
-    finished = {}
+    finished: dict[str, int] = {}
     for name, sums in phases.items():
         time = ready + (slots[name] - ready) % period
         for terms, result in sums:

@@ -89,12 +89,12 @@ def _time_board(team: WideMesh, other: WideMesh, version: int) -> dict[str, floa
     warm_up = partial(_solve_mesh, other, 5)
     _, recording = board_time.record_call(CONFIGS[ENGINE], call, warm_up=warm_up)
     peer = _plan_peer(team)
-    turns = [
-        (board_time.measure_host(recording, call), *time_in_turn([call, peer], 3))
-        for _ in range(_TURNS)
-    ]
-    host = sorted((turn[0] for turn in turns), key=lambda each: each.total)[_TURNS // 2]
-    model, theia = np.median([turn[1:] for turn in turns], axis=0).tolist()
+    hosts, others = [], []
+    for _ in range(_TURNS):
+        hosts.append(board_time.measure_host(recording, call))
+        others.append(time_in_turn([call, peer], 3))
+    host = sorted(hosts, key=lambda each: each.total)[_TURNS // 2]
+    model, theia = np.median(others, axis=0).tolist()
     whole = board_time.replay_call(recording, call, host).overlapped
     return {
         "chip and link, ms": 1e3 * recording.board,

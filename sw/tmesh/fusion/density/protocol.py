@@ -71,10 +71,11 @@ def run_protocol(
     report_stage("sheaf check", 0)
     core.expect_mesh(links.agents)
     is_looped = core.arithmetic == 5 and fits_loop(links, trusted)
-    rotations = core.quantise(links.rotations) if is_looped else None
-    triangles = (
-        weigh_triangles(links, rotations, core) if is_looped else check_triangles(links, core)
-    )
+    if is_looped:
+        rotations = core.quantise(links.rotations)
+        triangles = weigh_triangles(links, rotations, core)
+    else:
+        triangles = check_triangles(links, core)
     scorer = HypothesisScorer(links, authors, triangles.noise, faults)
     if is_looped:
         selection, doubts = _gossip_in_loop(links, rotations, triangles, scorer, core, recorder)

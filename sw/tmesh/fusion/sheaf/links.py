@@ -123,8 +123,8 @@ class Links:
         doubtful = np.flatnonzero(~explained)
         members, closing = self._list_cycles(doubtful, explained, len(doubtful))
         arms = here.take(members, axis=1) - here.take(closing, axis=1)
-        variances = self.turn_variances[members]
-        variances = variances, self.shift_variances[members] + variances * motions.dot(arms, arms)
+        turning = self.turn_variances[members]
+        variances = turning, self.shift_variances[members] + turning * motions.dot(arms, arms)
         turn_limits, shift_limits = (
             RECIPE.link_limit / 2 * motions.sum_groups(closing, variances, len(self))
         )

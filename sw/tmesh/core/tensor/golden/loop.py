@@ -37,7 +37,8 @@ def spread_frame(sweeps: int) -> list[Instruction]:
 
     A difference crosses the mesh and settles in so many `sweeps`. Links have their base levels.
     """
-    return 3 * [Sweep(plan_couplings(1, 1, max(2 * sweeps // 15, 2))), Purify()]
+    carry: list[Instruction] = [Sweep(plan_couplings(1, 1, max(2 * sweeps // 15, 2))), Purify()]
+    return 3 * carry
 
 
 def interfere(sweeps: int, limit: float) -> list[Instruction]:

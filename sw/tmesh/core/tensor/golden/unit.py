@@ -95,7 +95,9 @@ class TensorModel:
         couplings = np.broadcast_to(weigh.FULL_SWAP, (len(links), 2))
         swaps = build_partial_swaps(self.memories["quads"][links[:, 2]], couplings)
         own, other = states[(links.T[:2, :, None] + np.arange(AXES)) % len(states)]
-        step = fixed.evolve(swaps[:, None], *map(unpack_hermitian, (own, other)), FRACTION)
+        step = fixed.evolve(
+            swaps[:, None], unpack_hermitian(own), unpack_hermitian(other), FRACTION
+        )
         residuals, clipped = weigh.measure_residuals(own, pack_hermitian(step.states[:, :, 0]))
         thresholds = weigh.join_residuals(self.memories["thresholds"])
         bases = links[:, 3] if options & Option.BASE else 0

@@ -170,8 +170,8 @@ def _interpret(code: Routine, *symbols: Symbol) -> Symbol:
             residual = _measure_residual(code, own, states.skip((agents + link * 2) * _AGENT))
             residuals[report * count + link] = residual
             level = links[link * 4 + 3] * option
-            for n in range(WEIGHTS):
-                level -= thresholds[report * WEIGHTS + n] - residual >> 63
+            for place in range(WEIGHTS):
+                level -= thresholds[report * WEIGHTS + place] - residual >> 63
             scratch.levels[link] = level
     return visits[0] * -AXES
 

@@ -39,7 +39,7 @@ def weigh_triangles(links: Links, rotations: IntArray, core: CountingCore) -> Tr
         batch = sides[start : start + _BATCH]
         first = batch.item(0) if start else 0
         stored = qubits[first : batch[-1, 0] + links.agents]
-        rows = batch - [first, first, 0, 0] if start else batch
+        rows = batch - np.array([first, first, 0, 0], np.int64) if start else batch
         reply = core.run_program(_PROGRAM, stored, rotations, rows)
         residuals[start : start + _BATCH] = reply.residuals
 
