@@ -11,6 +11,7 @@ from tests.waiting import PATIENCE
 from tmesh.cli import main
 from tmesh.core.config import CONFIGS
 from tmesh.core.devices.verilator import VerilatorDevice
+from tmesh.simulation.studies.variation import vary_scenario
 from tmesh.simulation.swarm import Scenario, SectionResult
 from tmesh_hw.tensor import TensorJacobi, TensorKronecker, TensorMac, TensorPartialTrace
 from tmesh_hw.tensor.entropy import SpectrumWriter
@@ -20,7 +21,7 @@ from tmesh_hw.tensor.weigh import TensorWeigh
 from tmesh_sim.board import SimulatedBoard
 
 GOSSIP = Scenario.find("gossip")
-LOOPED = GOSSIP.varied(**{"rules.arithmetic": 5})
+LOOPED = vary_scenario(GOSSIP, {"rules.arithmetic": 5}, [])
 
 #: One output bit of each block is stuck at 1, with the weight 2⁻⁸ in a real part. The entropy is
 #: only compared with a limit, so its bit has the weight 1.
