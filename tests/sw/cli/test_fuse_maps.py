@@ -126,7 +126,7 @@ def test_the_option_arithmetic_stands_for_a_configuration() -> None:
     ("file", "options", "message"),
     [
         ("sightings", "--arithmetic 2", "must be 3 for a map"),
-        ("headings", "--arithmetic 5", "arithmetic must be"),
+        ("headings", "--arithmetic 6", "arithmetic must be"),
         ("sightings", "--sensor meters=1", "--sensor takes each of metres,"),
         ("sightings", "--sensor metres=1 --sensor metres=2", "at most once"),
         ("sightings", "--sensor metres=-1", "metres must be from 0"),

@@ -204,7 +204,7 @@ def test_a_file_without_odometry_is_refused(lines, capsys):
 @pytest.mark.parametrize("option", OPTIONS)
 def test_other_kinds_and_arithmetics_are_refused(option, capsys):
     graph = [state_edge(0, 1, 0)]
-    assert "needs arithmetic 4, not 3" in read_refusal(capsys, graph, option, "--arithmetic=3")
+    assert "arithmetic 4 or 5, not 3" in read_refusal(capsys, graph, option, "--arithmetic=3")
     assert "not the kind map" in read_refusal(capsys, graph, option, "--kind=map")
     assert "not the kind choice" in read_refusal(capsys, ["agent,label", "a,east"], option)
 

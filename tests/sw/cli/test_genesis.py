@@ -71,8 +71,8 @@ def test_a_swarm_keeps_its_arithmetic_until_a_successor_names_another():
     assert run_genesis(REPLACE, "beat = 0.7")["sections"]["arithmetic"] == 2
     with pytest.raises(InvalidInput, match="arithmetic: only the protocol sections"):
         run_genesis(f"{FOUR} --arithmetic 2 --protocol rounds")
-    with pytest.raises(InvalidInput, match="arithmetic must be 1, 2, 3 or 4, not 5"):
-        run_genesis(f"{FOUR} --arithmetic 5")
+    with pytest.raises(InvalidInput, match="arithmetic must be 1, 2, 3, 4 or 5, not 6"):
+        run_genesis(f"{FOUR} --arithmetic 6")
     assert run_genesis(f"{FOUR} --arithmetic 4")["sections"]["arithmetic"] == 4
 
 

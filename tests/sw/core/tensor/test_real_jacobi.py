@@ -55,7 +55,7 @@ def test_a_batch_has_any_shape(lead):
     ("n", "given", "reason"),
     [
         (8, {"arithmetic": 2}, "n must be 2 or 4 with arithmetic 2, not 8"),
-        (4, {"arithmetic": 5}, "arithmetic must be 1, 2, 3 or 4"),
+        (4, {"arithmetic": 6}, "arithmetic must be 1, 2, 3, 4 or 5"),
         (4, {"arithmetic": True}, "arithmetic must be"),
         (4, {"arithmetic": 2, "steps": 0}, "steps must be"),
     ],
