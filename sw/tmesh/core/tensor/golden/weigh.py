@@ -38,8 +38,12 @@ def measure_residuals(own: IntArray, carried: IntArray) -> tuple[IntArray, BoolA
 
 
 def choose_levels(residuals: IntArray, thresholds: IntArray, bases: IntArray | int) -> IntArray:
-    """Add to each link's base level the number of the eight `thresholds` below its residual."""
-    return np.minimum(bases + np.sort(thresholds).searchsorted(residuals), SKIPPED)
+    """Add to each link's base level the number of the eight `thresholds` below its residual.
+
+    The links share the thresholds (8,), or each has its own (m, 8).
+    """
+    exceeded = np.count_nonzero(residuals[:, None] > thresholds, axis=1)
+    return np.minimum(bases + exceeded, SKIPPED)
 
 
 def split_residuals(residuals: IntArray) -> IntArray:
