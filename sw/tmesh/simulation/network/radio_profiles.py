@@ -40,11 +40,12 @@ class RadioProfile:
 
 
 RADIOS = {
-    # OFDM at 6 Mbit/s, the basic rate that broadcasts use. The headers are those of MAC (28 bytes),
-    # LLC (8), IPv6 (40) and UDP (8). Sensing and turnaround add up to the DIFS.
+    # OFDM at 6 Mbit/s, the basic rate that broadcasts use. A frame is a node's multicast datagram.
+    # Its headers are those of MAC (28 bytes), LLC (8), IPv6 (40) and UDP (8), the node's seal (91)
+    # and its envelope (3). Sensing and turnaround add up to the DIFS.
     "802.11": RadioProfile(
-        payload_bytes=1452,
-        header_bytes=84,
+        payload_bytes=1106,
+        header_bytes=178,
         preamble=20,
         symbol=4,
         symbol_bits=24,

@@ -7,6 +7,9 @@ import numpy as np
 import pytest
 
 from tests.sw.simulation.network.ns3 import compare
+from tmesh.node.network.broadcaster import AGENT_FRAME_BYTES
+from tmesh.node.network.envelope import Envelope, Subject
+from tmesh.node.network.sender_keys import SenderKeys
 from tmesh.simulation.network.radio import RadioMedium
 from tmesh.simulation.network.radio_profiles import RADIOS
 from tmesh.support.errors import InvalidInput
@@ -29,8 +32,17 @@ def fill_queues(medium, sources, frames, size):
 
 
 def test_full_frames_take_the_airtime_of_the_standards():
-    assert RADIOS["802.11"].compute_airtime(1452) == 2072  # 1,536 bytes are 513 symbols
+    assert RADIOS["802.11"].compute_airtime(1106) == 1736  # 1,284 bytes are 429 symbols
     assert RADIOS["802.15.4"].compute_airtime(116) == 4256  # 133 bytes of 32 µs
+
+
+def test_a_frame_of_802_11_is_the_largest_datagram_of_a_node():
+    message = Envelope(Subject.FRAME, 0, bytes(AGENT_FRAME_BYTES)).encode()
+    datagram = SenderKeys(0).seal_frame(message)
+    mac, llc, ipv6, udp = 28, 8, 40, 8
+    radio = RADIOS["802.11"]
+    assert radio.payload_bytes == AGENT_FRAME_BYTES
+    assert radio.payload_bytes + radio.header_bytes == mac + llc + ipv6 + udp + len(datagram)
 
 
 def test_the_overlap_error_is_that_of_the_standards_formula():
@@ -41,7 +53,7 @@ def test_the_overlap_error_is_that_of_the_standards_formula():
 @pytest.mark.parametrize(
     ("radio", "size", "period", "on_air"),
     [
-        ("802.11", 1452, 34 + 7.5 * 9 + 2072, 1536),
+        ("802.11", 1106, 34 + 7.5 * 9 + 1736, 1284),
         ("802.15.4", 116, 3.5 * 320 + 128 + 192 + 4256 + 640, 127),
     ],
 )
@@ -74,9 +86,9 @@ def test_saturated_stations_collide_as_in_bianchis_model(stations):
 @pytest.mark.parametrize(("links", "heard"), [(HIDDEN, [[], []]), (link_all(3), [[1, 2], [0, 1]])])
 def test_a_station_defers_only_to_frames_that_it_can_sense(links, heard):
     medium = open_medium("802.11", links)
-    medium.queue_frame(0, 0, "first", 1452)
+    medium.queue_frame(0, 0, "first", 1106)
     assert not list(medium.advance(0.001))
-    medium.queue_frame(0.001, 2, "second", 1452)
+    medium.queue_frame(0.001, 2, "second", 1106)
     assert [sent.receivers for sent in medium.advance(1)] == heard
 
 
@@ -89,7 +101,7 @@ def test_a_crowded_802_15_4_channel_drops_frames_and_reports_each():
 
 def test_a_link_that_breaks_during_a_frame_leaves_no_station_waiting():
     medium = open_medium("802.11", link_all(2))
-    medium.queue_frame(0, 0, "first", 1452)
+    medium.queue_frame(0, 0, "first", 1106)
     list(medium.advance(0.001))
     medium.links = [{}, {}]
     medium.queue_frame(0.001, 1, "second", 10)

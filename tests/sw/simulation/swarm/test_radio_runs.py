@@ -59,7 +59,7 @@ def test_the_bytes_on_air_include_the_headers_of_the_radio():
 
     with mock.patch.object(SectionWorld, "agent_class", Listener):
         result = tmesh.run(make_scenario())
-    assert result.bytes == sum(sizes) + 84 * len(sizes)
+    assert result.bytes == sum(sizes) + 178 * len(sizes)
     assert 0.98 * result.bytes <= sum(result.air.bytes) <= result.bytes  # some are still queued
     assert sum(result.air.airtime) == pytest.approx(8 * result.bytes / 6e6, rel=0.1)
 

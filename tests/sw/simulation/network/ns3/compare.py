@@ -29,7 +29,7 @@ LAYOUTS = {
 }
 
 #: The payload of a frame, and the same with the headers that ns-3's MAC does not add.
-SIZES = {"802.11": (1000, 1048), "802.15.4": (100, 100)}
+SIZES = {"802.11": (906, 1048), "802.15.4": (100, 100)}
 
 FRAMES = 4000
 
