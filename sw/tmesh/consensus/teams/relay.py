@@ -1,8 +1,8 @@
 """Spreads the certificates of one round from neighbour to neighbour. It does no I/O.
 
 An agent announces the teams whose certificates it holds, and orders each missing one from one
-neighbour. On a radio, all agents in range overhear the answer. While nothing changes, the pauses
-between announcements double, as in Trickle (RFC 6206).
+neighbour, which answers at once. On a radio, all agents in range overhear the answer. While nothing
+changes, the pauses between announcements double, as in Trickle (RFC 6206).
 
 A captured team can certify two values. Neighbours with the same teams therefore compare their
 digests. Both certificates then spread as the proof, so that all agents drop that team.
@@ -71,6 +71,7 @@ class _Contact:
     holdings: Holdings = dataclasses.field(default_factory=Holdings)
     differing: int = 0  #: the teams of which it has listed another value
     wanted: int = 0  #: the teams that it has ordered from this agent
+    served_at: int = -1  #: the last turn in which it got some
     failures: int = 0  #: the orders that it has not served in time
 
     def count_failure(self) -> None:
@@ -237,7 +238,8 @@ class CertificateRelay:
         if (is_repeated and is_lagging) or self._is_contradicted_by(contact):
             self._announced = None
         has_work = contact.wanted or self._find_offered(contact) or self._announced is None
-        return self._wake() if has_work else []
+        effects = self._wake() if has_work else []
+        return [*effects, *self._serve_orders()] if contact.wanted else effects
 
     def _overhear_orders(self, holdings: Holdings) -> None:
         """Wait for answers that will be in range anyway. A liar can delay each team only once."""
@@ -274,8 +276,12 @@ class CertificateRelay:
         return orders
 
     def _serve_orders(self) -> list[RelayEffect]:
+        """Send the ordered certificates. A neighbour's second order waits for the next turn."""
         recipients = defaultdict[int, int](int)
         for agent, contact in self._contacts.items():
+            if not contact.wanted or contact.served_at == self._turn:
+                continue
+            contact.served_at = self._turn
             for team in bits(contact.wanted):
                 if self._shares.take(agent, 1, self._turn):
                     recipients[team] |= 1 << agent

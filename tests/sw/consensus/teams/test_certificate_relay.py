@@ -111,8 +111,9 @@ def test_a_neighbour_draws_one_burst_in_a_turn_however_often_it_orders():
     swarm.give(0, TRUE)
     for _ in range(100):
         swarm.tell(0, Holdings(0, 0, bytes(16), orders={0: EVERYTHING.held}), 1)
+    assert len(swarm.sent) == BURST_TEAMS  # at once
     swarm.run(1)
-    assert len(swarm.sent) == BURST_TEAMS
+    assert len(swarm.sent) == 2 * BURST_TEAMS  # and in the next turn
 
 
 @pytest.mark.parametrize(
