@@ -224,7 +224,9 @@ class MeshHost(Host):
         reachable, fingerprints = array("pulse", loaded(body, most), 2)
         if station in self.directory.agents:
             neighbours = len(self.messenger.answering & self.directory.agents.keys())
-            self._reach.merge(reachable, self._loop.time(), neighbours)
+            self._reach.merge(
+                reachable, self._loop.time(), neighbours, self.directory.agents[station]
+            )
         if self._pulses.take(station, 1, self._loop.time()):
             self._send_letters(station, self._membership.answer_fingerprints(fingerprints))
 

@@ -108,6 +108,7 @@ class SectionsHost(MeshHost):
         self._unspent: dict[Slot, int] = {}
         self._opened_duties: set[Slot] = set()
         self._excluded: set[int] = set()
+        self._reachable: set[int] = set()
         self._group: Multicast | None = None
         self._broadcaster: Broadcaster | None = None
         #: The members whose setting `multicast` differs from this node's.
@@ -332,7 +333,20 @@ class SectionsHost(MeshHost):
         neighbours = self._find_neighbours()
         self.streams.agent.connect(neighbours)
         self.act(self.agent.connect(neighbours))
+        self._note_returned()
         super()._meet_neighbours()
+
+    def _hear_pulse(self, station: int, body: bytes) -> None:
+        super()._hear_pulse(station, body)
+        if (agent := self.directory.agents.get(station)) is not None:
+            self.agent.note_neighbours(agent, self._reach.list_neighbours(agent, self._loop.time()))
+            self._note_returned()
+
+    def _note_returned(self) -> None:
+        """Tell the agent of the members that have become reachable since the last call."""
+        reachable = self._find_reachable()
+        self.agent.note_returned(bitmap(reachable - self._reachable))
+        self._reachable = reachable
 
     def _send_pulses(self, stations: Iterable[int]) -> None:
         stations = set(stations)

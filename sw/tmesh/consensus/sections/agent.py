@@ -9,12 +9,13 @@ from tmesh.consensus.sections.ballot import VOTES
 from tmesh.consensus.sections.certificate import SlotCertificate
 from tmesh.consensus.sections.effects import Asked, Finalised, Late, SectionEffect
 from tmesh.consensus.sections.instance import Instance
-from tmesh.consensus.sections.items import DIGEST_BYTES, OPENINGS, Form, Topic
+from tmesh.consensus.sections.items import DIGEST_BYTES, OPENINGS, Form, Item, Topic
 from tmesh.consensus.sections.mandate import Mandate
 from tmesh.consensus.sections.message import FINAL, Gossip
 from tmesh.consensus.sections.offers import Debts, OfferQueue, Quotas, may_fill_quota
 from tmesh.consensus.sections.records import Content, JournalEntry
-from tmesh.consensus.sections.scope import AgentScope
+from tmesh.consensus.sections.returns import FIRST_TOPICS, Returns
+from tmesh.consensus.sections.scope import AgentScope, SlotScope
 from tmesh.consensus.sections.station import Station
 from tmesh.consensus.wire import Signer
 from tmesh.consensus.wire.bitmasks import bits
@@ -26,6 +27,7 @@ from tmesh.support.errors import InvalidInput, NotSupported
 _ROTATION: Timer = (b"", 0)
 _REPLIES: Timer = (b"", 1)
 _REFILL: Timer = (b"", 2)
+_RESERVATION: Timer = (b"", 3)
 
 #: Offered slots rotate after the window plus this many Δ, enough to establish a slot.
 TURN_DELTAS = 4
@@ -121,6 +123,7 @@ class SectionAgent:
         self._archive = {} if archive is None else archive
         self._beliefs: dict[Slot, bytes] = {}
         self._quotas, self._debts, self._queue = Quotas(), Debts(), OfferQueue()
+        self._returns = Returns()
         self._last_offer, self._is_rotating, self._is_refilling = 0, False, False
         for entry in map(JournalEntry.decode, records):
             self._restore(entry)
@@ -177,9 +180,15 @@ class SectionAgent:
         """
         try:
             if self._scope.station is None:
-                self._hear(source, Gossip.decode(message, len(self.genesis.keys)))
-            elif (gossip := self._scope.station.unpack(message, source)) is not None:
-                self._overhear(source, gossip)
+                gossip = Gossip.decode(message, len(self.genesis.keys))
+                self._hear(source, gossip)
+                self._spread_returns(gossip.slot, gossip.items)
+            elif (heard := self._scope.station.unpack(message, source)) is not None:
+                if beats := self._scope.station.reserve_channel(heard):
+                    seconds = beats * self._scope.rules.beat
+                    self._scope.effects.append(SetTimer(seconds, _RESERVATION))
+                self._overhear(source, heard)
+                self._spread_returns(heard.slot, heard.items)
         except InvalidInput:
             self.refused += 1
         return self._take_effects()
@@ -195,6 +204,8 @@ class SectionAgent:
             self._advance(instance)
         elif timer == _REPLIES:
             self._broadcast_replies()
+        elif timer == _RESERVATION and self._scope.station is not None:
+            self._scope.station.end_reservation()
         elif timer == _REFILL and self._scope.station is not None:
             self._is_refilling = False
             self._scope.station.refill()
@@ -225,6 +236,18 @@ class SectionAgent:
             instance.relay.update_peers()
             instance.relay.spread()
         return self._take_effects()
+
+    def note_neighbours(self, agent: int, neighbours: int) -> None:
+        """Record the bitmask of the `neighbours` that the neighbour `agent` claims to reach.
+
+        On a radio, these lists choose the agents that forward items in later slots. Until the first
+        call for a neighbour, its links in the genesis count. A wrong list costs only time.
+        """
+        self._scope.lists[agent] = neighbours
+
+    def note_returned(self, members: int) -> None:
+        """Await the bitmask of `members` again, since the host has begun to hear of them again."""
+        self._scope.absent &= ~members
 
     def note_lag(self, seconds: float) -> None:
         """Do nothing; earlier hosts call this. A peer can cause lag, so no timer depends on it."""
@@ -392,10 +415,33 @@ class SectionAgent:
         if not station.has_credit(agent):
             return
         station.charge(agent, len(gossip.certificate))
+        self._queue_broadcast(station, gossip._replace(to=agent))
+
+    def _spread_returns(self, slot: Slot, items: Iterable[Item]) -> None:
+        """Pass on those `items` of a final slot that show an absent member to be back."""
+        news = self._returns.select_news(slot, items)
+        if not news or not self._is_final(slot):
+            return
+        scope = SlotScope(self._scope, slot)
+        for item in news:
+            scope.check_item(item)
+            self._returns.note_passed_on(slot, item.author)
+        self._send_late_items(scope, news)
+
+    def _send_late_items(self, scope: SlotScope, items: Iterable[Item]) -> None:
+        """Send items of a final slot to all neighbours that decide it."""
+        gossip = Gossip(scope.slot, rank=FINAL, items=tuple(items), span=0)
+        if self._scope.station is not None:
+            self._queue_broadcast(self._scope.station, gossip)
+            return
+        for neighbour in bits(self._scope.neighbours & scope.deciders.members & ~(1 << self.me)):
+            self._reply(neighbour, gossip)
+
+    def _queue_broadcast(self, station: Station, gossip: Gossip) -> None:
         if not station.replies:
-            wait = station.draw_share() * scope.rules.beat
-            scope.effects.append(SetTimer(wait, _REPLIES))
-        station.queue_reply(gossip._replace(to=agent))
+            wait = station.draw_share() * self._scope.rules.beat
+            self._scope.effects.append(SetTimer(wait, _REPLIES))
+        station.queue_reply(gossip)
 
     def _broadcast_replies(self) -> None:
         if (station := self._scope.station) is not None:
@@ -491,18 +537,29 @@ class SectionAgent:
 
     def _finalise(self, instance: Instance, certificate: SlotCertificate) -> None:
         slot, provisional = certificate.slot, instance.provisional
+        counted = instance.has_counted(certificate.verdict)
+        if not counted and not self._scope.was_missed:
+            self._send_late_items(instance.scope, instance.show_presence())
+        self._scope.was_missed = not counted
         self._scope.persist(JournalEntry(Content.CERTIFICATE, slot, certificate.encoded))
         if self._beliefs.get(slot):
             self._scope.effects.append(Late(slot))
         stood = None if provisional is None else provisional.answer == certificate.verdict.answer
-        counted = instance.has_counted(certificate.verdict)
         self._scope.effects.append(Finalised(certificate, stood, instance.section.reports, counted))
-        self._scope.was_missed = not counted
         instance.relay.finish()
         if self._scope.station is not None:
             self._lingering[slot.id] = instance
         self.certificates[slot.id] = certificate
         self._clear_slot(slot)
+        self._watch_left_out(instance)
+
+    def _watch_left_out(self, instance: Instance) -> None:
+        """Note the members that a final slot has left out, and pass on their signs of life."""
+        scope, closed_with = instance.scope, instance.section.closed_with
+        if closed_with:
+            self._returns.note_left_out(scope.deciders.members & ~closed_with & ~(1 << self.me))
+        items = (item for topic in FIRST_TOPICS for item in scope.pool.select(topic))
+        self._spread_returns(scope.slot, items)
 
     def _clear_slot(self, slot: Slot) -> None:
         self.instances.pop(slot.id, None)

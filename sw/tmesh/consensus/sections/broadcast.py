@@ -2,7 +2,8 @@
 
 Time is divided into periods called beats, and an agent has one turn to send in each, at a random
 time. In its turn, it sends the items that neighbours requested, its own requests
-(`tmesh.consensus.sections.orders`), and the list of its items.
+(`tmesh.consensus.sections.orders`), and the list of its items. Most items travel sooner, in the
+turns of `tmesh.consensus.sections.quick_turns`.
 
 While nothing changes, it repeats that list after pauses that double, as in Trickle (RFC 6206). In
 Trickle, a node skips a transmission if it overhears the same from a neighbour. A liar could abuse
@@ -31,15 +32,17 @@ from tmesh.consensus.sections.message import (
 )
 from tmesh.consensus.sections.orders import LONGEST_REST, PATIENCE, Neighbour, Orders, cut_inventory
 from tmesh.consensus.sections.pool import count_topics
+from tmesh.consensus.sections.quick_turns import QuickTurns
 from tmesh.consensus.sections.scope import SlotScope
+from tmesh.consensus.sections.station import ITEM_BYTES
 from tmesh.consensus.wire.bitmasks import bitmap
 from tmesh.consensus.wire.reconciliation import Reconciler
 
 #: An agent orders the items of about this many frames from one neighbour at a time.
 BURST_FRAMES = 4
 
-#: Estimated sizes in bytes: of a small item, and of a frame with just one item or note.
-ITEM_BYTES, HURRIED_BYTES = 80, 256
+#: The estimated bytes of a frame with just one item or note.
+HURRIED_BYTES = 160
 
 #: An aggregate lock of up to this many bytes is sent unasked. A longer one is mostly its value,
 #: which the neighbours compute themselves.
@@ -70,6 +73,9 @@ class BroadcastRelay(BaseRelay):
         # A liar can list each item in another topic, and the order must still fit a valid frame.
         limit = min(self._limit, count_topics(len(scope.agent.genesis.keys)) - _NEWER_TOPICS)
         self._orders = Orders(self._pool, self._neighbours, limit)
+        self._quick = QuickTurns(
+            scope, self._neighbours, limit, self._send_quickly, self._take_ordered
+        )
         self._turn, self._timer = 0, -1
         self._is_awake = self._is_hurrying = self._has_news = False
         #: The inventory and rank of the last status, its turn, and the turns until its repeat.
@@ -94,6 +100,7 @@ class BroadcastRelay(BaseRelay):
         for agent in [a for a in self._neighbours if not self._scope.agent.neighbours >> a & 1]:
             del self._neighbours[agent]
         self._has_news, self._pause = True, PATIENCE
+        self._quick.update_peers()
 
     def hear(self, source: int, gossip: Gossip) -> None:
         """Record which items the neighbour `source` holds and requests, from its radio message.
@@ -111,6 +118,7 @@ class BroadcastRelay(BaseRelay):
             self._orders.overhear(gossip.orders, self._turn)
             if wanted := gossip.orders.get(self._scope.me):
                 neighbour.wants, self._has_news, self._needed_at = wanted, True, self._turn
+            self._quick.hear_orders(source, gossip)
         if gossip.fingerprint:
             neighbour.fingerprint = gossip.fingerprint
         if gossip.to == self._scope.me:
@@ -124,8 +132,7 @@ class BroadcastRelay(BaseRelay):
         """Schedule this slot's pending radio broadcasts. Call it after each input to the agent.
 
         Newly signed items, sums of votes and a new lock are urgent, and go out after a short random
-        delay. Other data wait for the agent's next regular turn to send. Examples are a changed
-        list of the items that it holds, and answers to neighbours' requests.
+        delay. Other data wait for a quick turn, or for the next regular one.
         """
         scope = self._scope
         if self._timer < 0 and self._final_at is None:
@@ -141,6 +148,7 @@ class BroadcastRelay(BaseRelay):
         if not self._is_awake and (self._has_news or self._announced != self._status):
             self._is_awake = True
             self._schedule_turn(0.25 + 0.75 * self._station.draw_share())
+        self._quick.plan_turns(self._rank)
 
     def finish(self) -> None:
         """Wind down once the slot has a final value: cancel the slot's timers.
@@ -148,6 +156,7 @@ class BroadcastRelay(BaseRelay):
         For a while, the relay still answers neighbours that lack the certificate.
         """
         self._scope.timers.clear()
+        self._quick.forget_plans()
         self._final_at = self._needed_at = self._turn
         self._is_awake = self._is_hurrying = False
         self.spread()
@@ -211,6 +220,10 @@ class BroadcastRelay(BaseRelay):
         gossip = Gossip(self._scope.slot, **{"span": 0, **fields})
         self._scope.agent.broadcast(gossip)
 
+    def _send_quickly(self, items: list[Item], orders: dict[int, Inventory]) -> None:
+        inventory = dict(self._pool.listed)
+        self._send(items=tuple(items), orders=orders, inventory=inventory, rank=self._rank, span=-1)
+
     def _hurry(self) -> None:
         self._is_hurrying = False
         fields = self._take_unasked()
@@ -246,6 +259,11 @@ class BroadcastRelay(BaseRelay):
         self._timer = self._scope.call_later(beats * self._beat, self._take_turn)
 
     def _take_turn(self) -> None:
+        is_asked = self._owes_lock or self._owes_all or self._ranges
+        if not is_asked and (beats := self._quick.skip_regular_turn()):
+            self._is_awake = True
+            self._schedule_turn(beats)
+            return
         self._turn = self._turn + 1 if self._is_awake else self._announced_at + self._pause
         if self._announced != self._status:
             self._pause = PATIENCE
@@ -299,20 +317,28 @@ class BroadcastRelay(BaseRelay):
 
     def _collect_ordered(self) -> tuple[Item, ...]:
         """Return the items that neighbours requested and still lack, and clear their requests."""
-        owed, listed = Inventory(), self._pool.listed
-        for agent, neighbour in self._neighbours.items():
-            if neighbour.wants and neighbour.rank != FINAL and self._station.has_credit(agent):
-                lacking = {
-                    topic: authors & listed[topic] & ~neighbour.holds.get(topic, 0)
-                    for topic, authors in neighbour.wants.items()
-                    if topic in listed
-                }
-                granted = cut_inventory(lacking, self._limit)
-                merge_inventory(owed, granted)
-                for topic, authors in granted.items():
-                    self._charge_items(agent, self._pool.select(topic, authors))
-            neighbour.wants = {}
+        owed = Inventory()
+        for agent in self._neighbours:
+            merge_inventory(owed, self._take_ordered(agent))
         return tuple(item for t, authors in owed.items() for item in self._pool.select(t, authors))
+
+    def _take_ordered(self, agent: int) -> Inventory:
+        """Clear a neighbour's order, and charge it for the items that it gets. Return those."""
+        neighbour, listed = self._neighbours.get(agent), self._pool.listed
+        if neighbour is None or not neighbour.wants:
+            return {}
+        lacking = {
+            topic: authors & listed[topic] & ~neighbour.holds.get(topic, 0)
+            for topic, authors in neighbour.wants.items()
+            if topic in listed
+        }
+        neighbour.wants = {}
+        if neighbour.rank == FINAL or not self._station.has_credit(agent):
+            return {}
+        granted = cut_inventory(lacking, self._limit)
+        for topic, authors in granted.items():
+            self._charge_items(agent, self._pool.select(topic, authors))
+        return granted
 
     def _answer_requests(self) -> None:
         if self._owes_all:

@@ -23,6 +23,7 @@ from tmesh.consensus.sections.proposal import (
     wrap_exhibit,
 )
 from tmesh.consensus.sections.relay import Relay
+from tmesh.consensus.sections.returns import PRESENCE
 from tmesh.consensus.sections.scope import AgentScope, SlotScope
 from tmesh.consensus.sections.section import Section, build_collapse
 from tmesh.consensus.wire.bitmasks import bitmap
@@ -183,7 +184,7 @@ class Instance:
         if not section.window_started and (section.has_enough_witnesses or is_voting):
             section.start_window()
             if self.scope.agent.was_missed and not (is_voting or section.has_opened):
-                self._show_presence()
+                self.show_presence()
         has_just_closed = section.try_closing()
         if ballot.state.epoch == 1 and not ballot.has_attested:
             if has_just_closed:
@@ -199,10 +200,14 @@ class Instance:
         if section.closed_with and ballot.state.timed and self._timed_epoch < ballot.state.epoch:
             self._start_epoch_timers(ballot.state.epoch)
 
-    def _show_presence(self) -> None:
-        """Sign an entry into epoch 1, so that distant agents wait for this one's opening again."""
-        if self.scope.pool.find_lacking(entry := Topic(Form.ENTER, 1)) >> self.scope.me & 1:
-            self.scope.sign_item(entry)
+    def show_presence(self) -> list[Item]:
+        """Sign an entry into epoch 1, so that distant agents wait for this one's opening again.
+
+        Returns that item, unless the agent has entered a later epoch.
+        """
+        if self.scope.pool.find_lacking(PRESENCE) >> self.scope.me & 1:
+            self.scope.sign_item(PRESENCE)
+        return self.scope.pool.select(PRESENCE, 1 << self.scope.me)
 
     def _find_inherited(self) -> Value | None:
         return self.scope.agent.mandate.find_inherited(self.scope.slot)

@@ -47,6 +47,10 @@ class Neighbour:
     #: How often it got a second order, or was asked for its lock or its openings.
     draws: int = 0
 
+    def count_order(self, agent: int, ordered: Inventory) -> None:
+        """Count an order to this neighbour, `agent`, if it asks for items of other authors."""
+        self.orders += any(authors & ~(1 << agent) for authors in ordered.values())
+
 
 class Orders:
     """Decides which radio neighbour to ask for each item that the agent is missing.
@@ -104,7 +108,7 @@ class Orders:
         self._order_greedily(free, unordered, orders)
         for agent, ordered in orders.items():
             free[agent].ordered, free[agent].deadline = ordered, turn + PATIENCE
-            free[agent].orders += any(mask & ~(1 << agent) for mask in ordered.values())
+            free[agent].count_order(agent, ordered)
         return orders
 
     def _find_missing(self, rank: int) -> None:
@@ -124,7 +128,7 @@ class Orders:
     def _judge(self, provider: Neighbour, turn: int) -> None:
         undelivered = _intersect(provider.ordered, self.missing)
         merge_inventory(self._failed, undelivered)
-        if 2 * _count(undelivered) > _count(provider.ordered):
+        if 2 * count_items(undelivered) > count_items(provider.ordered):
             # A radio loses one order in three, so the first failures cost no rest.
             provider.rests_until = turn + min(2**provider.strikes // 2, LONGEST_REST)
             provider.strikes = min(provider.strikes + 1, LONGEST_REST)
@@ -164,11 +168,18 @@ class Orders:
         """
         offers: dict[int, Mapping[Topic, int]] = {agent: n.holds for agent, n in free.items()}
         while offers := {a: o for a, held in offers.items() if (o := _intersect(unordered, held))}:
-            agent = max(offers, key=lambda agent: (-free[agent].strikes, _count(offers[agent])))
+            agent = max(
+                offers, key=lambda agent: (-free[agent].strikes, count_items(offers[agent]))
+            )
             ordered = orders.setdefault(agent, {})
-            more = cut_inventory(offers.pop(agent), self._limit - _count(ordered))
+            more = cut_inventory(offers.pop(agent), self._limit - count_items(ordered))
             merge_inventory(ordered, more)
             _subtract(unordered, more)
+
+
+def count_items(inventory: Mapping[Topic, int]) -> int:
+    """Return the number of items in an inventory."""
+    return sum(map(int.bit_count, inventory.values()))
 
 
 def cut_inventory(inventory: Inventory, limit: int) -> Inventory:
@@ -178,7 +189,7 @@ def cut_inventory(inventory: Inventory, limit: int) -> Inventory:
     requests to hold a slot in memory, are dropped first: a Byzantine agent can sign any number of
     those.
     """
-    if _count(inventory) <= limit:
+    if count_items(inventory) <= limit:
         return inventory
     entries = ((topic, author) for topic in sorted(inventory) for author in bits(inventory[topic]))
     groups = itertools.groupby(itertools.islice(entries, limit), lambda entry: entry[0])
@@ -193,7 +204,3 @@ def _subtract(inventory: Inventory, taken: Mapping[Topic, int]) -> None:
     for topic, authors in taken.items():
         if left := inventory.pop(topic, 0) & ~authors:
             inventory[topic] = left
-
-
-def _count(inventory: Mapping[Topic, int]) -> int:
-    return sum(map(int.bit_count, inventory.values()))

@@ -44,6 +44,8 @@ class AgentScope:
     mandate: Mandate
     #: The agent's end of the channel, if it broadcasts.
     station: Station | None = None
+    #: The bitmask of the agents in range of each neighbour, as far as it has listed them.
+    lists: dict[int, int] = dataclasses.field(default_factory=dict)
     #: The bitmask of the members that missed a slot and were not heard since.
     absent: int = 0
     #: Whether the last slot may have ended without this agent, so that others count it as absent.

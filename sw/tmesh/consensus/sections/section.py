@@ -36,7 +36,9 @@ class Section:
         #: The bitmask of the authors that the section covered when it closed; 0 before.
         self.closed_with = 0
         self.window_started = False
-        self._awaited = scope.deciders.members
+        self._expected = scope.deciders.members
+        #: The members that were absent when the slot began, and have been silent since.
+        self._skipped = scope.agent.absent
         #: Whether the window ended with under n − f openings, and they are still too few.
         self._is_short = False
         #: The timeouts that must still run out before the agent gives up on all missing openings.
@@ -124,7 +126,7 @@ class Section:
         is_established = witnesses > deciders.faults
         if not (self.window_started and is_established):
             return False
-        lacking = (self._awaited & ~self.covered).bit_count()
+        lacking = self._find_awaited().bit_count()
         shortfall = self._count_shortfall()
         needed = shortfall if self._is_short else max(lacking, shortfall)
         is_few = len(items) < min(needed, self._early_witnesses - witnesses)
@@ -152,7 +154,7 @@ class Section:
 
         The agent abstains if it has no evidence after `window` seconds, a setting of the swarm. It
         waits `window` + 2Δ for the other agents' openings, where Δ is the assumed bound on a
-        message's delay. For agents that have been silent since an earlier slot, it waits only 2Δ.
+        message's delay. It does not wait for agents that have been silent since an earlier slot.
 
         If the first n − f openings arrive only after the window, the others get at least Δ more.
         After a split has healed, agents would otherwise close with different sections.
@@ -162,8 +164,6 @@ class Section:
         scope.call_later(rules.window, self._end_window)
         # Another agent's window starts up to Δ later, and its opening takes Δ to arrive.
         scope.call_later(rules.window + 2 * rules.delta, self._count_timeout)
-        if scope.agent.absent:
-            scope.call_later(2 * rules.delta, self._give_up_on_absent)
 
     def try_closing(self) -> bool:
         """Stop waiting for openings if possible, and return True if this call ended the wait.
@@ -175,7 +175,7 @@ class Section:
         deciders, covered = self._scope.deciders, self.covered
         if self.closed_with or self._count_shortfall() > 0:
             return False
-        if self._awaited & ~covered:
+        if self._find_awaited():
             if self._is_short:
                 self._is_short = False
                 self._scope.call_later(self._scope.agent.rules.delta, self._count_timeout)
@@ -184,6 +184,11 @@ class Section:
         self.closed_with = covered
         self._scope.agent.absent |= deciders.members & ~covered & ~(1 << self._scope.me)
         return True
+
+    def _find_awaited(self) -> int:
+        """Return the bitmask of the members whose openings the agent still waits for."""
+        self._skipped &= self._scope.agent.absent
+        return self._expected & ~self._skipped & ~self.covered
 
     def _count_shortfall(self) -> int:
         deciders = self._scope.deciders
@@ -194,13 +199,9 @@ class Section:
         if self._count_shortfall() > 0:
             self._is_short = True
             self._timeouts += 1  # `try_closing` starts it, once n − f openings have arrived
-
-    def _give_up_on_absent(self) -> None:
-        self._awaited &= ~self._scope.agent.absent
+            self._skipped = 0  # the absent members may return with the others
 
     def _count_timeout(self) -> None:
         self._timeouts -= 1
         if not self._timeouts:
-            self._awaited = 0
-        elif self._is_short:  # the absent members may return with the others
-            self._awaited = self._scope.deciders.members
+            self._expected = 0

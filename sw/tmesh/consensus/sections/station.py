@@ -8,6 +8,7 @@ from tmesh.consensus.seam import Broadcast, Send
 from tmesh.consensus.sections.fragments import FRAGMENT_TAG, Reassembly, split_frame
 from tmesh.consensus.sections.frame import decode_frame, encode_frames
 from tmesh.consensus.sections.message import MAX_MESSAGE_BYTES, Gossip
+from tmesh.consensus.sections.orders import count_items
 from tmesh.consensus.shares import Shares
 from tmesh.consensus.wire import Signer
 from tmesh.consensus.wire.encoding import number, octets
@@ -15,6 +16,14 @@ from tmesh.fusion.encoding import MAX_AGENTS
 
 #: The smallest frames that an agent can work with.
 MIN_FRAME_BYTES = 48
+
+#: The estimated bytes of a small item.
+ITEM_BYTES = 80
+
+#: An order reserves the channel for this many beats, and for more with each of its first items.
+RESERVED_BEATS = 0.02
+RESERVED_ITEM_BEATS = 0.004
+MAX_RESERVED_ITEMS = 18
 
 #: The most slots whose replies wait at a time. A neighbour that gets none asks again.
 MAX_REPLIES = 64
@@ -37,6 +46,8 @@ class Station:
     def __init__(self, signer: Signer, agents: int, frame_bytes: int) -> None:
         self.frame_bytes = number("frame_bytes", frame_bytes, least=MIN_FRAME_BYTES)
         self.replies: dict[bytes, Gossip] = {}
+        #: The number of overheard orders whose answers may still be on air.
+        self.reservations = 0
         self._me, self._agents = signer.author, number("agents", agents, below=MAX_AGENTS + 1)
         self._seed = hashlib.sha256(b"tmesh turns 1" + signer.secret).digest()
         self._draws = itertools.count()
@@ -63,6 +74,22 @@ class Station:
         """Give each neighbour the share of another beat."""
         self._beat += 1
 
+    def reserve_channel(self, gossip: Gossip) -> float:
+        """Reserve the channel if a message orders from one other agent; return the beats, or 0.
+
+        The provider may be out of range, so that the radio would not sense its answer. The caller
+        must call `end_reservation` after that time.
+        """
+        if len(gossip.orders) != 1 or self._me in gossip.orders:
+            return 0
+        self.reservations += 1
+        items = min(sum(map(count_items, gossip.orders.values())), MAX_RESERVED_ITEMS)
+        return RESERVED_BEATS + items * RESERVED_ITEM_BEATS
+
+    def end_reservation(self) -> None:
+        """End one reservation of `reserve_channel`."""
+        self.reservations -= 1
+
     def draw_share(self) -> float:
         """Draw a pseudo-random number in [0, 1) to jitter a timer. No neighbour can predict it."""
         digest = hashlib.sha256(self._seed + next(self._draws).to_bytes(8)).digest()
@@ -71,15 +98,16 @@ class Station:
     def queue_reply(self, reply: Gossip) -> None:
         """Queue a reply for broadcast, keeping at most one for each slot.
 
-        Of two replies for one slot, the one with a certificate is kept, or else a random one.
+        Of two replies for one slot, the one with a certificate or items is kept, or else a random
+        one.
         """
         earlier = self.replies.get(reply.slot.id)
         if earlier is None:
             is_kept = len(self.replies) < MAX_REPLIES
         else:
-            is_kept = not earlier.certificate and (
-                bool(reply.certificate) or self.draw_share() < 0.5
-            )
+            has_content = bool(reply.certificate or reply.items)
+            is_bare = not (earlier.certificate or earlier.items)
+            is_kept = is_bare and (has_content or self.draw_share() < 0.5)
         if is_kept:
             self.replies[reply.slot.id] = reply
 

@@ -1,9 +1,11 @@
-"""Tracking which members a node hears, directly or through relays, for its status report."""
+"""Tracking which members a node hears, directly or through relays, and which its neighbours do."""
 
 import functools
 import operator
+from collections import defaultdict
 from collections.abc import Iterable, Sequence
 
+from tmesh.consensus.wire.bitmasks import bitmap
 from tmesh.consensus.wire.encoding import array, number
 
 #: Seconds that a member counts as reachable after it was heard, and extra seconds for each relay.
@@ -36,6 +38,8 @@ class Reach:
         #: The pulses after which each member has had its turn.
         self._cycle = max(1, agents // PULSE_MEMBERS)
         self._heard: dict[int, tuple[float, int]] = {}
+        #: By neighbour: when it last said that it hears each member directly.
+        self._listed = defaultdict[int, dict[int, float]](dict)
 
     def note_heard(self, agent: int, time: float) -> None:
         """Record that this node heard a member directly at `time`."""
@@ -53,6 +57,14 @@ class Reach:
             if now - time < PATIENCE + PATIENCE_PER_RELAY * relays * self._count_pulses(agent)
         ]
 
+    def list_neighbours(self, neighbour: int, now: float) -> int:
+        """Return the bitmask of the members that a neighbour has lately said to hear directly."""
+        return bitmap(
+            agent
+            for agent, time in self._listed[neighbour].items()
+            if now - time < PATIENCE + PATIENCE_PER_RELAY * self._cycle
+        )
+
     def select_entries(self, entries: Iterable[Entry], neighbour: int, pulse: int) -> list[Entry]:
         """Choose the `entries` of `list_reachable` for a neighbour, in a numbered `pulse`."""
         common = functools.reduce(operator.or_, (t for t in self._teams if t >> neighbour & 1), 0)
@@ -66,12 +78,15 @@ class Reach:
         """Return the most pulses that news of a member waits at each relay."""
         return 1 if self._teammates >> agent & 1 else self._cycle
 
-    def merge(self, entries: object, now: float, neighbours: int) -> None:
+    def merge(
+        self, entries: object, now: float, neighbours: int, source: int | None = None
+    ) -> None:
         """Merge a neighbour's report of the members that it can reach into this node's table.
 
         `entries` comes from the neighbour's `list_reachable`; `InvalidInput` is raised if it is
         malformed. `neighbours` is the number of members that this node hears directly. That number
-        limits how many relays a route can have, and entries with more relays are ignored.
+        limits how many relays a route can have, and entries with more relays are ignored. `source`
+        is the neighbour, for `list_neighbours`.
         """
         for entry in array("reachable", entries):
             agent, tenths, relays = array("reachable", entry, 3)
@@ -81,3 +96,5 @@ class Reach:
             is_possible = number("relays", relays) + 1 < self._agents - neighbours
             if is_possible and (known is None or time > known[0] + MIN_GAIN):
                 self._heard[agent] = time, relays + 1
+            if source is not None and not relays:
+                self._listed[source][agent] = time

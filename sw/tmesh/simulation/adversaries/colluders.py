@@ -61,6 +61,11 @@ class Colluder(SectionAgent):
         self.collusion = collusion
         self.false_reports: dict[Slot, bytes] = {}
 
+    @classmethod
+    def list_neighbours(cls, genesis: Genesis, me: int) -> int:
+        """Return the bitmask of the neighbours that the heartbeats of the agent `me` list."""
+        return genesis.neighbours[me]
+
     def open_with_lie(
         self, slot: Slot, true: Evidence | None, false: Evidence | None
     ) -> list[SectionEffect]:
@@ -142,6 +147,51 @@ class BlackHole(Colluder):
                 own = tuple(Aggregate(vote.body, 1 << self.me, vote.signature) for vote in votes)
                 notes.append(note._replace(aggregates=own).encode())
         return tuple(notes)
+
+
+class FalseHub(BlackHole):
+    """A black hole that lists all members as its neighbours, so that fewer of those forward."""
+
+    @classmethod
+    def list_neighbours(cls, genesis: Genesis, me: int) -> int:
+        return (1 << len(genesis.keys)) - 1 & ~(1 << me)
+
+
+class Quitter(Colluder):
+    """An attacker that relays until it holds half of the openings, and then only its own items.
+
+    It keeps listing the items that it holds, and its neighbours have seen it relay.
+    """
+
+    def tamper(self, to: int, gossip: Gossip) -> Iterable[bytes]:
+        instance = self.instances.get(gossip.slot.id)
+        if instance and 2 * instance.section.covered.bit_count() < instance.scope.deciders.size:
+            return [gossip.encode()]
+        own = tuple(item for item in gossip.items if item.author == self.me)
+        return [gossip._replace(items=own, certificate=b"", notes=()).encode()]
+
+
+class ChannelHog(Colluder):
+    """An attacker that keeps ordering from itself, only to reserve the radio channel."""
+
+    _ORDER = -1  # the number of its timer; those of the agent inside count from 0
+
+    #: The beats between two orders. Each reserves the channel for longer.
+    _PERIOD = 0.08
+
+    def open_with_lie(
+        self, slot: Slot, true: Evidence | None, false: Evidence | None
+    ) -> list[SectionEffect]:
+        return [*super().open_with_lie(slot, true, false), *self.expire((slot.id, self._ORDER))]
+
+    def expire(self, timer: Timer) -> list[SectionEffect]:
+        slot_id, number = timer
+        instance = self.instances.get(slot_id)
+        if number == self._ORDER and instance is not None and self._scope.station is not None:
+            orders = {self.me: {OPENINGS: instance.scope.deciders.members}}
+            self._scope.broadcast(Gossip(instance.scope.slot, span=0, orders=orders))
+            self._scope.effects.append(SetTimer(self._PERIOD * self._scope.rules.beat, timer))
+        return super().expire(timer)
 
 
 class BitFlipper(Colluder):
@@ -304,6 +354,9 @@ COLLUDERS: dict[str, type[Colluder]] = {
     **{lie: _make_joint_liar(lie) for lie in (*LINK_LIES, *MAP_LIES, *TRAIL_LIES)},
     "mute": MuteColluder,
     "black-hole": BlackHole,
+    "false-hub": FalseHub,
+    "quit": Quitter,
+    "hog": ChannelHog,
     "garbage": BitFlipper,
     "stubborn": Naysayer,
     "equivocate": DoubleOpener,

@@ -94,9 +94,13 @@ class SwarmWorld:
     def _make_agent(self, agent: int, records: list[bytes]) -> SectionAgent:
         if agent in self.scene.colluders:
             return self.scene.colluders[agent](self.genesis, agent, self._collusion)
-        return self.agent_class(
+        machine = self.agent_class(
             self.genesis, self._signers[agent], records=records, frame_bytes=self._frame_bytes
         )
+        for liar in self.scene.colluders.keys() & self.graph[agent]:
+            listed = self.scene.colluders[liar].list_neighbours(self.genesis, liar)
+            machine.note_neighbours(liar, listed)
+        return machine
 
 
 class SectionWorld(SwarmWorld):

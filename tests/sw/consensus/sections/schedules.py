@@ -6,7 +6,9 @@ loss seldom leaves a lock without a certificate, so it also withholds drawn topi
 agents. Messages are timely afterwards, and every honest agent must get a certificate.
 
 A quarter as many further runs aggregate their votes. In a tenth as many, of either sort, agents
-broadcast frames of a drawn size. Odd seeds propose by hashes. A fiftieth as many are `sieges`.
+broadcast frames of a drawn size, and some hold false lists of neighbours. In a tenth of all runs,
+agents begin with members that they count as absent. Odd seeds propose by hashes. A fiftieth as many
+are `sieges`.
 
 For speed, a keyed hash stands in for Ed25519, and `StandIn` for BLS.
 """
@@ -32,6 +34,7 @@ from tmesh.consensus.sections.items import OPENINGS, Item, sign_item
 from tmesh.consensus.sections.message import MAX_MESSAGE_BYTES, Gossip
 from tmesh.consensus.sections.notes import Quorum, Tally, decode_note
 from tmesh.consensus.sections.proposal import encode_proposal
+from tmesh.consensus.sections.quick_turns import QuickTurns
 from tmesh.consensus.wire import KeySet, Signer
 from tmesh.consensus.wire.bls import Scheme
 from tmesh.fusion import Point, encode_evidence
@@ -149,6 +152,10 @@ class Schedule(Swarm):
                 self.hosts[liar] = Host(LIARS[kind](self.genesis, liar, collusion))
         self.slots = [Slot(str(seed), n) for n in range(4 if rng.random() < 0.04 else 1)]
         self.oracles = [self._draw_question(slot) for slot in self.slots]
+        self.has_absent = seed % 10 == 7
+        for agent in self.honest if self.has_absent else ():
+            absent = rng.getrandbits(size) & ~(1 << agent)
+            self.hosts[agent].agent._scope.absent = absent
 
     def _draw_question(self, slot: Slot) -> Oracle:
         rng, is_point = self.rng, self.rng.random() < 0.75
@@ -274,7 +281,9 @@ class Schedule(Swarm):
         is_timely = not self.storm and self.genesis.links is None and len(self.slots) == 1
         for request in self.list_effects(agent, Collapse):
             if request.token.startswith(slot.id):
-                oracle.check_section(set(request.reports), is_timely)
+                oracle.check_section(set(request.reports), is_timely and not self.has_absent)
+                if is_timely and self.has_absent and len(request.reports) < len(self.honest):
+                    self.features.add("absent member skipped")
         for exclusion in self.list_effects(agent, Excluded):
             require(exclusion.proof.author not in self.honest, "honest agent excluded")
             self.features.add("fraud proof")
@@ -286,10 +295,26 @@ class RadioSchedule(Schedule):
     beat = 0.03
 
     def __init__(self, seed: int, scheme: Scheme | None = None) -> None:
-        self.frame_bytes = random.Random(-seed).choice([64, 116, 1452, 1452])
+        self.frame_bytes = random.Random(-seed).choice([64, 116, 1106, 1106])
         self._reassembly = Reassembly()
         super().__init__(seed, scheme)
         self.features.add(f"broadcast in {self.frame_bytes} bytes")
+        for host in self.hosts.values() if seed % 3 == 2 else ():
+            self.features.add("false lists of neighbours")
+            for neighbour in range(self.size):
+                host.agent.note_neighbours(neighbour, self.rng.getrandbits(self.size))
+
+    def run_and_judge(self) -> set[str]:
+        take_turn = QuickTurns._take_turn
+
+        def note_turn(turns: QuickTurns, reason: Any, retries: int) -> None:
+            self.features.add(f"quick turn: {reason.name.lower()}")
+            if retries:
+                self.features.add("quick turn after a reservation")
+            take_turn(turns, reason, retries)
+
+        with mock.patch.object(QuickTurns, "_take_turn", note_turn):
+            return super().run_and_judge()
 
     def _intercept(self, source: int, to: int, message: bytes) -> bytes:
         is_fragment = message.startswith(FRAGMENT_TAG)

@@ -122,9 +122,11 @@ def test_a_certificate_is_stored_before_the_host_learns_of_it(evidence, late):
     agent.believe(PAD, evidence)
     effects = tell(agent, 1, SWARM.sign_opening(1, "east"), certificate=CERTIFICATE.encoded)
     record = Persist(JournalEntry(Content.CERTIFICATE, PAD, CERTIFICATE.encoded).encode())
-    assert pick((Persist, Late, Finalised), effects) == [record, *late, Finalised(CERTIFICATE)]
+    _, *rest = pick((Persist, Late, Finalised), effects)
+    assert read_signed(effects) == [(PAD, Topic(Form.ENTER, 1))]  # the slot has left the agent out
+    assert rest == [record, *late, Finalised(CERTIFICATE)]
     assert pick(Finalised, effects)[0].reports == {1: encode_evidence("east", 1)}
-    assert len(pick(Send, effects)) == 3
+    assert len(pick(Send, effects)) == 2 * 3  # that entry, and the notice of the certificate
 
 
 def test_a_final_slot_leaves_nothing_but_its_certificate():
@@ -330,7 +332,7 @@ def test_an_open_slot_takes_new_votes_by_radio_and_orders_from_the_right_neighbo
     swarm.inject_gossip(2, 0, inventory={OPENINGS: mask(2)})
     swarm.inject_gossip(1, 0, swarm.sign_item(1, ATTESTS, EAST.digest), span=0)
     swarm.run_until(1)
-    status = swarm.frames[-1][2]
+    status = next(gossip for _, _, gossip in swarm.frames if gossip.orders)
     assert (status.orders, status.inventory[ATTESTS]) == ({2: {OPENINGS: mask(2)}}, mask(1))
 
 

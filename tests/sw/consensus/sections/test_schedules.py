@@ -59,6 +59,7 @@ def test_adversarial_schedules_keep_every_promise_on_a_radio() -> None:
     counts += run_schedules(4, 6, harness.STAND_IN, RadioSchedule)
     assert counts["commit after epoch 1"] >= 3
     assert counts["restart"] >= 3
+    assert all(counts[f"quick turn: {reason}"] for reason in ("forward", "order", "answer"))
 
 
 @pytest.mark.slow_cases(bug=["any proposal covers"])

@@ -13,8 +13,9 @@ from .harness import PAD, STAND_IN
 
 
 class Collector(Bench):
-    def __init__(self, **options):
+    def __init__(self, absent=0, **options):
         super().__init__(7, **options)
+        self.agent.absent = absent
         self.section = Section(self.scope)
 
     def glue(self, evidence, *authors):
@@ -62,13 +63,22 @@ def test_a_section_never_closes_with_fewer_than_n_minus_f_authors():
     assert not bench.closes_at(999)
 
 
-def test_absent_members_get_only_two_deltas():
-    bench = Collector(me=1, window=99)
+def test_absent_members_are_not_awaited():
+    bench = Collector(me=1, absent=mask(0, 6, 9))
     bench.glue("east", 1, 2, 3, 4, 5)
-    bench.agent.absent = mask(0, 6, 9)
-    bench.section.start_window()
-    assert [bench.closes_at(time) for time in (2 * DELTA - 0.01, 2 * DELTA)] == [False, True]
+    assert bench.closes_at(0)
     assert bench.agent.absent == mask(0, 6, 9)
+
+
+@pytest.mark.parametrize("was_absent", [False, True])
+def test_a_member_that_was_heard_in_a_slot_is_awaited_although_another_slot_misses_it(was_absent):
+    bench = Collector(absent=mask(6) * was_absent)
+    bench.agent.absent = 0
+    bench.glue("east", 0, 1, 2, 3, 4, 5)
+    bench.section.start_window()
+    assert not bench.closes_at(1)
+    bench.agent.absent = mask(6)
+    assert not bench.closes_at(WINDOW)
 
 
 def test_an_agent_never_takes_itself_for_absent():
@@ -186,8 +196,7 @@ def test_each_dissenter_lets_one_more_opening_take_the_fast_path():
 @pytest.mark.parametrize("absent", [0, mask(5, 6)])
 @pytest.mark.parametrize("returning", [(5,), (5, 6)])
 def test_after_a_healed_split_the_last_openings_get_one_more_delta(returning, absent):
-    bench = Collector()
-    bench.scope.agent.absent = absent
+    bench = Collector(absent)
     bench.glue("east", 1, 2)
     bench.section.start_window()
     assert not bench.closes_at(60)

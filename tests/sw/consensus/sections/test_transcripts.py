@@ -101,7 +101,7 @@ def test_a_double_opening_becomes_a_proof_and_counts_as_abstaining() -> None:
         assert [effect.proof.author for effect in swarm.list_effects(agent, Excluded)] == [3]
 
 
-@pytest.mark.parametrize(("is_heard", "wait"), [(False, 0.5), (True, 2.5)])
+@pytest.mark.parametrize(("is_heard", "wait"), [(False, 0), (True, 2.5)])
 def test_an_absent_member_gets_no_window_until_it_is_heard(is_heard: bool, wait: float) -> None:
     swarm, second = Swarm(scripted=[3]), Slot("pad", 1)
     swarm.open_slot(make_points(10, 20, 30))

@@ -1,4 +1,4 @@
-"""The turns of agent 0 on a radio. Its neighbours are 1 and 2, and 3 to 7 are out of range."""
+"""The regular turns of agent 0 on a radio. Of the agents 1 to 7, only 1 and 2 are in range."""
 
 import hashlib
 import itertools
@@ -9,6 +9,7 @@ import cbor2
 import pytest
 
 from tmesh.consensus.seam import Broadcast
+from tmesh.consensus.sections import quick_turns
 from tmesh.consensus.sections.broadcast import BroadcastRelay
 from tmesh.consensus.sections.items import OPENINGS, Form, Topic
 from tmesh.consensus.sections.message import FINAL, Gossip
@@ -24,7 +25,7 @@ EVERYONE, CERTIFICATE = 0xFF, make_lock(1, Form.COMMIT)
 class Radio(Bench):
     """Each random share is one half, so turn k comes at time k, and urgent data wait 1/8 beat."""
 
-    def __init__(self, frame_bytes=1024, share=0.5, **options):
+    def __init__(self, frame_bytes=640, share=0.5, **options):
         super().__init__(8, neighbours=mask(0, 1, 2), **options)
         station = self.agent.station = Station(self.agent.signer, 8, frame_bytes)
         station.draw_share, station.pack = lambda: share, lambda gossip: [Broadcast(gossip)]
@@ -60,6 +61,11 @@ class Radio(Bench):
         return [entry for entry in sent if entry[1]]
 
 
+@pytest.fixture(autouse=True)
+def _no_quick_turns(monkeypatch):
+    monkeypatch.setattr(quick_turns, "ITEMS_PER_FRAME", 1000)
+
+
 @pytest.fixture
 def radio():
     """A relay just after its first turn. It holds the openings of agents 3 and 4."""
@@ -79,13 +85,13 @@ def hash_opening(author, report):
 @pytest.mark.parametrize(
     ("frame_bytes", "share", "hurry", "turns"),
     [
-        (1024, 0.5, 1 / 8, [0.625, 2.625]),
-        (1024, 0, 0, [0.25, 1.75]),
+        (640, 0.5, 1 / 8, [0.625, 2.625]),
+        (640, 0, 0, [0.25, 1.75]),
         (128, 0.25, 1 / 4, [0.4375, 2.1875]),
     ],
 )
 def test_random_shares_set_the_delays(frame_bytes, share, hurry, turns):
-    """An own item waits for its share of 256 bytes, and turns vary by a quarter of a beat."""
+    """An own item waits for its share of 160 bytes, and turns vary by a quarter of a beat."""
     radio = Radio(frame_bytes, share)
     radio.now = 0
     radio.hold(OPENINGS, 0)
@@ -270,7 +276,7 @@ def test_a_small_lock_of_summed_votes_goes_out_unasked_once(frame_bytes, size, w
     radio.listen(1)
     radio.ballot.best = lock
     radio.relay.spread()
-    assert radio.watch("certificate", 9) == [(1 + 128 / frame_bytes, lock.encoded)] * is_sent
+    assert radio.watch("certificate", 9) == [(1 + 80 / frame_bytes, lock.encoded)] * is_sent
 
 
 def test_neighbours_of_higher_rank_are_asked_in_turn_and_ever_more_rarely(radio):

@@ -1,0 +1,75 @@
+"""A dead member delays one decision, and counts again once it is back, on both relays."""
+
+import itertools
+
+import pytest
+
+from tmesh.consensus.sections import Collapse, Slot
+from tmesh.consensus.sections.returns import PRESENCE
+from tmesh.fusion import Point
+
+from .harness import RadioSwarm, Swarm
+
+both_relays = pytest.mark.parametrize("kind", [Swarm, RadioSwarm], ids=["unicast", "radio"])
+
+#: Agents 0 to 6 are a quorum that hears each other. A line leads from them to agent 9.
+LINKS = sorted([*itertools.combinations(range(7), 2), (6, 7), (7, 8), (8, 9)])
+
+
+def decide(swarm, number, delay=0.0):
+    """Return the seconds until agent 0 holds a slot's certificate, and whether agent 9 counted."""
+    slot, start = Slot("pad", number), swarm.now
+    swarm.open_slot([Point([agent]) for agent in range(9)], slot)
+    if not swarm.island:
+        swarm.call_later(delay, swarm.call, 9, "open", slot, Point([9]))
+    while swarm.hosts[0].agent.find_certificate(slot) is None:
+        swarm.run_until(swarm.now + 0.05)
+    seconds = swarm.now - start
+    swarm.run_until(swarm.now + 10)
+    requests = [each for each in swarm.list_effects(0, Collapse) if each.token.startswith(slot.id)]
+    return seconds, 9 in requests[-1].reports
+
+
+@both_relays
+def test_a_dead_member_delays_only_the_first_decision(kind):
+    swarm = kind(10, links=LINKS)
+    healthy, _ = decide(swarm, 0)
+    swarm.island = {9}
+    first, *later = (decide(swarm, number)[0] for number in (1, 2, 3))
+    assert first >= 2.5
+    assert max(later) <= healthy + 0.05
+
+
+@both_relays
+@pytest.mark.parametrize("delay", [0, 1], ids=["prompt", "slow"])
+def test_a_distant_member_counts_again_from_the_second_slot_after_its_return(kind, delay):
+    swarm = kind(10, links=LINKS)
+    swarm.island = {9}
+    assert not decide(swarm, 0)[1]
+    swarm.island = set()
+    decide(swarm, 1, delay)
+    assert [decide(swarm, number, delay)[1] for number in (2, 3, 4)] == [True] * 3
+
+
+def test_a_member_that_the_host_hears_again_counts_at_once():
+    swarm = Swarm(10, links=LINKS)
+    swarm.island = {9}
+    decide(swarm, 0)
+    swarm.island = set()
+    for host in swarm.hosts.values():
+        host.agent.note_returned(1 << 9)
+    assert decide(swarm, 1, delay=1)[1]
+
+
+def test_a_forged_sign_of_life_is_refused_and_a_true_one_is_passed_on_once():
+    swarm, slot = Swarm(4, scripted=[3]), Slot("pad")
+    swarm.open_slot([Point([agent]) for agent in range(3)], slot)
+    swarm.run_until(10)
+    true = swarm.sign_item(3, PRESENCE)
+    swarm.sent.clear()
+    swarm.inject_gossip(3, 0, true._replace(signature=bytes(64)))
+    assert (swarm.sent, swarm.hosts[0].agent.refused) == ([], 1)
+    for _ in range(10):
+        swarm.inject_gossip(3, 0, true)
+    swarm.run_until(20)
+    assert len(swarm.sent) == 3 * 3  # from each agent to each neighbour
