@@ -14,7 +14,7 @@ from tmesh.consensus.sections.mandate import Mandate
 from tmesh.consensus.sections.message import FINAL, Gossip
 from tmesh.consensus.sections.offers import Debts, OfferQueue, Quotas, may_fill_quota
 from tmesh.consensus.sections.records import Content, JournalEntry
-from tmesh.consensus.sections.returns import FIRST_TOPICS, Returns
+from tmesh.consensus.sections.returns import PRESENCE, Returns
 from tmesh.consensus.sections.scope import AgentScope, SlotScope
 from tmesh.consensus.sections.station import Station
 from tmesh.consensus.wire import Signer
@@ -240,10 +240,11 @@ class SectionAgent:
     def note_neighbours(self, agent: int, neighbours: int) -> None:
         """Record the bitmask of the `neighbours` that the neighbour `agent` claims to reach.
 
-        On a radio, these lists choose the agents that forward items in later slots. Until the first
-        call for a neighbour, its links in the genesis count. A wrong list costs only time.
+        On a radio, these lists choose the agents that forward items from the next slot on.
+        Until the first call for a neighbour, its links in the genesis count. A wrong list costs
+        only time.
         """
-        self._scope.lists[agent] = neighbours
+        self._scope.neighbour_lists[agent] = neighbours
 
     def note_returned(self, members: int) -> None:
         """Await the bitmask of `members` again, since the host has begun to hear of them again."""
@@ -538,9 +539,12 @@ class SectionAgent:
     def _finalise(self, instance: Instance, certificate: SlotCertificate) -> None:
         slot, provisional = certificate.slot, instance.provisional
         counted = instance.has_counted(certificate.verdict)
-        if not counted and not self._scope.was_missed:
-            self._send_late_items(instance.scope, instance.show_presence())
+        is_derived = instance.has_derived(certificate.verdict)
+        is_news = instance.section.has_opened or not self._scope.was_missed
+        if not is_derived and is_news and (presence := instance.show_presence()):
+            self._send_late_items(instance.scope, presence)
         self._scope.was_missed = not counted
+        self._scope.foreign_values = 0 if is_derived else self._scope.foreign_values + 1
         self._scope.persist(JournalEntry(Content.CERTIFICATE, slot, certificate.encoded))
         if self._beliefs.get(slot):
             self._scope.effects.append(Late(slot))
@@ -555,11 +559,12 @@ class SectionAgent:
 
     def _watch_left_out(self, instance: Instance) -> None:
         """Note the members that a final slot has left out, and pass on their signs of life."""
-        scope, closed_with = instance.scope, instance.section.closed_with
-        if closed_with:
-            self._returns.note_left_out(scope.deciders.members & ~closed_with & ~(1 << self.me))
-        items = (item for topic in FIRST_TOPICS for item in scope.pool.select(topic))
-        self._spread_returns(scope.slot, items)
+        scope, section = instance.scope, instance.section
+        is_early = instance.ballot.has_attested and not section.closed_with  # it awaited nobody
+        if not is_early:
+            included = section.closed_with or section.covered
+            self._returns.note_left_out(scope.deciders.members & ~included & ~(1 << self.me))
+        self._spread_returns(scope.slot, scope.pool.select(PRESENCE))
 
     def _clear_slot(self, slot: Slot) -> None:
         self.instances.pop(slot.id, None)

@@ -301,6 +301,7 @@ class BroadcastRelay(BaseRelay):
         if self._final_at is not None:
             is_needless = self._do_all_agree() or self._turn >= self._needed_at + LINGER_TURNS
             if is_needless or self._turn >= self._final_at + LONGEST_LINGER:
+                self._scope.timers.clear()  # no quick turn may keep a silent relay alive
                 return
         wait = self._announced_at + self._pause - self._turn
         is_behind = self._orders.missing or self._list_ahead()

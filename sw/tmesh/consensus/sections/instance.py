@@ -23,7 +23,7 @@ from tmesh.consensus.sections.proposal import (
     wrap_exhibit,
 )
 from tmesh.consensus.sections.relay import Relay
-from tmesh.consensus.sections.returns import PRESENCE
+from tmesh.consensus.sections.returns import PRESENCE, TRIES
 from tmesh.consensus.sections.scope import AgentScope, SlotScope
 from tmesh.consensus.sections.section import Section, build_collapse
 from tmesh.consensus.wire.bitmasks import bitmap
@@ -82,8 +82,22 @@ class Instance:
 
         It did if the agent derived that value itself. A lost or false opening can prevent that, so
         it also counts if the neighbours held the opening before they knew of any lock.
+
+        That evidence fails if distant agents have skipped this one as absent. The slot then ends
+        within its window, and the agent has derived another value or missed the last slot. A liar
+        can cause the same signs, so the agent believes them in only a few slots in a row.
         """
-        return value.digest in self._own_digests or self.relay.is_opening_delivered
+        if self.has_derived(value):
+            return True
+        is_quick = self.ballot.state.epoch == 1 and not self.section.has_window_ended
+        agent = self.scope.agent
+        is_doubtful = (self._own_digests or agent.was_missed) and agent.foreign_values < TRIES
+        was_skipped = is_quick and is_doubtful and PROOFS not in self.scope.pool.authors
+        return self.relay.is_opening_delivered and not was_skipped
+
+    def has_derived(self, value: Value) -> bool:
+        """Return whether the agent has computed `value` from a section with its own opening."""
+        return value.digest in self._own_digests
 
     def take_openings(self, gossip: Gossip) -> Gossip | None:
         """Take a fast path for a received message that cannot trigger a protocol step.
@@ -203,7 +217,7 @@ class Instance:
     def show_presence(self) -> list[Item]:
         """Sign an entry into epoch 1, so that distant agents wait for this one's opening again.
 
-        Returns that item, unless the agent has entered a later epoch.
+        Returns a list with that item, which is empty if the agent has entered a later epoch.
         """
         if self.scope.pool.find_lacking(PRESENCE) >> self.scope.me & 1:
             self.scope.sign_item(PRESENCE)

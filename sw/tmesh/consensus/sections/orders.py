@@ -122,11 +122,11 @@ class Orders:
             if not (topic.form == Form.ATTEST and topic.epoch <= rank)
             and (lacking := authors & self._pool.find_lacking(topic))
         }
-        self._failed = _intersect(self._failed, self.missing)
-        self._waited = _intersect(self._waited, self.missing)
+        self._failed = intersect_inventories(self._failed, self.missing)
+        self._waited = intersect_inventories(self._waited, self.missing)
 
     def _judge(self, provider: Neighbour, turn: int) -> None:
-        undelivered = _intersect(provider.ordered, self.missing)
+        undelivered = intersect_inventories(provider.ordered, self.missing)
         merge_inventory(self._failed, undelivered)
         if 2 * count_items(undelivered) > count_items(provider.ordered):
             # A radio loses one order in three, so the first failures cost no rest.
@@ -147,9 +147,9 @@ class Orders:
         `unordered` holds the missing items that still need a request. This method removes all
         failed items from `unordered`, so that the caller does not request them too.
         """
-        orders, failed = dict[int, Inventory](), _intersect(self._failed, unordered)
+        orders, failed = dict[int, Inventory](), intersect_inventories(self._failed, unordered)
         for agent in sorted(free, key=lambda agent: free[agent].draws) if failed else ():
-            if offered := _intersect(failed, free[agent].holds):
+            if offered := intersect_inventories(failed, free[agent].holds):
                 free[agent].draws += 1
                 orders[agent] = cut_inventory(offered, self._limit)
                 _subtract(failed, orders[agent])
@@ -167,7 +167,9 @@ class Orders:
         frames.
         """
         offers: dict[int, Mapping[Topic, int]] = {agent: n.holds for agent, n in free.items()}
-        while offers := {a: o for a, held in offers.items() if (o := _intersect(unordered, held))}:
+        while offers := {
+            a: o for a, held in offers.items() if (o := intersect_inventories(unordered, held))
+        }:
             agent = max(
                 offers, key=lambda agent: (-free[agent].strikes, count_items(offers[agent]))
             )
@@ -196,7 +198,8 @@ def cut_inventory(inventory: Inventory, limit: int) -> Inventory:
     return {topic: bitmap(author for _, author in group) for topic, group in groups}
 
 
-def _intersect(first: Mapping[Topic, int], second: Mapping[Topic, int]) -> Inventory:
+def intersect_inventories(first: Mapping[Topic, int], second: Mapping[Topic, int]) -> Inventory:
+    """Return the items that both inventories have."""
     return {topic: both for topic, mask in first.items() if (both := mask & second.get(topic, 0))}
 
 

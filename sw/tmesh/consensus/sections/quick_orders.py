@@ -7,10 +7,19 @@ in turn, and so guarantee that an item arrives.
 from collections import Counter
 from collections.abc import Iterator, Mapping
 
-from tmesh.consensus.sections.items import SUMMED, Form, Topic
+from tmesh.consensus.sections.items import OPENINGS, PROOFS, SUMMED, Form, Topic
 from tmesh.consensus.sections.message import FINAL, Inventory, merge_inventory
-from tmesh.consensus.sections.orders import Neighbour, count_items, cut_inventory
+from tmesh.consensus.sections.orders import (
+    Neighbour,
+    count_items,
+    cut_inventory,
+    intersect_inventories,
+)
+from tmesh.consensus.sections.returns import PRESENCE
 from tmesh.consensus.sections.scope import SlotScope
+
+#: The topics of a decision's first epoch. Timers, and not the relay, set the pace of later ones.
+QUICK_TOPICS = OPENINGS, PROOFS, PRESENCE, Topic(Form.ATTEST, 1), Topic(Form.COMMIT, 1)
 
 #: An ordered item is not ordered again for up to this many beats, whoever ordered it.
 AWAITED_BEATS = 0.15
@@ -36,15 +45,9 @@ class QuickOrders:
         """Yield each neighbour that lists items that an agent of this `rank` needs, with those."""
         if rank == FINAL:
             return
-        needed = dict[Topic, int]()
+        needed = {topic: self._find_needed(topic, rank) for topic in QUICK_TOPICS}
         for agent, neighbour in self._neighbours.items():
-            offer = Inventory()
-            for topic, authors in neighbour.holds.items():
-                if topic not in needed:
-                    needed[topic] = self._find_needed(topic, rank)
-                if authors & needed[topic]:
-                    offer[topic] = authors & needed[topic]
-            if offer:
+            if offer := intersect_inventories(needed, neighbour.holds):
                 yield agent, offer
 
     def place(self, rank: int) -> dict[int, Inventory]:
@@ -71,7 +74,7 @@ class QuickOrders:
 
     def await_items(self, ordered: Mapping[Topic, int]) -> None:
         """Put off the orders for items whose answer the agent will probably hear."""
-        if not self._awaited:
+        if ordered and not self._awaited:
             seconds = AWAITED_BEATS * self._scope.agent.rules.beat
             self._scope.call_later(seconds, self._awaited.clear)
         merge_inventory(self._awaited, ordered)

@@ -5,7 +5,7 @@
 2. An agent answers an order at once, and soon orders a missing item from one neighbour.
 3. An overheard order reserves the channel for its answer, like the CTS frame of 802.11.
 
-New items pay for these turns, so no lie can keep them going. The regular turns of
+New items pay for these turns, so no lie can keep an agent sending. The regular turns of
 `tmesh.consensus.sections.broadcast` then repair the rest.
 """
 
@@ -18,7 +18,7 @@ from tmesh.consensus.sections.forwarders import is_forwarder
 from tmesh.consensus.sections.items import OPENINGS, Form, Item, Topic, measure_item
 from tmesh.consensus.sections.message import FINAL, Gossip, Inventory, merge_inventory
 from tmesh.consensus.sections.orders import Neighbour, count_items
-from tmesh.consensus.sections.quick_orders import QuickOrders
+from tmesh.consensus.sections.quick_orders import QUICK_TOPICS, QuickOrders
 from tmesh.consensus.sections.scope import SlotScope
 from tmesh.consensus.sections.station import ITEM_BYTES
 from tmesh.consensus.wire.bitmasks import bits
@@ -26,12 +26,12 @@ from tmesh.consensus.wire.bitmasks import bits
 #: Mean delays in beats at the load 1. Longer ones fill frames better, so that fewer collide.
 FORWARD_BEATS = 0.16
 REPEAT_BEATS = 0.4
-#: Those of an order: by a forwarder, by any other agent, and behind a neighbour's lock.
+#: An order has three delays: at a forwarder, at any other agent, and behind a neighbour's lock.
 FORWARDER_ORDER_BEATS = 0.5
 ORDER_BEATS = 1.2
 URGENT_ORDER_BEATS = 0.15
 
-#: The load is the number of openings that an agent relays in a round, divided by this one.
+#: The load is the number of openings that an agent relays in a round, divided by `UNIT_LOAD`.
 UNIT_LOAD = 64
 MIN_LOAD = 0.6
 MAX_LOAD = 4
@@ -47,7 +47,7 @@ MAX_BACKOFFS = 4
 RETRY_BEATS = 0.03
 MAX_RETRIES = 4
 
-#: A new item allows this many turns for orders and repeats. They do not add up.
+#: A new item allows this many turns for orders and repeats. Unused turns expire.
 TURNS_PER_ITEM = 16
 
 #: Each item also allows each neighbour to get this many items at once.
@@ -101,12 +101,12 @@ class QuickTurns:
         self._turns_left = 0
         self._skipped_beats = 0.0
         #: The neighbours that wait for an answer, and the number of items that each has got.
-        self._customers = set[int]()
+        self._requesters = set[int]()
         self._copies = Counter[int]()
 
     def update_peers(self) -> None:
         """Decide again whether to forward, since the neighbours in range have changed."""
-        vars(self).pop("_lists", None)
+        vars(self).pop("_neighbour_lists", None)
         vars(self).pop("_forwards", None)
 
     def hear_orders(self, source: int, gossip: Gossip) -> None:
@@ -118,9 +118,10 @@ class QuickTurns:
                 if provider in self._neighbours:
                     self._orders.await_items(ordered)
             elif self._copies[source] < COPIES_PER_ITEM * self._paid:
-                self._customers.add(source)
+                self._requesters.add(source)
                 # An order of a regular turn may name several providers, which must not collide.
-                self._plan_turn(_Reason.ANSWER, RETRY_BEATS * (len(gossip.orders) - 1))
+                others = min(len(gossip.orders) - 1, MAX_RETRIES)
+                self._plan_turn(_Reason.ANSWER, RETRY_BEATS * others)
 
     def plan_turns(self, rank: int) -> None:
         """Plan the turns that have become due for an agent of this `rank`."""
@@ -144,7 +145,10 @@ class QuickTurns:
         self._orders.forget_awaited()
 
     def skip_regular_turn(self) -> float:
-        """Return the beats by which to put off a regular turn, or 0 if no new item has arrived."""
+        """Put off a regular turn if new items have arrived, and return the beats of that delay.
+
+        Returns 0 if the turn must be taken, as all must after `MAX_SKIPPED_BEATS`.
+        """
         has_news = self._paid > self._paid_at_turn
         self._paid_at_turn = self._paid
         if not has_news or self._skipped_beats >= MAX_SKIPPED_BEATS:
@@ -163,24 +167,26 @@ class QuickTurns:
         return ITEMS_PER_FRAME * size <= self._station.frame_bytes
 
     @functools.cached_property
-    def _lists(self) -> dict[int, int]:
+    def _neighbour_lists(self) -> dict[int, int]:
         """For each neighbour that takes part in the slot, the others that it lists."""
         scope, agent = self._scope, self._scope.agent
         members = scope.deciders.members & ~agent.absent
         return {
-            neighbour: agent.lists.get(neighbour, agent.genesis.neighbours[neighbour]) & members
+            neighbour: agent.neighbour_lists.get(neighbour, agent.genesis.neighbours[neighbour])
+            & members
             for neighbour in bits(agent.neighbours & members & ~(1 << scope.me))
         }
 
     @functools.cached_property
     def _forwards(self) -> bool:
-        return is_forwarder(self._scope.me, self._lists)
+        return _recall_role(self._scope.me, tuple(self._neighbour_lists.items()))
 
     # Due items
 
     def _list_first_items(self) -> Inventory:
-        """Return the items up to epoch 1. An author can sign only a few of those."""
-        return {topic: mask for topic, mask in self._scope.pool.listed.items() if topic.epoch <= 1}
+        """Return the listed items of the quick topics. An author has at most one in each."""
+        listed = self._scope.pool.listed
+        return {topic: listed[topic] for topic in QUICK_TOPICS if topic in listed}
 
     def _list_unforwarded(self) -> Inventory:
         if not self._forwards:
@@ -222,7 +228,7 @@ class QuickTurns:
         if reason in self._planned or not any(self._orders.list_offers(self._rank)):
             return
         beats = self._load * (FORWARDER_ORDER_BEATS if self._forwards else ORDER_BEATS)
-        crowding = max(1, len(self._lists)) / UNIT_NEIGHBOURS
+        crowding = max(1, len(self._neighbour_lists)) / UNIT_NEIGHBOURS
         backoff = BACKOFF ** min(self._orders.failures_in_a_row, MAX_BACKOFFS)
         self._plan_turn(reason, (URGENT_ORDER_BEATS if is_behind else beats) * crowding * backoff)
 
@@ -249,11 +255,11 @@ class QuickTurns:
     def _collect_items(self, *, repeats: bool) -> list[Item]:
         """Return the ordered items, and the short ones that are due unasked."""
         ordered = Inventory()
-        for agent in sorted(self._customers):
+        for agent in sorted(self._requesters):
             granted = self._take_ordered(agent)
             self._copies[agent] += count_items(granted)
             merge_inventory(ordered, granted)
-        self._customers.clear()
+        self._requesters.clear()
 
         due = self._list_unconfirmed() if repeats else self._list_unforwarded()
         merge_inventory(due, ordered)
@@ -265,6 +271,12 @@ class QuickTurns:
             if ordered.get(topic, 0) >> item.author & 1
             or measure_item(item) <= self._station.frame_bytes
         ]
+
+
+@functools.lru_cache(maxsize=64)
+def _recall_role(me: int, lists: tuple[tuple[int, int], ...]) -> bool:
+    """Return `is_forwarder`, whose cost is quadratic in the neighbours, once for all slots."""
+    return is_forwarder(me, dict(lists))
 
 
 def _estimate_load(scope: SlotScope) -> float:

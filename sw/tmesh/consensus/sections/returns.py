@@ -1,23 +1,20 @@
 """Spreading the news that an absent member is back.
 
 Nobody awaits an absent member, so a slot can end before that member's items have crossed the mesh.
-Distant agents would then never hear of it. An agent therefore passes on one of its items even after
-the slot is final.
+Distant agents would then never hear of it. A member that was left out therefore signs a `PRESENCE`,
+and agents pass that item on even after the slot is final.
 """
 
 from collections.abc import Iterable
 
 from tmesh.consensus.finality.slot import Slot
-from tmesh.consensus.sections.items import OPENINGS, Form, Item, Topic, measure_item
+from tmesh.consensus.sections.items import Form, Item, Topic
 from tmesh.consensus.wire.bitmasks import bits
 
 #: All agents start in epoch 1, so a vote to enter it shows only that its author is alive.
 PRESENCE = Topic(Form.ENTER, 1)
 
-#: The topics of the first items that a member signs in a slot.
-FIRST_TOPICS = PRESENCE, OPENINGS
-
-#: An agent passes on a member's item in this many slots, since such a message may be lost.
+#: An agent passes on a member's presence in this many slots, since such a message may be lost.
 TRIES = 3
 
 
@@ -26,7 +23,7 @@ class Returns:
 
     def __init__(self) -> None:
         self._tries = dict[int, int]()
-        #: By member: the last slot in which the agent has passed on one of its items.
+        #: By member: the last slot in which the agent has passed on its presence.
         self._slots = dict[int, Slot]()
 
     def note_left_out(self, members: int) -> None:
@@ -34,13 +31,13 @@ class Returns:
         self._tries |= dict.fromkeys(bits(members), TRIES)
 
     def select_news(self, slot: Slot, items: Iterable[Item]) -> list[Item]:
-        """Return the items of a slot to pass on, at most one of each watched member."""
+        """Return the presences among a slot's items to pass on, one for each watched member."""
         if not self._tries:
             return []
         news = {
             item.author: item
-            for item in sorted(items, key=measure_item, reverse=True)  # the shortest stays
-            if item.author in self._tries and item.topic in FIRST_TOPICS
+            for item in items
+            if item.topic == PRESENCE and item.author in self._tries
             if self._slots.get(item.author) != slot
         }
         return list(news.values())

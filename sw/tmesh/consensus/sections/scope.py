@@ -45,11 +45,13 @@ class AgentScope:
     #: The agent's end of the channel, if it broadcasts.
     station: Station | None = None
     #: The bitmask of the agents in range of each neighbour, as far as it has listed them.
-    lists: dict[int, int] = dataclasses.field(default_factory=dict)
+    neighbour_lists: dict[int, int] = dataclasses.field(default_factory=dict)
     #: The bitmask of the members that missed a slot and were not heard since.
     absent: int = 0
     #: Whether the last slot may have ended without this agent, so that others count it as absent.
     was_missed: bool = False
+    #: The final slots in a row whose value the agent has not derived from its own section.
+    foreign_values: int = 0
     #: The effects of the present call.
     effects: list[SectionEffect] = dataclasses.field(default_factory=list)
     #: The entries of open slots, by slot id. A dropped slot resumes from them.

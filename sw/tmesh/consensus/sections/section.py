@@ -36,9 +36,10 @@ class Section:
         #: The bitmask of the authors that the section covered when it closed; 0 before.
         self.closed_with = 0
         self.window_started = False
+        self.has_window_ended = False
         self._expected = scope.deciders.members
-        #: The members that were absent when the slot began, and have been silent since.
-        self._skipped = scope.agent.absent
+        #: The members that were absent when the window started, and have been silent since.
+        self._skipped = 0
         #: Whether the window ended with under n − f openings, and they are still too few.
         self._is_short = False
         #: The timeouts that must still run out before the agent gives up on all missing openings.
@@ -156,11 +157,12 @@ class Section:
         waits `window` + 2Δ for the other agents' openings, where Δ is the assumed bound on a
         message's delay. It does not wait for agents that have been silent since an earlier slot.
 
-        If the first n − f openings arrive only after the window, the others get at least Δ more.
+        If the first n − f openings arrive only after the window, all others get at least Δ more.
         After a split has healed, agents would otherwise close with different sections.
         """
         scope, rules = self._scope, self._scope.agent.rules
         self.window_started = True
+        self._skipped = scope.agent.absent
         scope.call_later(rules.window, self._end_window)
         # Another agent's window starts up to Δ later, and its opening takes Δ to arrive.
         scope.call_later(rules.window + 2 * rules.delta, self._count_timeout)
@@ -195,6 +197,7 @@ class Section:
         return deciders.size - deciders.faults - self.covered.bit_count()
 
     def _end_window(self) -> None:
+        self.has_window_ended = True
         self.sign_opening(b"")
         if self._count_shortfall() > 0:
             self._is_short = True

@@ -98,18 +98,20 @@ class Station:
     def queue_reply(self, reply: Gossip) -> None:
         """Queue a reply for broadcast, keeping at most one for each slot.
 
-        Of two replies for one slot, the one with a certificate or items is kept, or else a random
-        one.
+        Of two replies for one slot, the one with a certificate is kept, or else a random one. It
+        gets the items of both.
         """
         earlier = self.replies.get(reply.slot.id)
         if earlier is None:
             is_kept = len(self.replies) < MAX_REPLIES
         else:
-            has_content = bool(reply.certificate or reply.items)
-            is_bare = not (earlier.certificate or earlier.items)
-            is_kept = is_bare and (has_content or self.draw_share() < 0.5)
+            is_kept = not earlier.certificate and (
+                bool(reply.certificate) or self.draw_share() < 0.5
+            )
         if is_kept:
             self.replies[reply.slot.id] = reply
+        if earlier is not None and (items := tuple(dict.fromkeys(earlier.items + reply.items))):
+            self.replies[reply.slot.id] = self.replies[reply.slot.id]._replace(items=items)
 
     def pack(self, gossip: Gossip) -> Sequence[Broadcast | Send]:
         """Return the effects that broadcast a message. Simulated Byzantine agents override this."""

@@ -25,7 +25,8 @@ class Reach:
     """Tracks when this node last heard from each member, and through how many relaying nodes.
 
     `agents` is the number of members. News of distant members comes from neighbours and is not
-    signed, so a Byzantine neighbour can make an absent member look reachable.
+    signed, so a Byzantine neighbour can make an absent member look reachable. The agent then
+    awaits that member for one decision, as it would await the liar itself.
 
     `teams` has the bitmasks of this node's teams. News of their members travels with each pulse.
     News of the others takes turns, so that a pulse does not grow with the swarm.

@@ -145,6 +145,20 @@ def test_the_others_bypass_a_silent_forwarder(listed):
     assert swarm.list_results() == [2] * 6
 
 
+def test_endless_orders_cannot_keep_a_certificate_from_a_straggler():
+    swarm = RadioSwarm(7, scripted=[6], **SLOW)
+    swarm.island = {5}
+    swarm.open_slot(["east"] * 5)
+    repeat_lie(
+        swarm, 0.05, 4400, 6, 0, span=0, orders={0: {OPENINGS: mask(6)}, 1: {OPENINGS: mask(6)}}
+    )
+    swarm.run_until(200)
+    swarm.island = {0, 5}
+    swarm.call(5, "open", PAD, "west")
+    swarm.run_until(220)
+    assert swarm.list_results() == ["east"] * 6
+
+
 def test_small_frames_have_only_regular_turns():
     class SmallFrames(RadioSwarm):
         frame_bytes = 116

@@ -4,7 +4,7 @@ import itertools
 
 import pytest
 
-from tmesh.consensus.sections import Collapse, Slot
+from tmesh.consensus.sections import Finalised, Slot
 from tmesh.consensus.sections.returns import PRESENCE
 from tmesh.fusion import Point
 
@@ -21,13 +21,16 @@ def decide(swarm, number, delay=0.0):
     slot, start = Slot("pad", number), swarm.now
     swarm.open_slot([Point([agent]) for agent in range(9)], slot)
     if not swarm.island:
-        swarm.call_later(delay, swarm.call, 9, "open", slot, Point([9]))
+        swarm.call_later(delay, swarm.call, 9, "open", slot, Point([-9]))
     while swarm.hosts[0].agent.find_certificate(slot) is None:
         swarm.run_until(swarm.now + 0.05)
     seconds = swarm.now - start
     swarm.run_until(swarm.now + 10)
-    requests = [each for each in swarm.list_effects(0, Collapse) if each.token.startswith(slot.id)]
-    return seconds, 9 in requests[-1].reports
+    # The median of 0 to 8 is 4. Agent 9 reports −9, which lowers it.
+    has_counted = swarm.hosts[0].agent.find_certificate(slot).value[0] < 4
+    if not swarm.island:
+        assert swarm.list_effects(9, Finalised)[-1].counted == has_counted
+    return seconds, has_counted
 
 
 @both_relays
@@ -49,6 +52,51 @@ def test_a_distant_member_counts_again_from_the_second_slot_after_its_return(kin
     swarm.island = set()
     decide(swarm, 1, delay)
     assert [decide(swarm, number, delay)[1] for number in (2, 3, 4)] == [True] * 3
+
+
+@both_relays
+def test_relays_that_have_restarted_pass_on_a_return_too(kind):
+    swarm = kind(10, links=LINKS)
+    swarm.island = {9}
+    decide(swarm, 0)
+    swarm.island = set()
+    for relay in (7, 8):
+        swarm.restart_agent(relay)
+    decide(swarm, 1, delay=1)
+    assert decide(swarm, 2, delay=1)[1]
+
+
+def test_a_member_that_gets_the_certificate_before_all_openings_counts_again():
+    tail = itertools.pairwise(range(8, 13))
+    swarm = Swarm(13, links=sorted([*itertools.combinations(range(9), 2), *tail]))
+    swarm.island = {9, 10, 11, 12}
+    for slot in (Slot("pad", number) for number in range(4)):
+        swarm.open_slot([Point([agent]) for agent in range(13 - len(swarm.island))], slot)
+        swarm.run_until(swarm.now + 5)
+        swarm.island = set()
+    assert swarm.list_results(slot) == [6] * 13
+
+
+def test_a_slot_that_has_waited_for_witnesses_awaits_no_dead_member():
+    swarm, waiting = Swarm(4, scripted=[3], witnesses=3), Slot("pad", 1)
+    swarm.open_slot([Point([0])], waiting)
+    swarm.open_slot([Point([agent]) for agent in range(3)])
+    swarm.run_until(10)
+    swarm.open_slot([Point([agent]) for agent in range(3)], waiting)
+    swarm.run_until(10.2)
+    assert swarm.list_results(waiting) == [1] * 3
+
+
+def test_the_presences_of_two_members_share_one_broadcast():
+    swarm = RadioSwarm(7, scripted=[5, 6])
+    swarm.open_slot([Point([agent]) for agent in range(5)])
+    swarm.run_until(10)
+    presences = [swarm.sign_item(member, PRESENCE) for member in (5, 6)]
+    for item in presences:
+        swarm.inject_gossip(item.author, 0, item, span=0)
+    swarm.run_until(11)
+    sent = [gossip.items for time, sender, gossip in swarm.frames if sender == 0 and time > 10]
+    assert sent == [tuple(presences)]
 
 
 def test_a_member_that_the_host_hears_again_counts_at_once():

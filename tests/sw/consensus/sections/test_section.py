@@ -66,6 +66,7 @@ def test_a_section_never_closes_with_fewer_than_n_minus_f_authors():
 def test_absent_members_are_not_awaited():
     bench = Collector(me=1, absent=mask(0, 6, 9))
     bench.glue("east", 1, 2, 3, 4, 5)
+    bench.section.start_window()
     assert bench.closes_at(0)
     assert bench.agent.absent == mask(0, 6, 9)
 
@@ -73,9 +74,9 @@ def test_absent_members_are_not_awaited():
 @pytest.mark.parametrize("was_absent", [False, True])
 def test_a_member_that_was_heard_in_a_slot_is_awaited_although_another_slot_misses_it(was_absent):
     bench = Collector(absent=mask(6) * was_absent)
-    bench.agent.absent = 0
     bench.glue("east", 0, 1, 2, 3, 4, 5)
     bench.section.start_window()
+    bench.agent.absent = 0
     assert not bench.closes_at(1)
     bench.agent.absent = mask(6)
     assert not bench.closes_at(WINDOW)
