@@ -11,6 +11,7 @@ from tmesh.cli.options import JsonPath, check_outputs, write_json
 #: The default numbers of agents and of runs, for each table.
 _DEFAULTS = {
     "radio": ([64, 256, 1000, 4000], 3),
+    "relay": ([16, 64, 256, 1000], 3),
     "split": ([256], 3),
     "lies": ([1000], 20),
 }
@@ -24,7 +25,7 @@ def teams(
     runs: Annotated[int | None, typer.Option(min=1, help="Runs for each row.")] = None,
     seed: Annotated[int, typer.Option(min=0, help="Seed of the first run.")] = 8000,
     picture: Annotated[
-        Path | None, typer.Option(help="For radio: draw seconds and bytes to this file.")
+        Path | None, typer.Option(help="For radio and relay: draw seconds and bytes to this file.")
     ] = None,
     json_path: JsonPath = None,
     arithmetic: Annotated[
@@ -33,24 +34,27 @@ def teams(
 ) -> None:
     """Measure overlapping teams, in a mesh with twelve neighbours for each agent.
 
-    The table radio has the cost on one 802.11 channel, and takes about an hour. The table split
-    cuts that mesh in halves. The table lies attacks the gluing, without a network.
+    The table radio has the cost on one 802.11 channel, and takes about an hour. The table relay
+    compares a decision with an ideal schedule. The table split cuts that mesh in halves. The table
+    lies attacks the gluing, without a network.
     """
     from tmesh.core.config import CONFIGS
     from tmesh.core.devices import open_device
     from tmesh.support import checks
     from tmesh.support.errors import InvalidInput
     from tmesh_lab.commands.fusion import print_tables
-    from tmesh_lab.experiments import team_lies, team_radio
+    from tmesh_lab.experiments import relay_speed, team_lies, team_radio
 
     sizes, count = _DEFAULTS[checks.choice("table", table, list(_DEFAULTS))]
-    if picture is not None and table != "radio":
-        raise InvalidInput("--picture needs the table radio")
+    painters = {"radio": team_radio.draw_costs, "relay": relay_speed.draw_relay}
+    if picture is not None and table not in painters:
+        raise InvalidInput("--picture needs the table radio or relay")
     if arithmetic != 4 and table != "lies":
         raise InvalidInput("--arithmetic needs the table lies")
     check_outputs(json_path, picture)
     measure_rows = {
         "radio": team_radio.measure_costs,
+        "relay": relay_speed.measure_relay,
         "split": team_radio.measure_split,
         "lies": team_lies.measure_lies,
     }[table]
@@ -62,4 +66,4 @@ def teams(
         )
     write_json(json_path, rows)
     if picture is not None:
-        team_radio.draw_costs(rows, picture)
+        painters[table](rows, picture)
