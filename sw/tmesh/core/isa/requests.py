@@ -24,6 +24,9 @@ _HEADER, _REPLY = packets.HEADER.itemsize // 4, packets.REPLY.itemsize // 4
 #: `packets.HEADER`, which `struct` writes faster than NumPy does if the packets are few.
 _PACKER = struct.Struct("<" + "".join(packets.HEADER[n].char for n in packets.HEADER.names or ()))
 
+#: The status and the tag of `packets.REPLY`.
+_REPLY_HEAD = struct.Struct("<BxH")
+
 
 class Request(NamedTuple):
     """A batch of packets for the engine, all with the same `command`.
@@ -140,25 +143,25 @@ class Script(NamedTuple):
 
     An entry of `packets` has a command, its packed records, and the number of 32-bit integers that
     follow its reply. A header holds the number of its last record, unless `arguments` are given.
-    The methods are those of a `Request`.
+    Zeros pad the records to whole words. The methods are those of a `Request`.
     """
 
-    packets: list[tuple[Command, Words, int]]
+    packets: list[tuple[Command, npt.NDArray[Any], int]]
     arguments: Sequence[int] = ()
 
     def encode_packets(self, parts: int) -> tuple[Words, BoolArray]:
         """Encode the packets as words, and mark the words that end one."""
-        start, pieces, ends, integers = max(_HEADER, parts), list[Any](), [], 0
-        pack, padding = _PACKER.pack, bytes(4 * (start - _HEADER))
+        size = 4 * parts
+        padding = bytes(4 * max(parts - _HEADER, 0))
+        data = bytearray()
+        last = bytearray()
         arguments = self.arguments or [len(records) - 1 for _, records, _ in self.packets]
         for tag, (command, records, _) in enumerate(self.packets):
-            header = pack(command, packets.VERSION, tag & 0xFFFF, arguments[tag])
-            pieces += header + padding, records
-            integers += start + records.size
-            ends.append(integers // parts - 1)
-        last = np.zeros(integers // parts, dtype=np.bool_)
-        last[ends] = True
-        return np.frombuffer(bytearray().join(pieces), np.uint32).reshape(-1, parts), last
+            data += _PACKER.pack(command, packets.VERSION, tag & 0xFFFF, arguments[tag]) + padding
+            if records.size:
+                data += records.tobytes() + bytes(-records.nbytes % size)
+            last += b"\1".rjust(len(data) // size - len(last), b"\0")
+        return np.frombuffer(data, np.uint32).reshape(-1, parts), np.frombuffer(last, np.bool_)
 
     def count_answers(self, parts: int) -> int:
         """Count the words with which the engine will reply."""
@@ -167,18 +170,23 @@ class Script(NamedTuple):
 
     def decode_replies(self, words: Words) -> tuple[Replies, Words]:
         """Return the replies, and all integers that follow them."""
-        integers, size = words.ravel(), -(-_REPLY // words.shape[1]) * words.shape[1]
-        starts, results, place = [], [integers[:0]], 0
-        for _, _, count in self.packets:
-            starts.append(place)
-            place += size + count
-            if count:
-                results.append(integers[place - count : place])
-        replies = integers[np.add.outer(starts, np.arange(_REPLY))].ravel().view(packets.REPLY)
-        if (replies["tag"] != np.arange(len(replies)).astype(np.uint16)).any():
-            raise EngineError("the replies are not those of the packets")
-        _check_statuses(replies, lambda n: self.packets[n][0].name)
-        return replies, np.concatenate(results)
+        data = words.tobytes()
+        size = -(-_REPLY // words.shape[1]) * words.shape[1] * 4
+        heads = bytearray()
+        results = bytearray()
+        place = statuses = 0
+        for number, (_, _, count) in enumerate(self.packets):
+            status, tag = _REPLY_HEAD.unpack_from(data, place)
+            if tag != number & 0xFFFF:
+                raise EngineError("the replies are not those of the packets")
+            statuses |= status
+            heads += data[place : place + 4 * _REPLY]
+            place += size + 4 * count
+            results += data[place - 4 * count : place]
+        replies = np.frombuffer(heads, packets.REPLY)
+        if statuses:
+            _check_statuses(replies, lambda n: self.packets[n][0].name)
+        return replies, np.frombuffer(results, np.uint32)
 
 
 def _check_statuses(replies: Replies, describe: Callable[[int], str]) -> None:

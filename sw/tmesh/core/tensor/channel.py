@@ -29,6 +29,9 @@ STREAMED_RECORDS = 64
 #: The packets that `stream` packs at a time. The board's queue must outlast that.
 PACKETS_PER_PIECE = 16
 
+#: The commands whose operands the engine keeps for later exchanges.
+_HELD = frozenset([Command.PUT_OPERATORS, Command.PUT_LINKS])
+
 
 class Packet(NamedTuple):
     """A packet of the tensor engine, and the number of quads that will answer it."""
@@ -77,19 +80,19 @@ class TensorChannel:
     def exchange(self, packets: Iterable[Packet]) -> IntArray:
         """Send `packets`, and return the quads (m, 4) of all their results."""
         held, self._held = self._held, {}  # nothing is known unless all packets succeed
-        remaining, results = _skip_held(packets, held), [np.empty(0, dtype=np.uint8)]
+        remaining = _skip_held(packets, held)
+        results = bytearray()
         while some := list(itertools.islice(remaining, PACKETS_PER_EXCHANGE)):
             rows = [
-                (p.command, _pad(p.body, self._link), self._count_integers(p.results)) for p in some
+                (p.command, p.body, p.results and self._count_integers(p.results)) for p in some
             ]
             [(_, integers)] = self._send([Script(rows, [packet.argument for packet in some])])
-            data, start = integers.view(np.uint8), 0
+            data, start = integers.tobytes(), 0
             for packet, (_, _, size) in zip(some, rows, strict=True):
-                if size:
-                    results.append(data[start : start + QUAD_BYTES * packet.results])
-                    start += 4 * size
+                results += data[start : start + QUAD_BYTES * packet.results]
+                start += 4 * size
         self._held = held
-        return quads.decode_quads(np.concatenate(results))
+        return quads.decode_quads(np.frombuffer(results, np.uint8))
 
     def stream(
         self, command: Command, options: int, count: int, select: Callable[[slice], IntArray]
@@ -124,16 +127,10 @@ def _skip_held(
     packets: Iterable[Packet], held: dict[tuple[Command, int], bytes]
 ) -> Iterator[Packet]:
     for packet in packets:
-        if packet.command in (Command.PUT_OPERATORS, Command.PUT_LINKS):
-            place, body = (
-                (packet.command, split_argument(packet.argument)[2]),
-                packet.body.tobytes(),
-            )
+        if packet.command in _HELD:
+            place = packet.command, split_argument(packet.argument)[2]
+            body = packet.body.tobytes()
             if held.get(place) == body:
                 continue
             held[place] = body
         yield packet
-
-
-def _pad(body: Bytes, link: int) -> Words:
-    return np.frombuffer(body.tobytes() + bytes(-len(body) % (link // 8)), np.uint32)

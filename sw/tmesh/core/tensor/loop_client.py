@@ -12,17 +12,9 @@ from tmesh.core.isa.packets import AXES
 from tmesh.core.numeric import IntArray
 from tmesh.core.tensor import commands as tensor
 from tmesh.core.tensor.channel import Packet, TensorChannel, cut_orders, cut_packets
-from tmesh.core.tensor.commands import Notes, Option
+from tmesh.core.tensor.commands import WEIGHTS, Notes, Option
 from tmesh.core.tensor.golden import weigh
-from tmesh.core.tensor.golden.instructions import (
-    LoopReply,
-    LoopRequest,
-    Purify,
-    Read,
-    Sweep,
-    Weigh,
-    count_steps,
-)
+from tmesh.core.tensor.golden.instructions import LoopReply, LoopRequest, Purify, Read, Sweep, Weigh
 from tmesh.core.tensor.link_order import order_pairs
 from tmesh.core.tensor.loop_operands import CheckedProgram
 from tmesh.core.tensor.sweeper import LATENCY, STEPS_PER_PACKET
@@ -42,38 +34,41 @@ class LoopClient:
     def run_request(self, request: LoopRequest) -> LoopReply | None:
         """Execute a checked `request`. Returns None if the engine cannot hold it, or overflows."""
         qubits, rotations, links, program = request
+        assert isinstance(program, CheckedProgram)
         sizes = {"agents": len(qubits), "quads": len(rotations), "links": len(links)}
         if any(size > self._room[memory] for memory, size in sizes.items()):
             return None
         encoded = _encode_program(program, len(qubits), len(links))
-        order: IntArray | slice = slice(None)
-        if encoded.has_sweeps:
+        order = None
+        listed = links
+        if program.sweeps:
             order = order_pairs(links[:, :2], len(qubits), self._latency)
+            listed = links.take(order, axis=0)
         stores = (
             *cut_packets(Command.PUT_STATES, qubits.reshape(-1, 4)),
             *cut_packets(Command.PUT_OPERATORS, rotations),
-            *cut_packets(Command.PUT_LINKS, links[order] * _LINK_SCALES),
+            *cut_packets(Command.PUT_LINKS, listed * _LINK_SCALES),
         )
         quads = self._channel.exchange(stores + encoded.packets)
 
         # Any flag leaves the request to the host, so that all devices count overflows alike.
-        if np.count_nonzero(quads[:, Notes.SATURATED :].take(encoded.flagged, axis=0)):
+        if np.count_nonzero(quads.take(encoded.flags)):
             return None
-        residuals = np.empty((len(encoded.weighed) // len(links), len(links)), np.int64)
-        weighed = weigh.join_residuals(quads.take(encoded.weighed, axis=0))
-        residuals[:, order] = weighed.reshape(residuals.shape)
+        residuals = weigh.join_residuals(quads.take(encoded.weighed, axis=0))
+        residuals = residuals.reshape(-1, len(links))
+        if order is not None:
+            residuals[:, order] = residuals.copy()
         reads = quads.take(encoded.read, axis=0).reshape(-1, *qubits.shape)
-        return LoopReply(reads, residuals, count_steps(request, residuals), saturations=0)
+        return LoopReply(reads, residuals, _count_steps(program, links, residuals), saturations=0)
 
 
 class _EncodedProgram(NamedTuple):
-    """The packets of a program, and the rows of three kinds among their results."""
+    """The packets of a program, and the places of three kinds among their results."""
 
     packets: tuple[Packet, ...]
-    has_sweeps: bool
-    read: IntArray
-    weighed: IntArray
-    flagged: IntArray  #: all but qubits
+    read: IntArray  #: the rows of qubits
+    weighed: IntArray  #: the rows of residuals
+    flags: IntArray  #: the flat indices of all numbers that report an overflow
 
 
 @functools.lru_cache
@@ -82,8 +77,36 @@ def _encode_program(program: CheckedProgram, agents: int, links: int) -> _Encode
     codes = np.array([packet.command.value for packet in packets], np.int64)
     commands = codes.repeat([packet.results for packet in packets])
     is_read = commands == Command.GET_STATES.value
-    rows = (marks.nonzero()[0] for marks in (is_read, commands == Command.WEIGH.value, ~is_read))
-    return _EncodedProgram(packets, program.sweeps > 0, *rows)
+    is_flag = ~is_read[:, None] & (np.arange(4) >= Notes.SATURATED)
+    rows = map(np.flatnonzero, (is_read, commands == Command.WEIGH.value, is_flag))
+    return _EncodedProgram(packets, *rows)
+
+
+def _count_steps(program: CheckedProgram, links: IntArray, residuals: IntArray) -> int:
+    """Do the work of `instructions.count_steps`, without finding each link's level."""
+    visits = residuals.size + program.sweeps * len(links)
+    for report, sweeps, limits in _list_skipping_weighs(program):
+        skipped = np.count_nonzero(residuals[report] > limits[links[:, 3]])
+        visits -= sweeps * int(skipped)
+    return AXES * visits
+
+
+@functools.lru_cache
+def _list_skipping_weighs(program: CheckedProgram) -> list[tuple[int, int, IntArray]]:
+    """List the weighs whose levels any sweep uses, each by its number and the number of sweeps.
+
+    The third entry (8,) is, for each base level, the greatest residual that is not skipped.
+    """
+    limits = []
+    sweeps: list[int] = []
+    for instruction in program:
+        if isinstance(instruction, Weigh):
+            bases = np.arange(WEIGHTS) * instruction.adds_base
+            limits.append(np.sort(instruction.thresholds)[weigh.SKIPPED - 1 - bases])
+            sweeps.append(0)
+        elif isinstance(instruction, Sweep) and instruction.is_weighed and sweeps:
+            sweeps[-1] += len(instruction.couplings)
+    return [(report, count, limits[report]) for report, count in enumerate(sweeps) if count]
 
 
 def _list_packets(program: CheckedProgram, agents: int, links: int) -> Iterator[Packet]:

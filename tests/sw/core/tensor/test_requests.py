@@ -108,6 +108,17 @@ def test_overflows_are_counted_alike_by_model_and_engine(instruction):
         assert device.saturations == GOLDEN.run_request(request).saturations
 
 
+@pytest.mark.parametrize("adds_base", [False, True])
+def test_a_board_counts_the_golden_steps_for_thresholds_in_any_order(adds_base):
+    request = draw_request(3, links=60)
+    weighed = GOLDEN.run_request(request._replace(program=[Weigh(np.arange(8))]))
+    sweep = Sweep(loop.plan_couplings(1, 1, 2), is_weighed=True)
+    program = [Weigh(weighed.residuals[0, :8], adds_base), sweep, Purify(), sweep]
+    with ModelledBoard(LARGE) as board, tmesh.open_device(board.device) as device:
+        assert_golden_bits(device, request._replace(program=program))
+        assert not device.fallbacks
+
+
 @pytest.mark.slow_cases(config=[LARGE])
 @pytest.mark.parametrize("config", [SMALL, LARGE])
 def test_an_engine_runs_a_request_in_one_exchange(config):
