@@ -79,6 +79,12 @@ class Symbol:
         code = self.code
         return Symbol(code, code.builder.gep(self.value, [code.convert(count, INT64)]))
 
+    def align(self) -> "Symbol":
+        """Return this array from the next line of the processor's cache on, within 64 bytes."""
+        builder = self.code.builder
+        address = Symbol(self.code, builder.ptrtoint(self.value, INT64))
+        return self.view(ir.IntType(8)).skip(address * -1 & 63).view(self.value.type.pointee)
+
     def view(self, element: Any) -> "Symbol":
         """Return this array with another type of `element`."""
         return Symbol(self.code, self.code.builder.bitcast(self.value, element.as_pointer()))

@@ -171,7 +171,7 @@ class TensorCore:
         before = self.saturations
         reply = reply or run_by_sweeps(request, lambda *work: (self.run_sweeps(*work), 0))
         self.saturations += reply.saturations  # `run_sweeps` has counted its own
-        return reply._replace(saturations=self.saturations - before)
+        return LoopReply(reply.qubits, reply.residuals, reply.steps, self.saturations - before)
 
     def run_pauli_sweeps(
         self, axes: IntArray, links: ColouredLinks, couplings: IntArray

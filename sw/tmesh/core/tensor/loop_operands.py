@@ -5,11 +5,13 @@ from typing import Self
 
 import numpy as np
 
+from tmesh.core.compiler.helpers import to_plain
 from tmesh.core.isa.packets import AXES
 from tmesh.core.numeric import IntArray
 from tmesh.core.tensor.commands import WEIGHTS, WIDTH
 from tmesh.core.tensor.golden.instructions import Instruction, LoopRequest, Sweep, Weigh
 from tmesh.core.tensor.golden.weigh import RESIDUAL_BITS
+from tmesh.support.compiled import compiled_when_hot
 from tmesh.support.errors import InvalidInput
 
 _LOWEST = -1 << WIDTH - 1
@@ -35,14 +37,13 @@ def check_request(request: LoopRequest) -> LoopRequest:
     """Return `request` with contiguous arrays and a `CheckedProgram`, or raise `InvalidInput`."""
     if not isinstance(request, LoopRequest):
         raise InvalidInput(f"request must be a LoopRequest, not a {type(request).__name__}")
-    qubits = _check_numbers("qubits", request.qubits, AXES, 4)
-    rotations = _check_numbers("rotations", request.rotations, 4)
+    qubits = _check_shape("qubits", request.qubits, AXES, 4)
+    rotations = _check_shape("rotations", request.rotations, 4)
     links = _check_shape("links", request.links, 4)
-    limits = np.array([len(qubits), len(qubits), len(rotations), WEIGHTS], np.uint64)
-    is_beyond = links.view(np.uint64) >= limits
-    is_loop = links[:, 0] == links[:, 1]
-    if np.count_nonzero(is_beyond) or np.count_nonzero(is_loop):
-        row = (is_beyond.any(axis=1) | is_loop).argmax()
+    row = _find_bad_link(to_plain(qubits.ravel()), to_plain(rotations.ravel()), to_plain(links))
+    if row < len(links):
+        _check_numbers("qubits", qubits, AXES, 4)
+        _check_numbers("rotations", rotations, 4)
         raise InvalidInput(
             f"each link must have two of the {len(qubits)} agents, one of the {len(rotations)} "
             f"rotations, and a level from 0 to {WEIGHTS - 1}; links[{row}] is {links[row].tolist()}"
@@ -51,6 +52,27 @@ def check_request(request: LoopRequest) -> LoopRequest:
     if not isinstance(program, CheckedProgram):
         program = CheckedProgram(program)
     return LoopRequest(qubits, rotations, links, program)
+
+
+@compiled_when_hot
+def _find_bad_link(qubits: IntArray, rotations: IntArray, links: IntArray) -> int:
+    """Return the first bad row of `links`, or their number.
+
+    Returns −1 if a number of the flat `qubits` or `rotations` lies beyond the format.
+    """
+    for numbers in qubits, rotations:
+        for index in range(len(numbers)):
+            if not _LOWEST <= numbers[index] < -_LOWEST:
+                return -1
+    agents = len(qubits) // (4 * AXES)
+    limits = agents, agents, len(rotations) // 4, WEIGHTS
+    for row in range(len(links)):
+        for column in range(4):
+            if not 0 <= links[row, column] < limits[column]:
+                return row
+        if links[row, 0] == links[row, 1]:
+            return row
+    return len(links)
 
 
 def _check_instruction(instruction: Instruction) -> Instruction:

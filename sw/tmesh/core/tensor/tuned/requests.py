@@ -11,7 +11,6 @@ from typing import NamedTuple
 import numpy as np
 
 from tmesh.core.compiler.emitting import INT32, INT64, EmittedKernel, Routine, Symbol
-from tmesh.core.compiler.helpers import allocate_aligned
 from tmesh.core.compiler.tracing import GROUP, ROWS_PER_JOB, emit_rows
 from tmesh.core.isa.packets import AXES
 from tmesh.core.numeric import FloatArray, IntArray
@@ -67,15 +66,13 @@ def run_request(request: LoopRequest) -> LoopReply | None:
     qubits, rotations, links, program = request
     agents, count = len(qubits), len(links)
     rows, couplings, thresholds, read_count = _encode_program(program)
-    states = allocate_aligned((AXES * (agents + 2 * count), 4), np.int64)
-    states[: AXES * agents] = qubits.reshape(-1, 4)
     reads = np.empty((read_count, agents, AXES, 4), np.int64)
     residuals = np.empty((len(thresholds), count), np.int64)
     scratch = np.empty(_Scratch.count_integers(agents, count), np.int64)
     sizes = 2.0**FRACTION, len(rows), agents, count
     tables = rows, couplings, thresholds, purify.tabulate_gains(), rotations, links
     is_long = len(couplings) * count > ROWS_PER_JOB * WEIGHTS
-    result = _interpret(*sizes, *tables, states, reads, residuals, scratch, is_long=is_long)
+    result = _interpret(*sizes, *tables, qubits, reads, residuals, scratch, is_long=is_long)
     return None if result > 0 else LoopReply(reads, residuals, steps=-result, saturations=0)
 
 
@@ -110,9 +107,10 @@ class _Scratch:
 
     @staticmethod
     def count_integers(agents: int, count: int) -> int:
-        return agents + (9 + 2 * GROUP) * count
+        copies = agents + 2 * count
+        return (7 + 2 * GROUP) * count + (1 + _AGENT) * copies + 8  # 8 for the alignment
 
-    def __init__(self, memory: Symbol, count: Symbol) -> None:
+    def __init__(self, memory: Symbol, agents: Symbol, count: Symbol) -> None:
         #: Each link's level from the last weigh.
         self.levels = memory
         #: The links that take part in a sweep, their two agents, and their stages in the schedule.
@@ -125,14 +123,19 @@ class _Scratch:
         self.slots = memory.skip(count * 7).view(INT32)
         #: The next free stage of each agent, and of each copy.
         self.ready = memory.skip(count * (7 + 2 * GROUP))
+        #: The qubits of each agent, and of each copy.
+        self.states = Symbol(memory.code, self.ready.skip(agents + count * 2).align().value, ndim=2)
 
 
 @EmittedKernel
 def _interpret(code: Routine, *symbols: Symbol) -> Symbol:
     """Run a program, and return minus its steps. A possible overflow returns more than 0."""
     one, length, agents, count, program, couplings, thresholds, gains, *tables = symbols
-    rotations, links, states, reads, residuals, memory = tables
-    scratch = _Scratch(memory, count)
+    rotations, links, qubits, reads, residuals, memory = tables
+    scratch = _Scratch(memory, agents, count)
+    states = scratch.states
+    with code.loop(0, agents * _AGENT) as n:
+        states[n] = qubits[n]
     visits = code.allocate(INT64)
     visits[0] = 0
     with code.loop(0, count) as link:
