@@ -47,13 +47,15 @@ class FrameMesh:
     def drop_unlinked(self) -> "FrameMesh":
         """Return the mesh without the agents that have no link in it."""
         linked = np.bincount(self.links.ends.ravel(), minlength=len(self.agents)) > 0
+        if np.count_nonzero(linked) == len(linked):
+            return self
         ends = (np.cumsum(linked) - 1)[self.links.ends]
         links = dataclasses.replace(self.links, agents=int(linked.sum()), ends=ends)
         return FrameMesh(self.agents[linked], links, self.stating, self.unmatched)
 
     def list_links(self, marked: BoolArray) -> tuple[Link, ...]:
         """List the `marked` links (m,), by their ends' numbers in the swarm."""
-        return _list_links(self.agents, self.links.ends[:, marked])
+        return _list_links(self.agents, self.links.ends.compress(marked, axis=1))
 
     def mark_authors(self) -> BoolArray:
         """Mark the ends (2, m) that a false link puts under suspicion.
@@ -61,8 +63,9 @@ class FrameMesh:
         Those are the ends that report it. But if most agents have no link that both ends report,
         as in a view graph, the reporting end is arbitrary, and both count.
         """
-        mutual = np.unique(self.links.ends[:, self.stating.all(axis=0)])
-        return self.stating | (2 * len(mutual) <= len(self.agents))
+        mutual = self.links.ends.compress(self.stating[0] & self.stating[1], axis=1)
+        agents = np.count_nonzero(np.bincount(mutual.ravel()))
+        return self.stating | (2 * agents <= len(self.agents))
 
     def build_alignment(
         self, rotations: FloatArray, granted: BoolArray, kept: BoolArray, ambiguous: bool
@@ -93,6 +96,8 @@ def build_mesh(
     """
     agents, stated, stating, matched = match_ends(testimony, one_sided, core)
     inside = matched & stated.mark_largest_part(matched)[stated.ends[0]]
+    if np.count_nonzero(inside) == len(inside):
+        return FrameMesh(agents, stated, stating, ())
     unmatched = _list_links(agents, stated.ends[:, ~matched])
     return FrameMesh(agents, stated.select(inside), stating[:, inside], unmatched)
 
@@ -150,14 +155,19 @@ def match_ends(
     tables = testimony.readings.values()
     authors = np.repeat(list(testimony.readings), [len(table) for table in tables])
     neighbours = np.fromiter(itertools.chain.from_iterable(tables), np.int64)
-    stated = itertools.chain.from_iterable(ray for table in tables for ray in table.values())
-    rotations = np.array(motions.normalise(np.fromiter(stated, np.float64).reshape(-1, 4).T))
+    stated = itertools.chain.from_iterable([table.values() for table in tables])
+    numbers = np.fromiter(itertools.chain.from_iterable(stated), np.int64, 4 * len(neighbours))
+    rotations = np.array(motions.normalise(numbers.reshape(-1, 4).T.astype(np.float64, order="C")))
     rotations[0, authors > neighbours] *= -1  # now all lead from the higher agent to the lower
-    agents, ends = np.unique(np.sort([authors, neighbours], axis=0), return_inverse=True)
+    named = np.array([np.minimum(authors, neighbours), np.maximum(authors, neighbours)])
+    agents = np.bincount(named.ravel()).nonzero()[0]
+    ends = agents.searchsorted(named)
     keys = ends[0] * len(agents) + ends[1]
-    order = np.argsort(keys, kind="stable")
-    _, starts, counts = np.unique(keys[order], return_index=True, return_counts=True)
-    first, last = (rotations.take(order[rows], axis=1) for rows in (starts, starts + counts - 1))
+    order = keys.argsort(kind="stable")
+    keys = keys[order]
+    bounds = np.concatenate([[True], keys[1:] > keys[:-1], [True]]).nonzero()[0]
+    starts, counts = bounds[:-1], bounds[1:] - bounds[:-1]
+    first, last = (rotations.take(order[rows], axis=1) for rows in (starts, bounds[1:] - 1))
 
     chord = convert_tolerance(testimony.tolerance)
     core.expect_mesh(len(agents))
