@@ -71,7 +71,7 @@ class FoundFrames:
     @property
     def backed(self) -> bool:
         """Whether there are frames, and they have settled and are not ambiguous."""
-        return self.settled and not self.ambiguous and bool(self.granted.any())
+        return self.settled and not self.ambiguous and bool(np.count_nonzero(self.granted))
 
 
 def find_frames(
@@ -212,11 +212,13 @@ def _collect_results(
     if np.count_nonzero(granted) < rows.agents:
         own[~granted] = 0, 0, 0, 1
         reasons = _name_reasons(granted, solver.clusters, main)
-    is_unchecked = components[rows.ends[0]] < 0
+    kept = _mark_kept_rows(rows, frames, solver.clusters, solved)
+    if len(main.agents) < rows.agents:
+        kept |= components[rows.ends[0]] < 0  # these rows are never checked
     return FoundFrames(
         frames=Rotation.from_quat(own),
         granted=granted,
-        kept=is_present & (is_unchecked | _mark_kept_rows(rows, frames, solver.clusters, solved)),
+        kept=is_present & kept,
         reasons=reasons,
         ambiguous=main.stages.is_ambiguous or main.stages.collapse.is_fragmented(main.kept),
         settled=main.is_settled,

@@ -17,9 +17,7 @@ from tmesh.fusion.repeats import RowClusters, orient_rows, sort_pairs
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.links import Links
 from tmesh.fusion.sheaf.walks import Adjacency
-
-#: Multiplies a batch of quaternions into their inverses.
-_INVERSE = np.array([[1.0], [-1.0], [-1.0], [-1.0]])
+from tmesh.support.compiled import compiled_when_hot
 
 
 class SolvedComponent(NamedTuple):
@@ -112,7 +110,7 @@ class ComponentSolver(NamedTuple):
         frames, is_settled = winner.frames, winner.is_settled
         origins = links.adjacency.span_forest(kept).roots
         frames = relate_frames(links, kept, frames, origins)
-        frames *= _INVERSE / np.sqrt(motions.sum_all((frames * frames).T))
+        _invert_frames(frames)
 
         # The promise must rest on no earlier step, so the final frames are measured again.
         if self.resilience is not None:
@@ -120,7 +118,8 @@ class ComponentSolver(NamedTuple):
             kept = (kept & fits) | is_trusted
             ends = links.ends.compress(stages.doubts.undisputed & fits, axis=1)
             labels = label_solid_sets(ends, ~stages.doubts.blamed, self.resilience)
-        else:  # part 0 must be the collapse's, so no doubtful group may outrank it
+        elif np.count_nonzero(stages.doubts.firm) < links.agents:
+            # Part 0 must be the collapse's, so no doubtful group may outrank it.
             sizes = np.bincount(labels)[labels]
             is_smaller = sizes < np.count_nonzero(stages.collapse.granted)
             labels = np.where(stages.doubts.firm | is_smaller, labels, -1)
@@ -128,8 +127,18 @@ class ComponentSolver(NamedTuple):
         return SolvedComponent(agents, clusters, stages, frames, kept, labels, is_settled)
 
 
+@compiled_when_hot
+def _invert_frames(frames: FloatArray) -> None:
+    """Invert and normalise `frames` (4, n) in place."""
+    for agent in range(frames.shape[1]):
+        inverse = motions.invert(motions.get_rotation(frames, agent))
+        motions.put_rotation(frames, agent, motions.normalise(inverse))
+
+
 def rank_parts(labels: IntArray) -> IntArray:
     """Number the parts (n,) by descending size. A single agent is no part, and gets −1."""
+    if len(labels) > 1 and labels[0] >= 0 and not np.count_nonzero(labels != labels[0]):
+        return np.zeros(len(labels), np.int64)
     sizes = np.bincount(labels + 1)
     sizes[0] = 0
     order = (-sizes).argsort(kind="stable")[: np.count_nonzero(sizes > 1)]

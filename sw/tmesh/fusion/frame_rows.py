@@ -30,13 +30,14 @@ class TrustConflict(InvalidInput):
 def check_rows(pairs: Any, rotations: Any, weights: Any) -> tuple[IntArray, FloatArray, FloatArray]:
     """Return the ends (2, m), unit quaternions (4, m) and weights (m,) up to 1."""
     pairs = _read_numbers("pairs", pairs, (None, 2))
-    is_agent = (pairs >= 0) & (pairs <= MAX_AGENT)
+    columns = np.array(pairs.T, order="C")
+    is_agent = (columns >= 0) & (columns <= MAX_AGENT)
     if pairs.dtype.kind == "f":
-        is_agent &= pairs == np.floor(pairs)
-    _check_each("pairs", pairs, is_agent[:, 0] & is_agent[:, 1], _AGENT_RULE)
-    _check_each("pairs", pairs, pairs[:, 0] != pairs[:, 1], "join two different agents")
+        is_agent &= columns == np.floor(columns)
+    _check_each("pairs", pairs, is_agent[0] & is_agent[1], _AGENT_RULE)
+    _check_each("pairs", pairs, columns[0] != columns[1], "join two different agents")
     quaternions = _read_rotations(rotations, len(pairs))
-    ends = np.array(pairs.T, np.int64, order="C")
+    ends = columns.astype(np.int64, copy=False)
     if weights is None:
         return ends, quaternions, np.ones(len(pairs))
     weights = _read_numbers("weights", weights, (len(pairs),)).astype(np.float64)

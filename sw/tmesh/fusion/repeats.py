@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 import numpy as np
 
+from tmesh.core.compiler.helpers import to_plain
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.motions import Parts, get_rotation, measure_chord
@@ -48,6 +49,8 @@ class RowClusters(NamedTuple):
 
     def mark_unbeaten(self) -> BoolArray:
         """Mark each pair's winner (k,), or all its clusters if it has none."""
+        if np.count_nonzero(self.is_winner) == len(self.is_winner):
+            return self.is_winner
         return self.is_winner | ~self.mark_pairs(self.is_winner)
 
 
@@ -82,18 +85,16 @@ def cluster_rows(
 
     `rotations` (4, m) are unit quaternions, and `limit` is the tolerance as a squared chord.
     """
-    rotations = _choose_signs(rotations)
+    rotations = np.array(rotations, order="C")
     rows = sort_pairs(ends, (weights > 0).nonzero()[0])
-    keys = (ends[0] << 32 | ends[1])[rows]
-    is_first = keys >= 0
-    is_first[1:] = keys[1:] > keys[:-1]
-    pairs = is_first.cumsum() - 1
-    places = np.full(len(weights), -1)
-    if np.count_nonzero(is_first) == len(rows):
-        places[rows] = pairs
+    pairs = np.empty(len(rows), np.int64)
+    is_first = np.empty(len(rows), np.bool_)
+    places = np.empty(len(weights), np.int64)
+    if _number_pairs(to_plain(ends), rows, rotations, pairs, is_first, places) == len(rows):
         arrays = ends.take(rows, axis=1), rotations.take(rows, axis=1), weights[rows]
         return RowClusters(*arrays, pairs, is_first, places)
 
+    places[:] = -1
     is_repeat = np.bincount(pairs)[pairs] > 1
     repeats = rows[is_repeat]
     rows[is_repeat] = repeats[
@@ -114,16 +115,38 @@ def cluster_rows(
     return RowClusters(*arrays, pairs[firsts], is_winner[: len(sums)], places)
 
 
-def _choose_signs(rotations: FloatArray) -> FloatArray:
-    """Return the one of ±q whose first non-zero component is positive."""
-    signs = np.sign(rotations[0])
-    if np.count_nonzero(signs) < len(signs):
-        half_turns = np.flatnonzero(signs == 0)
-        firsts = (rotations[:, half_turns] != 0).argmax(axis=0)
-        signs[half_turns] = np.sign(rotations[firsts, half_turns])
-    signed = np.multiply(signs, rotations, order="C")
-    signed += 0.0  # turns −0 into 0
-    return signed
+@compiled_when_hot
+def _number_pairs(
+    ends: IntArray,
+    rows: IntArray,
+    rotations: FloatArray,
+    pairs: IntArray,
+    is_first: BoolArray,
+    places: IntArray,
+) -> int:
+    """Number the `pairs` of the sorted `rows`, count them, and give each rotation its sign.
+
+    `places` (m,) gets the pair of each row, or −1.
+    """
+    for row in range(len(places)):
+        places[row] = -1
+    count, previous = 0, -1
+    for index in range(len(rows)):
+        row = rows[index]
+        key = ends[0, row] << 32 | ends[1, row]
+        is_first[index] = key > previous
+        count += key > previous
+        previous = key
+        pairs[index] = places[row] = count - 1
+        motions.put_rotation(rotations, row, _choose_sign(get_rotation(rotations, row)))
+    return count
+
+
+@inlined
+def _choose_sign(q: Parts) -> Parts:
+    """Return the one of ±q whose first non-zero component is positive, without any −0."""
+    sign = np.sign(q[0] or q[1] or q[2] or q[3])
+    return sign * q[0] + 0.0, sign * q[1] + 0.0, sign * q[2] + 0.0, sign * q[3] + 0.0
 
 
 @compiled_when_hot

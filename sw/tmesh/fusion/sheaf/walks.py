@@ -16,6 +16,10 @@ class Adjacency:
     starts: IntArray  #: (n + 1,)
     links: IntArray  #: (2m,): the link in each slot
     neighbours: IntArray  #: (2m,): the far end of that link
+    #: The last forest, by the bytes of its mask. Several stages in a row ask for the same one.
+    _forests: dict[bytes, "Forest"] = dataclasses.field(
+        default_factory=dict, init=False, repr=False, compare=False
+    )
 
     @classmethod
     def from_ends(cls, agents: int, ends: IntArray) -> Self:
@@ -27,10 +31,19 @@ class Adjacency:
         return cls(starts[:-1], links, neighbours)
 
     def span_forest(self, usable: BoolArray) -> "Forest":
-        """Grow a tree of `usable` links from the lowest agent of each connected part."""
+        """Grow a tree of `usable` links from the lowest agent of each connected part.
+
+        Callers may share the forest, so they must not write to its arrays.
+        """
+        key = usable.tobytes()
+        if forest := self._forests.get(key):
+            return forest
         arrays = np.empty((4, len(self.starts) - 1), np.int64)
         _span_forest(self.starts, self.links, self.neighbours, usable, arrays)
-        return Forest(arrays[0], arrays[1], arrays[2], arrays[3])
+        forest = Forest(arrays[0], arrays[1], arrays[2], arrays[3])
+        self._forests.clear()
+        self._forests[key] = forest
+        return forest
 
     def estimate_diameter(self) -> int:
         """Estimate the diameter of a connected mesh, as `Graph.estimate_diameter` does."""
@@ -50,8 +63,8 @@ class Adjacency:
         lengths = np.empty(len(wanted), np.int64)
         paths = np.empty(len(wanted) * longest, np.int64)
         arrays = self.starts, self.links, self.neighbours, ends, wanted, usable
-        _trace_cycles(*arrays, budget, longest, np.full((3, agents), -1), lengths, paths)
-        return lengths, paths[: lengths.sum()]
+        scratch = np.empty((3, agents), np.int64)
+        return lengths, paths[: _trace_cycles(*arrays, budget, longest, scratch, lengths, paths)]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -200,8 +213,10 @@ def _trace_cycles(
     scratch: IntArray,
     lengths: IntArray,
     paths: IntArray,
-) -> None:
+) -> int:
     queue, visitors, arrivals = scratch[0], scratch[1], scratch[2]
+    for agent in range(len(visitors)):
+        visitors[agent] = -1
     written = 0
     for search in range(len(wanted)):
         link = wanted[search]
@@ -227,3 +242,4 @@ def _trace_cycles(
             length += 1
         lengths[search] = length if goal == source else 0
         written += lengths[search]
+    return written

@@ -45,15 +45,17 @@ def weigh_triangles(links: Links, rotations: IntArray, core: CountingCore) -> Tr
 
     closes = residuals <= 3 * THRESHOLDS.closure_per_link * links.limit * RESIDUAL_UNIT
     closing = int(np.count_nonzero(closes))
-    closed, total = np.zeros((2, count), np.int64)
-    trust = np.ones(count)
+    counts = np.zeros((2, count), np.int64)
+    trust = np.empty(count)
     prior = THRESHOLDS.prior_triangles
     closed_prior = prior * (3 * closing + 1) / (3 * len(sides) + 1)
     exponents = np.array(THRESHOLDS.trust_exponents, np.int64)
-    votes = np.empty((2, count))
-    _pass_messages(sides, closes, exponents, closed_prior, prior, votes, closed, total, trust)
+    _pass_messages(
+        sides, closes, exponents, closed_prior, prior, np.empty((2, count)), counts, trust
+    )
     squares = int(residuals @ closes) / RESIDUAL_UNIT
-    return Triangles(closed, total, trust, estimate_noise(squares, 3 * closing, links.limit))
+    noise = estimate_noise(squares, 3 * closing, links.limit)
+    return Triangles(counts[0], counts[1], trust, noise)
 
 
 @compiled_when_hot
@@ -88,15 +90,16 @@ def _pass_messages(
     closed_prior: float,
     prior: float,
     votes: FloatArray,
-    closed: IntArray,
-    total: IntArray,
+    counts: IntArray,
     trust: FloatArray,
 ) -> None:
-    """Count each link's `closed` and `total` triangles, and update its `trust` of 1."""
+    """Count each link's closed and all its triangles in `counts` (2, m), and find its `trust`."""
     for row in range(len(sides)):
         for side in range(3):
-            closed[sides[row, side]] += closes[row]
-            total[sides[row, side]] += 1
+            counts[0, sides[row, side]] += closes[row]
+            counts[1, sides[row, side]] += 1
+    for link in range(len(trust)):
+        trust[link] = 1
     for exponent in exponents:
         for link in range(len(trust)):
             votes[0, link] = prior - closed_prior
@@ -104,11 +107,13 @@ def _pass_messages(
         for row in range(len(sides)):
             a, b, c = sides[row, 0], sides[row, 1], sides[row, 2]
             verdict = int(closes[row])
-            votes[verdict, a] += trust[b] * trust[c]
-            votes[verdict, b] += trust[a] * trust[c]
-            votes[verdict, c] += trust[a] * trust[b]
+            first, second, third = trust[a], trust[b], trust[c]
+            votes[verdict, a] += second * third
+            votes[verdict, b] += first * third
+            votes[verdict, c] += first * second
         for link in range(len(trust)):
             share = votes[1, link] / (votes[0, link] + votes[1, link])
-            trust[link] = 1
+            power = 1.0
             for _ in range(exponent):
-                trust[link] *= share
+                power *= share
+            trust[link] = power
