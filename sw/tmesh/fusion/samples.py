@@ -20,6 +20,9 @@ from tmesh.fusion.frames import Frames
 from tmesh.fusion.kinds import Evidence
 from tmesh.fusion.reports import encode_evidence
 from tmesh.fusion.section import collapse
+from tmesh.fusion.sheaf.holonomy import count_cycles
+from tmesh.fusion.sheaf.links import Links
+from tmesh.fusion.sheaf.motions import make_identities
 from tmesh.fusion.sheaf.walks import Adjacency
 from tmesh.support import plugs
 
@@ -54,6 +57,12 @@ def compile_bridge_check() -> None:
     """Compile the kernel that only a mesh with a bridge needs."""
     link = Adjacency.from_ends(2, np.array([[0], [1]]))
     link.span_forest(np.ones(1, np.bool_)).sum_subtrees(np.ones(2, np.int64))
+
+
+def compile_cycle_count() -> None:
+    """Compile the kernel that only the search of arithmetic 5 needs."""
+    link = Links.from_rotations(2, np.array([[0], [1]]), make_identities(1), limit=1.0)
+    count_cycles(link, compose=None)
 
 
 def check_parts() -> bool:

@@ -124,7 +124,7 @@ def _compile_trails() -> None:
 
 @functools.cache
 def _compile(config: CoreConfig) -> None:
-    from tmesh.fusion.samples import compile_bridge_check, compile_trail_reader
+    from tmesh.fusion.samples import compile_bridge_check, compile_cycle_count, compile_trail_reader
 
     log.info("loading the compiled fusion; a machine's first start compiles it")
     _check_kernels("map")
@@ -132,6 +132,7 @@ def _compile(config: CoreConfig) -> None:
     for name in ("direction", "attitude", "frames", "map", "anchored map"):
         _check_sample(name, config)
     compile_bridge_check()
+    compile_cycle_count()
     compile_trail_reader()  # the event loop reads reports, and must not wait for Numba
 
 

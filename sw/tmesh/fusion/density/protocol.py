@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tmesh.core.numeric import BoolArray, FloatArray, IntArray
+from tmesh.core.numeric import BoolArray, IntArray
 from tmesh.fusion import states
 from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.density.collapse import Doubts, FrameCollapse, collapse_mixtures
@@ -37,7 +37,6 @@ from tmesh.fusion.density.thresholds import MAX_HYPEREDGE, THRESHOLDS
 from tmesh.fusion.density.weights import sum_weights
 from tmesh.fusion.frame_mesh import Alignment, FrameMesh, RotationTable
 from tmesh.fusion.kind import Diagnostics, Testimony
-from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.doubt import label_cycles, mark_firm
 from tmesh.fusion.sheaf.links import Links
 from tmesh.support.progress import report_stage
@@ -117,7 +116,7 @@ def _gossip_in_loop(
     if recorder:
         recorder.moments = gossip.moments
     if _raises_doubt(own, scorer):
-        selection = scorer.select_hypothesis(own, gossip.refine_frames, _compose_on_host)
+        selection = scorer.select_hypothesis(own, gossip.refine_frames, compose=None)
     else:
         selection = ModelSelection(own, [], is_gossip=True)
     doubts = _find_doubts(links, selection, scorer)
@@ -136,15 +135,12 @@ def _raises_doubt(own: FrameEstimate, scorer: HypothesisScorer) -> bool:
     no loss if an agent hangs on one link.
     """
     links, pruned = scorer.links, ~own.kept
-    if has_shared_residual(links, own.frames, pruned):
+    if has_shared_residual(links, own.frames, pruned, links.limit):
         return True
     is_loose = sum_weights(links.ends, own.kept, links.agents) < THRESHOLDS.min_holding_links
-    touches_loose = is_loose[links.ends[0]] | is_loose[links.ends[1]]
-    return bool(np.count_nonzero(touches_loose & pruned)) or scorer.is_misfit(own)
-
-
-def _compose_on_host(a: FloatArray, b: FloatArray) -> FloatArray:
-    return np.array(motions.multiply(a, b))
+    if np.count_nonzero(is_loose) and (is_loose[links.ends] & pruned).any():
+        return True
+    return scorer.is_misfit(own)
 
 
 def _gossip_as_one(

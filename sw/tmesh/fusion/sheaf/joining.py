@@ -11,7 +11,6 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tmesh.core.compiler.helpers import to_plain
 from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.fusion.sheaf.links import Links, Poses
 from tmesh.fusion.sheaf.motions import (
@@ -21,7 +20,6 @@ from tmesh.fusion.sheaf.motions import (
     get_rotation,
     get_vector,
     invert,
-    make_identities,
     measure_chord,
     multiply,
     normalise,
@@ -54,6 +52,7 @@ class _Mesh(NamedTuple):
     trust: FloatArray
     voters: int  #: only so many links of a bundle are heard, the newest first
     agreement: float  #: two links agree within this multiple of the sum of their variances
+    has_anchors: bool
 
 
 class _Groups(NamedTuple):
@@ -78,16 +77,17 @@ class _Bundles(NamedTuple):
 
 def join_groups(links: Links, trust: FloatArray) -> Poses:
     """Find poses that explain links with much `trust` (m,), which is positive."""
-    count, adjacency, agents = len(links), links.adjacency, np.arange(links.agents)
-    variances = to_plain(links.turn_variances), to_plain(links.shift_variances)
-    motions = links.rotations, to_plain(links.anchors), *variances
-    limits = RECIPE.max_voters, RECIPE.link_limit / 2
-    mesh = _Mesh(links.ends, adjacency.starts, adjacency.links, *motions, trust, *limits)
-    poses = make_identities(links.agents), np.zeros((3, links.agents))
-    groups = _Groups(agents, agents.copy(), np.ones_like(agents), *poses)
+    count, adjacency, agents = len(links), links.adjacency, links.agents
+    motions = links.rotations, *links.plain_uncertainties
+    rules = RECIPE.max_voters, RECIPE.link_limit / 2, links.has_anchors
+    mesh = _Mesh(links.ends, adjacency.starts, adjacency.links, *motions, trust, *rules)
+    poses = np.zeros((4, agents)), np.zeros((3, agents))
+    members = np.empty((3, agents), np.int64)
+    groups = _Groups(members[0], members[1], members[2], *poses)
     buckets = 1 << count.bit_length()
-    rings, leads = np.arange(count + buckets), np.full(2 * buckets, _SETTLED)
-    bundles = _Bundles(np.zeros(count, np.int64), rings, rings.copy(), np.empty((2, count)), leads)
+    rings = np.arange(count + buckets)
+    sums = np.empty((2, count))
+    bundles = _Bundles(np.zeros(count, np.int64), rings, rings.copy(), sums, np.empty(2 * buckets))
     _join_groups(mesh, groups, bundles, np.arange(count))
     return Poses(*poses)
 
@@ -95,6 +95,12 @@ def join_groups(links: Links, trust: FloatArray) -> Poses:
 @compiled_when_hot
 def _join_groups(mesh: _Mesh, groups: _Groups, bundles: _Bundles, pending: IntArray) -> None:
     leads, waiting = bundles.leads, len(pending)
+    for node in range(len(leads)):
+        leads[node] = _SETTLED
+    for agent in range(len(groups.names)):
+        groups.names[agent] = groups.next_members[agent] = agent
+        groups.sizes[agent] = 1
+        groups.rotations[0, agent] = 1
     while True:
         for index in range(waiting):
             _file_link(mesh.ends, mesh.trust, mesh.voters, groups.names, bundles, pending[index])
@@ -205,8 +211,12 @@ def _propose_motion(mesh: _Mesh, groups: _Groups, link: int, staying: int) -> Pa
     i, j = mesh.ends[0, link], mesh.ends[1, link]
     first, second = get_rotation(groups.rotations, i), get_rotation(groups.rotations, j)
     turn = multiply(multiply(first, get_rotation(mesh.rotations, link)), invert(second))
-    here = add(get_vector(groups.positions, i), rotate(first, get_vector(mesh.anchors[0], link)))
-    there = add(get_vector(groups.positions, j), rotate(second, get_vector(mesh.anchors[1], link)))
+    here = there = 0.0, 0.0, 0.0
+    if mesh.has_anchors:
+        here = rotate(first, get_vector(mesh.anchors[0], link))
+        here = add(get_vector(groups.positions, i), here)
+        there = rotate(second, get_vector(mesh.anchors[1], link))
+        there = add(get_vector(groups.positions, j), there)
     return (turn, here, there) if groups.names[i] == staying else (invert(turn), there, here)
 
 

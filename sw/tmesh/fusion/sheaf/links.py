@@ -6,7 +6,7 @@ from typing import Any, Self
 
 import numpy as np
 
-from tmesh.core.compiler.helpers import repeat_number
+from tmesh.core.compiler.helpers import repeat_number, to_plain
 from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.motions import add, get_rotation, get_vector, put_vector, rotate
@@ -64,6 +64,16 @@ class Links:
         """The links at each agent."""
         return Adjacency.from_ends(self.agents, self.ends)
 
+    @functools.cached_property
+    def has_anchors(self) -> bool:
+        """Whether any anchor lies off the origin. Otherwise, the links are pure rotations."""
+        return bool(np.count_nonzero(self.anchors))
+
+    @functools.cached_property
+    def plain_uncertainties(self) -> tuple[FloatArray, FloatArray, FloatArray]:
+        """The anchors and both variances, in the one layout that compiled code takes."""
+        return to_plain(self.anchors), to_plain(self.turn_variances), to_plain(self.shift_variances)
+
     @property
     def limit(self) -> float:
         """For links of frames, which share one variance, the tolerance as a squared chord."""
@@ -108,7 +118,7 @@ class Links:
         an unexplained link therefore gets half the variance of its shortest cycle.
         """
         turns = self.measure_residuals(poses.rotations)
-        if not np.count_nonzero(self.anchors):
+        if not self.has_anchors:
             return self._mark_explained_turns(turns, along_cycles)
         here = poses.to_common(self.ends[0], self.anchors[0])
         gaps = here - poses.to_common(self.ends[1], self.anchors[1])

@@ -57,8 +57,9 @@ def attempt_poses(links: Links, trusts: Sequence[FloatArray]) -> Iterator[Poses]
     draws = _draw_fractions(RECIPE.attempts * len(trusts) * links.agents)
     chances = np.square(draws).reshape(-1, links.agents)
     chances[0] = 1
+    first, second = links.ends
     for chance, trust in zip(chances, itertools.cycle(trusts), strict=False):
-        yield join_groups(links, trust * chance[links.ends[0]] * chance[links.ends[1]])
+        yield join_groups(links, trust * chance[first] * chance[second])
 
 
 def share_trust(links: Links, prior: FloatArray) -> FloatArray:

@@ -16,7 +16,20 @@ def compose(a, b):
 
 
 def count(links):
-    return np.array(count_cycles(links, compose)).tolist()
+    """Count the cycles by batches of products, and check that the compiled loop agrees."""
+    counts = np.array(count_cycles(links, compose)).tolist()
+    assert np.array(count_cycles(links, None)).tolist() == counts
+    return counts
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_the_compiled_loop_counts_like_the_batches_where_noise_opens_some_cycles(seed):
+    rng = np.random.default_rng(seed)
+    pairs = [rng.permutation(pair) for pair in nx.random_regular_graph(3, 30, seed).edges]
+    errors = {link: turn(rng.normal(0, 0.05)) for link in range(len(pairs))}
+    turning = rng.uniform(1e-5, 2e-4, len(pairs))
+    closed, total = count(make_links(pairs, scatter(30), errors, turning=turning))
+    assert 0 < sum(closed) < sum(total)
 
 
 @pytest.mark.parametrize(("share", "closed"), [(0.999, 3), (1.001, 0)])

@@ -12,13 +12,16 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tmesh.core.numeric import BoolArray, FloatArray
+from tmesh.core.compiler.helpers import to_plain
+from tmesh.core.numeric import BoolArray, FloatArray, IntArray
 from tmesh.fusion.density.estimate import FrameEstimate
 from tmesh.fusion.density.thresholds import THRESHOLDS
+from tmesh.fusion.density.weights import sum_weights
 from tmesh.fusion.sheaf import motions
 from tmesh.fusion.sheaf.holonomy import Compose, weigh_cycles
 from tmesh.fusion.sheaf.links import Links
 from tmesh.fusion.sheaf.search import attempt_poses, share_trust
+from tmesh.support.compiled import compiled_when_hot
 
 #: Refines rough frames (4, n) along their inliers (m,).
 Refinement = Callable[[FloatArray, BoolArray], FrameEstimate]
@@ -54,7 +57,7 @@ class HypothesisScorer(NamedTuple):
         self,
         own: FrameEstimate,
         refine: Refinement,
-        compose: Compose,
+        compose: Compose | None,
         votes: FloatArray | None = None,
     ) -> ModelSelection:
         """Search for better frames than the gossip's `own`, if those prune links or fit badly.
@@ -109,8 +112,9 @@ class HypothesisScorer(NamedTuple):
 
         Agents count first, because colluders can invent links but not agents.
         """
-        blamed = np.count_nonzero(np.bincount(self.links.ends[self.authors & ~kept]))
-        return min(int(blamed), self.faults + 1), int(np.count_nonzero(~kept))
+        is_blamed = np.zeros(self.links.agents, np.bool_)
+        pruned = _blame_authors(to_plain(self.links.ends), to_plain(self.authors), kept, is_blamed)
+        return min(int(np.count_nonzero(is_blamed)), self.faults + 1), pruned
 
     def find_doubts(self, selection: ModelSelection) -> tuple[BoolArray, bool]:
         """Mark the agents (n,) that an equal hypothesis moves; tell if the whole is ambiguous.
@@ -127,7 +131,8 @@ class HypothesisScorer(NamedTuple):
         if not selection.hypotheses:
             return doubtful, is_ambiguous
         fewest, _ = self.rank_links(kept)
-        for other in selection.hypotheses:
+        distinct = {other.tobytes(): other for other in selection.hypotheses}
+        for other in distinct.values():
             if not np.count_nonzero(other & ~kept):
                 continue  # no group gains a link
             blamed, _ = self.rank_links(other)
@@ -136,11 +141,22 @@ class HypothesisScorer(NamedTuple):
             forest = links.adjacency.span_forest(kept & other)
             groups = forest.roots[links.ends]
             is_moved = ~forest.mark_largest_part()
-            gained, lost = (
-                np.bincount(groups[:, only & (groups[0] != groups[1])].ravel(), None, links.agents)
-                for only in (other & ~kept, kept & ~other)
-            )
+            is_between = groups[0] != groups[1]
+            gained = sum_weights(groups, is_between & other & ~kept, links.agents)
+            lost = sum_weights(groups, is_between & kept & ~other, links.agents)
             is_moved &= gained[forest.roots] > 0
             doubtful |= is_moved & (gained >= lost)[forest.roots]
-            is_ambiguous |= blamed <= f < int(is_moved.sum())
+            is_ambiguous |= blamed <= f < int(np.count_nonzero(is_moved))
         return doubtful, is_ambiguous
+
+
+@compiled_when_hot
+def _blame_authors(ends: IntArray, authors: BoolArray, kept: BoolArray, blamed: BoolArray) -> int:
+    """Mark the authors of pruned links as `blamed` (n,), and count those links."""
+    pruned = 0
+    for link in range(len(kept)):
+        if not kept[link]:
+            pruned += 1
+            for side in range(2):
+                blamed[ends[side, link]] |= authors[side, link]
+    return pruned

@@ -18,6 +18,9 @@ from tmesh.fusion.sheaf.motions import Parts, invert, measure_chord
 from tmesh.fusion.sheaf.search import hash_numbers
 from tmesh.support.compiled import compiled_when_hot, inlined
 
+#: Comparing all pairs of so few pruned links is quicker than finding that they have no crack.
+_FEW_PRUNED = 64
+
 
 class Crack(NamedTuple):
     """All k pruned links whose residual is one rotation, or its inverse."""
@@ -37,9 +40,12 @@ def list_cracks(
     links: Links, frames: FloatArray, fitting: BoolArray, pruned: BoolArray, votes: FloatArray
 ) -> Iterator[Crack]:
     """Yield the cracks among the `pruned` links, by the `votes` of their largest connected part."""
+    radius = THRESHOLDS.crack_radius * links.limit
+    is_few = np.count_nonzero(pruned) <= _FEW_PRUNED
+    if is_few and not has_shared_residual(links, frames, pruned, radius):
+        return
     outliers = links.select(pruned)
     residuals = outliers.find_residuals(frames)
-    radius = THRESHOLDS.crack_radius * links.limit
     sizes = _measure_cracks(outliers, residuals, votes[pruned], radius)
     connected = sizes > 0
     for _ in range(THRESHOLDS.max_cracks):
@@ -59,9 +65,9 @@ def list_cracks(
         yield Crack(rotation, np.flatnonzero(pruned)[members], ends, steps, connected[members])
 
 
-def has_shared_residual(links: Links, frames: FloatArray, pruned: BoolArray) -> bool:
-    """Tell whether any two `pruned` links (m,) agree within the tolerance, wherever they lie."""
-    return _compare_residuals(links.find_residuals(frames), pruned.nonzero()[0], links.limit)
+def has_shared_residual(links: Links, frames: FloatArray, pruned: BoolArray, radius: float) -> bool:
+    """Tell whether any two `pruned` links (m,) agree within a `radius`, wherever they lie."""
+    return _compare_residuals(links.find_residuals(frames), pruned.nonzero()[0], radius)
 
 
 @compiled_when_hot
