@@ -44,7 +44,7 @@ def load_instance_class():
             source = source.replace(f"from {PACKAGE}.{other} ", f"from released_{other} ")
         module = sys.modules[f"released_{name}"] = types.ModuleType(f"released_{name}")
         exec(compile(source, path, "exec"), vars(module))
-    module.Instance.show_presence = lambda _: []  # the release signs nothing once a slot is final
+    module.Instance.has_derived = lambda *_: True  # so it signs nothing once a slot is final
     return module.Instance
 
 

@@ -21,7 +21,7 @@ from tmesh.consensus.sections.orders import Neighbour, count_items
 from tmesh.consensus.sections.quick_orders import QUICK_TOPICS, QuickOrders
 from tmesh.consensus.sections.scope import SlotScope
 from tmesh.consensus.sections.station import ITEM_BYTES
-from tmesh.consensus.wire.bitmasks import bits
+from tmesh.consensus.wire.bitmasks import bitmap, bits
 
 #: Mean delays in beats at the load 1. Longer ones fill frames better, so that fewer collide.
 FORWARD_BEATS = 0.16
@@ -106,8 +106,8 @@ class QuickTurns:
 
     def update_peers(self) -> None:
         """Decide again whether to forward, since the neighbours in range have changed."""
-        vars(self).pop("_neighbour_lists", None)
-        vars(self).pop("_forwards", None)
+        for cached in ("_neighbour_lists", "_forwards", "_do_all_hear_each_other"):
+            vars(self).pop(cached, None)
 
     def hear_orders(self, source: int, gossip: Gossip) -> None:
         """Plan the answer to an order for this agent, and await those to the other orders."""
@@ -161,7 +161,12 @@ class QuickTurns:
 
     @property
     def _is_enabled(self) -> bool:
-        """Whether the items are short. The agent judges by its own opening, which is no lie."""
+        """Whether there is anything to relay, and the items are short.
+
+        The agent judges their length by its own opening, which is no lie.
+        """
+        if self._do_all_hear_each_other:
+            return False
         opening = self._scope.pool.get(OPENINGS, self._scope.me)
         size = ITEM_BYTES if opening is None else len(opening.body) + ITEM_BYTES
         return ITEMS_PER_FRAME * size <= self._station.frame_bytes
@@ -180,6 +185,12 @@ class QuickTurns:
     @functools.cached_property
     def _forwards(self) -> bool:
         return _recall_role(self._scope.me, tuple(self._neighbour_lists.items()))
+
+    @functools.cached_property
+    def _do_all_hear_each_other(self) -> bool:
+        """Whether the agent and its neighbours list just each other."""
+        everyone = bitmap([self._scope.me, *self._neighbour_lists])
+        return all(listed | 1 << a == everyone for a, listed in self._neighbour_lists.items())
 
     # Due items
 

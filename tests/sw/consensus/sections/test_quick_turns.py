@@ -15,6 +15,9 @@ from .harness import HOP, PAD, RadioSwarm
 
 SLOW = {"beat": 1.0, "delta": 50.0, "window": 1000.0}
 
+#: Agent 0 hears all others, but so does agent 1, which is the forwarder.
+LEAF = [(0, 1), (0, 2), (0, 3), (1, 2), (1, 3)]
+
 
 def link_line(size):
     return list(itertools.pairwise(range(size)))
@@ -37,7 +40,7 @@ def repeat_lie(swarm, period, count, *arguments, **fields):
 @pytest.fixture
 def holder():
     """Agent 0 holds three openings, and has come to rest. The test plays its three neighbours."""
-    swarm = RadioSwarm(4, scripted=[1, 2, 3], **SLOW)
+    swarm = RadioSwarm(4, scripted=[1, 2, 3], links=LEAF, **SLOW)
     swarm.open_slot([Point([0])])
     openings = [swarm.sign_opening(author, Point([author])) for author in (1, 2)]
     swarm.inject_gossip(1, 0, *openings, inventory={OPENINGS: mask(0, 1, 2)})
@@ -81,8 +84,16 @@ def test_an_order_is_answered_at_once(holder):
     assert (time, [item.author for item in answer.items]) == (4, [2])
 
 
+def test_each_item_is_sent_once_where_all_hear_each_other():
+    swarm = RadioSwarm(7, **SLOW)
+    swarm.open_slot([Point([agent]) for agent in range(6)])
+    swarm.run_until(10)
+    items = [item for _, _, gossip in swarm.frames for item in gossip.items]
+    assert len(set(items)) == len(items) == 6
+
+
 def test_an_own_item_is_repeated_until_a_relay_lists_it():
-    swarm = RadioSwarm(4, scripted=[1, 2, 3], **SLOW)
+    swarm = RadioSwarm(4, scripted=[1, 2, 3], links=[(0, 1), (0, 2), (1, 2), (1, 3)], **SLOW)
     swarm.open_slot([Point([0])])
 
     def count_copies(end):
