@@ -1,5 +1,6 @@
 """The state machine of one agent of *sections*: it takes inputs and returns effects."""
 
+import numbers
 from collections.abc import Collection, Iterable, Mapping
 
 from tmesh.consensus.finality.slot import Slot
@@ -22,6 +23,7 @@ from tmesh.consensus.wire.bitmasks import bits
 from tmesh.core.config import ARITHMETICS
 from tmesh.fusion import Value, check_report, encode_evidence
 from tmesh.fusion.kinds import Evidence
+from tmesh.support import checks
 from tmesh.support.errors import InvalidInput, NotSupported
 
 _ROTATION: Timer = (b"", 0)
@@ -242,13 +244,23 @@ class SectionAgent:
 
         On a radio, these lists choose the agents that forward items from the next slot on.
         Until the first call for a neighbour, its links in the genesis count. A wrong list costs
-        only time.
+        only time. Raises `InvalidInput` for an agent or a bitmask that does not fit the swarm.
         """
-        self._scope.neighbour_lists[agent] = neighbours
+        agent = checks.integer("agent", agent, 0, len(self.genesis.keys) - 1)
+        self._scope.neighbour_lists[agent] = self._check_bitmask("neighbours", neighbours)
 
     def note_returned(self, members: int) -> None:
-        """Await the bitmask of `members` again, since the host has begun to hear of them again."""
-        self._scope.absent &= ~members
+        """Await the bitmask of `members` again, since the host has evidence that they are back.
+
+        A member that is still dead then delays one more decision. Raises `InvalidInput` for a
+        bitmask that does not fit the swarm.
+        """
+        self._scope.absent &= ~self._check_bitmask("members", members)
+
+    def _check_bitmask(self, name: str, agents: int) -> int:
+        if not isinstance(agents, numbers.Integral) or int(agents) >> len(self.genesis.keys):
+            raise InvalidInput(f"{name}: it must be an integer with bit a set for each agent a")
+        return int(agents)
 
     def note_lag(self, seconds: float) -> None:
         """Do nothing; earlier hosts call this. A peer can cause lag, so no timer depends on it."""

@@ -90,9 +90,11 @@ class Instance:
         if self.has_derived(value):
             return True
         is_quick = self.ballot.state.epoch == 1 and not self.section.has_window_ended
-        agent = self.scope.agent
+        agent, section = self.scope.agent, self.section
         is_doubtful = (self._own_digests or agent.was_missed) and agent.foreign_values < TRIES
-        was_skipped = is_quick and is_doubtful and PROOFS not in self.scope.pool.authors
+        has_grown = section.closed_with not in (0, section.covered)
+        has_other_cause = has_grown or PROOFS in self.scope.pool.authors
+        was_skipped = is_quick and is_doubtful and not has_other_cause
         return self.relay.is_opening_delivered and not was_skipped
 
     def has_derived(self, value: Value) -> bool:

@@ -7,6 +7,7 @@ import pytest
 from tmesh.consensus.sections import Finalised, Slot
 from tmesh.consensus.sections.returns import PRESENCE
 from tmesh.fusion import Point
+from tmesh.support.errors import InvalidInput
 
 from .harness import RadioSwarm, Swarm
 
@@ -107,6 +108,27 @@ def test_a_member_that_the_host_hears_again_counts_at_once():
     for host in swarm.hosts.values():
         host.agent.note_returned(1 << 9)
     assert decide(swarm, 1, delay=1)[1]
+
+
+def test_agents_that_skip_a_returning_member_still_know_that_they_have_counted():
+    swarm = Swarm(7, links=sorted([*itertools.pairwise(range(7)), (0, 6)]))
+    swarm.island = {3}
+    for number in range(2):
+        swarm.open_slot([Point([agent]) for agent in range(7)], Slot("pad", number))
+        swarm.run_until(swarm.now + 10)
+        swarm.island = set()
+    assert swarm.list_results(Slot("pad", 1)) == [3] * 7
+    finals = [swarm.list_effects(agent, Finalised) for agent in range(7) if agent != 3]
+    assert all(effect.counted for effects in finals for effect in effects)
+
+
+@pytest.mark.parametrize("bitmask", [[0, 2], None, "5", 5.0, -1, 1 << 4])
+def test_a_bad_bitmask_is_refused_at_once(bitmask):
+    agent = Swarm(4).hosts[0].agent
+    with pytest.raises(InvalidInput, match="members: it must be an integer with bit a"):
+        agent.note_returned(bitmask)
+    with pytest.raises(InvalidInput, match="neighbours: it must be"):
+        agent.note_neighbours(1, bitmask)
 
 
 def test_a_forged_sign_of_life_is_refused_and_a_true_one_is_passed_on_once():

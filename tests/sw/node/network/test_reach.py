@@ -12,3 +12,11 @@ def test_news_of_a_dead_member_does_not_circle_on_slow_links():
         second.merge(pulses[0], now + 1, neighbours=2)
         first.merge(pulses[1], now + 1, neighbours=2)
     assert first.list_reachable(12) == second.list_reachable(12) == []
+
+
+def test_a_neighbours_list_has_the_members_that_it_has_lately_heard_directly():
+    reach = Reach(6)
+    reach.merge([[0, 0, 0], [2, 5, 0], [3, 0, 1]], 10.0, neighbours=1, source=1)
+    reach.merge([[0, 0, 0], [4, 0, 0]], 12.0, neighbours=1, source=1)
+    assert [reach.list_neighbours(1, now) for now in (12, 15, 20)] == [0b10101, 0b10001, 0]
+    assert reach.list_neighbours(2, 12) == 0
