@@ -4,17 +4,30 @@ import numpy as np
 import pytest
 from scipy.spatial.transform import Rotation
 
-from tests.compat.beside import compare
+from tests.compat.beside import compare, relay
 from tests.compat.beside.frame_losses import compare_frames
 from tests.compat.beside.losses import judge_outputs, list_missing
 from tests.compat.beside.mesh_programs import list_frames, run_programs
 from tests.compat.beside.meshes import draw_mesh
 from tests.compat.beside.missions import draw_mission
+from tmesh.core.devices import open_device
 
 
 @pytest.mark.skipif(not compare.has_release(compare.LAST_RELEASE), reason="the history is missing")
 def test_a_few_missions_keep_the_right_results_of_the_last_release():
     assert compare.main(["--missions", "8", "--meshes", "0"]) == 0
+
+
+@pytest.mark.skipif(not compare.has_release(compare.LAST_RELEASE), reason="the history is missing")
+@pytest.mark.parametrize(
+    ("case", "speedup"),
+    [("healthy", 3), ("half-old", 1.2), ("dead", 3), ("false-hub", 1), ("quit", 1), ("hog", 1)],
+)
+def test_the_radio_relay_beats_that_of_the_last_release(case, speedup):
+    """The times are simulated. Each run also checks that all honest agents hold one value."""
+    with open_device("model", relay.CONFIG) as device:
+        before, now = relay.compare_relays(20, range(2), case, device)
+    assert now[0] * speedup < before[0]
 
 
 MISSION = draw_mission(0, robots=5, liars=1, anchors=True, pauses=False)

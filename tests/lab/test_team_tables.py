@@ -20,6 +20,16 @@ def test_a_swarm_that_is_one_team_errs_as_much_as_the_flat_one(tmp_path):
     assert "own teams" in (tmp_path / "costs.svg").read_text(encoding="utf-8")
 
 
+def test_the_relay_lies_between_the_limit_and_four_times_that(tmp_path):
+    (row,) = measure("relay", tmp_path, "--agents=24", f"--picture={tmp_path}/relay.svg")
+    limit, last = float(row["limit, s"]), float(row["last agent, s"])
+    openings = 24 * 8 * (64 + 178) / 6e6  # each needs a frame with a signature
+    assert openings / 3 < limit < last < 4 * limit
+    assert last < float(row["last agent with computing, s"])
+    assert 24 * 64 / 1e3 < row["limit, kB"] < row["received, kB"]
+    assert "median agent" in (tmp_path / "relay.svg").read_text(encoding="utf-8")
+
+
 @pytest.mark.parametrize("options", [[], ["--arithmetic=5"]])
 def test_an_honest_mesh_has_no_wrong_frame_and_each_team_is_captured_once(options, tmp_path):
     honest, *_, captured = measure("lies", tmp_path, "--agents=72", *options)
