@@ -39,6 +39,18 @@ _TABLE = {
     },
 }
 
+#: The slow tests of these files and folders are long. They concern only the application.
+_LONG_IF_SLOW = {
+    (Path(__file__).parent / name).resolve(strict=True)
+    for name in (
+        "hw/relax",
+        "proofs/test_relax.py",
+        "sw/core/relax",
+        "sw/poses/bags/test_bag_trails.py",
+        "sw/poses/trails/test_public_data.py",
+    )
+}
+
 PATHS = {
     (Path(__file__).parent / folder / name).resolve(strict=True): tier
     for tier, folders in _TABLE.items()
@@ -55,4 +67,7 @@ def list_tiers(item: pytest.Item) -> set[str]:
         for mark in item.iter_markers(f"{tier}_cases"):
             if any(arguments.get(name) in values for name, values in mark.kwargs.items()):
                 tiers.add(tier)
+    is_slow = "slow" in tiers or item.get_closest_marker("slow")
+    if is_slow and not _LONG_IF_SLOW.isdisjoint([item.path, *item.path.parents]):
+        tiers.add("long")
     return tiers | {"slow"} if "long" in tiers or item.get_closest_marker("long") else tiers
