@@ -105,8 +105,12 @@ def describe_commit(root: Path) -> str:
 
 
 def strip_figures(row: str) -> str:
-    """Return the label of a row: the row without the figures at its end, but with their bars."""
-    return re.sub(r"(\| ([\d,.–−]+|inf) )+\|$", lambda figures: "|" * figures[0].count("|"), row)
+    """Return the label of a row: the row without the figures at its end, but with their bars.
+
+    The first cell always stays.
+    """
+    figures = r"(?<!^)(\| ([\d,.–−]+|inf) )+\|$"
+    return re.sub(figures, lambda match: "|" * match[0].count("|"), row)
 
 
 def list_pages(docs: Path) -> Iterator[Path]:

@@ -27,7 +27,7 @@ _PATIENCE = 600
 
 
 @dataclasses.dataclass(frozen=True)
-class Case:
+class RadioCase:
     """The conditions of a run."""
 
     #: The kind of the faulty agents, and their share. At least one agent has that kind.
@@ -39,7 +39,7 @@ class Case:
     keys: Mapping[str, Any] = dataclasses.field(default_factory=dict)
 
 
-HEALTHY = Case()
+HEALTHY = RadioCase()
 
 
 class Round(NamedTuple):
@@ -50,7 +50,7 @@ class Round(NamedTuple):
     kilobytes: float  #: received by the mean agent
 
 
-def build_world(agents: int, seed: int, case: Case, device: Device) -> SwarmWorld:
+def build_world(agents: int, seed: int, case: RadioCase, device: Device) -> SwarmWorld:
     """Build a swarm whose mesh and reports depend only on its size and the seed."""
     keys = {"teams": {"spread": False}} if agents > MAX_FLAT else {}
     scenario = build_scenario(agents, **keys, **case.keys)
@@ -68,7 +68,7 @@ def build_world(agents: int, seed: int, case: Case, device: Device) -> SwarmWorl
     return world
 
 
-def _draw_faulty(world: SwarmWorld, rules: SectionRules, case: Case) -> set[int]:
+def _draw_faulty(world: SwarmWorld, rules: SectionRules, case: RadioCase) -> set[int]:
     """Draw agents without which each team stays connected, and keeps over two thirds."""
     agents = range(world.scenario.agents)
     teams = [set(team.agents) for team in rules.teams] or [set(agents)]
@@ -87,7 +87,7 @@ def _draw_faulty(world: SwarmWorld, rules: SectionRules, case: Case) -> set[int]
     return faulty
 
 
-def run_case(world: SwarmWorld, case: Case) -> Round:
+def run_case(world: SwarmWorld, case: RadioCase) -> Round:
     """Run the rounds of a case, each on a silent channel, and return the last one."""
     for number in range(case.earlier_rounds):
         run_round(world, number)

@@ -15,7 +15,7 @@ import numpy as np
 from tests.compat.beside.compare import LAST_RELEASE, ROOT
 from tmesh.core.devices import open_device
 from tmesh.support.garbage import collect_seldom
-from tmesh_lab.experiments.relay_runs import HEALTHY, Case, build_world, run_case
+from tmesh_lab.experiments.relay_runs import HEALTHY, RadioCase, build_world, run_case
 from tmesh_lab.experiments.team_radio import CONFIG
 
 PACKAGE = "tmesh.consensus.sections"
@@ -26,11 +26,11 @@ MODULES = "orders", "base_relay", "broadcast", "relay", "section", "instance"
 CASES = {
     "healthy": HEALTHY,
     "half-old": HEALTHY,
-    "dead": Case("mute", share=0, earlier_rounds=1),
-    "loss": Case(keys={"channel": {"model": "802.11", "loss": 0.1}}),
-    **{kind: Case(kind) for kind in ("black-hole", "false-hub", "quit", "hog")},
-    "aggregate": Case(keys={"rules": {"aggregate": True}, "stand_in": True}),
-    **{channel: Case(keys={"channel": channel}) for channel in ("802.15.4", "lora")},
+    "dead": RadioCase("mute", share=0, earlier_rounds=1),
+    "loss": RadioCase(keys={"channel": {"model": "802.11", "loss": 0.1}}),
+    **{kind: RadioCase(kind) for kind in ("black-hole", "false-hub", "quit", "hog")},
+    "aggregate": RadioCase(keys={"rules": {"aggregate": True}, "stand_in": True}),
+    **{channel: RadioCase(keys={"channel": channel}) for channel in ("802.15.4", "lora")},
 }
 
 
