@@ -16,6 +16,7 @@ from tests.sw.modelled_board import ModelledBoard
 from tests.sw.node.handover.test_handover import change_members
 from tests.waiting import PATIENCE, wait_until
 from tmesh.cli import main
+from tmesh.consensus.sections.returns import PRESENCE
 from tmesh.consensus.sections.scope import SlotScope
 from tmesh.core.config import CONFIGS
 from tmesh.fusion import Value, collapse, encode_evidence
@@ -120,9 +121,10 @@ async def test_nodes_compile_before_they_sign_and_decide_other_slots_meanwhile(
     flight, signed, sign = draw_flight(5, 3), [], SlotScope.sign_item
     trails = flight.to_trails()
 
-    def note_signature(scope, *arguments, **options):
-        signed.append((scope.slot.resource, scope.me, now()))
-        return sign(scope, *arguments, **options)
+    def note_signature(scope, topic, *arguments, **options):
+        if topic != PRESENCE:  # a sign of life needs no kernels
+            signed.append((scope.slot.resource, scope.me, now()))
+        return sign(scope, topic, *arguments, **options)
 
     monkeypatch.setattr(SlotScope, "sign_item", note_signature)
     async with running(make_swarm(tmp_path, 5)) as nodes:
