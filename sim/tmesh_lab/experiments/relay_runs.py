@@ -58,9 +58,11 @@ def build_world(agents: int, seed: int, case: RadioCase, device: Device) -> Swar
     class World(SwarmWorld):
         def _choose_rules(self, degree: float) -> SectionRules:
             rules = super()._choose_rules(degree)
+            colluders = self.scene.colluders
+            assert isinstance(colluders, dict)
             for agent in _draw_faulty(self, rules, case) if case.kind else ():
                 self.kinds[agent] = case.kind
-                self.scene.colluders[agent] = find_colluder(case.kind)
+                colluders[agent] = find_colluder(case.kind)
             return rules
 
     bases = (World, TeamWorld) if scenario.has_teams else (World,)

@@ -17,6 +17,7 @@ from tmesh.core.devices import Device
 from tmesh.fusion import collapse
 from tmesh.node.network.broadcaster import AGENT_FRAME_BYTES
 from tmesh.node.network.sender_keys import SenderKeys
+from tmesh.simulation.network.topology import links_of
 from tmesh.simulation.swarm.world import SwarmWorld
 from tmesh.support.compiled import stop_interpreting
 from tmesh.support.garbage import collect_seldom
@@ -84,7 +85,8 @@ def _time_calls(world: SwarmWorld, number: int, calls: list[_Call]) -> float:
     They include the signatures of items and of datagrams, the codec, and the fusion.
     """
     public, signers = KeySet.simulated(world.scenario.agents, world.seed)
-    genesis = Genesis(public, world.genesis.faults, world.genesis.links, sections=world.rules)
+    links = links_of(world.scene.mesh)
+    genesis = Genesis(public, world.genesis.faults, links, sections=world.rules)
     agent = SectionAgent(genesis, signers[number], frame_bytes=AGENT_FRAME_BYTES)
     sender = SenderKeys(number)
     receiver = SenderKeys(number + 1)
