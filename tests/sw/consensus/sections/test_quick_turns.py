@@ -145,7 +145,7 @@ def test_an_empty_list_makes_a_neighbour_forward_each_item_only_once():
     assert len(set(relayed)) == len(relayed) > 0
 
 
-@pytest.mark.parametrize("listed", [mask(0, 1), mask(0, 1, 2, 3, 4, 5)], ids=["true", "all"])
+@pytest.mark.parametrize("listed", [mask(0, 1), mask(0, 1, 2, 3, 4, 5)], ids=["short", "true"])
 def test_the_others_bypass_a_silent_forwarder(listed):
     links = [*link_line(6), *((agent, 6) for agent in range(6))]
     swarm = RadioSwarm(7, scripted=[6], links=sorted(links), beat=1.0, delta=20.0, window=1.0)
@@ -157,14 +157,13 @@ def test_the_others_bypass_a_silent_forwarder(listed):
 
 
 def test_endless_orders_cannot_keep_a_certificate_from_a_straggler():
-    swarm = RadioSwarm(7, scripted=[6], **SLOW)
+    links = sorted([*itertools.combinations(range(5), 2), (0, 5), (0, 6)])
+    swarm = RadioSwarm(7, scripted=[6], links=links, **SLOW)
     swarm.island = {5}
     swarm.open_slot(["east"] * 5)
-    repeat_lie(
-        swarm, 0.05, 4400, 6, 0, span=0, orders={0: {OPENINGS: mask(6)}, 1: {OPENINGS: mask(6)}}
-    )
+    repeat_lie(swarm, 0.05, 4400, 6, 0, span=0, orders={0: {OPENINGS: mask(6)}, 1: {}, 2: {}})
     swarm.run_until(200)
-    swarm.island = {0, 5}
+    swarm.island = set()
     swarm.call(5, "open", PAD, "west")
     swarm.run_until(220)
     assert swarm.list_results() == ["east"] * 6
