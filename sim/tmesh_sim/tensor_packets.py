@@ -17,7 +17,7 @@ from tmesh.core.tensor import commands as tensor
 from tmesh.core.tensor.commands import FRACTION, MAX_RECORDS, WIDTH, Option
 from tmesh.core.tensor.golden import purify, weigh
 from tmesh.core.tensor.golden.quads import encode_quads, pack_hermitian
-from tmesh_sim import operands
+from tmesh_sim import operands, tile_runs
 from tmesh_sim.engine_packets import answer_packets, packet
 
 _ONE = 1 << FRACTION
@@ -64,6 +64,8 @@ def draw_sections(
         groups += [_draw_hazards(config, rng, section), _fill_queues(config, rng)]
         groups += [_draw_purified(config, rng), *_meet_gains(config, rng, section)]
         groups += [_draw_weighed(config, rng), _meet_levels(config, rng)]
+        groups += [draw_tiles(config, rng, runs) for runs in tile_runs.draw_passes(config, rng)]
+        groups += [draw_tiles(config, rng, tile_runs.draw_many_runs(config, rng))]
         flow += itertools.chain(*(groups[k] for k in rng.permutation(len(groups))))
         flow += [
             *_read_states(config, Command.GET_STATES, config.tensor_states),
@@ -226,6 +228,19 @@ def _meet_levels(config: CoreConfig, rng: np.random.Generator) -> list[Words]:
     ]
 
 
+def draw_tiles(config: CoreConfig, rng: np.random.Generator, runs: IntArray) -> list[Words]:
+    """Execute `runs` on small numbers, of which a few are replaced by qubits or by any numbers."""
+    states = config.tensor_states
+    quads = rng.integers(-_ONE // 8, _ONE // 3, (states, 4))
+    is_replaced = rng.random(states) < rng.choice([0, 0.1, 1])
+    quads[is_replaced] = _draw_states(rng, states)[is_replaced]
+    return [
+        *_store(config, Command.PUT_STATES, quads),
+        build_packet(config, Command.TILES, runs),
+        *_read_states(config, Command.GET_STATES, states),
+    ]
+
+
 def _draw_hazards(config: CoreConfig, rng: np.random.Generator, section: int) -> list[Words]:
     """Sweep twice over d separate links, so that steps meet d apart; for a quarter of all d."""
     pairs = rng.permutation(config.tensor_states).reshape(-1, 2)[: config.tensor_links]
@@ -308,6 +323,12 @@ def _draw_refused(config: CoreConfig, rng: np.random.Generator) -> Iterator[Word
         links = np.zeros((3, 4), dtype=np.int64)
         links[rng.integers(3), place] = limit << rng.integers(WIDTH + 1 - limit.bit_length())
         yield build_packet(config, Command.PUT_LINKS, links)
+    for place, limit in enumerate(tensor.list_run_limits(config).values()):
+        runs = np.zeros((3, 8), dtype=np.int64)
+        runs[rng.integers(3), place] = limit << rng.integers(WIDTH + 1 - limit.bit_length())
+        yield build_packet(config, Command.TILES, runs)
+    for kind in range(len(tensor.Pass), 1 << tensor.PASS_BITS):
+        yield build_packet(config, Command.TILES, np.array([tensor.Run(kind, 0, 0, 0)]))
     yield packet(config, Command.PUT_STATES, 0)
     yield packet(config, Command.PUT_STATES, 0, rng.integers(1 << 32, size=60))
     yield packet(config, Command.MATRIX, 0, np.zeros(64))

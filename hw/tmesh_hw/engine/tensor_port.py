@@ -1,6 +1,6 @@
 """The engine's port to the tensor unit: it checks packets, and converts words to quads and back."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any
 
 from amaranth import Array, C, Cat, Module, Mux, Signal, Value
@@ -11,7 +11,7 @@ from tmesh.core.config import CoreConfig
 from tmesh.core.isa.commands import TENSOR, Command
 from tmesh.core.isa.packets import Status
 from tmesh.core.tensor import commands as tensor
-from tmesh.core.tensor.commands import MAX_RECORDS, QUAD_BYTES, Option, QuadSpec
+from tmesh.core.tensor.commands import MAX_RECORDS, PASS_BITS, QUAD_BYTES, Option, Pass, QuadSpec
 from tmesh_hw.blocks import BlockQueue, Queue
 from tmesh_hw.blocks.crossing import ClockCrossing
 from tmesh_hw.blocks.gearbox import Gearbox
@@ -136,7 +136,9 @@ class TensorPort(wiring.Component):
             m.d.sync += [stored.eq(stored + 1), is_wanted.eq(stored + 1 != expected)]
         with m.If(cutter.o.valid & cutter.o.ready & cutter.o.payload.last):
             m.d.sync += has_ended.eq(1)
-        self._check_links(m, header, quads, begins, is_beyond)
+        exceeds = self._check_addresses(header, quads.payload, stored[0])
+        with m.If(begins | (quads.valid & exceeds)):
+            m.d.sync += is_beyond.eq(~begins)
         with m.If(begins):
             m.d.sync += [missing.eq((expected << 3) + expected - 1), stored.eq(0), is_whole.eq(1)]
             m.d.sync += [flag.eq(operands != 0) for flag in (reading, is_wanted)]
@@ -161,15 +163,14 @@ class TensorPort(wiring.Component):
         ]
         return results
 
-    def _check_links(
-        self, m: Module, header: Any, quads: Any, begins: Value, is_beyond: Signal
-    ) -> None:
-        """Set `is_beyond` if a packet of PUT_LINKS names an address that the unit lacks."""
-        numbers = zip(quads.payload, tensor.list_link_limits(self.config), strict=True)
-        exceeds = Cat(number[(limit - 1).bit_length() :] for number, limit in numbers).any()
-        is_link = header.kind[TENSOR.index(Command.PUT_LINKS)]
-        with m.If(begins | (is_link & quads.valid & exceeds)):
-            m.d.sync += is_beyond.eq(~begins)
+    def _check_addresses(self, header: Any, quad: Any, is_second: Value) -> Value:
+        """Tell whether a `quad` of PUT_LINKS or TILES names something that the unit lacks."""
+        limits = list(tensor.list_run_limits(self.config).values())
+        is_bad_link = _exceed_limits(quad, tensor.list_link_limits(self.config))
+        is_bad_pass = _exceed_limits(quad, limits[:4]) | ~quad[0][:PASS_BITS].matches(*Pass)
+        is_bad_run = Mux(is_second, _exceed_limits(quad, limits[4:]), is_bad_pass)
+        kinds = (header.kind[TENSOR.index(each)] for each in (Command.PUT_LINKS, Command.TILES))
+        return onehot_mux(kinds, [is_bad_link, is_bad_run])
 
     def _append_results(self, m: Module, results: Any, owed: Any) -> Value:
         """Forward the replies, each with the quads of `results` that its entry in `owed` counts.
@@ -204,6 +205,12 @@ class TensorPort(wiring.Component):
         with m.If(owed.ready | finishes):
             m.d.sync += appending.eq(owed.ready & has_results)
         return delay_pulse(m, finishes, 1)[-1]
+
+
+def _exceed_limits(quad: Any, limits: Sequence[int]) -> Value:
+    """Tell whether any unsigned number of a `quad` reaches its limit, which is a power of two."""
+    numbers = zip(quad, limits, strict=True)
+    return Cat(number[(limit - 1).bit_length() :] for number, limit in numbers).any()
 
 
 def _look_up(m: Module, header: Any, rule: Callable[[QuadSpec, int], int]) -> Signal:

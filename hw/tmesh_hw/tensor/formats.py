@@ -43,6 +43,13 @@ TRACES = struct(traces=quads(2, TRACE_WIDTH), saturated=1)
 #: The result of a step.
 STEPPED = struct(states=quads(2), weight=NUMBER, saturated=1, vanished=1)
 
+#: A quad that enters the pipeline; `is_last` marks the fourth of a matrix. And one that leaves it.
+OPERAND_QUAD = struct(quad=QUAD, saturated=1, is_last=1)
+RESULT_QUAD = struct(quad=QUAD, saturated=1, vanished=1)
+
+#: The commands that take their result from each of the four blocks, one-hot.
+STREAMED = struct(KRON=1, CONJUGATE=1, PARTIAL_TRACE=1, STEP=1)
+
 
 def list_numbers(packed: Any) -> list[Value]:
     """List the numbers of an array of quads."""

@@ -14,17 +14,20 @@ from tmesh_hw.numbers.pipeline import add_delays, delay_pulse
 from tmesh_hw.tensor.accumulator import Accumulator
 from tmesh_hw.tensor.dispatcher import Dispatcher
 from tmesh_hw.tensor.entropy import SpectrumWriter
-from tmesh_hw.tensor.formats import ORDER, QUAD
+from tmesh_hw.tensor.formats import ORDER, QUAD, STREAMED
 from tmesh_hw.tensor.jacobi import TensorJacobi
 from tmesh_hw.tensor.kronecker import TensorKronecker
 from tmesh_hw.tensor.mac import TensorMac
 from tmesh_hw.tensor.normalise import TensorNormalise
+from tmesh_hw.tensor.operand_register import OperandRegister
 from tmesh_hw.tensor.operator_memory import OperatorMemory
 from tmesh_hw.tensor.partial_trace import TensorPartialTrace
 from tmesh_hw.tensor.purifier import Purifier
+from tmesh_hw.tensor.result_rounder import ResultRounder
 from tmesh_hw.tensor.state_memory import StateMemory
-from tmesh_hw.tensor.streamer import STREAMED, Streamer
+from tmesh_hw.tensor.streamer import Streamer
 from tmesh_hw.tensor.sweeper import Sweeper
+from tmesh_hw.tensor.tiles.tiler import Tiler
 from tmesh_hw.tensor.timetable import copy_bit, switch
 from tmesh_hw.tensor.weigher import Weigher
 from tmesh_hw.vendor import vendor_of
@@ -55,7 +58,10 @@ class TensorUnit(wiring.Component):
         StateMemory ─ Purifier ─ StateMemory
         a step at full swap ─ Weigher ─ the Sweeper's levels
 
-    The `Streamer` puts a packet's operands into the same pipeline, and taps it behind any block.
+    The `OperandRegister` is a second entry of the same pipeline, and the `ResultRounder` taps it
+    behind any block. The `Streamer` sends a packet's operands that way, and the `Tiler` the tiles
+    of joint states.
+
     `tmesh.core.tensor.golden.unit` defines the bits.
 
     Members
@@ -77,6 +83,7 @@ class TensorUnit(wiring.Component):
             **dict.fromkeys(("jacobi", "spectra"), is_solving),
             **dict.fromkeys(("kronecker", "mac", "normalise"), ~is_solving),
             "purifier": copy_bit(m, orders.command.PURIFY),
+            "tiler": copy_bit(m, orders.command.TILES),
             "weigher": copy_bit(m, _any_of(orders.command, "WEIGH", "PUT_THRESHOLDS")),
         }
         for name, part in vars(parts).items():
@@ -88,6 +95,8 @@ class TensorUnit(wiring.Component):
         m.d.sync += room.eq(parts.results.level < _WAITING_RESULTS)
         _connect_orders(m, parts, room)
         _connect_step(m, parts)
+        _connect_entry_and_exit(m, parts)
+        _connect_states(m, parts)
         _connect_loop(m, parts, room)
         _connect_solver(m, parts, room)
         _connect_results(m, parts)
@@ -119,6 +128,10 @@ class _Parts:
         self.weigher = Weigher(in_flight=min(in_flight, 32))
         self.accumulator = Accumulator()
         self.streamer = Streamer(operators=operators, lead=1 + lead)
+        self.operands = OperandRegister(is_buffered=not is_small)
+        self.rounder = ResultRounder(is_buffered=not is_small)
+        pair_lead = 1 + lead - self.kronecker.latency
+        self.tiler = Tiler(config=config, pair_lead=pair_lead, matrix_lead=1 + lead)
         self.results = Queue(QUAD, depth=_RESULTS, in_luts=True)
 
 
@@ -137,6 +150,7 @@ def _connect_orders(m: Module, parts: _Parts, room: Value) -> None:
         (sweeper.write, ["PUT_LINKS"]),
         (sweeper.i, ["SWEEP"]),
         (streamer.i, streamed),
+        (parts.tiler.i, ["TILES"]),
     ):
         m.d.comb += [port.payload.eq(orders.o), port.valid.eq(_any_of(orders.delivers, *commands))]
     m.d.comb += [
@@ -149,11 +163,13 @@ def _connect_orders(m: Module, parts: _Parts, room: Value) -> None:
         accepts.GET_STATES.eq(room),
         accepts.PURIFY.eq(parts.purifier.accepts),
         accepts.WEIGH.eq(sweeper.accepts),
+        accepts.TILES.eq(parts.tiler.accepts),
+        parts.tiler.room.eq(room),
     ]
-    is_loop_idle = copy_bit(m, sweeper.has_weighed & parts.purifier.idle)
+    are_others_idle = copy_bit(m, sweeper.has_weighed & parts.purifier.idle & parts.tiler.idle)
     m.d.sync += [
-        orders.is_strict.eq(_any_of(command, "SWEEP", "PURIFY", *streamed)),
-        orders.idle.eq(sweeper.idle & streamer.idle & parts.jacobi.idle & is_loop_idle),
+        orders.is_strict.eq(_any_of(command, "SWEEP", "PURIFY", "TILES", *streamed)),
+        orders.idle.eq(sweeper.idle & streamer.idle & parts.jacobi.idle & are_others_idle),
         *(streamer.command[name].eq(command[name]) for name in streamed),
     ]
     for mode, bit in (
@@ -169,7 +185,7 @@ def _connect_orders(m: Module, parts: _Parts, room: Value) -> None:
 
 
 def _connect_step(m: Module, parts: _Parts) -> None:
-    """Chain the blocks of a step, between the memories or the streamer."""
+    """Chain the blocks of a step, behind the memories or the second entry."""
     sweeper, streamer, states = parts.sweeper, parts.streamer, parts.states
     kronecker, mac, trace, normalise = (
         parts.kronecker,
@@ -183,36 +199,81 @@ def _connect_step(m: Module, parts: _Parts) -> None:
 
     on_links = "SWEEP", "WEIGH"
     step, fetch = sweeper.steps, Signal.like(parts.operators.i.payload, reset_less=True)
+    tiler, operands = parts.tiler, parts.operands
+    entering = switch(m, during("TILES"), tiler.fetch.payload, streamer.fetch.payload)
     m.d.sync += [
-        fetch.eq(switch(m, during(*on_links), step.payload.fetch, streamer.fetch.payload)),
-        parts.operators.i.valid.eq(step.valid | streamer.fetch.valid),
+        fetch.eq(switch(m, during(*on_links), step.payload.fetch, entering)),
+        parts.operators.i.valid.eq(step.valid | streamer.fetch.valid | tiler.fetch.valid),
     ]
     start = OperatorMemory.latency - mac.rows_lag - kronecker.latency
     wait = 1 + start - StateMemory.latency
-    qubits = switch(m, during(*on_links), states.operands.payload, Cat(streamer.a, streamer.b))
+    qubits = switch(m, during(*on_links), states.operands.payload, Cat(operands.a, operands.b))
     product = Cat(kronecker.o.payload.k, kronecker.o.payload.saturated)
+    joins = copy_bit(m, during(*on_links, "STEP") | (during("TILES") & tiler.joins))
+    normalises = copy_bit(m, during(*on_links) | parts.rounder.taps.STEP)
     m.d.comb += [
         parts.operators.i.payload.eq(fetch),
         states.steps.payload.eq(add_delays(m, step.payload.states, wait, reset_less=True)[-1]),
         states.steps.valid.eq(delay_pulse(m, step.valid, wait)[-1]),
         kronecker.i.payload.eq(Cat(qubits, during("KRON"))),
         kronecker.i.valid.eq(delay_pulse(m, parts.operators.i.valid, start)[-1]),
-        mac.i.payload.eq(switch(m, during(*on_links, "STEP"), product, Cat(streamer.x, 0))),
+        mac.i.payload.eq(switch(m, joins, product, Cat(operands.x, operands.saturated))),
         mac.i.valid.eq(kronecker.o.valid & ~during("KRON")),
         mac.u.eq(parts.operators.u),
         trace.i.payload.eq(mac.o.payload),
         trace.i.valid.eq(mac.o.valid),
         normalise.i.payload.eq(trace.o.payload),
-        normalise.i.valid.eq(trace.o.valid & during(*on_links, "STEP")),
+        normalise.i.valid.eq(trace.o.valid & normalises),
         states.results.payload.eq(normalise.o.payload.states),
         states.results.valid.eq(normalise.o.valid & during(*on_links)),
         sweeper.finished.eq(states.finished),
     ]
     wiring.connect(m, normalise.o, sweeper.results)
-    wiring.connect(m, normalise.o, streamer.stepped)
-    wiring.connect(m, kronecker.o, streamer.product)
-    wiring.connect(m, mac.o, streamer.joint)
-    wiring.connect(m, trace.o, streamer.traces)
+
+
+def _connect_entry_and_exit(m: Module, parts: _Parts) -> None:
+    """Give the pipeline's second entry and exit to the streamer, or to the tiler."""
+    streamer, tiler, rounder = parts.streamer, parts.tiler, parts.rounder
+    has_tiles = copy_bit(m, parts.dispatcher.command.TILES)
+    quad = switch(m, has_tiles, tiler.operands.payload, streamer.operands.payload)
+    m.d.sync += [
+        rounder.taps.eq(switch(m, has_tiles, tiler.taps, streamer.command)),
+        rounder.has_slack.eq(has_tiles & tiler.taps.CONJUGATE),
+    ]
+    m.d.comb += [
+        parts.operands.i.payload.eq(quad),
+        parts.operands.i.valid.eq(tiler.operands.valid | streamer.operands.valid),
+        streamer.turns.eq(rounder.turns),
+        streamer.result.eq(rounder.o),
+        streamer.has_notes.eq(rounder.has_notes),
+        tiler.turns.eq(rounder.turns & copy_bit(m, has_tiles).replicate(len(rounder.turns))),
+        tiler.result.eq(rounder.o),
+    ]
+    wiring.connect(m, parts.kronecker.o, rounder.product)
+    wiring.connect(m, parts.mac.o, rounder.joint)
+    wiring.connect(m, parts.partial_trace.o, rounder.traces)
+    wiring.connect(m, parts.normalise.o, rounder.stepped)
+
+
+def _connect_states(m: Module, parts: _Parts) -> None:
+    """Share the state memory's ports for single quads among the host, tiler and purifier."""
+    orders, states = parts.dispatcher, parts.states
+    tiler, purifier = parts.tiler, parts.purifier
+    purifies = orders.command.PURIFY
+    put = Cat(orders.o.quad, orders.o.address)
+    write = Signal.like(states.write.payload, reset_less=True)
+    writes = Signal()
+    m.d.sync += [
+        write.eq(switch(m, orders.command.TILES, tiler.write.payload, put)),
+        writes.eq(orders.delivers.PUT_STATES | tiler.write.valid),
+    ]
+    m.d.comb += [
+        states.write.payload.eq(switch(m, purifies, purifier.write.payload, write)),
+        states.write.valid.eq(writes | purifier.write.valid),
+        states.fetch.payload.eq(switch(m, purifies, purifier.read.payload, tiler.read.payload)),
+        states.fetch.valid.eq(purifier.read.valid | tiler.read.valid),
+        tiler.rows.eq(states.o.payload),
+    ]
 
 
 def _connect_loop(m: Module, parts: _Parts, room: Value) -> None:
@@ -220,17 +281,13 @@ def _connect_loop(m: Module, parts: _Parts, room: Value) -> None:
     orders, states, sweeper = parts.dispatcher, parts.states, parts.sweeper
     purifier, weigher, accumulator = parts.purifier, parts.weigher, parts.accumulator
     purifies, weighs = orders.command.PURIFY, copy_bit(m, orders.command.WEIGH)
-    wiring.connect(m, purifier.read, states.fetch)
     wiring.connect(m, weigher.level, sweeper.added)
-    put = Cat(orders.o.quad, orders.o.address)
     m.d.comb += [
         purifier.i.payload.eq(orders.o.address),
         purifier.i.valid.eq(orders.delivers.PURIFY),
         purifier.room.eq(copy_bit(m, room)),
         purifier.qubits.payload.eq(states.o.payload),
         purifier.qubits.valid.eq(states.o.valid & copy_bit(m, purifies)),
-        states.write.payload.eq(switch(m, purifies, purifier.write.payload, put)),
-        states.write.valid.eq(orders.delivers.PUT_STATES | purifier.write.valid),
     ]
     m.d.comb += [
         weigher.thresholds.payload.threshold.eq(orders.o.quad),
@@ -277,6 +334,7 @@ def _connect_results(m: Module, parts: _Parts) -> None:
         (parts.spectra.o, ["SOLVE"]),
         (parts.purifier.o, ["PURIFY"]),
         (parts.weigher.o, ["WEIGH"]),
+        (parts.tiler.o, ["TILES"]),
     )
     turns = [copy_bit(m, _any_of(command, *commands)) for _, commands in sources]
     way = int(parts.mac.interval < 16)  # in a large engine, each source has a register for it

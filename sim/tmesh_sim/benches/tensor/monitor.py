@@ -24,6 +24,7 @@ from tmesh_hw.tensor.normalise import TensorNormalise
 from tmesh_hw.tensor.partial_swap import PartialSwap
 from tmesh_hw.tensor.purifier import Purifier
 from tmesh_hw.tensor.purify import TensorPurify
+from tmesh_hw.tensor.result_rounder import ResultRounder
 from tmesh_hw.tensor.scheduler import StepScheduler
 from tmesh_hw.tensor.state_memory import StateMemory
 from tmesh_hw.tensor.streamer import Streamer
@@ -103,7 +104,8 @@ class TensorMonitor:
                 changes = part.command != self._was(part.command)
                 self._require("changes its command only while idle", changes, part.idle)
                 self._require("gets quads only while it accepts", part.i.valid, part.accepts)
-                conjugates = part.joint.valid & part.command.CONJUGATE
+            case ResultRounder():
+                conjugates = part.joint.valid & part.taps.CONJUGATE
                 self._cover_ties(conjugates, part.joint.payload.y[0][0], 16)
             case Sweeper():
                 is_used = part.i.valid | part.write.valid

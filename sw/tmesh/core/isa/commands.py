@@ -514,6 +514,9 @@ class Command(enum.IntEnum):
         "a link's residual; the number of thresholds below it becomes the link's level",
         QuadSpec(0, 1, "links", advances=True, options=Option.BASE),
     )
+    TILES = _on_quads(
+        0x7F, "join, mix, transpose or split a run of tiles of stored joint states", QuadSpec(2, 1)
+    )
 
     @classmethod
     def of(cls, config: CoreConfig) -> "list[Command]":

@@ -21,6 +21,9 @@ RELAX_HAS_SEED = 1
 #: Another flag there: the tensor unit has PURIFY and WEIGH, and the options of WEIGH's levels.
 TENSOR_HAS_LOOP = 2
 
+#: A third flag: the tensor unit has TILES.
+TENSOR_HAS_TILES = 4
+
 #: The fields of a configuration that describe its tensor unit. All are powers of two. From bit 8 of
 #: the last part's field `relax` on, each has four bits for its exponent plus one.
 TENSOR_FIELDS = ("tensor_interval", "tensor_states", "tensor_operators", "tensor_links", "cordics")
@@ -60,7 +63,9 @@ def describe_units(config: CoreConfig) -> list[int]:
     *sizes, flags = describe_relax(config)
     for n, name in enumerate(TENSOR_FIELDS if config.tensor_interval else ()):
         flags |= getattr(config, name).bit_length() << 8 + 4 * n
-    return [*sizes, flags | TENSOR_HAS_LOOP if config.tensor_interval else flags]
+    if config.tensor_interval:
+        flags |= TENSOR_HAS_LOOP | TENSOR_HAS_TILES
+    return [*sizes, flags]
 
 
 def read_tensor(flags: int) -> dict[str, int]:

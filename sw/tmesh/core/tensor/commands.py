@@ -13,6 +13,7 @@ operator            8      by rows, each real part before its imaginary part
 row of a 2×2        1      likewise
 rotation            1      the unit quaternion w, x, y, z
 link                1      unsigned: both states, the quad of its operator or rotation, its weight
+run of tiles        2      unsigned: the fields of `Run`
 couplings           4      cos η and sin η for each of the eight weights
 threshold           1      unsigned: its low and its high 18 bits; the other numbers are ignored
 residual            1      likewise; then whether a step or a difference saturated, and one vanished
@@ -23,7 +24,7 @@ notes               1      the weight Tr Y, the entropy, the steps that saturate
 
 import dataclasses
 import enum
-from typing import Any
+from typing import Any, NamedTuple
 
 from tmesh.core.config import CoreConfig
 from tmesh.core.isa.packets import AXES
@@ -52,6 +53,49 @@ PACKED = {
     )
     for n in (2, 4)
 }
+
+#: The row and column of the tile's number that takes each place of a packed 4×4 matrix.
+TILE_ORDER = (
+    ((0, 0), (0, 1), (1, 0), (1, 1)),
+    ((0, 2), (0, 3), (1, 2), (1, 3)),
+    ((2, 0), (3, 0), (2, 1), (3, 1)),
+    ((2, 2), (2, 3), (3, 3), (3, 2)),
+)
+
+
+class Pass(enum.IntEnum):
+    """The operations of TILES. Each replaces a tile's rows, unless it says otherwise."""
+
+    PAIR = 0  #: U (a ⊗ b) U† of the packed qubits at `line` and `qubit`
+    JOIN = 1  #: the same, where a is the line in the tile's first row
+    MIX = 2  #: U X U† of the tile
+    TRANSPOSE = 3  #: exchange its rows and columns
+    SPLIT = 4  #: with U = I, put the lines Tr₂ X and Tr₁ X into the first two rows
+    NORMALISE = 5  #: with U = I, divide the first row by its trace, and store it at `qubit`
+
+
+#: The low bits of `Run.kind` are a `Pass`. With `TRANSPOSED`, the first three write their results
+#: transposed. `ALTERNATE` does nothing, but lets two equal passes in a row differ.
+PASS_BITS = 3
+TRANSPOSED = 1 << PASS_BITS
+ALTERNATE = 2 << PASS_BITS
+
+
+class Run(NamedTuple):
+    """A record of TILES: one operation on a run of tiles in the state memory.
+
+    Consecutive runs with an equal first quad form a *pass*, whose tiles overlap in the pipeline.
+    No tile may read a quad that an earlier tile of its pass writes; it would get either value.
+    """
+
+    kind: int
+    operator: int
+    axis: int  #: the row r of the tile at the address t lies at t | r << 2·axis
+    mask: int  #: the bits of the address that count the tiles; the others stay
+    first: int = 0  #: the address of the first tile
+    last: int = 0  #: the number of tiles, minus one
+    line: int = 0
+    qubit: int = 0
 
 
 class Option(enum.IntFlag):
@@ -131,6 +175,12 @@ def list_link_limits(config: CoreConfig) -> tuple[int, ...]:
     """Return the exclusive limit of each number of a link."""
     capacities = list_capacities(config)
     return capacities["states"], capacities["states"], capacities["quads"], WEIGHTS
+
+
+def list_run_limits(config: CoreConfig) -> dict[str, int]:
+    """Return the exclusive limit of each field of a `Run`."""
+    limits = dict.fromkeys(Run._fields, config.tensor_states)
+    return limits | {"kind": 2 * ALTERNATE, "operator": config.tensor_operators, "axis": 8}
 
 
 def build_argument(records: int, options: int = 0, address: int = 0) -> int:

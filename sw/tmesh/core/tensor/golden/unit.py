@@ -11,7 +11,7 @@ from tmesh.core.isa.packets import AXES, Status
 from tmesh.core.numeric import BoolArray, IntArray, any_flag, round_shift, saturate
 from tmesh.core.tensor import commands as tensor
 from tmesh.core.tensor.commands import FRACTION, OPERATOR_QUADS, WIDTH, Option
-from tmesh.core.tensor.golden import fixed, purify, sweeps, weigh
+from tmesh.core.tensor.golden import fixed, passes, purify, sweeps, weigh
 from tmesh.core.tensor.golden.quads import pack_hermitian, pack_vectors, unpack_hermitian
 
 #: A partial swap is built only if its sine and its exchange's diagonal are below 1.25.
@@ -35,6 +35,7 @@ class TensorModel:
 
     def __init__(self, config: CoreConfig) -> None:
         self._limits = tensor.list_link_limits(config)
+        self._run_limits = list(tensor.list_run_limits(config).values())
         self.memories = {
             name: np.zeros((size, 4), dtype=np.int64)
             for name, size in tensor.list_capacities(config).items()
@@ -51,6 +52,10 @@ class TensorModel:
         match command:
             case Command.PUT_LINKS if np.any(quads % (1 << WIDTH) >= self._limits):
                 return Status.BAD_ADDRESS, nothing
+            case Command.TILES if not self._accepts_runs(records):
+                return Status.BAD_ADDRESS, nothing
+            case Command.TILES:
+                results = self._run_tiles(records)
             case _ if command.name.startswith("PUT"):
                 self.memories[spec.memory][places] = quads
                 results = nothing
@@ -81,6 +86,18 @@ class TensorModel:
 
     def _list_operators(self) -> IntArray:
         return self.memories["quads"].reshape(-1, 4, 4, 2)
+
+    def _accepts_runs(self, records: IntArray) -> bool:
+        is_known = records[:, 0] % (1 << tensor.PASS_BITS) < len(tensor.Pass)
+        return bool(is_known.all() and np.all(records % (1 << WIDTH) < self._run_limits))
+
+    def _run_tiles(self, records: IntArray) -> IntArray:
+        """Execute each run in turn, and return its notes."""
+        notes = np.zeros((len(records), 4), dtype=np.int64)
+        memories = self.memories["states"], self._list_operators()
+        for note, record in zip(notes, records.tolist(), strict=True):
+            note[tensor.Notes.SATURATED :] = passes.run_tiles(*memories, tensor.Run(*record))
+        return notes
 
     def _list_links(self, count: int, options: int) -> IntArray:
         """Return the first links as a sweep with these `options` takes them."""

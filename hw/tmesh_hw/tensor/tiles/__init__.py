@@ -1,0 +1,1 @@
+"""The tile path, which takes joint states of many qubits through the 4×4 pipeline."""
