@@ -14,6 +14,7 @@ if TYPE_CHECKING:
     from tmesh.core.config import CoreConfig
     from tmesh.core.devices import Device, DeviceInfo, open_device
     from tmesh.core.numeric.states import bloch, density
+    from tmesh.core.tensor.joint.gates import plan_interference
     from tmesh.fusion import (
         Attitude,
         Choice,
@@ -70,6 +71,7 @@ __all__ = [
     "fuse",
     "glue",
     "open_device",
+    "plan_interference",
     "run",
 ]
 

@@ -120,6 +120,28 @@ def end_stage(result: Real) -> None:
         result.loops.begin_stage()
 
 
+def branch_if_any(condition: Real, rare: Callable[[], Real], usual: Callable[[], None]) -> Real:
+    """Run `rare` on each vector in which any lane meets the `condition`, and `usual` on the others.
+
+    Both store their own results, and end no stage. Returns the flags of `rare`, or false.
+    """
+    loops = condition.loops
+    builder = loops.builder
+    is_rare = loops.count_true(condition) > 0
+    with builder.if_else(is_rare.value, likely=False) as (then, otherwise):
+        with then:
+            flagged = rare().vector, builder.block
+        loops.forget_fetched()
+        with otherwise:
+            usual()
+            unflagged = condition.vector.type(None), builder.block
+    loops.forget_fetched()
+    flags = builder.phi(condition.vector.type)
+    flags.add_incoming(*flagged)
+    flags.add_incoming(*unflagged)
+    return loops.wrap(flags)
+
+
 def round_small(x: Real) -> Real:
     """Round numbers below 2⁵¹ as ``np.rint`` does. On x86, two sums are faster than that."""
     return np.rint(x) if x.loops.code.processor.is_arm else x + _BIAS - _BIAS
@@ -172,6 +194,10 @@ class _Loops(contextlib.ExitStack):
         self._inner.close()
         self._stage = self._inner.enter_context(self.code.loop(0, self._rows, self.lanes))
         self.row = self._first + self._stage
+        self.forget_fetched()
+
+    def forget_fetched(self) -> None:
+        """Forget the vectors of `fetch`, since the next instructions may not follow theirs."""
         self._fetched: dict[int, tuple[TracedLanes, Any]] = {}
 
     def repeat_rest(self, count: Symbol) -> Symbol:
@@ -307,6 +333,15 @@ class BatchRow:
             for n, pairs in enumerate(columns):  # neighbouring stores are the fastest
                 source, start = pairs[lane % 2], lane - lane % 2
                 row[n] = Symbol(code, code.shuffle(source, source, range(start, start + size)))
+
+    def load(self, index: Symbol) -> Real:
+        """Return the floats from the flat `index` on, one in each lane."""
+        return self.loops.wrap(self.data.skip(index).view(self.loops.floats)[0].value)
+
+    def store(self, index: Symbol, numbers: Real) -> None:
+        """Set the floats that `load` returns."""
+        loops = self.loops
+        self.data.skip(index).view(loops.floats)[0] = Symbol(loops.code, loops.fetch(numbers))
 
     def _load_group(self, width: int, column: int) -> Any:
         row = self.loops.row

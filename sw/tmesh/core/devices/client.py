@@ -19,6 +19,7 @@ from tmesh.core.isa.identity import (
     PARTS,
     RELAX_HAS_SEED,
     TENSOR_HAS_LOOP,
+    TENSOR_HAS_TILES,
     identity,
     read_relax,
     read_tensor,
@@ -29,6 +30,7 @@ from tmesh.core.isa.requests import Batch, Packer, Replies, Request, Script, Wor
 from tmesh.core.numeric import BoolArray, IntArray
 from tmesh.core.tensor.channel import TensorChannel
 from tmesh.core.tensor.golden import fixed
+from tmesh.core.tensor.joint.client import TileClient
 from tmesh.core.tensor.loop_client import LoopClient
 from tmesh.core.tensor.streamer import StreamerClient
 from tmesh.core.tensor.sweeper import SweeperClient
@@ -74,6 +76,8 @@ class EngineClient:
         self.sweeper: SweeperClient | None = None
         #: Its closed loop, which the bitstreams of 0.9.0 and before lack.
         self.loop: LoopClient | None = None
+        #: Its tile path, which those of 0.10.0 and before lack.
+        self.tiles: TileClient | None = None
 
     def identify(self, digest: int | None = None, *, any_arithmetic: bool = False) -> int:
         """Check the engine's identity, and return the digest of its build.
@@ -121,6 +125,7 @@ class EngineClient:
             unit = self._tensor, _resize(self.config, tensor_sizes)
             self.streamer, self.sweeper = StreamerClient(*unit), SweeperClient(*unit)
             self.loop = LoopClient(*unit) if replies["relax"][-1] & TENSOR_HAS_LOOP else None
+            self.tiles = TileClient(*unit) if replies["relax"][-1] & TENSOR_HAS_TILES else None
         return built
 
     def recognise(self) -> CoreConfig:

@@ -80,6 +80,11 @@ class TensorCore:
         """Whether the device runs `run_request` itself. An older bitstream uses the host."""
         return self._drivers is not None and self._drivers.tensor.has_loop
 
+    @property
+    def has_tiles(self) -> bool:
+        """Whether the device computes joint states itself. An older bitstream uses the host."""
+        return self._drivers is not None and self._drivers.tensor.has_tiles
+
     def run_command(self, opcode: Opcode, u: IntArray | None, x: IntArray) -> fixed.Reply:
         """Run one command of the core on a batch of m raw integer operands; return the raw reply.
 

@@ -66,7 +66,9 @@ class EngineDevice(Device):
         client, config, count = self._client, self.config, self._count_fallback
         tensor: GoldenTensor
         if client.streamer and client.sweeper:
-            tensor = TensorDriver(config, client.streamer, client.sweeper, count, client.loop)
+            tensor = TensorDriver(
+                config, client.streamer, client.sweeper, count, client.loop, client.tiles
+            )
         else:
             tensor = MatrixDriver(config, self._send_matrices, client.spectra, self._sweep, count)
         geometry = GeometryDriver(config.f, client.geometry, count, client.relax is not None)

@@ -3,6 +3,7 @@
 import abc
 import dataclasses
 import functools
+from collections.abc import Sequence
 from typing import Literal, Self, overload
 
 import numpy as np
@@ -18,6 +19,12 @@ from tmesh.core.numeric import ComplexArray, FloatArray
 from tmesh.core.tensor import operands
 from tmesh.core.tensor.floats import FloatMatrices
 from tmesh.core.tensor.golden.reference import SYMMETRIC
+from tmesh.core.tensor.joint import blocks
+from tmesh.core.tensor.joint.calls import FixedJoints
+from tmesh.core.tensor.joint.floats import FloatJoints
+from tmesh.core.tensor.joint.gates import GateList, check_gates
+from tmesh.core.tensor.joint.hyperedges import check_hyperedges
+from tmesh.core.tensor.joint.states import SIZES, count_qubits
 from tmesh.core.tensor.matrices import FixedMatrices
 from tmesh.core.tensor.operands import KAPPAS, MatrixOperand
 from tmesh.core.tensor.results import MINIMUM_WEIGHT
@@ -87,14 +94,17 @@ class Device(TensorCore, ResidentStates, abc.ABC):
         """Release the device's resources; a second call does nothing."""
 
     def kron(self, a: npt.ArrayLike, b: npt.ArrayLike) -> ComplexArray:
-        """Return the Kronecker products a ⊗ b (..., 4, 4) of matrices (..., 2, 2) with ‖a‖‖b‖ < 2.
+        """Return the Kronecker products a ⊗ b of matrices (..., 2^k, 2^k) with ‖a‖‖b‖ < 2.
 
-        As in NumPy and QuTiP, `a` becomes qubit 0, the left factor. In Qiskit, `b` is qubit 0.
+        The product has at most six qubits. As in NumPy and QuTiP, `a` has the first ones, as the
+        left factor. In Qiskit, `b` has them.
         """
         left, right = operands.broadcast(
-            operands.read("a", a, self._q, operands.check_factor, 2),
-            operands.read("b", b, self._q, operands.check_factor, 2),
+            operands.read("a", a, self._q, operands.check_factor, *SIZES),
+            operands.read("b", b, self._q, operands.check_factor, *SIZES),
         )
+        if left.order * right.order > 4:
+            return blocks.multiply_blocks(self.kron, left, right)
         return self._matrices.kron(left, right).reshape(*left.lead, 4, 4)
 
     def conjugate(self, u: npt.ArrayLike, x: npt.ArrayLike) -> ComplexArray:
@@ -106,18 +116,22 @@ class Device(TensorCore, ResidentStates, abc.ABC):
         operator, joint = operands.broadcast(self._read_operator(u), self._read_hermitian(x, 4))
         return self._matrices.conjugate(operator, joint).reshape(*joint.lead, 4, 4)
 
-    def partial_trace(self, x: npt.ArrayLike, keep: int = 0) -> ComplexArray:
-        """Return the reduced matrices (..., 2, 2) of qubit `keep` (0 or 1) of X (..., 4, 4).
+    def partial_trace(self, x: npt.ArrayLike, keep: int | Sequence[int] = 0) -> ComplexArray:
+        """Reduce the matrices X (..., 2^k, 2^k) of two to six qubits to the qubits `keep`.
 
-        As in QuTiP, ``keep=0`` keeps the left factor a of a ⊗ b. Qiskit numbers the qubits the
-        other way, so ``keep=0`` gives its qubit 1.
+        `keep` is one qubit, or several in ascending order. As in QuTiP, ``keep=0`` keeps the left
+        factor a of a ⊗ b. Qiskit numbers the qubits the other way, so that is its last qubit.
 
-        X must be Hermitian. Both X and the result must have a spectral norm below 2.
+        X must be Hermitian. Its spectral norm must be below 2, and stay so while the other qubits
+        are traced out, from the last to the first. Every density matrix meets that.
         """
-        keep = checks.choice("keep", keep, (0, 1))
-        rule = functools.partial(operands.check_reducible, keep=keep)
-        joint = operands.read("x", x, self._q, rule, 4)
-        return self._matrices.partial_trace(joint, keep).reshape(*joint.lead, 2, 2)
+        joint = operands.read("x", x, self._q, operands.check_hermitian, *SIZES[1:])
+        kept = blocks.check_kept(keep, count_qubits(joint.order))
+        if joint.order > 4 or len(kept) > 1:
+            add = functools.partial(blocks.add_on_core, self) if self._drivers else np.add
+            return blocks.trace_blocks(add, joint, kept)
+        joint = joint._replace(rule=functools.partial(operands.check_reducible, keep=kept[0]))
+        return self._matrices.partial_trace(joint, kept[0]).reshape(*joint.lead, 2, 2)
 
     @overload
     def evolve(
@@ -197,9 +211,7 @@ class Device(TensorCore, ResidentStates, abc.ABC):
         It also warns, once, of a state with over 2^f/16 steps, and of weak steps that rounding may
         swallow. In Q(2,16), these are 4,096 steps, and partial swaps by less than 0.018 rad.
         """
-        operators, qubits = self._read_operator(u), self._read_state("states", states, 2)
-        if len(qubits.lead) != 1:
-            raise InvalidInput(f"states must have shape (n, 2, 2), not {qubits.array.shape}")
+        operators, qubits = self._read_operator(u), self._read_qubits(states)
         rows = checks.rows("pairs", pairs, 2)
         for row in np.flatnonzero((rows < 0) | (rows >= qubits.rows))[:1] // 2:
             checks.numbered(f"pairs[{row}]", rows[row], qubits.rows, "states")
@@ -211,6 +223,67 @@ class Device(TensorCore, ResidentStates, abc.ABC):
             )
         repeats = checks.integer("repeats", repeats, least=0)
         return self._matrices.evolve_pairs(operators, qubits, rows, repeats if len(rows) else 0)
+
+    def apply_gates(self, gates: GateList, x: npt.ArrayLike) -> ComplexArray:
+        """Apply each gate U in turn to joint density matrices X, as U X U†.
+
+        Parameters
+        ----------
+        gates : list of (array_like, tuple of int)
+            Each is a 4×4 matrix with its two qubits, such as ``(u, (0, 2))``, or a 2×2 matrix with
+            one, such as ``(h, (1,))``. Its spectral norm is at most 1. Its first qubit is its left
+            factor, and qubit 0 is that of X. Qiskit has both the other way round.
+        x : array_like, (..., 2^k, 2^k)
+            Density matrices of two to six qubits, with a trace of at most 1.
+
+        Returns
+        -------
+        ndarray, (..., 2^k, 2^k)
+            The new states. They are not normalised, so a projector leaves its probability as the
+            trace. Every exact device computes them in Q(2,16).
+        """
+        joint = operands.read("x", x, self._q, operands.check_joint_state, *SIZES[1:])
+        checked = check_gates(gates, count_qubits(joint.order))
+        states = joint.flatten(joint.check())
+        return self._joints.apply_gates(checked, states).reshape(joint.array.shape)
+
+    def evolve_hyperedges(
+        self, gates: GateList, states: npt.ArrayLike, hyperedges: npt.ArrayLike, repeats: int = 1
+    ) -> ComplexArray:
+        """Do the work of `evolve_pairs` for hyperedges of two to six states.
+
+        Each hyperedge in turn joins its qubits, and applies all `gates`. Each member then gets its
+        partial trace, divided by the full trace, which is called the weight. A member without a
+        gate keeps its state. For two members, the last bits may differ from `evolve_pairs`.
+
+        Parameters
+        ----------
+        gates : list of (array_like, tuple of int)
+            As in `apply_gates`. Qubit i is the member in column i of `hyperedges`.
+        states : array_like, (n, 2, 2)
+            Density matrices. The call does not change them.
+        hyperedges : array_like of int, (m, k)
+            Indices of k different states. A state may occur in any number of hyperedges.
+        repeats : int
+            The number of passes over `hyperedges`. It may be 0.
+
+        Returns
+        -------
+        ndarray, (n, 2, 2)
+            The new states.
+
+        Raises
+        ------
+        ValueError
+            For a bad gate, state or index, and for a hyperedge whose weight is below 2⁻⁸.
+        """
+        qubits = self._read_qubits(states)
+        rows = check_hyperedges(hyperedges, qubits.rows)
+        checked = check_gates(gates, rows.shape[1])
+        repeats = checks.integer("repeats", repeats, least=0)
+        if not (len(rows) and checked.pairs):
+            repeats = 0
+        return self._joints.evolve_hyperedges(checked, qubits.check(), rows, repeats)
 
     def interfere(self, a: npt.ArrayLike, b: npt.ArrayLike) -> tuple[ComplexArray, FloatArray]:
         """Merge the density matrices `a` and `b` (..., 2, 2) by a swap test that succeeds.
@@ -302,6 +375,10 @@ class Device(TensorCore, ResidentStates, abc.ABC):
             return FloatMatrices(self._q)
         return self._fixed_matrices(self, self._drivers.tensor, self._logged_warnings)
 
+    @property
+    def _joints(self) -> FixedJoints | FloatJoints:
+        return FixedJoints(self, self._drivers.tensor) if self._drivers else FloatJoints()
+
     @functools.cached_property
     def _logged_warnings(self) -> set[str]:
         return set()
@@ -311,6 +388,12 @@ class Device(TensorCore, ResidentStates, abc.ABC):
 
     def _read_hermitian(self, x: npt.ArrayLike, *sizes: int) -> MatrixOperand:
         return operands.read("x", x, self._q, operands.check_hermitian, *sizes)
+
+    def _read_qubits(self, states: npt.ArrayLike) -> MatrixOperand:
+        qubits = self._read_state("states", states, 2)
+        if len(qubits.lead) != 1:
+            raise InvalidInput(f"states must have shape (n, 2, 2), not {qubits.array.shape}")
+        return qubits
 
     def _read_state(self, name: str, value: npt.ArrayLike, *sizes: int) -> MatrixOperand:
         return operands.read(name, value, self._q, operands.check_state, *sizes)

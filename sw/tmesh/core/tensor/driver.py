@@ -11,7 +11,9 @@ from tmesh.core.numeric import IntArray
 from tmesh.core.tensor.golden import fixed
 from tmesh.core.tensor.golden.instructions import LoopReply, LoopRequest
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
-from tmesh.core.tensor.host import FEW_MATRICES, GoldenTensor, TunedTensor, is_batch
+from tmesh.core.tensor.host import FEW_MATRICES, is_batch
+from tmesh.core.tensor.joint.client import TileClient
+from tmesh.core.tensor.joint.driver import JointDriver
 from tmesh.core.tensor.loop_client import LoopClient
 from tmesh.core.tensor.packing import Spectra
 from tmesh.core.tensor.plans import PlannedSweeps
@@ -20,7 +22,7 @@ from tmesh.core.tensor.streamer import StreamerClient
 from tmesh.core.tensor.sweeper import SweeperClient
 
 
-class TensorDriver(GoldenTensor):
+class TensorDriver(JointDriver):
     """Sends matrices through `streamer`, and steps on stored states through `sweeper`.
 
     Whole requests go through `loop`, which is None for a bitstream without PURIFY and WEIGH.
@@ -33,10 +35,11 @@ class TensorDriver(GoldenTensor):
         sweeper: SweeperClient,
         count_fallback: Callable[[str], None],
         loop: LoopClient | None = None,
+        tiles: TileClient | None = None,
     ) -> None:
-        super().__init__(config)
-        self._streamer, self._sweeper, self._host = streamer, sweeper, TunedTensor(config)
-        self._count_fallback = count_fallback
+        super().__init__(config, count_fallback, tiles)
+        self._streamer = streamer
+        self._sweeper = sweeper
         self._loop = loop
         self.has_loop = loop is not None
 

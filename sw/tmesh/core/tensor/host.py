@@ -10,9 +10,10 @@ from tmesh.core.isa.opcodes import SPECTRAL, Opcode
 from tmesh.core.isa.packets import AXES
 from tmesh.core.numeric import IntArray, Q
 from tmesh.core.tensor import packing
-from tmesh.core.tensor.golden import fixed, instructions
+from tmesh.core.tensor.golden import fixed, instructions, joint
 from tmesh.core.tensor.golden.instructions import LoopReply, LoopRequest
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
+from tmesh.core.tensor.joint.hyperedges import run_hyperedges
 from tmesh.core.tensor.packing import Spectra
 from tmesh.core.tensor.pairs import find_levels, run_colours, run_pairs
 from tmesh.core.tensor.plans import PlannedSweeps
@@ -30,6 +31,8 @@ class GoldenTensor:
 
     #: Whether `run_request` needs no other computer than this driver's.
     has_loop = True
+    #: Whether `run_gates` and `run_hyperedges` need none.
+    has_tiles = True
 
     def __init__(self, config: CoreConfig) -> None:
         self._config, self._q = config, config.q
@@ -81,6 +84,16 @@ class GoldenTensor:
     def run_request(self, request: LoopRequest) -> LoopReply | None:
         """Execute a checked `request` in one go, or return None for single sweeps."""
         return None
+
+    def run_gates(self, gates: joint.Gates, states: IntArray) -> tuple[IntArray, bool]:
+        """Do the work of `golden.joint.apply_gates`, on at least one state."""
+        return joint.apply_gates(gates, states)
+
+    def run_hyperedges(
+        self, gates: joint.Gates, states: IntArray, hyperedges: IntArray, repeats: int
+    ) -> tuple[IntArray, bool]:
+        """Do the work of `joint.hyperedges.run_hyperedges`, with at least one step."""
+        return run_hyperedges(gates, states, hyperedges, repeats)
 
 
 class TunedTensor(GoldenTensor):
@@ -137,6 +150,18 @@ class TunedTensor(GoldenTensor):
         from tmesh.core.tensor.tuned.requests import run_request
 
         return run_request(request) or run_by_sweeps(request, self.run_any_sweeps)
+
+    def run_gates(self, gates: joint.Gates, states: IntArray) -> tuple[IntArray, bool]:
+        from tmesh.core.tensor.tuned import circuits
+
+        return circuits.run_gates(gates, states)
+
+    def run_hyperedges(
+        self, gates: joint.Gates, states: IntArray, hyperedges: IntArray, repeats: int
+    ) -> tuple[IntArray, bool]:
+        from tmesh.core.tensor.tuned import hyperedges as tuned
+
+        return tuned.run_hyperedges(gates, states, hyperedges, repeats)
 
     def run_any_sweeps(
         self, states: IntArray, links: ColouredLinks, couplings: IntArray

@@ -8,12 +8,13 @@ from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import IntArray
 from tmesh.core.tensor.golden import fixed
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
-from tmesh.core.tensor.host import FEW_MATRICES, GoldenTensor
+from tmesh.core.tensor.host import FEW_MATRICES
+from tmesh.core.tensor.joint.driver import JointDriver
 from tmesh.core.tensor.packing import Spectra
 from tmesh.core.tensor.rounding import TriangleBatch
 
 
-class MatrixDriver(GoldenTensor):
+class MatrixDriver(JointDriver):
     """Sends 4×4 spectra through `spectra` if the core has that command, and all else by `send`.
 
     `sweep` runs the older sweep unit, and returns None if that is missing or declines the work.
@@ -27,9 +28,8 @@ class MatrixDriver(GoldenTensor):
         sweep: Callable[[IntArray, ColouredLinks, IntArray], IntArray | None],
         count_fallback: Callable[[str], None],
     ) -> None:
-        super().__init__(config)
+        super().__init__(config, count_fallback, tiles=None)
         self._send, self._spectra, self._sweep = send, spectra, sweep
-        self._count_fallback = count_fallback
 
     def is_worth_compiling(self, opcode: Opcode, rows: int) -> bool:
         return rows > FEW_MATRICES

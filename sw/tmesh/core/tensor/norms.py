@@ -13,11 +13,22 @@ from tmesh.core.tensor.golden.reference import dagger
 #: Room that a proof leaves for the rounding errors of float64, for entries up to about 4.
 MARGIN = 1e-12
 
+#: From this size on, OpenBLAS factors a matrix in several threads, which stall for 0.1 s on a busy
+#: machine. LAPACK's routine for packed triangles has none.
+_THREADED_SIZE = 64
+
 
 def frobenius(array: ComplexArray) -> FloatArray:
     """Compute the Frobenius norm of each matrix (..., n, n); the spectral norm is never larger."""
     parts = np.ascontiguousarray(array).view(np.float64)
     return np.asarray(np.sqrt(np.einsum("...ij,...ij->...", parts, parts)))
+
+
+def measure_spectral(array: ComplexArray) -> FloatArray:
+    """Compute the spectral norm of each matrix (..., n, n)."""
+    if array.shape[-1] == 2:
+        return spectral_2x2(array)
+    return np.asarray(np.linalg.norm(array, ord=2, axis=(-2, -1)))
 
 
 def spectral_2x2(array: ComplexArray) -> FloatArray:
@@ -45,6 +56,21 @@ def is_positive_definite(array: ComplexArray) -> BoolArray:
         for row in range(k + 1, n):
             upper[row, row:] -= np.conj(upper[k, row]) * inverse * upper[k, row:]
     return positive.reshape(array.shape[:-2])
+
+
+def have_cholesky_factors(array: ComplexArray) -> bool:
+    """Tell whether all Hermitian matrices (..., n, n) are positive definite. It suits a large n."""
+    n = array.shape[-1]
+    if n >= _THREADED_SIZE:
+        from scipy.linalg.lapack import zpptrf
+
+        triangles = array.reshape(-1, n * n).compress(np.tri(n, dtype=np.bool_).ravel(), axis=1)
+        return not any(zpptrf(n, triangle)[1] for triangle in triangles)
+    try:
+        np.linalg.cholesky(array)
+    except np.linalg.LinAlgError:
+        return False
+    return True
 
 
 def measure_beyond(array: ComplexArray, limit: float) -> FloatArray:

@@ -111,6 +111,8 @@ def read(name: str, value: object, q: Q, rule: Rule, *sizes: int) -> MatrixOpera
 def _suggest_shape(shape: tuple[int, ...], rule: Rule, sizes: tuple[int, ...]) -> str:
     """Guess what an argument of a wrong `shape` holds, and say how to convert it."""
     *_, height, width = 1, 1, *shape
+    if height == width > 2 and 64 in sizes:
+        return "the core joins up to six qubits"
     if height == width > 4 or height == width == 3:
         return "the core works on one or two qubits"
     if rule is check_operator:
@@ -121,7 +123,7 @@ def _suggest_shape(shape: tuple[int, ...], rule: Rule, sizes: tuple[int, ...]) -
         return "partial_trace reduces two qubits to one"
     if width == 3:
         return "tmesh.density converts Bloch vectors"
-    is_ket = (height if width == 1 else width) in (2, 4)
+    is_ket = (height if width == 1 else width) in (2, 4, *sizes)
     return "the density matrix of a ket ψ is np.outer(ψ, ψ.conj())" if is_ket else ""
 
 
@@ -153,7 +155,7 @@ def check_factor(x: MatrixOperand) -> ComplexArray:
 
 def check_product(a: MatrixOperand, b: MatrixOperand) -> None:
     """Raise `InvalidInput` unless a ⊗ b has a spectral norm below 2. Check the factors first."""
-    first, second = (norms.spectral_2x2(on_grid(x.array, x.q)) for x in (a, b))
+    first, second = (norms.measure_spectral(on_grid(x.array, x.q)) for x in (a, b))
     norm = np.asarray(first * second)
     if (faults := ~(norm < 2)).any():
         raise InvalidInput(
@@ -194,6 +196,19 @@ def check_state(x: MatrixOperand) -> ComplexArray:
     lowest = lowest_eigenvalue(rounded) if x.order == 2 else norms.find_below(rounded, -limit)
     remedy = "clip them to 0, and normalise it"
     _require(lowest >= -limit, x, "must not have negative eigenvalues, found", lowest, remedy)
+    return array
+
+
+def check_joint_state(x: MatrixOperand) -> ComplexArray:
+    """Accept density matrices with any trace up to 1, within `STATE_DRIFT`. Return (X + X†)/2."""
+    array = _symmetrise(x, _NORMALISE)
+    limit = find_state_limit(x.q)
+    traces = trace(array).real
+    _require(traces <= 1 + limit, x, "must have a trace of at most 1, not", traces, _NORMALISE)
+    if not norms.have_cholesky_factors(array + limit * np.eye(x.order)):
+        lowest = np.linalg.eigvalsh(array)[..., 0]
+        demand = "must not have negative eigenvalues, found"
+        _require(lowest >= -limit, x, demand, lowest, "clip them to 0")
     return array
 
 

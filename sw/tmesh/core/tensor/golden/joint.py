@@ -7,6 +7,11 @@ matrix, and a *tile* of two axes a Hermitian 4×4 one. A gate acts on each of it
 The factors 2 give every number of a state the range ±1, which uses the format best.
 """
 
+import dataclasses
+import itertools
+from collections.abc import Sequence
+from typing import NamedTuple
+
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, IntArray, round_shift, saturate
@@ -18,6 +23,16 @@ IDENTITY = fixed.identity(4, FRACTION)
 
 #: From a tile's last four numbers in `TILE_ORDER` to twice the parts of X₀₃ and X₁₂.
 _BUTTERFLY = np.array([[1, 0, 1, 0], [0, 1, 0, -1], [-1, 0, 1, 0], [0, 1, 0, 1]])
+
+Pair = tuple[int, int]
+
+
+class Gates(NamedTuple):
+    """A circuit of one or more gates on two qubits each."""
+
+    operators: IntArray  #: (g, 4, 4, 2) in Q(2,16)
+    pairs: list[Pair]  #: the left and the right factor of each
+    members: list[int]  #: the qubits that have a gate, other than as its partner
 
 
 def load_tiles(tiles: IntArray) -> tuple[IntArray, BoolArray]:
@@ -60,3 +75,88 @@ def _conjugate(u: IntArray, x: IntArray, x_flags: BoolArray) -> tuple[IntArray, 
     y, t_flags = fixed.operator_mac(u, x, u, FRACTION, hermitian=True)
     tiles, y_flags = store_tiles(y)
     return tiles, x_flags | t_flags | y_flags
+
+
+def split(states: IntArray, axis: int) -> IntArray:
+    """Return the partial trace over one `axis` of joint `states`. It is exact."""
+    return np.asarray(states.take(0, axis) + states.take(1, axis))
+
+
+def normalise_lines(lines: IntArray) -> fixed.Normalised:
+    """Divide each of `lines` (..., 4) by its trace. Each group of the result has one state."""
+    fine, clipped = saturate(lines * np.array([2, 2, 1, 1]), WIDTH, fixed.SLACK)
+    result = fixed.normalise(unpack_hermitian(fine[..., None, :]) << FRACTION, FRACTION)
+    return dataclasses.replace(result, saturated=result.saturated | clipped.any(axis=-1))
+
+
+def choose_pairs(targets: Sequence[tuple[int, ...]]) -> list[Pair]:
+    """Return the two qubits of each gate. A gate g on one qubit runs as g ⊗ I, with a *partner*.
+
+    The partner is the first other qubit of the gate before. For the first gate, it is the first
+    other one that any gate names, or else the lowest.
+    """
+    pairs: list[Pair] = []
+    for first, *others in targets:
+        if not others:
+            earlier = pairs[-1] if pairs else (*itertools.chain(*targets), 0, 1)
+            others = [qubit for qubit in earlier if qubit != first]
+        pairs.append((first, others[0]))
+    return pairs
+
+
+def connect_gates(gates: Gates) -> Gates:
+    """Insert identities, so that each gate after the first has at most one new qubit.
+
+    If a gate has two, the first of them joins beside the first qubit of the gate before.
+    """
+    operators: list[IntArray] = []
+    pairs: list[Pair] = []
+    joined = set(gates.pairs[0])
+    for u, pair in zip(gates.operators, gates.pairs, strict=True):
+        if joined.isdisjoint(pair):
+            operators.append(IDENTITY)
+            pairs.append((pairs[-1][0], pair[0]))
+        operators.append(u)
+        pairs.append(pair)
+        joined.update(pair)
+    return gates._replace(operators=np.array(operators), pairs=pairs)
+
+
+def apply_gates(gates: Gates, states: IntArray) -> tuple[IntArray, bool]:
+    """Return the joint `states` (m, 4, …, 4) after all `gates`, and whether any tile saturated."""
+    saturated = False
+    for u, (i, j) in zip(gates.operators, gates.pairs, strict=True):
+        tiles, flags = mix(u, np.moveaxis(states, (1 + i, 1 + j), (-2, -1)))
+        states = np.moveaxis(tiles, (-2, -1), (1 + i, 1 + j))
+        saturated |= bool(flags.any())
+    return states, saturated
+
+
+def step_hyperedges(gates: Gates, qubits: IntArray) -> fixed.Normalised:
+    """Join the packed `qubits` (m, k, 4), apply connected `gates`, and split them again.
+
+    Each qubit joins at its first gate. The result has a group (m, members) for each of `members`.
+    """
+    axes = [gates.pairs[0][0]]  # the qubit of each axis behind the batch
+    states = qubits[:, axes[0]] * np.array([1, 1, 2, 2])
+    saturated = np.zeros(len(qubits), dtype=np.bool_)
+    for u, pair in zip(gates.operators, gates.pairs, strict=True):
+        places = [1 + axes.index(qubit) for qubit in pair if qubit in axes]
+        states = np.moveaxis(states, places, range(-len(places), 0))
+        if len(places) == 2:
+            states, flags = mix(u, states)
+        else:
+            new = np.expand_dims(qubits, tuple(range(1, len(axes))))
+            factors = (load_lines(states) if n in axes else new[..., n, :] for n in pair)
+            states, flags = join(u, *factors)
+        axes = [*(qubit for qubit in axes if qubit not in pair), *pair]
+        saturated |= flags.reshape(len(qubits), -1).any(axis=1)
+
+    lines = []
+    for member in gates.members:
+        line = np.moveaxis(states, 1 + axes.index(member), -1)
+        while line.ndim > 2:
+            line = split(line, 1)
+        lines.append(line)
+    result = normalise_lines(np.stack(lines, axis=1))
+    return dataclasses.replace(result, saturated=result.saturated | saturated[:, None])

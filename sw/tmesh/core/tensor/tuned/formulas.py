@@ -51,8 +51,12 @@ def read_matrix(row: BatchRow, n: int) -> Matrix:
 
 def read_triangle(row: BatchRow) -> Matrix:
     """Read a Hermitian 2×2 matrix from its four numbers."""
-    top, bottom, *parts = row.read(4)
-    across = ComplexLanes(*parts)
+    return build_qubit(*row.read(4))
+
+
+def build_qubit(top: Real, bottom: Real, re: Real, im: Real) -> Matrix:
+    """Return the Hermitian 2×2 matrix with these packed numbers."""
+    across = ComplexLanes(re, im)
     return [[ComplexLanes(top), across], [conjugate_number(across), ComplexLanes(bottom)]]
 
 

@@ -1,0 +1,1 @@
+"""A device's calls on joint states of up to six qubits. `golden.joint` defines their bits."""

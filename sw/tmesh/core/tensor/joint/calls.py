@@ -1,0 +1,56 @@
+"""The calls on joint states in Q(2,16), for every exact device."""
+
+import logging
+from typing import TYPE_CHECKING
+
+from tmesh.core.numeric import ComplexArray, IntArray
+from tmesh.core.tensor import operands, packing
+from tmesh.core.tensor.golden import joint
+from tmesh.core.tensor.host import GoldenTensor
+from tmesh.core.tensor.joint.gates import CheckedGates
+from tmesh.core.tensor.joint.states import FORMAT, convert_states, round_states
+from tmesh.core.tensor.pairs import mark_strays
+from tmesh.core.tensor.rounding import Rounding
+
+if TYPE_CHECKING:
+    from tmesh.core.devices.commands import TensorCore
+
+log = logging.getLogger("tmesh")
+
+
+class FixedJoints:
+    """Rounds checked operands, gives each call whole to the `unit`, and converts the result.
+
+    `Device` describes the calls.
+    """
+
+    def __init__(self, device: "TensorCore", unit: GoldenTensor) -> None:
+        self._device = device
+        self._unit = unit
+
+    def apply_gates(self, gates: CheckedGates, x: ComplexArray) -> ComplexArray:
+        tensors = round_states(x)
+        if gates.pairs and len(x):
+            tensors, saturated = self._unit.run_gates(gates.round(), tensors)
+            if saturated:
+                self._report_overflow("apply_gates")
+        return convert_states(tensors)
+
+    def evolve_hyperedges(
+        self, gates: CheckedGates, states: ComplexArray, hyperedges: IntArray, repeats: int
+    ) -> ComplexArray:
+        qubits = packing.compress(operands.integers(states, FORMAT))
+        if repeats:
+            connected = joint.connect_gates(gates.round())
+            qubits, saturated = self._unit.run_hyperedges(connected, qubits, hyperedges, repeats)
+            if saturated or mark_strays(qubits, FORMAT).any():
+                self._report_overflow("evolve_hyperedges")
+        return Rounding(FORMAT).convert_triangles(qubits)
+
+    def _report_overflow(self, call: str) -> None:
+        self._device.saturations += 1
+        log.warning(
+            "%s: rounding drove a state out of its range, so results may be wrong: "
+            "compare with the device reference",
+            call,
+        )

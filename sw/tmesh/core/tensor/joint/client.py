@@ -1,0 +1,123 @@
+"""The host's client for TILES. It sends each call whole, so joint states stay on the chip."""
+
+import functools
+import itertools
+from collections.abc import Iterator
+
+import numpy as np
+
+from tmesh.core.config import CoreConfig
+from tmesh.core.isa.commands import Command
+from tmesh.core.numeric import IntArray
+from tmesh.core.tensor.channel import Packet, TensorChannel, cut_orders, cut_packets
+from tmesh.core.tensor.commands import PASS_BITS, Pass, Run
+from tmesh.core.tensor.golden.joint import IDENTITY, Gates
+from tmesh.core.tensor.joint.hyperedges import list_batches
+from tmesh.core.tensor.joint.layout import PassPlan
+from tmesh.core.tensor.sweeper import STEPS_PER_PACKET
+
+#: A tile takes as long as two steps, and a packet must end as soon as one of sweeps.
+_TILES_PER_PACKET = STEPS_PER_PACKET // 2
+
+#: The columns of an array of runs.
+_KIND, _OPERATOR, _AXIS, _MASK, _FIRST, _LAST, _LINE, _QUBIT = range(len(Run._fields))
+
+#: These passes name a stored qubit, so each hyperedge needs a run of its own.
+_SEPARATE = Pass.PAIR, Pass.JOIN, Pass.NORMALISE
+
+
+class TileClient:
+    """Gives the bits of `tmesh.core.tensor.golden.joint` on a tensor engine.
+
+    Each method returns None for work that the engine cannot hold, and if any run has a flag. Only
+    the host can name a vanished hyperedge, and a clipped result might depend on the layout.
+    """
+
+    def __init__(self, channel: TensorChannel, config: CoreConfig) -> None:
+        self._channel = channel
+        self._config = config
+
+    def run_gates(self, gates: Gates, states: IntArray) -> IntArray | None:
+        """Return the joint `states` (m, 4, …, 4) after `gates`."""
+        qubits = states.ndim - 1
+        axes = sorted(range(qubits), key=gates.pairs[0].__contains__)
+        plan = PassPlan(gates, qubits, axes)
+        if not (size := self._config.tensor_states // plan.block):
+            return None
+
+        @functools.cache
+        def plan_batch(count: int) -> list[Packet]:
+            runs = _tabulate_runs(plan.runs)
+            runs[:, _LAST] = (runs[:, _LAST] + 1) * count - 1
+            reads = cut_orders(Command.GET_STATES, count * plan.block)
+            return [*self._cut_runs(runs, plan.operators), *reads]
+
+        quads = states.transpose(0, *np.add(axes, 1)).reshape(len(states), plan.block, 4)
+        packets: list[Packet] = []
+        for start in range(0, len(quads), size):
+            batch = quads[start : start + size]
+            packets += cut_packets(Command.PUT_STATES, batch.reshape(-1, 4))
+            packets += plan_batch(len(batch))
+        results = self._channel.exchange(packets)
+        is_note = np.arange(len(results)) % (len(plan.runs) + size * plan.block) < len(plan.runs)
+        if results.compress(is_note, axis=0).any():
+            return None
+        mixed = results.compress(~is_note, axis=0).reshape(states.shape)
+        return mixed.transpose(0, *np.argsort(plan.list_axes()) + 1)
+
+    def run_hyperedges(
+        self, gates: Gates, states: IntArray, hyperedges: IntArray, repeats: int
+    ) -> IntArray | None:
+        """Return the states of `hyperedges.run_hyperedges`. They lie at the memory's end."""
+        plan = PassPlan(gates, len(set(itertools.chain(*gates.pairs))))
+        plan.add_splits(gates.members, identity=len(gates.pairs))
+        start = self._config.tensor_states - len(states)
+        if (size := start // plan.block) < 1:
+            return None
+
+        repeat_runs = functools.cache(functools.partial(_repeat_runs, plan))
+        batches = []
+        for rows in list_batches(hyperedges, len(states), size):
+            runs, owners = repeat_runs(len(rows))
+            addresses = start + hyperedges[rows][owners[:, None], runs[:, _LINE:]]
+            batches.append(np.hstack([runs[:, :_LINE], addresses]))
+        operators = np.concatenate([plan.operators, IDENTITY[None]])
+        sweep = list(self._cut_runs(np.concatenate(batches), operators))
+        packets = itertools.chain(
+            cut_packets(Command.PUT_STATES, states, address=start),
+            itertools.chain.from_iterable(itertools.repeat(sweep, repeats)),
+            cut_packets(Command.GET_STATES, states[:, :0], address=start),
+        )
+        results = self._channel.exchange(packets)
+        return None if results[: -len(states)].any() else results[-len(states) :]
+
+    def _cut_runs(self, runs: IntArray, operators: IntArray) -> Iterator[Packet]:
+        """Yield the packets of `runs`. Their `operators` load in pages that fill the memory."""
+        size = self._config.tensor_operators
+        stores = [
+            list(cut_packets(Command.PUT_OPERATORS, operators[start : start + size].reshape(-1, 4)))
+            for start in range(0, len(operators), size)
+        ]
+        pages, runs[:, _OPERATOR] = np.divmod(runs[:, _OPERATOR], size)
+        runs[:, _MASK] %= self._config.tensor_states
+        stretches = np.cumsum(runs[:, _LAST] + 1) // _TILES_PER_PACKET
+        cuts = 1 + np.flatnonzero(np.diff(pages) | np.diff(stretches))
+        for start, end in itertools.pairwise([0, *cuts.tolist(), len(runs)]):
+            if start == 0 or pages[start] != pages[start - 1]:
+                yield from stores[pages[start]]
+            yield from cut_packets(Command.TILES, runs[start:end])
+
+
+def _tabulate_runs(runs: list[Run]) -> IntArray:
+    return np.fromiter(itertools.chain.from_iterable(runs), np.int64).reshape(len(runs), -1)
+
+
+def _repeat_runs(plan: PassPlan, count: int) -> tuple[IntArray, IntArray]:
+    """Return the runs for a batch of `count` hyperedges, and the first hyperedge of each run."""
+    runs = _tabulate_runs(plan.runs)
+    is_separate = np.isin(runs[:, _KIND] % (1 << PASS_BITS), _SEPARATE)
+    runs[~is_separate, _LAST] = (runs[~is_separate, _LAST] + 1) * count - 1
+    sources, owners = np.nonzero(is_separate[:, None] | (np.arange(count) == 0))
+    runs = runs[sources]
+    runs[:, _FIRST] += owners * plan.block
+    return runs, owners

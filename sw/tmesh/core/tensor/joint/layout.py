@@ -1,0 +1,94 @@
+"""Plans the passes of TILES for a circuit. The layout of the axes changes no bit.
+
+Each joint state has a *block* of the state memory, and the blocks of a batch follow each other from
+the address 0. One qubit's axis lies within the quads. Each other axis has two bits of the address.
+"""
+
+from collections.abc import Sequence
+
+import numpy as np
+
+from tmesh.core.numeric import IntArray
+from tmesh.core.tensor.commands import TRANSPOSED, Pass, Run
+from tmesh.core.tensor.golden.joint import Gates, Pair
+
+
+class PassPlan:
+    """The runs of one joint state of so many `qubits`, on which `gates` act.
+
+    `joined` lists the qubits that the state has at first, in the order of NumPy's axes. Without
+    any, the gates must be connected, and each qubit joins at its first gate.
+
+    Each run names its gate's number as its operator, and the numbers of qubits as `line` and
+    `qubit`. Its mask has all bits above the block, so that a longer run covers a batch.
+    """
+
+    def __init__(self, gates: Gates, qubits: int, joined: Sequence[int] = ()) -> None:
+        self.block = 4 ** (qubits - 1)
+        self.runs: list[Run] = []
+        #: The qubit within the quads, and those of the address from its lowest bits on.
+        self._inner, *self._outer = reversed(joined or gates.pairs[0][:1])
+        following = [*gates.pairs[1:], gates.pairs[-1]]
+        is_reversed = list(map(self._add_gate, range(len(following)), gates.pairs, following))
+        self.operators = reverse_inputs(gates.operators, is_reversed)
+
+    def list_axes(self) -> list[int]:
+        """List the state's qubits after the last gate, in the order of NumPy's axes."""
+        return [*reversed(self._outer), self._inner]
+
+    def add_splits(self, members: Sequence[int], identity: int) -> None:
+        """Reduce the state to each of `members`, with the operator of the number `identity`.
+
+        Each split leaves two smaller states. That in row 1 keeps the inner qubit, and that in
+        row 0 has the qubit of the split axis in its place.
+        """
+        mask = self.block - 1
+        lines = {self._inner: 0}
+        for axis, qubit in enumerate(self._outer):
+            row = 1 << 2 * axis
+            self._add_run(Pass.SPLIT, identity, axis, mask & ~(3 * row))
+            mask &= ~(2 * row)
+            lines = {kept: line | row for kept, line in lines.items()} | {qubit: 0}
+        for member in members:
+            self.runs.append(Run(Pass.NORMALISE, identity, 0, 0, lines[member], qubit=member))
+
+    def _add_gate(self, number: int, pair: Pair, following: Pair) -> bool:
+        """Add a gate's runs, and tell whether its tiles have the qubits in reverse order."""
+        first, second = pair
+        outer = self._outer
+        if self._inner not in pair:
+            axis = outer.index(first if first in outer else second)
+            self._add_run(Pass.TRANSPOSE, number, axis, self._mask_others(axis))
+            self._inner, outer[axis] = outer[axis], self._inner
+
+        inner = self._inner
+        other = second if inner == first else first
+        joins = other not in outer
+        kind: int = Pass.MIX
+        if joins:
+            kind = Pass.JOIN if outer else Pass.PAIR
+            outer.append(other)
+        axis = outer.index(other)
+        outer[axis], self._inner = pair
+        if first in following:  # this saves the next gate its transposition
+            kind |= TRANSPOSED
+            self._inner, outer[axis] = pair
+        self._add_run(kind, number, axis, self._mask_others(axis), *(inner, other) * joins)
+        # The inner qubit is the left factor of a join, but the right one of a tile.
+        return inner == (second if joins else first)
+
+    def _mask_others(self, axis: int) -> int:
+        return (1 << 2 * len(self._outer)) - 1 & ~(3 << 2 * axis)
+
+    def _add_run(self, kind: int, operator: int, axis: int, mask: int, *qubits: int) -> None:
+        last = (1 << mask.bit_count()) - 1
+        self.runs.append(Run(kind, operator, axis, mask | -self.block, 0, last, *qubits))
+
+
+def reverse_inputs(operators: IntArray, is_reversed: Sequence[bool]) -> IntArray:
+    """Return `operators` (g, 4, 4, 2), of which the marked ones take their qubits in reverse order.
+
+    That exchanges their middle columns, and keeps every bit of the result.
+    """
+    marks = np.array(is_reversed)[:, None, None, None]
+    return np.where(marks, operators.take([0, 2, 1, 3], axis=2), operators)
