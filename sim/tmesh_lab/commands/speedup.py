@@ -11,7 +11,7 @@ import typer
 from tmesh.cli.options import JsonPath, Seed, check_outputs, write_json
 from tmesh.support.errors import ToolError
 
-_PARTS = ("all", "engine", "trails", "maps", "matrices")
+_PARTS = ("all", "engine", "joint", "trails", "maps", "matrices")
 
 _ROBOTS = (8, 16, 64)
 
@@ -51,6 +51,8 @@ def speedup(
         check_suffix(picture)
     if part in ("all", "engine"):
         result["engine"] = _measure_engine(agents, matrices, seed, picture)
+    if part in ("all", "joint"):
+        result["joint"] = _measure_joint(seed)
     if part in ("all", "trails"):
         result["trails"] = _measure_trails(sorted(set(robots or _ROBOTS)), seed)
     if part in ("all", "maps"):
@@ -87,6 +89,25 @@ def _measure_engine(agents: int, matrices: int, seed: int, picture: Path | None)
         call = speed.list_calls(agents, 1, seed)[0]
         draw_roofline(call, times[call.title], picture)
     return times
+
+
+def _measure_joint(seed: int) -> dict[str, Any]:
+    from tmesh_lab.experiments import joint_speed as speed
+
+    solvers, versions = speed.compare_solvers(seed)
+    print(f"Six qubits take {speed.GATES} random gates. Software has one thread: {versions}.")
+    if missing := [name for name in speed.PEERS if name not in solvers]:
+        print(f"The extra `quantum` adds these peers: {'; '.join(missing)}.")
+    print("\n| solver | ns | ns / `model` | ns / board | error, LSB | trace distance |")
+    print(f"|---|{'--:|' * 5}")
+    for name, (time, entry, distance) in solvers.items():
+        speeds = (time / solvers[ours].nanoseconds for ours in (speed.MODEL, speed.BOARD))
+        figures = " | ".join(map(_format_figure, [time, *speeds]))
+        print(f"| {name} | {figures} | {entry:.3f} | {distance:.6f} |")
+    print()
+    engines = speed.measure_engines(seed)
+    _print_table([*(f"`{name}`, cycles" for name in speed.ENGINES), "error, LSB"], engines)
+    return {"solvers": {name: row._asdict() for name, row in solvers.items()}, "engines": engines}
 
 
 def _measure_trails(sizes: Sequence[int], seed: int) -> dict[str, Any]:

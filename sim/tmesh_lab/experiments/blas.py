@@ -16,12 +16,14 @@ T = TypeVar("T")
 #: These variables force OpenBLAS onto slow kernels.
 _BRAKES = "OPENBLAS_CORETYPE", "OPENBLAS_L2_SIZE"
 
+_THREADS = "OPENBLAS_NUM_THREADS", "QULACS_NUM_THREADS", "TMESH_THREADS"
+
 
 def call_with_best_blas(function: Callable[..., T], *arguments: Any) -> T:
     """Call `function` in a new process, since OpenBLAS reads its settings only once."""
     free = {name: value for name, value in os.environ.items() if name not in _BRAKES}
     with (
-        mock.patch.dict(os.environ, free, clear=True, OPENBLAS_NUM_THREADS="1", TMESH_THREADS="1"),
+        mock.patch.dict(os.environ, free, clear=True, **dict.fromkeys(_THREADS, "1")),
         ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as pool,
     ):
         return pool.submit(function, *arguments).result()

@@ -20,7 +20,7 @@ from tmesh.core.tensor.pairs import split_levels
 from tmesh_lab.experiments.matrix_peers import evolve_by_planes, kron_by_broadcasting
 from tmesh_lab.experiments.peers import compile_c
 
-_PAULIS = np.array([[[1, 0], [0, 1]], [[0, 1], [1, 0]], [[0, -1j], [1j, 0]], [[1, 0], [0, -1]]])
+PAULIS = np.array([[[1, 0], [0, 1]], [[0, 1], [1, 0]], [[0, -1j], [1j, 0]], [[1, 0], [0, -1]]])
 
 
 class PlannedPeer(NamedTuple):
@@ -32,7 +32,7 @@ class PlannedPeer(NamedTuple):
 
 def build_transfers(u: ComplexArray) -> FloatArray:
     """Return the Pauli transfer matrices (m, 16, 6) of unitaries, from aᵢbⱼ to both new vectors."""
-    products = kron_by_broadcasting(_PAULIS[:, None], _PAULIS)
+    products = kron_by_broadcasting(PAULIS[:, None], PAULIS)
     observed = dagger(u)[:, None] @ products[[4, 8, 12, 1, 2, 3]] @ u[:, None]
     return np.asarray(np.einsum("pij,mkji->mpk", products, observed).real / 4)
 

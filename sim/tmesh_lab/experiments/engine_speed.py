@@ -9,7 +9,7 @@ from typing import Any
 import numpy as np
 import qutip
 
-from tmesh.core.config import CONFIGS
+from tmesh.core.config import CONFIGS, CoreConfig
 from tmesh.core.devices import Device, open_device
 from tmesh.core.numeric.states import density
 from tmesh.core.tensor.golden.reference import dagger
@@ -101,15 +101,20 @@ def compare_calls(agents: int, matrices: int, seed: int) -> tuple[dict[str, dict
     """
     times, blas = call_with_best_blas(time_software, agents, matrices, seed)
     for call in list_calls(agents, matrices, seed):
-        with open_device("verilator", CONFIG) as chip:  # a used chip would still hold operators
-            before = chip.cycles or 0
-            _require_bits(call, call.run(chip))
-            seconds = ((chip.cycles or 0) - before) / CONFIG.clock_hz
-            times[call.title] |= {CHIP: 1e9 * seconds / call.operations, BOARD: time_board(call)}
-        if chip.fallbacks:
-            raise SimulationError("the chip left work to the host")
+        chip = 1e9 * count_cycles(call, CONFIG) / CONFIG.clock_hz
+        times[call.title] |= {CHIP: chip, BOARD: time_board(call)}
     versions = f"NumPy {np.__version__} with {blas}, QuTiP {qutip.__version__}"
     return times, f"{versions}, and cc {peers.name_compiler()}"
+
+
+def count_cycles(call: EngineCall, config: str | CoreConfig) -> float:
+    """Return an engine's cycles for an operation on Verilator, with loading and reading."""
+    with open_device("verilator", config) as chip:  # a used chip would still hold operators
+        before = chip.cycles or 0
+        _require_bits(call, call.run(chip))
+        if chip.fallbacks:
+            raise SimulationError("the chip left work to the host")
+        return ((chip.cycles or 0) - before) / call.operations
 
 
 def time_board(call: EngineCall) -> float:

@@ -22,9 +22,9 @@ from tmesh.core.tensor.golden.reference import SYMMETRIC
 from tmesh.core.tensor.joint import blocks
 from tmesh.core.tensor.joint.calls import FixedJoints
 from tmesh.core.tensor.joint.floats import FloatJoints
-from tmesh.core.tensor.joint.gates import GateList, check_gates
+from tmesh.core.tensor.joint.gates import GateList, read_gates
 from tmesh.core.tensor.joint.hyperedges import check_hyperedges
-from tmesh.core.tensor.joint.states import SIZES, count_qubits
+from tmesh.core.tensor.joint.states import FORMAT, SIZES, count_qubits
 from tmesh.core.tensor.matrices import FixedMatrices
 from tmesh.core.tensor.operands import KAPPAS, MatrixOperand
 from tmesh.core.tensor.results import MINIMUM_WEIGHT
@@ -243,9 +243,9 @@ class Device(TensorCore, ResidentStates, abc.ABC):
             trace. Every exact device computes them in Q(2,16).
         """
         joint = operands.read("x", x, self._q, operands.check_joint_state, *SIZES[1:])
-        checked = check_gates(gates, count_qubits(joint.order))
+        circuit = read_gates(gates, count_qubits(joint.order))
         states = joint.flatten(joint.check())
-        return self._joints.apply_gates(checked, states).reshape(joint.array.shape)
+        return self._joints.apply_gates(circuit, states).reshape(joint.array.shape)
 
     def evolve_hyperedges(
         self, gates: GateList, states: npt.ArrayLike, hyperedges: npt.ArrayLike, repeats: int = 1
@@ -277,13 +277,13 @@ class Device(TensorCore, ResidentStates, abc.ABC):
         ValueError
             For a bad gate, state or index, and for a hyperedge whose weight is below 2⁻⁸.
         """
-        qubits = self._read_qubits(states)
+        qubits = self._read_qubits(states)._replace(q=FORMAT)
         rows = check_hyperedges(hyperedges, qubits.rows)
-        checked = check_gates(gates, rows.shape[1])
+        circuit = read_gates(gates, rows.shape[1])
         repeats = checks.integer("repeats", repeats, least=0)
-        if not (len(rows) and checked.pairs):
+        if not (len(rows) and circuit.pairs):
             repeats = 0
-        return self._joints.evolve_hyperedges(checked, qubits.check(), rows, repeats)
+        return self._joints.evolve_hyperedges(circuit, qubits, rows, repeats)
 
     def interfere(self, a: npt.ArrayLike, b: npt.ArrayLike) -> tuple[ComplexArray, FloatArray]:
         """Merge the density matrices `a` and `b` (..., 2, 2) by a swap test that succeeds.

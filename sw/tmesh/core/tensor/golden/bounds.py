@@ -181,6 +181,35 @@ def evolve(p: float, f: int) -> float:
     return 4.8 / p / (1 - share) + NORMALISE if share < 1 else float("inf")
 
 
+def gates(qubits: int, count: int) -> float:
+    """Return a bound, in LSB, on the Frobenius norm of a joint state's error after `count` gates.
+
+    It holds for join and mix while nothing clips, and so bounds each entry too. Errors that are
+    independent grow only with the root of `count`.
+    """
+    qubits, count = checks.integer("qubits", qubits, least=2), checks.integer("count", count, 0)
+    # In steps of h = ½ LSB, the Frobenius norm of a tile's error has these terms. A join halves its
+    # line, √4, and rounds K, √7. A mix only halves two entries, √2. T has 32 rounded parts, and
+    # mirroring Y at most doubles their squares, √16. Y is rounded, and its diagonal halved, √15.
+    tile = (2 + 7**0.5 + 4 + 15**0.5) / 2
+    # The matrices of the tiles are orthogonal. Along each other axis, their squared norms sum to 3.
+    # No later gate enlarges an error, since its norm is at most 1.
+    return float(count * tile * 3 ** (qubits / 2 - 1))
+
+
+def hyperedge(qubits: int, count: int, p: float) -> float:
+    """Return the error bound, in LSB, of each member's state after `count` gates of weight `p`.
+
+    The split is exact, but a line sums 2^`qubits` / 2 entries. The bound is infinite if the error
+    of the weight can reach `p`.
+    """
+    p = checks.positive("p", p)
+    # A Bloch component r errs by Tr((σ − r) E)/p, and the density matrix by half of that.
+    weight = 2 ** (qubits / 2) * gates(qubits, count)
+    rest = p - weight * 2.0**-16
+    return float(weight / 2**0.5 / rest + NORMALISE) if rest > 0 else float("inf")
+
+
 def purify(kappa: int) -> float:
     """Return the error bound, in LSB, of purifying a state ρ to ρ^κ/Tr ρ^κ, with κ = `kappa`.
 

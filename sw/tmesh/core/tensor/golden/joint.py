@@ -4,7 +4,8 @@ A joint state of k qubits is a real tensor (..., 4, …, 4) in Q(2,16), with an 
 Each axis has ρ₀₀, ρ₁₁, 2 Re ρ₀₁ and 2 Im ρ₀₁. A *line* along one axis is thus a Hermitian 2×2
 matrix, and a *tile* of two axes a Hermitian 4×4 one. A gate acts on each of its tiles alone.
 
-The factors 2 give every number of a state the range ±1, which uses the format best.
+The factors 2 give every number of a state the range ±1, which uses the format best. `bounds.gates`
+and `bounds.hyperedge` bound the errors against float64.
 """
 
 import dataclasses
@@ -96,11 +97,12 @@ def choose_pairs(targets: Sequence[tuple[int, ...]]) -> list[Pair]:
     other one that any gate names, or else the lowest.
     """
     pairs: list[Pair] = []
-    for first, *others in targets:
-        if not others:
+    for target in targets:
+        if len(target) == 2:
+            pairs.append(target)
+        else:
             earlier = pairs[-1] if pairs else (*itertools.chain(*targets), 0, 1)
-            others = [qubit for qubit in earlier if qubit != first]
-        pairs.append((first, others[0]))
+            pairs.append((target[0], next(qubit for qubit in earlier if qubit not in target)))
     return pairs
 
 

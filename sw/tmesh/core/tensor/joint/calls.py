@@ -3,12 +3,13 @@
 import logging
 from typing import TYPE_CHECKING
 
+from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import ComplexArray, IntArray
-from tmesh.core.tensor import operands, packing
 from tmesh.core.tensor.golden import joint
 from tmesh.core.tensor.host import GoldenTensor
-from tmesh.core.tensor.joint.gates import CheckedGates
+from tmesh.core.tensor.joint.gates import GateOperand
 from tmesh.core.tensor.joint.states import FORMAT, convert_states, round_states
+from tmesh.core.tensor.operands import MatrixOperand
 from tmesh.core.tensor.pairs import mark_strays
 from tmesh.core.tensor.rounding import Rounding
 
@@ -19,7 +20,7 @@ log = logging.getLogger("tmesh")
 
 
 class FixedJoints:
-    """Rounds checked operands, gives each call whole to the `unit`, and converts the result.
+    """Checks and rounds operands, gives each call whole to the `unit`, and converts the result.
 
     `Device` describes the calls.
     """
@@ -28,24 +29,38 @@ class FixedJoints:
         self._device = device
         self._unit = unit
 
-    def apply_gates(self, gates: CheckedGates, x: ComplexArray) -> ComplexArray:
+    def apply_gates(self, gates: GateOperand, x: ComplexArray) -> ComplexArray:
+        rounded = self._round_gates(gates)
         tensors = round_states(x)
         if gates.pairs and len(x):
-            tensors, saturated = self._unit.run_gates(gates.round(), tensors)
+            tensors, saturated = self._unit.run_gates(rounded, tensors)
             if saturated:
                 self._report_overflow("apply_gates")
         return convert_states(tensors)
 
     def evolve_hyperedges(
-        self, gates: CheckedGates, states: ComplexArray, hyperedges: IntArray, repeats: int
+        self, gates: GateOperand, states: MatrixOperand, hyperedges: IntArray, repeats: int
     ) -> ComplexArray:
-        qubits = packing.compress(operands.integers(states, FORMAT))
+        rounded = self._round_gates(gates)
+        rounding = self._choose_rounding(states.rows)
+        qubits = rounding.round_triangles(states)
         if repeats:
-            connected = joint.connect_gates(gates.round())
+            connected = joint.connect_gates(rounded)
             qubits, saturated = self._unit.run_hyperedges(connected, qubits, hyperedges, repeats)
             if saturated or mark_strays(qubits, FORMAT).any():
                 self._report_overflow("evolve_hyperedges")
-        return Rounding(FORMAT).convert_triangles(qubits)
+        return rounding.convert_triangles(qubits)
+
+    def _round_gates(self, gates: GateOperand) -> joint.Gates:
+        operators = self._choose_rounding(gates.matrices.rows).round_operators(gates.matrices)
+        return joint.Gates(operators, gates.pairs, gates.members)
+
+    def _choose_rounding(self, rows: int) -> Rounding:
+        if not self._unit.is_worth_compiling(Opcode.EVOLVE, rows):
+            return Rounding(FORMAT)
+        from tmesh.core.tensor.tuned.rounding import CompiledRounding
+
+        return CompiledRounding(FORMAT)
 
     def _report_overflow(self, call: str) -> None:
         self._device.saturations += 1

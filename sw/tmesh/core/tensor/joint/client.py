@@ -44,10 +44,11 @@ class TileClient:
         plan = PassPlan(gates, qubits, axes)
         if not (size := self._config.tensor_states // plan.block):
             return None
+        single = plan.tabulate_runs()
 
         @functools.cache
         def plan_batch(count: int) -> list[Packet]:
-            runs = _tabulate_runs(plan.runs)
+            runs = single.copy()
             runs[:, _LAST] = (runs[:, _LAST] + 1) * count - 1
             reads = cut_orders(Command.GET_STATES, count * plan.block)
             return [*self._cut_runs(runs, plan.operators), *reads]
@@ -59,7 +60,7 @@ class TileClient:
             packets += cut_packets(Command.PUT_STATES, batch.reshape(-1, 4))
             packets += plan_batch(len(batch))
         results = self._channel.exchange(packets)
-        is_note = np.arange(len(results)) % (len(plan.runs) + size * plan.block) < len(plan.runs)
+        is_note = np.arange(len(results)) % (len(single) + size * plan.block) < len(single)
         if results.compress(is_note, axis=0).any():
             return None
         mixed = results.compress(~is_note, axis=0).reshape(states.shape)
@@ -108,13 +109,9 @@ class TileClient:
             yield from cut_packets(Command.TILES, runs[start:end])
 
 
-def _tabulate_runs(runs: list[Run]) -> IntArray:
-    return np.fromiter(itertools.chain.from_iterable(runs), np.int64).reshape(len(runs), -1)
-
-
 def _repeat_runs(plan: PassPlan, count: int) -> tuple[IntArray, IntArray]:
     """Return the runs for a batch of `count` hyperedges, and the first hyperedge of each run."""
-    runs = _tabulate_runs(plan.runs)
+    runs = plan.tabulate_runs()
     is_separate = np.isin(runs[:, _KIND] % (1 << PASS_BITS), _SEPARATE)
     runs[~is_separate, _LAST] = (runs[~is_separate, _LAST] + 1) * count - 1
     sources, owners = np.nonzero(is_separate[:, None] | (np.arange(count) == 0))

@@ -5,18 +5,19 @@ import numpy as np
 from tmesh.core.numeric import ComplexArray, IntArray
 from tmesh.core.tensor import results
 from tmesh.core.tensor.golden import reference
-from tmesh.core.tensor.joint.gates import CheckedGates
+from tmesh.core.tensor.joint.gates import GateOperand
 from tmesh.core.tensor.joint.hyperedges import BATCH, list_batches, refuse_weights
 from tmesh.core.tensor.joint.states import FORMAT, count_qubits
+from tmesh.core.tensor.operands import MatrixOperand
 
 
 class FloatJoints:
     """The calls of `FixedJoints` without rounding."""
 
-    def apply_gates(self, gates: CheckedGates, x: ComplexArray) -> ComplexArray:
+    def apply_gates(self, gates: GateOperand, x: ComplexArray) -> ComplexArray:
         qubits = count_qubits(x.shape[-1])
         tensor = x.reshape(len(x), *[2] * 2 * qubits)
-        for u, (i, j) in zip(gates.matrices, gates.pairs, strict=True):
+        for u, (i, j) in zip(gates.matrices.check(), gates.pairs, strict=True):
             for matrix, first in (u, 1), (u.conj(), 1 + qubits):
                 axes = first + i, first + j
                 tensor = np.tensordot(matrix.reshape(2, 2, 2, 2), tensor, ((2, 3), axes))
@@ -24,18 +25,20 @@ class FloatJoints:
         return tensor.reshape(x.shape)
 
     def evolve_hyperedges(
-        self, gates: CheckedGates, states: ComplexArray, hyperedges: IntArray, repeats: int
+        self, gates: GateOperand, states: MatrixOperand, hyperedges: IntArray, repeats: int
     ) -> ComplexArray:
-        batches = list_batches(hyperedges, len(states), BATCH)
+        gates.matrices.check()
+        qubits = states.check()
+        batches = list_batches(hyperedges, len(qubits), BATCH)
         for _ in range(repeats):
             for rows in batches:
                 batch = hyperedges[rows]
-                y = self.apply_gates(gates, _join_qubits(states[batch]))
+                y = self.apply_gates(gates, _join_qubits(qubits[batch]))
                 weights = reference.trace(y).real
                 refuse_weights(weights, weights < results.MINIMUM_WEIGHT, rows)
                 for member in gates.members:
-                    states[batch[:, member]] = _reduce_state(y, member) / weights[:, None, None]
-        return results.states(states, FORMAT)
+                    qubits[batch[:, member]] = _reduce_state(y, member) / weights[:, None, None]
+        return results.states(qubits, FORMAT)
 
 
 def _join_qubits(qubits: ComplexArray) -> ComplexArray:

@@ -1,8 +1,9 @@
 """Checks a user's gates, and plans those of interference."""
 
+import functools
 import itertools
 from collections.abc import Sequence
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 import numpy.typing as npt
@@ -12,6 +13,7 @@ from tmesh.core.tensor import operands
 from tmesh.core.tensor.golden import joint
 from tmesh.core.tensor.golden.reference import SWAP
 from tmesh.core.tensor.joint.states import FORMAT, MAX_QUBITS
+from tmesh.core.tensor.operands import MatrixOperand
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 
@@ -19,16 +21,16 @@ from tmesh.support.errors import InvalidInput
 GateList = Sequence[tuple[npt.ArrayLike, Sequence[int]]]
 
 
-class CheckedGates(NamedTuple):
-    """The `golden.joint.Gates` of a user, before their `matrices` (g, 4, 4) are rounded."""
+#: The types of matrices that need no conversion.
+_PLAIN_TYPES = {np.dtype(np.float64), np.dtype(np.complex128)}
 
-    matrices: ComplexArray
+
+class GateOperand(NamedTuple):
+    """The `golden.joint.Gates` of a user. The numbers of their `matrices` are not checked yet."""
+
+    matrices: MatrixOperand
     pairs: list[joint.Pair]
     members: list[int]
-
-    def round(self) -> joint.Gates:
-        """Return the gates in Q(2,16)."""
-        return joint.Gates(operands.integers(self.matrices, FORMAT), self.pairs, self.members)
 
 
 def plan_interference(k: int) -> list[tuple[ComplexArray, tuple[int, int]]]:
@@ -45,42 +47,63 @@ def plan_interference(k: int) -> list[tuple[ComplexArray, tuple[int, int]]]:
     return [(((j - i) * np.eye(4) + SWAP) / (j - i + 1), (i, j)) for i, j in pairs]
 
 
-def check_gates(gates: object, qubits: int) -> CheckedGates:
-    """Check `gates` for so many `qubits`, or raise `InvalidInput` with a gate's index."""
+def read_gates(gates: object, qubits: int) -> GateOperand:
+    """Check the shapes and targets of `gates` on so many `qubits`. An error names its gate."""
     entries = checks.items("gates", gates)
-    matrices = np.zeros((len(entries), 4, 4), dtype=np.complex128)
-    targets = []
-    for n, entry in enumerate(entries):
-        name = f"gates[{n}]"
-        if not isinstance(entry, (tuple, list)) or len(entry) != 2:
-            raise InvalidInput(f"{name} must be a matrix and its qubits, such as (u, (0, 2))")
-        matrix = checks.complexes_or_nan(name, entry[0])
-        target = _check_target(name, entry[1], qubits)
-        size = 1 << len(target)
-        if matrix.shape != (size, size):
-            raise InvalidInput(
-                f"{name} acts on the qubits {target}, so its matrix must have shape "
-                f"{size, size}, not {matrix.shape}"
-            )
-        if size == 4:
-            matrices[n] = matrix
-        else:
-            matrices[n, ::2, ::2] = matrices[n, 1::2, 1::2] = matrix
-        targets.append(target)
-    operands.read("gates", matrices, FORMAT, operands.check_operator, 4).check()
-    members = sorted(set(itertools.chain(*targets)))
-    return CheckedGates(matrices, joint.choose_pairs(targets), members)
+    if not _are_plain(entries, qubits):
+        entries = [_check_gate(f"gates[{n}]", entry, qubits) for n, entry in enumerate(entries)]
+    targets = [target for _, target in entries]
+    wide = [matrix if len(matrix) == 4 else _widen_gate(matrix) for matrix, _ in entries]
+    matrices = np.array(wide, dtype=np.complex128).reshape(-1, 4, 4)
+    return GateOperand(
+        operands.read("gates", matrices, FORMAT, operands.check_operator, 4),
+        joint.choose_pairs(targets),
+        sorted(set(itertools.chain(*targets))),
+    )
 
 
-def _check_target(name: str, target: object, qubits: int) -> tuple[int, ...]:
-    """Return the one or two different qubits of a gate."""
-    if isinstance(target, np.ndarray):
-        target = target.tolist()
-    if not isinstance(target, (tuple, list, range)) or len(target) not in (1, 2):
+def _are_plain(entries: list[Any], qubits: int) -> bool:
+    """Tell quickly whether all `entries` are valid, and made of arrays, tuples and ints."""
+    if set(map(type, entries)) != {tuple} or set(map(len, entries)) != {2}:
+        return False
+    matrices, targets = zip(*entries, strict=True)
+    return (
+        set(map(type, matrices)) == {np.ndarray}
+        and {matrix.dtype for matrix in matrices} <= _PLAIN_TYPES
+        and set(map(type, targets)) == {tuple}
+        and set(map(type, itertools.chain(*targets))) == {int}
+        and [matrix.shape for matrix in matrices] == [*map(_list_shapes(qubits).get, targets)]
+    )
+
+
+@functools.cache
+def _list_shapes(qubits: int) -> dict[tuple[int, ...], tuple[int, int]]:
+    """Return the shape of a gate's matrix for each valid target."""
+    targets = (target for n in (1, 2) for target in itertools.permutations(range(qubits), n))
+    return {target: (1 << len(target), 1 << len(target)) for target in targets}
+
+
+def _check_gate(name: str, entry: object, qubits: int) -> tuple[ComplexArray, tuple[int, ...]]:
+    """Return a gate's matrix, and its one or two different qubits."""
+    if not isinstance(entry, tuple | list) or len(entry) != 2:
+        raise InvalidInput(f"{name} must be a matrix and its qubits, such as (u, (0, 2))")
+    matrix = checks.complexes_or_nan(name, entry[0])
+    given = entry[1].tolist() if isinstance(entry[1], np.ndarray) else entry[1]
+    if not isinstance(given, tuple | list | range) or len(given) not in (1, 2):
         raise InvalidInput(f"{name} must name one or two qubits, such as (1,) or (0, 2)")
-    for qubit in target:
-        if type(qubit) is not int or not 0 <= qubit < qubits:  # the full check is slow
-            checks.integer(f"a qubit of {name}", qubit, least=0, most=qubits - 1)
-    if len(target) == 2 and target[0] == target[1]:
+    target = tuple(checks.integer(f"a qubit of {name}", qubit, 0, qubits - 1) for qubit in given)
+    if len(set(target)) < len(target):
         raise InvalidInput(f"{name} names the qubit {target[0]} twice")
-    return tuple(map(int, target))
+    if matrix.shape != (shape := _list_shapes(qubits)[target]):
+        raise InvalidInput(
+            f"{name} acts on the qubits {target}, so its matrix must have shape {shape}, "
+            f"not {matrix.shape}"
+        )
+    return matrix, target
+
+
+def _widen_gate(matrix: ComplexArray) -> ComplexArray:
+    """Return a 2×2 `matrix` ⊗ I."""
+    wide = np.zeros((4, 4), dtype=np.complex128)
+    wide[::2, ::2] = wide[1::2, 1::2] = matrix
+    return wide

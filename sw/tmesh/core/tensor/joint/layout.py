@@ -25,12 +25,18 @@ class PassPlan:
 
     def __init__(self, gates: Gates, qubits: int, joined: Sequence[int] = ()) -> None:
         self.block = 4 ** (qubits - 1)
-        self.runs: list[Run] = []
+        self._fields: list[int] = []
         #: The qubit within the quads, and those of the address from its lowest bits on.
         self._inner, *self._outer = reversed(joined or gates.pairs[0][:1])
+        #: The bits of the address that the state uses.
+        self._used = 4 ** len(self._outer) - 1
         following = [*gates.pairs[1:], gates.pairs[-1]]
         is_reversed = list(map(self._add_gate, range(len(following)), gates.pairs, following))
         self.operators = reverse_inputs(gates.operators, is_reversed)
+
+    def tabulate_runs(self) -> IntArray:
+        """Return a new array with the fields of a `Run` in each row."""
+        return np.fromiter(self._fields, np.int64).reshape(-1, len(Run._fields))
 
     def list_axes(self) -> list[int]:
         """List the state's qubits after the last gate, in the order of NumPy's axes."""
@@ -42,15 +48,14 @@ class PassPlan:
         Each split leaves two smaller states. That in row 1 keeps the inner qubit, and that in
         row 0 has the qubit of the split axis in its place.
         """
-        mask = self.block - 1
         lines = {self._inner: 0}
         for axis, qubit in enumerate(self._outer):
             row = 1 << 2 * axis
-            self._add_run(Pass.SPLIT, identity, axis, mask & ~(3 * row))
-            mask &= ~(2 * row)
+            self._add_run(Pass.SPLIT, identity, axis)
+            self._used &= ~(2 * row)
             lines = {kept: line | row for kept, line in lines.items()} | {qubit: 0}
         for member in members:
-            self.runs.append(Run(Pass.NORMALISE, identity, 0, 0, lines[member], qubit=member))
+            self._fields += Run(Pass.NORMALISE, identity, 0, 0, lines[member], qubit=member)
 
     def _add_gate(self, number: int, pair: Pair, following: Pair) -> bool:
         """Add a gate's runs, and tell whether its tiles have the qubits in reverse order."""
@@ -58,7 +63,7 @@ class PassPlan:
         outer = self._outer
         if self._inner not in pair:
             axis = outer.index(first if first in outer else second)
-            self._add_run(Pass.TRANSPOSE, number, axis, self._mask_others(axis))
+            self._add_run(Pass.TRANSPOSE, number, axis)
             self._inner, outer[axis] = outer[axis], self._inner
 
         inner = self._inner
@@ -68,21 +73,20 @@ class PassPlan:
         if joins:
             kind = Pass.JOIN if outer else Pass.PAIR
             outer.append(other)
+            self._used = 4 ** len(outer) - 1
         axis = outer.index(other)
         outer[axis], self._inner = pair
         if first in following:  # this saves the next gate its transposition
             kind |= TRANSPOSED
             self._inner, outer[axis] = pair
-        self._add_run(kind, number, axis, self._mask_others(axis), *(inner, other) * joins)
+        self._add_run(kind, number, axis, inner, other)
         # The inner qubit is the left factor of a join, but the right one of a tile.
         return inner == (second if joins else first)
 
-    def _mask_others(self, axis: int) -> int:
-        return (1 << 2 * len(self._outer)) - 1 & ~(3 << 2 * axis)
-
-    def _add_run(self, kind: int, operator: int, axis: int, mask: int, *qubits: int) -> None:
+    def _add_run(self, kind: int, operator: int, axis: int, line: int = 0, qubit: int = 0) -> None:
+        mask = self._used & ~(3 << 2 * axis)
         last = (1 << mask.bit_count()) - 1
-        self.runs.append(Run(kind, operator, axis, mask | -self.block, 0, last, *qubits))
+        self._fields += kind, operator, axis, mask | -self.block, 0, last, line, qubit
 
 
 def reverse_inputs(operators: IntArray, is_reversed: Sequence[bool]) -> IntArray:
@@ -90,5 +94,7 @@ def reverse_inputs(operators: IntArray, is_reversed: Sequence[bool]) -> IntArray
 
     That exchanges their middle columns, and keeps every bit of the result.
     """
-    marks = np.array(is_reversed)[:, None, None, None]
-    return np.where(marks, operators.take([0, 2, 1, 3], axis=2), operators)
+    marked = np.flatnonzero(is_reversed)
+    result = operators.copy()
+    result[marked] = operators.take(marked, axis=0).take([0, 2, 1, 3], axis=2)
+    return result
