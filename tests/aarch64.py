@@ -8,6 +8,7 @@ and the matrix operations.
 import dataclasses
 import functools
 import hashlib
+import itertools
 import json
 import math
 import os
@@ -20,7 +21,7 @@ from pathlib import Path
 
 import numpy as np
 
-from tmesh import Drift, density, open_device
+from tmesh import Drift, density, open_device, plan_interference
 from tmesh.core.config import ARITHMETICS, CoreConfig
 from tmesh.core.devices.model import GoldenDevice, ModelDevice
 from tmesh.core.isa.opcodes import SPECTRAL
@@ -204,10 +205,22 @@ def hash_matrix_operations(device: GoldenDevice) -> dict[str, str]:
             device.run_sweeps(qubits, links, couplings),
             np.array(device.saturations),
         ]
+    results["joint states"] = apply_circuits(device, operator, [a, poles[::-1]])
     return {
         name: hashlib.sha256(b"".join(array.tobytes() for array in arrays)).hexdigest()
         for name, arrays in results.items()
     }
+
+
+def apply_circuits(device: GoldenDevice, operator: np.ndarray, swarms: list) -> list[np.ndarray]:
+    """Apply gates to two to six of the qubits of each swarm, as joint states and in hyperedges."""
+    results = []
+    for k, states in itertools.product(range(2, 7), swarms):
+        gates = [(operator, (k - 1, 0)), (np.diag([1, 1j]), (1,)), *plan_interference(k)]
+        x = device.apply_gates(gates, functools.reduce(device.kron, states[:k]))
+        hyperedges = np.arange(11 * k).reshape(-1, k) % 40
+        results += [x, device.partial_trace(x), device.evolve_hyperedges(gates, states, hyperedges)]
+    return results
 
 
 def compare_processors(*, kernel_only: bool) -> int:

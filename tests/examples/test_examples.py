@@ -313,6 +313,19 @@ def test_each_program_has_a_test_and_a_row_in_the_readme():
     assert all((EXAMPLES / link).exists() for link in re.findall(r"\]\(([^)#]+)\)", readme))
 
 
+@pytest.mark.slow
+def test_only_interference_lets_five_qubits_decide(run_example):
+    example = run_example("23_interfere_in_hyperedges.py")
+    assert example.device.name == "verilator"
+    assert "calls left to the host: 0" in example.printed
+    assert "mixing alone: undecided" in example.printed
+    conserved = entropy(np.linalg.eigvalsh(example.start.mean(axis=0)))
+    assert example.entropies["mixing alone"] == pytest.approx(conserved, abs=1e-3)
+    steps = [read_numbers(example.printed, f"of {k}: decided after")[0] for k in range(2, 6)]
+    assert steps == sorted(set(steps), reverse=True)
+    assert entropy(np.linalg.eigvalsh(example.history[-1].mean(axis=0))) < example.EPSILON
+
+
 def test_heat_spreads_along_the_chain_as_by_diffusion(run_example):
     """A partial swap of two diagonal states moves sin² of its angle of their difference."""
     example = run_example("19_evolve_pairs.py")

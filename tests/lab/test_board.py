@@ -96,12 +96,13 @@ def test_a_stuck_bit_in_a_table_of_relax_fails_it(command, field, capsys):
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("_one_size")
-@pytest.mark.parametrize("command", [Command.PURIFY, Command.WEIGH])
+@pytest.mark.parametrize("command", [Command.PURIFY, Command.WEIGH, Command.TILES])
 def test_a_wrong_bit_that_stays_on_the_chip_fails_its_command(command, capsys):
     def flip(executed, _):
         if executed == command:
             board._engine.tensor.memories["states"][0, 2] ^= command == Command.PURIFY
             board._engine.tensor.levels[:] ^= command == Command.WEIGH
+            board._engine.tensor.memories["states"][-1, 2] ^= command == Command.TILES
 
     with ModelledBoard("ecpix5-tensor", flip) as board:
         assert main(["check", "board", board.device]) == 1
@@ -111,16 +112,17 @@ def test_a_wrong_bit_that_stays_on_the_chip_fails_its_command(command, capsys):
 @pytest.mark.slow
 @pytest.mark.usefixtures("_one_size")
 @pytest.mark.parametrize("is_old", [False, True])
-def test_a_tensor_engine_passes_with_the_loop_and_without(is_old, capsys, monkeypatch):
+def test_a_tensor_engine_passes_with_the_newer_commands_and_without(is_old, capsys, monkeypatch):
     if is_old:
         monkeypatch.setattr("tmesh.core.isa.identity.TENSOR_HAS_LOOP", 0)
+        monkeypatch.setattr("tmesh.core.isa.identity.TENSOR_HAS_TILES", 0)
     with ModelledBoard("ecpix5-tensor") as board:
         assert main(["check", "board", board.device]) == 0
         with open_device(board.device) as device:  # as a node checks it
             assert all(check.run(device).is_right for check in self_test.list_checks(device.config))
-    loop = {Command.PURIFY, Command.PUT_THRESHOLDS, Command.WEIGH}
-    assert loop & set(board.commands) == (set() if is_old else loop)
-    assert capsys.readouterr().out.count("not in this older bitstream") == 2 * is_old
+    newer = {Command.PURIFY, Command.PUT_THRESHOLDS, Command.WEIGH, Command.TILES}
+    assert newer & set(board.commands) == (set() if is_old else newer)
+    assert capsys.readouterr().out.count("not in this older bitstream") == 3 * is_old
 
 
 def test_a_missing_board_gets_one_line_of_advice(tmp_path, capsys, monkeypatch):

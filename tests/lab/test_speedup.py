@@ -12,6 +12,7 @@ from tmesh.cli.main import main
 from tmesh.support.errors import SimulationError
 from tmesh_lab.experiments import (
     engine_speed,
+    joint_speed,
     matrix_peers,
     matrix_speed,
     peers,
@@ -134,6 +135,16 @@ def test_the_command_times_matrix_operations_and_counts_their_cycles(tmp_path, c
     # The chip takes a quad in three cycles, and each operation has at least two.
     assert all(row["cycles"] >= 6 and row["model"] > 0 for row in rows)
     assert "| `partial_trace` |" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize("name", joint_speed.PEERS)
+def test_a_peer_for_joint_states_agrees_with_the_float64_device(name):
+    plan, package = joint_speed.PEERS[name]
+    pytest.importorskip(package, reason="the extra quantum is not installed")
+    for qubits in 2, 3, 6:
+        call = joint_speed.draw_circuit(0, qubits, count=5 * qubits)
+        peer = plan(*call.operands)
+        assert abs(peer.convert(peer.run()) - call.run(open_device("reference"))).max() < 1e-5
 
 
 def test_the_peers_of_the_tensor_engine_agree_with_the_float64_device():

@@ -63,9 +63,10 @@ OUTSIDE_PIPELINES = r"(?!.*\b(mac|kronecker|motions|forces|mover\d)\.)"
 #: The tensor engine: its blocks without their wrappers, and the rest of its unit.
 #: The exported step is left out, since these vectors cannot load its U.
 TENSOR = [name for name in WITH_VECTORS if name.startswith("tensor_") and name != "tensor_step"]
+TENSOR.append("tensor_tiles")
 TENSOR_PATHS = (
     r"kronecker|mac|partial_trace|normalise|jacobi"
-    r"|accumulator|purifier\.\\?purify|weigher\.\\?weigh"
+    r"|accumulator|purifier\.\\?purify|weigher\.\\?weigh|tiler"
 )
 PARTS = {
     **dict.fromkeys(("relax_unit", "relax_clusters"), ("relax_unit", OUTSIDE_PIPELINES)),
@@ -76,6 +77,7 @@ PARTS = {
         for name in ("tensor_purify", "tensor_weigh")
     },
     "tensor_engine": ("tensor_engine", rf".*-cell \S*\bunit\.(?!\\?({TENSOR_PATHS})\.)"),
+    "tensor_tiles": ("tensor_engine", r".*-cell \S*\bunit\.\\?tiler\."),
     "interlock": ("engine", r".*\binterlock\."),
     "spectra_port": ("spectra_port", r".*\bport\."),
     **{name: (name, r"(?!.*\bcordic\.)") for name in ("align", "folded_align")},
@@ -101,6 +103,7 @@ BLOCKS = (
         if own.formats and not name.endswith(("geometry", "tensor_step"))
     ),
     *("geometry_port", "interlock", "relax_clusters", "relax_control", *LINKS, "axi_top"),
+    "tensor_tiles",
 )
 
 #: The tests of `datagram_link`. Each takes a Verilated board.
@@ -313,7 +316,7 @@ def measure(name: str, sample: int, seed: int) -> list[tuple[str, bool]]:
     dut = LINKS[name](link=64) if name in LINKS else build(whole, f=14, lanes=lanes)
     converters = {"axi_top": ip.package.to_rtlil, "datagram_link": convert}
     # Yosys 0.70 finds conflicting initial values on the engine's unused wires.
-    purge = ("proc", "flatten", "opt_clean -purge") if name == "tensor_engine" else ()
+    purge = ("proc", "flatten", "opt_clean -purge") if whole == "tensor_engine" else ()
     circuit = yosys.run(converters.get(name, to_rtlil)(dut), *purge, *PREPARE, "write_rtlil {out}")
     text, faults = drawn(circuit, sample, seed, part)
     if name == "gateware_link":

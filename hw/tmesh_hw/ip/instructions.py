@@ -38,6 +38,9 @@ def _list_constants(config: CoreConfig) -> Iterator[tuple[str, object]]:
         return
     yield from ((f"OPTION_{option.name}", option.value) for option in tensor.Option)
     yield from ((f"NOTE_{note.name}", note.value) for note in tensor.Notes)
+    yield from ((f"PASS_{kind.name}", kind.value) for kind in tensor.Pass)
+    yield from (("PASS_TRANSPOSED", tensor.TRANSPOSED), ("PASS_ALTERNATE", tensor.ALTERNATE))
+    yield from ((f"RUN_{name.upper()}", place) for place, name in enumerate(tensor.Run._fields))
     for key in "WIDTH", "QUAD_BYTES", "OPERATOR_QUADS", "WEIGHTS", "MAX_RECORDS":
         yield key, getattr(tensor, key)
     yield from (("FRAME_LENGTH", UNIT), ("RESIDUAL_BITS", weigh.RESIDUAL_BITS))
@@ -63,6 +66,9 @@ def describe_commands(config: CoreConfig) -> Iterator[str]:
         yield f"| {command.name} | 0x{command:02X} | {command.spec.effect} |"
     if config.tensor_interval:
         yield from _describe_quads()
+        yield f"\n## Joint states\n\n{read_part('tiles')}"
+        yield f"\nA tile takes {2 * config.tensor_interval} cycles, and a pass about 80 more."
+        yield "The header has each kind as `PASS_…`, and each number's place as `RUN_…`."
     yield from _describe_limits(config)
 
 
@@ -73,6 +79,8 @@ def _describe_limits(config: CoreConfig) -> Iterator[str]:
         errors["Kronecker product"] = bounds.KRON
         errors["U X U†"] = bounds.CONJUGATE
         errors["step under a unitary"] = bounds.evolve(1, config.f)
+    if config.tensor_interval:
+        errors["tile of a join or a mix, as a Frobenius norm"] = bounds.gates(2, 1)
     if config.cordics:
         errors["eigenvalue of a 4×4 matrix with ‖X‖₂ < 2, measured"] = bounds.EIGENVALUE[4]
         errors["entropy in nats, from those eigenvalues"] = bounds.entropy(config.f) * 2**config.f

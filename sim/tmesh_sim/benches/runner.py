@@ -155,6 +155,8 @@ def _run_tensor_engine(engine: Engine, folder: Path, seed: int) -> str:
     text, points = sign_off.write_monitored_verilog(engine)
     touched = [port.name for port in ports(engine.config)]
     runner = built(text, folder, touched, quick(), sign_off.FLAGS)
+    lanes = 16 // engine.config.tensor_interval
+    tested(runner, "tensor.tiles", folder, variables | {"TMESH_LANES": str(lanes)})
     tested(runner, "tensor.engine", folder, variables)
     return sign_off.check_coverage(folder, points, f"{engine.interval:g} cycles a step")
 

@@ -12,6 +12,7 @@ from tmesh.cli import main
 from tmesh.core.config import CONFIGS
 from tmesh.core.devices.golden_engine import EngineModel
 from tmesh.core.isa.commands import TENSOR, Command
+from tmesh.core.tensor.commands import Pass
 from tmesh_hw.export import Packets
 from tmesh_hw.ip.design import FILES, Design
 from tmesh_hw.ip.registers import REGISTERS
@@ -126,6 +127,30 @@ def test_the_header_writes_a_threshold_and_reads_a_residual(tmp_path):
         }}""")
     run(tmp_path, "gcc", "-std=c99", "-pedantic", "-Wall", "-Wconversion", "-Werror", "main.c")
     assert run(tmp_path, "./a.out") == f"{number} {40000**2 + 500**2}"
+
+
+def test_the_header_writes_a_run_that_joins_two_qubits(tmp_path):
+    config = CONFIGS["ulx3s-25f-tensor"]
+    design = Design("e", "", "", [], 1e8, config=config)
+    assert all(f"| {kind.name} | {kind.value} |" in FILES["md"](design) for kind in Pass)
+    (tmp_path / "e.h").write_text(FILES["h"](design), "utf-8")
+    (tmp_path / "main.c").write_text("""
+        #include <stdio.h>
+        #include "e.h"
+        int main(void) {
+          int32_t x[8] = {[E_RUN_KIND] = E_PASS_PAIR | E_PASS_TRANSPOSED, [E_RUN_OPERATOR] = 1,
+            [E_RUN_AXIS] = 1, [E_RUN_FIRST] = 16, [E_RUN_LINE] = 2, [E_RUN_QUBIT] = 3};
+          uint8_t packet[E_PACKET_BYTES(2)];
+          uint32_t size = e_pack(packet, E_TILES, 0, e_argument(1, 0, 0), x, 2);
+          for (uint32_t n = 0; n < size; n++) printf("%02x", packet[n]);
+        }""")
+    run(tmp_path, "gcc", "-std=c99", "-pedantic", "-Wall", "-Wconversion", "-Werror", "main.c")
+    engine = EngineModel(config, 0)
+    memories = engine.tensor.memories
+    memories["quads"][8:16] = np.kron(np.eye(4), [2**16, 0]).reshape(8, 4)
+    memories["states"][2:4] = np.array([[6, 2, 1, -2], [3, 5, 3, 1]]) << 13
+    engine.execute(np.frombuffer(bytes.fromhex(run(tmp_path, "./a.out")), np.uint32)[:, None])
+    assert np.array_equal(memories["states"][16:32:4], np.outer([3, 5, 6, 2], [6, 2, 2, -4]) << 10)
 
 
 def test_the_worked_packet_of_the_manual_stores_its_qubit():

@@ -23,8 +23,9 @@ QUARTERS = {
     Command.SWEEP_ROTATIONS: (0.4, 0.4),
 }
 
-#: The commands of the closed loop, and the cycles in which either fills the queue of results.
-LOOP, FILLING = (Command.PURIFY, Command.WEIGH), 3000
+#: The commands that wait for room in the queue of results, and the cycles in which each fills it.
+WAITING = Command.PURIFY, Command.WEIGH, Command.TILES
+FILLING = 3000
 
 
 def _split_packets(beats: list[int], link: int) -> list[list[int]]:
@@ -49,12 +50,12 @@ async def replies_equal_the_model(dut: Any) -> None:
     sent, expected, fields = load_vectors()
     packets, replies = (_split_packets(beats, len(dut.s_axis_tdata)) for beats in (sent, expected))
     accepted = {p[0] & 0xFF: p for p, r in zip(packets, replies, strict=True) if not r[0] & 0xFF}
-    # The first packet of each command of the loop that has the most results.
+    # The first packet of each of those commands that has the most results.
     longest = [
         max(
             range(len(packets) // 4), key=lambda n: len(replies[n]) * (packets[n][0] & 0xFF == code)
         )
-        for code in LOOP
+        for code in WAITING
     ]
     driver = StreamDriver(dut, fields)
     bus = connect_registers(dut)

@@ -11,7 +11,7 @@ from amaranth import Array, C, Cat, Module, Mux, ResetInserter, ResetSignal, Sig
 from amaranth.hdl import Assert, Fragment, Print
 
 from tmesh.core.isa.packets import AXES, Status
-from tmesh.core.tensor.commands import WEIGHTS
+from tmesh.core.tensor.commands import WEIGHTS, Notes, Pass
 from tmesh.core.tensor.golden.weigh import SKIPPED
 from tmesh_hw.blocks import BlockQueue, Queue
 from tmesh_hw.engine.tensor_port import TensorPort
@@ -29,6 +29,8 @@ from tmesh_hw.tensor.scheduler import StepScheduler
 from tmesh_hw.tensor.state_memory import StateMemory
 from tmesh_hw.tensor.streamer import Streamer
 from tmesh_hw.tensor.sweeper import Sweeper
+from tmesh_hw.tensor.tiles.sequencer import TileSequencer
+from tmesh_hw.tensor.tiles.tiler import Tiler
 from tmesh_hw.tensor.weigh import TensorWeigh
 
 
@@ -52,6 +54,7 @@ class TensorMonitor:
             self._name = ".".join(path.split(".")[-2:])
             self._watch_part(part, path)
             self._watch_loop(part)
+            self._watch_tiles(part)
         design.add_subfragment(Fragment.get(ResetInserter(held)(self._m), None), "monitor")
 
     def _require(self, rule: str, when: Value, holds: Value) -> None:
@@ -141,6 +144,33 @@ class TensorMonitor:
                 self._cover("holds back the orders of WEIGH", part.mode.weighs & ~part.accepts)
                 self._cover("waits for room to weigh", ~part.room & ~part.has_weighed)
                 self._cover_reset("WEIGH", ~part.has_weighed)
+
+    def _watch_tiles(self, part: Any) -> None:
+        match part:
+            case Tiler():
+                is_moving = part.read.valid | part.fetch.valid | part.write.valid
+                self._require("is idle only when all are written", part.idle, ~is_moving)
+                self._cover("clips a tile", part.operands.valid & part.operands.payload.saturated)
+                self._cover("has a run without flags", part.o.valid & ~Cat(part.o.payload).any())
+                for note in Notes.SATURATED, Notes.VANISHED:
+                    self._cover(f"notes {note.name}", part.o.valid & part.o.payload[note][0])
+            case TileSequencer():
+                self._watch_passes(part)
+
+    def _watch_passes(self, runs: TileSequencer) -> None:
+        settings = Cat(runs.mode, runs.operator, runs.stride)
+        changes = settings != self._was(settings)
+        self._require("changes its pass only when all are written", changes, runs.is_drained)
+        self._require("gets quads only while it accepts", runs.i.valid, runs.accepts)
+        self._require_pause(runs.i.valid, 5)
+        for kind in Pass:
+            starts = runs.starts & runs.mode[kind.name]
+            self._cover(f"starts {kind.name}", starts)
+            if kind <= Pass.MIX:
+                self._cover(f"transposes {kind.name}", starts & runs.mode.transposes)
+        self._cover("holds a run behind a pass", ~runs.accepts & ~runs.is_drained)
+        self._cover("waits for room", ~runs.room & ~runs.accepts & runs.is_drained)
+        self._cover_reset("TILES", ~runs.is_drained)
 
     def _watch_purify(self, block: TensorPurify) -> None:
         m, i, o = self._m, block.i, block.o

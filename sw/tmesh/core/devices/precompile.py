@@ -2,6 +2,7 @@
 
 import numpy as np
 
+from tmesh.core.config import CoreConfig
 from tmesh.core.devices.client import EngineClient
 from tmesh.core.devices.commands import Drivers
 from tmesh.core.devices.engine import EngineDevice
@@ -38,7 +39,7 @@ class _ModelledBoard(EngineDevice):
 
     name = "model"
 
-    def __init__(self, config: str) -> None:
+    def __init__(self, config: str | CoreConfig) -> None:
         super().__init__(config)
         self._engine = EngineModel(self.config)
         self._client = EngineClient(self.config, 1, self._exchange)
@@ -77,6 +78,9 @@ def compile_matrix_kernels() -> None:
             device.eigh(states)
             device.entropy(states)
     device.evolve_pairs(u, a, pairs)
+    gates = [(u[0], (0, 1))]
+    device.apply_gates(gates, x)
+    device.evolve_hyperedges(gates, a, pairs)
     q = device.config.q
     turn = q.quantise(np.eye(1, 4))
     links = ColouredLinks(pairs[:1], device.run_compose(turn, turn), pairs[:1, 0])

@@ -31,6 +31,10 @@ SIZES = (16, 64, 256, 1024, 4096)
 
 _COLOURS, _SWEEPS, _PAIRS_PER_SET, _NEIGHBOURS = 4, 8, 10, 4
 
+#: The members of a hyperedge, and the qubits of its gates.
+_MEMBERS = 4
+_CHECKED_PAIRS = (0, 1), (2, 0), (1, 3), (0, 2), (2, 3)
+
 #: RELAX gets so many sweeps, and links of so many rows on average.
 _RELAX_SWEEPS, _MEAN_ROWS = 3, 6
 
@@ -78,9 +82,12 @@ class Check:
     unit: str  #: what the operations of its `CheckOutcome` are, in the plural
     _draw: Callable[[Rng, CoreConfig, int], _Batch]
     _needs_loop: bool = False
+    _needs_tiles: bool = False
 
     def applies_to(self, device: Device) -> bool:
         """Tell whether `device` has the command. A bitstream without it is old, but not faulty."""
+        if self._needs_tiles:
+            return device.has_tiles
         return device.has_loop or not self._needs_loop
 
     def run(self, device: Device, size: int = SIZES[0]) -> CheckOutcome:
@@ -222,6 +229,19 @@ def _draw_pairs(rng: Rng, config: CoreConfig, size: int) -> _Batch:
     return _Batch(_SWEEPS * count, lambda device: device.evolve_pairs(u, states, pairs, _SWEEPS))
 
 
+def _draw_hyperedges(rng: Rng, config: CoreConfig, size: int) -> _Batch:
+    """Draw hyperedges of four, whose gates need every kind of pass. A tiny memory gets a tile."""
+    gates = list(zip(_draw_unitaries(rng, 5), _CHECKED_PAIRS, strict=True))
+    if config.tensor_states <= 4 ** (_MEMBERS - 1):
+        x = np.kron(*density(_draw_points(rng, 2)))
+        return _Batch(1, lambda device: device.apply_gates(gates[:1], x))
+    states = density(_draw_points(rng, min(size, config.tensor_states // 2)))
+    hyperedges = rng.permutation(len(states)).reshape(-1, _MEMBERS)
+    return _Batch(
+        len(hyperedges), lambda device: device.evolve_hyperedges(gates, states, hyperedges)
+    )
+
+
 def _draw_mesh(rng: Rng, config: CoreConfig, size: int) -> LoopRequest:
     """Draw a request without a program. Its vectors are too short to overflow."""
     agents = min(size, config.tensor_states // AXES)
@@ -323,6 +343,7 @@ _CHECKS = {
         Check("SWEEP_ROTATIONS", "steps", _draw_sweeps),
         Check("PURIFY", "agents", _draw_purifications, _needs_loop=True),
         Check("WEIGH", "links", _draw_weighings, _needs_loop=True),
+        Check("TILES", "hyperedges", _draw_hyperedges, _needs_tiles=True),
     ],
     Unit.STATES: [
         Check("WRITE_STATE, READ_STATE", "states", _draw_states),

@@ -13,7 +13,7 @@ operator            8      by rows, each real part before its imaginary part
 row of a 2×2        1      likewise
 rotation            1      the unit quaternion w, x, y, z
 link                1      unsigned: both states, the quad of its operator or rotation, its weight
-run of tiles        2      unsigned: the fields of `Run`
+run of tiles        2      unsigned: kind, operator, axis, mask; first, last, line, qubit
 couplings           4      cos η and sin η for each of the eight weights
 threshold           1      unsigned: its low and its high 18 bits; the other numbers are ignored
 residual            1      likewise; then whether a step or a difference saturated, and one vanished
