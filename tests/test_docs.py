@@ -21,6 +21,7 @@ from tmesh.core.tensor.golden.weigh import COMPARED
 from tmesh.support.errors import InvalidInput
 from tmesh.support.importer import find_moved_module
 from tmesh.support.old_paths import MOVED
+from tmesh_hw.ip.data_sheet import read_part
 from tmesh_hw.tensor import formats
 from tmesh_hw.tensor.jacobi import SOLVED
 from tmesh_hw.tensor.level_memory import LEVEL
@@ -68,6 +69,8 @@ NO_FIGURE = re.compile(
 )
 @pytest.mark.parametrize(("page", "block"), BLOCKS)
 def test_block_runs(page: str, block: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    if "qiskit" in block:
+        pytest.importorskip("qiskit", reason="the extra quantum is not installed")
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr("asyncio.run", run_patiently)
     exec(compile(block, page, "exec"), {"__name__": "__main__"})
@@ -148,6 +151,10 @@ def test_no_page_names_a_commit() -> None:
     """Releases have version numbers, and docs/tables.json has the commit of each table."""
     assert find_commit_hashes("At `c4705b8`, 1000000 runs defaced Ed25519.") == ["c4705b8"]
     assert not [(page, word) for page, text in TEXTS.items() for word in find_commit_hashes(text)]
+
+
+def test_the_manual_describes_tiles_as_the_data_sheet_does() -> None:
+    assert read_part("tiles") in TEXTS["docs/reference/packets.md"]
 
 
 def test_the_page_of_protocols_names_all_of_them() -> None:
@@ -248,6 +255,8 @@ def test_the_drawing_of_the_pipeline_has_the_widths_of_the_gateware() -> None:
         "purified": formats.QUAD,
         "carried": len(COMPARED) * formats.NUMBER.width,
         "level": LEVEL,
+        "loaded": formats.OPERAND_QUAD["quad"].shape,
+        "stored": formats.RESULT_QUAD["quad"].shape,
     }
     drawing = (ROOT / "docs/pipeline.svg").read_text(encoding="utf-8")
     buses = re.findall(r'id="(\w+)">(\d+) × (\d+) bits', drawing)

@@ -5,9 +5,11 @@ are therefore accepted by a cheap upper bound on their norm. LAPACK runs only fo
 norm is above the allowed limit, or very close to it.
 """
 
+import functools
+
 import numpy as np
 
-from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray
+from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray, IntArray
 from tmesh.core.tensor.golden.reference import dagger
 
 #: Room that a proof leaves for the rounding errors of float64, for entries up to about 4.
@@ -58,19 +60,26 @@ def is_positive_definite(array: ComplexArray) -> BoolArray:
     return positive.reshape(array.shape[:-2])
 
 
-def have_cholesky_factors(array: ComplexArray) -> bool:
-    """Tell whether all Hermitian matrices (..., n, n) are positive definite. It suits a large n."""
+def are_above(array: ComplexArray, limit: float) -> bool:
+    """Tell whether all eigenvalues of large Hermitian matrices (..., n, n) exceed `limit`."""
     n = array.shape[-1]
+    shifted = array.reshape(-1, n * n).copy()
+    shifted[:, :: n + 1] -= limit
     if n >= _THREADED_SIZE:
         from scipy.linalg.lapack import zpptrf
 
-        triangles = array.reshape(-1, n * n).compress(np.tri(n, dtype=np.bool_).ravel(), axis=1)
-        return not any(zpptrf(n, triangle)[1] for triangle in triangles)
+        triangles = shifted.take(_locate_triangle(n), axis=1)
+        return not any(zpptrf(n, triangle, overwrite_ap=True)[1] for triangle in triangles)
     try:
-        np.linalg.cholesky(array)
+        np.linalg.cholesky(shifted.reshape(array.shape))
     except np.linalg.LinAlgError:
         return False
     return True
+
+
+@functools.cache
+def _locate_triangle(n: int) -> IntArray:
+    return np.flatnonzero(np.tri(n))
 
 
 def measure_beyond(array: ComplexArray, limit: float) -> FloatArray:

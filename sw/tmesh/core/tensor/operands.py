@@ -205,7 +205,7 @@ def check_joint_state(x: MatrixOperand) -> ComplexArray:
     limit = find_state_limit(x.q)
     traces = trace(array).real
     _require(traces <= 1 + limit, x, "must have a trace of at most 1, not", traces, _NORMALISE)
-    if not norms.have_cholesky_factors(array + limit * np.eye(x.order)):
+    if not norms.are_above(array, -limit):
         lowest = np.linalg.eigvalsh(array)[..., 0]
         demand = "must not have negative eigenvalues, found"
         _require(lowest >= -limit, x, demand, lowest, "clip them to 0")

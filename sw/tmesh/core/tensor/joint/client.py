@@ -40,8 +40,7 @@ class TileClient:
     def run_gates(self, gates: Gates, states: IntArray) -> IntArray | None:
         """Return the joint `states` (m, 4, …, 4) after `gates`."""
         qubits = states.ndim - 1
-        axes = sorted(range(qubits), key=gates.pairs[0].__contains__)
-        plan = PassPlan(gates, qubits, axes)
+        plan = PassPlan(gates, qubits, range(qubits))
         if not (size := self._config.tensor_states // plan.block):
             return None
         single = plan.tabulate_runs()
@@ -53,17 +52,18 @@ class TileClient:
             reads = cut_orders(Command.GET_STATES, count * plan.block)
             return [*self._cut_runs(runs, plan.operators), *reads]
 
-        quads = states.transpose(0, *np.add(axes, 1)).reshape(len(states), plan.block, 4)
+        quads = states.reshape(len(states), plan.block, 4)
         packets: list[Packet] = []
         for start in range(0, len(quads), size):
             batch = quads[start : start + size]
             packets += cut_packets(Command.PUT_STATES, batch.reshape(-1, 4))
             packets += plan_batch(len(batch))
         results = self._channel.exchange(packets)
-        is_note = np.arange(len(results)) % (len(single) + size * plan.block) < len(single)
-        if results.compress(is_note, axis=0).any():
+        length = len(single) + size * plan.block  # a batch's notes, and then its states
+        replies = [results[start : start + length] for start in range(0, len(results), length)]
+        if any(reply[: len(single)].any() for reply in replies):
             return None
-        mixed = results.compress(~is_note, axis=0).reshape(states.shape)
+        mixed = np.concatenate([reply[len(single) :] for reply in replies]).reshape(states.shape)
         return mixed.transpose(0, *np.argsort(plan.list_axes()) + 1)
 
     def run_hyperedges(

@@ -12,6 +12,10 @@ from tmesh.core.numeric import IntArray
 from tmesh.core.tensor.commands import TRANSPOSED, Pass, Run
 from tmesh.core.tensor.golden.joint import Gates, Pair
 
+# Operations on an enumeration's members are slow, and each gate needs several.
+_MIX = Pass.MIX.value
+_TRANSPOSE = Pass.TRANSPOSE.value
+
 
 class PassPlan:
     """The runs of one joint state of so many `qubits`, on which `gates` act.
@@ -63,13 +67,13 @@ class PassPlan:
         outer = self._outer
         if self._inner not in pair:
             axis = outer.index(first if first in outer else second)
-            self._add_run(Pass.TRANSPOSE, number, axis)
+            self._add_run(_TRANSPOSE, number, axis)
             self._inner, outer[axis] = outer[axis], self._inner
 
         inner = self._inner
         other = second if inner == first else first
         joins = other not in outer
-        kind: int = Pass.MIX
+        kind: int = _MIX
         if joins:
             kind = Pass.JOIN if outer else Pass.PAIR
             outer.append(other)

@@ -1,6 +1,6 @@
 """Converts joint density matrices to the real tensors of `golden.joint`, and back.
 
-Each number is a fixed sequence of sums, so every machine rounds it alike.
+All sums are exact in float64, so every machine gets the same bits.
 """
 
 import functools
@@ -18,6 +18,13 @@ MAX_QUBITS = 6
 #: The sizes of the matrices of one to six qubits.
 SIZES = tuple(2 << n for n in range(MAX_QUBITS))
 
+#: An entry keeps so many bits below its LSB, until the sums of a tensor's numbers are rounded.
+_GUARD_BITS = 24
+
+#: Replaces the last two numbers of an axis by their sum and their difference; and two axes' alike.
+_BUTTERFLY = np.array([[1.0, 0, 0, 0], [0, 1, 0, 0], [0, 0, 1, 1], [0, 0, 1, -1]])
+_TWO_BUTTERFLIES = np.kron(_BUTTERFLY, _BUTTERFLY)
+
 
 def count_qubits(size: int) -> int:
     """Count the qubits of matrices with that `size`."""
@@ -29,17 +36,17 @@ def round_states(x: ComplexArray) -> IntArray:
     qubits = count_qubits(x.shape[-1])
     places, signs = _list_entries(qubits)
     numbers = (x.real + x.imag).reshape(len(x), len(places)).take(places, axis=1)
-    tensors = FORMAT.quantise(_add_butterflies(numbers, qubits) * signs)
+    sums = _add_butterflies(np.rint(numbers * 2.0 ** (FRACTION + _GUARD_BITS)), qubits)
+    tensors = FORMAT.quantise(sums * signs * 2.0 ** -(FRACTION + _GUARD_BITS))
     return tensors.reshape(len(x), *[4] * qubits)
 
 
 def convert_states(tensors: IntArray) -> ComplexArray:
     """Return `tensors` (m, 4, …, 4) as matrices (m, 2^k, 2^k). Nothing is rounded."""
     qubits = tensors.ndim - 1
-    places, signs = _list_entries(qubits)
-    numbers = tensors.reshape(len(tensors), len(places)) * (signs * _list_scales(qubits))
-    sums = np.empty_like(numbers)
-    sums[:, places] = _add_butterflies(numbers, qubits)
+    places, scales = _list_numbers(qubits)
+    numbers = tensors.reshape(len(tensors), len(places)) * scales
+    sums = _add_butterflies(numbers, qubits).take(places, axis=1)
     sums = sums.reshape(len(tensors), 1 << qubits, 1 << qubits)
     x = np.empty(sums.shape, dtype=np.complex128)
     np.add(sums, sums.swapaxes(1, 2), out=x.real)
@@ -48,16 +55,12 @@ def convert_states(tensors: IntArray) -> ComplexArray:
 
 
 def _add_butterflies(numbers: FloatArray, qubits: int) -> FloatArray:
-    """Replace the last two numbers along each qubit's axis by their sum and their difference."""
+    """Apply `_BUTTERFLY` along each qubit's axis of flat tensors (m, 4^k)."""
     count, size = numbers.shape
-    for _ in range(qubits):
-        # The last axis becomes the first, which gives NumPy long rows.
-        rows = numbers.reshape(-1, 4).T
-        numbers = np.empty(rows.shape)
-        numbers[:2] = rows[:2]
-        np.add(rows[2], rows[3], out=numbers[2])
-        np.subtract(rows[2], rows[3], out=numbers[3])
-    return numbers.reshape(size, count).T
+    for matrix in [_TWO_BUTTERFLIES] * (qubits // 2) + [_BUTTERFLY] * (qubits % 2):
+        # The first axes become the last. Each state's product is too small for threads.
+        numbers = numbers.reshape(count, len(matrix), size // len(matrix)).swapaxes(1, 2) @ matrix
+    return numbers.reshape(count, size)
 
 
 @functools.cache
@@ -76,7 +79,8 @@ def _list_entries(qubits: int) -> tuple[IntArray, FloatArray]:
 
 
 @functools.cache
-def _list_scales(qubits: int) -> FloatArray:
-    """Return the factor of each number of a tensor in half of the sum Re X + Im X."""
+def _list_numbers(qubits: int) -> tuple[IntArray, FloatArray]:
+    """Reverse `_list_entries`. The factors turn a tensor into half of the sum Re X + Im X."""
+    places, signs = _list_entries(qubits)
     scales = functools.reduce(np.kron, [np.array([1, 1, 0.5, 0.5])] * qubits)
-    return np.asarray(scales * FORMAT.lsb / 2)
+    return np.argsort(places), signs * scales * FORMAT.lsb / 2
