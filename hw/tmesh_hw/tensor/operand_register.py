@@ -19,7 +19,8 @@ class OperandRegister(wiring.Component):
 
     Parameters
     ----------
-    is_buffered: whether X has a register of its own, and so stays while the next quads arrive.
+    is_fast: whether it serves a large engine. The input then gets a register. So does X, which must
+       stay while the next quads arrive.
 
     Members
     -------
@@ -32,8 +33,8 @@ class OperandRegister(wiring.Component):
     pair_latency = 2
     matrix_latency = 3
 
-    def __init__(self, *, is_buffered: bool) -> None:
-        self._is_buffered = is_buffered
+    def __init__(self, *, is_fast: bool) -> None:
+        self._is_fast = is_fast
         super().__init__(
             {
                 "i": In(pulses(OPERAND_QUAD)),
@@ -46,14 +47,15 @@ class OperandRegister(wiring.Component):
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()
-        entered = add_delays(m, self.i.payload, 1, reset_less=True)[-1]
-        arrivals = Timetable(m, self.i.valid, 1)
+        lag = int(self._is_fast)
+        entered = add_delays(m, self.i.payload, lag, reset_less=True)[-1]
+        arrivals = Timetable(m, self.i.valid, lag)
         held = Signal(quads(4), reset_less=True)
         flags = Signal(4, reset_less=True)
         for quad, newer in zip(held, [*list(held)[1:], entered.quad], strict=True):
-            with m.If(arrivals.during([1])):
+            with m.If(arrivals.during([lag]) if lag else self.i.valid):
                 m.d.sync += quad.eq(newer)
-        with m.If(arrivals[1]):
+        with m.If(arrivals[lag]):
             m.d.sync += flags.eq(Cat(entered.saturated, flags))
         m.d.comb += [self.a.eq(held[2]), self.b.eq(held[3])]
 
@@ -61,7 +63,7 @@ class OperandRegister(wiring.Component):
         imaginary = [n for n, (_, _, part) in enumerate(PACKED[4]) if part]
         negatives = Cat(_negate(numbers[n]) for n in imaginary)
         saturated = flags.any()
-        if self._is_buffered:
+        if self._is_fast:
             times = Timetable(m, self.i.valid & self.i.payload.is_last, self.pair_latency)
             numbers = list_numbers(times.hold(self.pair_latency, held))
             negatives = times.hold(self.pair_latency, negatives)

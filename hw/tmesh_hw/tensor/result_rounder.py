@@ -15,12 +15,9 @@ from tmesh_hw.numbers import onehot_mux
 from tmesh_hw.numbers.dataflow import Dataflow, Tap
 from tmesh_hw.numbers.pipeline import add_delays, delay_pulse
 from tmesh_hw.numbers.rounding import exceeds
-from tmesh_hw.tensor.arithmetic import clip_number, join_flags, round_even
+from tmesh_hw.tensor.arithmetic import clip_number, round_even
 from tmesh_hw.tensor.formats import JOINT, PRODUCT, RESULT_QUAD, STEPPED, STREAMED, TRACES, quads
 from tmesh_hw.tensor.timetable import copy_bit
-
-#: The cycles from the reading of a quad until it is rounded and clipped.
-_ROUNDING = 6
 
 #: The bits below a result's last place that decide its rounding: a guard bit, and a sticky bit.
 _GUARD_BITS = 2
@@ -42,7 +39,8 @@ class ResultRounder(wiring.Component):
 
     Parameters
     ----------
-    is_buffered: whether Y gets registers here, since the MAC replaces it before it is read.
+    is_fast: whether it serves a large engine, whose MAC replaces Y before it is read. Y then gets
+       registers here, and the rounding twice as many stages.
 
     Members
     -------
@@ -54,8 +52,10 @@ class ResultRounder(wiring.Component):
     has_notes: `o` is in the cycle after a result's last quad. It has a step's notes, or zeros.
     """
 
-    def __init__(self, *, is_buffered: bool) -> None:
-        self._is_buffered = is_buffered
+    def __init__(self, *, is_fast: bool) -> None:
+        self._is_fast = is_fast
+        #: The cycles from the reading of a quad until it is rounded and clipped.
+        self._rounding = 6 if is_fast else 3
         super().__init__(
             {
                 "taps": In(STREAMED),
@@ -78,18 +78,22 @@ class ResultRounder(wiring.Component):
         flags = flow.enter(add_delays(m, flagged, 1)[-1])
         clips = []
         for place, result in enumerate(self.o.quad):
-            chosen = [_choose_number(m, flow, output, place) for output in outputs]
+            chosen = [self._choose_number(m, flow, output, place) for output in outputs]
             wide = flow.stage(lambda *each: functools.reduce(operator.or_, each), *chosen)
-            rounded = round_even(flow, wide, _GUARD_BITS)
+            if self._is_fast:
+                rounded = round_even(flow, wide, _GUARD_BITS)
+            else:
+                rounded = flow.stage(_round_at_once, wide)
             number, flag = clip_number(flow, rounded, fixed.SLACK)
-            flow.leave(_ROUNDING, [(result, number)])
+            flow.leave(self._rounding, [(result, number)])
             flags.append(flag)
             clips.append(flow.stage(lambda x: exceeds(x, WIDTH), rounded))
         (is_strict,) = flow.enter(~self.has_slack)
         flags += [flow.wire(operator.and_, clip, is_strict) for clip in clips]
-        flow.leave(_ROUNDING, [(self.o.saturated, join_flags(flow, flags))])
+        saturated = flow.wire(lambda *bits: Cat(bits).any(), *flags)
+        flow.leave(self._rounding, [(self.o.saturated, saturated)])
         vanishes = self.stepped.valid & self.stepped.payload.vanished
-        m.d.comb += self.o.vanished.eq(delay_pulse(m, vanishes, 1 + _ROUNDING)[-1])
+        m.d.comb += self.o.vanished.eq(delay_pulse(m, vanishes, 1 + self._rounding)[-1])
         return m
 
     def _list_outputs(self, m: Module) -> list[_Output]:
@@ -107,8 +111,8 @@ class ResultRounder(wiring.Component):
         turns = Cat((kron | first | trace | step)[:2], first[2], second[1])
         ends = (kron | second | trace | step)[2]
         m.d.comb += [
-            self.turns.eq(add_delays(m, turns, _ROUNDING)[-1]),
-            self.has_notes.eq(delay_pulse(m, ends, 1 + _ROUNDING)[-1]),
+            self.turns.eq(add_delays(m, turns, self._rounding)[-1]),
+            self.has_notes.eq(delay_pulse(m, ends, 1 + self._rounding)[-1]),
         ]
 
         product = self.product.payload
@@ -127,21 +131,28 @@ class ResultRounder(wiring.Component):
         joint = self.joint.payload
         delayed = [self._shorten_quad(m, quad, 1 + n) for n, quad in enumerate(joint.y)]
         oldest = [line[-1] for line in delayed]
-        if self._is_buffered:
+        if self._is_fast:
             return _Output([*oldest, delayed[2][-2]], [*first, second[1]], 0, joint.saturated)
         return _Output(oldest, [*first[:2], first[2] | second[1]], 0, joint.saturated)
 
     def _shorten_quad(self, m: Module, quad: Any, cycles: int) -> list[Any]:
-        """Cut a `quad` down to its guard bits. Return its delays up to `cycles`, if buffered."""
+        """Cut a `quad` down to its guard bits. Return its delays up to `cycles`, if it is fast."""
         guard = FRACTION - 1
         numbers = [Cat(number[:guard].any(), number[guard:]) for number in quad]
         short = quads(1, len(numbers[0]))(Cat(numbers))[0]
-        return add_delays(m, short, cycles * self._is_buffered, reset_less=True)
+        return add_delays(m, short, cycles * self._is_fast, reset_less=True)
+
+    def _choose_number(self, m: Module, flow: Dataflow, output: _Output, place: int) -> Tap:
+        """Return the number at `place` of the quad that has its turn, or zero."""
+        numbers = [quad[place].as_unsigned() for quad in output.quads]
+        turns = (copy_bit(m, turn) for turn in output.turns)
+        (chosen,) = flow.enter(onehot_mux(turns, numbers).as_signed())
+        return flow.wire(
+            lambda x: x.shift_left(output.shift), flow.delay(chosen, int(self._is_fast))
+        )
 
 
-def _choose_number(m: Module, flow: Dataflow, output: _Output, place: int) -> Tap:
-    """Return, a stage later, the number at `place` of the quad that has its turn; or zero."""
-    numbers = [quad[place].as_unsigned() for quad in output.quads]
-    turns = (copy_bit(m, turn) for turn in output.turns)
-    (chosen,) = flow.enter(onehot_mux(turns, numbers).as_signed())
-    return flow.wire(lambda x: x.shift_left(output.shift), flow.register(chosen))
+def _round_at_once(number: Value) -> Value:
+    """Drop the guard bits of a `number`, with halves rounded to even."""
+    sticky, guard, lowest = number[: _GUARD_BITS + 1]
+    return number.shift_right(_GUARD_BITS) + (guard & (sticky | lowest))

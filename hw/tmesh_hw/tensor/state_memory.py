@@ -25,6 +25,7 @@ class StateMemory(wiring.Component):
     ----------
     shape: the shape of a state. depth: the number of states.
     in_flight: more than the steps that may be unfinished: 4, 8, 16, 32 or 64.
+    is_held: whether the payload of `results` stays for two more cycles, which saves its registers.
 
     Members
     -------
@@ -38,7 +39,10 @@ class StateMemory(wiring.Component):
 
     latency = 1 + WideMemory.latency + 1
 
-    def __init__(self, *, shape: ShapeLike, depth: int, in_flight: int) -> None:
+    def __init__(
+        self, *, shape: ShapeLike, depth: int, in_flight: int, is_held: bool = False
+    ) -> None:
+        self._is_held = is_held
         self._depth, self._in_flight = depth, in_flight
         address, pair = range(depth), data.ArrayLayout(shape, 2)
         super().__init__(
@@ -89,7 +93,9 @@ class StateMemory(wiring.Component):
             self.finished.eq(returns[2]),
         ]
         addresses = add_delays(m, owed.o.payload, 2, reset_less=True)
-        states = add_delays(m, self.results.payload, 2, reset_less=True)
+        states = [self.results.payload] * 3
+        if not self._is_held:
+            states = add_delays(m, self.results.payload, 2, reset_less=True)
         from_host = add_delays(m, self.write.payload, 1, reset_less=True)[-1]
         sources = [Cat(addresses[1 + k][k], states[1 + k][k]) for k in (0, 1)]
         sources.append(Cat(from_host.address, from_host.state))

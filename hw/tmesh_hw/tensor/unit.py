@@ -123,13 +123,15 @@ class _Parts:
         window = (1 + lead + sum(block.latency for block in blocks) + _WRITE_BACK) // interval
         self.sweeper = Sweeper(config=config, window=window)
         in_flight = 1 << (window + 3).bit_length()
-        self.states = StateMemory(shape=QUAD, depth=config.tensor_states, in_flight=in_flight)
+        self.states = StateMemory(
+            shape=QUAD, depth=config.tensor_states, in_flight=in_flight, is_held=is_small
+        )
         self.purifier = Purifier(states=config.tensor_states)
         self.weigher = Weigher(in_flight=min(in_flight, 32))
         self.accumulator = Accumulator()
         self.streamer = Streamer(operators=operators, lead=1 + lead)
-        self.operands = OperandRegister(is_buffered=not is_small)
-        self.rounder = ResultRounder(is_buffered=not is_small)
+        self.operands = OperandRegister(is_fast=not is_small)
+        self.rounder = ResultRounder(is_fast=not is_small)
         pair_lead = 1 + lead - self.kronecker.latency
         self.tiler = Tiler(config=config, pair_lead=pair_lead, matrix_lead=1 + lead)
         self.results = Queue(QUAD, depth=_RESULTS, in_luts=True)
@@ -263,7 +265,8 @@ def _connect_states(m: Module, parts: _Parts) -> None:
     put = Cat(orders.o.quad, orders.o.address)
     write = Signal.like(states.write.payload, reset_less=True)
     writes = Signal()
-    m.d.sync += [
+    # Only a large engine needs a register on the way.
+    m.d["sync" if parts.mac.interval < 16 else "comb"] += [
         write.eq(switch(m, orders.command.TILES, tiler.write.payload, put)),
         writes.eq(orders.delivers.PUT_STATES | tiler.write.valid),
     ]
