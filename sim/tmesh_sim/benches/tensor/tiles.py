@@ -95,6 +95,7 @@ async def a_tile_takes_two_steps(dut: Any) -> None:
     await bench.driver.reset()
     await bench.send(Command.PUT_STATES, np.zeros((config.tensor_states, 4), np.int64))
     await bench.send(Command.PUT_OPERATORS, np.zeros((8, 4), np.int64))
+    await bench.send(Command.TILES, [Run(Pass.MIX, 0, 0, 0)])  # a change of command takes longer
     for kind in Pass.JOIN, Pass.MIX, Pass.TRANSPOSE, Pass.SPLIT:
         run = Run(kind, 0, axis=0, mask=config.tensor_states - 4, first=4)
         one = await bench.send(Command.TILES, [run])
