@@ -51,6 +51,9 @@ class Board:
     placer: str | None = None
     #: Whether synthesis may join LUTs to wider ones. That saves levels of logic, but costs area.
     wide_luts: bool = True
+    #: A synchronous reset with fewer flip-flops becomes logic. The eight of an ECP5's tile share
+    #: their reset, so on a full chip the placer finds no tile for a rare one, and never ends.
+    min_reset_use: int = 0
     #: Lists the strips of a floorplan that is drawn by hand. It imports SciPy.
     strips: Callable[[], "Sequence[Strip]"] | None = None
 
@@ -214,6 +217,7 @@ BOARDS = {
             _ulx3s("25F"),
             _LOADER,
             wide_luts=False,
+            min_reset_use=128,
             strips=_import_strips("tensor_floorplan:list_25f_strips"),
         ),
         _ULX3S_85F,

@@ -28,6 +28,12 @@ from tmesh_hw.vendor.ecp5 import floorplan, strips
 #: The timeout of a tool in seconds, because a router that does not converge runs forever.
 PATIENCE = 4 * 3600
 
+#: The kinds of flip-flops that an ECP5 has, as options of Yosys.
+_FLIP_FLOPS = (
+    "-cell $_DFF_?_ 01 -cell $_DFFE_??_ 01 -cell $_DFF_?P?_ r -cell $_DFFE_?P??_ r "
+    "-cell $_SDFF_?P?_ r -cell $_SDFFE_?P??_ r"
+)
+
 #: Names of cells that a report counts.
 CELLS = ("lut", "ff", "dsp", "bram", "spram")
 
@@ -81,6 +87,15 @@ def _plan(board: Board, digest: int) -> BuildPlan:
     options = board.vendor.build_options(board.seed) | board.vendor.choose_timing(platform)
     if not board.wide_luts:
         options["script_after_synth"] = options["script_after_synth"].replace("4:7", "4")
+    if board.min_reset_use:
+        options["synth_opts"] = "-run begin:map_ffs"
+        options["script_after_synth"] = "\n".join(
+            [
+                f"dfflegalize {_FLIP_FLOPS} -minsrst {board.min_reset_use}",
+                "synth_ecp5 -run map_ffs:map_luts -top top",
+                options["script_after_synth"],
+            ]
+        )
     if board.placer:
         options["nextpnr_opts"] += f" --placer {board.placer}"
     return platform.prepare(BoardTop(board, digest), "top", emit_src=False, **options)
