@@ -328,7 +328,7 @@ def _draw_refused(config: CoreConfig, rng: np.random.Generator) -> Iterator[Word
         runs[rng.integers(3), place] = limit << rng.integers(WIDTH + 1 - limit.bit_length())
         yield build_packet(config, Command.TILES, runs)
     for kind in range(len(tensor.Pass), 1 << tensor.PASS_BITS):
-        yield build_packet(config, Command.TILES, np.array([tensor.Run(kind, 0, 0, 0)]))
+        yield build_packet(config, Command.TILES, np.array([tensor.TileRun(kind, 0, 0, 0)]))
     yield packet(config, Command.PUT_STATES, 0)
     yield packet(config, Command.PUT_STATES, 0, rng.integers(1 << 32, size=60))
     yield packet(config, Command.MATRIX, 0, np.zeros(64))

@@ -7,7 +7,7 @@ import numpy as np
 
 from tmesh.core.config import CoreConfig
 from tmesh.core.numeric import IntArray
-from tmesh.core.tensor.commands import ALTERNATE, TRANSPOSED, Pass, Run
+from tmesh.core.tensor.commands import ALTERNATE, TRANSPOSED, Pass, TileRun
 from tmesh.core.tensor.golden.passes import list_rows
 
 
@@ -26,10 +26,14 @@ def draw_many_runs(config: CoreConfig, rng: np.random.Generator) -> IntArray:
     """Return the records of a pass whose notes can fill the queue of results."""
     half = config.tensor_states // 2
     sources = rng.integers(half, size=96) & -4
-    return np.array([Run(Pass.NORMALISE, 0, 0, 0, at, qubit=half + at) for at in sources.tolist()])
+    return np.array(
+        [TileRun(Pass.NORMALISE, 0, 0, 0, at, qubit=half + at) for at in sources.tolist()]
+    )
 
 
-def _draw_pass(config: CoreConfig, rng: np.random.Generator, kind: int, count: int) -> list[Run]:
+def _draw_pass(
+    config: CoreConfig, rng: np.random.Generator, kind: int, count: int
+) -> list[TileRun]:
     """Return `count` runs on separate tiles. Their qubits lie in a further tile."""
     states = config.tensor_states
     axis = int(rng.integers((states.bit_length() - 1) // 2))
@@ -38,7 +42,7 @@ def _draw_pass(config: CoreConfig, rng: np.random.Generator, kind: int, count: i
     mask = (states - 1) & ~rows & ~fixed_bit
     first = int(rng.integers(states)) & ~rows
     operator = int(rng.integers(config.tensor_operators // 2))
-    whole = Run(kind, operator, axis, mask, first, last=(1 << mask.bit_count()) - 1)
+    whole = TileRun(kind, operator, axis, mask, first, last=(1 << mask.bit_count()) - 1)
     *tiles, spare = list_rows(whole).tolist()
     cuts = np.sort(rng.choice(np.arange(1, len(tiles)), count - 1, replace=False)).tolist()
     runs = []

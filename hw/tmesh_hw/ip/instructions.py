@@ -40,7 +40,7 @@ def _list_constants(config: CoreConfig) -> Iterator[tuple[str, object]]:
     yield from ((f"NOTE_{note.name}", note.value) for note in tensor.Notes)
     yield from ((f"PASS_{kind.name}", kind.value) for kind in tensor.Pass)
     yield from (("PASS_TRANSPOSED", tensor.TRANSPOSED), ("PASS_ALTERNATE", tensor.ALTERNATE))
-    yield from ((f"RUN_{name.upper()}", place) for place, name in enumerate(tensor.Run._fields))
+    yield from ((f"RUN_{name.upper()}", place) for place, name in enumerate(tensor.TileRun._fields))
     for key in "WIDTH", "QUAD_BYTES", "OPERATOR_QUADS", "WEIGHTS", "MAX_RECORDS":
         yield key, getattr(tensor, key)
     yield from (("FRAME_LENGTH", UNIT), ("RESIDUAL_BITS", weigh.RESIDUAL_BITS))

@@ -134,7 +134,7 @@ def test_an_engine_answers_every_command_wherever_it_ends(name: str) -> None:
     config, model = engine.config, EngineModel(engine.config, DIGEST)
     sent = [
         packet(config, command, argument, np.zeros(70), tag=length)[:length]
-        for command in [*Command, 0x7F]
+        for command in [*Command, 0xFF]
         for argument in (0, 1)
         for length in range(1, 70)
     ]

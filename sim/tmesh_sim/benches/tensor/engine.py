@@ -23,8 +23,8 @@ QUARTERS = {
     Command.SWEEP_ROTATIONS: (0.4, 0.4),
 }
 
-#: The commands that wait for room in the queue of results, and the cycles in which each fills it.
-WAITING = Command.PURIFY, Command.WEIGH, Command.TILES
+#: The commands of the closed loop, and the cycles in which they or TILES fill the queue of results.
+LOOP = Command.PURIFY, Command.WEIGH
 FILLING = 3000
 
 
@@ -55,7 +55,7 @@ async def replies_equal_the_model(dut: Any) -> None:
         max(
             range(len(packets) // 4), key=lambda n: len(replies[n]) * (packets[n][0] & 0xFF == code)
         )
-        for code in WAITING
+        for code in (*LOOP, Command.TILES)
     ]
     driver = StreamDriver(dut, fields)
     bus = connect_registers(dut)

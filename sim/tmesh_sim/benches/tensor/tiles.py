@@ -14,7 +14,7 @@ from scipy.stats import unitary_group
 from tmesh.core.config import CoreConfig
 from tmesh.core.devices.golden_engine import EngineModel, Words
 from tmesh.core.isa.commands import Command
-from tmesh.core.tensor.commands import TRANSPOSED, Pass, Run
+from tmesh.core.tensor.commands import TRANSPOSED, Pass, TileRun
 from tmesh.core.tensor.golden import bounds
 from tmesh.core.tensor.golden.quads import pack_hermitian, unpack_hermitian
 from tmesh_sim.benches.driver import StreamDriver
@@ -31,15 +31,15 @@ A, B, C = 16, 17, 18
 #: The operators 0 to 2 act on (A, B), (B, C) and (C, A). Operator 3 is the identity. Each comment
 #: names the qubits that the run leaves on axis 1, on axis 0, and within the quads.
 HYPEREDGE = (
-    Run(Pass.PAIR, 0, axis=0, mask=0, line=A, qubit=B),  # –, A, B
-    Run(Pass.JOIN | TRANSPOSED, 1, axis=1, mask=0b0011, last=3, qubit=C),  # C, A, B
-    Run(Pass.TRANSPOSE, 0, axis=0, mask=0b1100, last=3),  # C, B, A
-    Run(Pass.MIX, 2, axis=1, mask=0b0011, last=3),  # C, B, A
-    Run(Pass.SPLIT, 3, axis=0, mask=0b1100, last=3),
-    Run(Pass.SPLIT, 3, axis=1, mask=0b0001, last=1),
-    Run(Pass.NORMALISE, 3, axis=0, mask=0, first=0b0101, qubit=A),
-    Run(Pass.NORMALISE, 3, axis=0, mask=0, first=0b0100, qubit=B),
-    Run(Pass.NORMALISE, 3, axis=0, mask=0, first=0b0000, qubit=C),
+    TileRun(Pass.PAIR, 0, axis=0, mask=0, line=A, qubit=B),  # –, A, B
+    TileRun(Pass.JOIN | TRANSPOSED, 1, axis=1, mask=0b0011, last=3, qubit=C),  # C, A, B
+    TileRun(Pass.TRANSPOSE, 0, axis=0, mask=0b1100, last=3),  # C, B, A
+    TileRun(Pass.MIX, 2, axis=1, mask=0b0011, last=3),  # C, B, A
+    TileRun(Pass.SPLIT, 3, axis=0, mask=0b1100, last=3),
+    TileRun(Pass.SPLIT, 3, axis=1, mask=0b0001, last=1),
+    TileRun(Pass.NORMALISE, 3, axis=0, mask=0, first=0b0101, qubit=A),
+    TileRun(Pass.NORMALISE, 3, axis=0, mask=0, first=0b0100, qubit=B),
+    TileRun(Pass.NORMALISE, 3, axis=0, mask=0, first=0b0000, qubit=C),
 )
 
 
@@ -95,9 +95,11 @@ async def a_tile_takes_two_steps(dut: Any) -> None:
     await bench.driver.reset()
     await bench.send(Command.PUT_STATES, np.zeros((config.tensor_states, 4), np.int64))
     await bench.send(Command.PUT_OPERATORS, np.zeros((8, 4), np.int64))
-    await bench.send(Command.TILES, [Run(Pass.MIX, 0, 0, 0)])  # a change of command takes longer
+    await bench.send(
+        Command.TILES, [TileRun(Pass.MIX, 0, 0, 0)]
+    )  # a change of command takes longer
     for kind in Pass.JOIN, Pass.MIX, Pass.TRANSPOSE, Pass.SPLIT:
-        run = Run(kind, 0, axis=0, mask=config.tensor_states - 4, first=4)
+        run = TileRun(kind, 0, axis=0, mask=config.tensor_states - 4, first=4)
         one = await bench.send(Command.TILES, [run])
         eleven = await bench.send(Command.TILES, [run._replace(last=10)])
         assert eleven - one == 10 * 2 * config.tensor_interval, kind.name

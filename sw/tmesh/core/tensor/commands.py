@@ -74,14 +74,14 @@ class Pass(enum.IntEnum):
     NORMALISE = 5  #: with U = I, divide the first row by its trace, and store it at `qubit`
 
 
-#: The low bits of `Run.kind` are a `Pass`. With `TRANSPOSED`, the first three write their results
+#: The low bits of `TileRun.kind` are a `Pass`. With `TRANSPOSED`, the first three write their results
 #: transposed. `ALTERNATE` does nothing, but lets two equal passes in a row differ.
 PASS_BITS = 3
 TRANSPOSED = 1 << PASS_BITS
 ALTERNATE = 2 << PASS_BITS
 
 
-class Run(NamedTuple):
+class TileRun(NamedTuple):
     """A record of TILES: one operation on a run of tiles in the state memory.
 
     Consecutive runs with an equal first quad form a *pass*, whose tiles overlap in the pipeline.
@@ -178,8 +178,8 @@ def list_link_limits(config: CoreConfig) -> tuple[int, ...]:
 
 
 def list_run_limits(config: CoreConfig) -> dict[str, int]:
-    """Return the exclusive limit of each field of a `Run`."""
-    limits = dict.fromkeys(Run._fields, config.tensor_states)
+    """Return the exclusive limit of each field of a `TileRun`."""
+    limits = dict.fromkeys(TileRun._fields, config.tensor_states)
     return limits | {"kind": 2 * ALTERNATE, "operator": config.tensor_operators, "axis": 8}
 
 

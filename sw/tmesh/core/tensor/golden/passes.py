@@ -3,12 +3,20 @@
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, IntArray, round_shift, saturate
-from tmesh.core.tensor.commands import FRACTION, PASS_BITS, TILE_ORDER, TRANSPOSED, WIDTH, Pass, Run
+from tmesh.core.tensor.commands import (
+    FRACTION,
+    PASS_BITS,
+    TILE_ORDER,
+    TRANSPOSED,
+    WIDTH,
+    Pass,
+    TileRun,
+)
 from tmesh.core.tensor.golden import fixed, joint
 from tmesh.core.tensor.golden.quads import pack_hermitian, unpack_hermitian
 
 
-def list_rows(run: Run) -> IntArray:
+def list_rows(run: TileRun) -> IntArray:
     """Return the addresses (tiles, 4) of the rows of a run's tiles."""
     tiles = [run.first]
     for _ in range(run.last):
@@ -16,7 +24,7 @@ def list_rows(run: Run) -> IntArray:
     return np.array(tiles)[:, None] | np.arange(4) << 2 * run.axis
 
 
-def run_tiles(states: IntArray, operators: IntArray, run: Run) -> tuple[bool, bool]:
+def run_tiles(states: IntArray, operators: IntArray, run: TileRun) -> tuple[bool, bool]:
     """Execute a `run` on `states` (n, 4). Tell whether any tile saturated, and any vanished."""
     rows = list_rows(run) % len(states)
     tiles = states[rows]

@@ -96,7 +96,7 @@ class TensorModel:
         notes = np.zeros((len(records), 4), dtype=np.int64)
         memories = self.memories["states"], self._list_operators()
         for note, record in zip(notes, records.tolist(), strict=True):
-            note[tensor.Notes.SATURATED :] = passes.run_tiles(*memories, tensor.Run(*record))
+            note[tensor.Notes.SATURATED :] = passes.run_tiles(*memories, tensor.TileRun(*record))
         return notes
 
     def _list_links(self, count: int, options: int) -> IntArray:

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import ComplexArray, IntArray
 from tmesh.core.tensor.golden import joint
-from tmesh.core.tensor.host import GoldenTensor
+from tmesh.core.tensor.host import FEW_MATRICES, GoldenTensor
 from tmesh.core.tensor.joint.gates import GateOperand
 from tmesh.core.tensor.joint.states import FORMAT, convert_states, round_states
 from tmesh.core.tensor.operands import MatrixOperand
@@ -42,7 +42,7 @@ class FixedJoints:
         self, gates: GateOperand, states: MatrixOperand, hyperedges: IntArray, repeats: int
     ) -> ComplexArray:
         rounded = self._round_gates(gates)
-        rounding = self._choose_rounding(states.rows)
+        rounding = self._choose_rounding()
         qubits = rounding.round_triangles(states)
         if repeats:
             connected = joint.connect_gates(rounded)
@@ -52,11 +52,12 @@ class FixedJoints:
         return rounding.convert_triangles(qubits)
 
     def _round_gates(self, gates: GateOperand) -> joint.Gates:
-        operators = self._choose_rounding(gates.matrices.rows).round_operators(gates.matrices)
+        operators = self._choose_rounding().round_operators(gates.matrices)
         return joint.Gates(operators, gates.pairs, gates.members)
 
-    def _choose_rounding(self, rows: int) -> Rounding:
-        if not self._unit.is_worth_compiling(Opcode.EVOLVE, rows):
+    def _choose_rounding(self) -> Rounding:
+        """Round as for a long batch, since even a short call has loaded the compiler."""
+        if not self._unit.is_worth_compiling(Opcode.EVOLVE, FEW_MATRICES + 1):
             return Rounding(FORMAT)
         from tmesh.core.tensor.tuned.rounding import CompiledRounding
 

@@ -10,7 +10,7 @@ from tmesh.core.config import CoreConfig
 from tmesh.core.isa.commands import Command
 from tmesh.core.numeric import IntArray
 from tmesh.core.tensor.channel import Packet, TensorChannel, cut_orders, cut_packets
-from tmesh.core.tensor.commands import PASS_BITS, Pass, Run
+from tmesh.core.tensor.commands import PASS_BITS, Pass, TileRun
 from tmesh.core.tensor.golden.joint import IDENTITY, Gates
 from tmesh.core.tensor.joint.hyperedges import list_batches
 from tmesh.core.tensor.joint.layout import PassPlan
@@ -20,7 +20,7 @@ from tmesh.core.tensor.sweeper import STEPS_PER_PACKET
 _TILES_PER_PACKET = STEPS_PER_PACKET // 2
 
 #: The columns of an array of runs.
-_KIND, _OPERATOR, _AXIS, _MASK, _FIRST, _LAST, _LINE, _QUBIT = range(len(Run._fields))
+_KIND, _OPERATOR, _AXIS, _MASK, _FIRST, _LAST, _LINE, _QUBIT = range(len(TileRun._fields))
 
 #: These passes name a stored qubit, so each hyperedge needs a run of its own.
 _SEPARATE = Pass.PAIR, Pass.JOIN, Pass.NORMALISE

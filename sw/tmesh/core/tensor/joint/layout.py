@@ -9,7 +9,7 @@ from collections.abc import Sequence
 import numpy as np
 
 from tmesh.core.numeric import IntArray
-from tmesh.core.tensor.commands import TRANSPOSED, Pass, Run
+from tmesh.core.tensor.commands import TRANSPOSED, Pass, TileRun
 from tmesh.core.tensor.golden.joint import Gates, Pair
 
 # Operations on an enumeration's members are slow, and each gate needs several.
@@ -39,8 +39,8 @@ class PassPlan:
         self.operators = reverse_inputs(gates.operators, is_reversed)
 
     def tabulate_runs(self) -> IntArray:
-        """Return a new array with the fields of a `Run` in each row."""
-        return np.fromiter(self._fields, np.int64).reshape(-1, len(Run._fields))
+        """Return a new array with the fields of a `TileRun` in each row."""
+        return np.fromiter(self._fields, np.int64).reshape(-1, len(TileRun._fields))
 
     def list_axes(self) -> list[int]:
         """List the state's qubits after the last gate, in the order of NumPy's axes."""
@@ -59,7 +59,7 @@ class PassPlan:
             self._used &= ~(2 * row)
             lines = {kept: line | row for kept, line in lines.items()} | {qubit: 0}
         for member in members:
-            self._fields += Run(Pass.NORMALISE, identity, 0, 0, lines[member], qubit=member)
+            self._fields += TileRun(Pass.NORMALISE, identity, 0, 0, lines[member], qubit=member)
 
     def _add_gate(self, number: int, pair: Pair, following: Pair) -> bool:
         """Add a gate's runs, and tell whether its tiles have the qubits in reverse order."""
