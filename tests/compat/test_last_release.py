@@ -18,12 +18,12 @@ def test_a_few_missions_keep_the_right_results_of_the_last_release():
     assert compare.main(["--missions", "8", "--meshes", "0"]) == 0
 
 
-@pytest.mark.skipif(not compare.has_release(compare.LAST_RELEASE), reason="the history is missing")
+@pytest.mark.skipif(not compare.has_release(relay.RELEASE), reason="the history is missing")
 @pytest.mark.parametrize(
     ("case", "speedup"),
     [("healthy", 3), ("half-old", 1.2), ("dead", 3), ("false-hub", 1), ("quit", 1), ("hog", 1)],
 )
-def test_the_radio_relay_beats_that_of_the_last_release(case, speedup):
+def test_the_radio_relay_beats_the_one_without_quick_turns(case, speedup):
     """The times are simulated. Each run also checks that all honest agents hold one value."""
     with open_device("model", relay.CONFIG) as device:
         before, now = relay.compare_relays(20, range(2), case, device)

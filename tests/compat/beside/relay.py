@@ -1,4 +1,4 @@
-"""The last release's relay beside the present one, on one simulated radio.
+"""The relay of 0.9.0 beside the present one, on one simulated radio.
 
     python -m tests.compat.beside.relay AGENTS FIRST_SEED SEEDS [CASE ...]
 
@@ -12,11 +12,14 @@ import types
 
 import numpy as np
 
-from tests.compat.beside.compare import LAST_RELEASE, ROOT
+from tests.compat.beside.compare import ROOT
 from tmesh.core.devices import open_device
 from tmesh.support.garbage import collect_seldom
 from tmesh_lab.experiments.relay_runs import HEALTHY, RadioCase, build_world, run_case
 from tmesh_lab.experiments.team_radio import CONFIG
+
+#: The last release without quick turns.
+RELEASE = "0dec8ff3"
 
 PACKAGE = "tmesh.consensus.sections"
 
@@ -38,7 +41,7 @@ CASES = {
 def load_instance_class():
     """Return the release's class of an open slot, for `SectionAgent.instance_class`."""
     for name in MODULES:
-        path = f"{LAST_RELEASE}:sw/{PACKAGE.replace('.', '/')}/{name}.py"
+        path = f"{RELEASE}:sw/{PACKAGE.replace('.', '/')}/{name}.py"
         source = subprocess.check_output(["git", "show", path], cwd=ROOT, text=True)
         for other in MODULES:
             source = source.replace(f"from {PACKAGE}.{other} ", f"from released_{other} ")
