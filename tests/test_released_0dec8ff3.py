@@ -259,7 +259,10 @@ def test_an_export_keeps_its_interface_and_passes_its_released_bench(name):
 
 @pytest.mark.parametrize("run", EXPECTED["runs"])
 def test_the_certificates_of_a_run_verify_under_its_genesis(run):
-    released = EXPECTED["runs"][run]
+    check_run_certificates(run, EXPECTED["runs"][run])
+
+
+def check_run_certificates(run, released):
     encoded = Path("certificates", run, "genesis.cbor").read_bytes()
     genesis = Genesis.decode(encoded)
     assert genesis.encoded == encoded
@@ -279,8 +282,12 @@ def test_the_certificates_of_a_run_verify_under_its_genesis(run):
 
 @pytest.mark.parametrize("file", EXPECTED["tmesh verify"])
 def test_certificates_verify_across_a_change_of_members(file):
+    check_verified_frames(file, EXPECTED["tmesh verify"][file])
+
+
+def check_verified_frames(file, record):
     answer = run_for_answer(f"verify {file} --swarm swarm.json")
-    released = dict(EXPECTED["tmesh verify"][file])
+    released = dict(record)
     assert len(answer["warnings"]) == len(released.pop("warnings"))  # their words may change
     for agent, quaternion in released["value"].items():
         assert answer["value"][agent] == pytest.approx(quaternion)

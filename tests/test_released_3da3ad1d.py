@@ -1,0 +1,298 @@
+"""The two promises of test_released.py for 0.10.0 (3da3ad1d), the first with arithmetic 5.
+
+tests/released/3da3ad1d/README.md describes the record.
+"""
+
+import asyncio
+import dataclasses
+import functools
+import hashlib
+import json
+import pickle
+from pathlib import Path
+
+import numpy as np
+import pytest
+from scipy.spatial.transform import Rotation
+
+import tmesh
+from tests.sw.modelled_board import ModelledBoard
+from tests.test_released import ROOT, enter_release, move_to_free_ports, run_nodes, run_tmesh
+from tests.test_released_0dec8ff3 import (
+    check_run_certificates,
+    check_verified_frames,
+    map_teams,
+    run_for_answer,
+    to_rotations,
+)
+from tests.test_released_6b80fc9b import SMALL_ENGINE, check_interface_and_bench
+from tests.test_released_a4464efa import run_to_json
+from tests.test_released_b462a5ac import check_names, check_stored_value
+from tests.test_released_ba513708 import check_commands_and_scenarios
+from tests.waiting import run_patiently
+from tmesh.consensus.finality import Certificate
+from tmesh.core.config import core_config
+from tmesh.core.devices.golden_engine import EngineModel
+from tmesh.core.isa import packets
+from tmesh.core.tensor.commands import split_argument
+from tmesh.core.tensor.golden import instructions, sized_jacobi
+from tmesh.fusion import collapse, encode_evidence
+from tmesh.node.members import Swarm
+from tmesh.node.storage import records
+
+pytestmark = pytest.mark.filterwarnings("ignore::tmesh.support.deprecation.Deprecated")
+
+RECORD = ROOT / "tests" / "released" / "3da3ad1d"
+SURFACE, EXPECTED, PINS, REQUESTS, PACKETS = (
+    json.loads((RECORD / f"{name}.json").read_bytes())
+    for name in ("surface", "expected", "pins", "requests", "packets")
+)
+
+#: CI checks every seventh mesh, and `make long` the others.
+LONG_MESHES = [name for number, name in enumerate(PINS) if number % 7]
+
+
+@pytest.fixture
+def release(tmp_path, monkeypatch):
+    enter_release(RECORD.name, tmp_path, monkeypatch)
+
+
+def hash_values(*values):
+    """Compute the record's H."""
+    text = json.dumps(values, separators=(",", ":"), default=lambda array: array.tolist())
+    return hashlib.sha256(text.encode()).hexdigest()[:12]
+
+
+@dataclasses.dataclass
+class Mesh:
+    agents: int
+    tolerance: float
+    one_sided: bool
+    rows: np.ndarray
+    rotations: Rotation
+
+    def list_evidence(self):
+        links = [{} for _ in range(self.agents)]
+        for (i, j, is_single, _), rotation in zip(self.rows.tolist(), self.rotations, strict=True):
+            links[i][j] = rotation
+            if not is_single:
+                links[j][i] = rotation.inv()
+        return [tmesh.Frames(own, self.tolerance, self.one_sided) if own else None for own in links]
+
+
+@functools.cache
+def read_meshes():
+    with np.load(RECORD / "meshes.npz") as archive:
+        stored = dict(archive)
+    meshes = {}
+    start = 0
+    for name, sizes in zip(stored["names"], stored["sizes"].tolist(), strict=True):
+        count, agents, hundredths, one_sided = sizes
+        rows = stored["rows"].T[start : start + count]
+        rotations = to_rotations(stored["quaternions"].T[start : start + count].astype(float))
+        meshes[name] = Mesh(agents, hundredths / 100, bool(one_sided), rows, rotations)
+        start += count
+    return meshes
+
+
+def pin_fusion(mesh, arithmetic):
+    fused = tmesh.fuse(mesh.list_evidence(), arithmetic=arithmetic)
+    findings = hash_values(sorted(fused.pruned), sorted(fused.withheld.items()), fused.backed)
+    return [fused.verdict.digest.hex()[:16], findings]
+
+
+def pin_arrays(mesh, arithmetic, option=None):
+    """Return the first two pins of `find_frames`. The third depends on SciPy's version."""
+    values = {
+        "weights": mesh.rows[:, 3],
+        "resilience": 1,
+        "trusted": np.arange(len(mesh.rows)) == 0,
+    }
+    found = tmesh.find_frames(
+        mesh.rows[:, :2],
+        mesh.rotations,
+        tolerance_degrees=mesh.tolerance,
+        arithmetic=arithmetic,
+        **({option: values[option]} if option else {}),
+    )
+    frames = [each.as_quat(scalar_first=True) for each in (found.frames, found.local_frames)]
+    rounded = np.rint(np.vstack(frames) * 2**20).astype(int)
+    return [
+        hash_values(found.parts, found.kept, found.reasons, found.ambiguous, found.settled),
+        hash_values([max(row.tolist(), (-row).tolist()) for row in rounded]),
+    ]
+
+
+def check_request(device, released):
+    program = [
+        getattr(instructions, name)(*(np.array(x) if isinstance(x, list) else x for x in arguments))
+        for name, *arguments in released["program"]
+    ]
+    arrays = (np.array(released[key]) for key in ("qubits", "rotations", "links"))
+    fallbacks = device.fallbacks.total()
+    reply = device.run_request(instructions.LoopRequest(*arrays, program))
+    assert released["reply"] == {
+        "qubits": hash_values(reply.qubits),
+        "residuals": hash_values(reply.residuals),
+        "steps": reply.steps,
+        "saturations": reply.saturations,
+    }
+    assert released["may fall back"] or device.fallbacks.total() == fallbacks
+
+
+def to_words(digits, link):
+    return np.frombuffer(bytes.fromhex(digits), "<u4").reshape(-1, link // 32)
+
+
+# Programs
+
+
+@pytest.mark.parametrize("names", ["documented names", "exported names"])
+def test_released_names_take_their_released_arguments(names):
+    check_names(SURFACE[names])
+
+
+def test_released_commands_and_scenario_values_remain():
+    check_commands_and_scenarios(SURFACE)
+
+
+@pytest.mark.long_cases(name=LONG_MESHES)
+@pytest.mark.parametrize("name", PINS)
+def test_frames_keep_their_bits(name):
+    for call, pins in PINS[name].items():
+        function, arithmetic, *option = call.split()
+        compute_pins = pin_fusion if function == "fuse" else pin_arrays
+        assert compute_pins(read_meshes()[name], int(arithmetic), *option) == pins[:2], call
+
+
+@pytest.mark.long_cases(device_name=["verilator"])
+@pytest.mark.parametrize("device_name", ["model", "verilator"])
+def test_a_nodes_collapse_and_released_requests_keep_their_bits(device_name):
+    with tmesh.open_device(device_name, SMALL_ENGINE) as device:
+        for name in EXPECTED["on engines"]:
+            mesh = read_meshes()[name]
+            reports = {i: encode_evidence(own, i) for i, own in enumerate(mesh.list_evidence())}
+            fused = collapse(reports, mesh.agents, (mesh.agents - 1) // 3, device, arithmetic=5)
+            assert fused.verdict.digest.hex()[:16] == PINS[name]["fuse 5"][0]
+        for request in REQUESTS.values():
+            check_request(device, request)
+
+
+def test_a_board_with_the_released_bitstream_gets_only_its_own_commands(monkeypatch):
+    released = PACKETS["ecpix5-tensor"]
+    execute = EngineModel.execute
+    received = set()
+
+    def answer_as_released(engine, packet):
+        (header,) = np.frombuffer(packet.tobytes(), packets.HEADER, count=1)
+        _, options, _ = split_argument(int(header["argument"]))
+        received.add((str(header["command"]), options))
+        reply = execute(engine, packet)
+        if header["command"] == released["IDENTIFY"]:
+            identity = to_words(released["identity"][header["argument"]], released["link"])
+            reply.flat[1:] = identity.flat[1:]  # the first integer echoes the tag
+        return reply
+
+    monkeypatch.setattr(EngineModel, "execute", answer_as_released)
+    with ModelledBoard("ecpix5-tensor") as board, tmesh.open_device(board.device) as device:
+        assert device.info.digest == released["build"]
+        assert device.has_loop
+        check_request(device, REQUESTS["each instruction"])
+    for command, options in received:
+        assert not options & ~released["options"][command]
+
+
+@pytest.mark.long_cases(size=range(4, 9))
+@pytest.mark.parametrize("size", range(2, 9))
+def test_spectra_of_any_size_keep_their_bits(size):
+    with np.load(RECORD / "matrices.npz") as archive:
+        matrices = archive[str(size)]
+    for f in range(8, 21):
+        for vectors in True, False:
+            spectrum = sized_jacobi.eigh(matrices >> 20 - f, f, vectors=vectors)
+            pin = EXPECTED["eigh"][f"n={size} f={f} vectors={json.dumps(vectors)}"]
+            assert hash_values(spectrum.values, spectrum.vectors, spectrum.saturated) == pin
+
+
+@pytest.mark.parametrize("arguments", EXPECTED["tmesh fuse"])
+def test_a_file_of_links_keeps_its_digest(arguments, release):
+    (result,) = run_to_json(f"fuse {arguments}")["results"]
+    assert result["digest"] == EXPECTED["tmesh fuse"][arguments]
+
+
+@pytest.mark.parametrize("arguments", EXPECTED["tmesh glue"])
+def test_glued_frames_keep_their_bits(arguments, release):
+    check_stored_value(run_for_answer(f"glue {arguments}"), EXPECTED["tmesh glue"][arguments])
+
+
+def test_the_released_graph_gives_the_released_team(release):
+    released = Swarm.load(Path("swarm.json")).genesis
+    Path("swarm.json").unlink()
+    cards = " ".join(map(str, sorted(Path("testnet").glob("*/member.json"))))
+    run_tmesh(f"genesis {cards} --links graph.json --arithmetic 5")
+    genesis = Swarm.load(Path("swarm.json")).genesis
+    assert map_teams(genesis) == map_teams(released)
+    assert genesis.sections.arithmetic == 5
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("name", EXPECTED["blocks"])
+def test_an_export_keeps_its_interface_and_passes_its_released_bench(name, release):
+    check_interface_and_bench(name, EXPECTED["blocks"][name])
+
+
+# Stored data
+
+
+@pytest.mark.parametrize("config", PACKETS)
+def test_released_packets_keep_their_replies(config):
+    model = EngineModel(core_config(config))
+    for command, packet, reply in PACKETS[config]["packets"]:
+        words = to_words(packet, PACKETS[config]["link"])
+        assert model.execute(words).tobytes().hex() == reply, command
+
+
+@pytest.mark.parametrize("run", EXPECTED["runs"])
+def test_the_certificates_of_a_run_verify_under_its_genesis(run, release):
+    check_run_certificates(run, EXPECTED["runs"][run])
+
+
+@pytest.mark.parametrize("file", EXPECTED["tmesh verify"])
+def test_the_certificates_of_nodes_verify(file, release):
+    check_verified_frames(file, EXPECTED["tmesh verify"][file])
+
+
+def test_a_pickled_gluing_loads_with_all_fields():
+    glued = pickle.loads((RECORD / "glued.pickle").read_bytes())
+    assert [f.name for f in dataclasses.fields(glued) if not hasattr(glued, f.name)] == []
+    check_stored_value(glued.to_dict(), EXPECTED["tmesh glue"]["certificates/corridor"])
+
+
+@pytest.mark.parametrize("name", EXPECTED["journals"])
+def test_a_journal_keeps_its_records(name, release):
+    (path,) = Path("testnet", name).glob("*.journal")
+    stored = [record.hex() for record in records.stored(path)]
+    assert hash_values(stored) == EXPECTED["journals"][name]
+
+
+@pytest.mark.slow
+def test_the_nodes_know_their_old_round_alone_and_certify_a_new_one_together(release):
+    move_to_free_ports()
+    folders = sorted(Path("testnet").iterdir())
+    evidence = read_meshes()[EXPECTED["on nodes"]].list_evidence()
+    stored = Certificate.decode(Path("certificates/round0.cert").read_bytes())
+
+    async def work():
+        for folder in folders:
+            async with run_nodes([folder]) as (node,):
+                assert node.status()["swarm"] == EXPECTED["swarm"]
+                old = await node.certify_frames(evidence[node.agent], 0)
+                assert list(old.already_decided) == ["team0/"]
+                assert old.certificates["team0/"].verdict == stored.verdict
+        async with run_nodes(folders) as nodes:
+            calls = (node.certify_frames(evidence[node.agent], 2) for node in nodes)
+            for new in await asyncio.gather(*calls):
+                digest = new.certificates["team0/"].verdict.digest
+                assert digest.hex()[:16] == PINS[EXPECTED["on nodes"]]["fuse 5"][0]
+
+    run_patiently(work())
