@@ -29,6 +29,7 @@ if TYPE_CHECKING:
         Sightings,
         Trail,
         TrailMap,
+        Transaction,
         find_frames,
         fuse,
     )
@@ -65,6 +66,7 @@ __all__ = [
     "TMeshError",
     "Trail",
     "TrailMap",
+    "Transaction",
     "bloch",
     "density",
     "find_frames",

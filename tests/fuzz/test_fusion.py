@@ -8,7 +8,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from scipy.spatial.transform import Rotation
 
-from tmesh import Attitude, Direction, Frames, InvalidInput, Point, open_device
+from tmesh import Attitude, Direction, Frames, InvalidInput, Point, Transaction, open_device
 from tmesh.fusion import Value, check_report, collapse, early_value, encode_evidence
 
 #: `make fuzz` sets the number of inputs, and a seed.
@@ -25,6 +25,7 @@ REPORTS = [
         Point([47.3, -8.5]),
         Direction([1, -2, 3]),
         Attitude(TURN),
+        Transaction("pay", 0.7),
         Frames({1: TURN, 2: TURN.inv(), 3: TURN}, one_sided=True),
     )
 ]

@@ -50,6 +50,7 @@ EVIDENCE = [
     {"evidence": {"east": 0.7, "west": 0.3}},
     {"kind": "point", "evidence": [1, 2.5]},
     {"kind": "direction", "evidence": [1, 0, 0], "tolerance_degrees": 8, "frames": None},
+    {"kind": "transaction", "evidence": {"name": "pay", "belief": 0.7}},
     {"kind": "attitude", "evidence": [1, 0, 0, 0]},
     {"kind": "frames", "evidence": {"1": [1, 0, 0, 0]}, "one_sided": True},
 ]

@@ -24,6 +24,7 @@ from tmesh.fusion.offline import fuse
 from tmesh.fusion.point import Point
 from tmesh.fusion.reports import MAX_REPORT_BYTES, check_report, encode_evidence
 from tmesh.fusion.section import ARITHMETIC, Fused, collapse, early_value
+from tmesh.fusion.transactions.kind import Ruling, Transaction
 from tmesh.fusion.value import Value
 from tmesh.support.lazy import import_on_demand
 
@@ -53,10 +54,12 @@ __all__ = [
     "Map",
     "Point",
     "Reason",
+    "Ruling",
     "Sensor",
     "Sightings",
     "Trail",
     "TrailMap",
+    "Transaction",
     "Value",
     "check_device",
     "check_report",

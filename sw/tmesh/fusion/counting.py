@@ -1,19 +1,26 @@
 """The interface through which fusion computes on a device, and counts the work done.
 
-Operands and results are batches of fixed-point integers.
+Operands and results are batches of fixed-point integers. The calls of transactions take floats.
 """
 
 import contextlib
 import dataclasses
 import functools
 from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any, cast
 
 import numpy as np
 
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.isa.relax_records import HYPOTHESES
-from tmesh.core.numeric import BoolArray, FloatArray, IntArray, quaternions, round_shift
+from tmesh.core.numeric import (
+    BoolArray,
+    ComplexArray,
+    FloatArray,
+    IntArray,
+    quaternions,
+    round_shift,
+)
 from tmesh.core.tensor.composition import compose_by_conjugation
 from tmesh.core.tensor.golden import fixed
 from tmesh.core.tensor.golden.instructions import LoopReply, LoopRequest
@@ -25,7 +32,7 @@ from tmesh.fusion.sheaf import motions
 from tmesh.support import plugs
 
 if TYPE_CHECKING:
-    from tmesh.core.devices import TensorCore
+    from tmesh.core.devices import Device, TensorCore
     from tmesh.core.relax.commands import Framework, RelaxCall, RelaxReply, Table
 
 BLOCKS = ("kronecker", "mac", "partial_trace", "jacobi", "entropy")
@@ -250,6 +257,34 @@ class CountingCore:
         `mixtures` is (m, 4, 4, 2), with real and imaginary parts in the last axis.
         """
         return self._run_command(Opcode.EIGENVALUES_4, None, mixtures).entropy
+
+    def run_swap_tests(self, a: ComplexArray, b: ComplexArray) -> FloatArray:
+        """Return the weights that `tmesh.Device.interfere` gives for qubits (m, 2, 2)."""
+        with self._count_call(**dict.fromkeys(_PATHS[Opcode.EVOLVE], len(a))):
+            return self._float_device.interfere(a, b)[1]
+
+    def evolve_pairs(self, u: ComplexArray, qubits: ComplexArray, pairs: IntArray) -> ComplexArray:
+        """Take a step on each pair in turn, as `tmesh.Device.evolve_pairs` does."""
+        with self._count_call(**dict.fromkeys(_PATHS[Opcode.EVOLVE], len(pairs))):
+            return self._float_device.evolve_pairs(u, qubits, pairs)
+
+    def evolve_hyperedges(
+        self, gates: Sequence[Any], qubits: ComplexArray, hyperedges: IntArray
+    ) -> ComplexArray:
+        """Run `tmesh.Device.evolve_hyperedges`. A join, gate or trace counts once at any size."""
+        count, size = hyperedges.shape
+        joins = count * (size - 1)
+        with self._count_call(kronecker=joins, mac=count * len(gates), partial_trace=count * size):
+            return self._float_device.evolve_hyperedges(gates, qubits, hyperedges)
+
+    def measure_qubit_entropies(self, qubits: ComplexArray) -> FloatArray:
+        """Return the entropies of qubits (m, 2, 2), in nat."""
+        with self._count_call(jacobi=len(qubits), entropy=len(qubits)):
+            return self._float_device.entropy(qubits)
+
+    @property
+    def _float_device(self) -> "Device":
+        return cast("Device", self._device)  # as is each result of `open_device`
 
     def _run_command(self, opcode: Opcode, u: IntArray | None, x: IntArray) -> fixed.Reply:
         fallbacks = self._device.fallbacks.total()

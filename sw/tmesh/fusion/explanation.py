@@ -10,6 +10,8 @@ def explain_unbacked(kind: str, ambiguous: bool, faults: int | None = None) -> s
     """Return the cause as a clause. `faults` is the number of tolerated liars, if it is known."""
     if ambiguous:
         return "a very different result fits nearly as well"
+    if kind == "transaction":
+        return "its name has too few witnesses, or a rival has as many"
     lack = _LACKS.get(kind, "too few witnesses")
     if faults == 0:
         return lack

@@ -65,6 +65,7 @@ class Testimony(Generic[ReadingT]):
     audit: bool | None = None  #: likewise
     agents: int = 0  #: the size of the swarm; 0 if the last witness is its last agent
     members: int = 0  #: the bitmask of the team that decides; 0 if the whole swarm does
+    is_tied: bool = False  #: whether another question has as many witnesses
 
     def trim_distances(self, distances: Iterable[float]) -> float:
         """Return the greatest of the witnesses' `distances`, after dropping the f greatest.
@@ -85,7 +86,9 @@ class Diagnostics:
     entropy: float = 0.0  #: of the final mixture, in nat; for frames and maps, the agents' mean
     links: tuple[Link, ...] = ()  #: the kept links of frames or of a map
     unmatched: tuple[Link, ...] = ()  #: stated links that the other end omits or contradicts
-    trace: tuple[tuple[int, float], ...] = ()  #: the entropy in nat by sweep, or by pruned reports
+    trace: tuple[
+        tuple[int, float], ...
+    ] = ()  #: the entropy in nat by sweep, round or pruned reports
     spoofed: tuple[int, ...] = ()  #: the authors whose `position` contradicts an anchored map
     #: For traced trails, pairs of a stage and each robot's newest place in each hypothesis. The
     #: places are (hypotheses, agents, 3), in metres in the map's frame, and NaN where absent.
@@ -126,6 +129,8 @@ class Kind(abc.ABC, Generic[EvidenceT, ReadingT, AnswerT]):
     opcodes: ClassVar[tuple[Opcode, ...]] = ()  #: the commands that `collapse` needs of a device
     #: A configuration whose format and arithmetic this kind always uses; None for the device's.
     config: ClassVar[str | None] = None
+    #: Whether it has a tensor engine's bits in any swarm. `model` stands in for other devices.
+    needs_tensor_engine: ClassVar[bool] = False
 
     def accepts(self, evidence: object) -> bool:
         """Return whether `evidence` is of this kind."""

@@ -12,6 +12,7 @@ from tmesh.fusion.encoding import Reader
 from tmesh.fusion.frames import Frames, FramesKind
 from tmesh.fusion.kind import Kind
 from tmesh.fusion.point import Point, PointKind
+from tmesh.fusion.transactions.kind import Transaction, TransactionKind
 from tmesh.support import checks, plugs
 from tmesh.support.errors import InvalidInput, NotSupported
 
@@ -23,7 +24,7 @@ else:
     _PoseEvidence = ForwardRef("plugs.Trail | plugs.TrailReport | plugs.Sightings", module=__name__)
 
 SimpleEvidence: TypeAlias = (
-    Choice | Point | Direction | Attitude | Frames | Mapping[str, float] | str
+    Choice | Point | Direction | Attitude | Frames | Transaction | Mapping[str, float] | str
 )
 
 #: `tmesh.Evidence` for annotations, which must not load poses.
@@ -51,6 +52,7 @@ KINDS: MutableMapping[str, AnyKind] = _Kinds(
     direction=DirectionKind(),
     attitude=AttitudeKind(),
     frames=FramesKind(),
+    transaction=TransactionKind(),
     map="MapKind",
     trail="TrailKind",
 )

@@ -55,6 +55,7 @@ def fuse(
         or 4 if an agent has over 32 links. Without any of these three arguments, version 4 checks
         contested or wide frames, and replaces them if they are wrong; see `Fused.corrected`. Maps
         and trails always use version 3, by default in ``ecpix5-map`` and ``ecpix5-trail``.
+        Transactions have the same bits in each version.
     previous
         For trails, the last result of the same robots. The fusion then tracks from it, which is
         much faster, and works in any motion. Without a track in it, the fusion acquires one.
@@ -96,7 +97,8 @@ def fuse(
         if config is None and wanted and not device.config.has_arithmetic(wanted):
             raise NotSupported(f"this {device.name} device lacks arithmetic {arithmetic}")
         check_size(sum(degrees), len(entries), device.config.arithmetic)
-        if kind and KINDS[kind].config and device.name != "model":
+        has_own_bits = kind and (KINDS[kind].config or KINDS[kind].needs_tensor_engine)
+        if kind and has_own_bits and device.name != "model":
             check_device(kind, device)  # the collapse would bypass it in silence
         version = match_arithmetic(device, wanted) if wanted else None
         swarm = len(entries), faults
@@ -135,6 +137,8 @@ def choose_config(
         return None
     if config is None and kind and KINDS[kind].config:
         return KINDS[kind].config
+    if config is None and kind and KINDS[kind].needs_tensor_engine:
+        return ENGINE
     if config is None and arithmetic == 3:
         return KINDS["map"].config
     if config is None and (arithmetic == 4 or (arithmetic is None and neighbours > MAX_NEIGHBOURS)):
@@ -151,4 +155,5 @@ def _check_arithmetic(kind: str | None, arithmetic: int | None) -> int | None:
         return None
     if kind and KINDS[kind].config and arithmetic != 3:
         raise InvalidInput(f"arithmetic must be 3 for a {kind}, not {arithmetic!r}")
-    return checks.choice("arithmetic", arithmetic, ARITHMETICS)
+    version = checks.choice("arithmetic", arithmetic, ARITHMETICS)
+    return None if kind and KINDS[kind].needs_tensor_engine else version

@@ -12,15 +12,18 @@ from tmesh.fusion.frames import Frames
 from tmesh.fusion.kinds import KINDS, Evidence
 from tmesh.fusion.point import Point
 from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES, describe_rotation, parse_rotation
+from tmesh.fusion.transactions.kind import Ruling, Transaction
 from tmesh.fusion.value import Value
 from tmesh.support import checks, plugs
 from tmesh.support.errors import InvalidInput
 
 
 def to_plain(result: Any) -> Any:
-    """Convert a result (map, label, array, rotation, or rotations by agent) to JSON types."""
+    """Convert a result (map, label, ruling, array, rotation, or frames) to JSON types."""
     if result is None or isinstance(result, str):
         return result
+    if isinstance(result, Ruling):
+        return {"name": result.name, "verdict": result.verdict}
     if isinstance(result, Mapping):
         return {str(agent): to_plain(frame) for agent, frame in result.items()}
     if hasattr(result, "as_quat"):
@@ -61,6 +64,8 @@ def describe_evidence(evidence: Evidence | None) -> dict[str, Any]:
             return {"evidence": None}
         case Point():
             return {"kind": "point", "evidence": list(evidence.coordinates)}
+        case Transaction(name, belief):
+            return {"kind": "transaction", "evidence": {"name": name, "belief": belief}}
         case Frames():
             fields = {"kind": "frames", "evidence": to_plain(evidence.links)}
             fields["one_sided"] = evidence.one_sided
@@ -123,6 +128,8 @@ def parse_evidence(
         return plugs.parse_trail(data) if lines is None else lines.parse(data)
     if kind == "map":
         return plugs.parse_sightings(data)
+    if kind == "transaction":
+        return _parse_transaction(data)
     if kind == "point":
         return Point(data)
     if kind == "direction":
@@ -133,6 +140,12 @@ def parse_evidence(
         raise InvalidInput("evidence: frames need a quaternion for each neighbour's number")
     links = {int(neighbour): parse_rotation(link) for neighbour, link in data.items()}
     return Frames(links, tolerance, fields.get("one_sided", False))
+
+
+def _parse_transaction(data: Any) -> Transaction:
+    if not isinstance(data, dict) or data.keys() != {"name", "belief"}:
+        raise InvalidInput("evidence: a transaction has exactly the keys `name` and `belief`")
+    return Transaction(**data)
 
 
 def _parse_frames(digits: Any) -> Value:

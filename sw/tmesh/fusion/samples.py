@@ -23,6 +23,7 @@ from tmesh.fusion.sheaf.holonomy import count_cycles
 from tmesh.fusion.sheaf.links import Links
 from tmesh.fusion.sheaf.motions import make_identities
 from tmesh.fusion.sheaf.walks import Adjacency
+from tmesh.fusion.transactions.kind import Transaction
 from tmesh.support import plugs
 
 if TYPE_CHECKING:
@@ -83,6 +84,11 @@ def _state_attitudes() -> list[Attitude]:
     return [Attitude(Rotation.from_quat([90, i**3, -40, 70])) for i in range(4)]
 
 
+def _state_beliefs() -> list[Transaction]:
+    """Return a certain liar and 18 mild beliefs. Fewer would not reach the compiled kernels."""
+    return [Transaction("pad 3", (32 + i) / 64 if i else 0.0) for i in range(19)]
+
+
 def _state_links() -> list[Frames]:
     """Return a complete mesh of five with small errors, in which agents 1 and 3 lie."""
     bodies = [Rotation.from_quat([i, 2 - i, i * i, 3]) for i in range(5)]
@@ -126,6 +132,7 @@ SAMPLES = {
             "6c619cb1f7ce5d0d",
         ),
     ),
+    "transaction": SampleSwarm(_state_beliefs, 5 * ("36b3e8ef25e16cb6",)),
     "map": SampleSwarm(lambda: plugs.sight_sample(anchored=False), 5 * ("d00b03aa41873e59",)),
     "anchored map": SampleSwarm(
         lambda: plugs.sight_sample(anchored=True), 5 * ("4eed4bf42c98a495",)

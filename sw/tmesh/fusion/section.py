@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 from tmesh.fusion.choice import count_favourites
 from tmesh.fusion.counting import BLOCKS, CountingCore
 from tmesh.fusion.encoding import MAX_AGENTS
+from tmesh.fusion.frames import ENGINE
 from tmesh.fusion.kind import Diagnostics, Report, Testimony
 from tmesh.fusion.kinds import KINDS, check_device, has_arithmetic
 from tmesh.fusion.outsiders import TeamReports
@@ -24,6 +25,9 @@ if TYPE_CHECKING:
 #: The default version of the formats and the arithmetic. Any change to the bits of a value needs
 #: another version in `tmesh.core.config.ARITHMETICS`. A collapse takes that of its device.
 ARITHMETIC = 1
+
+#: The reports by author, for each kind and its options.
+_Questions = dict[tuple[str, bytes], dict[int, Report[Any]]]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -61,7 +65,7 @@ class Fused(Diagnostics):
 
         A choice gives a label, a point or direction an array, and an attitude a SciPy `Rotation`.
         Frames give a dict with a `Rotation` for each agent, sightings a `Map`, and trails a
-        `TrailMap`.
+        `TrailMap`. A transaction gives a `Ruling`.
         """
         return self.verdict.result
 
@@ -118,7 +122,8 @@ def collapse(
     device
         The device that computes. All bit-exact devices give the same value, if they have the same
         fraction bits and version of the arithmetic. Maps and trails have one format and version,
-        and `model` computes them in place of a device with others, or without RELAX.
+        and `model` computes them in place of a device with others, or without RELAX. It likewise
+        computes a transaction in place of any device but a tensor engine.
     trace
         Whether to record in `Fused.trace` the reports' disagreement, as an entropy, during the
         fusion. This is computed in software, and changes neither the value nor its operations.
@@ -163,15 +168,17 @@ def collapse_decoded(
             Value.decode(NO_WITNESSES), 0, dict.fromkeys(BLOCKS, 0), checkpoint=checkpoint or b""
         )
 
-    name, options, witnesses = choose_question(reports)
+    questions = _group_by_question(reports)
+    name, options, witnesses = _choose_largest(questions)
     kind = KINDS[name]
     is_replaced = False
-    if not has_arithmetic(kind, device):
+    lacks_engine = kind.needs_tensor_engine and not device.config.tensor_interval
+    if lacks_engine or not has_arithmetic(kind, device):
         from tmesh.core.devices import open_device
 
         is_replaced = device.name != "model"
         device.fallbacks["unsupported"] += 1
-        device = open_device("model", kind.config)
+        device = open_device("model", kind.config or ENGINE)
     check_device(name, device)
     core = CountingCore(device, None if kind.config else arithmetic)
     testimony = Testimony(
@@ -184,6 +191,7 @@ def collapse_decoded(
         audit=audit,
         agents=agents,
         members=members,
+        is_tied=sum(len(own) == len(witnesses) for own in questions.values()) > 1,
     )
     answer, diagnostics = kind.collapse(testimony, core)
     verdict = Value.from_answer(kind, answer, kind.is_backed(answer, testimony))
@@ -195,7 +203,16 @@ def collapse_decoded(
 
 def choose_question(reports: Decoded) -> tuple[str, bytes, dict[int, Report[Any]]]:
     """Return the kind, the options and the reports of the question with most witnesses."""
-    questions = _group_by_question(reports)
+    return _choose_largest(_group_by_question(reports))
+
+
+def find_winning_kind(reports: Mapping[int, bytes], agents: int) -> str | None:
+    """Name the kind that `collapse` would fuse, or return None without witnesses."""
+    decoded = _decode_reports(reports, agents)
+    return choose_question(decoded)[0] if decoded else None
+
+
+def _choose_largest(questions: _Questions) -> tuple[str, bytes, dict[int, Report[Any]]]:
     # Of several questions with equally many witnesses, `max` takes the first in sorted order.
     name, options = max(sorted(questions), key=lambda question: len(questions[question]))
     return name, options, questions[name, options]
@@ -254,9 +271,9 @@ def _decode_reports(reports: Mapping[int, bytes], agents: int) -> Decoded:
     return decoded
 
 
-def _group_by_question(reports: Decoded) -> dict[tuple[str, bytes], dict[int, Report[Any]]]:
+def _group_by_question(reports: Decoded) -> _Questions:
     """Group reports by the question that they answer: a kind and its options."""
-    questions: dict[tuple[str, bytes], dict[int, Report[Any]]] = defaultdict(dict)
+    questions: _Questions = defaultdict(dict)
     for author, (kind, report) in reports.items():
         questions[kind.name, report.options][author] = report
     return questions

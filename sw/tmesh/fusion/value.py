@@ -88,6 +88,7 @@ class Value:
 
         A choice gives a label, a point or direction an array, and an attitude a `Rotation`. Frames
         give a dict from agent to `Rotation`, sightings a `Map`, and trails a `TrailMap`.
+        A transaction gives a `Ruling`.
         """
         return KINDS[self.kind].to_result(self.answer) if self.kind else None
 

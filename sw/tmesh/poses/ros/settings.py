@@ -95,9 +95,10 @@ class BridgeSettings:
 
     def __post_init__(self) -> None:
         _check_name("namespace", self.namespace, _TOPIC, "/robot0/tmesh")
+        with_messages = [kind for kind in KINDS if kind != "transaction"]
         for resource, kind in self.kinds.items():
             _check_name("resource", resource, f"{_TOKEN}(/{_TOKEN})*", "landing_pad")
-            checks.choice(f"the kind of {resource}", kind, list(KINDS))
+            checks.choice(f"the kind of {resource}", kind, with_messages)
         for kinds in (("frames",), STREAMED):
             if sum(kind in kinds for kind in self.kinds.values()) > 1:
                 names = " or ".join(kinds)

@@ -1,0 +1,1 @@
+"""The kind *transaction*: beliefs become qubits, and the core decides. Start at `stages`."""

@@ -1,0 +1,39 @@
+"""Replays a transaction round by round, for traces and pictures. No verdict depends on this."""
+
+import dataclasses
+
+import numpy as np
+
+from tmesh.core.numeric import FloatArray, IntArray
+from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.transactions import stages
+from tmesh.fusion.transactions.groups import draw_groups
+
+
+@dataclasses.dataclass(frozen=True)
+class Course:
+    """The kept beliefs before the gossip, and after each round of gossip and of interference."""
+
+    beliefs: FloatArray  #: (1 + rounds, kept witnesses)
+    entropies: FloatArray  #: (1 + rounds,): of the mixture, in nat
+    #: The pairs or hyperedges (m, size) of each round. Indices beyond the witnesses are copies.
+    groups: list[IntArray]
+
+
+def replay_rounds(core: CountingCore, kept_beliefs: FloatArray) -> Course:
+    """Repeat gossip and interference on the beliefs that passed the sheaf check."""
+    # A call rounds its results, so each snapshot starts at the beginning of its stage.
+    start = stages.to_qubits(kept_beliefs)
+    gossip = [stages.gossip_in_pairs(core, start, n + 1) for n in range(stages.GOSSIP_ROUNDS)]
+    interference = [
+        stages.interfere_in_hyperedges(core, gossip[-1], n + 1)
+        for n in range(stages.INTERFERENCE_ROUNDS)
+    ]
+    pairs = draw_groups(len(start), 2, len(gossip))
+    hyperedges = draw_groups(len(interference[0]), stages.HYPEREDGE_SIZE, len(interference))
+    snapshots = [start, *gossip, *interference]
+    return Course(
+        beliefs=np.array([stages.to_beliefs(qubits)[: len(start)] for qubits in snapshots]),
+        entropies=np.array([stages.measure_mixture(core, qubits)[1] for qubits in snapshots]),
+        groups=[*np.split(pairs, len(gossip)), *np.split(hyperedges, len(interference))],
+    )

@@ -1,0 +1,32 @@
+"""The pairs and hyperedges of a transaction. They depend only on the number of qubits."""
+
+import hashlib
+from collections.abc import Iterator
+
+import numpy as np
+
+from tmesh.core.numeric import IntArray
+
+#: A batch has at most this many pairs, or those of one qubit. That bounds the memory.
+_BATCH_PAIRS = 1 << 14
+
+
+def list_all_pairs(qubits: int) -> Iterator[IntArray]:
+    """Yield all pairs i < j, in batches (m, 2)."""
+    indices = np.arange(qubits)
+    rows = max(1, _BATCH_PAIRS // qubits)
+    for first in range(0, qubits - 1, rows):
+        pairs = np.argwhere(indices[first : first + rows, None] < indices)
+        pairs[:, 0] += first
+        yield pairs
+
+
+def draw_groups(qubits: int, size: int, rounds: int) -> IntArray:
+    """Shuffle the qubits in each round, and cut them into groups (m, `size`); a remainder rests.
+
+    The shuffle sorts by keys from SHAKE128, since NumPy's generators may change between versions.
+    """
+    seed = f"tmesh transaction {qubits} {size}".encode()
+    keys = np.frombuffer(hashlib.shake_128(seed).digest(4 * qubits * rounds), ">u4")
+    orders = np.argsort(keys.reshape(rounds, qubits), kind="stable")
+    return orders[:, : qubits - qubits % size].reshape(-1, size)

@@ -1,0 +1,104 @@
+"""The evidence, the result and the byte formats of a transaction."""
+
+import dataclasses
+
+import numpy as np
+
+from tmesh.core.isa.opcodes import Opcode
+from tmesh.fusion.counting import CountingCore
+from tmesh.fusion.encoding import Reader, encode_label, normalise_label, read_label
+from tmesh.fusion.kind import Diagnostics, Kind, Report, Testimony
+from tmesh.fusion.transactions.course import replay_rounds
+from tmesh.fusion.transactions.stages import Verdict, run_stages
+from tmesh.support import checks
+from tmesh.support.errors import InvalidInput
+
+#: The belief 1 in a report.
+_CERTAIN = 1 << 16
+
+#: The verdicts by their byte in a value.
+_VERDICTS: tuple[Verdict, ...] = ("undecided", "commit", "abort")
+
+
+@dataclasses.dataclass(frozen=True)
+class Transaction:
+    """Evidence on whether a transaction should commit.
+
+    Parameters
+    ----------
+    name
+        Text of 1 to 64 bytes that identifies the transaction, such as its hexadecimal SHA-256.
+    belief
+        The probability from 0 to 1 that it should commit. A report rounds it to 16 bits.
+
+    Raises
+    ------
+    InvalidInput
+        For any other name or belief.
+    """
+
+    name: str
+    belief: float
+
+    def __post_init__(self) -> None:
+        try:
+            object.__setattr__(self, "name", normalise_label(self.name))
+        except InvalidInput as error:
+            raise InvalidInput(f"name: {error}") from None
+        object.__setattr__(self, "belief", checks.real("belief", self.belief))
+        if not 0 <= self.belief <= 1:
+            raise InvalidInput(f"belief must be from 0 to 1, not {self.belief}")
+
+
+@dataclasses.dataclass(frozen=True)
+class Ruling:
+    """The result of a transaction. Check both fields, since a rival may have taken the slot."""
+
+    name: str  #: the name with most witnesses
+    verdict: Verdict  #: "commit", "abort" or "undecided"
+
+
+class TransactionKind(Kind[Transaction, float, Ruling]):
+    """Decides the transaction with most witnesses, by `tmesh.fusion.transactions.stages`."""
+
+    name = "transaction"
+    code = 130
+    evidence_type = Transaction
+    opcodes = (Opcode.EVOLVE, Opcode.EIGENVALUES_2)
+    needs_tensor_engine = True
+
+    def encode_report(self, evidence: Transaction, author: int) -> bytes:
+        return encode_label(evidence.name) + round(evidence.belief * _CERTAIN).to_bytes(3)
+
+    def read_report(self, reader: Reader) -> Report[float]:
+        name = read_label(reader)
+        belief = reader.read_unsigned("the belief", 3, 0, _CERTAIN) / _CERTAIN
+        return Report(belief, options=name.encode())
+
+    def collapse(
+        self, testimony: Testimony[float], core: CountingCore
+    ) -> tuple[Ruling, Diagnostics]:
+        undecided = Ruling(testimony.options.decode(), "undecided")
+        if not self.is_backed(undecided, testimony):
+            return undecided, Diagnostics()
+        authors = np.array(list(testimony.readings))
+        beliefs = np.array(list(testimony.readings.values()))
+        verdict, kept, entropy = run_stages(core, beliefs, testimony.faults)
+        diagnostics = Diagnostics(pruned=tuple(authors[~kept].tolist()), entropy=entropy)
+        if testimony.traced:
+            entropies = replay_rounds(core.open_model(), beliefs[kept]).entropies.tolist()
+            diagnostics = dataclasses.replace(diagnostics, trace=tuple(enumerate(entropies)))
+        return Ruling(undecided.name, verdict), diagnostics
+
+    def is_backed(self, answer: Ruling, testimony: Testimony[float]) -> bool:
+        return super().is_backed(answer, testimony) and not testimony.is_tied
+
+    def encode_answer(self, answer: Ruling) -> bytes:
+        return encode_label(answer.name) + bytes([_VERDICTS.index(answer.verdict)])
+
+    def read_answer(self, reader: Reader) -> Ruling:
+        name = read_label(reader)
+        return Ruling(name, _VERDICTS[reader.read_unsigned("the verdict", 1, 0, 2)])
+
+    def to_result(self, answer: Ruling) -> Ruling:
+        return answer
