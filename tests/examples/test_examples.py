@@ -176,6 +176,16 @@ def test_the_stream_of_trails_has_one_track_and_distances_within_their_levels(ru
         assert math.dist(a[2:4], b[2:4]) == pytest.approx(math.dist(*truth), abs=a[5] + b[5])
 
 
+@pytest.mark.slow
+def test_real_nodes_commit_one_transaction_and_refuse_a_double_spend(run_example):
+    lines = run_example("24_commit_a_transaction.py", "--port", find_free_ports(4)).printed
+    assert "pay Alice with coin 1: commit" in lines
+    assert "pay Bob with coin 2: undecided" in lines
+    assert "pay Carol with coin 1: lost to 'pay Alice'" in lines
+    assert read_numbers(lines, "fusions of node 0 on verilator:")[0] >= 1
+    assert re.findall(r"verified.*verdict='(\w+)'", lines) == ["commit", "undecided"]
+
+
 def test_the_certificate_holds_the_map_of_the_real_nodes_and_a_forgery_fails(run_example):
     example = run_example("06_check_a_certificate.py")
     view = runpy.run_path(str(EXAMPLES / "05_run_real_nodes.py"))["VIEWS"][0]

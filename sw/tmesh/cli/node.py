@@ -24,7 +24,7 @@ Words = Annotated[
         help="A choice: east=0.7 west=0.3, or one label. A point or direction: its numbers. "
         "An attitude: w x y z. Frames: NEIGHBOUR=w,x,y,z for each neighbour. A map: "
         "TARGET=x,y,z for each agent's number or landmark's name; an agent may add ,w,x,y,z. "
-        "A trail: a JSON file with its odometry and measurements."
+        "A trail: a JSON file with its odometry and measurements. A transaction: NAME=BELIEF."
     ),
 ]
 Number = Annotated[
@@ -34,7 +34,7 @@ Number = Annotated[
     ),
 ]
 Kind = Annotated[
-    str, typer.Option(help="choice, point, direction, attitude, frames, map or trail.")
+    str, typer.Option(help="choice, point, direction, attitude, frames, transaction, map or trail.")
 ]
 Tolerance = Annotated[
     float,

@@ -34,6 +34,7 @@ _MAX_TRAIL_BYTES = 1 << 26
 _PAIR_FORMS = {
     "choice": "OUTCOME=PROBABILITY, and no --kind is given",
     "frames": "NEIGHBOUR=w,x,y,z",
+    "transaction": "NAME=BELIEF, such as pay=0.7",
     "map": "TARGET=x,y,z",
 }
 
@@ -92,6 +93,8 @@ def parse_words(
         return _read_trail(words)
     if kind == "choice" and len(words) == 1 and _is_label(words[0]):
         fields["evidence"] = words[0]
+    elif kind == "transaction":
+        fields["evidence"] = _parse_transaction(words)
     elif kind in _PAIR_FORMS:
         fields["evidence"] = dict(_parse_pair(word, kind) for word in words)
         if len(fields["evidence"]) < len(words):
@@ -149,13 +152,20 @@ def _is_label(word: str) -> bool:
 def _parse_pair(word: str, kind: str) -> tuple[str, float | list[float]]:
     name, _, text = word.rpartition("=")
     try:
-        if name and kind == "choice":
+        if name and kind in ("choice", "transaction"):
             return name, float(text[:-1]) / 100 if text.endswith("%") else float(text)
         if name:
             return name, list(map(float, text.split(",")))
     except ValueError:
         pass
     raise InvalidInput(f"evidence: {word!r} is not {_PAIR_FORMS[kind]}")
+
+
+def _parse_transaction(words: list[str]) -> dict[str, Any]:
+    if len(words) != 1:
+        raise InvalidInput("evidence: a transaction is one NAME=BELIEF; quote a name with spaces")
+    name, belief = _parse_pair(words[0], "transaction")
+    return {"name": name, "belief": belief}
 
 
 def _parse_number(word: str) -> float:
@@ -205,6 +215,8 @@ def format_value(value: Any) -> str:
         places = [*value["agents"].items(), *value["landmarks"].items()]
         words = (f"{name}={','.join(f'{x:z.4f}' for x in place)}" for name, place in places)
         return shlex.join(words)
+    if isinstance(value, dict) and "verdict" in value:
+        return f"{value['verdict']} {value['name']}"
     if isinstance(value, dict):
         frames = {agent: ",".join(f"{part:.6f}" for part in q) for agent, q in value.items()}
         return " ".join(f"{agent}={frame}" for agent, frame in frames.items())
@@ -248,6 +260,9 @@ def print_notes(certificate: Certificate, *, own_frame: bool = False) -> None:
         ),
         f"the map is contested; its suspects are the agents {suspects}": bool(suspects),
         f"the witnesses' spread is {spread}": any(certificate.spread),
+        "a retry is valid only beside the certificates of all lower numbers, none a commit": (
+            verdict.kind == "transaction" and certificate.slot.number > 0
+        ),
         "the provisional value did not stand": certificate.stood is False,
         "the value is in the common frame; `decide --frames` prints it in a robot's own": (
             _is_in_frames(certificate) and not own_frame

@@ -8,6 +8,7 @@ import time
 from collections.abc import Callable
 from typing import Any, TypeVar
 
+from tmesh.core.config import CoreConfig, core_config
 from tmesh.core.devices import Device, choose_config, open_device
 from tmesh.node.home import NodeSettings
 from tmesh.node.protocols import NodeProtocol
@@ -41,7 +42,7 @@ class Accelerator:
 
     def __init__(self, settings: NodeSettings, protocol: NodeProtocol) -> None:
         self._name, self._protocol = settings.device, protocol
-        self._config = choose_config(settings.device, settings.config, protocol.arithmetic)
+        self._config = _choose_core(settings, protocol)
         #: Whether the settings name another device than `model`.
         self.is_wanted = settings.device != "model"
         #: The device, while it works.
@@ -198,6 +199,14 @@ class Accelerator:
         seen = link.probe()
         while not self._closing.wait(QUIET) and (latest := link.probe()) != seen:
             seen = latest
+
+
+def _choose_core(settings: NodeSettings, protocol: NodeProtocol) -> str | CoreConfig | None:
+    """Choose the configuration. A tensor engine lacks arithmetic 1, but serves its transactions."""
+    runs_sections = protocol.host is None
+    if runs_sections and protocol.arithmetic == 1 and core_config(settings.config).tensor_interval:
+        return settings.config
+    return choose_config(settings.device, settings.config, protocol.arithmetic)
 
 
 def _check_device(device: Device, turn: int | None = None) -> None:

@@ -3,6 +3,9 @@
 Two nodes compare the ids of their final decisions (`tmesh.consensus.wire.reconciliation`), and each
 asks for the certificates that it lacks. A message is the CBOR array of its version, its kind and a
 body.
+
+Transactions are compared separately. A node of 0.10.0 or before cannot read them. If it knew their
+ids, it would ask for them for ever, and they would crowd other certificates out of its requests.
 """
 
 import enum
@@ -12,6 +15,7 @@ import cbor2
 
 from tmesh.consensus.finality import Certificate, ValueCertificate
 from tmesh.consensus.wire.encoding import array, loaded, number, octets, shown
+from tmesh.consensus.wire.reconciliation import Reconciler, is_first_message
 from tmesh.node.network.parts import LARGEST
 from tmesh.node.storage.archive import Archive
 from tmesh.support.errors import InvalidInput
@@ -29,6 +33,8 @@ class MessageKind(enum.IntEnum):
     RANGES = 4  # a message of a `Reconciler`
     WANTED = 5  # ids of decisions
     CERTIFICATES = 6  # certificates, as bytes
+    HAS_TRANSACTIONS = 7  # empty bytes; invites the receiver to compare those too
+    TRANSACTION_RANGES = 8  # a message of their `Reconciler`
 
 
 class CatchUp:
@@ -59,12 +65,14 @@ class CatchUp:
         number("version", version, least=VERSION, below=VERSION + 1)
         match kind:
             case MessageKind.RANGES:
-                answer, _, lacking = self._archive.reconciler.answer(octets("ranges", body))
-                if answer is not None:
-                    yield _encode_message(MessageKind.RANGES, answer)
-                wanted = [key for key in sorted(lacking) if self._archive.lacks(key)][:WANTED]
-                if wanted:
-                    yield _encode_message(MessageKind.WANTED, wanted)
+                yield from self._compare_ids(self._archive.reconciler, kind, body)
+                if self._archive.has_transactions and is_first_message(body):
+                    yield _encode_message(MessageKind.HAS_TRANSACTIONS, b"")
+            case MessageKind.HAS_TRANSACTIONS:
+                ranges = self._archive.transaction_reconciler.open()
+                yield _encode_message(MessageKind.TRANSACTION_RANGES, ranges)
+            case MessageKind.TRANSACTION_RANGES:
+                yield from self._compare_ids(self._archive.transaction_reconciler, kind, body)
             case MessageKind.WANTED:
                 certificates = list[bytes]()
                 for encoded in self._read_requested(body):  # the archive verifies each
@@ -83,6 +91,14 @@ class CatchUp:
                     yield self.open()
             case _:
                 raise InvalidInput(f"message: there is no kind {shown(kind)}")
+
+    def _compare_ids(self, own: Reconciler, kind: MessageKind, body: object) -> Iterator[bytes]:
+        """Answer a peer's ranges, and ask for the certificates that they reveal."""
+        answer, _, lacking = own.answer(octets("ranges", body))
+        if answer is not None:
+            yield _encode_message(kind, answer)
+        if wanted := [key for key in sorted(lacking) if self._archive.lacks(key)][:WANTED]:
+            yield _encode_message(MessageKind.WANTED, wanted)
 
     def _read_requested(self, body: object) -> Iterator[bytes]:
         """Yield the encoded certificates that a peer's request lists, as many as fit one reply."""

@@ -14,6 +14,7 @@ from tmesh.core.devices import Device
 from tmesh.fusion import KINDS, Value, check_device, collapse
 from tmesh.fusion.kinds import list_simple_kinds, match_arithmetic
 from tmesh.fusion.reports import find_leading_kind
+from tmesh.fusion.section import find_winning_kind
 from tmesh.node.accelerator import Accelerator
 from tmesh.node.warm_up import TrailKernels, open_model
 from tmesh.support.errors import NotSupported
@@ -22,7 +23,7 @@ from tmesh.support.errors import NotSupported
 _LIGHT_CODES = frozenset(kind.code for kind in list_simple_kinds() if not kind.opcodes)
 
 #: The kinds that bring their own arithmetic, whatever the genesis says.
-_OWN_ARITHMETIC = ("map", "trail")
+_OWN_ARITHMETIC = ("map", "trail", "transaction")
 
 #: The seconds that a payer is charged before its job starts. The job's duration follows.
 _LEAST_COST = 0.001
@@ -137,6 +138,8 @@ class Collapser:
 
     def _fuse_on_device(self, job: Collapse) -> Value:
         kind = find_leading_kind(job.reports.values())
+        if kind == "transaction":  # rival names may leave the slot to another kind
+            kind = find_winning_kind(job.reports, job.agents)
         obstacle = partial(self._find_obstacle, kind=kind if kind in _OWN_ARITHMETIC else None)
         on_model = partial(_fuse, job, open_model(self._rules))
         return self._accelerator.run(
@@ -144,7 +147,9 @@ class Collapser:
         )
 
     def _find_obstacle(self, device: Device, kind: str | None) -> str | None:
-        """Say why `device` cannot fuse maps or trails, or for None the other kinds; else None."""
+        """Say why `device` cannot fuse a kind of `_OWN_ARITHMETIC`, or for None the others."""
+        if kind and KINDS[kind].needs_tensor_engine and not device.config.tensor_interval:
+            return f"lacks the tensor unit for {kind}s"
         try:
             for name in {kind} if kind else KINDS.keys() - _OWN_ARITHMETIC:
                 check_device(name, device)

@@ -19,7 +19,7 @@ class Inquiry:
     number: int
     #: The kind of the first evidence that the node heard; empty if the asker abstained.
     kind: str
-    #: The labels of all the choices that the node heard, sorted.
+    #: The labels of all choices, and the names of all transactions, that the node heard, sorted.
     labels: tuple[str, ...]
 
     @classmethod
@@ -27,10 +27,11 @@ class Inquiry:
         """Describe a `slot` that waits for this node's evidence, from other members' reports.
 
         `reports` maps each author to its validated report. The first report gives the kind of
-        evidence. For a choice, the labels of all reports are collected.
+        evidence. The labels and names of all reports are collected.
         """
         decoded = [decode_report(report, author, MAX_AGENTS) for author, report in reports.items()]
         choices = [report.reading.shares for kind, report in decoded if kind.name == "choice"]
+        names = {report.options.decode() for kind, report in decoded if kind.name == "transaction"}
         kind = decoded[0][0].name if decoded else ""
-        labels = tuple(sorted({label for shares in choices for label in shares}))
+        labels = tuple(sorted(names.union(*choices)))
         return cls(slot.resource.decode(errors="replace"), slot.number, kind, labels)

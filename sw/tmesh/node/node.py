@@ -186,9 +186,11 @@ class Node:
             "next" takes the lowest unspent number, and further ones until this evidence counts.
             Robots that call at about the same time share one slot. A call that timed out keeps its
             slot, so a retry decides a further one. Text is normalised to NFC, but case counts.
+            A transaction refuses "next".
         evidence
             For a choice, a dict from each option's label to its weight. For the other kinds, a
-            `tmesh.Trail`, `Sightings`, `Point`, `Direction`, `Attitude` or `Frames`. None abstains.
+            `tmesh.Trail`, `Sightings`, `Point`, `Direction`, `Attitude`, `Frames` or `Transaction`.
+            None abstains.
 
         Returns
         -------

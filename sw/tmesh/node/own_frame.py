@@ -4,7 +4,7 @@ import contextlib
 import dataclasses
 
 from tmesh.consensus.finality import Certificate, ValueCertificate
-from tmesh.fusion import Value
+from tmesh.fusion import Transaction, Value
 from tmesh.fusion.kinds import Evidence
 from tmesh.fusion.plain import describe_evidence
 from tmesh.node.members import Swarm
@@ -92,7 +92,7 @@ def _list_moved(swarm: Swarm, generation: int) -> list[int]:
 def find_mismatch(verdict: Value, evidence: Evidence | None) -> tuple[str, ...]:
     """Return a warning if the fusion ignored this robot's `evidence` as incompatible.
 
-    Evidence is incompatible if its kind, number of coordinates or common frame differs from that of
+    Evidence is incompatible if its kind, name, dimension or common frame differs from that of
     the swarm's `verdict`. The result is a tuple with one warning, or an empty tuple.
     """
     if evidence is None:
@@ -101,6 +101,8 @@ def find_mismatch(verdict: Value, evidence: Evidence | None) -> tuple[str, ...]:
     kind = stated.get("kind", "choice")
     if verdict.kind != kind:
         cause = f"the value is of the kind {verdict.kind or 'none'}, not {kind}"
+    elif isinstance(evidence, Transaction) and verdict.result.name != evidence.name:
+        cause = f"the transaction {evidence.name!r} lost this slot to {verdict.result.name!r}"
     elif kind == "point" and len(verdict.result) != len(stated["evidence"]):
         cause = f"most witnesses stated {len(verdict.result)} coordinates"
     elif get_frames_digest(verdict) == (frames.digest if frames else b""):

@@ -35,7 +35,7 @@ from tmesh.consensus.sections.items import DIGEST_BYTES
 from tmesh.consensus.sections.records import Content
 from tmesh.consensus.wire.bitmasks import bitmap
 from tmesh.consensus.wire.encoding import octets
-from tmesh.fusion import KINDS, Value, check_report, encode_evidence
+from tmesh.fusion import KINDS, Transaction, Value, check_report, encode_evidence
 from tmesh.fusion.kinds import Evidence, freeze_evidence, is_simple_evidence
 from tmesh.fusion.reports import is_trail
 from tmesh.fusion.section import measure_spread
@@ -159,6 +159,10 @@ class SectionsHost(MeshHost):
         return dataclasses.replace(certificate, late=is_late, warnings=warnings)
 
     async def decide_next(self, resource: bytes, evidence: Evidence | None) -> Certificate:
+        if isinstance(evidence, Transaction):
+            raise InvalidInput(
+                'number: a transaction needs a fixed one, since "next" could commit two rivals'
+            )
         report, first, races = self._encode_evidence(evidence), Slot(resource), 0
         number = self._unspent.get(first, 0)
         while True:

@@ -131,7 +131,7 @@ def _compile(config: CoreConfig) -> None:
     if has_poses := is_present("tmesh.poses"):
         _check_kernels("map")
     _check_frame_kernels()
-    for name in ("direction", "attitude", "frames"):
+    for name in ("direction", "attitude", "frames", "transaction"):
         _check_sample(name, config)
     compile_cycle_count()
     if has_poses:

@@ -54,17 +54,23 @@ def run_programs(source, subject, seeds):
         raise RuntimeError(f"the programs failed with {source}")
 
 
-def run_release(commit, subject, seeds):
-    """Return a release's output for each seed. The cache keeps its source and these outputs.
-
-    Copies of CI's outputs lie beside this file, so that CI need not compile the release's kernels.
-    """
+def unpack_release(commit):
+    """Return a folder in the cache that holds the release's `sw`."""
     name = subprocess.check_output(["git", "rev-parse", commit], cwd=ROOT, text=True).strip()
     if not (folder := cache_folder() / f"release-{name[:12]}").exists():
         archive = subprocess.check_output(["git", "archive", commit, "sw"], cwd=ROOT)
         with tarfile.open(fileobj=io.BytesIO(archive)) as files:
             files.extractall(partial := folder.with_suffix(f".{os.getpid()}"), filter="data")
         partial.rename(folder)
+    return folder
+
+
+def run_release(commit, subject, seeds):
+    """Return a release's output for each seed. The cache keeps its source and these outputs.
+
+    Copies of CI's outputs lie beside this file, so that CI need not compile the release's kernels.
+    """
+    folder = unpack_release(commit)
     texts = b"".join((HERE / f"{name}.py").read_bytes() for name in (subject, PROGRAMS[subject]))
     paths = {s: folder / f"{hashlib.sha256(texts).hexdigest()[:12]}-{s}.json" for s in seeds}
     copies = {seed: HERE / folder.name / path.name for seed, path in paths.items()}

@@ -7,9 +7,11 @@ from unittest import mock
 import pytest
 
 import tmesh
+from tests.sw.fusion.vectors import EVIDENCE
 from tmesh.consensus.finality.slot import Slot
 from tmesh.consensus.sections import Collapse
 from tmesh.fusion import encode_evidence
+from tmesh.fusion.frames import ENGINE
 from tmesh.node.collapser import CollapseQueue
 from tmesh.node.home import Home
 from tmesh.node.warm_up import open_model
@@ -150,3 +152,21 @@ async def test_a_failed_collapse_stops_the_node(tmp_path, monkeypatch):
             await node.decide("wind", WIND)
         with pytest.raises(MemoryError):
             await node.wait()
+
+
+@simulated
+async def test_a_tensor_engine_in_arithmetic_1_takes_only_transactions(tmp_path, monkeypatch):
+    """In the second job, most reports are of rival transactions, and so the attitudes win."""
+    rivals = [tmesh.Transaction(name, 0.7) for name in "abc"]
+    async with running(make_swarm(tmp_path, 1)) as (node,):
+        with monkeypatch.context() as patch:
+            patch.setattr(node._host.accelerator, "is_wanted", True)
+            patch.setattr(node._host.accelerator, "device", tmesh.open_device("model", ENGINE))
+            for fallbacks, evidence in enumerate(
+                [rivals[:1] * 5, rivals + EVIDENCE["attitude"][:2]]
+            ):
+                reports = {i: encode_evidence(own, i) for i, own in enumerate(evidence)}
+                value = node._host._collapser._fuse_on_device(Collapse(b"", reports, 5, 1))
+                assert value == tmesh.fuse(evidence).verdict
+                assert node.status()["device_jobs"] == 1
+                assert node.status()["fallbacks"]["unsupported"] == fallbacks

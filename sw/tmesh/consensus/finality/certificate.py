@@ -267,6 +267,7 @@ class ValueCertificate(Certificate):
 
         A choice gives a label, a point or direction an array, and an attitude a `Rotation`. Frames
         give a dict from agent to `Rotation`, sightings a `Map`, and trails a `TrailMap`.
+        A transaction gives a `Ruling`.
         """
         return self.verdict.result
 

@@ -43,7 +43,8 @@ class Archive(Mapping[bytes, Certificate]):
         self._rounds_keys: dict[bytes, tuple[bytes, ...]] = {}
         self._frames_keys: dict[bytes, bytes] = {}
         self._new_forks: list[tuple[bytes, bytes]] = []
-        self._reconciler: Reconciler | None = None
+        self._transaction_keys = set[bytes]()
+        self._reconcilers: tuple[Reconciler, Reconciler] | None = None
         with self._translate_errors(), contextlib.ExitStack() as stack:
             self._file = sqlite3.connect(path, OPENING_PATIENCE, isolation_level=None)
             stack.callback(self._file.close)
@@ -130,7 +131,7 @@ class Archive(Mapping[bytes, Certificate]):
                 self._file.executemany("INSERT OR IGNORE INTO forks VALUES (?, ?)", self._new_forks)
         self._new.clear()
         self._new_forks.clear()
-        self._reconciler = None
+        self._reconcilers = None
         return [key for key, _ in rows]
 
     def lacks(self, key: bytes) -> bool:
@@ -178,10 +179,18 @@ class Archive(Mapping[bytes, Certificate]):
 
     @property
     def reconciler(self) -> Reconciler:
-        """The `Reconciler` that finds which certificates on disk differ from another node's."""
-        if self._reconciler is None:
-            self._reconciler = Reconciler(self.stored)
-        return self._reconciler
+        """The `Reconciler` of the certificates on disk, except those of transactions."""
+        return self._build_reconcilers()[0]
+
+    @property
+    def transaction_reconciler(self) -> Reconciler:
+        """The `Reconciler` of the transactions' certificates on disk."""
+        return self._build_reconcilers()[1]
+
+    @property
+    def has_transactions(self) -> bool:
+        """Whether any certificate is of a transaction."""
+        return bool(self._transaction_keys)
 
     def last(self, count: int) -> list[Certificate]:
         """Return the intact certificates among the newest `count`, oldest first."""
@@ -222,6 +231,13 @@ class Archive(Mapping[bytes, Certificate]):
     def __len__(self) -> int:
         return len(self._keys)
 
+    def _build_reconcilers(self) -> tuple[Reconciler, Reconciler]:
+        if self._reconcilers is None:
+            stored = self.stored
+            transactions = stored & self._transaction_keys
+            self._reconcilers = Reconciler(stored - transactions), Reconciler(transactions)
+        return self._reconcilers
+
     def _make_key(self, certificate: Certificate) -> bytes:
         inherited = self._swarm is not None and self._swarm.sections is not None
         return find_signing_protocol(certificate).make_key(certificate, inherited=inherited)
@@ -235,6 +251,8 @@ class Archive(Mapping[bytes, Certificate]):
             self._rounds_keys[certificate.slot.id] = tuple(dict.fromkeys([*siblings, key]))
         elif certificate.verdict.kind == "frames":
             self._frames_keys[certificate.verdict.digest] = key
+        elif certificate.verdict.kind == "transaction":
+            self._transaction_keys.add(key)
 
     def _index_row(self, key: bytes, data: bytes) -> None:
         """Add a stored certificate to the in-memory index, or mark its `key` as damaged.
@@ -280,7 +298,8 @@ class Archive(Mapping[bytes, Certificate]):
         if key not in self._damaged:
             reason = cause or "a certificate is damaged; another node will send it again"
             log.error("%s: %s", self._path, reason)
-            self._keys[key], self._reconciler = None, None
+            self._keys[key] = None
+            self._reconcilers = None
             self._damaged.add(key)
 
     @contextlib.contextmanager

@@ -28,6 +28,7 @@ from tmesh.node.faults import build_stream_agent
 from tmesh.node.home import Home
 from tmesh.node.storage.journal import Journal
 from tmesh.node.storage.tick_bounds import TICKS, TickBounds
+from tmesh.support.errors import InvalidInput
 
 log = logging.getLogger("tmesh.node")
 
@@ -94,6 +95,8 @@ class StreamHost:
         self, stream: StreamName, evidence: Evidence | None, time: float, max_age: float
     ) -> None:
         """Replace a stream's evidence; see `StreamAgent.update`."""
+        if KINDS["transaction"].accepts(evidence):
+            raise InvalidInput("evidence: a stream would commit a transaction in each tick")
         self._check(evidence)
         self.agent.update(stream, evidence, time, max_age, self._loop.time())
         if not self._kernels.is_ready and KINDS["trail"].accepts(evidence):

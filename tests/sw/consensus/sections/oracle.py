@@ -5,6 +5,8 @@ from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from tests.sw.fusion.transactions.oracle import check_promises
+
 ATTEST, COMMIT, OPENING, PROOF, PROPOSAL, EXHIBIT = 1, 2, 3, 4, 5, 7
 
 
@@ -18,7 +20,10 @@ def require(holds: object, complaint: str) -> None:
 
 
 class Oracle:
-    """Watches one slot. `evidence` has each honest agent's number or label, or None."""
+    """Watches one slot. `evidence` has each honest agent's evidence, or None.
+
+    Evidence is a number, a label, or a transaction's name and belief.
+    """
 
     def __init__(self, size: int, evidence: Mapping[int, Any]) -> None:
         self.evidence, self.faults = evidence, (size - 1) // 3
@@ -83,8 +88,18 @@ class Oracle:
         require({final for _, final in self.list_quorums(COMMIT)} == {digest}, "two values")
         stated = [entry for entry in self.evidence.values() if entry is not None]
         has_majority = len(stated) - self.faults > self.liars
-        if isinstance(stated[0], str):
+        if isinstance(stated[0], tuple):
+            self._check_ruling(stated, result, backed)
+        elif isinstance(stated[0], str):
             if backed or (has_majority and len(set(stated)) == 1):
                 require(result in stated, "value unfit")
         elif backed or has_majority:
             require(min(stated) <= result[0] <= max(stated), "value unfit")
+
+    def _check_ruling(self, stated: list[tuple[str, float]], result: Any, backed: bool) -> None:
+        if not backed:  # liars may then have chosen another kind
+            require(getattr(result, "verdict", "undecided") == "undecided", "value unfit")
+            return
+        beliefs = [belief for name, belief in stated if name == result.name]
+        require(len(beliefs) > self.faults, "value unfit")
+        check_promises(beliefs, result.verdict)

@@ -8,7 +8,7 @@ agents. Messages are timely afterwards, and every honest agent must get a certif
 A quarter as many further runs aggregate their votes. In a tenth as many, of either sort, agents
 broadcast frames of a drawn size, and some hold false lists of neighbours. In a tenth of all runs,
 agents begin with members that they count as absent. Odd seeds propose by hashes. A fiftieth as many
-are `sieges`.
+are `sieges`. A tenth as many decide rival transactions, across partitions.
 
 For speed, a keyed hash stands in for Ed25519, and `StandIn` for BLS.
 """
@@ -37,7 +37,7 @@ from tmesh.consensus.sections.proposal import encode_proposal
 from tmesh.consensus.sections.quick_turns import QuickTurns
 from tmesh.consensus.wire import KeySet, Signer
 from tmesh.consensus.wire.bls import Scheme
-from tmesh.fusion import Point, encode_evidence
+from tmesh.fusion import Point, Transaction, encode_evidence
 from tmesh.simulation.adversaries.colluders import COLLUDERS, Colluder, Collusion
 
 from .harness import HOP, STAND_IN, Host, Swarm
@@ -116,6 +116,8 @@ def draw_sparse_links(
 def make_evidence(entry: Any) -> Any:
     if isinstance(entry, str):
         return {entry: 0.6, "north": 0.4}
+    if isinstance(entry, tuple):
+        return Transaction(*entry)
     return None if entry is None else Point([entry])
 
 
@@ -157,10 +159,15 @@ class Schedule(Swarm):
             absent = rng.getrandbits(size) & ~(1 << agent)
             self.hosts[agent].agent._scope.absent = absent
 
+    def _draw_entries(self) -> tuple[Sequence[Any], Sequence[Any]]:
+        """Return the entries from which honest agents draw their evidence, and two lies."""
+        if self.rng.random() < 0.75:
+            return range(100), [-500, 500]
+        return self.rng.choice([["east"], ["east", "west"]]), ["north", "west"]
+
     def _draw_question(self, slot: Slot) -> Oracle:
-        rng, is_point = self.rng, self.rng.random() < 0.75
-        truths = range(100) if is_point else rng.choice([["east"], ["east", "west"]])
-        lies = [-500, 500] if is_point else ["north", "west"]
+        rng = self.rng
+        truths, lies = self._draw_entries()
         evidence = {agent: rng.choice(truths) for agent in self.honest}
         if rng.random() < 0.2:
             evidence |= dict.fromkeys(self.honest[rng.randint(self.witnesses, self.size) :])
@@ -330,6 +337,35 @@ class RadioSchedule(Schedule):
         return b"".join(encode_frames(gossip, self.size, MAX_MESSAGE_BYTES))
 
 
+class TransactionSchedule(Schedule):
+    """A run in which liars back two rival transactions, and the storm splits the swarm."""
+
+    def __init__(self, seed: int, scheme: Scheme | None = None) -> None:
+        super().__init__(seed, scheme)
+        self._side = self.rng.sample(self.honest, self.rng.randrange(len(self.honest)))
+        self._split = sorted(self.rng.uniform(0, self.storm) for _ in range(2))
+
+    def _draw_entries(self) -> tuple[Sequence[Any], Sequence[Any]]:
+        names = self.rng.choice(["a", "aab", "ab"])
+        beliefs = self.rng.choice([[0.55, 0.9], [0.55, 0.9], [0.1, 0.45], [0.3, 0.5, 0.7]])
+        return [*itertools.product(names, beliefs)], [("a", self.rng.choice([0, 1])), ("b", 1)]
+
+    def send_message(self, source: int, to: int, message: bytes) -> None:
+        start, end = self._split
+        crosses = {source, to} <= {*self.honest} and (source in self._side) != (to in self._side)
+        if crosses and start < self.now < end:  # liars reach both sides
+            self.features.add("transaction across a partition")
+            self._intercept(source, to, message)
+        else:
+            super().send_message(source, to, message)
+
+    def _judge_agent(self, agent: int, slot: Slot, oracle: Oracle) -> None:
+        super()._judge_agent(agent, slot, oracle)
+        value = self.hosts[agent].agent.certificates[slot.id].verdict
+        if value.kind == "transaction":
+            self.features.add(f"transaction: {value.result.verdict}")
+
+
 def run_schedules(
     count: int, first: int = 0, scheme: Scheme | None = None, kind: type[Schedule] = Schedule
 ) -> Counter[str]:
@@ -351,9 +387,10 @@ if __name__ == "__main__":
         started = time.process_time()
         counts = run_schedules(total, first, scheme)
         counts += run_schedules(total // 10, first, scheme, RadioSchedule)
+        counts += run_schedules(total // 10, first, scheme, TransactionSchedule)
         for feature, runs in sorted(counts.items()):
             print(f"{runs:7,}  {feature}")
-        all_runs = total + total // 10
+        all_runs = total + 2 * (total // 10)
         each = f"{1000 * (time.process_time() - started) / all_runs:.0f} ms each"
         print(f"{all_runs:7,}  schedules with {votes} votes and without a violation, {each}")
     from .sieges import run_sieges

@@ -14,7 +14,7 @@ from tmesh.consensus.sections.section import Section
 
 from . import harness
 from .oracle import Violation
-from .schedules import RadioSchedule, run_schedules
+from .schedules import RadioSchedule, TransactionSchedule, run_schedules
 
 compute_value = harness.compute_value
 
@@ -60,6 +60,13 @@ def test_adversarial_schedules_keep_every_promise_on_a_radio() -> None:
     assert counts["commit after epoch 1"] >= 3
     assert counts["restart"] >= 3
     assert all(counts[f"quick turn: {reason}"] for reason in ("forward", "order", "answer"))
+
+
+@pytest.mark.slow
+def test_no_slot_commits_two_transactions() -> None:
+    counts = run_schedules(40, 0, None, TransactionSchedule)
+    features = "transaction: commit", "transaction across a partition", "restart", "fraud proof"
+    assert all(counts[feature] for feature in features)
 
 
 @pytest.mark.slow_cases(bug=["any proposal covers"])
