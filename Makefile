@@ -23,12 +23,16 @@ help:
 # Runs two targets on two cores. Under `make -j`, they share its jobs instead.
 SIDE_BY_SIDE = --no-print-directory $(if $(findstring -j,$(MAKEFLAGS)),,-j2)
 
-run: gossip ## the protocol on the simulated core: five agents, and then a hundred in teams
+GOSSIP := $(TMESH) run gossip --arithmetic 5 --picture build/gossip.svg --json build/gossip.json
+
+run: $(VENV)/.run ## the protocol on the simulated core: a transaction, and then a hundred agents in teams
+	$(TMESH) run transaction --picture build/transaction.svg --json build/transaction.json
+	@$(GOSSIP) > build/gossip.txt
 	@echo
 	$(TMESH) run teams --arithmetic 5 --picture build/run.svg --json build/run.json --certificates build/teams
 
-gossip: $(VENV)/.run ## only the five agents, who agree on their frames
-	$(TMESH) run gossip --arithmetic 5 --picture build/gossip.svg --json build/gossip.json
+gossip: $(VENV)/.run ## five agents that agree on their frames
+	$(GOSSIP)
 
 mission: $(VENV)/.run ## the application: eight drones keep track, and two of them lie
 	$(TMESH) run mission --picture build/run.svg --json build/run.json

@@ -20,7 +20,7 @@ from pathlib import Path
 
 import numpy as np
 
-from tmesh import Drift, density, open_device
+from tmesh import Drift, Transaction, density, open_device
 from tmesh.core.config import ARITHMETICS, CoreConfig
 from tmesh.core.devices.model import GoldenDevice, ModelDevice
 from tmesh.core.isa.opcodes import SPECTRAL
@@ -98,6 +98,7 @@ def encode_cases() -> dict[str, list[str]]:
     wormhole = ColluderMesh("strip", "wormhole", 8).draw_mesh(13)
     cases = {
         **EVIDENCE,
+        "close vote of 63": [Transaction("pay", 0.21 + i / 100) for i in range(63)],
         "frames of 64": draw_mesh(64, 0, liars=9, lie="turn").to_evidence(),
         "frames with a rival": draw_mesh(64, 0, liars=21, lie="invent-turned").to_evidence(),
         "frames of 1,000": state_links(wide.pairs, wide.rotations),
@@ -162,6 +163,8 @@ def compute_digests(cases: dict[str, list[str]]) -> dict[str, str]:
             fused = collapse(reports, len(reports), max(1, len(reports) // 7), device)
             assert fused.value is not None, f"{name} has no value"
             digests[f"{name}, arithmetic {arithmetic}"] = fused.verdict.digest.hex()
+            if fused.kind == "transaction":  # its verdict hides most bits
+                digests[f"{name}, entropy"] = fused.entropy.hex()
     return digests
 
 

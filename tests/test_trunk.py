@@ -54,6 +54,9 @@ def run_make(trunk, *words):
 def test_make_run_glues_the_teams_without_an_older_design(trunk):
     done = run_make(trunk, "run")
     assert done.returncode == 0, done.stderr
+    assert "the verdict commit" in done.stdout
+    assert "look for a common frame" not in done.stdout
+    assert (trunk / "build/gossip.json").exists()
     assert "1 part of 100 agents" in " ".join(done.stdout.split())
     assert "older" not in done.stderr
 

@@ -27,6 +27,8 @@ COMMISSION = (
     "sw/core/isa",
     "sw/core/tensor",
     # The protocol
+    "sw/fusion/transactions",
+    "sw/cli/test_run_transaction.py",
     "sw/fusion/sheaf",
     "sw/fusion/density/test_closed_loop.py",
     "sw/fusion/density/test_protocol.py",

@@ -43,8 +43,9 @@ def run(
     scenario: Annotated[
         Path | None,
         typer.Argument(
-            help="Scenario file, or a shipped one: gossip, teams, mission, trail, map, stream, "
-            "frames, hypergraph or thousand. Without one, it runs the older protocol, 'rounds'."
+            help="Scenario file, or a shipped one: transaction, gossip, teams, mission, trail, "
+            "map, stream, frames, hypergraph or thousand. Without one, it runs the older "
+            "protocol, 'rounds'."
         ),
     ] = None,
     device: Annotated[

@@ -21,6 +21,7 @@ from tmesh.cli.options import print_warning
 from tmesh.cli.report.run_arrows import Arrows, aim_arrows
 from tmesh.cli.report.run_stage_panels import StageScene
 from tmesh.cli.report.run_summary import state_outcome
+from tmesh.cli.report.run_transaction_panels import list_transaction_panels
 from tmesh.cli.report.symbols import (
     BLUE,
     GREY,
@@ -104,7 +105,7 @@ def list_panels(result: SectionResult, answer: Answer) -> list[Panel]:
     """Return one drawing function for each plot of a question.
 
     The plots are maps of the swarm before and after the decision and, where available, the entropy
-    during fusion. Trails, maps and recorded stages have their own panels instead.
+    during fusion. Trails, maps, transactions and recorded stages have their own panels.
     """
     if answer.question.kind == "trail":
         from tmesh.cli.poses.run_trail_panels import list_trail_panels
@@ -114,6 +115,8 @@ def list_panels(result: SectionResult, answer: Answer) -> list[Panel]:
         from tmesh.cli.poses.map_panels import list_map_panels
 
         return list_map_panels(result, answer)
+    if answer.question.kind == "transaction":
+        return list_transaction_panels(result, answer)
     if scene := StageScene.collect(result, answer):
         return scene.list_panels()
     if answer.fused and (stages := answer.fused.stages) and stages.snapshots:

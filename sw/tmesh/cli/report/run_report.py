@@ -9,7 +9,9 @@ from tmesh.simulation.swarm import Question, Scenario, SectionResult
 
 def is_animated(question: Question | None, path: Path) -> bool:
     """Tell whether a picture is an animation: a GIF of the first question's flight or stages."""
-    moves = question is not None and (question.has_flight or question.stages)
+    if question is None:
+        return False
+    moves = question.has_flight or question.stages or question.kind == "transaction"
     return moves and path.suffix.lower() == ".gif"
 
 
@@ -35,6 +37,10 @@ class SectionReport:
             from tmesh.cli.poses.run_trail_panels import TrailScene
 
             save_animation(TrailScene.collect(result, answer), path)
+        elif answer.question.kind == "transaction":
+            from tmesh.cli.report.run_transaction_animation import save_transaction_animation
+
+            save_transaction_animation(result, path)
         else:
             from tmesh.cli.report.run_stage_animation import save_stage_animation
 

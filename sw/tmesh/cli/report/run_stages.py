@@ -40,7 +40,7 @@ def format_stages(result: SectionResult, answer: Answer, columns: int) -> str:
         ),
         "Certificate: a quorum signs the digest of the frames": _tell_votes(result, answer),
     }
-    lines = textwrap.wrap(" ".join(_tell_swarm(result, answer)), columns)
+    lines = textwrap.wrap(" ".join(tell_swarm(result, answer, "look for a common frame")), columns)
     lines += _format_rows(_tell_states(answer, stages), columns)
     for number, (title, rows) in enumerate(paragraphs.items(), 1):
         lines += ["", f"{number}. {title}", *_format_rows(rows, columns)]
@@ -85,8 +85,9 @@ def name_links(answer: Answer, stages: Stages, marked: BoolArray) -> list[str]:
     return [f"{names[i]}–{names[j]}" for i, j in stages.links.select_links(marked).list_links()]
 
 
-def _tell_swarm(result: SectionResult, answer: Answer) -> Iterator[str]:
-    yield f"{len(result.byzantine):,} agents look for a common frame, on {result.device}."
+def tell_swarm(result: SectionResult, answer: Answer, task: str) -> Iterator[str]:
+    """Yield sentences on the agents and their `task`, the liars and the partitions."""
+    yield f"{len(result.byzantine):,} agents {task}, on {result.device}."
     if liars := [escape_controls(answer.table.names[liar.agent]) for liar in result.suspects]:
         verb = "is" if len(liars) == 1 else "are"
         yield f"{inflect_noun(len(liars), 'Agent')} {join_words(liars)} {verb} Byzantine."

@@ -11,6 +11,7 @@ from tmesh.cli.report.fused_records import convert_value, name_components
 from tmesh.cli.report.fused_summary import describe_value
 from tmesh.cli.report.plurals import format_count, inflect_noun, join_words
 from tmesh.cli.report.run_stages import format_stages
+from tmesh.cli.report.run_transaction import TransactionStory
 from tmesh.fusion import Fused, Value
 from tmesh.fusion.explanation import explain_unbacked
 from tmesh.simulation.swarm.result import Answer, SectionResult
@@ -40,6 +41,8 @@ _TRAIL_UNITS = {"mac": "RELAX", "jacobi": "Jacobi solver", "entropy": "entropy"}
 
 def format_run(result: SectionResult) -> str:
     """Return the text that `tmesh run` prints: a short table, in 80 columns."""
+    if len(result.answers) == 1 and (story := TransactionStory.collect(result, result.answers[0])):
+        return _format_transaction(story)
     shown = result.answers[-_MAX_QUESTIONS:]
     rows = [row for answer in shown for row in list_answer_rows(result, answer)]
     rows += list_swarm_rows(result)
@@ -50,6 +53,12 @@ def format_run(result: SectionResult) -> str:
     stages = [format_stages(result, answer, _COLUMNS) for answer in result.answers]
     outcome = textwrap.fill(state_outcome(result), _COLUMNS)
     return "\n\n".join(filter(None, [*stages, outcome, table, caveats]))
+
+
+def _format_transaction(story: TransactionStory) -> str:
+    ending = " ".join([state_outcome(story.result), *list_caveats(story.result)])
+    table = format_table(_list_core_rows(story.result))
+    return "\n\n".join([story.tell_stages(_COLUMNS), textwrap.fill(ending, _COLUMNS), table])
 
 
 def format_table(rows: list[Row]) -> str:
@@ -88,7 +97,7 @@ def list_answer_rows(result: SectionResult, answer: Answer) -> list[Row]:
 
     - frames: the pruned links. If no link was pruned or kept, it counts those that their other
       end omits or contradicts.
-    - a direction or attitude: the pruned reports.
+    - a direction, attitude or transaction: the pruned reports.
     - a choice or point: the witnesses.
 
     Trails and maps have the rows of `list_trail_rows` and `list_map_rows` instead.
@@ -102,7 +111,7 @@ def list_answer_rows(result: SectionResult, answer: Answer) -> list[Row]:
         from tmesh.cli.poses.map_outcome import list_map_rows
 
         return list_map_rows(result, answer)
-    if answer.error is not None and kind == "choice":
+    if answer.error is not None and kind in ("choice", "transaction"):
         truth = f"most honest agents favour '{answer.truth}'"
         rows.append((kind, "right" if answer.right else "wrong", truth))
     elif answer.error is not None:
@@ -121,7 +130,7 @@ def list_answer_rows(result: SectionResult, answer: Answer) -> list[Row]:
         if not (pruned or fused.links):
             return [*rows, ("frames: unmatched", *unmatched)]
         return [*rows, ("frames: pruned", f"{pruned:,}", unit)]
-    if kind in ("direction", "attitude"):
+    if kind in ("direction", "attitude", "transaction"):
         return [
             *rows,
             (f"{kind}: pruned", f"{pruned:,}", f"of {format_count(fused.witnesses, 'report')}"),
@@ -272,5 +281,7 @@ def _name_value(answer: Answer, value: Value) -> str:
         judged = answer.fused if answer.fused and answer.fused.verdict == value else value
         frame = "an ambiguous common frame" if judged.ambiguous else "a common frame"
         return f"{frame} for {len(value.result):,} of {format_count(len(table.names), 'agent')}"
+    if kind == "transaction":
+        return f"the verdict {value.result.verdict} on '{value.result.name}'"
     plain = convert_value(table, value.result)
     return f"the {kind} {describe_value(kind, name_components(table), plain)}"

@@ -34,10 +34,11 @@ class Question(Settings):
     Generated evidence for a choice follows the scenario's top-level keys instead. `outcomes` is the
     number of options, and `majority` the share of agents that prefer the first. `confidence` sets
     the strength of each preference, and the top-level `noise` its random variation.
+    A transaction follows the same keys, and its first outcome is a commit.
     """
 
     kind: Annotated[str, AfterValidator(partial(checks.choice, "it", options=list(KINDS)))]
-    """`trail`, `map`, `frames`, `direction`, `attitude`, `point` or `choice`."""
+    """`trail`, `map`, `frames`, `transaction`, `direction`, `attitude`, `point` or `choice`."""
     motion: MotionName = "wander"
     """For `trail`: how the drones fly. It is `wander`, `parked`, `take-off`, `formation`, `lines`,
     `level` or `two-groups`."""
@@ -109,6 +110,10 @@ class Question(Settings):
         for key in ("where", "rename", "columns", "ignore", "titles", "angles"):
             if getattr(self, key) and not self.file:
                 raise InvalidInput(f"{key}: it describes a file, but the question has no `file`")
+        if self.kind == "transaction" and self.file:
+            raise InvalidInput(
+                "file: a transaction reads its beliefs from the top-level `evidence`"
+            )
         if self.kind == "frames" and self.file:
             for later in self.chain:
                 if later.kind in ("direction", "attitude") and not later.file:

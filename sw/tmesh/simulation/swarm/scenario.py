@@ -55,6 +55,7 @@ SHIPPED = (
     "teams",
     "thousand",
     "trail",
+    "transaction",
 )
 
 
@@ -238,6 +239,12 @@ class Scenario(Settings, ReleasedMembers):
             configs.append(_TENSOR_ENGINE)
         return max((core_config(name).arithmetic for name in configs if name), default=ARITHMETIC)
 
+    @property
+    def has_only_transactions(self) -> bool:
+        """Whether each question is a transaction, whose bits do not depend on the arithmetic."""
+        chain = self.question.chain if self.question else []
+        return {question.kind for question in chain} == {"transaction"}
+
     def choose_core(self) -> str | CoreConfig | None:
         """Return the configuration with which to open the scenario's `device`.
 
@@ -245,6 +252,8 @@ class Scenario(Settings, ReleasedMembers):
         its own configuration, in arithmetic 1, and for maps and trails, which that engine lacks.
         """
         config, chain = self.config, self.question.chain if self.question else []
+        if self.has_only_transactions and not is_board(self.device):
+            return _TENSOR_ENGINE if config == "default" else config
         has_poses = any(KINDS[question.kind].config for question in chain)
         if config == _TENSOR_ENGINE and is_board(self.device):
             config = "default"

@@ -26,6 +26,9 @@ QUESTION_METRICS = {
     "placed": "share of the honest agents with a pose, or with a glued frame in part 0",
 }
 
+#: The kinds whose generated evidence comes from `Scenario.beliefs`.
+_BELIEF_KINDS = ("choice", "transaction")
+
 
 @dataclasses.dataclass(frozen=True)
 class SimulatedSections:
@@ -48,6 +51,11 @@ class SimulatedSections:
                 "question: decisions, successive and subsets belong to scenarios without it; "
                 "[question.then] adds a decision"
             )
+        if any(question.kind == "transaction" for question in self.questions):
+            if scenario.outcomes != 2:
+                raise InvalidInput(f"outcomes: a transaction has 2, not {scenario.outcomes}")
+            if scenario.hertz:
+                raise InvalidInput("hertz: a stream would commit a transaction in each tick")
         if scenario.evidence is not None and not self._reads_beliefs:
             raise InvalidInput("evidence: it would not be read; name it as `file` in [question]")
 
@@ -86,7 +94,9 @@ class SimulatedSections:
     @property
     def _reads_beliefs(self) -> bool:
         """Whether a question takes its evidence from `Scenario.beliefs`."""
-        return any(question.kind == "choice" and not question.file for question in self.questions)
+        return any(
+            question.kind in _BELIEF_KINDS and not question.file for question in self.questions
+        )
 
     def _list_unused_in(self, question: Question, table: str) -> Iterator[tuple[str, str]]:
         kind, seconds = question.kind, self.scenario.seconds
@@ -106,9 +116,9 @@ class SimulatedSections:
             yield f"{table}.noise {table}.tolerance_degrees", f"the sensor sets it for a {kind}"
         elif question.file:
             yield f"{table}.noise", "the question's file replaces it"
-        elif kind == "choice":
-            yield f"{table}.noise", "a choice takes the scenario's noise"
-        if kind in ("choice", "point"):
+        elif kind in _BELIEF_KINDS:
+            yield f"{table}.noise", f"a {kind} takes the scenario's noise"
+        if kind in (*_BELIEF_KINDS, "point"):
             yield f"{table}.tolerance_degrees", f"a {kind} has no angles"
         if kind != "frames":
             yield f"{table}.one_sided", "only frames have links"
@@ -116,6 +126,8 @@ class SimulatedSections:
             yield f"{table}.stages", "it belongs to one decision on frames in arithmetic 1, 2 or 4"
         if kind == "choice":
             yield f"{table}.lie", "the lie in a choice is another label"
+        elif kind == "transaction":
+            yield f"{table}.lie", "a liar is certain of the other outcome"
         elif kind in ("trail", "map"):
             yield f"{table}.lie", f"the lies about a {kind} have fixed sizes"
         elif not self.scenario.faulty:

@@ -14,7 +14,7 @@ from scipy.spatial.transform import Rotation
 
 from tmesh.core.numeric import FloatArray
 from tmesh.formats import EvidenceTable, ReadOptions, read_questions
-from tmesh.fusion import Attitude, Choice, Direction, Frames, Point, Value
+from tmesh.fusion import Attitude, Choice, Direction, Frames, Point, Transaction, Value
 from tmesh.fusion.kinds import Evidence
 from tmesh.simulation.adversaries.colluders import Colluder
 from tmesh.simulation.adversaries.false_links import LINK_LIES
@@ -44,6 +44,11 @@ class Scene:
     def honest(self) -> list[int]:
         """The honest agents, ascending."""
         return [agent for agent in range(self.scenario.agents) if agent not in self.colluders]
+
+    def draw_beliefs(self, rng: np.random.Generator) -> FloatArray:
+        """Return each agent's probabilities of the scenario's outcomes, (agents, outcomes)."""
+        byzantine = np.isin(np.arange(self.scenario.agents), list(self.colluders))
+        return self.scenario.beliefs(rng, byzantine, np.ones_like(byzantine))
 
 
 class Trial(abc.ABC):
@@ -155,9 +160,7 @@ class ChoiceTrial(Trial):
         return np.full(len(self._scene.honest), float(value.result != self.truth))
 
     def _generate(self) -> list[Any]:
-        scenario = self._scene.scenario
-        byzantine = np.isin(np.arange(scenario.agents), list(self._scene.colluders))
-        beliefs = scenario.beliefs(self._rng, byzantine, np.ones_like(byzantine))
+        beliefs = self._scene.draw_beliefs(self._rng)
         self.measured = [{str(label): p for label, p in enumerate(row)} for row in beliefs.tolist()]
         self.truth = self._rank_labels()[0]
         return self.measured
@@ -176,6 +179,31 @@ class ChoiceTrial(Trial):
         counts = Counter({label: 0 for weights in stated for label in get_weights(weights)})
         counts.update(map(find_favourite, stated))
         return [label for label, _ in counts.most_common()]
+
+
+class TransactionTrial(Trial):
+    """Simulated beliefs in one transaction. A liar is certain of the wrong outcome.
+
+    The correct verdict is the one to which more honest agents lean. Any other has the error 1.
+    """
+
+    unit = ""
+
+    @property
+    def _tolerance(self) -> float:
+        return 0.0
+
+    def measure_errors(self, value: Value, frames: Value | None) -> FloatArray:
+        return np.full(len(self._scene.honest), float(value.result.verdict != self.truth))
+
+    def _generate(self) -> list[Any]:
+        beliefs = self._scene.draw_beliefs(self._rng)[:, 0]
+        lead = np.sign(beliefs[self._scene.honest] - 0.5).sum()
+        self.truth = {1: "commit", 0: "undecided", -1: "abort"}[np.sign(lead)]
+        return [Transaction("land at pad 3", belief) for belief in beliefs.tolist()]
+
+    def _falsify(self, evidence: Transaction, agent: int) -> Evidence:
+        return Transaction(evidence.name, 0.0 if self.truth == "commit" else 1.0)
 
 
 class PointTrial(Trial):
@@ -310,6 +338,7 @@ _TRIALS = {
     "direction": "swarm.trials:DirectionTrial",
     "attitude": "swarm.trials:AttitudeTrial",
     "frames": "swarm.trials:FramesTrial",
+    "transaction": "swarm.trials:TransactionTrial",
     "map": "poses.pose_trials:MapTrial",
     "trail": "poses.pose_trials:TrailTrial",
 }

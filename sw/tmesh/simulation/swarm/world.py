@@ -323,6 +323,8 @@ def check_core(scenario: "Scenario", device: Device) -> None:
         raise NotSupported(f"{device.info.device}: agents sign the bits of exact devices")
     for question in scenario.question.chain:
         check_device(question.kind, device)
+    if scenario.has_only_transactions:
+        return
     if device.config.cordics and not device.config.has_arithmetic(scenario.arithmetic):
         raise NotSupported(
             f"device: it has arithmetic {device.config.arithmetic}, "
