@@ -18,6 +18,7 @@ from tests.test_released import run_nodes
 from tests.waiting import await_condition, run_patiently
 from tmesh.consensus.finality import ValueCertificate
 from tmesh.consensus.finality.slot import Slot
+from tmesh.consensus.sections.offers import QUOTA
 from tmesh.fusion import KINDS
 from tmesh.node import testnet
 from tmesh.node.catch_up import WANTED, CatchUp
@@ -92,13 +93,13 @@ def test_a_running_old_node_catches_up_and_completes_a_quorum(tmp_path, monkeypa
     async def work():
         async with run_nodes(folders[:2]) as nodes, contextlib.AsyncExitStack() as third:
             nodes += await third.enter_async_context(run_nodes(folders[2:]))
-            await decide_many(nodes, PAYMENT, range(700))
-            await decide_many(nodes, "east", range(700, 730))
+            await decide_many(nodes, PAYMENT, range(10))
+            await decide_many(nodes, "east", range(10, 20))
             async with run_old_node(old_folder) as old:
                 with pytest.raises(tmesh.InvalidInput, match="kind"):
                     old.decide("coin", PAYMENT)
-                await await_condition(lambda: old.status()["certificates"] == 30)
-                await decide_many(nodes, PAYMENT, range(730, 830))
+                await await_condition(lambda: old.status()["certificates"] == 10)
+                await decide_many(nodes, PAYMENT, range(20, 30 + QUOTA))
                 await third.aclose()
                 for number, evidence in enumerate(["west", tmesh.Point([1]), tmesh.Point([2])]):
                     own, others = await asyncio.gather(
@@ -107,6 +108,5 @@ def test_a_running_old_node_catches_up_and_completes_a_quorum(tmp_path, monkeypa
                     )
                     assert own.verdict == others[0].verdict
                     assert own.signers == 0b1011
-                print(old.status())
 
     run_patiently(work())

@@ -7,7 +7,7 @@ import contextlib
 import dataclasses
 import functools
 from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING, Any, cast
+from typing import TYPE_CHECKING, cast
 
 import numpy as np
 
@@ -25,6 +25,7 @@ from tmesh.core.tensor.composition import compose_by_conjugation
 from tmesh.core.tensor.golden import fixed
 from tmesh.core.tensor.golden.instructions import LoopReply, LoopRequest
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
+from tmesh.core.tensor.joint.gates import GateList
 from tmesh.core.tensor.loop_operands import CheckedProgram
 from tmesh.core.tensor.plans import SweepPlan
 from tmesh.fusion import states
@@ -269,7 +270,7 @@ class CountingCore:
             return self._float_device.evolve_pairs(u, qubits, pairs)
 
     def evolve_hyperedges(
-        self, gates: Sequence[Any], qubits: ComplexArray, hyperedges: IntArray
+        self, gates: GateList, qubits: ComplexArray, hyperedges: IntArray
     ) -> ComplexArray:
         """Run `tmesh.Device.evolve_hyperedges`. A join, gate or trace counts once at any size."""
         count, size = hyperedges.shape

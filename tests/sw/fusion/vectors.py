@@ -3,7 +3,7 @@
 import json
 from pathlib import Path
 
-from tmesh import Point, open_device
+from tmesh import Point, Transaction, open_device
 from tmesh.core.config import ARITHMETICS, CoreConfig
 from tmesh.fusion import collapse, encode_evidence
 from tmesh.fusion.samples import SAMPLES
@@ -11,10 +11,16 @@ from tmesh.fusion.samples import SAMPLES
 PATH = Path(__file__).parents[3] / "docs/fusion-vectors.json"
 
 
+def state_close_vote(last_belief: int) -> list[Transaction]:
+    return [Transaction("pad 3", p) for p in (0.875, 0.625, 0.25, 0.25, last_belief / 2**16)]
+
+
 EVIDENCE = {
     "choice": ["a", {"a": 1, "b": 2}, "b", None],
     "point": [Point([i / 3, -i]) for i in range(4)],
     **{name: sample.state_evidence() for name, sample in SAMPLES.items() if name != "trail"},
+    "barely undecided transaction": state_close_vote(38464),
+    "barely committed transaction": state_close_vote(38465),
 }
 
 

@@ -1,5 +1,6 @@
 """The pairs and hyperedges of a transaction. They depend only on the number of qubits."""
 
+import functools
 import hashlib
 from collections.abc import Iterator
 
@@ -21,10 +22,12 @@ def list_all_pairs(qubits: int) -> Iterator[IntArray]:
         yield pairs
 
 
+@functools.lru_cache(maxsize=8)
 def draw_groups(qubits: int, size: int, rounds: int) -> IntArray:
     """Shuffle the qubits in each round, and cut them into groups (m, `size`); a remainder rests.
 
     The shuffle sorts by keys from SHAKE128, since NumPy's generators may change between versions.
+    Callers share the result, and must not change it.
     """
     seed = f"tmesh transaction {qubits} {size}".encode()
     keys = np.frombuffer(hashlib.shake_128(seed).digest(4 * qubits * rounds), ">u4")

@@ -10,6 +10,7 @@ from typing import Literal, NamedTuple
 import numpy as np
 
 from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray
+from tmesh.core.tensor.golden.reference import SWAP
 from tmesh.core.tensor.joint.gates import plan_interference
 from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.transactions.groups import draw_groups, list_all_pairs
@@ -22,8 +23,7 @@ HYPEREDGE_SIZE = 4
 INTERFERENCE_ROUNDS = 8
 ENTROPY_LIMIT = 0.02  # ε, in nat
 
-_SWAP = np.eye(4)[[0, 2, 1, 3]]
-_HALF_SWAP = ((1 + 1j) * np.eye(4) + (1 - 1j) * _SWAP) / 2  # √SWAP, which needs no rounding
+_HALF_SWAP = ((1 + 1j) * np.eye(4) + (1 - 1j) * SWAP) / 2  # √SWAP, which needs no rounding
 _PROJECTOR = plan_interference(HYPEREDGE_SIZE)
 
 
@@ -54,7 +54,7 @@ def check_sheaf(core: CountingCore, qubits: ComplexArray, faults: int) -> BoolAr
     witnesses = len(qubits)
     conflicts = np.zeros(witnesses, np.int64)
     for pairs in list_all_pairs(witnesses):
-        weights = core.run_swap_tests(qubits[pairs[:, 0]], qubits[pairs[:, 1]])
+        weights = core.run_swap_tests(*qubits.take(pairs.T, axis=0))
         conflicts += np.bincount(pairs[weights < CONFLICT_WEIGHT].ravel(), minlength=witnesses)
     return conflicts < max(witnesses - faults, witnesses // 2 + 1)
 

@@ -76,6 +76,11 @@ def test_no_arithmetic_or_configuration_changes_a_bit(options):
     assert fuse_beliefs(CLOSE_VOTE, **options) == fuse_beliefs(CLOSE_VOTE)
 
 
+def test_the_close_votes_of_the_test_vectors_lie_on_both_sides_of_the_limit():
+    assert fuse(EVIDENCE["barely undecided transaction"]).value.verdict == "undecided"
+    assert fuse(EVIDENCE["barely committed transaction"]).value.verdict == "commit"
+
+
 def test_the_floating_point_device_is_refused():
     with pytest.raises(NotSupported, match="needs an exact core"):
         fuse_beliefs(CLOSE_VOTE, device="reference")
@@ -87,7 +92,7 @@ def test_the_floating_point_device_is_refused():
     ("name", "config", "sizes"),
     [
         ("verilator", "ulx3s-25f-tensor", [1, 2, 5]),
-        ("verilator", "ecpix5-tensor", [1, 2, 5, 64, 300]),
+        ("verilator", "ecpix5-tensor", [1, 2, 5, 64]),
         ("netlist", "ulx3s-25f-tensor", [1]),
     ],
 )
