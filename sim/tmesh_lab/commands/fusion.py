@@ -15,7 +15,17 @@ from tmesh.support.errors import InvalidInput
 if TYPE_CHECKING:
     from tmesh_lab.experiments.fusion import Row
 
-_ANY_ARITHMETIC = ("gossip", "frames", "warnings", "honest", "attitude", "cost", "team", "loop")
+_ANY_ARITHMETIC = (
+    "gossip",
+    "frames",
+    "warnings",
+    "honest",
+    "attitude",
+    "cost",
+    "team",
+    "loop",
+    "transaction",
+)
 
 #: For the commands that have gained a second table, a column that only this table has.
 _SECOND_TABLES = {
@@ -32,7 +42,7 @@ def fusion(
         typer.Argument(
             help="The table: lies, colluders, ablations, wide, hyperedges, scale, graphs or speed "
             "for arithmetic 4; team or loop for 5 beside 4; gossip, frames, warnings, honest, "
-            "attitude or cost for any."
+            "attitude, transaction or cost for any."
         ),
     ] = "frames",
     runs: Annotated[
@@ -67,6 +77,7 @@ def fusion(
     from tmesh_lab.experiments import colluder_tables, frame_tables, loop_tables, wide_tables
     from tmesh_lab.experiments.gossip_runs import measure_gossip
     from tmesh_lab.experiments.team_speed import measure_team
+    from tmesh_lab.experiments.transaction_speed import measure_transaction
 
     if arithmetic is None:
         arithmetic = 4 if table == "gossip" else 1
@@ -84,6 +95,7 @@ def fusion(
         "scale": wide_tables.measure_scale,
         "speed": frame_tables.measure_speed,
         "team": measure_team,
+        "transaction": measure_transaction,
         "loop": functools.partial(loop_tables.measure_loop, paths=graph or ()),
         "warnings": functools.partial(_measure_older, "warnings", arithmetic=arithmetic),
         "honest": functools.partial(_measure_older, "honest", arithmetic=arithmetic),

@@ -106,17 +106,22 @@ def _time_board(team: WideMesh, other: WideMesh, version: int) -> dict[str, floa
     }
 
 
-def _time_fusion(team: WideMesh, version: int) -> dict[str, float]:
-    """Time a node's work from the members' reports to the digest, beside that in arithmetic 4."""
+def encode_reports(team: WideMesh) -> dict[int, bytes]:
+    """Return each member's report of its links."""
     links: list[dict[int, Rotation]] = [{} for _ in range(len(team.truth))]
     for (i, j), rotation in zip(team.pairs.tolist(), team.rotations, strict=True):
         links[i][j] = rotation
         links[j][i] = rotation.inv()
-    reports = {agent: encode_evidence(Frames(own), agent) for agent, own in enumerate(links)}
+    return {agent: encode_evidence(Frames(own), agent) for agent, own in enumerate(links)}
+
+
+def _time_fusion(team: WideMesh, version: int) -> dict[str, float]:
+    """Time a node's work from the members' reports to the digest, beside that in arithmetic 4."""
+    reports = encode_reports(team)
     model = open_device("model", ENGINE)
 
     def compute_digest(arithmetic: int) -> bytes:
-        swarm = len(links), (len(links) - 1) // 3
+        swarm = len(reports), (len(reports) - 1) // 3
         return collapse(reports, *swarm, model, arithmetic=arithmetic).verdict.digest
 
     ours, older = time_in_turn([partial(compute_digest, n) for n in (version, 4)], _TURNS)

@@ -1,0 +1,71 @@
+"""The table transaction of `tmesh measure fusion`: its cost on the chip and on `model`."""
+
+from collections.abc import Iterator
+from functools import partial
+from unittest import mock
+
+import numpy as np
+
+from tmesh.core.devices import Device, open_device
+from tmesh.core.devices.verilator import VerilatorDevice
+from tmesh.core.numeric import FloatArray
+from tmesh.fusion import Transaction, collapse, encode_evidence
+from tmesh.fusion.frames import ENGINE
+from tmesh_lab.experiments.frame_peers import time_in_turn
+from tmesh_lab.experiments.fusion import Row
+from tmesh_lab.experiments.team_speed import AGENTS, encode_reports
+from tmesh_lab.experiments.wide_meshes import draw_wide_mesh
+
+_WITNESSES = 4, 64
+_TURNS = 9
+
+#: The distance of the mean from a tie, from which the core decides.
+_MARGIN = 0.0175
+
+
+def measure_transaction(seeds: range) -> Iterator[Row]:
+    """Yield a row for each size, with the medians over `seeds`. All witnesses are kept."""
+    with VerilatorDevice(ENGINE) as chip, open_device("model", ENGINE) as model:
+        for witnesses in _WITNESSES:
+            seconds = []
+            for seed in seeds:
+                beliefs = np.random.default_rng(seed).uniform(0.55, 0.65, witnesses)
+                reports = {
+                    i: encode_evidence(Transaction("pay", p), i) for i, p in enumerate(beliefs)
+                }
+                team = encode_reports(draw_wide_mesh("team", AGENTS, "random", 0.1, seed))
+                fusions = [partial(_compute_digest, own, model) for own in (reports, team)]
+                seconds.append(time_in_turn([*fusions, partial(_decide_plainly, beliefs)], _TURNS))
+            ours, frames, plain = np.array(seconds).T
+            yield {
+                "swarm": f"{witnesses} witnesses",
+                **_count_cycles(reports, chip),
+                "`model`, ms": 1e3 * float(np.median(ours)),
+                "`model`, frames = 1": float(np.median(ours / frames)),
+                "count and mean, ms": 1e3 * float(np.median(plain)),
+            }
+
+
+def _compute_digest(reports: dict[int, bytes], device: Device) -> bytes:
+    faults = (len(reports) - 1) // 3
+    return collapse(reports, len(reports), faults, device, arithmetic=5).verdict.digest
+
+
+def _count_cycles(reports: dict[int, bytes], chip: VerilatorDevice) -> Row:
+    client = chip._client
+    client.identify()  # the chip then holds nothing of an earlier call
+    before = chip.cycles
+    with mock.patch.object(client, "_exchange", wraps=client._exchange) as exchange:
+        _compute_digest(reports, chip)
+    return {"cycles on the chip": chip.cycles - before, "round trips": exchange.call_count}
+
+
+def _decide_plainly(beliefs: FloatArray) -> str:
+    """Decide by a count and a mean, without any qubit."""
+    faults = (len(beliefs) - 1) // 3
+    for verdict, leanings in ("commit", beliefs - 0.5), ("abort", 0.5 - beliefs):
+        supporters = np.count_nonzero(leanings > 0)
+        kept = leanings[leanings >= 0] if supporters >= len(beliefs) - faults else leanings
+        if 2 * supporters > len(beliefs) and kept.mean() > _MARGIN:
+            return verdict
+    return "undecided"
