@@ -68,8 +68,8 @@ def test_no_listed_lie_in_any_place_breaks_a_promise(honest, faults):
             check_promises([honest], fused.value.verdict)
 
 
-@pytest.mark.long_cases(searches=[120])
-@pytest.mark.parametrize("searches", [1, 120])
+@pytest.mark.long_cases(searches=[40])
+@pytest.mark.parametrize("searches", [1, 40])
 def test_liars_that_climb_the_entropy_block_no_verdict(searches):
     """The liars change their beliefs and places, and keep each change that brings a tie nearer."""
     rng = np.random.default_rng([SEED, searches])
