@@ -86,7 +86,8 @@ from tmesh.fusion import KINDS
 from tmesh.fusion.samples import CUT_SAMPLE, SAMPLES, WIDE_SAMPLE
 
 for name, sample in SAMPLES.items():
-    own = KINDS[name.split()[-1]].config
+    kind = KINDS[name.split()[-1]]
+    own = "ecpix5-tensor" if kind.needs_tensor_engine else kind.config
     configs = [own] if own else [CoreConfig(arithmetic=version) for version in ARITHMETICS]
     print(*(sample.compute_digest(GoldenDevice(config)) for config in configs))
 print(CUT_SAMPLE.compute_digest(GoldenDevice(CoreConfig(arithmetic=4))))
