@@ -15,7 +15,7 @@ from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.frames import ENGINE
 from tmesh.fusion.reports import decode_report
 from tmesh.fusion.section import choose_question
-from tmesh.fusion.transactions.course import Course, replay_rounds
+from tmesh.fusion.transactions.course import RoundHistory, replay_rounds
 from tmesh.fusion.transactions.stages import ENTROPY_LIMIT, GOSSIP_ROUNDS, HYPEREDGE_SIZE
 from tmesh.simulation.swarm.result import Answer, SectionResult
 from tmesh.support.text import escape_controls
@@ -32,7 +32,7 @@ class TransactionStory:
     witnesses: IntArray  #: the agents, ascending
     beliefs: FloatArray  #: as each witness signed it
     kept: BoolArray  #: for each witness
-    course: Course
+    course: RoundHistory
 
     @classmethod
     def collect(cls, result: SectionResult, answer: Answer) -> Self | None:

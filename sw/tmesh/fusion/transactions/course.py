@@ -11,7 +11,7 @@ from tmesh.fusion.transactions.groups import draw_groups
 
 
 @dataclasses.dataclass(frozen=True)
-class Course:
+class RoundHistory:
     """The kept beliefs before the gossip, and after each round of gossip and of interference."""
 
     beliefs: FloatArray  #: (1 + rounds, kept witnesses)
@@ -20,7 +20,7 @@ class Course:
     groups: list[IntArray]
 
 
-def replay_rounds(core: CountingCore, kept_beliefs: FloatArray) -> Course:
+def replay_rounds(core: CountingCore, kept_beliefs: FloatArray) -> RoundHistory:
     """Repeat gossip and interference on the beliefs that passed the sheaf check."""
     # A call rounds its results, so each snapshot starts at the beginning of its stage.
     start = stages.to_qubits(kept_beliefs)
@@ -32,7 +32,7 @@ def replay_rounds(core: CountingCore, kept_beliefs: FloatArray) -> Course:
     pairs = draw_groups(len(start), 2, len(gossip))
     hyperedges = draw_groups(len(interference[0]), stages.HYPEREDGE_SIZE, len(interference))
     snapshots = [start, *gossip, *interference]
-    return Course(
+    return RoundHistory(
         beliefs=np.array([stages.to_beliefs(qubits)[: len(start)] for qubits in snapshots]),
         entropies=np.array([stages.measure_mixture(core, qubits)[1] for qubits in snapshots]),
         groups=[*np.split(pairs, len(gossip)), *np.split(hyperedges, len(interference))],

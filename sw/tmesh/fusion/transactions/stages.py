@@ -27,7 +27,7 @@ _HALF_SWAP = ((1 + 1j) * np.eye(4) + (1 - 1j) * SWAP) / 2  # √SWAP, which need
 _PROJECTOR = plan_interference(HYPEREDGE_SIZE)
 
 
-class StageResults(NamedTuple):
+class Judgement(NamedTuple):
     """A verdict, the witnesses that the sheaf check kept, and the final entropy in nat."""
 
     verdict: Verdict
@@ -35,14 +35,14 @@ class StageResults(NamedTuple):
     entropy: float
 
 
-def run_stages(core: CountingCore, beliefs: FloatArray, faults: int) -> StageResults:
+def run_stages(core: CountingCore, beliefs: FloatArray, faults: int) -> Judgement:
     """Decide on the `beliefs` (w,) of w witnesses, of which up to f = `faults` < w/2 lie."""
     qubits = to_qubits(beliefs)
     kept = check_sheaf(core, qubits, faults)
     equalised = gossip_in_pairs(core, qubits[kept])
     sharpened = interfere_in_hyperedges(core, equalised)
     mean, entropy = measure_mixture(core, sharpened)
-    return StageResults(collapse_mixture(mean, entropy, beliefs), kept, entropy)
+    return Judgement(collapse_mixture(mean, entropy, beliefs), kept, entropy)
 
 
 def check_sheaf(core: CountingCore, qubits: ComplexArray, faults: int) -> BoolArray:
