@@ -50,6 +50,7 @@ EVIDENCE = [
     {"evidence": {"east": 0.7, "west": 0.3}},
     {"kind": "point", "evidence": [1, 2.5]},
     {"kind": "direction", "evidence": [1, 0, 0], "tolerance_degrees": 8, "frames": None},
+    {"kind": "transaction", "evidence": {"name": "pay", "belief": 0.7}},
     {"kind": "attitude", "evidence": [1, 0, 0, 0]},
     {"kind": "frames", "evidence": {"1": [1, 0, 0, 0]}, "one_sided": True},
 ]
@@ -192,6 +193,7 @@ class Bench:
         approvals = sign_approvals(self.folders, proposal)
         opening = sign_item(self.list_signers()[1], Slot("pad"), OPENINGS, encode_evidence("a", 1))
         catch_up = {4: Reconciler([bytes(32)]).open(), 5: [Slot("dock").id], 6: finals}
+        catch_up |= {7: b"", 8: catch_up[4]}
         trees = {
             Subject.CATCH_UP: [[VERSION, *message] for message in catch_up.items()],
             Subject.PULSE: [[[[2, 5, 0]], [bytes(16)] * 3]],
