@@ -126,8 +126,13 @@ class TensorCore:
         if self._drivers and (swept := self._drivers.tensor.run_sweeps(states, links, couplings)):
             self.saturations += swept[1]
             return swept[0]
-        evolve = functools.partial(self.run_command, Opcode.EVOLVE)  # it counts its saturations
-        return run_colours(evolve, states, links, couplings, self.config.f)[0]
+        evolve = functools.partial(self.run_command, Opcode.EVOLVE)
+        before = self.saturations
+        states, saturations = run_colours(
+            evolve, states, links, couplings, self.config.f, self._count_fallback
+        )
+        self.saturations = before + saturations  # `run_command` has counted only its own
+        return states
 
     def plan_sweeps(self, agents: int, links: ColouredLinks) -> SweepPlan:
         """Check and schedule `links` once, for many calls of this device's `run_plan`.
@@ -161,6 +166,9 @@ class TensorCore:
 
         `tmesh.core.tensor.golden.instructions` has the instructions, and defines the bits. A tensor
         engine gets the request in one exchange, and `model` runs it in one compiled call.
+
+        The reply counts the results that clip. A step whose weight Tr Y vanishes gives two
+        maximally mixed qubits, and the logger ``tmesh`` warns of it.
 
         Raises `InvalidInput` for a wrong shape, or a number out of range. Raises `NotSupported`
         unless the device has Q(2,16) and the command EVOLVE.

@@ -14,7 +14,7 @@ from tmesh.core.tensor.golden import fixed
 from tmesh.core.tensor.golden.sweeps import ColouredLinks, build_exchanges, build_operators
 from tmesh.core.tensor.operands import find_state_limit
 from tmesh.core.tensor.packing import compress, expand
-from tmesh.core.tensor.results import refuse_vanished
+from tmesh.core.tensor.results import refuse_vanished, warn_of_vanished
 
 #: A function that does the work of `run_pairs`, from its other arguments.
 PairRunner = Callable[[IntArray, IntArray, IntArray, int], tuple[IntArray, int, int]]
@@ -77,8 +77,16 @@ def run_colours(
     links: ColouredLinks,
     couplings: IntArray,
     f: int,
+    count_fallback: Callable[[str], None] = lambda _: None,
 ) -> tuple[IntArray, int]:
-    """Run `Device.run_sweeps` with one command `evolve` for each colour; count the saturations."""
+    """Run `Device.run_sweeps` with one command `evolve` for each colour; count the saturations.
+
+    Operands within the format can give numbers beyond it: the operator of a far too long rotation,
+    or the conjugate of an entry that clipped at −2i. No command takes them, so the host does.
+    """
+    q = Q(2, f)
+    are_valid = all(map(q.holds, (compress(states), links.rotations, couplings)))
+    vanished = 0
     states, exchanges, saturated = states.copy(), build_exchanges(links.rotations, f), 0
     batches = [np.flatnonzero(links.colours == colour) for colour in np.unique(links.colours)]
     for sweep in couplings:
@@ -88,11 +96,24 @@ def run_colours(
             first, second = links.pairs[batch].T
             u = np.repeat(operators[batch], states.shape[1], axis=0)
             x = fixed.block_diagonal(states[first], states[second])
-            reply = evolve(u, x.reshape(u.shape))
+            if are_valid and not (q.holds(u) and q.holds(x)):
+                count_fallback("capacity")
+                reply = _evolve_unchecked(u, x.reshape(u.shape), f)
+            else:
+                reply = evolve(u, x.reshape(u.shape))
             y = reply.y.reshape(x.shape)
             states[first], states[second] = y[:, :, :2, :2], y[:, :, 2:, 2:]
             saturated += int(np.count_nonzero(reply.saturated))
+            vanished += int(np.count_nonzero(reply.vanished))
+    warn_of_vanished(vanished)
     return states, saturated
+
+
+def _evolve_unchecked(u: IntArray, x: IntArray, f: int) -> fixed.Reply:
+    step = fixed.evolve(u, x[:, :2, :2], x[:, 2:, 2:], f)
+    y = fixed.block_diagonal(step.states[:, 0], step.states[:, 1])
+    no_values = np.zeros((len(x), 4), np.int64)
+    return fixed.Reply(y, step.weight, no_values, no_values[:, 0], step.saturated, step.vanished)
 
 
 def refuse_pair(

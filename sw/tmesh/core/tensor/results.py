@@ -1,5 +1,7 @@
 """Conversion and clean-up of results, so that a device returns only valid states."""
 
+import logging
+
 import numpy as np
 
 from tmesh.core.isa.packets import WEIGHT_BITS
@@ -11,6 +13,8 @@ from tmesh.core.tensor.operands import (
     on_grid,
 )
 from tmesh.support.errors import InvalidInput
+
+log = logging.getLogger("tmesh")
 
 #: Weights below this are refused: the result would be noise.
 MINIMUM_WEIGHT = 2.0**-WEIGHT_BITS
@@ -64,6 +68,16 @@ def check_weight(p: FloatArray) -> FloatArray:
             "U leaves too little of these states to normalise"
         )
     return p
+
+
+def warn_of_vanished(steps: int) -> None:
+    """Log a warning if any `steps` of a sweep or a weighing had too little weight to normalise."""
+    if steps:
+        log.warning(
+            "the weight of %d steps vanished, so they gave maximally mixed qubits: "
+            "pass qubits of trace 1, unit quaternions, and couplings with cos² + sin² = 1",
+            steps,
+        )
 
 
 def refuse_vanished(weights: FloatArray, vanished: IntArray, lead: tuple[int, ...], q: Q) -> None:

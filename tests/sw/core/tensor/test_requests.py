@@ -108,6 +108,34 @@ def test_overflows_are_counted_alike_by_model_and_engine(instruction):
         assert device.saturations == GOLDEN.run_request(request).saturations
 
 
+@pytest.mark.parametrize("instruction", [Weigh(np.arange(8)), Sweep(loop.plan_couplings(1, 1, 2))])
+def test_every_device_warns_of_vanished_steps(instruction, caplog):
+    sound = draw_request(0, agents=2, links=1)._replace(program=[instruction])
+    empty = sound._replace(qubits=sound.qubits * np.array([1, 0])[:, None, None])
+    with ModelledBoard(LARGE) as board, tmesh.open_device(board.device) as engine:
+        for device in GOLDEN, ModelDevice(SMALL), engine:
+            caplog.clear()
+            device.run_request(sound)
+            device.run_request(empty)
+            (message,) = caplog.messages
+            assert "the weight of 3 steps vanished" in message
+
+
+@pytest.mark.parametrize("config", [LARGE, "default"])
+def test_requests_at_the_ends_of_the_format_get_one_reply_on_every_device(config):
+    """Such operands give operators beyond the format, and −2i, whose conjugate does not fit."""
+    rng = np.random.default_rng(0)
+    ends = [-(2**17), 2**17 - 1, 0, 0, 2**15, 2**16]
+    with ModelledBoard(config) as board, tmesh.open_device(board.device) as engine:
+        for seed in range(8):
+            program = [Sweep(rng.choice(ends, (2, 8, 2))), Weigh(np.arange(8)), Read()]
+            request = draw_request(seed, agents=3, links=2)._replace(program=program)
+            for operand in request.qubits, request.rotations:
+                operand[:] = rng.choice(ends, operand.shape)
+            for device in ModelDevice(SMALL), engine:
+                assert_golden_bits(device, request)
+
+
 @pytest.mark.parametrize("adds_base", [False, True])
 def test_a_board_counts_the_golden_steps_for_thresholds_in_any_order(adds_base):
     request = draw_request(3, links=60)

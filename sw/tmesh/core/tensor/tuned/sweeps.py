@@ -12,6 +12,7 @@ from tmesh.core.compiler.helpers import copy_aligned
 from tmesh.core.compiler.tracing import BatchRow, Real, for_each_row, round_small, until_true
 from tmesh.core.numeric import IntArray
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
+from tmesh.core.tensor.results import warn_of_vanished
 from tmesh.core.tensor.tuned import formulas
 from tmesh.core.tensor.tuned.formulas import ComplexLanes, add_squares
 from tmesh.core.tensor.tuned.levels import plan_schedule
@@ -53,7 +54,8 @@ def plan_sweeps(
         operands = 2.0**f, choices, qubits, rotations, schedule.rows, angles, weights
         rows = copy_aligned(packed.reshape(-1, 4))
         kernels = _sweep_quickly, _sweep_carefully
-        saturations, _ = repeat_steps(kernels, operands, rows, schedule, len(couplings))
+        saturations, vanished = repeat_steps(kernels, operands, rows, schedule, len(couplings))
+        warn_of_vanished(vanished)
         return rows.reshape(packed.shape), saturations
 
     return sweep
