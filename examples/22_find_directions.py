@@ -14,7 +14,7 @@ from tmesh_sim.harness import VerilatedCore
 from tmesh_sim.payload_rows import ports
 
 ANTENNAS = 8
-FRACTION = 14
+FRACTION = 16
 SOURCES = np.array([-12.0, -4.0])  # degrees; closer than the array's beam is wide
 SNAPSHOTS = 200
 NOISE = 0.1  # of a source's amplitude
@@ -32,11 +32,11 @@ def solve_on_block(x):
     for i, j in zip(*np.triu_indices(ANTENNAS), strict=True):
         numbers += [scaled[i, j].real, scaled[i, j].imag] if i < j else [scaled[i, i].real]
     words = np.rint(np.array(numbers) * 2**FRACTION).astype(np.int64)
-    solver = block(f"tensor-jacobi n={ANTENNAS} f={FRACTION}")
+    solver = block(f"parallel-jacobi n={ANTENNAS}")  # tensor-jacobi has the same words
     with VerilatedCore(ports(solver), simulation_verilog(solver)) as core:
         replies, cycles = core.run(words[:, None], answers=ANTENNAS + 2 * ANTENNAS**2 + 1)
-    *result, saturated = replies[:, 0]
-    assert not saturated
+    *result, flags = replies[:, 0]
+    assert not flags, "saturated or unconverged"
     print(f"the block took {cycles:,} cycles")
     parts = np.reshape(result[ANTENNAS:], (ANTENNAS, ANTENNAS, 2)) / 2 ** (FRACTION + 6)
     return parts @ [1, 1j]

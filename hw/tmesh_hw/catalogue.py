@@ -22,6 +22,7 @@ _PLACES = {
     "tensor-partial-trace": "tmesh_hw.ip.tensor:TensorPartialTraceBlock",
     "tensor-jacobi": f"{__name__}:_build_jacobi",
     "tensor-step": "tmesh_hw.ip.tensor:TensorStepBlock",
+    "parallel-jacobi": "tmesh_hw.ip.parallel_jacobi:ParallelJacobiBlock",
     # Their predecessors for any format, and the pipeline that chains the first three
     "kronecker": "tmesh_hw.matrix:Kronecker",
     "operator-mac": "tmesh_hw.matrix:OperatorMac",

@@ -36,6 +36,7 @@ PACKED = (
     "kronecker f=16 lanes=1",
     "normalise f=16 width=40 states=1 interval=4",
     "operator-mac f=16 lanes=1",
+    "parallel-jacobi n=3",
     "partial-trace width=18 keep=0",
     "pauli-lane f=16",
     "quotient f=16",
@@ -82,9 +83,9 @@ def icarus(source: Path) -> str | None:
     return _collect_messages(["iverilog", "-g2005", "-Wall", "-t", "null", str(source)])
 
 
-def lint(source: Path) -> str:
-    """Return the messages of ``verilator --lint-only -Wall``."""
-    return _collect_messages([verilator_program(), "--lint-only", "-Wall", str(source)])
+def lint(*arguments: Path | str) -> str:
+    """Return the messages of ``verilator --lint-only -Wall`` for files and options."""
+    return _collect_messages([verilator_program(), "--lint-only", "-Wall", *map(str, arguments)])
 
 
 def _collect_messages(command: list[str]) -> str:

@@ -224,3 +224,13 @@ def draw_solver_inputs(rng: np.random.Generator, count: int, n: int, f: int) -> 
         pair[np.arange(count), first + i, first + j, 0] = large
     choices = [*kinds.values(), wild, pair]
     return np.asarray(np.choose(rng.integers(0, len(choices), count)[:, None, None, None], choices))
+
+
+def expand_bands(bands: IntArray) -> IntArray:
+    """Return real tridiagonal matrices (m, n, n, 2). A row has a diagonal and a superdiagonal."""
+    n = (bands.shape[1] + 1) // 2
+    x = np.zeros((len(bands), n, n, 2), np.int64)
+    i = np.arange(n)
+    x[:, i, i, 0] = bands[:, :n]
+    x[:, i[1:], i[:-1], 0] = x[:, i[:-1], i[1:], 0] = bands[:, n:]
+    return x

@@ -15,6 +15,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+import numpy as np
 import pytest
 from amaranth import Cat, ClockSignal, Instance, Module, Signal
 from amaranth.asserts import AnySeq
@@ -26,6 +27,7 @@ from tmesh.core.link import LinkError
 from tmesh.support.errors import SimulationError, ToolError
 from tmesh_hw import ip, yosys
 from tmesh_hw.export import TOP, StreamTop, convert, to_rtlil
+from tmesh_hw.ip.parallel_jacobi import ParallelJacobiBlock
 from tmesh_sim.bad_wire import KNOWN, carry
 from tmesh_sim.batches import check, check_clocks, transactions
 from tmesh_sim.benches import runner
@@ -36,6 +38,7 @@ from tmesh_sim.harness import Source, VerilatedCore
 from tmesh_sim.loopback import DatagramLoopback, Loopback
 from tmesh_sim.payload_rows import ports
 from tmesh_sim.solver import holds
+from tmesh_sim.solver_batches import check_batch, draw_operands
 from tmesh_sim.vectors import BLOCKS as WITH_VECTORS
 from tmesh_sim.vectors import build, vectors
 
@@ -101,6 +104,7 @@ BLOCKS = (
         if own.formats and not name.endswith(("geometry", "tensor_step"))
     ),
     *("geometry_port", "interlock", "relax_clusters", "relax_control", *LINKS, "axi_top"),
+    "parallel_jacobi",
 )
 
 #: The tests of `datagram_link`. Each takes a Verilated board.
@@ -177,6 +181,16 @@ def differs(name: str, dut: Any, batches: list[Any], text: str) -> bool:
             for batch in batches:
                 check(core, name, dut, batch, PATIENCE)
             check_clocks(core, name, dut, PATIENCE)
+        except (AssertionError, SimulationError):
+            return True
+    return False
+
+
+def misses_spectra(dut: Any, operands: Any, results: Any, text: str) -> bool:
+    """Whether an eigensolver gives other `results`, or has another latency."""
+    with VerilatedCore(ports(dut), text) as core:
+        try:
+            check_batch(core, dut, operands, results)
         except (AssertionError, SimulationError):
             return True
     return False
@@ -310,7 +324,10 @@ def measure(name: str, sample: int, seed: int) -> list[tuple[str, bool]]:
     """Drawn faults of a block that change something, and whether its test notices each."""
     whole, part = PARTS.get(name, (name, ""))
     lanes = 8 if name == "relax_clusters" else 1
-    dut = LINKS[name](link=64) if name in LINKS else build(whole, f=14, lanes=lanes)
+    if name == "parallel_jacobi":
+        dut = ParallelJacobiBlock(n=6)
+    else:
+        dut = LINKS[name](link=64) if name in LINKS else build(whole, f=14, lanes=lanes)
     converters = {"axi_top": ip.package.to_rtlil, "datagram_link": convert}
     # Yosys 0.70 finds conflicting initial values on the engine's unused wires.
     purge = ("proc", "flatten", "opt_clean -purge") if name == "tensor_engine" else ()
@@ -320,6 +337,9 @@ def measure(name: str, sample: int, seed: int) -> list[tuple[str, bool]]:
         fails = garbles
     elif name == "datagram_link":
         fails = fails_datagram_tests
+    elif name == "parallel_jacobi":
+        operands = draw_operands(np.random.default_rng(seed), 300, dut.form.n, dut.form.f)
+        fails = functools.partial(misses_spectra, dut, operands, dut.model(operands))
     elif name == "axi_top":
         fails = bus_test(whole, dut, text)
     else:

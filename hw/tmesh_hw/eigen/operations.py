@@ -39,7 +39,7 @@ class UnitOperation:
     """One operation in the eigensolver's program, such as a CORDIC rotation or an addition.
 
     unit: the unit that executes it. ``cordic`` and ``adder`` compute. ``value`` outputs an
-       eigenvalue, and ``entry`` outputs part of an eigenvector.
+       eigenvalue, ``entry`` part of an eigenvector, and ``norm`` the off-diagonal norm.
     operands: the inputs, by the name of the unit's port.
     flags: the unit's control bits, by name.
     """
@@ -63,26 +63,36 @@ class OperationList:
     values: The `Operand` that holds each eigenvalue, unsorted.
     columns: The operands that hold each eigenvector's real and imaginary parts. It is empty if the
        constructor's argument `vectors` is false.
+    norm: The operand with the final off-diagonal norm, or `zero` unless the list is `with_norm`.
     """
 
     zero, one = Operand("zero"), Operand("one")
+    norm = zero
 
     def __init__(
-        self, n: int, vectors: bool, order: Sequence[tuple[int, int, int]] = (), steps: int = 0
+        self,
+        n: int,
+        vectors: bool,
+        order: Sequence[tuple[int, int, int]] = (),
+        steps: int = 0,
+        *,
+        with_norm: bool = False,
     ) -> None:
         self.operations: list[UnitOperation] = []
         self.inputs = [Operand("input", number) for number in range(n * n)]
         wanted = real_jacobi.list_entries(n)
         entries = [self.inputs[(order or wanted).index(entry)] for entry in wanted]
-        self.values, self.columns = real_jacobi.solve(
+        self.values, self.columns, norm = real_jacobi.solve_with_norm(
             self, entries, n, steps or real_jacobi.STEPS[n][vectors], vectors=vectors
         )
+        if with_norm:
+            self.norm = norm
         self._drop_unused()
 
     def _drop_unused(self) -> None:
         """Remove the operations that no result depends on, and number the others again."""
         parts = (part for column in self.columns for entry in column for part in entry)
-        used = {word.number for word in (*self.values, *parts) if word.is_computed}
+        used = {word.number for word in (*self.values, *parts, self.norm) if word.is_computed}
         for number, operation in reversed(list(enumerate(self.operations))):
             if number in used:
                 used |= {word.number for word in operation.operands.values() if word.is_computed}
@@ -96,6 +106,7 @@ class OperationList:
         self.operations = [self.operations[number] for number in numbers]
         for operation in self.operations:
             operation.operands.update({port: renumber(x) for port, x in operation.operands.items()})
+        self.norm = renumber(self.norm)
         self.values = [renumber(word) for word in self.values]
         self.columns = [[(renumber(re), renumber(im)) for re, im in each] for each in self.columns]
 

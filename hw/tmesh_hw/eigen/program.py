@@ -44,7 +44,8 @@ class Program:
     The operations come from an `OperationList`, and run on one CORDIC and one adder. Time is
     counted in ticks, the cycles in which that datapath is enabled; the CORDIC takes `latency`
     ticks. Several matrices are in flight at once (modulo scheduling). `registered` says that the
-    banks have output registers.
+    banks have output registers. The operations choose their ticks in the `order` of these indices,
+    by default as recorded. One of `spare` ticks stays free.
 
     Attributes
     ----------
@@ -56,12 +57,21 @@ class Program:
     parts: The column, and the place in it, of each operand that is part of an eigenvector.
     """
 
-    def __init__(self, recording: OperationList, latency: int, *, registered: bool = False) -> None:
+    def __init__(
+        self,
+        recording: OperationList,
+        latency: int,
+        *,
+        registered: bool = False,
+        order: Sequence[int] = (),
+        spare: int = SPARE,
+    ) -> None:
+        self._order = order or range(len(recording.operations))
         self._read, self._addressed = READ + registered, ADDRESSED + registered
         self._recording, self._latencies = recording, {"cordic": latency, "adder": 1}
         busiest = max(collections.Counter(o.unit for o in recording.operations).values())
         # The next matrix needs three ticks to replace the one whose entries were just loaded.
-        self.interval = max(busiest + busiest // SPARE, len(recording.inputs) + 3)
+        self.interval = max(busiest + busiest // spare, len(recording.inputs) + 3)
         while not self._place_operations():
             self.interval += 1
 
@@ -76,7 +86,8 @@ class Program:
         self.written = {("input", word.number): 1 + word.number for word in self._recording.inputs}
         self.issues: list[tuple[int, UnitOperation]] = []
         taken: dict[str, set[int]] = {"cordic": set(), "adder": set()}
-        for number, operation in enumerate(self._recording.operations):
+        for number in self._order:
+            operation = self._recording.operations[number]
             tick = self._take_tick(taken[operation.unit], self._find_earliest(operation))
             self.issues.append((tick, operation))
             for bank in ("x", "y", "z") if operation.unit == "cordic" else ("sum", "difference"):
@@ -101,6 +112,8 @@ class Program:
         }
         entries = [UnitOperation("entry", {"a": word}, {}) for word in self.parts]
         stores = values + sorted(entries, key=self._find_earliest)
+        if recording.norm != recording.zero:
+            stores.insert(0, UnitOperation("norm", {"a": recording.norm}, {}))
         if len(taken) + len(stores) > self.interval:
             return False
         ready = [self._find_earliest(store) for store in stores]

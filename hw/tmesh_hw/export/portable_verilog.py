@@ -89,7 +89,7 @@ def portable_verilog(rtlil: str, top: str, name: str) -> str:
     passes = (f"hierarchy -top {top}", *_PASSES, f"rename {top} {name}")
     text = yosys.run(rtlil, *passes, "write_verilog {out}")
     text = _OTHER_ATTRIBUTE.sub("", text).replace("(* keep = 32'd1 *)", '(* keep = "true" *)')
-    return _add_waivers(_rewrite_memories(_name_delays(text)))
+    return add_waivers(_rewrite_memories(_name_delays(text)), WAIVED)
 
 
 def _name_delays(verilog: str) -> str:
@@ -151,8 +151,9 @@ def _write_rom(name: str, bits: str, words: list[str]) -> str:
     )
 
 
-def _add_waivers(verilog: str) -> str:
+def add_waivers(verilog: str, reasons: dict[str, str]) -> str:
+    """Turn off some of Verilator's warnings within `verilog`. `reasons` has one for each."""
     lines = ["// verilator lint_save"]
-    for rule, reason in WAIVED.items():
+    for rule, reason in reasons.items():
         lines += [f"// {reason}", f"// verilator lint_off {rule}"]
     return "\n".join([*lines, verilog.rstrip("\n"), "// verilator lint_restore", ""])

@@ -2,10 +2,12 @@
 
 from typing import Any
 
+import numpy as np
 from amaranth import Cat, Module, Mux, Signal, signed
 from amaranth.lib import wiring
 from amaranth.lib.fifo import SyncFIFOBuffered
 
+from tmesh.core.numeric import IntArray
 from tmesh_hw.export.packets import WORD, Packets
 from tmesh_hw.layouts import struct
 from tmesh_hw.numbers import saturate
@@ -30,7 +32,7 @@ class WordPackets(Packets):
     ----------
     component: a block with the layouts `operand` and `result`, which holds up to `capacity`
        operands. Its stream `i` takes their numbers. Its stream `o` gives ``{number, last: 1}``,
-       where the last number is the flag `saturated`.
+       where the last number has the flags, with `saturated` in bit 0.
     beat: bits of a beat; 0 stands for 32.
     """
 
@@ -40,6 +42,12 @@ class WordPackets(Packets):
     def find_layout(self, side: str) -> Any:
         """Return the layout of an operand (`side` "i") or of a result ("o")."""
         return self.component.operand if side == "i" else self.component.result
+
+    def encode_packet(self, side: str, rows: IntArray) -> list[int]:
+        """Return the beats of a packet of `rows`, which have a column for each word."""
+        if flags := self.flags(side):
+            rows = np.hstack([rows[:, :-1], rows[:, -1:] >> np.arange(len(flags)) & 1])
+        return super().encode_packet(side, rows)
 
     def elaborate(self, platform: Any) -> Module:
         m = Module()
@@ -99,7 +107,7 @@ class WordPackets(Packets):
                 o.payload.last.eq(solved.last & note.last),
             ]
             for k in range(self._count_places()):
-                with m.If(place <= k):
+                with m.If(place.matches(*range(k + 1))):
                     m.d.sync += o.payload.data.word_select(k, WORD).eq(Mux(place == k, word, 0))
             with m.If(out_of.valid):
                 m.d.sync += place.eq(Mux(solved.last, 0, place + 1))

@@ -7,12 +7,13 @@ from amaranth.lib import wiring
 
 from tmesh.support import checks
 from tmesh_hw.export import Packets, verilog
+from tmesh_hw.export.portable_verilog import WAIVED, add_waivers
 from tmesh_hw.export.tops import list_streams
 from tmesh_hw.export.word_packets import WordPackets
 from tmesh_hw.ip.design import Design, Port
-from tmesh_hw.ip.sized_jacobi import SizedJacobiBlock
 from tmesh_hw.ip.tensor import TENSOR_BLOCKS
 from tmesh_hw.ip.testbench import write_testbench
+from tmesh_hw.ip.word_solver import WordSolver
 from tmesh_hw.vendor import Portable
 from tmesh_hw.vendor.ecp5.export import Ecp5Export
 
@@ -21,6 +22,18 @@ EXPORT_VENDORS = {vendor.name: vendor for vendor in (Portable(), Ecp5Export())}
 
 #: An instance of a vendor's cell.
 _MACRO = re.compile(r"^ +(MULT18X18D|DP16KD) ", re.MULTILINE)
+
+#: Further warnings of `verilator -Wall` that an export with such cells waives, with the reasons.
+_WAIVED_AT_CELLS = {"PINMISSING": "a block RAM's unused data pins stay open"}
+_WAIVED_IN_MODELS = {
+    **{
+        rule: WAIVED[rule]
+        for rule in ("DECLFILENAME", "PROCASSINIT", "TIMESCALEMOD", "WIDTHEXPAND")
+    },
+    "GENUNNAMED": "the checks of parameters need no names",
+    "UNUSEDPARAM": "a model takes all parameters of its cell",
+    "UNUSEDSIGNAL": "a model has all pins of its cell",
+}
 
 #: The meanings of the ports of a stream.
 _MEANINGS = {
@@ -48,7 +61,7 @@ def block_design(
     made_of: a short description of the block, which the exported files quote.
     name: the module's name; by default one is generated, with a digest of the circuit.
     beat: the width of TDATA in bits, or 0 for a whole operand per transfer. An eigensolver of a
-       chosen size has 32 bits by default, and always sends its flag in a word.
+       chosen size has 32 bits by default, and always sends its flags in a word.
     hertz: the clock rate for the timing constraints.
     flag_word: send one-bit fields in an extra word of TDATA, instead of in TUSER.
     vendor: "portable" for any chip, or "ecp5" for that family's multipliers and memories.
@@ -57,8 +70,11 @@ def block_design(
     packets = wrap_in_packets(component, beat, flag_word)
     text = verilog(packets, name or None, None if vendor == "portable" else platform)
     name = re.findall(r"^module (\w+)", text, re.MULTILINE)[-1]
-    has_bench = type(component) in (*TENSOR_BLOCKS.values(), SizedJacobiBlock)
-    cells = platform.cell_models() if _MACRO.search(text) else ""
+    has_bench = type(component) in TENSOR_BLOCKS.values() or isinstance(component, WordSolver)
+    cells = ""
+    if _MACRO.search(text):
+        text = add_waivers(text, _WAIVED_AT_CELLS)
+        cells = add_waivers(platform.cell_models(), _WAIVED_IN_MODELS)
     return Design(
         name,
         made_of,
@@ -74,7 +90,7 @@ def block_design(
 
 def wrap_in_packets(component: wiring.Component, beat: int = 0, flag_word: bool = False) -> Packets:
     """Return the `Packets` behind which `component` is exported."""
-    if isinstance(component, SizedJacobiBlock):
+    if isinstance(component, WordSolver):
         return WordPackets(component, beat)
     return Packets(component, beat, flag_word)
 

@@ -41,7 +41,7 @@ def list_formats(block: Any) -> dict[str, int | str]:
             return {"y": f"{_ANY_FORMAT}: {chained}", "*": _LIKE_OPERAND}
         case "TensorJacobiBlock":
             return {"x": FRACTION, "*": FRACTION + EXTRA_BITS}
-        case "SizedJacobiBlock":
+        case "SizedJacobiBlock" | "ParallelJacobiBlock":
             return {"x": block.form.f, "*": block.form.f + EXTRA_BITS}
         case "TriangleJacobi":
             return {"*": block.solver.format.f, "values": block.solver.format.fraction}

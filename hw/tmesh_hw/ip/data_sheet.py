@@ -24,9 +24,9 @@ from tmesh_hw.export.tops import AxiStreamTop
 from tmesh_hw.export.word_packets import WordPackets
 from tmesh_hw.ip.pace import pace
 from tmesh_hw.ip.routed import describe_routing
-from tmesh_hw.ip.sized_jacobi import SizedJacobiBlock
 from tmesh_hw.ip.sized_sheet import list_sheet_values
 from tmesh_hw.ip.tensor import TensorJacobiBlock, TensorStepBlock
+from tmesh_hw.ip.word_solver import WordSolver
 from tmesh_hw.matrix import TwoBodyDatapath
 
 _SHEETS = Path(__file__).with_name("sheets")
@@ -78,7 +78,8 @@ def round_up(bound: float) -> str:
 
 
 def _find_sheet(component: Component) -> Path:
-    return _SHEETS / f"{type(component).__name__}.md"
+    kind = WordSolver if isinstance(component, WordSolver) else type(component)
+    return _SHEETS / f"{kind.__name__}.md"
 
 
 def _read(path: Path) -> str:
@@ -88,9 +89,9 @@ def _read(path: Path) -> str:
 def describe_function(component: Component, beat: int = WORD) -> str:
     """Return the Markdown that says what a block computes; its docstrings if it has no sheet.
 
-    The timing of a `SizedJacobiBlock` depends on the bits of its `beat`.
+    The timing of a `WordSolver` depends on the bits of its `beat`.
     """
-    if isinstance(component, SizedJacobiBlock):
+    if isinstance(component, WordSolver):
         return fill_sheet(component, **list_sheet_values(component, beat))
     if describe := getattr(component, "describe", None):
         return str(describe())
@@ -219,3 +220,5 @@ TLAST."""
 a number without a sign. The next result then has the flag `saturated`, whatever else it holds."""
     zeros = "its missing words" if isinstance(packets, WordPackets) else "its words"
     yield f"- If TLAST cuts an operand, {zeros} count as zeros, and it sets that flag too."
+    if not isinstance(packets, WordPackets):  # a solver's sheet has a section on that
+        yield f"- A DMA in simple mode moves one packet in a transfer. {read_part('dma_length')}"

@@ -23,7 +23,9 @@ RELAX_CLOCK = "relax_clk"
 _DMA_FRAMING = """\
 One transfer of the DMA carries many packets. Put a length word before each packet: a whole word
 of TDATA, with the number of that packet's words. The C header adds no such word. TLAST marks only
-the transfer's last word. All replies return in one transfer, without lengths."""
+the transfer's last word. All replies return in one transfer, without lengths.
+A transfer must fit the DMA's length register. The block design widens that to 26 bits, for just
+under 64 MiB. AMD's default of 14 bits would allow only 16,383 bytes."""
 
 _CELLS = """\
 ## Cells of the ECP5
@@ -33,7 +35,11 @@ The module instantiates the ECP5's multipliers or block RAMs, with their registe
 nextpnr does not time the inside of a multiplier. Without a test on a board, stay below 150 MHz at
 speed grade 6, and 200 MHz at grade 8. Yosys's abc9 can crash on these cells, so synthesise with:
 
-    {script}"""
+    {script}
+
+This export is for Yosys and nextpnr, and no tool of Lattice has read it. It leaves unused pins
+open, and gives a block RAM's contents as numbers, where Lattice's library declares strings.
+**For Diamond, take the portable export**, without `--vendor`."""
 
 
 @dataclasses.dataclass(frozen=True)

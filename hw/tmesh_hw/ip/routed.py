@@ -3,14 +3,15 @@
 `sheets/routed.json` has the figures of `tmesh measure area --routed --json`.
 """
 
+import itertools
 import json
 from pathlib import Path
 from typing import Any
 
 from tmesh_hw.export import Packets
 from tmesh_hw.export.packets import WORD
-from tmesh_hw.ip.sized_jacobi import SizedJacobiBlock
 from tmesh_hw.ip.tensor import TENSOR_BLOCKS, TensorJacobiBlock
+from tmesh_hw.ip.word_solver import WordSolver
 
 _UNROUTED = (
     "**This form has not been routed, so no clock is known for it.** The period in the `.sdc` file "
@@ -28,10 +29,18 @@ ports.
 `tmesh measure area --routed` measures them on an ECP5 LFE5U-85F of speed grade 8, with Yosys and \
 one seed of nextpnr. Portable Verilog takes `synth_ecp5 -nowidelut`. The block is alone on the \
 chip, and the paths to its ports are not timed. Set the period in the `.sdc` file to your own \
-clock's."""
+clock's.
+
+An ECP5 25F has 28 multipliers and 56 block RAMs, a 45F has 72 and 108, and an 85F 156 and 208."""
 
 #: These take so many multipliers or block RAMs that nextpnr puts them far from their logic.
-FLOORPLANNED = "tensor-mac", "tensor-step", "tensor-jacobi n=8 lanes=4"
+FLOORPLANNED = (
+    "tensor-mac",
+    "tensor-step",
+    "tensor-jacobi n=8 lanes=4",
+    "parallel-jacobi n=4",
+    "parallel-jacobi n=8",
+)
 
 _FLOORPLAN = (
     "That form was routed with a floorplan: `tmesh_hw.vendor.ecp5.floorplan.place_macros` fixes "
@@ -47,8 +56,8 @@ def read_routed(vendor: str = "portable") -> dict[str, dict[str, Any]]:
 
 def _name_form(block: Any) -> list[str]:
     """Return the name of a tensor block's family, and then its parameters that are not defaults."""
-    if isinstance(block, SizedJacobiBlock):
-        words = [f"tensor-jacobi n={block.form.n}"]
+    if isinstance(block, WordSolver):
+        words = [f"{block.family} n={block.form.n}"]
         if block.form.f != 16:
             words.append(f"f={block.form.f}")
         if not block.form.vectors:
@@ -69,9 +78,9 @@ def describe_routing(packets: Packets, vendor: str) -> str:
     """Return a sheet's section with the figures of this very form, or else of a related one."""
     words, paragraphs = _name_form(packets.component), []
     own = " ".join(words), vendor
-    related = own, (own[0], "portable"), *((family, "portable") for family in words[:1])
+    related = itertools.product([own[0], *words[:1]], [vendor, "portable", "ecp5"])
     routed = [(text, kind) for text, kind in related if text in read_routed(kind)]
-    if isinstance(packets.component, SizedJacobiBlock):
+    if isinstance(packets.component, WordSolver):
         has_default_beats = len(packets.i.payload.data) == WORD
     else:
         has_default_beats = packets.beats == {"i": 1, "o": 1} and not packets.flag_word

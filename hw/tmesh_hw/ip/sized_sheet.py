@@ -3,13 +3,15 @@
 import dataclasses
 from typing import Any
 
-from tmesh.core.tensor.golden import bounds
+from tmesh.core.tensor.golden.parallel_jacobi import STEPS
 from tmesh.core.tensor.golden.sized_jacobi import EXTRA_BITS, JacobiForm
 from tmesh_hw.export.packets import WORD
 from tmesh_hw.export.tops import AxiStreamTop
 from tmesh_hw.export.word_packets import WordPackets, count_lag
+from tmesh_hw.ip import parallel_jacobi
 from tmesh_hw.ip.pace import Pace
-from tmesh_hw.ip.sized_jacobi import SizedJacobiBlock, count_cycles
+from tmesh_hw.ip.sized_jacobi import count_cycles
+from tmesh_hw.ip.word_solver import WordSolver
 from tmesh_hw.tensor.sized_lane import schedule_form
 from tmesh_hw.tensor.sorted_reader import count_numbers
 
@@ -21,42 +23,89 @@ _ERRORS = (
 
 _VECTORS = (
     "The matrix V of `vectors` follows, row by row, each real part before its imaginary part. "
-    "Column k is the unit eigenvector of `values[k]`, and its component 0 is real. "
+    "Column k is the unit eigenvector of `values[k]`. {phase} "
     "The real part of its component i is word {n} + 2 ({n} i + k) of the result."
 )
 
 
-def count_port_cycles(form: JacobiForm, lanes: int, beat: int = WORD) -> Pace:
-    """Return the interval and the latency of an exported solver, at its AXI ports."""
-    interval, latency, _ = count_cycles(form, lanes)
+#: The longest transfer of an AXI DMA with its default length register.
+_DMA_BYTES = (1 << 14) - 1
+
+
+def count_port_cycles(
+    form: JacobiForm, lanes: int, beat: int = WORD, steps: int | None = None
+) -> Pace:
+    """Return the interval and the latency of an exported solver, at its AXI ports.
+
+    They are those of `tensor-jacobi`, or with `steps` those of `parallel-jacobi`.
+    """
+    pace = count_cycles(form, lanes) if steps is None else parallel_jacobi.count_cycles(form, steps)
     lag = count_lag(form.n**2, count_numbers(form), beat)
-    return Pace(interval, latency + lag + WordPackets.LATENCY + AxiStreamTop.LATENCY)
+    return Pace(pace.interval, pace.latency + lag + WordPackets.LATENCY + AxiStreamTop.LATENCY)
 
 
-def list_sheet_values(block: SizedJacobiBlock, beat: int) -> dict[str, Any]:
-    """Return the values that `sheets/SizedJacobiBlock.md` names, for beats of `beat` bits."""
-    form, limits = block.form, bounds.SIZED_JACOBI[block.form.n]
+def _describe_sized(block: WordSolver) -> dict[str, str]:
+    return {
+        "method": f"It takes {block.form.steps} steps, whatever the matrix is. It needs no "
+        "multiplier, but block RAMs for its microcode and its numbers.",
+        "phase": "Its component 0 is real.",
+        "range": "Every eigenvalue must also lie between −2 and 2. If a number inside reaches ±3, "
+        "the result is zero and `saturated`.",
+        "pace": f"The number of its lanes is {block.lanes}. Each lane starts a matrix every "
+        f"{schedule_form(block.form).interval:,} clocks. In a busy block, a matrix first waits up "
+        "to that long, and behind earlier matrices.\n"
+        f"The block holds {block.capacity - 1} matrices before it stalls its sender.",
+    }
+
+
+def _describe_parallel(block: parallel_jacobi.ParallelJacobiBlock) -> dict[str, str]:
+    fewest, most = STEPS[block.form.n]
+    return {
+        "method": f"It takes {fewest} to {most} steps, and stops once the matrix has converged. It "
+        "needs 48 18×18 multipliers, which exceed an ECP5 25F, and a ROM of 4,096 × 52 bits.",
+        "phase": "Unlike in `tensor-jacobi`, its component 0 may be complex.",
+        "range": "If a number inside reaches ±2, the result is zero and `saturated`. That can "
+        f"happen from an eigenvalue within {block.limits[0]:g} LSB of ±2 on.",
+        "pace": f"**The table has the longest times**, for {most} steps. Each step less saves "
+        f"{block.schedule.period} clocks, and a typical matrix takes about half of the steps.\n"
+        "The block stalls its sender while it solves a matrix, or while its memory holds "
+        f"{block.capacity} results.",
+    }
+
+
+def list_sheet_values(block: WordSolver, beat: int) -> dict[str, Any]:
+    """Return the values that `sheets/WordSolver.md` names, for beats of `beat` bits."""
+    form = block.form
+    limits = block.limits
+    if isinstance(block, parallel_jacobi.ParallelJacobiBlock):
+        texts = _describe_parallel(block)
+        steps = max(STEPS[form.n])
+    else:
+        texts = _describe_sized(block)
+        steps = None
+    layout = _VECTORS.format(n=form.n, **texts) if form.vectors else "It has no eigenvectors."
     errors = [f"| {name} | {limit:g} |" for name, limit in zip(_ERRORS, limits, strict=True)]
     values: dict[str, Any] = {
         "n": form.n,
         "f": form.f,
-        "steps": form.steps,
         "words": form.n**2,
         "one": 1 << form.f,
         "fraction": form.f + EXTRA_BITS,
         "result_one": 1 << form.f + EXTRA_BITS,
-        "vectors_layout": _VECTORS.format(n=form.n) if form.vectors else "It has no eigenvectors.",
+        "vectors_layout": layout,
         "bounds": limits,
         "errors": "\n".join(errors if form.vectors else errors[:1]),
         "own_form": "with eigenvectors" if form.vectors else "without",
         "other_vectors": str(not form.vectors).lower(),
-        "pass_clocks": f"{schedule_form(form).interval:,}",
-        "held": block.capacity - 1,
+        **texts,
     }
     for name, words in ("command", form.n**2), ("reply", count_numbers(form)):
         values[f"{name}_bytes"] = -(-words * WORD // beat) * beat // 8
+    values["dma_matrices"] = _DMA_BYTES // max(values["command_bytes"], values["reply_bytes"])
     for name, vectors in ("with", True), ("without", False):
-        pace = count_port_cycles(dataclasses.replace(form, vectors=vectors), block.lanes, beat)
+        pace = count_port_cycles(
+            dataclasses.replace(form, vectors=vectors), block.lanes, beat, steps
+        )
         values |= {
             f"interval_{name}": f"{pace.interval:,g}",
             f"latency_{name}": f"{pace.latency:,}",

@@ -10,7 +10,7 @@ from tmesh.core.tensor.commands import FRACTION
 from tmesh_hw.export import Packets
 from tmesh_hw.export.packets import WORD
 from tmesh_hw.export.tops import list_streams
-from tmesh_hw.ip.sized_jacobi import SizedJacobiBlock
+from tmesh_hw.ip.word_solver import WordSolver
 
 #: The operands of a testbench, and the operators among them if the block stores one.
 OPERANDS, OPERATORS = 32, 4
@@ -25,7 +25,7 @@ def write_testbench(name: str, packets: Packets, has_cells: bool = False) -> str
     A module that `has_cells` of a vendor also needs the file with their models.
     """
     draw = _draw_steps if packets.operator_reader else _draw_operands
-    if isinstance(packets.component, SizedJacobiBlock):
+    if isinstance(packets.component, WordSolver):
         draw = _draw_matrices
     sent, results = draw(packets, np.random.default_rng(0))
     expected = packets.encode_packet("o", results)

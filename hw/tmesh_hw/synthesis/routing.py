@@ -23,6 +23,8 @@ FORMS = (
     ("tensor-step interval=16", "ecp5"),
     *((f"tensor-jacobi n={n}", "portable") for n in range(2, 9)),
     ("tensor-jacobi n=8 lanes=4", "portable"),
+    ("parallel-jacobi n=4", "ecp5"),
+    ("parallel-jacobi n=8", "ecp5"),
 )
 
 #: abc9 can crash Yosys on instantiated multipliers, so such an export takes the engine's steps.

@@ -4,18 +4,26 @@ import functools
 import itertools
 from typing import Any
 
-from amaranth import Cat, Module, Signal, Value
+from amaranth import C, Cat, Module, Signal, Value
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.tensor.golden.sized_jacobi import JacobiForm
+from tmesh.core.tensor.golden.sized_jacobi import CONVERGED_BITS, JacobiForm
 from tmesh_hw.blocks import BlockMemory
 from tmesh_hw.blocks.cordic import count_stages
 from tmesh_hw.eigen.operations import OperationList
 from tmesh_hw.eigen.program import Program, Row
+from tmesh_hw.eigen.urgency import order_by_urgency
 from tmesh_hw.layouts import pulses, struct
-from tmesh_hw.numbers.pipeline import add_delays
+from tmesh_hw.numbers.pipeline import add_delays, hold
 from tmesh_hw.tensor.lane_datapath import LaneDatapath, is_saturated
 from tmesh_hw.tensor.microcode import Microcode
+from tmesh_hw.tensor.sorted_reader import ResultStore
+
+#: One of this many ticks stays free, so that an urgent operation seldom waits for its unit.
+_SPARE = 24
+
+#: The weights of `order_by_urgency` to try. A schedule's length depends chaotically on its order.
+_WEIGHTS = 0, 0.5
 
 
 def list_upper_triangle(n: int) -> list[tuple[int, int, int]]:
@@ -26,8 +34,14 @@ def list_upper_triangle(n: int) -> list[tuple[int, int, int]]:
 @functools.cache
 def schedule_form(form: JacobiForm) -> Program:
     """Return the schedule of a lane that solves matrices of this `form`."""
-    operations = OperationList(form.n, form.vectors, list_upper_triangle(form.n), form.steps)
-    return Program(operations, count_stages(form.format), registered=True)
+    entries = list_upper_triangle(form.n)
+    recording = OperationList(form.n, form.vectors, entries, form.steps, with_norm=True)
+    stages = count_stages(form.format)
+    orders = (order_by_urgency(recording.operations, stages, weight) for weight in _WEIGHTS)
+    programs = (
+        Program(recording, stages, registered=True, order=order, spare=_SPARE) for order in orders
+    )
+    return min(programs, key=lambda program: (program.interval, program.done))
 
 
 class SizedMicrocode(Microcode):
@@ -36,8 +50,7 @@ class SizedMicrocode(Microcode):
     Attributes
     ----------
     slots: the matrices that a lane has room for, from their first number to their result's last.
-    place: where a number of a result lies. The first `line` has the eigenvalues, and line 2 i + p
-       the part p of component i of the eigenvectors. Component 0 is real, and lies in line 1.
+    store: the layout of those results
     """
 
     #: The loop starts this many rows before a pass, so a lone matrix need not wait for a whole one.
@@ -47,12 +60,14 @@ class SizedMicrocode(Microcode):
         self.form, program = form, schedule_form(form)
         # Besides the matrices in flight, one is being written, one waits, and one is being read.
         self.slots = 1 << (program.done // program.interval + 3).bit_length()
-        self.place = struct(column=range(form.n), line=range(2 * form.n if form.vectors else 1))
+        self.store = ResultStore(form, self.slots, SizedLane.READ_LATENCY, start_real=True)
         super().__init__([program], form.format)
 
     def _add_transfers(self, program: Program, rows: list[Row]) -> list[Row]:
         values = itertools.count()
         for tick, operation in program.issues:
+            if operation.unit == "norm":
+                rows[tick % program.interval]["norm"] = 1
             if operation.unit == "value":
                 place = {"column": next(values)}
             elif operation.unit == "entry":
@@ -62,7 +77,7 @@ class SizedMicrocode(Microcode):
                 continue
             rows[tick % program.interval] |= {
                 "store": 1,
-                "place": self.place.const(place).as_bits(),
+                "place": self.store.place.const(place).as_bits(),
             }
         return rows[-self.LEAD :] + rows[: -self.LEAD]
 
@@ -75,21 +90,21 @@ class SizedLane(LaneDatapath):
     i: pulses of ``{index, slot, number}``: a number in the order of `list_upper_triangle`
     filled: a pulse after each matrix's last number. solved: a pulse for each finished result.
     address: a place of a result, and its slot
-    word: the number there and its flag, `READ_LATENCY` cycles later
+    word: the number there and its flags, `READ_LATENCY` cycles later
     """
 
     READ_LATENCY = BlockMemory.latency + 2
 
     def __init__(self, microcode: SizedMicrocode) -> None:
         self._slots, form = microcode.slots, microcode.form
-        self._place, self._guard_bits = microcode.place, form.guard_bits
+        self._place, self._guard_bits = microcode.store.place, form.guard_bits
         entry = struct(index=range(form.n**2), slot=range(self._slots), number=form.f + 2)
         ports = {
             "i": In(pulses(entry)),
             "filled": In(1),
             "solved": Out(1),
-            "address": In(struct(place=microcode.place, slot=range(self._slots))),
-            "word": Out(struct(number=form.format.width - form.guard_bits, saturated=1)),
+            "address": In(microcode.store.address),
+            "word": Out(microcode.store.word),
         }
         super().__init__(microcode, ports)
 
@@ -123,7 +138,11 @@ class SizedLane(LaneDatapath):
         slot, write = Signal(range(self._slots)), Signal.like(results.write, reset_less=True)
         # The microcode's own field is only as wide as its largest place.
         place = Signal(self._place)
-        flagged = Cat(word[self._guard_bits : -1], is_saturated(word, self._microcode.format))
+        flagged = Cat(
+            word[self._guard_bits : -1],
+            is_saturated(word, self._microcode.format),
+            self._judge_norm(m, control.row, word),
+        )
         m.d.sync += [
             slot.eq(slot + ends[1]),
             write.eq(Cat(place, slot, flagged, control.row.store & leaving)),
@@ -135,3 +154,10 @@ class SizedLane(LaneDatapath):
             self.word.eq(add_delays(m, results.value, 1, reset_less=True)[-1]),
             self.solved.eq(ends[2]),
         ]
+
+    def _judge_norm(self, m: Module, row: Any, word: Value) -> Value:
+        """Return the flag `unconverged`, from the off-diagonal norm that precedes each result."""
+        if "norm" not in row.shape().members:  # one rotation solves a 2×2 matrix
+            return C(0)
+        excess = word[CONVERGED_BITS + self._guard_bits : -1]
+        return hold(m, word[-1] | (excess.any() & ~excess.all()), row.norm)

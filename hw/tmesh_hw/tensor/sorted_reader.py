@@ -1,20 +1,51 @@
 """Reads an eigensolver's results from its lanes, in the order of their eigenvalues."""
 
+import dataclasses
 from typing import Any
 
-from amaranth import Array, Cat, Module, Mux, Signal, Value, signed
-from amaranth.lib import wiring
+from amaranth import Array, C, Cat, Module, Mux, Signal, Value, signed
+from amaranth.lib import data, wiring
 from amaranth.lib.wiring import In, Out
 
-from tmesh.core.tensor.golden.sized_jacobi import JacobiForm
+from tmesh.core.tensor.golden.sized_jacobi import EXTRA_BITS, JacobiForm
 from tmesh_hw.layouts import pulses, struct
-from tmesh_hw.numbers.pipeline import add_delays, delay_pulse
-from tmesh_hw.tensor.sized_lane import SizedLane, SizedMicrocode
+from tmesh_hw.numbers.pipeline import add_delays, delay_pulse, hold
 
 
 def count_numbers(form: JacobiForm) -> int:
-    """Count the numbers of a result: its eigenvalues, perhaps its eigenvectors, and its flag."""
+    """Count the numbers of a result: its eigenvalues, perhaps its eigenvectors, and its flags."""
     return form.n + 2 * form.n**2 * form.vectors + 1
+
+
+@dataclasses.dataclass(frozen=True)
+class ResultStore:
+    """The layout of a lane's memory, which holds `slots` results, and answers after `latency`.
+
+    A result has a column for each eigenvalue, which lies in line 0. Part p of its eigenvector's
+    component i lies in line 2 (i + 1) + p. If the eigenvectors `start_real`, it lies in line
+    2 i + p instead, and component 0 in line 1. Each eigenvalue carries the flags.
+    """
+
+    form: JacobiForm
+    slots: int
+    latency: int
+    start_real: bool
+
+    @property
+    def place(self) -> data.StructLayout:
+        """The layout of a number's place in its result."""
+        lines = 2 * (self.form.n + (not self.start_real)) if self.form.vectors else 1
+        return struct(column=range(self.form.n), line=range(lines))
+
+    @property
+    def address(self) -> data.StructLayout:
+        """The layout of a number's place and slot."""
+        return struct(place=self.place, slot=range(self.slots))
+
+    @property
+    def word(self) -> data.StructLayout:
+        """The layout of a number, which has four integer bits, and of its flags."""
+        return struct(number=4 + self.form.f + EXTRA_BITS, saturated=1, unconverged=1)
 
 
 class SortedReader(wiring.Component):
@@ -22,36 +53,37 @@ class SortedReader(wiring.Component):
 
     Parameters
     ----------
-    microcode: that of the lanes. lanes: their number.
+    store: that of the lanes. lanes: their number.
 
     Members
     -------
     solved: a pulse for each result of each lane. The lanes are read in turn.
     address: the place and the slot to read in all lanes. words: their answers.
     o: pulses of ``{number, last: 1}``: the ascending eigenvalues, perhaps the matrix of their
-       eigenvectors row by row, and a `last` number that is 1 if the result is saturated. The others
-       are then zero.
+       eigenvectors row by row, and a `last` number with the flags. That is 2 for an unconverged
+       result, and 1 for a saturated one, whose other numbers are zero.
     room: the receiver can take another `latency` numbers
     finished: a pulse for each slot that is free again
     """
 
-    #: The cycles from the choice of a place to its word, and to its number on `o`.
-    _FETCH = SizedLane.READ_LATENCY + 2
-    latency = _FETCH + 1
+    #: The cycles that the registers of an address and of its word add to the store's latency.
+    _REGISTERS = 2
 
-    #: The cycles in which an eigenvalue is fetched, and then compared, ranked and inserted.
-    _SORTING = _FETCH + 3
+    #: The cycles in which a fetched eigenvalue is compared, ranked and inserted.
+    _SORTING = 3
 
-    def __init__(self, *, microcode: SizedMicrocode, lanes: int) -> None:
-        self._microcode, self._lanes = microcode, lanes
-        form = microcode.form
-        self._n = form.n
-        width = form.format.width - form.guard_bits
+    def __init__(self, *, store: ResultStore, lanes: int) -> None:
+        self._store = store
+        self._lanes = lanes
+        self._n = store.form.n
+        self._fetch = store.latency + self._REGISTERS
+        self.latency = self._fetch + 1
+        width = store.word["number"].width
         super().__init__(
             {
                 "solved": In(lanes),
-                "address": Out(struct(place=microcode.place, slot=range(microcode.slots))),
-                "words": In(struct(number=width, saturated=1)).array(lanes),
+                "address": Out(store.address),
+                "words": In(store.word).array(lanes),
                 "o": Out(pulses(struct(number=signed(width), last=1))),
                 "room": In(1),
                 "finished": Out(1),
@@ -59,18 +91,19 @@ class SortedReader(wiring.Component):
         )
 
     @classmethod
-    def count_cycles(cls, form: JacobiForm) -> tuple[int, int]:
+    def count_cycles(cls, form: JacobiForm, read_latency: int) -> tuple[int, int]:
         """Return the cycles that a result takes, and those from `solved` to its first number."""
-        sorting = form.n + cls._SORTING
-        return 1 + sorting + count_numbers(form), 3 + sorting + cls.latency
+        fetch = read_latency + cls._REGISTERS
+        sorting = form.n + fetch + cls._SORTING
+        return 1 + sorting + count_numbers(form), 3 + sorting + fetch + 1
 
     def elaborate(self, platform: Any) -> Module:
         m, n = Module(), self._n
-        position = Signal(struct(lane=range(self._lanes), slot=range(self._microcode.slots)))
+        position = Signal(struct(lane=range(self._lanes), slot=range(self._store.slots)))
         starts, is_busy, reading = Signal(), Signal(), Signal()
         has_result = self._count_results(m, starts)
         m.d.comb += starts.eq(has_result & ~is_busy)
-        since = delay_pulse(m, starts, n + self._SORTING)
+        since = delay_pulse(m, starts, n + self._fetch + self._SORTING)
         reads = reading & self.room
         rank, line, is_zero, is_last = self._walk_result(m, reads)
         with m.If(starts):
@@ -81,9 +114,9 @@ class SortedReader(wiring.Component):
             m.d.sync += [reading.eq(0), is_busy.eq(0), position.eq(position.as_value() + 1)]
 
         word = Signal.like(self.words[0], reset_less=True)
-        lane = add_delays(m, position.lane, self._FETCH - 1, reset_less=True)[-1]
+        lane = add_delays(m, position.lane, self._fetch - 1, reset_less=True)[-1]
         m.d.sync += word.eq(Array(each.as_value() for each in self.words)[lane])
-        columns, saturated = self._sort_values(m, word, since[1 + self._FETCH :])
+        columns, saturated = self._sort_values(m, word, since[1 + self._fetch :])
         unsorted = Signal(range(n), reset_less=True)
         m.d.sync += [
             unsorted.eq(Mux(starts, 0, unsorted + 1)),
@@ -93,12 +126,14 @@ class SortedReader(wiring.Component):
             self.finished.eq(reads & is_last),
         ]
 
-        tag = Signal(struct(is_zero=1, last=1, saturated=1))
-        m.d.comb += tag.eq(Cat(is_zero | is_last | saturated, is_last, saturated))
-        arrived = add_delays(m, tag, self._FETCH, reset_less=True)[-1]
+        unconverged = hold(m, word.unconverged, since[1 + self._fetch])
+        flags = Mux(is_last, Cat(saturated, unconverged & ~saturated), 0)
+        tag = Signal(struct(is_zero=1, last=1, flags=2))
+        m.d.comb += tag.eq(Cat(is_zero | is_last | saturated, is_last, flags))
+        arrived = add_delays(m, tag, self._fetch, reset_less=True)[-1]
         result = Signal.like(self.o.payload, reset_less=True)
         m.d.sync += [
-            result.number.eq(Mux(arrived.is_zero, arrived.last & arrived.saturated, word.number)),
+            result.number.eq(Mux(arrived.is_zero, arrived.flags, word.number)),
             result.last.eq(arrived.last),
         ]
         m.d.comb += [
@@ -109,7 +144,7 @@ class SortedReader(wiring.Component):
 
     def _count_results(self, m: Module, starts: Value) -> Value:
         """Return a register that tells whether the lane whose turn it is has a result."""
-        counts = [Signal(range(self._microcode.slots + 1)) for _ in range(self._lanes)]
+        counts = [Signal(range(self._store.slots + 1)) for _ in range(self._lanes)]
         turn, has_result = Signal(self._lanes, init=1), Signal()
         with m.If(starts):
             m.d.sync += turn.eq(turn.rotate_left(1))
@@ -120,7 +155,7 @@ class SortedReader(wiring.Component):
 
     def _walk_result(self, m: Module, advances: Value) -> tuple[Value, Value, Value, Value]:
         """Return the rank of the next number's column, its line, and if it is zero or the last."""
-        n, vectors = self._n, self._microcode.form.vectors
+        n, vectors = self._n, self._store.form.vectors
         rank, row = Signal(range(n)), Signal(range(n))
         is_imaginary, in_vectors, is_last = Signal(), Signal(), Signal()
         with m.If(advances):
@@ -139,6 +174,8 @@ class SortedReader(wiring.Component):
                     in_vectors.eq(Mux(ends, 0, 1)),
                     is_last.eq(ends),
                 ]
+        if not self._store.start_real:
+            return rank, Cat(is_imaginary, row + in_vectors), C(0), is_last
         line = Cat(is_imaginary | (in_vectors & (row == 0)), row)
         return rank, line, is_imaginary & (row == 0), is_last
 
@@ -164,6 +201,6 @@ class SortedReader(wiring.Component):
             m.d.sync += saturated.eq(word.saturated | (saturated & ~since[0]))
         columns = [Signal(range(n), name=f"column{k}", reset_less=True) for k in range(n)]
         for k, (register, lower) in enumerate(zip(columns, [column, *columns], strict=False)):
-            with m.If(inserts & (rank <= k)):
+            with m.If(inserts & rank.matches(*range(k + 1))):
                 m.d.sync += register.eq(Mux(rank == k, column, lower))
         return columns, saturated

@@ -29,7 +29,7 @@ def convergence(
     sizes: Annotated[
         bool,
         typer.Option(
-            "--sizes", help="Search each size of the exported 'tensor-jacobi n=…' instead."
+            "--sizes", help="Search each size of tensor-jacobi and parallel-jacobi instead."
         ),
     ] = False,
 ) -> None:

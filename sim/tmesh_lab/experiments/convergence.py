@@ -2,7 +2,8 @@
 
 It first samples random matrices of every kind in `tmesh_sim.operands.spectra`. Hill climbing then
 perturbs the matrices with the largest errors, generation after generation. The result shows how
-many steps suffice for hard matrices too.
+many steps suffice for hard matrices too. For the tensor engine's solver, the climb also starts from
+the matrices with the largest off-diagonal norm that `slow_matrices` finds.
 """
 
 from collections.abc import Callable
@@ -17,6 +18,7 @@ from tmesh.core.tensor.golden.cordic import CordicFormat
 from tmesh.core.tensor.golden.quads import pack_hermitian
 from tmesh.core.tensor.golden.reference import dagger
 from tmesh.support import checks
+from tmesh_lab.experiments.slow_matrices import search_slow
 from tmesh_sim.operands import hermitian, highest, spectra
 
 #: Matrices that survive a generation, and perturbed copies of each.
@@ -228,6 +230,10 @@ def report(
     print("|---|--:|--:|--:|")
     for kind, errors in largest.items():
         print(_row(kind, errors), flush=True)
+    if arithmetic >= 2 and n == 4:
+        rng = np.random.default_rng(seed)
+        slow = [search_slow(rng, n, f, k, generations) for k in jacobi.get_steps(n, arithmetic)]
+        pool = np.concatenate([pool, *slow])
     climbs = {
         name: climb(pool, f, steps, generations, seed, score)
         for name, score, steps in searches(n, arithmetic)

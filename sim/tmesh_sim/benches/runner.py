@@ -60,14 +60,17 @@ PACKED = {"registration_ip": "registration", "gossip_ip": "gossip", "relax_ip": 
 
 #: The benches of the eigensolver of a chosen size, each with its block and the bits of a beat.
 SIZED = {
-    ("tensor_jacobi2", 12, 1): ("n=2 vectors=false", 128),
-    ("tensor_jacobi3", 8, 2): ("n=3", 64),
-    ("tensor_jacobi4", 17, 8): ("n=4", 32),
-    ("tensor_jacobi5", 20, 1): ("n=5 vectors=false", 128),
-    ("tensor_jacobi6", 18, 1): ("n=6", 32),
-    ("tensor_jacobi7", 10, 2): ("n=7 vectors=false", 64),
-    ("tensor_jacobi8", 14, 1): ("n=8", 32),
-    ("tensor_jacobi8", 16, 4): ("n=8", 32),
+    ("tensor_jacobi2", 12, 1): ("tensor-jacobi n=2 vectors=false", 128),
+    ("tensor_jacobi3", 8, 2): ("tensor-jacobi n=3", 64),
+    ("tensor_jacobi4", 17, 8): ("tensor-jacobi n=4", 32),
+    ("tensor_jacobi5", 20, 1): ("tensor-jacobi n=5 vectors=false", 128),
+    ("tensor_jacobi6", 18, 1): ("tensor-jacobi n=6", 32),
+    ("tensor_jacobi7", 10, 2): ("tensor-jacobi n=7 vectors=false", 64),
+    ("tensor_jacobi8", 14, 1): ("tensor-jacobi n=8", 32),
+    ("tensor_jacobi8", 16, 4): ("tensor-jacobi n=8", 32),
+    ("parallel_jacobi2", 16, 1): ("parallel-jacobi n=2", 128),
+    ("parallel_jacobi5", 16, 1): ("parallel-jacobi n=5 vectors=false", 64),
+    ("parallel_jacobi8", 16, 1): ("parallel-jacobi n=8", 32),
 }
 
 #: (block, fraction bits, lanes) of every bench; engines of the narrow format have AXI ports.
@@ -103,8 +106,10 @@ def run(name: str, f: int, lanes: int, folder: Path, *, transactions: int, seed:
     ``AssertionError`` if a test fails.
     """
     if (name, f, lanes) in SIZED:
-        parameters, beat = SIZED[name, f, lanes]
-        return _run_sized(f"tensor-jacobi {parameters} f={f} lanes={lanes}", beat, folder, seed)
+        form, beat = SIZED[name, f, lanes]
+        if lanes > 1:
+            form += f" lanes={lanes}"
+        return _run_sized(f"{form} f={f}", beat, folder, seed)
     block = "relax_geometry" if name == "soc_ip" else IP.get(name, name)
     dut: Any
     if name in PACKED:

@@ -87,7 +87,8 @@ def check_framing(name, flag_word, run):
 
 
 def test_every_block_is_checked() -> None:
-    assert SMALL.keys() == blocks().keys()
+    """The bench of the solvers of a chosen size checks their own framing."""
+    assert {*SMALL, "parallel-jacobi"} == blocks().keys()
 
 
 @pytest.mark.parametrize("flag_word", [False, True])

@@ -28,7 +28,11 @@ LIMITS = {
         *("tensor-partial-trace", "partial-trace", "datapath"),
     ),
     "drift if it is fed back": ("tensor-mac", "operator-mac"),
-    "Scaling the input(?s:.*)phase is arbitrary": ("tensor-jacobi", "eigensolver"),
+    "Scaling the input(?s:.*)phase is arbitrary": (
+        "tensor-jacobi",
+        "parallel-jacobi",
+        "eigensolver",
+    ),
     "does not clear the memories": ("gossip", "relax"),
 }
 
@@ -42,6 +46,7 @@ def write_file(suffix, text, beat=0, vendor="portable"):
 def test_a_blocks_sheet_has_its_error_bound_and_its_limits(text):
     name, prose = text.split()[0], re.sub(r"(?s)```.*?```", "", write_file("md", text))
     assert name in EXACT or re.search(r"errs by at most|within \d|bounds", prose)
+    assert "length register" in prose
     for pattern, names in LIMITS.items():
         assert name not in names or re.search(pattern, prose), pattern
 
@@ -96,6 +101,7 @@ def test_the_manual_has_the_routed_figures_of_the_blocks():
         ("tensor-jacobi lanes=1", 0, False, "tensor-jacobi"),
         ("tensor-jacobi f=16 n=8", 0, True, "tensor-jacobi n=8"),
         ("tensor-jacobi n=8 f=9", 0, False, "tensor-jacobi n=8"),
+        ("parallel-jacobi n=5", 0, False, None),
         ("cordic f=8", 0, False, None),
     ],
 )

@@ -66,7 +66,7 @@ def read(shape, numbers):
 
 
 def test_every_sheet_is_checked() -> None:
-    solvers = "eigensolver", "tensor-jacobi"
+    solvers = "eigensolver", "tensor-jacobi", "parallel-jacobi"
     assert {*PLAIN, *solvers, "gossip", "registration", "relax"} == blocks().keys()
 
 

@@ -6,9 +6,11 @@ import numpy as np
 import pytest
 
 from tests.hw.ip.test_design import run
+from tests.hw.ip.test_promises import write_file
 from tests.hw.ip.test_sheets import load
 from tests.hw.ip.test_tensor_exports import ROOT, needs_icarus
 from tmesh.cli import main
+from tmesh.core.tensor.golden.parallel_jacobi import STEPS
 from tmesh.core.tensor.golden.sized_jacobi import SIZES, JacobiForm
 from tmesh_hw.catalogue import block
 from tmesh_hw.ip.routed import read_routed
@@ -16,6 +18,8 @@ from tmesh_hw.ip.sized_sheet import count_port_cycles
 from tmesh_hw.ip.tensor import TensorJacobiBlock
 from tmesh_sim.exports import findings
 from tmesh_sim.operands import spectra
+
+PAGE = (ROOT / "docs/eigensolver.md").read_text("utf-8")
 
 
 @pytest.mark.parametrize(
@@ -30,6 +34,9 @@ from tmesh_sim.operands import spectra
         (["tensor-jacobi n=3 lanes=3"], "lanes must be 1, 2, 4 or 8, not 3"),
         (["tensor-jacobi vectors=1"], "vectors must be True or False, not 1"),
         (["tensor-jacobi size=8"], "'size' is no parameter; it has lanes, n, f, vectors"),
+        (["parallel-jacobi n=9"], "n must be from 2 to 8, not 9"),
+        (["parallel-jacobi f=14"], "f must be 16, not 14; tensor-jacobi has other formats"),
+        (["parallel-jacobi lanes=2"], "'lanes' is no parameter; it has n, f, vectors"),
         (["tensor-jacobi n=2", "--beat=48"], "beat must be 0 or one of"),
         (["tensor-partial-trace", "--vendor=x"], "vendor must be 'portable' or 'ecp5', not 'x'"),
         (["--vendor=ecp5"], "vendor: only a block has one"),
@@ -46,9 +53,11 @@ def test_lanes_alone_keep_the_engines_solver():
     assert type(block("tensor-jacobi")) is type(block("tensor-jacobi lanes=1")) is TensorJacobiBlock
 
 
-@pytest.mark.parametrize("text", ["n=3 f=8", "n=5 f=20 vectors=false"])
+@pytest.mark.parametrize(
+    "text", ["tensor-jacobi n=3 f=8", "tensor-jacobi n=5 f=20 vectors=false", "parallel-jacobi n=7"]
+)
 def test_the_sheets_program_packs_a_matrix_and_judges_its_result(text):
-    solver = block(f"tensor-jacobi {text}")
+    solver = block(text)
     sheet, (n, f) = load(solver), (solver.form.n, solver.form.f)
     matrices = np.concatenate([*spectra(np.random.default_rng(0), 2, n, f).values()]) @ [1, 1j]
     results = solver.model(np.array([sheet.encode(x) for x in matrices / 2**f]))
@@ -62,8 +71,10 @@ def test_the_sheets_program_packs_a_matrix_and_judges_its_result(text):
 
 @needs_icarus
 @pytest.mark.slow
-@pytest.mark.long_cases(text=["tensor-jacobi n=8 f=14"])
-@pytest.mark.parametrize("text", ["tensor-jacobi n=3 f=12", "tensor-jacobi n=8 f=14"])
+@pytest.mark.long_cases(text=["tensor-jacobi n=8 f=14", "parallel-jacobi n=8"])
+@pytest.mark.parametrize(
+    "text", ["tensor-jacobi n=3 f=12", "tensor-jacobi n=8 f=14", "parallel-jacobi n=8"]
+)
 def test_a_solver_has_the_ports_of_a_dma_and_passes_its_own_testbench(text, tmp_path):
     assert main(["verilog", text, "--name=mine", f"--folder={tmp_path}"]) == 0
     source = (tmp_path / "mine.v").read_text("utf-8")
@@ -81,13 +92,14 @@ def test_a_solver_has_the_ports_of_a_dma_and_passes_its_own_testbench(text, tmp_
 
 @needs_icarus
 @pytest.mark.slow
-@pytest.mark.long_cases(text=["tensor-step interval=16"])
+@pytest.mark.long_cases(text=["tensor-step interval=16", "parallel-jacobi n=3"])
 @pytest.mark.parametrize(
     ("text", "cell"),
     [
         ("tensor-mac interval=16", "MULT18X18D"),
         ("tensor-step interval=16", "MULT18X18D"),
         ("tensor-jacobi n=2 f=8", "DP16KD"),
+        ("parallel-jacobi n=3", "DP16KD"),
     ],
 )
 def test_an_export_for_the_ecp5_has_its_cells_and_the_same_bits(text, cell, tmp_path):
@@ -97,18 +109,67 @@ def test_an_export_for_the_ecp5_has_its_cells_and_the_same_bits(text, cell, tmp_
 
 
 def test_size_8_keeps_its_budget_of_cycles():
-    for vectors, budget in (True, 3000), (False, 1300):
+    for vectors, budget in (True, 2930), (False, 1300):
         assert count_port_cycles(JacobiForm(8, 16, vectors), lanes=1).interval <= budget
+        assert count_port_cycles(JacobiForm(8, 16, vectors), lanes=1).latency <= 7000
 
 
-def test_the_manuals_table_of_sizes_has_the_scheduled_and_the_routed_figures():
-    page = (ROOT / "docs/eigensolver.md").read_text("utf-8")
+@pytest.mark.parametrize("parameters", ["n=3", "n=4 vectors=false"])
+def test_both_solvers_have_the_same_c_header(parameters):
+    sized, parallel = (
+        write_file("h", f"{family}-jacobi {parameters}").partition("#ifndef")[2]
+        for family in ("tensor", "parallel")
+    )
+    assert sized == parallel
+    assert "#define B_REPLY_UNCONVERGED 2u" in sized
+
+
+def test_a_sheet_counts_the_matrices_that_fit_a_default_dma():
+    """A result of 548 bytes limits the first form, and an operand of 256 the second."""
+    assert "at most 29 matrices" in write_file("md", "parallel-jacobi n=8")
+    assert "at most 63 matrices" in write_file("md", "parallel-jacobi n=8 vectors=false")
+
+
+def count_transfers(n):
+    """Count the cycles of all words but an operand's last, and a result's first."""
+    return 3 * n * n + n - 1
+
+
+def list_routed_rows():
+    for row in *read_routed().values(), *read_routed("ecp5").values():
+        if " n=" in row["block"]:
+            solver = block(row["block"])
+            family, form = row["block"].split(maxsplit=1)
+            steps = max(STEPS[solver.form.n]) if family == "parallel-jacobi" else None
+            latency = count_port_cycles(solver.form, solver.lanes, steps=steps).latency
+            cells = "{lut:,} | {dsp} | {bram} | {mhz}".format(**row)
+            circuit = f"`{family}`, complex Q(2,16), ECP5"
+            yield f"| `{form}` | {circuit} | {cells} | {latency / row['mhz']:.1f} |"
+
+
+def list_parallel_rows():
+    for n in 8, 4:
+        counts = re.search(rf"\| parallel, {n}×{n} \|(.*)\|", PAGE)[1].split("|")
+        cases = {
+            "median": int(counts[3]),
+            "median of uniform eigenvalues": int(counts[4]),
+            "cap": max(STEPS[n]),
+        }
+        mhz = read_routed("ecp5")[f"parallel-jacobi n={n}"]["mhz"]
+        for case, steps in cases.items():
+            interval, latency, _ = count_port_cycles(JacobiForm(n, 16, True), 1, steps=steps)
+            times = f"{latency / mhz:.1f} | {(latency + count_transfers(n)) / mhz:.1f}"
+            yield f"| {n}×{n}, {case} | {steps} | {interval:,} | {latency:,} | {times} |"
+
+
+def list_scheduled_rows():
     for n, lanes in *((n, 1) for n in SIZES), (8, 4):
         text = f"n={n}" + f" lanes={lanes}" * (lanes > 1)
-        paces = [count_port_cycles(JacobiForm(n, 16, each), lanes) for each in (False, True)]
-        cells = [f"{round(x):,}" for x in (paces[0].interval, paces[1].interval, paces[1].latency)]
-        if row := read_routed().get(f"tensor-jacobi {text}"):
-            cells += [f"{row['lut']:,}", str(row["mhz"]), f"{paces[1].latency / row['mhz']:.1f}"]
-        else:
-            cells += ["–"] * 3
-        assert f"| `{text}` | {' | '.join(cells)} |" in page
+        short, whole = (count_port_cycles(JacobiForm(n, 16, each), lanes) for each in (False, True))
+        cycles = short.interval, whole.interval, whole.latency, whole.latency + count_transfers(n)
+        yield f"| `{text}` | " + " | ".join(f"{round(x):,}" for x in cycles) + " |"
+
+
+def test_the_manuals_tables_have_the_scheduled_and_the_routed_figures():
+    for row in *list_routed_rows(), *list_parallel_rows(), *list_scheduled_rows():
+        assert row in PAGE

@@ -1,4 +1,4 @@
-"""The cocotb bench of `tmesh verilog 'tensor-jacobi n=…'`. ``TMESH_SHAPE`` has that text."""
+"""The cocotb bench of both eigensolvers of a chosen size. ``TMESH_SHAPE`` names the export."""
 
 import os
 from typing import Any
@@ -8,16 +8,15 @@ import numpy as np
 from cocotb.triggers import ClockCycles
 
 from tmesh.core.numeric import IntArray
-from tmesh.core.tensor.golden import bounds
 from tmesh.core.tensor.golden.sized_jacobi import EXTRA_BITS
 from tmesh_hw.catalogue import block
 from tmesh_hw.export.packets import WORD
 from tmesh_hw.ip.block import wrap_in_packets
 from tmesh_hw.ip.sized_sheet import count_port_cycles
-from tmesh_hw.tensor.sized_lane import list_upper_triangle
 from tmesh_sim.benches.driver import StreamDriver
 from tmesh_sim.benches.tensor.checks import to_complex
-from tmesh_sim.operands import draw_solver_inputs
+from tmesh_sim.operands import draw_solver_inputs, expand_bands
+from tmesh_sim.solver_batches import SLOW_BANDS, count_steps, pack_operands
 
 
 class SolverChecker:
@@ -33,10 +32,12 @@ class SolverChecker:
         """Draw matrices of all kinds, whose golden eigenvalues NumPy confirms."""
         n, f = self.solver.form.n, self.solver.form.f
         x = draw_solver_inputs(self.driver.rng, count, n, f)
-        operands = x[:, *np.transpose(list_upper_triangle(n))]
+        operands = pack_operands(x)
         exact = np.linalg.eigvalsh(to_complex(x), "U")
-        errors = abs(self.solver.model(operands)[:, :n] / 2**EXTRA_BITS - exact)
-        assert (errors[abs(exact).max(axis=1) < 2 << f] <= bounds.SIZED_JACOBI[n][0]).all()
+        results = self.solver.model(operands)
+        is_inside = abs(exact).max(axis=1) < (2 << f) - self.solver.limits[0]
+        errors = abs(results[:, :n] / 2**EXTRA_BITS - exact)
+        assert (errors[is_inside] <= self.solver.limits[0]).all()
         return operands
 
     def encode_exchange(self, operands: IntArray) -> tuple[list[int], list[int]]:
@@ -56,6 +57,9 @@ async def resets_and_stalls_change_no_bit(dut: Any) -> None:
     # The receiver starts so late that the block fills up, and its slots are used again.
     operands = checker.draw_operands(solver.capacity + 16 // solver.form.n + 2)
     operands[1] = (2 << solver.form.f) - 1  # an overflow
+    if solver.form.n in SLOW_BANDS:
+        slow = SLOW_BANDS[solver.form.n][None] << solver.form.f >> 16
+        operands[2:3] = pack_operands(expand_bands(slow))
     blocked = solver.latency + int(solver.capacity * solver.interval)
     await driver.exchange(*checker.encode_exchange(operands), (0.3, 0.5), blocked)
 
@@ -64,15 +68,19 @@ async def resets_and_stalls_change_no_bit(dut: Any) -> None:
 async def the_times_are_those_of_the_sheet(dut: Any) -> None:
     checker = SolverChecker(dut)
     solver, beats = checker.solver, checker.packets.beats
-    pace = count_port_cycles(solver.form, solver.lanes, checker.beat)
+    operand = checker.draw_operands(1)
+    steps = count_steps(solver, operand[0])
+    pace = count_port_cycles(solver.form, solver.lanes, checker.beat, steps)
     await checker.driver.reset()
-    sent, expected = checker.encode_exchange(checker.draw_operands(1))
+    sent, expected = checker.encode_exchange(operand)
     await checker.driver.send(sent[:-1])
     # Wide beats take several clocks each, and a queue of them would count as latency.
     await ClockCycles(dut.aclk, 20)
     cycles = await checker.driver.exchange(sent[-1:], expected)
     assert cycles[0] - 1 == pace.latency, f"the latency is {cycles[0] - 1}, not {pace.latency}"
     operands = checker.draw_operands(3 * solver.lanes)
+    if steps:  # the time depends on the matrix
+        operands[:] = operand
     ends = (await checker.driver.exchange(*checker.encode_exchange(operands)))[:: beats["o"]]
     interval = (ends[-1] - ends[-1 - solver.lanes]) / solver.lanes
     assert interval == pace.interval, f"a result comes every {interval} cycles"

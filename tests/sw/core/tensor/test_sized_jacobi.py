@@ -7,7 +7,9 @@ from tmesh.core.tensor.golden import bounds, jacobi, sized_jacobi
 from tmesh.core.tensor.golden.sized_jacobi import FRACTIONS, SIZES
 from tmesh.support.errors import InvalidInput
 from tmesh_lab.experiments.sized_convergence import measure_errors, search_errors
-from tmesh_sim.operands import draw_solver_inputs, draw_structured, integers, spectra
+from tmesh_lab.experiments.slow_matrices import search_slow
+from tmesh_sim.operands import draw_solver_inputs, draw_structured, expand_bands, integers, spectra
+from tmesh_sim.solver_batches import SLOW_BANDS
 
 #: Real tridiagonal matrices in Q(2,16) that converge slowly, with the steps of one sweep less.
 SLOW_MATRICES = {
@@ -33,6 +35,7 @@ def test_every_kind_of_matrix_has_the_spectrum_of_eigh(n, f):
     for vectors in False, True:
         solved = sized_jacobi.eigh(x, f, vectors=vectors)
         assert not solved.saturated.any()
+        assert not solved.unconverged.any()
         assert (np.diff(solved.values) >= 0).all()
         assert abs(solved.values / 64 - exact).max() <= value_limit
     v = solved.vectors @ [1, 1j] / 2 ** (f + 6)
@@ -52,6 +55,24 @@ def test_the_last_sweep_is_needed_and_suffices(n):
     limits = bounds.SIZED_JACOBI[n]
     assert measure_errors(x, 16, fewer_steps, vectors=True)[1] > 10 * limits[1]
     assert (measure_errors(x, 16, None, vectors=True)[:, 0] <= limits).all()
+
+
+@pytest.mark.parametrize("n", SLOW_BANDS)
+def test_a_matrix_that_needs_a_further_sweep_is_flagged(n):
+    x = expand_bands(SLOW_BANDS[n][None])
+    form = sized_jacobi.JacobiForm(n, 16, vectors=False)
+    assert sized_jacobi.eigh(x, 16, vectors=False).unconverged
+    assert not sized_jacobi.eigh(x, 16, vectors=False, steps=form.steps + form.sweep).unconverged
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("n", "steps"), [(3, 6), (4, 8), (6, 20)])
+def test_the_search_beats_too_few_steps_and_each_wrong_result_is_flagged(n, steps):
+    x = search_slow(np.random.default_rng(0), n, 16, steps, starts=2)
+    errors = measure_errors(x, 16, steps, vectors=True).T
+    is_wrong = (errors > bounds.SIZED_JACOBI[n]).any(axis=1)
+    assert is_wrong.any()
+    assert sized_jacobi.eigh(x, 16, vectors=True, steps=steps).unconverged[is_wrong].all()
 
 
 def test_the_engines_limit_covers_a_matrix_with_an_isolated_first_row():

@@ -96,6 +96,17 @@ SIZED_JACOBI = {
     8: (1.5, 12.0, 4.0),
 }
 
+#: The same for `parallel_jacobi`. Both tables apply to results without a flag.
+PARALLEL_JACOBI = {
+    2: (1.5, 8.0, 3.0),
+    3: (3.0, 11.0, 5.0),
+    4: (3.5, 13.0, 5.0),
+    5: (5.0, 16.0, 6.0),
+    6: (5.0, 16.0, 6.0),
+    7: (6.0, 18.0, 7.0),
+    8: (6.0, 18.0, 7.0),
+}
+
 # The Pauli step, for unit axes, against the exact rotation and angle before they were rounded. In
 # LSB of an axis, R errs by 2 from the quaternion and 1.5 from its own rounding, and rounding a
 # vector adds 0.87. So b̃ errs by 4.37, which d inherits at most once. The weights add 2·1.5 and

@@ -72,7 +72,7 @@ def terms(values: IntArray, f: int) -> IntArray:
 
 
 def entropy(values: IntArray, f: int) -> IntArray:
-    """Return the entropy (...,) of the eigenvalues `values` (..., n), with n ≤ 4.
+    """Return the entropy (...,) of the eigenvalues `values` (..., n).
 
     The eigenvalues are integers with ``CordicFormat(f).fraction`` fraction bits. The result is in
     nats, as integers with `f` fraction bits.

@@ -84,11 +84,15 @@ class Spectrum:
     `saturated` flags each matrix for which an intermediate value exceeded ±3; the results for such
     a matrix are zero. Version 1 of the solver checks only diagonal entries against that limit, and
     version 2 checks every operand.
+
+    `unconverged` flags each other matrix whose result may break its error bounds. Only
+    `sized_jacobi` and `parallel_jacobi` test for convergence; other solvers leave a single False.
     """
 
     values: IntArray
     vectors: IntArray | None
     saturated: BoolArray
+    unconverged: BoolArray = dataclasses.field(default_factory=lambda: np.zeros((), np.bool_))
 
 
 def eigh(

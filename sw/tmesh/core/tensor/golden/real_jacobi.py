@@ -147,19 +147,40 @@ def solve(
     Returns the unsorted eigenvalues and a list of their eigenvectors, which is empty unless
     `vectors` is set. Each eigenvector is a list of (real, imaginary) pairs.
     """
+    return _solve(units, entries, n, steps, vectors)[:2]
+
+
+def solve_with_norm(
+    units: Units[W], entries: Sequence[W], n: int, steps: int, *, vectors: bool
+) -> tuple[list[W], list[list[tuple[W, W]]], W]:
+    """Return the results of `solve`, and the norm of the entries that it left above the diagonal.
+
+    That *off-diagonal norm* has an arbitrary sign. For n = 4, it is divided by √2.
+    """
+    values, columns, rest = _solve(units, entries, n, steps, vectors)
+    while len(rest) > 1:
+        rest = [*rest[2:], units.vector(rest[0], rest[1])[0]]
+    return values, columns, rest[0] if rest else units.zero
+
+
+def _solve(
+    units: Units[W], entries: Sequence[W], n: int, steps: int, vectors: bool
+) -> tuple[list[W], list[list[tuple[W, W]]], list[W]]:
     diagonal, beside, turns = _reduce(units, dict(zip(list_entries(n), entries, strict=True)), n)
-    if n not in (2, 4):
-        values, columns = round_robin.diagonalise(units, diagonal, beside, steps, vectors=vectors)
-        return values, [_undo_reduction(units, real, turns) for real in columns]
+    rest: list[W] = []
     if n == 2:
         mean, half_gap = units.butterfly(diagonal[0], diagonal[1], halve=True)
         radius, angle = units.vector(half_gap, beside[0])
-        values, angles = list(units.butterfly(mean, radius)), [[angle]]
+        values = list(units.butterfly(mean, radius))
+        columns = _accumulate(units, [[angle]], n) if vectors else []
+    elif n == 4:
+        values, angles, rest = _diagonalise(units, diagonal, beside, steps)
+        columns = _accumulate(units, angles, n) if vectors else []
     else:
-        values, angles = _diagonalise(units, diagonal, beside, steps)
-    if not vectors:
-        return values, []
-    return values, [_undo_reduction(units, real, turns) for real in _accumulate(units, angles, n)]
+        values, columns, rest = round_robin.diagonalise(
+            units, diagonal, beside, steps, vectors=vectors
+        )
+    return values, [_undo_reduction(units, real, turns) for real in columns], rest
 
 
 def solve_dominant(
@@ -171,7 +192,7 @@ def solve_dominant(
     for all eigenvectors of a complex matrix.
     """
     diagonal, beside, turns = _reduce(units, {(*at, 0): x for at, x in matrix.items()}, 4)
-    values, angles = _diagonalise(units, diagonal, beside, STEPS[4][True])
+    values, angles, _ = _diagonalise(units, diagonal, beside, STEPS[4][True])
     # One vector, turned by all rotations in reverse order, is one column of their product.
     v = _mark_greatest(units, values)
     for step, (first, second) in reversed(list(enumerate(angles))):
@@ -229,12 +250,12 @@ def _reduce(
 
 def _diagonalise(
     units: Units[W], diagonal: list[W], beside: list[W], steps: int
-) -> tuple[list[W], list[list[W]]]:
+) -> tuple[list[W], list[list[W]], list[W]]:
     """Run `steps` Jacobi steps on a real symmetric tridiagonal 4×4 matrix.
 
     The matrix is given by its `diagonal` and its superdiagonal, `beside`. Each step applies two
     plane rotations. Returns the final diagonal, which holds the eigenvalues, and twice the angle of
-    each rotation, step by step.
+    each rotation, step by step. The third result has β and δ of the last off-diagonal block.
     """
     # The steps are those of `tmesh.core.tensor.golden.jacobi` without phases. To save operations,
     # the diagonal is kept as centre ± offset ± half_gaps. The off-diagonal block [[a, b], [c, d]]
@@ -259,7 +280,7 @@ def _diagonalise(
         mean_radius, next_offset = units.butterfly(r0, r1, halve=True)
         half_gaps, offset = units.butterfly(offset, mean_radius), next_offset
     upper, lower = units.butterfly(centre, offset)
-    return [*units.butterfly(upper, r0), *units.butterfly(lower, r1)], angles
+    return [*units.butterfly(upper, r0), *units.butterfly(lower, r1)], angles, [beta, delta]
 
 
 def _accumulate(units: Units[W], angles: list[list[W]], n: int) -> list[list[W]]:

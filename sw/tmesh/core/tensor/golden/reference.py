@@ -123,7 +123,7 @@ def entropy(x: ComplexArray) -> FloatArray:
     Eigenvalues are clipped to [0, 1].
     """
     # NumPy reads one triangle and takes the other for its adjoint.
-    x = checks.hermitian("x", checks.matrices("x", x, 2, 4, 8), HERMITIAN)
+    x = checks.hermitian("x", checks.matrices("x", x, *range(2, 9)), HERMITIAN)
     return _entropy(np.clip(np.linalg.eigvalsh(x), 0, 1))
 
 

@@ -17,10 +17,11 @@ Pair = tuple[int, int]
 
 def diagonalise(
     units: "Units[W]", diagonal: "Sequence[W]", beside: "Sequence[W]", steps: int, *, vectors: bool
-) -> "tuple[list[W], list[list[W]]]":
+) -> "tuple[list[W], list[list[W]], list[W]]":
     """Run `steps` Jacobi steps on the tridiagonal matrix with the superdiagonal `beside`.
 
-    Returns the unsorted eigenvalues, and with `vectors` their eigenvectors.
+    Returns the unsorted eigenvalues, and with `vectors` their eigenvectors. The third result has
+    numbers whose norm is that of the entries left above the diagonal.
     """
     n, values = len(diagonal), list(diagonal)
     x = {_order(i, j): units.zero for i, j in itertools.combinations(range(n), 2)}
@@ -28,13 +29,16 @@ def diagonalise(
     columns = [[units.one if i == j else units.zero for i in range(n)] for j in range(n * vectors)]
     # Without eigenvectors, the adder would limit the rate if it helped with every block.
     uses_adder = itertools.cycle((True, True, vectors))
-    for pairs in itertools.islice(_draw_pairs(n), steps):
+    rest = list(beside)
+    for pairs in itertools.islice(draw_pairs(n), steps):
         angles = {}
         for p, q in pairs:
             mean, half_gap = units.butterfly(values[p], values[q], halve=True)
             radius, angles[p, q] = units.vector(half_gap, x[_order(p, q)])
             values[p], values[q] = units.butterfly(mean, radius)
             x[_order(p, q)] = units.zero
+        # The rotations below keep this norm, so the last step can do without them.
+        rest = [entry for entry in x.values() if entry is not units.zero]
         for rows, others in itertools.combinations(pairs, 2):
             places = [_order(i, j) for i in rows for j in others]
             rotate_block = _rotate_parts if next(uses_adder) else _rotate_sides
@@ -47,14 +51,14 @@ def diagonalise(
             for i in range(len(columns)):
                 left, right = columns[p], columns[q]
                 left[i], right[i] = _rotate_pair(units, left[i], right[i], angle)
-    return values, columns
+    return values, columns, rest
 
 
 def _order(i: int, j: int) -> Pair:
     return min(i, j), max(i, j)
 
 
-def _draw_pairs(n: int) -> Iterator[list[Pair]]:
+def draw_pairs(n: int) -> Iterator[list[Pair]]:
     """Yield the pairs of each step without end. The first are (0, 1), (2, 3) and so on."""
     size = n + n % 2
     seats = [*range(0, size, 2), *range(size - 1, 0, -2)]

@@ -22,9 +22,13 @@ FRACTIONS = range(8, 21)
 #: Results have this many fraction bits more than the input.
 EXTRA_BITS = 6
 
-#: The Jacobi steps for eigenvalues and for eigenvectors, by size, for up to 16 fraction bits. With
-#: one sweep less, clustered eigenvalues break the bounds of sizes 3, 6 and 8. Sizes 5 and 7 take
-#: the steps of the next size, whose pairs they share.
+#: A result is `unconverged` if its off-diagonal norm lies outside [−2ᵇ, 2ᵇ) for this b, in units of
+#: the result's last bit. That is ¼ LSB of the input, of which rounding alone leaves a fifth.
+CONVERGED_BITS = 4
+
+#: The Jacobi steps for eigenvalues and for eigenvectors, by size, for up to 16 fraction bits. They
+#: suffice for all but rare matrices. Sizes 5 and 7 take the steps of the next size, whose pairs
+#: they share.
 STEPS = {**real_jacobi.STEPS, 3: (9, 9), 5: (25, 25), 6: (25, 25), 7: (42, 42), 8: (42, 42)}
 
 
@@ -52,10 +56,24 @@ class JacobiForm:
         return WideCordicFormat(self.f + self.guard_bits)
 
     @property
+    def sweep(self) -> int:
+        """The number of Jacobi steps that rotate each pair of rows once."""
+        return self.n - 1 + self.n % 2
+
+    @property
     def steps(self) -> int:
         """The number of Jacobi steps. Formats above 16 fraction bits take a further sweep."""
-        sweep = self.n - 1 + self.n % 2
-        return STEPS[self.n][self.vectors] + sweep * (self.f > CordicFormat.MAX_F and self.n > 2)
+        is_wide = self.f > CordicFormat.MAX_F and self.n > 2
+        return STEPS[self.n][self.vectors] + self.sweep * is_wide
+
+
+def check_matrices(x: IntArray, f: int, vectors: bool) -> tuple[IntArray, JacobiForm]:
+    """Return `x` as integers, and its solver's form. Raises `InvalidInput` if there is none."""
+    x = checks.integers("x", x, " (..., n, n, 2)")
+    if x.ndim < 3 or x.shape[-3:] != (x.shape[-2], x.shape[-2], 2):
+        raise InvalidInput(f"x must be integers (..., n, n, 2), not {x.shape}")
+    form = JacobiForm(x.shape[-2], f, vectors)
+    return Q(2, f).fitting("x", x), form
 
 
 def eigh(x: IntArray, f: int, *, vectors: bool, steps: int | None = None) -> Spectrum:
@@ -64,17 +82,20 @@ def eigh(x: IntArray, f: int, *, vectors: bool, steps: int | None = None) -> Spe
     `x` (..., n, n, 2) is in Q(2, f), with real and imaginary parts on the last axis. Only the upper
     triangle is read. The results have f + 6 fraction bits. `steps` overrides the number of Jacobi
     steps. Raises `InvalidInput` for another shape, or for numbers outside Q(2, f).
+
+    A result that is `unconverged` keeps its numbers, but they may break `bounds.SIZED_JACOBI`.
     """
-    x = checks.integers("x", x, " (..., n, n, 2)")
-    if x.ndim < 3 or x.shape[-3:] != (x.shape[-2], x.shape[-2], 2):
-        raise InvalidInput(f"x must be integers (..., n, n, 2), not {x.shape}")
-    form = JacobiForm(x.shape[-2], f, vectors)
+    x, form = check_matrices(x, f, vectors)
     steps = checks.integer("steps", form.steps if steps is None else steps, least=1)
     units = _FlaggingUnits(form.format, x.shape[:-3])
-    x = Q(2, f).fitting("x", x) << form.format.fraction - f
+    x = x << form.format.fraction - f
     entries = [_Word(x[..., *at], units.zero.flag) for at in real_jacobi.list_entries(form.n)]
-    values, columns = real_jacobi.solve(units, entries, form.n, steps, vectors=vectors)
+    values, columns, norm = real_jacobi.solve_with_norm(
+        units, entries, form.n, steps, vectors=vectors
+    )
     saturated = units.join_flags(*values)
+    excess = norm.number >> CONVERGED_BITS + form.guard_bits
+    unconverged = (norm.flag | (excess < -1) | (excess > 0)) & ~saturated
 
     def gather(words: list[_Word]) -> IntArray:
         numbers = np.stack([word.number for word in words], axis=-1) >> form.guard_bits
@@ -86,7 +107,7 @@ def eigh(x: IntArray, f: int, *, vectors: bool, steps: int | None = None) -> Spe
     if vectors:
         parts = [part for row in zip(*columns, strict=True) for entry in row for part in entry]
         basis = np.take_along_axis(gather(parts).reshape(x.shape), ranks[..., None, :, None], -2)
-    return Spectrum(np.take_along_axis(unsorted, ranks, axis=-1), basis, saturated)
+    return Spectrum(np.take_along_axis(unsorted, ranks, axis=-1), basis, saturated, unconverged)
 
 
 @dataclasses.dataclass(frozen=True)
