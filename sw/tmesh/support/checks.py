@@ -186,6 +186,8 @@ def square(
         shape = f"(..., {n}, {n})"
         if len(sizes) > 1:
             shape = f"(..., n, n) with n {' or '.join(map(str, sizes))}"
+        if len(sizes) > 2 and list(sizes) == list(range(sizes[0], sizes[-1] + 1)):
+            shape = f"(..., n, n) with n from {sizes[0]} to {sizes[-1]}"
         advice = f": {remedy}" if remedy else ""
         raise InvalidInput(f"{name} must have shape {shape}, not {array.shape}{advice}")
     return array

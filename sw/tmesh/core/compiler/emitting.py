@@ -222,6 +222,15 @@ class EmittedKernel:
 
     def __call__(self, *arguments: Any, is_long: bool = False) -> int:
         """Run the kernel. Only a call that `is_long` releases the GIL, which is slow to regain."""
+        functions, values = self._prepare(arguments)
+        return functions[is_long](*values)
+
+    def bind(self, *arguments: Any) -> Callable[[], int]:
+        """Return a quick call with these `arguments`, whose arrays must be writable."""
+        functions, values = self._prepare(arguments)
+        return functools.partial(functions[False], *values)
+
+    def _prepare(self, arguments: Sequence[Any]) -> tuple[list[Callable[..., int]], list[Any]]:
         kinds, values = list[Any](), []
         for x in arguments:
             if isinstance(x, np.ndarray):
@@ -237,7 +246,7 @@ class EmittedKernel:
         if not (functions := _functions.get(key := (self, *kinds))):
             with _lock:
                 functions = _functions[key] = _functions.get(key) or self._load(kinds)
-        return functions[is_long](*values)
+        return functions, values
 
     def _load(self, kinds: list[Any]) -> list[Callable[..., int]]:
         key = _SOURCES, self._emit.__module__, self._emit.__name__, kinds, find_processor()

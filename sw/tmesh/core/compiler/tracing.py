@@ -62,13 +62,27 @@ def for_each_row(formula: Callable[..., Real], *, halts: bool = False) -> Callab
     By default the kernel visits the rows of its last argument once. With `spans` (levels, 2), it
     visits these ranges of rows in turn, for each of `repeats`. Threads may share a span.
     """
+    return RowKernel(formula, halts=halts)
 
-    @EmittedKernel
-    @functools.wraps(formula)
-    def kernel(code: Routine, *symbols: Symbol) -> Symbol:
-        return emit_rows(code, formula, symbols, halts=halts)
 
-    def run(*arguments: Any, spans: IntArray | None = None, repeats: range = range(1)) -> int:
+class RowKernel:
+    """The kernel that `for_each_row` describes."""
+
+    def __init__(self, formula: Callable[..., Real], *, halts: bool = False) -> None:
+        @functools.wraps(formula)
+        def emit(code: Routine, *symbols: Symbol) -> Symbol:
+            return emit_rows(code, formula, symbols, halts=halts)
+
+        self._kernel = EmittedKernel(emit)
+
+    def bind(self, *arguments: Any) -> Callable[[], int]:
+        """Return a quick call that visits the few rows of the last of `arguments` once."""
+        return self._kernel.bind(0, 1, 1, np.array([[0, len(arguments[-1])]]), *arguments)
+
+    def __call__(
+        self, *arguments: Any, spans: IntArray | None = None, repeats: range = range(1)
+    ) -> int:
+        kernel = self._kernel
         rows = len(arguments[-1])
         spans = np.array([[0, rows]]) if spans is None else spans
         if rows < ROWS_PER_JOB * len(spans):
@@ -83,8 +97,6 @@ def for_each_row(formula: Callable[..., Real], *, halts: bool = False) -> Callab
             for repeat in repeats
             for start, stop in spans.tolist()
         )
-
-    return run
 
 
 def emit_rows(

@@ -18,6 +18,7 @@ from tmesh.core.numeric import ComplexArray, FloatArray
 from tmesh.core.tensor import operands
 from tmesh.core.tensor.floats import FloatMatrices
 from tmesh.core.tensor.golden.reference import SYMMETRIC
+from tmesh.core.tensor.golden.sized_jacobi import SIZES
 from tmesh.core.tensor.matrices import FixedMatrices
 from tmesh.core.tensor.operands import KAPPAS, MatrixOperand
 from tmesh.core.tensor.results import MINIMUM_WEIGHT
@@ -241,31 +242,32 @@ class Device(TensorCore, ResidentStates, abc.ABC):
     def eigvalsh(self, x: npt.ArrayLike) -> FloatArray:
         """Return the ascending eigenvalues (..., n) of Hermitian matrices (..., n, n).
 
-        n is 2 or 4, and ‖X‖₂ must be below 2.
+        n is 2 to 8, and ‖X‖₂ must be below 2. An engine solves the sizes 2 and 4. Its host solves
+        the others, and counts each such call in `fallbacks`.
         """
-        matrices = self._read_hermitian(x, 2, 4)
+        matrices = self._read_hermitian(x, *SIZES)
         return self._matrices.eigvalsh(matrices).reshape(matrices.array.shape[:-1])
 
     def eigh(self, x: npt.ArrayLike) -> tuple[FloatArray, ComplexArray]:
         """Return the eigenvalues and eigenvectors of Hermitian matrices `x` (..., n, n).
 
-        n is 2 or 4, and the spectral norms must be below 2. The eigenvalues (..., n) ascend. The
+        n is 2 to 8, and the spectral norms must be below 2. The eigenvalues (..., n) ascend. The
         eigenvectors are the columns of the second result (..., n, n), as in NumPy, and their phases
         are arbitrary.
         """
-        matrices = self._read_hermitian(x, 2, 4)
+        matrices = self._read_hermitian(x, *SIZES)
         (values, vectors), shape = self._matrices.eigh(matrices), matrices.array.shape
         return values.reshape(shape[:-1]), vectors.reshape(shape)
 
     def entropy(self, x: npt.ArrayLike, *, diagonal: bool = False) -> FloatArray:
-        """Return the von Neumann entropy in nats of density matrices (..., n, n), n = 2 or 4.
+        """Return the von Neumann entropy in nats of density matrices (..., n, n), n = 2 to 8.
 
         Divide it by ln 2 to get bits, which Qiskit returns by default.
 
         With ``diagonal``, return the Shannon entropy of each matrix's diagonal instead. The
         diagonal holds the probabilities of a measurement in the standard basis.
         """
-        state = self._read_state("x", x, 2, 4)
+        state = self._read_state("x", x, *SIZES)
         return self._matrices.entropy(state, checks.flag("diagonal", diagonal)).reshape(state.lead)
 
     def align_points(

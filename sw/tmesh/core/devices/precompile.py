@@ -1,5 +1,7 @@
 """Runs each kernel of the devices once, so that a read-only cache can hold them all."""
 
+import itertools
+
 import numpy as np
 
 from tmesh.core.devices.client import EngineClient
@@ -13,6 +15,7 @@ from tmesh.core.isa.packets import AXES
 from tmesh.core.numeric import BoolArray
 from tmesh.core.tensor import operands
 from tmesh.core.tensor.golden.instructions import LoopRequest, Purify
+from tmesh.core.tensor.golden.sized_jacobi import SIZES
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.core.tensor.host import FEW_MATRICES, GoldenTensor, TunedTensor
 from tmesh.core.tensor.link_order import order_pairs
@@ -61,6 +64,14 @@ def compile_board_kernels() -> None:
         board.align_points(np.eye(3), np.eye(3))
 
 
+def _compile_spectra(count: int) -> None:
+    for device in ModelDevice(), StagedDevice(), _ModelledBoard("ulx3s-25f-tensor"):
+        for n, rows in itertools.product(SIZES, (1, count)):
+            states = np.tile(np.eye(n) / n, (rows, 1, 1))
+            device.eigvalsh(states)
+            device.entropy(states)
+
+
 def compile_matrix_kernels() -> None:
     """Compile the kernels of `model`, and those of a tensor engine's host."""
     count = FEW_MATRICES + 1
@@ -73,9 +84,7 @@ def compile_matrix_kernels() -> None:
             device.evolve(operator, a, a)
             device.partial_trace(device.conjugate(operator, x))
         device.conjugate(u, x[0])
-        for states in a, x:
-            device.eigh(states)
-            device.entropy(states)
+    _compile_spectra(count)
     device.evolve_pairs(u, a, pairs)
     q = device.config.q
     turn = q.quantise(np.eye(1, 4))

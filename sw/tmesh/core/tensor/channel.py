@@ -18,6 +18,7 @@ from tmesh.core.tensor.commands import (
     split_argument,
 )
 from tmesh.core.tensor.golden.quads import Bytes
+from tmesh.core.tensor.rounding import TriangleBatch
 from tmesh.core.tensor.tuned import quads
 
 #: This many packets bound the memory of an exchange.
@@ -94,24 +95,24 @@ class TensorChannel:
         self._held = held
         return quads.decode_quads(np.frombuffer(results, np.uint8))
 
-    def stream(
-        self, command: Command, options: int, count: int, select: Callable[[slice], IntArray]
-    ) -> tuple[Words, int]:
-        """Send `count` records, which `select` returns piece by piece while the wire runs.
+    def stream(self, command: Command, options: int, x: TriangleBatch) -> tuple[Words, int]:
+        """Send the matrices `x` as records, and pack them piece by piece while the wire runs.
 
         All packets have equally many records, so zeros pad the last. Returns the results of each
         packet as a row, and that number of records.
         """
-        spec, packets = command.spec.quads, -(-count // STREAMED_RECORDS)
+        spec, packets = command.spec.quads, -(-x.rows // STREAMED_RECORDS)
         assert spec is not None
-        size = -(-count // packets)
+        size = -(-x.rows // packets)
         sent, received = size * spec.count_operands(options), size * spec.count_results(options)
         blank = np.broadcast_to(np.uint32(0), (packets, self._count_integers(sent)))
 
         def pack(words: Words) -> Iterator[int]:
             bodies = words.reshape(packets, -1)[:, -blank.shape[1] :]
             for start, end in itertools.pairwise(cut_evenly(packets, PACKETS_PER_PIECE)):
-                quads.write_bodies(select(slice(start * size, end * size)), bodies[start:end], sent)
+                rows = slice(start * size, end * size)
+                if not x.pack_piece(rows, bodies[start:end], size):
+                    quads.write_bodies(x.round_piece(rows), bodies[start:end], sent)
                 yield end * len(words) // packets
 
         arguments = np.full(packets, build_argument(size, options))

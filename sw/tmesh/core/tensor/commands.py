@@ -48,9 +48,9 @@ WEIGHTS = 8
 PACKED = {
     n: (
         *((i, i, 0) for i in range(n)),
-        *((i, i ^ k, part) for k in range(1, n) for i in range(n) if i < i ^ k for part in (0, 1)),
+        *((i, i ^ k, part) for k in range(8) for i in range(n) if i < i ^ k < n for part in (0, 1)),
     )
-    for n in (2, 4)
+    for n in range(2, 9)
 }
 
 

@@ -59,9 +59,11 @@ class TensorDriver(GoldenTensor):
     ) -> Spectra:
         if not x.rows:
             return super().solve_spectra(x, values=values, vectors=vectors, entropy=entropy)
-        return self._streamer.solve_triangles(
-            x.round_piece, x.rows, x.order, values=values, vectors=vectors
-        )
+        return self._streamer.solve_triangles(x, values=values, vectors=vectors)
+
+    def solve_sized(self, x: IntArray, *, vectors: bool, entropy: bool) -> Spectra:
+        self._count_fallback("unsupported")
+        return self._host.solve_sized(x, vectors=vectors, entropy=entropy)
 
     def run_pairs(
         self, operators: IntArray, states: IntArray, pairs: IntArray, repeats: int

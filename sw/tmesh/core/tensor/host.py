@@ -17,6 +17,7 @@ from tmesh.core.tensor.packing import Spectra
 from tmesh.core.tensor.pairs import find_levels, run_colours, run_pairs
 from tmesh.core.tensor.plans import PlannedSweeps
 from tmesh.core.tensor.rounding import TriangleBatch
+from tmesh.core.tensor.sized_spectra import solve_until_converged
 
 #: So few matrices stay with NumPy. They take 1 to 2 ms, and loading a compiler takes longer.
 FEW_MATRICES = 128
@@ -61,6 +62,10 @@ class GoldenTensor:
         reply = self.execute(opcode, np.broadcast_to(np.int64(0), matrices.shape), matrices)
         results = reply.values[:, :n], reply.y[:, :n, :n], reply.entropy
         return Spectra(reply.saturated, *map(self._q.value, results))
+
+    def solve_sized(self, x: IntArray, *, vectors: bool, entropy: bool) -> Spectra:
+        """Solve checked triangles `x` of a size that no engine has. The host always does that."""
+        return solve_until_converged(x, self._q, vectors=vectors)
 
     def run_pairs(
         self, operators: IntArray, states: IntArray, pairs: IntArray, repeats: int
@@ -110,6 +115,14 @@ class TunedTensor(GoldenTensor):
         from tmesh.core.tensor.tuned.spectra import solve_triangles
 
         return solve_triangles(x.round_all(), self._config, vectors=vectors, entropy=entropy)
+
+    def solve_sized(self, x: IntArray, *, vectors: bool, entropy: bool) -> Spectra:
+        from tmesh.core.tensor.tuned.spectra import solve_triangles
+
+        spectra = solve_triangles(x, self._config, vectors=vectors, entropy=entropy)
+        if len(rows := np.flatnonzero(spectra.saturated)):  # clipped, or unconverged
+            spectra.replace_rows(rows, solve_until_converged(x[rows], self._q, vectors=vectors))
+        return spectra
 
     def run_pairs(
         self, operators: IntArray, states: IntArray, pairs: IntArray, repeats: int

@@ -17,12 +17,16 @@ from tmesh.core.tensor.packing import Spectra
 from tmesh.core.tensor.pairs import describe_drift, mark_strays, refuse_pair, run_pairs
 from tmesh.core.tensor.results import convert_matrices, refuse_vanished
 from tmesh.core.tensor.rounding import Rounding, TriangleBatch
+from tmesh.core.tensor.sized_spectra import ENGINE_SIZES
 from tmesh.support.errors import NotSupported
 
 if TYPE_CHECKING:
     from tmesh.core.devices.commands import TensorCore
 
 log = logging.getLogger("tmesh")
+
+#: Up to so many matrices, narrow registers solve a batch sooner than wide ones.
+FEW_SPECTRA = 16
 
 
 class FixedMatrices:
@@ -119,15 +123,26 @@ class FixedMatrices:
         entropy: bool = False,
         diagonal: bool = False,
     ) -> Spectra:
-        opcode = packing.choose_opcode(x.order, vectors=vectors)
-        rounding = self._choose_rounding(opcode, x.rows)
-        batch = TriangleBatch(x, rounding, diagonal)
-        if not self._device.has_command(opcode):
+        is_native = x.order in ENGINE_SIZES
+        opcode = packing.choose_opcode(x.order if is_native else 4, vectors=vectors)
+        if is_native and not self._device.has_command(opcode):
             x.check()  # a bad operand is named first
             refuse_command(opcode, self._device.config)
-        spectra = self._unit.solve_spectra(batch, values=values, vectors=vectors, entropy=entropy)
+        if not diagonal and (spectra := self._solve_few(x, vectors, entropy)):
+            return spectra
+        batch = TriangleBatch(x, self._choose_rounding(opcode, x.rows), diagonal)
+        if is_native:
+            spectra = self._unit.solve_spectra(
+                batch, values=values, vectors=vectors, entropy=entropy
+            )
+        else:
+            spectra = self._unit.solve_sized(batch.round_all(), vectors=vectors, entropy=entropy)
         self._device.saturations += int(np.count_nonzero(spectra.saturated))
         return spectra
+
+    def _solve_few(self, x: MatrixOperand, vectors: bool, entropy: bool) -> Spectra | None:
+        """Take a short cut for the spectra of a few matrices, or return None."""
+        return None
 
     def _run_pairs(self, *work: Any) -> tuple[IntArray, int, int]:
         if not self._device.has_command(Opcode.EVOLVE):
@@ -189,6 +204,13 @@ class OnePassMatrices(FixedMatrices):
         self._device.saturations += saturations
         refuse_vanished(p[vanished], vanished, u.lead, self._q)
         return first, second, p
+
+    def _solve_few(self, x: MatrixOperand, vectors: bool, entropy: bool) -> Spectra | None:
+        if not 0 < x.rows <= FEW_SPECTRA:
+            return None
+        from tmesh.core.tensor.tuned.few_spectra import solve_few
+
+        return solve_few(x, self._device.config, vectors, entropy)
 
 
 def refuse_command(opcode: Opcode, config: CoreConfig) -> NoReturn:

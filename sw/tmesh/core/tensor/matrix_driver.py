@@ -8,7 +8,7 @@ from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import IntArray
 from tmesh.core.tensor.golden import fixed
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
-from tmesh.core.tensor.host import FEW_MATRICES, GoldenTensor
+from tmesh.core.tensor.host import FEW_MATRICES, GoldenTensor, TunedTensor
 from tmesh.core.tensor.packing import Spectra
 from tmesh.core.tensor.rounding import TriangleBatch
 
@@ -50,6 +50,10 @@ class MatrixDriver(GoldenTensor):
         if x.order == 4 and not vectors and self._spectra:
             return self._spectra.solve_triangles(x.round_all())
         return super().solve_spectra(x, values=values, vectors=vectors, entropy=entropy)
+
+    def solve_sized(self, x: IntArray, *, vectors: bool, entropy: bool) -> Spectra:
+        self._count_fallback("unsupported")
+        return TunedTensor(self._config).solve_sized(x, vectors=vectors, entropy=entropy)
 
     def run_sweeps(
         self, states: IntArray, links: ColouredLinks, couplings: IntArray

@@ -103,7 +103,7 @@ Rule = Callable[[MatrixOperand], ComplexArray]
 def read(name: str, value: object, q: Q, rule: Rule, *sizes: int) -> MatrixOperand:
     """Check that `value` holds matrices (..., n, n) with n one of `sizes`, and attach a `rule`."""
     array = checks.complexes_or_nan(name, value)
-    if array.shape[-2:] not in [(n, n) for n in sizes]:
+    if array.ndim < 2 or array.shape[-1] not in sizes or array.shape[-2] != array.shape[-1]:
         checks.square(name, array, sizes, _suggest_shape(array.shape, rule, sizes))
     return MatrixOperand(name, array, q, rule, array.shape[:-2])
 
@@ -111,6 +111,8 @@ def read(name: str, value: object, q: Q, rule: Rule, *sizes: int) -> MatrixOpera
 def _suggest_shape(shape: tuple[int, ...], rule: Rule, sizes: tuple[int, ...]) -> str:
     """Guess what an argument of a wrong `shape` holds, and say how to convert it."""
     *_, height, width = 1, 1, *shape
+    if height == width and 3 in sizes:  # only the eigensolver takes that size
+        return "numpy.linalg solves other sizes"
     if height == width > 4 or height == width == 3:
         return "the core works on one or two qubits"
     if rule is check_operator:

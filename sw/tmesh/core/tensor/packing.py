@@ -1,5 +1,6 @@
 """Triangles: Hermitian n×n matrices as rows of n² integers, in the order of `isa.tensor.PACKED`."""
 
+import functools
 import math
 from typing import NamedTuple
 
@@ -23,12 +24,19 @@ class Spectra(NamedTuple):
     vectors: FloatArray = _UNWANTED  #: (m, n, n, 2), in columns, with real and imaginary parts last
     entropy: FloatArray = _UNWANTED  #: (m,), in nats
 
+    def replace_rows(self, rows: IntArray, others: "Spectra") -> None:
+        """Overwrite the results of some `rows` in place."""
+        for own, other in zip(self, others, strict=True):
+            if own.size:
+                own[rows] = other
+
 
 def get_order(x: IntArray) -> int:
     """Return the n of the triangles `x` (..., n²)."""
     return math.isqrt(x.shape[-1])
 
 
+@functools.cache
 def choose_opcode(n: int, *, vectors: bool) -> Opcode:
     """Return the eigensolver's command for n×n matrices."""
     return Opcode[f"EIGENVECTORS_{n}" if vectors else f"EIGENVALUES_{n}"]

@@ -2,10 +2,11 @@
 
 import contextlib
 
+from tmesh.core.isa.requests import Words
 from tmesh.core.numeric import ComplexArray, IntArray, Q
 from tmesh.core.tensor import operands, packing, results
 from tmesh.core.tensor.golden import fixed
-from tmesh.core.tensor.operands import MatrixOperand
+from tmesh.core.tensor.operands import MatrixOperand, Rule
 from tmesh.support.errors import InvalidInput
 
 
@@ -41,6 +42,10 @@ class Rounding:
         """Return Hermitian matrices or states as packed triangles."""
         return packing.compress(self._round(x))
 
+    def pack_matrices(self, rule: Rule, x: ComplexArray, bodies: Words, records: int) -> bool:
+        """Round `x` straight into packets' `bodies`, or return False for `round_triangles`."""
+        return False
+
     def convert_states(self, y: IntArray) -> ComplexArray:
         """Convert computed states (m, 2, 2, 2) to valid density matrices (m, 2, 2)."""
         return self.convert_triangles(packing.compress(y))
@@ -63,6 +68,12 @@ class TriangleBatch:
     def round_all(self) -> IntArray:
         """Check all matrices, and return them as packed triangles."""
         return self._round(self._x)
+
+    def pack_piece(self, rows: slice, bodies: Words, records: int) -> bool:
+        """Encode some `rows`, so many `records` to a body, or return False for `round_piece`."""
+        if self._is_diagonal:
+            return False
+        return self._rounding.pack_matrices(self._x.rule, self._matrices[rows], bodies, records)
 
     def round_piece(self, rows: slice) -> IntArray:
         """Return some `rows` of `round_all`. If one is bad, raise the error of the whole batch."""

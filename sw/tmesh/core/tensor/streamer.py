@@ -1,7 +1,7 @@
 """The host's client for the tensor engine's commands on matrices that it streams through."""
 
 import functools
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 
 import numpy as np
 
@@ -14,6 +14,7 @@ from tmesh.core.tensor.channel import STREAMED_RECORDS, Packet, TensorChannel, c
 from tmesh.core.tensor.commands import FRACTION, MAX_RECORDS, Notes, Option
 from tmesh.core.tensor.golden import fixed
 from tmesh.core.tensor.packing import Spectra
+from tmesh.core.tensor.rounding import TriangleBatch
 from tmesh.core.tensor.tuned.quads import read_results
 
 #: The step on ½[[1, 1], [1, −1]] and I, whose U has the rows of (ρ ρ) as rows 0 and 2, squares ρ.
@@ -26,25 +27,15 @@ class StreamerClient:
     def __init__(self, channel: TensorChannel, config: CoreConfig) -> None:
         self._channel, self._config = channel, config
 
-    def solve_triangles(
-        self,
-        select: Callable[[slice], IntArray],
-        count: int,
-        n: int,
-        *,
-        values: bool,
-        vectors: bool,
-    ) -> Spectra:
-        """Return the entropy of `count` ≥ 1 n×n matrices, and what else is wanted.
-
-        `select` returns some of them as packed triangles.
-        """
+    def solve_triangles(self, x: TriangleBatch, *, values: bool, vectors: bool) -> Spectra:
+        """Return the entropy of one or more matrices `x`, and what else is wanted."""
+        n = x.order
         options = _choose_options(n, values=values, vectors=vectors)
-        replies = self._channel.stream(Command.SOLVE, options, count, select)
+        replies = self._channel.stream(Command.SOLVE, options, x)
         size = 1 + values + vectors * (2 * n - 1)
         last = 4 * (size - 1) + np.array([Notes.SATURATED, Notes.ENTROPY])
         notes, spectrum, columns = (
-            read_results(*replies, size, places, 2.0**-FRACTION)[:count]
+            read_results(*replies, size, places, 2.0**-FRACTION)[: x.rows]
             for places in (last, np.arange(n * values), _locate_vectors(size, n)[: n * vectors])
         )
         return Spectra(notes[:, 0] != 0, spectrum, columns, notes[:, 1])

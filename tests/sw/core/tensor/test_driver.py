@@ -22,6 +22,7 @@ from tmesh.core.tensor import channel, packing, sweeper
 from tmesh.core.tensor.golden import fixed, quads
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.core.tensor.tuned import quads as tuned_quads
+from tmesh.core.tensor.tuned import triangles
 from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.sheaf.graph import Graph
 from tmesh.support.errors import EngineError
@@ -346,14 +347,14 @@ def test_no_call_uses_the_memories_that_another_has_left(engine):
 def test_a_board_gets_matrices_before_the_last_is_packed_and_survives_a_bad_one(monkeypatch):
     monkeypatch.setattr(channel, "PACKETS_PER_PIECE", 1)
     x = draw_states(np.random.default_rng(9), 1102, 4).reshape(2, -1, 4, 4)
-    spoiled, solved, write = x.copy(), [], tuned_quads.write_bodies
+    spoiled, solved, write = x.copy(), [], triangles.pack_matrices
     spoiled[1, 500, 0, 0] = np.nan
 
     def note_progress(*arguments):
         solved.append(board.commands.count(Command.SOLVE))
-        write(*arguments)
+        return write(*arguments)
 
-    monkeypatch.setattr(tuned_quads, "write_bodies", note_progress)
+    monkeypatch.setattr(triangles, "pack_matrices", note_progress)
     with ModelledBoard(LARGE) as board, tmesh.open_device(board.device) as device:
         assert_equal(device.eigvalsh(x), GOLDEN.eigvalsh(x))
         assert solved[-1] > 0

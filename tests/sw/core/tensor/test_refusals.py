@@ -80,7 +80,7 @@ def test_an_index_is_that_of_the_argument_and_not_of_the_broadcast_batch():
         ("purity", [JOINT], "partial_trace"),
         ("partial_trace", [RHO], "kron"),
         ("conjugate", [np.eye(2), JOINT], "np.kron(g, np.eye(2))"),
-        ("eigh", [np.eye(8)], "one or two qubits"),
+        ("eigh", [np.eye(9)], "numpy.linalg solves other sizes"),
         ("eigh", [sparse.csr_array(U)], ".toarray()"),
         ("eigh", [[sparse.csr_matrix(U)]], ".toarray()"),
         ("eigh", [U.view(np.matrix)], "np.asarray"),

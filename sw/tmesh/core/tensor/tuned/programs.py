@@ -9,7 +9,7 @@ All words are int32 and wrap around. A *mask* is a word that is −1 for true an
 import dataclasses
 import itertools
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -194,19 +194,37 @@ class VectorProgram:
 
         These hold int64, or with an `lsb` their products with it.
         """
-        operands, (count, columns) = np.ascontiguousarray(operands, np.int64), operands.shape
+        operands = np.ascontiguousarray(operands, np.int64)
+        count = len(operands)
         lanes = machine.count_lanes()
-        rows = count + -count % lanes
-        results = np.empty(rows * sum(self.widths), np.int64)
-        work = self.code.size, self.code, self.tables, self.f, columns, operands, rows, results, lsb
+        work, tables = self._allocate_results(operands, lanes, lsb)
 
         def run_piece(start: int, stop: int) -> int:
             memory = allocate_aligned((self.registers, lanes), np.int32)
             return machine.interpret(start, stop, memory, *work, is_long=count >= ROWS_PER_JOB)
 
         spread_rows(run_piece, 0, count, ROWS_PER_JOB)
-        starts, kind = itertools.accumulate(self.widths, initial=0), np.float64 if lsb else np.int64
-        return [
+        return tables
+
+    def bind(
+        self, operands: IntArray, lsb: float
+    ) -> tuple[Callable[[], int], list[npt.NDArray[Any]]]:
+        """Return a quick `run` on the few rows of `operands`, and the tables that it overwrites."""
+        work, tables = self._allocate_results(operands, machine.FEW_LANES, lsb)
+        memory = allocate_aligned((self.registers, machine.FEW_LANES), np.int32)
+        return machine.interpret_few.bind(0, len(operands), memory, *work), tables
+
+    def _allocate_results(
+        self, operands: IntArray, lanes: int, lsb: float
+    ) -> tuple[tuple[Any, ...], list[npt.NDArray[Any]]]:
+        """Return the kernel's last arguments, and the tables of results among them."""
+        count, columns = operands.shape
+        rows = count + -count % lanes
+        results = np.empty(rows * sum(self.widths), np.int64)
+        work = self.code.size, self.code, self.tables, self.f, columns, operands, rows, results, lsb
+        starts = itertools.accumulate(self.widths, initial=0)
+        kind = np.float64 if lsb else np.int64
+        return work, [
             np.ndarray((count, width), kind, results, results.itemsize * rows * start)
             for start, width in zip(starts, self.widths, strict=False)
         ]

@@ -51,15 +51,26 @@ def read_results(
     return results
 
 
+def join_quad(numbers: list[Symbol]) -> tuple[Symbol, Symbol]:
+    """Emit the low 64 bits and the last byte of a quad of `numbers`, which may be vectors."""
+    low = numbers[3] << 3 * WIDTH
+    for k in range(3):
+        low |= (numbers[k] & (1 << WIDTH) - 1) << k * WIDTH
+    return low, numbers[3] >> 64 - 3 * WIDTH
+
+
+def store_quad(target: Symbol, low: Symbol, high: Symbol) -> None:
+    """Emit the stores of the results of `join_quad` into the bytes `target`."""
+    target.view(INT64)[0] = low
+    target[8] = high
+
+
 @EmittedKernel
 def _encode(code: Routine, *symbols: Symbol) -> None:
     total, quads, numbers, rows, stride, data = symbols
     with code.loop(0, rows) as row, code.loop(0, code.minimum(total - row * quads, quads)) as n:
         quad, target = numbers.skip((row * quads + n) * 4), data.skip(row * stride + n * QUAD_BYTES)
-        low = quad[3] << 3 * WIDTH
-        for k in range(3):
-            low |= (quad[k] & (1 << WIDTH) - 1) << k * WIDTH
-        target.view(INT64)[0], target[8] = low, quad[3] >> 64 - 3 * WIDTH
+        store_quad(target, *join_quad([quad[k] for k in range(4)]))
 
 
 @EmittedKernel

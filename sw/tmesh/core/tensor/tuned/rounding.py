@@ -6,11 +6,11 @@ import numpy as np
 
 from tmesh.core.compiler.helpers import to_plain
 from tmesh.core.compiler.tracing import BatchRow, Real, for_each_row
+from tmesh.core.isa.requests import Words
 from tmesh.core.numeric import ComplexArray, IntArray
-from tmesh.core.tensor.commands import PACKED
-from tmesh.core.tensor.operands import MatrixOperand, Rule, check_hermitian, check_state
+from tmesh.core.tensor.operands import MatrixOperand, Rule
 from tmesh.core.tensor.rounding import Rounding
-from tmesh.core.tensor.tuned import screening
+from tmesh.core.tensor.tuned import screening, triangles
 from tmesh.core.tensor.tuned.formulas import (
     Matrix,
     block_diagonal,
@@ -44,7 +44,10 @@ class CompiledRounding(Rounding):
         return self._fill(_states, [a, b], (4, 4, 2))
 
     def round_triangles(self, x: MatrixOperand) -> IntArray:
-        return self._fill(_TRIANGLE_KERNELS[x.rule, x.order], [x], (x.order**2,))
+        return self._fill(triangles.build_rounder(x.rule, x.order), [x], (x.order**2,))
+
+    def pack_matrices(self, rule: Rule, x: ComplexArray, bodies: Words, records: int) -> bool:
+        return triangles.pack_matrices(rule, x, bodies, records)
 
     def convert_triangles(self, y: IntArray) -> ComplexArray:
         states = np.empty((len(y), 2, 2), dtype=np.complex128)
@@ -94,26 +97,6 @@ def _states(one: Real, a: BatchRow, b: BatchRow, rounded: BatchRow, marks: Batch
 
 
 @for_each_row
-def _hermitian_2(one: Real, x: BatchRow, rounded: BatchRow, marks: BatchRow) -> Real:
-    return _write_triangle(rounded, marks, *screening.read_hermitian(x, 2, one))
-
-
-@for_each_row
-def _hermitian_4(one: Real, x: BatchRow, rounded: BatchRow, marks: BatchRow) -> Real:
-    return _write_triangle(rounded, marks, *screening.read_hermitian(x, 4, one))
-
-
-@for_each_row
-def _state_2(one: Real, x: BatchRow, rounded: BatchRow, marks: BatchRow) -> Real:
-    return _write_triangle(rounded, marks, *screening.read_state(x, 2, one))
-
-
-@for_each_row
-def _state_4(one: Real, x: BatchRow, rounded: BatchRow, marks: BatchRow) -> Real:
-    return _write_triangle(rounded, marks, *screening.read_state(x, 4, one))
-
-
-@for_each_row
 def _results(one: Real, y: BatchRow, state: BatchRow, marks: BatchRow) -> Real:
     return mark_row(marks, screening.write_state(state, read_triangle(y), one))
 
@@ -121,16 +104,3 @@ def _results(one: Real, y: BatchRow, state: BatchRow, marks: BatchRow) -> Real:
 def _write_matrix(row: BatchRow, marks: BatchRow, x: Matrix, *doubts: Real) -> Real:
     row.write(list_parts(x))
     return mark_row(marks, *doubts)
-
-
-def _write_triangle(row: BatchRow, marks: BatchRow, x: Matrix, doubt: Real) -> Real:
-    row.write([x[i][j][part] for i, j, part in PACKED[len(x)]])
-    return mark_row(marks, doubt)
-
-
-_TRIANGLE_KERNELS: dict[tuple[Rule, int], Callable[..., int]] = {
-    (check_hermitian, 2): _hermitian_2,
-    (check_hermitian, 4): _hermitian_4,
-    (check_state, 2): _state_2,
-    (check_state, 4): _state_4,
-}

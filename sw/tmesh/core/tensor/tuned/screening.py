@@ -129,7 +129,9 @@ def read_hermitian(row: BatchRow, n: int, one: Real) -> tuple[Matrix, Real]:
     """Screen X for `operands.check_hermitian`."""
     mean, is_hermitian = _symmetrise(read_matrix(row, n), one)
     x = mirror(map_parts(np.rint, mean))
-    return x, ~(is_hermitian & _has_norm_below(x, 2 * one))
+    limit = 2 * one * (1 - MARGIN)
+    is_inside = _is_positive(x, limit) & _is_positive(map_parts(operator.neg, x), limit)
+    return x, ~(is_hermitian & is_inside)
 
 
 def read_reducible(row: BatchRow, keep: Real, one: Real) -> tuple[Matrix, Matrix, Real]:

@@ -16,7 +16,9 @@ from tmesh.core.numeric import IntArray
 from tmesh.core.tensor.commands import PACKED
 from tmesh.core.tensor.golden import entropy, fixed, jacobi, real_jacobi
 from tmesh.core.tensor.golden.cordic import CordicFormat
+from tmesh.core.tensor.golden.sized_jacobi import CONVERGED_BITS, JacobiForm
 from tmesh.core.tensor.packing import Spectra, get_order
+from tmesh.core.tensor.sized_spectra import ENGINE_SIZES
 from tmesh.core.tensor.tuned.programs import ProgramRecorder, ProgramWord, VectorProgram
 
 #: The upper triangle of a Hermitian matrix, by (row, column, part). Part 1 is the imaginary part.
@@ -41,11 +43,21 @@ def solve(x: IntArray, n: int, f: int, arithmetic: int, *, vectors: bool) -> fix
 
 
 def solve_triangles(x: IntArray, config: CoreConfig, *, vectors: bool, entropy: bool) -> Spectra:
-    """Return the eigenvalues of packed triangles, and the other results if wanted."""
+    """Return the eigenvalues of packed triangles, and the other results if wanted.
+
+    For a size that no engine has, `saturated` also marks the matrices that have not converged.
+    """
     n = get_order(x)
-    program = _record_command(n, config.f, config.arithmetic, vectors, entropy, is_packed=True)
+    program = record_triangles(n, config.f, config.arithmetic, vectors, entropy)
     values, notes, y = program.run(x, 2.0**-config.f)
-    return Spectra(notes[:, 1] != 0, values, y.reshape(-1, n, n, 2), notes[:, 0])
+    return Spectra(notes[:, 1] != 0, values[:, :n], y.reshape(-1, n, n, 2), notes[:, 0])
+
+
+def record_triangles(
+    n: int, f: int, arithmetic: int, vectors: bool, entropy: bool
+) -> VectorProgram:
+    """Return the program of `solve_triangles`."""
+    return _record_command(n, f, arithmetic, vectors, entropy, is_packed=True)
 
 
 @functools.cache
@@ -56,7 +68,8 @@ def _record_command(
 
     Its operands are triangles if it `is_packed`. Otherwise operands and results are padded to 4×4.
     """
-    size, solver = n if is_packed else 4, Solver(f)
+    size = n if is_packed else 4
+    solver = Solver(f) if n in ENGINE_SIZES else _SizedSolver(JacobiForm(n, f, vectors))
     matrix = {
         (i, j, part): solver.read(k if is_packed else 8 * i + 2 * j + part) << solver.extra_bits
         for k, (i, j, part) in enumerate(PACKED[n])
@@ -68,6 +81,7 @@ def _record_command(
         solver.round(pairs[j][1 + 2 * i + part]) if max(i, j) < n else solver.zero
         for i, j, part in itertools.product(range(size * vectors), range(size), range(2))
     ]
+    values += [solver.zero] * (size % 2)  # a table has pairs of columns
     return solver.recorder.finish(values, [nats, solver.saturated], y)
 
 
@@ -84,11 +98,11 @@ def sort_eigenpairs(pairs: list[Eigenpair]) -> list[Eigenpair]:
 class Solver:
     """Records the eigensolver for Q(2, f). It offers the operations of `real_jacobi.Units`."""
 
-    def __init__(self, f: int) -> None:
-        self.recorder = ProgramRecorder(CordicFormat(f))
+    def __init__(self, f: int, fmt: CordicFormat | None = None) -> None:
+        self.recorder = ProgramRecorder(fmt or CordicFormat(f))
         self.read, self._f, self._fraction = self.recorder.read, f, CordicFormat(f).fraction
         self.extra_bits = self._fraction - f
-        self.zero, self.one = map(self.recorder.constant, (0, 1 << self._fraction))
+        self.zero, self.one = map(self.recorder.constant, (0, 1 << self.recorder.format.fraction))
         self._limit = jacobi.RANGE << self._fraction
         self._overflow = self.zero  # the unsigned maximum of all checked words, each plus the limit
         self._checked: set[ProgramWord] = set()
@@ -210,8 +224,9 @@ class Solver:
         """Return −λ ln λ for the eigenvalue λ = `value`, as `entropy.terms` does."""
         look_up = self.recorder.look_up
         # The term is 0 for λ ≤ 0 as for λ ≥ 1.
-        inside = self.zero.is_below(value) & value.is_below(self.one)
-        m, shift = inside.choose(value, self.one) << (30 - self._fraction), self.zero
+        one = self.recorder.constant(1 << self._fraction)
+        inside = self.zero.is_below(value) & value.is_below(one)
+        m, shift = inside.choose(value, one) << (30 - self._fraction), self.zero
         for bits in (16, 8, 4, 2, 1):
             step = m.is_below(1 << (31 - bits)) & bits
             m, shift = m << step, shift + step
@@ -227,6 +242,30 @@ class Solver:
         lost = entropy.MANTISSA + entropy.FACTOR - entropy.SUM_FRACTION
         low = ((mantissa & ((1 << lost) - 1)) * log) >> lost
         return ((mantissa >> lost) * log + low) >> shift
+
+
+class _SizedSolver(Solver):
+    """Records `sized_jacobi.eigh`, whose flag `unconverged` it notes in `saturated`."""
+
+    def __init__(self, form: JacobiForm) -> None:
+        super().__init__(form.f, form.format)
+        self._form = form
+
+    def check_range(self, *words: ProgramWord) -> None:
+        """Record nothing: a device has checked that the norms are below 2."""
+
+    def diagonalise(
+        self, matrix: Triangle, n: int, arithmetic: int, *, vectors: bool
+    ) -> list[Eigenpair]:
+        guard = self._form.guard_bits
+        entries = [matrix[entry] << guard for entry in real_jacobi.list_entries(n)]
+        values, columns, norm = real_jacobi.solve_with_norm(
+            self, entries, n, self._form.steps, vectors=vectors
+        )
+        limit = 1 << CONVERGED_BITS + guard
+        self._overflow |= _mark_outside(norm + limit, 2 * limit)
+        pairs = ([values[j], *itertools.chain(*columns[j] if vectors else ())] for j in range(n))
+        return sort_eigenpairs([[word >> guard for word in pair] for pair in pairs])
 
 
 def _mark_outside(word: ProgramWord, end: int) -> ProgramWord:

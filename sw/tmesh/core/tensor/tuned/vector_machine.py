@@ -10,7 +10,7 @@ from typing import Any
 from llvmlite import ir
 
 from tmesh.core.compiler.emitting import FLOAT, INT32, INT64, EmittedKernel, Routine, Symbol
-from tmesh.core.tensor.golden.cordic import GUARD, HALF, CordicFormat
+from tmesh.core.tensor.golden.cordic import GUARD, HALF, CordicFormat, WideCordicFormat
 from tmesh.support.machine_code import find_processor
 
 # The operations. STEER finds the directions of an angle's iterations, for all following ROTATEs.
@@ -29,13 +29,19 @@ FIELDS = 8
 # first replaced by its OPPOSITE. Every iteration then turns up: to turn down, y is complemented
 # before and after it. Rounding half up commutes with that, so the bits are those of `cordic`.
 # The first iteration turns DOWN or not, and register i marks a change of direction at iteration i.
-DOWN, OPPOSITE, LAST_DOWN, FIRST_FREE = 0, 19, 20, 21
+DOWN, OPPOSITE, LAST_DOWN, FIRST_FREE = 0, 20, 21, 22
 
 #: A core's narrowest and widest format. All have the same `compensation`.
 _NARROW, _WIDE = CordicFormat(8), CordicFormat(16)
 
-#: From this iteration on, vectoring leaves x alone: x < 2²⁵, so |y| < 2¹³, which rounds to 0.
-_SETTLED = 14
+#: The widest format with the guard bit of `sized_jacobi`. Its `compensation` has further terms.
+_GUARDED = WideCordicFormat(_WIDE.f + 1)
+
+#: From this iteration on, vectoring leaves x alone: x < 2²⁶, so |y| < 2¹⁴, which rounds to 0.
+_SETTLED = 15
+
+#: The rows of a register of `interpret_few`.
+FEW_LANES = 8
 
 
 def count_lanes() -> int:
@@ -46,8 +52,17 @@ def count_lanes() -> int:
 @EmittedKernel
 def interpret(code: Routine, *symbols: Symbol) -> None:
     """Run a program on the rows from `start` to `stop`; see `VectorProgram.run`."""
+    _emit_interpreter(code, symbols, count_lanes())
+
+
+@EmittedKernel
+def interpret_few(code: Routine, *symbols: Symbol) -> None:
+    """Do the work of `interpret` in narrow registers, which finish a few rows sooner."""
+    _emit_interpreter(code, symbols, FEW_LANES)
+
+
+def _emit_interpreter(code: Routine, symbols: tuple[Symbol, ...], lanes: int) -> None:
     start, stop, memory, length, program, tables, f, columns, operands, rows, results, lsb = symbols
-    lanes = count_lanes()
     words = memory.view(ir.VectorType(INT32, lanes))
     cordic = _Cordic(code, words, tables, f)
     last_width, last_table = program[length - 2], results.skip(program[length - 1] * rows)
@@ -82,7 +97,12 @@ def interpret(code: Routine, *symbols: Symbol) -> None:
             elif operation == WRITE:
                 table = results.skip(before * rows + row * width + number)
                 _write_pairs(
-                    code, [memory.skip(n * lanes) for n in (source, other)], table, width, lsb
+                    code,
+                    [memory.skip(n * lanes) for n in (source, other)],
+                    table,
+                    width,
+                    lsb,
+                    lanes,
                 )
             else:
                 written, indices = memory.skip(target * lanes), memory.skip(source * lanes)
@@ -94,13 +114,13 @@ def interpret(code: Routine, *symbols: Symbol) -> None:
 
 
 def _write_pairs(
-    code: Routine, sources: list[Symbol], table: Symbol, width: Symbol, lsb: Symbol
+    code: Routine, sources: list[Symbol], table: Symbol, width: Symbol, lsb: Symbol, lanes: int
 ) -> None:
     """Write two registers as columns of `table`: as floats times `lsb`, or as int64 if it is 0."""
     builder, floats, integers = code.builder, ir.VectorType(FLOAT, 8), ir.VectorType(INT64, 8)
     is_float = Symbol(code, builder.zext(builder.fcmp_ordered(">", lsb.value, FLOAT(0)), INT64))
     for wants_floats in code.switch(is_float, 2):
-        with code.loop(0, count_lanes(), 4) as lane:
+        with code.loop(0, lanes, 4) as lane:
             x, y = (source.skip(lane).view(ir.VectorType(INT32, 4))[0].value for source in sources)
             pairs = code.shuffle(x, y, (0, 4, 1, 5, 2, 6, 3, 7))
             if wants_floats:
@@ -139,7 +159,9 @@ class _Cordic:
         for i in self._iterate(1):
             a, b = x[0], y[0] ^ words[i]
             x[0], y[0] = a - self._round_y(b, i, -1), b + self._round_x(a, i)
-        return _undo_gain(x[0]), _undo_gain(y[0] ^ words[LAST_DOWN])
+        y[0] ^= words[LAST_DOWN]
+        self._undo_gain(x, y)
+        return x[0], y[0]
 
     def vector(self, a: Symbol, b: Symbol) -> tuple[Symbol, Symbol]:
         x, y, z = self._x, self._y, self._z
@@ -152,7 +174,16 @@ class _Cordic:
             y[0] = size - self._round_x(x[0], i)
             if i < _SETTLED:
                 x[0] += self._round_y(size, i, 1)
-        return _undo_gain(x[0]) ^ opposite, (z[0] >> 1) ^ (z[0] << 31 >> 31)
+        self._undo_gain(x)
+        return x[0] ^ opposite, (z[0] >> 1) ^ (z[0] << 31 >> 31)
+
+    def _undo_gain(self, *coordinates: Symbol) -> None:
+        is_guarded = self._iterations > _WIDE.iterations
+        with self._code.builder.if_else(is_guarded.value) as branches:
+            for branch, fmt in zip(branches, (_GUARDED, _WIDE), strict=True):
+                with branch:
+                    for x in coordinates:
+                        x[0] = _compensate(x[0], fmt)
 
     def _start(self, x: Symbol, y: Symbol, opposite: Symbol, down: Symbol) -> None:
         """Run iteration 0. It does not round, so it needs −y, and not ~y."""
@@ -161,7 +192,7 @@ class _Cordic:
 
     def _iterate(self, first: int) -> Iterator[int]:
         yield from range(first, _NARROW.iterations)
-        for i in range(_NARROW.iterations, _WIDE.iterations):
+        for i in range(_NARROW.iterations, _GUARDED.iterations):
             with self._code.when(self._iterations > i):
                 yield i
 
@@ -186,12 +217,12 @@ class _Cordic:
             part = code.shuffle(x.value, x.value, range(lane, lane + 4))
             return code.call("aarch64.neon.srshl.v4i32", part, part.type(-bits))
 
-        return Symbol(code, code.join([shift(lane) for lane in range(0, count_lanes(), 4)]))
+        return Symbol(code, code.join([shift(lane) for lane in range(0, x.value.type.count, 4)]))
 
 
-def _undo_gain(x: Symbol) -> Symbol:
+def _compensate(x: Symbol, fmt: CordicFormat) -> Symbol:
     total = Symbol(x.code, x.value.type(HALF))
-    for sign, shift in _WIDE.compensation:
+    for sign, shift in fmt.compensation:
         term = x >> shift - GUARD if shift > GUARD else x << GUARD - shift
         total = total + term if sign > 0 else total - term
     return total >> GUARD
