@@ -50,7 +50,7 @@ SPECIFIED = {
 #: The tables that other tests compare with docs/boards.json, docs/mutants.json and routed.json.
 STORED_APART = {
     ("boards", "design"),
-    ("eigensolver", "solver"),
+    *(("eigensolver", title) for title in ("form", "case", "solver")),
     ("ip", "export"),
     ("verification", "subject"),
 }
