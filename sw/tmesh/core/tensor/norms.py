@@ -5,19 +5,32 @@ are therefore accepted by a cheap upper bound on their norm. LAPACK runs only fo
 norm is above the allowed limit, or very close to it.
 """
 
+import functools
+
 import numpy as np
 
-from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray
+from tmesh.core.numeric import BoolArray, ComplexArray, FloatArray, IntArray
 from tmesh.core.tensor.golden.reference import dagger
 
 #: Room that a proof leaves for the rounding errors of float64, for entries up to about 4.
 MARGIN = 1e-12
+
+#: From this size on, OpenBLAS factors a matrix in several threads, which stall for 0.1 s on a busy
+#: machine. LAPACK's routine for packed triangles has none.
+_THREADED_SIZE = 64
 
 
 def frobenius(array: ComplexArray) -> FloatArray:
     """Compute the Frobenius norm of each matrix (..., n, n); the spectral norm is never larger."""
     parts = np.ascontiguousarray(array).view(np.float64)
     return np.asarray(np.sqrt(np.einsum("...ij,...ij->...", parts, parts)))
+
+
+def measure_spectral(array: ComplexArray) -> FloatArray:
+    """Compute the spectral norm of each matrix (..., n, n)."""
+    if array.shape[-1] == 2:
+        return spectral_2x2(array)
+    return np.asarray(np.linalg.norm(array, ord=2, axis=(-2, -1)))
 
 
 def spectral_2x2(array: ComplexArray) -> FloatArray:
@@ -45,6 +58,28 @@ def is_positive_definite(array: ComplexArray) -> BoolArray:
         for row in range(k + 1, n):
             upper[row, row:] -= np.conj(upper[k, row]) * inverse * upper[k, row:]
     return positive.reshape(array.shape[:-2])
+
+
+def are_above(array: ComplexArray, limit: float) -> bool:
+    """Tell whether all eigenvalues of large Hermitian matrices (..., n, n) exceed `limit`."""
+    n = array.shape[-1]
+    shifted = array.reshape(-1, n * n).copy()
+    shifted[:, :: n + 1] -= limit
+    if n >= _THREADED_SIZE:
+        from scipy.linalg.lapack import zpptrf
+
+        triangles = shifted.take(_locate_triangle(n), axis=1)
+        return not any(zpptrf(n, triangle, overwrite_ap=True)[1] for triangle in triangles)
+    try:
+        np.linalg.cholesky(shifted.reshape(array.shape))
+    except np.linalg.LinAlgError:
+        return False
+    return True
+
+
+@functools.cache
+def _locate_triangle(n: int) -> IntArray:
+    return np.flatnonzero(np.tri(n))
 
 
 def measure_beyond(array: ComplexArray, limit: float) -> FloatArray:
