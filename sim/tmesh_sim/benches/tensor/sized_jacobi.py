@@ -92,6 +92,7 @@ async def a_cut_or_clipped_operand_is_flagged_and_spoils_no_other(dut: Any) -> N
     solver, encode = checker.solver, checker.packets.encode_packet
     limit = 2 << solver.form.f
     operands = checker.driver.rng.integers(-limit // 16, limit // 16, (3, solver.form.n**2))
+    operands[0, : 2 * solver.form.n - 1] = 0  # a coupled row would take the norm beyond 2
     operands[0, 0] = limit
     sent = encode("i", operands[:1])
     operands[0, 0] = limit - 1
