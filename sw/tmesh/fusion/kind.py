@@ -86,9 +86,8 @@ class Diagnostics:
     entropy: float = 0.0  #: of the final mixture, in nat; for frames and maps, the agents' mean
     links: tuple[Link, ...] = ()  #: the kept links of frames or of a map
     unmatched: tuple[Link, ...] = ()  #: stated links that the other end omits or contradicts
-    trace: tuple[
-        tuple[int, float], ...
-    ] = ()  #: the entropy in nat by sweep, round or pruned reports
+    #: The entropy in nat, by sweep, round or number of pruned reports.
+    trace: tuple[tuple[int, float], ...] = ()
     spoofed: tuple[int, ...] = ()  #: the authors whose `position` contradicts an anchored map
     #: For traced trails, pairs of a stage and each robot's newest place in each hypothesis. The
     #: places are (hypotheses, agents, 3), in metres in the map's frame, and NaN where absent.

@@ -148,8 +148,11 @@ class Collapser:
 
     def _find_obstacle(self, device: Device, kind: str | None) -> str | None:
         """Say why `device` cannot fuse a kind of `_OWN_ARITHMETIC`, or for None the others."""
-        if kind and KINDS[kind].needs_tensor_engine and not device.config.tensor_interval:
-            return f"lacks the tensor unit for {kind}s"
+        if kind and KINDS[kind].needs_tensor_engine:
+            if not device.config.tensor_interval:
+                return f"lacks the tensor unit for {kind}s"
+            if not device.has_tiles:
+                return f"has a bitstream that is too old for {kind}s"
         try:
             for name in {kind} if kind else KINDS.keys() - _OWN_ARITHMETIC:
                 check_device(name, device)

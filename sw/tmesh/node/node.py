@@ -23,7 +23,7 @@ from tmesh.consensus.teams.rounds import (
     check_has_teams,
     check_links,
 )
-from tmesh.fusion import Frames
+from tmesh.fusion import Frames, Transaction
 from tmesh.fusion.kinds import Evidence, freeze_evidence
 from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES
 from tmesh.node.cards import link_key
@@ -155,7 +155,10 @@ class Node:
 
         Any member can spend the resource's numbers on this evidence. The belief therefore can end
         after `max_age` seconds, and cover only `numbers`. Raises `InvalidInput` for a bad argument.
+        By default, a transaction covers only the number 0, so that nobody can commit it again.
         """
+        if isinstance(evidence, Transaction) and numbers is None:
+            numbers = range(1)
         evidence = freeze_evidence(evidence)
         list_labels(evidence)  # bad labels fail now, and not at the start
         self._name_slot(resource)

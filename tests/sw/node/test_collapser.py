@@ -170,3 +170,17 @@ async def test_a_tensor_engine_in_arithmetic_1_takes_only_transactions(tmp_path,
                 assert value == tmesh.fuse(evidence).verdict
                 assert node.status()["device_jobs"] == 1
                 assert node.status()["fallbacks"]["unsupported"] == fallbacks
+
+
+@simulated
+async def test_a_transaction_on_a_bitstream_without_tiles_is_a_fallback(tmp_path, monkeypatch):
+    reports = {0: encode_evidence(tmesh.Transaction("pay", 0.7), 0)}
+    async with running(make_swarm(tmp_path, 1)) as (node,):
+        with monkeypatch.context() as patch:
+            patch.setattr(node._host.accelerator, "is_wanted", True)
+            patch.setattr(node._host.accelerator, "device", tmesh.open_device("model", ENGINE))
+            patch.setattr("tmesh.core.tensor.host.GoldenTensor.has_tiles", False)
+            value = node._host._collapser._fuse_on_device(Collapse(b"", reports, 1, 0))
+            assert value.result.verdict == "commit"
+            assert node.status()["device_jobs"] == 0
+            assert node.status()["fallbacks"]["unsupported"] == 1

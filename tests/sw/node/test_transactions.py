@@ -63,6 +63,15 @@ async def test_an_inquiry_names_the_transaction(tmp_path):
 
 
 @simulated
+async def test_no_member_can_commit_a_stored_belief_again(tmp_path):
+    async with running(make_swarm(tmp_path)) as (caller, *others):
+        for node in others:
+            node.believe("coin", ALICE)
+        assert (await caller.decide("coin", ALICE)).value == PAID
+        assert (await caller.decide("coin", ALICE, 1)).value.verdict == "undecided"
+
+
+@simulated
 async def test_automatic_numbers_and_streams_are_refused(tmp_path):
     async with running(make_swarm(tmp_path, 1)) as (node,):
         with pytest.raises(InvalidInput, match="number: a transaction needs a fixed one"):
