@@ -74,8 +74,8 @@ class Pass(enum.IntEnum):
     NORMALISE = 5  #: with U = I, divide the first row by its trace, and store it at `qubit`
 
 
-#: The low bits of `TileRun.kind` are a `Pass`. With `TRANSPOSED`, the first three write their results
-#: transposed. `ALTERNATE` does nothing, but lets two equal passes in a row differ.
+#: The low bits of `TileRun.kind` are a `Pass`. With `TRANSPOSED`, the first three write their
+#: tiles transposed. `ALTERNATE` does nothing, but lets two equal passes in a row differ.
 PASS_BITS = 3
 TRANSPOSED = 1 << PASS_BITS
 ALTERNATE = 2 << PASS_BITS

@@ -8,12 +8,12 @@ from tmesh.core.config import CoreConfig
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.isa.packets import AXES
 from tmesh.core.numeric import IntArray
+from tmesh.core.tensor.chip_driver import ChipDriver
 from tmesh.core.tensor.golden import fixed
 from tmesh.core.tensor.golden.instructions import LoopReply, LoopRequest
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.core.tensor.host import FEW_MATRICES, is_batch
 from tmesh.core.tensor.joint.client import TileClient
-from tmesh.core.tensor.joint.driver import JointDriver
 from tmesh.core.tensor.loop_client import LoopClient
 from tmesh.core.tensor.packing import Spectra
 from tmesh.core.tensor.plans import PlannedSweeps
@@ -22,7 +22,7 @@ from tmesh.core.tensor.streamer import StreamerClient
 from tmesh.core.tensor.sweeper import SweeperClient
 
 
-class TensorDriver(JointDriver):
+class TensorDriver(ChipDriver):
     """Sends matrices through `streamer`, and steps on stored states through `sweeper`.
 
     Whole requests go through `loop`, which is None for a bitstream without PURIFY and WEIGH.
@@ -63,10 +63,6 @@ class TensorDriver(JointDriver):
         if not x.rows:
             return super().solve_spectra(x, values=values, vectors=vectors, entropy=entropy)
         return self._streamer.solve_triangles(x, values=values, vectors=vectors)
-
-    def solve_sized(self, x: IntArray, *, vectors: bool, entropy: bool) -> Spectra:
-        self._count_fallback("unsupported")
-        return self._host.solve_sized(x, vectors=vectors, entropy=entropy)
 
     def run_pairs(
         self, operators: IntArray, states: IntArray, pairs: IntArray, repeats: int

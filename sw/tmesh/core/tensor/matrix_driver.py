@@ -6,15 +6,15 @@ from tmesh.core.config import CoreConfig
 from tmesh.core.geometry.spectra_client import SpectraClient
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import IntArray
+from tmesh.core.tensor.chip_driver import ChipDriver
 from tmesh.core.tensor.golden import fixed
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
-from tmesh.core.tensor.host import FEW_MATRICES, TunedTensor
-from tmesh.core.tensor.joint.driver import JointDriver
+from tmesh.core.tensor.host import FEW_MATRICES
 from tmesh.core.tensor.packing import Spectra
 from tmesh.core.tensor.rounding import TriangleBatch
 
 
-class MatrixDriver(JointDriver):
+class MatrixDriver(ChipDriver):
     """Sends 4×4 spectra through `spectra` if the core has that command, and all else by `send`.
 
     `sweep` runs the older sweep unit, and returns None if that is missing or declines the work.
@@ -50,10 +50,6 @@ class MatrixDriver(JointDriver):
         if x.order == 4 and not vectors and self._spectra:
             return self._spectra.solve_triangles(x.round_all())
         return super().solve_spectra(x, values=values, vectors=vectors, entropy=entropy)
-
-    def solve_sized(self, x: IntArray, *, vectors: bool, entropy: bool) -> Spectra:
-        self._count_fallback("unsupported")
-        return TunedTensor(self._config).solve_sized(x, vectors=vectors, entropy=entropy)
 
     def run_sweeps(
         self, states: IntArray, links: ColouredLinks, couplings: IntArray

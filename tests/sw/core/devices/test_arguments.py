@@ -66,7 +66,9 @@ CALLS = [
 
 #: Numbers and words among the arguments.
 OPTIONS = [
-    ("keep", hostile.NO_INTEGERS, lambda d, x: d.partial_trace(JOINT, keep=x)),
+    ("keep", hostile.NO_INTEGERS, lambda d, x: d.partial_trace(JOINT, keep=[x])),
+    ("keep", [x for x in hostile.NO_INTEGERS if not np.ndim(x)],
+     lambda d, x: d.partial_trace(JOINT, keep=x)),
     ("kappa", hostile.NO_INTEGERS, lambda d, x: d.purify(RHO, x)),
     ("kappa", [*hostile.NO_INTEGERS, 3, 1 << 20_000], lambda d, x: d.update(AGENTS, OTHERS, x)),
     ("write", [0, None, True, b"both", ["both"], "BOTH", np.array(["first", "both"])],

@@ -1,4 +1,4 @@
-"""The part of a chip's driver that runs joint states, or leaves them to the host."""
+"""The base of the chips' drivers, with the calls that a chip may leave to its host."""
 
 from collections.abc import Callable
 
@@ -7,9 +7,10 @@ from tmesh.core.numeric import IntArray
 from tmesh.core.tensor.golden.joint import Gates
 from tmesh.core.tensor.host import GoldenTensor, TunedTensor
 from tmesh.core.tensor.joint.client import TileClient
+from tmesh.core.tensor.packing import Spectra
 
 
-class JointDriver(GoldenTensor):
+class ChipDriver(GoldenTensor):
     """Sends joint states through `tiles`, which is None for a bitstream without TILES."""
 
     def __init__(
@@ -20,6 +21,10 @@ class JointDriver(GoldenTensor):
         self._count_fallback = count_fallback
         self._tiles = tiles
         self.has_tiles = tiles is not None
+
+    def solve_sized(self, x: IntArray, *, vectors: bool, entropy: bool) -> Spectra:
+        self._count_fallback("unsupported")
+        return self._host.solve_sized(x, vectors=vectors, entropy=entropy)
 
     def run_gates(self, gates: Gates, states: IntArray) -> tuple[IntArray, bool]:
         if self._tiles and (mixed := self._tiles.run_gates(gates, states)) is not None:
