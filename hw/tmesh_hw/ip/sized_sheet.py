@@ -62,7 +62,7 @@ def _describe_parallel(block: parallel_jacobi.ParallelJacobiBlock) -> dict[str, 
     fewest, most = STEPS[block.form.n]
     return {
         "method": f"It takes {fewest} to {most} steps, and stops once the matrix has converged. It "
-        "needs 48 18×18 multipliers, which exceed an ECP5 25F, and a ROM of 4,096 × 52 bits.",
+        "needs 48 multipliers of 18 bits, which exceed an ECP5 25F, and a ROM of 4,096 × 52 bits.",
         "phase": "Unlike in `tensor-jacobi`, its component 0 may be complex.",
         "range": "If a number inside reaches ±2, the result is zero and `saturated`. That can "
         f"happen from an eigenvalue within {block.limits[0]:g} LSB of ±2 on.",
