@@ -69,7 +69,7 @@ class FixedMatrices:
         self, u: MatrixOperand, states: MatrixOperand, pairs: IntArray, repeats: int
     ) -> ComplexArray:
         operators = to_plain(self._choose_rounding(Opcode.EVOLVE, u.rows).round_operators(u))
-        rounding = self._choose_rounding(Opcode.EVOLVE, states.rows)
+        rounding = self._choose_rounding(Opcode.EVOLVE, max(states.rows, len(pairs) * repeats))
         qubits = rounding.round_triangles(states)
         if repeats:
             work, before = (operators, qubits, to_plain(pairs), repeats), self._device.saturations
