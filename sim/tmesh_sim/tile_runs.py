@@ -19,7 +19,7 @@ def draw_passes(config: CoreConfig, rng: np.random.Generator) -> Iterator[IntArr
     for kind, flag in itertools.product(Pass, (0, TRANSPOSED)):
         runs = _draw_pass(config, rng, kind | flag, 8 if flag else 2)
         again = [run._replace(kind=run.kind | ALTERNATE) for run in runs]
-        yield np.array([*runs, *again, *_draw_pass(config, rng, int(rng.choice(Pass)), 1)])
+        yield np.array([*runs, *again, *_draw_pass(config, rng, rng.choice(len(Pass)), 1)])
 
 
 def draw_many_runs(config: CoreConfig, rng: np.random.Generator) -> IntArray:

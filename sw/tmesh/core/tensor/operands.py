@@ -208,7 +208,7 @@ def check_joint_state(x: MatrixOperand) -> ComplexArray:
     traces = trace(array).real
     _require(traces <= 1 + limit, x, "must have a trace of at most 1, not", traces, _NORMALISE)
     if not norms.are_above(array, -limit):
-        lowest = np.linalg.eigvalsh(array)[..., 0]
+        lowest = np.linalg.eigvalsh(array).astype(np.float64)[..., 0]
         demand = "must not have negative eigenvalues, found"
         _require(lowest >= -limit, x, demand, lowest, "clip them to 0")
     return array

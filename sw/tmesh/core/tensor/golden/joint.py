@@ -15,12 +15,15 @@ from typing import NamedTuple
 
 import numpy as np
 
-from tmesh.core.numeric import BoolArray, IntArray, round_shift, saturate
+from tmesh.core.numeric import BoolArray, IntArray, any_flag, round_shift, saturate
 from tmesh.core.tensor.commands import FRACTION, TILE_ORDER, WIDTH
 from tmesh.core.tensor.golden import fixed
 from tmesh.core.tensor.golden.quads import pack_hermitian, unpack_hermitian
 
 IDENTITY = fixed.identity(4, FRACTION)
+
+#: The indices (4, 4) that bring a tile's numbers into the order of a packed matrix.
+ROWS, COLUMNS = np.transpose(TILE_ORDER, (2, 0, 1))
 
 #: From a tile's last four numbers in `TILE_ORDER` to twice the parts of X₀₃ and X₁₂.
 _BUTTERFLY = np.array([[1, 0, 1, 0], [0, 1, 0, -1], [-1, 0, 1, 0], [0, 1, 0, 1]])
@@ -38,12 +41,12 @@ class Gates(NamedTuple):
 
 def load_tiles(tiles: IntArray) -> tuple[IntArray, BoolArray]:
     """Return `tiles` (..., 4, 4) as matrices (..., 4, 4, 2) in Q(1,17), and their flags."""
-    quads = tiles[..., *np.moveaxis(TILE_ORDER, -1, 0)]
+    quads = tiles[..., ROWS, COLUMNS]
     quads[..., 0, :] *= 2
     quads[..., 3, :] = round_shift(quads[..., 3, :] @ _BUTTERFLY, 1)
     numbers, clipped = saturate(quads.reshape(*tiles.shape[:-2], 16), WIDTH, fixed.SLACK)
     matrices, _ = saturate(unpack_hermitian(numbers), WIDTH)  # −1 has no negative in the format
-    return matrices, clipped.any(axis=-1)
+    return matrices, any_flag(clipped, (-1,))
 
 
 def store_tiles(y: IntArray) -> tuple[IntArray, BoolArray]:
@@ -53,8 +56,8 @@ def store_tiles(y: IntArray) -> tuple[IntArray, BoolArray]:
     quads[..., 0, :] = round_shift(quads[..., 0, :], 1)
     quads[..., 3, :] = quads[..., 3, :] @ _BUTTERFLY.T
     tiles = np.empty_like(quads)
-    tiles[..., *np.moveaxis(TILE_ORDER, -1, 0)], overflows = saturate(quads, WIDTH)
-    return tiles, (clipped | overflows).any(axis=(-2, -1))
+    tiles[..., ROWS, COLUMNS], overflows = saturate(quads, WIDTH)
+    return tiles, any_flag(clipped | overflows, (-2, -1))
 
 
 def load_lines(lines: IntArray) -> IntArray:

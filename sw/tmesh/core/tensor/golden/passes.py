@@ -6,7 +6,6 @@ from tmesh.core.numeric import BoolArray, IntArray, round_shift, saturate
 from tmesh.core.tensor.commands import (
     FRACTION,
     PASS_BITS,
-    TILE_ORDER,
     TRANSPOSED,
     WIDTH,
     Pass,
@@ -55,7 +54,7 @@ def run_tiles(states: IntArray, operators: IntArray, run: TileRun) -> tuple[bool
 
 def _split_tiles(u: IntArray, tiles: IntArray) -> tuple[IntArray, BoolArray]:
     """Return both lines (m, 2, 4) of each tile, and flags. They are exact if U is the identity."""
-    numbers = tiles[:, *np.moveaxis(TILE_ORDER, -1, 0)].reshape(-1, 16)
+    numbers = tiles[:, joint.ROWS, joint.COLUMNS].reshape(-1, 16)
     x, _ = saturate(unpack_hermitian(numbers), WIDTH)
     traces, saturated = _trace_matrices(u, x)
     lines, clipped = saturate(round_shift(pack_hermitian(traces), FRACTION), WIDTH)

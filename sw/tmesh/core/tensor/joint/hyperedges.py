@@ -6,7 +6,7 @@ As with pairs, a hyperedge waits only for the earlier ones that share a state wi
 
 import numpy as np
 
-from tmesh.core.numeric import BoolArray, FloatArray, IntArray
+from tmesh.core.numeric import BoolArray, FloatArray, IntArray, any_flag
 from tmesh.core.tensor.golden import joint
 from tmesh.core.tensor.golden.quads import pack_hermitian
 from tmesh.core.tensor.joint.states import FORMAT, MAX_QUBITS
@@ -70,7 +70,7 @@ def step_batch(gates: joint.Gates, states: IntArray, hyperedges: IntArray, rows:
     """Do the work of `run_hyperedges` in place, once, for some independent `rows`."""
     batch = hyperedges[rows]
     step = joint.step_hyperedges(gates, states[batch])
-    refuse_weights(FORMAT.value(step.weight[:, 0]), step.vanished.any(axis=1), rows)
+    refuse_weights(FORMAT.value(step.weight[:, 0]), any_flag(step.vanished, (1,)), rows)
     states[batch[:, gates.members]] = pack_hermitian(step.states[:, :, 0])
     return bool(step.saturated.any())
 
