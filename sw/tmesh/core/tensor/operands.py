@@ -114,7 +114,7 @@ def _suggest_shape(shape: tuple[int, ...], rule: Rule, sizes: tuple[int, ...]) -
     if height == width and 3 in sizes:  # only the eigensolver takes that size
         return "numpy.linalg solves other sizes"
     if height == width > 2 and 64 in sizes:
-        return "the core joins up to six qubits"
+        return "k qubits have the size 2^k, and the core joins up to six qubits"
     if height == width > 4 or height == width == 3:
         return "the core works on one or two qubits"
     if rule is check_operator:

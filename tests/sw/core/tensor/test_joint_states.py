@@ -251,6 +251,8 @@ GOOD = CNOT, (0, 1)
             [[(UP, (0,))], [UP, UP, DOWN], [(0, 1), (1, 2), (2, 0)]],
             "the weight 0 of hyperedges[2] is below 2⁻⁸",
         ),
+        ("evolve_hyperedges", [[GOOD], [UP] * 3, [(0, 1), (0, 1, 2)]], "not the sizes [2, 3]"),
+        ("evolve_hyperedges", [[GOOD], [UP] * 3, iter([(0, 1)])], "hyperedges must be a list"),
         ("kron", [np.eye(16), np.eye(8)], "at most 6 qubits, not 7"),
         ("kron", [1.5 * np.eye(4), 1.5 * UP], "a ⊗ b must have a spectral norm below 2"),
         ("partial_trace", [THREE, [2, 0]], "in ascending order, not [2, 0]"),

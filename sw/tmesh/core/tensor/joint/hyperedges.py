@@ -20,6 +20,11 @@ BATCH = 256
 
 def check_hyperedges(value: object, states: int) -> IntArray:
     """Return `value` as indices (m, k) into so many `states`, which differ within each row."""
+    if not isinstance(value, np.ndarray):
+        entries = checks.items("hyperedges", value)
+        sizes = sorted({len(row) for row in entries if isinstance(row, list | tuple | range)})
+        if len(sizes) > 1:
+            raise InvalidInput(f"hyperedges must have one size in each call, not the sizes {sizes}")
     rows = checks.integers("hyperedges", value, " (m, k)")
     if rows.shape == (0,):
         return rows.reshape(0, MAX_QUBITS)
