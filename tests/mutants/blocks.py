@@ -332,8 +332,9 @@ def measure(name: str, sample: int, seed: int) -> list[tuple[str, bool]]:
     else:
         dut = LINKS[name](link=64) if name in LINKS else build(whole, f=14, lanes=lanes)
     converters = {"axi_top": ip.package.to_rtlil, "datagram_link": convert}
-    # Yosys 0.70 finds conflicting initial values on the engine's unused wires.
-    purge = ("proc", "flatten", "opt_clean -purge") if whole == "tensor_engine" else ()
+    # Yosys 0.70 finds conflicting initial values on the unused wires of these two.
+    needs_purge = whole in ("tensor_engine", "parallel_jacobi")
+    purge = ("proc", "flatten", "opt_clean -purge") if needs_purge else ()
     circuit = yosys.run(converters.get(name, to_rtlil)(dut), *purge, *PREPARE, "write_rtlil {out}")
     text, faults = drawn(circuit, sample, seed, part)
     if name == "gateware_link":
