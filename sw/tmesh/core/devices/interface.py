@@ -59,18 +59,26 @@ class DeviceInfo:
 
 @take_turns
 class Device(TensorCore, ResidentStates, abc.ABC):
-    """The interface of all devices: operations on batches of matrices, and on resident states.
+    """A core, or its model in software, that computes on batches of density matrices.
 
-    Matrix calls compute Kronecker products, evolution, interference, purification and spectra.
-    Resident states are Bloch vectors that stay on the device, where gossip combines them.
+    `tmesh.open_device` returns one. These are the calls of the tensor engine:
 
-    Arguments are array-like. Matrices broadcast over leading axes like NumPy; calls on resident
-    states take agents by number. Results are complex128 or float64. Bad input raises ``ValueError``
-    naming the argument, and the device stays usable. Threads may share it: their calls take turns.
+    - `evolve_pairs` and `evolve_hyperedges` let qubits interact in pairs, or in groups of up to
+      six. `apply_gates` applies gates to joint states. All three keep their states on the chip.
+    - `eigvalsh`, `eigh` and `entropy` use the eigensolver.
+    - `kron`, `conjugate` and `partial_trace` are the three parts of one step, which is `evolve`.
+    - `run_request` runs the whole gossip of a team's frames, on fixed-point integers.
+
+    Arguments are array-like, and matrices broadcast over leading axes like NumPy. Results are
+    complex128 or float64. Bad input raises ``ValueError`` naming the argument, and the device stays
+    usable. Threads may share it: their calls take turns.
 
     A matrix may also be a QuTiP ``Qobj`` or a Qiskit operator. Qubit 0 is the left factor of a ⊗ b,
     as in QuTiP; Qiskit's is the right one. Rounding may have moved a density matrix's trace and
     eigenvalues by up to 2⁻⁷, so that a device accepts the results of long circuits.
+
+    `load` and the other calls on *resident states* belong to the older engines, which store a Bloch
+    vector for each agent. A tensor engine has no such memory.
     """
 
     _fixed_matrices = FixedMatrices

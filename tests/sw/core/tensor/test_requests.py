@@ -171,6 +171,10 @@ def test_lost_and_repeated_datagrams_change_no_bit_of_a_request():
     assert min(network.faults["lost"], network.faults["repeated"]) >= 3
 
 
+def test_a_single_sweep_gets_the_first_coupling():
+    assert np.array_equal(loop.plan_couplings(2, 0.1, 1), loop.plan_couplings(2, 0.1, 5)[:1])
+
+
 def test_the_host_runs_a_request_for_an_older_bitstream():
     with (
         mock.patch("tmesh.core.isa.identity.TENSOR_HAS_LOOP", 0),

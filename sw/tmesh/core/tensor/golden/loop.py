@@ -102,9 +102,9 @@ def plan_couplings(first: float, last: float, count: int) -> IntArray:
 
 @functools.lru_cache
 def plan_tangents(first: float, last: float, count: int) -> FloatArray:
-    """Return `count` numbers from `first` to `last` with a constant ratio."""
+    """Return `count` numbers from `first` to `last` with a constant ratio, or `first` alone."""
     start, end = (series.log(round(number * series.ONE)) for number in (first, last))
-    ratio = series.exp(abs(start - end) // (count - 1)) / series.ONE
+    ratio = series.exp(abs(start - end) // max(count - 1, 1)) / series.ONE
     factors = [1 / ratio if first > last else ratio] * (count - 1)
     tangents: FloatArray = np.multiply.accumulate([first, *factors])
     tangents.flags.writeable = False  # all callers share it
