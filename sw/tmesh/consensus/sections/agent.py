@@ -556,7 +556,6 @@ class SectionAgent:
         if not is_derived and is_news and (presence := instance.show_presence()):
             self._send_late_items(instance.scope, presence)
         self._scope.was_missed = not counted
-        self._scope.foreign_values = 0 if is_derived else self._scope.foreign_values + 1
         self._scope.persist(JournalEntry(Content.CERTIFICATE, slot, certificate.encoded))
         if self._beliefs.get(slot):
             self._scope.effects.append(Late(slot))

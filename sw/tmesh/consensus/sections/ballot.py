@@ -55,6 +55,10 @@ class Ballot:
         topic = Topic(Form.ATTEST, self.state.epoch)
         return self._scope.pool.get(topic, self._scope.me) is not None
 
+    def find_first_attesters(self, value: Value) -> int:
+        """Return the bitmask of the agents that are known to have attested `value` in epoch 1."""
+        return self._signers.get(Vote(Act.ATTEST, 1, int.from_bytes(value.digest)), 0)
+
     def resume(self, entries: Sequence[JournalEntry]) -> None:
         """After a restart, restore the agent's voting state in this slot from journal `entries`.
 

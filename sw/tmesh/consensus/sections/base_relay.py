@@ -28,18 +28,18 @@ class BaseRelay(abc.ABC):
     def __init__(self, scope: SlotScope, ballot: Ballot) -> None:
         self._scope, self._pool, self._ballot = scope, scope.pool, ballot
         self._notes: dict[Hashable, tuple[bytes, int | None]] = {}
-        #: The bitmask of the neighbours that listed the agent's opening before they knew a lock.
-        self._receipts = 0
+        #: The bitmask of the neighbours that got the agent's opening before they closed.
+        self.receipts = 0
 
     @property
     def is_opening_delivered(self) -> bool:
-        """Whether the agent's opening reached its neighbours before they knew of a lock.
+        """Whether the agent's opening reached its neighbours before they closed their sections.
 
         That takes f + 1 of them, or as many as are surely honest, but at least one.
         """
         scope, faults = self._scope, self._scope.deciders.faults
         near = scope.agent.neighbours & scope.deciders.members & ~(1 << scope.me)
-        return self._receipts.bit_count() > max(0, min(faults, near.bit_count() - faults - 1))
+        return self.receipts.bit_count() > max(0, min(faults, near.bit_count() - faults - 1))
 
     @property
     def _rank(self) -> int:
@@ -82,8 +82,15 @@ class BaseRelay(abc.ABC):
         """Send the last messages of a slot that has become final."""
 
     def _note_receipt(self, source: int, gossip: Gossip) -> None:
-        if not gossip.rank and gossip.inventory.get(OPENINGS, 0) >> self._scope.me & 1:
-            self._receipts |= 1 << source
+        """Take an inventory with the agent's opening for a receipt, unless it may have been late.
+
+        An agent that gets an opening after it has closed first signs an entry into an epoch.
+        """
+        if gossip.rank or not gossip.inventory.get(OPENINGS, 0) >> self._scope.me & 1:
+            return
+        entries = (mask for topic, mask in gossip.inventory.items() if topic.form == Form.ENTER)
+        if not any(mask >> source & 1 for mask in entries):
+            self.receipts |= gossip.span & (1 << source)
 
     def _introduce_slot(self) -> list[Item]:
         """Return the items for a neighbour that does not hold the slot, and judges messages alone.

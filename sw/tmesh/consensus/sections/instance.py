@@ -23,7 +23,7 @@ from tmesh.consensus.sections.proposal import (
     wrap_exhibit,
 )
 from tmesh.consensus.sections.relay import Relay
-from tmesh.consensus.sections.returns import PRESENCE, TRIES
+from tmesh.consensus.sections.returns import PRESENCE
 from tmesh.consensus.sections.scope import AgentScope, SlotScope
 from tmesh.consensus.sections.section import Section, build_collapse
 from tmesh.consensus.wire.bitmasks import bitmap
@@ -78,24 +78,18 @@ class Instance:
         return is_running or self.ballot.best is not None
 
     def has_counted(self, value: Value) -> bool:
-        """Return whether this agent's opening went into the final `value`, as far as it can tell.
+        """Return whether the agent has evidence that its opening went into the final `value`.
 
-        It did if the agent derived that value itself. A lost or false opening can prevent that, so
-        it also counts if the neighbours held the opening before they knew of any lock.
-
-        That evidence fails if distant agents have skipped this one as absent. The slot then ends
-        within its window, and the agent has derived another value or missed the last slot. A liar
-        can cause the same signs, so the agent believes them in only a few slots in a row.
+        It has if it derived that value itself. A lost opening or a slow device can prevent that.
+        The evidence is then that an agent with this opening in its section voted for the value.
         """
         if self.has_derived(value):
             return True
-        is_quick = self.ballot.state.epoch == 1 and not self.section.has_window_ended
-        agent, section = self.scope.agent, self.section
-        is_doubtful = (self._own_digests or agent.was_missed) and agent.foreign_values < TRIES
-        has_grown = section.closed_with not in (0, section.covered)
-        has_other_cause = has_grown or PROOFS in self.scope.pool.authors
-        was_skipped = is_quick and is_doubtful and not has_other_cause
-        return self.relay.is_opening_delivered and not was_skipped
+        receipts = self.relay.receipts
+        deciders = self.scope.deciders
+        meets_each_quorum = receipts.bit_count() > deciders.size - deciders.needed
+        voters = receipts & self.ballot.find_first_attesters(value)
+        return meets_each_quorum or (bool(voters) and self.relay.is_opening_delivered)
 
     def has_derived(self, value: Value) -> bool:
         """Return whether the agent has computed `value` from a section with its own opening."""
@@ -132,6 +126,8 @@ class Instance:
         for item in items:
             if item.topic in (OPENINGS, PROOFS):
                 self.section.glue(item)
+                if self.section.has_late_openings:  # its inventory must not pass for a receipt
+                    self.show_presence()
             elif item.topic.form == Form.OFFER and self.scope.lacks_item(item):
                 self.scope.check_item(item)
                 self.scope.pool.add(item)

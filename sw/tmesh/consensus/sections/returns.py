@@ -1,6 +1,6 @@
 """Spreading the news that an absent member is back.
 
-Nobody awaits an absent member, so a slot can end before that member's items have crossed the mesh.
+An absent member is awaited for only a beat, so a slot can end before its items cross the mesh.
 Distant agents would then never hear of it. A member that was left out therefore signs a `PRESENCE`,
 and agents pass that item on even after the slot is final.
 """

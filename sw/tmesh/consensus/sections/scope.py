@@ -50,8 +50,6 @@ class AgentScope:
     absent: int = 0
     #: Whether the last slot may have ended without this agent, so that others count it as absent.
     was_missed: bool = False
-    #: The final slots in a row whose value the agent has not derived from its own section.
-    foreign_values: int = 0
     #: The effects of the present call.
     effects: list[SectionEffect] = dataclasses.field(default_factory=list)
     #: The entries of open slots, by slot id. A dropped slot resumes from them.

@@ -36,10 +36,10 @@ class Section:
         #: The bitmask of the authors that the section covered when it closed; 0 before.
         self.closed_with = 0
         self.window_started = False
-        self.has_window_ended = False
         self._expected = scope.deciders.members
         #: The members that were absent when the window started, and have been silent since.
         self._skipped = 0
+        self._is_first_beat = True
         #: Whether the window ended with under n − f openings, and they are still too few.
         self._is_short = False
         #: The timeouts that must still run out before the agent gives up on all missing openings.
@@ -65,6 +65,11 @@ class Section:
     def has_opened(self) -> bool:
         """Whether the agent has signed its own opening."""
         return bool(self.covered >> self._scope.me & 1)
+
+    @property
+    def has_late_openings(self) -> bool:
+        """Whether the agent holds an opening that arrived after it had closed."""
+        return self.closed_with not in (0, self.covered)
 
     @property
     def has_enough_witnesses(self) -> bool:
@@ -117,7 +122,7 @@ class Section:
 
         The caller can then save time by only storing them. The result is True if all of these hold:
 
-        - The slot's timeouts have started.
+        - The slot's timeouts have started, and the section has not closed.
         - The section has more witnesses than there can be Byzantine agents.
         - All `items` are openings.
         - They are too few to end the wait for openings.
@@ -125,7 +130,7 @@ class Section:
         """
         deciders, witnesses = self._scope.deciders, self.witnesses.bit_count()
         is_established = witnesses > deciders.faults
-        if not (self.window_started and is_established):
+        if self.closed_with or not (self.window_started and is_established):
             return False
         lacking = self._find_awaited().bit_count()
         shortfall = self._count_shortfall()
@@ -155,7 +160,8 @@ class Section:
 
         The agent abstains if it has no evidence after `window` seconds, a setting of the swarm. It
         waits `window` + 2Δ for the other agents' openings, where Δ is the assumed bound on a
-        message's delay. It does not wait for agents that have been silent since an earlier slot.
+        message's delay. Agents that have been silent since an earlier slot get one beat, in which
+        they can show that they are back.
 
         If the first n − f openings arrive only after the window, all others get at least Δ more.
         After a split has healed, agents would otherwise close with different sections.
@@ -163,6 +169,8 @@ class Section:
         scope, rules = self._scope, self._scope.agent.rules
         self.window_started = True
         self._skipped = scope.agent.absent
+        if self._skipped:
+            scope.call_later(rules.beat, self._end_first_beat)
         scope.call_later(rules.window, self._end_window)
         # Another agent's window starts up to Δ later, and its opening takes Δ to arrive.
         scope.call_later(rules.window + 2 * rules.delta, self._count_timeout)
@@ -190,14 +198,17 @@ class Section:
     def _find_awaited(self) -> int:
         """Return the bitmask of the members whose openings the agent still waits for."""
         self._skipped &= self._scope.agent.absent
-        return self._expected & ~self._skipped & ~self.covered
+        missing = self._expected & ~self.covered
+        return missing if self._is_first_beat else missing & ~self._skipped
 
     def _count_shortfall(self) -> int:
         deciders = self._scope.deciders
         return deciders.size - deciders.faults - self.covered.bit_count()
 
+    def _end_first_beat(self) -> None:
+        self._is_first_beat = False
+
     def _end_window(self) -> None:
-        self.has_window_ended = True
         self.sign_opening(b"")
         if self._count_shortfall() > 0:
             self._is_short = True

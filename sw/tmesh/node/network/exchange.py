@@ -167,6 +167,8 @@ class Exchange:
             for peer, key in keys.items()
         }
         self.arrived: list[tuple[int, bytes]] = []
+        #: The peers whose first address the wire has just found; see `greet_located`.
+        self.located: list[Peer] = []
         #: The peers that were heard in the last `SILENCE` seconds, as of the last `tick`.
         self.answering: set[int] = set()
         #: `tick` has no work before this time. `receive` may lower it.
@@ -228,6 +230,12 @@ class Exchange:
             silence = max((peer.measure_silence(now) for peer in peers), default=0)
             self.idle_until = now + QUIET - silence
         return datagrams
+
+    def greet_located(self, now: float) -> list[Datagram]:
+        """Return the first hellos to the `located` peers, which thus need not wait for a `tick`."""
+        hellos = [hello for peer in self.located for hello in self._send_due_hellos(peer, now)]
+        self.located.clear()
+        return hellos
 
     def is_urgent(self) -> bool:
         """Tell whether `tick` should be called more often than usual, so that it can retry soon.

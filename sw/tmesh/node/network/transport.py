@@ -72,8 +72,8 @@ class Wire(Protocol):
         """Open the sockets, and start passing incoming datagrams to the callback `receive`.
 
         `exchange` holds the node's peers and its encrypted sessions with them. The wire finds each
-        peer's address, as by a name look-up, and stores it there. Raises `LinkError` if opening
-        fails.
+        peer's address, as by a name look-up, and stores it there. It may list such a peer in
+        `exchange.located`, and call `receive` to have it greeted. Raises `LinkError` on failure.
         """
 
     def put(self, datagram: Datagram) -> None:
@@ -249,6 +249,8 @@ class Messenger:
                 self._delayed.add(datagram, delay)
 
     def _receive(self, datagrams: Iterable[tuple[bytes, Address]]) -> None:
+        if self.exchange.located:
+            self._transmit(self.exchange.greet_located(self._loop.time()))
         for data, source in datagrams:
             if replies := self.exchange.receive(data, source, self._loop.time()):
                 self._transmit(replies)

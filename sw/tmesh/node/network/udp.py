@@ -53,6 +53,7 @@ class UdpWire:
         """
         self._loop = asyncio.get_running_loop()
         self._peers, self._receive = exchange.peers, receive
+        self._located = exchange.located
         try:
             self._local, *_ = await resolve_address(self._listen)
             self._bind_socket(self._local)
@@ -137,6 +138,9 @@ class UdpWire:
             if not peer.session.ready:  # a proven address stays until another one is proven
                 peer.address = peer.candidates[0]
             self._note_problem(peer.number, name, None)
+            if peer.greeted is None:  # after a restart, the others wait for only a beat
+                self._located.append(peer)
+                self._receive(())
 
     def _note_problem(self, number: int, target: str | Address, problem: str | None) -> None:
         """Record why sending to peer `number` at `target`, a host name or an address, fails.

@@ -1,15 +1,17 @@
 """A dead member delays one decision, and counts again once it is back, on both relays."""
 
 import itertools
+import random
 
 import pytest
 
-from tmesh.consensus.sections import Finalised, Slot
+from tmesh.consensus.sections import Collapse, Finalised, Slot
 from tmesh.consensus.sections.returns import PRESENCE
 from tmesh.fusion import Point
 from tmesh.support.errors import InvalidInput
 
-from .harness import RadioSwarm, Swarm
+from .harness import RadioSwarm, Swarm, compute_value
+from .schedules import swap_signatures
 
 both_relays = pytest.mark.parametrize("kind", [Swarm, RadioSwarm], ids=["unicast", "radio"])
 
@@ -41,7 +43,7 @@ def test_a_dead_member_delays_only_the_first_decision(kind):
     swarm.island = {9}
     first, *later = (decide(swarm, number)[0] for number in (1, 2, 3))
     assert first >= 2.5
-    assert max(later) <= healthy + 0.05
+    assert max(later) <= 1.1 * (healthy + swarm.genesis.sections.beat)
 
 
 @both_relays
@@ -65,6 +67,57 @@ def test_relays_that_have_restarted_pass_on_a_return_too(kind):
         swarm.restart_agent(relay)
     decide(swarm, 1, delay=1)
     assert decide(swarm, 2, delay=1)[1]
+
+
+def make_lagging(kind, size, links, lag, loss=0.0):
+    """Make a swarm in which agent 0's messages take `lag` longer, and some fusions are slow."""
+    rng = random.Random(0)
+
+    class Lagging(kind):
+        def send_message(self, source, to, message):
+            if (source in self.island) == (to in self.island) and rng.random() >= loss:
+                delay = 0.002 + lag * (0 in (source, to))
+                self.call_later(delay, self.call, to, "receive", message, source)
+
+        def choose_duration(self, number, effect):
+            return rng.choice([0.005, 0.04]) if isinstance(effect, Collapse) else effect.seconds
+
+    return Lagging(size, links=links)
+
+
+@swap_signatures()
+def return_agent_0(swarm):
+    """Let it miss one slot. Return the next value's authors, and the agents that claim to be."""
+    rng = random.Random(1)
+    for number, swarm.island in enumerate([{0}, set()]):
+        slot = Slot("pad", number)
+        for agent in swarm.hosts.keys() - swarm.island:
+            swarm.call(agent, "open", slot, Point([rng.random() for _ in range(8)]))
+        swarm.run_until(swarm.now + 6)
+    finals = {agent: swarm.list_effects(agent, Finalised)[-1] for agent in swarm.hosts}
+    jobs = [job for agent in swarm.hosts for job in swarm.list_effects(agent, Collapse)]
+    sections = {
+        compute_value(tuple(job.reports.items()), job.agents, job.faults): set(job.reports)
+        for job in jobs
+    }
+    believers = {agent for agent, final in finals.items() if final.counted}
+    return sections[finals[1].certificate.verdict], believers
+
+
+@both_relays
+@pytest.mark.parametrize("lag", [0.002, 0.02])
+def test_a_member_that_is_heard_within_a_beat_counts_at_once(kind, lag):
+    authors, believers = return_agent_0(make_lagging(kind, 7, None, lag))
+    assert authors == believers == set(range(7))
+
+
+@both_relays
+@pytest.mark.parametrize("reach", [2, 9], ids=["line", "complete"])
+@pytest.mark.parametrize(("lag", "loss"), [(0.045, 0), (0.06, 0), (0.1, 0), (0.06, 0.2)])
+def test_exactly_the_authors_of_a_value_are_told_that_they_counted(kind, reach, lag, loss):
+    links = [(a, b) for a, b in itertools.combinations(range(10), 2) if b - a <= reach]
+    authors, believers = return_agent_0(make_lagging(kind, 10, links, lag, loss))
+    assert believers <= authors if loss else believers == authors
 
 
 def test_a_member_that_gets_the_certificate_before_all_openings_counts_again():

@@ -63,11 +63,11 @@ def test_a_section_never_closes_with_fewer_than_n_minus_f_authors():
     assert not bench.closes_at(999)
 
 
-def test_absent_members_are_not_awaited():
+def test_absent_members_are_awaited_for_one_beat():
     bench = Collector(me=1, absent=mask(0, 6, 9))
     bench.glue("east", 1, 2, 3, 4, 5)
     bench.section.start_window()
-    assert bench.closes_at(0)
+    assert [bench.closes_at(time) for time in (0.9, 1)] == [False, True]
     assert bench.agent.absent == mask(0, 6, 9)
 
 
