@@ -101,7 +101,8 @@ def note_older_scenario(scenario: "Scenario", form: str) -> bool:
     if scenario.question is None:
         note_rounds_scenario()
         return True
-    if (core := scenario.choose_core()) is None:  # a board tells its own when it is opened
+    core = scenario.choose_core()
+    if core is None or not scenario.uses_engine:  # a board tells its own when it is opened
         return False
     needed = [KINDS[question.kind].config for question in scenario.question.chain]
     config = next(filter(None, reversed(needed)), PRESENT_CONFIG)

@@ -242,7 +242,7 @@ def _simulate(
             return stopped()
 
         result = swarm.run(scenario, opened, seed, progress)
-    if scenario.question is not None and is_board(scenario.device):
+    if scenario.question is not None and scenario.uses_engine and is_board(scenario.device):
         note_older_engine(opened.config, scenario.device, NEW_BITSTREAM)
     elif scenario.question is not None:
         note_older_scenario(scenario, "give --config {config} --arithmetic {arithmetic}")

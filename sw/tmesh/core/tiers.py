@@ -30,9 +30,10 @@ def find_tier(config: CoreConfig) -> Tier:
 def describe_older_design(config: CoreConfig, device: str = "") -> str:
     """Name the older design that `config` is on a `device`, or return "" for any other.
 
-    On `model`, only the arithmetic matters, since no engine is simulated.
+    On `model`, only the arithmetic matters, since no engine is simulated. The device `reference`
+    has neither.
     """
-    if find_tier(config) != "older":
+    if find_tier(config) != "older" or device == "reference":
         return ""
     if device == "model" and config.arithmetic >= _POSE_ARITHMETIC:
         return ""

@@ -116,8 +116,8 @@ def find_frames(
         (m,): marks links that are never pruned, such as odometry. Each is still only one path.
     arithmetic
         4 or 5, whose bits are fixed. Version 5 is several times as fast for up to 64 agents. By
-        default, such a mesh tries it, unless links are `trusted`. Its result stands if it gives
-        every agent a backed frame; in all other cases, version 4 decides.
+        default, such a mesh tries it, unless links are `trusted` or the device lacks the closed
+        loop. Its result stands if it gives every agent a backed frame; otherwise version 4 decides.
 
     Returns
     -------
@@ -162,7 +162,8 @@ def find_frames(
         core = CountingCore(engine, 4 if has_choice else arithmetic)
         clusters, is_trusted = merge_rows(rows, weights, trusted, core)
         solver = ComponentSolver(clusters, is_trusted, is_weighted, tolerance, resilience, core)
-        if has_choice and rows.agents <= MAX_HYPEREDGE and not np.count_nonzero(trusted):
+        suits_loop = rows.agents <= MAX_HYPEREDGE and not np.count_nonzero(trusted)
+        if has_choice and suits_loop and engine.has_loop:
             core.arithmetic = 5
             found = _collect_results(rows, is_present, solver, solver.solve_mesh())
             if found.backed and np.count_nonzero(found.granted) == rows.agents:

@@ -118,6 +118,11 @@ def check_device(kind: str, device: "TensorCore") -> None:
             f"the kind {kind} needs an exact core with the arithmetic of {KINDS[kind].config}, "
             f"which this {device.name} device lacks"
         )
+    if opcodes and device.name == "reference":
+        raise NotSupported(
+            f"the kind {kind} needs an exact core, such as model; this reference device computes "
+            "in floating point"
+        )
     if missing := [opcode.name for opcode in opcodes if not device.has_command(opcode)]:
         raise NotSupported(
             f"the kind {kind} needs an exact core with matrices and eigenvectors, such as the "

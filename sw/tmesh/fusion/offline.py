@@ -73,7 +73,7 @@ def fuse(
     >>> fuse(["east", {"east": 0.7, "west": 0.3}, None, "west"]).value
     'east'
     """
-    from tmesh.core.devices import TensorCore, open_device
+    from tmesh.core.devices import TensorCore, open_device, open_idle_device
 
     entries = checks.items("evidence", evidence)
     if not entries:
@@ -83,6 +83,7 @@ def fuse(
     check_size(sum(degrees), len(entries), ARITHMETICS[-1])  # before the slow rounding
     reports = round_evidence(entries)
     names = {kind.name for kind, _ in reports.values()}
+    uses_engine = any(KINDS[name].opcodes for name in names)
     kind = names.pop() if len(names) == 1 else None
     checkpoint = None if previous is None else plugs.check_previous(previous, reports, len(entries))
     is_bare = device is None and config is None and arithmetic is None
@@ -90,7 +91,8 @@ def fuse(
         if not isinstance(device, TensorCore):
             name = "model" if device is None else device
             chosen = choose_config(kind, config, arithmetic, name, max(degrees, default=0))
-            device = stack.enter_context(open_device(name, chosen))
+            open_named = open_device if uses_engine else open_idle_device
+            device = stack.enter_context(open_named(name, chosen))
         elif config is not None:
             raise InvalidInput("config: an open device has its own configuration")
         wanted = _check_arithmetic(kind, arithmetic)

@@ -25,6 +25,9 @@ __all__ = [
     "open_device",
 ]
 
+#: The seconds for which a board may be silent, by default.
+_TIMEOUT = 5.0
+
 
 class _Constructors(UserDict[str, Any]):
     """Classes by name. One given as ``module:Class`` is imported when it is looked up."""
@@ -81,7 +84,7 @@ def open_device(
     config: str | CoreConfig | None = None,
     *,
     trace: str | Path | None = None,
-    timeout: float = 5.0,
+    timeout: float = _TIMEOUT,
 ) -> Device:
     """Open a device by name. Close it after use, or use it as a context manager.
 
@@ -106,6 +109,11 @@ def open_device(
     device = _create_device(name, config, trace, timeout)
     log_older_design(device.config, name)
     return device
+
+
+def open_idle_device(name: str, config: str | CoreConfig | None) -> Device:
+    """Open a device for a call that sends it no command, and so warn of no older engine."""
+    return _create_device(device_name(name), config, None, _TIMEOUT)
 
 
 def _create_device(

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from typing import Any
 
-from tmesh.core.devices import Device, open_device
+from tmesh.core.devices import Device, open_device, open_idle_device
 from tmesh.simulation.swarm.limits import check_message_limits
 from tmesh.simulation.swarm.scenario import Scenario
 from tmesh.support import checks
@@ -39,7 +39,8 @@ def run(
         raise InvalidInput(f"device must be an open device, not {type(device).__name__}")
     check_message_limits(scenario)
     if device is None:
-        with open_device(scenario.device, scenario.choose_core()) as opened:
+        open_named = open_device if scenario.uses_engine else open_idle_device
+        with open_named(scenario.device, scenario.choose_core()) as opened:
             return run(scenario, opened, seed, progress)
     with collect_seldom():
         return scenario.follow_core(device.config).protocol.run(device, seed, progress)

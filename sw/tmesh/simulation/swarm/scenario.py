@@ -245,6 +245,11 @@ class Scenario(Settings, ReleasedMembers):
         chain = self.question.chain if self.question else []
         return {question.kind for question in chain} == {"transaction"}
 
+    @property
+    def uses_engine(self) -> bool:
+        """Whether a run sends commands to its device. Choices and points need none."""
+        return not self.question or any(KINDS[each.kind].opcodes for each in self.question.chain)
+
     def choose_core(self) -> str | CoreConfig | None:
         """Return the configuration with which to open the scenario's `device`.
 
