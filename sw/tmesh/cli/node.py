@@ -139,9 +139,11 @@ def believe(
     """Store evidence that a node uses whenever another member opens a decision on a resource."""
     from tmesh.cli.node_text import parse_range, parse_words
     from tmesh.node.client import Client
+    from tmesh.node.member_names import MemberNames
 
     view = parse_view_options(sensor, up, position)
-    stated = parse_words(evidence or [], kind, tolerance, frames, one_sided, abstain, view)
+    names = MemberNames(folder)
+    stated = parse_words(evidence or [], kind, tolerance, frames, one_sided, abstain, view, names)
     Client(folder).believe(resource, stated, max_age=max_age, numbers=parse_range(numbers))
 
 
@@ -190,12 +192,14 @@ def decide(
     )
     from tmesh.cli.options import check_outputs
     from tmesh.node.client import Client
+    from tmesh.node.member_names import MemberNames
     from tmesh.support import checks
     from tmesh.support.files import replacing
 
     check_outputs(certificate)
     view = parse_view_options(sensor, up, position)
-    stated = parse_words(evidence or [], kind, tolerance, frames, one_sided, abstain, view)
+    names = MemberNames(folder)
+    stated = parse_words(evidence or [], kind, tolerance, frames, one_sided, abstain, view, names)
     seconds = None if timeout is None else checks.positive("timeout", timeout)
     try:
         result = Client(folder, seconds).decide(resource, stated, parse_slot_number(number))
@@ -250,11 +254,13 @@ def track(
     from tmesh.cli.node_text import parse_words, read_certificate
     from tmesh.cli.ticks import Tracking
     from tmesh.node.client import Client
+    from tmesh.node.member_names import MemberNames
 
     view = parse_view_options(sensor, up, position)
+    names = MemberNames(folder)
 
     def parse(words: list[str]) -> "Evidence | None":
-        return parse_words(words, kind, tolerance, frames, one_sided, abstain, view)
+        return parse_words(words, kind, tolerance, frames, one_sided, abstain, view, names)
 
     stated, client = parse(evidence or []) if evidence or abstain else None, Client(folder)
     common = getattr(read_certificate(frames), "verdict", None) if frames else None

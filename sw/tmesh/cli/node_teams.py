@@ -2,7 +2,8 @@
 
 import json
 import sys
-from typing import Annotated
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated
 
 import typer
 
@@ -10,6 +11,9 @@ from tmesh.cli.glue import GluingTolerance, Resilience
 from tmesh.cli.node import TIMED_OUT, Abstain, Folder, OneSided, Timeout, Tolerance
 from tmesh.cli.options import AsJson
 from tmesh.support.text import escape_controls
+
+if TYPE_CHECKING:
+    from tmesh.node.team_frames import TeamFrames
 
 RoundNumber = Annotated[
     int,
@@ -23,7 +27,8 @@ def frames(
     links: Annotated[
         list[str] | None,
         typer.Argument(
-            help="NEIGHBOUR=w,x,y,z for each neighbour: the rotation from its frame into this one."
+            help="NEIGHBOUR=w,x,y,z for each neighbour: the rotation from its frame into this one. "
+            "NEIGHBOUR is an agent number, an address, or the name of a card beside the folder."
         ),
     ] = None,
     number: RoundNumber = 0,
@@ -33,19 +38,51 @@ def frames(
     abstain: Abstain = False,
     timeout: Timeout = None,
     as_json: AsJson = False,
+    table: Annotated[
+        Path | None,
+        typer.Option(
+            "--links",
+            help="Table of links, as for `tmesh fuse`. The node reports the rows whose source it "
+            "is. If FOLDER is that of a testnet, all its nodes report.",
+        ),
+    ] = None,
 ) -> None:
-    """Report this node's links to all its teams, and wait for their certified frames."""
-    from tmesh.cli.node_text import parse_words, print_notes, print_result
-    from tmesh.cli.report.plurals import join_words
+    """Report this node's links to all its teams, and wait for their certified frames.
+
+    A swarm without teams acts as one team.
+    """
+
+    from tmesh.cli.node_text import parse_words
     from tmesh.fusion import Frames
     from tmesh.node.client import Client
+    from tmesh.node.member_names import MemberNames
     from tmesh.support.errors import InvalidInput
 
-    if abstain == bool(links):
-        raise InvalidInput("links: give either NEIGHBOUR=w,x,y,z for each neighbour, or --abstain")
-    stated = parse_words(links or [], "frames", tolerance, None, one_sided, abstain)
-    assert isinstance(stated, Frames | None)
-    result = Client(folder).certify_frames(stated, number, resource=resource, timeout=timeout)
+    if [bool(links), table is not None, abstain].count(True) != 1:
+        raise InvalidInput(
+            "links: give either NEIGHBOUR=w,x,y,z for each neighbour, or --links, or --abstain"
+        )
+
+    def certify(node: Path, report: Frames | None) -> "TeamFrames":
+        return Client(node).certify_frames(report, number, resource=resource, timeout=timeout)
+
+    if table is None:
+        names = MemberNames(folder)
+        stated = parse_words(links or [], "frames", tolerance, None, one_sided, abstain, {}, names)
+        assert isinstance(stated, Frames | None)
+        result = certify(folder, stated)
+    else:
+        from tmesh.cli.node_links import certify_together, read_reports
+
+        result = certify_together(read_reports(table, folder, tolerance, one_sided), certify)
+    _print_frames(result, number, timeout, as_json)
+    raise typer.Exit(TIMED_OUT if result.pending else 0)
+
+
+def _print_frames(result: "TeamFrames", number: int, timeout: float | None, as_json: bool) -> None:
+    from tmesh.cli.node_text import print_notes, print_result
+    from tmesh.cli.report.plurals import join_words
+
     if as_json:
         print(json.dumps(result.to_dict()))
     else:
@@ -53,16 +90,16 @@ def frames(
             print_result(certificate, as_json=False, named=True)
             print_notes(certificate)
     if result.already_decided:
+        teams = join_words([prefix or "the swarm" for prefix in result.already_decided])
         line = (
             f"tmesh: warning: round {number} was already decided before this call, in "
-            f"{join_words(result.already_decided)}. These frames are not new; "
+            f"{teams}. These frames are not new; "
             "give each new instant a new --number"
         )
         print(escape_controls(line), file=sys.stderr)
     for cause in result.pending.values():
         line = f"tmesh: no certificate after {timeout:g} s: {cause}"
         print(escape_controls(line), file=sys.stderr)
-    raise typer.Exit(TIMED_OUT if result.pending else 0)
 
 
 def glue(

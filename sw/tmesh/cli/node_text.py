@@ -18,6 +18,7 @@ from tmesh.fusion.kinds import Evidence
 from tmesh.fusion.plain import parse_evidence
 from tmesh.node.client import Client
 from tmesh.node.health import explain_wait
+from tmesh.node.member_names import MemberNames
 from tmesh.node.members import Swarm
 from tmesh.node.own_frame import get_frames_digest
 from tmesh.node.replies import describe_result
@@ -69,11 +70,12 @@ def parse_words(
     one_sided: bool,
     abstain: bool,
     view: Mapping[str, Any] = {},
+    names: MemberNames | None = None,
 ) -> Evidence | None:
     """Parse evidence from command-line arguments, such as ``east=0.7 west=0.3``.
 
-    `view` holds the further arguments of `Sightings`. Returns None if `abstain` is set. Raises
-    `InvalidInput` for bad arguments.
+    `view` holds the further arguments of `Sightings`. With `names`, frames may name their
+    neighbours. Returns None if `abstain` is set. Raises `InvalidInput` for bad arguments.
     """
     for word in words:
         if word.startswith("--"):
@@ -101,6 +103,8 @@ def parse_words(
             raise InvalidInput("evidence: it has the same name twice")
     else:
         fields["evidence"] = [_parse_number(word) for word in words]
+    if kind == "frames" and names is not None:
+        fields["evidence"] = names.number_links(fields["evidence"])
     if kind == "map":
         seen = fields["evidence"]
         agents = {name: seen.pop(name) for name in list(seen) if name.isdecimal()}

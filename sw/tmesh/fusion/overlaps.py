@@ -41,6 +41,7 @@ class GluedSections(NamedTuple):
     parts: IntArray  #: (n,): by descending size; −1 for none
     is_ambiguous: bool  #: whether the teams of part 0 could be turned grossly otherwise
     is_settled: bool
+    is_agreed: BoolArray  #: (n,): whether an agent's teams agree on its frame, even in no part
     links: Sequence[TeamPair] = ()  #: the overlaps that hold the teams of a part together
     contested: Sequence[TeamPair] = ()  #: those that link no teams, since only suspects hold them
 
@@ -66,12 +67,13 @@ class _Nerve(NamedTuple):
 
 def glue_overlaps(
     sections: Sequence[RotationTable],
+    faults: Sequence[int],
     agents: int,
     tolerance: int,
     resilience: int,
     core: CountingCore,
 ) -> GluedSections:
-    """Glue `sections` in a swarm of so many `agents`.
+    """Glue `sections` in a swarm of so many `agents`. Each team tolerates its entry of `faults`.
 
     The `tolerance` is in hundredths of a degree. Two teams share a part only if `resilience` + 1
     disjoint chains of teams join them.
@@ -79,10 +81,12 @@ def glue_overlaps(
     frames = motions.make_identities(agents)
     labels = np.full(agents, -1)
     if not any(sections):
-        return GluedSections(frames, labels, is_ambiguous=False, is_settled=True)
+        return GluedSections(
+            frames, labels, is_ambiguous=False, is_settled=True, is_agreed=labels >= 0
+        )
     core.expect_mesh(len(sections))
     entries = _list_entries(sections)
-    nerve = _solve_nerve(entries, tolerance, resilience, core)
+    nerve = _solve_nerve(entries, faults, tolerance, resilience, core)
 
     # Parts overlap as their teams do. An agent belongs to the part with most entries.
     entry_labels = nerve.labels[entries.teams]
@@ -102,7 +106,9 @@ def glue_overlaps(
     main_teams = votes.teams[parts[votes.agents] == 0]
     is_ambiguous = bool(nerve.is_ambiguous[main_teams].any())
     is_settled = bool(nerve.is_settled[main_teams].all())
-    return GluedSections(frames, parts, is_ambiguous, is_settled, nerve.links, nerve.contested)
+    return GluedSections(
+        frames, parts, is_ambiguous, is_settled, labels >= 0, nerve.links, nerve.contested
+    )
 
 
 def _choose_frames(
@@ -132,9 +138,10 @@ def _list_entries(sections: Sequence[RotationTable]) -> _Entries:
 
 
 def _compare_sections(
-    entries: _Entries, teams: int, tolerance: int, core: CountingCore
+    entries: _Entries, faults: Sequence[int], tolerance: int, core: CountingCore
 ) -> dict[TeamPair, Overlap]:
     """Return each overlap on which at least `MIN_OVERLAP` agents agree, ascending."""
+    teams = len(faults)
     by_agent = defaultdict[int, list[int]](list)
     for entry, agent in enumerate(entries.agents.tolist()):
         by_agent[agent].append(entry)
@@ -155,17 +162,21 @@ def _compare_sections(
             inliers[key].add(agent)
         else:
             outliers[key][agent] = candidate
-    return {
-        divmod(key, teams): Overlap(mean, frozenset(inliers[key]), outliers[key])
-        for key, mean in zip(names.tolist(), modes.rotations.T, strict=True)
-        if len(inliers[key]) >= MIN_OVERLAP
-    }
+    overlaps = dict[TeamPair, Overlap]()
+    for key, mean in zip(names.tolist(), modes.rotations.T, strict=True):
+        if len(inliers[key]) >= MIN_OVERLAP:
+            pair = divmod(key, teams)
+            tolerated = min(faults[team] for team in pair)
+            overlaps[pair] = Overlap(mean, frozenset(inliers[key]), outliers[key], tolerated)
+    return overlaps
 
 
-def _solve_nerve(entries: _Entries, tolerance: int, resilience: int, core: CountingCore) -> _Nerve:
+def _solve_nerve(
+    entries: _Entries, faults: Sequence[int], tolerance: int, resilience: int, core: CountingCore
+) -> _Nerve:
     teams = int(entries.teams[-1]) + 1
     limit = convert_tolerance(tolerance)
-    overlaps = _compare_sections(entries, teams, tolerance, core)
+    overlaps = _compare_sections(entries, faults, tolerance, core)
     contested = find_suspect_links(overlaps, limit)
     nerve = _Nerve(
         frames=motions.make_identities(teams),

@@ -18,6 +18,7 @@ from typing import Any, Self
 from tmesh.fusion import Frames
 from tmesh.fusion.plain import parse_evidence
 from tmesh.node.client import CONTROL, open_socket_address
+from tmesh.node.member_names import MemberNames
 from tmesh.node.members import Swarm
 from tmesh.node.node import Node
 from tmesh.node.replies import describe_result
@@ -103,6 +104,7 @@ class Control:
             try:
                 command = _parse_line(await reader.readline())
                 _check_arguments(command)
+                await self._number_neighbours(command)
                 if fields := command.get("track"):
                     name, max_age = (fields["resource"], fields["hertz"]), fields.get("max_age")
                     with self._node.stream(*name, max_age=max_age) as stream:
@@ -121,6 +123,16 @@ class Control:
                 writer.write(json.dumps(failure).encode() + b"\n")
             except ConnectionError:
                 pass  # the caller did not wait for the end
+
+    async def _number_neighbours(self, command: dict[str, Any]) -> None:
+        """Replace the members' names in a command's evidence of frames by their agent numbers."""
+        for name, fields in command.items():
+            if not (isinstance(fields, dict) and isinstance(links := fields.get("evidence"), dict)):
+                continue
+            has_frames = name == "certify_frames" or fields.get("kind") == "frames"
+            if has_frames and not all(map(str.isdecimal, links)):
+                names = MemberNames(self._path.parent)
+                fields["evidence"] = await asyncio.to_thread(names.number_links, links)
 
     async def _answer(self, command: object) -> AsyncGenerator[dict[str, Any], None]:
         node = self._node

@@ -11,8 +11,9 @@ from tmesh.consensus.teams.cover import CELL_SIZE, build_cover, renew_cover
 from tmesh.formats.messages import blame_file, list_names
 from tmesh.formats.surveys.edges import read_edges
 from tmesh.formats.tables.ids import read_ids
-from tmesh.node.home import CARD
+from tmesh.node.member_names import name_card
 from tmesh.node.members import Member
+from tmesh.node.network.addresses import check_distinct
 
 
 class ExpectedLinks:
@@ -26,10 +27,8 @@ class ExpectedLinks:
         self._path = path
         self._edges = read_edges(path)
         self._cell_size = cell_size
-        self._names = {
-            member.address: file.absolute().parent.name if file.name == CARD else file.stem
-            for file, member in cards.items()
-        }
+        self._names = {member.key: name_card(file) for file, member in cards.items()}
+        self._cards = list(cards.values())
         # The swarm numbers the agents, and not the table.
         self.notes = [note for note in self._edges.notes if "count from 0" not in note]
 
@@ -44,13 +43,13 @@ class ExpectedLinks:
 
     def find_address(self, name: str) -> str:
         """Return the address on the only card of that `name`, or else the `name` itself."""
-        addresses = [address for address, own in self._names.items() if own == name]
-        return addresses[0] if len(addresses) == 1 else name
+        addresses = {card.address for card in self._cards if self._names[card.key] == name}
+        return min(addresses) if len(addresses) == 1 else name
 
     def name_members(self, members: Sequence[Member]) -> list[str]:
         """Return each member's name: that of its card, unless the table writes its address."""
         written = set(self._edges.names)
-        names = [self._names.get(member.address, member.address) for member in members]
+        names = [self._names.get(member.key, member.address) for member in members]
         counts = Counter(names)
         # A name that the table lacks only helps if the table uses names at all.
         has_names = not written <= {member.address for member in members}
@@ -74,16 +73,17 @@ class ExpectedLinks:
 
     def _number_names(self, members: Sequence[Member]) -> list[int]:
         """Return the agent number for each name of the table."""
+        check_distinct(member.address for member in members)
         agents = defaultdict[str | None, set[int]](set)
         for agent, member in enumerate(members):
-            for name in read_ids({member.address, self._names.get(member.address, "")}).values():
+            for name in read_ids({member.address, self._names.get(member.key, "")}).values():
                 agents[name].add(agent)
         if shared := [name for name in self._edges.names if len(agents[name]) > 1]:
             cause = f"several cards are called {list_names(shared)}"
             raise blame_file(self._path, f"{cause}; rename them, or write each one's HOST:PORT")
         if unknown := [name for name in self._edges.names if not agents[name]]:
             advice = "remove the rows of a robot that leaves, or else write its card's name"
-            if any(member.address not in self._names for member in members):
+            if any(member.key not in self._names for member in members):
                 advice = "a swarm file has no names, so give the cards too, or write HOST:PORT"
             raise blame_file(self._path, f"no member is called {list_names(unknown)}; {advice}")
         return [min(agents[name]) for name in self._edges.names]

@@ -46,7 +46,8 @@ def glue(
         Certificates, or the bytes of their files. Frames that earlier members certified go to the
         same robots under their present numbers.
     swarm
-        The swarm file or its path, or the genesis of a simulated run.
+        The swarm file or its path, or the genesis of a simulated run. A swarm without teams acts as
+        one team, whose prefix is empty.
     number, resource
         They choose a round, if the certificates are of several. The resource has no prefix.
     tolerance_degrees
@@ -61,7 +62,7 @@ def glue(
     Raises
     ------
     InvalidInput
-        For a bad argument, a swarm without teams, or valid certificates of several rounds.
+        For a bad argument, a swarm of *rounds*, or valid certificates of several rounds.
     NotSupported
         If the device would give other bits than the tensor engines.
     """

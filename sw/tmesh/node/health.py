@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from tmesh.consensus.finality.slot import Deciders, Slot
+from tmesh.consensus.teams.rounds import name_team
 
 
 def describe_quorum(deciders: Deciders, reachable: int) -> dict[str, Any]:
@@ -22,5 +23,6 @@ def explain_wait(status: Mapping[str, Any], resource: str = "") -> str:
         return f"{health['reachable']} {members} are reachable, and {health['quorum']} are needed"
     if status.get("awaits_seals"):
         return "the node waits for the seals of the members before"
-    deciders = f"the team {prefix}" if prefix else "the swarm"
-    return f"a quorum is reachable, so {deciders} may wait for more evidence"
+    if misfits := status.get("multicast_differs"):
+        return f"the setting `multicast` of agent {misfits[0]} differs from that of this node"
+    return f"a quorum is reachable, so {name_team(prefix)} may wait for more evidence"

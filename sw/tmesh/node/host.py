@@ -21,6 +21,7 @@ from tmesh.fusion.kinds import Evidence
 from tmesh.fusion.plain import describe_value, read_weights
 from tmesh.node.accelerator import Accelerator
 from tmesh.node.catch_up import CatchUp
+from tmesh.node.counters import DecisionCounters
 from tmesh.node.feeds import Feed
 from tmesh.node.health import describe_quorum
 from tmesh.node.home import BELIEFS, SWARM, Home
@@ -61,6 +62,8 @@ class Host(abc.ABC):
 
     agent: Machine
     messenger: Messenger
+    #: The counters of the node, which sets them before `start`.
+    decisions: DecisionCounters
 
     def __init__(self, home: Home, stack: contextlib.AsyncExitStack) -> None:
         self.home, self.swarm, self.directory = home, home.swarm, home.directory

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import dataclasses
 import logging
 import resource as usage
 import sys
@@ -20,13 +21,15 @@ from tmesh.consensus.teams.rounds import (
     RESOURCE,
     TeamRound,
     build_suffix,
-    check_has_teams,
     check_links,
+    list_teams,
 )
 from tmesh.fusion import Frames, Transaction
 from tmesh.fusion.kinds import Evidence, freeze_evidence
 from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES
 from tmesh.node.cards import link_key
+from tmesh.node.counters import DecisionCounters
+from tmesh.node.frames_host import FramesHost
 from tmesh.node.gluing import glue
 from tmesh.node.handover.heritage import check_not_sealed
 from tmesh.node.home import Home
@@ -83,7 +86,7 @@ class Node:
     def __init__(self, folder: str | Path) -> None:
         self._home = Home(Path(folder))
         self._began = time.monotonic()
-        self._decided_count, self._decided_seconds = 0, 0.0
+        self._decisions = DecisionCounters()
         self._is_running = False
         self._early_beliefs: dict[str, tuple[Evidence | None, dict[str, Any]]] = {}
         self._streams = weakref.WeakSet[Stream]()
@@ -94,6 +97,7 @@ class Node:
         check_not_sealed(home)
         async with contextlib.AsyncExitStack() as stack:
             self._host = self._choose_host()(home, stack)
+            self._host.decisions = self._decisions
             await home.swarm.protocol.prepare()
             await self._host.accelerator.start()
             while self._early_beliefs:
@@ -207,14 +211,11 @@ class Node:
         InvalidInput
             For bad evidence, or a resource of a team without this node.
         """
-        begin, evidence = time.monotonic(), freeze_evidence(evidence)
-        if number == "next":
-            certificate = await self._host.decide_next(self._name_slot(resource).resource, evidence)
-        else:
-            certificate = await self._host.decide(self._name_slot(resource, number), evidence)
-        self._decided_count += 1
-        self._decided_seconds += time.monotonic() - begin
-        return certificate
+        evidence = freeze_evidence(evidence)
+        with self._decisions.count_wait():
+            if number == "next":
+                return await self._host.decide_next(self._name_slot(resource).resource, evidence)
+            return await self._host.decide(self._name_slot(resource, number), evidence)
 
     async def certify_frames(
         self,
@@ -225,6 +226,8 @@ class Node:
         timeout: float | None = None,
     ) -> TeamFrames:
         """Report this robot's links to all its teams, and wait for their certified frames.
+
+        A swarm without teams acts as one team, whose prefix is empty.
 
         Parameters
         ----------
@@ -241,7 +244,7 @@ class Node:
         Raises
         ------
         InvalidInput
-            For a bad argument, or if this node is in no team.
+            For a bad argument, or if the swarm has teams and this node is in none.
         """
         check_links(evidence)
         seconds = None if timeout is None else checks.positive("timeout", timeout)
@@ -346,7 +349,8 @@ class Node:
             return Certificate.decode(bytes.fromhex(swarm.earlier[-1].certificate))
         if proposal.genesis.previous != swarm.genesis.id:
             raise InvalidInput("swarm: it does not replace the present one")
-        return await self._host.amend(proposal)
+        with self._decisions.count_wait():
+            return await self._host.amend(proposal)
 
     async def final(self, decision: "str | older.Decision", number: int = 0) -> Certificate:
         """Wait for a slot's certificate, without submitting evidence or an abstention.
@@ -389,8 +393,7 @@ class Node:
                 for certificate in host.archive.last(SHOWN)
             ],
             "certificates": len(host.archive),
-            "decided": self._decided_count,
-            "decided_seconds": self._decided_seconds,
+            **dataclasses.asdict(self._decisions),
             "sent_bytes": self._transport.sent,
             "cpu_seconds": time.process_time(),
             "memory_bytes": RSS_UNIT * usage.getrusage(usage.RUSAGE_SELF).ru_maxrss,
@@ -402,14 +405,14 @@ class Node:
             return swarm.protocol.host
         if self.agent is None:
             return MeshHost
-        return TeamsHost if swarm.genesis.teams else SectionsHost
+        return TeamsHost if swarm.genesis.teams else FramesHost
 
-    def _join_round(self, resource: str, number: int) -> tuple[TeamsHost, TeamRound]:
+    def _join_round(self, resource: str, number: int) -> tuple[FramesHost, TeamRound]:
         slot = self._name_slot(resource, number)
-        check_has_teams(self._home.swarm.genesis)
+        list_teams(self._home.swarm.genesis)  # this refuses a swarm of *rounds*
         if not self._is_running or self._host.stopped.done():
             raise LinkError("the node is not running")
-        if not isinstance(self._host, TeamsHost):
+        if not isinstance(self._host, FramesHost):
             refuse_leaver()
         team_round = TeamRound(slot.resource + build_suffix(self._home.swarm.genesis), slot.number)
         self._host.join_round(team_round)

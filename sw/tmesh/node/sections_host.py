@@ -112,6 +112,7 @@ class SectionsHost(MeshHost):
         self._broadcaster: Broadcaster | None = None
         #: The members whose setting `multicast` differs from this node's.
         self._misfits: set[int] = set()
+        self._logged_misfits: set[int] = set()
         if interface := home.settings.multicast:
             group = Multicast(interface, self.directory.network_id, self.directory.me)
             self._group = stack.enter_context(contextlib.closing(group))
@@ -120,7 +121,7 @@ class SectionsHost(MeshHost):
         self._delayed: set[Slot] = set()
         self.agent = self._make_agent()
         self._own_frame = OwnFrame(self.swarm, self.archive, self.agent.me)
-        services = self._run, self._send_tick, self._own_frame.check_evidence
+        services = self._run, self._send_tick, self._own_frame.check_evidence, self._count_tick
         self.streams = StreamHost(home, stack, self._collapser, *services)
 
     # Calls
@@ -231,6 +232,7 @@ class SectionsHost(MeshHost):
             "streams": self.streams.describe(),
             "device": self._collapser.name_device(),
             "multicast": sorted(self.directory.agents[station] for station in audience),
+            "multicast_differs": sorted(self._misfits),
         }
 
     def _encode_evidence(self, evidence: Evidence | None) -> bytes:
@@ -369,16 +371,21 @@ class SectionsHost(MeshHost):
     def _send_tick(self, agent: int, message: bytes) -> None:
         self._send(self.directory.stations[agent], Subject.STREAM, message)
 
+    def _count_tick(self, is_certified: bool) -> None:
+        self.decisions.count_tick(is_certified)
+
     def _hear_member(self, station: int, subject: int, body: bytes) -> None:
         agent = self.directory.agents[station]
         if subject == Subject.STREAM:
             self.streams.receive(body, agent)
             return
         if (subject == Subject.GOSSIP) != (self._broadcaster is None):
-            if agent not in self._misfits:
-                self._misfits.add(agent)
+            self._misfits.add(agent)
+            if agent not in self._logged_misfits:
+                self._logged_misfits.add(agent)
                 log.warning("multicast: only one of agent %d and this node has set it", agent)
             raise InvalidInput("message: it is of the other way of relaying")
+        self._misfits.discard(agent)
         if self._broadcaster is not None and subject == Subject.SENDER_KEY:
             self._broadcaster.accept_keys(station, body)
         else:

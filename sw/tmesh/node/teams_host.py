@@ -1,6 +1,5 @@
-"""The host of a node whose swarm has teams: it reports to them, and relays their certificates."""
+"""The host of a node whose swarm has teams: it also relays their certificates."""
 
-import asyncio
 import contextlib
 import logging
 import random
@@ -8,19 +7,13 @@ from collections.abc import Iterable, Iterator
 from functools import partial
 
 from tmesh.consensus.finality import Certificate, ValueCertificate
-from tmesh.consensus.finality.slot import Slot
 from tmesh.consensus.seam import Send, SetTimer, Timer
 from tmesh.consensus.sections import SlotCertificate
 from tmesh.consensus.teams.notice import NOTICE_TAG
 from tmesh.consensus.teams.relay import CertificateRelay, Relayed, RelayEffect
-from tmesh.consensus.teams.rounds import TeamRound, check_report_size, restrict_frames
-from tmesh.fusion import Frames
-from tmesh.node.health import explain_wait
+from tmesh.consensus.teams.rounds import TeamRound
+from tmesh.node.frames_host import FramesHost
 from tmesh.node.home import Home
-from tmesh.node.sections_host import SectionsHost
-from tmesh.node.team_frames import TeamFrames
-from tmesh.support import checks
-from tmesh.support.errors import InvalidInput
 
 log = logging.getLogger("tmesh.node")
 
@@ -29,8 +22,8 @@ log = logging.getLogger("tmesh.node")
 RELAYED_ROUNDS = 4
 
 
-class TeamsHost(SectionsHost):
-    """Adds the rounds of teams to a node of *sections*.
+class TeamsHost(FramesHost):
+    """Adds the relay of all teams' certificates to a node of *sections*.
 
     The relays' notices travel as messages of the catch-up. Earlier releases refuse them there,
     whereas they would answer an unknown subject with their whole swarm file.
@@ -54,51 +47,6 @@ class TeamsHost(SectionsHost):
         self._serve_relay(relay.connect(self._find_neighbours()))
         for certificate in certificates:
             self._pass_on(certificate)
-
-    def list_certificates(self, team_round: TeamRound) -> list[Certificate]:
-        """Return the archived certificates of a round, with both of each fork."""
-        return [
-            certificate
-            for slot in team_round.list_slots(self.swarm.genesis)
-            for certificate in (*self.archive.find(slot), *self.archive.find_forks(slot))
-        ]
-
-    async def certify_frames(
-        self, team_round: TeamRound, evidence: Frames | None, timeout: float | None
-    ) -> TeamFrames:
-        """Decide the round's slot in each team of this node; see `tmesh.Node.certify_frames`."""
-        if not self.teams:
-            raise InvalidInput(f"teams: agent {self.agent.me} is in none")
-        for neighbour in evidence.links if evidence else ():
-            checks.integer("a neighbour", neighbour, 0, len(self.swarm.members) - 1)
-        reports = {team: restrict_frames(evidence, team) for team in self.teams}
-        for team, links in reports.items():  # a report that one team would refuse must reach none
-            check_report_size(links, team)
-            self._encode_evidence(links)
-        already_decided = tuple(
-            team.prefix for team in self.teams if self.archive.is_final(team_round.name_slot(team))
-        )
-        calls = {
-            team.prefix: asyncio.create_task(self.decide(team_round.name_slot(team), links))
-            for team, links in reports.items()
-        }
-        try:
-            done, _ = await asyncio.wait(calls.values(), timeout=timeout)
-        finally:
-            for call in calls.values():
-                call.cancel()
-        certificates = {prefix: call.result() for prefix, call in calls.items() if call in done}
-        pending = {
-            team.prefix: self._explain_wait(team_round.name_slot(team))
-            for team in self.teams
-            if team.prefix not in certificates
-        }
-        return TeamFrames(certificates, pending, already_decided)
-
-    def _explain_wait(self, slot: Slot) -> str:
-        cause = explain_wait(self.describe_health() | self.describe_agent(), slot.resource.decode())
-        is_reported = self.agent.find_report(slot) is not None
-        return f"{cause}; {'the decision continues' if is_reported else 'repeat the call'}"
 
     def _meet_neighbours(self) -> None:
         super()._meet_neighbours()

@@ -181,15 +181,14 @@ async def test_frames_from_an_old_lock_are_marked_and_new_ones_are_not(tmp_path,
 @simulated
 async def test_bad_calls_are_refused_before_any_slot_opens(tmp_path):
     folders = make_teams(tmp_path / "teams", [range(2)], agents=3)
-    async with running([folders[0], folders[2], *make_swarm(tmp_path, 1)]) as nodes:
-        member, outsider, flat = nodes
+    async with running([folders[0], folders[2]]) as nodes:
+        member, outsider = nodes
         for call, words in [
             (member.certify_frames({"east": 1}), "must be Frames"),
             (member.certify_frames(measure(0)), "a neighbour"),
             (member.certify_frames(None, timeout=0), "timeout"),
             (member.certify_frames(None, "next"), "number"),
             (outsider.certify_frames(None), "agent 2 is in none"),
-            (flat.glue(), "no teams"),
         ]:
             with pytest.raises(tmesh.InvalidInput, match=words):
                 await call

@@ -19,6 +19,7 @@ _OMISSIONS = {
 _REASONS = {
     "uncertified": "no glued team has a frame",
     "disputed": "the teams disagree, or other teams contradict the only one",
+    "disconnected": "too few overlaps join the teams",
 }
 
 
@@ -56,8 +57,8 @@ def list_omissions(glued: GluedFrames) -> Iterator[str]:
     """Yield a note for each reason why teams or agents are left out, or frames are not backed."""
     for reason, text in _OMISSIONS.items():
         if prefixes := [prefix for prefix, own in glued.omitted.items() if own == reason]:
-            yield text.format(join_words(prefixes))
-    counts = Counter(glued.reasons.tolist())
+            yield text.format(join_words([prefix or "the swarm" for prefix in prefixes]))
+    counts = Counter(glued.reasons[glued.parts < 0].tolist())
     for reason, text in _REASONS.items():
         if counts[reason]:
             yield f"for {format_count(counts[reason], 'agent')}, {text}"

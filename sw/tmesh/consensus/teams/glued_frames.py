@@ -27,7 +27,7 @@ class GluedFrames:
     local_frames: "Rotation"
     #: (n,): why an agent is not in part 0. It is ``"uncertified"`` if no glued section has it,
     #: ``"disputed"`` if its teams disagree or its only one is contradicted, and ``"disconnected"``
-    #: in another part.
+    #: if it is in another part, or would be alone in one.
     reasons: npt.NDArray[np.str_]
     ambiguous: bool  #: whether the teams of part 0 could be turned grossly otherwise
     settled: bool  #: whether their rotations had stopped moving when the refinement ended

@@ -11,12 +11,12 @@ import cbor2
 import numpy as np
 
 from tmesh.consensus.finality import Certificate, ValueCertificate
-from tmesh.consensus.finality.slot import Slot
+from tmesh.consensus.finality.slot import Deciders, Slot
 from tmesh.consensus.genesis import Genesis
 from tmesh.consensus.sections import SlotCertificate
 from tmesh.consensus.sections.certificate import DOMAIN
 from tmesh.consensus.teams.glued_frames import GluedFrames, convert_rays
-from tmesh.consensus.teams.rounds import MAX_VALUE_BYTES, TeamRound, build_suffix, check_has_teams
+from tmesh.consensus.teams.rounds import MAX_VALUE_BYTES, TeamRound, build_suffix, list_teams
 from tmesh.fusion import Value, rays
 from tmesh.fusion.contested import TeamPair
 from tmesh.fusion.counting import CountingCore
@@ -59,32 +59,33 @@ class RoundGluer:
         self, certificates: Iterable[AnyCertificate], core: CountingCore
     ) -> GluedFrames:
         """Glue the valid `certificates`. Raises `InvalidInput` if they are of several rounds."""
-        check_has_teams(self._genesis)
+        teams = list_teams(self._genesis)
         by_team, rejected = self._sort_certificates(certificates)
         omitted = {
             team.prefix: reason
-            for team in self._genesis.teams
+            for team in teams
             if (reason := _explain_omission({each.value for each in by_team[team.prefix]}))
         }
         # Later members may certify an earlier lock again. Its numbers are those of the first ones.
         used = [
             min(by_team[team.prefix], key=lambda certified: certified.generation)
-            for team in self._genesis.teams
+            for team in teams
             if team.prefix not in omitted
         ]
         sections = [self._read_section(certified) for certified in used]
+        faults = [self._find_signers(certified).faults for certified in used]
         agents = len(self._genesis.keys)
         core.arithmetic = self._choose_arithmetic(used)
-        glued = glue_overlaps(sections, agents, self.tolerance, self.resilience, core)
+        glued = glue_overlaps(sections, faults, agents, self.tolerance, self.resilience, core)
 
         frames = rays.quantise_rotations(glued.frames.T)
         history = [[slot.resource, slot.number, value.digest] for slot, value, _ in used]
         flags = [glued.is_ambiguous, glued.is_settled]
         encoded = cbor2.dumps([_DIGEST_DOMAIN, history, glued.parts.tolist(), frames, *flags])
         is_certified = np.isin(np.arange(agents), [agent for own in sections for agent in own])
-        prefixes = [team.prefix for team in self._genesis.teams if team.prefix not in omitted]
+        prefixes = [team.prefix for team in teams if team.prefix not in omitted]
         cut_teams = [] if self.resilience else _find_cut_teams(glued.links)
-        conditions = [glued.parts == 0, glued.parts > 0, is_certified]
+        conditions = [glued.parts == 0, glued.is_agreed, is_certified]
         return GluedFrames(
             parts=glued.parts,
             local_frames=convert_rays(frames),
@@ -138,7 +139,7 @@ class RoundGluer:
         if not isinstance(certificate, SlotCertificate):
             raise InvalidCertificate("it is of the older protocol rounds")
         slot = certificate.slot
-        if not self._genesis.find_prefix(slot.resource):
+        if self._genesis.teams and not self._genesis.find_prefix(slot.resource):
             raise InvalidCertificate(f"{slot.name!r} belongs to no team of this swarm")
         if not certificate.final:
             raise InvalidCertificate(f"{slot.name!r} is only a lock, which is not final")
@@ -182,10 +183,14 @@ class RoundGluer:
             )
         return next(iter(rounds), None)
 
+    def _find_signers(self, certified: _Certified) -> Deciders:
+        """Return the team as it was when it certified."""
+        return self.geneses[certified.generation].find_deciders(certified.slot.resource)
+
     def _read_section(self, certified: _Certified) -> RotationTable:
         """Return the frames of a team's members, under the numbers that these have now."""
         signers = self.geneses[certified.generation]
-        members = signers.find_deciders(certified.slot.resource).members
+        members = self._find_signers(certified).members
         frames = certified.value.answer.frames
         by_key = {signers.keys[agent]: frames[agent] for agent in frames if members >> agent & 1}
         return {self._numbers[key]: ray for key, ray in by_key.items() if key in self._numbers}

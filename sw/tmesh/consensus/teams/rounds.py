@@ -34,9 +34,9 @@ class TeamRound(NamedTuple):
 
     def list_slots(self, genesis: Genesis) -> list[Slot]:
         """Return the slot of each team. Raises `InvalidInput` if the swarm cannot run the round."""
-        check_has_teams(genesis)
-        slots = [self.name_slot(team) for team in genesis.teams]
-        for team, slot in zip(genesis.teams, slots, strict=True):
+        teams = list_teams(genesis)
+        slots = [self.name_slot(team) for team in teams]
+        for team, slot in zip(teams, slots, strict=True):
             if genesis.find_prefix(slot.resource) != team.prefix:
                 raise InvalidInput(f"teams: {slot.name!r} does not belong to {team.prefix!r}")
         return slots
@@ -50,10 +50,23 @@ def build_suffix(genesis: Genesis) -> bytes:
     return f"@{genesis.id.hex()[:8]}".encode() if genesis.previous else b""
 
 
-def check_has_teams(genesis: Genesis) -> None:
-    """Raise `InvalidInput` for a swarm without teams."""
-    if not genesis.teams:
-        raise InvalidInput("swarm: it has no teams; `tmesh genesis --links` builds them")
+def list_teams(genesis: Genesis) -> tuple[Team, ...]:
+    """Return the teams of a round. A swarm without teams acts as one, whose prefix is empty.
+
+    Raises `InvalidInput` for a swarm of the protocol *rounds*.
+    """
+    if genesis.sections is None:
+        raise InvalidInput("swarm: it runs the older protocol rounds, which certifies no frames")
+    if genesis.teams:
+        return genesis.teams
+    everyone = tuple(range(len(genesis.keys)))
+    # The validation refuses an empty prefix, which no swarm file may hold.
+    return (Team.model_construct(prefix="", agents=everyone, faults=genesis.faults),)
+
+
+def name_team(prefix: str) -> str:
+    """Return the words for a team in a message."""
+    return f"the team {prefix}" if prefix else "the swarm"
 
 
 def check_links(evidence: object) -> None:
@@ -66,8 +79,9 @@ def check_report_size(report: Frames | None, team: Team) -> None:
     """Raise `InvalidInput` if an agent's `report` to a team has too many links to sign."""
     if report is not None and len(report.links) > MAX_NEIGHBOURS:
         raise InvalidInput(
-            f"links: {len(report.links):,} neighbours are in the team {team.prefix}, but a report "
-            f"holds at most {MAX_NEIGHBOURS}; leave out the weakest links, at both of their ends"
+            f"links: {len(report.links):,} neighbours are in {name_team(team.prefix)}, but a "
+            f"report holds at most {MAX_NEIGHBOURS}; leave out the weakest links, at both of their "
+            "ends"
         )
 
 

@@ -51,6 +51,8 @@ class StreamHost:
         Sends a message to an agent.
     check
         Raises `InvalidInput` for evidence that this node must not state.
+    count_tick
+        Counts a tick that has ended. Its argument tells whether the tick has a certificate.
     """
 
     def __init__(
@@ -61,9 +63,11 @@ class StreamHost:
         run: Callable[[Callable[[], None]], None],
         send: Callable[[int, bytes], None],
         check: Callable[[Evidence | None], None],
+        count_tick: Callable[[bool], None],
     ) -> None:
         genesis, self.generation = home.swarm.genesis, home.swarm.generation
         self._run, self._send, self._check = run, send, check
+        self._count_tick = count_tick
         self._collapser, self._kernels = collapser, collapser.kernels
         self._lane = CollapseQueue(
             self._take_value, lambda job: [_find_stream_id(job)], DEVICE_PATIENCE
@@ -135,6 +139,8 @@ class StreamHost:
                 case Collapse():
                     jobs.append(effect)
                 case Estimate(stream) | Settled(Estimate(stream)):
+                    if isinstance(effect, Settled):
+                        self._count_tick(effect.certificate is not None)
                     for reference in list(self._listeners.get(stream, ())):
                         if listener := reference():
                             listener(effect)

@@ -9,6 +9,7 @@ import numpy as np
 import pytest
 
 import tmesh
+from tmesh.cli.report.glued_summary import list_omissions
 from tmesh.consensus.genesis import Genesis, SectionRules
 from tmesh.consensus.sections import Slot, SlotCertificate
 from tmesh.consensus.sections.items import Form, Topic, sign_item
@@ -142,14 +143,12 @@ def test_an_overlap_outvotes_one_frame_and_two_teams_that_disagree_give_none():
     assert measure_error(glued.frames, CHAIN.truth, np.flatnonzero(glued.granted)) < 0.1
 
 
-@pytest.mark.parametrize(
-    ("turned", "reason"), [(range(7), "disconnected"), ([4, 5, 5, 6, 6, 6], "disputed")]
-)
-def test_a_section_that_its_neighbours_contradict_gives_no_frame_by_itself(turned, reason):
+@pytest.mark.parametrize("turned", [range(7), [4, 5, 5, 6, 6, 6]])
+def test_a_section_that_its_neighbours_contradict_gives_no_frame_by_itself(turned):
     swarm = SignedSwarm([range(12), range(4, 14), range(4, 16)])
     false = swarm.certify(0, turned=turned)
     glued = glue([false, *swarm.certify_all()[1:]], swarm)
-    assert glued.reasons.tolist() == [reason] * 4 + [""] * 12
+    assert glued.reasons.tolist() == ["disputed"] * 4 + [""] * 12
     assert measure_error(glued.frames, swarm.truth, range(4, 16)) < 0.1
 
 
@@ -225,12 +224,49 @@ def test_liars_cannot_confirm_their_own_overlap_through_a_third_team():
     assert glued.parts.tolist() == [1] * 10 + [0] * 20
 
 
-@pytest.mark.parametrize("liars", [range(12, 16), range(11, 16)], ids=["minority", "tie"])
-def test_liars_of_a_contested_overlap_do_not_link_two_other_teams_either(liars):
+def test_liars_that_hold_an_overlap_alone_turn_no_firm_one():
     swarm = SignedSwarm([range(16), range(6, 26), [14, 15, *range(20, 34)]])
+    glued = glue_with_liars(swarm, range(12, 16))
+    assert (glued.contested, glued.backed) == ((), False)
+    assert measure_error(glued.frames, swarm.truth, np.flatnonzero(glued.granted)) < 0.1
+
+
+@pytest.mark.parametrize("liars", [range(15, 19), range(14, 19)], ids=["minority", "tie"])
+def test_liars_of_a_contested_overlap_do_not_link_two_other_teams_either(liars):
+    swarm = SignedSwarm([range(19), range(9, 29), [17, 18, *range(23, 37)]])
     glued = glue_with_liars(swarm, liars)
     assert glued.contested == (("0/", "1/"), ("0/", "2/"))
-    assert glued.parts.tolist() == [1] * 6 + [0] * 28
+    assert glued.parts.tolist() == [1] * 9 + [0] * 28
+
+
+@pytest.mark.parametrize(("liars", "is_linked"), [(2, True), (4, True), (5, False)])
+def test_more_agreeing_agents_than_a_team_tolerates_liars_are_never_contested(liars, is_linked):
+    swarm = SignedSwarm([range(24), range(12, 48)])  # they tolerate 7 and 11
+    glued = glue_with_liars(swarm, range(12, 12 + liars))
+    assert (glued.contested == (), glued.parts.max() == 0) == (is_linked, is_linked)
+    assert measure_error(glued.frames, swarm.truth, np.flatnonzero(glued.granted)) < 0.1
+
+
+def test_the_liars_that_a_team_tolerates_are_those_of_the_genesis():
+    swarm = SignedSwarm([range(24), range(12, 36)])
+    teams = [swarm.teams[0], swarm.teams[1].model_copy(update={"faults": 6})]
+    swarm.genesis = Genesis(swarm.genesis.keys, 0, sections=SectionRules(teams=teams))
+    assert glue_with_liars(swarm, range(12, 17)).contested == ()
+
+
+def test_two_contested_overlaps_do_not_confirm_each_other():
+    right = [[12, 13, 14, 15, 16, *range(20, 36)], [12, 13, 17, 18, 19, *range(30, 46)]]
+    swarm = SignedSwarm([range(20), *right])
+    glued = glue_with_liars(swarm, [12, 13, 14, 17])
+    assert glued.contested == (("0/", "1/"), ("0/", "2/"))
+    assert glued.parts.tolist() == [1] * 12 + [0] * 34
+
+
+def test_an_agent_that_is_alone_in_its_part_is_not_said_to_be_disputed():
+    swarm = SignedSwarm([range(7), range(1, 11), range(5, 12)])
+    glued = glue(swarm.certify_all(), swarm, resilience=2)
+    assert glued.reasons.tolist() == ["disconnected"] + [""] * 10 + ["disconnected"]
+    assert list(list_omissions(glued)) == ["for 2 agents, too few overlaps join the teams"]
 
 
 def test_each_team_that_alone_joins_two_parts_is_named():
@@ -256,7 +292,7 @@ def test_a_result_survives_json():
         ({"certificates": b"bytes"}, "must be a list"),
         ({"certificates": ["a.cert"]}, r"certificates\[0\] must be a certificate"),
         ({"swarm": None}, "swarm must be"),
-        ({"swarm": Genesis(CHAIN.genesis.keys, 0, sections=SectionRules())}, "no teams"),
+        ({"swarm": Genesis(CHAIN.genesis.keys, 0)}, "protocol rounds"),
         ({"resilience": -1}, "resilience"),
         ({"tolerance_degrees": float("nan")}, "tolerance"),
     ],

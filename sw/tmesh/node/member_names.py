@@ -1,0 +1,73 @@
+"""Finds the agent number of a member that a link names."""
+
+import contextlib
+import functools
+from collections import defaultdict
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from tmesh.node.home import CARD, SWARM
+from tmesh.node.members import Member, Swarm
+from tmesh.node.network.addresses import split_address
+from tmesh.support.errors import InvalidInput, TMeshError
+
+#: The cards that give names, relative to the folder that holds the node's own.
+_CARD_PATTERNS = (f"*/{CARD}", "*.json", "cards/*.json")
+
+
+def name_card(file: Path) -> str:
+    """Return the name of a card: ``a`` for ``a.json`` or ``a/member.json``."""
+    return file.absolute().parent.name if file.name == CARD else file.stem
+
+
+class MemberNames:
+    """The names of the members of the swarm to which the node in `folder` belongs.
+
+    A member goes by its agent number, its address, its host, or the name of a card beside `folder`.
+    """
+
+    def __init__(self, folder: Path) -> None:
+        self._folder = folder
+
+    def find_agent(self, name: str) -> int:
+        """Return the number of the member `name`. Raises `InvalidInput` unless exactly one fits."""
+        agents = self._agents.get(name, ())
+        if len(agents) > 1:
+            raise InvalidInput(
+                f"links: {name[:80]!r} could mean the agents {min(agents)} and {max(agents)}; "
+                "write HOST:PORT"
+            )
+        if not agents:
+            raise InvalidInput(
+                f"links: no member is called {name[:80]!r}; write its agent number, its HOST:PORT, "
+                "or the name of a card beside the node's folder"
+            )
+        return min(agents)
+
+    def number_links(self, links: Mapping[str, Any]) -> dict[str, Any]:
+        """Return `links` by the neighbours' agent numbers. Digits always are such a number."""
+        numbered = {
+            name if name.isdecimal() else str(self.find_agent(name)): link
+            for name, link in links.items()
+        }
+        if len(numbered) < len(links):
+            raise InvalidInput("links: two names mean the same neighbour")
+        return numbered
+
+    @functools.cached_property
+    def _agents(self) -> dict[str, set[int]]:
+        members = Swarm.load(self._folder / SWARM).members
+        agents = defaultdict[str, set[int]](set)
+        for agent, member in enumerate(members):
+            host, _ = split_address(member.address)
+            for name in (str(agent), member.address, host):
+                agents[name].add(agent)
+        numbers = {member.key: agent for agent, member in enumerate(members)}
+        place = self._folder.resolve().parent
+        files = (file for pattern in _CARD_PATTERNS for file in place.glob(pattern))
+        for file in filter(Path.is_file, files):
+            with contextlib.suppress(TMeshError):  # most JSON files are no cards
+                if (key := Member.load(file).key) in numbers:
+                    agents[name_card(file)].add(numbers[key])
+        return agents
