@@ -34,7 +34,7 @@ _ROS = "ros"
 _ROS_SUMMARY = "Read a robot's ROS 2 topics, and publish the certified poses."
 
 #: The headings in `tmesh --help` after the first, with their commands.
-_HEADINGS = {"The application, poses": (_ROS,), "Older designs": ("protocols",)}
+_HEADINGS = {"The application, poses": (_ROS,)}
 
 
 class LabGroup(TyperGroup):
@@ -62,7 +62,7 @@ class RootGroup(TyperGroup):
         return self._listed
 
     def format_commands(self, ctx: Any, formatter: Any) -> None:
-        """List the commands by tier. Blank lines between them would not fit the terminal."""
+        """List the commands and options, without blank lines, to fit a terminal of 24 lines."""
         others = list(itertools.chain(*_HEADINGS.values()))
         present = [name for name in self._listed if name not in others]
         width = max(map(len, self._listed))
@@ -74,9 +74,10 @@ class RootGroup(TyperGroup):
                     _ROS_SUMMARY if name == _ROS else self.commands[name].get_short_help_str(80)
                 )
                 formatter.write(f"  {name:{width}}  {summary}\n")
+        formatter.write("Options: --version, and --help, which also works after a command.\n")
 
     def get_help_option(self, ctx: Any) -> Any:
-        """Leave the only option unlisted, so that all commands fit a terminal of 24 lines."""
+        """Hide the option from Typer's own list, since `format_commands` names it in less room."""
         option: Any = super().get_help_option(ctx)
         option.hidden = True
         return option

@@ -1,6 +1,7 @@
 """The commands of `tmesh`, in groups, and the entry point."""
 
 from collections.abc import Callable, Sequence
+from typing import Annotated
 
 import typer
 
@@ -28,7 +29,7 @@ from tmesh.support.errors import InvalidInput
 
 #: The commands for users, each with its line in `tmesh --help`.
 COMMANDS: dict[Callable[..., object], str] = {
-    run: "Run the protocol on the core. Try: tmesh run gossip",
+    run: "Run the protocol on the core. Try: tmesh run transaction",
     verilog: "Export the core, or one block, as Verilog.",
     bitstream: "Build the bitstream of an FPGA board.",
     board: "Simulate an FPGA board.",
@@ -38,7 +39,7 @@ COMMANDS: dict[Callable[..., object], str] = {
     verify: "Check a certificate.",
     glue: "Check the certificates of teams, and glue their frames.",
     campaign: "Simulate many variants of a scenario.",
-    protocols: "Compare protocols for a choice, among them the older rounds.",
+    protocols: "Compare T-MESH with PBFT and other consensus protocols.",
     doctor: "List the installed and the missing tools.",
 }
 
@@ -78,8 +79,21 @@ for name, summary in {
 UsageError: type[Exception] = typer.BadParameter.__bases__[0]
 
 
+def _print_version(is_wanted: bool) -> None:
+    if is_wanted:
+        from importlib.metadata import version
+
+        print(f"tmesh {version('tmesh')}")
+        raise typer.Exit
+
+
 @app.callback()
-def _describe(context: typer.Context) -> None:
+def _describe(
+    context: typer.Context,
+    version: Annotated[
+        bool, typer.Option("--version", callback=_print_version, is_eager=True, hidden=True)
+    ] = False,
+) -> None:
     """A complex tensor core for FPGAs, and a Byzantine-tolerant protocol on it."""
     context.with_resource(report_deprecations(print_warning))
 

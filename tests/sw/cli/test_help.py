@@ -1,5 +1,9 @@
 """The help shows users their commands first."""
 
+import re
+from importlib.metadata import version
+from pathlib import Path
+
 import pytest
 from typer.main import get_command
 
@@ -19,7 +23,21 @@ def test_the_help_begins_with_the_core_and_its_protocol(capsys):
     main(["--help"])
     summary, _, commands = capsys.readouterr().out.partition("Commands:\n")
     assert "tensor core" in summary
-    assert commands.splitlines()[0].endswith("tmesh run gossip")
+    assert commands.splitlines()[0].endswith("tmesh run transaction")
+
+
+def test_the_help_suggests_the_first_command_of_make_run(capsys):
+    makefile = (Path(__file__).parents[3] / "Makefile").read_text(encoding="utf-8")
+    (first,) = re.findall(r"(?m)^run:.*\n\t\$\(TMESH\) (.*?) --picture", makefile)
+    main(["--help"])
+    assert f"Try: tmesh {first}\n" in capsys.readouterr().out
+
+
+def test_the_version_needs_no_command_and_the_help_names_it(capsys):
+    assert main(["--version"]) == 0
+    assert capsys.readouterr() == (f"tmesh {version('tmesh')}\n", "")
+    main(["--help"])
+    assert "--version" in capsys.readouterr().out
 
 
 def test_each_command_has_a_help_text():
