@@ -47,8 +47,9 @@ TABLES = {
 def commands() -> Iterator[str]:
     """A section for each command, with its options."""
     yield "# Commands\n"
-    yield "Each command exits with 0 on success and with 2 on bad input, after one line of reason."
-    yield "`--help` prints the same text, and also the options of `measure` and `check`."
+    yield "`tmesh COMMAND --help` prints the text of this page, and also the options of `measure`"
+    yield "and `check`. `tmesh --version` prints the installed version. Defaults stand in"
+    yield "parentheses, and [another page](../errors.md) lists the exit statuses."
     found = list[tuple[str, Any]]()
     root: Any = get_command(app)
     for name in root.list_commands(None):
@@ -70,7 +71,8 @@ def _list_options(name: str, command: Any, first_uses: dict[str, str]) -> Iterat
         if option.name == "help" or getattr(option, "hidden", False):
             continue
         label = ", ".join(option.opts) if option.opts[0].startswith("-") else option.opts[0].upper()
-        shown = "" if option.default is None or option.default is False else f" ({option.default})"
+        has_default = option.default not in (None, "") and option.default is not False
+        shown = f" ({option.default})" if has_default else ""
         line = f"- `{label}`{shown}: {getattr(option, 'help', None) or ''}"
         is_shared = name.startswith("node ") and label not in ("FOLDER", "RESOURCE")
         if is_shared and first_uses.setdefault(line, name) != name:
@@ -86,8 +88,8 @@ def keys() -> Iterator[str]:
     yield "# Scenario files\n"
     yield "A scenario is a TOML file for `tmesh run FILE`. Defaults are in parentheses."
     yield "A wrong key or value ends the run with one line that names it.\n"
-    yield '```toml\nagents = 20\nchannel = "wifi"\nbyzantine = { turn = 3 }\n'
-    yield '[question]\nkind = "map"\nsensor = "camera"\n\n[topology]\nradius = 0.6\n```'
+    yield '```toml\nagents = 20\nchannel = "wifi"\nmajority = 1.0\nbyzantine = { evidence = 3 }\n'
+    yield '[question]\nkind = "transaction"\n\n[topology]\nradius = 0.6\n```'
     for title, table in TABLES.items():
         yield f"\n## {title}\n\n{_flowing(table.__doc__)}\n"
         yield from _fields(table)

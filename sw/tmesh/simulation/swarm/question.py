@@ -76,7 +76,7 @@ class Question(Settings):
     can then invent a link."""
     stages: bool = False
     """For `frames`, except in arithmetic 3: record the states during the gossip. `tmesh run` then
-    tells the stages of the protocol, and draws those of arithmetic 4."""
+    tells the stages of the protocol, and draws those of arithmetic 4 and 5."""
     file: str | None = None
     """File with the evidence of all agents, in any format of `tmesh fuse`."""
     where: dict[str, str | int | float] = Field(default={})

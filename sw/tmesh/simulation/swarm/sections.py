@@ -123,7 +123,7 @@ class SimulatedSections:
         if kind != "frames":
             yield f"{table}.one_sided", "only frames have links"
         if kind != "frames" or self.arithmetic == 3 or self.scenario.hertz:
-            yield f"{table}.stages", "it belongs to one decision on frames in arithmetic 1, 2 or 4"
+            yield f"{table}.stages", "it belongs to one decision on frames, except in arithmetic 3"
         if kind == "choice":
             yield f"{table}.lie", "the lie in a choice is another label"
         elif kind == "transaction":

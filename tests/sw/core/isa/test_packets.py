@@ -1,5 +1,6 @@
 """The packet format: its documentation, and the replies to bad packets."""
 
+import re
 from pathlib import Path
 
 from tmesh.core.devices.golden_engine import EngineModel
@@ -16,7 +17,11 @@ PAGES = "docs/reference/packets.md", "sw/tmesh/legacy/FORMATS.md"
 def test_documented_tables_are_those_of_the_code() -> None:
     text = "".join((ROOT / page).read_text(encoding="utf-8") for page in PAGES)
     for table in tables.of_packets():
-        assert table in text, f"docs/reference/packets.md does not have\n{table}"
+        if table.startswith("| command |"):  # the page groups these rows by engine
+            shown = re.findall(r"(?m)^\| [A-Z_]+ \| 0x.*", text)
+            assert sorted(shown) == sorted(table.splitlines()[2:])
+        else:
+            assert table in text, f"docs/reference/packets.md does not have\n{table}"
 
 
 def test_slots_fit_a_bundle() -> None:
