@@ -19,7 +19,7 @@ rotations[is_false] = Rotation.random(int(is_false.sum()), rng=rng)
 
 name = sys.argv[1] if len(sys.argv) > 1 else "verilator"  # or model
 with tmesh.open_device(name, "ulx3s-25f-tensor") as device:
-    found = tmesh.find_frames(pairs, rotations, device=device)
+    found = tmesh.find_frames(pairs, rotations, device=device, arithmetic=5)
 
 offsets = (truth.inv() * found.frames)[found.granted]  # the common frame is arbitrary
 errors = np.degrees((offsets * offsets.mean().inv()).magnitude())

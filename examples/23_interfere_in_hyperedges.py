@@ -9,7 +9,7 @@ import tmesh
 
 QUBITS = 5
 STEPS = 50
-EPSILON = 0.02  # the swarm has decided once its entropy is below so many nat
+EPSILON = 0.02  # in nat; the swarm has decided once its entropy is below this
 SWAP = np.eye(4)[[0, 2, 1, 3]]
 
 rng = np.random.default_rng(1)
