@@ -16,7 +16,18 @@ from tmesh.support.files import write_text
 
 ROOT = Path(__file__).parents[2]
 KEPT, PAGE = ROOT / "docs" / "mutants.json", ROOT / "docs" / "verification.md"
-TITLES = "| subject | mutants | noticed | % |\n|---|--:|--:|--:|\n"
+TITLES = "| subject | mutants | noticed | % | conditions |\n|---|--:|--:|--:|---|\n"
+
+_FITTED = "**optimistic**: the tests were written to notice these mutants"
+_CONDITIONS = {
+    "tensor": "one solver lane, and no AXI ports; no test was written for these mutants",
+    "golden": "leaves out the models that fusion uses",
+    "fusion": "no trails; run without the tests of the gluing, and those aimed at these mutants",
+    "consensus": _FITTED,
+    "storage": _FITTED,
+    "trails": "**optimistic**: includes a test that notices any change of bits",
+    **dict.fromkeys(("agent", "ledger", "sheaf"), "legacy code"),
+}
 
 
 def replace_rows(page: str, results: dict[str, dict[str, Any]]) -> str:
@@ -28,7 +39,9 @@ def replace_rows(page: str, results: dict[str, dict[str, Any]]) -> str:
     table = TITLES
     for subject, runs in subjects.items():
         drawn, noticed = (sum(run[key] for run in runs) for key in ("drawn", "noticed"))
-        table += f"| {subject} | {drawn:,} | {noticed:,} | {100 * noticed // drawn} |\n"
+        percent = 100 * noticed // drawn
+        conditions = _CONDITIONS.get(subject.strip("`"), "")
+        table += f"| {subject} | {drawn:,} | {noticed:,} | {percent} | {conditions} |\n"
     return re.sub(re.escape(TITLES) + r"(?:\|.*\n)*", table, page)
 
 
