@@ -447,15 +447,17 @@ def fuse(
 
 
 def _note_older_fusion(kind: str, used: "CoreConfig", device: str, config: str | None) -> None:
-    """Say so if an older design has computed. On `model`, a kind without commands needs none."""
+    """Say so if an older design has computed. A kind without commands needs none."""
     from tmesh.core.devices import is_board
     from tmesh.fusion import KINDS
 
+    if not KINDS[kind].opcodes:
+        return
     if is_board(device):
         note_older_engine(used, device, NEW_BITSTREAM)
     elif own := KINDS[kind].config:
         note_older_engine(used, device, f"give --config {own}")
-    elif KINDS[kind].opcodes or device != "model":
+    else:
         note_older_engine(used, device, "give --arithmetic 5" + ", and no --config" * bool(config))
 
 

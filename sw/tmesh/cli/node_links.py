@@ -9,7 +9,7 @@ from tmesh.consensus.finality import Certificate, ValueCertificate
 from tmesh.formats import read_evidence
 from tmesh.fusion import Frames
 from tmesh.node.client import Client
-from tmesh.node.home import SWARM
+from tmesh.node.home import SECRET, SWARM
 from tmesh.node.member_names import MemberNames
 from tmesh.node.team_frames import TeamFrames
 from tmesh.support.errors import InvalidInput, LinkError
@@ -36,14 +36,15 @@ def read_reports(
         numbers = [names.find_agent(name) for name in read.names]
         if len(set(numbers)) < len(numbers):
             raise InvalidInput("links: two names mean the same member")
-        if set(numbers).isdisjoint(agents.values()):
-            raise InvalidInput(f"links: none is that of a node in {folder}")
     reports = dict[int, Frames]()
     for agent, own in zip(numbers, read.evidence, strict=True):
         assert isinstance(own, Frames)
         links = {numbers[neighbour]: link for neighbour, link in own.links.items()}
         # The edges of a g2o file are one-sided by their format.
         reports[agent] = Frames(links, tolerance, one_sided if has_one_end else own.one_sided)
+    reporters = {agent for agent, report in reports.items() if report.links or report.one_sided}
+    if reporters.isdisjoint(agents.values()):
+        raise InvalidInput(f"{table}: no row has a node of {folder} as its source")
     return {node: reports.get(agent) for node, agent in agents.items()}
 
 
@@ -74,7 +75,7 @@ def certify_together(
 def _find_running_nodes(folder: Path) -> dict[Path, int]:
     """Return the agent number of each member that runs in `folder`, or else in its subfolders."""
     nodes = sorted(file.parent for file in folder.glob(f"*/{SWARM}"))
-    if not nodes:
+    if not nodes or (folder / SECRET).exists():
         return {folder: Client(folder).status()["agent"]}
     statuses = {}
     for node in nodes:

@@ -11,6 +11,7 @@ from tmesh.consensus.genesis import SectionRules
 from tmesh.consensus.sections import Collapse
 from tmesh.consensus.shares import Turns
 from tmesh.core.devices import Device
+from tmesh.core.tiers import log_older_design
 from tmesh.fusion import KINDS, Value, check_device, collapse
 from tmesh.fusion.kinds import list_simple_kinds, match_arithmetic
 from tmesh.fusion.reports import find_leading_kind
@@ -90,6 +91,10 @@ class Collapser:
             if lane.worker is None or lane.worker.done():
                 lane.worker = self._loop.create_task(self._work(lane, self._lanes[lane]))
 
+    async def fuse_aside(self, job: Collapse) -> Value:
+        """Compute a job on which no vote depends, without the device and outside the lanes."""
+        return await asyncio.to_thread(_fuse, job, open_model(self._rules))
+
     def awaits_kernels(self, reports: Mapping[int, bytes]) -> bool:
         """Tell whether the collapse of `reports` must wait until the node can fuse trails."""
         return not self.kernels.is_ready and find_leading_kind(reports.values()) == "trail"
@@ -122,6 +127,8 @@ class Collapser:
         self, job: Collapse, model: Device, patience: float
     ) -> asyncio.Future[Value]:
         """Return the finished future of a job. While the device hangs, the model computes it."""
+        if find_leading_kind(job.reports.values()) not in _OWN_ARITHMETIC:
+            log_older_design(model.config, model.name)
         start = partial(self._loop.run_in_executor, self._threads)
         if self._accelerator.is_wanted:
             if not self._overdue:

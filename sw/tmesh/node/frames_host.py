@@ -53,6 +53,8 @@ class FramesHost(SectionsHost):
             for call in calls.values():
                 call.cancel()
         certificates = {prefix: call.result() for prefix, call in calls.items() if call in done}
+        # `tmesh glue` reads the certificates from the disk.
+        self._run(lambda: self._release(self.archive.write()))
         pending = {
             team.prefix: self._explain_wait(team_round.name_slot(team))
             for team in teams

@@ -23,6 +23,7 @@ def explain_wait(status: Mapping[str, Any], resource: str = "") -> str:
         return f"{health['reachable']} {members} are reachable, and {health['quorum']} are needed"
     if status.get("awaits_seals"):
         return "the node waits for the seals of the members before"
-    if misfits := status.get("multicast_differs"):
+    misfits = status.get("multicast_differs", ())
+    if health["reachable"] - len(misfits) < health["quorum"]:
         return f"the setting `multicast` of agent {misfits[0]} differs from that of this node"
     return f"a quorum is reachable, so {name_team(prefix)} may wait for more evidence"

@@ -15,6 +15,10 @@ from tmesh.support.errors import InvalidInput, TMeshError
 #: The cards that give names, relative to the folder that holds the node's own.
 _CARD_PATTERNS = (f"*/{CARD}", "*.json", "cards/*.json")
 
+#: Stands for the owner of a card that is no member. A leaver's folder may be named by the number
+#: that another robot has now.
+_STRANGER = -1
+
 
 def name_card(file: Path) -> str:
     """Return the name of a card: ``a`` for ``a.json`` or ``a/member.json``."""
@@ -33,6 +37,8 @@ class MemberNames:
     def find_agent(self, name: str) -> int:
         """Return the number of the member `name`. Raises `InvalidInput` unless exactly one fits."""
         agents = self._agents.get(name, ())
+        if _STRANGER in agents:
+            raise InvalidInput(f"links: {name[:80]!r} is the card of no member; write HOST:PORT")
         if len(agents) > 1:
             raise InvalidInput(
                 f"links: {name[:80]!r} could mean the agents {min(agents)} and {max(agents)}; "
@@ -68,6 +74,6 @@ class MemberNames:
         files = (file for pattern in _CARD_PATTERNS for file in place.glob(pattern))
         for file in filter(Path.is_file, files):
             with contextlib.suppress(TMeshError):  # most JSON files are no cards
-                if (key := Member.load(file).key) in numbers:
-                    agents[name_card(file)].add(numbers[key])
+                agent = numbers.get(Member.load(file).key, _STRANGER)
+                agents[name_card(file)].add(agent)
         return agents

@@ -191,6 +191,7 @@ class Node:
         resource, number
             The slot, which gets one value for good. Another number decides the resource again.
             "next" takes the lowest unspent number, and further ones until this evidence counts.
+            It gives up after three slots in which the node cannot tell, and its result is `late`.
             Robots that call at about the same time share one slot. A call that timed out keeps its
             slot, so a retry decides a further one. Text is normalised to NFC, but case counts.
             A transaction refuses "next".
@@ -325,7 +326,8 @@ class Node:
     def answer(self, resource: str, evidence: Evidence | None, number: int = 0) -> bool:
         """Submit this robot's evidence for one slot, without waiting for the result.
 
-        None abstains. Returns False if it is too late for the evidence to count. Raises
+        None abstains. Returns False if the node knows that it is too late. True promises nothing,
+        since the others may have decided already; `decide` tells whether evidence counted. Raises
         `NotSupported` in a swarm of *rounds*.
         """
         return self._host.answer(self._name_slot(resource, number), evidence)

@@ -66,6 +66,10 @@ _SKIPPED_AT_ONCE = 1024
 #: The lost races after which that search stops to double its jumps.
 _MAX_RACES = 18
 
+#: The slots with a timely report but no evidence of it, after which that search gives up. Each may
+#: have certified the report, and a liar can keep withholding that evidence.
+_MAX_UNCHECKED = 3
+
 #: The recipient that marks a broadcast frame in the outbox.
 _EVERYONE = -1
 
@@ -87,6 +91,8 @@ class _Part(NamedTuple):
     was_contested: bool = False
     #: The spread of the reports that it held.
     spread: tuple[float, ...] = ()
+    #: Its section, if only a fusion can tell whether its timely report counted.
+    unchecked: Collapse | None = None
 
 
 class SectionsHost(MeshHost):
@@ -138,9 +144,11 @@ class SectionsHost(MeshHost):
         self._encode_evidence(evidence)
         if self.archive.is_final(slot):
             return False
+        instance = self.agent.instances.get(slot.id)
+        is_passed_over = instance and instance.ballot.best and not instance.section.has_opened
         effects = self._state(self.agent.believe, slot, evidence)
         self.act(effects)
-        return Late(slot) not in effects
+        return Late(slot) not in effects and not is_passed_over
 
     async def decide(self, slot: Slot, evidence: Evidence | None) -> Certificate:
         labels, report = list_labels(evidence), self._encode_evidence(evidence)
@@ -153,6 +161,7 @@ class SectionsHost(MeshHost):
                 await news.get()
         if not isinstance(certificate, ValueCertificate):
             return certificate
+        await self._check_part(certificate)
         is_late = evidence is not None and self._parts.get(slot, _Part()).counted != report
         warnings = certificate.warnings + find_mismatch(certificate.verdict, evidence)
         if certificate.own_value is None:  # the frames of the evidence may not be in the archive
@@ -166,6 +175,7 @@ class SectionsHost(MeshHost):
             )
         report, first, races = self._encode_evidence(evidence), Slot(resource), 0
         number = self._unspent.get(first, 0)
+        unchecked = 0
         while True:
             slot = Slot(resource, number)
             number += 1
@@ -177,7 +187,8 @@ class SectionsHost(MeshHost):
             elif self.agent.find_report(slot) in (None, report):
                 certificate = await self.decide(slot, evidence)
                 part = self._parts.get(slot, _Part())
-                if part.counted == report:
+                unchecked += part.unchecked is not None
+                if part.counted == report or unchecked == _MAX_UNCHECKED:
                     return certificate
                 # A member that spends numbers can stay just ahead of this search. From the third
                 # lost race on, the search therefore jumps, ever further and unpredictably.
@@ -232,7 +243,7 @@ class SectionsHost(MeshHost):
             "streams": self.streams.describe(),
             "device": self._collapser.name_device(),
             "multicast": sorted(self.directory.agents[station] for station in audience),
-            "multicast_differs": sorted(self._misfits),
+            "multicast_differs": sorted(self._misfits & self._find_reachable()),
         }
 
     def _encode_evidence(self, evidence: Evidence | None) -> bytes:
@@ -243,7 +254,11 @@ class SectionsHost(MeshHost):
         return report
 
     def _note_part(
-        self, certificate: Certificate, reports: Mapping[int, bytes], counted: bool
+        self,
+        certificate: Certificate,
+        reports: Mapping[int, bytes],
+        counted: bool,
+        unchecked: Collapse | None,
     ) -> None:
         slot, spread = certificate.slot, tuple[float, ...]()
         if self._membership.find_inherited(slot) is None:  # no evidence changes an inherited value
@@ -252,7 +267,16 @@ class SectionsHost(MeshHost):
                 agents, faults = len(self.swarm.members), certificate.deciders.faults
                 spread = measure_spread(certificate.verdict, reports, agents, faults)
             others = reports.keys() - {self.agent.me}
-            _remember(self._parts, slot, _Part(own, bool(others), spread))
+            _remember(self._parts, slot, _Part(own, bool(others), spread, unchecked))
+
+    async def _check_part(self, certificate: ValueCertificate) -> None:
+        """Fuse the node's section, if the slot ended before it could tell whether it counted."""
+        part = self._parts.get(certificate.slot, _Part())
+        if part.unchecked is None or self._collapser.awaits_kernels(part.unchecked.reports):
+            return
+        if await self._collapser.fuse_aside(part.unchecked) == certificate.verdict:
+            own = part.unchecked.reports.get(self.agent.me, b"")
+            _remember(self._parts, certificate.slot, part._replace(counted=own, unchecked=None))
 
     def _collect_labels(self, slot: Slot, reports: Mapping[int, bytes]) -> set[str]:
         """Return the labels of a slot's reports, without those that would pad its certificate."""
@@ -415,11 +439,11 @@ class SectionsHost(MeshHost):
                 pass  # the archive takes it; after a kill, the journalled commits give it again
             case Collapse(token):
                 self._collapser.submit(self._lane, token, effect)
-            case Finalised(certificate, _, reports, counted):
+            case Finalised(certificate, _, reports, counted, unchecked):
                 labels = self._collect_labels(certificate.slot, reports)
                 labelled = certificate.to_labelled(self.swarm.genesis).with_labels(labels)
                 warn_of_case(certificate.slot, labels)
-                self._note_part(labelled, reports, counted)
+                self._note_part(labelled, reports, counted, unchecked)
                 self._settle(labelled)
             case Asked(slot) if slot in self.beliefs:
                 self._effects.extend(self._state(self.agent.believe, slot, self.beliefs.find(slot)))
@@ -446,7 +470,8 @@ class SectionsHost(MeshHost):
         if instance := self.agent.instances.get(certificate.slot.id):
             verdict = certificate.verdict if isinstance(certificate, ValueCertificate) else None
             counted = verdict is not None and instance.has_counted(verdict)
-            self._note_part(certificate, instance.section.reports, counted)
+            unchecked = None if verdict is None else instance.find_unchecked(verdict)
+            self._note_part(certificate, instance.section.reports, counted, unchecked)
         effects = self.agent.abandon(certificate.slot)
         if isinstance(certificate, ValueCertificate):
             certificate = self._add_own_fields(certificate)

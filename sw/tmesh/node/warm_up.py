@@ -14,7 +14,7 @@ from importlib.metadata import version
 
 from tmesh.consensus.genesis import SectionRules
 from tmesh.core.config import CoreConfig
-from tmesh.core.devices import Device, open_device
+from tmesh.core.devices import Device, open_device, open_idle_device
 from tmesh.fusion import KINDS
 from tmesh.fusion.density.thresholds import MAX_HYPEREDGE, THRESHOLDS
 from tmesh.support.compiled import stop_interpreting
@@ -27,8 +27,11 @@ log = logging.getLogger("tmesh.node")
 
 
 def open_model(rules: SectionRules) -> Device:
-    """Open the device `model` with the format and the arithmetic of a swarm."""
-    return open_device("model", CoreConfig(f=rules.f).with_arithmetic(rules.arithmetic))
+    """Open the device `model` with the format and the arithmetic of a swarm.
+
+    A swarm may decide only labels, so the `Collapser` warns of an older arithmetic once it is used.
+    """
+    return open_idle_device("model", CoreConfig(f=rules.f).with_arithmetic(rules.arithmetic))
 
 
 async def compile_fusion(rules: SectionRules, agents: int = 0) -> None:

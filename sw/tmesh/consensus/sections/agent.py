@@ -560,7 +560,9 @@ class SectionAgent:
         if self._beliefs.get(slot):
             self._scope.effects.append(Late(slot))
         stood = None if provisional is None else provisional.answer == certificate.verdict.answer
-        self._scope.effects.append(Finalised(certificate, stood, instance.section.reports, counted))
+        reports = instance.section.reports
+        unchecked = instance.find_unchecked(certificate.verdict)
+        self._scope.effects.append(Finalised(certificate, stood, reports, counted, unchecked))
         instance.relay.finish()
         if self._scope.station is not None:
             self._lingering[slot.id] = instance

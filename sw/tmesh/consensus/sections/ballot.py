@@ -23,6 +23,7 @@ from tmesh.consensus.sections.items import DIGEST_BYTES, Form, Item, Topic
 from tmesh.consensus.sections.notes import Aggregate
 from tmesh.consensus.sections.pool import NEAR_EPOCHS
 from tmesh.consensus.sections.records import Content, JournalEntry
+from tmesh.consensus.sections.returns import PRESENCE
 from tmesh.consensus.sections.scope import SlotScope
 from tmesh.fusion import Value
 
@@ -115,6 +116,8 @@ class Ballot:
     def _store_votes(self, items: Iterable[Item]) -> list[Vote]:
         votes = dict[Vote, None]()
         for (form, epoch), author, digest, signature in items:
+            if (form, epoch) == PRESENCE:  # it must not start the clock while collapses run
+                continue
             vote = Vote(_ACTS[form], epoch, int.from_bytes(digest))
             votes[vote] = None
             if form != Form.ENTER:  # entries make no certificate

@@ -74,7 +74,7 @@ class Finalised:
     """Notice that a slot is final, with its certificate.
 
     `stood` says whether the last provisional result equals the final one; None if there was none.
-    `counted` says whether this agent's opening went into the value, as far as it can tell.
+    `counted` says whether the agent has evidence that its opening went into the value.
     """
 
     certificate: SlotCertificate
@@ -82,6 +82,9 @@ class Finalised:
     #: The evidence that the agent holds, by author.
     reports: Mapping[int, bytes] = dataclasses.field(default_factory=dict, compare=False)
     counted: bool = dataclasses.field(default=False, compare=False)
+    #: The agent's section, if it lacks that evidence although its neighbours had the opening in
+    #: time. The host may still fuse it: the opening counted if that gives the certified value.
+    unchecked: Collapse | None = dataclasses.field(default=None, compare=False)
 
 
 @dataclasses.dataclass(frozen=True)

@@ -91,6 +91,12 @@ class Instance:
         voters = receipts & self.ballot.find_first_attesters(value)
         return meets_each_quorum or (bool(voters) and self.relay.is_opening_delivered)
 
+    def find_unchecked(self, value: Value) -> Collapse | None:
+        """Return the section for `Finalised.unchecked`, or None."""
+        if self.has_counted(value) or not self.relay.is_opening_delivered:
+            return None
+        return build_collapse(self.scope, self.section.items)
+
     def has_derived(self, value: Value) -> bool:
         """Return whether the agent has computed `value` from a section with its own opening."""
         return value.digest in self._own_digests

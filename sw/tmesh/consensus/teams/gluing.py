@@ -175,6 +175,8 @@ class RoundGluer:
         rounds = sorted(
             {TeamRound.from_slot(each.slot, self._genesis) for each in frames or verified}
         )
+        if len(rounds) > 1 and not frames:
+            raise InvalidInput("certificates: none of them holds frames")
         if len(rounds) > 1:
             names = [f"{Slot(name).name!r} #{number}" for name, number in rounds[-_LISTED_ROUNDS:]]
             raise InvalidInput(

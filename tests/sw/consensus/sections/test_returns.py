@@ -120,6 +120,24 @@ def test_exactly_the_authors_of_a_value_are_told_that_they_counted(kind, reach, 
     assert believers <= authors if loss else believers == authors
 
 
+@both_relays
+def test_a_late_opening_starts_no_timer_while_the_others_still_fuse(kind):
+    class Slow(kind):
+        def choose_duration(self, number, effect):
+            return (1 if number else 0.2) if isinstance(effect, Collapse) else effect.seconds
+
+    swarm = Slow(4, scripted=[3])
+    slot = Slot("pad", 1)
+    swarm.open_slot([Point([agent]) for agent in range(3)])
+    swarm.run_until(20)
+    swarm.open_slot([Point([agent]) for agent in range(3)], slot)
+    swarm.run_until(20.15)
+    for agent in range(3):
+        swarm.inject_gossip(3, agent, swarm.sign_opening(3, Point([-9]), slot), slot=slot)
+    swarm.run_until(21.3)
+    assert swarm.list_results(slot) == [1] * 3
+
+
 def test_a_member_that_gets_the_certificate_before_all_openings_counts_again():
     tail = itertools.pairwise(range(8, 13))
     swarm = Swarm(13, links=sorted([*itertools.combinations(range(9), 2), *tail]))
