@@ -240,7 +240,7 @@ class SectionAgent:
         return self._take_effects()
 
     def note_neighbours(self, agent: int, neighbours: int) -> None:
-        """Record the bitmask of the `neighbours` that the neighbour `agent` claims to reach.
+        """Record the bitmask of the `neighbours` that `agent`, which may be this one, hears well.
 
         On a radio, these lists choose the agents that forward items from the next slot on.
         Until the first call for a neighbour, its links in the genesis count. A wrong list costs

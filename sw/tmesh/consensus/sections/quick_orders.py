@@ -27,6 +27,9 @@ AWAITED_BEATS = 0.15
 #: Each failed order in a row divides the worth of a neighbour's offer by this number.
 FAILURE_PENALTY = 4
 
+#: A weak link that good ones bypass counts as this many failed orders.
+WEAK_LINK_FAILURES = 2
+
 
 class QuickOrders:
     """Orders up to `limit` items at a time, from the neighbour with the best offer."""
@@ -50,8 +53,11 @@ class QuickOrders:
             if offer := intersect_inventories(needed, neighbour.holds):
                 yield agent, offer
 
-    def place(self, rank: int) -> dict[int, Inventory]:
-        """Return an order for one neighbour, or none if all needed items are awaited."""
+    def place(self, rank: int, bypassed: int) -> dict[int, Inventory]:
+        """Return an order for one neighbour, or none if all needed items are awaited.
+
+        The neighbours in the bitmask `bypassed` have weak links, and are the last choice.
+        """
         offers = {
             agent: unordered
             for agent, offer in self.list_offers(rank)
@@ -62,7 +68,8 @@ class QuickOrders:
         self._judge_last_order()
 
         def rate_offer(agent: int) -> float:
-            worth: float = count_items(offers[agent]) / FAILURE_PENALTY ** self._failures[agent]
+            failures = self._failures[agent] + WEAK_LINK_FAILURES * (bypassed >> agent & 1)
+            worth: float = count_items(offers[agent]) / FAILURE_PENALTY**failures
             return worth
 
         provider = max(offers, key=rate_offer)

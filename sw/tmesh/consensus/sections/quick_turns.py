@@ -14,7 +14,7 @@ import functools
 from collections import Counter
 from collections.abc import Callable, Mapping
 
-from tmesh.consensus.sections.forwarders import is_forwarder
+from tmesh.consensus.sections.forwarders import Role, choose_role
 from tmesh.consensus.sections.items import OPENINGS, Form, Item, Topic, measure_item
 from tmesh.consensus.sections.message import FINAL, Gossip, Inventory, merge_inventory
 from tmesh.consensus.sections.orders import Neighbour, count_items
@@ -36,7 +36,7 @@ UNIT_LOAD = 64
 MIN_LOAD = 0.6
 MAX_LOAD = 4
 
-#: The delays of orders grow with the number of neighbours, and are nominal for this number.
+#: The delays of orders grow with the neighbours that are not bypassed. This many are nominal.
 UNIT_NEIGHBOURS = 12
 
 #: They also grow by this factor with each failed order in a row, since the channel may be crowded.
@@ -106,7 +106,7 @@ class QuickTurns:
 
     def update_peers(self) -> None:
         """Decide again whether to forward, since the neighbours in range have changed."""
-        for cached in ("_neighbour_lists", "_forwards", "_do_all_hear_each_other"):
+        for cached in ("_neighbour_lists", "_role", "_do_all_hear_each_other"):
             vars(self).pop(cached, None)
 
     def hear_orders(self, source: int, gossip: Gossip) -> None:
@@ -183,14 +183,21 @@ class QuickTurns:
         }
 
     @functools.cached_property
-    def _forwards(self) -> bool:
-        return _recall_role(self._scope.me, tuple(self._neighbour_lists.items()))
+    def _role(self) -> Role:
+        return _recall_role(self._scope.me, self._own_list, tuple(self._neighbour_lists.items()))
+
+    @property
+    def _own_list(self) -> int:
+        """The neighbours that the agent hears well: all, unless its host measures the links."""
+        near = bitmap(self._neighbour_lists)
+        return near & self._scope.agent.neighbour_lists.get(self._scope.me, near)
 
     @functools.cached_property
     def _do_all_hear_each_other(self) -> bool:
         """Whether the agent and its neighbours list just each other."""
-        everyone = bitmap([self._scope.me, *self._neighbour_lists])
-        return all(listed | 1 << a == everyone for a, listed in self._neighbour_lists.items())
+        lists = self._neighbour_lists | {self._scope.me: self._own_list}
+        everyone = bitmap(lists)
+        return all(listed | 1 << a == everyone for a, listed in lists.items())
 
     # Due items
 
@@ -200,7 +207,7 @@ class QuickTurns:
         return {topic: listed[topic] for topic in QUICK_TOPICS if topic in listed}
 
     def _list_unforwarded(self) -> Inventory:
-        if not self._forwards:
+        if not self._role.forwards:
             return {}
         own = 1 << self._scope.me  # the relay sends these itself
         return {
@@ -211,7 +218,7 @@ class QuickTurns:
 
     def _list_unconfirmed(self) -> Inventory:
         """Return the own items that may have been lost. A forwarder's status offers them."""
-        if self._forwards:
+        if self._role.forwards:
             return {}
         own = 1 << self._scope.me
         return {
@@ -238,8 +245,9 @@ class QuickTurns:
         reason = _Reason.URGENT_ORDER if is_behind else _Reason.ORDER
         if reason in self._planned or not any(self._orders.list_offers(self._rank)):
             return
-        beats = self._load * (FORWARDER_ORDER_BEATS if self._forwards else ORDER_BEATS)
-        crowding = max(1, len(self._neighbour_lists)) / UNIT_NEIGHBOURS
+        beats = self._load * (FORWARDER_ORDER_BEATS if self._role.forwards else ORDER_BEATS)
+        neighbours = len(self._neighbour_lists) - self._role.bypassed.bit_count()
+        crowding = max(1, neighbours) / UNIT_NEIGHBOURS
         backoff = BACKOFF ** min(self._orders.failures_in_a_row, MAX_BACKOFFS)
         self._plan_turn(reason, (URGENT_ORDER_BEATS if is_behind else beats) * crowding * backoff)
 
@@ -256,7 +264,9 @@ class QuickTurns:
             return
         items = self._collect_items(repeats=reason == _Reason.REPEAT)
         may_order = items or reason in (_Reason.ORDER, _Reason.URGENT_ORDER)
-        orders = self._orders.place(self._rank) if may_order and self._turns_left > 0 else {}
+        orders = dict[int, Inventory]()
+        if may_order and self._turns_left > 0:
+            orders = self._orders.place(self._rank, self._role.bypassed)
         if items or orders:
             self._send(items, orders)
         if reason not in (_Reason.ANSWER, _Reason.FORWARD):
@@ -285,9 +295,9 @@ class QuickTurns:
 
 
 @functools.lru_cache(maxsize=64)
-def _recall_role(me: int, lists: tuple[tuple[int, int], ...]) -> bool:
-    """Return `is_forwarder`, whose cost is quadratic in the neighbours, once for all slots."""
-    return is_forwarder(me, dict(lists))
+def _recall_role(me: int, own_list: int, lists: tuple[tuple[int, int], ...]) -> Role:
+    """Return `choose_role`, whose cost is quadratic in the neighbours, once for all slots."""
+    return choose_role(me, own_list, dict(lists))
 
 
 def _estimate_load(scope: SlotScope) -> float:

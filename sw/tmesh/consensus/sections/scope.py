@@ -44,7 +44,7 @@ class AgentScope:
     mandate: Mandate
     #: The agent's end of the channel, if it broadcasts.
     station: Station | None = None
-    #: The bitmask of the agents in range of each neighbour, as far as it has listed them.
+    #: The bitmask of the agents that each neighbour, or this agent, hears well, as far as known.
     neighbour_lists: dict[int, int] = dataclasses.field(default_factory=dict)
     #: The bitmask of the members that missed a slot and were not heard since.
     absent: int = 0

@@ -177,3 +177,14 @@ def test_small_frames_have_only_regular_turns():
     swarm.inject_gossip(1, 0, swarm.sign_opening(1, "east"), span=0)
     swarm.run_until(10)
     assert not any(gossip.items for _, gossip in list_sent(swarm, 0))
+
+
+@pytest.mark.parametrize("good", [2, 3])
+def test_a_quick_order_prefers_a_good_link(good):
+    swarm = RadioSwarm(4, scripted=[1, 2, 3], **SLOW)
+    swarm.hosts[0].agent.note_neighbours(0, mask(1, good))
+    swarm.open_slot([Point([0])])
+    for neighbour in (2, 3):
+        swarm.inject_gossip(neighbour, 0, inventory={OPENINGS: mask(1)})
+    swarm.run_until(1)
+    assert next(list(g.orders) for _, g in list_sent(swarm, 0) if g.orders) == [good]
