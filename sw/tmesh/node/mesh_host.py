@@ -25,7 +25,7 @@ from tmesh.node.inquiry import Inquiry
 from tmesh.node.members import Swarm
 from tmesh.node.network.envelope import Envelope, Subject
 from tmesh.node.network.parts import LARGEST
-from tmesh.node.network.reach import Reach
+from tmesh.node.network.reach import Reach, mark_weak_links
 from tmesh.node.network.transport import MAX_COST
 from tmesh.node.own_frame import warn_of_renumbering
 from tmesh.support import older
@@ -37,7 +37,7 @@ log = logging.getLogger("tmesh.node")
 #: answer.
 ANSWERED_PULSES = 16
 
-#: The most bytes of a pulse: its fingerprints, and the entry of each member.
+#: The most bytes of a pulse: its fingerprints, and the entries of each member.
 _PULSE_BYTES, _ENTRY_BYTES = 128, 16
 
 #: The part of the node's time that a neighbour's swarm files can take without bringing news. One
@@ -65,6 +65,8 @@ class MeshHost(Host):
         #: The teams of this node.
         self.teams = [team for team in self.swarm.genesis.teams if me in team.agents]
         self._reach = Reach(len(self.swarm.members), [team.deciders.members for team in self.teams])
+        #: The bitmask of the agents whose broadcasts this node hears badly.
+        self._weak_neighbours = 0
         # The stations that got the swarm file in this period, and the last known neighbours.
         self._updated, self._met = set[int](), frozenset[int]()
         self._pulses = Shares(ANSWERED_PULSES, ANSWERED_PULSES)
@@ -231,7 +233,8 @@ class MeshHost(Host):
             self._send_letters(station, self._membership.answer_fingerprints(fingerprints))
 
     def _send_pulses(self, stations: Iterable[int]) -> None:
-        reachable, fingerprints = self._list_reachable(), self._membership.take_fingerprints()
+        reachable = mark_weak_links(self._list_reachable(), self._weak_neighbours)
+        fingerprints = self._membership.take_fingerprints()
         turn = self._periods + self.directory.me  # a node's neighbours name different members
         for station in stations:
             agent = self.directory.agents.get(station, len(self.swarm.members))

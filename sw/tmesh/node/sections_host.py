@@ -352,8 +352,17 @@ class SectionsHost(MeshHost):
         self.agent.note_returned(bitmap(reachable - self._reachable))
         self._reachable = reachable
 
+    def _keep_up(self) -> None:
+        super()._keep_up()
+        if self._broadcaster is not None:
+            self._broadcaster.send_probe()
+
     def _send_pulses(self, stations: Iterable[int]) -> None:
         stations = set(stations)
+        if self._broadcaster is not None:
+            self._weak_neighbours = self._broadcaster.find_weak_neighbours(self._loop.time())
+            good = self._find_neighbours() & ~self._weak_neighbours
+            self.agent.note_neighbours(self.agent.me, good)
         super()._send_pulses(stations)
         if self._broadcaster is not None and stations:
             self._broadcaster.introduce_keys(stations, self._loop.time())

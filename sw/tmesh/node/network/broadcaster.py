@@ -1,5 +1,6 @@
 """Broadcasting a radio frame by multicast, with unicast copies for neighbours that miss it."""
 
+from tmesh.consensus.wire.bitmasks import bitmap, bits
 from tmesh.node.directory import Directory
 from tmesh.node.network.envelope import HEAD_BYTES, Envelope, Subject
 from tmesh.node.network.multicast import Multicast
@@ -42,12 +43,21 @@ class Broadcaster:
         """Send the keys for reading this node's multicast to the neighbours in `stations`.
 
         The message also tells each neighbour whether this node receives that neighbour's multicast.
-        An empty multicast follows, as a probe by which the neighbours test their own reception.
         """
         for station in self._members & stations:
             introduction = self._group.keys.build_introduction(station, now)
             self._messenger.send(station, self._wrap(Subject.SENDER_KEY, introduction))
-        self._messenger.sent += self._group.send(b"")
+
+    def send_probe(self) -> None:
+        """Send an empty multicast. Call it just once a second, since the neighbours count them."""
+        if self._messenger.answering:
+            self._messenger.sent += self._group.send(b"")
+
+    def find_weak_neighbours(self, now: float) -> int:
+        """Return the bitmask of the agents that answer, but whose probes this node hears badly."""
+        stations = bitmap(self._members)
+        weak = stations & ~self._group.meter.select_good(stations, now)
+        return bitmap(self._directory.agents[station] for station in bits(weak))
 
     def accept_keys(self, station: int, introduction: bytes) -> None:
         """Store the multicast keys that a neighbour sent. Raises `InvalidInput` if malformed."""

@@ -6,6 +6,7 @@ import socket
 import struct
 from collections.abc import Callable, Iterable
 
+from tmesh.node.network.link_meter import LinkMeter
 from tmesh.node.network.sender_keys import SenderKeys
 from tmesh.node.network.session import DATAGRAM_BYTES
 from tmesh.node.network.udp import BATCH, BUFFER
@@ -27,6 +28,8 @@ class Multicast:
 
     def __init__(self, interface: str, network_id: bytes, me: int) -> None:
         self.keys = SenderKeys(me)
+        #: Counts the probes of each station.
+        self.meter = LinkMeter()
         # Ethernet filters by the last four bytes, and RFC 3307 keeps the upper half for such use.
         group = _GROUP_PREFIX + bytes([network_id[0] | 0x80]) + network_id[1:4]
         try:
@@ -47,7 +50,7 @@ class Multicast:
     def send(self, message: bytes) -> int:
         """Multicast a message, and return the datagram's size in bytes, or 0 if sending fails.
 
-        An empty message is a keep-alive.
+        An empty message is a probe, by which the neighbours measure their reception.
         """
         try:
             return self._socket.sendto(self.keys.seal_frame(message), self._address)
@@ -65,8 +68,13 @@ class Multicast:
             for _ in range(BATCH):
                 data = self._socket.recv(DATAGRAM_BYTES + 1)
                 opened = self.keys.open_datagram(data, self._loop.time())
-                if opened is not None and opened[1]:
+                if opened is None:
+                    continue
+                station, message = opened
+                if message:
                     messages.append(opened)
+                else:
+                    self.meter.note_probe(station, self._loop.time())
         return messages
 
 

@@ -18,7 +18,22 @@ MIN_GAIN = 0.5
 #: In a large swarm, a pulse names about this many members by turns, besides those of common teams.
 PULSE_MEMBERS = 32
 
+#: A silence in tenths of a second that has expired in a swarm of any size.
+EXPIRED = 0xFFFF
+
 Entry = tuple[int, int, int]
+
+
+def mark_weak_links(entries: Sequence[Entry], weak: int) -> list[Entry]:
+    """Add a second, expired entry for each direct neighbour in the bitmask `weak`.
+
+    `Reach.merge` takes a member's freshest entry as its sign of life, but its last entry for the
+    sender's list of neighbours. Earlier releases do so too, and thus understand the mark.
+    """
+    marks = [
+        (agent, EXPIRED, 0) for agent, _, relays in entries if weak >> agent & 1 and not relays
+    ]
+    return [*entries, *marks]
 
 
 class Reach:
@@ -59,7 +74,7 @@ class Reach:
         ]
 
     def list_neighbours(self, neighbour: int, now: float) -> int:
-        """Return the bitmask of the members that a neighbour has lately said to hear directly."""
+        """Return the bitmask of the members that a neighbour has lately said to hear well."""
         return bitmap(
             agent
             for agent, time in self._listed[neighbour].items()

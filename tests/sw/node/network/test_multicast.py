@@ -10,6 +10,7 @@ import pytest
 import tmesh
 from tests.waiting import PATIENCE, wait_until
 from tmesh.consensus.genesis import SectionRules
+from tmesh.consensus.sections import SectionAgent
 from tmesh.node import testnet
 from tmesh.node.home import SETTINGS, NodeSettings
 from tmesh.node.network import sender_keys
@@ -25,18 +26,22 @@ needs_namespaces = pytest.mark.skipif(bool(REASON), reason=REASON)
 
 
 class TappedEther(Ether):
-    """Keeps each multicast packet, and withholds them from the hosts in `deaf`."""
+    """Keeps each multicast packet, and withholds them from the hosts in `deaf`.
+
+    They also miss each pair (sender, receiver) in `cut`.
+    """
 
     def __init__(self, hosts):
         super().__init__(hosts, GilbertElliott(minimum=0.002, spread=0.002, loss=0.08), seed=1)
         self.multicasts, self.deaf = [], set()
+        self.cut = set()
 
     def _list_receivers(self, source, packet):
         receivers = super()._list_receivers(source, packet)
         if packet[0] >> 4 != 6 or not receivers:
             return receivers
         self.multicasts.append(packet)
-        return [host for host in receivers if host not in self.deaf]
+        return [to for to in receivers if to not in self.deaf and (source, to) not in self.cut]
 
 
 class Robot:
@@ -135,6 +140,27 @@ def test_a_node_that_multicast_stops_reaching_gets_copies_and_a_restarted_one_ne
         robots[0].start()
         await_audiences(robots, {0, 1, 2})
         assert decide_median(robots, "meet") == 4 * [20]
+
+
+@pytest.mark.slow
+@needs_namespaces
+def test_all_nodes_learn_of_a_link_that_starts_to_lose_its_probes(tmp_path, monkeypatch):
+    lists = {}
+    note_neighbours = SectionAgent.note_neighbours
+
+    def record_list(agent, author, listed):
+        lists[agent.me, author] = listed
+        note_neighbours(agent, author, listed)
+
+    monkeypatch.setattr(SectionAgent, "note_neighbours", record_list)
+    with make_robots(tmp_path, 4 * ["ether"]) as (ether, robots):
+        for robot in robots:
+            robot.start()
+        await_audiences(robots, {0, 1, 2, 3})
+        ether.cut.add((0, 3))
+        wait_until(lambda: all(lists.get((agent, 3)) == 0b0110 for agent in range(4)))
+        assert decide_median(robots, "meet") == 4 * [20]
+        assert [robot.read_status()["refused"] for robot in robots] == 4 * [0]
 
 
 @needs_namespaces

@@ -1,0 +1,28 @@
+"""Good and weak links, from the probes that arrive."""
+
+import numpy as np
+import pytest
+
+from tmesh.node.network.link_meter import LinkMeter
+
+#: The arrival times of two neighbours' probes, and the bitmask of the good ones after 100 s.
+CASES = {
+    "one weak link": (range(100), range(0, 100, 2), 0b01),
+    "only mediocre links": (range(0, 100, 3), range(1, 100, 3), 0b11),
+    "no probes": ([], [], 0b11),
+    "a newcomer": (range(100), [98, 99], 0b11),
+    "one lucky probe": (range(100), [97], 0b01),
+    "a faded link": (range(85), range(100), 0b10),
+    "a recovered link": ([0, *range(75, 100)], range(100), 0b11),
+    "a flood of probes": (np.linspace(99, 100, 500), range(100), 0b11),
+}
+
+
+@pytest.mark.parametrize("case", CASES)
+def test_a_good_link_delivers_nearly_as_many_probes_as_the_best(case):
+    *arrivals, good = CASES[case]
+    meter = LinkMeter()
+    for neighbour, times in enumerate(arrivals):
+        for time in times:
+            meter.note_probe(neighbour, time)
+    assert meter.select_good(0b11, 100) == good
