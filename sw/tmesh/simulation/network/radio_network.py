@@ -51,6 +51,10 @@ class RadioNetwork(Network):
         self.bytes += self._header_bytes + size
         self.radio.queue_frame(self.now + self.lookahead, source, message, size)
 
+    def find_delivery(self, source: int, target: int) -> float:
+        """Return the chance that a frame reaches an agent in range, unless it collides."""
+        return (1 - self._loss) * self._delivery.get((source, target), 1)
+
     def count_received(self) -> int:
         return super().count_received() + self.radio.received
 
@@ -91,7 +95,7 @@ class RadioNetwork(Network):
         partitions = self._describe_links()[1]
         return [
             {
-                other: (1 - self._loss) * self._delivery.get((agent, other), 1)
+                other: self.find_delivery(agent, other)
                 for other in near.tolist() + self._one_way[agent]
                 if all(sides.get(agent) == sides.get(other) for sides in partitions)
             }

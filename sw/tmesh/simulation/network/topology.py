@@ -103,6 +103,11 @@ class Mesh:
                 if len(near) < k:
                     raise InvalidInput(f"k: {k} neighbours, but agent {agent} has {len(near)}")
 
+    @property
+    def can_change(self) -> bool:
+        """Whether the agents move, or the links have times."""
+        return bool(self.topology.speed) or self._trace is not None
+
     def advance(self, now: float) -> bool:
         """Update the links to the time `now`, in seconds. Return whether they may have changed."""
         if self._trace is not None and self._trace.advance(now):

@@ -15,6 +15,7 @@ from tmesh.core.devices import Device
 from tmesh.fusion import Fused, Value, collapse
 from tmesh.simulation.network import Network
 from tmesh.simulation.swarm.event_loop import EventLoop
+from tmesh.simulation.swarm.heartbeats import Heartbeats
 from tmesh.simulation.swarm.signatures import CountingKeys
 
 
@@ -36,6 +37,7 @@ class SectionSimulation(EventLoop[SectionAgent]):
     - traced: the ids of the slots whose fusions run with the option `trace` of `collapse`.
     - provisional: (time, agent, result) for each provisional value.
     - arithmetic: the option of `collapse`; None stands for the device's own version.
+    - heartbeats: the source from which agents on a radio learn their links.
     """
 
     def __init__(
@@ -53,6 +55,14 @@ class SectionSimulation(EventLoop[SectionAgent]):
         self.requested = 0
         self.traced: tuple[bytes, ...] = ()
         self.provisional: list[tuple[float, int, Provisional]] = []
+        self.heartbeats: Heartbeats | None = None
+
+    def step(self, until: float) -> bool:
+        has_events = super().step(until)
+        if has_events and self.heartbeats is not None:
+            for agent, effects in self.heartbeats.advance(self.agents):
+                self.act(agent, effects)
+        return has_events
 
     def _handle_effect(self, agent: int, effect: SectionEffect) -> None:
         match effect:

@@ -1,5 +1,6 @@
 """Simulates the swarm of a scenario whose TOML file has a `[question]` table."""
 
+import inspect
 import random
 from collections import defaultdict
 from collections.abc import Callable, Mapping
@@ -22,6 +23,7 @@ from tmesh.simulation.network import Mesh, Network, Partition, RadioChannel, Rad
 from tmesh.simulation.network.radio import RadioMedium
 from tmesh.simulation.network.topology import links_of
 from tmesh.simulation.swarm.event_loop import KILLING
+from tmesh.simulation.swarm.heartbeats import Heartbeats
 from tmesh.simulation.swarm.result import Air, Answer, ProvisionalValue, SectionResult, Suspect
 from tmesh.simulation.swarm.signatures import CountingKeys
 from tmesh.simulation.swarm.simulation import SectionSimulation
@@ -34,6 +36,9 @@ if TYPE_CHECKING:
 
 #: A simulated body has any heading, and pitches and rolls by up to this many degrees.
 TILT_DEGREES = 20
+
+#: A colluder that inherits this method lists the links that it has measured.
+_HONEST_LIST = inspect.getattr_static(Colluder, "list_neighbours")
 
 
 class SwarmWorld:
@@ -78,9 +83,13 @@ class SwarmWorld:
         assert isinstance(self.genesis.keys, CountingKeys)
         swarm = [self._make_agent(agent, []) for agent in range(agents)]
         self.simulation = self.simulation_class(
-            swarm, self.network, device, self._make_agent, self.genesis.keys
+            swarm, self.network, device, self._restart_agent, self.genesis.keys
         )
         self.simulation.arithmetic = match_arithmetic(device, scenario.arithmetic)
+        if isinstance(self.network, RadioNetwork):
+            self.simulation.heartbeats = Heartbeats(self.network, self._collect_false_lists(), seed)
+            for machine in swarm:
+                self.simulation.heartbeats.introduce(machine)
         for agent in rng.choice(self.scene.honest, scenario.kills).tolist():
             self.simulation.kill(agent, KILLING * rng.random())
 
@@ -94,13 +103,23 @@ class SwarmWorld:
     def _make_agent(self, agent: int, records: list[bytes]) -> SectionAgent:
         if agent in self.scene.colluders:
             return self.scene.colluders[agent](self.genesis, agent, self._collusion)
-        machine = self.agent_class(
+        return self.agent_class(
             self.genesis, self._signers[agent], records=records, frame_bytes=self._frame_bytes
         )
-        for liar in self.scene.colluders.keys() & self.graph[agent]:
-            listed = self.scene.colluders[liar].list_neighbours(self.genesis, liar)
-            machine.note_neighbours(liar, listed)
+
+    def _restart_agent(self, agent: int, records: list[bytes]) -> SectionAgent:
+        machine = self._make_agent(agent, records)
+        if (heartbeats := self.simulation.heartbeats) is not None:
+            heartbeats.forget_probes(agent)
+            heartbeats.introduce(machine)  # an agent has no effects before its start
         return machine
+
+    def _collect_false_lists(self) -> dict[int, int]:
+        return {
+            liar: kind.list_neighbours(self.genesis, liar)
+            for liar, kind in self.scene.colluders.items()
+            if inspect.getattr_static(kind, "list_neighbours") is not _HONEST_LIST
+        }
 
 
 class SectionWorld(SwarmWorld):
