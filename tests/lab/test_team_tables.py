@@ -43,3 +43,11 @@ def test_teams_survive_short_walks_but_not_long_ones(tmp_path):
     shares = [int(row["teams with a connected quorum, %"]) for row in measure("moves", tmp_path)]
     assert shares[0] == 100
     assert shares[-1] < 70
+
+
+def test_the_relay_is_also_timed_on_fading_and_moving_meshes(tmp_path, monkeypatch):
+    monkeypatch.setattr("tmesh_lab.experiments.relay_meshes.AGENTS", 16)
+    healthy, *rows = measure("relay", tmp_path, "--agents=16")
+    seconds = {row["mesh"]: row["last agent, s"] for row in rows}
+    assert seconds["slow motion"] < 1.3 * healthy["last agent, s"]
+    assert seconds["short fade"] > healthy["last agent, s"]

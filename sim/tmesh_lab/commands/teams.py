@@ -36,15 +36,16 @@ def teams(
     """Measure overlapping teams, in a mesh with twelve neighbours for each agent.
 
     The table radio has the cost on one 802.11 channel, and takes about an hour. The table relay
-    compares a decision with an ideal schedule. The table split cuts that mesh in halves. The table
-    lies attacks the gluing, without a network. The table moves lets agents walk under one cover.
+    compares a decision with an ideal schedule, and gives 64 agents weak links or motion. The table
+    split cuts the mesh in halves. The table lies attacks the gluing, without a network. The table
+    moves lets agents walk under one cover.
     """
     from tmesh.core.config import CONFIGS
     from tmesh.core.devices import open_device
     from tmesh.support import checks
     from tmesh.support.errors import InvalidInput
     from tmesh_lab.commands.fusion import print_tables
-    from tmesh_lab.experiments import relay_speed, team_lies, team_moves, team_radio
+    from tmesh_lab.experiments import relay_meshes, relay_speed, team_lies, team_moves, team_radio
 
     sizes, count = _DEFAULTS[checks.choice("table", table, list(_DEFAULTS))]
     painters = {"radio": team_radio.draw_costs, "relay": relay_speed.draw_relay}
@@ -66,6 +67,10 @@ def teams(
         rows = print_tables(
             row for size in agents or sizes for row in measure_rows(size, seeds, device)
         )
-    write_json(json_path, rows)
+        mesh_rows = []
+        if table == "relay" and relay_meshes.AGENTS in (agents or sizes):
+            print()
+            mesh_rows = print_tables(relay_meshes.measure_meshes(seeds, device))
+    write_json(json_path, rows + mesh_rows)
     if picture is not None:
         painters[table](rows, picture)

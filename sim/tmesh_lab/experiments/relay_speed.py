@@ -54,10 +54,10 @@ def measure_relay(agents: int, seeds: Sequence[int], device: Device) -> Iterator
     seconds, median, kilobytes, ideal_seconds, ideal_kilobytes, computing = np.mean(runs, axis=0)
     yield {
         "agents": agents,
-        "last agent, s": f"{seconds:.3f}",
-        "median agent, s": f"{median:.3f}",
-        "limit, s": f"{ideal_seconds:.3f}",
-        "last agent with computing, s": f"{seconds + computing:.3f}",
+        "last agent, s": seconds,
+        "median agent, s": median,
+        "limit, s": ideal_seconds,
+        "last agent with computing, s": seconds + computing,
         "received, kB": round(kilobytes),
         "limit, kB": round(ideal_kilobytes),
     }
