@@ -69,7 +69,7 @@ def test_the_old_flag_genesis_gives_the_old_numbers(run_tmesh):
     output = run_tmesh("run --genesis --json new.json")
     assert output.err.splitlines() == [
         "tmesh: warning: --genesis is deprecated: use --linear",
-        "tmesh: this baseline has the older engine. For the present one, run: tmesh run gossip",
+        "tmesh: this baseline uses no core. For the protocol, run: tmesh run transaction",
     ]
     assert read_json("new.json") == pytest.approx(read_json("linear.json"))
 

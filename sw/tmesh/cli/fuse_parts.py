@@ -176,6 +176,7 @@ def _build_result(
         # The solver cannot tell an agent without links from one whose links are all unmatched.
         withheld={agent: reason for agent, reason in reasons if reason not in ("", "unlinked")},
         settled=solution.settled,
+        searched=solution.searched,
         resilience=resilience,
         parts=parts,
         local_frames=local_frames,

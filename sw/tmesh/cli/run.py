@@ -120,7 +120,7 @@ def run(
         if any((scenario, device, config, picture_path, report, changes, certificates)):
             print_warning("only --seed and --json have an effect with --linear")
         _run_linear_baseline(seed, json_path)
-        note_older_design("this baseline has the older engine", "the present one", "run", "gossip")
+        note_older_design("this baseline uses no core", "the protocol", "run", "transaction")
         return
     chosen, missing = _choose_scenario(scenario, device, config, changes or [])
     if certificates is not None:

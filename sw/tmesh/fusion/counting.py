@@ -68,6 +68,7 @@ class CountingCore:
 
     `operations` holds how often each hardware block was used, such as the Kronecker product or the
     eigensolver. `host_operations` holds those among them that the device left to the host.
+    Neither has the host's search for frames; `has_searched` tells whether one ran.
 
     Matrices and entropies are integers in Q(2, f). Rotations are integer quaternions, in the format
     of `tmesh.core.numeric.quaternions`. Only `compose` and `align` take and return the float64
@@ -82,6 +83,7 @@ class CountingCore:
         self.arithmetic = arithmetic or device.config.arithmetic
         self.operations = dict.fromkeys(BLOCKS, 0)
         self.host_operations = dict.fromkeys(BLOCKS, 0)
+        self.has_searched = False
         self.sweeps = 0
         self._composes_by_conjugation = False
 

@@ -59,6 +59,7 @@ class FoundFrames:
     parts: IntArray = _DERIVED
     #: n rotations, which are valid against each other within a part. Part 0 has its `frames`.
     local_frames: "Rotation" = _DERIVED
+    searched: bool = False  #: whether the host searched for frames; no operation counts that
 
     def __post_init__(self) -> None:
         if self.parts is None:
@@ -227,6 +228,7 @@ def _collect_results(
         host_operations=solver.core.host_operations,
         parts=parts,
         local_frames=Rotation.from_quat(local),
+        searched=solver.core.has_searched,
     )
 
 

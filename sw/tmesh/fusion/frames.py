@@ -144,6 +144,7 @@ class FramesKind(Kind[Frames, RotationTable, Alignment]):
         self, testimony: Testimony[RotationTable], core: CountingCore
     ) -> tuple[Alignment, Diagnostics]:
         (one_sided,) = testimony.options
+        core.has_searched |= core.arithmetic < 4  # their gossip only refines the search's frames
         if core.arithmetic < 3:
             return older.align_frames(testimony, bool(one_sided), core)
         if not any(testimony.readings.values()):

@@ -58,6 +58,8 @@ class Fused(Diagnostics):
     doubted: tuple[int, ...] = dataclasses.field(
         default=(), compare=False, repr=False, kw_only=True
     )
+    #: Whether the host searched for frames. `host_operations` does not count that work.
+    searched: bool = dataclasses.field(default=False, compare=False, repr=False, kw_only=True)
 
     @property
     def value(self) -> Any:
@@ -198,6 +200,7 @@ def collapse_decoded(
     on_host = dict(core.operations) if is_replaced else core.host_operations
     spread = kind.measure_spread(answer, testimony)
     details = vars(diagnostics) | {"checkpoint": diagnostics.checkpoint or checkpoint or b""}
+    details["searched"] = core.has_searched
     return Fused(verdict, len(witnesses), core.operations, on_host, spread, **details)
 
 

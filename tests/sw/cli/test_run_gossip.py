@@ -126,8 +126,8 @@ def test_the_printed_figures_follow_from_the_reports_and_the_qubits(run_gossip):
                 mixtures[agent] += weight * np.outer(guess.as_quat(), guess.as_quat())
         worst.append(entropy(np.linalg.eigvalsh(mixtures).clip(0), axis=1).max())
     assert read(r"coherence +(\S+) → (\S+),") == pytest.approx(coherence, abs=1e-3)
-    assert read(r"worst entropy +(\S+) → (\S+) ") == pytest.approx(worst, rel=0.05, abs=4e-4)
-    assert read(r"at most (\S+) nat") == read(r"→ (\S+) nat")
+    printed = read(r"(?s)worst entropy +(\S+) nat.*at most (\S+) nat")
+    assert printed == pytest.approx(worst, rel=0.05, abs=4e-4)
 
     picture = Path("run.svg").read_text(encoding="utf-8")
     for figure in triangles, re.search(r"\S+ → 1.000", text).group():

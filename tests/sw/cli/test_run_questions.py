@@ -87,7 +87,7 @@ OUTCOMES = {
         [CHAIN.replace("then", "noise = 90, then")],
         "frames are inconclusive.*No agent had evidence for the direction",
     ),
-    "contested": ([CHAIN, "byzantine.deceive = 2"], "the frames are contested"),
+    "contested": ([CHAIN, "byzantine.deceive = 2"], "for contradicting the others"),
     "no map": (
         ['question.kind = "map"', SPLIT],
         "No honest agent has a certificate for the map.*during a partition",

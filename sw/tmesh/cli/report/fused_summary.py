@@ -125,6 +125,8 @@ def _summarise_groups(kind: str, components: Sequence[str], records: Sequence[Re
     conclusive = [record for record in records if record["value"] is not None]
     backed = sum(record["backed"] for record in conclusive)
     sentence = f"Groups with a result: {len(conclusive):,} of {len(records):,}, {backed:,} backed."
+    if searches := sum(record.get("searched", False) for record in records):
+        sentence += f" The host searched for frames in {format_count(searches, 'group')}."
     header = [*records[0]["group"], kind, "witnesses", "pruned", "backed"]
     rows = [
         [
@@ -197,6 +199,7 @@ def _list_facts(kind: str, components: Sequence[str], record: Record) -> list[tu
         facts += [
             ("pruned links", list_briefly(["–".join(link) for link in record["pruned"]])),
             ("unmatched links", list_briefly(["–".join(link) for link in record["unmatched"]])),
+            ("host's search", "ran" if record["searched"] else "not needed"),
         ]
         if "parts" in record:
             facts.append(("parts", _describe_parts(record)))

@@ -1,7 +1,9 @@
-"""The note that tells a user how much of a fusion the chosen device left to the host."""
+"""Tells a user how much of a fusion ran on the host, and not on the chosen device."""
 
 from collections.abc import Collection, Iterator, Sequence
 from typing import TYPE_CHECKING
+
+from tmesh.cli.report.plurals import format_count
 
 if TYPE_CHECKING:
     from tmesh.fusion import Fused
@@ -12,6 +14,12 @@ _CAUSES = {
     "capacity": "is too small for this swarm",
     "eigenvalues": "has no eigensolver",
 }
+
+
+def describe_searches(searches: int, fusions: int) -> tuple[str, str, str]:
+    """Return the summary's row on the search for frames, which no count of operations has."""
+    share = f"of {format_count(fusions, 'fusion')} needed a search for frames"
+    return "on the host", f"{searches:,}", share
 
 
 def note_host(

@@ -93,8 +93,9 @@ def _list_shots(scene: StageScene) -> Iterator[_Shot]:
     pruned, granted = np.count_nonzero(~stages.fitted), len(scene.answer.value or ())
     caption = f"2. Gossip: links lose weight as their ends disagree; {pruned:,} pruned"
     yield _Shot(caption, _PAUSE_MS, last, weights[-1], ~stages.fitted)
+    search = "the host searches for other frames; " * bool(stages.rivals or stages.levels)
     for caption in (
-        f"2. Gossip: in doubt, a search offers other frames; {describe_contest(stages)}",
+        f"2. Gossip: {search}{describe_contest(stages)}",
         f"3. Collapse: an entropy below ε gives {granted:,} of {agents} their frame",
     ):
         yield _Shot(caption, _PAUSE_MS, last, weights[-1], ~stages.kept)

@@ -74,8 +74,8 @@ def describe_level(level: HyperedgeLevel) -> str:
 
 def describe_contest(stages: Stages) -> str:
     """Say whether the gossip's frames or those of the host's search won."""
-    if stages.by_gossip and not (stages.rivals or stages.mended):
-        return "the gossip leaves no doubt"
+    if stages.by_gossip and not (stages.rivals or stages.levels):
+        return "the host needs no search"
     return "the gossip's frames win" if stages.by_gossip else "the search's frames win"
 
 
@@ -106,7 +106,7 @@ def _tell_states(answer: Answer, stages: Stages) -> Rows:
     yield "reports", f"{answer.fused.witnesses:,} signed, with {rotations}"
     source = "in random frames" if stages.triangles else "from the host's first guess"
     if stages.is_looped:
-        source = "maximally mixed, but for one agent's frame"
+        source = "maximally mixed in all agents but one"
     source = "in equal frames" if stages.levels else source
     yield "qubits", f"{3 * len(stages.frames):,}, three ρ for each agent, {source}"
 
@@ -147,7 +147,7 @@ def _tell_gossip(stages: Stages) -> Rows:
     worst = stages.read_entropies().max(axis=1)
     below = np.compress(worst < stages.entropy_limit, stages.sweeps)
     crossing = f"first below ε at sweep {below[0]:,}" if len(below) else "never below ε"
-    yield "worst entropy", f"{worst[0]:.4f} → {worst[-1]:.4f} nat, {crossing}"
+    yield "worst entropy", f"{worst[0]:.4f} nat at the start, {crossing}"
 
 
 def _tell_interference(answer: Answer, stages: Stages) -> Rows:
@@ -170,7 +170,7 @@ def _tell_interference(answer: Answer, stages: Stages) -> Rows:
 
 
 def _tell_search(answer: Answer, stages: Stages) -> Rows:
-    if stages.mended:
+    if stages.levels:
         yield "local search", f"wins back {format_count(stages.mended, 'link')}, on the host"
     if stages.rivals:
         yield "hypotheses", f"{stages.rivals:,} more, from a search on the host"

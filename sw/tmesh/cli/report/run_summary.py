@@ -9,6 +9,7 @@ from collections.abc import Iterator
 
 from tmesh.cli.report.fused_records import convert_value, name_components
 from tmesh.cli.report.fused_summary import describe_value
+from tmesh.cli.report.host_work import describe_searches
 from tmesh.cli.report.plurals import format_count, inflect_noun, join_words
 from tmesh.cli.report.run_stages import format_stages
 from tmesh.cli.report.run_transaction import TransactionStory
@@ -123,8 +124,8 @@ def list_answer_rows(result: SectionResult, answer: Answer) -> list[Row]:
         return rows
     pruned = len(fused.pruned)
     if kind == "frames":
-        contested = ", so the frames are contested" if fused.contested else ""
-        unit = f"of {format_count(pruned + len(fused.links), 'link')}{contested}"
+        cause = ", for contradicting the others" if pruned else ""
+        unit = f"of {format_count(pruned + len(fused.links), 'link')}{cause}"
         links = inflect_noun(len(fused.unmatched), "link")
         unmatched = f"{len(fused.unmatched):,}", f"{links} that the other end omits or contradicts"
         if not (pruned or fused.links):
@@ -152,18 +153,13 @@ def list_swarm_rows(result: SectionResult) -> list[Row]:
         ("Byzantine", f"{len(result.suspects):,}", f"of {format_count(agents, 'agent')}{proofs}"),
         ("simulated time", f"{result.seconds:,.3f}", f"s, with seed {result.seed}"),
         ("sent", f"{result.bytes / agents / 1e3:,.1f}", messages),
-        (
-            "collapses",
-            f"{result.collapses:,}",
-            f"{inflect_noun(result.collapses, 'fusion')} that the agents requested",
-        ),
-        (
-            "computed",
-            f"{result.sections:,}",
-            f"{inflect_noun(result.sections, 'fusion')}, as agents with equal reports share one",
-        ),
+        ("fusions requested", f"{result.collapses:,}", "by all agents together"),
+        ("fusions computed", f"{result.sections:,}", "as the simulator fuses equal reports once"),
+        *_list_core_rows(result),
     ]
-    return [*rows, *_list_core_rows(result)]
+    if searched := [fused.searched for fused in result.fusions if fused.kind == "frames"]:
+        rows.append(describe_searches(sum(searched), len(searched)))
+    return rows
 
 
 def _list_core_rows(result: SectionResult) -> list[Row]:

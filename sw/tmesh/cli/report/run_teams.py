@@ -5,6 +5,7 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 from tmesh.cli.report.glued_summary import describe_parts, list_omissions
+from tmesh.cli.report.host_work import describe_searches
 from tmesh.cli.report.plurals import format_count, join_words
 from tmesh.cli.report.run_summary import Row, format_table
 from tmesh.consensus.teams.cover import describe_cover
@@ -90,15 +91,16 @@ def _tell_views(views: tuple[GluedView, ...]) -> str:
 def _list_rows(result: TeamResult) -> list[Row]:
     total = sum(result.operations.values())
     on_host = sum(result.host_operations.values())
+    fallback = f", and {on_host:,} on its host" if on_host else ""
     rows = [
         ("glued teams", f"{len(result.glued.sections):,}", f"of {len(result.genesis.teams):,}"),
         ("glued digest", result.glued.digest.hex()[:16], "(its first digits)"),
         ("received", f"{result.received / 1e3:,.0f}", "kB for each agent"),
-        ("operations", f"{total - on_host:,}", f"on {result.device}, and {on_host:,} on its host"),
+        ("operations", f"{total - on_host:,}", f"on {result.device}{fallback}"),
     ]
     if result.cycles:
         rows.append(("clock cycles", f"{result.cycles:,}", "for all teams and gluings"))
-    return rows
+    return [*rows, describe_searches(result.searches, result.fusions)]
 
 
 def _list_notes(result: TeamResult) -> Iterator[str]:

@@ -82,6 +82,8 @@ def run_protocol(
         selection, doubts = _gossip_as_one(links, triangles, scorer, core, recorder)
     else:
         selection, doubts = _gossip_on_hyperedges(links, triangles, scorer, core, recorder, trusted)
+    # A wide mesh always takes the local search.
+    core.has_searched |= bool(selection.hypotheses) or not is_one_hyperedge(links, trusted)
     report_stage("collapse", 0.9)
     limit = states.compute_entropy_limit(tolerance, 4, core.f)
     collapse = collapse_mixtures(links, selection.winner, doubts.firm, limit, core)

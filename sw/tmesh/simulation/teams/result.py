@@ -53,6 +53,8 @@ class TeamResult:
     positions: FloatArray  #: (agents, 2)
     links: tuple[tuple[int, int], ...]
     partitions: tuple[Partition, ...]
+    fusions: int = 0  #: the distinct sets of reports that the teams fused
+    searches: int = 0  #: those among them in which the host searched for frames
 
     @property
     def honest(self) -> list[int]:
@@ -113,6 +115,8 @@ class TeamResult:
         has_errors = len(self.errors) > 0
         return {name: getattr(self, name) for name in plain.split()} | {
             "agents": len(self.positions),
+            "fusions": self.fusions,
+            "searches": self.searches,
             "liars": {str(agent): kind for agent, kind in self.liars.items()},
             "teams": {team.prefix: list(team.agents) for team in self.genesis.teams},
             "captured": list(self.captured),

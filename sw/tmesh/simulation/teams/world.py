@@ -219,4 +219,6 @@ class TeamWorld(SwarmWorld):
             positions=self.scene.positions,
             links=tuple(self.graph.edges),
             partitions=network.partitions,
+            fusions=len(fusions),
+            searches=sum(fused.searched for fused in fusions),
         )
