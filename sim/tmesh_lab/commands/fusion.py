@@ -22,6 +22,7 @@ _ANY_ARITHMETIC = (
     "honest",
     "attitude",
     "cost",
+    "lies",
     "team",
     "loop",
     "transaction",
@@ -56,7 +57,8 @@ def fusion(
     arithmetic: Annotated[
         int | None,
         typer.Option(
-            help="The version of the arithmetic for frames. Default: 1, but 4 for gossip."
+            help="The version of the arithmetic for frames. Default: 1, but 4 for gossip and lies. "
+            "With 5, lies also counts the host's searches."
         ),
     ] = None,
     graph: Annotated[
@@ -67,6 +69,10 @@ def fusion(
         Path | None,
         typer.Option(help="Draw the table scale, or a mesh of colluders, to this file."),
     ] = None,
+    brief: Annotated[
+        bool,
+        typer.Option("--brief", help="Save time: team has only arithmetic 5, and scale no COLMAP."),
+    ] = False,
 ) -> None:
     """Measure the accuracy and cost of fusion, and compare it with standard estimators.
 
@@ -74,27 +80,34 @@ def fusion(
     """
     from tmesh.support import checks
     from tmesh.support.compiled import stop_interpreting
-    from tmesh_lab.experiments import colluder_tables, frame_tables, loop_tables, wide_tables
+    from tmesh_lab.experiments import (
+        colluder_tables,
+        frame_tables,
+        lie_tables,
+        loop_tables,
+        wide_tables,
+    )
     from tmesh_lab.experiments.gossip_runs import measure_gossip
     from tmesh_lab.experiments.team_speed import measure_team
     from tmesh_lab.experiments.transaction_speed import measure_transaction
 
     if arithmetic is None:
         arithmetic = 4 if table == "gossip" else 1
+    measure_lies = lie_tables.measure_lies if arithmetic == 5 else frame_tables.measure_lies
     tables: dict[str, Callable[[range], Iterable[Row]]] = {
         "frames": functools.partial(
             _measure_older, "frames", with_gtsam=gtsam, arithmetic=arithmetic
         ),
         "gossip": functools.partial(measure_gossip, arithmetic=arithmetic),
-        "lies": functools.partial(frame_tables.measure_lies, with_gtsam=gtsam),
+        "lies": functools.partial(measure_lies, with_gtsam=gtsam),
         "ablations": functools.partial(frame_tables.measure_ablations, paths=graph or ()),
         "graphs": lambda seeds: frame_tables.measure_graphs(seeds, graph or (), gtsam),
         "colluders": colluder_tables.measure_colluders,
         "wide": wide_tables.measure_wide,
         "hyperedges": functools.partial(wide_tables.measure_hyperedges, paths=graph or ()),
-        "scale": wide_tables.measure_scale,
+        "scale": functools.partial(wide_tables.measure_scale, with_colmap=not brief),
         "speed": frame_tables.measure_speed,
-        "team": measure_team,
+        "team": functools.partial(measure_team, is_brief=brief),
         "transaction": measure_transaction,
         "loop": functools.partial(loop_tables.measure_loop, paths=graph or ()),
         "warnings": functools.partial(_measure_older, "warnings", arithmetic=arithmetic),
@@ -105,6 +118,10 @@ def fusion(
     measure_rows = tables[checks.choice("table", table, list(tables))]
     if gtsam and table not in ("frames", "lies", "graphs"):
         raise InvalidInput(f"--gtsam applies to the tables frames, lies and graphs, not {table}")
+    if brief and table not in ("team", "scale"):
+        raise InvalidInput(f"--brief applies to the tables team and scale, not {table}")
+    if table == "lies" and arithmetic not in (1, 4, 5):
+        raise InvalidInput(f"the table lies has arithmetic 4 or 5, not {arithmetic}")
     if arithmetic not in (1, 4) and table not in _ANY_ARITHMETIC:
         raise InvalidInput(f"the table {table} has arithmetic 4, not {arithmetic}")
     if table not in ("ablations", "hyperedges", "loop") and bool(graph) != (table == "graphs"):

@@ -8,12 +8,13 @@ import itertools
 import time
 import timeit
 from collections.abc import Callable, Sequence
+from functools import partial
 from typing import Any, NamedTuple
 
 import numpy as np
 from scipy.spatial.transform import Rotation
 
-from tmesh.core.numeric import IntArray
+from tmesh.core.numeric import FloatArray, IntArray
 from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES
 from tmesh.support.compiled import stop_interpreting
 from tmesh.support.extras import require_package
@@ -36,25 +37,30 @@ Planner = Callable[[MeanLinks], FrameSolver]
 def plan_theia(
     links: MeanLinks, tolerance_degrees: float = DEFAULT_TOLERANCE_DEGREES
 ) -> FrameSolver:
+    """Call `plan_theia_on_arrays` with these `links`."""
+    return plan_theia_on_arrays(*_stack_links(links), tolerance_degrees)
+
+
+def plan_theia_on_arrays(
+    pairs: IntArray, rotations: Rotation, tolerance_degrees: float = DEFAULT_TOLERANCE_DEGREES
+) -> FrameSolver:
     """Prepare Theia's L1 and IRLS solver, with the steps of `PeerMesh`. It can run repeatedly.
 
-    A good start lets it stop early. Its time includes the filter and the tree, but neither the
-    copying into Theia's objects nor the withholding.
+    A good start lets it stop early. Its time includes the compiled filter and tree, but neither the
+    building of Theia's objects nor the withholding.
     """
     require_package("pytheia", "vision", "the comparison")
     from pytheia import sfm
 
-    pairs = np.array(list(links))
-    rotations = Rotation.concatenate(list(links.values()))
-    quaternions = rotations.as_quat(scalar_first=True).T.copy()
-    mesh = PeerMesh(pairs.max() + 1, pairs, quaternions, np.radians(tolerance_degrees))
+    pairs, rotations = _orient_links(pairs, rotations)
+    mesh = _build_mesh(pairs, rotations, tolerance_degrees)
     kept, tree = mesh.filter_links()
     is_known = np.isfinite(tree[0])
     agents = np.flatnonzero(is_known).tolist()
     vectors = Rotation.from_quat(tree.T[agents], scalar_first=True).as_rotvec()
     start = dict(zip(agents, vectors, strict=True))
     views = {}
-    rows = zip(links, rotations.inv().as_rotvec(), strict=True)
+    rows = zip(map(tuple, pairs.tolist()), rotations.inv().as_rotvec(), strict=True)
     for ends, vector in itertools.compress(rows, kept & is_known[pairs[:, 0]]):
         views[ends] = sfm.TwoViewInfo()
         views[ends].rotation_2 = vector
@@ -64,16 +70,42 @@ def plan_theia(
 
     def solve() -> Any:
         mesh.filter_links()  # repeated for the clock
-        return sfm.RobustRotationEstimator(options).EstimateRotations(views, dict(start))
+        return sfm.RobustRotationEstimator(options).EstimateRotations(views, start)
 
     def read(solution: Any) -> dict[int, Rotation]:
         solved = Rotation.from_rotvec([solution[agent] for agent in agents])
         frames = tree.copy()
         frames[:, agents] = solved.as_quat(scalar_first=True).T
-        granted = mesh.mark_granted(frames)
-        return {agent: solved[row] for row, agent in enumerate(agents) if granted[agent]}
+        return _select_granted(mesh, frames)
 
     return FrameSolver(solve, read)
+
+
+def plan_plain_c(links: MeanLinks) -> FrameSolver:
+    """Prepare the solver of `PeerMesh`, which withholds as Theia does. It can run repeatedly."""
+    mesh = _build_mesh(*_stack_links(links), DEFAULT_TOLERANCE_DEGREES)
+    return FrameSolver(mesh.find_frames, partial(_select_granted, mesh))
+
+
+def _stack_links(links: MeanLinks) -> tuple[IntArray, Rotation]:
+    return np.array(list(links)), Rotation.concatenate(list(links.values()))
+
+
+def _orient_links(pairs: IntArray, rotations: Rotation) -> tuple[IntArray, Rotation]:
+    """Invert each link (i, j) with i > j."""
+    quaternions = rotations.as_quat()
+    quaternions[pairs[:, 0] > pairs[:, 1], :3] *= -1
+    return np.sort(pairs), Rotation.from_quat(quaternions)
+
+
+def _build_mesh(pairs: IntArray, rotations: Rotation, tolerance_degrees: float) -> PeerMesh:
+    quaternions = rotations.as_quat(scalar_first=True).T
+    return PeerMesh(int(pairs.max()) + 1, pairs, quaternions, np.radians(tolerance_degrees))
+
+
+def _select_granted(mesh: PeerMesh, frames: FloatArray) -> dict[int, Rotation]:
+    agents = np.flatnonzero(mesh.mark_granted(frames)).tolist()
+    return {agent: Rotation.from_quat(frames[:, agent], scalar_first=True) for agent in agents}
 
 
 def plan_colmap(links: MeanLinks) -> FrameSolver:
@@ -104,7 +136,7 @@ def plan_gtsam(links: MeanLinks) -> FrameSolver:
     """Prepare GTSAM's graduated non-convexity. It knows the noise, and starts at least squares."""
     start = solvers.solve_least_squares(links)
     noise = NOISE_DEGREES, DEFAULT_TOLERANCE_DEGREES
-    return FrameSolver(lambda: solvers.solve_gtsam(links, start, *noise), dict)
+    return FrameSolver(*solvers.prepare_gtsam(links, start, *noise))
 
 
 def list_peers(with_gtsam: bool) -> dict[str, Planner]:

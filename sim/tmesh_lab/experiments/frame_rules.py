@@ -25,7 +25,10 @@ RULES: dict[str, tuple[str, Any]] = {
     "interference": ("loss_scales", ()),
     "repeating the last gossip": ("max_gossip_passes", 1),
     "soft weights": ("cauchy_scale", math.inf),
-    "rivals": (f"{_SCORER}.select_hypothesis", lambda _, own, *__: ModelSelection(own, [], True)),
+    "rivals": (
+        f"{_SCORER}.select_hypothesis",
+        lambda _, own, *__, **___: ModelSelection(own, [], True),
+    ),
     "strain": ("max_chi_square_ratio", math.inf),
     "counting agents first": (f"{_SCORER}.rank_links", lambda _, kept: (0, np.sum(~kept))),
     "doubt by equal rivals": (

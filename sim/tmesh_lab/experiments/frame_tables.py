@@ -3,13 +3,14 @@
 import math
 import time
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Any
 from unittest import mock
 
 import numpy as np
+from scipy.spatial.transform import Rotation
 
 from tmesh.core.config import CONFIGS
 from tmesh.core.devices import open_device
@@ -34,6 +35,9 @@ from tmesh_lab.experiments.meshes import draw_mesh
 from tmesh_lab.experiments.rotation_graphs import split_graphs
 from tmesh_lab.experiments.solvers import MeanLinks
 from tmesh_lab.experiments.wide_meshes import draw_wide_mesh, measure_distances
+
+#: The share of the honest agents with a frame, their errors, and those of least squares.
+TrialScore = tuple[float, FloatArray, FloatArray]
 
 
 def count_off(errors: Sequence[FloatArray]) -> int:
@@ -73,8 +77,8 @@ def measure_lies(seeds: range, with_gtsam: bool) -> Iterator[Row]:
             frames[name] += map(MeshTrial.count_frames, trials, solutions)
         totals = {name: totals.get(name, 0) + count for name, count in counts.items()}
         everything += scores
-        yield {"mesh": label, **counts, **_summarise_scores(scores)}
-    yield {"mesh": "all", **totals, **_summarise_scores(everything)}
+        yield {"mesh": label, **counts, **summarise_scores(scores)}
+    yield {"mesh": "all", **totals, **summarise_scores(everything)}
     for name, runs in frames.items():
         yield {"solver": name, **summarise_frames(runs)}
 
@@ -87,7 +91,7 @@ def measure_ablations(seeds: range, paths: Sequence[Path]) -> Iterator[Row]:
         with switch_off(rule):
             scores = _score_trials(trials)
             off = count_off([errors for _, errors, _ in scores])
-            row: Row = {"without": rule or "nothing", "runs off": off, **_summarise_scores(scores)}
+            row: Row = {"without": rule or "nothing", "runs off": off, **summarise_scores(scores)}
             with switch_off("rivals"):
                 shares, errors_alone, _ = zip(*_score_trials(trials), strict=True)
             row["no rivals: runs off"] = count_off(errors_alone)
@@ -192,17 +196,18 @@ def _count_backed_frames(trial: MeshTrial) -> FrameCount:
     return trial.count_frames(fused.value if fused.backed else None)
 
 
-def _score_trials(trials: Sequence[MeshTrial]) -> list[tuple[float, FloatArray, FloatArray]]:
-    """Return for each run the share of honest agents with a frame, their errors, and the least."""
-    scores = []
-    for trial in trials:
-        frames = fuse(trial.evidence, arithmetic=4).value or {}
-        share = float(np.mean([agent in frames for agent in trial.case.honest]))
-        scores.append((share, trial.measure_errors(frames), trial.least_errors))
-    return scores
+def _score_trials(trials: Sequence[MeshTrial]) -> list[TrialScore]:
+    return [score_trial(trial, fuse(trial.evidence, arithmetic=4).value) for trial in trials]
 
 
-def _summarise_scores(scores: Sequence[tuple[float, FloatArray, FloatArray]]) -> Row:
+def score_trial(trial: MeshTrial, frames: Mapping[int, Rotation] | None) -> TrialScore:
+    """Compare a solver's `frames` with the truth."""
+    share = float(np.mean([agent in (frames or {}) for agent in trial.case.honest]))
+    return share, trial.measure_errors(frames), trial.least_errors
+
+
+def summarise_scores(scores: Sequence[TrialScore]) -> Row:
+    """Return the share of agents with a frame, and the error of the runs that are not off."""
     right = [score[1:] for score in scores if len(score[1]) and not count_off(score[1:2])]
     ours, least = (
         (compute_rms(np.concatenate(each)) for each in zip(*right, strict=True))

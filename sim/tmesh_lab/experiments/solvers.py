@@ -4,6 +4,7 @@ They are baselines for T-MESH's fusion of frames, and share no code with it.
 """
 
 import math
+from collections.abc import Callable
 from typing import Any
 
 import numpy as np
@@ -85,6 +86,14 @@ def solve_gtsam(
     and counts links within the tolerance as inliers. Raises `NotSupported` if GTSAM is not
     installed.
     """
+    optimise, read = prepare_gtsam(links, start, noise_degrees, tolerance_degrees)
+    return read(optimise())
+
+
+def prepare_gtsam(
+    links: MeanLinks, start: dict[int, Rotation], noise_degrees: float, tolerance_degrees: float
+) -> tuple[Callable[[], Any], Callable[[Any], dict[int, Rotation]]]:
+    """Build the graph of `solve_gtsam`. Return its optimiser, and a reader for the result."""
     gtsam = import_gtsam()
     sigma = math.radians(noise_degrees) / math.sqrt(3)
     noise = gtsam.noiseModel.Isotropic.Sigma(3, sigma)
@@ -99,5 +108,8 @@ def solve_gtsam(
     parameters.setKnownInliers([0])
     optimiser = gtsam.GncLMOptimizer(factors, poses, parameters)
     optimiser.setInlierCostThresholds((math.radians(tolerance_degrees) / sigma) ** 2 / 2)
-    poses = optimiser.optimize()
-    return {agent: Rotation.from_matrix(poses.atRot3(agent).matrix()).inv() for agent in start}
+
+    def read(solved: Any) -> dict[int, Rotation]:
+        return {agent: Rotation.from_matrix(solved.atRot3(agent).matrix()).inv() for agent in start}
+
+    return optimiser.optimize, read

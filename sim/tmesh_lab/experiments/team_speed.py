@@ -13,7 +13,7 @@ from tmesh.core.devices import Device, open_device
 from tmesh.core.devices.verilator import VerilatorDevice
 from tmesh.fusion import Frames, collapse, encode_evidence, find_frames
 from tmesh.fusion.frames import ENGINE
-from tmesh_lab.experiments.frame_peers import index_links, plan_theia, time_in_turn
+from tmesh_lab.experiments.frame_peers import index_links, plan_plain_c, plan_theia, time_in_turn
 from tmesh_lab.experiments.fusion import Row
 from tmesh_lab.experiments.wide_meshes import WideMesh, draw_wide_mesh
 from tmesh_sim import board_time
@@ -28,14 +28,15 @@ _TURNS = 9
 _COLUMNS = {"arithmetic 4": 4, "arithmetic 5": 5, "default": None}
 
 
-def measure_team(seeds: range) -> Iterator[Row]:
-    """Yield each figure's median over the `seeds`, in both arithmetics and by default."""
+def measure_team(seeds: range, is_brief: bool = False) -> Iterator[Row]:
+    """Yield each figure's median over the `seeds`. A brief table has only arithmetic 5."""
+    versions = {name: version for name, version in _COLUMNS.items() if version == 5 or not is_brief}
     samples = defaultdict[str, dict[str, list[float]]](lambda: defaultdict(list))
     with VerilatorDevice(ENGINE) as chip:
         for seed in seeds:
             team = draw_wide_mesh("team", AGENTS, "random", 0.1, seed)
             deceived = draw_wide_mesh("team", AGENTS, "deceive", DECEIVERS / AGENTS, seed)
-            for column, version in _COLUMNS.items():
+            for column, version in versions.items():
                 figures = _time_model(team, deceived, version)
                 if version:
                     figures = _count_cycles(chip, team, version) | figures
@@ -43,7 +44,7 @@ def measure_team(seeds: range) -> Iterator[Row]:
                 for name, value in figures.items():
                     samples[name][column].append(value)
     for name, columns in samples.items():
-        cells = {column: _find_median(columns.get(column)) for column in _COLUMNS}
+        cells = {column: _find_median(columns.get(column)) for column in versions}
         yield {"figure": name, **cells}
 
 
@@ -72,15 +73,23 @@ def _count_cycles(chip: VerilatorDevice, team: WideMesh, version: int) -> dict[s
 
 
 def _time_model(team: WideMesh, deceived: WideMesh, version: int | None) -> dict[str, float]:
-    (ours, theia), (ours_deceived, theia_deceived) = (
-        time_in_turn([partial(_solve_mesh, mesh, version), _plan_peer(mesh)], _TURNS)
-        for mesh in (team, deceived)
-    )
+    ours, theia, plain = _race_solvers(team, version)
+    ours_deceived, theia_deceived, _ = _race_solvers(deceived, version)
     return {
         "`model`, ms": 1e3 * ours,
+        "Theia, ms": 1e3 * theia,
+        "plain C, ms": 1e3 * plain,
         "`model`, Theia = 1": ours / theia,
+        "`model`, plain C = 1": ours / plain,
         "`model` with deceivers, Theia = 1": ours_deceived / theia_deceived,
     }
+
+
+def _race_solvers(mesh: WideMesh, version: int | None) -> list[float]:
+    """Return the seconds of `model`, of Theia and of plain C."""
+    links = index_links(mesh.pairs, mesh.rotations)
+    peers = plan_theia(links).solve, plan_plain_c(links).solve
+    return time_in_turn([partial(_solve_mesh, mesh, version), *peers], _TURNS)
 
 
 def _time_board(team: WideMesh, other: WideMesh, version: int) -> dict[str, float]:

@@ -19,7 +19,12 @@ from tmesh.fusion import FoundFrames, find_frames
 from tmesh.simulation.adversaries.false_links import LINK_LIES
 from tmesh_lab.experiments.colluders import COLLUSIONS
 from tmesh_lab.experiments.frame_cases import ViewGraph
-from tmesh_lab.experiments.frame_peers import index_links, plan_colmap, plan_theia, time_in_turn
+from tmesh_lab.experiments.frame_peers import (
+    index_links,
+    plan_colmap,
+    plan_theia_on_arrays,
+    time_in_turn,
+)
 from tmesh_lab.experiments.frame_rules import WIDE_RULES, skip_sweeps, switch_off
 from tmesh_lab.experiments.frame_scores import (
     FrameCount,
@@ -132,7 +137,9 @@ def measure_hyperedges(seeds: range, paths: Sequence[Path]) -> Iterator[Row]:
         yield row
 
 
-def measure_scale(seeds: range, scales: Sequence[tuple[int, str]] = SCALES) -> Iterator[Row]:
+def measure_scale(
+    seeds: range, scales: Sequence[tuple[int, str]] = SCALES, with_colmap: bool = True
+) -> Iterator[Row]:
     """Yield each solver's time and errors in squares of growing size.
 
     A row sums the wrong frames and the runs off over the seeds, and has the medians of all else.
@@ -141,7 +148,8 @@ def measure_scale(seeds: range, scales: Sequence[tuple[int, str]] = SCALES) -> I
     for agents, lie in scales:
         runs = defaultdict(list)
         for seed in seeds[: _MAX_SCALE_SEEDS.get(agents)]:
-            for solver, row in _race_solvers(draw_wide_mesh("square", agents, *LIES[lie], seed)):
+            mesh = draw_wide_mesh("square", agents, *LIES[lie], seed)
+            for solver, row in _race_solvers(mesh, with_colmap):
                 runs[f"{agents:,}, {lie}, {solver}"].append(row)
         for label, rows in runs.items():
             columns: dict[str, Any] = {title: [row[title] for row in rows] for title in rows[0]}
@@ -179,7 +187,7 @@ def draw_scale(rows: Sequence[dict[str, Any]], path: Path) -> None:
     write(figure, path)
 
 
-def _race_solvers(mesh: WideMesh) -> Iterator[tuple[str, Row]]:
+def _race_solvers(mesh: WideMesh, with_colmap: bool) -> Iterator[tuple[str, Row]]:
     """Yield each solver's name, and its columns of the table scale."""
     agents = len(mesh.truth)
     solve = partial(find_frames, mesh.pairs, mesh.rotations)
@@ -200,10 +208,11 @@ def _race_solvers(mesh: WideMesh) -> Iterator[tuple[str, Row]]:
         unswept = solve_without_sweeps()
         granted = unswept.granted & unswept.backed
         scores["T-MESH without sweeps"] = _score_frames(mesh, unswept.frames, granted)
-        links = index_links(mesh.pairs, mesh.rotations)
-        theia, colmap = plan_theia(links), plan_colmap(links)
+        theia = plan_theia_on_arrays(mesh.pairs, mesh.rotations)
         scores["Theia"] = _score_peer(mesh, theia.read(theia.solve()))
         times = time_in_turn([solve, solve_without_sweeps, theia.solve], turns)
+    if with_colmap and agents <= SIZES[-1]:
+        colmap = plan_colmap(index_links(mesh.pairs, mesh.rotations))
         start = time.process_time()
         solution = colmap.solve()  # it can run only once
         times.append(time.process_time() - start)
@@ -213,7 +222,7 @@ def _race_solvers(mesh: WideMesh) -> Iterator[tuple[str, Row]]:
     own: Row = {"steps a link": steps, "memory, MB": round(peak / 1e6)}
     for name, score in scores.items():
         row: Row = {
-            "time, ms": round(1e3 * seconds[name]),
+            "time, ms": float(f"{1e3 * seconds[name]:.3g}"),
             "µs a link": 1e6 * seconds[name] / len(mesh.pairs),
             "Theia = 1": seconds[name] / seconds["Theia"] if "Theia" in seconds else "–",
         }
