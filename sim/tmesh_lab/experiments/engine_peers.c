@@ -148,6 +148,28 @@ void find_values(int32_t groups, const entry (*x)[4][4], lanes (*values)[4])
         solve(x[n], values[n], 0);
 }
 
+/* With x = m 2^e and m near 1, ln x = e ln 2 + 2 artanh((m - 1) / (m + 1)). It errs by 2e-6. */
+static inline lanes take_logarithm(lanes x)
+{
+    const int32_t root_of_half = 0x3f3504f3;
+    const bits e = ((bits)x - root_of_half) >> 23;
+    const lanes m = (lanes)((bits)x - e * (1 << 23)), s = (m - 1) / (m + 1), square = s * s;
+    const lanes series = s * (2 + square * (2.0f / 3 + square * 0.4f));
+    return __builtin_convertvector(e, lanes) * (float)M_LN2 + series;
+}
+
+void find_entropies(int32_t groups, const entry (*x)[4][4], lanes *entropies)
+{
+    FLUSH_TO_ZERO;
+    for (int32_t n = 0; n < groups; n++) {
+        lanes values[4], sum = {0};
+        solve(x[n], values, 0);
+        UNROLLED for (int k = 0; k < 4; k++) /* rounding can make an eigenvalue negative */
+            sum -= values[k] * take_logarithm((lanes)((bits)values[k] & INT32_MAX));
+        entropies[n] = sum;
+    }
+}
+
 void find_vectors(int32_t groups, const entry (*x)[4][4], lanes (*values)[4], entry (*vectors)[4][4])
 {
     FLUSH_TO_ZERO;

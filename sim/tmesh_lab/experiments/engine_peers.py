@@ -119,20 +119,22 @@ def plan_spectra_by_lapack(method: str, x: ComplexArray) -> PlannedPeer:
 
 
 def plan_spectra_in_c(method: str, x: ComplexArray) -> PlannedPeer:
-    """Run three sweeps of Jacobi rotations on vectors of matrices. NumPy takes the logarithms."""
+    """Run three sweeps of Jacobi rotations on vectors of matrices."""
     planes = _to_groups(x[..., None].view(np.float64))
     values, vectors = _to_groups(np.zeros((len(x), 4))), copy_aligned(planes)
+    entropies = _to_groups(np.zeros(len(x)))
 
     def run() -> Any:
         if method == "eigh":
             return _load_c().find_vectors(len(planes), planes.ctypes, values.ctypes, vectors.ctypes)
-        _load_c().find_values(len(planes), planes.ctypes, values.ctypes)
-        return _sum_entropy(values) if method == "entropy" else None
+        if method == "entropy":
+            return _load_c().find_entropies(len(planes), planes.ctypes, entropies.ctypes)
+        return _load_c().find_values(len(planes), planes.ctypes, values.ctypes)
 
     list_rows = functools.partial(_to_rows, count=len(x))
     conversions: dict[str, Callable[[Any], Any]] = {
         "eigvalsh": lambda _: np.sort(list_rows(values)),
-        "entropy": list_rows,
+        "entropy": lambda _: list_rows(entropies),
         "eigh": lambda _: (list_rows(values), list_rows(vectors) @ [1, 1j]),
     }
     return PlannedPeer(run, conversions[method])

@@ -137,10 +137,11 @@ def to_objects(x: ComplexArray) -> list[Any]:
     return [qutip.Qobj(matrix, dims=_QUBITS if len(matrix) == 4 else None) for matrix in x]
 
 
-def evolve_in_qutip(u: Any, a: Any, b: Any) -> list[Any]:
-    """Evolve one pair."""
+def evolve_in_qutip(u: Any, a: Any, b: Any, *, is_unitary: bool = True) -> list[Any]:
+    """Evolve one pair. A unitary keeps the trace, and thus saves the division."""
     y = conjugate_in_qutip(u, qutip.tensor(a, b))
-    y = y / y.tr()
+    if not is_unitary:
+        y = y / y.tr()
     return [y.ptrace(0), y.ptrace(1)]
 
 

@@ -106,6 +106,7 @@ def list_operations(count: int, seed: int) -> list[MatrixCall]:
             "`evolve`, one other U",
             operands=(lossy, a, b),
             forms=by_gemm(peers.evolve_by_superoperator, is_unitary=False),
+            in_qutip=partial(peers.evolve_in_qutip, is_unitary=False),
         ),
         evolving(
             "`evolve`, a unitary for each",
