@@ -1,4 +1,6 @@
-"""The tables of arithmetic 4: their scores, their peers, and the switches of their ablations."""
+"""The tables of frames: their scores, their peers, and the switches of their ablations."""
+
+import cProfile
 
 import networkx as nx
 import numpy as np
@@ -9,7 +11,7 @@ from scipy.spatial.transform import Rotation
 import tmesh
 from tmesh.cli import main
 from tmesh_lab.commands.fusion import align_tables
-from tmesh_lab.experiments import frame_peers, frame_tables, gossip_runs, wide_tables
+from tmesh_lab.experiments import frame_peers, frame_tables, gossip_runs, lie_tables, wide_tables
 from tmesh_lab.experiments.frame_cases import MeshTrial, ViewGraph, spoil_links
 from tmesh_lab.experiments.frame_rules import WIDE_RULES
 from tmesh_lab.experiments.frame_scores import FrameCount, mark_wrong
@@ -49,6 +51,38 @@ def test_the_filters_of_a_peer_drop_a_false_link_and_withhold_a_turned_frame():
     assert measure_distances(Rotation.from_quat(frames.T, scalar_first=True), truth).max() < 1e-4
     frames[:, 9] = 0.5
     assert np.flatnonzero(~mesh.mark_granted(frames)).tolist() == [9]
+
+
+def test_plain_c_nears_least_squares_among_outliers_and_omits_a_separate_pair():
+    mesh = draw_wide_mesh("team", 43, "random", 0.1, 0)
+    links = frame_peers.index_links(mesh.pairs, mesh.rotations) | {(43, 44): Rotation.identity()}
+    solve, read = frame_peers.plan_plain_c(links)
+    frames = read(solve())
+    assert list(frames) == list(range(43))
+    solved = Rotation.concatenate(list(frames.values()))
+    assert measure_distances(solved, mesh.least_squares).max() < 0.3
+
+
+def test_the_clock_of_theia_runs_no_python_but_two_calls():
+    pytest.importorskip("pytheia", reason="the extra vision is in no lock")
+    mesh = draw_wide_mesh("team", 43, "random", 0.1, 0)
+    solve, read = frame_peers.plan_theia_on_arrays(mesh.pairs, mesh.rotations)
+    profile = cProfile.Profile()
+    assert len(read(profile.runcall(solve))) == 43
+    codes = [entry.code for entry in profile.getstats() if not isinstance(entry.code, str)]
+    assert {code.co_name for code in codes} == {"solve", "filter_links"}
+
+
+def test_the_table_lies_counts_the_search_that_saves_a_run(monkeypatch):
+    meshes = {
+        label: lie_tables.MESHES[label] for label in ("5, 1 deceive-one", "64, 21 invent-turned")
+    }
+    monkeypatch.setattr(lie_tables, "MESHES", meshes)
+    monkeypatch.setattr(lie_tables, "list_peers", lambda _: {})
+    rows = lie_tables.measure_lies(range(4001, 4002), with_gtsam=False)
+    misled, host, _ = (row for row in rows if row.get("mesh") == "all")
+    assert (misled["arithmetic 5"], misled["5 without the search"]) == (0, 1)
+    assert (host["runs"], host["runs with a search"], host["runs that the search won"]) == (2, 1, 1)
 
 
 @pytest.mark.parametrize("rule", frame_tables.RULES)

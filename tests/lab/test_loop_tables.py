@@ -46,6 +46,7 @@ def test_a_folder_without_scans_gets_one_line(tmp_path, monkeypatch, capsys):
 def test_the_table_team_counts_three_round_trips_and_fewer_cycles(tmp_path):
     pytest.importorskip("pytheia")
     rows = measure("team", tmp_path)
+    assert rows["plain C, ms"]["arithmetic 5"] > 0
     assert rows["round trips"]["arithmetic 5"] == 3
     cycles = rows["cycles on the chip"]
     assert 0 < 2 * cycles["arithmetic 5"] < cycles["arithmetic 4"]

@@ -71,7 +71,11 @@ def fusion(
     ] = None,
     brief: Annotated[
         bool,
-        typer.Option("--brief", help="Save time: team has only arithmetic 5, and scale no COLMAP."),
+        typer.Option(
+            "--brief",
+            help="Save time: team has only arithmetic 5, and scale lacks COLMAP and the mesh of "
+            "a million agents.",
+        ),
     ] = False,
 ) -> None:
     """Measure the accuracy and cost of fusion, and compare it with standard estimators.
@@ -105,7 +109,7 @@ def fusion(
         "colluders": colluder_tables.measure_colluders,
         "wide": wide_tables.measure_wide,
         "hyperedges": functools.partial(wide_tables.measure_hyperedges, paths=graph or ()),
-        "scale": functools.partial(wide_tables.measure_scale, with_colmap=not brief),
+        "scale": functools.partial(wide_tables.measure_scale, is_brief=brief),
         "speed": frame_tables.measure_speed,
         "team": functools.partial(measure_team, is_brief=brief),
         "transaction": measure_transaction,

@@ -138,18 +138,21 @@ def measure_hyperedges(seeds: range, paths: Sequence[Path]) -> Iterator[Row]:
 
 
 def measure_scale(
-    seeds: range, scales: Sequence[tuple[int, str]] = SCALES, with_colmap: bool = True
+    seeds: range, scales: Sequence[tuple[int, str]] = SCALES, is_brief: bool = False
 ) -> Iterator[Row]:
     """Yield each solver's time and errors in squares of growing size.
 
     A row sums the wrong frames and the runs off over the seeds, and has the medians of all else.
-    Its entry `runs` lists each seed's own figures.
+    Its entry `runs` lists each seed's own figures. A brief table lacks COLMAP, and the mesh on
+    which no peer runs.
     """
     for agents, lie in scales:
+        if is_brief and agents > SIZES[-1]:
+            continue
         runs = defaultdict(list)
         for seed in seeds[: _MAX_SCALE_SEEDS.get(agents)]:
             mesh = draw_wide_mesh("square", agents, *LIES[lie], seed)
-            for solver, row in _race_solvers(mesh, with_colmap):
+            for solver, row in _race_solvers(mesh, with_colmap=not is_brief):
                 runs[f"{agents:,}, {lie}, {solver}"].append(row)
         for label, rows in runs.items():
             columns: dict[str, Any] = {title: [row[title] for row in rows] for title in rows[0]}
