@@ -79,7 +79,7 @@ def test_the_table_lies_counts_the_search_that_saves_a_run(monkeypatch):
     }
     monkeypatch.setattr(lie_tables, "MESHES", meshes)
     monkeypatch.setattr(lie_tables, "list_peers", lambda _: {})
-    rows = lie_tables.measure_lies(range(4001, 4002), with_gtsam=False)
+    rows = lie_tables.measure_lies(range(4002, 4003), with_gtsam=False)
     misled, host, _ = (row for row in rows if row.get("mesh") == "all")
     assert (misled["arithmetic 5"], misled["5 without the search"]) == (0, 1)
     assert (host["runs"], host["runs with a search"], host["runs that the search won"]) == (2, 1, 1)

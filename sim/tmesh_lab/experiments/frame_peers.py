@@ -5,11 +5,13 @@ Only the solver is timed. Theia is tuned, and the others have their defaults.
 """
 
 import itertools
+import os
 import time
 import timeit
 from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any, NamedTuple
+from unittest import mock
 
 import numpy as np
 from scipy.spatial.transform import Rotation
@@ -110,8 +112,10 @@ def _select_granted(mesh: PeerMesh, frames: FloatArray) -> dict[int, Rotation]:
 
 def plan_colmap(links: MeanLinks) -> FrameSolver:
     """Prepare COLMAP's solver, which is that of GLOMAP."""
-    require_package("pycolmap", "vision", "the comparison")
-    import pycolmap
+    # OpenMP's waiting threads would spin on the processor's clock. It reads the limit on loading.
+    with mock.patch.dict(os.environ, OMP_THREAD_LIMIT="1"):
+        require_package("pycolmap", "vision", "the comparison")
+        import pycolmap
 
     pycolmap.logging.minloglevel = 2
     graph, scene = pycolmap.PoseGraph(), pycolmap.Reconstruction()
