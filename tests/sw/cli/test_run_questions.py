@@ -68,7 +68,7 @@ def test_the_output_is_a_sentence_and_a_short_table(run_command: Command) -> Non
     assert len(table.splitlines()) <= 15
     assert max(map(len, output.splitlines())) <= 80
     assert len(re.findall(r"[1-9][\d,]*  operations on verilator", table)) == 5
-    assert "the simulator collapses each once" in table
+    assert "the rest had the same reports" in table
 
 
 SPLIT = "partitions = [{start = 0, end = 9, groups = [[0, 1, 2]]}]"

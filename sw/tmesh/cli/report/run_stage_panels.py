@@ -38,7 +38,7 @@ class StageScene:
     result: SectionResult
     answer: Answer
     stages: Stages
-    vectors: FloatArray  #: (s, n, 3, 3): the Bloch vectors in the common frame
+    vectors: FloatArray  #: (s, n, 3, 3): unit Bloch vectors in the common frame; 0 if mixed
     coherence: FloatArray  #: (s,)
     entropies: FloatArray  #: (s,): of the worst agent
 
@@ -47,7 +47,9 @@ class StageScene:
         """Return the scene of `answer`, or None if it has no such record."""
         if not (answer.fused and (stages := answer.fused.stages) and stages.triangles):
             return None
-        readings = stages.read_bloch_vectors(common=True), stages.measure_coherence()
+        vectors = stages.read_bloch_vectors(common=True)
+        lengths = np.maximum(np.linalg.norm(vectors, axis=-1, keepdims=True), 1e-9)
+        readings = vectors / lengths, stages.measure_coherence()
         return cls(result, answer, stages, *readings, stages.read_entropies().max(axis=1))
 
     def list_panels(self) -> list[Panel]:
@@ -65,15 +67,14 @@ class StageScene:
         ]
 
     def draw_sphere(self, axes: Axes, vectors: FloatArray) -> None:
-        """Draw the directions of Bloch `vectors` (n, 3, 3), with a colour for each qubit."""
+        """Draw Bloch `vectors` (n, 3, 3), with a colour for each qubit."""
         angles = np.linspace(0, 2 * np.pi, 97)
         circle = np.column_stack([np.cos(angles), np.sin(angles), 0 * angles])
         axes.plot(*circle.T[:2], color=GREY, linewidth=0.8)
         equator = circle @ _VIEW.T
         axes.plot(*equator.T[:2], color=GREY, linewidth=0.6, linestyle=":")
         axes.plot(*np.where(equator[:, 2:] > 0, equator, np.nan).T[:2], color=GREY, linewidth=0.6)
-        lengths = np.maximum(np.linalg.norm(vectors, axis=-1, keepdims=True), 1e-9)
-        tips = (vectors / lengths @ _VIEW[:2].T).swapaxes(0, 1)
+        tips = (vectors @ _VIEW[:2].T).swapaxes(0, 1)
         for name, colour, (x, y, _), ends in zip("xyz", _AXES, _VIEW.T, tips, strict=True):
             axes.add_collection(LineCollection([[(0, 0), end] for end in ends], colors=colour))
             reach = 1 + 0.22 / np.hypot(x, y)

@@ -153,8 +153,8 @@ def list_swarm_rows(result: SectionResult) -> list[Row]:
         ("Byzantine", f"{len(result.suspects):,}", f"of {format_count(agents, 'agent')}{proofs}"),
         ("simulated time", f"{result.seconds:,.3f}", f"s, with seed {result.seed}"),
         ("sent", f"{result.bytes / agents / 1e3:,.1f}", messages),
-        ("fusions requested", f"{result.collapses:,}", "by all agents together"),
-        ("fusions computed", f"{result.sections:,}", "as the simulator fuses equal reports once"),
+        ("fusions", f"{result.collapses:,}", "requested by all agents together"),
+        ("computed", f"{result.sections:,}", "of them; the rest had the same reports"),
         *_list_core_rows(result),
     ]
     if searched := [fused.searched for fused in result.fusions if fused.kind == "frames"]:
