@@ -65,7 +65,7 @@ def test_the_output_is_a_sentence_and_a_short_table(run_command: Command) -> Non
     output = run_command("run swarm.toml --device verilator --config ecpix5")
     sentence, table = output.split("\n\n")
     assert sentence.startswith("All 6 honest agents certified a common frame for 6 of 7 agents")
-    assert len(table.splitlines()) <= 15
+    assert len(table.splitlines()) <= 16
     assert max(map(len, output.splitlines())) <= 80
     assert len(re.findall(r"[1-9][\d,]*  operations on verilator", table)) == 5
     assert "the rest had the same reports" in table
@@ -171,7 +171,7 @@ def test_a_count_of_1_has_a_singular_noun(run_command: Command) -> None:
     write_swarm('question = {kind = "point", file = "site.csv"}')
     assert not re.search(r" 1 +[a-z]+s\b", run_command("run swarm.toml"))
     write_swarm('question.kind = "point"')
-    assert " 1  fusion," in run_command("run swarm.toml")
+    assert " 1  of them;" in run_command("run swarm.toml")
 
 
 def test_a_scenario_unwraps_longitudes(run_command: Command) -> None:
