@@ -64,16 +64,25 @@ _TABLE = {
     },
 }
 
-#: The slow tests of these files and folders are long. They concern only the application.
+#: The slow tests of these files and folders are long. They concern only the application, of which
+#: CI runs the quick tests, the pinned bits, the ROS 2 bridge, the examples and `make mission`.
+_APPLICATION = {
+    ".": "hw/relax proofs/test_relax.py sw/core/geometry sw/core/relax",
+    "lab": "test_kalman_bank.py test_maps.py test_speedup_trails.py test_tracking.py "
+    "test_trail_oracles.py test_trail_speed.py test_trails.py",
+    "sw/cli": "test_fuse_calibration.py test_fuse_logs.py test_fuse_maps.py test_fuse_misread.py "
+    "test_fuse_tracking.py test_fuse_trails.py",
+    "sw/node": "test_maps.py test_tracking.py test_trails.py",
+    "sw/poses": "bags logs maps trails",
+    "sw/simulation/swarm": "test_flights.py test_levels.py test_maps.py test_maps_on_cores.py "
+    "test_missions.py test_trails.py test_trails_on_cores.py",
+}
+_PINNED_BITS = (TESTS / "sw/poses/trails/test_bits.py").resolve(strict=True)
+
 _LONG_IF_SLOW = {
-    (TESTS / name).resolve(strict=True)
-    for name in (
-        "hw/relax",
-        "proofs/test_relax.py",
-        "sw/core/relax",
-        "sw/poses/bags/test_bag_trails.py",
-        "sw/poses/trails/test_public_data.py",
-    )
+    (TESTS / folder / name).resolve(strict=True)
+    for folder, names in _APPLICATION.items()
+    for name in names.split()
 }
 
 PATHS = {
@@ -110,7 +119,7 @@ def list_tiers(item: pytest.Item) -> set[str]:
                 tiers.add(tier)
         if item.get_closest_marker(tier):
             tiers.add(tier)
-    if "slow" in tiers and not _LONG_IF_SLOW.isdisjoint(paths):
+    if "slow" in tiers and not _LONG_IF_SLOW.isdisjoint(paths) and item.path != _PINNED_BITS:
         tiers.add("long")
     if tiers:
         return tiers | {"slow"}
