@@ -56,12 +56,8 @@ STORED_APART = {
     ("verification", "subject"),
 }
 
-#: The README's numerals that no command prints: targets of links, names, the design's constants,
-#: the times of make's targets, and the export's clock, which has its own test.
-NO_FIGURE = re.compile(
-    r"\]\(.*?\)|ROS 2|Python ≥ 3\.11|License 2\.0|4×4|64-bit|\d+ minutes?"
-    r"|(?<=floorplan, and \[routes at )[\d.]+"
-)
+#: The README's numerals that no command prints: targets of links, names and the design's constants.
+NO_FIGURE = re.compile(r"\]\(.*?\)|ECP5-\d+F|Python ≥ 3\.11|License 2\.0|4×4|64-bit")
 
 
 @pytest.mark.slow_cases(
@@ -208,6 +204,13 @@ def list_numerals(text: str) -> set[str]:
     return set(re.findall(r"(?<![\w.])\d+(?:[.,]\d+)*", text))
 
 
+def is_rounding_of(numeral: str, figures: set[str]) -> bool:
+    """Tell whether a numeral is one of the figures, whole or in two or three digits."""
+    numbers = [float(each.replace(",", "")) for each in figures if each.count(".") < 2]
+    rounded = {float(f"{number:.{digits}g}") for number in numbers for digits in (2, 3)}
+    return numeral in figures or float(numeral.replace(",", "")) in rounded
+
+
 def find_unstored_figures(text: str, pages: dict[str, str]) -> list[str]:
     """List the numerals of prose that no measured table has in a section that their line links."""
     unstored = []
@@ -219,16 +222,18 @@ def find_unstored_figures(text: str, pages: dict[str, str]) -> list[str]:
                     for table in TABLES["TABLE"].finditer(section):
                         stored |= list_numerals(table["table"])
                     for title, rows in re.findall(r"^\| (.*?) \|.*\n((?:\|.*\n)+)", section, re.M):
-                        if (Path(page).stem, title) in STORED_APART:
+                        if (Path(page).stem, title) in STORED_APART | SPECIFIED:
                             stored |= list_numerals(rows)
-        unstored += sorted(list_numerals(NO_FIGURE.sub("", line)) - stored)
+                    stored |= set(re.findall(r"(\d+) (?:agents|runs)", section))  # conditions
+        numerals = sorted(list_numerals(NO_FIGURE.sub("", line)))
+        unstored += [numeral for numeral in numerals if not is_rounding_of(numeral, stored)]
     return unstored
 
 
 def test_each_figure_of_the_readme_is_in_a_measured_table_that_it_links() -> None:
     table = "# {}\n\n    tmesh measure it\n\n| row | m |\n|---|--:|\n| one | {} |\n\n".format
     pages = {"a.md": table("Near", "1,204.5") + "It was 7.5 m.\n" + table("Far", 8)}
-    sample = "[It](a.md#near) has 1,204.5 m, not 204.5, 7.5 or 8 m.\nIt has 1,204.5 m."
+    sample = "[It](a.md#near) has 1,204.5 or 1,200 m, not 204.5, 7.5 or 8 m.\nIt has 1,204.5 m."
     assert find_unstored_figures(sample, pages) == ["204.5", "7.5", "8", "1,204.5"]
     unstored = find_unstored_figures(TEXTS["README.md"], TEXTS)
     assert not unstored, "their lines in README.md link to no measured table that has them"
@@ -237,7 +242,7 @@ def test_each_figure_of_the_readme_is_in_a_measured_table_that_it_links() -> Non
 def test_the_readme_has_the_routed_clock_of_the_exported_step() -> None:
     routed = json.loads((ROOT / "hw/tmesh_hw/ip/sheets/routed.json").read_text(encoding="utf-8"))
     mhz = next(row["mhz"] for row in routed if row["block"] == "tensor-step")
-    assert f"floorplan, and [routes at {mhz:g} MHz]" in TEXTS["README.md"]
+    assert f"`tensor-step` | ECP5-85F | {mhz:g} |" in TEXTS["README.md"]
 
 
 def test_the_drawing_of_the_pipeline_has_the_widths_of_the_gateware() -> None:

@@ -101,7 +101,7 @@ def run(
         int | None,
         typer.Option(
             help="Version of the arithmetic, in place of the scenario's. Version 5 runs a team's "
-            "whole gossip on the core."
+            "gossip in a closed loop on the core."
         ),
     ] = None,
 ) -> None:
