@@ -215,7 +215,7 @@ def test_the_commands(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Non
     assert main(["run", "--device", device, "--config", "board"]) == 2
     os.close(port)
     notice, error = capsys.readouterr().err.splitlines()
-    assert notice.endswith("tmesh run gossip")
+    assert notice.endswith("tmesh run transaction")
     assert error.startswith(f"tmesh: {device}: could not open port")
 
 

@@ -82,7 +82,7 @@ def _find_running_nodes(folder: Path) -> dict[Path, int]:
         try:
             statuses[node] = Client(node).status()
         except LinkError as error:
-            _print_note(str(error))
+            _print_note(f"the round goes on without {error}")
     members = {node: status for node, status in statuses.items() if status["agent"] is not None}
     if not members:
         raise LinkError(f"{folder}: none of its nodes runs; `tmesh testnet --folder` starts them")

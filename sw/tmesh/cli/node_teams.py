@@ -90,10 +90,11 @@ def _print_frames(result: "TeamFrames", number: int, timeout: float | None, as_j
             print_result(certificate, as_json=False, named=True)
             print_notes(certificate)
     if result.already_decided:
-        teams = join_words([prefix or "the swarm" for prefix in result.already_decided])
+        teams = join_words(result.already_decided)
+        where = f", in {teams}" if teams else ""
         line = (
-            f"tmesh: warning: round {number} was already decided before this call, in "
-            f"{teams}. These frames are not new; "
+            f"tmesh: warning: round {number} was already decided before this call{where}. "
+            "These frames are not new; "
             "give each new instant a new --number"
         )
         print(escape_controls(line), file=sys.stderr)

@@ -135,7 +135,9 @@ def run(
     view = _choose_report(chosen)
     _check_drawing(chosen, view, picture_path, report)
     if scenario is None and chosen.question is None:
-        note_older_design("this is the older protocol rounds", "the present one", "run", "gossip")
+        note_older_design(
+            "this is the older protocol rounds", "the present one", "run", "transaction"
+        )
     if missing:
         notes.print(f"tmesh: using the device model, with the same bits. Verilator needs {missing}")
     print_file_notes(chosen.list_file_notes())

@@ -192,7 +192,7 @@ class Client:
     def answer(self, resource: str, evidence: Evidence | None, number: int = 0) -> bool:
         """Submit this robot's evidence for one slot, without waiting for the result.
 
-        None abstains. Returns False if it is too late for the evidence to count.
+        None abstains. Returns False if the node knows that it is too late; see `Node.answer`.
         """
         reply = self._call("answer", **_name_slot(resource, number), **describe_evidence(evidence))
         return not reply["late"]

@@ -24,6 +24,6 @@ def explain_wait(status: Mapping[str, Any], resource: str = "") -> str:
     if status.get("awaits_seals"):
         return "the node waits for the seals of the members before"
     misfits = status.get("multicast_differs", ())
-    if health["reachable"] - len(misfits) < health["quorum"]:
+    if not prefix and health["reachable"] - len(misfits) < health["quorum"]:
         return f"the setting `multicast` of agent {misfits[0]} differs from that of this node"
     return f"a quorum is reachable, so {name_team(prefix)} may wait for more evidence"

@@ -40,9 +40,12 @@ COUNTERS: dict[str, tuple[str, Callable[[dict[str, Any]], float]]] = {
     "tmesh_decided_seconds": ("Time that they waited", lambda s: s["decided_seconds"]),
     "tmesh_certified_ticks": (
         "Ticks of streams with a certificate",
-        lambda s: s["certified_ticks"],
+        lambda s: s.get("certified_ticks", 0),
     ),
-    "tmesh_dropped_ticks": ("Ticks of streams without a certificate", lambda s: s["dropped_ticks"]),
+    "tmesh_dropped_ticks": (
+        "Ticks of streams without a certificate",
+        lambda s: s.get("dropped_ticks", 0),
+    ),
     "tmesh_refused": ("Messages, statements and votes that broke a rule", lambda s: s["refused"]),
     "tmesh_sent_bytes": ("Bytes of datagrams", lambda s: s["sent_bytes"]),
     "tmesh_device_jobs": ("Jobs that the device computed in full", lambda s: s["device_jobs"]),

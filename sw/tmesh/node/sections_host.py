@@ -161,7 +161,8 @@ class SectionsHost(MeshHost):
                 await news.get()
         if not isinstance(certificate, ValueCertificate):
             return certificate
-        await self._check_part(certificate)
+        if evidence is not None:
+            await self._check_part(certificate)
         is_late = evidence is not None and self._parts.get(slot, _Part()).counted != report
         warnings = certificate.warnings + find_mismatch(certificate.verdict, evidence)
         if certificate.own_value is None:  # the frames of the evidence may not be in the archive

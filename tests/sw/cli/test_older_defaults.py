@@ -36,12 +36,12 @@ def run_tmesh(command, status=0):
     return first.partition(", run: ")[2] or None
 
 
-def test_a_bare_run_points_to_gossip_before_it_starts(monkeypatch):
+def test_a_bare_run_points_to_the_transaction_before_it_starts(monkeypatch):
     simulate = Mock(side_effect=SystemExit(9))
     monkeypatch.setattr("tmesh.cli.run._simulate", simulate)
     monkeypatch.setattr("tmesh.cli.run.diagnose_verilator", lambda: "g++")
     assert run_tmesh(run_tmesh("tmesh run", 9), 9) is None
-    assert [call.args[0].arithmetic for call in simulate.call_args_list] == [1, 4]
+    assert [call.args[0].has_only_transactions for call in simulate.call_args_list] == [False, True]
 
 
 def test_a_bare_genesis_gives_the_command_for_the_same_swarm_in_arithmetic_5():
@@ -116,12 +116,17 @@ def list_notices(capsys, command):
     return [line for line in capsys.readouterr().err.splitlines() if "older" in line]
 
 
-@pytest.mark.parametrize("kind", ["choice", "frames"])
+@pytest.mark.parametrize("kind", ["direction", "frames"])
 def test_a_users_own_scenario_gets_the_options_of_the_present_engine(kind, capsys):
     Path("own.toml").write_text(f'agents = 4\ndevice = "model"\n[question]\nkind = "{kind}"\n')
     (notice,) = list_notices(capsys, "run own.toml")
     assert "the older engine 'default', in arithmetic 1" in notice
     assert list_notices(capsys, f"run own.toml {notice.partition(' give ')[2]}") == []
+
+
+def test_a_scenario_that_uses_no_engine_gets_no_notice(capsys):
+    Path("own.toml").write_text('agents = 4\ndevice = "model"\n[question]\nkind = "choice"\n')
+    assert list_notices(capsys, "run own.toml") == []
 
 
 def test_a_bare_fusion_of_a_table_gets_the_option_of_the_present_arithmetic(capsys):

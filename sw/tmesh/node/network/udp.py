@@ -125,6 +125,9 @@ class UdpWire:
         while True:
             if not peer.is_answering(self._loop.time()):
                 await self._update_candidates(peer, name)
+            if peer.greeted is None:  # after a restart, the others wait for only a beat
+                self._located.append(peer)
+                self._receive(())
             await asyncio.sleep(RESOLVE)
 
     async def _update_candidates(self, peer: Peer, name: str) -> None:
@@ -138,9 +141,6 @@ class UdpWire:
             if not peer.session.ready:  # a proven address stays until another one is proven
                 peer.address = peer.candidates[0]
             self._note_problem(peer.number, name, None)
-            if peer.greeted is None:  # after a restart, the others wait for only a beat
-                self._located.append(peer)
-                self._receive(())
 
     def _note_problem(self, number: int, target: str | Address, problem: str | None) -> None:
         """Record why sending to peer `number` at `target`, a host name or an address, fails.

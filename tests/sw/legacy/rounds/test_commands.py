@@ -22,7 +22,7 @@ def test_only_the_bare_command_points_to_gossip_and_its_output_stays(monkeypatch
     assert bare.out == named.out
     assert named.err == "tmesh: a scenario without [question] runs the older protocol rounds\n"
     [line] = bare.err.splitlines()
-    assert line.endswith("tmesh run gossip")
+    assert line.endswith("tmesh run transaction")
 
 
 def test_a_colluder_of_sections_is_refused_with_the_missing_table() -> None:
