@@ -63,6 +63,11 @@ class MemberNames:
 
     @functools.cached_property
     def _agents(self) -> dict[str, set[int]]:
+        if not (self._folder / SWARM).exists():
+            raise InvalidInput(
+                f"{self._folder}: it has no {SWARM} that tells a neighbour's number; "
+                "give a node's folder"
+            )
         members = Swarm.load(self._folder / SWARM).members
         agents = defaultdict[str, set[int]](set)
         for agent, member in enumerate(members):
