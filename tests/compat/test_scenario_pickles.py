@@ -23,4 +23,6 @@ def test_a_pickled_scenario_runs_again_and_gives_its_pickled_result():
     for key in ("error", "worst_error"):  # LAPACK aligns the frames, with the processor's last bits
         assert ours["answers"][0].pop(key) == pytest.approx(theirs["answers"][0].pop(key))
     assert ours == theirs
-    assert format_run(result) == format_run(released)
+    *rows, search = format_run(result).splitlines()  # the release did not record the search
+    assert rows == format_run(released).splitlines()
+    assert search.endswith("1  of 1 fusion needed a search for frames")

@@ -48,6 +48,7 @@ def load_instance_class():
         module = sys.modules[f"released_{name}"] = types.ModuleType(f"released_{name}")
         exec(compile(source, path, "exec"), vars(module))
     module.Instance.has_derived = lambda *_: True  # so it signs nothing once a slot is final
+    module.Instance.find_unchecked = lambda *_: None
     return module.Instance
 
 
