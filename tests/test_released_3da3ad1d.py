@@ -221,8 +221,26 @@ def test_a_file_of_links_keeps_its_digest(arguments, release):
 
 
 @pytest.mark.parametrize("arguments", EXPECTED["tmesh glue"])
-def test_glued_frames_keep_their_bits(arguments, release):
-    check_stored_value(run_for_answer(f"glue {arguments}"), EXPECTED["tmesh glue"][arguments])
+def test_glued_frames_keep_their_bits_but_for_firm_overlaps(arguments, release, monkeypatch):
+    """In each stored round, the release contested an overlap in which over f = 3 agents agree.
+
+    That was a fault (docs/upgrading.md). Without its correction, each bit must be the stored one.
+    """
+    corrected = run_for_answer(f"glue {arguments}")
+    monkeypatch.setattr("tmesh.fusion.contested.Overlap.is_firm", False)
+    released = run_for_answer(f"glue {arguments}")
+    check_stored_value(released, EXPECTED["tmesh glue"][arguments])
+
+    ties = [["team0/", "team2/"]] if "ring" in arguments else []  # two agents against two
+    assert (corrected["backed"], corrected["contested"]) == (True, ties)
+    if "--resilience" not in arguments:
+        honest = np.setdiff1d(np.flatnonzero(np.equal(released["parts"], 0)), [8, 9])
+        assert not np.take(corrected["parts"], honest).any()
+        old, new = (
+            Rotation.from_quat(glued["local_frames"], scalar_first=True)[honest]
+            for glued in (released, corrected)
+        )
+        assert (old * old[0].inv()).approx_equal(new * new[0].inv(), 1, degrees=True).all()
 
 
 def test_the_released_graph_gives_the_released_team(release):
