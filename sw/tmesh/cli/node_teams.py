@@ -51,7 +51,6 @@ def frames(
 
     A swarm without teams acts as one team.
     """
-
     from tmesh.cli.node_text import parse_words
     from tmesh.fusion import Frames
     from tmesh.node.client import Client
@@ -94,8 +93,7 @@ def _print_frames(result: "TeamFrames", number: int, timeout: float | None, as_j
         where = f", in {teams}" if teams else ""
         line = (
             f"tmesh: warning: round {number} was already decided before this call{where}. "
-            "These frames are not new; "
-            "give each new instant a new --number"
+            "These frames are not new; give each new instant a new --number"
         )
         print(escape_controls(line), file=sys.stderr)
     for cause in result.pending.values():

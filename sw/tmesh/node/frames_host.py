@@ -17,7 +17,7 @@ class FramesHost(SectionsHost):
     """Reports a node's links to each of its teams. A swarm without teams acts as one team."""
 
     def join_round(self, team_round: TeamRound) -> None:
-        """Prepare for a round. With one team, each member gets the certificate from its vote."""
+        """Prepare for a round. Only `TeamsHost` must act, since it relays other teams' results."""
 
     def list_certificates(self, team_round: TeamRound) -> list[Certificate]:
         """Return the archived certificates of a round, with both of each fork."""

@@ -19,7 +19,7 @@ def explain_wait(status: Mapping[str, Any], resource: str = "") -> str:
     prefix = max(filter(Slot(resource).name.startswith, teams), key=len, default="")
     health = teams.get(prefix, status)
     if not health["has_quorum"]:
-        members = f"members of the team {prefix}" if prefix else "members"
+        members = f"members of {name_team(prefix)}" if prefix else "members"
         return f"{health['reachable']} {members} are reachable, and {health['quorum']} are needed"
     if status.get("awaits_seals"):
         return "the node waits for the seals of the members before"

@@ -37,9 +37,9 @@ def open_older_board():
 @pytest.mark.parametrize("open_device", [OwnCore, open_older_board])
 def test_frames_stay_on_a_device_without_the_closed_loop(open_device):
     i, j = np.triu_indices(5, 1)
-    found = tmesh.find_frames(np.c_[i, j], TRUTH[i] * TRUTH[j].inv(), device=open_device())
-    assert found.frames.approx_equal(TRUTH * TRUTH[0].inv(), 0.1, degrees=True).all()
-    assert found.operations["kronecker"] > found.host_operations["kronecker"] == 0
+    solution = tmesh.find_frames(np.c_[i, j], TRUTH[i] * TRUTH[j].inv(), device=open_device())
+    assert solution.frames.approx_equal(TRUTH * TRUTH[0].inv(), 0.1, degrees=True).all()
+    assert solution.operations["kronecker"] > solution.host_operations["kronecker"] == 0
 
 
 @pytest.mark.parametrize(

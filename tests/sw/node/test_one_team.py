@@ -13,6 +13,7 @@ import tmesh
 from tests.sw.consensus.teams.sections import measure_error
 from tmesh.cli import main
 from tmesh.node.control import Control
+from tmesh.node.health import explain_wait
 from tmesh.node.home import CARD, Home
 from tmesh.node.member_names import MemberNames
 
@@ -110,6 +111,12 @@ def test_one_command_reports_a_table_for_all_nodes_of_a_folder(tmp_path, capsys,
     frames = Rotation.from_quat(glued["local_frames"], scalar_first=True)
     assert frames.as_rotvec(degrees=True)[:, 2] == pytest.approx([0, 30, -45, 90, 120], abs=1.5)
     assert (pair[0] * pair[1].inv()).magnitude() == pytest.approx(3.14, abs=0.01)
+
+
+@pytest.mark.parametrize(("misfits", "cause"), [([2], "more evidence"), ([2, 3], "`multicast`")])
+def test_a_wait_is_blamed_on_multicast_only_if_that_costs_the_quorum(misfits, cause):
+    status = {"quorum": 3, "reachable": 4, "has_quorum": True, "multicast_differs": misfits}
+    assert cause in explain_wait(status)
 
 
 def test_two_cards_with_one_address_are_refused_for_that(tmp_path, capsys, monkeypatch):

@@ -90,6 +90,7 @@ class BaseRelay(abc.ABC):
             return
         entries = (mask for topic, mask in gossip.inventory.items() if topic.form == Form.ENTER)
         if not any(mask >> source & 1 for mask in entries):
+            # A radio frame may list only a span of the authors, which must include its sender.
             self.receipts |= gossip.span & (1 << source)
 
     def _introduce_slot(self) -> list[Item]:

@@ -3,6 +3,9 @@
 An absent member is awaited for only a beat, so a slot can end before its items cross the mesh.
 Distant agents would then never hear of it. A member that was left out therefore signs a `PRESENCE`,
 and agents pass that item on even after the slot is final.
+
+An agent also signs its presence if an opening arrives after it has closed. Its inventory then is no
+receipt for that opening (docs/sections.md).
 """
 
 from collections.abc import Iterable
