@@ -266,3 +266,11 @@ def test_a_bad_operand_gets_one_line_that_names_it(device, call, operands, words
         getattr(device, call)(*operands)
     assert words in str(refusal.value)
     assert "\n" not in str(refusal.value)
+
+
+def test_a_state_within_a_coarse_tolerance_is_refused_if_it_leaves_the_format():
+    """The eigenvalues exceed −4 LSB, but the flip of all qubits has a mean above 2."""
+    coarse = tmesh.open_device("model", tmesh.CoreConfig(f=8))
+    x = np.eye(64) / 64 * 1.015 + np.eye(64)[::-1] * 2.01 / 64
+    with pytest.raises(ValueError, match="x has too many negative eigenvalues"):
+        coarse.apply_gates([GOOD], x)

@@ -22,7 +22,7 @@ GateList = Sequence[tuple[npt.ArrayLike, Sequence[int]]]
 
 
 #: The types of matrices that need no conversion.
-_PLAIN_TYPES = {np.dtype(np.float64), np.dtype(np.complex128)}
+_PLAIN_TYPES = np.dtype(np.complex128), np.dtype(np.float64)
 
 
 class GateOperand(NamedTuple):
@@ -50,30 +50,44 @@ def plan_interference(k: int) -> list[tuple[ComplexArray, tuple[int, int]]]:
 def read_gates(gates: object, qubits: int) -> GateOperand:
     """Check the shapes and targets of `gates` on so many `qubits`. An error names its gate."""
     entries = checks.items("gates", gates)
-    if not _are_plain(entries, qubits):
-        entries = [_check_gate(f"gates[{n}]", entry, qubits) for n, entry in enumerate(entries)]
-    targets = [target for _, target in entries]
-    wide = [matrix if len(matrix) == 4 else _widen_gate(matrix) for matrix, _ in entries]
-    matrices = np.array(wide, dtype=np.complex128).reshape(-1, 4, 4)
+    if (columns := _split_plain(entries, qubits)) is None:
+        checked = [_check_gate(f"gates[{n}]", entry, qubits) for n, entry in enumerate(entries)]
+        columns = [matrix for matrix, _ in checked], [target for _, target in checked]
+    matrices, targets = columns
+    distinct = set(targets)
+    if 1 in map(len, distinct):
+        matrices = [matrix if len(matrix) == 4 else _widen_gate(matrix) for matrix in matrices]
+        targets = joint.choose_pairs(targets)
+    stack = np.array(matrices, dtype=np.complex128).reshape(-1, 4, 4)
     return GateOperand(
-        operands.read("gates", matrices, FORMAT, operands.check_operator, 4),
-        joint.choose_pairs(targets),
-        sorted(set(itertools.chain(*targets))),
+        operands.read("gates", stack, FORMAT, operands.check_operator, 4),
+        targets,
+        sorted(set(itertools.chain(*distinct))),
     )
 
 
-def _are_plain(entries: list[Any], qubits: int) -> bool:
-    """Tell quickly whether all `entries` are valid, and made of arrays, tuples and ints."""
-    if set(map(type, entries)) != {tuple} or set(map(len, entries)) != {2}:
-        return False
-    matrices, targets = zip(*entries, strict=True)
-    return (
-        set(map(type, matrices)) == {np.ndarray}
-        and {matrix.dtype for matrix in matrices} <= _PLAIN_TYPES
-        and set(map(type, targets)) == {tuple}
-        and set(map(type, itertools.chain(*targets))) == {int}
-        and [matrix.shape for matrix in matrices] == [*map(_list_shapes(qubits).get, targets)]
-    )
+def _split_plain(entries: list[Any], qubits: int) -> tuple[list[Any], list[Any]] | None:
+    """Return the matrices and the targets, if all `entries` are valid arrays, tuples and ints.
+
+    This is many times faster than `_check_gate`.
+    """
+    shapes = _list_shapes(qubits)
+    matrices = []
+    targets = []
+    for entry in entries:
+        if type(entry) is not tuple or len(entry) != 2:
+            return None
+        matrix, target = entry
+        if type(matrix) is not np.ndarray or type(target) is not tuple:
+            return None
+        for qubit in target:
+            if type(qubit) is not int:
+                return None
+        if matrix.dtype not in _PLAIN_TYPES or matrix.shape != shapes.get(target):
+            return None
+        matrices.append(matrix)
+        targets.append(target)
+    return matrices, targets
 
 
 @functools.cache

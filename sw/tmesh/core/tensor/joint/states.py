@@ -9,6 +9,7 @@ import numpy as np
 
 from tmesh.core.numeric import ComplexArray, FloatArray, IntArray, Q
 from tmesh.core.tensor.commands import FRACTION
+from tmesh.support.errors import InvalidInput
 
 #: Joint states have this format on every device.
 FORMAT = Q(2, FRACTION)
@@ -32,12 +33,14 @@ def count_qubits(size: int) -> int:
 
 
 def round_states(x: ComplexArray) -> IntArray:
-    """Return Hermitian matrices (m, 2^k, 2^k) as tensors (m, 4, …, 4) in Q(2,16)."""
+    """Return checked states (m, 2^k, 2^k) as tensors (m, 4, …, 4) in Q(2,16)."""
     qubits = count_qubits(x.shape[-1])
     places, signs = _list_entries(qubits)
     numbers = (x.real + x.imag).reshape(len(x), len(places)).take(places, axis=1)
     sums = _add_butterflies(np.rint(numbers * 2.0 ** (FRACTION + _GUARD_BITS)), qubits)
-    tensors = FORMAT.quantise(sums * signs * 2.0 ** -(FRACTION + _GUARD_BITS))
+    tensors = np.rint(sums * signs * 2.0**-_GUARD_BITS).astype(np.int64)
+    if not FORMAT.holds(tensors):  # only the tolerance of the coarsest devices admits such a state
+        raise InvalidInput("x has too many negative eigenvalues: clip them to 0")
     return tensors.reshape(len(x), *[4] * qubits)
 
 
