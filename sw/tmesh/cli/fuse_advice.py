@@ -157,7 +157,7 @@ class Adviser:
         """List the options that might place more, those which assume least first."""
         kind, options = self.questions[0].kind, self.options
         if kind == "frames" and self.config.arithmetic < 4:
-            yield _Change("--arithmetic 4", config=CoreConfig(f=self.config.f, arithmetic=4))
+            yield _Change("--arithmetic 5", config=CoreConfig(f=self.config.f, arithmetic=5))
         if kind == "frames" and not options.one_sided:
             words = "--one-sided if one end of a link can be trusted"
             yield _Change(words, replace(options, one_sided=True))

@@ -144,10 +144,11 @@ def test_a_false_loop_closure_is_pruned_by_the_version_that_the_note_names(false
     for version in "123":
         result, notes = fuse(edges, "--arithmetic", version)
         assert result["contested"]
-        assert "can keep a false link and prune true ones; --arithmetic 4" in notes
-    result, notes = fuse(edges, "--arithmetic", "4")
-    assert (result["pruned"], notes) == ([[str(i), str(j)]], "")
-    assert measure_error(result, headings) < 0.1
+        assert "can keep a false link and prune true ones; --arithmetic 5" in notes
+    for version in "45":
+        result, notes = fuse(edges, "--arithmetic", version)
+        assert (result["pruned"], notes) == ([[str(i), str(j)]], "")
+        assert measure_error(result, headings) < 0.1
 
 
 @pytest.mark.slow
@@ -156,7 +157,8 @@ def test_a_long_chain_drifts_less_in_the_version_that_the_note_names() -> None:
     turns = [rng.gauss(0, 0.02) for _ in range(599)]
     edges = [make_edge(i, i + 1, turn) for i, turn in enumerate(turns)]
     headings, (older, notes) = [0, *np.cumsum(turns)], fuse(edges)
-    assert "can drift by degrees along hundreds of links; --arithmetic 4" in notes
-    result, notes = fuse(edges, "--arithmetic", "3")
-    assert notes == ""
-    assert measure_error(result, headings) < 0.1 < measure_error(older, headings)
+    assert "can drift by degrees along hundreds of links; --arithmetic 5" in notes
+    for version in "35":
+        result, notes = fuse(edges, "--arithmetic", version)
+        assert notes == ""
+        assert measure_error(result, headings) < 0.1 < measure_error(older, headings)

@@ -22,12 +22,12 @@ def note_frames(records: Sequence[Record], arithmetic: int) -> Iterator[str]:
     if arithmetic < 4 and any(record["contested"] for record in records):
         yield (
             f"version {arithmetic} of the arithmetic can keep a false link and prune true ones; "
-            "--arithmetic 4 does so less often"
+            "--arithmetic 5 does so less often"
         )
     elif arithmetic < 3 and any(record["witnesses"] > _MAX_EXACT_CHAIN for record in records):
         yield (
             f"version {arithmetic} of the arithmetic can drift by degrees along hundreds of links; "
-            "--arithmetic 4 drifts far less"
+            "--arithmetic 5 drifts far less"
         )
 
 

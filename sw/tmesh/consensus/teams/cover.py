@@ -137,8 +137,8 @@ def list_weaknesses(
             frayed += bool(remaining)
     if frayed:
         notes.append(
-            f"in {frayed:,} of {len(teams):,} teams, one member's loss cuts off a few others, "
-            "but leaves a quorum"
+            f"in {frayed:,} of {len(teams):,} teams, a few members depend on a single relay; "
+            "without it, the others can still certify"
         )
     if crowded:
         others = f" and {len(crowded) - 1:,} more" * (len(crowded) > 1)

@@ -122,7 +122,7 @@ def test_a_renewal_with_too_few_teams_is_refused_with_both_counts():
         (nx.complete_graph(20), [range(9), range(4, 15), range(10, 20)], "1/ alone joins two"),
         (nx.complete_graph(40), [range(40)], "agent 0 and 39 more must leave some out"),
         (nx.barbell_graph(5, 0), [range(10)], "0/ falls apart without agent 4 or 5"),
-        (nx.lollipop_graph(9, 1), [range(10)], "in 1 of 1 teams, one member's loss cuts off"),
+        (nx.lollipop_graph(9, 1), [range(10)], "in 1 of 1 teams, a few members depend on"),
     ],
 )
 def test_each_weak_spot_gets_one_note(mesh, members, words):
