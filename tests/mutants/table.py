@@ -22,7 +22,7 @@ _FITTED = "**optimistic**: the tests were written to notice these mutants"
 _CONDITIONS = {
     "tensor": "one solver lane, and no AXI ports; no test was written for these mutants",
     "golden": "leaves out the models that fusion uses",
-    "fusion": "no trails; run without the tests of the gluing, and those aimed at these mutants",
+    "fusion": "no trails; the gluing's tests, and tests aimed at these mutants, were left out",
     "consensus": _FITTED,
     "storage": _FITTED,
     "trails": "**optimistic**: includes a test that notices any change of bits",

@@ -56,7 +56,7 @@ class Kind(Described):
 
     DATA = 0, "words; without words it only acknowledges"
     AGAIN = 1, "the same, and asks for a frame from the acknowledged position on"
-    RESET = 2, "a new session: forget all words, reset the engine; answered by its like"
+    RESET = 2, "a new session: forget all words, reset the engine; the board answers with a RESET"
 
 
 def link_code(link: int) -> int:
