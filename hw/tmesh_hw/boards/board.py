@@ -235,6 +235,7 @@ BOARDS = {
             _ECPIX5,
             name="ecpix5-tensor",
             title="ECPIX-5 85F, tensor engine",
+            placer="static",  # the router stalls on the default's placement
             wide_luts=False,
             strips=_import_strips("tensor_floorplan:list_85f_strips"),
         ),
