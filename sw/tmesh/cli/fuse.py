@@ -421,7 +421,7 @@ def fuse(
     _remark(remarks, note_host(results[0], device))
     convention = adviser.advise_convention()
     if kind == "frames" and not convention and not resilience:
-        _remark(remarks, note_frames(records, used.arithmetic))
+        _remark(remarks, note_frames(records, used.arithmetic, adviser.newest_arithmetic))
     elif kind == "map":
         _remark(remarks, note_map_frames(records, frame))
     texts, gaps = format_trajectories(parts, results, frame) if tum else ({}, [])

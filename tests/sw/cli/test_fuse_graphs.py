@@ -151,6 +151,13 @@ def test_a_false_loop_closure_is_pruned_by_the_version_that_the_note_names(false
         assert measure_error(result, headings) < 0.1
 
 
+def test_a_narrow_format_is_advised_a_version_that_it_has() -> None:
+    edges = [make_edge(i, i + 1, 0.01) for i in [*range(110), 200]]
+    result, notes = fuse(edges, "--config", "narrow")
+    assert sum(frame is not None for frame in result["value"].values()) == 111
+    assert "--arithmetic 4 drifts far less" in notes
+
+
 @pytest.mark.slow
 def test_a_long_chain_drifts_less_in_the_version_that_the_note_names() -> None:
     rng = random.Random(0)

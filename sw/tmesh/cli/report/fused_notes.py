@@ -10,8 +10,11 @@ from tmesh.fusion.backbone import find_backbone
 _MAX_EXACT_CHAIN = 100
 
 
-def note_frames(records: Sequence[Record], arithmetic: int) -> Iterator[str]:
-    """Warn of backed frames that liars could turn, and of the limits of the `arithmetic`."""
+def note_frames(records: Sequence[Record], arithmetic: int, better: int = 4) -> Iterator[str]:
+    """Warn of backed frames that liars could turn, and of the limits of the `arithmetic`.
+
+    A note on such a limit advises the version `better`.
+    """
     if weak := [r for r in records if r["value"] and r["backed"] and not _has_backbone(r)]:
         where = f" in {format_count(len(weak), 'group')}" if len(records) > 1 else ""
         liars = format_count(min(record["faults"] for record in weak), "liar")
@@ -22,12 +25,12 @@ def note_frames(records: Sequence[Record], arithmetic: int) -> Iterator[str]:
     if arithmetic < 4 and any(record["contested"] for record in records):
         yield (
             f"version {arithmetic} of the arithmetic can keep a false link and prune true ones; "
-            "--arithmetic 5 does so less often"
+            f"--arithmetic {better} does so less often"
         )
     elif arithmetic < 3 and any(record["witnesses"] > _MAX_EXACT_CHAIN for record in records):
         yield (
             f"version {arithmetic} of the arithmetic can drift by degrees along hundreds of links; "
-            "--arithmetic 5 drifts far less"
+            f"--arithmetic {better} drifts far less"
         )
 
 
