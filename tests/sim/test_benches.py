@@ -50,6 +50,7 @@ SIZED_IN_CI = (
     ("tensor_jacobi5", 20, 1),
     ("tensor_jacobi8", 14, 1),
     ("parallel_jacobi2", 16, 1),
+    ("parallel_jacobi3", 16, 1),
 )
 
 

@@ -19,13 +19,16 @@ from tmesh_hw.ip.word_solver import WordSolver
 from tmesh_hw.tensor.sorted_reader import SortedReader
 
 
-def count_cycles(form: JacobiForm, steps: int) -> Pace:
-    """Return the interval and the latency of a `ParallelJacobiBlock` for matrices of `steps`."""
+def count_cycles(form: JacobiForm, steps: int, gaps: int = 0) -> Pace:
+    """Return the interval and the latency of a `ParallelJacobiBlock` for matrices of `steps`.
+
+    `gaps` counts the idle cycles among the numbers of each matrix.
+    """
     schedule = StepSchedule(form)
     first_step = ParallelLane.LOADING + schedule.period - schedule.pivot_turns[0]
     emptied = first_step + steps * schedule.period + len(schedule.matrix_turns)
     reading, lag = SortedReader.count_cycles(form, BlockStore.READ_LATENCY)
-    return Pace(max(emptied + 1 + form.n**2, reading), emptied + lag + Queue.latency)
+    return Pace(max(emptied + 1 + form.n**2 + gaps, reading), emptied + lag + Queue.latency)
 
 
 class ParallelJacobiBlock(WordSolver):

@@ -39,7 +39,12 @@ def count_port_cycles(
 
     They are those of `tensor-jacobi`, or with `steps` those of `parallel-jacobi`.
     """
-    pace = count_cycles(form, lanes) if steps is None else parallel_jacobi.count_cycles(form, steps)
+    if steps is None:
+        pace = count_cycles(form, lanes)
+    else:
+        # Four narrow beats wait while the solver is busy. The full queue takes the fifth one late.
+        has_gap = beat == WORD and form.n**2 > 4
+        pace = parallel_jacobi.count_cycles(form, steps, gaps=int(has_gap))
     lag = count_lag(form.n**2, count_numbers(form), beat)
     return Pace(pace.interval, pace.latency + lag + WordPackets.LATENCY + AxiStreamTop.LATENCY)
 

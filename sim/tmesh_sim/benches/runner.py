@@ -6,6 +6,7 @@ import json
 import os
 import re
 import time
+import warnings
 from collections.abc import Sequence
 from concurrent.futures import ProcessPoolExecutor
 from importlib.metadata import version
@@ -13,6 +14,7 @@ from pathlib import Path
 from typing import Any
 
 import numpy as np
+from amaranth.hdl import UnusedElaboratable
 from cocotb_tools.check_results import get_results
 from cocotb_tools.config import libs_dir
 from cocotb_tools.runner import Runner, get_runner
@@ -69,6 +71,7 @@ SIZED = {
     ("tensor_jacobi8", 14, 1): ("tensor-jacobi n=8", 32),
     ("tensor_jacobi8", 16, 4): ("tensor-jacobi n=8", 32),
     ("parallel_jacobi2", 16, 1): ("parallel-jacobi n=2", 128),
+    ("parallel_jacobi3", 16, 1): ("parallel-jacobi n=3", 32),
     ("parallel_jacobi5", 16, 1): ("parallel-jacobi n=5 vectors=false", 64),
     ("parallel_jacobi8", 16, 1): ("parallel-jacobi n=8", 32),
 }
@@ -319,6 +322,7 @@ def outcome(bench: tuple[str, int, int]) -> tuple[bool, str]:
 
     `bench` is (name of the hardware block, fraction bits, lanes).
     """
+    warnings.filterwarnings("ignore", category=UnusedElaboratable)  # blocks that are only looked at
     name, f, lanes = bench
     seed = int(os.environ.get("TMESH_SEED", "1"))
     root = Path(os.environ.get("TMESH_BENCHES", "build/sim"))
