@@ -6,7 +6,7 @@ Operands and results are batches of fixed-point integers. The calls of transacti
 import contextlib
 import dataclasses
 import functools
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import TYPE_CHECKING, cast
 
 import numpy as np
@@ -41,6 +41,10 @@ BLOCKS = ("kronecker", "mac", "partial_trace", "jacobi", "entropy")
 #: A tensor engine composes the rotations of a mesh of up to this many agents, such as a team. For a
 #: wider mesh, sending the factors would take the host most of its time.
 _MAX_COMPOSED_AGENTS = 64
+
+#: Without an engine's memories as a limit, these bound the host's memory for one call on rows.
+_MAX_HOST_STATES = 4096
+_MAX_HOST_LINKS = 8192
 
 #: The blocks that each command passes through.
 _PATHS = {
@@ -267,18 +271,25 @@ class CountingCore:
             return self._float_device.interfere(a, b)[1]
 
     def evolve_pairs(self, u: ComplexArray, qubits: ComplexArray, pairs: IntArray) -> ComplexArray:
-        """Take a step on each pair in turn, as `tmesh.Device.evolve_pairs` does."""
-        with self._count_call(**dict.fromkeys(_PATHS[Opcode.EVOLVE], len(pairs))):
-            return self._float_device.evolve_pairs(u, qubits, pairs)
+        """Run `tmesh.Device.evolve_pairs` within each row of `qubits` (m, k, 2, 2)."""
+        steps = len(qubits) * len(pairs)
+        evolve = functools.partial(self._float_device.evolve_pairs, u)
+        with self._count_call(**dict.fromkeys(_PATHS[Opcode.EVOLVE], steps)):
+            return self._evolve_rows(evolve, qubits, pairs)
 
     def evolve_hyperedges(
         self, gates: GateList, qubits: ComplexArray, hyperedges: IntArray
     ) -> ComplexArray:
-        """Run `tmesh.Device.evolve_hyperedges`. A join, gate or trace counts once at any size."""
-        count, size = hyperedges.shape
-        joins = count * (size - 1)
-        with self._count_call(kronecker=joins, mac=count * len(gates), partial_trace=count * size):
-            return self._float_device.evolve_hyperedges(gates, qubits, hyperedges)
+        """Run `tmesh.Device.evolve_hyperedges` within each row of `qubits` (m, k, 2, 2).
+
+        A join, gate or trace counts once at any size.
+        """
+        steps = len(qubits) * len(hyperedges)
+        size = hyperedges.shape[1]
+        joins = steps * (size - 1)
+        evolve = functools.partial(self._float_device.evolve_hyperedges, gates)
+        with self._count_call(kronecker=joins, mac=steps * len(gates), partial_trace=steps * size):
+            return self._evolve_rows(evolve, qubits, hyperedges)
 
     def measure_qubit_entropies(self, qubits: ComplexArray) -> FloatArray:
         """Return the entropies of qubits (m, 2, 2), in nat."""
@@ -288,6 +299,28 @@ class CountingCore:
     @property
     def _float_device(self) -> "Device":
         return cast("Device", self._device)  # as is each result of `open_device`
+
+    def _evolve_rows(
+        self,
+        evolve: Callable[[ComplexArray, IntArray], ComplexArray],
+        qubits: ComplexArray,
+        groups: IntArray,
+    ) -> ComplexArray:
+        """Step along the same `groups` in each row, with as many rows in a call as fit the chip."""
+        config = self._device.config
+        width = qubits.shape[1]
+        # The other half of the state memory is left to the hyperedges' joint states.
+        max_states = config.tensor_states // 2 or _MAX_HOST_STATES
+        max_links = config.tensor_links or _MAX_HOST_LINKS
+        rows = max(1, min(max_states // width, max_links // max(1, len(groups))))
+        evolved = np.empty(qubits.shape, np.complex128)
+        for start in range(0, len(qubits), rows):
+            chunk = qubits[start : start + rows]
+            # The rows take turns, so that a step seldom waits for the step before it.
+            shifted = groups[:, None] + width * np.arange(len(chunk))[:, None]
+            flat = evolve(chunk.reshape(-1, 2, 2), shifted.reshape(-1, groups.shape[1]))
+            evolved[start : start + rows] = flat.reshape(chunk.shape)
+        return evolved
 
     def _run_command(self, opcode: Opcode, u: IntArray | None, x: IntArray) -> fixed.Reply:
         fallbacks = self._device.fallbacks.total()

@@ -23,17 +23,19 @@ class RoundHistory:
 def replay_rounds(core: CountingCore, kept_beliefs: FloatArray) -> RoundHistory:
     """Repeat gossip and interference on the beliefs that passed the sheaf check."""
     # A call rounds its results, so each snapshot starts at the beginning of its stage.
-    start = stages.to_qubits(kept_beliefs)
+    start = stages.to_qubits(kept_beliefs[None])
     gossip = [stages.gossip_in_pairs(core, start, n + 1) for n in range(stages.GOSSIP_ROUNDS)]
     interference = [
         stages.interfere_in_hyperedges(core, gossip[-1], n + 1)
         for n in range(stages.INTERFERENCE_ROUNDS)
     ]
-    pairs = draw_groups(len(start), 2, len(gossip))
-    hyperedges = draw_groups(len(interference[0]), stages.HYPEREDGE_SIZE, len(interference))
-    snapshots = [start, *gossip, *interference]
+    witnesses = len(kept_beliefs)
+    pairs = draw_groups(witnesses, 2, len(gossip))
+    hyperedges = draw_groups(interference[0].shape[1], stages.HYPEREDGE_SIZE, len(interference))
+    snapshots = [stages.to_beliefs(qubits)[0] for qubits in (start, *gossip, *interference)]
+    means = np.array([beliefs.mean() for beliefs in snapshots])
     return RoundHistory(
-        beliefs=np.array([stages.to_beliefs(qubits)[: len(start)] for qubits in snapshots]),
-        entropies=np.array([stages.measure_mixture(core, qubits)[1] for qubits in snapshots]),
+        beliefs=np.array([beliefs[:witnesses] for beliefs in snapshots]),
+        entropies=core.measure_qubit_entropies(stages.to_qubits(means)),
         groups=[*np.split(pairs, len(gossip)), *np.split(hyperedges, len(interference))],
     )

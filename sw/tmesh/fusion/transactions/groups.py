@@ -8,18 +8,22 @@ import numpy as np
 
 from tmesh.core.numeric import IntArray
 
-#: A batch has at most this many pairs, or those of one qubit. That bounds the memory.
-_BATCH_PAIRS = 1 << 14
+#: A chunk has at most this many pairs, or those of one qubit. That bounds the memory.
+_CHUNK_PAIRS = 1 << 14
 
 
-def list_all_pairs(qubits: int) -> Iterator[IntArray]:
-    """Yield all pairs i < j, in batches (m, 2)."""
-    indices = np.arange(qubits)
-    rows = max(1, _BATCH_PAIRS // qubits)
-    for first in range(0, qubits - 1, rows):
-        pairs = np.argwhere(indices[first : first + rows, None] < indices)
-        pairs[:, 0] += first
-        yield pairs
+def list_all_pairs(transactions: int, witnesses: int) -> Iterator[IntArray]:
+    """Yield all pairs i < j within each transaction, in chunks (pairs, 2).
+
+    Witness i of transaction t has the index t · `witnesses` + i.
+    """
+    qubits = transactions * witnesses
+    step = max(1, _CHUNK_PAIRS // witnesses)
+    for start in range(0, qubits, step):
+        places = np.arange(start, min(start + step, qubits)) % witnesses
+        firsts, partners = np.nonzero(places[:, None] < np.arange(witnesses))
+        if len(firsts):
+            yield start + np.array([firsts, firsts + partners - places[firsts]]).T
 
 
 @functools.lru_cache(maxsize=8)

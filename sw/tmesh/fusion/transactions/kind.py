@@ -9,15 +9,12 @@ from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.encoding import Reader, encode_label, normalise_label, read_label
 from tmesh.fusion.kind import Diagnostics, Kind, Report, Testimony
 from tmesh.fusion.transactions.course import replay_rounds
-from tmesh.fusion.transactions.stages import Verdict, run_stages
+from tmesh.fusion.transactions.stages import VERDICTS, Verdict, run_batch
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 
 #: The belief 1 in a report.
 _CERTAIN = 1 << 16
-
-#: The verdicts by their byte in a value.
-_VERDICTS: tuple[Verdict, ...] = ("undecided", "commit", "abort")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -83,22 +80,22 @@ class TransactionKind(Kind[Transaction, float, Ruling]):
             return undecided, Diagnostics()
         authors = np.array(list(testimony.readings))
         beliefs = np.array(list(testimony.readings.values()))
-        verdict, kept, entropy = run_stages(core, beliefs, testimony.faults)
-        diagnostics = Diagnostics(pruned=tuple(authors[~kept].tolist()), entropy=entropy)
+        [verdict], [kept], [entropy] = run_batch(core, beliefs[None], testimony.faults)
+        diagnostics = Diagnostics(pruned=tuple(authors[~kept].tolist()), entropy=float(entropy))
         if testimony.traced:
             entropies = replay_rounds(core.open_model(), beliefs[kept]).entropies.tolist()
             diagnostics = dataclasses.replace(diagnostics, trace=tuple(enumerate(entropies)))
-        return Ruling(undecided.name, verdict), diagnostics
+        return Ruling(undecided.name, VERDICTS[verdict]), diagnostics
 
     def is_backed(self, answer: Ruling, testimony: Testimony[float]) -> bool:
         return super().is_backed(answer, testimony) and not testimony.is_tied
 
     def encode_answer(self, answer: Ruling) -> bytes:
-        return encode_label(answer.name) + bytes([_VERDICTS.index(answer.verdict)])
+        return encode_label(answer.name) + bytes([VERDICTS.index(answer.verdict)])
 
     def read_answer(self, reader: Reader) -> Ruling:
         name = read_label(reader)
-        return Ruling(name, _VERDICTS[reader.read_unsigned("the verdict", 1, 0, 2)])
+        return Ruling(name, VERDICTS[reader.read_unsigned("the verdict", 1, 0, 2)])
 
     def to_result(self, answer: Ruling) -> Ruling:
         return answer

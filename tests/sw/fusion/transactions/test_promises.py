@@ -109,15 +109,15 @@ def test_the_places_that_the_gossip_mixes_worst_keep_the_margins(witnesses):
 
 
 def keep_all(core, qubits, faults):
-    return np.ones(len(qubits), bool)
+    return np.ones(qubits.shape[:2], bool)
 
 
 def skip_stage(core, qubits):
     return qubits
 
 
-def collapse_without_count(mean, entropy, beliefs, collapse=stages.collapse_mixture):
-    return collapse(mean, entropy, np.array([mean]))
+def collapse_without_count(means, entropies, beliefs, collapse=stages.collapse_mixtures):
+    return collapse(means, entropies, means[:, None])
 
 
 @pytest.mark.parametrize(
@@ -127,7 +127,7 @@ def collapse_without_count(mean, entropy, beliefs, collapse=stages.collapse_mixt
         ("gossip_in_pairs", skip_stage, [0.9, 0.7, 0.6, 0.1, 0.1], "undecided", "commit"),
         ("interfere_in_hyperedges", skip_stage, [0.99] * 4, "commit", "undecided"),
         ("ENTROPY_LIMIT", 1, [0.501] * 4, "undecided", "commit"),
-        ("collapse_mixture", collapse_without_count, [0.4, 0.4, 0.5, 1], "undecided", "commit"),
+        ("collapse_mixtures", collapse_without_count, [0.4, 0.4, 0.5, 1], "undecided", "commit"),
     ],
 )
 def test_an_input_goes_wrong_without_each_stage(
@@ -151,7 +151,12 @@ def test_the_trace_follows_the_closed_form_of_symmetrisation():
     assert fused.trace[-1] == (24, fused.entropy)
 
 
-@pytest.mark.parametrize("qubits", [1, 2, 128, 129, 300])
-def test_the_batches_hold_each_pair_once(qubits):
-    pairs = [tuple(pair) for batch in list_all_pairs(qubits) for pair in batch.tolist()]
-    assert pairs == list(itertools.combinations(range(qubits), 2))
+@pytest.mark.parametrize(
+    ("transactions", "witnesses"),
+    [(0, 4), (3, 1), (1, 2), (1, 128), (1, 129), (2, 300), (2000, 3)],
+)
+def test_the_chunks_hold_each_pair_of_each_transaction_once(transactions, witnesses):
+    chunks = list_all_pairs(transactions, witnesses)
+    rows = np.arange(transactions * witnesses).reshape(transactions, witnesses).tolist()
+    expected = [pair for row in rows for pair in itertools.combinations(row, 2)]
+    assert [tuple(pair) for chunk in chunks for pair in chunk.tolist()] == expected
