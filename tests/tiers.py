@@ -49,7 +49,7 @@ COMMISSION = (
     # One test each of real nodes, of poses, and of the last release's record
     "sw/node/test_teams.py::test_the_commands_reach_a_node_through_its_socket",
     "examples/test_examples.py::test_five_robots_find_the_pad_without_the_lie",
-    "test_released_3da3ad1d.py::test_glued_frames_keep_their_bits_but_for_firm_overlaps",
+    "test_released_9ef5dfa6.py::test_a_vote_keeps_its_bits",
 )
 
 #: For each tier, its files and folders by the folder that holds them.
