@@ -46,7 +46,7 @@ class Archive(Mapping[bytes, Certificate]):
         self._transaction_keys = set[bytes]()
         self._reconcilers: tuple[Reconciler, Reconciler] | None = None
         with self._translate_errors(), contextlib.ExitStack() as stack:
-            self._file = sqlite3.connect(path, OPENING_PATIENCE, isolation_level=None)
+            self._file = sqlite3.connect(path, timeout=OPENING_PATIENCE, isolation_level=None)
             stack.callback(self._file.close)
             if version := self._file.execute("PRAGMA user_version").fetchone()[0]:
                 raise UnknownVersion.of(f"{path}: archive", version)
