@@ -46,17 +46,16 @@ class SweeperClient:
     def run_pairs(
         self, operators: IntArray, states: IntArray, pairs: IntArray, repeats: int
     ) -> tuple[IntArray, int, int] | None:
-        """Do the work of `tmesh.core.tensor.pairs.run_pairs`."""
-        if not self._has_room(len(states), 0, len(pairs)):
+        """Do the work of `tmesh.core.tensor.pairs.run_pairs`, for any number of `pairs`."""
+        if not self._has_room(len(states), 0, 0):
             return None
         quads, places = _merge_operators(operators)
         if not self._has_room(0, len(quads), 0):
             return None
         places = np.broadcast_to(places, len(pairs))
         rows = np.column_stack([pairs, places, np.zeros_like(places)])
-        links = self._encode_links(rows, len(states), steps=1)
-        sweeps = _plan_repeats(len(pairs), repeats)
-        return self._sweep(states, quads, links, sweeps)
+        links = self._order_links(rows, len(states), steps=1)
+        return self._sweep(states, quads, _plan_pages(links, repeats, self._config.tensor_links))
 
     def run_sweeps(
         self, states: IntArray, links: ColouredLinks, couplings: IntArray
@@ -77,7 +76,8 @@ class SweeperClient:
             return None
         weights = np.zeros(count, np.int64) if links.weights is None else links.weights
         rows = np.column_stack([AXES * links.pairs, np.arange(count), weights]).astype(np.int64)
-        stored = self._encode_links(rows, AXES * agents, steps=AXES)
+        ordered = self._order_links(rows, AXES * agents, steps=AXES)
+        stored = list(cut_packets(Command.PUT_LINKS, ordered))
         size = min(max(STEPS_PER_PACKET // (AXES * count), 1), tensor.MAX_RECORDS)
 
         def sweep(packed: IntArray, couplings: IntArray) -> tuple[IntArray, int] | None:
@@ -88,7 +88,7 @@ class SweeperClient:
             records = np.tile(couplings, tensor.WEIGHTS) if links.weights is None else couplings
             sweeps = cut_packets(Command.SWEEP_ROTATIONS, records, address=count - 1, size=size)
             qubits = packed.reshape(-1, 4)
-            swept, saturated, vanished = self._sweep(qubits, rotations, stored, sweeps)
+            swept, saturated, vanished = self._sweep(qubits, rotations, [*stored, *sweeps])
             # The chip builds no operator from a far too long rotation, and its steps vanish.
             return None if vanished else (swept.reshape(packed.shape), saturated)
 
@@ -98,23 +98,22 @@ class SweeperClient:
         room = tensor.list_capacities(self._config)
         return states <= room["states"] and quads <= room["quads"] and links <= room["links"]
 
-    def _encode_links(self, links: IntArray, states: int, steps: int) -> list[Packet]:
-        """Encode `links` of that many `steps` each, in an order that seldom stalls the engine."""
+    def _order_links(self, links: IntArray, states: int, steps: int) -> IntArray:
+        """Return `links` of that many `steps` each, in an order that seldom stalls the engine."""
         if len(links) > FEW_MATRICES:
             latency = -(-LATENCY // (steps * self._config.tensor_interval))
             if (key := (links[:, :2].tobytes(), steps)) != self._order[0]:
                 self._order = key, order_pairs(links[:, :2].copy(), states, latency)
             links = links.take(self._order[1], axis=0)
-        return list(cut_packets(Command.PUT_LINKS, links))
+        return links
 
     def _sweep(
-        self, qubits: IntArray, quads: IntArray, links: list[Packet], sweeps: Iterable[Packet]
+        self, qubits: IntArray, quads: IntArray, sweeps: Iterable[Packet]
     ) -> tuple[IntArray, int, int]:
         """Return the states after the `sweeps`, and how many steps saturated and vanished."""
         packets = itertools.chain(
             cut_packets(Command.PUT_STATES, qubits),
             cut_packets(Command.PUT_OPERATORS, quads),
-            links,
             sweeps,
             cut_orders(Command.GET_STATES, len(qubits)),
         )
@@ -132,6 +131,19 @@ def _merge_operators(operators: IntArray) -> tuple[IntArray, IntArray]:
     places = [numbers.setdefault(row, len(numbers)) for row in rows.view("V128").ravel().tolist()]
     quads = np.frombuffer(b"".join(numbers), np.int32).astype(np.int64).reshape(-1, 4)
     return quads, np.array(places) * tensor.OPERATOR_QUADS
+
+
+def _plan_pages(links: IntArray, repeats: int, size: int) -> Iterator[Packet]:
+    """Yield the packets that store `links` and step along them, `repeats` times over.
+
+    Links beyond the memory's `size` pass through it in pages, while the states stay on the chip.
+    """
+    pages = [links[start : start + size] for start in range(0, len(links), size)]
+    passes, repeats = (1, repeats) if len(pages) == 1 else (repeats, 1)
+    for _ in range(passes):
+        for page in pages:
+            yield from cut_packets(Command.PUT_LINKS, page)
+            yield from _plan_repeats(len(page), repeats)
 
 
 def _plan_repeats(links: int, repeats: int) -> Iterator[Packet]:

@@ -214,9 +214,12 @@ def test_integers_of_any_type_run_on_the_chip(engine, kind):
 
 @pytest.mark.parametrize(
     ("states", "operators", "count", "fits"),
-    [(16, 4, 4, True), (16, 1, 8, True), (17, 1, 8, False), (16, 5, 5, False), (16, 1, 9, False)],
+    [(16, 4, 4, True), (17, 1, 8, False), (16, 5, 5, False)]
+    + [(16, 1, links, True) for links in (8, 9, 16, 200)],
 )
-def test_pairs_fill_each_memory_and_leave_more_to_the_host(tiny, states, operators, count, fits):
+def test_only_too_many_states_or_operators_leave_pairs_to_the_host(
+    tiny, states, operators, count, fits
+):
     rng = np.random.default_rng(3)
     pairs = np.vstack([draw_pairs(rng, count - 1, states), [0, states - 1]])
     work = draw_unitaries(rng, operators), draw_states(rng, states), pairs, 2
