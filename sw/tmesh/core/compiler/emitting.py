@@ -18,6 +18,7 @@ from typing import Any
 import numpy as np
 from llvmlite import ir
 
+from tmesh.core.compiler import loading
 from tmesh.support import machine_code
 from tmesh.support.files import digest_sources
 from tmesh.support.machine_code import find_processor
@@ -35,9 +36,6 @@ if hasattr(os, "register_at_fork"):
     os.register_at_fork(
         before=_lock.acquire, after_in_parent=_lock.release, after_in_child=_lock.release
     )
-
-#: By kernel and types, the function that keeps the GIL, and the one that releases it.
-_functions: dict[tuple[Any, ...], list[Callable[..., int]]] = {}
 
 
 def _define_operator(name: str) -> Callable[["Symbol", "Symbol | int"], "Symbol"]:
@@ -243,9 +241,11 @@ class EmittedKernel:
             else:
                 kinds.append(float if isinstance(x, float) else int)
                 values.append(x)
-        if not (functions := _functions.get(key := (self, *kinds))):
+        if not (functions := loading.functions.get(key := (self, *kinds))):
+            loading.stop_unless_loading()
             with _lock:
-                functions = _functions[key] = _functions.get(key) or self._load(kinds)
+                functions = loading.functions.get(key) or self._load(kinds)
+                loading.functions[key] = functions
         return functions, values
 
     def _load(self, kinds: list[Any]) -> list[Callable[..., int]]:

@@ -303,6 +303,10 @@ class TensorCore:
     def _drivers(self) -> Drivers | None:
         return self._open_drivers()
 
+    @property
+    def _is_command_wrapped(self) -> bool:
+        return self.run_command != MethodType(_UNWRAPPED_COMMAND, self)
+
     def _require_drivers(self) -> Drivers:
         if self._drivers is None:
             raise NotSupported(f"the {self.name} device has no integer commands")
@@ -314,6 +318,7 @@ class TensorCore:
 
 _UNWRAPPED = TensorCore.run_relax  # a program may patch the class too
 _UNWRAPPED_SWEEPS = TensorCore.run_sweeps
+_UNWRAPPED_COMMAND = TensorCore.run_command
 
 
 def _check_sweep_links(links: ColouredLinks, agents: int) -> ColouredLinks:

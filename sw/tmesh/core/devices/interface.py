@@ -383,7 +383,9 @@ class Device(TensorCore, ResidentStates, abc.ABC):
     def _matrices(self) -> FixedMatrices | FloatMatrices:
         if self._drivers is None:
             return FloatMatrices(self._q)
-        return self._fixed_matrices(self, self._drivers.tensor, self._logged_warnings)
+        # One pass would skip a program's wrapper of `run_command`.
+        kind = FixedMatrices if self._is_command_wrapped else self._fixed_matrices
+        return kind(self, self._drivers.tensor, self._logged_warnings)
 
     @property
     def _joints(self) -> FixedJoints | FloatJoints:

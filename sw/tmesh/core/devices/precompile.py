@@ -19,9 +19,11 @@ from tmesh.core.tensor.golden.instructions import LoopRequest, Purify
 from tmesh.core.tensor.golden.sized_jacobi import SIZES
 from tmesh.core.tensor.golden.sweeps import ColouredLinks
 from tmesh.core.tensor.host import FEW_MATRICES, GoldenTensor, TunedTensor
+from tmesh.core.tensor.joint.states import FORMAT
 from tmesh.core.tensor.link_order import order_pairs
 from tmesh.core.tensor.matrices import FixedMatrices
 from tmesh.core.tensor.tuned import quads
+from tmesh.core.tensor.tuned.rounding import CompiledRounding
 
 
 class _StagedTensor(TunedTensor):
@@ -65,6 +67,18 @@ def compile_board_kernels() -> None:
         board.align_points(np.eye(3), np.eye(3))
 
 
+def compile_packing_kernels() -> None:
+    """Compile the kernels with which a tensor engine's host packs long batches of qubits."""
+    rounding = CompiledRounding(FORMAT)
+    qubits = operands.read("qubits", [np.eye(2) / 2], FORMAT, operands.check_state, 2)
+    rounding.round_states(qubits, qubits)
+    rounding.pack_matrices(qubits.rule, qubits.array, np.zeros((1, 4), np.uint32), records=1)
+    order_pairs(np.array([[0, 1]]), 2, latency=1)
+    quad = quads.encode_quads(np.zeros((1, 4), np.int64))
+    for lsb in 0.0, FORMAT.lsb:
+        quads.read_results(quad[None], 1, 1, np.arange(4), lsb)
+
+
 def _compile_spectra(count: int) -> None:
     for device in ModelDevice(), StagedDevice(), _ModelledBoard("ulx3s-25f-tensor"):
         for n, rows in itertools.product(SIZES, (1, count)):
@@ -86,7 +100,8 @@ def compile_matrix_kernels() -> None:
             device.partial_trace(device.conjugate(operator, x))
         device.conjugate(u, x[0])
     _compile_spectra(count)
-    device.evolve_pairs(u, a, pairs)
+    for operator in u, u[0]:
+        device.evolve_pairs(operator, a, pairs)
     gates = [(u[0], (0, 1))]
     device.apply_gates(gates, x)
     device.evolve_hyperedges(gates, a, pairs)
@@ -96,6 +111,4 @@ def compile_matrix_kernels() -> None:
     device.run_sweeps(operands.integers(a, q)[:, None], links, turn[:, :2])
     mixed = np.tile(q.quantise(np.array([0.5, 0.5, 0, 0])), (2, AXES, 1))
     ModelDevice().run_request(LoopRequest(mixed, turn, np.array([[0, 1, 0, 0]]), [Purify()]))
-    order_pairs(pairs, count, latency=1)
-    for lsb in 0.0, q.lsb:
-        quads.read_results(quads.encode_quads(turn)[None], 1, 1, np.arange(4), lsb)
+    compile_packing_kernels()

@@ -1,10 +1,12 @@
 """Runs the tensor unit's commands on the host: by the golden model, or by the tuned kernels."""
 
 import functools
+import itertools
 from collections.abc import Callable
 
 import numpy as np
 
+from tmesh.core.compiler.loading import KernelAttempt
 from tmesh.core.config import CoreConfig
 from tmesh.core.isa.opcodes import SPECTRAL, Opcode
 from tmesh.core.isa.packets import AXES
@@ -20,11 +22,16 @@ from tmesh.core.tensor.plans import PlannedSweeps
 from tmesh.core.tensor.rounding import TriangleBatch
 from tmesh.core.tensor.sized_spectra import solve_until_converged
 
-#: So few matrices stay with NumPy. They take 1 to 2 ms, and loading a compiler takes longer.
+#: So few matrices load no kernel. NumPy takes 1 to 2 ms for them, and the compiler far longer.
 FEW_MATRICES = 128
+
+#: After so many short calls of `run_pairs`, NumPy has taken about as long as the compiler would.
+FEW_PAIR_CALLS = 64
 
 #: The commands of `tmesh.core.tensor.tuned.datapath`.
 DATAPATH = (Opcode.KRON, Opcode.CONJUGATE, Opcode.PARTIAL_TRACE, Opcode.EVOLVE, Opcode.SQUARE)
+
+_short_pair_calls = itertools.count()
 
 
 class GoldenTensor:
@@ -110,12 +117,15 @@ class TunedTensor(GoldenTensor):
 
     def execute(self, opcode: Opcode, u: IntArray, x: IntArray) -> fixed.Reply:
         is_valid = is_batch(x, self._q) and is_batch(u, self._q) and len(u) == len(x)
-        if not (is_valid and self.is_worth_compiling(opcode, len(x))):
-            return super().execute(opcode, u, x)
-        if opcode in DATAPATH:
+        may_load = self.is_worth_compiling(opcode, len(x))
+        is_datapath = is_valid and opcode in DATAPATH and len(x) > 0
+        if is_datapath and (attempt := KernelAttempt(may_load=may_load)):
             from tmesh.core.tensor.tuned import datapath
 
-            return datapath.execute(opcode, u, x, self._q.f)
+            with attempt:
+                return datapath.execute(opcode, u, x, self._q.f)
+        if not (is_valid and may_load):
+            return super().execute(opcode, u, x)
         from tmesh.core.tensor.tuned import spectra
 
         n = 2 if opcode in (Opcode.EIGENVALUES_2, Opcode.EIGENVECTORS_2) else 4
@@ -140,12 +150,14 @@ class TunedTensor(GoldenTensor):
     def run_pairs(
         self, operators: IntArray, states: IntArray, pairs: IntArray, repeats: int
     ) -> tuple[IntArray, int, int]:
-        if len(pairs) * repeats <= FEW_MATRICES:
-            evolve = functools.partial(fixed.execute, Opcode.EVOLVE, f=self._q.f)
-            return run_pairs(evolve, operators, states, pairs, repeats)
-        from tmesh.core.tensor.tuned import pairs as tuned
+        may_load = len(pairs) * repeats > FEW_MATRICES or next(_short_pair_calls) >= FEW_PAIR_CALLS
+        if attempt := KernelAttempt(may_load=may_load):
+            from tmesh.core.tensor.tuned import pairs as tuned
 
-        return tuned.run_pairs(operators, states, pairs, repeats, self._q.f)
+            with attempt:
+                return tuned.run_pairs(operators, states, pairs, repeats, self._q.f)
+        evolve = functools.partial(fixed.execute, Opcode.EVOLVE, f=self._q.f)
+        return run_pairs(evolve, operators, states, pairs, repeats)
 
     def run_sweeps(
         self, states: IntArray, links: ColouredLinks, couplings: IntArray

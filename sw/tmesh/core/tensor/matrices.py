@@ -7,11 +7,12 @@ from typing import TYPE_CHECKING, Any, NoReturn
 import numpy as np
 
 from tmesh.core.compiler.helpers import to_plain
+from tmesh.core.compiler.loading import KernelAttempt
 from tmesh.core.config import CoreConfig
 from tmesh.core.isa.opcodes import SPECTRAL, Opcode
 from tmesh.core.numeric import ComplexArray, FloatArray, IntArray
 from tmesh.core.tensor import packing
-from tmesh.core.tensor.host import GoldenTensor, TunedTensor
+from tmesh.core.tensor.host import FEW_MATRICES, GoldenTensor, TunedTensor
 from tmesh.core.tensor.operands import MatrixOperand
 from tmesh.core.tensor.packing import Spectra
 from tmesh.core.tensor.pairs import describe_drift, mark_strays, refuse_pair, run_pairs
@@ -154,56 +155,65 @@ class FixedMatrices:
     def _is_worth_compiling(self, opcode: Opcode, rows: int) -> bool:
         return self._unit.is_worth_compiling(opcode, rows) and self._device.has_command(opcode)
 
+    def _attempt_kernels(self, opcode: Opcode, rows: int) -> KernelAttempt | None:
+        """Return how a batch of `rows` may use kernels, or None if this device runs none for it."""
+        if not self._is_worth_compiling(opcode, FEW_MATRICES + 1):
+            return None
+        may_load = self._unit.is_worth_compiling(opcode, rows)
+        return KernelAttempt(may_load=may_load) if rows or may_load else None
+
     def _choose_rounding(self, opcode: Opcode, rows: int) -> Rounding:
         """Return the code that checks, rounds and converts a batch of `rows` for `opcode`."""
-        if not self._is_worth_compiling(opcode, rows):
+        if not (attempt := self._attempt_kernels(opcode, rows)):
             return Rounding(self._q)
-        from tmesh.core.tensor.tuned.rounding import CompiledRounding
+        from tmesh.core.tensor.tuned.rounding import CompiledRounding, LoadedRounding
 
-        return CompiledRounding(self._q)
+        return CompiledRounding(self._q) if attempt.may_load else LoadedRounding(self._q)
 
 
 class OnePassMatrices(FixedMatrices):
     """Rounds and computes four calls in one pass on the host, as rounding would dominate them."""
 
     def kron(self, a: MatrixOperand, b: MatrixOperand) -> ComplexArray:
-        if not self._is_worth_compiling(Opcode.KRON, a.rows):
-            return super().kron(a, b)
-        from tmesh.core.tensor.tuned import matrices
+        if attempt := self._attempt_kernels(Opcode.KRON, a.rows):
+            from tmesh.core.tensor.tuned import matrices
 
-        y, saturations = matrices.kron(a, b)
-        self._device.saturations += saturations
-        return y
+            with attempt:
+                return self._count_saturations(*matrices.kron(a, b))
+        return super().kron(a, b)
 
     def conjugate(self, u: MatrixOperand, x: MatrixOperand) -> ComplexArray:
-        if not self._is_worth_compiling(Opcode.CONJUGATE, x.rows):
-            return super().conjugate(u, x)
-        from tmesh.core.tensor.tuned import matrices
+        if attempt := self._attempt_kernels(Opcode.CONJUGATE, x.rows):
+            from tmesh.core.tensor.tuned import matrices
 
-        y, saturations = matrices.conjugate(u, x)
-        self._device.saturations += saturations
-        return y
+            with attempt:
+                return self._count_saturations(*matrices.conjugate(u, x))
+        return super().conjugate(u, x)
 
     def partial_trace(self, x: MatrixOperand, keep: int) -> ComplexArray:
-        if not self._is_worth_compiling(Opcode.PARTIAL_TRACE, x.rows):
-            return super().partial_trace(x, keep)
-        from tmesh.core.tensor.tuned import matrices
+        if attempt := self._attempt_kernels(Opcode.PARTIAL_TRACE, x.rows):
+            from tmesh.core.tensor.tuned import matrices
 
-        y, saturations = matrices.partial_trace(x, keep)
-        self._device.saturations += saturations
-        return y
+            with attempt:
+                return self._count_saturations(*matrices.partial_trace(x, keep))
+        return super().partial_trace(x, keep)
 
     def evolve(
         self, u: MatrixOperand, a: MatrixOperand, b: MatrixOperand
     ) -> tuple[ComplexArray, ComplexArray, FloatArray]:
-        if not self._is_worth_compiling(Opcode.EVOLVE, u.rows):
-            return super().evolve(u, a, b)
-        from tmesh.core.tensor.tuned import matrices
+        if attempt := self._attempt_kernels(Opcode.EVOLVE, u.rows):
+            from tmesh.core.tensor.tuned import matrices
 
-        first, second, p, saturations, vanished = matrices.evolve(u, a, b)
+            with attempt:
+                first, second, p, saturations, vanished = matrices.evolve(u, a, b)
+                self._device.saturations += saturations
+                refuse_vanished(p[vanished], vanished, u.lead, self._q)
+                return first, second, p
+        return super().evolve(u, a, b)
+
+    def _count_saturations(self, y: ComplexArray, saturations: int) -> ComplexArray:
         self._device.saturations += saturations
-        refuse_vanished(p[vanished], vanished, u.lead, self._q)
-        return first, second, p
+        return y
 
     def _solve_few(self, x: MatrixOperand, vectors: bool, entropy: bool) -> Spectra | None:
         if not 0 < x.rows <= FEW_SPECTRA:

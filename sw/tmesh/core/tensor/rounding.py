@@ -1,6 +1,9 @@
 """The way from floating-point operands to a command's integers, and back, in plain NumPy."""
 
 import contextlib
+import functools
+
+import numpy as np
 
 from tmesh.core.isa.requests import Words
 from tmesh.core.numeric import ComplexArray, IntArray, Q
@@ -21,6 +24,10 @@ class Rounding:
 
     def round_operators(self, u: MatrixOperand) -> IntArray:
         """Return operators (m, 4, 4, 2). A shared one has a first stride of 0."""
+        if u.is_shared:
+            with contextlib.suppress(InvalidInput):  # the check below names the argument
+                rounded = _round_operator(u.array.tobytes(), u.rule, self.q)
+                return u.flatten(rounded.reshape(*u.array.shape, 2))
         return self._round(u)
 
     def round_joints(self, x: MatrixOperand, keep: int | None) -> IntArray:
@@ -56,6 +63,15 @@ class Rounding:
 
     def _round(self, x: MatrixOperand) -> IntArray:
         return x.flatten(operands.integers(x.check(), self.q))
+
+
+@functools.lru_cache
+def _round_operator(data: bytes, rule: Rule, q: Q) -> IntArray:
+    """Check and round one operator. Programs repeat their gates, whose norms are slow to check."""
+    u = MatrixOperand("u", np.frombuffer(data, np.complex128).reshape(4, 4), q, rule, ())
+    rounded = operands.integers(u.check(), q)
+    rounded.flags.writeable = False
+    return rounded
 
 
 class TriangleBatch:

@@ -11,7 +11,7 @@ import numpy as np
 import pytest
 
 from tmesh import open_device
-from tmesh.core.compiler import emitting
+from tmesh.core.compiler import emitting, loading
 from tmesh.support import machine_code
 
 MATRIX_CALLS = """
@@ -91,7 +91,7 @@ def restart(tmp_path, monkeypatch):
 
     def restart():
         """Forget all kernels, multiply the quaternions i and j, and tell whether that compiled."""
-        monkeypatch.setattr(emitting, "_functions", {})
+        monkeypatch.setattr(loading, "functions", {})
         _, i, j, k = np.eye(4, dtype=int)[:, None] << 16
         compiler = mock.Mock(wraps=machine_code._compile_module)
         with mock.patch.object(machine_code, "_compile_module", compiler):

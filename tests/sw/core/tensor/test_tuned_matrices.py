@@ -12,13 +12,13 @@ import pytest
 
 from tests.sw.core.devices.test_tuned import FORMATS, compare, draw_hermitian, draw_operands
 from tmesh import density
-from tmesh.core.compiler import emitting, tracing
+from tmesh.core.compiler import emitting, loading, tracing
 from tmesh.core.config import CoreConfig
 from tmesh.core.devices.model import GoldenDevice, ModelDevice
 from tmesh.core.devices.precompile import StagedDevice
 from tmesh.core.isa.opcodes import Opcode
 from tmesh.core.numeric import Q
-from tmesh.core.tensor import results
+from tmesh.core.tensor import results, rounding
 from tmesh.core.tensor.golden import fixed
 from tmesh.core.tensor.host import DATAPATH, FEW_MATRICES
 from tmesh.core.tensor.operands import MatrixOperand, integers
@@ -67,6 +67,7 @@ def attempt(device, name, *operands, **options):
 def count_slow_rows():
     """Count the matrices that NumPy checks, and those that it corrects."""
     rows, check, correct = Counter(), MatrixOperand.check, results.states
+    rounding._round_operator.cache_clear()
 
     def count_checks(x):
         rows["checked"] += x.array.size // x.order**2
@@ -331,7 +332,7 @@ def retarget(monkeypatch, features):
     processor = emitting.find_processor()._replace(features=features)
     monkeypatch.setattr(emitting, "find_processor", lambda: processor)
     monkeypatch.setattr(vector_machine, "find_processor", lambda: processor)
-    monkeypatch.setattr(emitting, "_functions", {})
+    monkeypatch.setattr(loading, "functions", {})
 
 
 @pytest.mark.parametrize("features", ["", "+avx512f"])

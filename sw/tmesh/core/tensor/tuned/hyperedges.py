@@ -19,6 +19,7 @@ from tmesh.core.tensor.joint import hyperedges as plain
 from tmesh.core.tensor.joint.layout import reverse_inputs
 from tmesh.core.tensor.tuned import formulas, tiles
 from tmesh.core.tensor.tuned.formulas import ComplexLanes
+from tmesh.core.tensor.tuned.levels import group_hyperedges
 from tmesh.core.tensor.tuned.tiles import DESCRIPTION, LANE_BITS, ONE, TILES_PER_CALL
 
 #: A step describes its tiles, and counts them. A join also has its line's stride, and its new axis.
@@ -42,8 +43,7 @@ def run_hyperedges(
 ) -> tuple[IntArray, bool]:
     """Return the new packed `states` (n, 4), and whether any tile saturated."""
     plan = _plan_circuit(tuple(gates.pairs))
-    batches = plain.list_batches(hyperedges, len(states), GROUP)
-    rows = np.array([batch + batch[-1:] * (GROUP - len(batch)) for batch in batches])
+    rows = group_hyperedges(hyperedges, len(states))
     groups = np.ascontiguousarray(hyperedges[:, plan.axes][rows].swapaxes(1, 2))
     kept = np.array([plan.axes.index(member) for member in gates.members])
     operators = reverse_inputs(gates.operators, plan.is_reversed) / ONE
@@ -61,7 +61,7 @@ def run_hyperedges(
         is_long = len(order) * tiles_per_group >= ROWS_PER_JOB
         work = len(order), order, groups, states, memory, flags
         if failed := _step_groups(*work, *circuit, is_long=is_long):
-            plain.step_batch(gates, states, hyperedges, batches[failed - 1])  # it raises the error
+            plain.step_batch(gates, states, hyperedges, rows[failed - 1].tolist())  # it raises
     return states, bool(flags[0])
 
 

@@ -1,4 +1,4 @@
-"""Sorts pairs by the levels of `tmesh.core.tensor.pairs`, in linear time."""
+"""Sorts pairs and hyperedges by the levels of `tmesh.core.tensor.pairs`, in linear time."""
 
 from typing import NamedTuple
 
@@ -28,7 +28,18 @@ def number_levels(pairs: IntArray, states: int) -> tuple[Int32Array, int]:
 def plan_schedule(pairs: IntArray, states: int, stride: int = 1) -> PairSchedule:
     """Sort `pairs` (m, 2) among so many `states`, whose numbers are multiplied by `stride`."""
     pairs = np.ascontiguousarray(pairs, np.int64)
-    levels, depth = number_levels(pairs, states)
+    return _sort_levels(pairs, *number_levels(pairs, states), stride)
+
+
+def group_hyperedges(hyperedges: IntArray, states: int) -> Int32Array:
+    """Return the rows of `hyperedges` in independent groups (groups, `GROUP`), level by level."""
+    hyperedges = np.ascontiguousarray(hyperedges, np.int64)
+    levels = np.empty(len(hyperedges), np.int32)
+    depth = _number_hyperedges(*hyperedges.shape, hyperedges, np.zeros(states, np.int32), levels)
+    return _sort_levels(hyperedges[:, :2].copy(), levels, depth, 1).rows.reshape(-1, GROUP)
+
+
+def _sort_levels(pairs: IntArray, levels: Int32Array, depth: int, stride: int) -> PairSchedule:
     room, spans = len(pairs) + (GROUP - 1) * depth, np.zeros((depth, 2), np.int64)
     slots = np.empty((3, room), np.int32)
     used = _fill_slots(len(pairs), depth, room, stride, pairs, levels, spans, slots)
@@ -72,6 +83,23 @@ def emit_slots(code: Routine, *symbols: Symbol) -> Symbol:
         for column in rows, firsts, seconds:
             column[slot] = column[slot - 1]
     return used[0]
+
+
+@EmittedKernel
+def _number_hyperedges(code: Routine, *symbols: Symbol) -> Symbol:
+    """Do the work of `emit_levels` for hyperedges of any `size`."""
+    count, size, hyperedges, ready, levels = symbols
+    depth = code.allocate(INT64)
+    depth[0] = 0
+    with code.loop(0, count) as n:
+        members = hyperedges.skip(n * size)
+        levels[n] = 0
+        with code.loop(0, size) as place:
+            levels[n] = code.maximum(levels[n], ready[members[place]])
+        with code.loop(0, size) as place:
+            ready[members[place]] = levels[n] + 1
+        depth[0] = code.maximum(depth[0], levels[n] + 1)
+    return depth[0]
 
 
 _number_levels = EmittedKernel(emit_levels)

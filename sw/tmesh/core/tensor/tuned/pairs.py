@@ -28,9 +28,12 @@ def run_pairs(
     schedule, lines = plan_schedule(pairs, len(states)), operators.reshape(-1, 8)
     rows = allocate_aligned(states.shape, np.float64)
     rows[:] = states
-    u = allocate_aligned((len(schedule.rows) // GROUP, 32, GROUP), np.float64)
-    slots = operators.reshape(-1, 32).take(schedule.rows.reshape(-1, GROUP), axis=0, mode="clip")
-    np.multiply(slots.swapaxes(1, 2), 2.0**-f, out=u)
+    if len(operators) == 1:
+        u = operators.reshape(32) * 2.0**-f
+    else:
+        u = allocate_aligned((len(schedule.rows) // GROUP, 32, GROUP), np.float64)
+        slots = operators.reshape(-1, 32).take(schedule.rows.reshape(-1, GROUP), axis=0)
+        np.multiply(slots.swapaxes(1, 2), 2.0**-f, out=u)
     gain = float(np.einsum("ij,ij->i", lines, lines).max()) * 4.0**-f
     kernels = _step_quickly, _step_carefully
     counts = repeat_steps(kernels, (2.0**f, gain, u), rows, schedule, repeats)

@@ -5,6 +5,7 @@ from collections.abc import Callable
 import numpy as np
 
 from tmesh.core.compiler.helpers import to_plain
+from tmesh.core.compiler.loading import KernelAttempt
 from tmesh.core.compiler.tracing import BatchRow, Real, for_each_row
 from tmesh.core.isa.requests import Words
 from tmesh.core.numeric import ComplexArray, IntArray
@@ -65,6 +66,20 @@ class CompiledRounding(Rounding):
         rounded = np.empty((operands[0].rows, *shape), dtype=np.int64)
         run_pass(kernel, [1 / self.q.lsb, *options], operands, [rounded])
         return rounded
+
+
+class LoadedRounding(Rounding):
+    """Rounds the triangles of a short batch as `CompiledRounding` does, if that loads nothing."""
+
+    def round_triangles(self, x: MatrixOperand) -> IntArray:
+        with KernelAttempt(may_load=False):
+            return CompiledRounding(self.q).round_triangles(x)
+        return super().round_triangles(x)
+
+    def convert_triangles(self, y: IntArray) -> ComplexArray:
+        with KernelAttempt(may_load=False):
+            return CompiledRounding(self.q).convert_triangles(y)
+        return super().convert_triangles(y)
 
 
 @for_each_row
