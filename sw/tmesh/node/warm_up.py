@@ -7,10 +7,13 @@ The kernels for trails take long, so a node compiles and checks them only once i
 import asyncio
 import contextlib
 import functools
+import hashlib
 import logging
 import os
 from collections.abc import Callable
 from importlib.metadata import version
+
+import numpy as np
 
 from tmesh.consensus.genesis import SectionRules
 from tmesh.core.config import CoreConfig
@@ -24,6 +27,9 @@ from tmesh.support.owners import is_present
 from tmesh.support.threads import count_threads
 
 log = logging.getLogger("tmesh.node")
+
+#: The first bytes of the digest of the golden models' entropies in `_check_batch_kernels`.
+_BATCH_DIGEST = "2bf51b661ad8a46c"
 
 
 def open_model(rules: SectionRules) -> Device:
@@ -136,6 +142,7 @@ def _compile(config: CoreConfig) -> None:
     _check_frame_kernels()
     for name in ("direction", "attitude", "frames", "transaction"):
         _check_sample(name, config)
+    _check_batch_kernels()
     compile_cycle_count()
     if has_poses:
         for name in ("map", "anchored map"):
@@ -170,6 +177,22 @@ def _check_frame_kernels() -> None:
         is_used = check.name in ("MATRIX KRON", "MATRIX CONJUGATE")
         if is_used and not check.run(golden, FEW_MATRICES + 1).is_right:
             raise _blame_compiler(check.name)
+
+
+def _check_batch_kernels() -> None:
+    """Run the kernels that only certain beliefs, or many transactions in one batch, need."""
+    from tmesh.core.devices.model import ModelDevice
+    from tmesh.core.devices.precompile import compile_packing_kernels
+    from tmesh.fusion.counting import CountingCore
+    from tmesh.fusion.transactions.stages import run_batch
+
+    # The first row is certain of an abort, and the last of a commit.
+    beliefs = (np.arange(-4, 132).clip(0, 128) / 128).reshape(-1, 4)
+    judgements = run_batch(CountingCore(ModelDevice()), beliefs, faults=1)
+    digest = hashlib.sha256(judgements.entropies.astype("<f8").tobytes()).hexdigest()
+    if not digest.startswith(_BATCH_DIGEST):
+        raise _blame_compiler("a batch of transactions")
+    compile_packing_kernels()
 
 
 def _check_sample(name: str, config: CoreConfig) -> None:

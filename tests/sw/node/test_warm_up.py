@@ -15,6 +15,7 @@ import pytest
 import tmesh
 from tests.waiting import run_patiently
 from tmesh.consensus.genesis import SectionRules
+from tmesh.core.compiler import loading
 from tmesh.core.config import ARITHMETICS, CoreConfig
 from tmesh.fusion.samples import CUT_SAMPLE, SAMPLES, WIDE_SAMPLE
 from tmesh.node import warm_up
@@ -112,6 +113,7 @@ def test_right_kernels_pass_in_each_arithmetic_and_format(f, arithmetic):
 @pytest.fixture
 def plant(monkeypatch):
     """Return a function that spoils a kernel's result, in a process that has checked nothing."""
+    monkeypatch.setattr(loading, "functions", {})
     for name in ("_compile", "_compile_trails"):
         monkeypatch.setattr(warm_up, name, functools.cache(getattr(warm_up, name).__wrapped__))
 
@@ -129,6 +131,14 @@ def flip_last_bits(reply, arguments):
     return reply
 
 
+def blur_long_call(reply, arguments):
+    """Spoil only the qubits of more transactions than the sample has."""
+    qubits, _ = reply
+    if len(qubits) > 100:
+        qubits[:, :2] += [-1, 1]
+    return reply
+
+
 def push_one_node(reply, arguments):
     arguments[-1][1] += 1
 
@@ -142,6 +152,7 @@ def push_one_node(reply, arguments):
         ("core.geometry.tuned.pauli_sweeps.run_sweeps", flip_last_bits, "PAULI_SWEEP"),
         ("core.tensor.tuned.spectra.solve", flip_last_bits, "SPECTRA"),
         ("core.tensor.tuned.sweeps.run_sweeps", flip_last_bits, "the sample 'frames'"),
+        ("core.tensor.tuned.hyperedges.run_hyperedges", blur_long_call, "a batch of transactions"),
         ("poses.maps.laplacian._weigh_edges", push_one_node, "the sample 'map'"),
     ],
 )
