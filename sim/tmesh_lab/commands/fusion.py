@@ -34,6 +34,7 @@ _SECOND_TABLES = {
     "wide": "turned runs",
     "graphs": "graph and odometry",
     "speed": "mesh",
+    "transaction": "transactions",
 }
 
 

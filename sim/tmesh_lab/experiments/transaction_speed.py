@@ -1,4 +1,4 @@
-"""The table transaction of `tmesh measure fusion`: its cost on the chip and on `model`."""
+"""The tables of `tmesh measure fusion transaction`: the cost on the chip and on `model`."""
 
 from collections.abc import Iterator
 from functools import partial
@@ -10,22 +10,31 @@ from tmesh.core.devices import Device, open_device
 from tmesh.core.devices.verilator import VerilatorDevice
 from tmesh.core.numeric import FloatArray
 from tmesh.fusion import Transaction, collapse, encode_evidence
+from tmesh.fusion.counting import CountingCore
 from tmesh.fusion.frames import ENGINE
+from tmesh.fusion.transactions.stages import run_batch
 from tmesh_lab.experiments.frame_peers import time_in_turn
 from tmesh_lab.experiments.fusion import Row
 from tmesh_lab.experiments.team_speed import AGENTS, encode_reports
 from tmesh_lab.experiments.wide_meshes import draw_wide_mesh
 
 _WITNESSES = 4, 64
+_BATCH_WITNESSES = 4, 43
 _TURNS = 9
+
+#: The transactions of a batch on `model`, and on the chip, whose simulation is slow.
+_MODEL_BATCH = 1000
+_CHIP_BATCH = 100
 
 #: The distance of the mean from a tie, from which the core decides.
 _MARGIN = 0.0175
 
 
 def measure_transaction(seeds: range) -> Iterator[Row]:
-    """Yield a row for each size, with the medians over `seeds`. All witnesses are kept."""
+    """Yield the rows of lone transactions and then of batches, with the medians over `seeds`."""
     with VerilatorDevice(ENGINE) as chip, open_device("model", ENGINE) as model:
+        # This loads the kernels, as a node does at its start.
+        run_batch(CountingCore(model), np.ones((_MODEL_BATCH, 4)), faults=1)
         for witnesses in _WITNESSES:
             seconds = []
             for seed in seeds:
@@ -44,6 +53,29 @@ def measure_transaction(seeds: range) -> Iterator[Row]:
                 "`model`, frames = 1": float(np.median(ours / frames)),
                 "count and mean, ms": 1e3 * float(np.median(plain)),
             }
+        for witnesses in _BATCH_WITNESSES:
+            yield _measure_batches(witnesses, seeds, chip, model)
+
+
+def _measure_batches(witnesses: int, seeds: range, chip: VerilatorDevice, model: Device) -> Row:
+    """Measure the stages alone. All witnesses are kept, which costs most."""
+    judge = partial(run_batch, faults=(witnesses - 1) // 3)
+    core = CountingCore(model)
+    seconds = []
+    for seed in seeds:
+        drawn = np.random.default_rng(seed).uniform(0.55, 0.65, (_MODEL_BATCH, witnesses))
+        beliefs = np.rint(drawn * 2**16) / 2**16
+        calls = [partial(judge, core, rows) for rows in (beliefs[:1], beliefs)]
+        seconds.append(time_in_turn(calls, _TURNS))
+    lone, batch = np.median(seconds, axis=0).tolist()
+    before = chip.cycles
+    judge(CountingCore(chip), beliefs[:_CHIP_BATCH])
+    return {
+        "transactions": f"{witnesses} witnesses",
+        f"cycles for each of {_CHIP_BATCH}": round((chip.cycles - before) / _CHIP_BATCH),
+        "`model`, µs for one alone": round(1e6 * lone),
+        f"`model`, µs for each of {_MODEL_BATCH:,}": 1e6 * batch / _MODEL_BATCH,
+    }
 
 
 def _compute_digest(reports: dict[int, bytes], device: Device) -> bytes:
