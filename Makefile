@@ -1,11 +1,13 @@
 # `make help` lists the targets. Each sets up what it needs; the only prerequisites are
-# Python >= 3.11, make, g++ and perl.
+# a Python from OLDEST to NEWEST, make, g++ and perl.
 PYTHON ?= python3
+OLDEST := 3.11
+NEWEST := 3.14
 VENV := .venv
 BIN := $(VENV)/bin
 # The virtual environment must be active for Verilator, which calls `python`. Bytecode is kept even
 # where a container turns that off, since the installer compiles none.
-RUN := PATH="$(CURDIR)/$(BIN):$$PATH" VIRTUAL_ENV="$(CURDIR)/$(VENV)" PYTHONDONTWRITEBYTECODE=
+RUN := PATH="$(abspath $(BIN)):$$PATH" VIRTUAL_ENV="$(abspath $(VENV))" PYTHONDONTWRITEBYTECODE=
 TMESH := $(RUN) $(BIN)/tmesh
 WORKERS ?= 2
 PYTEST := $(RUN) PYTHONWARNINGS=error $(BIN)/python -m pytest -n $(WORKERS) --dist worksteal
@@ -81,8 +83,8 @@ HAS_PIP = $(shell $(PYTHON) -c 'import pip; print(1 if tuple(map(int, pip.__vers
 install = unset BOARD PYNQ_JUPYTER_NOTEBOOKS; $(BIN)/uv pip install --quiet --link-mode copy --python $(BIN)/python $(1) || $(PIP) $(1)
 
 $(VENV)/.uv: requirements/uv.lock
-	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' \
-	  || { echo "tmesh: $(PYTHON) is older than 3.11; set PYTHON=/path/to/python3.11"; exit 2; }
+	@$(PYTHON) -c 'import sys; a, b = (tuple(map(int, v.split("."))) for v in sys.argv[1:]); sys.exit(not a <= sys.version_info[:2] <= b)' $(OLDEST) $(NEWEST) \
+	  || { echo "tmesh: the hardware's tools need Python $(OLDEST) to $(NEWEST), which $(PYTHON) is not; set PYTHON=/path/to/python$(NEWEST)"; exit 2; }
 	@for tool in g++ perl; do command -v $$tool >/dev/null \
 	  || { echo "tmesh: $$tool not found; install it (Debian: apt-get install g++ perl)"; exit 2; }; done
 	@$(PYTHON) -m venv $(if $(HAS_PIP),--without-pip) $(VENV) \
@@ -124,13 +126,18 @@ synthesis: setup fpga ## synthesise the two designs of `make bitstream` without 
 
 check: lint test docs slow ## lint, test, docs and slow
 
-COMPILE := $(BIN)/uv pip compile --quiet --universal --python-version 3.11 --generate-hashes \
+COMPILE := $(BIN)/uv pip compile --quiet --universal --python-version $(OLDEST) --generate-hashes \
   --no-emit-index-url --no-emit-find-links --no-header --no-annotate
+# Every other package of `make test` needs wheels, since its source may need tools that users lack.
+FROM_SOURCE := cobs,liteiclink,pysyncobj
 lock: $(VENV)/.uv ## pin the versions in requirements/ after a change of pyproject.toml
 	printf 'pip\nuv\n' | $(COMPILE) - -o requirements/uv.lock
 	$(COMPILE) pyproject.toml --extra dev -o requirements/dev.lock
 	for extra in run $(filter-out dev,$(EXTRAS)); do \
 	  $(COMPILE) pyproject.toml --extra $$extra -c requirements/dev.lock -o requirements/$$extra.lock || exit; done
+	for minor in $$(seq $(OLDEST:3.%=%) $(NEWEST:3.%=%)); do \
+	  $(BIN)/uv pip install --quiet --dry-run --reinstall --python $(BIN)/python --python-version 3.$$minor \
+	    --only-binary :all: --no-binary $(FROM_SOURCE) -r requirements/dev.lock || exit; done
 
 ##@ Check further, outside CI
 

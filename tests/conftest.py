@@ -61,7 +61,8 @@ def _receive_signals() -> None:
 
 @pytest.fixture(scope="session")
 def pdk() -> None:
-    """Skip a test without the files of the ASIC process."""
+    """Skip a test without the files of the ASIC process, or without the placer."""
+    pytest.importorskip("coloquinte", reason="coloquinte has no wheels beyond Python 3.12")
     folder = os.environ.get("PDK_ROOT", "")
     if not (folder and Path(folder, "ihp-sg13g2").exists()):
         pytest.skip("PDK_ROOT names no checkout of IHP-Open-PDK")

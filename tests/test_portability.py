@@ -1,4 +1,4 @@
-"""T-MESH makes no call that macOS lacks, and `make lowest` can test each lower bound."""
+"""T-MESH makes no call that macOS or a newer Python lacks, and its locks fit its bounds."""
 
 import ast
 import re
@@ -7,6 +7,7 @@ import sys
 import tomllib
 from pathlib import Path
 
+import pytest
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
@@ -23,6 +24,41 @@ LINUX_ONLY = re.compile(
     r"|prlimit|sigtimedwait|sigwaitinfo|[gs]etxattr|O_(TMPFILE|PATH|DIRECT|NOATIME)|CLOCK_BOOTTIME"
     r"|SO_(BINDTODEVICE|PEERCRED|PASSCRED)|SOCK_(NONBLOCK|CLOEXEC)|AF_(PACKET|NETLINK)|MSG_MORE"
 )
+
+#: The most positional arguments that Python 3.15 takes without an error or a warning.
+MAX_POSITIONAL = {"sqlite3.connect": 1, "re.split": 2, "re.sub": 3, "re.subn": 3}
+
+MAKEFILE = (ROOT / "Makefile").read_text(encoding="utf-8")
+OLDEST, NEWEST = re.findall(r"^(?:OLDEST|NEWEST) := (\S+)", MAKEFILE, re.MULTILINE)
+
+
+def test_no_call_gives_by_position_what_newer_pythons_take_by_keyword():
+    names = re.compile("|".join(map(re.escape, MAX_POSITIONAL)))
+    calls = [
+        f"{path.relative_to(ROOT)}:{node.lineno}"
+        for path in (*SOURCES, *ROOT.glob("examples/**/*.py"))
+        if names.search(text := path.read_text(encoding="utf-8"))
+        for node in ast.walk(ast.parse(text))
+        if isinstance(node, ast.Call)
+        and len(node.args) > MAX_POSITIONAL.get(ast.unparse(node.func), len(node.args))
+    ]
+    assert calls == []
+
+
+def test_the_pages_admit_the_pythons_that_make_admits():
+    assert PROJECT["requires-python"] == f">={OLDEST}"
+    for page in "README.md", "docs/tutorial.md":
+        assert f"Python {OLDEST} to {NEWEST}," in (ROOT / page).read_text(encoding="utf-8"), page
+
+
+@pytest.mark.parametrize("limit", ["OLDEST=3.99", "NEWEST=3.9"])
+def test_make_refuses_another_python_before_it_installs_anything(limit, tmp_path):
+    folder = tmp_path / "venv"
+    command = ["make", "-s", "setup", limit, f"PYTHON={sys.executable}", f"VENV={folder}"]
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)
+    assert done.returncode
+    assert done.stdout.startswith("tmesh: the hardware's tools need Python")
+    assert not folder.exists()
 
 
 def test_each_use_of_a_linux_only_name_has_a_guard():
