@@ -138,6 +138,9 @@ class ChoiceKind(Kind[Choice, Preference, str]):
         leads = (max(shares.values()) - shares.get(answer, 0) for shares in tables)
         return (testimony.trim_distances(leads) / TOTAL_WEIGHT,)
 
+    def list_labels(self, report: Report[Preference]) -> Iterable[str]:
+        return report.reading.shares
+
     def get_options(self, answer: str) -> bytes:
         return b""
 

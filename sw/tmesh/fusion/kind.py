@@ -130,6 +130,10 @@ class Kind(abc.ABC, Generic[EvidenceT, ReadingT, AnswerT]):
     config: ClassVar[str | None] = None
     #: Whether it has a tensor engine's bits in any swarm. `model` stands in for other devices.
     needs_tensor_engine: ClassVar[bool] = False
+    #: Whether the same evidence may be decided in many slots, as "next" and streams do it.
+    is_repeatable: ClassVar[bool] = True
+    #: Whether only a ledger states this evidence. Users and their slots never have it.
+    is_internal: ClassVar[bool] = False
 
     def accepts(self, evidence: object) -> bool:
         """Return whether `evidence` is of this kind."""
@@ -186,6 +190,14 @@ class Kind(abc.ABC, Generic[EvidenceT, ReadingT, AnswerT]):
         """Return the `options` of the reports behind `answer`; None if the kind has no spread."""
         return None
 
+    def list_labels(self, report: Report[ReadingT]) -> Iterable[str]:
+        """Return the texts that tell other members what a report is about. By default, none."""
+        return ()
+
+    def explain_mismatch(self, answer: AnswerT, evidence: EvidenceT) -> str | None:
+        """Say why `answer` is to another question than `evidence`, or return None if it is not."""
+        return None
+
     def is_contested(self, answer: AnswerT) -> bool:
         """Return whether fusion had to discard mesh links whose measurements contradict the others.
 
@@ -207,6 +219,13 @@ class Kind(abc.ABC, Generic[EvidenceT, ReadingT, AnswerT]):
     @abc.abstractmethod
     def read_answer(self, reader: Reader) -> AnswerT:
         """Read the output of `encode_answer`. Raise `InvalidInput` for any other bytes."""
+
+    def cut_signed(self, answer: bytes) -> bytes:
+        """Return the start of an encoded answer that votes sign. By default, that is all of it.
+
+        `answer` may be malformed. `read_answer` must refuse any rest that the start does not fix.
+        """
+        return answer
 
     @abc.abstractmethod
     def to_result(self, answer: AnswerT) -> object:

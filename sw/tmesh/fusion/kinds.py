@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any, ForwardRef, TypeAlias
 
 from tmesh.core.config import core_config
 from tmesh.fusion.attitude import Attitude, AttitudeKind
+from tmesh.fusion.blocks.kind import BlockEvidence, BlockKind
 from tmesh.fusion.choice import Choice, ChoiceKind
 from tmesh.fusion.direction import Direction, DirectionKind
 from tmesh.fusion.encoding import Reader
@@ -30,6 +31,9 @@ SimpleEvidence: TypeAlias = (
 #: `tmesh.Evidence` for annotations, which must not load poses.
 Evidence: TypeAlias = _PoseEvidence | SimpleEvidence
 
+#: All that an agent may state: a user's evidence, or that of a ledger.
+AgentEvidence: TypeAlias = Evidence | BlockEvidence
+
 AnyKind: TypeAlias = Kind[Any, Any, Any]
 
 #: The first byte of a trail's report, which a relay tells without loading the kind.
@@ -53,14 +57,38 @@ KINDS: MutableMapping[str, AnyKind] = _Kinds(
     attitude=AttitudeKind(),
     frames=FramesKind(),
     transaction=TransactionKind(),
+    block=BlockKind(),
     map="MapKind",
     trail="TrailKind",
 )
 
 
+_POSE_KINDS = ("map", "trail")
+
+
 def list_simple_kinds() -> list[AnyKind]:
     """Return all kinds but those of poses, which would load the application."""
-    return [KINDS[name] for name in KINDS if name not in ("map", "trail")]
+    return [KINDS[name] for name in KINDS if name not in _POSE_KINDS]
+
+
+def list_user_kinds() -> list[str]:
+    """Name the kinds of evidence that a user can state."""
+    return [name for name in KINDS if name in _POSE_KINDS or not KINDS[name].is_internal]
+
+
+def has_own_arithmetic(name: str | None) -> bool:
+    """Tell whether a kind has the same bits in all swarms, whatever their rule `arithmetic`."""
+    return name is not None and (name in _POSE_KINDS or KINDS[name].needs_tensor_engine)
+
+
+def is_repeatable(evidence: object) -> bool:
+    """Tell whether the same evidence may be decided in many slots; see `Kind.is_repeatable`."""
+    return all(kind.is_repeatable for kind in list_simple_kinds() if kind.accepts(evidence))
+
+
+def find_simple_kind(encoded: bytes) -> AnyKind | None:
+    """Return the kind of an encoded report or value, unless it is unknown or one of poses."""
+    return next((kind for kind in list_simple_kinds() if encoded[:1] == bytes([kind.code])), None)
 
 
 def is_simple_evidence(evidence: object) -> bool:

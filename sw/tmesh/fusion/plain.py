@@ -9,7 +9,7 @@ from tmesh.fusion.attitude import Attitude
 from tmesh.fusion.choice import Choice
 from tmesh.fusion.direction import Direction
 from tmesh.fusion.frames import Frames
-from tmesh.fusion.kinds import KINDS, Evidence
+from tmesh.fusion.kinds import Evidence, list_user_kinds
 from tmesh.fusion.point import Point
 from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES, describe_rotation, parse_rotation
 from tmesh.fusion.transactions.kind import Ruling, Transaction
@@ -113,7 +113,7 @@ def parse_evidence(
 
     Raises `InvalidInput` if the kind is unknown, or if the keys do not give valid evidence of it.
     """
-    kind = checks.choice("kind", fields.get("kind", "choice"), list(KINDS))
+    kind = checks.choice("kind", fields.get("kind", "choice"), list_user_kinds())
     data, tolerance = fields["evidence"], fields.get("tolerance_degrees", DEFAULT_TOLERANCE_DEGREES)
     frames = fields.get("frames")
     if frames is not None:

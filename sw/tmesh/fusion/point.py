@@ -90,6 +90,11 @@ class PointKind(Kind[Point, Ranks, Ranks]):
         # JSON has no infinity.
         return tuple(min(max(column), sys.float_info.max) for column in columns)
 
+    def explain_mismatch(self, answer: Ranks, evidence: Point) -> str | None:
+        if len(answer) == len(evidence.coordinates):
+            return None
+        return f"most witnesses stated {len(answer)} coordinates"
+
     def get_options(self, answer: Ranks) -> bytes:
         return bytes([len(answer)])
 

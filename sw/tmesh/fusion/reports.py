@@ -9,7 +9,7 @@ from typing import Any
 from tmesh.fusion.choice import Choice
 from tmesh.fusion.encoding import MAX_AGENTS, Reader
 from tmesh.fusion.kind import Report
-from tmesh.fusion.kinds import KINDS, TRAIL_CODE, AnyKind, Evidence, read_kind
+from tmesh.fusion.kinds import KINDS, TRAIL_CODE, AgentEvidence, AnyKind, Evidence, read_kind
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 
@@ -27,7 +27,7 @@ _CACHED_REPORTS, _MAX_CACHED_BYTES = 4096, 384
 _CACHED_TRAILS, _TRAIL_CODE = 512, bytes([TRAIL_CODE])
 
 
-def encode_evidence(evidence: Evidence | None, author: int) -> bytes:
+def encode_evidence(evidence: AgentEvidence | None, author: int) -> bytes:
     """Encode the `evidence` of agent `author` as a report: the bytes that the agent signs.
 
     None stands for an abstention, and gives ``b""``.
@@ -122,17 +122,18 @@ def count_supporters(reports: Collection[bytes]) -> int:
 
 
 def _read_favourite(encoded: bytes) -> str | None:
-    if is_trail(encoded):  # slow to read
+    if encoded[0] != KINDS["choice"].code:  # other kinds can be slow to read
         return None
-    kind, report = _parse_report(encoded)
-    return report.reading.favourite if kind.name == "choice" else None
+    return _parse_report(encoded)[1].reading.favourite
 
 
 def _find_kind(evidence: object) -> AnyKind:
     for kind in KINDS.values():
         if kind.accepts(evidence):
             return kind
-    types = ", ".join(kind.evidence_type.__name__ for kind in KINDS.values())
+    types = ", ".join(
+        kind.evidence_type.__name__ for kind in KINDS.values() if not kind.is_internal
+    )
     shown = " ".join(reprlib.repr(evidence).split())
     raise InvalidInput(f"evidence must be a label, weights by label, {types} or None, not {shown}")
 

@@ -8,7 +8,7 @@ from typing import Any, Self
 
 from tmesh.core.numeric import IntArray
 from tmesh.fusion.encoding import Reader
-from tmesh.fusion.kinds import KINDS, AnyKind, read_kind
+from tmesh.fusion.kinds import KINDS, AnyKind, find_simple_kind, read_kind
 from tmesh.fusion.robust_mean import check_frames
 from tmesh.support import checks, plugs
 from tmesh.support.errors import InvalidInput
@@ -17,6 +17,9 @@ from tmesh.support.errors import InvalidInput
 NO_WITNESSES = b"\0"
 
 _DIGEST_PREFIX = b"tmesh value\0"
+
+#: The kind's code and the flag `backed`.
+_HEAD_BYTES = 2
 
 
 @dataclasses.dataclass(frozen=True)
@@ -80,7 +83,10 @@ class Value:
     @functools.cached_property
     def digest(self) -> bytes:
         """The 32 bytes by which votes name this value."""
-        return hashlib.sha256(_DIGEST_PREFIX + self.encoded).digest()
+        head, answer = self.encoded[:_HEAD_BYTES], self.encoded[_HEAD_BYTES:]
+        if kind := find_simple_kind(head):
+            answer = kind.cut_signed(answer)
+        return hashlib.sha256(_DIGEST_PREFIX + head + answer).digest()
 
     @functools.cached_property
     def result(self) -> Any:

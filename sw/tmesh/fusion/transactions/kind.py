@@ -1,6 +1,7 @@
 """The evidence, the result and the byte formats of a transaction."""
 
 import dataclasses
+from collections.abc import Iterable
 
 import numpy as np
 
@@ -14,7 +15,7 @@ from tmesh.support import checks
 from tmesh.support.errors import InvalidInput
 
 #: The belief 1 in a report.
-_CERTAIN = 1 << 16
+CERTAIN = 1 << 16
 
 
 @dataclasses.dataclass(frozen=True)
@@ -63,13 +64,14 @@ class TransactionKind(Kind[Transaction, float, Ruling]):
     evidence_type = Transaction
     opcodes = (Opcode.EVOLVE, Opcode.EIGENVALUES_2)
     needs_tensor_engine = True
+    is_repeatable = False
 
     def encode_report(self, evidence: Transaction, author: int) -> bytes:
-        return encode_label(evidence.name) + round(evidence.belief * _CERTAIN).to_bytes(3)
+        return encode_label(evidence.name) + round(evidence.belief * CERTAIN).to_bytes(3)
 
     def read_report(self, reader: Reader) -> Report[float]:
         name = read_label(reader)
-        belief = reader.read_unsigned("the belief", 3, 0, _CERTAIN) / _CERTAIN
+        belief = reader.read_unsigned("the belief", 3, 0, CERTAIN) / CERTAIN
         return Report(belief, options=name.encode())
 
     def collapse(
@@ -89,6 +91,14 @@ class TransactionKind(Kind[Transaction, float, Ruling]):
 
     def is_backed(self, answer: Ruling, testimony: Testimony[float]) -> bool:
         return super().is_backed(answer, testimony) and not testimony.is_tied
+
+    def list_labels(self, report: Report[float]) -> Iterable[str]:
+        return [report.options.decode()]
+
+    def explain_mismatch(self, answer: Ruling, evidence: Transaction) -> str | None:
+        if answer.name == evidence.name:
+            return None
+        return f"the transaction {evidence.name!r} lost this slot to {answer.name!r}"
 
     def encode_answer(self, answer: Ruling) -> bytes:
         return encode_label(answer.name) + bytes([VERDICTS.index(answer.verdict)])

@@ -10,8 +10,9 @@ import numpy as np
 
 from tmesh.consensus.streams import StreamName
 from tmesh.core.numeric import FloatArray
-from tmesh.fusion import KINDS, Drift, Sensor, Trail
+from tmesh.fusion import Drift, Sensor, Trail
 from tmesh.fusion.encoding import normalise_label
+from tmesh.fusion.kinds import list_user_kinds
 from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES, check_tolerance
 from tmesh.poses.maps.sightings import MAX_POSITION_METRES, Key
 from tmesh.poses.topics.ranges import RangeRules, match_template
@@ -95,7 +96,7 @@ class BridgeSettings:
 
     def __post_init__(self) -> None:
         _check_name("namespace", self.namespace, _TOPIC, "/robot0/tmesh")
-        with_messages = [kind for kind in KINDS if kind != "transaction"]
+        with_messages = [kind for kind in list_user_kinds() if kind != "transaction"]
         for resource, kind in self.kinds.items():
             _check_name("resource", resource, f"{_TOKEN}(/{_TOKEN})*", "landing_pad")
             checks.choice(f"the kind of {resource}", kind, with_messages)

@@ -5,7 +5,7 @@ from typing import Annotated, Literal, Self, get_args
 
 from pydantic import AfterValidator, Field, model_validator
 
-from tmesh.fusion import KINDS
+from tmesh.fusion.kinds import list_user_kinds
 from tmesh.simulation.network.channel import Seconds
 from tmesh.simulation.pose_names import MISSION_NAMES, MOTION_NAMES
 from tmesh.simulation.swarm.sensors import SENSOR_NOISE, Extra
@@ -37,7 +37,7 @@ class Question(Settings):
     A transaction follows the same keys, and its first outcome is a commit.
     """
 
-    kind: Annotated[str, AfterValidator(partial(checks.choice, "it", options=list(KINDS)))]
+    kind: Annotated[str, AfterValidator(partial(checks.choice, "it", options=list_user_kinds()))]
     """`trail`, `map`, `frames`, `transaction`, `direction`, `attitude`, `point` or `choice`."""
     motion: MotionName = "wander"
     """For `trail`: how the drones fly. It is `wander`, `parked`, `take-off`, `formation`, `lines`,
