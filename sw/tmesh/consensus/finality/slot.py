@@ -19,6 +19,10 @@ RESOURCE_BYTES = 1 << 10
 #: The resource of a decision about the next members begins with this.
 SUCCESSION = "tmesh members "
 
+#: The resource of a ledger is its team's prefix and this. It is no UTF-8, so neither a user's text
+#: nor another team's prefix can reach into it.
+LEDGER_SUFFIX = b"\xffledger"
+
 
 @dataclasses.dataclass(frozen=True, init=False)
 class Slot:
@@ -65,6 +69,11 @@ class Slot:
     def is_reserved(self) -> bool:
         """Whether the slot's resource is reserved for deciding on a change of members."""
         return self.resource.startswith(SUCCESSION.encode())
+
+    @property
+    def is_of_ledger(self) -> bool:
+        """Whether the slot's resource is reserved for the blocks of a ledger."""
+        return self.resource.endswith(LEDGER_SUFFIX)
 
     @property
     def name(self) -> str:

@@ -139,6 +139,11 @@ class Genesis:
         """The teams of a swarm of *sections*, if it has any."""
         return self.sections.teams if self.sections else ()
 
+    @property
+    def has_ledger(self) -> bool:
+        """Whether the swarm has the rule `ledger`."""
+        return self.sections is not None and self.sections.ledger
+
     def find_deciders(self, resource: bytes) -> Deciders:
         """Return the team that owns a resource, or else the whole swarm."""
         return self.deciders[self.find_prefix(resource)]

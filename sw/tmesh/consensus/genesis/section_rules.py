@@ -22,6 +22,9 @@ from tmesh.support.settings import Settings
 Duration = Annotated[float, Field(gt=0, le=1e6, allow_inf_nan=False)]
 Member = Annotated[int, Field(ge=0, lt=AGENTS, strict=True)]
 
+#: A transfer names a team in so many bytes at most.
+MAX_LEDGER_PREFIX_BYTES = 255
+
 
 class Team(Settings):
     """Agents that decide some resources without the rest of the swarm."""
@@ -81,12 +84,14 @@ class SectionRules(Settings):
     hashed_proposals: bool = False
     """Let every proposal name its openings by hash, which earlier releases cannot read. Otherwise
     only a section of over 1 MB is named so. `tmesh genesis` sets this for a new swarm."""
+    ledger: bool = False
+    """Keep a ledger of transfers, which releases before 0.12.0 cannot. Once on, it stays on."""
 
     @model_serializer(mode="wrap")
     def _omit_unused(self, serialise: SerializerFunctionWrapHandler) -> dict[str, Any]:
         """Serialise the rules without the later options that are off, so that old ids stay."""
         fields: dict[str, Any] = serialise(self)
-        for option in ("aggregate", "hashed_proposals"):
+        for option in ("aggregate", "hashed_proposals", "ledger"):
             if not getattr(self, option):
                 fields.pop(option, None)
         return fields
@@ -108,10 +113,12 @@ class SectionRules(Settings):
     def check_successor(self, successor: "SectionRules | None") -> None:
         """Raise `InvalidInput` unless the rules `successor` may follow a change of members.
 
-        The swarm must still run *sections*, and its teams must keep their resource prefixes.
+        The swarm must still run *sections*, and keep its ledger and its teams' prefixes.
         """
         if successor is None:
             raise InvalidInput("protocol: a swarm of sections cannot go back to rounds")
+        if self.ledger and not successor.ledger:
+            raise InvalidInput("ledger: a swarm keeps its ledger for good")
         old, new = ({team.prefix for team in rules.teams} for rules in (self, successor))
         if old != new:
             prefix = min(old ^ new)
@@ -128,5 +135,8 @@ class SectionRules(Settings):
         if len({team.prefix for team in self.teams}) < len(self.teams):
             raise InvalidInput("teams: two have the same prefix")
         for team in self.teams:
+            if self.ledger and len(team.prefix.encode()) > MAX_LEDGER_PREFIX_BYTES:
+                limit = MAX_LEDGER_PREFIX_BYTES
+                raise InvalidInput(f"teams: with a ledger, a prefix has at most {limit} bytes")
             if max(team.agents) >= agents:
                 raise InvalidInput(f"teams: {team.prefix!r}: there is no agent {max(team.agents)}")

@@ -22,7 +22,7 @@ from tmesh.consensus.wire import Signer
 from tmesh.consensus.wire.bitmasks import bits
 from tmesh.core.config import ARITHMETICS
 from tmesh.fusion import Value, check_report, encode_evidence
-from tmesh.fusion.kinds import Evidence
+from tmesh.fusion.kinds import AgentEvidence, Evidence
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput, NotSupported
 
@@ -154,7 +154,7 @@ class SectionAgent:
         """
         return self._state_evidence(slot, evidence, Content.BELIEF)
 
-    def open(self, slot: Slot, evidence: Evidence | None) -> list[SectionEffect]:
+    def open(self, slot: Slot, evidence: AgentEvidence | None) -> list[SectionEffect]:
         """Ask the swarm to decide a slot, and submit this agent's `evidence`; None abstains.
 
         Returns the effects for the host. They include `Late` if the evidence came too late to be
@@ -324,7 +324,7 @@ class SectionAgent:
                 self._last_offer = max(self._last_offer, item.topic.epoch)
 
     def _state_evidence(
-        self, slot: Slot, evidence: Evidence | None, content: Content
+        self, slot: Slot, evidence: AgentEvidence | None, content: Content
     ) -> list[SectionEffect]:
         if not self.genesis.find_deciders(slot.resource).members >> self.me & 1:
             raise InvalidInput(f"resource: {slot.name!r} belongs to a team without agent {self.me}")

@@ -199,7 +199,8 @@ class Instance:
         """
         section, ballot = self.section, self.ballot
         is_voting = ballot.state.epoch > 1 or ballot.best or self._find_inherited()
-        if not section.window_started and (section.has_enough_witnesses or is_voting):
+        is_running = section.has_enough_witnesses or is_voting
+        if not section.window_started and is_running and not section.awaits_own_opening:
             section.start_window()
             if self.scope.agent.was_missed and not (is_voting or section.has_opened):
                 self.show_presence()

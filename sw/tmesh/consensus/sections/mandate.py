@@ -19,6 +19,14 @@ class Mandate:
         """Return whether an opening with this report may enter the slot's section."""
         return True
 
+    def find_own_window(self, slot: Slot) -> float | None:
+        """Return the seconds of a slot's window, or None if the swarm's rule applies.
+
+        In a slot with its own window, the agent never abstains, and the window starts only after
+        the agent has signed its opening. Nobody can then end the slot by opening it early.
+        """
+        return None
+
     def find_inherited(self, slot: Slot) -> Value | None:
         """Return the value that the swarm's former members last locked for `slot`, or None.
 

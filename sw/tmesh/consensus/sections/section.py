@@ -67,6 +67,12 @@ class Section:
         return bool(self.covered >> self._scope.me & 1)
 
     @property
+    def awaits_own_opening(self) -> bool:
+        """Whether the window must not start yet; see `Mandate.find_own_window`."""
+        mandate = self._scope.agent.mandate
+        return not self.has_opened and mandate.find_own_window(self._scope.slot) is not None
+
+    @property
     def has_late_openings(self) -> bool:
         """Whether the agent holds an opening that arrived after it had closed."""
         return self.closed_with not in (0, self.covered)
@@ -167,13 +173,14 @@ class Section:
         After a split has healed, agents would otherwise close with different sections.
         """
         scope, rules = self._scope, self._scope.agent.rules
+        window = scope.agent.mandate.find_own_window(scope.slot) or rules.window
         self.window_started = True
         self._skipped = scope.agent.absent
         if self._skipped:
             scope.call_later(rules.beat, self._end_first_beat)
-        scope.call_later(rules.window, self._end_window)
+        scope.call_later(window, self._end_window)
         # Another agent's window starts up to Δ later, and its opening takes Δ to arrive.
-        scope.call_later(rules.window + 2 * rules.delta, self._count_timeout)
+        scope.call_later(window + 2 * rules.delta, self._count_timeout)
 
     def try_closing(self) -> bool:
         """Stop waiting for openings if possible, and return True if this call ended the wait.

@@ -150,7 +150,9 @@ class KeySet:
 
     def verify_uncached(self, author: int, message: bytes, signature: bytes) -> bool:
         """Verify like `verify`, but remember nothing. That suits signatures that come only once."""
-        return author < len(self) and _verify(self._keys[author], self.swarm + message, signature)
+        return author < len(self) and verify_signature(
+            self._keys[author], self.swarm + message, signature
+        )
 
     def holding(self, message: bytes, signed: Mapping[int, bytes]) -> dict[int, bytes]:
         """Filter `signed`, a dict of signatures by author, to the valid signatures of `message`."""
@@ -201,7 +203,8 @@ _public = functools.lru_cache(REMEMBERED)(Ed25519PublicKey.from_public_bytes)
 _verdicts: dict[tuple[bytes, bytes, bytes], bool] = {}
 
 
-def _verify(key: bytes, message: bytes, signature: bytes) -> bool:
+def verify_signature(key: bytes, message: bytes, signature: bytes) -> bool:
+    """Return whether the owner of any public `key` has signed `message`."""
     try:
         _public(key).verify(signature, message)
     except (InvalidSignature, ValueError):
@@ -213,7 +216,7 @@ def _verify_cached(key: bytes, message: bytes, digest: bytes, signature: bytes) 
     question = key, digest, signature
     verdict = _verdicts.get(question)
     if verdict is None:
-        verdict = _verify(key, message, signature)
+        verdict = verify_signature(key, message, signature)
         if len(_verdicts) >= REMEMBERED:
             _verdicts.clear()
         _verdicts[question] = verdict

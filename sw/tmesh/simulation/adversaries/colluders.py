@@ -16,7 +16,7 @@ from tmesh.consensus.sections.proposal import encode_proposal
 from tmesh.consensus.wire import Signer
 from tmesh.consensus.wire.bitmasks import bitmap, bits
 from tmesh.fusion import Value, encode_evidence
-from tmesh.fusion.kinds import Evidence
+from tmesh.fusion.kinds import AgentEvidence, Evidence
 from tmesh.simulation.adversaries.false_links import LINK_LIES
 from tmesh.simulation.adversaries.tampering import TamperingStation
 from tmesh.simulation.pose_names import MAP_LIE_NAMES, TRAIL_LIE_NAMES
@@ -114,7 +114,7 @@ class FalseWitness(Colluder):
 class MuteColluder(Colluder):
     """A Byzantine agent that ignores all input and sends nothing."""
 
-    def open(self, slot: Slot, evidence: Evidence | None) -> list[SectionEffect]:
+    def open(self, slot: Slot, evidence: AgentEvidence | None) -> list[SectionEffect]:
         return []
 
     def receive(self, message: bytes, source: int) -> list[SectionEffect]:
