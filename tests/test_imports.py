@@ -58,7 +58,7 @@ def graph() -> nx.DiGraph:
 
 #: The rooms, from the bottom up. `tmesh` itself is the entry point above them.
 ROOMS = (
-    *("support", "core", "fusion", "consensus", "formats"),
+    *("support", "core", "fusion", "consensus", "payments", "formats"),
     *("node", "poses", "simulation", "cli", "legacy"),
 )
 

@@ -1,0 +1,31 @@
+"""The ledger's rules: transfers that spend earlier outputs, decided in blocks. It does no I/O.
+
+Read the modules in this order. docs/ledger.md has the promises and the formats.
+
+1. `transfers`: what a transfer is, and how its owners sign it.
+2. `validity`: when it may commit, and `refusals`: the causes for which it may not.
+3. `state`: how certified blocks change a team's outputs, which `store` keeps.
+4. `receipts`: how anybody checks a commit, with the members in the `roster`.
+5. `replica`: when a member reports, with the entries of its `queue`.
+6. `keeper`: one member's part in all ledgers. It copies blocks and receipts by `logs`, and reaches
+   other teams by `forwarding`.
+7. `wallet`: how a member chooses its coins.
+"""
+
+from tmesh.fusion.blocks.agenda import SignedTransfer
+from tmesh.payments.receipts import Receipt
+from tmesh.payments.refusals import Cause, MayStillCommit, Refused
+from tmesh.payments.state import TransferResult
+from tmesh.payments.transfers import Coin, Output, Transfer
+
+__all__ = [
+    "Cause",
+    "Coin",
+    "MayStillCommit",
+    "Output",
+    "Receipt",
+    "Refused",
+    "SignedTransfer",
+    "Transfer",
+    "TransferResult",
+]

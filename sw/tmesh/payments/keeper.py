@@ -1,0 +1,312 @@
+"""One member's part in all ledgers of its swarm, as a state machine beside its `SectionAgent`."""
+
+import contextlib
+import dataclasses
+from collections.abc import Iterator, Sequence
+
+from tmesh.consensus.finality.slot import Slot
+from tmesh.consensus.seam import Broadcast, Send
+from tmesh.consensus.sections import SectionAgent, SectionEffect, SlotCertificate
+from tmesh.consensus.sections.mandate import Mandate
+from tmesh.fusion.blocks.agenda import MAX_ENTRY_BYTES, SignedTransfer
+from tmesh.fusion.blocks.kind import BlockKind
+from tmesh.payments.forwarding import Forwarder
+from tmesh.payments.logs import LedgerMessage, LogSync, decode_message
+from tmesh.payments.receipts import Receipt
+from tmesh.payments.refusals import Cause, Refused
+from tmesh.payments.replica import Replica
+from tmesh.payments.roster import SwarmRoster, find_team
+from tmesh.payments.state import TransferResult
+from tmesh.payments.store import LedgerStore, LogId
+from tmesh.payments.transfers import name_outputs
+from tmesh.payments.validity import ValidTransfer
+from tmesh.support.errors import InvalidInput
+
+#: For each team, the certificates that the agent keeps for neighbours that are about to finish.
+_RECENT_SLOTS = 4
+
+#: A member lists others' entries only while fewer than this many wait in its queue.
+_MAX_GUEST_QUEUE = 256
+
+
+@dataclasses.dataclass(frozen=True)
+class BeliefsWanted:
+    """Effect that asks the host for a belief in each transfer. It must answer with `report`."""
+
+    slot: Slot
+    transfers: Sequence[ValidTransfer]
+
+
+@dataclasses.dataclass(frozen=True)
+class SlotApplied:
+    """Notice that a slot is on disk. The host may drop its journal records."""
+
+    slot: Slot
+    results: Sequence[TransferResult]
+
+
+@dataclasses.dataclass(frozen=True)
+class ReceiptArrived:
+    """Notice that a receipt from another team is on disk."""
+
+    receipt: Receipt
+
+
+@dataclasses.dataclass(frozen=True)
+class TeamCaptured:
+    """Notice that a team has more liars than it tolerates."""
+
+    team: str
+    reason: str
+
+
+Notice = BeliefsWanted | SlotApplied | ReceiptArrived | TeamCaptured
+
+
+class Keeper(Mandate):
+    """Keeps the ledgers of the member with the public key `key`. It has no clock or socket.
+
+    The host passes it to the member's agent as `mandate`, and `recent` as `archive`. It calls
+    `advance` after any input to the keeper, and after the agent's effects `Asked` and `Finalised`.
+    The messages of the keeper go to the neighbours' keepers, and those of the agent to the agents.
+
+    With `follows_all`, the member keeps and passes on the blocks and receipts of all teams.
+    Otherwise it keeps its own teams' blocks, and the receipts whose route leads through those.
+
+    Attributes
+    ----------
+    teams
+        The prefixes of the member's teams.
+    replicas
+        The ledgers that it applies: those of its teams, and of the teams that it has left.
+    recent
+        The last certificates of those ledgers, by slot id.
+    """
+
+    def __init__(
+        self, roster: SwarmRoster, key: bytes, store: LedgerStore, *, follows_all: bool = True
+    ) -> None:
+        self.roster = roster
+        self.key = key
+        self.store = store
+        self.teams = roster.list_teams(key)
+        self.replicas = {
+            team: Replica(roster, team, store.open_team(team))
+            for team in roster.list_teams(key, ever=True)
+        }
+        self.recent: dict[bytes, SlotCertificate] = {}
+        self.logs = LogSync(store, roster.prefixes, self._wants_log, self._take_item)
+        self.logs.voted.update(LogId(team, team) for team in self.teams)
+        self._follows_all = follows_all
+        self._forwarder = Forwarder(roster, self.teams, follows_all)
+        #: By team: the last slot for which the host was asked for beliefs.
+        self._reported: dict[str, Slot] = {}
+        self._notices: list[Notice] = []
+
+    # The agent's mandate
+
+    def admits_slot(self, slot: Slot) -> bool:
+        team = find_team(slot)
+        return team is None or (team in self.teams and self.replicas[team].admits_slot(slot))
+
+    def admits_report(self, slot: Slot, report: bytes) -> bool:
+        return fits_slot(slot, report)
+
+    def find_own_window(self, slot: Slot) -> float | None:
+        team = find_team(slot)
+        return self.replicas[team].window if team in self.replicas else None
+
+    # Blocks
+
+    def advance(
+        self, agent: SectionAgent | None, mandate: Mandate | None = None
+    ) -> list[SectionEffect | Notice]:
+        """For each ledger, apply one slot, or else ask for the beliefs of a report that is due.
+
+        Call it again after a `SlotApplied`. A member that has left its swarm has no `agent`.
+        `mandate` is that of the agent, if the host adds its own rules to those of the keeper.
+        """
+        effects: list[SectionEffect | Notice] = []
+        for team, replica in self.replicas.items():
+            slot = replica.state.slot
+            if replica.halted is not None:
+                continue
+            if certificate := self._find_next_certificate(replica, agent):
+                self._apply(replica, certificate)
+                if agent is not None:
+                    effects += agent.abandon(slot)
+                    agent.forget(slot)
+            elif agent is not None and self._is_due(replica, agent, mandate or self):
+                self._reported[team] = slot
+                self._notices.append(BeliefsWanted(slot, replica.list_valid()))
+        self.store.commit()
+        notices, self._notices = self._notices, []
+        return effects + notices
+
+    def report(
+        self, agent: SectionAgent, slot: Slot, beliefs: Sequence[float]
+    ) -> list[SectionEffect]:
+        """Answer `BeliefsWanted`, and return the agent's effects."""
+        team = find_team(slot)
+        assert team is not None
+        replica = self.replicas[team]
+        if replica.state.slot != slot or not replica.admits_slot(slot):  # the others were quicker
+            return []
+        self.store.commit()  # a wallet's call must be on disk before its transfer is listed
+        return agent.open(slot, replica.build_evidence(beliefs))
+
+    def add_certificate(self, certificate: SlotCertificate) -> bool:
+        """Log a verified certificate, unless an earlier slot is missing. Tell whether it is new."""
+        team, number = find_team(certificate.slot), certificate.slot.number
+        assert team is not None
+        log = LogId(team, team)
+        key = number.to_bytes(4) + certificate.verdict.digest
+        certified = self.store.open_team(team).count_certified()
+        if number > certified or (number < certified and self.store.has_item(log, key)):
+            return False
+        if number < certified and not self.count_forks(team):
+            self._notices.append(
+                TeamCaptured(team, f"it has certified two values in slot {number}")
+            )
+        self.logs.append(log, key, certificate.encoded)
+        return True
+
+    def count_forks(self, team: str) -> int:
+        """Count the certificates of a team that the member holds beside another of their slot."""
+        length = self.store.lengths.get(LogId(team, team), 0)
+        return length - self.store.open_team(team).count_certified()
+
+    # Entries
+
+    def submit(self, entry: SignedTransfer, team: str) -> list[Broadcast]:
+        """Have the ledger of `team` judge an entry. Raises `Refused` if the member cannot."""
+        if team not in self.roster.teams:
+            raise Refused(Cause.UNKNOWN_TEAM, f"the transfer is for the team {team!r}")
+        if entry.size > MAX_ENTRY_BYTES:
+            raise Refused(Cause.TOO_LONG, f"it has {entry.size:,} of {MAX_ENTRY_BYTES:,} bytes")
+        if team in self.replicas and (reason := self.replicas[team].halted):
+            raise Refused(Cause.HALTED, reason)
+        if team not in self.teams:
+            return self._forwarder.add(entry, team)
+        self.replicas[team].submit(entry)
+        return []
+
+    def withdraw(self, entry: SignedTransfer, team: str) -> None:
+        """List an entry no more. A report that is signed already may still have it."""
+        if team in self.teams:
+            self.replicas[team].queue.discard(entry)
+        else:
+            self._forwarder.discard(entry)
+
+    def find_receipt(self, transfer_id: bytes) -> Receipt | None:
+        """Return a transfer's receipt, if the member knows that it has committed."""
+        for replica in self.replicas.values():
+            if receipt := replica.state.find_receipt(transfer_id):
+                return receipt
+        encoded = self.store.find_receipt(transfer_id)
+        return None if encoded is None else Receipt.decode(encoded)
+
+    # Neighbours
+
+    def start_period(self) -> list[Send | Broadcast]:
+        """Return the heartbeat, and repeat all that may have been lost. Call it once a second."""
+        heartbeat = self.logs.build_heartbeat()
+        heartbeats = [] if heartbeat is None else [Broadcast(heartbeat)]
+        return [*heartbeats, *self.logs.repeat_requests(), *self._forwarder.start_period()]
+
+    def announce(self) -> list[Broadcast]:
+        """Tell the neighbours of new items at once. Call it a beat after `logs.has_news`."""
+        heartbeat = self.logs.build_heartbeat(only_news=True)
+        return [] if heartbeat is None else [Broadcast(heartbeat)]
+
+    def receive(self, message: bytes, source: int) -> Iterator[Send | Broadcast | None]:
+        """Handle a neighbour's message, and yield the replies. Raises `InvalidInput`.
+
+        None marks a point at which the host can do other work.
+        """
+        kind, fields = decode_message(message)
+        if kind != LedgerMessage.ENTRY:
+            yield from self.logs.receive(source, kind, fields)
+            return
+        entry, relayed = self._forwarder.receive(source, fields)
+        yield from relayed
+        if entry is not None:
+            self._list_for_guest(entry)
+
+    def _find_next_certificate(
+        self, replica: Replica, agent: SectionAgent | None
+    ) -> SlotCertificate | None:
+        state = replica.state
+        own = None if agent is None else agent.certificates.get(state.slot.id)
+        is_logged = state.store.count_certified() > state.slot.number
+        if own is not None:
+            self.add_certificate(own)
+        return state.load_certificate(state.slot.number) if is_logged else own
+
+    def _is_due(self, replica: Replica, agent: SectionAgent, mandate: Mandate) -> bool:
+        slot = replica.state.slot
+        if self._reported.get(replica.state.team) == slot or not mandate.admits_slot(slot):
+            return False
+        return replica.needs_block(agent.instances) or mandate.find_inherited(slot) is not None
+
+    def _apply(self, replica: Replica, certificate: SlotCertificate) -> None:
+        team = replica.state.team
+        results = replica.apply(certificate)
+        if replica.halted is not None:
+            self._notices.append(TeamCaptured(team, replica.halted))
+            return
+        if len(self.roster.teams) > 1:
+            for receipt in filter(None, (result.receipt for result in results)):
+                for target in sorted({out.team for out in receipt.transfer.outputs} - {team}):
+                    self._add_receipt(LogId(team, target), receipt)
+        self.recent[certificate.slot.id] = certificate
+        if len(self.recent) > _RECENT_SLOTS * len(self.replicas):
+            del self.recent[next(iter(self.recent))]
+        self._notices.append(SlotApplied(certificate.slot, results))
+
+    def _wants_log(self, log: LogId) -> bool:
+        return self._follows_all or any(
+            team in self.replicas for team in self.roster.find_route(*log)
+        )
+
+    def _take_item(self, log: LogId, item: bytes) -> None:
+        if log.has_blocks:
+            certificate = SlotCertificate.decode(item)
+            if find_team(certificate.slot) != log.source:
+                raise InvalidInput("certificate: it is of another ledger")
+            self.roster.find_generation(certificate)
+            self.add_certificate(certificate)
+            return
+        receipt = Receipt.decode(item)
+        targets = {output.team for output in receipt.transfer.outputs}
+        if receipt.transfer.team != log.source or log.target not in targets:
+            raise InvalidInput("receipt: it is between other teams")
+        receipt.verify(self.roster)
+        if self._add_receipt(log, receipt):
+            self.store.drop_coins(receipt.transfer.inputs)  # its team's blocks may never come
+            self._notices.append(ReceiptArrived(receipt))
+
+    def _add_receipt(self, log: LogId, receipt: Receipt) -> bool:
+        """Log a verified receipt, and put its unspent outputs for the target in the wallet."""
+        if self.store.has_item(log, receipt.id):
+            return False
+        self.logs.append(log, receipt.id, receipt.encoded)
+        target = self.store.open_team(log.target)
+        coins = name_outputs(receipt.id, receipt.transfer.outputs)
+        arrived = (coin for coin in coins if coin.output.team == log.target)
+        self.store.add_coins(coin for coin in arrived if not target.has_imported(coin.id))
+        return True
+
+    def _list_for_guest(self, entry: SignedTransfer) -> None:
+        """Queue another member's entry if it is valid now, so that junk displaces nothing."""
+        for team in self.teams:
+            replica = self.replicas[team]
+            is_valid = isinstance(replica.state.check_entry(entry), ValidTransfer)
+            if is_valid and len(replica.queue) < _MAX_GUEST_QUEUE:
+                with contextlib.suppress(Refused):
+                    self.submit(entry, team)
+
+
+def fits_slot(slot: Slot, report: bytes) -> bool:
+    """Tell whether a report is a block's exactly if its slot is a ledger's, or is an abstention."""
+    return not report or (report[0] == BlockKind.code) == slot.is_of_ledger

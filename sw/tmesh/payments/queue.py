@@ -1,0 +1,77 @@
+"""The entries that a member wants to see in a block."""
+
+from collections.abc import Iterator
+
+from tmesh.fusion.blocks.agenda import (
+    MAX_AGENDA_BYTES,
+    MAX_ENTRIES,
+    Agenda,
+    SignedTransfer,
+)
+from tmesh.payments.refusals import Cause, Refused
+
+#: The most bytes that wait in a queue, about 3,300 payments.
+MAX_QUEUE_BYTES = 1 << 20
+
+
+class EntryQueue:
+    """A member's entries in the order of their arrival, until a block lists them.
+
+    `members` is the size of the team, whose members share each agenda.
+    """
+
+    def __init__(self, members: int) -> None:
+        self._entries: dict[SignedTransfer, None] = {}
+        self._bytes = 0
+        self._fair_share = MAX_AGENDA_BYTES // members
+        #: The bytes that other members left free in the last agenda.
+        self._left_free = MAX_AGENDA_BYTES
+
+    def __len__(self) -> int:
+        return len(self._entries)
+
+    def __iter__(self) -> Iterator[SignedTransfer]:
+        return iter(self._entries)
+
+    def add(self, entry: SignedTransfer) -> None:
+        """Queue an entry, unless it waits already. Raises `Refused` if there is no room."""
+        if entry in self._entries:
+            return
+        if self._bytes + entry.size > MAX_QUEUE_BYTES:
+            raise Refused(Cause.QUEUE_FULL, f"{len(self):,} transfers are waiting")
+        self._entries[entry] = None
+        self._bytes += entry.size
+
+    def discard(self, entry: SignedTransfer) -> None:
+        """Drop an entry, if it waits."""
+        if entry in self._entries:
+            del self._entries[entry]
+            self._bytes -= entry.size
+
+    def drop_listed(self, agenda: Agenda) -> None:
+        """Drop the entries that a block has listed."""
+        self._left_free = MAX_AGENDA_BYTES
+        for entry in agenda.entries:
+            if entry in self._entries:
+                self.discard(entry)
+            else:
+                self._left_free -= entry.size
+
+    def select_entries(self, room: int) -> tuple[SignedTransfer, ...]:
+        """Return the oldest entries for a report that has `room` bytes for them.
+
+        More than the next agenda can take would only lengthen the report. So they fill the member's
+        fair share, or the part that the others left free last time. The first one always goes.
+        """
+        room = min(room, max(self._fair_share, self._left_free))
+        selected: list[SignedTransfer] = []
+        for entry in self._entries:
+            room -= entry.size
+            if selected and (room < 0 or len(selected) == MAX_ENTRIES):
+                break
+            selected.append(entry)
+        return tuple(selected)
+
+    def estimate_blocks(self) -> int:
+        """Return about how many blocks the waiting entries need, if all members have as many."""
+        return min(len(self), 2 * self._bytes // max(1, self._fair_share) + 1)

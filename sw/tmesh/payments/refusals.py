@@ -1,0 +1,110 @@
+"""The causes for which a transfer does not commit, and the errors that tell them."""
+
+import enum
+
+from tmesh.support.errors import TMeshError
+
+
+class Cause(enum.StrEnum):
+    """Why a transfer has not committed. The value is the name in JSON and in messages."""
+
+    # The entry is invalid. All members find the same cause.
+    MALFORMED = "malformed"
+    WRONG_TEAM = "wrong-team"
+    UNKNOWN_TEAM = "unknown-team"
+    ALREADY_COMMITTED = "already-committed"
+    EXPIRED = "expired"
+    REPEATED_INPUT = "repeated-input"
+    UNKNOWN_INPUT = "unknown-input"
+    SPENT_INPUT = "spent-input"
+    FALSE_RECEIPT = "false-receipt"
+    UNSIGNED = "unsigned"
+    UNBALANCED = "unbalanced"
+    FALSE_SIGNATURE = "false-signature"
+
+    # It is valid, but its verdict is no commit.
+    RIVAL = "rival"
+    DISBELIEVED = "disbelieved"
+    UNDECIDED = "undecided"
+
+    # The node has not listed it.
+    TOO_LONG = "too-long"
+    QUEUE_FULL = "queue-full"
+    HALTED = "halted"
+    NO_FUNDS = "no-funds"
+    AMBIGUOUS_ASSET = "ambiguous-asset"
+    ID_REUSED = "id-reused"
+
+    @property
+    def meaning(self) -> str:
+        """The cause in a phrase for users."""
+        return _MEANINGS[self]
+
+    @property
+    def is_permanent(self) -> bool:
+        """Whether the transfer's own fields are at fault, so that no other proofs could help."""
+        return self in (Cause.UNKNOWN_TEAM, Cause.REPEATED_INPUT)
+
+
+_MEANINGS = {
+    Cause.MALFORMED: "the transfer or its proofs break the format",
+    Cause.WRONG_TEAM: "another team keeps the transfer or one of its inputs",
+    Cause.UNKNOWN_TEAM: "an output names a team without a ledger",
+    Cause.ALREADY_COMMITTED: "the transfer has committed before",
+    Cause.EXPIRED: "the ledger has passed the transfer's expiry",
+    Cause.REPEATED_INPUT: "the transfer names an input twice",
+    Cause.UNKNOWN_INPUT: "no committed transfer has made one of the inputs",
+    Cause.SPENT_INPUT: "another transfer has spent an input",
+    Cause.FALSE_RECEIPT: "the receipt of an input shows no commit",
+    Cause.UNSIGNED: "the owner of an input has not signed",
+    Cause.UNBALANCED: "an asset's inputs and outputs differ, and its issuer has not signed",
+    Cause.FALSE_SIGNATURE: "a signature is false, or is for another swarm",
+    Cause.RIVAL: "a rival for the same inputs came first in the block",
+    Cause.DISBELIEVED: "the members believe that the transfer should not commit",
+    Cause.UNDECIDED: "the members' beliefs gave no verdict",
+    Cause.TOO_LONG: "the transfer and its proofs do not fit one entry of a block",
+    Cause.QUEUE_FULL: "the node's queue is full; try again later",
+    Cause.HALTED: "the node has stopped this ledger",
+    Cause.NO_FUNDS: "the balance is too low",
+    Cause.AMBIGUOUS_ASSET: "several issuers have an asset of this name",
+    Cause.ID_REUSED: "an earlier call had this id, and other arguments",
+}
+
+
+class Refused(TMeshError):
+    """A transfer has not committed, for the reason `cause`.
+
+    If `may_commit` is true, anybody who has the transfer can list it again, until it expires or
+    loses an input. After `pay` or `issue`, that holds only if the ledger has halted.
+    """
+
+    def __init__(self, cause: Cause, detail: str = "", may_commit: bool = False) -> None:
+        super().__init__(cause, detail, may_commit)
+        self.cause = cause
+        self.detail = detail
+        self.may_commit = may_commit
+
+    def __str__(self) -> str:
+        parts = [f"{self.cause}: {self.cause.meaning}", self.detail]
+        if self.may_commit:
+            parts.append("it may still commit if anybody lists it again")
+        return "; ".join(filter(None, parts))
+
+
+class MayStillCommit(TMeshError, TimeoutError):
+    """A call has ended without a verdict, since its time ran out or its node stopped.
+
+    To learn the result, repeat `pay` or `issue` with the same `id`, or `submit` the same transfer.
+    """
+
+    def __init__(self, reason: str, id: str | None = None) -> None:
+        super().__init__(reason)
+        self.reason = reason
+        self.id = id
+
+    def __reduce__(self) -> tuple[type, tuple[str, str | None]]:
+        return type(self), (self.reason, self.id)
+
+    def __str__(self) -> str:
+        remedy = "submit it again" if self.id is None else f"repeat the call with the id {self.id}"
+        return f"{self.reason}; the transfer may still commit: {remedy}"

@@ -1,0 +1,197 @@
+"""Choosing the coins of a member's payments, so that its owner need not think of outputs."""
+
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from typing import NamedTuple
+
+from tmesh.consensus.wire.bls import BLS_SIGNATURE_BYTES
+from tmesh.consensus.wire.keys import SIGNATURE_BYTES
+from tmesh.fusion.blocks.agenda import MAX_ENTRY_BYTES, SignedTransfer
+from tmesh.payments.keeper import Keeper
+from tmesh.payments.refusals import Cause, Refused
+from tmesh.payments.transfers import (
+    MAX_AMOUNT,
+    MAX_ENDS,
+    NEVER,
+    Coin,
+    Output,
+    Transfer,
+    split_output_id,
+)
+
+#: A transfer lives for this many blocks beyond those that the queue needs. The wallet cancels a
+#: transfer by letting it expire. Spending an input instead would need the judges' consent.
+LIFETIME_BLOCKS = 6
+
+#: The most transfers that gather small coins at the same time.
+MAX_MERGES = 16
+
+#: The most bytes of a receipt, without its votes and its transfer.
+_RECEIPT_BYTES = 800
+
+
+class PaymentOrder(NamedTuple):
+    """The `output` that a payee is to get. A team of None leaves that choice to the wallet."""
+
+    issuer: bytes
+    asset: str
+    amount: int
+    payee: bytes
+    memo: str = ""
+    team: str | None = None
+
+
+class PaymentPlan(NamedTuple):
+    """The payment itself, or else the `merges` that must commit first. Neither means to wait."""
+
+    payment: SignedTransfer | None = None
+    merges: Sequence[SignedTransfer] = ()
+
+
+class Wallet:
+    """Builds and signs the transfers of the member of `keeper`, whose private key is `secret`.
+
+    `draw_nonce` returns a random number below 2⁶⁴. The caller adds the inputs of each transfer to
+    `reserved` until its verdict is final.
+    """
+
+    def __init__(self, keeper: Keeper, secret: bytes, draw_nonce: Callable[[], int]) -> None:
+        self._keeper = keeper
+        self._secret = secret
+        self._draw_nonce = draw_nonce
+        self.reserved = set[bytes]()
+
+    def plan_issue(self, order: PaymentOrder) -> SignedTransfer:
+        """Return the transfer that creates an amount of one of the member's own assets."""
+        team = self._list_sources(order)[0]
+        return self._sign(team, [], [self._build_output(order, team)], order.memo)
+
+    def plan_payment(self, order: PaymentOrder, waiting: Sequence[int] = ()) -> PaymentPlan:
+        """Plan the next step of a payment. Raises `Refused` if it cannot succeed.
+
+        `waiting` has the amounts of further payments in this asset. The change is split for them,
+        so that they can run side by side.
+        """
+        sources = self._list_sources(order)
+        free = defaultdict[str, list[Coin]](list)
+        totals = Counter[str]()
+        busy = 0
+        for coin in self._keeper.store.list_own_coins(order.issuer, order.asset):
+            if coin.id in self.reserved:
+                busy += coin.output.amount
+                continue
+            team = coin.output.team
+            free[team].append(coin)
+            totals[team] += coin.output.amount
+            if team in sources and totals[team] >= order.amount:
+                break
+        if totals.total() + busy < order.amount:
+            raise Refused(Cause.NO_FUNDS, f"it is {totals.total() + busy:,} {order.asset}")
+        home = max(sources, key=totals.__getitem__)
+        if totals[home] >= order.amount and len(free[home]) <= MAX_ENDS:
+            payment = self._build_payment(order, home, free[home], waiting)
+            if payment.size <= MAX_ENTRY_BYTES:
+                return PaymentPlan(payment)
+        if totals.total() < order.amount:
+            return PaymentPlan()
+        if totals[home] >= order.amount:
+            free = defaultdict(list, {home: free[home]})
+        merges = [merge for coins in free.values() for merge in self._build_merges(coins, home)]
+        if not merges:
+            raise Refused(Cause.TOO_LONG, "the receipts of its coins are too long")
+        return PaymentPlan(merges=merges[:MAX_MERGES])
+
+    def _list_sources(self, order: PaymentOrder) -> list[str]:
+        """List the teams that the member can pay from. Those of the payee come first."""
+        if not self._keeper.teams:
+            raise Refused(Cause.WRONG_TEAM, "this member is in no team")
+        wanted = self._keeper.roster.list_teams(order.payee) if order.team is None else [order.team]
+        return sorted(self._keeper.teams, key=lambda team: team not in wanted)
+
+    def _build_output(self, order: PaymentOrder, source: str) -> Output:
+        """Address the payee's output to its team that is nearest to `source`."""
+        roster, target = self._keeper.roster, order.team
+        if target is None:
+            teams = roster.list_teams(order.payee)
+            target = min(
+                teams, key=lambda team: len(roster.find_route(source, team)), default=source
+            )
+        elif target not in roster.teams:
+            raise Refused(Cause.UNKNOWN_TEAM, f"it is {target!r}")
+        return Output(order.issuer, order.asset, order.amount, order.payee, target)
+
+    def _build_payment(
+        self, order: PaymentOrder, team: str, coins: Sequence[Coin], waiting: Sequence[int]
+    ) -> SignedTransfer:
+        paid = self._build_output(order, team)
+        change = sum(coin.output.amount for coin in coins) - order.amount
+        # The payee's receipt holds all outputs, and must stay short if it goes to another team.
+        pieces = _split_change(change, waiting if paid.team == team else waiting[:1])
+        own = paid._replace(owner=self._keeper.key, team=team)
+        outputs = [paid, *(own._replace(amount=piece) for piece in pieces)]
+        return self._sign(team, coins, outputs, order.memo)
+
+    def _build_merges(self, coins: Sequence[Coin], home: str) -> Iterator[SignedTransfer]:
+        """Yield transfers that turn one team's `coins` into fewer coins in the team `home`."""
+        while coins and (merge := self._build_merge(coins[:MAX_ENDS], home)):
+            entry, count = merge
+            if count > 1 or coins[0].output.team != home or self._find_receipts(coins[:1]):
+                yield entry
+            coins = coins[count:]
+
+    def _build_merge(self, coins: Sequence[Coin], home: str) -> tuple[SignedTransfer, int] | None:
+        """Merge as many of the first `coins` as fit one entry. Return it with their number."""
+        for count in range(len(coins), 0, -1):
+            total = sum(coin.output.amount for coin in coins[:count])
+            if total <= MAX_AMOUNT:
+                merged = coins[0].output._replace(amount=total, team=home)
+                entry = self._sign(coins[0].output.team, coins[:count], [merged])
+                if entry.size <= MAX_ENTRY_BYTES:
+                    return entry, count
+        return None
+
+    def _sign(
+        self, team: str, coins: Sequence[Coin], outputs: Sequence[Output], memo: str = ""
+    ) -> SignedTransfer:
+        expiry = NEVER  # the height of another team is not known
+        if team in self._keeper.teams:
+            replica = self._keeper.replicas[team]
+            expiry = replica.state.tip.height + replica.queue.estimate_blocks() + LIFETIME_BLOCKS
+        inputs = [coin.id for coin in coins]
+        transfer = Transfer(inputs, outputs, memo, expiry, self._draw_nonce(), team)
+        if any(output.team != team for output in outputs):
+            self._check_receipt_size(transfer)
+        return transfer.sign(
+            self._keeper.roster.swarm_id, [self._secret], self._find_receipts(coins)
+        )
+
+    def _find_receipts(self, coins: Iterable[Coin]) -> list[bytes]:
+        """Return the receipts of those `coins` that another team has made."""
+        store, receipts = self._keeper.store, {}
+        for coin in coins:
+            maker, _ = split_output_id(coin.id)
+            if store.open_team(coin.output.team).find_commit(maker) is None:
+                receipts[maker] = store.find_receipt(maker)
+        return list(filter(None, receipts.values()))
+
+    def _check_receipt_size(self, transfer: Transfer) -> None:
+        """Refuse a transfer to another team, if no entry there could hold its receipt."""
+        roster = self._keeper.roster
+        votes = SIGNATURE_BYTES * roster.teams[transfer.team].quorum
+        if roster.genesis.keys.votes is not None:
+            votes = BLS_SIGNATURE_BYTES
+        signers = len(roster.genesis.keys) // 8
+        receipt = _RECEIPT_BYTES + signers + votes + len(transfer.encode())
+        target = transfer.outputs[0]
+        spending = Transfer(transfer.list_coins()[0][:1], [target], team=target.team)
+        if spending.sign(roster.swarm_id, [self._secret]).size + receipt > MAX_ENTRY_BYTES:
+            advice = "smaller teams, or the rule aggregate, give shorter receipts"
+            raise Refused(Cause.TOO_LONG, f"its payee could never spend it: {advice}")
+
+
+def _split_change(change: int, waiting: Sequence[int]) -> list[int]:
+    """Split the change into even pieces, of which each covers any of the `waiting` amounts."""
+    if not change:
+        return []
+    count = min(len(waiting), MAX_ENDS - 1, change // max(waiting, default=change)) or 1
+    return [(change + piece) // count for piece in range(count)]
