@@ -72,6 +72,10 @@ def genesis(
             "With --replaces, the number of teams stays."
         ),
     ] = None,
+    ledger: Annotated[
+        bool,
+        typer.Option("--ledger", help="Keep a ledger of transfers, with arithmetic 5 by default."),
+    ] = False,
 ) -> None:
     """Make the swarm file from the members' cards, or propose a change of members."""
     from tmesh.node.drafting import draft_swarm
@@ -92,7 +96,7 @@ def genesis(
         expected = ExpectedLinks(links, dict(zip(cards or (), newcomers, strict=True)), cell_size)
         without = [expected.find_address(name) for name in without or ()]
     swarm = draft_swarm(
-        present, newcomers, without or (), faults, rules, protocol, arithmetic, expected
+        present, newcomers, without or (), faults, rules, protocol, arithmetic, expected, ledger
     )
     if swarm.proposed and output.name == SWARM and output.with_name(SECRET).exists():
         raise InvalidInput(f"{output}: a node cannot run a proposal; name another --output")
@@ -100,7 +104,7 @@ def genesis(
         {"--output": output}, [*(cards or ()), rules, replaces, links], node_files=(SWARM, NEXT)
     )
     swarm.save(output)
-    if swarm.sections and swarm.sections.arithmetic < 4:
+    if swarm.sections and swarm.sections.arithmetic < 4 and not ledger:
         best = 5 if swarm.sections.f == 16 else 4
         words = [*(cards or ()), *(word for each in without or () for word in ("--without", each))]
         options = {

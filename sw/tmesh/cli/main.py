@@ -16,6 +16,7 @@ from tmesh.cli.genesis import genesis
 from tmesh.cli.glue import glue
 from tmesh.cli.journal import journal
 from tmesh.cli.lab import LabGroup, RootGroup
+from tmesh.cli.ledger import ledger
 from tmesh.cli.node import node
 from tmesh.cli.option_groups import GroupedCommand
 from tmesh.cli.options import print_warning
@@ -36,7 +37,7 @@ COMMANDS: dict[Callable[..., object], str] = {
     fuse: "Fuse measurements from files, or estimate poses from a log.",
     testnet: "Run real nodes locally. Try: tmesh testnet 5 --arithmetic 5",
     genesis: "Make the swarm file, which lists the robots' keys and addresses.",
-    verify: "Check a certificate.",
+    verify: "Check a certificate or a receipt.",
     glue: "Check the certificates of teams, and glue their frames.",
     campaign: "Simulate many variants of a scenario.",
     protocols: "Compare T-MESH with PBFT and other consensus protocols.",
@@ -68,6 +69,7 @@ for command, summary in COMMANDS.items():
 node.command()(node_teams.frames)
 node.command()(node_teams.glue)
 _add_group("node", "Set up, start and query a robot's node.", node)
+_add_group("ledger", "Issue coins, pay, and check the history.", ledger)
 _add_group("journal", "Read the records of a node.", journal)
 for name, summary in {
     "measure": "Repeat the measurements of the manual.",

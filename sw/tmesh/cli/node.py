@@ -298,19 +298,24 @@ def amend(
 ) -> None:
     """Approve a proposed change of the swarm's members, and wait until a quorum has approved it."""
     from tmesh.node.client import Client
+    from tmesh.node.ledger.calls import warn_of_lost_coins
     from tmesh.node.members import Swarm
     from tmesh.support import checks
 
-    proposal = Swarm.load(swarm).model_dump_json()
+    proposal = Swarm.load(swarm)
     client = Client(folder, None if timeout is None else checks.positive("timeout", timeout))
-    quorum = client.status()["quorum"]
+    status = client.status()
+    quorum = status["quorum"]
+    for leaver in proposal.list_leavers() if "ledger" in status else ():
+        for warning in warn_of_lost_coins(leaver, client.ledger.balance(leaver.key)):
+            print(escape_controls(f"warning: {warning}"), file=sys.stderr)
     if sys.stderr.isatty():
         print(
             f"waiting until {quorum} members have approved; Ctrl-C keeps this approval",
             file=sys.stderr,
         )
     try:
-        client.amend(proposal)
+        client.amend(proposal.model_dump_json())
     except TimeoutError:
         print(f"tmesh: no change yet: it needs {quorum} approvals; this one stays", file=sys.stderr)
         raise typer.Exit(TIMED_OUT) from None

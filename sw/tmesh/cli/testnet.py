@@ -25,6 +25,10 @@ def testnet(
             "of the swarm in --folder, or else the older 1."
         ),
     ] = None,
+    ledger: Annotated[
+        bool,
+        typer.Option("--ledger", help="Keep a ledger of transfers, with arithmetic 5 by default."),
+    ] = False,
 ) -> None:
     """Run a swarm on this machine until Ctrl-C, one process for each node."""
     import contextlib
@@ -40,7 +44,7 @@ def testnet(
         signal.signal(number, signal.default_int_handler)
     with contextlib.suppress(KeyboardInterrupt), tempfile.TemporaryDirectory() as new:
         place = folder or Path(new)
-        members = find_members(folders(place, nodes, port, arithmetic=arithmetic))
+        members = find_members(folders(place, nodes, port, arithmetic=arithmetic, ledger=ledger))
         if not members:
             raise InvalidInput(f"{place}: all its nodes have left their swarm")
         if (version := read_arithmetic(next(iter(members)))) < 4:
@@ -53,5 +57,9 @@ def testnet(
             console.print(f"{len(members)} nodes hear each other. In another terminal:")
             evidence = "east=0.7 west=0.3 --certificate pad3.cert"
             first = escape_controls(shlex.quote(str(next(iter(members)))))
-            console.print(f"  tmesh node decide {first} 'landing pad 3' {evidence}")
+            if ledger:
+                console.print(f"  tmesh ledger issue {first} 100 credit")
+                console.print(f"  tmesh ledger pay {first} 30 credit --to {len(members) - 1}")
+            else:
+                console.print(f"  tmesh node decide {first} 'landing pad 3' {evidence}")
             watch(started, lambda line: console.print(escape_controls(line), soft_wrap=True))

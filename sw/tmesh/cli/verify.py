@@ -13,7 +13,10 @@ from tmesh.support import older
 def verify(
     certificate: Annotated[
         Path,
-        typer.Argument(help="A file of `tmesh node decide --certificate`, or of `track --record`."),
+        typer.Argument(
+            help="A file of `tmesh node decide --certificate`, of `track --record`, or of "
+            "`tmesh ledger pay --receipt`."
+        ),
     ],
     swarm: Annotated[Path, typer.Option(help="The swarm file.")] = Path("swarm.json"),
     as_json: AsJson = False,
@@ -31,7 +34,8 @@ def verify(
         ),
     ] = False,
 ) -> None:
-    """Check a certificate with the swarm file alone, and print the outcome."""
+    """Check a certificate or receipt with the swarm file alone, and print the outcome."""
+    from tmesh.cli.ledger_text import holds_receipt, verify_receipt
     from tmesh.cli.node_text import (
         may_be_old,
         print_notes,
@@ -45,6 +49,9 @@ def verify(
     from tmesh.support.errors import InvalidCertificate, InvalidInput
     from tmesh.support.text import escape_controls
 
+    if keys is None and holds_receipt(certificate):
+        verify_receipt(certificate, swarm, as_json)
+        return
     if keys is None and holds_ticks(certificate):
         verify_ticks(certificate, swarm, as_json, backed)
         return

@@ -20,6 +20,8 @@ from tmesh.fusion.kinds import Evidence
 from tmesh.fusion.plain import describe_evidence
 from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES, check_tolerance
 from tmesh.node.inquiry import Inquiry
+from tmesh.node.ledger.client import LedgerClient
+from tmesh.node.ledger.plain import parse_failure
 from tmesh.node.replies import parse_certificate, parse_provisional
 from tmesh.node.storage.beliefs import describe_limits, uses_agent_numbers
 from tmesh.node.streams.client import ClientStream
@@ -27,7 +29,7 @@ from tmesh.node.streams.recording import RECORD_BYTES, Recorder
 from tmesh.node.streams.ticks import check_max_age
 from tmesh.node.team_frames import TeamFrames
 from tmesh.support import checks
-from tmesh.support.errors import InvalidInput, LinkError
+from tmesh.support.errors import LinkError
 
 #: The node's socket, in its folder.
 CONTROL = "control.sock"
@@ -74,6 +76,17 @@ class Client:
 
     def __init__(self, folder: str | Path, timeout: float | None = None) -> None:
         self.folder, self._timeout = Path(folder), timeout
+
+    @property
+    def ledger(self) -> LedgerClient:
+        """The swarm's ledger: `issue`, `pay`, `balance`, `submit` and `watch`."""
+
+        def connect(
+            command: str, arguments: Any, timeout: float | None, on_sent: Callable[[], None]
+        ) -> Generator[dict[str, Any], None, None]:
+            return Client(self.folder, timeout)._stream(command, lambda _: on_sent(), **arguments)
+
+        return LedgerClient(self.folder, self._timeout, connect)
 
     def status(self) -> dict[str, Any]:
         """Return the node's peers, its open and final decisions, and its counters."""
@@ -256,11 +269,11 @@ class Client:
                     if "error" not in reply:
                         yield reply
                     elif "restarts" not in reply:
-                        raise InvalidInput(reply["error"])
+                        raise parse_failure(reply)
                     elif reply["restarts"] and may_repeat:
                         restart_deadline = time.monotonic() + RESTART_SECONDS
                     else:
-                        raise LinkError(f"{self.folder}: {reply['error']}")
+                        raise LinkError(f"{self.folder}: {reply.get('detail', reply['error'])}")
             if time.monotonic() > restart_deadline:
                 raise LinkError(f"{self.folder}: the node has stopped")
             time.sleep(RETRY_SECONDS)

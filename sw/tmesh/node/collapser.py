@@ -13,7 +13,7 @@ from tmesh.consensus.shares import Turns
 from tmesh.core.devices import Device
 from tmesh.core.tiers import log_older_design
 from tmesh.fusion import KINDS, Value, check_device, collapse
-from tmesh.fusion.kinds import list_simple_kinds, match_arithmetic
+from tmesh.fusion.kinds import has_own_arithmetic, list_simple_kinds, match_arithmetic
 from tmesh.fusion.reports import find_leading_kind
 from tmesh.fusion.section import find_winning_kind
 from tmesh.node.accelerator import Accelerator
@@ -24,7 +24,7 @@ from tmesh.support.errors import NotSupported
 _LIGHT_CODES = frozenset(kind.code for kind in list_simple_kinds() if not kind.opcodes)
 
 #: The kinds that bring their own arithmetic, whatever the genesis says.
-_OWN_ARITHMETIC = ("map", "trail", "transaction")
+_OWN_ARITHMETIC = tuple(filter(has_own_arithmetic, KINDS))
 
 #: The seconds that a payer is charged before its job starts. The job's duration follows.
 _LEAST_COST = 0.001
@@ -145,7 +145,8 @@ class Collapser:
 
     def _fuse_on_device(self, job: Collapse) -> Value:
         kind = find_leading_kind(job.reports.values())
-        if kind == "transaction":  # rival names may leave the slot to another kind
+        if len({report[0] for report in job.reports.values()}) > 1 and _needs_tensor_engine(kind):
+            # Rival questions may leave the slot to a kind with fewer reports.
             kind = find_winning_kind(job.reports, job.agents)
         obstacle = partial(self._find_obstacle, kind=kind if kind in _OWN_ARITHMETIC else None)
         on_model = partial(_fuse, job, open_model(self._rules))
@@ -155,7 +156,7 @@ class Collapser:
 
     def _find_obstacle(self, device: Device, kind: str | None) -> str | None:
         """Say why `device` cannot fuse a kind of `_OWN_ARITHMETIC`, or for None the others."""
-        if kind and KINDS[kind].needs_tensor_engine:
+        if _needs_tensor_engine(kind):
             if not device.config.tensor_interval:
                 return f"lacks the tensor unit for {kind}s"
             if not device.has_tiles:
@@ -176,6 +177,10 @@ class Collapser:
             lane.jobs.clear()
         await asyncio.gather(*(lane.worker for lane in self._lanes if lane.worker))
         self._threads.shutdown(wait=False)
+
+
+def _needs_tensor_engine(kind: str | None) -> bool:
+    return kind is not None and KINDS[kind].needs_tensor_engine
 
 
 def _deliver(lane: CollapseQueue, job: Collapse, outcome: asyncio.Future[Value]) -> None:

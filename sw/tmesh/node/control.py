@@ -18,6 +18,8 @@ from typing import Any, Self
 from tmesh.fusion import Frames
 from tmesh.fusion.plain import parse_evidence
 from tmesh.node.client import CONTROL, open_socket_address
+from tmesh.node.ledger.plain import describe_failure
+from tmesh.node.ledger.server import answer_call
 from tmesh.node.member_names import MemberNames
 from tmesh.node.members import Swarm
 from tmesh.node.node import Node
@@ -58,6 +60,9 @@ _ARGUMENTS: dict[str, tuple[tuple[str, ...], tuple[str, ...]]] = {
     "amend": (("swarm",), ()),
     **dict.fromkeys(("status", "watch", "questions"), ((), ())),
 }
+
+#: This command checks its own arguments. Beside another one, its key is a client's extra data.
+_LEDGER = "ledger"
 
 
 class Control:
@@ -118,7 +123,8 @@ class Control:
                         await writer.drain()
             except (TMeshError, ValueError) as error:
                 failure: dict[str, Any] = {"error": str(error)}
-                if isinstance(error, LinkError):
+                failure |= describe_failure(error)
+                if isinstance(error, LinkError) or isinstance(error.__cause__, LinkError):
                     failure["restarts"] = self._node.succeeded
                 writer.write(json.dumps(failure).encode() + b"\n")
             except ConnectionError:
@@ -175,6 +181,10 @@ class Control:
                 yield (await node.certify_frames(links, **options)).to_dict()
             case {"glue": dict(fields)}:
                 yield (await node.glue(**_select_keys(fields, *_ARGUMENTS["glue"][1]))).to_dict()
+            case {"ledger": call}:
+                async with contextlib.aclosing(answer_call(node.ledger, call)) as replies:
+                    async for reply in replies:
+                        yield reply
             case _:
                 raise InvalidInput("control: `resource` and `swarm` must be text")
 
@@ -202,8 +212,9 @@ def _check_arguments(command: object) -> None:
 
     A misspelt `number` would decide slot 0 for good. Other keys pass, as clients' extra data.
     """
-    if not isinstance(command, dict) or not command.keys() & _ARGUMENTS.keys():
-        raise InvalidInput(f"control: this command is unknown; use {', '.join(_ARGUMENTS)}")
+    if not isinstance(command, dict) or not command.keys() & {*_ARGUMENTS, _LEDGER}:
+        known = ", ".join([*_ARGUMENTS, _LEDGER])
+        raise InvalidInput(f"control: this command is unknown; use {known}")
     for name in command.keys() & _ARGUMENTS.keys():
         _check_keys(name, command[name], *_ARGUMENTS[name])
 

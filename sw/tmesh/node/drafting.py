@@ -18,6 +18,9 @@ if TYPE_CHECKING:
 
 _ROUNDS_ONLY = ROUNDS_TABLE.keys() - SectionRules.model_fields.keys()
 
+#: The arithmetic that comes with the option `--ledger`. The tensor engines have it.
+LEDGER_ARITHMETIC = 5
+
 
 def draft_swarm(
     present: Swarm | None,
@@ -28,13 +31,15 @@ def draft_swarm(
     protocol: str | None,
     arithmetic: int | None = None,
     links: "ExpectedLinks | None" = None,
+    ledger: bool = False,
 ) -> Swarm:
     """Build the contents of a swarm file, which lists a swarm's members and rules.
 
     If `present` is None, the swarm is new. Otherwise the result proposes a change to the swarm
     `present`. `newcomers` are the cards of members to add, and `leavers` the addresses of members
     to remove. `rules_file` overrides single rules, and `arithmetic` sets the version of the core's
-    arithmetic. With `links`, the swarm gets teams that cover them.
+    arithmetic. With `links`, the swarm gets teams that cover them. `ledger` turns on that rule,
+    and with it arithmetic 5.
 
     If `protocol` is None, an existing swarm keeps its protocol. A new swarm runs *sections*, unless
     `rules_file` sets a rule that exists only in *rounds*.
@@ -51,6 +56,10 @@ def draft_swarm(
         runs_rounds = checks.choice("protocol", protocol, ("sections", "rounds")) == "rounds"
     if runs_rounds and present and present.sections:
         present.sections.check_successor(None)
+    if ledger:
+        if runs_rounds:
+            raise InvalidInput("--ledger needs the protocol sections")
+        changes = {"arithmetic": LEDGER_ARITHMETIC} | changes | {"ledger": True}
     if arithmetic is not None:
         if runs_rounds:
             raise InvalidInput("arithmetic: only the protocol sections has this rule")

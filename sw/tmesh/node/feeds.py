@@ -59,6 +59,10 @@ class Feed(Generic[EventT]):
         for subscription in self._subscriptions.get(key, ()):
             subscription.put(event)
 
+    def count_subscribers(self, key: Hashable) -> int:
+        """Count the subscribers that asked for the label `key`."""
+        return len(self._subscriptions.get(key, ()))
+
     def publish_to_all(self, event: EventT | LinkError) -> None:
         """Hand an event to all subscribers, whichever events they subscribed to."""
         for subscriptions in self._subscriptions.values():

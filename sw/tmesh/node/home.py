@@ -5,7 +5,7 @@ import os
 import secrets
 from functools import cached_property
 from pathlib import Path
-from typing import Annotated, Any, Self
+from typing import Annotated, Any, Literal, Self
 
 from pydantic import AfterValidator, Field, SerializeAsAny, model_validator
 
@@ -70,6 +70,9 @@ class NodeSettings(Settings):
     channel: SerializeAsAny[ChannelModel] | None = None
     """For experiments: a simulated channel that delays and drops the node's outgoing messages. It
     is written like `channel` in a scenario file."""
+    follow: Literal["all", "own"] = "all"
+    """In a swarm with a ledger and teams: whether the node keeps and passes on the blocks of `all`
+    teams, or only those of its `own`."""
     byzantine: str = ""
     """For experiments: the kind of Byzantine agent that this node is, such as `stubborn`."""
     addresses: dict[str, Annotated[str, AfterValidator(checked_address)]] = Field(
@@ -196,6 +199,11 @@ class Home:
         if genesis.sections is not None:
             genesis = next(first for first in self.swarm.geneses if first.sections is not None)
         return self.find_journal(genesis).with_suffix(".certificates")
+
+    @property
+    def ledger(self) -> Path:
+        """The path of the file with the swarm's ledgers, which outlasts all changes of members."""
+        return self.find_journal(self.swarm.geneses[0]).with_suffix(".ledger")
 
     @property
     def proposal(self) -> Swarm | None:

@@ -26,6 +26,7 @@ from tmesh.node.feeds import Feed
 from tmesh.node.health import describe_quorum
 from tmesh.node.home import BELIEFS, SWARM, Home
 from tmesh.node.inquiry import Inquiry
+from tmesh.node.ledger.service import LedgerService
 from tmesh.node.members import Swarm
 from tmesh.node.network.transport import READING, Messenger
 from tmesh.node.storage.archive import Archive
@@ -64,6 +65,8 @@ class Host(abc.ABC):
     messenger: Messenger
     #: The counters of the node, which sets them before `start`.
     decisions: DecisionCounters
+    #: The swarm's ledgers, if it has that rule.
+    ledger: LedgerService | None = None
 
     def __init__(self, home: Home, stack: contextlib.AsyncExitStack) -> None:
         self.home, self.swarm, self.directory = home, home.swarm, home.directory

@@ -30,8 +30,6 @@ class Inquiry:
         evidence. The labels and names of all reports are collected.
         """
         decoded = [decode_report(report, author, MAX_AGENTS) for author, report in reports.items()]
-        choices = [report.reading.shares for kind, report in decoded if kind.name == "choice"]
-        names = {report.options.decode() for kind, report in decoded if kind.name == "transaction"}
+        labels = {label for kind, report in decoded for label in kind.list_labels(report)}
         kind = decoded[0][0].name if decoded else ""
-        labels = tuple(sorted(names.union(*choices)))
-        return cls(slot.resource.decode(errors="replace"), slot.number, kind, labels)
+        return cls(slot.resource.decode(errors="replace"), slot.number, kind, tuple(sorted(labels)))

@@ -34,22 +34,28 @@ class MemberNames:
     def __init__(self, folder: Path) -> None:
         self._folder = folder
 
-    def find_agent(self, name: str) -> int:
+    def find_agent(self, name: str, argument: str = "links") -> int:
         """Return the number of the member `name`. Raises `InvalidInput` unless exactly one fits."""
         agents = self._agents.get(name, ())
         if _STRANGER in agents:
-            raise InvalidInput(f"links: {name[:80]!r} is the card of no member; write HOST:PORT")
+            raise InvalidInput(
+                f"{argument}: {name[:80]!r} is the card of no member; write HOST:PORT"
+            )
         if len(agents) > 1:
             raise InvalidInput(
-                f"links: {name[:80]!r} could mean the agents {min(agents)} and {max(agents)}; "
+                f"{argument}: {name[:80]!r} could mean the agents {min(agents)} and {max(agents)}; "
                 "write HOST:PORT"
             )
         if not agents:
             raise InvalidInput(
-                f"links: no member is called {name[:80]!r}; write its agent number, its HOST:PORT, "
-                "or the name of a card beside the node's folder"
+                f"{argument}: no member is called {name[:80]!r}; write its agent number, "
+                "its HOST:PORT, or the name of a card beside the node's folder"
             )
         return min(agents)
+
+    def find_key(self, name: str, argument: str) -> bytes:
+        """Return the public key of the member `name`. Errors start with the name `argument`."""
+        return bytes.fromhex(self._members[self.find_agent(name, argument)].key)
 
     def number_links(self, links: Mapping[str, Any]) -> dict[str, Any]:
         """Return `links` by the neighbours' agent numbers. Digits always are such a number."""
@@ -62,13 +68,17 @@ class MemberNames:
         return numbered
 
     @functools.cached_property
-    def _agents(self) -> dict[str, set[int]]:
+    def _members(self) -> tuple[Member, ...]:
         if not (self._folder / SWARM).exists():
             raise InvalidInput(
                 f"{self._folder}: it has no {SWARM} that tells a neighbour's number; "
                 "give a node's folder"
             )
-        members = Swarm.load(self._folder / SWARM).members
+        return Swarm.load(self._folder / SWARM).members
+
+    @functools.cached_property
+    def _agents(self) -> dict[str, set[int]]:
+        members = self._members
         agents = defaultdict[str, set[int]](set)
         for agent, member in enumerate(members):
             host, _ = split_address(member.address)

@@ -208,6 +208,16 @@ class Swarm(Charter):
         swarm.check()
         return swarm
 
+    def list_leavers(self) -> list[Member]:
+        """List the members of the genesis before that this one lacks."""
+        staying = {member.key for member in self.members}
+        return [
+            old
+            for charter in self.earlier[-1:]
+            for old in charter.members
+            if old.key not in staying
+        ]
+
     @property
     def proposed(self) -> bool:
         """Whether this is a proposed new swarm that the old members have not certified yet."""

@@ -22,6 +22,7 @@ from tmesh.node.health import describe_quorum
 from tmesh.node.home import Home
 from tmesh.node.host import Host, find_case_clash
 from tmesh.node.inquiry import Inquiry
+from tmesh.node.ledger.service import LedgerPorts, LedgerService
 from tmesh.node.members import Swarm
 from tmesh.node.network.envelope import Envelope, Subject
 from tmesh.node.network.parts import LARGEST
@@ -60,7 +61,12 @@ class MeshHost(Host):
 
     def __init__(self, home: Home, stack: contextlib.AsyncExitStack) -> None:
         super().__init__(home, stack)
-        self._membership = Membership(home, self.archive)
+        if self.swarm.genesis.has_ledger:
+            ports = LedgerPorts(self._run, self.act, self._send_ledger, self._release, self.stopped)
+            self.ledger = LedgerService(home, stack, ports)
+            stack.callback(self.stop, None)  # before the ledger's file closes
+        keeper = None if self.ledger is None else self.ledger.keeper
+        self._membership = Membership(home, self.archive, keeper)
         me = self.directory.agents.get(self.directory.me)
         #: The teams of this node.
         self.teams = [team for team in self.swarm.genesis.teams if me in team.agents]
@@ -120,7 +126,7 @@ class MeshHost(Host):
             "refused": self.refused,
             "statements": 0,
             "awaits_seals": bool(self._membership.heritage.wanted),
-        }
+        } | ({} if self.ledger is None else {"ledger": self.ledger.describe()})
 
     def _resume(self) -> None:
         self.messenger.on_change = lambda: self._run(self._meet_neighbours)
@@ -130,12 +136,16 @@ class MeshHost(Host):
         """Send a heartbeat to each node that has come into range since the last call."""
         newcomers, self._met = self.messenger.answering - self._met, self.messenger.answering
         self._send_pulses(newcomers)
+        if self.ledger is not None and newcomers:
+            self.ledger.greet(newcomers)
 
     def _keep_up(self) -> None:
         super()._keep_up()
         self._updated.clear()
         self._advance_membership()
         self._send_pulses(self.messenger.answering)
+        if self.ledger is not None:
+            self.ledger.start_period()
 
     def _advance_membership(self) -> None:
         """Take the next step of a change of members, and tell the neighbours at once."""
@@ -145,6 +155,8 @@ class MeshHost(Host):
         if progress != self._progress:
             self._progress = progress
             self._news.publish_to_all(None)
+            if self.ledger is not None:
+                self.ledger.plan_step()
             self._send_pulses(self.messenger.answering)
         if successor := membership.find_successor():
             for station in self.messenger.answering:
@@ -183,6 +195,8 @@ class MeshHost(Host):
                 self._hear_member(station, subject, body)
         elif subject == Subject.CATCH_UP:
             self._work_off(station, self._answer_catch_up(station, body))
+        elif subject == Subject.LEDGER and self.ledger is not None:
+            self._work_off(station, self.ledger.receive(station, body))
         elif subject == Subject.PULSE:
             self._hear_pulse(station, body)
         else:
@@ -257,6 +271,19 @@ class MeshHost(Host):
         # A leaver learns no more decisions once its certificates are not needed.
         if station in self.directory.agents or self._membership.heritage.wanted:
             self._send(station, Subject.CATCH_UP, message)
+
+    def _send_ledger(self, station: int | None, message: bytes) -> None:
+        for receiver in self.messenger.answering if station is None else [station]:
+            self._send(receiver, Subject.LEDGER, message)
+
+    def _adopt(self, certificate: Certificate) -> None:
+        if not certificate.slot.is_of_ledger:
+            super()._adopt(certificate)
+        elif certificate.final and not self._was_signed_with_ledger(certificate):
+            self.archive.add(certificate.drop_unsigned())  # a seal may list it; see `Archive`
+
+    def _was_signed_with_ledger(self, certificate: Certificate) -> bool:
+        return self.swarm.geneses[self.swarm.find_generation(certificate)].has_ledger
 
     def _settle(self, certificate: Certificate) -> None:
         self._announce(self._warn_of_renumbering(certificate))

@@ -52,6 +52,14 @@ COUNTERS: dict[str, tuple[str, Callable[[dict[str, Any]], float]]] = {
 }
 
 
+#: The help texts of the gauges for each ledger, by their keys in the status.
+LEDGER_GAUGES = {
+    "height": "Backed blocks of a team's ledger",
+    "queue": "Transfers that wait at this node for a block",
+    "halted": "1 if the node has stopped a ledger, else 0",
+}
+
+
 class _Figures(Collector):
     def __init__(self, status: Callable[[], dict[str, Any]]) -> None:
         self._status = status
@@ -65,6 +73,21 @@ class _Figures(Collector):
         yield _collect_fallbacks(status["fallbacks"])
         if "teams" in status:
             yield _collect_quorums(status["teams"])
+        if "ledger" in status:
+            yield from _collect_ledger(status["ledger"])
+
+
+def _collect_ledger(ledger: dict[str, Any]) -> Iterator[Metric]:
+    for key, meaning in LEDGER_GAUGES.items():
+        gauge = GaugeMetricFamily(f"tmesh_ledger_{key}", meaning, labels=["team"])
+        for prefix, state in ledger["teams"].items():
+            gauge.add_metric([prefix], bool(state[key]) if key == "halted" else state[key])
+        yield gauge
+    verdicts = CounterMetricFamily("tmesh_ledger_verdicts", "Judged entries", labels=["verdict"])
+    for verdict, count in ledger["verdicts"].items():
+        verdicts.add_metric([verdict], count)
+    yield verdicts
+    yield GaugeMetricFamily("tmesh_ledger_forked", "Teams with a fork", len(ledger["forked"]))
 
 
 def _collect_quorums(teams: dict[str, dict[str, Any]]) -> Metric:

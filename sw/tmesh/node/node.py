@@ -24,17 +24,20 @@ from tmesh.consensus.teams.rounds import (
     check_links,
     list_teams,
 )
-from tmesh.fusion import Frames, Transaction
-from tmesh.fusion.kinds import Evidence, freeze_evidence
+from tmesh.fusion import Frames
+from tmesh.fusion.kinds import Evidence, freeze_evidence, is_repeatable
 from tmesh.fusion.rays import DEFAULT_TOLERANCE_DEGREES
 from tmesh.node.cards import link_key
 from tmesh.node.counters import DecisionCounters
 from tmesh.node.frames_host import FramesHost
 from tmesh.node.gluing import glue
 from tmesh.node.handover.heritage import check_not_sealed
+from tmesh.node.health import explain_wait
 from tmesh.node.home import Home
 from tmesh.node.host import Host, list_labels
 from tmesh.node.inquiry import Inquiry
+from tmesh.node.ledger.calls import Ledger, warn_of_lost_coins
+from tmesh.node.ledger.judge import JudgeCallback
 from tmesh.node.members import Swarm
 from tmesh.node.mesh_host import MeshHost, refuse_leaver
 from tmesh.node.network.exchange import Exchange
@@ -48,6 +51,7 @@ from tmesh.node.streams.stream import Stream
 from tmesh.node.streams.ticks import check_max_age
 from tmesh.node.team_frames import TeamFrames
 from tmesh.node.teams_host import TeamsHost
+from tmesh.payments.roster import NO_LEDGER
 from tmesh.support import checks, older
 from tmesh.support.errors import InvalidInput, LinkError, NotSupported, TMeshError
 
@@ -77,14 +81,24 @@ class Node:
 
     While its board is absent or faulty, the node computes the same bits on `model`.
 
+    In a swarm with a ledger, the callback `judge` gives the node's belief in each valid transfer.
+    It gets the `Transfer` and the outputs that it would spend. It returns a number from 0 to 1, or
+    None for the default: 1, or 0 if an input has no owner. A plain function runs in another thread,
+    and a coroutine function in the node's event loop. All calls for one block have Δ seconds. A
+    late or failed one counts as 0.5.
+
     Raises `TMeshError` if the folder, the device's settings or the address cannot be used. Calls
     that wait raise `LinkError` if the node stops meanwhile.
     """
 
     _host: Host
 
-    def __init__(self, folder: str | Path) -> None:
+    def __init__(self, folder: str | Path, *, judge: JudgeCallback | None = None) -> None:
+        if judge is not None and not callable(judge):
+            raise InvalidInput(f"judge must be a function, not {type(judge).__name__}")
         self._home = Home(Path(folder))
+        self._judge = judge
+        self._ledger: Ledger | None = None
         self._began = time.monotonic()
         self._decisions = DecisionCounters()
         self._is_running = False
@@ -98,6 +112,10 @@ class Node:
         async with contextlib.AsyncExitStack() as stack:
             self._host = self._choose_host()(home, stack)
             self._host.decisions = self._decisions
+            if (service := self._host.ledger) is not None:
+                self._ledger = Ledger(service, home, self._explain_wait)
+                if self._judge is not None:
+                    service.set_judge(self._judge)
             await home.swarm.protocol.prepare()
             await self._host.accelerator.start()
             while self._early_beliefs:
@@ -137,6 +155,18 @@ class Node:
         return self._home.directory.agents.get(self._home.directory.me)
 
     @property
+    def ledger(self) -> Ledger:
+        """The swarm's ledger: `issue`, `pay`, `balance`, `submit` and `watch`.
+
+        Ask for it again after the node has restarted. Raises `NotSupported` if the swarm has none.
+        """
+        if not self._home.swarm.genesis.has_ledger:
+            raise NotSupported(NO_LEDGER)
+        if self._ledger is None:
+            raise LinkError("the node is not running")
+        return self._ledger
+
+    @property
     def succeeded(self) -> bool:
         """Whether the node stopped because a new list of members replaced its swarm's genesis.
 
@@ -161,7 +191,7 @@ class Node:
         after `max_age` seconds, and cover only `numbers`. Raises `InvalidInput` for a bad argument.
         By default, a transaction covers only the number 0, so that nobody can commit it again.
         """
-        if isinstance(evidence, Transaction) and numbers is None:
+        if not is_repeatable(evidence) and numbers is None:
             numbers = range(1)
         evidence = freeze_evidence(evidence)
         list_labels(evidence)  # bad labels fail now, and not at the start
@@ -351,6 +381,11 @@ class Node:
             return Certificate.decode(bytes.fromhex(swarm.earlier[-1].certificate))
         if proposal.genesis.previous != swarm.genesis.id:
             raise InvalidInput("swarm: it does not replace the present one")
+        if self._ledger is not None:
+            for leaver in proposal.list_leavers():
+                holdings = await self._ledger.balance(leaver.key)
+                for warning in warn_of_lost_coins(leaver, holdings):
+                    log.warning("%s", warning)
         with self._decisions.count_wait():
             return await self._host.amend(proposal)
 
@@ -400,6 +435,9 @@ class Node:
             "cpu_seconds": time.process_time(),
             "memory_bytes": RSS_UNIT * usage.getrusage(usage.RUSAGE_SELF).ru_maxrss,
         }
+
+    def _explain_wait(self, team: str) -> str:
+        return explain_wait(self._host.describe_health() | self._host.describe_agent(), team)
 
     def _choose_host(self) -> type[Host]:
         swarm = self._home.swarm

@@ -4,7 +4,7 @@ import contextlib
 import dataclasses
 
 from tmesh.consensus.finality import Certificate, ValueCertificate
-from tmesh.fusion import Transaction, Value
+from tmesh.fusion import KINDS, Value
 from tmesh.fusion.kinds import Evidence
 from tmesh.fusion.plain import describe_evidence
 from tmesh.node.members import Swarm
@@ -97,14 +97,12 @@ def find_mismatch(verdict: Value, evidence: Evidence | None) -> tuple[str, ...]:
     """
     if evidence is None:
         return ()
-    stated, frames = describe_evidence(evidence), getattr(evidence, "frames", None)
-    kind = stated.get("kind", "choice")
+    kind = describe_evidence(evidence).get("kind", "choice")
+    frames = getattr(evidence, "frames", None)
     if verdict.kind != kind:
         cause = f"the value is of the kind {verdict.kind or 'none'}, not {kind}"
-    elif isinstance(evidence, Transaction) and verdict.result.name != evidence.name:
-        cause = f"the transaction {evidence.name!r} lost this slot to {verdict.result.name!r}"
-    elif kind == "point" and len(verdict.result) != len(stated["evidence"]):
-        cause = f"most witnesses stated {len(verdict.result)} coordinates"
+    elif mismatch := KINDS[kind].explain_mismatch(verdict.answer, evidence):
+        cause = mismatch
     elif get_frames_digest(verdict) == (frames.digest if frames else b""):
         return ()
     elif frames is None:

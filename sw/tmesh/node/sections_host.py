@@ -35,8 +35,8 @@ from tmesh.consensus.sections.items import DIGEST_BYTES
 from tmesh.consensus.sections.records import Content
 from tmesh.consensus.wire.bitmasks import bitmap
 from tmesh.consensus.wire.encoding import octets
-from tmesh.fusion import KINDS, Transaction, Value, check_report, encode_evidence
-from tmesh.fusion.kinds import Evidence, freeze_evidence, is_simple_evidence
+from tmesh.fusion import KINDS, Value, check_report, encode_evidence
+from tmesh.fusion.kinds import Evidence, freeze_evidence, is_repeatable, is_simple_evidence
 from tmesh.fusion.reports import is_trail
 from tmesh.fusion.section import measure_spread
 from tmesh.node.collapser import CollapseQueue, Collapser
@@ -126,6 +126,8 @@ class SectionsHost(MeshHost):
         #: The slots whose evidence waits for those kernels.
         self._delayed: set[Slot] = set()
         self.agent = self._make_agent()
+        if self.ledger is not None:
+            self.ledger.attach(self.agent, self._membership)
         self._own_frame = OwnFrame(self.swarm, self.archive, self.agent.me)
         services = self._run, self._send_tick, self._own_frame.check_evidence, self._count_tick
         self.streams = StreamHost(home, stack, self._collapser, *services)
@@ -170,7 +172,7 @@ class SectionsHost(MeshHost):
         return dataclasses.replace(certificate, late=is_late, warnings=warnings)
 
     async def decide_next(self, resource: bytes, evidence: Evidence | None) -> Certificate:
-        if isinstance(evidence, Transaction):
+        if not is_repeatable(evidence):
             raise InvalidInput(
                 'number: a transaction needs a fixed one, since "next" could commit two rivals'
             )
@@ -224,7 +226,8 @@ class SectionsHost(MeshHost):
 
     def _list_inquiries(self) -> Iterator[Inquiry]:
         for asked in self.agent.list_unanswered():
-            yield Inquiry.of_reports(asked.slot, asked.reports)
+            if not asked.slot.is_of_ledger:
+                yield Inquiry.of_reports(asked.slot, asked.reports)
 
     def describe_agent(self) -> dict[str, Any]:
         audience = () if self._broadcaster is None else self._broadcaster.audience
@@ -340,7 +343,11 @@ class SectionsHost(MeshHost):
         genesis, signer, kind = self.swarm.genesis, self.home.signer, self.home.settings.byzantine
         size = None if self._group is None else AGENT_FRAME_BYTES
         if not kind:
-            stores: dict[str, Any] = {"records": self._records, "archive": _SlotView(self.archive)}
+            finals = _SlotView(self.archive, {})
+            if self.ledger is not None:
+                self._release(self.ledger.list_applied(self._records))
+                finals = _SlotView(self.archive, self.ledger.keeper.recent)
+            stores: dict[str, Any] = {"records": self._records, "archive": finals}
             return SectionAgent(
                 genesis, signer, **stores, mandate=self._membership, frame_bytes=size
             )
@@ -449,6 +456,9 @@ class SectionsHost(MeshHost):
                 pass  # the archive takes it; after a kill, the journalled commits give it again
             case Collapse(token):
                 self._collapser.submit(self._lane, token, effect)
+            case Finalised(SlotCertificate(slot)) | Asked(slot) if slot.is_of_ledger:
+                if self.ledger is not None:
+                    self.ledger.plan_step()
             case Finalised(certificate, _, reports, counted, unchecked):
                 labels = self._collect_labels(certificate.slot, reports)
                 labelled = certificate.to_labelled(self.swarm.genesis).with_labels(labels)
@@ -511,19 +521,25 @@ def _remember(recent: dict[Slot, Any], slot: Slot, fact: object) -> None:
 
 
 class _SlotView(Mapping[bytes, SlotCertificate]):
-    """A read-only view of the archive for the agent: a `SlotCertificate` for each final slot id."""
+    """A read-only view of the archive for the agent: a `SlotCertificate` for each final slot id.
 
-    def __init__(self, archive: Archive) -> None:
+    It also has the ledgers' last certificates, `blocks`.
+    """
+
+    def __init__(self, archive: Archive, blocks: Mapping[bytes, SlotCertificate]) -> None:
         self._archive = archive
+        self._blocks = blocks
 
     def __getitem__(self, slot_id: bytes) -> SlotCertificate:
+        if slot_id in self._blocks:
+            return self._blocks[slot_id]
         certificate = self._archive.read_intact(slot_id)
         if not isinstance(certificate, ValueCertificate):
             raise KeyError(slot_id)
         return SlotCertificate.from_labelled(certificate)
 
     def __contains__(self, slot_id: object) -> bool:
-        return slot_id in self._archive
+        return slot_id in self._blocks or slot_id in self._archive
 
     def __iter__(self) -> Iterator[bytes]:
         return (key for key in self._archive if self.get(key))

@@ -14,9 +14,11 @@ from pathlib import Path
 from tmesh.consensus.genesis import SectionRules
 from tmesh.core.config import ARITHMETICS
 from tmesh.node.client import Client
+from tmesh.node.drafting import LEDGER_ARITHMETIC
 from tmesh.node.home import CARD, SECRET, SWARM, Home
 from tmesh.node.members import Member, ProtocolRules, Swarm
 from tmesh.node.service import LIFELINE
+from tmesh.payments.roster import NO_LEDGER
 from tmesh.support import checks
 from tmesh.support.errors import InvalidInput, LinkError
 from tmesh.support.files import named
@@ -55,14 +57,17 @@ def folders(
     host: Callable[[int], str] = lambda node: "127.0.0.1",
     rules: "ProtocolRules | None" = None,
     arithmetic: int | None = None,
+    ledger: bool = False,
 ) -> list[Path]:
     """Return the folders of a testnet's nodes inside `folder`, creating them if it has none.
 
     In a new swarm, agent i listens at `host(i)` on `port` + i, and `rules` replace the default
-    rules. Without them, `arithmetic` sets the version of the core's arithmetic. Raises
-    `InvalidInput` for too many nodes, or if `folder` already holds a testnet of another size or
-    `arithmetic`.
+    rules. Without them, `arithmetic` sets the version of the core's arithmetic, and `ledger` turns
+    on that rule. Raises `InvalidInput` for too many nodes, or if `folder` already holds a testnet
+    of another size or `arithmetic`, or one without the wanted ledger.
     """
+    if ledger and rules is not None:
+        raise InvalidInput("ledger: state it in the rules")
     if arithmetic is not None:
         checks.choice("arithmetic", arithmetic, ARITHMETICS)
         if rules is not None:
@@ -74,6 +79,8 @@ def folders(
             raise InvalidInput(
                 f"{folder}: its swarm lacks arithmetic {arithmetic}; use a new folder"
             )
+        if ledger and not any(Home(path).swarm.genesis.has_ledger for path in existing):
+            raise InvalidInput(f"{folder}: {NO_LEDGER}")
         return sorted(existing, key=lambda path: len(path.name))
     if existing:
         raise InvalidInput(f"{folder}: it has {len(existing)} nodes, not {nodes}")
@@ -89,8 +96,9 @@ def folders(
             home.add_vote_key()
     cards = [Member.load(home.folder / CARD) for home in homes]
     beat = BEAT * max(1.0, nodes / FEW) ** 2
+    arithmetic = arithmetic or (LEDGER_ARITHMETIC if ledger else 1)
     rules = rules or SectionRules(
-        beat=beat, delta=5 * beat, hashed_proposals=True, arithmetic=arithmetic or 1
+        beat=beat, delta=5 * beat, hashed_proposals=True, arithmetic=arithmetic, ledger=ledger
     )
     swarm = Swarm.in_order(cards, rules=rules)
     for home in homes:

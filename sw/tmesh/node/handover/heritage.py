@@ -8,6 +8,9 @@ A new member stores seals from a quorum before it votes, and proposes the value 
 lock in them. This is safe because any two quorums share an honest member. If a value is final, one
 of the seals thus comes from an honest member that committed to it. That member's lock, and every
 later lock, is for this value.
+
+A ledger has too many certificates to list. A seal holds only the highest, and the later locks. The
+new member then votes only after it has applied all blocks up to the highest in its seals.
 """
 
 import hashlib
@@ -24,6 +27,8 @@ from tmesh.node.home import SEALS, SWARM, Home, write_nested
 from tmesh.node.protocols import find_signing_protocol
 from tmesh.node.storage.archive import Archive
 from tmesh.node.storage.journal_reader import read_quorums
+from tmesh.payments.keeper import Keeper
+from tmesh.payments.roster import find_team
 from tmesh.support.errors import InvalidInput
 from tmesh.support.files import read_at_most
 
@@ -59,11 +64,14 @@ class Heritage:
     """A node's record of what earlier members decided, which it must respect when it votes.
 
     It holds the seals of earlier geneses, and the most recent lock of each slot without a
-    certificate.
+    certificate. `keeper` has the swarm's ledgers, if there are any.
     """
 
-    def __init__(self, home: Home, archive: Archive) -> None:
+    def __init__(self, home: Home, archive: Archive, keeper: Keeper | None = None) -> None:
         self._home, self._swarm, self._archive = home, home.swarm, archive
+        self._keeper = keeper
+        #: By a ledger's prefix: the highest certificate that earlier members are known to have.
+        self.last_blocks: dict[str, ValueCertificate] = {}
         #: The authors of the stored seals of each estate, as a bitmask.
         self.authors = defaultdict[Estate, int](int)
         # By slot, and then by decision: *rounds* locks each list of outcomes apart.
@@ -106,8 +114,13 @@ class Heritage:
         """Tell whether this node may vote yet on the slots of the team named by `prefix`.
 
         After a change of members, it must first hold seals from a quorum of the members that
-        decided these slots before. Those seals tell it which values may already be final.
+        decided these slots before. Those seals tell it which values may already be final. It
+        must also have applied the blocks of the team's ledger that these seals show.
         """
+        if self._keeper is not None and (block := self.last_blocks.get(prefix)) is not None:
+            replica = self._keeper.replicas[prefix]
+            if replica.state.slot.number <= block.slot.number:
+                return False
         return self._has_quorum(self._find_source((self._swarm.generation, prefix)))
 
     def sign_seals(self) -> None:
@@ -141,9 +154,25 @@ class Heritage:
         locks = [
             i.lock for i in self.list_locks() if genesis.find_prefix(i.lock.resource) == prefix
         ]
+        if block := self._find_last_block(prefix):
+            locks.append(block)
         # Prefixes never change, except that *rounds* has no teams yet.
         keys = self._archive.select_stored(prefix) if genesis.sections else self._archive.stored
         return keys, locks
+
+    def _find_last_block(self, prefix: str) -> Certificate | None:
+        """Return the highest certificate of a ledger that earlier members have signed, if any."""
+        block = self.last_blocks.get(prefix)
+        if self._keeper is None or prefix not in self._keeper.replicas:
+            return block
+        state = self._keeper.replicas[prefix].state
+        first = 0 if block is None else block.slot.number + 1
+        for number in reversed(range(first, state.store.count_certified())):
+            certificate = state.load_certificate(number)
+            generation = self._keeper.roster.find_generation(certificate)
+            if generation in self._generations:
+                return certificate.to_labelled(self._swarm.geneses[generation])
+        return block
 
     def store_seal(self, seal: Seal) -> bool:
         """Save an old member's verified seal to disk, and return whether it is now stored.
@@ -173,6 +202,13 @@ class Heritage:
         if lock.slot.is_reserved or not self._has_decided(lock.resource):
             return
         rank = self._swarm.find_generation(lock), lock.epoch
+        if (team := find_team(lock.slot)) is not None:
+            if not self._counts_for_ledger(team, rank[0]):
+                return
+            if lock.final and isinstance(lock, ValueCertificate):
+                known = self.last_blocks.setdefault(team, lock)
+                self.last_blocks[team] = max(known, lock, key=lambda block: block.slot.number)
+                return
         locks, key = self._locks.setdefault(lock.slot, {}), _make_key(lock)
         if key not in locks or locks[key].rank < rank:
             locks[key] = Inherited(rank, lock.drop_unsigned())
@@ -210,12 +246,22 @@ class Heritage:
             for g, signer in self._signers.items()
         )
 
+    def _counts_for_ledger(self, team: str, generation: int) -> bool:
+        """Tell whether this node applies a team's ledger, and the generation had that ledger."""
+        has_replica = self._keeper is not None and team in self._keeper.replicas
+        return has_replica and self._swarm.geneses[generation].has_ledger
+
+    def _is_certified(self, slot: Slot) -> bool:
+        if self._keeper is None or (team := find_team(slot)) is None:
+            return slot.id in self._archive
+        return slot.number < self._keeper.store.open_team(team).count_certified()
+
     def _list_quorums(self, slot: Slot) -> list[Certificate]:
         return self._archive.find(slot) + [lock for _, lock in self._prune_locks(slot)]
 
     def _prune_locks(self, slot: Slot) -> list[Inherited]:
         locks = self._locks.pop(slot, {})
-        if not locks or slot.id in self._archive:
+        if not locks or self._is_certified(slot):
             return []
         for certificate in self._archive.find(slot):
             locks.pop(_make_key(certificate), None)

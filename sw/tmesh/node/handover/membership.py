@@ -12,6 +12,7 @@ from collections.abc import Iterable, Iterator
 import cbor2
 
 from tmesh.consensus.finality.slot import Slot
+from tmesh.consensus.sections import SlotCertificate
 from tmesh.consensus.sections.mandate import Mandate
 from tmesh.consensus.wire.encoding import array, loaded, octets
 from tmesh.fusion import Value, encode_evidence
@@ -26,6 +27,7 @@ from tmesh.node.network.envelope import Subject
 from tmesh.node.network.parts import LARGEST
 from tmesh.node.protocols import name_reserved_slot
 from tmesh.node.storage.archive import Archive
+from tmesh.payments.keeper import Keeper, fits_slot
 
 #: The bytes of locks, and of candidates, in the answer to one pulse. A longer one travels alone.
 SAMPLE_BYTES = 1 << 15
@@ -43,16 +45,17 @@ class Membership(Mandate):
     and seals (signed records of their decisions). This class handles those messages.
 
     It also tells the node's agent in which slots it may vote, and which values the old members have
-    already locked or decided.
+    already locked or decided. In the slots of a ledger, the rules of `keeper` apply too.
     """
 
-    def __init__(self, home: Home, archive: Archive) -> None:
+    def __init__(self, home: Home, archive: Archive, keeper: Keeper | None = None) -> None:
         self._swarm, self._archive = home.swarm, archive
+        self._keeper = keeper
         self._genesis = self._swarm.genesis
         #: This node's key in the present genesis; None for a leaver.
         self.signer = self._genesis.find_signer(home.secret)
         self.reserved_slot = name_reserved_slot(self._genesis)
-        self.successors, self.heritage = Successors(home), Heritage(home, archive)
+        self.successors, self.heritage = Successors(home), Heritage(home, archive, keeper)
         self.transfer = SealTransfer(self._swarm, self.heritage, archive)
         self._last_inherited: dict[Slot, Value] = {}
 
@@ -61,6 +64,8 @@ class Membership(Mandate):
     def admits_slot(self, slot: Slot) -> bool:
         if slot != slot.normalise():  # its certificate would read like that of another slot
             return False
+        if slot.is_of_ledger and not (self._keeper and self._keeper.admits_slot(slot)):
+            return False
         if self._archive.is_final(slot) or self.heritage.find_conflict(slot):
             return False
         if slot.is_reserved and not (slot == self.reserved_slot and self.successors.candidates):
@@ -68,10 +73,12 @@ class Membership(Mandate):
         return self.heritage.is_ready(self._genesis.find_prefix(slot.resource))
 
     def admits_report(self, slot: Slot, report: bytes) -> bool:
-        candidates = self.successors.candidates
-        return not slot.is_reserved or any(
-            report == encode_evidence(c.hex(), 0) for c in candidates
-        )
+        if not slot.is_reserved:
+            return fits_slot(slot, report)
+        return any(report == encode_evidence(c.hex(), 0) for c in self.successors.candidates)
+
+    def find_own_window(self, slot: Slot) -> float | None:
+        return None if self._keeper is None else self._keeper.find_own_window(slot)
 
     def find_inherited(self, slot: Slot) -> Value | None:
         # A conflict may turn up while the agent's timers run. It must not change the agent's vote.
@@ -92,6 +99,9 @@ class Membership(Mandate):
         """
         self.transfer.store_complete()
         self.heritage.sign_seals()
+        if self._keeper is not None:  # the author of a seal may withhold its last block otherwise
+            for block in self.heritage.last_blocks.values():
+                self._keeper.add_certificate(SlotCertificate.from_labelled(block))
         if self.signer is not None:
             me, all_deciders = self.signer.author, self._genesis.deciders.items()
             own = [prefix for prefix, deciders in all_deciders if deciders.members >> me & 1]
@@ -110,7 +120,8 @@ class Membership(Mandate):
         evidence.
         """
         for _, lock in self.heritage.list_locks():
-            yield lock.slot, None
+            if not lock.slot.is_of_ledger:  # its keeper opens it, and never abstains
+                yield lock.slot, None
         if self.successors.candidates:
             yield self.reserved_slot, min(self.successors.candidates).hex()
 

@@ -26,6 +26,7 @@ class Subject(enum.IntEnum):
     FRAME = 10  # of an agent that broadcasts
     SENDER_KEY = 11  # of `tmesh.node.network.sender_keys`
     STREAM = 12  # of `tmesh.consensus.streams`
+    LEDGER = 13  # of `tmesh.payments.keeper`
 
 
 _SUBJECTS = frozenset(map(int, Subject))

@@ -33,6 +33,9 @@ class Archive(Mapping[bytes, Certificate]):
     verified when it is read, and a damaged one raises `InvalidCertificate`. That certificate's key
     stays in the mapping, so that the agent never votes in that slot again. An intact copy from
     another node can replace it later.
+
+    A ledger keeps its blocks elsewhere. Before it starts, a liar can have one of its slots decided.
+    That certificate stays for the seals that list it, but does not make its slot final.
     """
 
     def __init__(self, path: Path, swarm: Swarm | None = None) -> None:
@@ -44,6 +47,7 @@ class Archive(Mapping[bytes, Certificate]):
         self._frames_keys: dict[bytes, bytes] = {}
         self._new_forks: list[tuple[bytes, bytes]] = []
         self._transaction_keys = set[bytes]()
+        self._ledger_keys = set[bytes]()
         self._reconcilers: tuple[Reconciler, Reconciler] | None = None
         with self._translate_errors(), contextlib.ExitStack() as stack:
             self._file = sqlite3.connect(path, timeout=OPENING_PATIENCE, isolation_level=None)
@@ -140,7 +144,7 @@ class Archive(Mapping[bytes, Certificate]):
 
     def is_final(self, slot: Slot) -> bool:
         """Return whether a slot has a certificate, even a damaged one."""
-        return slot.id in self._keys or slot.id in self._rounds_keys
+        return not slot.is_of_ledger and (slot.id in self._keys or slot.id in self._rounds_keys)
 
     def find(self, slot: Slot) -> list[Certificate]:
         """Return a list of the undamaged certificates of a slot.
@@ -148,6 +152,8 @@ class Archive(Mapping[bytes, Certificate]):
         A slot that the protocol *sections* decided gives at most one certificate. Any other slot
         gives its certificates from the older protocol *rounds*, which can issue several.
         """
+        if slot.is_of_ledger:
+            return []
         keys = [slot.id] if slot.id in self._keys else self._rounds_keys.get(slot.id, ())
         return list(filter(None, map(self.read_intact, keys)))
 
@@ -223,7 +229,7 @@ class Archive(Mapping[bytes, Certificate]):
         return certificate
 
     def __contains__(self, key: object) -> bool:
-        return key in self._keys
+        return key in self._keys and key not in self._ledger_keys
 
     def __iter__(self) -> Iterator[bytes]:
         return iter(self._keys)
@@ -246,6 +252,8 @@ class Archive(Mapping[bytes, Certificate]):
         self._keys[key] = (
             self._swarm.genesis.find_prefix(certificate.resource) if self._swarm else ""
         )
+        if certificate.slot.is_of_ledger:
+            self._ledger_keys.add(key)
         if not isinstance(certificate, ValueCertificate):
             siblings = self._rounds_keys.get(certificate.slot.id, ())
             self._rounds_keys[certificate.slot.id] = tuple(dict.fromkeys([*siblings, key]))

@@ -22,7 +22,7 @@ from tmesh.consensus.streams import (
     StreamName,
 )
 from tmesh.fusion import KINDS, Value
-from tmesh.fusion.kinds import Evidence
+from tmesh.fusion.kinds import Evidence, is_repeatable
 from tmesh.node.collapser import CollapseQueue, Collapser
 from tmesh.node.faults import build_stream_agent
 from tmesh.node.home import Home
@@ -99,7 +99,7 @@ class StreamHost:
         self, stream: StreamName, evidence: Evidence | None, time: float, max_age: float
     ) -> None:
         """Replace a stream's evidence; see `StreamAgent.update`."""
-        if KINDS["transaction"].accepts(evidence):
+        if not is_repeatable(evidence):
             raise InvalidInput("evidence: a stream would commit a transaction in each tick")
         self._check(evidence)
         self.agent.update(stream, evidence, time, max_age, self._loop.time())

@@ -1,0 +1,195 @@
+"""`tmesh ledger`: issue coins and pay through a running node."""
+
+import contextlib
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated
+
+import typer
+
+from tmesh.cli.entry import Interrupted, is_output_lost
+from tmesh.cli.node import Folder
+from tmesh.cli.options import AsJson, check_outputs
+from tmesh.support.text import escape_controls, format_json
+
+if TYPE_CHECKING:
+    from tmesh.payments import Receipt
+
+_KEY_NAMES = "an agent number, a HOST:PORT, the name of a card, or a public key's 64 digits"
+
+Amount = Annotated[int, typer.Argument(help="A positive whole number.")]
+Asset = Annotated[str, typer.Argument(help="The asset's name, such as credit.")]
+Memo = Annotated[str, typer.Option(help="Public text of up to 255 bytes.")]
+Team = Annotated[
+    str | None,
+    typer.Option(
+        help="Prefix of the team that is to keep the output; default: one of the payee's."
+    ),
+]
+CallId = Annotated[
+    str | None,
+    typer.Option("--id", help="Any text. Repeated commands with one id take effect only once."),
+]
+ReceiptFile = Annotated[Path | None, typer.Option(help="Write the receipt to this file.")]
+Timeout = Annotated[float, typer.Option(max=1e9, help="Give up after this many seconds.")]
+Owner = Annotated[
+    str | None,
+    typer.Option(help=f"Another owner than the node: {_KEY_NAMES}. '' means nobody's outputs."),
+]
+
+#: The exit status of a transfer that has not committed.
+NO_COMMIT = 1
+
+_DEFAULT_TIMEOUT = 60.0
+
+ledger = typer.Typer(no_args_is_help=True, help="The swarm's ledger of transfers.")
+
+
+@ledger.command()
+def issue(
+    folder: Folder,
+    amount: Amount,
+    asset: Asset,
+    to: Annotated[
+        str | None, typer.Option(help=f"The owner, if not the node: {_KEY_NAMES}.")
+    ] = None,
+    memo: Memo = "",
+    team: Team = None,
+    call_id: CallId = None,
+    receipt: ReceiptFile = None,
+    timeout: Timeout = _DEFAULT_TIMEOUT,
+    as_json: AsJson = False,
+) -> None:
+    """Create an amount of the node's own asset.
+
+    The exit status is 0 only if the transfer has committed.
+    """
+    from tmesh.node.client import Client
+    from tmesh.node.ledger.calls import choose_id
+
+    check_outputs(receipt)
+    with _expect_commit(call_id := choose_id(call_id)):
+        result = Client(folder).ledger.issue(
+            amount, asset, to=to, memo=memo, team=team, id=call_id, timeout=timeout
+        )
+    _report_commit(result, folder, receipt, as_json)
+
+
+@ledger.command()
+def pay(
+    folder: Folder,
+    amount: Amount,
+    asset: Asset,
+    to: Annotated[str, typer.Option(help=f"The payee: {_KEY_NAMES}.")],
+    issuer: Annotated[
+        str | None,
+        typer.Option(help="The asset's issuer, if the node has two assets of this name."),
+    ] = None,
+    memo: Memo = "",
+    team: Team = None,
+    call_id: CallId = None,
+    receipt: ReceiptFile = None,
+    timeout: Timeout = _DEFAULT_TIMEOUT,
+    as_json: AsJson = False,
+) -> None:
+    """Pay from the node's coins.
+
+    The exit status is 0 only if the payment has committed.
+    """
+    from tmesh.node.client import Client
+    from tmesh.node.ledger.calls import choose_id
+
+    check_outputs(receipt)
+    with _expect_commit(call_id := choose_id(call_id)):
+        result = Client(folder).ledger.pay(
+            amount, asset, to, issuer=issuer, memo=memo, team=team, id=call_id, timeout=timeout
+        )
+    _report_commit(result, folder, receipt, as_json)
+
+
+@ledger.command()
+def balance(folder: Folder, owner: Owner = None, as_json: AsJson = False) -> None:
+    """Print the node's total of each asset."""
+    from tmesh.cli.ledger_text import KeyLabels
+    from tmesh.node.client import Client
+    from tmesh.node.ledger.plain import describe_fields
+
+    holdings = Client(folder).ledger.balance(owner)
+    if as_json:
+        print(format_json([describe_fields(holding._asdict()) for holding in holdings]))
+        return
+    labels = KeyLabels.of_folder(folder)
+    for holding in holdings:
+        print(labels.format_amount(holding) + labels.format_team(holding.team))
+    if not holdings:
+        print("no coins")
+
+
+@ledger.command()
+def submit(
+    folder: Folder,
+    transfer: Annotated[
+        Path, typer.Argument(help='A JSON file with the hexadecimal "body" and "proofs".')
+    ],
+    receipt: ReceiptFile = None,
+    timeout: Timeout = _DEFAULT_TIMEOUT,
+    as_json: AsJson = False,
+) -> None:
+    """Have a block judge a transfer that an application has built.
+
+    Without "proofs", the node signs it. The exit status is 0 only if it has committed.
+    """
+    from tmesh.cli.ledger_text import read_transfer
+    from tmesh.node.client import Client
+
+    check_outputs(receipt)
+    built = read_transfer(transfer)
+    with _expect_commit(None):
+        result = Client(folder).ledger.submit(built, timeout=timeout)
+    _report_commit(result, folder, receipt, as_json)
+
+
+@ledger.command()
+def watch(folder: Folder, as_json: AsJson = False) -> None:
+    """Print the verdict on each transfer, until Ctrl-C."""
+    from tmesh.cli.ledger_text import KeyLabels
+    from tmesh.node.client import Client
+    from tmesh.node.ledger.plain import describe_result
+
+    labels = KeyLabels.of_folder(folder)
+    for result in Client(folder).ledger.watch():
+        line = format_json(describe_result(result)) if as_json else labels.format_result(result)
+        print(line, flush=True)
+        if is_output_lost():
+            return
+
+
+@contextlib.contextmanager
+def _expect_commit(call_id: str | None) -> Iterator[None]:
+    """Turn each end without a commit into one line and an exit status."""
+    from tmesh.payments import MayStillCommit, Refused
+
+    try:
+        yield
+    except (Refused, MayStillCommit) as error:
+        print(escape_controls(f"tmesh: {error}"), file=sys.stderr)
+        raise typer.Exit(NO_COMMIT) from None
+    except KeyboardInterrupt:
+        raise Interrupted(str(MayStillCommit("no verdict yet", call_id))) from None
+
+
+def _report_commit(receipt: "Receipt", folder: Path, file: Path | None, as_json: bool) -> None:
+    from tmesh.cli.ledger_text import KeyLabels, print_receipt
+    from tmesh.support.errors import FileError
+    from tmesh.support.files import replacing
+
+    print_receipt(receipt, KeyLabels.of_folder(folder), as_json)
+    if file is None:
+        return
+    try:
+        with replacing(file) as new:
+            new.write_bytes(receipt.encoded)
+    except FileError as error:  # a failing status would make a script pay again
+        warning = f"warning: it has committed, but its receipt was not written: {error}"
+        print(escape_controls(warning), file=sys.stderr)

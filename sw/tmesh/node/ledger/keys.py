@@ -1,0 +1,36 @@
+"""The names by which users mean an owner or an issuer."""
+
+import re
+from typing import TypeAlias
+
+from tmesh.consensus.wire.curve import flaw
+from tmesh.consensus.wire.encoding import octets
+from tmesh.consensus.wire.keys import KEY_BYTES
+from tmesh.node.member_names import MemberNames
+from tmesh.support import checks
+from tmesh.support.errors import InvalidInput
+
+#: A member's agent number, its `HOST:PORT` or its card's name; or any public key, as 32 bytes or as
+#: 64 hexadecimal digits.
+KeyName: TypeAlias = int | str | bytes
+
+_HEX_KEY = re.compile(f"[0-9a-fA-F]{{{2 * KEY_BYTES}}}")
+
+
+def find_key(argument: str, name: KeyName, members: MemberNames) -> bytes:
+    """Return the public key that `name` means. Raises `InvalidInput` about the `argument`."""
+    if isinstance(name, str) and _HEX_KEY.fullmatch(name):
+        name = bytes.fromhex(name)
+    if isinstance(name, bytes):
+        return octets(argument, name, KEY_BYTES)
+    if not isinstance(name, str):
+        name = str(checks.integer(argument, name, 0))
+    return members.find_key(name, argument)
+
+
+def find_payee(name: KeyName, members: MemberNames) -> bytes:
+    """Return a payee's key, unless nobody or everybody could sign for it."""
+    key = find_key("to", name, members)
+    if reason := flaw(key):
+        raise InvalidInput(f"to: the key {key.hex()} {reason}; check it for a typing error")
+    return key

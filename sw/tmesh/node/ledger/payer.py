@@ -1,0 +1,189 @@
+"""Sees each call of a node's wallet through: to a commit, or to a failure that is final."""
+
+import asyncio
+import contextlib
+import itertools
+import json
+import secrets
+import weakref
+from collections import defaultdict
+from collections.abc import Awaitable, Callable, Iterator
+from functools import partial
+
+from tmesh.fusion.blocks.agenda import SignedTransfer
+from tmesh.node.ledger.service import LedgerService
+from tmesh.node.storage.ledger_file import StoredCall
+from tmesh.payments.receipts import Receipt
+from tmesh.payments.refusals import Cause, Refused
+from tmesh.payments.transfers import MAX_ENDS, NEVER, Transfer
+from tmesh.payments.wallet import PaymentOrder, Wallet
+
+#: The most calls that wait at once.
+MAX_CALLS = 2048
+
+#: After these causes, the order is as good as before, and only its transfer may need replacing.
+_BAD_LUCK = (Cause.EXPIRED, Cause.SPENT_INPUT, Cause.RIVAL)
+
+
+class Payer:
+    """Pays with the coins of the node whose ledgers `service` runs, and whose key is `secret`.
+
+    A call is stored with its signed transfer before that is listed. It gets another transfer only
+    after the stored one has failed for good. So each id pays at most once, whatever crashes.
+    """
+
+    def __init__(self, service: LedgerService, secret: bytes) -> None:
+        self._service = service
+        self._keeper = service.keeper
+        self._wallet = Wallet(service.keeper, secret, partial(secrets.randbits, 64))
+        self._calls = 0
+        #: By a call's id, and by an asset's name.
+        self._locks = weakref.WeakValueDictionary[tuple[str, str], asyncio.Lock]()
+        #: By an asset's name: the amounts of the payments that have no coins yet.
+        self._waiting = defaultdict[str, dict[object, int]](dict)
+
+    async def issue(self, order: PaymentOrder, call_id: str) -> Receipt:
+        """Create an amount of one of the node's own assets. Raises `Refused`."""
+
+        async def plan() -> SignedTransfer:
+            return self._wallet.plan_issue(order)
+
+        return await self._complete(call_id, _describe_request("issue", order), plan)
+
+    async def pay(self, order: PaymentOrder, call_id: str) -> Receipt:
+        """Pay, and raise `Refused` otherwise. An empty issuer means the only one that fits."""
+        plan = partial(self._plan_payment, order)
+        return await self._complete(call_id, _describe_request("pay", order), plan)
+
+    async def _complete(
+        self, call_id: str, request: str, plan: Callable[[], Awaitable[SignedTransfer]]
+    ) -> Receipt:
+        with self._count_call():
+            async with self._find_lock("id", call_id):
+                stored = self._service.file.find_call(call_id)
+                if stored is not None and stored.request != request:
+                    raise Refused(Cause.ID_REUSED, f"the id is {call_id!r}")
+                receipt = None if stored is None else await self._settle(stored.entry, True)
+                while receipt is None:
+                    entry = await plan()
+                    self._service.file.write_call(call_id, StoredCall(request, entry))
+                    receipt = await self._settle(entry, False)
+                return receipt
+
+    async def _plan_payment(self, order: PaymentOrder) -> SignedTransfer:
+        """Return the payment's transfer. Calls for one asset get their coins in turn."""
+        waiting, ticket = self._waiting[order.asset], object()
+        waiting[ticket] = order.amount
+        try:
+            await asyncio.sleep(0)  # calls that start together then know of each other
+            async with self._find_lock("asset", order.asset):
+                del waiting[ticket]
+                try:
+                    return await self._gather_coins(order)
+                except Refused as refusal:
+                    if refusal.cause != Cause.NO_FUNDS:
+                        raise
+                await self._service.catch_up()
+                return await self._gather_coins(order)
+        finally:
+            waiting.pop(ticket, None)
+
+    async def _gather_coins(self, order: PaymentOrder) -> SignedTransfer:
+        while True:
+            amounts = list(itertools.islice(self._waiting[order.asset].values(), MAX_ENDS))
+            plan = self._wallet.plan_payment(self._find_issuer(order), amounts)
+            if plan.payment is not None:
+                return plan.payment
+            if not plan.merges:
+                await self._service.await_change()
+            merging = (self._settle(merge, False) for merge in plan.merges)
+            for outcome in await asyncio.gather(*merging, return_exceptions=True):
+                if isinstance(outcome, BaseException):
+                    raise outcome
+
+    def _find_issuer(self, order: PaymentOrder) -> PaymentOrder:
+        if order.issuer:
+            return order
+        issuers = self._service.file.list_own_issuers(order.asset)
+        if len(issuers) > 1:
+            keys = " or ".join(issuer.hex() for issuer in issuers[:2])
+            raise Refused(Cause.AMBIGUOUS_ASSET, f"name its issuer, such as {keys}")
+        if not issuers:
+            raise Refused(Cause.NO_FUNDS, f"it is 0 {order.asset}")
+        return order._replace(issuer=issuers[0])
+
+    async def _settle(self, entry: SignedTransfer, is_retry: bool) -> Receipt | None:
+        """List a transfer until it commits. Return None if a new one must take its place.
+
+        Raises `Refused` once the transfer has failed for good, for a cause that would recur.
+        """
+        transfer = Transfer.decode(entry.body)
+        if is_retry and self._has_failed(transfer):
+            return None
+        with self._reserve_inputs(transfer):
+            while True:
+                outcome = await self._await_verdict(entry, transfer.team, is_retry)
+                is_retry = True
+                if isinstance(outcome, Receipt):
+                    return outcome
+                if outcome not in _BAD_LUCK:
+                    return await self._cancel(transfer, outcome)
+                if self._has_failed(transfer):
+                    return None
+
+    async def _await_verdict(
+        self, entry: SignedTransfer, team: str, was_listed: bool
+    ) -> Receipt | Cause:
+        try:
+            return await self._service.await_verdict(entry, team)
+        except Refused as refusal:
+            if was_listed:  # others may have it, so it must be cancelled first
+                return refusal.cause
+            raise
+
+    async def _cancel(self, transfer: Transfer, cause: Cause) -> Receipt:
+        """Let a transfer expire, and raise `Refused`. A liar may get it committed meanwhile."""
+        replica = self._keeper.replicas.get(transfer.team)
+        if replica is None or transfer.expiry == NEVER:  # it only moves the node's own coins
+            raise Refused(cause)
+        replica.demand_height(transfer.expiry)
+        self._service.plan_step()
+        while not self._has_failed(transfer):
+            if receipt := self._keeper.find_receipt(transfer.id):
+                return receipt
+            if replica.halted is not None:
+                raise Refused(Cause.HALTED, replica.halted, may_commit=True)
+            await self._service.await_change()
+        raise Refused(cause)
+
+    def _has_failed(self, transfer: Transfer) -> bool:
+        replica = self._keeper.replicas.get(transfer.team)
+        return replica is not None and replica.state.has_failed(transfer)
+
+    def _find_lock(self, kind: str, name: str) -> asyncio.Lock:
+        return self._locks.setdefault((kind, name), asyncio.Lock())
+
+    @contextlib.contextmanager
+    def _reserve_inputs(self, transfer: Transfer) -> Iterator[None]:
+        self._wallet.reserved.update(transfer.inputs)
+        try:
+            yield
+        finally:
+            self._wallet.reserved.difference_update(transfer.inputs)
+            self._service.changes.publish(None)
+
+    @contextlib.contextmanager
+    def _count_call(self) -> Iterator[None]:
+        if self._calls >= MAX_CALLS:
+            raise Refused(Cause.QUEUE_FULL, f"{self._calls:,} calls are waiting")
+        self._calls += 1
+        try:
+            yield
+        finally:
+            self._calls -= 1
+
+
+def _describe_request(verb: str, order: PaymentOrder) -> str:
+    """Return the arguments of a call as the text that its repetitions must match."""
+    issuer, asset, amount, payee, memo, team = order
+    return json.dumps([verb, issuer.hex(), asset, amount, payee.hex(), memo, team])

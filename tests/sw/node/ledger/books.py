@@ -1,0 +1,41 @@
+"""Helpers for the tests of the ledger on real nodes."""
+
+import asyncio
+import contextlib
+from collections import Counter
+
+from tests.sw.node import swarms
+from tmesh import Node
+
+
+def make_swarm(place, count=4, **rules):
+    return swarms.make_swarm(place, count, ledger=True, **rules)
+
+
+@contextlib.asynccontextmanager
+async def running(folders, judges=None):
+    """Run the nodes of some folders. `judges` has one callback for all, or a list."""
+    judges = judges if isinstance(judges, list) else [judges] * len(folders)
+    async with contextlib.AsyncExitStack() as stack:
+        nodes = [
+            await stack.enter_async_context(Node(folder, judge=judge))
+            for folder, judge in zip(folders, judges, strict=True)
+        ]
+        await asyncio.sleep(0.7)
+        yield nodes
+
+
+async def count_coins(node, owner=None):
+    """Return an owner's total of each asset's name, over all issuers and teams."""
+    totals = Counter()
+    for holding in await node.ledger.balance(owner):
+        totals[holding.asset] += holding.amount
+    return dict(totals)
+
+
+async def count_credit(nodes):
+    return [(await count_coins(node)).get("credit", 0) for node in nodes]
+
+
+def read_state(node, team=""):
+    return node.status()["ledger"]["teams"][team]
