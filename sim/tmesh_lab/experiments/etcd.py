@@ -1,4 +1,4 @@
-"""Runs etcd, a crash-tolerant store, as a baseline for `tmesh measure streams`.
+"""Runs etcd, a crash-tolerant store, as a baseline for `tmesh measure streams` and `ledger`.
 
 The cluster's members are local processes. TCP relays between them add a network delay.
 """
@@ -8,11 +8,13 @@ import contextlib
 import dataclasses
 import http.client
 import json
+import os
+import re
 import shutil
 import subprocess
 import tempfile
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -145,6 +147,38 @@ def writes(members: int, count: int, delay: float, port: int) -> list[float]:
                 raise ToolError("etcd: a write failed")
             seconds.append(time.perf_counter() - start)
         return seconds
+
+
+def has_load_tool() -> bool:
+    """Tell whether etcd and its client are installed (Debian: etcd-server and etcd-client)."""
+    return found() and shutil.which("etcdctl") is not None
+
+
+def measure_rate(members: int, port: int, tool_cores: Collection[int]) -> float:
+    """Return the writes a second of a local cluster, under the largest load of etcd's own tool.
+
+    That is 1,000 clients for a minute. They run on `tool_cores`, and all talk to the leader.
+    """
+    bases = [port + 2 * member for member in range(members)]
+    cluster = [EtcdMember(*(f"127.0.0.1:{base + n}" for n in (0, 0, 1))) for base in bases]
+    # Members that share a saturated core would keep electing with the short timeouts.
+    patient = ["--heartbeat-interval", "500", "--election-timeout", "5000"]
+    with contextlib.ExitStack() as stack:
+        stack.enter_context(running(cluster, lambda _, start: [*start, *patient]))
+        clients = {member: EtcdClient(member) for member in cluster}
+        for client in clients.values():
+            stack.callback(client.close)
+            client.wait()
+        leader = next(member for member, client in clients.items() if client.leads())
+        output = subprocess.run(
+            ["etcdctl", "--endpoints", leader.clients, "check", "perf", "--load", "xl"],
+            capture_output=True,
+            text=True,
+            preexec_fn=lambda: os.sched_setaffinity(0, tool_cores),
+        )
+    if not (rate := re.search(r"Throughput.* (\d+) writes/s", output.stdout)):
+        raise ToolError(f"etcdctl: it has printed no throughput: {output.stderr[-200:]}")
+    return float(rate[1])
 
 
 def _encode_base64(text: str) -> str:

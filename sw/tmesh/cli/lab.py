@@ -13,7 +13,7 @@ from tmesh.cli.option_groups import GroupedCommand
 #: The commands of each group. `tmesh_lab.commands` has a module and a function of each name.
 GROUPS = {
     "measure": (
-        *("trail", "map", "fusion", "streams", "radio", "teams", "speedup"),
+        *("trail", "map", "fusion", "streams", "radio", "teams", "ledger", "speedup"),
         *("accuracy", "convergence", "area", "boards", "asic"),
     ),
     "check": ("board", "sim", "exports", "link", "oracles"),

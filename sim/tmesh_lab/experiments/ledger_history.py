@@ -1,0 +1,54 @@
+"""Gives the stopped nodes of a testnet a long ledger, by signing its blocks with their keys."""
+
+import contextlib
+import os
+import shutil
+from collections.abc import Sequence
+from pathlib import Path
+
+from tmesh.consensus.sections import SlotCertificate
+from tmesh.consensus.sections.items import Form, Topic, sign_item
+from tmesh.consensus.wire import Signer
+from tmesh.fusion import KINDS, Value
+from tmesh.fusion.blocks.agenda import Agenda
+from tmesh.fusion.blocks.header import BlockHeader
+from tmesh.fusion.blocks.kind import LedgerBlock
+from tmesh.fusion.transactions.stages import COMMIT
+from tmesh.node.home import Home
+from tmesh.node.storage.ledger_file import LedgerFile
+from tmesh.payments import Output, Transfer
+from tmesh.payments.keeper import Keeper
+from tmesh.payments.roster import SwarmRoster
+
+_COMMITS = Topic(Form.COMMIT, 1)
+_BLOCKS_PER_WRITE = 1000
+
+
+def write_history(folders: Sequence[Path], blocks: int) -> None:
+    """Write so many blocks into each folder. Each commits one payment that leaves one more coin."""
+    homes = [Home(folder) for folder in folders]
+    roster = SwarmRoster(homes[0].swarm.geneses)
+    voters = [home.signer for home in homes][: roster.teams[""].quorum]
+    owner = Signer.generate(0)
+    coin = Output(owner.public, "credit", blocks + 1, owner.public)
+    transfer = Transfer([], [coin])
+    with contextlib.closing(LedgerFile(homes[0].ledger, voters[0].public)) as file:
+        keeper = Keeper(roster, voters[0].public, file)
+        state = keeper.replicas[""].state
+        for number in range(1, blocks + 1):
+            entries = (transfer.sign(roster.swarm_id, [owner.secret]),) if number < blocks else ()
+            agenda = Agenda(entries)
+            header = BlockHeader(state.tip, (COMMIT,) * state.tip.size, agenda.root, len(entries))
+            value = Value.from_answer(KINDS["block"], LedgerBlock(header, agenda), backed=True)
+            votes = (sign_item(voter, state.slot, _COMMITS, value.digest) for voter in voters)
+            signed = {vote.author: vote.signature for vote in votes}
+            certificate = SlotCertificate.assemble(state.slot, _COMMITS, value, signed)
+            keeper.add_certificate(certificate)
+            state.apply(certificate)
+            if number % _BLOCKS_PER_WRITE == 0 or number == blocks:
+                file.commit()
+            change = coin._replace(amount=coin.amount - number)
+            paid = coin._replace(amount=1, owner=os.urandom(len(owner.public)))
+            transfer = Transfer([transfer.list_coins()[0].id], [change, paid])
+    for home in homes[1:]:
+        shutil.copy(homes[0].ledger, home.ledger)

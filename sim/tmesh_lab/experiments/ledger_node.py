@@ -1,0 +1,113 @@
+"""One node of `tmesh measure ledger`, which takes its orders as lines of JSON.
+
+It runs as a script, also with release 0.11.0 on its path. So it imports the ledger only on demand.
+"""
+
+import asyncio
+import contextlib
+import gc
+import itertools
+import json
+import os
+import random
+import sys
+import time
+from collections.abc import Awaitable, Callable, Sequence
+from functools import partial
+from typing import Any
+from unittest import mock
+
+import tmesh
+from tmesh.consensus.wire import Signer
+
+Call = Callable[[], Awaitable[object]]
+
+_COIN = 10**6
+_CHOICE = {"east": 0.7, "west": 0.3}
+
+
+async def serve(folder: str, has_judge: bool) -> None:
+    """Run the node. Each order prepares some calls, and the next line starts them."""
+    options = {"judge": _draw_belief} if has_judge else {}
+    async with tmesh.Node(folder, **options) as node:
+        gc.freeze()  # as `tmesh node start` does it
+        node.believe("choice", _CHOICE)
+        _reply({})
+        while order := await _read_order():
+            with contextlib.ExitStack() as stack:
+                if order["withholds"]:  # it still relays and votes, so nobody takes it for absent
+                    stack.enter_context(
+                        mock.patch("tmesh.payments.keeper.Keeper.report", _withhold)
+                    )
+                lanes = await _prepare_lanes(node, order)
+                _reply({})
+                await _read_order()
+                start = time.monotonic(), time.process_time()
+                times = await asyncio.gather(*map(_time_calls, lanes))
+                _reply(
+                    {"times": [*itertools.chain(*times)], "seconds": time.monotonic() - start[0]}
+                )
+                await _read_order()  # all nodes have finished
+                _reply(
+                    {"cpu": time.process_time() - start[1], "memory": node.status()["memory_bytes"]}
+                )
+
+
+async def _prepare_lanes(node: tmesh.Node, order: dict[str, Any]) -> list[list[Call]]:
+    """Return lists of calls. The lists run side by side, and the calls of each in turn."""
+    lanes, length = range(order["lanes"]), order["length"]
+    if order["work"] == "choice":
+        return [[partial(node.decide, "choice", _CHOICE, n) for n in range(length)] for _ in lanes]
+    if order["work"] == "transaction":
+        evidence = tmesh.Transaction("pay", 1)
+        return [
+            [partial(node.decide, f"{order['name']} {lane} {n}", evidence) for n in range(length)]
+            for lane in lanes
+        ]
+    return await asyncio.gather(*(_sign_payments(node, length) for _ in lanes))
+
+
+async def _sign_payments(node: tmesh.Node, length: int) -> list[Call]:
+    """Issue a coin to a new key, and sign the payments that each spend the last one's change."""
+    from tmesh.payments import Output, Transfer
+
+    ledger, owner = node.ledger, Signer.generate(0)
+    coin = Output(owner.public, "credit", _COIN, owner.public)
+    transfer = Transfer([], [coin])
+    await ledger.submit(transfer.sign(ledger.swarm_id, [owner.secret]))
+    calls: list[Call] = []
+    for paid in range(1, length + 1):
+        outputs = coin._replace(amount=_COIN - paid), coin._replace(amount=1, owner=os.urandom(32))
+        transfer = Transfer([transfer.list_coins()[0].id], outputs)
+        calls.append(partial(ledger.submit, transfer.sign(ledger.swarm_id, [owner.secret])))
+        await asyncio.sleep(0)  # the node must keep answering
+    return calls
+
+
+async def _time_calls(calls: Sequence[Call]) -> list[float]:
+    times = []
+    for call in calls:
+        start = time.monotonic()
+        await call()
+        times.append(time.monotonic() - start)
+    return times
+
+
+async def _draw_belief(transfer: object, spent: object) -> float:
+    return random.uniform(0.7, 1)
+
+
+def _withhold(*_: object) -> list[object]:
+    return []
+
+
+async def _read_order() -> Any:
+    return json.loads(await asyncio.to_thread(sys.stdin.readline) or "null")
+
+
+def _reply(fields: dict[str, Any]) -> None:
+    print(json.dumps(fields), flush=True)
+
+
+if __name__ == "__main__":
+    asyncio.run(serve(sys.argv[1], sys.argv[2] == "judge"))
