@@ -13,7 +13,7 @@ and its JSON form in `tmesh.fusion.plain`. docs/extending.md has an example.
 
 import abc
 import dataclasses
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, ClassVar, Generic, TypeVar
 
 from tmesh.core.isa.opcodes import Opcode
@@ -171,6 +171,10 @@ class Kind(abc.ABC, Generic[EvidenceT, ReadingT, AnswerT]):
 
         An implementation must not raise for any evidence that passed validation.
         """
+
+    def is_brief(self, reports: Collection[bytes]) -> bool:
+        """Tell whether `model` fuses these valid reports so quickly that a thread would not pay."""
+        return not self.opcodes
 
     def is_backed(self, answer: AnswerT, testimony: Testimony[ReadingT]) -> bool:
         """Return whether enough witnesses took part for this kind's accuracy guarantee to hold.

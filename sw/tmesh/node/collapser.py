@@ -13,15 +13,12 @@ from tmesh.consensus.shares import Turns
 from tmesh.core.devices import Device
 from tmesh.core.tiers import log_older_design
 from tmesh.fusion import KINDS, Value, check_device, collapse
-from tmesh.fusion.kinds import has_own_arithmetic, list_simple_kinds, match_arithmetic
+from tmesh.fusion.kinds import find_simple_kind, has_own_arithmetic, match_arithmetic
 from tmesh.fusion.reports import find_leading_kind
 from tmesh.fusion.section import find_winning_kind
 from tmesh.node.accelerator import Accelerator
 from tmesh.node.warm_up import TrailKernels, open_model
 from tmesh.support.errors import NotSupported
-
-#: The first bytes of reports whose collapse takes less time than a switch of threads.
-_LIGHT_CODES = frozenset(kind.code for kind in list_simple_kinds() if not kind.opcodes)
 
 #: The kinds that bring their own arithmetic, whatever the genesis says.
 _OWN_ARITHMETIC = tuple(filter(has_own_arithmetic, KINDS))
@@ -82,7 +79,7 @@ class Collapser:
 
     def submit(self, lane: CollapseQueue, key: bytes, job: Collapse) -> None:
         """Compute a job, which replaces any waiting one with the same `key`."""
-        if all(report[0] in _LIGHT_CODES for report in job.reports.values()):
+        if self._is_light(job.reports.values()):
             lane.deliver(job.token, _fuse(job, self._model))
         elif self.awaits_kernels(job.reports):
             self.kernels.call_when_ready(partial(self.submit, lane, key, job))
@@ -105,6 +102,16 @@ class Collapser:
         if device is None or all(self._find_obstacle(device, kind) for kind in kinds):
             return "model"
         return device.name
+
+    def _is_light(self, reports: Collection[bytes]) -> bool:
+        """Tell whether a collapse is brief, and has no work for the node's device."""
+        for code in {report[:1] for report in reports}:
+            kind = find_simple_kind(code)
+            if kind is None or (kind.opcodes and self._accelerator.is_wanted):
+                return False
+            if not kind.is_brief([report for report in reports if report.startswith(code)]):
+                return False
+        return True
 
     async def _work(self, lane: CollapseQueue, model: Device) -> None:
         while True:

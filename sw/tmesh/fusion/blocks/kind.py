@@ -4,7 +4,7 @@ Validity is no belief. It is part of the *question*, which 2f + 1 witnesses must
 honest member stands behind it. Only valid entries reach the four stages.
 """
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
 import numpy as np
@@ -27,6 +27,9 @@ from tmesh.support.errors import InvalidInput
 
 #: The group of all invalid entries.
 INVALID = 0
+
+#: The stages take less time for this many beliefs than the check of one agenda's signatures.
+_BRIEF_BELIEFS = 1024
 
 _GROUP = np.dtype(">u2")
 _BELIEF_BYTES = 3
@@ -92,6 +95,9 @@ class BlockKind(Kind[BlockEvidence, BlockEvidence, LedgerBlock]):
         agenda = fill_agenda([testimony.readings[author].entries for author in authors])
         header = BlockHeader(tip, verdicts, agenda.root, len(agenda.entries))
         return LedgerBlock(header, agenda), Diagnostics()
+
+    def is_brief(self, reports: Collection[bytes]) -> bool:
+        return sum(Tip.read(Reader(report[1:])).size for report in reports) <= _BRIEF_BELIEFS
 
     def is_backed(self, answer: LedgerBlock, testimony: Testimony[BlockEvidence]) -> bool:
         return super().is_backed(answer, testimony) and not testimony.is_tied
