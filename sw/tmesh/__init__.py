@@ -36,6 +36,7 @@ if TYPE_CHECKING:
     from tmesh.legacy.rounds.swarm.result import Result
     from tmesh.node.client import Client
     from tmesh.node.gluing import glue
+    from tmesh.node.ledger.merging import merge
     from tmesh.node.node import Node
     from tmesh.simulation.swarm import Scenario
     from tmesh.simulation.swarm import run as run
@@ -72,6 +73,7 @@ __all__ = [
     "find_frames",
     "fuse",
     "glue",
+    "merge",
     "open_device",
     "plan_interference",
     "run",

@@ -1,4 +1,4 @@
-"""`tmesh ledger`: issue coins and pay through a running node."""
+"""`tmesh ledger`: issue coins and pay through a running node, and merge histories."""
 
 import contextlib
 import sys
@@ -38,7 +38,7 @@ Owner = Annotated[
     typer.Option(help=f"Another owner than the node: {_KEY_NAMES}. '' means nobody's outputs."),
 ]
 
-#: The exit status of a transfer that has not committed.
+#: The exit status of a transfer that has not committed, and of a history with a pruned one.
 NO_COMMIT = 1
 
 _DEFAULT_TIMEOUT = 60.0
@@ -163,6 +163,48 @@ def watch(folder: Folder, as_json: AsJson = False) -> None:
         print(line, flush=True)
         if is_output_lost():
             return
+
+
+@ledger.command()
+def merge(
+    sources: Annotated[list[Path], typer.Argument(help="Nodes' folders, or their files *.ledger.")],
+    swarm: Annotated[
+        Path | None, typer.Option(help="The swarm file; default: the newest among the sources.")
+    ] = None,
+    picture: Annotated[
+        Path | None, typer.Option(help="Draw the hypergraph into this SVG, PNG or PDF file.")
+    ] = None,
+    ancestry: Annotated[
+        str | None,
+        typer.Option(metavar="ID", help="Draw only this transfer and its ancestors."),
+    ] = None,
+    as_json: AsJson = False,
+) -> None:
+    """Check the histories of several nodes against each other, offline.
+
+    The exit status is 1 if any transfer is pruned. --json lists all ids.
+    """
+    from tmesh.cli.ledger_text import KeyLabels, find_transfer, show_progress, summarise_history
+    from tmesh.cli.node_text import read_swarm
+    from tmesh.node.ledger import merging
+    from tmesh.support.errors import InvalidInput
+
+    if ancestry is not None and picture is None:
+        raise InvalidInput("--ancestry needs --picture")
+    if picture is not None:
+        from tmesh.cli.report.history_picture import check_picture, draw_history
+
+        check_picture(picture)
+    members = merging.find_newest_swarm(sources) if swarm is None else read_swarm(swarm)
+    with show_progress() as progress:
+        history = merging.merge(sources, members, progress=progress)
+    lines = summarise_history(history, KeyLabels(members))
+    print(format_json(history.to_dict()) if as_json else "\n".join(lines))
+    if picture is not None:
+        focus = None if ancestry is None else find_transfer(history, ancestry)
+        draw_history(history, picture, focus=focus)
+    if history.pruned:
+        raise typer.Exit(NO_COMMIT)
 
 
 @contextlib.contextmanager

@@ -1,9 +1,15 @@
 """The ledger's transfers and receipts as lines of text, and their files."""
 
+import contextlib
 import json
 import re
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Self
+
+from rich.console import Console
+from rich.progress import Progress as ProgressBars
+from rich.progress import TaskID
 
 from tmesh.cli.node_text import read_swarm
 from tmesh.node.home import SWARM
@@ -11,6 +17,7 @@ from tmesh.node.ledger.calls import Holding
 from tmesh.node.ledger.plain import describe_receipt, parse_transfer
 from tmesh.node.members import Swarm
 from tmesh.payments import Output, Receipt, SignedTransfer, Transfer, TransferResult
+from tmesh.payments.history import MergedHistory, Progress
 from tmesh.payments.receipts import MAX_RECEIPT_BYTES, is_receipt
 from tmesh.support.errors import InvalidCertificate, InvalidInput
 from tmesh.support.files import read_at_most
@@ -19,6 +26,9 @@ from tmesh.support.text import format_json
 
 #: The bytes of a transfer's id that a line shows.
 _SHOWN_ID_BYTES = 8
+
+#: The transfers of each class that the text of a merge lists.
+_SHOWN_TRANSFERS = 10
 
 #: A name that cannot pass for another part of a line.
 _PLAIN_NAME = re.compile(r"[A-Za-z][A-Za-z0-9_./-]*")
@@ -59,9 +69,7 @@ class KeyLabels:
     def format_result(self, result: TransferResult) -> str:
         """Format a verdict on one line, whose first word is that verdict."""
         transfer = result.transfer
-        line = (
-            f"{result.verdict} {result.entry.id[:_SHOWN_ID_BYTES].hex()} at height {result.height}"
-        )
+        line = f"{result.verdict} {shorten_id(result.entry.id)} at height {result.height}"
         if transfer is not None:
             line += self.format_team(transfer.team)
         if result.cause is not None:
@@ -78,6 +86,57 @@ def print_receipt(receipt: Receipt, labels: KeyLabels, as_json: bool) -> None:
     """Print the commit that a receipt shows."""
     result = TransferResult(SignedTransfer(receipt.body, b""), receipt.height, None, receipt)
     print(format_json(describe_receipt(receipt)) if as_json else labels.format_result(result))
+
+
+def summarise_history(history: MergedHistory, labels: KeyLabels) -> Iterator[str]:
+    """Yield the lines of a merge: the counts, the findings, and each class's first transfers."""
+    classes = {"sound": history.sound, "pruned": history.pruned, "unfounded": history.unfounded}
+    yield ", ".join(f"{len(ids):,} {name}" for name, ids in classes.items())
+    for team, offence in history.captured.items():
+        yield f"captured: {quote_name(team) if team else 'the swarm'}, by {offence}"
+    for key in sorted(history.culprits):
+        yield f"signed two values: {labels.name_key(key)}"
+    for name, ids in classes.items():
+        ordered = sorted(ids, key=lambda each: (*history.transfers[each][1:], each))
+        for transfer_id in ordered[:_SHOWN_TRANSFERS]:
+            transfer, team, _, height = history.transfers[transfer_id]
+            head = f"{name} {shorten_id(transfer_id)} at height {height}{labels.format_team(team)}"
+            yield f"{head}: {'malformed' if transfer is None else labels.format_transfer(transfer)}"
+        if len(ids) > _SHOWN_TRANSFERS:
+            yield f"and {len(ids) - _SHOWN_TRANSFERS:,} more {name}; --json lists all"
+    if history.unlisted:
+        yield f"note: {history.unlisted:,} commits are unknown, as the blocks before are missing"
+    if history.ignored:
+        yield f"note: {history.ignored:,} certificates are damaged, or not of this swarm file"
+    yield f"digest {history.digest.hex()}"
+
+
+def find_transfer(history: MergedHistory, digits: str) -> bytes:
+    """Return the only id that starts with hexadecimal `digits`, or raise `InvalidInput`."""
+    ids = [each for each in history.transfers if each.hex().startswith(digits.lower())]
+    if len(ids) != 1:
+        raise InvalidInput(f"--ancestry: {len(ids):,} committed transfers start with {digits!r}")
+    return ids[0]
+
+
+@contextlib.contextmanager
+def show_progress() -> Iterator[Progress]:
+    """Yield a callback that shows a merge's stages as bars, if standard error is a terminal."""
+    console = Console(stderr=True)
+    with ProgressBars(console=console, transient=True, disable=not console.is_terminal) as bars:
+        tasks: dict[str, TaskID] = {}
+
+        def update(stage: str, done: int, steps: int) -> None:
+            if stage not in tasks:
+                tasks[stage] = bars.add_task(f"checking {stage}", total=steps)
+            bars.update(tasks[stage], completed=done)
+
+        yield update
+
+
+def shorten_id(transfer_id: bytes) -> str:
+    """Return the start of a transfer's id, as lines show it."""
+    return transfer_id[:_SHOWN_ID_BYTES].hex()
 
 
 def holds_receipt(path: Path) -> bool:

@@ -203,7 +203,11 @@ class Home:
     @property
     def ledger(self) -> Path:
         """The path of the file with the swarm's ledgers, which outlasts all changes of members."""
-        return self.find_journal(self.swarm.geneses[0]).with_suffix(".ledger")
+        return self.find_ledger(self.swarm.geneses[0])
+
+    def find_ledger(self, first: Genesis) -> Path:
+        """Return the path of that file for the swarm whose `first` genesis is given."""
+        return self.find_journal(first).with_suffix(".ledger")
 
     @property
     def proposal(self) -> Swarm | None:

@@ -10,6 +10,7 @@ Read the modules in this order. docs/ledger.md has the promises and the formats.
 6. `keeper`: one member's part in all ledgers. It copies blocks and receipts by `logs`, and reaches
    other teams by `forwarding`.
 7. `wallet`: how a member chooses its coins.
+8. `history`: the merge, which checks the teams' ledgers against each other.
 """
 
 from tmesh.fusion.blocks.agenda import SignedTransfer

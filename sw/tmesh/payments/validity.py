@@ -42,23 +42,20 @@ class Validator:
 
     def check_entry(self, entry: SignedTransfer, height: int) -> ValidTransfer:
         """Raise `Refused` unless the block at `height` may commit `entry`."""
-        try:
-            transfer = Transfer.decode(entry.body)
-            proofs = Proofs.decode(entry.proofs)
-        except InvalidInput:
-            raise Refused(Cause.MALFORMED) from None
+        transfer, proofs = decode_entry(entry)
         transfer_id = entry.id
-        if transfer.team != self._team:
-            raise Refused(Cause.WRONG_TEAM)
-        if any(output.team not in self._roster.teams for output in transfer.outputs):
-            raise Refused(Cause.UNKNOWN_TEAM)
-        if len(set(transfer.inputs)) < len(transfer.inputs):
-            raise Refused(Cause.REPEATED_INPUT)
-        if self._store.find_commit(transfer_id) is not None:
+        check_transfer(transfer, self._team, self._roster)
+        unspent = [self._store.find_output(output_id) for output_id in transfer.inputs]
+        # An unspent input shows that the transfer is new, which spares most of them this query.
+        if not any(unspent) and self._store.find_commit(transfer_id) is not None:
             raise Refused(Cause.ALREADY_COMMITTED)
         if height > transfer.expiry:
             raise Refused(Cause.EXPIRED)
-        spent, imported = self._find_inputs(transfer.inputs, proofs.receipts)
+        spent, imported = [], []
+        for output_id, output in zip(transfer.inputs, unspent, strict=True):
+            spent.append(output or self._import_output(output_id, proofs.receipts))
+            if output is None:
+                imported.append(output_id)
         check_signers(transfer_id, transfer, spent, proofs, self._roster.swarm_id)
         return ValidTransfer(transfer_id, transfer, spent, imported)
 
@@ -70,23 +67,10 @@ class Validator:
         is_made_here = self._store.find_commit(maker) is not None
         return is_made_here and self._store.find_output(output_id) is None
 
-    def _find_inputs(
-        self, inputs: Sequence[bytes], receipts: Sequence[bytes]
-    ) -> tuple[list[Output], list[bytes]]:
-        """Return the outputs that `inputs` name, and the ids of those that other teams made."""
-        spent, imported = [], []
-        for output_id in inputs:
-            output = self._store.find_output(output_id)
-            if output is None:
-                if self.is_spent(output_id):
-                    raise Refused(Cause.SPENT_INPUT)
-                output = self._import_output(output_id, receipts)
-                imported.append(output_id)
-            spent.append(output)
-        return spent, imported
-
     def _import_output(self, output_id: bytes, receipts: Sequence[bytes]) -> Output:
         """Return an output of another team's transfer, whose commit one of `receipts` proves."""
+        if self.is_spent(output_id):
+            raise Refused(Cause.SPENT_INPUT)
         maker, place = split_output_id(output_id)
         try:
             receipt = next((r for r in map(Receipt.decode, receipts) if r.id == maker), None)
@@ -103,11 +87,29 @@ class Validator:
         return receipt.transfer.outputs[place]
 
 
+def decode_entry(entry: SignedTransfer) -> tuple[Transfer, Proofs]:
+    """Return an entry's two parts. Raises `Refused` if either is malformed."""
+    try:
+        return Transfer.decode(entry.body), Proofs.decode(entry.proofs)
+    except InvalidInput:
+        raise Refused(Cause.MALFORMED) from None
+
+
+def check_transfer(transfer: Transfer, team: str, roster: SwarmRoster) -> None:
+    """Raise `Refused` if no history could let `team` commit the transfer."""
+    if transfer.team != team:
+        raise Refused(Cause.WRONG_TEAM)
+    if any(output.team not in roster.teams for output in transfer.outputs):
+        raise Refused(Cause.UNKNOWN_TEAM)
+    if len(set(transfer.inputs)) < len(transfer.inputs):
+        raise Refused(Cause.REPEATED_INPUT)
+
+
 def check_signers(
     transfer_id: bytes, transfer: Transfer, spent: Sequence[Output], proofs: Proofs, swarm_id: bytes
 ) -> None:
     """Raise `Refused` unless all owners have signed, and each issuer whose asset's sum changes."""
-    surplus = defaultdict[tuple[bytes, str], int](int)
+    surplus: dict[tuple[bytes, str], int] = defaultdict(int)
     for output in spent:
         surplus[output.issuer, output.asset] += output.amount
     for output in transfer.outputs:

@@ -61,15 +61,20 @@ class LedgerFile:
         self.owner = owner
         self.lengths: dict[LogId, int] = {}
         self._path = path
+        self._has_written = False
         self._log_ids: dict[LogId, int] = {}
         #: The slots with a certificate, by team.
         self._certified: dict[str, int] = {}
         address = ":memory:" if path is None else path.absolute().as_uri()
         with self._translate_errors(), contextlib.ExitStack() as stack:
             mode = "?mode=ro" if read_only else ""
-            self._file = sqlite3.connect(address + mode, OPENING_PATIENCE, uri=True)
+            self._file = sqlite3.connect(
+                address + mode, timeout=OPENING_PATIENCE, isolation_level=None, uri=True
+            )
             stack.callback(self._file.close)
             self._prepare(read_only)
+            # Outside a transaction, each query would lock the file, which takes longer than itself.
+            self._file.execute("BEGIN")
             for log_id, source, target, length, slots in self._file.execute("SELECT * FROM logs"):
                 log = LogId(source, target)
                 self._log_ids[log], self.lengths[log] = log_id, length
@@ -83,9 +88,11 @@ class LedgerFile:
 
     def commit(self) -> None:
         """Make all writes since the last call durable, all or nothing."""
-        if self._file.in_transaction:
+        if self._has_written:
             with self._translate_errors():
-                self._file.commit()
+                self._file.execute("COMMIT")
+                self._file.execute("BEGIN")
+            self._has_written = False
 
     def close(self) -> None:
         """Close the file, and drop the writes since the last `commit`."""
@@ -177,6 +184,8 @@ class LedgerFile:
         if version not in (0, VERSION):
             raise UnknownVersion.of(f"{self._path}: ledger", version)
         if read_only:
+            if version == 0:
+                raise FileError(f"{self._path}: it holds no ledger")
             return
         if self._path is not None:
             self._path.chmod(0o600)
@@ -205,6 +214,7 @@ class LedgerFile:
 
     def _write(self, statement: str, rows: Sequence[Sequence[object]]) -> None:
         if rows:
+            self._has_written = True
             with self._translate_errors():
                 self._file.executemany(statement, rows)
 

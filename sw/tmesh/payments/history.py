@@ -1,0 +1,286 @@
+"""The merge of histories: a sheaf check of all teams' ledgers, from their certificates alone.
+
+Each team's ledger is a local section of one hypergraph, and an output that crosses teams lies in an
+overlap. The merge finds the transfers on which the sections do not glue. It is an audit, and rolls
+nothing back: otherwise a captured team could fork its past, and so undo honest teams.
+"""
+
+import dataclasses
+import itertools
+from collections import defaultdict
+from collections.abc import Callable, Collection, Iterable, Mapping
+from typing import Any, NamedTuple
+
+import cbor2
+
+from tmesh.consensus.sections import SlotCertificate
+from tmesh.consensus.wire.bitmasks import bits
+from tmesh.fusion.blocks.agenda import SignedTransfer, hash_bytes
+from tmesh.fusion.blocks.header import BlockHeader
+from tmesh.fusion.transactions.stages import COMMIT
+from tmesh.payments.refusals import Cause, Refused
+from tmesh.payments.roster import SwarmRoster, find_team
+from tmesh.payments.state import read_block
+from tmesh.payments.transfers import Transfer, split_output_id
+from tmesh.payments.validity import check_signers, check_transfer, decode_entry
+from tmesh.support.errors import InvalidCertificate, InvalidInput
+
+_DOMAIN = "tmesh history 1"
+
+#: Takes a stage's name, the steps that are done, and all its steps.
+Progress = Callable[[str, int, int], None]
+
+
+class CommittedTransfer(NamedTuple):
+    """A transfer, and the first block that committed it. A malformed `transfer` is None."""
+
+    transfer: Transfer | None
+    team: str
+    slot: int
+    height: int
+
+
+@dataclasses.dataclass(frozen=True)
+class MergedHistory:
+    """The committed transfers of a set of certificates, by their ids and in three classes."""
+
+    #: Valid and without a rival, as are all its ancestors.
+    sound: frozenset[bytes]
+    #: False, or one of two valid spends of an output, or a descendant of those.
+    pruned: frozenset[bytes]
+    #: Not pruned, but with an ancestor that the certificates lack.
+    unfounded: frozenset[bytes]
+    #: By a team's prefix: its first offence, which is a fork, a false commit or a double spend.
+    captured: Mapping[str, str]
+    #: The public keys of the members that signed two commits in one epoch of one slot.
+    culprits: frozenset[bytes]
+    transfers: Mapping[bytes, CommittedTransfer] = dataclasses.field(repr=False)
+    #: The number of commits whose transfers are unknown, since the block before theirs is missing.
+    unlisted: int
+    #: The number of distinct certificates that no team has signed. They count for nothing.
+    ignored: int
+
+    @property
+    def digest(self) -> bytes:
+        """A hash of the three classes and of the captured teams."""
+        classes = self.sound, self.pruned, self.unfounded, self.captured
+        return hash_bytes(cbor2.dumps([_DOMAIN, *map(sorted, classes)]))
+
+    def list_ancestors(self, transfer_id: bytes) -> set[bytes]:
+        """Return a transfer's id with those of all its ancestors in this history."""
+
+        def list_parents(child: bytes) -> list[bytes]:
+            parents = _list_parents(self.transfers[child].transfer)
+            return [parent for parent in parents if parent in self.transfers]
+
+        return _find_reachable([transfer_id], list_parents)
+
+    def to_dict(self) -> dict[str, Any]:
+        """Return the result as a JSON object, with ids and keys as hexadecimal digits."""
+        lists = {name: getattr(self, name) for name in ("sound", "pruned", "unfounded", "culprits")}
+        return {
+            "digest": self.digest.hex(),
+            **{name: [each.hex() for each in sorted(ids)] for name, ids in lists.items()},
+            "captured": dict(self.captured),
+            "unlisted": self.unlisted,
+            "ignored": self.ignored,
+        }
+
+
+class _Commit(NamedTuple):
+    """One commit of one entry."""
+
+    team: str
+    slot: int
+    height: int
+    entry: SignedTransfer
+
+
+def merge_certificates(
+    certificates: Collection[bytes], roster: SwarmRoster, progress: Progress = lambda *_: None
+) -> MergedHistory:
+    """Audit encoded certificates of blocks. Their order and any repeats change nothing."""
+    blocks = _Blocks(roster)
+    for done, encoded in enumerate(certificates, 1):
+        blocks.add(encoded)
+        progress("certificates", done, len(certificates))
+    commits, unlisted = blocks.list_commits()
+    audit = _Audit(roster, commits)
+    for done, transfer_id in enumerate(commits, 1):
+        audit.check_commits(transfer_id)
+        progress("transfers", done, len(commits))
+    doubled = audit.find_double_spends()
+    pruned = _find_reachable(audit.false | doubled, audit.children.__getitem__)
+    unfounded = _find_reachable(audit.orphans, audit.children.__getitem__) - pruned
+    forks, culprits = blocks.find_forks()
+    captured: dict[str, str] = {}
+    for team, slot, offence in sorted(forks + audit.offences):
+        captured.setdefault(team, f"{offence} in slot {slot}")
+    return MergedHistory(
+        sound=frozenset(commits.keys() - pruned - unfounded),
+        pruned=frozenset(pruned),
+        unfounded=frozenset(unfounded),
+        captured=captured,
+        culprits=frozenset(culprits),
+        transfers=audit.transfers,
+        unlisted=unlisted,
+        ignored=len(blocks.ignored),
+    )
+
+
+class _Blocks:
+    """Verified certificates, reduced to their votes, their headers and their agendas."""
+
+    def __init__(self, roster: SwarmRoster) -> None:
+        self._roster = roster
+        self._seen = set[bytes]()
+        self.ignored = set[bytes]()
+        #: By team and slot, then by digest, then by generation and epoch: the voters' bitmask.
+        self._votes = defaultdict[tuple[str, int], dict[bytes, dict[tuple[int, int], int]]](dict)
+        self._headers: dict[tuple[str, int, bytes], BlockHeader] = {}
+        self._agendas: dict[bytes, tuple[SignedTransfer, ...]] = {}
+
+    def add(self, encoded: bytes) -> None:
+        if (key := hash_bytes(encoded)) in self._seen:
+            return
+        self._seen.add(key)
+        try:
+            certificate = SlotCertificate.decode(encoded)
+            generation = self._roster.find_generation(certificate)
+        except InvalidCertificate:
+            self.ignored.add(key)
+            return
+        team, number = find_team(certificate.slot), certificate.slot.number
+        assert team is not None
+        digest, ballot = certificate.verdict.digest, (generation, certificate.epoch)
+        votes = self._votes[team, number].setdefault(digest, {})
+        votes[ballot] = votes.get(ballot, 0) | certificate.signers
+        if (block := read_block(certificate)) is not None:
+            self._headers[team, number, digest] = block.header
+            self._agendas.setdefault(block.header.root, block.agenda.entries)
+
+    def list_commits(self) -> tuple[dict[bytes, list[_Commit]], int]:
+        """Return the commits by their transfer's id, and the number of those without an agenda."""
+        commits = defaultdict[bytes, list[_Commit]](list)
+        unlisted = 0
+        for (team, number, _), header in sorted(self._headers.items()):
+            judged = self._agendas.get(header.parent.root, ())
+            unlisted += header.verdicts[len(judged) :].count(COMMIT)
+            for entry, verdict in zip(judged, header.verdicts, strict=False):
+                if verdict == COMMIT:
+                    commits[entry.id].append(_Commit(team, number, header.parent.height + 1, entry))
+        return dict(commits), unlisted
+
+    def find_forks(self) -> tuple[list[tuple[str, int, str]], set[bytes]]:
+        """Return each slot with two values, and the keys that signed both in one epoch.
+
+        Honest members may commit to different values in different epochs, once liars forge a lock.
+        """
+        forks = []
+        culprits = set[bytes]()
+        for (team, number), values in self._votes.items():
+            if len(values) > 1:
+                forks.append((team, number, "a fork"))
+            voted: dict[tuple[int, int], int] = defaultdict(int)
+            for ballot, signers in itertools.chain(*(votes.items() for votes in values.values())):
+                keys = self._roster.geneses[ballot[0]].keys
+                culprits.update(keys[agent] for agent in bits(voted[ballot] & signers))
+                voted[ballot] |= signers
+        return forks, culprits
+
+
+class _Audit:
+    """Checks each commit against the transfers that made its inputs."""
+
+    def __init__(self, roster: SwarmRoster, commits: Mapping[bytes, list[_Commit]]) -> None:
+        self._roster = roster
+        self._commits = commits
+        self.transfers = {name: _describe_commits(own) for name, own in commits.items()}
+        self.false = set[bytes]()
+        #: The transfers with a parent that no block has committed.
+        self.orphans = set[bytes]()
+        self.children = defaultdict[bytes, list[bytes]](list)
+        self.offences: list[tuple[str, int, str]] = []
+        #: By team and input: the commits that spend it.
+        self._spends = defaultdict[tuple[str, bytes], list[tuple[int, bytes]]](list)
+
+    def check_commits(self, transfer_id: bytes) -> None:
+        """Classify a transfer. One good commit suffices, so a team cannot smear another's."""
+        transfer = self.transfers[transfer_id].transfer
+        parents = _list_parents(transfer)
+        for parent in parents:
+            self.children[parent].append(transfer_id)
+        passed = []
+        for commit in self._commits[transfer_id]:
+            try:
+                self._check_commit(transfer_id, commit)
+            except Refused as refusal:
+                self.offences.append(
+                    (commit.team, commit.slot, f"a false commit ({refusal.cause})")
+                )
+            else:
+                passed.append(commit)
+        for commit in passed[1:]:
+            self.offences.append((commit.team, commit.slot, "a repeated commit"))
+        if transfer is None or not passed:
+            self.false.add(transfer_id)
+            return
+        if not all(parent in self.transfers for parent in parents):
+            self.orphans.add(transfer_id)
+        for output_id in transfer.inputs:
+            self._spends[transfer.team, output_id].append((passed[0].slot, transfer_id))
+
+    def find_double_spends(self) -> set[bytes]:
+        """Return the valid transfers that share an input with another valid one."""
+        doubled = set[bytes]()
+        for (team, _), spends in self._spends.items():
+            if len(spends) > 1:
+                self.offences.append((team, sorted(spends)[1][0], "a double spend"))
+                valid = [name for _, name in spends if name not in self.orphans]
+                doubled.update(valid if len(valid) > 1 else ())
+        return doubled
+
+    def _check_commit(self, transfer_id: bytes, commit: _Commit) -> None:
+        """Raise `Refused` if the commit is false, as far as the known parents tell."""
+        transfer, proofs = decode_entry(commit.entry)
+        check_transfer(transfer, commit.team, self._roster)
+        if commit.height > transfer.expiry:
+            raise Refused(Cause.EXPIRED)
+        spent = []
+        for parent, place in map(split_output_id, transfer.inputs):
+            if parent in self.transfers:
+                maker = self.transfers[parent].transfer
+                if maker is None or place >= len(maker.outputs):
+                    raise Refused(Cause.UNKNOWN_INPUT)
+                if maker.outputs[place].team != commit.team:
+                    raise Refused(Cause.WRONG_TEAM)
+                spent.append(maker.outputs[place])
+        if len(spent) == len(transfer.inputs):
+            check_signers(transfer_id, transfer, spent, proofs, self._roster.swarm_id)
+
+
+def _describe_commits(commits: list[_Commit]) -> CommittedTransfer:
+    """Return a transfer with its first commit, by its own team if there is one."""
+    try:
+        transfer = Transfer.decode(commits[0].entry.body)
+    except InvalidInput:
+        return CommittedTransfer(None, *commits[0][:3])
+    first = next((commit for commit in commits if commit.team == transfer.team), commits[0])
+    return CommittedTransfer(transfer, first.team, first.slot, first.height)
+
+
+def _list_parents(transfer: Transfer | None) -> list[bytes]:
+    return [] if transfer is None else [split_output_id(name)[0] for name in transfer.inputs]
+
+
+def _find_reachable(
+    starts: Iterable[bytes], list_next: Callable[[bytes], Iterable[bytes]]
+) -> set[bytes]:
+    reached = set(starts)
+    stack = list(reached)
+    while stack:
+        for name in list_next(stack.pop()):
+            if name not in reached:
+                reached.add(name)
+                stack.append(name)
+    return reached
