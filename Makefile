@@ -162,8 +162,9 @@ finality: setup ## every schedule of the voting rules for four and five agents
 	$(RUN) $(BIN)/python tests/sw/consensus/finality/random_schedules.py
 	$(RUN) $(BIN)/python -m tests.sw.consensus.finality.proposal_checker
 
-sections: setup ## SEEDS adversarial schedules of whole agents, from the seed FIRST on
+sections: setup ## SEEDS adversarial schedules of whole agents, and a thirtieth as many of ledgers, from the seed FIRST on
 	$(RUN) $(BIN)/python -m tests.sw.consensus.sections.schedules $(or $(SEEDS),10000) $(FIRST)
+	$(RUN) $(BIN)/python -m tests.sw.payments.schedules $$((($(or $(SEEDS),10000) + 29) / 30)) $(FIRST)
 
 SWARMS ?= 1000
 perturbations: setup ## SWARMS swarms whose nodes are killed, cut off, copied and out of disk

@@ -1,0 +1,32 @@
+"""The reports for a full block with distinct beliefs, whose digest is the same on all devices."""
+
+import hashlib
+
+from tmesh.fusion import encode_evidence
+from tmesh.fusion.blocks.agenda import MAX_ENTRIES, SignedTransfer
+from tmesh.fusion.blocks.header import Tip
+from tmesh.fusion.blocks.kind import BlockEvidence
+
+WITNESSES = 4
+
+
+def draw_bytes(label, size):
+    """Return bytes that depend on no library's random numbers."""
+    return hashlib.shake_128(label.encode()).digest(size)
+
+
+def build_evidence():
+    """Return each witness's evidence. Many votes are close, and some entries invalid or rivals."""
+    tip = Tip(7, draw_bytes("digest", 32), draw_bytes("root", 32), MAX_ENTRIES)
+    groups = [place + (place % 16 != 15) if place % 64 != 8 else 0 for place in range(tip.size)]
+    evidence = []
+    for author in range(WITNESSES):
+        leanings = [int.from_bytes(draw_bytes(f"{author} {i}", 2)) - 2**15 for i in range(tip.size)]
+        beliefs = [0.5 + (leaning >> place % 4) / 2**16 for place, leaning in enumerate(leanings)]
+        entries = [SignedTransfer(draw_bytes(f"{author}: {i}", 54), b"") for i in range(300)]
+        evidence.append(BlockEvidence(tip, groups, beliefs, tuple(entries)))
+    return evidence
+
+
+def encode_reports():
+    return {author: encode_evidence(own, author) for author, own in enumerate(build_evidence())}

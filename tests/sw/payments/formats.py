@@ -1,0 +1,270 @@
+"""Parses the ledger's bytes for the oracle and the test vectors. It imports nothing of T-MESH.
+
+Malformed bytes raise `ValueError`.
+"""
+
+import functools
+import hashlib
+from typing import NamedTuple
+
+import cbor2
+from cryptography.exceptions import InvalidSignature
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
+
+BLOCK = 131
+UNDECIDED, COMMIT, ABORT = range(3)
+COMMIT_VOTE = 2
+LEDGER_SUFFIX = b"\xffledger"
+NO_HASH = bytes(32)
+
+
+class Output(NamedTuple):
+    issuer: bytes
+    asset: str
+    amount: int
+    owner: bytes
+    team: str
+
+
+class Transfer(NamedTuple):
+    id: bytes
+    team: str
+    expiry: int
+    nonce: int
+    inputs: list
+    outputs: list
+    memo: str
+
+
+class Tip(NamedTuple):
+    height: int = 0
+    digest: bytes = NO_HASH
+    root: bytes = NO_HASH
+    size: int = 0
+
+
+class Header(NamedTuple):
+    parent: Tip
+    verdicts: list
+    root: bytes
+    size: int
+    digest: bytes
+
+
+class Report(NamedTuple):
+    tip: Tip
+    groups: list
+    beliefs: list
+    entries: list
+
+
+class Certificate(NamedTuple):
+    """A slot's value. A void slot has no header."""
+
+    team: str
+    number: int
+    digest: bytes
+    header: Header | None
+    entries: list
+
+
+class Members(NamedTuple):
+    """A genesis: its id, its keys, and the agents of each team."""
+
+    id: bytes
+    keys: list
+    teams: dict
+
+
+class Cursor:
+    def __init__(self, data):
+        self.data = data
+        self.position = 0
+
+    def take(self, size):
+        self.position += size
+        check(self.position <= len(self.data), "too short")
+        return self.data[self.position - size : self.position]
+
+    def take_number(self, size, least=0, most=1 << 64):
+        number = int.from_bytes(self.take(size))
+        check(least <= number <= most, "out of range")
+        return number
+
+    def take_text(self, least=0, most=255):
+        return self.take(self.take_number(1, least, most)).decode()
+
+    def finish(self):
+        check(self.position == len(self.data), "too long")
+
+
+def check(holds, complaint):
+    if not holds:
+        raise ValueError(complaint)
+
+
+def sha256(*parts):
+    return hashlib.sha256(b"".join(parts)).digest()
+
+
+@functools.lru_cache(maxsize=1 << 14)
+def is_signed(key, message, signature):
+    try:
+        Ed25519PublicKey.from_public_bytes(key).verify(signature, message)
+    except InvalidSignature:
+        return False
+    return True
+
+
+def parse_genesis(encoded):
+    _, keys, _, _, rules = cbor2.loads(encoded)
+    teams = {team["prefix"]: team["agents"] for team in rules["teams"]}
+    return Members(sha256(encoded), keys, teams or {"": range(len(keys))})
+
+
+def parse_transfer(body):
+    cursor = Cursor(body)
+    team = cursor.take_text()
+    expiry = cursor.take_number(8)
+    nonce = cursor.take_number(8)
+    inputs = [cursor.take(33) for _ in range(cursor.take_number(1, most=16))]
+    outputs = [take_output(cursor) for _ in range(cursor.take_number(1, most=16))]
+    memo = cursor.take_text()
+    cursor.finish()
+    check(inputs or outputs, "empty")
+    return Transfer(sha256(body), team, expiry, nonce, inputs, outputs, memo)
+
+
+def take_output(cursor):
+    issuer = cursor.take(32)
+    asset = cursor.take_text(1, 64)
+    amount = cursor.take_number(8, 1, 2**63 - 1)
+    owner = cursor.take(32 * cursor.take_number(1, most=1))
+    return Output(issuer, asset, amount, owner, cursor.take_text())
+
+
+def parse_proofs(data):
+    """Return the signatures by key, and the receipts."""
+    cursor = Cursor(data)
+    signatures = {cursor.take(32): cursor.take(64) for _ in range(cursor.take_number(1, most=48))}
+    receipts = [cursor.take(cursor.take_number(2)) for _ in range(cursor.take_number(1, most=16))]
+    cursor.finish()
+    return signatures, receipts
+
+
+def take_entries(cursor, count):
+    start = cursor.position
+    entries = []
+    for _ in range(count):
+        sizes = cursor.take_number(2), cursor.take_number(2)
+        check(4 + sum(sizes) <= 8192, "an entry is too long")
+        entries.append(tuple(map(cursor.take, sizes)))
+    check(cursor.position - start <= 60_000, "the agenda is too long")
+    cursor.finish()
+    return entries
+
+
+def take_tip(cursor):
+    height = cursor.take_number(8)
+    return Tip(height, cursor.take(32), cursor.take(32), cursor.take_number(2, most=1024))
+
+
+def take_header(cursor):
+    start = cursor.position
+    parent = take_tip(cursor)
+    packed = cursor.take((parent.size + 3) // 4)
+    verdicts = [packed[place // 4] >> place % 4 * 2 & 3 for place in range(parent.size)]
+    root = cursor.take(32)
+    size = cursor.take_number(2, most=1024)
+    digest = sha256(b"tmesh value\0", bytes([BLOCK, 1]), cursor.data[start : cursor.position])
+    return Header(parent, verdicts, root, size, digest)
+
+
+def parse_report(report):
+    cursor = Cursor(report)
+    check(cursor.take_number(1) == BLOCK, "another kind")
+    tip = take_tip(cursor)
+    groups = [cursor.take_number(2) for _ in range(tip.size)]
+    beliefs = [cursor.take_number(3, most=2**16) / 2**16 for _ in range(tip.size)]
+    return Report(tip, groups, beliefs, take_entries(cursor, cursor.take_number(2, most=1024)))
+
+
+def parse_block(value):
+    """Return the header and the agenda of a backed block."""
+    cursor = Cursor(value)
+    check(cursor.take(2) == bytes([BLOCK, 1]), "no backed block")
+    header = take_header(cursor)
+    entries = take_entries(cursor, header.size)
+    check(compute_root(entries) == header.root, "the entries miss the root")
+    return header, entries
+
+
+def compute_root(entries):
+    level = [sha256(b"\0", sha256(body), sha256(proofs)) for body, proofs in entries] or [NO_HASH]
+    while len(level) > 1:
+        padded = [*level, NO_HASH]
+        level = [sha256(b"\1", *padded[left : left + 2]) for left in range(0, len(level), 2)]
+    return level[0]
+
+
+def build_vote(genesis_id, team, number, epoch, digest):
+    """Return the bytes that a member signs to commit to a digest."""
+    slot_id = sha256(cbor2.dumps(["tmesh slot 1", team.encode() + LEDGER_SUFFIX, number]))
+    subject = slot_id + bytes([COMMIT_VOTE]) + epoch.to_bytes(4) + sha256(digest)
+    return genesis_id + b"tmesh item 1" + subject
+
+
+def check_votes(members, team, vote, mask, signatures):
+    agents = members.teams.get(team, ())
+    bitmask = int.from_bytes(mask, "little")
+    signers = [agent for agent in range(bitmask.bit_length()) if bitmask >> agent & 1]
+    check(set(signers) <= set(agents), "an outsider signed")
+    check(2 * len(signers) > len(agents) + (len(agents) - 1) // 3, "no quorum")
+    cursor = Cursor(signatures)
+    for agent in signers:
+        check(is_signed(members.keys[agent], vote, cursor.take(64)), "a false vote")
+    cursor.finish()
+
+
+def verify_certificate(members, encoded):
+    domain, resource, number, form, epoch, value, mask, signatures = cbor2.loads(encoded)
+    check((domain, form) == ("tmesh slot certificate 1", COMMIT_VOTE), "no certificate")
+    team = resource.removesuffix(LEDGER_SUFFIX).decode()
+    header, entries = parse_block(value) if value[:2] == bytes([BLOCK, 1]) else (None, [])
+    digest = header.digest if header else sha256(b"tmesh value\0", value)
+    vote = build_vote(members.id, team, number, epoch, digest)
+    check_votes(members, team, vote, mask, signatures)
+    return Certificate(team, number, digest, header, entries)
+
+
+def split_receipt(encoded):
+    """Return a receipt's fields without its domain, and check only their types."""
+    try:
+        fields = cbor2.loads(encoded)
+    except cbor2.CBORDecodeError as error:
+        raise ValueError("no CBOR") from error
+    types = [str, int, int, bytes, bytes, bytes, int, bytes, bytes, bytes]
+    check(isinstance(fields, list) and list(map(type, fields)) == types, "no receipt")
+    check(fields[0] == "tmesh receipt 1" and cbor2.dumps(fields) == encoded, "no receipt")
+    return fields[1:]
+
+
+def verify_receipt(members, encoded):
+    """Return the transfer whose commit a receipt proves."""
+    number, epoch, head, mask, signatures, place, path, body, proofs_hash = split_receipt(encoded)
+    transfer = parse_transfer(body)
+    cursor = Cursor(head)
+    header = take_header(cursor)
+    cursor.finish()
+    check(0 <= place < header.parent.size and header.verdicts[place] == COMMIT, "no commit")
+    node = sha256(b"\0", transfer.id, proofs_hash)
+    cursor = Cursor(path)
+    for level in range((header.parent.size - 1).bit_length()):
+        sibling = cursor.take(32)
+        node = sha256(b"\1", sibling, node) if place >> level & 1 else sha256(b"\1", node, sibling)
+    cursor.finish()
+    check(node == header.parent.root, "the path misses the root")
+    check(0 < epoch < 2**32, "no epoch")
+    vote = build_vote(members.id, transfer.team, number, epoch, header.digest)
+    check_votes(members, transfer.team, vote, mask, signatures)
+    return transfer

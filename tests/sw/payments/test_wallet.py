@@ -1,0 +1,161 @@
+"""The wallet plans valid transfers, so that its owner need not think of outputs."""
+
+import itertools
+
+import pytest
+
+from tests.sw.consensus.sections.harness import STAND_IN
+from tmesh.payments import Cause, Refused, Transfer
+from tmesh.payments.logs import LedgerMessage, encode_message
+from tmesh.payments.transfers import MAX_AMOUNT
+from tmesh.payments.wallet import PaymentOrder, Wallet
+
+from .bench import ALICE, BOB, ISSUER, KEYS, SECRETS, TEAM_GENESIS, Bench, credit, make_genesis
+
+
+def open_wallet(bench):
+    return Wallet(bench.keeper, SECRETS[bench.keeper.key], itertools.count().__next__)
+
+
+def order(amount, payee=BOB, **fields):
+    return PaymentOrder(ISSUER, "credit", amount, payee, **fields)
+
+
+def pay(bench, payment):
+    """Commit all steps of a payment in one team, and return the number of rounds of merges."""
+    wallet = open_wallet(bench)
+    for rounds in range(5):
+        plan = wallet.plan_payment(payment)
+        if plan.payment:
+            bench.commit(plan.payment)
+            return rounds
+        assert all(result.receipt for result in bench.judge(*plan.merges))
+    pytest.fail("the merges do not end")
+
+
+def deliver(bench, receipt, target):
+    log = [bench.roster.prefixes.index(team) for team in (receipt.transfer.team, target)]
+    bench.hear(encode_message(LedgerMessage.ITEMS, *log, 1, bytes(8), 0, [receipt.encoded]), 1)
+
+
+def list_amounts(bench, owner):
+    return sorted(coin.output.amount for coin in bench.store.list_coins(owner))
+
+
+@pytest.mark.parametrize(
+    ("coins", "amount", "left"),
+    [
+        ([100], 30, [70]),
+        ([100], 100, []),
+        ([1, 5, 9], 12, [1, 2]),
+        ([MAX_AMOUNT - 1, MAX_AMOUNT - 1], MAX_AMOUNT, [MAX_AMOUNT - 2]),
+    ],
+)
+def test_a_payment_takes_the_largest_coins_and_returns_the_change(coins, amount, left):
+    bench = Bench(me=ALICE)
+    bench.issue(*map(credit, coins))
+    assert pay(bench, order(amount)) == 0
+    assert (list_amounts(bench, BOB), list_amounts(bench, ALICE)) == ([amount], left)
+
+
+def test_two_equal_issues_both_commit():
+    bench = Bench()
+    wallet = open_wallet(bench)
+    bench.judge(*(wallet.plan_issue(order(7)) for _ in range(2)))
+    assert list_amounts(bench, BOB) == [7, 7]
+
+
+def test_a_hundred_small_coins_pay_after_one_round_of_merges():
+    bench = Bench(me=ALICE)
+    bench.judge(*(bench.sign([], 10 * [credit(1)], [ISSUER]) for _ in range(10)))
+    assert pay(bench, order(99)) == 1
+    assert (list_amounts(bench, BOB), list_amounts(bench, ALICE)) == ([99], [1])
+
+
+def test_a_payment_waits_for_reserved_coins_but_fails_without_funds():
+    bench = Bench(me=ALICE)
+    large, _ = bench.issue_coins(credit(10), credit(5))
+    wallet = open_wallet(bench)
+    wallet.reserved.add(large.id)
+    assert large.id not in Transfer.decode(wallet.plan_payment(order(5)).payment.body).inputs
+    assert wallet.plan_payment(order(15)) == (None, ())
+    with pytest.raises(Refused, match=Cause.NO_FUNDS):
+        wallet.plan_payment(order(16))
+
+
+@pytest.mark.parametrize(("waiting", "pieces"), [([10, 20], 2), (40 * [1], 15), ([40, 1, 1], 2)])
+def test_the_change_is_split_for_the_waiting_payments(waiting, pieces):
+    bench = Bench(me=ALICE)
+    bench.issue(credit(100))
+    bench.commit(open_wallet(bench).plan_payment(order(3), waiting).payment)
+    change = list_amounts(bench, ALICE)
+    assert (len(change), sum(change)) == (pieces, 97)
+    assert min(change) >= max(waiting)
+
+
+def test_a_payment_that_nobody_lists_expires():
+    bench = Bench(me=ALICE)
+    bench.issue(credit(1))
+    transfer = Transfer.decode(open_wallet(bench).plan_payment(order(1)).payment.body)
+    for _ in range(10):
+        bench.decide()
+    assert bench.state.has_failed(transfer)
+
+
+@pytest.mark.parametrize(("payee", "team"), [(3, "a"), (6, "b"), (7, "c"), (99, "a")])
+def test_a_payment_goes_to_the_nearest_team_of_its_payee(payee, team):
+    bench = Bench(TEAM_GENESIS, me=ALICE)
+    bench.issue(credit(2, team="a"))
+    receipt = bench.commit(open_wallet(bench).plan_payment(order(1, KEYS[payee])).payment)
+    assert receipt.transfer.outputs == (credit(1, KEYS[payee], team), credit(1, ALICE, "a"))
+    with pytest.raises(Refused, match=Cause.UNKNOWN_TEAM):
+        open_wallet(bench).plan_payment(order(1, team="z"))
+
+
+def test_imports_whose_receipts_overfill_an_entry_are_merged_first():
+    payer, bench = Bench(TEAM_GENESIS), Bench(TEAM_GENESIS, me=KEYS[4])
+    issues = [payer.sign([], [credit(1, KEYS[4], "b")], [ISSUER]) for _ in range(16)]
+    for result in payer.judge(*issues):
+        deliver(bench, result.receipt, "b")
+    assert pay(bench, order(16, KEYS[5])) == 1
+    assert list_amounts(bench, KEYS[5]) == [16]
+
+
+def test_a_coin_in_a_foreign_team_moves_home_before_it_pays():
+    payer, foreign = Bench(TEAM_GENESIS), Bench(TEAM_GENESIS, me=KEYS[7])
+    bench = Bench(TEAM_GENESIS, me=KEYS[4])
+    deliver(bench, payer.issue(credit(9, KEYS[4], "c")), "c")
+    (move,) = open_wallet(bench).plan_payment(order(4, KEYS[5])).merges
+    deliver(bench, foreign.commit(move), "b")
+    assert pay(bench, order(4, KEYS[5])) == 0
+    assert list_amounts(bench, KEYS[4]) == [5]
+
+
+@pytest.mark.parametrize(("scheme", "is_refused"), [(None, True), (STAND_IN, False)])
+def test_a_payment_whose_receipt_could_never_fit_an_entry_is_refused(scheme, is_refused):
+    teams = {"a": range(170), "b": range(170, 174)}
+    bench = Bench(make_genesis(KEYS[:174], {t: [*a] for t, a in teams.items()}, scheme=scheme))
+    wallet = open_wallet(bench)
+    wallet.plan_issue(order(1, BOB))
+    if is_refused:
+        with pytest.raises(Refused, match="could never spend it"):
+            wallet.plan_issue(order(1, KEYS[170]))
+    else:
+        wallet.plan_issue(order(1, KEYS[170]))
+
+
+@pytest.mark.slow
+def test_the_payee_can_spend_a_payment_from_the_largest_team_that_the_wallet_allows():
+    for size in range(170, 0, -1):
+        teams = {"a": list(range(size)), "b": list(range(170, 174))}
+        payer = Bench(genesis := make_genesis(KEYS[:174], teams))
+        try:
+            entry = open_wallet(payer).plan_issue(order(2, KEYS[170]))
+        except Refused:
+            continue
+        break
+    junk = [entry._replace(body=number.to_bytes(2), proofs=b"") for number in range(1023)]
+    payee = Bench(genesis, me=KEYS[170])
+    deliver(payee, payer.judge(entry, *junk)[0].receipt, "b")
+    pay(payee, order(1, KEYS[171]))
+    assert list_amounts(payee, KEYS[171]) == [1]
