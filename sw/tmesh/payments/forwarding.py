@@ -31,7 +31,8 @@ class Forwarder:
         self._teams = teams
         self._follows_all = follows_all
         self._own: dict[SignedTransfer, bytes] = {}
-        self._seen = set[SignedTransfer]()
+        #: Whole messages, so that a copy with a false origin cannot stop the true one.
+        self._seen = set[bytes]()
         self._shares = Shares(MAX_FORWARDED, MAX_FORWARDED)
         self._period = 0
 
@@ -46,7 +47,7 @@ class Forwarder:
         )
         index = self._roster.prefixes.index(origin)
         self._own[entry] = encode_message(LedgerMessage.ENTRY, index, *entry)
-        self._seen.add(entry)
+        self._seen.add(self._own[entry])
         return [Broadcast(self._own[entry])]
 
     def discard(self, entry: SignedTransfer) -> None:
@@ -56,7 +57,7 @@ class Forwarder:
     def start_period(self) -> list[Broadcast]:
         """Repeat the member's own entries, and let those of others pass once more."""
         self._period += 1
-        self._seen = set(self._own)
+        self._seen = set(self._own.values())
         return [Broadcast(message) for message in self._own.values()]
 
     def receive(
@@ -70,13 +71,14 @@ class Forwarder:
         origin = self._roster.prefixes[number("team", index, below=len(self._roster.prefixes))]
         body = octets("transfer", body, most=MAX_ENTRY_BYTES)
         entry = SignedTransfer(body, octets("proofs", proofs, most=MAX_ENTRY_BYTES))
-        if entry in self._seen or not self._shares.take(source, 1, self._period):
+        message = encode_message(LedgerMessage.ENTRY, index, *entry)
+        if message in self._seen or not self._shares.take(source, 1, self._period):
             return None, []
-        self._seen.add(entry)
+        self._seen.add(message)
         team = Transfer.decode(body).team
         if team not in self._roster.teams:
             return None, []
         route = self._roster.find_route(origin, team)
         is_relay = self._follows_all or any(own in route for own in self._teams)
-        relayed = [Broadcast(encode_message(LedgerMessage.ENTRY, *fields))] if is_relay else []
+        relayed = [Broadcast(message)] if is_relay else []
         return (entry if team in self._teams else None), relayed

@@ -25,8 +25,8 @@ from tmesh.support.errors import InvalidInput
 #: For each team, the certificates that the agent keeps for neighbours that are about to finish.
 _RECENT_SLOTS = 4
 
-#: A member lists others' entries only while fewer than this many wait in its queue.
-_MAX_GUEST_QUEUE = 256
+#: A member lists others' entries only while fewer than this many bytes wait in its queue.
+_MAX_GUEST_BYTES = 1 << 15
 
 
 @dataclasses.dataclass(frozen=True)
@@ -302,7 +302,7 @@ class Keeper(Mandate):
         for team in self.teams:
             replica = self.replicas[team]
             is_valid = isinstance(replica.state.check_entry(entry), ValidTransfer)
-            if is_valid and len(replica.queue) < _MAX_GUEST_QUEUE:
+            if is_valid and replica.queue.size < _MAX_GUEST_BYTES:
                 with contextlib.suppress(Refused):
                     self.submit(entry, team)
 

@@ -153,14 +153,18 @@ class LogSync:
         items = array("items", fields[5])
         # The neighbour must earn its next turn, by an answer with valid items or by a heartbeat.
         length, copy.length = copy.length, 0
+        held = self._measure(log)
         for item in items:
             self._take_item(log, octets("item", item))
             yield None
-        if items and first + len(items) > copy.cursor:
+        # An answer to a request from before a crash may start beyond the items that survived.
+        if items and first + len(items) > copy.cursor and first <= max(held, copy.cursor):
             copy.cursor = first + len(items)
             copy.length = max(copy.length, length)
         if self._asked.get(log) == source:
             del self._asked[log]
+            if self._measure(log) > held:  # it keeps its turn, at most until the period ends
+                self._copies[log] = {source: copy} | self._copies[log]
         yield from self._ask(log)
 
     def _note_head(self, source: int, log: LogId, length: object, fingerprint: object) -> _Copy:

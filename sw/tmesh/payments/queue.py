@@ -33,6 +33,11 @@ class EntryQueue:
     def __iter__(self) -> Iterator[SignedTransfer]:
         return iter(self._entries)
 
+    @property
+    def size(self) -> int:
+        """The bytes of the waiting entries."""
+        return self._bytes
+
     def add(self, entry: SignedTransfer) -> None:
         """Queue an entry, unless it waits already. Raises `Refused` if there is no room."""
         if entry in self._entries:
