@@ -62,6 +62,7 @@ class LedgerFile:
         self.lengths: dict[LogId, int] = {}
         self._path = path
         self._has_written = False
+        self._failure: str | None = None
         self._log_ids: dict[LogId, int] = {}
         #: The slots with a certificate, by team.
         self._certified: dict[str, int] = {}
@@ -89,7 +90,7 @@ class LedgerFile:
     def commit(self) -> None:
         """Make all writes since the last call durable, all or nothing."""
         if self._has_written:
-            with self._translate_errors():
+            with self._guard_write():
                 self._file.execute("COMMIT")
                 self._file.execute("BEGIN")
             self._has_written = False
@@ -163,7 +164,7 @@ class LedgerFile:
     def list_coins(self, owner: bytes) -> list[Coin]:
         """List the known unspent outputs of any key. For another's key, that reads all outputs."""
         tables = ["wallet"] if owner == self.owner else ["wallet", "outputs"]
-        coins = (coin for table in tables for coin in self._list_coins(table, "owner = ?", owner))
+        coins = {coin for table in tables for coin in self._list_coins(table, "owner = ?", owner)}
         return sorted(coins)
 
     def find_call(self, call_id: str) -> StoredCall | None:
@@ -215,8 +216,19 @@ class LedgerFile:
     def _write(self, statement: str, rows: Sequence[Sequence[object]]) -> None:
         if rows:
             self._has_written = True
-            with self._translate_errors():
+            with self._guard_write():
                 self._file.executemany(statement, rows)
+
+    @contextlib.contextmanager
+    def _guard_write(self) -> Iterator[None]:
+        """Refuse all writes after a failed one, since SQLite may have undone their transaction."""
+        if self._failure is not None:
+            raise FileError(self._failure)
+        try:
+            yield
+        except sqlite3.Error as error:
+            self._failure = f"{self._path}: {error}"
+            raise FileError(self._failure) from None
 
     @contextlib.contextmanager
     def _translate_errors(self) -> Iterator[None]:
