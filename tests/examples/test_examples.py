@@ -177,6 +177,18 @@ def test_the_stream_of_trails_has_one_track_and_distances_within_their_levels(ru
 
 
 @pytest.mark.slow
+def test_drones_lease_the_free_pad_and_cannot_spend_a_coin_twice(run_example):
+    lines = run_example("25_pay_for_a_landing_pad.py", "--port", find_free_ports(4)).printed
+    assert "drone 1 asks for the west pad: disbelieved" in lines
+    assert "drone 1 asks for the east pad: commit" in lines
+    assert "drone 1 spends that coin again: spent-input" in lines
+    assert read_numbers(lines, "credit of the port and of drones 1 and 2:") == [85, 5, 10]
+    assert read_numbers(lines, "blocks that the port fused on verilator:")[0] >= 10
+    assert "verified offline: drone 1 holds the east pad" in lines
+    assert "signed by the agents 0, 1, 2" in lines
+
+
+@pytest.mark.slow
 def test_real_nodes_commit_one_transaction_and_refuse_a_double_spend(run_example):
     lines = run_example("24_commit_a_transaction.py", "--port", find_free_ports(4)).printed
     assert "pay Alice with coin 1: commit" in lines
