@@ -66,14 +66,14 @@ class MergedHistory:
         classes = self.sound, self.pruned, self.unfounded, self.captured
         return hash_bytes(cbor2.dumps([_DOMAIN, *map(sorted, classes)]))
 
+    def list_parents(self, transfer_id: bytes) -> list[bytes]:
+        """List the transfers of this history that made a transfer's inputs, each once."""
+        parents = _list_parents(self.transfers[transfer_id].transfer)
+        return [parent for parent in dict.fromkeys(parents) if parent in self.transfers]
+
     def list_ancestors(self, transfer_id: bytes) -> set[bytes]:
         """Return a transfer's id with those of all its ancestors in this history."""
-
-        def list_parents(child: bytes) -> list[bytes]:
-            parents = _list_parents(self.transfers[child].transfer)
-            return [parent for parent in parents if parent in self.transfers]
-
-        return _find_reachable([transfer_id], list_parents)
+        return _find_reachable([transfer_id], self.list_parents)
 
     def to_dict(self) -> dict[str, Any]:
         """Return the result as a JSON object, with ids and keys as hexadecimal digits."""
