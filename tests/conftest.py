@@ -11,7 +11,7 @@ from unittest import mock
 
 import pytest
 import typer
-from hypothesis import HealthCheck, settings
+from hypothesis import HealthCheck, given, settings, strategies
 
 from tests.tiers import holds_commission, list_tiers
 from tmesh.support.garbage import COLLECT_AFTER
@@ -76,6 +76,9 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
 
 def pytest_collection_finish() -> None:
     """Hide the modules and the tests from the garbage collector, whose scan would take a second."""
+    # At its first use, Hypothesis warns unless the collector sees the owner of its generator. From
+    # Python 3.14 on, that owner would be hidden too.
+    settings(max_examples=1)(given(strategies.none())(lambda _: None))()
     gc.freeze()
 
 
