@@ -141,7 +141,7 @@ lock: $(VENV)/.uv ## pin the versions in requirements/ after a change of pyproje
 
 ##@ Check further, outside CI
 
-long: setup ## further cases, formats, vendors and boards, the slow tests of poses, and legacy code
+long: setup ## further cases, formats, vendors and boards, the numerics and slow tests of poses, and legacy code
 	$(PYTEST) -m long
 
 # SEED draws the changes. ONLY="consensus tensor queue" names rooms and blocks. Fails if under FLOOR % are noticed.

@@ -220,14 +220,14 @@ def test_released_scenarios_give_their_released_results(file: str) -> None:
     assert select(result, EXPECTED[file]) == EXPECTED[file]
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_the_released_program_fuses_its_trails() -> None:
     (result,), released = asyncio.run(run_program("fuse.py")), EXPECTED["programs"]["fuse.py"]
     check_position(result["place"], released["place"])
     assert (result["shape"], result["lost"]) == (released["shape"], released["lost"])
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_the_released_program_replays_its_log() -> None:
     command = "replay.py evidence/floor.csv"
     (path,) = asyncio.run(run_program(command))
@@ -240,7 +240,7 @@ async def run_robot(command: str, folders: list[Path]) -> list[Any]:
         return await run_program(command)
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_the_released_client_streams_and_records_its_trail(folders: list[Path]) -> None:
     (result,) = run_patiently(run_robot(f"client_stream.py {folders[0]} new.ticks", folders))
     check_position([result["slot"], result["tick"]], EXPECTED["truth"]["air"]["poses"]["2"][:3])

@@ -145,7 +145,7 @@ def test_scenarios_take_each_released_value(line: str) -> None:
     assert tmesh.Scenario(**tomllib.loads(text)).question.kind == "frames"
 
 
-@pytest.mark.slow_cases(world=["mission", "liar"])
+@pytest.mark.long
 @pytest.mark.parametrize("world", EXPECTED["times"])
 def test_trails_keep_one_track_within_their_levels(world: str) -> None:
     assert len(follow_track(world, EXPECTED["times"][world])) == 1
@@ -232,7 +232,7 @@ def test_the_released_engine_keeps_its_configuration() -> None:
     assert {key: getattr(config, key) for key in released} == released
 
 
-@pytest.mark.slow_cases(name=["verilator"])
+@pytest.mark.long_cases(name=["verilator"])
 @pytest.mark.parametrize("name", ["model", "verilator"])
 def test_matrix_calls_keep_their_bits(name: str) -> None:
     with np.load("matrices.npz") as archive:
@@ -288,7 +288,7 @@ def test_the_gateware_gives_the_released_replies() -> None:
         check_packets(execute, int(device.info.digest, 16))
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_the_exported_engine_keeps_its_files_ports_and_registers() -> None:
     check_export(ENGINE, EXPECTED["verilog"])
 

@@ -182,6 +182,7 @@ def test_the_socket_takes_the_snapshot_of_a_released_client() -> None:
     check_result(result, "anchors 1039", tracked=False)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "arguments",
     [
@@ -199,7 +200,7 @@ def test_posed_targets_are_agents_or_landmarks_as_the_flag_says() -> None:
         assert ("echo" in result["value"]["landmarks"]) == (role == "landmarks")
 
 
-@pytest.mark.slow
+@pytest.mark.long
 def test_calibration_finds_the_scales_and_the_noise_of_the_released_log() -> None:
     document = run_to_json(f"fuse {EXPECTED['calibrate']['log']} --calibrate")
     check_keys("fuse --calibrate", document, SURFACE)
@@ -213,7 +214,7 @@ def test_scenarios_take_each_released_value(lines: str) -> None:
     check_scenario_lines(f"hertz = 1\n{lines}")
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize("arguments", EXPECTED["runs"], ids=lambda words: words.split()[0])
 def test_released_missions_give_their_released_results(arguments: str) -> None:
     result, released = run_to_json(f"run {arguments}"), EXPECTED["runs"][arguments]
@@ -222,7 +223,7 @@ def test_released_missions_give_their_released_results(arguments: str) -> None:
     assert result["logbook"]["published"] >= released["least published"]
 
 
-@pytest.mark.slow
+@pytest.mark.long
 @pytest.mark.parametrize("command", EXPECTED["programs"], ids=lambda words: words.split()[0])
 def test_released_programs_print_their_released_results(command: str) -> None:
     (result,), released = asyncio.run(run_program(command)), dict(EXPECTED["programs"][command])

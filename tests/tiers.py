@@ -65,19 +65,35 @@ _TABLE = {
 }
 
 #: The slow tests of these files and folders are long. They concern only the application, of which
-#: CI runs the quick tests, the pinned bits, the ROS 2 bridge, the examples and `make mission`.
+#: CI runs most quick tests, the pinned bits, the ROS 2 bridge, the examples and `make mission`.
 _APPLICATION = {
-    ".": "hw/relax proofs/test_relax.py sw/core/geometry sw/core/relax",
+    ".": "compat/test_trail_programs.py examples/test_flight.py hw/relax",
+    "proofs": "test_geometry_hazards.py test_relax.py test_spectra.py",
     "lab": "test_kalman_bank.py test_maps.py test_speedup_trails.py test_tracking.py "
     "test_trail_oracles.py test_trail_speed.py test_trails.py",
-    "sw/cli": "test_fuse_calibration.py test_fuse_logs.py test_fuse_maps.py test_fuse_misread.py "
-    "test_fuse_tracking.py test_fuse_trails.py",
+    "sw/cli": "test_fuse_calibration.py test_fuse_defaults.py test_fuse_logs.py test_fuse_maps.py "
+    "test_fuse_misread.py test_fuse_outputs.py test_fuse_tracking.py test_fuse_trails.py",
+    "sw/consensus/streams": "test_checkpoints.py test_tracks.py",
+    "sw/core": "devices/test_trail_boards.py geometry relax",
     "sw/node": "test_maps.py test_tracking.py test_trails.py",
     "sw/poses": "bags logs maps trails",
     "sw/simulation/swarm": "test_flights.py test_levels.py test_maps.py test_maps_on_cores.py "
-    "test_missions.py test_trails.py test_trails_on_cores.py",
+    "test_missions.py test_stream_scenarios.py test_trails.py test_trails_on_cores.py",
 }
 _PINNED_BITS = (TESTS / "sw/poses/trails/test_bits.py").resolve(strict=True)
+
+#: The application's numerics, whose quick tests add up to minutes. CI leaves them to the pinned
+#: bits. They are long but not slow, so `make quick` and `make mutants` still run them.
+_NUMERICS = {
+    (TESTS / "sw/poses" / name).resolve(strict=True)
+    for name in (
+        "maps",
+        "trails/acquisition",
+        "trails/graph",
+        "trails/integrity",
+        "trails/tracking",
+    )
+}
 
 _LONG_IF_SLOW = {
     (TESTS / folder / name).resolve(strict=True)
@@ -109,7 +125,7 @@ def holds_commission(path: Path) -> bool:
 
 
 def list_tiers(item: pytest.Item) -> set[str]:
-    """Return the marks that a test gets from its path and arguments. A long one is slow, too."""
+    """Return the marks that a test gets from its path and arguments. Most long ones are slow."""
     paths = item.path, *item.path.parents
     tiers = {PATHS[path] for path in paths if path in PATHS}
     arguments = item.callspec.params if hasattr(item, "callspec") else {}
@@ -123,6 +139,8 @@ def list_tiers(item: pytest.Item) -> set[str]:
         tiers.add("long")
     if tiers:
         return tiers | {"slow"}
+    if not _NUMERICS.isdisjoint(paths):
+        return {"long"}
     names = "", getattr(item, "originalname", "")
     is_listed = any((path, name) in _LISTED for path in paths for name in names)
     return {"commission"} if is_listed else set()

@@ -34,8 +34,15 @@ def test_the_record_has_all_blocks():
     assert len(BLOCKS) == 19
 
 
-# Each of these compiles a further simulator of an earlier design.
-@pytest.mark.long_cases(block=[text for _, text in BLOCKS if re.search("Board|cordics=0", text)])
+#: These blocks compile a further simulator of an earlier design, or simulate a large swarm.
+LONG_BLOCKS = [
+    text
+    for page, text in BLOCKS
+    if "Board" in text or Path(page).stem in ("eigensolver", "engine", "gossip", "swarm")
+]
+
+
+@pytest.mark.long_cases(block=LONG_BLOCKS)
 @pytest.mark.parametrize(
     "block",
     [pytest.param(block, id=Path(page).stem) for page, block in BLOCKS],
@@ -44,6 +51,7 @@ def test_an_old_block_runs(block):
     exec(compile(block, "block", "exec"), {"__name__": "__main__"})
 
 
+@pytest.mark.long
 def test_the_old_default_scenario_decides_for_its_majority(run_tmesh):
     output = run_tmesh("run default.toml --device model --json new.json")
     result = read_json("new.json")

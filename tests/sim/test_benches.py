@@ -19,11 +19,8 @@ from tmesh_sim.legacy.engine_packets import engine_config
 #: cocotb.
 QUICK = ("tensor_kronecker", "tensor_mac", "tensor_partial_trace", "tensor_jacobi")
 
-#: The benches that `make slow` adds: the units of the present engines.
-CHECKED = (
-    *("tensor_engine", "tensor_step", "tensor_purify", "tensor_weigh"),
-    *("spectra_port", "relax_unit", "relax_ip", "soc_ip"),
-)
+#: The benches that `make slow` adds: the tensor engine and its other units.
+CHECKED = ("tensor_engine", "tensor_step", "tensor_purify", "tensor_weigh")
 
 #: The lanes of the blocks that `tmesh verilog` exports without a parameter.
 LANES = {"tensor_kronecker": 8, "tensor_mac": 8, "tensor_jacobi": 4, "tensor_step": 8}

@@ -54,6 +54,7 @@ def directions(
     return np.asarray(r / np.linalg.norm(r, axis=1, keepdims=True))
 
 
+@pytest.mark.long
 def test_resident_states_are_those_of_the_model(
     device: SerialDevice, board: SimulatedBoard
 ) -> None:
@@ -83,6 +84,7 @@ def test_resident_states_are_those_of_the_model(
     assert device.cycles > 0
 
 
+@pytest.mark.long
 def test_a_swarm_ends_with_the_states_of_the_model(device: SerialDevice) -> None:
     scenario = tmesh.Scenario(agents=6, topology={"kind": "complete"})
     with tmesh.open_device("model", "board") as model:

@@ -9,7 +9,6 @@ from tmesh_hw.matrix import EntrywisePartialTrace, Kronecker, OperatorMac, Parti
 from tmesh_sim.amaranth_bench import run
 from tmesh_sim.batches import check, check_clocks, transactions, verilated
 from tmesh_sim.payload_rows import rows
-from tmesh_sim.poses.relax_vectors import PIPELINES
 from tmesh_sim.vectors import BLOCKS, build, cases, vectors
 
 #: Blocks with lanes: wide at 16 bits and narrow at 14; `make sim` has more. The engine of 16 lanes
@@ -21,8 +20,8 @@ CASES = [
     if case not in INSIDE
 ]
 
-#: The cases of `make slow`: the blocks of the tensor engine and of RELAX, and some shared ones.
-#: tests/sim/test_benches.py has both whole units. `make long` runs the other cases.
+#: The cases of `make slow`: the blocks of the tensor engine, and some shared ones.
+#: tests/sim/test_benches.py has the whole unit. `make long` runs the other cases.
 SHARED = "cordic", "stream_register", "queue", "block_queue", "mailbox"
 CHECKED = [
     *(
@@ -32,7 +31,7 @@ CHECKED = [
     ),
     *((name, 16, 1) for name in ("tensor_partial_trace", "tensor_jacobi")),
     *((name, 16, 1) for name in ("tensor_purify", "tensor_weigh")),
-    *((name, 14, 1) for name in (*PIPELINES, *SHARED)),
+    *((name, 14, 1) for name in SHARED),
     ("engine", 14, 1),  # its recorded clocks also notice a change of the stimulus or the stalls
 ]
 

@@ -150,7 +150,7 @@ def run_relax(made, sheet, operand):
     ]
 
 
-@pytest.mark.slow_cases(lanes=[1, 8])
+@pytest.mark.long_cases(lanes=[1, 8])
 @pytest.mark.parametrize("scene", range(4))
 @pytest.mark.parametrize("lanes", [1, 2, 8])
 def test_the_sheet_of_relax_gives_the_bits_of_the_model(lanes: int, scene: int) -> None:
@@ -162,7 +162,7 @@ def test_the_sheet_of_relax_gives_the_bits_of_the_model(lanes: int, scene: int) 
             assert (results or [[0] * 6]) == expected.tolist()
 
 
-@pytest.mark.slow_cases(seed=[1, 2])
+@pytest.mark.long_cases(seed=[1, 2])
 @pytest.mark.parametrize("seed", range(3))
 def test_the_first_problem_of_relax_finds_its_bodies(seed: int) -> None:
     """Four bodies in a square of 20 m measure ranges to 10 cm. They start 2 m and 17° off."""

@@ -14,7 +14,7 @@ from tmesh.consensus.streams.receipts import Receipts
 from .schedules import play
 
 
-@pytest.mark.parametrize("seeds", [range(20), pytest.param(range(20, 170), marks=pytest.mark.slow)])
+@pytest.mark.parametrize("seeds", [range(20), pytest.param(range(20, 170), marks=pytest.mark.long)])
 def test_schedules_keep_all_promises(seeds):
     happened = Counter()
     for seed in seeds:
