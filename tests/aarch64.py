@@ -2,7 +2,7 @@
 
 It needs Debian's apt, and the package qemu-user. It unpacks an
 arm64 Python and its wheels in build/aarch64, without root. With `--kernel`, it checks only RELAX
-and the matrix operations.
+and the matrix operations. With `--block`, it checks only a full block of the ledger.
 """
 
 import dataclasses
@@ -169,6 +169,21 @@ def compute_digests(cases: dict[str, list[str]]) -> dict[str, str]:
     return digests
 
 
+def encode_block() -> list[str]:
+    """Encode the reports of a full block with distinct beliefs, in hexadecimal."""
+    from tests.sw.fusion.blocks.full_block import encode_reports
+
+    return [report.hex() for report in encode_reports().values()]
+
+
+def hash_block(encoded: list[str]) -> dict[str, str]:
+    """Collapse the reports of a block on `model`, and return its digest."""
+    reports = dict(enumerate(map(bytes.fromhex, encoded)))
+    fused = collapse(reports, len(reports), 1, open_device("model", "ecpix5-tensor"))
+    assert fused.backed
+    return {"full block": fused.verdict.digest.hex()}
+
+
 def hash_relaxations(*, tuned: bool) -> dict[str, str]:
     """Return digests of RELAX on usual and extreme operands, in each width of NEON's blocks."""
     digests = {}
@@ -226,25 +241,44 @@ def apply_circuits(device: GoldenDevice, operator: np.ndarray, swarms: list) -> 
     return results
 
 
-def compare_processors(*, kernel_only: bool) -> int:
+def compute_all(inputs: dict, *, tuned: bool) -> dict[str, str]:
+    """Return the digests of those parts that `inputs` has."""
+    digests = compute_digests(inputs.get("cases", {})) | track_missions(inputs.get("missions", {}))
+    if "block" in inputs:
+        digests |= hash_block(inputs["block"])
+    if "kernel" in inputs:
+        device = ModelDevice("ecpix5-tensor") if tuned else GoldenDevice("ecpix5-tensor")
+        digests |= hash_relaxations(tuned=tuned) | hash_matrix_operations(device)
+    return digests
+
+
+def encode_inputs(options: list[str]) -> dict:
+    """Return the inputs of the parts that the command's `options` select."""
+    if options == ["--block"]:
+        return {"block": encode_block()}
+    if options == ["--kernel"]:
+        return {"kernel": True}
+    missions = {
+        "mission": encode_mission(anchored=False),
+        "anchored mission": encode_mission(anchored=True),
+    }
+    return {"kernel": True, "block": encode_block(), "cases": encode_cases(), "missions": missions}
+
+
+def compare_processors(options: list[str]) -> int:
     """Print each digest with its verdict, and return the exit status."""
     if missing := [tool for tool in (EMULATOR[0], "apt-get") if not shutil.which(tool)]:
         sys.exit(f"tmesh: {missing[0]} not found; it takes Debian with the package qemu-user")
     if not (BUILD / "system").exists():
         install_python()
     install_wheels()
-    cases, missions = {}, {}
-    if not kernel_only:
-        cases = encode_cases()
-        missions["mission"] = encode_mission(anchored=False)
-        missions["anchored mission"] = encode_mission(anchored=True)
-    ours = hash_relaxations(tuned=False) | compute_digests(cases) | track_missions(missions)
-    ours |= hash_matrix_operations(GoldenDevice("ecpix5-tensor"))
+    inputs = encode_inputs(options)
+    ours = compute_all(inputs, tuned=False)
     folders = f"{ROOT / 'sw'}:{ROOT / 'sim'}:{BUILD / 'wheels'}"
     paths = {"PYTHONPATH": folders, "TMESH_CACHE": str(BUILD / "cache")}
     answer = subprocess.check_output(
         emulate_python("-S", __file__, "--emulated"),
-        input=json.dumps([cases, missions]).encode(),
+        input=json.dumps(inputs).encode(),
         env={"PATH": os.environ["PATH"], **paths},
     )
     machine, theirs = json.loads(answer)
@@ -257,8 +291,6 @@ def compare_processors(*, kernel_only: bool) -> int:
 
 if __name__ == "__main__":
     if sys.argv[1:] != ["--emulated"]:
-        sys.exit(compare_processors(kernel_only=sys.argv[1:] == ["--kernel"]))
-    cases, missions = json.load(sys.stdin)
-    digests = hash_relaxations(tuned=True) | compute_digests(cases) | track_missions(missions)
-    digests |= hash_matrix_operations(ModelDevice("ecpix5-tensor"))
+        sys.exit(compare_processors(sys.argv[1:]))
+    digests = compute_all(json.load(sys.stdin), tuned=True)
     json.dump([platform.machine(), digests], sys.stdout)

@@ -108,7 +108,8 @@ class LedgerSwarm(Swarm):
                 continue
             super().carry_out(number, [effect])
             if isinstance(effect, BeliefsWanted):
-                self.call_later(self.choose_judge_delay(), self._answer, number, host.agent, effect)
+                delay = self.choose_judge_delay(number)
+                self.call_later(delay, self._answer, number, host.agent, effect)
             elif isinstance(effect, SlotApplied):
                 host.records = [kept for kept in host.records if kept[1:33] != effect.slot.id]
             if isinstance(effect, Asked | Finalised | SlotApplied):
@@ -165,5 +166,5 @@ class LedgerSwarm(Swarm):
     def choose_step_delay(self):
         return 0
 
-    def choose_judge_delay(self):
+    def choose_judge_delay(self, number):
         return 0

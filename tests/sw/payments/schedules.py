@@ -38,6 +38,10 @@ KINDS += ["censor", "hide-lock", *4 * ["evidence"], *4 * ["twins"]]
 #: Simulated seconds on a timely network in which an entry must get its verdict, or a coin arrive.
 PATIENCE = 200 * DELTA
 
+#: One honest member may report this late for ever, so that only a doubled window suffices. It is
+#: timely while it has entries, since the ledger promises nothing for those of a late report.
+LAG = 5 * DELTA
+
 #: The actions of the honest users in each team, after their first issues.
 ACTIONS = 6
 
@@ -83,6 +87,7 @@ class Schedule(LedgerSwarm):
         self.crashes = rng.choice([0, 0.01, 0.05])
         self.judge_seconds = rng.choice([0, DELTA])
         self.features = {f"teams: {len(self.roster.teams)}"}
+        self.laggard = rng.choice(self.honest) if rng.random() < 0.3 else None
         #: By member and entry: the team, and the time since which the entry waits for its verdict.
         self.waiting = {}
         self.longest_wait = 0
@@ -174,6 +179,11 @@ class Schedule(LedgerSwarm):
     def _await_verdict(self, agent, entry, team):
         self.waiting.setdefault((agent, entry), (team, self.now))
         self.submit(agent, entry, team)
+
+    def submit(self, number, entry, team):
+        replica = self.hosts[number].keeper.replicas.get(team)
+        if replica is None or replica.halted is None:  # the oracle finds the cause of a halt
+            super().submit(number, entry, team)
 
     def _note_verdict(self, agent, entry):
         if (agent, entry) in self.waiting:
@@ -302,7 +312,10 @@ class Schedule(LedgerSwarm):
     def choose_step_delay(self):
         return self.rng.choice([0, 0, 0.05]) if self.now < self.storm else 0
 
-    def choose_judge_delay(self):
+    def choose_judge_delay(self, number):
+        has_entries = any(replica.queue for replica in self.hosts[number].keeper.replicas.values())
+        if number == self.laggard and not has_entries:
+            return LAG
         return self.rng.uniform(0, self.judge_seconds * (4 if self.now < self.storm else 1))
 
     # The end

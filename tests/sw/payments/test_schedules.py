@@ -3,6 +3,7 @@
 import pytest
 
 from tmesh.consensus.sections.section import Section
+from tmesh.fusion.blocks import kind
 from tmesh.node.storage.ledger_file import _TeamTables
 from tmesh.payments import validity
 from tmesh.payments.keeper import Keeper
@@ -29,7 +30,20 @@ def ignore_others(replica, open_slots):
     return bool(replica.queue or replica.state.agenda.entries)
 
 
+def ignore_groups(core, groups, beliefs, faults):
+    alone = [group and 1 + place for place, group in enumerate(groups)]
+    return JUDGE_AGENDA(core, alone, beliefs, faults)
+
+
+def forget_imports(tables, number, changes):
+    if changes is not None:
+        changes = changes._replace(spent=[*changes.spent, *changes.imported], imported=[])
+    WRITE_SLOT(tables, number, changes)
+
+
 CHECK_SIGNERS = validity.check_signers
+JUDGE_AGENDA = kind.judge_agenda
+WRITE_SLOT = _TeamTables.write_slot
 OWN_ID_ONLY = property(lambda valid: [valid.id])
 
 #: Each bug: the replaced attribute, its replacement, and the oracle's complaint.
@@ -38,15 +52,16 @@ BUGS = {
     "rule 2: no report on request": (Replica, "needs_block", ignore_others, "starved"),
     "rule 3: any signature counts": (Proofs, "has_signed", return_always(True), "theft|question"),
     "rule 3: no balance": (validity, "check_signers", check_only_owners, "mint"),
-    "rule 5: rivals share no group": (ValidTransfer, "claims", OWN_ID_ONLY, "double spend"),
-    "rule 8: imports are forgotten": (_TeamTables, "has_imported", return_always(False), "double"),
+    "rule 5: rivals share no group": (ValidTransfer, "claims", OWN_ID_ONLY, "double|question"),
+    "rule 5: all rivals commit": (kind, "judge_agenda", ignore_groups, "double spend"),
+    "rule 8: imports are forgotten": (_TeamTables, "write_slot", forget_imports, "double spend"),
     "rule 8: any receipt counts": (Receipt, "verify", return_always(None), "mint"),
     "receipts are not served": (Keeper, "_add_receipt", return_always(False), "arrived|starved"),
 }
 
 
 def test_adversarial_schedules_keep_every_promise():
-    counts, _ = run_schedules(8)
+    counts, _ = run_schedules(14)
     features = "restart", "partition", "void slot", "verdict: rival", "coin of another team spent"
     assert all(counts[feature] for feature in features)
 
