@@ -37,6 +37,7 @@ from tmesh.node.members import Swarm
 from tmesh.node.network import multicast
 from tmesh.node.network.envelope import Envelope, Subject
 from tmesh.node.network.sender_keys import SenderKeys
+from tmesh.payments import Output, Transfer
 from tmesh.support.errors import InvalidInput
 
 from .test_parsers import BOMBS, RUNS, inputs, limited
@@ -117,6 +118,7 @@ class Bench:
         self.swarm = Home(self.folders[0]).swarm
         self.node = self.start_node(self.folders[0], stack)
         self.rounds_node = self.start_node(make_swarm(place / "rounds", rules=RULES)[0], stack)
+        self.ledger_node = self.start_node(make_swarm(place / "ledger", ledger=True)[0], stack)
         folder, neighbour, *_ = make_swarm(place / "multicast")
         self.multicast_neighbour = Home(neighbour).signer
         (folder / SETTINGS).write_text('listen = "127.0.0.1:1"\nmulticast = "lo"')
@@ -148,7 +150,7 @@ class Bench:
 
     def check_nodes(self):
         self.runner.run(asyncio.sleep(0.002))
-        for node in (self.node, self.rounds_node, self.multicast_node):
+        for node in (self.node, self.rounds_node, self.multicast_node, self.ledger_node):
             assert not node._host.stopped.done(), node._host.stopped.result()
 
     def deliver_message(self, message):
@@ -157,9 +159,10 @@ class Bench:
         self.check_nodes()
 
     def deliver_body(self, subject, body):
-        if subject in OF_MULTICAST:
+        if subject in (*OF_MULTICAST, Subject.LEDGER):
+            node = self.ledger_node if subject == Subject.LEDGER else self.multicast_node
             message = Envelope(subject, 0, body).encode()
-            self.runner.get_loop().call_soon(self.multicast_node._host.read, 1, message)
+            self.runner.get_loop().call_soon(node._host.read, 1, message)
             self.check_nodes()
         else:
             self.deliver_message(Envelope(subject, self.swarm.generation, body).encode())
@@ -172,7 +175,7 @@ class Bench:
                 async with asyncio.timeout(0.001):
                     await Control(node, self.folders[0])._serve(reader, writer)
 
-        for node in (self.node, self.rounds_node):
+        for node in (self.node, self.rounds_node, self.ledger_node):
             self.runner.run(await_reply(node))
         self.check_nodes()
 
@@ -202,6 +205,7 @@ class Bench:
             Subject.LOCKS: [[lock.encoded for lock in locks]],
             Subject.SEAL_WANTED: [[1, "", b"\x0f", 0]],
             Subject.SEAL_PART: [[1, "c/", 1, 0, seal]],
+            Subject.LEDGER: [[0, [0, 0, 3, bytes(8)]], [1, 0, 0, 0, bytes(8), 0]],
         }
         bodies = {subject: list(map(cbor2.dumps, valid)) for subject, valid in trees.items()}
         bodies[Subject.SWARM] = [text]
@@ -227,7 +231,16 @@ class Bench:
             {"questions": {}},
             {"amend": {"swarm": proposed}},
         ]
-        unicast = [subject for subject in Subject if subject not in OF_MULTICAST]
+        order = {"amount": 1, "asset": "credit", "to": 1, "memo": "", "team": "", "timeout": 1}
+        issue = Transfer([], [Output(bytes(32), "credit", 1)]).encode().hex()
+        commands += [
+            {"ledger": {"issue": order | {"id": "a"}}},
+            {"ledger": {"pay": order | {"issuer": "0"}}},
+            {"ledger": {"balance": {"owner": 2}}},
+            {"ledger": {"submit": {"body": issue, "proofs": "0000"}}},
+            {"ledger": {"receipt": {"id": "00" * 32}}},
+        ]
+        unicast = [subject for subject in Subject if subject not in (*OF_MULTICAST, Subject.LEDGER)]
         envelopes = [Envelope(s, swarm.generation, bodies[s][0]).encode() for s in unicast]
         return {
             **{s.name: (bodies[s], partial(self.deliver_body, s)) for s in Subject},

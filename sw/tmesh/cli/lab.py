@@ -66,7 +66,6 @@ class RootGroup(TyperGroup):
         others = list(itertools.chain(*_HEADINGS.values()))
         present = [name for name in self._listed if name not in others]
         width = max(map(len, self._listed))
-        formatter.write_paragraph()
         for heading, names in {"Commands": present, **_HEADINGS}.items():
             formatter.write_heading(heading)
             for name in names:
