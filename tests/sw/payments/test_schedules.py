@@ -66,6 +66,7 @@ def test_adversarial_schedules_keep_every_promise():
     assert all(counts[feature] for feature in features)
 
 
+@pytest.mark.long_cases(bug=["receipts are not served"])
 @pytest.mark.parametrize("bug", BUGS)
 def test_the_oracle_catches_a_planted_bug(bug, monkeypatch):
     owner, name, replacement, complaint = BUGS[bug]

@@ -19,7 +19,7 @@ def test_the_block_is_full_and_has_distinct_beliefs_and_all_verdicts():
     assert min(Counter(header.verdicts)[verdict] for verdict in range(3)) > 100
 
 
-@pytest.mark.slow_cases(name=["verilator"])
+@pytest.mark.long_cases(name=["verilator"])
 @pytest.mark.parametrize("config", ["ecpix5-tensor", "ulx3s-25f-tensor"])
 @pytest.mark.parametrize("name", ["model", "verilator"])
 def test_an_engine_computes_the_pinned_digest_without_the_host(name, config):
