@@ -54,7 +54,7 @@ _MEANINGS = {
     Cause.EXPIRED: "the ledger has passed the transfer's expiry",
     Cause.REPEATED_INPUT: "the transfer names an input twice",
     Cause.UNKNOWN_INPUT: "no committed transfer has made one of the inputs",
-    Cause.SPENT_INPUT: "another transfer has spent an input",
+    Cause.SPENT_INPUT: "an input is spent, or has gone to another team",
     Cause.FALSE_RECEIPT: "the receipt of an input shows no commit",
     Cause.UNSIGNED: "the owner of an input has not signed",
     Cause.UNBALANCED: "an asset's inputs and outputs differ, and its issuer has not signed",

@@ -26,6 +26,8 @@ LIFETIME_BLOCKS = 6
 #: The most transfers that gather small coins at the same time.
 MAX_MERGES = 16
 
+_MAX_DOUBLINGS = 10
+
 #: The most bytes of a receipt, without its votes and its transfer.
 _RECEIPT_BYTES = 800
 
@@ -39,6 +41,9 @@ class PaymentOrder(NamedTuple):
     payee: bytes
     memo: str = ""
     team: str | None = None
+    #: The earlier transfers for this order, which have failed. Each doubles the next one's life,
+    #: since liars can keep an entry waiting until its member leads a block.
+    failures: int = 0
 
 
 class PaymentPlan(NamedTuple):
@@ -64,7 +69,7 @@ class Wallet:
     def plan_issue(self, order: PaymentOrder) -> SignedTransfer:
         """Return the transfer that creates an amount of one of the member's own assets."""
         team = self._list_sources(order)[0]
-        return self._sign(team, [], [self._build_output(order, team)], order.memo)
+        return self._sign(team, [], [self._build_output(order, team)], order)
 
     def plan_payment(self, order: PaymentOrder, waiting: Sequence[int] = ()) -> PaymentPlan:
         """Plan the next step of a payment. Raises `Refused` if it cannot succeed.
@@ -96,7 +101,8 @@ class Wallet:
             return PaymentPlan()
         if totals[home] >= order.amount:
             free = defaultdict(list, {home: free[home]})
-        merges = [merge for coins in free.values() for merge in self._build_merges(coins, home)]
+        moving = order._replace(memo="", team=home)
+        merges = [merge for coins in free.values() for merge in self._build_merges(coins, moving)]
         if not merges:
             raise Refused(Cause.TOO_LONG, "the receipts of its coins are too long")
         return PaymentPlan(merges=merges[:MAX_MERGES])
@@ -129,36 +135,40 @@ class Wallet:
         pieces = _split_change(change, waiting if paid.team == team else waiting[:1])
         own = paid._replace(owner=self._keeper.key, team=team)
         outputs = [paid, *(own._replace(amount=piece) for piece in pieces)]
-        return self._sign(team, coins, outputs, order.memo)
+        return self._sign(team, coins, outputs, order)
 
-    def _build_merges(self, coins: Sequence[Coin], home: str) -> Iterator[SignedTransfer]:
-        """Yield transfers that turn one team's `coins` into fewer coins in the team `home`."""
-        while coins and (merge := self._build_merge(coins[:MAX_ENDS], home)):
+    def _build_merges(self, coins: Sequence[Coin], order: PaymentOrder) -> Iterator[SignedTransfer]:
+        """Yield transfers that turn one team's `coins` into fewer coins in the order's team."""
+        while coins and (merge := self._build_merge(coins[:MAX_ENDS], order)):
             entry, count = merge
-            if count > 1 or coins[0].output.team != home or self._find_receipts(coins[:1]):
+            if count > 1 or coins[0].output.team != order.team or self._find_receipts(coins[:1]):
                 yield entry
             coins = coins[count:]
 
-    def _build_merge(self, coins: Sequence[Coin], home: str) -> tuple[SignedTransfer, int] | None:
+    def _build_merge(
+        self, coins: Sequence[Coin], order: PaymentOrder
+    ) -> tuple[SignedTransfer, int] | None:
         """Merge as many of the first `coins` as fit one entry. Return it with their number."""
+        assert order.team is not None
         for count in range(len(coins), 0, -1):
             total = sum(coin.output.amount for coin in coins[:count])
             if total <= MAX_AMOUNT:
-                merged = coins[0].output._replace(amount=total, team=home)
-                entry = self._sign(coins[0].output.team, coins[:count], [merged])
+                merged = coins[0].output._replace(amount=total, team=order.team)
+                entry = self._sign(coins[0].output.team, coins[:count], [merged], order)
                 if entry.size <= MAX_ENTRY_BYTES:
                     return entry, count
         return None
 
     def _sign(
-        self, team: str, coins: Sequence[Coin], outputs: Sequence[Output], memo: str = ""
+        self, team: str, coins: Sequence[Coin], outputs: Sequence[Output], order: PaymentOrder
     ) -> SignedTransfer:
         expiry = NEVER  # the height of another team is not known
         if team in self._keeper.teams:
             replica = self._keeper.replicas[team]
-            expiry = replica.state.tip.height + replica.queue.estimate_blocks() + LIFETIME_BLOCKS
+            lifetime = LIFETIME_BLOCKS << min(order.failures, _MAX_DOUBLINGS)
+            expiry = replica.state.tip.height + replica.queue.estimate_blocks() + lifetime
         inputs = [coin.id for coin in coins]
-        transfer = Transfer(inputs, outputs, memo, expiry, self._draw_nonce(), team)
+        transfer = Transfer(inputs, outputs, order.memo, expiry, self._draw_nonce(), team)
         if any(output.team != team for output in outputs):
             self._check_receipt_size(transfer)
         return transfer.sign(
@@ -177,7 +187,7 @@ class Wallet:
     def _check_receipt_size(self, transfer: Transfer) -> None:
         """Refuse a transfer to another team, if no entry there could hold its receipt."""
         roster = self._keeper.roster
-        votes = SIGNATURE_BYTES * roster.teams[transfer.team].quorum
+        votes = SIGNATURE_BYTES * roster.teams[transfer.team].size  # a liar may serve them all
         if roster.genesis.keys.votes is not None:
             votes = BLS_SIGNATURE_BYTES
         signers = len(roster.genesis.keys) // 8

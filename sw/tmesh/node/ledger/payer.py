@@ -45,29 +45,36 @@ class Payer:
     async def issue(self, order: PaymentOrder, call_id: str) -> Receipt:
         """Create an amount of one of the node's own assets. Raises `Refused`."""
 
-        async def plan() -> SignedTransfer:
+        async def plan(order: PaymentOrder) -> SignedTransfer:
             return self._wallet.plan_issue(order)
 
-        return await self._complete(call_id, _describe_request("issue", order), plan)
+        return await self._complete("issue", order, call_id, plan)
 
     async def pay(self, order: PaymentOrder, call_id: str) -> Receipt:
         """Pay, and raise `Refused` otherwise. An empty issuer means the only one that fits."""
-        plan = partial(self._plan_payment, order)
-        return await self._complete(call_id, _describe_request("pay", order), plan)
+        return await self._complete("pay", order, call_id, self._plan_payment)
 
     async def _complete(
-        self, call_id: str, request: str, plan: Callable[[], Awaitable[SignedTransfer]]
+        self,
+        verb: str,
+        order: PaymentOrder,
+        call_id: str,
+        plan: Callable[[PaymentOrder], Awaitable[SignedTransfer]],
     ) -> Receipt:
+        request = _describe_request(verb, order)
         with self._count_call():
             async with self._find_lock("id", call_id):
                 stored = self._service.file.find_call(call_id)
                 if stored is not None and stored.request != request:
                     raise Refused(Cause.ID_REUSED, f"the id is {call_id!r}")
-                receipt = None if stored is None else await self._settle(stored.entry, True)
+                receipt = None
+                if stored is not None:
+                    receipt = await self._settle(stored.entry, was_listed=True)
                 while receipt is None:
-                    entry = await plan()
+                    entry = await plan(order)
                     self._service.file.write_call(call_id, StoredCall(request, entry))
-                    receipt = await self._settle(entry, False)
+                    receipt = await self._settle(entry)
+                    order = order._replace(failures=order.failures + 1)
                 return receipt
 
     async def _plan_payment(self, order: PaymentOrder) -> SignedTransfer:
@@ -96,10 +103,11 @@ class Payer:
                 return plan.payment
             if not plan.merges:
                 await self._service.await_change()
-            merging = (self._settle(merge, False) for merge in plan.merges)
-            for outcome in await asyncio.gather(*merging, return_exceptions=True):
+            outcomes = await asyncio.gather(*map(self._settle, plan.merges), return_exceptions=True)
+            for outcome in outcomes:
                 if isinstance(outcome, BaseException):
                     raise outcome
+            order = order._replace(failures=order.failures + (None in outcomes))
 
     def _find_issuer(self, order: PaymentOrder) -> PaymentOrder:
         if order.issuer:
@@ -112,18 +120,18 @@ class Payer:
             raise Refused(Cause.NO_FUNDS, f"it is 0 {order.asset}")
         return order._replace(issuer=issuers[0])
 
-    async def _settle(self, entry: SignedTransfer, is_retry: bool) -> Receipt | None:
+    async def _settle(self, entry: SignedTransfer, *, was_listed: bool = False) -> Receipt | None:
         """List a transfer until it commits. Return None if a new one must take its place.
 
         Raises `Refused` once the transfer has failed for good, for a cause that would recur.
         """
         transfer = Transfer.decode(entry.body)
-        if is_retry and self._has_failed(transfer):
+        if was_listed and self._has_failed(transfer):
             return None
         with self._reserve_inputs(transfer):
             while True:
-                outcome = await self._await_verdict(entry, transfer.team, is_retry)
-                is_retry = True
+                outcome = await self._await_verdict(entry, transfer.team, was_listed)
+                was_listed = True
                 if isinstance(outcome, Receipt):
                     return outcome
                 if outcome not in _BAD_LUCK:
@@ -185,5 +193,5 @@ class Payer:
 
 def _describe_request(verb: str, order: PaymentOrder) -> str:
     """Return the arguments of a call as the text that its repetitions must match."""
-    issuer, asset, amount, payee, memo, team = order
-    return json.dumps([verb, issuer.hex(), asset, amount, payee.hex(), memo, team])
+    keys = order.issuer.hex(), order.payee.hex()
+    return json.dumps([verb, *keys, order.asset, order.amount, order.memo, order.team])

@@ -271,3 +271,20 @@ async def test_a_chain_of_members_pays_over_several_hops(tmp_path):
         keys = [Signer(0, hashlib.sha256(bytes([n])).digest()).public for n in range(50)]
         await asyncio.gather(*(nodes[0].ledger.pay(2, "credit", key) for key in keys))
         assert await count_coins(nodes[3], keys[-1]) == {"credit": 2}
+
+
+@simulated
+async def test_a_payment_outlives_blocks_that_have_no_room_for_it(tmp_path, monkeypatch):
+    """Liars with long entries can keep a member waiting until it leads, here for 20 blocks."""
+
+    def fill_rarely(testimony, height):
+        return list(testimony.readings) if height % 20 == 0 else []
+
+    monkeypatch.setattr("tmesh.fusion.blocks.kind.order_authors", fill_rarely)
+    async with running(make_swarm(tmp_path, 1)) as (node,):
+        await node.ledger.issue(5, "credit")
+        async with asyncio.TaskGroup() as group:
+            call = group.create_task(node.ledger.pay(5, "credit", BOB.public))
+            while not call.done():
+                assert read_state(node)["height"] < 100
+                await asyncio.sleep(0)
