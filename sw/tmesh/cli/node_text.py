@@ -257,7 +257,7 @@ def print_notes(certificate: Certificate, *, own_frame: bool = False) -> None:
     state = "ambiguous, and so not backed" if verdict.ambiguous else "not backed"
     spread = format_spread(verdict.kind, certificate.spread)
     notes = {
-        "this evidence came too late to count, or its receipts were lost": certificate.late,
+        "this evidence came too late to count, or its acknowledgements were lost": certificate.late,
         f"the value is {state}: {cause}": not verdict.backed,
         f"the {'map is' if is_map else 'frames are'} contested: some links were pruned": (
             verdict.contested and not suspects
