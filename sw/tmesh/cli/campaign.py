@@ -41,8 +41,8 @@ def campaign(
     metric: Annotated[
         str,
         typer.Option(
-            help="Result column to plot. Default: error if the scenario has a question, else "
-            "rounds."
+            help="Result column to plot. Default: error if the scenario has a question, "
+            "latency if it has payments, else rounds."
         ),
     ] = "",
     seed: Seed = 0,
@@ -71,7 +71,8 @@ def campaign(
         from tmesh.cli.report.bands import check_picture, plot
         from tmesh.cli.report.run_picture import save_figure
 
-        metric = metric or ("error" if plan.list_question_columns() else "rounds")
+        columns = plan.list_question_columns()
+        metric = metric or next((key for key in ("error", "latency") if key in columns), "rounds")
         check_picture(plan, metric, picture)
     elif metric:
         print_warning("--metric has no effect without --picture")
@@ -99,7 +100,7 @@ def campaign(
         print("\n".join(runs.table()))
         remedy = 'set config = "{config}" and rules.arithmetic = {arithmetic}'
         for _, scenario in plan.combinations():
-            if note_older_scenario(scenario, remedy):
+            if scenario.payments is None and note_older_scenario(scenario, remedy):
                 break
         notes.print(
             f"{effort.runs:,} new runs in {effort.seconds:,.0f} s, with an overhead of "

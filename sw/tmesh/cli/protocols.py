@@ -74,6 +74,8 @@ def protocols(
     from tmesh_lab.experiments import protocols as report
 
     chosen = None if scenario is None else Scenario.find(scenario)
+    if chosen is not None and chosen.payments is not None:
+        raise InvalidInput("payments: the other protocols keep no ledger; use `tmesh run`")
     outputs = {"--output": output, "--json": json_path, "--picture": picture}
     check_files(outputs, [report.RUNS, scenario, *(list_inputs(chosen) if chosen else ())])
     check_runs(output)

@@ -43,8 +43,8 @@ def run(
     scenario: Annotated[
         Path | None,
         typer.Argument(
-            help="Scenario file, or a shipped one: transaction, gossip, teams, mission, trail, "
-            "map, stream, frames, hypergraph or thousand. Without one, it runs the older "
+            help="Scenario file, or a shipped one: transaction, ledger, gossip, teams, mission, "
+            "trail, map, stream, frames, hypergraph or thousand. Without one, it runs the older "
             "protocol, 'rounds'."
         ),
     ] = None,
@@ -65,7 +65,8 @@ def run(
         Path | None,
         typer.Option(
             "--picture",
-            help="Draw the run to this file (.svg, .png). A .gif animates trails, stages or teams.",
+            help="Draw the run to this file (.svg, .png). A .gif animates trails, stages, teams "
+            "or ledgers.",
         ),
     ] = None,
     report: Annotated[
@@ -134,7 +135,7 @@ def run(
         )
     view = _choose_report(chosen)
     _check_drawing(chosen, view, picture_path, report)
-    if scenario is None and chosen.question is None:
+    if scenario is None and chosen.runs_rounds:
         note_older_design(
             "this is the older protocol rounds", "the present one", "run", "transaction"
         )
@@ -145,7 +146,7 @@ def run(
     if chosen.hertz is not None:
         _run_stream(chosen, seed, json_path, picture_path)
         return
-    if scenario is not None and chosen.question is None:
+    if scenario is not None and chosen.runs_rounds:
         note_rounds_scenario()
     result, interruption = _simulate(
         chosen, seed, "certificates", lambda row: (row["decided"], view.describe_stage(row))
@@ -168,6 +169,10 @@ def run(
 
 
 def _choose_report(scenario: "Scenario") -> "RunReport":
+    if scenario.payments is not None:
+        from tmesh.cli.report.run_payments import PaymentReport
+
+        return PaymentReport()
     if scenario.has_teams:
         from tmesh.cli.report.run_teams import TeamReport
 
@@ -181,6 +186,8 @@ def _name_genesis_file(scenario: "Scenario", folder: Path) -> Path:
     """Return the file that --certificates always writes, if the scenario allows that option."""
     from tmesh.node.gluing import GENESIS_FILE
 
+    if scenario.payments is not None:
+        raise InvalidInput("--certificates writes frames, not blocks; --json has the merge")
     if not scenario.has_teams:
         raise InvalidInput("--certificates needs a scenario with teams, as in `tmesh run teams`")
     if scenario.stand_in:
@@ -244,7 +251,7 @@ def _simulate(
             return stopped()
 
         result = swarm.run(scenario, opened, seed, progress)
-    if scenario.question is not None and scenario.uses_engine and is_board(scenario.device):
+    if not scenario.runs_rounds and scenario.uses_engine and is_board(scenario.device):
         note_older_engine(opened.config, scenario.device, NEW_BITSTREAM)
     elif scenario.question is not None:
         note_older_scenario(scenario, "give --config {config} --arithmetic {arithmetic}")
@@ -307,8 +314,9 @@ def _check_drawing(
         from tmesh.cli.report.run_report import is_animated
         from tmesh.support.figures import check_suffix  # Matplotlib writes to the home folder
 
-        is_team_gif = scenario.has_teams and picture.suffix.lower() == ".gif"
-        if not (is_team_gif or is_animated(scenario.question, picture)):
+        has_story = scenario.has_teams or scenario.payments is not None
+        is_story_gif = has_story and picture.suffix.lower() == ".gif"
+        if not (is_story_gif or is_animated(scenario.question, picture)):
             check_suffix(picture)
 
 

@@ -7,6 +7,7 @@ import pandas
 from matplotlib.figure import Figure
 from scipy.stats import binomtest, quantile_test
 
+from tmesh.simulation.payments.protocol import PAYMENT_METRICS
 from tmesh.simulation.studies.study import METRICS, ONLY_ROUNDS, Study
 from tmesh.simulation.swarm.sections import QUESTION_METRICS
 from tmesh.support import checks
@@ -56,7 +57,7 @@ def plot(runs: pandas.DataFrame, metric: str, key: str = "") -> Figure:
     axes.set(
         xlabel=_escape_label(key),
         ylabel=metric,
-        title=(METRICS | QUESTION_METRICS).get(metric.split(".")[-1], ""),
+        title=(METRICS | QUESTION_METRICS | PAYMENT_METRICS).get(metric.split(".")[-1], ""),
     )
     if others:
         axes.legend(frameon=False)

@@ -10,13 +10,14 @@ from tmesh.consensus.genesis import Genesis
 from tmesh.consensus.seam import Send, SetTimer, Timer
 from tmesh.consensus.sections import SectionAgent, SectionEffect, Slot, SlotCertificate
 from tmesh.consensus.sections.items import DIGEST_BYTES, OPENINGS, Form, Item, Topic, sign_item
+from tmesh.consensus.sections.mandate import Mandate
 from tmesh.consensus.sections.message import Gossip
 from tmesh.consensus.sections.notes import Aggregate, Tally, decode_note
 from tmesh.consensus.sections.proposal import encode_proposal
 from tmesh.consensus.wire import Signer
 from tmesh.consensus.wire.bitmasks import bitmap, bits
 from tmesh.fusion import Value, encode_evidence
-from tmesh.fusion.kinds import AgentEvidence, Evidence
+from tmesh.fusion.kinds import AgentEvidence
 from tmesh.simulation.adversaries.false_links import LINK_LIES
 from tmesh.simulation.adversaries.tampering import TamperingStation
 from tmesh.simulation.pose_names import MAP_LIE_NAMES, TRAIL_LIE_NAMES
@@ -65,8 +66,12 @@ class Colluder(SectionAgent):
         """Return the bitmask of the neighbours that the heartbeats of the agent `me` list."""
         return genesis.neighbours[me]
 
+    def adopt_mandate(self, mandate: Mandate) -> None:
+        """Let the honest agent inside follow a host's policy, such as that of a ledger."""
+        self._scope.mandate = mandate
+
     def open_with_lie(
-        self, slot: Slot, true: Evidence | None, false: Evidence | None
+        self, slot: Slot, true: AgentEvidence | None, false: AgentEvidence | None
     ) -> list[SectionEffect]:
         """Sign and send this Byzantine agent's opening for `slot`.
 
@@ -179,7 +184,7 @@ class ChannelHog(Colluder):
     _PERIOD = 0.08
 
     def open_with_lie(
-        self, slot: Slot, true: Evidence | None, false: Evidence | None
+        self, slot: Slot, true: AgentEvidence | None, false: AgentEvidence | None
     ) -> list[SectionEffect]:
         return [*super().open_with_lie(slot, true, false), *self.expire((slot.id, self._ORDER))]
 
@@ -236,7 +241,7 @@ class LateOpener(FalseWitness):
         self._hidden: dict[bytes, Slot] = {}
 
     def open_with_lie(
-        self, slot: Slot, true: Evidence | None, false: Evidence | None
+        self, slot: Slot, true: AgentEvidence | None, false: AgentEvidence | None
     ) -> list[SectionEffect]:
         rules, self._hidden[slot.id] = self._scope.rules, slot
         closing = rules.window + 2 * rules.delta
@@ -346,6 +351,9 @@ def _make_joint_liar(lie: str) -> type[Colluder]:
     }
     return type("JointLiar", (FalseWitness,), members)
 
+
+#: The Byzantine agents that pass on no certificate.
+DROPPERS = (MuteColluder, BlackHole, BitFlipper)
 
 #: The kinds by their names in a scenario.
 COLLUDERS: dict[str, type[Colluder]] = {

@@ -2,7 +2,7 @@
 
 import math
 from collections.abc import Mapping, Sequence
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -10,6 +10,16 @@ from tmesh.simulation.network.channel import RadioChannel
 from tmesh.simulation.network.network import Network, Partition
 from tmesh.simulation.network.radio import RadioMedium
 from tmesh.simulation.network.topology import Mesh
+
+#: The most transmissions of a frame for one receiver: the short retry limit of IEEE 802.11.
+UNICAST_ATTEMPTS = 7
+
+
+class _Unicast(NamedTuple):
+    target: int
+    message: Any
+    size: int
+    attempt: int
 
 
 class RadioNetwork(Network):
@@ -51,6 +61,14 @@ class RadioNetwork(Network):
         self.bytes += self._header_bytes + size
         self.radio.queue_frame(self.now + self.lookahead, source, message, size)
 
+    def unicast(self, source: int, target: int, message: Any, size: int) -> None:
+        """Queue `message` like a broadcast, but deliver it only to `target`.
+
+        If the target misses it, the frame returns to the end of the queue, up to `UNICAST_ATTEMPTS`
+        in all. Acknowledgements take no airtime.
+        """
+        self.broadcast(source, _Unicast(target, message, size, attempt=1), size)
+
     def find_delivery(self, source: int, target: int) -> float:
         """Return the chance that a frame reaches an agent in range, unless it collides."""
         return (1 - self._loss) * self._delivery.get((source, target), 1)
@@ -74,8 +92,13 @@ class RadioNetwork(Network):
             if self._linked != (linked := self._describe_links()):
                 self._linked, self.radio.links = linked, self._list_links()
             end = self._find_window_end(start)
-            for time, _, message, receivers in self.radio.advance(end):
-                arrived += [(time, receiver, message) for receiver in receivers]
+            for time, source, frame, receivers in self.radio.advance(end):
+                if type(frame) is not _Unicast:
+                    arrived += [(time, receiver, frame) for receiver in receivers]
+                elif frame.target in receivers:
+                    arrived.append((time, frame.target, frame.message))
+                elif frame.attempt < UNICAST_ATTEMPTS:
+                    self.broadcast(source, frame._replace(attempt=frame.attempt + 1), frame.size)
             arrived += self._pop_until(end)
         arrived.sort(key=lambda arrival: arrival[0])
         return arrived

@@ -129,8 +129,7 @@ def _list_classes(scenario: Scenario) -> list[type]:
 
 
 def _list_tables(scenario: Scenario) -> list[Path]:
-    questions = scenario.question.chain if scenario.question else []
-    names = scenario.evidence, scenario.edges, *(question.file for question in questions)
+    names = scenario.evidence, scenario.edges, *(question.file for question in scenario.questions)
     return [Path(name) for name in names if name is not None]
 
 

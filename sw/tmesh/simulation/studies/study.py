@@ -13,6 +13,7 @@ from pydantic import BeforeValidator, Field, PrivateAttr, model_validator
 from tmesh.simulation.campaigns import Campaign, Effort, Run, Store, spawn_seeds
 from tmesh.simulation.campaigns.campaign import check_run_count
 from tmesh.simulation.campaigns.cluster import open_cluster
+from tmesh.simulation.payments.protocol import PAYMENT_METRICS
 from tmesh.simulation.studies.cells import encode_cell, list_inputs
 from tmesh.simulation.studies.measures import MESSAGE_MODEL, name_columns
 from tmesh.simulation.studies.variation import Values, flatten_keys, vary_scenario
@@ -37,6 +38,9 @@ METRICS = {
 
 #: Results that runs with a question lack.
 ONLY_ROUNDS = ("rounds", "generations")
+
+#: The results that the printed table has in place of `rounds`.
+_SHOWN_METRICS = ("error", "throughput", "latency")
 
 #: The most combinations. Each is checked before the first run.
 MAX_COMBINATIONS = 100_000
@@ -99,8 +103,10 @@ class Study(Settings):
     def list_question_columns(self) -> list[str]:
         """List the result columns, such as `error`, that a campaign has only if it fuses evidence.
 
-        They depend on the table `[question]` of the scenario, which says what the swarm fuses.
+        They depend on the scenario's table `[question]` or `[payments]`.
         """
+        if any(varied.payments is not None for _, varied in self.combinations()):
+            return list(PAYMENT_METRICS)
         return max((name_columns(varied.question) for _, varied in self.combinations()), key=len)
 
     def list_inputs(self) -> list[Path]:
@@ -257,8 +263,8 @@ class Runs:
 
         A row has the percentages of decided and of correct runs, and the medians of other metrics.
         """
-        errors = [key for key in self._question_columns if key.split(".")[-1] == "error"]
-        keys, form = (errors, ".2f") if errors else (["rounds"], ".0f")
+        shown = [key for key in self._question_columns if key.split(".")[-1] in _SHOWN_METRICS]
+        keys, form = (shown, ".2f") if shown else (["rounds"], ".0f")
         titles = ["runs", "decided, %", "right, %", *keys, "kB per agent", "seconds"]
         yield f"| values | {' | '.join(titles)} |"
         yield "|---|" + "--:|" * len(titles)

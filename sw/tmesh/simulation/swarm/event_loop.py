@@ -146,6 +146,10 @@ class EventLoop(abc.ABC, Generic[AgentT]):
         self.bytes["headers"] += HEADER_BYTES
         self.network.send(agent, to, _Delivery(message, self.depths[agent] + 1, agent), size)
 
+    def _unicast(self, agent: int, to: int, frame: bytes) -> None:
+        assert isinstance(self.network, RadioNetwork)
+        self.network.unicast(agent, to, _Delivery(frame, self.depths[agent] + 1, agent), len(frame))
+
     def _note_decided(self, agent: int, decision_id: bytes) -> None:
         key = agent, decision_id
         if key not in self.decided:

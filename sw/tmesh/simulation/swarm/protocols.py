@@ -1,7 +1,8 @@
 """The interface between the simulator and the protocol that a scenario runs.
 
 A scenario with a `[question]` runs *sections*: as a whole, in teams, or with `hertz` as a stream.
-Any other runs *rounds*, which is loaded from `legacy` here, on demand.
+One with `[payments]` runs ledgers on *sections*. Any other runs *rounds*, which is loaded from
+`legacy` here, on demand.
 """
 
 import dataclasses
@@ -10,6 +11,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Protocol
 
 from tmesh.core.devices import Device
+from tmesh.simulation.payments.protocol import SimulatedPayments
 from tmesh.simulation.swarm.sections import SimulatedSections
 from tmesh.simulation.swarm.stream import SimulatedStream
 from tmesh.simulation.teams.protocol import SimulatedTeams
@@ -88,6 +90,8 @@ class SimulatedProtocol(Protocol):
 
 def choose_protocol(scenario: "Scenario") -> SimulatedProtocol:
     """Return the protocol that runs `scenario`."""
+    if scenario.payments is not None:
+        return SimulatedPayments(scenario)
     if scenario.question is not None:
         slots = SimulatedSections(scenario, scenario.question.chain)
         if scenario.has_teams:

@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from tmesh.support import older
+from tmesh.support.errors import InvalidInput
 
 
 class _OldMember:
@@ -73,4 +74,6 @@ def translate_old_keys(values: dict[str, Any], folder: Path = Path()) -> dict[st
     """Replace a scenario's deprecated keys with today's. Their paths are relative to `folder`."""
     if OLD_KEYS.isdisjoint(values):
         return values
+    if isinstance(values.get("ledger"), dict):  # the old key of that name is a flag
+        raise InvalidInput("ledger: the table of a ledger's settings is [payments]")
     return older.translate_keys(values, folder)

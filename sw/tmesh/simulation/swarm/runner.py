@@ -22,7 +22,7 @@ def run(
     A scenario with a `question` runs the protocol *sections*, and returns a `SectionResult`. Any
     other runs the protocol *rounds*, and returns a `Result`. With `hertz`, the question runs as a
     stream until the time limit, and the result is a `StreamResult`. With teams, it is a
-    `TeamResult`.
+    `TeamResult`. A scenario with `payments` runs ledgers instead, and returns a `PaymentResult`.
 
     The run ends when all honest agents hold a final certificate for each of their decisions, or
     when the scenario's time limit is reached. `progress` is called with each new row of the

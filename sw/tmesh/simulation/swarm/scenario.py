@@ -19,6 +19,7 @@ from tmesh.formats.tables.ids import check_same_ids
 from tmesh.fusion import ARITHMETIC, KINDS
 from tmesh.simulation.network import PROFILES, Channel, Partition, RadioChannel, Topology
 from tmesh.simulation.network.network import Agents
+from tmesh.simulation.payments.settings import PaymentSettings
 from tmesh.simulation.swarm import tables
 from tmesh.simulation.swarm.limits import check_limits, check_question_count
 from tmesh.simulation.swarm.paths import resolve_paths
@@ -49,6 +50,7 @@ SHIPPED = (
     "frames",
     "gossip",
     "hypergraph",
+    "ledger",
     "map",
     "mission",
     "stream",
@@ -77,12 +79,15 @@ class Scenario(Settings, ReleasedMembers):
     third of `agents`."""
     question: Question | None = None
     """The measurement that the swarm fuses, by the protocol *sections*. A scenario without this
-    table chooses an outcome by *rounds*."""
+    table or `[payments]` chooses an outcome by *rounds*."""
+    payments: PaymentSettings | None = None
+    """With this table in place of a question, the agents pay each other in ledgers."""
     hertz: Annotated[float, Field(ge=MIN_HERTZ, le=MAX_HERTZ, allow_inf_nan=False)] | None = None
     """Ticks per second. With this key, the swarm certifies its question as a stream, until
     `seconds` are over."""
     teams: TeamSettings | None = None
-    """With this table, overlapping teams certify their own frames, and the agents glue them."""
+    """With this table, overlapping teams certify their own frames, and the agents glue them. With
+    `[payments]`, each team keeps a ledger instead."""
     rules: Annotated[dict[str, Any], Field(strict=False)] = Field(default={})
     """Rules of the swarm's protocol, without `f`, which the device sets. `beat` is four mean delays
     of the channel by default; on a shared radio, it grows with the number of neighbours. With a
@@ -165,8 +170,8 @@ class Scenario(Settings, ReleasedMembers):
             raise InvalidInput("hertz: a stream needs a table [question]")
         if self.reboots and self.hertz is None:
             raise InvalidInput("reboots: only a stream has them; set `hertz`, or use `kills`")
-        kinds = [question.kind for question in self.question.chain] if self.question else []
-        if self.has_teams and (kinds != ["frames"] or self.hertz is not None):
+        has_one_round = [each.kind for each in self.questions] == ["frames"] and self.hertz is None
+        if self.has_teams and self.payments is None and not has_one_round:
             raise InvalidInput('teams: they need one [question] with kind = "frames", and no hertz')
         self.protocol.check()
         if self.stand_in and not self.rules.get("aggregate"):
@@ -187,8 +192,18 @@ class Scenario(Settings, ReleasedMembers):
 
     @property
     def protocol(self) -> SimulatedProtocol:
-        """The protocol that runs this scenario: *sections* with a question, else *rounds*."""
+        """The protocol that runs this scenario: *sections*, a ledger on it, or *rounds*."""
         return choose_protocol(self)
+
+    @property
+    def runs_rounds(self) -> bool:
+        """Whether the scenario has neither a question nor payments, and so the older protocol."""
+        return self.question is None and self.payments is None
+
+    @property
+    def questions(self) -> list[Question]:
+        """All questions, in the order in which they are asked."""
+        return self.question.chain if self.question else []
 
     @property
     def has_teams(self) -> bool:
@@ -231,8 +246,7 @@ class Scenario(Settings, ReleasedMembers):
     @property
     def _default_arithmetic(self) -> int:
         """The version of the arithmetic that the kinds of question need, or else the core."""
-        chain = self.question.chain if self.question else []
-        configs = [KINDS[question.kind].config for question in chain]
+        configs = [KINDS[question.kind].config for question in self.questions]
         if core_config(self.config).tensor_interval and not any(configs):
             configs.append(self.config)
         elif self.has_teams and self.config == "default":
@@ -241,9 +255,9 @@ class Scenario(Settings, ReleasedMembers):
 
     @property
     def has_only_transactions(self) -> bool:
-        """Whether each question is a transaction, whose bits do not depend on the arithmetic."""
-        chain = self.question.chain if self.question else []
-        return {question.kind for question in chain} == {"transaction"}
+        """Whether the core runs only transactions, whose bits do not depend on the arithmetic."""
+        kinds = {question.kind for question in self.questions}
+        return kinds == {"transaction"} or self.payments is not None
 
     @property
     def uses_engine(self) -> bool:
@@ -256,10 +270,10 @@ class Scenario(Settings, ReleasedMembers):
         The older engine for the ULX3S may stand in for `ulx3s-25f-tensor`: on a board, which tells
         its own configuration, in arithmetic 1, and for maps and trails, which that engine lacks.
         """
-        config, chain = self.config, self.question.chain if self.question else []
+        config = self.config
         if self.has_only_transactions and not is_board(self.device):
             return _TENSOR_ENGINE if config == "default" else config
-        has_poses = any(KINDS[question.kind].config for question in chain)
+        has_poses = any(KINDS[question.kind].config for question in self.questions)
         if config == _TENSOR_ENGINE and is_board(self.device):
             config = "default"
         elif config == _TENSOR_ENGINE and (self.arithmetic == 1 or has_poses):

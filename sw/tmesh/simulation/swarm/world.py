@@ -16,6 +16,7 @@ from tmesh.consensus.wire.vote_keys import VoteKeys
 from tmesh.core.devices import Device
 from tmesh.core.numeric import FloatArray
 from tmesh.fusion import Value, check_device
+from tmesh.fusion.blocks.kind import BlockKind
 from tmesh.fusion.counting import BLOCKS
 from tmesh.fusion.kinds import Evidence, match_arithmetic
 from tmesh.simulation.adversaries.colluders import Colluder, Collusion, MuteColluder, find_colluder
@@ -49,8 +50,7 @@ class SwarmWorld:
     simulation_class: type[SectionSimulation] = SectionSimulation
 
     def __init__(self, scenario: "Scenario", device: Device, seed: int) -> None:
-        assert scenario.question is not None
-        questions, agents = scenario.question.chain, scenario.agents
+        questions, agents = scenario.questions, scenario.agents
         check_core(scenario, device)
         self.scenario, self.device, self.seed = scenario, device, seed
         # Baselines draw liars, mesh and evidence in this order too, so a seed gives them the same.
@@ -337,11 +337,12 @@ class SectionWorld(SwarmWorld):
 
 def check_core(scenario: "Scenario", device: Device) -> None:
     """Raise `NotSupported` unless `device` can fuse the scenario's questions, in its arithmetic."""
-    assert scenario.question is not None
     if device.info.arithmetic == "float64":
         raise NotSupported(f"{device.info.device}: agents sign the bits of exact devices")
-    for question in scenario.question.chain:
+    for question in scenario.questions:
         check_device(question.kind, device)
+    if scenario.payments is not None:
+        check_device(BlockKind.name, device)
     if scenario.has_only_transactions:
         return
     if device.config.cordics and not device.config.has_arithmetic(scenario.arithmetic):

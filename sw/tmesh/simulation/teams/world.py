@@ -5,10 +5,8 @@ from collections import Counter, defaultdict
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-import networkx as nx
-
 from tmesh.consensus.genesis import SectionRules, Team
-from tmesh.consensus.teams.cover import build_cover, list_weaknesses
+from tmesh.consensus.teams.cover import list_weaknesses
 from tmesh.consensus.teams.glued_frames import GluedFrames
 from tmesh.consensus.teams.relay import CertificateRelay
 from tmesh.consensus.teams.rounds import TeamRound, restrict_frames
@@ -16,20 +14,17 @@ from tmesh.core.devices import Device
 from tmesh.fusion import Frames, Fused, collapse, encode_evidence
 from tmesh.fusion.counting import BLOCKS
 from tmesh.node.gluing import can_glue, glue
-from tmesh.simulation.adversaries.colluders import BitFlipper, BlackHole, Colluder, MuteColluder
+from tmesh.simulation.adversaries.colluders import DROPPERS, Colluder
 from tmesh.simulation.network import Partition
 from tmesh.simulation.swarm.world import SwarmWorld
 from tmesh.simulation.teams.capture import select_right_half, sign_certificate, turn_frames
+from tmesh.simulation.teams.layout import choose_team_rules, draw_captured, list_partitions
 from tmesh.simulation.teams.result import GluedView, TeamResult
 from tmesh.simulation.teams.settings import TeamSettings
 from tmesh.simulation.teams.simulation import TeamSimulation
-from tmesh.support.errors import InvalidInput
 
 if TYPE_CHECKING:
     from tmesh.simulation.swarm.scenario import Scenario
-
-#: The Byzantine agents that pass on no certificate.
-_DROPPERS = (MuteColluder, BlackHole, BitFlipper)
 
 #: The most different sets of certificates that are glued for one instant: the commonest ones.
 _MAX_VIEWS = 4
@@ -52,10 +47,8 @@ class TeamWorld(SwarmWorld):
         self._honest = self.scene.honest
         self._gluings = dict[_Values, GluedFrames]()
         self.simulation.slots = {slot.id for slot in self._round.list_slots(self.genesis)}
-        if self.settings.captured > len(self._teams):
-            raise InvalidInput(f"teams: captured: there are only {len(self._teams):,} teams")
         self._rng = random.Random(seed)
-        self._captured = self._rng.sample(self._teams, self.settings.captured)
+        self._captured = draw_captured(scenario, self._teams, self._rng)
 
     def run(self, progress: Callable[[dict[str, float]], object] | None = None) -> TeamResult:
         """Simulate until the honest agents hold their certificates, or the time is up.
@@ -81,28 +74,14 @@ class TeamWorld(SwarmWorld):
         return self._build_result(cycles)
 
     def _choose_rules(self, degree: float) -> SectionRules:
-        """Return the rules with the cover. Messages need to cross only the widest team."""
-        f = self.device.config.f
-        listed = self.scenario.section_rules(f, diameter=1).teams
-        teams = listed or build_cover(self.graph, self.settings.cell_size)
-        diameter = 1
-        for team in teams:
-            links = nx.Graph(self.graph.subgraph(team.agents))
-            if not nx.is_connected(links):
-                raise InvalidInput(f"rules: teams: the mesh does not connect {team.prefix!r}")
-            diameter = max(diameter, nx.diameter(links))
-        return self.scenario.section_rules(f, diameter, degree).model_copy(update={"teams": teams})
+        return choose_team_rules(self.scenario, self.graph, self.device.config.f, degree)
 
     def _list_partitions(self) -> tuple[Partition, ...]:
-        if not self.settings.split_seconds:
-            return self.scenario.partitions
-        right = tuple(select_right_half(range(self.scenario.agents), self.scene.positions))
-        halves = Partition(start=0.0, end=self.settings.split_seconds, groups=(right,))
-        return (halves, *self.scenario.partitions)
+        return list_partitions(self.scenario, self.scene.positions)
 
     def _start_relays(self) -> None:
         for agent, machine in enumerate(self.simulation.agents):
-            if not isinstance(machine, _DROPPERS):
+            if not isinstance(machine, DROPPERS):
                 relay = CertificateRelay(
                     self.genesis, agent, self._round, self._rng.uniform, self._frame_bytes
                 )

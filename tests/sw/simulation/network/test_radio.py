@@ -10,6 +10,7 @@ from tests.sw.simulation.network.ns3 import compare
 from tmesh.node.network.broadcaster import AGENT_FRAME_BYTES
 from tmesh.node.network.envelope import Envelope, Subject
 from tmesh.node.network.sender_keys import SenderKeys
+from tmesh.simulation.network import Channel, Mesh, RadioNetwork, Topology
 from tmesh.simulation.network.radio import RadioMedium
 from tmesh.simulation.network.radio_profiles import RADIOS
 from tmesh.support.errors import InvalidInput
@@ -118,3 +119,17 @@ def test_delivery_and_delay_are_within_a_tenth_of_ns3s(case):
     """docs/radio.md states this bound."""
     theirs = json.loads(compare.FIGURES.read_text(encoding="utf-8"))[str(case)]
     assert compare.run_medium(case) == pytest.approx(theirs, rel=0.1)
+
+
+def test_a_unicast_is_repeated_until_its_target_alone_has_it():
+    rng = np.random.default_rng(0)
+    mesh = Mesh(Topology(kind="complete"), 3, rng)
+    network = RadioNetwork(Channel.of({"model": "802.11", "loss": 0.5}), mesh, rng)
+    for message in range(1000):
+        network.unicast(0, 1, message, 100)
+    arrived = []
+    while batch := network.window(math.inf):
+        arrived += [(receiver, message) for _, receiver, message in batch]
+    assert {receiver for receiver, _ in arrived} == {1}
+    assert 980 <= len(set(arrived)) == len(arrived) < 1000  # one in 128 fails seven times
+    assert sum(network.radio.frames) == pytest.approx(2000, rel=0.1)

@@ -1,0 +1,1 @@
+"""Simulates a swarm whose teams keep ledgers, with the rules in `tmesh.payments`."""

@@ -1,0 +1,87 @@
+"""Ledgers in the simulator: the checks, the run and the metrics of a scenario with payments."""
+
+import dataclasses
+from collections.abc import Callable, Iterator
+from typing import TYPE_CHECKING, Any, NoReturn
+
+from tmesh.core.devices import Device
+from tmesh.simulation.adversaries.colluders import find_colluder
+from tmesh.support.errors import InvalidInput
+
+if TYPE_CHECKING:
+    from tmesh.simulation.payments.result import PaymentResult
+    from tmesh.simulation.swarm.scenario import Scenario
+
+#: The columns that a scenario with payments adds to the results of a campaign.
+PAYMENT_METRICS = {
+    "payments": "payments that the agents asked for",
+    "committed": "payments that committed",
+    "throughput": "committed payments a second, until the last of them",
+    "latency": "median seconds from a payment's request to its commit",
+    "pruned_transfers": "transfers that the merge of all histories prunes",
+}
+
+
+@dataclasses.dataclass(frozen=True)
+class SimulatedPayments:
+    """Implements `SimulatedProtocol` for a scenario with the table `[payments]`."""
+
+    scenario: "Scenario"
+
+    report = None
+
+    @property
+    def arithmetic(self) -> int:
+        return self.scenario.section_rules(16, diameter=1).arithmetic
+
+    def check(self) -> None:
+        scenario = self.scenario
+        scenario.section_rules(16, diameter=1)  # refuses bad rules
+        if scenario.question is not None or scenario.evidence is not None:
+            raise InvalidInput("payments: they go with neither a [question] nor `evidence`")
+        if scenario.subsets or scenario.decisions != 1 or scenario.successive:
+            raise InvalidInput("payments: decisions, successive and subsets belong to rounds")
+        if not scenario.rules.get("ledger", True):
+            raise InvalidInput("rules: ledger: the table [payments] needs it")
+
+    def find_adversary(self, name: str) -> type:
+        return find_colluder(name)
+
+    def list_unused(self) -> Iterator[tuple[str, str]]:
+        scenario = self.scenario
+        assert scenario.payments is not None
+        yield "outcomes majority confidence noise", "it belongs to choices and transactions"
+        yield "rules.window", "a block's window is Δ"
+        yield "teams.spread", "a ledger has payments.follow instead"
+        yield "teams.capture", "a captured ledger always forks"
+        if not scenario.payments.leases:
+            yield "payments.sensor_noise", "no agent asks for a lease"
+        if scenario.has_teams:
+            yield "faults", "each team tolerates its own number of liars"
+        else:
+            yield "payments.crossing payments.follow", "the swarm has no teams"
+        if scenario.rules.get("teams"):
+            yield "teams.cell_size", "the rules list the teams"
+
+    def run(
+        self, device: Device, seed: int, progress: Callable[[dict[str, float]], object] | None
+    ) -> "PaymentResult":
+        from tmesh.simulation.payments.world import LedgerWorld
+
+        return LedgerWorld(self.scenario, device, seed).run(progress)
+
+    def measure(self, result: "PaymentResult") -> dict[str, Any]:
+        leases = result.select("lease")
+        is_safe = all(lease.is_free or lease.committed_at is None for lease in leases)
+        return {
+            "decided": result.is_at_rest,
+            "followed": is_safe if leases else None,
+            "split": len(set(result.digests.values())) > 1,
+            "bytes": result.bytes,
+            "seconds": result.seconds,
+            **result.measure_payments(),
+            "pruned_transfers": len(result.history.pruned),
+        }
+
+    def get_round_model(self) -> NoReturn:
+        raise InvalidInput('model: a scenario with payments needs "messages"')

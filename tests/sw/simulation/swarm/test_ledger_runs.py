@@ -1,0 +1,217 @@
+"""Simulated ledgers keep their sums through splits, liars and kills, and a fork is pruned.
+
+The audit reads the agents' certificates with the parsers of the tests, and uses no code of T-MESH.
+"""
+
+from collections import Counter
+
+import pytest
+
+import tmesh
+from tests.sw.payments import formats
+from tmesh.simulation.studies.variation import vary_scenario
+from tmesh.simulation.swarm.unused import find_unused_settings
+from tmesh.support.errors import InvalidInput
+
+STORY = tmesh.Scenario.shipped("ledger").varied(device="model")
+
+SHORT = vary_scenario(STORY, {"payments.duration": 2, "partitions": [], "byzantine": {}}, [])
+
+
+def vary(base=SHORT, /, **changes):
+    return vary_scenario(base, {k.replace("__", "."): value for k, value in changes.items()}, [])
+
+
+def read_commits(result, certificates):
+    """Return the committed transfers by id, and the teams with two values for a slot."""
+    members = formats.parse_genesis(result.roster.genesis.encoded)
+    slots = [formats.verify_certificate(members, encoded) for encoded in certificates]
+    values = Counter((team, number) for team, number, _ in {slot[:3] for slot in slots})
+    blocks = {(slot.team, slot.digest): slot for slot in slots if slot.header}
+    commits = {}
+    for block in blocks.values():
+        parent = blocks.get((block.team, block.header.parent.digest))
+        judged = parent.entries if parent else []
+        for (body, _), verdict in zip(judged, block.header.verdicts, strict=True):
+            if verdict == formats.COMMIT:
+                commits[formats.sha256(body)] = formats.parse_transfer(body)
+    return commits, {team for (team, _), count in values.items() if count > 1}
+
+
+def sum_assets(outputs):
+    sums = Counter()
+    for output in outputs:
+        sums[output.issuer, output.asset] += output.amount
+    return sums
+
+
+def audit(result):
+    """Assert that the run has ended, no asset's sum has changed, and no output is spent twice."""
+    assert result.is_at_rest
+    commits, forked = read_commits(result, set().union(*result.certificates.values()))
+    assert not forked
+    spends = Counter(name for transfer in commits.values() for name in transfer.inputs)
+    made = {
+        transfer.id + bytes([place]): output
+        for transfer in commits.values()
+        for place, output in enumerate(transfer.outputs)
+    }
+    assert set(spends.values()) == {1}
+    assert spends.keys() <= made.keys()
+    issued = [
+        out for transfer in commits.values() if not transfer.inputs for out in transfer.outputs
+    ]
+    assert sum_assets(made[name] for name in made.keys() - spends.keys()) == sum_assets(issued)
+    told = {request.entry.id for request in result.requests if request.cause is None}
+    assert told == {name for name, transfer in commits.items() if transfer.inputs}
+    assert result.history.sound == commits.keys()
+    assert not result.history.captured
+    assert set(result.digests.values()) <= {result.history.digest}
+    return commits
+
+
+def list_causes(result, purpose):
+    return [request.cause for request in result.select(purpose)]
+
+
+@pytest.fixture(scope="module")
+def story():
+    return tmesh.run(STORY)
+
+
+def test_each_honest_agent_ends_with_all_commits_and_one_digest(story):
+    commits = audit(story)
+    assert story.digests.keys() == set(range(STORY.agents)) - story.liars.keys()
+    assert read_commits(story, story.certificates[0]) == (commits, set())
+    assert set(list_causes(story, "payment")) == {None}
+
+
+def test_both_sides_commit_during_the_split_and_the_team_across_it_waits(story):
+    [split] = STORY.partitions
+    teams = {
+        request.transfer.team
+        for request in story.requests
+        if request.cause is None and split.start < request.asked_at < request.decided_at < split.end
+    }
+    assert teams == {"west", "east"}
+    assert {team for team, count in story.count_commits(3, 6).items() if count} == teams
+
+
+def test_a_lease_commits_only_if_its_pad_is_free_although_liars_say_the_opposite(story):
+    leases = story.select("lease")
+    assert {lease.cause for lease in leases if lease.is_free} <= {None, "rival", "spent-input"}
+    assert any(lease.cause is None for lease in leases)
+    assert {lease.cause for lease in leases if not lease.is_free} >= {"disbelieved"}
+    assert all(lease.is_free for lease in leases if lease.cause is None)
+
+
+def test_exactly_one_transfer_of_each_double_spend_commits():
+    result = tmesh.run(vary(payments__double_spends=6, payments__crossing=1))
+    audit(result)
+    rivals = result.select("double spend")
+    assert len(rivals) == 12
+    assert Counter(rival.transfer.inputs for rival in rivals if rival.cause is None) == Counter(
+        {rival.transfer.inputs for rival in rivals}
+    )
+
+
+@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("follow", ["all", "own"])
+def test_the_merge_names_the_captured_team_alone_and_prunes_its_fork(seed, follow):
+    result = tmesh.run(vary(teams__captured=1, payments__follow=follow), seed=seed)
+    assert result.is_at_rest
+    commits, forked = read_commits(result, set().union(*result.certificates.values()))
+    assert forked == set(result.captured) == result.history.captured.keys()
+    spends = Counter(name for transfer in commits.values() for name in transfer.inputs)
+    pruned = {name for name, each in commits.items() if any(spends[i] > 1 for i in each.inputs)}
+    assert len(pruned) == 2
+    for _ in commits:
+        pruned |= {name for name, each in commits.items() if {i[:32] for i in each.inputs} & pruned}
+    assert result.history.pruned == pruned
+    assert result.history.sound == commits.keys() - pruned
+    assert set(result.digests.values()) == ({result.history.digest} if follow == "all" else set())
+
+
+def test_agents_that_follow_their_own_teams_spend_coins_of_others_without_their_blocks():
+    scenario = vary(payments__follow="own", payments__crossing=1, payments__load=8)
+    result = tmesh.run(scenario)
+    commits = audit(result)
+    assert any(commits[name[:32]].team != t.team for t in commits.values() for name in t.inputs)
+    own, _ = read_commits(result, result.certificates[0])
+    assert own == {name: each for name, each in commits.items() if each.team == "west"}
+    assert result.bytes < tmesh.run(vary(scenario, payments__follow="all")).bytes
+
+
+@pytest.mark.parametrize(
+    "changes",
+    [
+        *({"byzantine": {kind: [2, 8, 14]}} for kind in ("mute", "garbage", "equivocate", "late")),
+        {"kills": 20},
+        {"channel": "802.11"},
+        {"channel": "uav-mesh"},
+        {"rules": {}, "teams": None},
+        {"rules": {}, "teams": {"cell_size": 4, "split_seconds": 1}, "agents": 20},
+    ],
+    ids=str,
+)
+def test_all_payments_commit(changes):
+    result = tmesh.run(vary(**changes))
+    audit(result)
+    assert set(list_causes(result, "payment")) == {None}
+
+
+def test_the_load_is_fixed_for_each_team_and_a_share_of_it_crosses():
+    changes = {"payments": {"duration": 1, "load": 40, "coins": 10, "crossing": 0.25}}
+    result = tmesh.run(vary(**changes))
+    audit(result)
+    assert Counter(each.transfer.team for each in result.requests) == dict.fromkeys(
+        ["west", "middle", "east"], 40
+    )
+    routes = [(each.transfer.team, each.transfer.outputs[0].team) for each in result.requests]
+    assert 15 <= sum(source != target for source, target in routes) <= 45  # 30 ± 3 σ
+    assert not {("west", "east"), ("east", "west")} & set(routes)
+
+
+def test_a_run_that_ends_in_a_split_says_so():
+    split = {"start": 0, "end": 9, "groups": [list(range(8))]}
+    result = tmesh.run(vary(partitions=[split], seconds=3))
+    assert not result.is_at_rest
+    assert len(set(result.digests.values())) == 2
+    assert result.to_dict()["splits"] == [(0, result.seconds)]
+
+
+def test_equal_seeds_give_equal_runs():
+    first, second, other = (tmesh.run(SHORT, seed=seed).to_dict() for seed in (5, 5, 6))
+    assert first == second != other
+
+
+def test_the_rule_ledger_changes_no_verdict_of_a_question():
+    scenario = tmesh.Scenario.shipped("transaction").varied(device="model")
+    plain, with_rule = (tmesh.run(scenario.varied(rules=rules)) for rules in ({}, {"ledger": True}))
+    assert plain.answers[0].certificate.verdict == with_rule.answers[0].certificate.verdict
+
+
+@pytest.mark.parametrize(
+    ("changes", "complaint"),
+    [
+        ({"question": {"kind": "frames"}}, "neither a .question."),
+        ({"rules__ledger": False}, "needs it"),
+        ({"decisions": 2}, "belong to rounds"),
+        ({"payments__follow": "some"}, "follow"),
+        ({"teams__captured": 4}, "only 3 teams"),
+        ({"payments": None, "teams": None, "rules": {"ledger": True}}, "ledger"),
+    ],
+)
+def test_a_scenario_that_cannot_run_is_refused(changes, complaint):
+    with pytest.raises(InvalidInput, match=complaint):
+        tmesh.run(vary(**changes))
+
+
+def test_a_table_with_the_name_of_the_old_key_ledger_is_refused():
+    with pytest.raises(InvalidInput, match=r"is \[payments\]"):
+        tmesh.Scenario(ledger={"load": 2})
+
+
+def test_keys_without_effect_are_named():
+    scenario = vary(majority=1, teams__spread=False)
+    assert find_unused_settings(scenario).keys() == {"majority", "teams.spread"}
